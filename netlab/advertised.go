@@ -10,27 +10,28 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// advertised is the address that a broker advertises for a listener unless its config says otherwise.
-func advertised(n *topology.Node, l topology.Listener) string {
+// defaultAdvertisedAddress returns the host:port that a broker advertises for a listener unless its config sets
+// another. The listener of an exposed port advertises 127.0.0.1.
+func defaultAdvertisedAddress(n *topology.Node, l topology.Listener) string {
 	host := serverconfig.AdvertisedHost(l.Host, n.Name)
-	if slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedName(e) == l.Name }) {
+	if slices.ContainsFunc(n.Expose, func(e topology.Expose) bool { return exposedListenerName(e) == l.Name }) {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, strconv.Itoa(int(l.Port)))
 }
 
-// nodeAt returns the node that has host as its name or address, or nil.
-func nodeAt(lab *topology.Lab, host string) *topology.Node {
+// findNodeByHost returns the node that has host as its name or address, or nil.
+func findNodeByHost(lab *topology.Lab, host string) *topology.Node {
 	for i := range lab.Nodes {
-		if slices.Contains(ownHosts(&lab.Nodes[i]), strings.ToLower(host)) {
+		if slices.Contains(nodeHosts(&lab.Nodes[i]), strings.ToLower(host)) {
 			return &lab.Nodes[i]
 		}
 	}
 	return nil
 }
 
-// ownHosts is a node's name, in lower case, and its addresses, also the spare ones.
-func ownHosts(n *topology.Node) []string {
+// nodeHosts returns a node's name in lower case, followed by its addresses, including the spare ones.
+func nodeHosts(n *topology.Node) []string {
 	hosts := []string{strings.ToLower(n.Name)}
 	for _, a := range slices.Concat(n.Addresses, n.Spare) {
 		hosts = append(hosts, a.String())
@@ -38,27 +39,29 @@ func ownHosts(n *topology.Node) []string {
 	return hosts
 }
 
-// bootstrap is where clients connect for a listener: at the node that the config advertises, such as a load balancer, or else at
-// the broker. Any other advertised host cannot be reached from inside a lab.
-func bootstrap(lab *topology.Lab, n *topology.Node, l topology.Listener) string {
+// bootstrapAddress returns the host:port at which clients reach a listener. If the broker's config advertises a node of
+// the lab, such as a load balancer, it returns that endpoint. Otherwise it returns the broker's own, because no other
+// advertised host can be reached from inside a lab.
+func bootstrapAddress(lab *topology.Lab, n *topology.Node, l topology.Listener) string {
 	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
-		if e.Name == l.Name && nodeAt(lab, e.Host) != nil {
+		if e.Name == l.Name && findNodeByHost(lab, e.Host) != nil {
 			return net.JoinHostPort(e.Host, strconv.Itoa(e.Port))
 		}
 	}
-	return advertised(n, l)
+	return defaultAdvertisedAddress(n, l)
 }
 
-// certificateHosts are the names and addresses at which clients may reach a node: its own, those of exposed ports, the hosts that
-// it advertises, and the name and addresses of each node among those.
+// certificateHosts returns the names and addresses for a node's certificate: the node's own, the loopback ones for
+// exposed ports, and the hosts that it advertises. If an advertised host is another node, that node's name and all its
+// addresses are included.
 func certificateHosts(lab *topology.Lab, n *topology.Node) []string {
-	hosts := append(ownHosts(n), "localhost", "127.0.0.1", "::1")
+	hosts := append(nodeHosts(n), "localhost", "127.0.0.1", "::1")
 	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
-		more := []string{strings.ToLower(e.Host)}
-		if front := nodeAt(lab, e.Host); front != nil {
-			more = ownHosts(front)
+		candidates := []string{strings.ToLower(e.Host)}
+		if advertisedNode := findNodeByHost(lab, e.Host); advertisedNode != nil {
+			candidates = nodeHosts(advertisedNode)
 		}
-		for _, host := range more {
+		for _, host := range candidates {
 			if !serverconfig.Wildcard(host) && !slices.Contains(hosts, host) {
 				hosts = append(hosts, host)
 			}

@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func TestAdvertisedHostsAreInTheCertificateAndNodesAmongThemAreBootstrapServers(t *testing.T) {
+func TestAdvertisedHostsDetermineCertificateAndBootstrapServers(t *testing.T) {
 	t.Parallel()
-	lab := resolved(t, `nodes:
+	lab := parseLab(t, `nodes:
   broker1:
     kind: broker
     config: {advertised.listeners: "ssl://LB:443, SASL_SSL://kafka.example.com:9095, PLAINTEXT://[2001:db8::7]:9092"}
@@ -21,11 +21,11 @@ func TestAdvertisedHostsAreInTheCertificateAndNodesAmongThemAreBootstrapServers(
   other: {kind: exec, cmd: x, addresses: 192.0.2.30}
 `)
 	broker := &lab.Nodes[0]
-	ca, err := newAuthority("test", "ecdsa-p256")
+	ca, err := newCertAuthority("test", "ecdsa-p256")
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, err := ca.server(broker.Name, certificateHosts(lab, broker))
+	id, err := ca.issueServerCert(broker.Name, certificateHosts(lab, broker))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,14 +39,14 @@ func TestAdvertisedHostsAreInTheCertificateAndNodesAmongThemAreBootstrapServers(
 	}
 	var servers []string
 	for _, l := range broker.Listeners {
-		servers = append(servers, bootstrap(lab, broker, l))
+		servers = append(servers, bootstrapAddress(lab, broker, l))
 	}
 	if got, want := strings.Join(servers, " "), "broker1:9092 LB:443 broker1:9094 broker1:9095"; got != want {
 		t.Errorf("bootstrap servers = %s, want %s", got, want)
 	}
 }
 
-func TestAProgramStartsBesideItsLabFile(t *testing.T) {
+func TestExecNodeStartsInLabFileDirectory(t *testing.T) {
 	t.Parallel()
 	testenv.NeedRoot(t)
 	dir := t.TempDir()
@@ -54,18 +54,18 @@ func TestAProgramStartsBesideItsLabFile(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "run"), []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	file, err := topology.Parse(filepath.Join(dir, "lab.yaml"), []byte("name: "+labName()+"\nnodes: {web: {kind: exec, cmd: [sh, run, found]}}"))
+	file, err := topology.Parse(filepath.Join(dir, "lab.yaml"), []byte("name: "+uniqueLabName()+"\nnodes: {web: {kind: exec, cmd: [sh, run, found]}}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	lab, err := Up(bounded(t), file, Options{})
+	lab, err := Up(testContext(t), file, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer lower(t, lab)
+	defer takeDown(t, lab)
 	var log []byte
 	testenv.Eventually(t, "the node's output", func() bool {
-		log, _ = os.ReadFile(web(t, lab).LogPath())
+		log, _ = os.ReadFile(webNode(t, lab).LogPath())
 		return bytes.HasSuffix(log, []byte("\n"))
 	})
 	if want := "found " + lab.Folder() + " " + lab.Folder() + "/nodes/web\n"; string(log) != want {

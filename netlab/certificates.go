@@ -18,14 +18,16 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// The stores of [SeparateStores]. They are in the node's folder, where its process starts.
+// File names of the stores that [SeparateStores] configures. They are relative to the node's directory, which is the
+// working directory of its process.
 const keystoreFile, truststoreFile = "keystore.pem", "truststore.pem"
 
-// SeparateStores gives a broker's TLS listeners the stores that [Lab.ChangeTLS] replaces, and returns those listeners. Inter-broker
-// and controller listeners, and connections to an engine, keep the first certificate and CA. Call it before [Up].
+// SeparateStores configures a broker's TLS listeners with their own key store and trust store, which [Lab.ChangeTLS]
+// can replace, and returns those listeners. Inter-broker and controller listeners, and connections to an engine, keep
+// the original certificate and CA. Call it before [Up].
 func SeparateStores(n *topology.Node) []topology.Listener {
-	inter := cmp.Or(n.Config["inter.broker.listener.name"], n.Config["security.inter.broker.protocol"])
-	listeners := slices.DeleteFunc(allListeners(n), func(l topology.Listener) bool { return !encrypted(l.Protocol) || strings.EqualFold(l.Name, inter) })
+	interBroker := cmp.Or(n.Config["inter.broker.listener.name"], n.Config["security.inter.broker.protocol"])
+	listeners := slices.DeleteFunc(allListeners(n), func(l topology.Listener) bool { return !usesTLS(l.Protocol) || strings.EqualFold(l.Name, interBroker) })
 	for _, l := range listeners {
 		n.Config[serverconfig.Prefix(l.Name)+"ssl.keystore.location"] = keystoreFile
 		n.Config[serverconfig.Prefix(l.Name)+"ssl.truststore.location"] = truststoreFile
@@ -33,108 +35,118 @@ func SeparateStores(n *topology.Node) []topology.Listener {
 	return listeners
 }
 
-// TLSChange is a new certificate, or else the CAs that a broker or a group of clients accepts. A CA is created when it is first named.
+// TLSChange describes a change for [Lab.ChangeTLS]. If Trust is not empty, it maps the name of a broker or client group
+// to the names of the CAs that it should accept. Otherwise Certificate describes a new certificate. A CA is created the
+// first time that its name is used.
 type TLSChange struct {
 	Certificate topology.Certificate `json:"certificate,omitzero"`
 	Trust       map[string][]string  `json:"trust,omitempty"`
 }
 
-// ChangeTLS replaces stores atomically. A running broker then needs [Node.ReloadConfigs]. X.509 times are whole seconds, so with
-// ValidFor the call waits for up to a second, and installs the certificate when exactly that time is left.
-func (l *Lab) ChangeTLS(ctx context.Context, c TLSChange) error {
-	_, err := l.home.call(ctx, request{Op: opTLS, TLS: c}, nil)
+// ChangeTLS applies a change by replacing key stores or trust stores atomically. A running broker loads them once the
+// configs from [Node.ReloadConfigs] are applied. X.509 times are whole seconds, so with ValidFor the call waits for up
+// to a second, and installs the certificate when exactly ValidFor is left until its expiry.
+func (l *Lab) ChangeTLS(ctx context.Context, change TLSChange) error {
+	_, err := l.dir.call(ctx, controlRequest{Op: opTLS, TLS: change}, nil)
 	return err
 }
 
-// TrustFile is the PEM file with the CAs that a group of clients accepts: [Lab.CAFile], until [Lab.ChangeTLS] has set others.
+// TrustFile returns the path of the PEM file with the CAs that a client group accepts. It is [Lab.CAFile] until
+// [Lab.ChangeTLS] has set other CAs for the group.
 func (l *Lab) TrustFile(group string) string {
-	if _, err := os.Stat(l.home.groupTrust(group)); err != nil {
+	if _, err := os.Stat(l.dir.groupTrustPath(group)); err != nil {
 		return l.CAFile()
 	}
-	return l.home.groupTrust(group)
+	return l.dir.groupTrustPath(group)
 }
 
-func (h home) groupTrust(group string) string { return h.path("tls", "trust-"+group+".pem") }
+func (dir labDir) groupTrustPath(group string) string { return dir.path("tls", "trust-"+group+".pem") }
 
-// ReloadConfigs returns dynamic configs that make a broker load the stores of [SeparateStores] again, by new symbolic links. Kafka
-// also reloads a location that is set again, but does not tell when. It describes a new value once all network threads have loaded it.
+// ReloadConfigs returns dynamic configs that make a broker reload the stores of [SeparateStores]. It creates a new
+// symbolic link to each store and uses that as the location. Kafka also reloads a location that is set to the same
+// value again, but gives no sign when it has finished. A new value appears in DescribeConfigs once all network threads
+// have loaded it.
 func (n *Node) ReloadConfigs() (configs []topology.ConfigChange, err error) {
 	for key, store := range n.Config {
 		if store == keystoreFile || store == truststoreFile {
-			link := n.lab.home.path("nodes", n.Name, rand.Text()[:8]+"-"+store)
+			link := n.lab.dir.path("nodes", n.Name, rand.Text()[:8]+"-"+store)
 			configs, err = append(configs, topology.ConfigChange{Node: n.Name, Key: key, Value: link}), errors.Join(err, os.Symlink(store, link))
 		}
 	}
 	return configs, err
 }
 
-// authorities are the CAs of a lab. Their keys exist only in the memory of its owner. Safe for concurrent use.
-type authorities struct {
-	home   home
-	lab    *topology.Lab
-	mu     sync.Mutex // guards the map and the CAs in it
-	byName map[string]*authority
+// certManager holds the CAs of a lab, and replaces certificates and trust stores while the lab runs. The CAs' keys
+// exist only in the memory of the owner process. It is safe for concurrent use.
+type certManager struct {
+	dir       labDir
+	lab       *topology.Lab
+	mu        sync.Mutex // guards the map and the CAs in it
+	casByName map[string]*certAuthority
 }
 
-func (a *authorities) change(ctx context.Context, c *TLSChange) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(c.Trust) == 0 {
-		return a.reissue(ctx, &c.Certificate)
+// applyChange writes the trust stores that change lists or, if it lists none, issues its certificate.
+func (m *certManager) applyChange(ctx context.Context, change *TLSChange) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(change.Trust) == 0 {
+		return m.reissue(ctx, &change.Certificate)
 	}
-	for holder, names := range c.Trust {
-		var text []byte
-		for _, name := range names {
-			ca, err := a.named(name)
+	for nodeOrGroup, caNames := range change.Trust {
+		var bundle []byte
+		for _, name := range caNames {
+			ca, err := m.getOrCreateCA(name)
 			if err != nil {
 				return err
 			}
-			text = append(text, certPEM(ca.cert.Raw)...)
+			bundle = append(bundle, encodeCertPEM(ca.cert.Raw)...)
 		}
-		path := a.home.groupTrust(holder)
-		if a.lab.NodeNamed(holder) != nil {
-			path = a.home.path("nodes", holder, truststoreFile)
+		path := m.dir.groupTrustPath(nodeOrGroup)
+		if m.lab.NodeNamed(nodeOrGroup) != nil {
+			path = m.dir.path("nodes", nodeOrGroup, truststoreFile)
 		}
-		if err := outfile.Replace(path, text, 0o600); err != nil {
+		if err := outfile.Replace(path, bundle, 0o600); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (a *authorities) named(name string) (_ *authority, err error) {
-	if a.byName[name] == nil {
-		a.byName[name], err = newAuthority(fmt.Sprintf("CA %s of lab %s", name, a.lab.Name), a.byName[topology.FirstCA].keyType)
+// getOrCreateCA returns the CA with this name. A new one gets the key type of the lab's first CA. The caller holds mu.
+func (m *certManager) getOrCreateCA(name string) (_ *certAuthority, err error) {
+	if m.casByName[name] == nil {
+		m.casByName[name], err = newCertAuthority(fmt.Sprintf("CA %s of lab %s", name, m.lab.Name), m.casByName[topology.FirstCA].keyType)
 	}
-	return a.byName[name], err
+	return m.casByName[name], err
 }
 
-func (a *authorities) reissue(ctx context.Context, c *topology.Certificate) error {
-	ca, err := a.named(cmp.Or(c.CA, topology.FirstCA))
+// reissue issues a new certificate for a user or a node, and replaces its key stores. The caller holds mu.
+func (m *certManager) reissue(ctx context.Context, cert *topology.Certificate) error {
+	ca, err := m.getOrCreateCA(cmp.Or(cert.CA, topology.FirstCA))
 	if err != nil {
 		return err
 	}
-	ca.validFor = c.ValidFor
+	ca.validFor = cert.ValidFor
 	var id *identity
-	path := a.home.path("tls", userPEM(c.User))
-	if n := a.lab.NodeNamed(c.Node); n != nil {
-		path = a.home.path("nodes", n.Name, keystoreFile)
-		id, err = ca.server(n.Name, certificateHosts(a.lab, n))
-	} else if i := slices.IndexFunc(a.lab.Users, func(u topology.User) bool { return u.Name == c.User }); i >= 0 {
-		id, err = ca.client(&a.lab.Users[i])
+	path := m.dir.path("tls", userPEMName(cert.User))
+	if n := m.lab.NodeNamed(cert.Node); n != nil {
+		path = m.dir.path("nodes", n.Name, keystoreFile)
+		id, err = ca.issueServerCert(n.Name, certificateHosts(m.lab, n))
+	} else if i := slices.IndexFunc(m.lab.Users, func(u topology.User) bool { return u.Name == cert.User }); i >= 0 {
+		id, err = ca.issueClientCert(&m.lab.Users[i])
 	} else {
-		err = fmt.Errorf("lab %s has no user or node %q", a.lab.Name, c.User+c.Node)
+		err = fmt.Errorf("lab %s has no user or node %q", m.lab.Name, cert.User+cert.Node)
 	}
 	if err != nil {
 		return err
 	}
-	pem, errPEM := id.pem()
-	pkcs12, errPKCS12 := id.pkcs12()
-	if err = errors.Join(errPEM, errPKCS12); err == nil && c.ValidFor > 0 {
-		err = wait.Sleep(ctx, time.Until(id.cert.NotAfter)-c.ValidFor)
+	pem, errPEM := id.encodePEM()
+	pkcs12, errPKCS12 := id.encodePKCS12()
+	if err = errors.Join(errPEM, errPKCS12); err == nil && cert.ValidFor > 0 {
+		err = wait.Sleep(ctx, time.Until(id.cert.NotAfter)-cert.ValidFor)
 	}
-	if err == nil && c.Node == "" {
-		err = outfile.Replace(a.home.path("tls", userPKCS12(c.User)), pkcs12, 0o600)
+	if err == nil && cert.Node == "" {
+		err = outfile.Replace(m.dir.path("tls", userPKCS12Name(cert.User)), pkcs12, 0o600)
 	}
 	if err != nil {
 		return err

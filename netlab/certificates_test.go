@@ -16,25 +16,25 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func labAuthorities(t *testing.T) (*authorities, func(TLSChange)) {
+func newTestCertManager(t *testing.T) (*certManager, func(TLSChange)) {
 	t.Helper()
 	lab, err := topology.Parse("lab.yaml", []byte("name: x\nnodes: {b: {kind: broker}}\nusers: {alice: {dn: 'CN=alice,OU=shop'}}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, err := home(t.TempDir()).material(lab)
+	manager, err := labDir(t.TempDir()).writeLabFiles(lab)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return a, func(c TLSChange) {
+	return manager, func(c TLSChange) {
 		t.Helper()
-		if failed := a.change(t.Context(), &c); failed != nil {
-			t.Fatal(failed)
+		if changeErr := manager.applyChange(t.Context(), &c); changeErr != nil {
+			t.Fatal(changeErr)
 		}
 	}
 }
 
-func contentOf(t *testing.T, path string) []byte {
+func fileContent(t *testing.T, path string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -43,53 +43,53 @@ func contentOf(t *testing.T, path string) []byte {
 	return text
 }
 
-func TestANewCertificateKeepsItsNamesAndNeedsTrustInItsCA(t *testing.T) {
+func TestReissuedCertificateKeepsItsNamesAndIsSignedByNewCA(t *testing.T) {
 	t.Parallel()
-	a, change := labAuthorities(t)
+	a, change := newTestCertManager(t)
 	change(TLSChange{Trust: map[string][]string{"apps": {"new"}}})
 	for path, c := range map[string]topology.Certificate{
-		a.home.path("tls", userPEM("alice")):    {User: "alice", CA: "new"},
-		a.home.path("nodes", "b", keystoreFile): {Node: "b", CA: "new"},
+		a.dir.path("tls", userPEMName("alice")): {User: "alice", CA: "new"},
+		a.dir.path("nodes", "b", keystoreFile):  {Node: "b", CA: "new"},
 	} {
-		was := pair(t, path).Leaf
+		was := loadKeyPair(t, path).Leaf
 		change(TLSChange{Certificate: c})
-		is := pair(t, path).Leaf
+		is := loadKeyPair(t, path).Leaf
 		if !bytes.Equal(is.RawSubject, was.RawSubject) || !slices.Equal(is.DNSNames, was.DNSNames) || len(is.IPAddresses) != len(was.IPAddresses) {
 			t.Errorf("%+v = %s %v %v, want %s %v %v", c, is.Subject, is.DNSNames, is.IPAddresses, was.Subject, was.DNSNames, was.IPAddresses)
 		}
-		for file, want := range map[string]bool{a.home.groupTrust("apps"): true, a.home.path("tls", "ca.pem"): false} {
+		for file, want := range map[string]bool{a.dir.groupTrustPath("apps"): true, a.dir.path("tls", "ca.pem"): false} {
 			roots := x509.NewCertPool()
-			roots.AppendCertsFromPEM(contentOf(t, file))
+			roots.AppendCertsFromPEM(fileContent(t, file))
 			if _, err := is.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); (err == nil) != want {
 				t.Errorf("verify %+v with %s = %v, want success: %v", c, file, err, want)
 			}
 		}
 	}
-	if issuer := pair(t, a.home.path("tls", nodePEM("b"))).Leaf.Issuer.CommonName; issuer != "CA of lab x" {
+	if issuer := loadKeyPair(t, a.dir.path("tls", nodePEMName("b"))).Leaf.Issuer.CommonName; issuer != "CA of lab x" {
 		t.Errorf("issuer of the inter-broker certificate = %s, want the first CA", issuer)
 	}
-	_, stored, _, err := pkcs12.DecodeChain(contentOf(t, a.home.path("tls", userPKCS12("alice"))), storePassword)
-	if err != nil || !stored.Equal(pair(t, a.home.path("tls", userPEM("alice"))).Leaf) {
+	_, stored, _, err := pkcs12.DecodeChain(fileContent(t, a.dir.path("tls", userPKCS12Name("alice"))), storePassword)
+	if err != nil || !stored.Equal(loadKeyPair(t, a.dir.path("tls", userPEMName("alice"))).Leaf) {
 		t.Errorf("the PKCS12 store does not have the new certificate: %v", err)
 	}
 }
 
 func TestACertificateExpiresNoLaterThanValidForAfterItsInstallation(t *testing.T) {
 	t.Parallel()
-	a, change := labAuthorities(t)
+	a, change := newTestCertManager(t)
 	const validFor = 2500 * time.Millisecond
 	earliest := time.Now().Add(validFor)
 	change(TLSChange{Certificate: topology.Certificate{User: "alice", ValidFor: validFor}})
 	latest := time.Now().Add(validFor)
-	if end := pair(t, a.home.path("tls", userPEM("alice"))).Leaf.NotAfter; end.Before(earliest) || end.After(latest) {
+	if end := loadKeyPair(t, a.dir.path("tls", userPEMName("alice"))).Leaf.NotAfter; end.Before(earliest) || end.After(latest) {
 		t.Errorf("NotAfter = %v, want %v to %v", end, earliest, latest)
 	}
 }
 
 func TestAReplacedStoreKeepsItsOwnerAndMode(t *testing.T) {
 	t.Parallel()
-	a, change := labAuthorities(t)
-	path := a.home.path("tls", userPEM("alice"))
+	a, change := newTestCertManager(t)
+	path := a.dir.path("tls", userPEMName("alice"))
 	if err := os.Chown(path, 1234, 1234); err != nil {
 		t.Skipf("needs root: %v", err)
 	}
@@ -102,16 +102,16 @@ func TestAReplacedStoreKeepsItsOwnerAndMode(t *testing.T) {
 
 func TestNoFileOfALabHasTheKeyOfACA(t *testing.T) {
 	t.Parallel()
-	a, change := labAuthorities(t)
+	a, change := newTestCertManager(t)
 	change(TLSChange{Certificate: topology.Certificate{Node: "b", CA: "new"}})
 	change(TLSChange{Trust: map[string][]string{"b": {"lab", "new"}, "apps": {"new"}}})
 	keys := 0
-	err := filepath.WalkDir(string(a.home), func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !bytes.Contains(contentOf(t, path), []byte("PRIVATE KEY")) {
+	err := filepath.WalkDir(string(a.dir), func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || !bytes.Contains(fileContent(t, path), []byte("PRIVATE KEY")) {
 			return err
 		}
 		keys++
-		if pair(t, path).Leaf.IsCA {
+		if loadKeyPair(t, path).Leaf.IsCA {
 			t.Errorf("%s has the key of a CA", path)
 		}
 		return nil

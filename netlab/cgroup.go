@@ -21,10 +21,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
-// cgroup is a folder of the unified hierarchy, or one below [emulatedRoot].
+// cgroup is the path of a directory in the cgroup v2 hierarchy or, in a rootless lab, of a plain directory below
+// [emulatedRoot].
 type cgroup string
 
-// cgroupRoot finds where cgroup v2 is mounted; hybrid machines have it beside v1. It prefers a mount of the whole hierarchy.
+// cgroupRoot returns the mount point of cgroup v2, which hybrid machines have in addition to v1. It prefers a mount of
+// the whole hierarchy to one of a subtree. In a rootless lab it returns [emulatedRoot].
 func cgroupRoot() (string, error) {
 	if rootless.Inside() {
 		return emulatedRoot, nil
@@ -33,31 +35,32 @@ func cgroupRoot() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find cgroup v2: %w", err)
 	}
-	mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool { // covered by a later mount
-		_, hidden := os.Stat(filepath.Join(m.Mountpoint, "cgroup.controllers"))
-		return hidden != nil
+	mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool { // Skip mounts that a later mount covers.
+		_, statErr := os.Stat(filepath.Join(m.Mountpoint, "cgroup.controllers"))
+		return statErr != nil
 	})
 	if len(mounts) == 0 {
 		return "", errors.New("cgroup v2 is not mounted, and a lab needs it to stop its processes: run mount -t cgroup2 none /sys/fs/cgroup")
 	}
-	whole := slices.IndexFunc(mounts, func(m *mountinfo.Info) bool { return m.Root == "/" })
-	return mounts[max(whole, 0)].Mountpoint, nil
+	fullMount := slices.IndexFunc(mounts, func(m *mountinfo.Info) bool { return m.Root == "/" })
+	return mounts[max(fullMount, 0)].Mountpoint, nil
 }
 
-// node is the cgroup of one node; names of nodes cannot begin with a dot, so the lab's own have one.
-func (c cgroup) node(name string) cgroup { return cgroup(filepath.Join(string(c), name)) }
+// child returns the cgroup with this name directly below c. It does not create it.
+func (c cgroup) child(name string) cgroup { return cgroup(filepath.Join(string(c), name)) }
 
-// The cgroups of a lab that are no node's.
+// Names of the cgroups in a lab that do not belong to a node. They begin with a dot, which a node's name cannot.
 const (
 	ownerCgroup = ".owner"
-	execCgroup  = ".exec" // programs of lab exec
+	execCgroup  = ".exec" // for programs started by lab exec
 )
 
-// make creates the cgroup and the ones above it.
-func (c cgroup) make() error {
+// createAll creates the cgroup and any missing parents.
+func (c cgroup) createAll() error {
 	err := fs.ErrNotExist
-	for try := 0; try < 100 && errors.Is(err, fs.ErrNotExist); try++ { // another lab that ends may remove the ones above
-		err = os.MkdirAll(string(c), 0o755) //nolint:gosec // cgroups are for everybody to see
+	// Retry, because another lab that is going down may remove the shared parent.
+	for try := 0; try < 100 && errors.Is(err, fs.ErrNotExist); try++ {
+		err = os.MkdirAll(string(c), 0o755) //nolint:gosec // cgroups are world-readable
 	}
 	if err != nil {
 		return fmt.Errorf("create cgroup: %w", err)
@@ -70,16 +73,17 @@ func (c cgroup) exists() bool {
 	return err == nil
 }
 
-// makeIn creates the cgroup, but not the ones above it: those of a lab that is going down stay away.
-func (c cgroup) makeIn() error {
-	if err := os.Mkdir(string(c), 0o755); err != nil && !errors.Is(err, fs.ErrExist) { //nolint:gosec // as in make
+// create creates the cgroup if it does not exist. It does not create parents, so that it cannot re-create the cgroup of
+// a lab that is going down.
+func (c cgroup) create() error {
+	if err := os.Mkdir(string(c), 0o755); err != nil && !errors.Is(err, fs.ErrExist) { //nolint:gosec // as in createAll
 		return fmt.Errorf("create cgroup: %w", err)
 	}
 	return nil
 }
 
-// makeUnique creates a cgroup below c, with a new name that has this prefix.
-func (c cgroup) makeUnique(prefix string) (cgroup, error) {
+// createUnique creates a cgroup below c whose name is prefix followed by a random string.
+func (c cgroup) createUnique(prefix string) (cgroup, error) {
 	dir, err := os.MkdirTemp(string(c), prefix)
 	if err != nil {
 		return "", fmt.Errorf("create cgroup: %w", err)
@@ -94,9 +98,9 @@ func (c cgroup) destroy(ctx context.Context) error {
 	return errors.Join(c.kill(ctx), c.remove(ctx))
 }
 
-// start starts a program in the cgroup. For an emulated one, the calling thread must have private mounts.
+// start starts cmd in the cgroup. If the cgroup is emulated, the calling thread must have private mounts.
 func (c cgroup) start(cmd *exec.Cmd) error {
-	if c.emulated() {
+	if c.isEmulated() {
 		if err := c.markThread(); err != nil {
 			return err
 		}
@@ -106,7 +110,7 @@ func (c cgroup) start(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	defer dir.Close() //nolint:errcheck // only needed for the start
+	defer dir.Close() //nolint:errcheck // only needed to start the process
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
@@ -115,30 +119,32 @@ func (c cgroup) start(cmd *exec.Cmd) error {
 	return cmd.Start()
 }
 
-// startOwner is start for a lab's owner, which shares the caller's mounts.
+// startOwner starts a lab's owner process in the cgroup. The owner shares the caller's mounts, so in an emulated cgroup
+// its working directory marks it as a member.
 func (c cgroup) startOwner(cmd *exec.Cmd) error {
-	if c.emulated() {
+	if c.isEmulated() {
 		cmd.Dir = string(c)
 		return cmd.Start()
 	}
 	return c.start(cmd)
 }
 
-// leave moves the calling owner out of the cgroup of its lab.
+// leave moves the calling process, which is a lab's owner, out of the lab's cgroup c.
 func (c cgroup) leave() error {
-	if c.emulated() {
+	if c.isEmulated() {
 		return os.Chdir("/")
 	}
 	labs := filepath.Dir(string(c))
 	if cgroup(filepath.Dir(labs)).join() == nil {
 		return nil
 	}
-	return cgroup(labs).join() // the root cgroup of a container may refuse processes
+	return cgroup(labs).join() // fallback: the root cgroup of a container may refuse processes
 }
 
-// join moves the calling process into the cgroup. An emulated one takes only the calling thread, which must have private mounts.
+// join moves the calling process into the cgroup. If the cgroup is emulated, it moves only the calling thread, which
+// must have private mounts.
 func (c cgroup) join() error {
-	if c.emulated() {
+	if c.isEmulated() {
 		return c.markThread()
 	}
 	if err := os.WriteFile(filepath.Join(string(c), "cgroup.procs"), []byte("0"), 0); err != nil {
@@ -147,38 +153,39 @@ func (c cgroup) join() error {
 	return nil
 }
 
-// all lists the cgroup and those below it, the deepest first.
-func (c cgroup) all() ([]cgroup, error) {
-	var all []cgroup
+// subtree returns the cgroup and all cgroups below it, children before their parents.
+func (c cgroup) subtree() ([]cgroup, error) {
+	var groups []cgroup
 	err := filepath.WalkDir(string(c), func(path string, d fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		if err == nil && d.IsDir() {
-			all = append([]cgroup{cgroup(path)}, all...)
+			groups = append([]cgroup{cgroup(path)}, groups...)
 		}
 		return err
 	})
-	return all, err
+	return groups, err
 }
 
-// outsidePID is what a cgroup lists for a process outside the reader's PID namespace. To kill(2), it means the caller's process group.
+// outsidePID is the PID that cgroup.procs shows for a process outside the reader's PID namespace. It must not be passed
+// to kill(2), which takes it to mean the caller's process group.
 const outsidePID = 0
 
-// pids lists the processes in the cgroup and below it.
+// pids returns the IDs of the processes in the cgroup and in those below it.
 func (c cgroup) pids() ([]int, error) {
-	all, err := c.all()
+	groups, err := c.subtree()
 	if err != nil {
 		return nil, err
 	}
 	var pids []int
-	for _, one := range all {
-		text, err := os.ReadFile(filepath.Join(string(one), "cgroup.procs"))
+	for _, group := range groups {
+		text, err := os.ReadFile(filepath.Join(string(group), "cgroup.procs"))
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) {
-			continue // removed meanwhile
+			continue // the cgroup has just been removed
 		}
 		if errors.Is(err, unix.EOPNOTSUPP) {
-			continue // a threaded cgroup: the one above it lists its processes
+			continue // a threaded cgroup, whose processes are listed by a cgroup above it
 		}
 		if err != nil {
 			return nil, err
@@ -192,29 +199,29 @@ func (c cgroup) pids() ([]int, error) {
 	return pids, nil
 }
 
-// kill ends every process in the cgroup and below it, and returns when none is left. A cgroup that does not exist
-// has none.
+// kill kills every process in the cgroup and below it, and waits until none is left. It returns nil if the cgroup does
+// not exist.
 func (c cgroup) kill(ctx context.Context) error {
 	if !c.exists() {
 		return nil
 	}
-	if c.emulated() {
+	if c.isEmulated() {
 		return c.killMembers(ctx)
 	}
 	err := os.WriteFile(filepath.Join(string(c), "cgroup.kill"), []byte("1"), 0)
-	oneByOne := errors.Is(err, fs.ErrNotExist) // before Linux 5.14
-	if err != nil && !oneByOne {
+	noKillFile := errors.Is(err, fs.ErrNotExist) // cgroup.kill was added in Linux 5.14
+	if err != nil && !noKillFile {
 		return fmt.Errorf("kill the processes of %s: %w", c, err)
 	}
-	return until(ctx, func() (bool, error) {
+	return pollUntil(ctx, func() (bool, error) {
 		pids, err := c.pids()
-		if oneByOne {
+		if noKillFile {
 			for _, pid := range pids {
 				if pid == outsidePID {
 					return false, fmt.Errorf("kill the processes of %s: they run in another container", c)
 				}
-				if killed := unix.Kill(pid, unix.SIGKILL); killed != nil && !errors.Is(killed, unix.ESRCH) {
-					return false, fmt.Errorf("kill process %d: %w", pid, killed)
+				if killErr := unix.Kill(pid, unix.SIGKILL); killErr != nil && !errors.Is(killErr, unix.ESRCH) {
+					return false, fmt.Errorf("kill process %d: %w", pid, killErr)
 				}
 			}
 		}
@@ -222,17 +229,17 @@ func (c cgroup) kill(ctx context.Context) error {
 	})
 }
 
-// remove deletes the cgroup and those below it, which must have no processes.
+// remove deletes the cgroup and those below it. Their processes must have been killed.
 func (c cgroup) remove(ctx context.Context) error {
-	return until(ctx, func() (bool, error) {
-		all, err := c.all()
+	return pollUntil(ctx, func() (bool, error) {
+		groups, err := c.subtree()
 		if err != nil {
 			return false, err
 		}
-		for _, one := range all {
-			err := os.Remove(string(one))
+		for _, group := range groups {
+			err := os.Remove(string(group))
 			if errors.Is(err, unix.EBUSY) {
-				return false, nil // its last process is still on its way out
+				return false, nil // its last process is still exiting
 			}
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return false, fmt.Errorf("remove cgroup: %w", err)
@@ -242,15 +249,16 @@ func (c cgroup) remove(ctx context.Context) error {
 	})
 }
 
-// until asks done again and again, ever more slowly, until it says yes or fails or ctx ends.
-func until(ctx context.Context, done func() (bool, error)) error {
+// pollUntil calls done until it returns true or an error, or ctx ends. The pause between calls grows from 1 ms to 50
+// ms.
+func pollUntil(ctx context.Context, done func() (bool, error)) error {
 	return wait.Until(ctx, time.Millisecond, 50*time.Millisecond, done)
 }
 
-// freeze returns once all processes of the cgroup are frozen, or thawed.
-func (c cgroup) freeze(ctx context.Context, frozen bool) error {
-	if c.emulated() {
-		return c.freezeMembers(ctx, frozen)
+// setFrozen freezes or thaws all processes of the cgroup, and waits until that has taken effect.
+func (c cgroup) setFrozen(ctx context.Context, frozen bool) error {
+	if c.isEmulated() {
+		return c.setMembersFrozen(ctx, frozen)
 	}
 	value := "0"
 	if frozen {
@@ -259,7 +267,7 @@ func (c cgroup) freeze(ctx context.Context, frozen bool) error {
 	if err := os.WriteFile(filepath.Join(string(c), "cgroup.freeze"), []byte(value), 0); err != nil {
 		return err
 	}
-	return until(ctx, func() (bool, error) {
+	return pollUntil(ctx, func() (bool, error) {
 		events, err := os.ReadFile(filepath.Join(string(c), "cgroup.events"))
 		return strings.Contains(string(events), "frozen "+value), err
 	})

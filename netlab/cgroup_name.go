@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// idSeparator is between a lab's name and the ID in the name of its cgroup. No lab has it in its name.
+// idSeparator separates the lab's name from the random ID in the name of its cgroup. A lab's name cannot contain it.
 const idSeparator = "."
 
-// labsCgroup is the cgroup that contains those of all labs.
+// labsCgroup returns the parent of the cgroups of all labs.
 func (o Options) labsCgroup() (cgroup, error) {
 	root, err := cgroupRoot()
 	if err != nil {
@@ -21,16 +21,17 @@ func (o Options) labsCgroup() (cgroup, error) {
 	return cgroup(filepath.Join(root, filepath.Base(cmp.Or(o.Root, defaultRoot)))), nil
 }
 
-// newCgroup names the cgroup of a lab that is about to be built. The lab's name is unique only below [Options.Root], and containers
-// with roots of their own can share a cgroup tree. The ID is random because a journal can outlive any number that the kernel assigns.
-func (o Options) newCgroup(name string) (cgroup, error) {
+// newCgroupPath returns the path for the cgroup of a new lab: the lab's name followed by an ID. The name alone is
+// unique only below [Options.Root], and containers with separate roots can share a cgroup tree. The ID is random
+// because a journal can outlive any number that the kernel assigns.
+func (o Options) newCgroupPath(name string) (cgroup, error) {
 	const idLength = 12
 	labs, err := o.labsCgroup()
 	if err != nil {
 		return "", err
 	}
 	id := strings.ToLower(rand.Text()[:idLength])
-	return labs.node(name + idSeparator + id), nil
+	return labs.child(name + idSeparator + id), nil
 }
 
 // cgroupsNamed returns the cgroups of all labs with this name, in any container.
@@ -40,30 +41,33 @@ func (o Options) cgroupsNamed(name string) ([]cgroup, error) {
 		return nil, err
 	}
 	entries, err := os.ReadDir(string(labs))
-	if err != nil && labs.exists() { // the last lab removes it
+	if err != nil && labs.exists() { // The directory may be gone by now: it is removed with the last lab.
 		return nil, err
 	}
 	var groups []cgroup
 	for _, e := range entries {
 		if lab, _, _ := strings.Cut(e.Name(), idSeparator); e.IsDir() && lab == name {
-			groups = append(groups, labs.node(e.Name()))
+			groups = append(groups, labs.child(e.Name()))
 		}
 	}
 	return groups, nil
 }
 
-// hasID reports whether the cgroup of a lab was named by [Options.newCgroup]. Releases up to 0.3.0 used the lab's name alone.
+// hasID reports whether the name of a lab's cgroup has the ID that [Options.newCgroupPath] adds. Releases up to 0.3.0
+// used the lab's name alone.
 func (c cgroup) hasID() bool { return strings.Contains(filepath.Base(string(c)), idSeparator) }
 
-// hasProcess reports whether a process is below the cgroup of a lab, wherever the hierarchy is mounted.
+// hasProcess reports whether a process is in a cgroup below the lab's cgroup c. The result does not depend on where the
+// hierarchy is mounted.
 func (c cgroup) hasProcess(pid int) bool {
-	if c.emulated() {
+	if c.isEmulated() {
 		return c.hasMember(pid)
 	}
-	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // none, if it has ended
+	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // empty if the process has exited
 	labs, lab := filepath.Split(string(c))
 	return strings.Contains(string(groups), "/"+filepath.Base(labs)+"/"+lab+"/")
 }
 
-// HasProcess reports whether the process with this ID is the lab's owner, or runs in one of its nodes or by [Lab.Exec].
+// HasProcess reports whether the process with this ID belongs to the lab: it is the owner, runs in a node, or was
+// started by [Lab.Exec].
 func (l *Lab) HasProcess(pid int) bool { return l.state.Cgroup.hasProcess(pid) }

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestALabHasOnlyItsOwnProcesses(t *testing.T) {
+func TestHasProcessMatchesOnlyTheLabsProcesses(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode, Options{})
-	status, err := lab.Inspect(bounded(t))
+	lab := startLab(t, echoNode, Options{})
+	status, err := lab.Inspect(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -18,7 +18,7 @@ func TestALabHasOnlyItsOwnProcesses(t *testing.T) {
 			t.Errorf("HasProcess(%d) = %v, want %v", pid, got, want)
 		}
 	}
-	namesake, err := Options{}.newCgroup(lab.Name())
+	namesake, err := Options{}.newCgroupPath(lab.Name())
 	if err != nil || namesake.hasProcess(node) {
 		t.Errorf("another lab of the same name has the node's process, or %v", err)
 	}

@@ -14,15 +14,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
-// An ordinary user may have no cgroup to write to, so a rootless lab emulates its cgroups with plain directories below emulatedRoot.
-// A program has its directory mounted at membershipMount. All its descendants inherit that, whatever their parent, session and
-// environment. The owner has no mounts of its own, and has its directory as the working directory instead.
+// An ordinary user may have no writable cgroup, so a rootless lab emulates cgroups with plain directories below
+// emulatedRoot. A process is a member of the directory that is mounted at membershipMount in its mount namespace. Its
+// descendants inherit that mount, even if they change their parent, session or environment. The owner process has no
+// private mounts, so it is marked by having the directory as its working directory.
 const (
 	emulatedRoot    = rootless.Dir + "/groups"
 	membershipMount = rootless.Dir + "/member"
 )
 
-func (c cgroup) emulated() bool { return strings.HasPrefix(string(c), emulatedRoot) }
+func (c cgroup) isEmulated() bool { return strings.HasPrefix(string(c), emulatedRoot) }
 
 // markThread makes the programs that the calling thread starts members of an emulated cgroup. The thread must have private mounts.
 func (c cgroup) markThread() error {
@@ -37,11 +38,11 @@ func (c cgroup) markThread() error {
 
 // hasMember reports whether a process is in an emulated cgroup or below it.
 func (c cgroup) hasMember(pid int) bool {
-	groups, _ := c.all() // one that cannot be read has been removed
+	groups, _ := c.subtree() // a directory that cannot be read has been removed
 	for _, link := range []string{"root" + membershipMount, "cwd"} {
 		mark, err := os.Stat(fmt.Sprintf("/proc/%d/%s", pid, link))
 		if err != nil {
-			continue // it has exited
+			continue // the process has exited, or has no such mount
 		}
 		for _, group := range groups {
 			if dir, err := os.Stat(string(group)); err == nil && os.SameFile(dir, mark) {
@@ -52,14 +53,14 @@ func (c cgroup) hasMember(pid int) bool {
 	return false
 }
 
-// signalMembers sends a signal to the processes of an emulated cgroup, and returns them.
+// signalMembers sends a signal to the processes of an emulated cgroup, and returns their IDs.
 func (c cgroup) signalMembers(signal unix.Signal) ([]int, error) {
-	all, err := procfs.AllProcs()
+	processes, err := procfs.AllProcs()
 	if err != nil {
 		return nil, err
 	}
 	var pids []int
-	for _, p := range all {
+	for _, p := range processes {
 		if !c.hasMember(p.PID) {
 			continue
 		}
@@ -71,13 +72,15 @@ func (c cgroup) signalMembers(signal unix.Signal) ([]int, error) {
 	return pids, nil
 }
 
-// signalUntil signals the members until all their threads are in one of these states of proc(5), and no new member has appeared.
+// signalUntil signals the members of an emulated cgroup repeatedly, until all their threads are in one of the given
+// proc(5) states and no new member has appeared.
 func (c cgroup) signalUntil(ctx context.Context, signal unix.Signal, states ...string) error {
-	signalled := map[int]bool{} // an exiting process loses its mounts before it closes its sockets
-	return until(ctx, func() (bool, error) {
+	// Remember the members: an exiting process loses its mounts, and so its membership, before it closes its sockets.
+	signalled := map[int]bool{}
+	return pollUntil(ctx, func() (bool, error) {
 		done := true
 		for pid := range signalled {
-			done = done && threadsAreIn(pid, states)
+			done = done && allThreadsInStates(pid, states)
 		}
 		pids, err := c.signalMembers(signal)
 		for _, pid := range pids {
@@ -88,8 +91,8 @@ func (c cgroup) signalUntil(ctx context.Context, signal unix.Signal, states ...s
 	})
 }
 
-func threadsAreIn(pid int, states []string) bool {
-	threads, _ := procfs.AllThreads(pid) // none, if it has exited
+func allThreadsInStates(pid int, states []string) bool {
+	threads, _ := procfs.AllThreads(pid) // empty if the process has exited
 	for _, thread := range threads {
 		if stat, err := thread.Stat(); err == nil && !slices.Contains(states, stat.State) {
 			return false
@@ -103,14 +106,14 @@ const (
 	threadZombie  = "Z"
 	threadStopped = "T"
 	threadTraced  = "t"
-	threadBlocked = "D" // as in vfork(2) while the child is stopped; it stops before it runs again
+	threadBlocked = "D" // such as a parent in vfork(2) whose child is stopped; it stops before it runs again
 )
 
 func (c cgroup) killMembers(ctx context.Context) error {
 	return c.signalUntil(ctx, unix.SIGKILL, threadZombie)
 }
 
-func (c cgroup) freezeMembers(ctx context.Context, frozen bool) error {
+func (c cgroup) setMembersFrozen(ctx context.Context, frozen bool) error {
 	if frozen {
 		return c.signalUntil(ctx, unix.SIGSTOP, threadStopped, threadTraced, threadBlocked, threadZombie)
 	}

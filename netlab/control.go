@@ -14,19 +14,20 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// What is said over the owner's socket: one request a connection, then any number of replies, the last with Done.
-type request struct {
+// controlRequest is a request on the owner's Unix socket. A connection carries one request as JSON, and then any number
+// of [controlResponse] values. The last of them has Done set.
+type controlRequest struct {
 	Op   string `json:"op"`
 	Node string `json:"node,omitempty"`
-	// Kafka, for opRestart of a node of kind kafka: the release that is to run from now on.
+	// Kafka is the release that a node of kind kafka runs after opRestart. Nil keeps the current one.
 	Kafka *kafkahome.Home `json:"kafka,omitempty"`
-	// Config, for opRestart of a broker: the static configs to change.
+	// Config holds the static configs that opRestart changes on a broker.
 	Config map[string]string `json:"config,omitempty"`
 
-	// Addresses, for opMove: the node's new ones.
+	// Addresses are the node's new addresses, for opMove.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 
-	// For opLink: the subnet ("" for all that have a link), and what to change.
+	// Subnet, Link and Seed are for opLink. An empty Subnet selects all subnets that have a link.
 	Subnet string              `json:"subnet,omitempty"`
 	Link   topology.LinkChange `json:"link,omitzero"`
 	Seed   *int64              `json:"seed,omitempty"`
@@ -34,60 +35,62 @@ type request struct {
 	TLS TLSChange `json:"tls,omitzero"` // for opTLS
 }
 
-// Operations of the owner.
+// Values of [controlRequest.Op].
 const (
-	opStatus  = "status"  // replies once
-	opUp      = "up"      // starts nodes that do not run; replies with progress until all are ready
-	opStart   = "start"   // a node; replies when it is ready
-	opStop    = "stop"    // a node, gracefully
-	opKill    = "kill"    // a node
-	opRestart = "restart" // a node, gracefully; replies when it is ready
-	opPause   = "pause"   // a node
-	opResume  = "resume"  // a node
-	opMove    = "move"    // gives a node other addresses
-	opLink    = "link"    // changes links; replies with their status
+	opStatus  = "status"  // returns the lab's status without waiting for the build
+	opUp      = "up"      // reports the build's progress, then starts nodes that are not running and waits for all
+	opStart   = "start"   // starts a node and waits until it is ready
+	opStop    = "stop"    // stops a node with SIGTERM
+	opKill    = "kill"    // kills a node with SIGKILL
+	opRestart = "restart" // stops a node with SIGTERM, starts it and waits until it is ready
+	opPause   = "pause"   // freezes a node
+	opResume  = "resume"  // thaws a node
+	opMove    = "move"    // changes a node's addresses
+	opLink    = "link"    // changes links and returns their status
 	opTLS     = "tls"     // replaces key stores or trust stores
 )
 
-type reply struct {
+// controlResponse is either a progress message or, with Done set, the result of a [controlRequest].
+type controlResponse struct {
 	Progress string  `json:"progress,omitempty"`
 	Status   *Status `json:"status,omitempty"`
 	Error    string  `json:"error,omitempty"`
 	Done     bool    `json:"done,omitempty"`
 }
 
-// errNoOwner is the answer of nobody: the owner is not there, or ended in the middle.
+// errNoOwner means that the owner process could not be reached, or closed the connection before its final response.
 var errNoOwner = errors.New("the lab's owner process does not respond")
 
-// call asks the owner and passes its progress on.
-func (h home) call(ctx context.Context, r request, progress func(string)) (*Status, error) {
-	var d net.Dialer
-	c, err := d.DialContext(ctx, "unix", h.path("owner.sock"))
+// call sends a request to the lab's owner and returns the status from the final response. It passes progress messages
+// to progress, which may be nil.
+func (dir labDir) call(ctx context.Context, req controlRequest, progress func(string)) (*Status, error) {
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, "unix", dir.path("owner.sock"))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoOwner, err)
 	}
-	defer c.Close() //nolint:errcheck // everything was read, or nothing will be
-	stop := context.AfterFunc(ctx, func() { _ = c.SetDeadline(time.Unix(1, 0)) })
+	defer conn.Close() //nolint:errcheck // the response has been read, or is no longer wanted
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	if err := json.NewEncoder(c).Encode(r); err != nil {
+	if err := json.NewEncoder(conn).Encode(req); err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoOwner, err)
 	}
-	replies := json.NewDecoder(bufio.NewReader(c))
+	responses := json.NewDecoder(bufio.NewReader(conn))
 	for {
-		var one reply
-		if err := replies.Decode(&one); err != nil {
+		var resp controlResponse
+		if err := responses.Decode(&resp); err != nil {
 			if ctx.Err() != nil {
 				return nil, context.Cause(ctx)
 			}
 			return nil, fmt.Errorf("%w: %w", errNoOwner, err)
 		}
 		switch {
-		case one.Error != "":
-			return one.Status, errors.New(one.Error)
-		case one.Done:
-			return one.Status, nil
-		case one.Progress != "" && progress != nil:
-			progress(one.Progress)
+		case resp.Error != "":
+			return resp.Status, errors.New(resp.Error)
+		case resp.Done:
+			return resp.Status, nil
+		case resp.Progress != "" && progress != nil:
+			progress(resp.Progress)
 		}
 	}
 }

@@ -6,38 +6,40 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// kind says how nodes of one kind start.
-type kind interface {
-	// prepare writes what the node's program reads: once for the life of the lab, and again when another version of it is to
-	// run.
-	prepare(h home, s *state, n *topology.Node, kernel string) error
-	// command is the node's program.
-	command(h home, s *state, n *topology.Node) (program, error)
+// nodeKind configures and starts the nodes of one kind, such as broker or kafka.
+type nodeKind interface {
+	// prepare writes the files that the node's program reads. It is called when the lab is built, and again when a
+	// restart changes the node's static configs. kernelSocket is the path of the owner's socket for kernel counts, or
+	// "" if there is none.
+	prepare(dir labDir, s *labState, n *topology.Node, kernelSocket string) error
+	// command returns the program that the node runs.
+	command(dir labDir, s *labState, n *topology.Node) (program, error)
 }
 
-// program is what a node runs, and how to see that it serves.
+// program describes the command that a node runs, and how to detect that it is ready.
 type program struct {
 	args []string
 	env  []string // added to the owner's environment
-	dir  string   // where it starts; "": the node's folder
-	// before, unless nil, gives programs that run one after another before each start, in the node's network and cgroup. Each
-	// must end with 0.
-	before func() ([][]string, error)
-	// says is what the program prints once it serves. Without it a program serves once it listens on all its ports.
-	says string
+	dir  string   // the working directory; "" for the node's directory
+	// setupCommands, if not nil, returns commands to run in order before each start, in the node's namespace and
+	// cgroup. Each must exit with status 0.
+	setupCommands func() ([][]string, error)
+	// readyMessage is text that the program logs once it is ready. If it is empty, the program is ready as soon as it
+	// listens on all its ports.
+	readyMessage string
 }
 
-// kindOf finds the kind by its name. A new kind is a file kind_NAME.go and a line here.
-func kindOf(name string) (kind, error) {
-	kinds := map[string]kind{
+// lookupKind returns the node kind with this name. To add a kind, write a file kind_NAME.go and list it here.
+func lookupKind(name string) (nodeKind, error) {
+	kinds := map[string]nodeKind{
 		topology.Broker: brokerKind{},
 		topology.Engine: engineKind{},
 		topology.Kafka:  kafkaKind{},
 		topology.Exec:   execKind{},
 	}
-	k, ok := kinds[name]
+	kind, ok := kinds[name]
 	if !ok {
 		return nil, fmt.Errorf("unknown node kind %q", name)
 	}
-	return k, nil
+	return kind, nil
 }

@@ -11,34 +11,35 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// prepared gives the server.properties of the first node of a lab file.
-func prepared(t *testing.T, text, kernel string) map[string]string {
+// prepareFirstNode parses a lab file and returns the server.properties of its first node. The lab's directory is
+// replaced by HOME in the values.
+func prepareFirstNode(t *testing.T, text, kernelSocket string) map[string]string {
 	t.Helper()
 	lab, err := topology.Parse("lab.yaml", []byte("name: x\n"+text))
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := home(t.TempDir())
-	k, err := kindOf(lab.Nodes[0].Kind)
+	dir := labDir(t.TempDir())
+	k, err := lookupKind(lab.Nodes[0].Kind)
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = k.prepare(h, &state{Lab: lab}, &lab.Nodes[0], kernel)
+	err = k.prepare(dir, &labState{Lab: lab}, &lab.Nodes[0], kernelSocket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, err := os.ReadFile(h.path("nodes", lab.Nodes[0].Name, "server.properties"))
+	file, err := os.ReadFile(dir.path("nodes", lab.Nodes[0].Name, "server.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := javaprops.Parse("server.properties", []byte(strings.ReplaceAll(string(file), string(h), "HOME")))
+	p, err := javaprops.Parse("server.properties", []byte(strings.ReplaceAll(string(file), string(dir), "HOME")))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p.Map()
 }
 
-func TestBrokerOfAShortFileGetsAllFourProtocols(t *testing.T) {
+func TestBrokerDefaultsToAllFourSecurityProtocols(t *testing.T) {
 	t.Parallel()
 	const scram = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 	const plain = `org.apache.kafka.common.security.plain.PlainLoginModule required user_eve="a\\b\"c";`
@@ -65,15 +66,15 @@ func TestBrokerOfAShortFileGetsAllFourProtocols(t *testing.T) {
 		"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config":       scram,
 		"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config":       scram,
 	}
-	got := prepared(t, "nodes: {b: {kind: broker, expose: [29092]}}\nusers: {eve: {password: 'a\\b\"c'}}", "/k.sock")
+	got := prepareFirstNode(t, "nodes: {b: {kind: broker, expose: [29092]}}\nusers: {eve: {password: 'a\\b\"c'}}", "/k.sock")
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("server.properties (-want +got):\n%s", diff)
 	}
 }
 
-func TestWhatTheFileSaysWins(t *testing.T) {
+func TestLabFileConfigOverridesDefaults(t *testing.T) {
 	t.Parallel()
-	got := prepared(t, `
+	got := prepareFirstNode(t, `
 nodes:
   b:
     kind: broker
@@ -110,7 +111,7 @@ nodes:
 func TestValuesOutsideASCIIReachTheBrokerUnchanged(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"broker", "kafka"} {
-		got := prepared(t, "nodes: {b: {kind: "+kind+", config: {super.users: 'User:CN=Zoë\\, 李'}}}", "")["super.users"]
+		got := prepareFirstNode(t, "nodes: {b: {kind: "+kind+", config: {super.users: 'User:CN=Zoë\\, 李'}}}", "")["super.users"]
 		if !strings.HasPrefix(got, `User:CN=Zoë\, 李`) {
 			t.Errorf("%s: super.users = %q", kind, got)
 		}

@@ -12,88 +12,93 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// engineKind runs this binary's engine in a process of its own, for the brokers of one cluster: what they keep their records
-// and their metadata in. Only they can reach it (see [fence]).
+// engineKind runs brokerlab engine as a separate process, which stores the records and metadata of one cluster's
+// brokers. Only those brokers can reach it: see [restrictEngineAccess].
 type engineKind struct{}
 
-func (engineKind) prepare(home, *state, *topology.Node, string) error { return nil }
+func (engineKind) prepare(labDir, *labState, *topology.Node, string) error { return nil }
 
-func (engineKind) command(h home, s *state, n *topology.Node) (program, error) {
-	faces := s.Lab.With(n, topology.Broker)
+func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
+	brokers := s.Lab.With(n, topology.Broker)
 	return program{args: []string{
-		s.Binary, "engine", "--nodes", strconv.Itoa(len(faces)),
-		"--listen", engineServer(s.Lab, n, topology.EnginePort), "--metadata", engineServer(s.Lab, n, topology.EngineMetadataPort),
-		"--data", h.path("nodes", n.Name, "data"),
+		s.Binary, "engine", "--nodes", strconv.Itoa(len(brokers)),
+		"--listen", engineAddress(s.Lab, n, topology.EnginePort), "--metadata", engineAddress(s.Lab, n, topology.EngineMetadataPort),
+		"--data", dir.path("nodes", n.Name, "data"),
 	}}, nil
 }
 
-// engineServer is where a port of an engine's node is: at an IPv4 address, unless one of the brokers has none.
-func engineServer(lab *topology.Lab, n *topology.Node, port uint16) string {
-	v4 := func(n *topology.Node) bool { return n.Addr(false).IsValid() }
-	faces := lab.With(n, topology.Broker)
-	a := n.Addr(true)
-	if v4(n) && !slices.ContainsFunc(faces, func(f *topology.Node) bool { return !v4(f) }) || !a.IsValid() {
-		a = n.Addr(false)
+// engineAddress returns the address at which brokers reach a port of the engine node n. It uses IPv4 if the engine and
+// all its brokers have an IPv4 address, or if the engine has no IPv6 address. Otherwise it uses IPv6.
+func engineAddress(lab *topology.Lab, n *topology.Node, port uint16) string {
+	hasIPv4 := func(n *topology.Node) bool { return n.Addr(false).IsValid() }
+	brokers := lab.With(n, topology.Broker)
+	addr := n.Addr(true)
+	if hasIPv4(n) && !slices.ContainsFunc(brokers, func(broker *topology.Node) bool { return !hasIPv4(broker) }) || !addr.IsValid() {
+		addr = n.Addr(false)
 	}
-	return netip.AddrPortFrom(a, port).String()
+	return netip.AddrPortFrom(addr, port).String()
 }
 
-// engineConfig is what a broker of a cluster is told of its engine.
-func (h home) engineConfig(lab *topology.Lab, n *topology.Node) map[string]string {
+// engineConfig returns the configs that connect a broker to its cluster's engine node or Kafka nodes. It returns nil if
+// the broker is in no cluster, or if the lab file sets engine.bootstrap.servers.
+func (dir labDir) engineConfig(lab *topology.Lab, n *topology.Node) map[string]string {
 	if n.Cluster == "" || n.Config[topology.EngineServers] != "" {
 		return nil
 	}
 	if engines := lab.With(n, topology.Engine); len(engines) > 0 {
 		return map[string]string{
-			topology.EngineServers:       engineServer(lab, engines[0], topology.EnginePort),
-			"metadata.bootstrap.servers": engineServer(lab, engines[0], topology.EngineMetadataPort),
+			topology.EngineServers:       engineAddress(lab, engines[0], topology.EnginePort),
+			"metadata.bootstrap.servers": engineAddress(lab, engines[0], topology.EngineMetadataPort),
 		}
 	}
-	return h.kafkaAsEngine(lab, n)
+	return dir.upstreamKafkaConfig(lab, n)
 }
 
-// kafkaAsEngine is what a broker is told of nodes of Apache Kafka that it is a face of: a listener that all of them have, and
-// who it is there, one of their super users. The metadata log is a topic of theirs unless somebody says otherwise.
-func (h home) kafkaAsEngine(lab *topology.Lab, n *topology.Node) map[string]string {
-	kafka := lab.With(n, topology.Kafka)
-	var best topology.Listener
+// upstreamKafkaConfig returns the configs that connect the proxy broker n to the Kafka nodes of its cluster. It selects
+// a security protocol for which all of them have a listener. The broker authenticates as a super user: with its node
+// certificate over SSL, and as admin over SASL. metadata.bootstrap.servers is left unset, so by default the metadata
+// log is a topic in that cluster.
+func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[string]string {
+	kafkaNodes := lab.With(n, topology.Kafka)
+	var listener topology.Listener
 	var servers []string
 	for _, protocol := range []string{"SSL", "SASL_SSL", "SASL_PLAINTEXT", "PLAINTEXT"} {
 		servers = nil
-		for _, k := range kafka {
-			i := slices.IndexFunc(k.Listeners, func(l topology.Listener) bool { return l.Protocol == protocol })
+		for _, node := range kafkaNodes {
+			i := slices.IndexFunc(node.Listeners, func(l topology.Listener) bool { return l.Protocol == protocol })
 			if i < 0 {
 				break
 			}
-			best = k.Listeners[i]
-			servers = append(servers, net.JoinHostPort(k.Name, strconv.Itoa(int(best.Port))))
+			listener = node.Listeners[i]
+			servers = append(servers, net.JoinHostPort(node.Name, strconv.Itoa(int(listener.Port))))
 		}
-		if len(servers) == len(kafka) {
+		if len(servers) == len(kafkaNodes) {
 			break
 		}
 	}
-	config := map[string]string{topology.EngineServers: strings.Join(servers, ","), "engine.security.protocol": best.Protocol}
-	if encrypted(best.Protocol) {
+	config := map[string]string{topology.EngineServers: strings.Join(servers, ","), "engine.security.protocol": listener.Protocol}
+	if usesTLS(listener.Protocol) {
 		for key, value := range map[string]string{
-			"keystore.type": "PEM", "keystore.location": h.path("tls", nodePEM(n.Name)),
-			"truststore.type": "PEM", "truststore.location": h.path("tls", "ca.pem"),
+			"keystore.type": "PEM", "keystore.location": dir.path("tls", nodePEMName(n.Name)),
+			"truststore.type": "PEM", "truststore.location": dir.path("tls", "ca.pem"),
 		} {
 			config["engine.ssl."+key] = value
 		}
 	}
-	if best.Protocol == "SASL_SSL" || best.Protocol == "SASL_PLAINTEXT" {
+	if listener.Protocol == "SASL_SSL" || listener.Protocol == "SASL_PLAINTEXT" {
 		if i := slices.IndexFunc(lab.Users, func(u topology.User) bool { return "User:"+u.Name == SuperUsers }); i >= 0 {
 			config["engine.sasl.mechanism"] = "PLAIN"
-			config["engine.sasl.jaas.config"] = fmt.Sprintf("%s required username=%s password=%s;", plainModule, quote(lab.Users[i].Name), quote(lab.Users[i].Password))
+			config["engine.sasl.jaas.config"] = fmt.Sprintf("%s required username=%s password=%s;", plainModule, quoteJAAS(lab.Users[i].Name), quoteJAAS(lab.Users[i].Password))
 		}
 	}
 	return config
 }
 
-// faceOf is what Apache Kafka takes a broker for that brings its certificate, by the rules that n has for names.
-func faceOf(n, broker *topology.Node) string {
-	if cmp.Or(n.Config["ssl.principal.mapping.rules"], PrincipalRules) == PrincipalRules {
-		return "User:" + broker.Name
+// proxyPrincipal returns the principal that a Kafka node derives from a proxy broker's certificate. With mapping rules
+// other than the lab's default, it assumes that the subject is left unchanged.
+func proxyPrincipal(kafka, proxy *topology.Node) string {
+	if cmp.Or(kafka.Config["ssl.principal.mapping.rules"], PrincipalRules) == PrincipalRules {
+		return "User:" + proxy.Name
 	}
-	return "User:CN=" + broker.Name
+	return "User:CN=" + proxy.Name
 }

@@ -7,18 +7,18 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// execKind runs any program.
+// execKind runs the command that the lab file gives for the node.
 type execKind struct{}
 
-func (execKind) prepare(home, *state, *topology.Node, string) error { return nil }
+func (execKind) prepare(labDir, *labState, *topology.Node, string) error { return nil }
 
-func (execKind) command(h home, _ *state, n *topology.Node) (program, error) {
-	env := []string{"BROKERLAB_LAB_DIR=" + string(h), "BROKERLAB_NODE_DIR=" + h.path("nodes", n.Name)}
-	return program{args: n.Cmd, env: append(env, environment(n)...), dir: n.Dir}, nil
+func (execKind) command(dir labDir, _ *labState, n *topology.Node) (program, error) {
+	env := []string{"BROKERLAB_LAB_DIR=" + string(dir), "BROKERLAB_NODE_DIR=" + dir.path("nodes", n.Name)}
+	return program{args: n.Cmd, env: append(env, nodeEnv(n)...), dir: n.Dir}, nil
 }
 
-// environment is what the lab file adds to that of a node's program.
-func environment(n *topology.Node) []string {
+// nodeEnv returns the environment variables that the lab file sets for a node, as KEY=VALUE, sorted by key.
+func nodeEnv(n *topology.Node) []string {
 	var env []string
 	for _, key := range slices.Sorted(maps.Keys(n.Env)) {
 		env = append(env, key+"="+n.Env[key])

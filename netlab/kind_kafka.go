@@ -24,14 +24,14 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Listeners that a Kafka node has besides those of the lab file: over TLS with the nodes' certificates, so that brokers and
-// controllers know each other as themselves whatever the file's own listeners are. Nobody counts their connections.
+// Listeners that the lab adds to a Kafka node. They use TLS with the nodes' certificates, so brokers and controllers
+// authenticate each other regardless of the listeners in the lab file. Their connections are not counted.
 const (
 	controllersListener = "LAB_CONTROLLERS"
 	brokersListener     = "LAB_BROKERS"
 )
 
-// KafkaListenerNames are the names of the listeners of a node of kind kafka, with those that the lab adds.
+// KafkaListenerNames returns the names of the listeners of a node of kind kafka, including those that the lab adds.
 func KafkaListenerNames(n *topology.Node) []string {
 	names := []string{controllersListener, brokersListener}
 	for _, l := range allListeners(n) {
@@ -40,178 +40,187 @@ func KafkaListenerNames(n *topology.Node) []string {
 	return names
 }
 
-// kafkaServes is what Kafka logs once it serves. Its ports are open before: until then the cluster has no broker that a
-// topic could be put on.
-const kafkaServes = "Kafka Server started"
+// kafkaReadyMessage is logged by Kafka when it has finished starting. Its ports open earlier, while the cluster still
+// has no broker to place a topic on.
+const kafkaReadyMessage = "Kafka Server started"
 
-// agentJar is the agent that lists a node's connections. The JVM starts with it, so that listing needs no attach tool.
+// agentJar is the file name of the Java agent that lists a node's connections. The JVM loads it at startup, so listing
+// needs no attach tool.
 const agentJar = "agent.jar"
 
 // kafkaKind runs Apache Kafka in KRaft's combined mode: each node is a broker and a controller.
 type kafkaKind struct{}
 
-func (kafkaKind) prepare(h home, s *state, n *topology.Node, _ string) error {
-	config := h.serverDefaults(s.Lab, n)
-	lab := labCluster(s.Lab, n)
-	maps.Copy(config, lab.defaults(n))
+func (kafkaKind) prepare(dir labDir, s *labState, n *topology.Node, _ string) error {
+	config := dir.serverDefaults(s.Lab, n)
+	cluster := newKafkaCluster(s.Lab, n)
+	maps.Copy(config, cluster.defaultConfig(n))
 	maps.Copy(config, n.Config)
-	all := allListeners(n)
+	listeners := allListeners(n)
 	if config["inter.broker.listener.name"] == brokersListener && n.Config["security.inter.broker.protocol"] == "" {
-		all = append(all, lab.listener(n, brokersListener))
+		listeners = append(listeners, cluster.internalListener(n, brokersListener))
 	}
-	complete(config, n, all)
-	lab.complete(config, n)
-	if err := kafkahome.WriteDebugLogging(h.path("nodes", n.Name), n.Logs); err != nil {
+	addListenerConfigs(config, n, listeners)
+	cluster.addRequiredConfigs(config, n)
+	if err := kafkahome.WriteDebugLogging(dir.path("nodes", n.Name), n.Logs); err != nil {
 		return err
 	}
-	if err := writeSecret(h.path("nodes", n.Name, agentJar), kafkaagent.Jar()); err != nil {
+	if err := writeSecret(dir.path("nodes", n.Name, agentJar), kafkaagent.Jar()); err != nil {
 		return err
 	}
-	return h.writeServerProperties(s.Lab, n, config)
+	return dir.writeServerProperties(s.Lab, n, config)
 }
 
-func (kafkaKind) command(h home, s *state, n *topology.Node) (program, error) {
-	kafka, err := kafkaHome(n)
+func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, error) {
+	kafka, err := findKafkaHome(n)
 	if err != nil {
 		return program{}, err
 	}
-	getenv := kafkaEnv(n)
-	options, says := append(kafkahome.Options(getenv), "-javaagent:"+h.path("nodes", n.Name, agentJar)), ""
-	if getenv("KAFKA_LOG4J_OPTS") == "" { // whoever logs in their own way may not log what is waited for
-		options, says = append(options, kafka.LoggingOption(h.path("nodes", n.Name))), kafkaServes
+	getenv := kafkaGetenv(n)
+	options, readyMessage := append(kafkahome.Options(getenv), "-javaagent:"+dir.path("nodes", n.Name, agentJar)), ""
+	// A custom logging configuration may omit the ready message, so only the lab's own waits for it.
+	if getenv("KAFKA_LOG4J_OPTS") == "" {
+		options, readyMessage = append(options, kafka.LoggingOption(dir.path("nodes", n.Name))), kafkaReadyMessage
 	} else if len(n.Logs) > 0 {
 		return program{}, fmt.Errorf("node %s has logs, but KAFKA_LOG4J_OPTS replaces the lab's logging: remove one of them", n.Name)
 	}
-	properties := h.serverProperties(n)
-	java := func(line []string) []string {
-		line[0] = kafkahome.Program("java", getenv)
-		return line
+	properties := dir.serverPropertiesPath(n)
+	withNodeJava := func(args []string) []string {
+		args[0] = kafkahome.Program("java", getenv)
+		return args
 	}
 	return program{
-		args: java(kafka.JavaWith(options, kafkahome.Server, properties)),
-		env:  environment(n),
-		says: says,
-		before: func() ([][]string, error) {
-			if h.formatted(n) {
+		args:         withNodeJava(kafka.JavaWith(options, kafkahome.Server, properties)),
+		env:          nodeEnv(n),
+		readyMessage: readyMessage,
+		setupCommands: func() ([][]string, error) {
+			if dir.isFormatted(n) {
 				return nil, nil
 			}
-			users, err := scramUsers(s.Lab)
+			users, err := scramFormatArgs(s.Lab)
 			if err != nil {
 				return nil, err
 			}
-			return [][]string{java(kafka.FormatCommand(properties, labCluster(s.Lab, n).id(), n.Release, users...))}, nil
+			return [][]string{withNodeJava(kafka.FormatCommand(properties, newKafkaCluster(s.Lab, n).id(), n.Release, users...))}, nil
 		},
 	}, nil
 }
 
-// kafkaEnv are the variables that a node's Kafka sees: those of its env, and this process's.
-func kafkaEnv(n *topology.Node) func(string) string {
+// kafkaGetenv returns a function that looks up a variable as a node's Kafka sees it: first in the node's env, then in
+// this process's environment.
+func kafkaGetenv(n *topology.Node) func(string) string {
 	return func(key string) string { return cmp.Or(n.Env[key], os.Getenv(key)) }
 }
 
-// kafkaHome is the release that a node runs.
-func kafkaHome(n *topology.Node) (kafkahome.Home, error) {
+// findKafkaHome returns the Kafka release that a node runs.
+func findKafkaHome(n *topology.Node) (kafkahome.Home, error) {
 	if n.Home != "" {
 		return kafkahome.At(n.Home)
 	}
 	return kafkahome.Find(n.Version)
 }
 
-// formatted tells whether all folders for a node's logs have been formatted.
-func (h home) formatted(n *topology.Node) bool {
-	folders := entries(cmp.Or(n.Config["log.dirs"], n.Config["log.dir"], h.path("nodes", n.Name, "data")))
-	folders = append(folders, entries(n.Config["metadata.log.dir"])...)
-	return !slices.ContainsFunc(folders, func(folder string) bool {
-		_, err := os.Stat(filepath.Join(folder, "meta.properties"))
+// isFormatted reports whether all log directories of a Kafka node have been formatted, which means that each has a
+// meta.properties.
+func (dir labDir) isFormatted(n *topology.Node) bool {
+	logDirs := splitList(cmp.Or(n.Config["log.dirs"], n.Config["log.dir"], dir.path("nodes", n.Name, "data")))
+	logDirs = append(logDirs, splitList(n.Config["metadata.log.dir"])...)
+	return !slices.ContainsFunc(logDirs, func(logDir string) bool {
+		_, err := os.Stat(filepath.Join(logDir, "meta.properties"))
 		return err != nil
 	})
 }
 
-// scramUsers are the arguments that give the lab's users SCRAM credentials when storage is formatted, salted here so that
-// no command line has a password.
-func scramUsers(lab *topology.Lab) ([]string, error) {
+// scramFormatArgs returns the kafka-storage format arguments that create SCRAM credentials for the lab's users. It
+// salts the passwords itself, so that none appears on a command line.
+func scramFormatArgs(lab *topology.Lab) ([]string, error) {
 	const iterations, saltBytes = 4096, 16
 	var args []string
 	for _, u := range lab.Users {
 		if u.Login != "" || lab.UserFile != "" {
-			continue // the tool cannot parse every name, nor take thousands: these users get credentials once the lab is up
+			// The tool can neither parse every name nor take thousands of users. These users get their credentials once
+			// the lab is up.
+			continue
 		}
-		for _, m := range []struct {
+		for _, mechanism := range []struct {
 			name string
 			new  func() hash.Hash
 			size int
 		}{{"SCRAM-SHA-256", sha256.New, sha256.Size}, {"SCRAM-SHA-512", sha512.New, sha512.Size}} {
 			salt := make([]byte, saltBytes)
 			_, _ = rand.Read(salt) // never fails
-			salted, err := pbkdf2.Key(m.new, u.Password, salt, iterations, m.size)
+			salted, err := pbkdf2.Key(mechanism.new, u.Password, salt, iterations, mechanism.size)
 			if err != nil {
 				return nil, fmt.Errorf("salt the password of %s: %w", u.Name, err)
 			}
-			args = append(args, "--add-scram", fmt.Sprintf("%s=[name=%s,iterations=%d,salt=%q,saltedpassword=%q]", m.name, u.Name, iterations,
+			args = append(args, "--add-scram", fmt.Sprintf("%s=[name=%s,iterations=%d,salt=%q,saltedpassword=%q]", mechanism.name, u.Name, iterations,
 				base64.StdEncoding.EncodeToString(salt), base64.StdEncoding.EncodeToString(salted)))
 		}
 	}
 	return args, nil
 }
 
-// cluster is the nodes of one quorum, and the brokers of ours before them.
-type cluster struct {
-	lab   string
-	name  string
-	nodes []*topology.Node
-	faces []*topology.Node
+// kafkaCluster holds the Kafka nodes of one KRaft quorum, and the proxy brokers in front of them.
+type kafkaCluster struct {
+	lab     string
+	name    string
+	nodes   []*topology.Node
+	proxies []*topology.Node
 }
 
-// labCluster is the cluster that n belongs to.
-func labCluster(lab *topology.Lab, n *topology.Node) cluster {
-	return cluster{lab: lab.Name, name: n.ClusterName(), nodes: lab.With(n, topology.Kafka), faces: lab.With(n, topology.Broker)}
+// newKafkaCluster returns the cluster that n belongs to.
+func newKafkaCluster(lab *topology.Lab, n *topology.Node) kafkaCluster {
+	return kafkaCluster{lab: lab.Name, name: n.ClusterName(), nodes: lab.With(n, topology.Kafka), proxies: lab.With(n, topology.Broker)}
 }
 
-// alone tells whether the cluster has one node only, which then reaches itself by loopback.
-func (c cluster) alone() bool { return len(c.nodes) == 1 }
+// isSingleNode reports whether the cluster has only one Kafka node. Such a node connects to itself over loopback.
+func (c kafkaCluster) isSingleNode() bool { return len(c.nodes) == 1 }
 
-// id is the cluster's id, the same for all nodes and each time that the lab is built.
-func (c cluster) id() string {
+// id returns the cluster ID. It is derived from the names of the lab and the cluster, so it is the same on all nodes
+// and each time that the lab is built.
+func (c kafkaCluster) id() string {
 	sum := sha256.Sum256([]byte(c.lab + "/" + c.name))
-	sum[0] &= 0x7f // so that its text does not begin with a hyphen, as if it were a flag
+	sum[0] &= 0x7f // The encoded ID must not begin with a hyphen, or it would look like a flag.
 	return base64.RawURLEncoding.EncodeToString(sum[:16])
 }
 
-// host is how the nodes of the cluster reach n.
-func (c cluster) host(n *topology.Node) string {
-	if c.alone() {
+// host returns the host name at which the cluster's nodes reach n.
+func (c kafkaCluster) host(n *topology.Node) string {
+	if c.isSingleNode() {
 		return "localhost"
 	}
 	return n.Name
 }
 
-// listener is one of the lab's own listeners on n, at a port that the lab file leaves free.
-func (c cluster) listener(n *topology.Node, name string) topology.Listener {
-	const first = 9990
-	port := uint16(first)
-	free := func() {
+// internalListener returns n's controllersListener or brokersListener, as selected by name. They get the first two
+// ports from 9990 on that the lab file does not use.
+func (c kafkaCluster) internalListener(n *topology.Node, name string) topology.Listener {
+	const firstPort = 9990
+	port := uint16(firstPort)
+	skipUsedPorts := func() {
 		for slices.Contains(n.Ports, port) {
 			port++
 		}
 	}
-	free()
+	skipUsedPorts()
 	if name == brokersListener {
 		port++
-		free()
+		skipUsedPorts()
 	}
 	l := topology.Listener{Name: name, Protocol: "SSL", Port: port}
-	if c.alone() {
+	if c.isSingleNode() {
 		l.Host = "localhost"
 	}
 	return l
 }
 
-// defaults is what a node of the cluster gets unless the file says otherwise, beside what every broker gets.
-func (c cluster) defaults(n *topology.Node) map[string]string {
+// defaultConfig returns the defaults that a Kafka node gets in addition to [labDir.serverDefaults]. The lab file can
+// override them.
+func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 	var voters []string
-	for _, one := range c.nodes {
-		address := net.JoinHostPort(c.host(one), strconv.Itoa(int(c.listener(one, controllersListener).Port)))
-		voters = append(voters, one.Config["node.id"]+"@"+address)
+	for _, node := range c.nodes {
+		address := net.JoinHostPort(c.host(node), strconv.Itoa(int(c.internalListener(node, controllersListener).Port)))
+		voters = append(voters, node.Config["node.id"]+"@"+address)
 	}
 	replicas := strconv.Itoa(min(len(c.nodes), 3))
 	config := map[string]string{
@@ -237,34 +246,35 @@ func (c cluster) defaults(n *topology.Node) map[string]string {
 	return config
 }
 
-// complete adds what the cluster needs to values that the file may have: its controllers' listener, its nodes and its faces among
-// the super users, and room for their connections where a limit for each address would keep them out.
-func (c cluster) complete(config map[string]string, n *topology.Node) {
-	l := c.listener(n, controllersListener)
+// addRequiredConfigs extends configs that the lab file may have set, so that the cluster still works. It adds the
+// controller listener, makes the Kafka nodes and proxy brokers super users, and exempts their addresses from
+// max.connections.per.ip.
+func (c kafkaCluster) addRequiredConfigs(config map[string]string, n *topology.Node) {
+	l := c.internalListener(n, controllersListener)
 	config["listeners"] += fmt.Sprintf(",%s://%s", l.Name, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
-	config["listener.security.protocol.map"] = strings.Join(addTo(entries(config["listener.security.protocol.map"]), l.Name+":", l.Protocol), ",")
-	super := strings.Split(config["super.users"], ";")
-	overrides := entries(config["max.connections.per.ip.overrides"])
-	add := func(a netip.Addr) {
-		overrides = addTo(overrides, strings.ToUpper(a.String())+":", strconv.Itoa(math.MaxInt32))
+	config["listener.security.protocol.map"] = strings.Join(appendIfMissing(splitList(config["listener.security.protocol.map"]), l.Name+":", l.Protocol), ",")
+	superUsers := strings.Split(config["super.users"], ";")
+	overrides := splitList(config["max.connections.per.ip.overrides"])
+	exemptFromLimit := func(a netip.Addr) {
+		overrides = appendIfMissing(overrides, strings.ToUpper(a.String())+":", strconv.Itoa(math.MaxInt32))
 	}
-	for _, one := range c.nodes {
-		super = append(super, "User:CN="+one.Name)
-		if !c.alone() {
-			for _, a := range slices.Concat(one.Addresses, one.Spare) {
-				add(a)
+	for _, node := range c.nodes {
+		superUsers = append(superUsers, "User:CN="+node.Name)
+		if !c.isSingleNode() {
+			for _, a := range slices.Concat(node.Addresses, node.Spare) {
+				exemptFromLimit(a)
 			}
 		}
 	}
-	if c.alone() {
-		add(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+	if c.isSingleNode() {
+		exemptFromLimit(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
 	}
-	for _, face := range c.faces {
-		super = append(super, faceOf(n, face))
-		for _, a := range slices.Concat(face.Addresses, face.Spare) {
-			add(a)
+	for _, proxy := range c.proxies {
+		superUsers = append(superUsers, proxyPrincipal(n, proxy))
+		for _, a := range slices.Concat(proxy.Addresses, proxy.Spare) {
+			exemptFromLimit(a)
 		}
 	}
-	config["super.users"] = strings.TrimPrefix(strings.Join(super, ";"), ";")
+	config["super.users"] = strings.TrimPrefix(strings.Join(superUsers, ";"), ";")
 	config["max.connections.per.ip.overrides"] = strings.Join(overrides, ",")
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// checkJava tells why a node's Java cannot run a release of Kafka with the node's config, or returns nil.
+// checkJava returns an error if the node's Java is missing, or cannot run this Kafka release with the node's config.
 func checkJava(ctx context.Context, n *topology.Node, kafka kafkahome.Home) error {
-	java := kafkahome.Program("java", kafkaEnv(n))
+	java := kafkahome.Program("java", kafkaGetenv(n))
 	if err := kafkahome.CheckProgram(java); err != nil {
 		return err
 	}
@@ -25,14 +25,14 @@ func isSASLClient(n *topology.Node) bool {
 	for _, l := range n.Listeners {
 		protocols[l.Name] = l.Protocol
 	}
-	for _, entry := range entries(strings.ToUpper(n.Config["listener.security.protocol.map"])) {
+	for _, entry := range splitList(strings.ToUpper(n.Config["listener.security.protocol.map"])) {
 		name, protocol, _ := strings.Cut(entry, ":")
 		protocols[name] = protocol
 	}
-	uses := func(protocol, mechanism string) bool {
-		return strings.HasPrefix(strings.ToUpper(protocol), "SASL") && cmp.Or(n.Config[mechanism], "GSSAPI") != "GSSAPI"
+	usesSASL := func(protocol, mechanismKey string) bool {
+		return strings.HasPrefix(strings.ToUpper(protocol), "SASL") && cmp.Or(n.Config[mechanismKey], "GSSAPI") != "GSSAPI"
 	}
-	brokers := cmp.Or(n.Config["security.inter.broker.protocol"],
+	interBrokerProtocol := cmp.Or(n.Config["security.inter.broker.protocol"],
 		protocols[strings.ToUpper(cmp.Or(n.Config["inter.broker.listener.name"], brokersListener))])
-	return uses(brokers, "sasl.mechanism.inter.broker.protocol") || uses(protocols[controllersListener], "sasl.mechanism.controller.protocol")
+	return usesSASL(interBrokerProtocol, "sasl.mechanism.inter.broker.protocol") || usesSASL(protocols[controllersListener], "sasl.mechanism.controller.protocol")
 }

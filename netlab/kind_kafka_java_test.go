@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// javaSaying returns a JAVA_HOME whose java only prints its version.
-func javaSaying(t *testing.T, version string) string {
+// fakeJavaHome returns a JAVA_HOME whose java only prints this version.
+func fakeJavaHome(t *testing.T, version string) string {
 	t.Helper()
 	dir := t.TempDir()
 	script := fmt.Appendf(nil, "#!/bin/sh\necho 'openjdk full version %q' >&2\n", version)
@@ -42,8 +42,8 @@ func TestAJavaThatCannotRunANodeIsRefused(t *testing.T) {
 		{"4.4.0", "11.0.25+9", "", "Java 11 is too old for Kafka 4.4.0 in a lab: set JAVA_HOME to Java 17 or later"},
 		{"4.4.0", "unknown", byListener, ""},
 	} {
-		lab := resolved(t, "nodes: {k: {kind: kafka, env: {JAVA_HOME: "+javaSaying(t, c.java)+"}, config: {"+c.config+"}}}")
-		err := checkChange(t.Context(), &lab.Nodes[0], request{Kafka: &kafkahome.Home{Version: c.kafka}})
+		lab := parseLab(t, "nodes: {k: {kind: kafka, env: {JAVA_HOME: "+fakeJavaHome(t, c.java)+"}, config: {"+c.config+"}}}")
+		err := checkRestart(t.Context(), &lab.Nodes[0], controlRequest{Kafka: &kafkahome.Home{Version: c.kafka}})
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("Kafka %s on Java %s with {%s}: %v, want %q", c.kafka, c.java, c.config, err, c.want)
 		}

@@ -23,9 +23,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func TestKafkaOfAShortFileGetsWhatABrokerGets(t *testing.T) {
+func TestKafkaNodeGetsTheBrokerDefaults(t *testing.T) {
 	t.Parallel()
-	got := prepared(t, "nodes: {k: {kind: kafka, expose: [29092]}}\nusers: {eve: {}}", "/k.sock")
+	got := prepareFirstNode(t, "nodes: {k: {kind: kafka, expose: [29092]}}\nusers: {eve: {}}", "/k.sock")
 	want := map[string]string{
 		"process.roles":                    "broker,controller",
 		"node.id":                          "1",
@@ -50,9 +50,9 @@ func TestKafkaOfAShortFileGetsWhatABrokerGets(t *testing.T) {
 	}
 }
 
-func TestNodesOfOneClusterAreItsVoters(t *testing.T) {
+func TestKafkaNodesOfAClusterAreItsQuorumVoters(t *testing.T) {
 	t.Parallel()
-	got := prepared(t, `
+	got := prepareFirstNode(t, `
 nodes:
   a: {kind: kafka, cluster: c, addresses: [10.0.0.1, "fd00::1"], listeners: PLAINTEXT://:9990, config: {super.users: User:root, max.connections.per.ip.overrides: "10.0.0.1:7"}}
   b: {kind: kafka, cluster: c, addresses: 10.0.0.2}
@@ -73,22 +73,22 @@ nodes:
 	}
 }
 
-func TestPropertiesOfClientsLeadToOneCluster(t *testing.T) {
+func TestClientPropertiesListServersOfOnlyOneCluster(t *testing.T) {
 	t.Parallel()
 	lab, err := topology.Parse("lab.yaml", []byte("name: x\nusers: {eve: {}}\nnodes: {a: {kind: kafka, cluster: c}, b: {kind: broker}, c: {kind: kafka, cluster: c}, d: {kind: kafka}}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := home(t.TempDir())
-	if err := h.writeClientProperties(lab); err != nil {
+	dir := labDir(t.TempDir())
+	if err := dir.writeClientProperties(lab); err != nil {
 		t.Fatal(err)
 	}
-	if got := string(file(t, h.properties("SSL", "eve"))); !strings.HasPrefix(got, "bootstrap.servers=a:9093,c:9093\n") {
+	if got := string(readFile(t, dir.propertiesPath("SSL", "eve"))); !strings.HasPrefix(got, "bootstrap.servers=a:9093,c:9093\n") {
 		t.Errorf("eve.properties = %s, want the servers of the first node's cluster alone", got)
 	}
 }
 
-func TestANodesOwnJavaRunsItsKafka(t *testing.T) {
+func TestKafkaNodeUsesItsOwnJavaHome(t *testing.T) {
 	java, folder := t.TempDir(), t.TempDir()
 	if err := os.MkdirAll(filepath.Join(folder, "libs"), 0o755); err != nil {
 		t.Fatal(err)
@@ -96,21 +96,21 @@ func TestANodesOwnJavaRunsItsKafka(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(folder, "libs", "kafka_2.13-"+kafkahome.Default+".jar"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	lab := resolved(t, "\nnodes: {kafka1: {kind: kafka, home: "+folder+", env: {JAVA_HOME: "+java+"}}}\n")
-	p, err := kafkaKind{}.command(home(t.TempDir()), &state{Lab: lab}, &lab.Nodes[0])
+	lab := parseLab(t, "\nnodes: {kafka1: {kind: kafka, home: "+folder+", env: {JAVA_HOME: "+java+"}}}\n")
+	p, err := kafkaKind{}.command(labDir(t.TempDir()), &labState{Lab: lab}, &lab.Nodes[0])
 	if err != nil || p.args[0] != filepath.Join(java, "bin", "java") {
 		t.Fatalf("command = %v, %v, want the java of the node's JAVA_HOME", p.args, err)
 	}
-	first, err := p.before()
+	first, err := p.setupCommands()
 	if err != nil || len(first) != 1 || first[0][0] != p.args[0] {
 		t.Errorf("before = %v, %v, want the same java", first, err)
 	}
-	if _, err := withKafka(t.Context(), lab); err == nil || !strings.Contains(err.Error(), java) {
+	if _, err := withKafkaHomes(t.Context(), lab); err == nil || !strings.Contains(err.Error(), java) {
 		t.Errorf("withKafka = %v, want that there is no java in %s", err, java)
 	}
 }
 
-// needKafka returns a version of Kafka, or skips t where it cannot run.
+// needKafka returns the home of a Kafka version. It skips the test if root, Java or that version is missing.
 func needKafka(t *testing.T, version string) kafkahome.Home {
 	t.Helper()
 	testenv.NeedRoot(t)
@@ -121,8 +121,8 @@ func needKafka(t *testing.T, version string) kafkahome.Home {
 	return kafka
 }
 
-// patient is a context for what Java does on a machine that does much else.
-func patient(t *testing.T) context.Context {
+// javaContext returns a context whose timeout is long enough for a JVM on a busy machine.
+func javaContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
@@ -134,14 +134,14 @@ func TestApacheKafkaServesALabsUsersAndKeepsItsData(t *testing.T) {
 	for _, version := range []string{kafkahome.Default, "3.9.1", "3.8.1", "3.7.2"} {
 		t.Run(version, func(t *testing.T) {
 			needKafka(t, version)
-			servesUsersAndKeepsData(t, version)
+			checkKafkaServesUsersAndKeepsData(t, version)
 		})
 	}
 }
 
-func servesUsersAndKeepsData(t *testing.T, version string) {
+func checkKafkaServesUsersAndKeepsData(t *testing.T, version string) {
 	t.Helper()
-	lab, err := Up(patient(t), resolved(t, `
+	lab, err := Up(javaContext(t), parseLab(t, `
 nodes:
   kafka1:
     kind: kafka
@@ -153,7 +153,7 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}}
 	if err != nil {
 		t.Fatalf("Up = %v, want nil", err)
 	}
-	defer lower(t, lab)
+	defer takeDown(t, lab)
 	node := lab.Nodes()[0]
 	roots := x509.NewCertPool()
 	pem, err := os.ReadFile(lab.CAFile())
@@ -164,46 +164,46 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}}
 	if err != nil {
 		t.Fatal(err)
 	}
-	password := kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())
-	salted := kgo.SASL(scram.Auth{User: "admin", Pass: "admin-secret"}.AsSha512Mechanism())
-	ask := func(listener, source string, secure *tls.Config, login ...kgo.Opt) []kgo.Opt {
-		port, unknown := node.Port(listener)
-		if unknown != nil {
-			t.Fatal(unknown)
+	plainAuth := kgo.SASL(plain.Auth{User: "admin", Pass: "admin-secret"}.AsMechanism())
+	scramAuth := kgo.SASL(scram.Auth{User: "admin", Pass: "admin-secret"}.AsSha512Mechanism())
+	clientOptions := func(listener, source string, tlsConfig *tls.Config, login ...kgo.Opt) []kgo.Opt {
+		port, portErr := node.Port(listener)
+		if portErr != nil {
+			t.Fatal(portErr)
 		}
 		dial := lab.Subnets()[0].Dialer(netip.MustParseAddr(source))
 		return append(login, kgo.SeedBrokers("kafka1:"+itoa(int(port))), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation(),
 			kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-				c, failed := dial(ctx, network, address)
-				if failed != nil || secure == nil {
-					return c, failed
+				c, dialErr := dial(ctx, network, address)
+				if dialErr != nil || tlsConfig == nil {
+					return c, dialErr
 				}
-				return tls.Client(c, secure), nil
+				return tls.Client(c, tlsConfig), nil
 			}))
 	}
-	secure := &tls.Config{RootCAs: roots, ServerName: "kafka1", MinVersion: tls.VersionTLS12}
-	certified := secure.Clone()
-	certified.Certificates = []tls.Certificate{cert}
-	produceAndConsume(t, 1, ask("SASL_PLAINTEXT", "10.1.0.7", nil, password))
-	produceAndConsume(t, 2, ask("SASL_PLAINTEXT", "fd00:1::8", nil, salted))
-	produceAndConsume(t, 3, ask("SSL", "fd00:1::9", certified))
-	produceAndConsume(t, 4, ask("SASL_SSL", "10.1.0.10", secure, salted))
-	if err = errors.Join(node.Kill(patient(t)), node.Start(patient(t))); err != nil {
+	tlsConfig := &tls.Config{RootCAs: roots, ServerName: "kafka1", MinVersion: tls.VersionTLS12}
+	mutualTLS := tlsConfig.Clone()
+	mutualTLS.Certificates = []tls.Certificate{cert}
+	produceAndConsume(t, 1, clientOptions("SASL_PLAINTEXT", "10.1.0.7", nil, plainAuth))
+	produceAndConsume(t, 2, clientOptions("SASL_PLAINTEXT", "fd00:1::8", nil, scramAuth))
+	produceAndConsume(t, 3, clientOptions("SSL", "fd00:1::9", mutualTLS))
+	produceAndConsume(t, 4, clientOptions("SASL_SSL", "10.1.0.10", tlsConfig, scramAuth))
+	if err = errors.Join(node.Kill(javaContext(t)), node.Start(javaContext(t))); err != nil {
 		t.Fatal(err)
 	}
-	produceAndConsume(t, 5, ask("SASL_PLAINTEXT", "10.1.0.7", nil, password))
+	produceAndConsume(t, 5, clientOptions("SASL_PLAINTEXT", "10.1.0.7", nil, plainAuth))
 	log, err := os.ReadFile(node.LogPath())
-	if err != nil || strings.Count(string(log), kafkaServes) != 2 || strings.Contains(string(log), "storedKey") ||
+	if err != nil || strings.Count(string(log), kafkaReadyMessage) != 2 || strings.Contains(string(log), "storedKey") ||
 		strings.Contains(string(log), "Config values:") {
-		t.Errorf("the log, %v, does not have %q twice, or has credentials or all configs", err, kafkaServes)
+		t.Errorf("the log, %v, does not have %q twice, or has credentials or all configs", err, kafkaReadyMessage)
 	}
-	status, err := node.Status(patient(t))
+	status, err := node.Status(javaContext(t))
 	if err != nil || status.Version != version {
 		t.Errorf("version = %q, %v, want %s", status.Version, err, version)
 	}
-	// Nobody is left behind where the owner was killed: lower looks.
-	st, err := lab.Inspect(patient(t))
+	// Kill the owner. The deferred takeDown checks that no process is left behind.
+	st, err := lab.Inspect(javaContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -216,7 +216,7 @@ func TestThreeNodesOfKafka3KeepTheirDataWhenOneIsUpgradedToKafka4(t *testing.T) 
 	testenv.Long(t, "it starts three nodes of Apache Kafka")
 	needKafka(t, "3.9.1")
 	newer := needKafka(t, kafkahome.Default)
-	lab, err := Up(patient(t), resolved(t, `
+	lab, err := Up(javaContext(t), parseLab(t, `
 defaults:
   kafka:
     version: 3.9.1
@@ -228,7 +228,7 @@ subnets: {office: {cidr: 10.1.0.0/24}}
 	if err != nil {
 		t.Fatalf("Up = %v, want nil", err)
 	}
-	defer lower(t, lab)
+	defer takeDown(t, lab)
 	options := []kgo.Opt{
 		kgo.SeedBrokers("kafka1:9094"), kgo.Dialer(lab.Subnets()[0].Dialer(netip.Addr{})),
 		kgo.SASL(scram.Auth{User: "admin", Pass: "admin-secret"}.AsSha256Mechanism()),
@@ -236,13 +236,13 @@ subnets: {office: {cidr: 10.1.0.0/24}}
 	}
 	produceAndConsume(t, 1, options)
 	// The restart returns once the node has logged its start, so each version has found its logging configuration.
-	if err := lab.Nodes()[0].RestartKafka(patient(t), newer); err != nil {
+	if err := lab.Nodes()[0].RestartKafka(javaContext(t), newer); err != nil {
 		t.Fatal(err)
 	}
 	produceAndConsume(t, 2, options)
 }
 
-// produceAndConsume writes one more record, and reads all that there are then.
+// produceAndConsume produces one record, and then consumes from the start until it has read total records.
 func produceAndConsume(t *testing.T, total int, options []kgo.Opt) {
 	t.Helper()
 	client, err := kgo.NewClient(append(options, kgo.DisableClientMetrics())...)
@@ -250,7 +250,7 @@ func produceAndConsume(t *testing.T, total int, options []kgo.Opt) {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	ctx := patient(t)
+	ctx := javaContext(t)
 	if err := client.ProduceSync(ctx, kgo.StringRecord("hello")).FirstErr(); err != nil {
 		t.Fatalf("produce record %d: %v", total, err)
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// LinkStatus is the settings of a subnet's link and its counters since the lab came up.
+// LinkStatus holds the settings of a subnet's link, and its counters since the lab came up.
 type LinkStatus struct {
 	Subnet string `json:"subnet"`
 	topology.Link
 
-	Seed int64        `json:"seed"` // of loss and jitter
+	Seed int64        `json:"seed"` // seeds the random loss and jitter
 	Out  LinkCounters `json:"out"`  // from the subnet
 	In   LinkCounters `json:"in"`   // to the subnet
 }
@@ -25,7 +25,7 @@ type LinkCounters struct {
 	Lost      uint64 `json:"lost"` // dropped by the configured loss
 	Idle      uint64 `json:"idle"` // dropped because their connection had exceeded the idle timeout
 
-	// The remaining counters are not configured. If they grow, the link was worse than its settings say.
+	// The remaining counters do not result from the settings. If they grow, the link performed worse than configured.
 
 	NoCPU     uint64 `json:"noCpu"`     // dropped by the kernel because the lab's owner process did not read them in time
 	QueueFull uint64 `json:"queueFull"` // dropped because the delay queue was full
@@ -37,11 +37,11 @@ func (s *LinkStatus) Overloaded() uint64 {
 	return s.Out.NoCPU + s.Out.QueueFull + s.In.NoCPU + s.In.QueueFull
 }
 
-// ProbeLinks returns why subnets cannot have links on this machine, or nil if they can. It creates a TUN device in a temporary
-// network namespace.
+// ProbeLinks returns an error if this machine cannot give subnets a link. It tries to create a TUN device in a
+// temporary network namespace.
 func ProbeLinks() error {
 	return netns.Temporary(func() error {
-		d, err := tunlink.Open(uplink, firstIndex)
+		d, err := tunlink.Open(uplinkName, firstIndex)
 		if err != nil {
 			return err
 		}
@@ -49,10 +49,10 @@ func ProbeLinks() error {
 	})
 }
 
-// SetLink changes the subnet's link at once, also for packets in flight, and returns its new status. The subnet must have started
-// with a link: see [topology.Lab.EnableLink].
+// SetLink changes the subnet's link immediately, also for packets in flight, and returns its new status. The subnet
+// must have started with a link: see [topology.Lab.EnableLink].
 func (s *Subnet) SetLink(ctx context.Context, change topology.LinkChange) (LinkStatus, error) {
-	st, err := s.lab.home.call(ctx, request{Op: opLink, Subnet: s.Name, Link: change}, nil)
+	st, err := s.lab.dir.call(ctx, controlRequest{Op: opLink, Subnet: s.Name, Link: change}, nil)
 	if err != nil {
 		return LinkStatus{}, fmt.Errorf("link of subnet %s: %w", s.Name, err)
 	}
@@ -66,21 +66,23 @@ func (s *Subnet) LinkStatus(ctx context.Context) (LinkStatus, error) {
 
 // Links returns the status of each subnet that has a link, in order.
 func (l *Lab) Links(ctx context.Context) ([]LinkStatus, error) {
-	return l.links(ctx, request{Op: opLink})
+	return l.callLinks(ctx, controlRequest{Op: opLink})
 }
 
-// SeedLinks restarts loss and jitter on all links from a seed. With the same seed, a link loses the same packets, counted in order
-// of arrival. A lab starts with seed 1. In a lab without links it does nothing.
+// SeedLinks reseeds the random loss and jitter of all links. With the same seed, a link loses the same packets, counted
+// in order of arrival. A lab starts with seed 1. In a lab without links, SeedLinks does nothing.
 func (l *Lab) SeedLinks(ctx context.Context, seed int64) error {
-	_, err := l.links(ctx, request{Op: opLink, Seed: &seed})
+	_, err := l.callLinks(ctx, controlRequest{Op: opLink, Seed: &seed})
 	return err
 }
 
-func (l *Lab) links(ctx context.Context, r request) ([]LinkStatus, error) {
+// callLinks sends an opLink request to the owner and returns the status of the links. It returns nil if the lab has
+// none.
+func (l *Lab) callLinks(ctx context.Context, req controlRequest) ([]LinkStatus, error) {
 	if !hasLinks(l.state.Lab) {
 		return nil, nil
 	}
-	st, err := l.home.call(ctx, r, nil)
+	st, err := l.dir.call(ctx, req, nil)
 	if err != nil {
 		return nil, fmt.Errorf("links of lab %s: %w", l.Name(), err)
 	}

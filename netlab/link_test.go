@@ -26,12 +26,12 @@ const echoNode = `nodes: {web: {kind: exec, SERVE "80"], ports: [80]}}` + "\n"
 // echoConn connects to the node web and reads its greeting.
 func echoConn(t *testing.T, s *Subnet, source string) net.Conn {
 	t.Helper()
-	c, err := s.Dialer(netip.MustParseAddr(source))(bounded(t), "tcp", "web:80")
+	c, err := s.Dialer(netip.MustParseAddr(source))(testContext(t), "tcp", "web:80")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	if got := greeting(t, c); got.String() != source {
+	if got := readGreeting(t, c); got.String() != source {
 		t.Fatalf("source seen = %s, want %s", got, source)
 	}
 	return c
@@ -69,7 +69,7 @@ func setLink(t *testing.T, s *Subnet, f topology.FileLink) LinkStatus {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st, err := s.SetLink(bounded(t), change)
+	st, err := s.SetLink(testContext(t), change)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func sendUDP(t *testing.T, s *Subnet, n int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	to := sockaddr(netip.AddrPortFrom(web(t, s.lab).Addr(false), 9))
+	to := toSockaddr(netip.AddrPortFrom(webNode(t, s.lab).Addr(false), 9))
 	err = ns.Do(func() error {
 		fd, sendErr := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
 		for i := 0; i < n && sendErr == nil; i++ {
@@ -96,8 +96,8 @@ func sendUDP(t *testing.T, s *Subnet, n int) {
 	}
 }
 
-// sent waits until a link has accounted for this many packets from its subnet.
-func sent(t *testing.T, s *Subnet, packets uint64) (c LinkCounters) {
+// waitForPackets waits until a link has accounted for this many packets from its subnet, and returns the counters.
+func waitForPackets(t *testing.T, s *Subnet, packets uint64) (c LinkCounters) {
 	t.Helper()
 	testenv.Eventually(t, "the link to account for all packets", func() bool {
 		c = setLink(t, s, topology.FileLink{}).Out
@@ -106,9 +106,9 @@ func sent(t *testing.T, s *Subnet, packets uint64) (c LinkCounters) {
 	return c
 }
 
-func ownerOf(t *testing.T, lab *Lab) int {
+func ownerPID(t *testing.T, lab *Lab) int {
 	t.Helper()
-	st, err := lab.Inspect(bounded(t))
+	st, err := lab.Inspect(testContext(t))
 	if err != nil || st.OwnerPID == 0 {
 		t.Fatalf("Inspect = %+v, %v, want an owner", st, err)
 	}
@@ -117,29 +117,29 @@ func ownerOf(t *testing.T, lab *Lab) int {
 
 func TestALinkDelaysItsSubnetAndCanBeChanged(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets:
+	lab := startLab(t, echoNode+`subnets:
   wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {rtt: 80ms}}
   nat: {cidr: 203.0.113.7/32, link: {rtt: 40ms}}
   dc: {cidr: 10.2.0.0/24}
 `, Options{})
-	wan := subnet(t, lab, "wan")
+	wan := mustSubnet(t, lab, "wan")
 	v4, v6 := echoConn(t, wan, "10.1.0.255"), echoConn(t, wan, "fd00:1::dead:beef")
 	wantRTT(t, v4, 80*time.Millisecond)
 	wantRTT(t, v6, 80*time.Millisecond)
-	wantRTT(t, echoConn(t, subnet(t, lab, "nat"), "203.0.113.7"), 40*time.Millisecond)
-	wantRTT(t, echoConn(t, subnet(t, lab, "dc"), "10.2.0.1"), 0)
+	wantRTT(t, echoConn(t, mustSubnet(t, lab, "nat"), "203.0.113.7"), 40*time.Millisecond)
+	wantRTT(t, echoConn(t, mustSubnet(t, lab, "dc"), "10.2.0.1"), 0)
 	setLink(t, wan, topology.FileLink{RTT: "150ms"})
 	wantRTT(t, v6, 150*time.Millisecond)
 	setLink(t, wan, topology.FileLink{RTT: "0"})
 	wantRTT(t, v4, 0)
 
-	if _, err := wan.SetLink(bounded(t), topology.LinkChange{Jitter: new(time.Second)}); err == nil || !strings.Contains(err.Error(), "invalid jitter 1s") {
+	if _, err := wan.SetLink(testContext(t), topology.LinkChange{Jitter: new(time.Second)}); err == nil || !strings.Contains(err.Error(), "invalid jitter 1s") {
 		t.Errorf("SetLink with jitter above rtt = %v, want invalid jitter", err)
 	}
-	if _, err := subnet(t, lab, "dc").LinkStatus(bounded(t)); err == nil || !strings.Contains(err.Error(), "link: {}") {
+	if _, err := mustSubnet(t, lab, "dc").LinkStatus(testContext(t)); err == nil || !strings.Contains(err.Error(), "link: {}") {
 		t.Errorf("LinkStatus of a subnet without a link = %v, want how to get one", err)
 	}
-	st, err := lab.Inspect(bounded(t))
+	st, err := lab.Inspect(testContext(t))
 	if err != nil || len(st.Links) != 2 || st.Links[0].RTT != 40*time.Millisecond || st.Links[1].Link != (topology.Link{}) {
 		t.Errorf("Inspect = %+v, %v, want the links of nat and wan as they are now", st, err)
 	}
@@ -147,8 +147,8 @@ func TestALinkDelaysItsSubnetAndCanBeChanged(t *testing.T) {
 
 func TestDataSurvivesJitterAndLoss(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {rtt: 4ms, jitter: 4ms, loss: 2%}}}`, Options{})
-	wan := subnet(t, lab, "wan")
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {rtt: 4ms, jitter: 4ms, loss: 2%}}}`, Options{})
+	wan := mustSubnet(t, lab, "wan")
 	c := echoConn(t, wan, "10.1.0.1")
 	want, got := make([]byte, 1<<20), make([]byte, 1<<20)
 	_, _ = rand.Read(want)
@@ -166,18 +166,18 @@ func TestDataSurvivesJitterAndLoss(t *testing.T) {
 
 func TestTheSameSeedLosesTheSamePackets(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {loss: 30%}}}`, Options{})
-	wan := subnet(t, lab, "wan")
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {loss: 30%}}}`, Options{})
+	wan := mustSubnet(t, lab, "wan")
 	var lost []uint64
 	var before uint64
 	for i, seed := range []int64{1, 7, 1} {
 		if i > 0 { // a lab starts with 1
-			if err := lab.SeedLinks(bounded(t), seed); err != nil {
+			if err := lab.SeedLinks(testContext(t), seed); err != nil {
 				t.Fatal(err)
 			}
 		}
 		sendUDP(t, wan, 5000)
-		now := sent(t, wan, uint64(i+1)*5000).Lost
+		now := waitForPackets(t, wan, uint64(i+1)*5000).Lost
 		lost, before = append(lost, now-before), now
 	}
 	if lost[0] != lost[2] || lost[0] == lost[1] || lost[0] < 1350 || lost[0] > 1650 {
@@ -187,8 +187,8 @@ func TestTheSameSeedLosesTheSamePackets(t *testing.T) {
 
 func TestAnIdleConnectionIsDroppedSilentlyAndANewOneWorks(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {}}}`, Options{})
-	wan := subnet(t, lab, "wan")
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {}}}`, Options{})
+	wan := mustSubnet(t, lab, "wan")
 	old := []net.Conn{echoConn(t, wan, "10.1.0.1"), echoConn(t, wan, "fd00:1::1")}
 	setLink(t, wan, topology.FileLink{IdleTimeout: "200ms"})
 	for _, c := range old { // silence, during which no FIN or RST may arrive
@@ -214,15 +214,15 @@ func TestAnIdleConnectionIsDroppedSilentlyAndANewOneWorks(t *testing.T) {
 
 func TestASubnetWithALinkCanBeCutAndHealed(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {rtt: 10ms}}}`, Options{})
-	wan := subnet(t, lab, "wan")
-	if err := lab.Cut(bounded(t), "wan", "web"); err != nil {
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {rtt: 10ms}}}`, Options{})
+	wan := mustSubnet(t, lab, "wan")
+	if err := lab.Cut(testContext(t), "wan", "web"); err != nil {
 		t.Fatal(err)
 	}
-	if reaches(t, wan, web(t, lab).Addr(false)) || reaches(t, wan, web(t, lab).Addr(true)) {
+	if canReach(t, wan, webNode(t, lab).Addr(false)) || canReach(t, wan, webNode(t, lab).Addr(true)) {
 		t.Error("dial across a cut = nil, want an error")
 	}
-	if err := lab.Heal(bounded(t), "wan", "web"); err != nil {
+	if err := lab.Heal(testContext(t), "wan", "web"); err != nil {
 		t.Fatal(err)
 	}
 	wantRTT(t, echoConn(t, wan, "10.1.0.1"), 10*time.Millisecond)
@@ -231,8 +231,8 @@ func TestASubnetWithALinkCanBeCutAndHealed(t *testing.T) {
 
 func TestPacketsDroppedForLackOfCPUAreNotCountedAsLoss(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {}}}`, Options{})
-	wan, owner := subnet(t, lab, "wan"), ownerOf(t, lab)
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {}}}`, Options{})
+	wan, owner := mustSubnet(t, lab, "wan"), ownerPID(t, lab)
 	if err := unix.Kill(owner, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -240,31 +240,31 @@ func TestPacketsDroppedForLackOfCPUAreNotCountedAsLoss(t *testing.T) {
 	if err := unix.Kill(owner, unix.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	if c := sent(t, wan, 40_000); c.NoCPU == 0 || c.Delivered < 20_000 || c.Lost != 0 {
+	if c := waitForPackets(t, wan, 40_000); c.NoCPU == 0 || c.Delivered < 20_000 || c.Lost != 0 {
 		t.Errorf("counters = %+v, want at least 20,000 delivered and the rest dropped for lack of CPU", c)
 	}
 }
 
 func TestALabWithALinkIsRebuiltAfterItsOwnerWasKilled(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {rtt: 10ms}}}`, Options{})
-	echoConn(t, subnet(t, lab, "wan"), "10.1.0.1")
-	if err := unix.Kill(ownerOf(t, lab), unix.SIGKILL); err != nil {
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {rtt: 10ms}}}`, Options{})
+	echoConn(t, mustSubnet(t, lab, "wan"), "10.1.0.1")
+	if err := unix.Kill(ownerPID(t, lab), unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "the owner to end", func() bool { return !lab.home.owned() })
-	again, err := Up(bounded(t), lab.state.Asked, Options{})
+	testenv.Eventually(t, "the owner to end", func() bool { return !lab.dir.hasOwner() })
+	again, err := Up(testContext(t), lab.state.Asked, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer again.Close()
-	wantRTT(t, echoConn(t, subnet(t, again, "wan"), "10.1.0.1"), 10*time.Millisecond)
+	wantRTT(t, echoConn(t, mustSubnet(t, again, "wan"), "10.1.0.1"), 10*time.Millisecond)
 }
 
 func TestNodesDoNotInheritThePriorityOfLinks(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {}}}`, Options{})
-	node, err := web(t, lab).Status(bounded(t))
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: 10.1.0.0/24, link: {}}}`, Options{})
+	node, err := webNode(t, lab).Status(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -281,7 +281,7 @@ func TestNodesDoNotInheritThePriorityOfLinks(t *testing.T) {
 func BenchmarkLinkRTT(b *testing.B) {
 	const clients, rtt = 2000, 80 * time.Millisecond
 	testenv.NeedFiles(b, 3*clients)
-	lab := raise(b, echoNode+`subnets: {wan: {cidr: 10.1.0.0/16, link: {rtt: 80ms}}}`, Options{})
+	lab := startLab(b, echoNode+`subnets: {wan: {cidr: 10.1.0.0/16, link: {rtt: 80ms}}}`, Options{})
 	wan := lab.Subnets()[0]
 	var connects, echoes []time.Duration
 	for b.Loop() {

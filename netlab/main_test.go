@@ -18,17 +18,17 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// The test binary is also what labs run: `lab owner FOLDER` is an owner, `serve PORT…` a node, `up FILE` and `down NAME`
-// processes that can be killed.
+// TestMain also lets the test binary act as the programs that labs run. `lab owner DIR` runs an owner, and `serve
+// PORT…` runs a node. `up FILE` and `down NAME` run Up and Down in processes that a test can kill.
 func TestMain(m *testing.M) {
 	switch {
 	case len(os.Args) == 4 && os.Args[1] == "lab" && os.Args[2] == "owner":
 		owner := Owner{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 		exit(owner.Run(context.Background(), os.Args[3]))
 	case len(os.Args) > 2 && os.Args[1] == "serve":
-		exit(serve(os.Args[2:]))
+		exit(serveEcho(os.Args[2:]))
 	case len(os.Args) == 3 && os.Args[1] == "up":
-		exit(upFile(os.Args[2]))
+		exit(upFromJSON(os.Args[2]))
 	case len(os.Args) == 3 && os.Args[1] == "down":
 		exit(Down(context.Background(), os.Args[2], Options{}))
 	default:
@@ -42,11 +42,11 @@ func exit(err error) {
 		code = 1
 		fmt.Fprintln(os.Stderr, err)
 	}
-	os.Exit(code) //nolint:revive // the end of a process that is not a test
+	os.Exit(code) //nolint:revive // this process is a helper, not a test run
 }
 
-// upFile brings up the lab that a JSON file has.
-func upFile(path string) error {
+// upFromJSON brings up the lab that is stored in a JSON file.
+func upFromJSON(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -60,8 +60,9 @@ func upFile(path string) error {
 	return err
 }
 
-// serve answers each connection with the address it sees, and then with what it receives.
-func serve(ports []string) error {
+// serveEcho listens on the ports. It greets each connection with the client's address, and then echoes what it
+// receives.
+func serveEcho(ports []string) error {
 	_, _ = fmt.Fprintln(os.Stdout, "serving", ports)
 	for _, port := range ports {
 		l, err := net.Listen("tcp", ":"+port)
@@ -85,39 +86,41 @@ func serve(ports []string) error {
 	select {}
 }
 
-// bounded is the test's context with an end: what hangs fails with its own error instead of with all tests.
-func bounded(tb testing.TB) context.Context {
+// testContext returns the test's context with a two-minute timeout, so that a hang fails this test instead of timing
+// out the whole run.
+func testContext(tb testing.TB) context.Context {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(tb.Context(), 2*time.Minute)
 	tb.Cleanup(cancel)
 	return ctx
 }
 
-var labs atomic.Int64
+var labCounter atomic.Int64
 
-// labName is a name that no other test, process or person uses.
-func labName() string { return fmt.Sprintf("t%d-%d", os.Getpid(), labs.Add(1)) }
+// uniqueLabName returns a lab name that no other test or process uses.
+func uniqueLabName() string { return fmt.Sprintf("t%d-%d", os.Getpid(), labCounter.Add(1)) }
 
-// resolved makes a lab of the text of a file without its name. SERVE "80"] is a node that serves, SELF the test binary.
-func resolved(tb testing.TB, text string) *topology.Lab {
+// parseLab parses a lab file that has no name key, and gives the lab a unique name. In the text, SELF stands for the
+// test binary, and SERVE "80"] expands to a cmd that runs serveEcho on port 80.
+func parseLab(tb testing.TB, text string) *topology.Lab {
 	tb.Helper()
 	exe, err := os.Executable()
 	if err != nil {
 		tb.Fatal(err)
 	}
 	text = strings.NewReplacer("SERVE", "cmd: ["+exe+", serve, ", "SELF", exe).Replace(text)
-	lab, err := topology.Parse("lab.yaml", []byte("name: "+labName()+"\n"+text))
+	lab, err := topology.Parse("lab.yaml", []byte("name: "+uniqueLabName()+"\n"+text))
 	if err != nil {
 		tb.Fatal(err)
 	}
 	return lab
 }
 
-// raise brings a lab up and takes it down with the test, checking that nothing is left.
-func raise(tb testing.TB, text string, o Options) *Lab {
+// startLab brings a lab up. When the test ends, it takes the lab down and checks that nothing is left.
+func startLab(tb testing.TB, text string, o Options) *Lab {
 	tb.Helper()
 	testenv.NeedRoot(tb)
-	lab, err := Up(bounded(tb), resolved(tb, text), o)
+	lab, err := Up(testContext(tb), parseLab(tb, text), o)
 	if err != nil {
 		tb.Fatalf("Up = %v, want nil", err)
 	}
@@ -126,29 +129,29 @@ func raise(tb testing.TB, text string, o Options) *Lab {
 			text, _ := os.ReadFile(lab.Folder() + "/owner.log")
 			tb.Logf("owner.log: %s", text)
 		}
-		lower(tb, lab)
+		takeDown(tb, lab)
 	})
 	return lab
 }
 
-func lower(tb testing.TB, lab *Lab) {
+func takeDown(tb testing.TB, lab *Lab) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(tb.Context()), time.Minute)
 	defer cancel()
 	if err := lab.Down(ctx); err != nil {
 		tb.Errorf("Down = %v, want nil", err)
 	}
-	noLeaks(tb, lab.Name())
+	wantNoLeaks(tb, lab.Name())
 }
 
-func noLeaks(tb testing.TB, name string) {
+func wantNoLeaks(tb testing.TB, name string) {
 	tb.Helper()
 	if leaks, err := Leaks(name, Options{}); err != nil || len(leaks) != 0 {
 		tb.Errorf("Leaks = %v, %v, want none", leaks, err)
 	}
 }
 
-func port(t *testing.T) int {
+func freePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

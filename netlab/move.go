@@ -11,75 +11,78 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Move gives the node other addresses, from among its own and its spare ones; IPv6 addresses that this machine cannot have are left out.
-// Its name resolves to them at once, also in programs that run, and packets to the addresses that it has left are dropped. n itself
-// does not change: see [Node.Status].
+// Move changes the node's addresses. The new ones must be among its current and spare addresses. IPv6 addresses are
+// ignored if the machine has no IPv6. The node's name resolves to the new addresses immediately, also in running
+// programs, and packets to the old ones are dropped. The fields of n are not updated: use [Node.Status].
 func (n *Node) Move(ctx context.Context, addresses []netip.Addr) error {
-	return n.call(ctx, request{Op: opMove, Node: n.Name, Addresses: addresses})
+	return n.call(ctx, controlRequest{Op: opMove, Node: n.Name, Addresses: addresses})
 }
 
-// move carries out [Node.Move] for node i.
-func (o *Owner) move(i int, to []netip.Addr) error {
+// moveNode implements [Node.Move] for the i-th node.
+func (o *Owner) moveNode(i int, addresses []netip.Addr) error {
 	p := o.nodes[i]
-	p.op.Lock()
-	defer p.op.Unlock()
+	p.opMu.Lock()
+	defer p.opMu.Unlock()
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	n := p.node
-	all := slices.Concat(n.Addresses, n.Spare)
+	allowed := slices.Concat(n.Addresses, n.Spare)
 	if IPv6() != nil {
-		to = slices.DeleteFunc(to, netip.Addr.Is6)
+		addresses = slices.DeleteFunc(addresses, netip.Addr.Is6)
 	}
-	if len(to) == 0 || len(without(to, all)) > 0 {
-		return fmt.Errorf("invalid addresses %v: want some of %v", to, all)
+	if len(addresses) == 0 || len(subtractAddrs(addresses, allowed)) > 0 {
+		return fmt.Errorf("invalid addresses %v: want some of %v", addresses, allowed)
 	}
-	added := without(to, n.Addresses)
-	left := without(n.Addresses, to)
-	err := p.ns.Do(func() error { return replaceAddresses(added, left) })
+	added := subtractAddrs(addresses, n.Addresses)
+	removed := subtractAddrs(n.Addresses, addresses)
+	err := p.ns.Do(func() error { return replaceAddresses(added, removed) })
 	if err == nil {
-		err = o.router.Do(func() error { return reroute(i, added, left) })
+		err = o.router.Do(func() error { return reroute(i, added, removed) })
 	}
 	if err != nil {
 		return err
 	}
-	n.Addresses = to
-	n.Spare = without(all, to)
-	return errors.Join(o.home.writeHosts(o.state.Lab), o.home.writeState(o.state))
+	n.Addresses = addresses
+	n.Spare = subtractAddrs(allowed, addresses)
+	return errors.Join(o.dir.writeHosts(o.state.Lab), o.dir.writeState(o.state))
 }
 
-func without(all, some []netip.Addr) []netip.Addr {
-	return slices.DeleteFunc(slices.Clone(all), func(a netip.Addr) bool { return slices.Contains(some, a) })
+// subtractAddrs returns a copy of addresses without those in excluded.
+func subtractAddrs(addresses, excluded []netip.Addr) []netip.Addr {
+	return slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { return slices.Contains(excluded, a) })
 }
 
-// replaceAddresses runs in a node's namespace. It adds first, because a link loses its routes with its last address.
-func replaceAddresses(added, left []netip.Addr) error {
-	here, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+// replaceAddresses changes the addresses of a node's interface. It must run in the node's namespace. It adds before it
+// removes, because an interface loses its routes with its last address.
+func replaceAddresses(added, removed []netip.Addr) error {
+	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
-	defer here.Close()
-	if err := addAddresses(here, firstIndex, added); err != nil {
+	defer handle.Close()
+	if err := addAddresses(handle, firstIndex, added); err != nil {
 		return err
 	}
-	on := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: firstIndex}}
-	for _, old := range hostPrefixes(left) {
-		if err := here.AddrDel(on, &netlink.Addr{IPNet: ipNet(old)}); err != nil {
+	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: firstIndex}}
+	for _, old := range hostPrefixes(removed) {
+		if err := handle.AddrDel(link, &netlink.Addr{IPNet: toIPNet(old)}); err != nil {
 			return fmt.Errorf("remove address %s: %w", old.Addr(), err)
 		}
 	}
 	return nil
 }
 
-// reroute runs in the router's namespace, for the i-th member.
-func reroute(i int, added, left []netip.Addr) error {
+// reroute routes the added addresses to the i-th member, and drops packets to the removed ones. It must run in the
+// router's namespace.
+func reroute(i int, added, removed []netip.Addr) error {
 	for _, to := range hostPrefixes(added) {
-		route := &netlink.Route{LinkIndex: firstIndex + 1 + i, Dst: ipNet(to), Gw: nextHop(to.Addr().Is6(), false).AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
+		route := &netlink.Route{LinkIndex: firstIndex + 1 + i, Dst: toIPNet(to), Gw: nextHop(to.Addr().Is6(), false).AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
 		if err := netlink.RouteReplace(route); err != nil {
 			return fmt.Errorf("route to %s: %w", to.Addr(), err)
 		}
 	}
-	for _, old := range hostPrefixes(left) {
-		if err := netlink.RouteReplace(&netlink.Route{Dst: ipNet(old), Type: unix.RTN_BLACKHOLE}); err != nil {
+	for _, old := range hostPrefixes(removed) {
+		if err := netlink.RouteReplace(&netlink.Route{Dst: toIPNet(old), Type: unix.RTN_BLACKHOLE}); err != nil {
 			return fmt.Errorf("drop packets to %s: %w", old.Addr(), err)
 		}
 	}

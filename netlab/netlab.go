@@ -24,36 +24,39 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// ErrNoLab is in the error for a lab that does not exist.
+// ErrNoLab is wrapped by the error for a lab that does not exist.
 var ErrNoLab = errors.New("no such lab")
 
-// Options says where labs are and what runs in them. The zero value is what the command line uses.
+// Options configures where labs are stored and how they are built. The zero value selects the defaults of the command
+// line.
 type Options struct {
-	// Root is the folder of all labs; its base name is also that of their cgroup. "" is /run/brokerlab.
+	// Root is the directory that contains all labs. Its base name is also the name of their parent cgroup. The default
+	// is /run/brokerlab.
 	Root string
-	// Binary runs owners and brokers; "" is the running program. It must take the arguments `lab owner FOLDER` (see
-	// [Owner]) and `broker --config FILE`.
+	// Binary is the program that runs owners, brokers and engines. The default is the running program. It must support
+	// the commands `lab owner DIR` (see [Owner]), `broker --config FILE` and `engine`.
 	Binary string
-	// NoIPv6, unless "", is a reason to build labs without IPv6, as on a machine that has none.
+	// NoIPv6, if not empty, builds labs without IPv6, as on a machine that has none. Its text is reported as the
+	// reason.
 	NoIPv6 string
-	// Progress, unless nil, is told what [Up] does.
+	// Progress, if not nil, receives progress messages from [Up] and [Down].
 	Progress func(string)
-	// Temporary makes the owner remove a lab that [Up] builds when the calling process exits or is killed, unless [Lab.Keep] was
-	// called.
+	// Temporary ties a lab that [Up] builds to the calling process. When that process exits or is killed, the owner
+	// removes the lab, unless [Lab.Keep] was called.
 	Temporary bool
 }
 
-func (o Options) home(name string) home {
-	return home(filepath.Join(cmp.Or(o.Root, defaultRoot), name))
+func (o Options) labDir(name string) labDir {
+	return labDir(filepath.Join(cmp.Or(o.Root, defaultRoot), name))
 }
 
-func (o Options) progress(format string, args ...any) {
+func (o Options) reportProgress(format string, args ...any) {
 	if o.Progress != nil {
 		o.Progress(fmt.Sprintf(format, args...))
 	}
 }
 
-// Privileges tells what this process lacks to build, enter and remove labs; nil when it lacks nothing.
+// Privileges returns an error if this process lacks the privileges to build, enter and remove labs.
 func Privileges() error {
 	text, err := os.ReadFile("/proc/thread-self/status")
 	if err != nil {
@@ -85,131 +88,135 @@ func Privileges() error {
 	return nil
 }
 
-// Lab is a lab that was built, seen from any process. Safe for concurrent use.
+// Lab is a handle to a lab that this or another process has built. It is safe for concurrent use.
 type Lab struct {
-	home    home
-	state   *state
+	dir     labDir
+	state   *labState
 	nodes   []*Node
 	subnets []*Subnet
 	options Options
 }
 
-// Up builds the lab and waits until all its nodes listen. A lab of that name and shape that is up already is only
-// completed: nodes that do not run are started. One of another shape is an error; the remains of one whose owner was
-// killed are removed first. When Up fails or ctx ends, it leaves nothing of a lab that it began.
+// Up builds the lab and waits until all its nodes are ready. If a lab with the same name and topology is already up, Up
+// only starts the nodes that are not running. If its topology differs, Up returns an error. The remains of a lab whose
+// owner was killed are removed first. If Up fails or ctx ends, it removes the lab that it began to build.
 func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 	if err := Privileges(); err != nil {
 		return nil, err
 	}
-	h := o.home(lab.Name)
-	unlock, err := h.lock(ctx, func() { o.progress("waiting for another up or down of lab %s", lab.Name) })
+	dir := o.labDir(lab.Name)
+	unlock, err := dir.lock(ctx, func() { o.reportProgress("waiting for another up or down of lab %s", lab.Name) })
 	if err != nil {
 		return nil, err
 	}
-	built, err := up(ctx, h, lab, o)
-	if unlocked := unlock(!h.exists()); unlocked != nil {
-		return nil, errors.Join(err, unlocked)
+	result, err := upLocked(ctx, dir, lab, o)
+	if unlockErr := unlock(!dir.exists()); unlockErr != nil {
+		return nil, errors.Join(err, unlockErr)
 	}
-	return built, err
+	return result, err
 }
 
-func up(ctx context.Context, h home, lab *topology.Lab, o Options) (*Lab, error) {
-	if h.owned() && !h.ending(ctx) {
-		failed, err := h.complete(ctx, lab, o)
+// upLocked implements [Up]. The caller holds the lab's lock.
+func upLocked(ctx context.Context, dir labDir, lab *topology.Lab, o Options) (*Lab, error) {
+	if dir.hasOwner() && !dir.isBeingRemoved(ctx) {
+		buildFailed, err := dir.startExisting(ctx, lab, o)
 		switch {
 		case err == nil:
-			return open(h, o)
-		case errors.Is(err, unix.ECONNREFUSED) && h.disowned(ctx):
-			// Its owner was dying: killed a moment ago.
-		case !failed:
+			return openLab(dir, o)
+		case errors.Is(err, unix.ECONNREFUSED) && dir.waitForOwnerExit(ctx):
+			// The owner was killed a moment ago and has now exited. Rebuild the lab.
+		case !buildFailed:
 			return nil, err
 		}
 	}
-	if h.exists() {
-		o.progress("removing the remains of an earlier lab %s", lab.Name)
-		if err := h.teardown(ctx); err != nil {
+	if dir.exists() {
+		o.reportProgress("removing the remains of an earlier lab %s", lab.Name)
+		if err := dir.teardown(ctx); err != nil {
 			return nil, fmt.Errorf("remove the remains of an earlier lab %s: %w", lab.Name, err)
 		}
 	}
-	err := h.raise(ctx, lab, o)
+	err := dir.create(ctx, lab, o)
 	if err == nil {
 		var built *Lab
-		if built, err = open(h, o); err == nil {
+		if built, err = openLab(dir, o); err == nil {
 			return built, nil
 		}
 	}
 	if ctx.Err() != nil {
-		err = fmt.Errorf("%w%s", err, h.lastWords())
+		err = fmt.Errorf("%w%s", err, dir.logTails())
 	}
-	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	cleanupCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	return nil, errors.Join(fmt.Errorf("bring up lab %s: %w", lab.Name, err), h.teardown(cleanup))
+	return nil, errors.Join(fmt.Errorf("bring up lab %s: %w", lab.Name, err), dir.teardown(cleanupCtx))
 }
 
-// disowned waits a little for an owner that does not listen any more to end, and tells whether it has: a process closes its
-// files one after another while it dies, and what it was just starting may hold a copy of them.
-func (h home) disowned(ctx context.Context) bool {
+// waitForOwnerExit waits up to five seconds for the owner to release its lock, and reports whether it did. The lock can
+// outlast the owner's socket: a dying process closes its descriptors one after another, and a child that it was just
+// starting may hold copies.
+func (dir labDir) waitForOwnerExit(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	return until(ctx, func() (bool, error) { return !h.owned(), nil }) == nil
+	return pollUntil(ctx, func() (bool, error) { return !dir.hasOwner(), nil }) == nil
 }
 
-// lastWords is what the owner and the nodes said last, for the error of a lab that did not come up in time.
-func (h home) lastWords() string {
-	var words strings.Builder
-	words.WriteString(lastLines(h.path("owner.log")))
-	nodes, _ := os.ReadDir(h.path("nodes")) // not there yet: none
+// logTails returns the last lines of the logs of the owner and the nodes, for the error of a lab that did not come up
+// in time.
+func (dir labDir) logTails() string {
+	var tails strings.Builder
+	tails.WriteString(logTail(dir.path("owner.log")))
+	nodes, _ := os.ReadDir(dir.path("nodes")) // the directory may not exist yet
 	for _, n := range nodes {
-		words.WriteString(lastLines(h.path("nodes", n.Name(), "log")))
+		tails.WriteString(logTail(dir.path("nodes", n.Name(), "log")))
 	}
-	return words.String()
+	return tails.String()
 }
 
-// complete brings a lab that has an owner to what up promises. It tells whether the lab had failed to build before,
-// while nobody was there to remove it.
-func (h home) complete(ctx context.Context, lab *topology.Lab, o Options) (failed bool, err error) {
-	s, err := h.readState()
+// startExisting implements [Up] for a lab that already has an owner: it checks that the topology is the same, and
+// starts the nodes that are not running. buildFailed reports that the owner had failed to build the lab, and no caller
+// was left to remove it.
+func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Options) (buildFailed bool, err error) {
+	s, err := dir.readState()
 	if err != nil {
 		return false, err
 	}
-	was, errWas := json.Marshal(s.Asked)
-	want, errWant := json.Marshal(lab)
-	err = errors.Join(errWas, errWant)
+	existing, errExisting := json.Marshal(s.Asked)
+	requested, errRequested := json.Marshal(lab)
+	err = errors.Join(errExisting, errRequested)
 	if err != nil {
 		return false, err
 	}
-	if !bytes.Equal(was, want) {
+	if !bytes.Equal(existing, requested) {
 		return false, fmt.Errorf("lab %s is up, built from another lab file or for another target: take it down first (brokerlab lab down %s)", lab.Name, lab.Name)
 	}
-	st, err := h.call(ctx, request{Op: opUp}, o.Progress)
+	st, err := dir.call(ctx, controlRequest{Op: opUp}, o.Progress)
 	if err != nil {
-		failed = st != nil && st.State == LabFailed
-		return failed, fmt.Errorf("lab %s is up, but not complete: %w", lab.Name, err)
+		buildFailed = st != nil && st.State == LabFailed
+		return buildFailed, fmt.Errorf("lab %s is up, but not complete: %w", lab.Name, err)
 	}
 	return false, nil
 }
 
-// raise makes the lab's folder and owner and waits for the owner to build the rest.
-func (h home) raise(ctx context.Context, lab *topology.Lab, o Options) error {
-	s := &state{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
+// create creates the lab's directory, starts its owner, and waits until the owner has built the rest.
+func (dir labDir) create(ctx context.Context, lab *topology.Lab, o Options) error {
+	s := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
 	if o.Temporary {
 		s.Creator = os.Getpid()
 		s.CreatorNamespace = pidNamespace()
 	}
-	why := o.NoIPv6
-	if why == "" {
+	noIPv6Reason := o.NoIPv6
+	if noIPv6Reason == "" {
 		if err := IPv6(); err != nil {
-			why = err.Error()
+			noIPv6Reason = err.Error()
 		}
 	}
-	if why != "" {
+	if noIPv6Reason != "" {
 		var err error
-		if s.Lab, s.Skipped, err = withoutIPv6(lab, why); err != nil {
+		if s.Lab, s.Skipped, err = withoutIPv6(lab, noIPv6Reason); err != nil {
 			return err
 		}
 	}
 	var err error
-	if s.Lab, err = withKafka(ctx, s.Lab); err != nil {
+	if s.Lab, err = withKafkaHomes(ctx, s.Lab); err != nil {
 		return err
 	}
 	if s.Binary == "" {
@@ -217,118 +224,121 @@ func (h home) raise(ctx context.Context, lab *topology.Lab, o Options) error {
 			return err
 		}
 	}
-	if s.Cgroup, err = o.newCgroup(lab.Name); err != nil {
+	if s.Cgroup, err = o.newCgroupPath(lab.Name); err != nil {
 		return err
 	}
-	err = os.Mkdir(string(h), 0o755) //nolint:gosec // exposed labs are used by everybody; keys in it are not readable
+	err = os.Mkdir(string(dir), 0o755) //nolint:gosec // every user may use an exposed lab; the keys in it have stricter modes
 	if err != nil {
 		return err
 	}
-	err = h.note(step{stepCgroup, string(s.Cgroup)})
+	err = dir.appendJournal(journalEntry{journalCgroup, string(s.Cgroup)})
 	if err != nil {
 		return err
 	}
-	err = h.writeState(s)
+	err = dir.writeState(s)
 	if err != nil {
 		return err
 	}
-	owner, err := h.startOwner(s)
+	ownerExited, err := dir.startOwner(s)
 	if err != nil {
 		return fmt.Errorf("start the lab's owner: %w", err)
 	}
-	return h.await(ctx, owner, o)
+	return dir.waitForLab(ctx, ownerExited, o)
 }
 
-// startOwner starts the owner, born in its cgroup and in a session of its own. The channel closes when it ends.
-func (h home) startOwner(s *state) (<-chan struct{}, error) {
-	group := s.Cgroup.node(ownerCgroup)
-	if err := group.make(); err != nil {
+// startOwner starts the owner process in its cgroup and in a new session. The returned channel is closed when the
+// process exits.
+func (dir labDir) startOwner(s *labState) (<-chan struct{}, error) {
+	group := s.Cgroup.child(ownerCgroup)
+	if err := group.createAll(); err != nil {
 		return nil, err
 	}
-	log, err := os.OpenFile(h.path("owner.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	log, err := os.OpenFile(dir.path("owner.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close()                                        //nolint:errcheck // the owner has its own
-	cmd := exec.Command(s.Binary, "lab", "owner", string(h)) //nolint:gosec,noctx // the program that makes labs; it outlives any context
+	defer log.Close()                                          //nolint:errcheck // the owner has its own descriptor
+	cmd := exec.Command(s.Binary, "lab", "owner", string(dir)) //nolint:gosec,noctx // runs brokerlab itself, which must outlive any context
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := group.startOwner(cmd); err != nil {
 		return nil, err
 	}
-	ended := make(chan struct{})
+	exited := make(chan struct{})
 	go func() {
-		_ = cmd.Wait() // whoever needs to know asks the owner
-		close(ended)
+		_ = cmd.Wait() // the exit status is not needed; the owner's log has the cause
+		close(exited)
 	}()
-	return ended, nil
+	return exited, nil
 }
 
-// await waits for the owner to answer, and then to finish.
-func (h home) await(ctx context.Context, ended <-chan struct{}, o Options) error {
-	err := until(ctx, func() (bool, error) {
-		if closed(ended) {
-			return false, fmt.Errorf("the lab's owner process exited%s", lastLines(h.path("owner.log")))
+// waitForLab waits until the owner responds on its socket, and then until it has built the lab.
+func (dir labDir) waitForLab(ctx context.Context, ownerExited <-chan struct{}, o Options) error {
+	err := pollUntil(ctx, func() (bool, error) {
+		if isClosed(ownerExited) {
+			return false, fmt.Errorf("the lab's owner process exited%s", logTail(dir.path("owner.log")))
 		}
-		_, err := h.call(ctx, request{Op: opStatus}, nil)
-		return err == nil, nil // an error: it does not listen yet
+		_, err := dir.call(ctx, controlRequest{Op: opStatus}, nil)
+		return err == nil, nil // on error, retry: the owner is not listening yet
 	})
 	if err != nil {
 		return err
 	}
-	_, err = h.call(ctx, request{Op: opUp}, o.Progress)
+	_, err = dir.call(ctx, controlRequest{Op: opUp}, o.Progress)
 	if errors.Is(err, errNoOwner) {
-		return fmt.Errorf("%w%s", err, lastLines(h.path("owner.log")))
+		return fmt.Errorf("%w%s", err, logTail(dir.path("owner.log")))
 	}
 	return err
 }
 
-// withoutIPv6 is the lab without what needs IPv6, and what that was.
-func withoutIPv6(lab *topology.Lab, why string) (*topology.Lab, []Skipped, error) {
-	without, skipped := *lab, []Skipped(nil)
-	without.Nodes, without.Subnets = nil, nil
+// withoutIPv6 returns a copy of the lab without IPv6 addresses and prefixes, and a list of those that it removed. A
+// subnet with only IPv6 prefixes is dropped, and a node with only IPv6 addresses is an error.
+func withoutIPv6(lab *topology.Lab, reason string) (*topology.Lab, []Skipped, error) {
+	result, skipped := *lab, []Skipped(nil)
+	result.Nodes, result.Subnets = nil, nil
 	for i := range lab.Nodes {
 		n := lab.Nodes[i]
 		n.Addresses = nil
 		n.Spare = slices.DeleteFunc(slices.Clone(n.Spare), netip.Addr.Is6)
 		for _, a := range lab.Nodes[i].Addresses {
 			if a.Is6() {
-				skipped = append(skipped, Skipped{n.Name, a.String(), why})
+				skipped = append(skipped, Skipped{n.Name, a.String(), reason})
 				continue
 			}
 			n.Addresses = append(n.Addresses, a)
 		}
 		if len(n.Addresses) == 0 {
-			return nil, nil, fmt.Errorf("node %s has only IPv6 addresses: %s", n.Name, why)
+			return nil, nil, fmt.Errorf("node %s has only IPv6 addresses: %s", n.Name, reason)
 		}
-		without.Nodes = append(without.Nodes, n)
+		result.Nodes = append(result.Nodes, n)
 	}
 	for _, s := range lab.Subnets {
 		var prefixes []netip.Prefix
 		for _, p := range s.Prefixes {
 			if p.Addr().Is6() {
-				skipped = append(skipped, Skipped{s.Name, p.String(), why})
+				skipped = append(skipped, Skipped{s.Name, p.String(), reason})
 				continue
 			}
 			prefixes = append(prefixes, p)
 		}
 		if len(prefixes) > 0 {
-			without.Subnets = append(without.Subnets, topology.Subnet{Name: s.Name, Prefixes: prefixes, Link: s.Link})
+			result.Subnets = append(result.Subnets, topology.Subnet{Name: s.Name, Prefixes: prefixes, Link: s.Link})
 		}
 	}
-	return &without, skipped, nil
+	return &result, skipped, nil
 }
 
-// withKafka is the lab with the folder of each node's release of Kafka, which has to be on this machine.
-func withKafka(ctx context.Context, lab *topology.Lab) (*topology.Lab, error) {
-	with := *lab
-	with.Nodes = slices.Clone(lab.Nodes)
-	for i := range with.Nodes {
-		n := &with.Nodes[i]
+// withKafkaHomes returns a copy of the lab in which each Kafka node's Home is the directory of its release. It returns
+// an error if a release is not on this machine, or the node's Java cannot run it.
+func withKafkaHomes(ctx context.Context, lab *topology.Lab) (*topology.Lab, error) {
+	result := *lab
+	result.Nodes = slices.Clone(lab.Nodes)
+	for i := range result.Nodes {
+		n := &result.Nodes[i]
 		if n.Kind != topology.Kafka {
 			continue
 		}
-		kafka, err := kafkaHome(n)
+		kafka, err := findKafkaHome(n)
 		if err == nil {
 			err = checkJava(ctx, n, kafka)
 		}
@@ -337,87 +347,87 @@ func withKafka(ctx context.Context, lab *topology.Lab) (*topology.Lab, error) {
 		}
 		n.Home = kafka.Folder
 	}
-	return &with, nil
+	return &result, nil
 }
 
-// Open gives access to a lab that another process built. It does not ask whether its owner lives; [Lab.Inspect] does.
+// Open returns a handle to an existing lab. It does not check that the lab's owner is alive; [Lab.Inspect] does.
 func Open(name string, o Options) (*Lab, error) {
-	h := o.home(name)
-	if filepath.Base(string(h)) != name || !h.exists() {
+	dir := o.labDir(name)
+	if filepath.Base(string(dir)) != name || !dir.exists() {
 		return nil, fmt.Errorf("lab %q: %w", name, ErrNoLab)
 	}
-	return open(h, o)
+	return openLab(dir, o)
 }
 
-func open(h home, o Options) (*Lab, error) {
-	s, err := h.readState()
+func openLab(dir labDir, o Options) (*Lab, error) {
+	s, err := dir.readState()
 	if err != nil {
-		return nil, fmt.Errorf("lab %s is not complete: %w", h.name(), err)
+		return nil, fmt.Errorf("lab %s is not complete: %w", dir.name(), err)
 	}
-	l := &Lab{home: h, state: s, options: o}
+	lab := &Lab{dir: dir, state: s, options: o}
 	for i := range s.Lab.Nodes {
-		l.nodes = append(l.nodes, &Node{lab: l, Node: s.Lab.Nodes[i], place: place{home: h, name: s.Lab.Nodes[i].Name}})
+		lab.nodes = append(lab.nodes, &Node{lab: lab, Node: s.Lab.Nodes[i], lazyNetns: lazyNetns{labDir: dir, name: s.Lab.Nodes[i].Name}})
 	}
 	for _, subnet := range s.Lab.Subnets {
-		l.subnets = append(l.subnets, &Subnet{lab: l, Subnet: subnet, place: &place{home: h, name: subnet.Name}})
+		lab.subnets = append(lab.subnets, &Subnet{lab: lab, Subnet: subnet, lazyNetns: &lazyNetns{labDir: dir, name: subnet.Name}})
 	}
-	return l, nil
+	return lab, nil
 }
 
-// List gives the names of all labs, also of those of which only remains are there.
+// List returns the names of all labs, including those of which only remains are left.
 func List(o Options) ([]string, error) {
-	all, err := homes(cmp.Or(o.Root, defaultRoot))
+	dirs, err := listLabDirs(cmp.Or(o.Root, defaultRoot))
 	if err != nil {
 		return nil, fmt.Errorf("list labs: %w", err)
 	}
 	var names []string
-	for _, h := range all {
-		names = append(names, h.name())
+	for _, dir := range dirs {
+		names = append(names, dir.name())
 	}
 	return names, nil
 }
 
-// Down removes the lab of that name, whatever state it is in, with all its processes. A lab that is not there gives
-// [ErrNoLab].
+// Down kills all processes of the named lab and removes it, whatever state it is in. It returns [ErrNoLab] if the lab
+// does not exist.
 func Down(ctx context.Context, name string, o Options) error {
 	if err := Privileges(); err != nil {
 		return err
 	}
-	h := o.home(name)
-	if filepath.Base(string(h)) != name {
+	dir := o.labDir(name)
+	if filepath.Base(string(dir)) != name {
 		return fmt.Errorf("lab %q: %w", name, ErrNoLab)
 	}
-	if _, err := os.Lstat(h.lockPath()); errors.Is(err, fs.ErrNotExist) && !h.exists() {
+	if _, err := os.Lstat(dir.lockPath()); errors.Is(err, fs.ErrNotExist) && !dir.exists() {
 		return fmt.Errorf("lab %s: %w", name, ErrNoLab)
 	}
-	unlock, err := h.lock(ctx, func() { o.progress("waiting for another up or down of lab %s", name) })
+	unlock, err := dir.lock(ctx, func() { o.reportProgress("waiting for another up or down of lab %s", name) })
 	if err != nil {
 		return err
 	}
-	if err := h.teardown(ctx); err != nil {
+	if err := dir.teardown(ctx); err != nil {
 		return errors.Join(fmt.Errorf("take down lab %s: %w", name, err), unlock(false))
 	}
 	return unlock(true)
 }
 
-// Name is the lab's name.
-func (l *Lab) Name() string { return l.home.name() }
+// Name returns the lab's name.
+func (l *Lab) Name() string { return l.dir.name() }
 
-// Folder is where the lab keeps its files.
-func (l *Lab) Folder() string { return string(l.home) }
+// Folder returns the lab's directory.
+func (l *Lab) Folder() string { return string(l.dir) }
 
-// Topology is the lab as it was built: without what Skipped names.
+// Topology returns the lab as it was built, without the parts that [Lab.Skipped] lists.
 func (l *Lab) Topology() *topology.Lab { return l.state.Lab }
 
-// Skipped is what the file asks for and this machine cannot have.
+// Skipped returns the addresses and prefixes of the lab file that were left out because IPv6 is not available.
 func (l *Lab) Skipped() []Skipped { return l.state.Skipped }
 
-// Down removes the lab and closes what this process has open of it.
+// Down closes this process's namespace handles and removes the lab.
 func (l *Lab) Down(ctx context.Context) error {
 	return errors.Join(l.Close(), Down(ctx, l.Name(), l.options))
 }
 
-// Close lets go of the namespaces that this process has entered. The lab stays up, and l can be used again.
+// Close closes the namespace handles that this process has opened. The lab stays up, and l remains usable.
 func (l *Lab) Close() error {
 	var err error
 	for _, n := range l.nodes {
@@ -429,68 +439,68 @@ func (l *Lab) Close() error {
 	return err
 }
 
-// Leaks is [Leaks] without the cgroups of other labs that have the same name.
-func (l *Lab) Leaks() ([]string, error) { return l.home.leaks([]cgroup{l.state.Cgroup}) }
+// Leaks is like the function [Leaks], but ignores the cgroups of other labs with the same name.
+func (l *Lab) Leaks() ([]string, error) { return l.dir.leaks([]cgroup{l.state.Cgroup}) }
 
-// Inspect asks the lab's owner how the lab is, and the router what is cut. Without an owner the state says so, and the rest is what was
-// built.
+// Inspect returns the lab's current status from its owner, and the cuts from the router's rules. If the owner does not
+// respond, the state is [LabOwnerless], and the nodes and subnets are described from state.json.
 func (l *Lab) Inspect(ctx context.Context) (*Status, error) {
-	st, err := l.home.call(ctx, request{Op: opStatus}, nil)
+	st, err := l.dir.call(ctx, controlRequest{Op: opStatus}, nil)
 	if errors.Is(err, errNoOwner) {
-		st, err = l.home.describe(l.state), nil
+		st, err = l.dir.statusFromState(l.state), nil
 	}
 	if err != nil {
 		return st, err
 	}
-	l.home.locateNamespaces(st)
+	l.dir.locateNamespaces(st)
 	if st.State == LabUp {
-		if st.Links, err = l.Links(ctx); err != nil && !errors.Is(err, errNoOwner) { // it may be going down
+		if st.Links, err = l.Links(ctx); err != nil && !errors.Is(err, errNoOwner) { // The lab may be going down.
 			return st, err
 		}
 	}
-	st.Cuts, err = l.cuts()
+	st.Cuts, err = l.listCuts()
 	return st, err
 }
 
-// Nodes are the lab's nodes in order.
+// Nodes returns the lab's nodes, in the order of its topology.
 func (l *Lab) Nodes() []*Node { return slices.Clone(l.nodes) }
 
-// Subnets are the lab's subnets in order.
+// Subnets returns the lab's subnets, in the order of its topology.
 func (l *Lab) Subnets() []*Subnet { return slices.Clone(l.subnets) }
 
-// Node gives the node of that name.
+// Node returns the node with this name, or an error if there is none.
 func (l *Lab) Node(name string) (*Node, error) {
 	for _, n := range l.nodes {
 		if n.Name == name {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("lab %s has no node %q (there are: %s)", l.Name(), name, strings.Join(names(l.nodes), ", "))
+	return nil, fmt.Errorf("lab %s has no node %q (there are: %s)", l.Name(), name, strings.Join(nodeNames(l.nodes), ", "))
 }
 
-// names are those of nodes, in order.
-func names(nodes []*Node) []string {
-	all := make([]string, len(nodes))
+func nodeNames(nodes []*Node) []string {
+	names := make([]string, len(nodes))
 	for i, n := range nodes {
-		all[i] = n.Name
+		names[i] = n.Name
 	}
-	return all
+	return names
 }
 
-// noPlace is the error of a name that is no node's and no subnet's. Of very many subnets it names some.
-func (l *Lab) noPlace(name string) error {
-	const most = 20
-	there := names(l.nodes)
-	for _, s := range l.subnets[:min(most, len(l.subnets))] {
-		there = append(there, s.Name)
+// unknownMemberError returns the error for a name that is neither a node nor a subnet. The error lists all nodes and
+// the first 20 subnets.
+func (l *Lab) unknownMemberError(name string) error {
+	const maxSubnets = 20
+	known := nodeNames(l.nodes)
+	for _, s := range l.subnets[:min(maxSubnets, len(l.subnets))] {
+		known = append(known, s.Name)
 	}
-	if len(l.subnets) > most {
-		there = append(there, "…")
+	if len(l.subnets) > maxSubnets {
+		known = append(known, "…")
 	}
-	return fmt.Errorf("lab %s has no node or subnet %q (there are: %s)", l.Name(), name, strings.Join(there, ", "))
+	return fmt.Errorf("lab %s has no node or subnet %q (there are: %s)", l.Name(), name, strings.Join(known, ", "))
 }
 
-// Subnet gives the subnet of that name.
+// Subnet returns the subnet with this name, or an error if there is none.
 func (l *Lab) Subnet(name string) (*Subnet, error) {
 	for _, s := range l.subnets {
 		if s.Name == name {
@@ -505,35 +515,40 @@ func (l *Lab) Subnet(name string) (*Subnet, error) {
 	return nil, fmt.Errorf("lab %s has no subnet %q", l.Name(), name)
 }
 
-// Properties is the client.properties file of a user for a listener, such as SASL_SSL or EXPOSED_29192. For a
-// PLAINTEXT listener the user does not matter.
+// Properties returns the path of a user's client properties file for a listener, such as SASL_SSL or EXPOSED_29192. For
+// a PLAINTEXT listener, user is ignored.
 func (l *Lab) Properties(listener, user string) string {
-	path := l.home.properties(listener, anonymous)
+	path := l.dir.propertiesPath(listener, anonymousUser)
 	if _, err := os.Stat(path); err == nil {
 		return path
 	}
-	return l.home.properties(listener, user)
+	return l.dir.propertiesPath(listener, user)
 }
 
-// PKCS12Properties is the same with PKCS12 stores instead of PEM. Only listeners with TLS have it.
+// PKCS12Properties is like [Lab.Properties], for the file that uses PKCS12 stores instead of PEM. That file exists only
+// for listeners with TLS.
 func (l *Lab) PKCS12Properties(listener, user string) string {
-	return l.home.pkcs12Properties(listener, user)
+	return l.dir.pkcs12PropertiesPath(listener, user)
 }
 
-// KernelSocket is the Unix socket at which the lab's owner tells what the kernel counts for its brokers, where it counts.
-func (l *Lab) KernelSocket() string { return l.home.path("kernel.sock") }
+// KernelSocket returns the path of the Unix socket on which the owner serves the kernel's connection counts for the
+// lab's brokers. The socket works only if kernel accounting is on.
+func (l *Lab) KernelSocket() string { return l.dir.path("kernel.sock") }
 
-// TLSFolder has ca.pem, node-NAME.pem and user-NAME.pem (key, certificate, CA), and ca.p12 and user-NAME.p12.
-func (l *Lab) TLSFolder() string { return l.home.path("tls") }
+// TLSFolder returns the directory with the lab's certificates and keys: ca.pem, node-NAME.pem, user-NAME.pem, ca.p12
+// and user-NAME.p12. The PEM file of a node or user holds its key, its certificate and the CA's certificate.
+func (l *Lab) TLSFolder() string { return l.dir.path("tls") }
 
-// CAFile is the certificate that signed all others of the lab.
-func (l *Lab) CAFile() string { return l.home.path("tls", "ca.pem") }
+// CAFile returns the path of the PEM certificate of the lab's first CA, which signed all certificates that the lab
+// started with.
+func (l *Lab) CAFile() string { return l.dir.path("tls", "ca.pem") }
 
-// UserPEM is a user's key and certificate chain.
-func (l *Lab) UserPEM(user string) string { return l.home.path("tls", userPEM(user)) }
+// UserPEM returns the path of the PEM file with a user's key and certificate chain.
+func (l *Lab) UserPEM(user string) string { return l.dir.path("tls", userPEMName(user)) }
 
-// resolve turns "broker1:9092" or "10.0.0.1:9092" into addresses, v6 or not.
-func (l *Lab) resolve(address string, v6 bool) (netip.AddrPort, error) {
+// resolveAddress parses an address such as "10.0.0.1:9092" or "broker1:9092". A node's name resolves to its IPv6
+// address if v6 is true, and to its IPv4 address otherwise.
+func (l *Lab) resolveAddress(address string, v6 bool) (netip.AddrPort, error) {
 	if a, err := netip.ParseAddrPort(address); err == nil {
 		return a, nil
 	}

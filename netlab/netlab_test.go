@@ -19,8 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// seen dials the node web and gives the address that the node saw.
-func seen(t *testing.T, s *Subnet, source string) netip.Addr {
+// sourceSeenByNode dials the node web from source, and returns the client address that the node saw.
+func sourceSeenByNode(t *testing.T, s *Subnet, source string) netip.Addr {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -33,12 +33,12 @@ func seen(t *testing.T, s *Subnet, source string) netip.Addr {
 		t.Fatalf("dial web from %s = %v, want nil", source, err)
 	}
 	defer c.Close()
-	return greeting(t, c)
+	return readGreeting(t, c)
 }
 
-func greeting(t *testing.T, c net.Conn) netip.Addr {
+func readGreeting(t *testing.T, c net.Conn) netip.Addr {
 	t.Helper()
-	patience(t, c)
+	setDeadline(t, c)
 	line, err := bufio.NewReader(c).ReadString('\n')
 	if err != nil {
 		t.Fatalf("read greeting = %v, want nil", err)
@@ -50,15 +50,15 @@ func greeting(t *testing.T, c net.Conn) netip.Addr {
 	return a.Addr().Unmap()
 }
 
-// patience bounds what is done with the connection.
-func patience(t *testing.T, c net.Conn) {
+// setDeadline gives the connection a deadline of one minute.
+func setDeadline(t *testing.T, c net.Conn) {
 	t.Helper()
 	if err := c.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func subnet(t *testing.T, l *Lab, name string) *Subnet {
+func mustSubnet(t *testing.T, l *Lab, name string) *Subnet {
 	t.Helper()
 	s, err := l.Subnet(name)
 	if err != nil {
@@ -67,7 +67,7 @@ func subnet(t *testing.T, l *Lab, name string) *Subnet {
 	return s
 }
 
-func web(t *testing.T, l *Lab) *Node {
+func webNode(t *testing.T, l *Lab) *Node {
 	t.Helper()
 	n, err := l.Node("web")
 	if err != nil {
@@ -76,9 +76,9 @@ func web(t *testing.T, l *Lab) *Node {
 	return n
 }
 
-func TestEveryAddressOfASubnetIsASource(t *testing.T) {
+func TestAnySubnetAddressCanBeTheSource(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, `
+	lab := startLab(t, `
 nodes: {web: {kind: exec, SERVE "80"], ports: [80]}}
 subnets:
   office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}
@@ -102,23 +102,23 @@ subnets:
 		{"one", "fd00:2::1"},
 		{"wide", "2001:db8:ffff::7"},
 	} {
-		if got := seen(t, subnet(t, lab, test.subnet), test.source); got.String() != test.source {
+		if got := sourceSeenByNode(t, mustSubnet(t, lab, test.subnet), test.source); got.String() != test.source {
 			t.Errorf("source seen = %s, want %s", got, test.source)
 		}
 	}
-	if got := seen(t, subnet(t, lab, "office"), ""); got.String() != "10.1.0.1" {
+	if got := sourceSeenByNode(t, mustSubnet(t, lab, "office"), ""); got.String() != "10.1.0.1" {
 		t.Errorf("default source = %s, want 10.1.0.1", got)
 	}
-	if got := seen(t, subnet(t, lab, "wide"), ""); got.String() != "2001:db8::1" {
+	if got := sourceSeenByNode(t, mustSubnet(t, lab, "wide"), ""); got.String() != "2001:db8::1" {
 		t.Errorf("default source = %s, want 2001:db8::1", got)
 	}
-	_, err := subnet(t, lab, "one").Dial(bounded(t), netip.MustParseAddr("10.1.0.1"), netip.MustParseAddrPort("198.18.0.1:80"))
+	_, err := mustSubnet(t, lab, "one").Dial(testContext(t), netip.MustParseAddr("10.1.0.1"), netip.MustParseAddrPort("198.18.0.1:80"))
 	if err == nil {
 		t.Error("Dial from an address of another subnet = nil, want an error")
 	}
 }
 
-func TestSubnetCountsItsAddresses(t *testing.T) {
+func TestSubnetAddrEnumeratesPrefixesAndWraps(t *testing.T) {
 	t.Parallel()
 	s := &Subnet{}
 	if got := s.Addr(0); got.IsValid() {
@@ -137,55 +137,57 @@ func TestSubnetCountsItsAddresses(t *testing.T) {
 	}
 }
 
-func TestTwoLabsWithTheSameNetworksDoNotMeet(t *testing.T) {
+func TestLabsWithTheSameAddressesAreIsolated(t *testing.T) {
 	t.Parallel()
 	const text = `
 nodes: {web: {kind: exec, SERVE "80"], ports: [80], addresses: [192.168.0.10]}}
 subnets: {ten: {cidr: 10.0.0.0/8}}
 `
-	a, b := raise(t, text, Options{}), raise(t, text, Options{})
+	a, b := startLab(t, text, Options{}), startLab(t, text, Options{})
 	for _, lab := range []*Lab{a, b} {
-		if got := seen(t, subnet(t, lab, "ten"), "10.9.8.7"); got.String() != "10.9.8.7" {
+		if got := sourceSeenByNode(t, mustSubnet(t, lab, "ten"), "10.9.8.7"); got.String() != "10.9.8.7" {
 			t.Errorf("source seen = %s, want 10.9.8.7", got)
 		}
 	}
-	first, err := subnet(t, a, "ten").Cookie()
+	first, err := mustSubnet(t, a, "ten").Cookie()
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := subnet(t, b, "ten").Cookie()
+	second, err := mustSubnet(t, b, "ten").Cookie()
 	if err != nil || first == second {
 		t.Errorf("cookies = %d and %d, %v, want two", first, second, err)
 	}
-	if err := web(t, a).Kill(bounded(t)); err != nil {
+	if err := webNode(t, a).Kill(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	if got := seen(t, subnet(t, b, "ten"), "10.9.8.7"); got.String() != "10.9.8.7" {
+	if got := sourceSeenByNode(t, mustSubnet(t, b, "ten"), "10.9.8.7"); got.String() != "10.9.8.7" {
 		t.Errorf("source seen after the other lab's node died = %s, want 10.9.8.7", got)
 	}
 }
 
-func TestHostIsAsBefore(t *testing.T) {
+func TestLabLeavesHostNetworkUnchanged(t *testing.T) {
 	testenv.NeedRoot(t)
-	before := host(t)
-	lab := raise(t, `
+	before := hostNetworkState(t)
+	lab := startLab(t, `
 nodes: {web: {kind: exec, SERVE "80"], ports: [80]}}
 subnets: {ten: {cidr: 10.0.0.0/8}, six: {cidr: "fd00:1::/64"}}
 `, Options{})
-	if now := host(t); now != before {
+	if now := hostNetworkState(t); now != before {
 		t.Errorf("host while a lab is up:\n%s\nwant\n%s", now, before)
 	}
-	lower(t, lab)
-	if now := host(t); now != before {
+	takeDown(t, lab)
+	if now := hostNetworkState(t); now != before {
 		t.Errorf("host after down:\n%s\nwant\n%s", now, before)
 	}
-	if _, err := Up(bounded(t), lab.Topology(), Options{}); err != nil { // for raise's own down
+	// Bring the lab up again, so that startLab's cleanup can take it down.
+	if _, err := Up(testContext(t), lab.Topology(), Options{}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// host is what a lab might change of the machine's own namespace.
-func host(t *testing.T) string {
+// hostNetworkState returns the routes, addresses, interfaces and sysctls of the host's namespace, which a lab must not
+// change.
+func hostNetworkState(t *testing.T) string {
 	t.Helper()
 	var b strings.Builder
 	for _, path := range []string{
@@ -197,7 +199,7 @@ func host(t *testing.T) string {
 		text, _ := os.ReadFile(path)
 		for line := range strings.Lines(string(text)) {
 			fields := strings.Fields(line)
-			if strings.HasSuffix(path, "route") && len(fields) > 7 { // without counters of use
+			if strings.HasSuffix(path, "route") && len(fields) > 7 { // Leave out the usage counters.
 				fields = append(fields[:4:4], fields[len(fields)-1])
 			}
 			fmt.Fprintln(&b, path, fields)
@@ -215,40 +217,40 @@ func host(t *testing.T) string {
 
 func TestUpIsIdempotent(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
-	first, err := web(t, lab).Status(bounded(t))
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
+	first, err := webNode(t, lab).Status(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := Up(bounded(t), lab.Topology(), Options{})
+	again, err := Up(testContext(t), lab.Topology(), Options{})
 	if err != nil {
 		t.Fatalf("second Up = %v, want nil", err)
 	}
-	if second, err := web(t, again).Status(bounded(t)); err != nil || second.PID != first.PID || second.PID == 0 {
+	if second, err := webNode(t, again).Status(testContext(t)); err != nil || second.PID != first.PID || second.PID == 0 {
 		t.Errorf("process after a second Up = %d, %v, want %d", second.PID, err, first.PID)
 	}
-	if err := web(t, lab).Kill(bounded(t)); err != nil {
+	if err := webNode(t, lab).Kill(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	if st, err := web(t, lab).Status(bounded(t)); err != nil || st.State != StateKilled || st.PID != 0 {
+	if st, err := webNode(t, lab).Status(testContext(t)); err != nil || st.State != StateKilled || st.PID != 0 {
 		t.Errorf("status after Kill = %+v, %v, want killed", st, err)
 	}
-	if _, err := Up(bounded(t), lab.Topology(), Options{}); err != nil {
+	if _, err := Up(testContext(t), lab.Topology(), Options{}); err != nil {
 		t.Fatalf("Up with a killed node = %v, want nil", err)
 	}
-	seen(t, subnet(t, lab, "s"), "10.1.0.9")
+	sourceSeenByNode(t, mustSubnet(t, lab, "s"), "10.1.0.9")
 	other := *lab.Topology()
 	other.Subnets = nil
-	if _, err := Up(bounded(t), &other, Options{}); err == nil || !strings.Contains(err.Error(), "built from another lab file") {
+	if _, err := Up(testContext(t), &other, Options{}); err == nil || !strings.Contains(err.Error(), "built from another lab file") {
 		t.Errorf("Up of another shape = %v, want a refusal", err)
 	}
-	seen(t, subnet(t, lab, "s"), "10.1.0.9")
+	sourceSeenByNode(t, mustSubnet(t, lab, "s"), "10.1.0.9")
 }
 
 func TestNodesStopStartAndRestart(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
-	n, ctx := web(t, lab), bounded(t)
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
+	n, ctx := webNode(t, lab), testContext(t)
 	pid := func() int {
 		st, err := n.Status(ctx)
 		if err != nil {
@@ -273,29 +275,29 @@ func TestNodesStopStartAndRestart(t *testing.T) {
 	if err := n.Stop(ctx); err != nil {
 		t.Fatalf("Stop = %v, want nil", err)
 	}
-	if _, err := subnet(t, lab, "s").Dialer(netip.Addr{})(ctx, "tcp", "web:80"); err == nil {
+	if _, err := mustSubnet(t, lab, "s").Dialer(netip.Addr{})(ctx, "tcp", "web:80"); err == nil {
 		t.Error("dial of a stopped node = nil, want an error")
 	}
 	if err := n.Start(ctx); err != nil {
 		t.Fatalf("Start = %v, want nil", err)
 	}
-	seen(t, subnet(t, lab, "s"), "10.1.0.3")
+	sourceSeenByNode(t, mustSubnet(t, lab, "s"), "10.1.0.3")
 	log, err := os.ReadFile(n.LogPath())
 	if got := strings.Count(string(log), "serving [80]"); err != nil || got != 3 {
 		t.Errorf("starts in the log = %d, %v, want 3", got, err)
 	}
 }
 
-func TestExposedPortLeadsToTheNode(t *testing.T) {
+func TestExposedPortIsForwardedToTheNode(t *testing.T) {
 	t.Parallel()
-	p := port(t)
-	lab := raise(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
+	p := freePort(t)
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
 	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if got := greeting(t, c); got != routerV4() {
+	if got := readGreeting(t, c); got != routerV4() {
 		t.Errorf("the node sees %s, want the router %s", got, routerV4())
 	}
 	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
@@ -307,46 +309,47 @@ func TestExposedPortLeadsToTheNode(t *testing.T) {
 	if _, err := back.ReadFrom(c); err != nil || !bytes.Equal(back.Bytes(), big) {
 		t.Errorf("echo = %d bytes, %v, want the %d sent", back.Len(), err, len(big))
 	}
-	other := resolved(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}")
-	if _, err := Up(bounded(t), other, Options{}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("expose port %d", p)) {
+	other := parseLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}")
+	if _, err := Up(testContext(t), other, Options{}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("expose port %d", p)) {
 		t.Errorf("Up with a port in use = %v, want an error that names it", err)
 	}
-	noLeaks(t, other.Name)
-	lower(t, lab)
+	wantNoLeaks(t, other.Name)
+	takeDown(t, lab)
 	if c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p)); err == nil {
 		_ = c.Close()
 		t.Error("dial after down = nil, want an error")
 	}
-	if _, err := Up(bounded(t), lab.Topology(), Options{}); err != nil { // for raise's own down
+	// Bring the lab up again, so that startLab's cleanup can take it down.
+	if _, err := Up(testContext(t), lab.Topology(), Options{}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestExposedPortOfANodeWithIPv6Only(t *testing.T) {
 	t.Parallel()
-	p := port(t)
-	raise(t, "nodes: {web: {kind: exec, addresses: 'fd00:9::1', SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
+	p := freePort(t)
+	startLab(t, "nodes: {web: {kind: exec, addresses: 'fd00:9::1', SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
 	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if got := greeting(t, c); got != routerV6() {
+	if got := readGreeting(t, c); got != routerV6() {
 		t.Errorf("the node sees %s, want the router %s", got, routerV6())
 	}
 }
 
 func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	t.Parallel()
-	p := port(t)
-	lab := raise(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
+	p := freePort(t)
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
 	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	greeting(t, c)
-	if err := web(t, lab).Kill(bounded(t)); err != nil {
+	readGreeting(t, c)
+	if err := webNode(t, lab).Kill(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []func() (net.Conn, error){
@@ -355,7 +358,7 @@ func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	} {
 		conn, err := c()
 		if err != nil {
-			continue // refused is an end too
+			continue // a refused connection is acceptable too
 		}
 		if err := conn.SetReadDeadline(time.Now().Add(20 * time.Second)); err != nil {
 			t.Fatal(err)
@@ -367,51 +370,51 @@ func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	}
 }
 
-func TestStopThatGaveUpLeavesTheNodeRunning(t *testing.T) {
+func TestStopThatTimesOutLeavesTheNodeRunning(t *testing.T) {
 	t.Parallel()
-	// It serves once it has its trap: a shell without one ends.
-	lab := raise(t, "nodes: {web: {kind: exec, cmd: [sh, -c, 'trap : TERM; SELF serve 80 & while :; do sleep 0.1; done'], ports: [80]}}", Options{})
+	// The shell sets its trap before it starts the server, so it ignores SIGTERM by the time that the node is ready.
+	lab := startLab(t, "nodes: {web: {kind: exec, cmd: [sh, -c, 'trap : TERM; SELF serve 80 & while :; do sleep 0.1; done'], ports: [80]}}", Options{})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	if err := web(t, lab).Stop(ctx); !errors.Is(err, context.DeadlineExceeded) {
+	if err := webNode(t, lab).Stop(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Stop of a program that goes on = %v, want %v", err, context.DeadlineExceeded)
 	}
-	ctx = bounded(t)
-	err := until(ctx, func() (bool, error) { // the owner hears of it a little later
-		st, err := web(t, lab).Status(ctx)
+	ctx = testContext(t)
+	err := pollUntil(ctx, func() (bool, error) { // The owner notices the cancelled request a little later.
+		st, err := webNode(t, lab).Status(ctx)
 		return st.State == StateRunning && st.PID != 0, err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := web(t, lab).Kill(bounded(t)); err != nil {
+	if err := webNode(t, lab).Kill(testContext(t)); err != nil {
 		t.Errorf("Kill = %v, want nil", err)
 	}
 }
 
-func TestUpBuildsALabAnewWhoseOwnerWasKilled(t *testing.T) {
+func TestUpRebuildsALabWhoseOwnerWasKilled(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
-	if err := lab.state.Cgroup.node(ownerCgroup).kill(bounded(t)); err != nil {
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}", Options{})
+	if err := lab.state.Cgroup.child(ownerCgroup).kill(testContext(t)); err != nil {
 		t.Fatal(err)
 	}
-	st, err := lab.Inspect(bounded(t))
+	st, err := lab.Inspect(testContext(t))
 	if err != nil || st.State != LabOwnerless {
 		t.Errorf("state without an owner = %v, %v, want %s", st, err, LabOwnerless)
 	}
-	again, err := Up(bounded(t), lab.Topology(), Options{})
+	again, err := Up(testContext(t), lab.Topology(), Options{})
 	if err != nil {
 		t.Fatalf("Up = %v, want nil", err)
 	}
 	defer again.Close()
-	seen(t, subnet(t, again, "s"), "10.1.0.9")
+	sourceSeenByNode(t, mustSubnet(t, again, "s"), "10.1.0.9")
 }
 
 func TestExecRunsInTheNamespace(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: [10.1.0.0/24, \"fd00:1::/64\"]}, four: {cidr: 10.2.0.0/24}, six: {cidr: \"fd00:2::/64\"}}", Options{})
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: [10.1.0.0/24, \"fd00:1::/64\"]}, four: {cidr: 10.2.0.0/24}, six: {cidr: \"fd00:2::/64\"}}", Options{})
 	var out bytes.Buffer
-	err := lab.Exec(bounded(t), "s", Command{
+	err := lab.Exec(testContext(t), "s", Command{
 		Args: []string{"sh", "-c", "cat; cat /etc/hosts; cat /proc/net/fib_trie; exit 7"}, Stdin: strings.NewReader("from stdin\n"), Stdout: &out,
 	})
 	var exit *exec.ExitError
@@ -425,17 +428,17 @@ func TestExecRunsInTheNamespace(t *testing.T) {
 	}
 	for place, want := range map[string]string{"four": "198.18.0.1", "six": "fd00:6c61:62::1", "router": "198.18.0.1 fd00:6c61:62::1"} {
 		out.Reset()
-		if err := lab.Exec(bounded(t), place, Command{Args: []string{"sed", "-n", "s/ web$//p", "/etc/hosts"}, Stdout: &out}); err != nil {
+		if err := lab.Exec(testContext(t), place, Command{Args: []string{"sed", "-n", "s/ web$//p", "/etc/hosts"}, Stdout: &out}); err != nil {
 			t.Errorf("Exec = %v, want nil", err)
 		}
 		if got := strings.Join(strings.Fields(out.String()), " "); got != want {
 			t.Errorf("addresses of web in %s = %s, want %s", place, got, want)
 		}
 	}
-	if err := lab.Exec(bounded(t), "nowhere", Command{Args: []string{"true"}}); err == nil {
+	if err := lab.Exec(testContext(t), "nowhere", Command{Args: []string{"true"}}); err == nil {
 		t.Error("Exec in an unknown node = nil, want an error")
 	}
-	if err := lab.Exec(bounded(t), "s", Command{Args: []string{"/no/such/program"}}); !errors.Is(err, os.ErrNotExist) {
+	if err := lab.Exec(testContext(t), "s", Command{Args: []string{"/no/such/program"}}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("Exec of no program = %v, want %v", err, os.ErrNotExist)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -445,39 +448,39 @@ func TestExecRunsInTheNamespace(t *testing.T) {
 	}
 }
 
-func TestFailedUpLeavesNothingAndSaysWhy(t *testing.T) {
+func TestFailedUpCleansUpAndReportsTheCause(t *testing.T) {
 	t.Parallel()
 	testenv.NeedRoot(t)
 	for _, test := range []struct{ text, want string }{
 		{"nodes: {a: {kind: exec, cmd: 'echo the reason; exit 3', ports: [80]}}", "the reason"},
 		{"nodes: {a: {kind: exec, cmd: [/no/such/program, x]}}", "no such file"},
 	} {
-		lab := resolved(t, test.text)
-		if _, err := Up(bounded(t), lab, Options{}); err == nil || !strings.Contains(err.Error(), test.want) {
+		lab := parseLab(t, test.text)
+		if _, err := Up(testContext(t), lab, Options{}); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Up = %v, want %q in it", err, test.want)
 		}
-		noLeaks(t, lab.Name)
+		wantNoLeaks(t, lab.Name)
 	}
-	lab := resolved(t, "nodes: {a: {kind: exec, cmd: 'echo last words; sleep 1000', ports: [80]}}")
+	lab := parseLab(t, "nodes: {a: {kind: exec, cmd: 'echo last words; sleep 1000', ports: [80]}}")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
 	if _, err := Up(ctx, lab, Options{}); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "last words") {
 		t.Errorf("Up of a node that never listens = %v, want %v and the node's log", err, context.DeadlineExceeded)
 	}
-	noLeaks(t, lab.Name)
+	wantNoLeaks(t, lab.Name)
 }
 
-func TestLabWithoutIPv6SaysWhatItLacks(t *testing.T) {
+func TestLabWithoutIPv6ReportsSkippedPrefixes(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, `
+	lab := startLab(t, `
 nodes: {web: {kind: exec, SERVE "80"], ports: [80]}}
 subnets: {both: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, six: {cidr: "fd00:2::/64"}}
 `, Options{NoIPv6: "this test says so"})
-	seen(t, subnet(t, lab, "both"), "10.1.0.5")
+	sourceSeenByNode(t, mustSubnet(t, lab, "both"), "10.1.0.5")
 	if _, err := lab.Subnet("six"); err == nil || !strings.Contains(err.Error(), "this test says so") {
 		t.Errorf("Subnet without IPv6 = %v, want the reason", err)
 	}
-	st, err := lab.Inspect(bounded(t))
+	st, err := lab.Inspect(testContext(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -490,13 +493,13 @@ subnets: {both: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, six: {cidr: "fd00:2::/64"}
 	}
 }
 
-func TestLabsOfAnotherRootAreListedApart(t *testing.T) {
+func TestLabsOfAnotherRootAreListedSeparately(t *testing.T) {
 	t.Parallel()
 	testenv.NeedRoot(t)
-	o := Options{Root: "/run/brokerlab-" + labName()}
+	o := Options{Root: "/run/brokerlab-" + uniqueLabName()}
 	var want []string
 	for range 2 {
-		lab, err := Up(bounded(t), resolved(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}"), o)
+		lab, err := Up(testContext(t), parseLab(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}"), o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -510,7 +513,7 @@ func TestLabsOfAnotherRootAreListedApart(t *testing.T) {
 		t.Errorf("List = %v, %v, want %v", names, err, want)
 	}
 	for _, name := range names {
-		if err := Down(bounded(t), name, o); err != nil {
+		if err := Down(testContext(t), name, o); err != nil {
 			t.Errorf("Down = %v, want nil", err)
 		}
 		if leaks, err := Leaks(name, o); err != nil || len(leaks) > 0 {
@@ -521,7 +524,7 @@ func TestLabsOfAnotherRootAreListedApart(t *testing.T) {
 		t.Errorf("Stat of the root after the last down = %v, want %v", err, os.ErrNotExist)
 	}
 	for _, name := range []string{"", ".", "..", "../brokerlab", "a/b"} {
-		if err := Down(bounded(t), name, o); !errors.Is(err, ErrNoLab) {
+		if err := Down(testContext(t), name, o); !errors.Is(err, ErrNoLab) {
 			t.Errorf("Down(%q) = %v, want %v", name, err, ErrNoLab)
 		}
 		if _, err := Open(name, o); !errors.Is(err, ErrNoLab) {
@@ -533,24 +536,24 @@ func TestLabsOfAnotherRootAreListedApart(t *testing.T) {
 func TestConcurrentUpsAndDownsOfOneLab(t *testing.T) {
 	t.Parallel()
 	testenv.NeedRoot(t)
-	lab := resolved(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}")
+	lab := parseLab(t, "nodes: {web: {kind: exec, SERVE \"80\"], ports: [80]}}\nsubnets: {s: {cidr: 10.1.0.0/24}}")
 	var all sync.WaitGroup
 	for i := range 8 {
 		all.Go(func() {
 			if i%2 == 0 {
-				if _, err := Up(bounded(t), lab, Options{}); err != nil {
+				if _, err := Up(testContext(t), lab, Options{}); err != nil {
 					t.Errorf("Up = %v, want nil", err)
 				}
 				return
 			}
-			if err := Down(bounded(t), lab.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+			if err := Down(testContext(t), lab.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 				t.Errorf("Down = %v, want nil or %v", err, ErrNoLab)
 			}
 		})
 	}
 	all.Wait()
-	if err := Down(bounded(t), lab.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+	if err := Down(testContext(t), lab.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 		t.Errorf("Down = %v, want nil", err)
 	}
-	noLeaks(t, lab.Name)
+	wantNoLeaks(t, lab.Name)
 }

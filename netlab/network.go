@@ -20,59 +20,68 @@ import (
 )
 
 const (
-	routerName = "router" // topology reserves it
-	uplink     = "eth0"   // the one link of a node or subnet
-	linkGroup  = 0x6272   // of all the router's links, so that one request deletes them
-	loopback   = 1        // the index of lo
-	firstIndex = 1000     // of links that we make: above whatever the kernel puts into a new namespace by itself
+	routerName    = "router" // package topology reserves this name
+	uplinkName    = "eth0"   // the interface that connects a node or subnet to the router
+	linkGroup     = 0x6272   // the interface group of the router's veth ends, so that one request deletes them all
+	loopbackIndex = 1        // the interface index of lo
+	// firstIndex is the lowest index of the lab's interfaces, above any that the kernel creates in a new namespace.
+	firstIndex = 1000
 )
 
-// Addresses inside a lab. Every link uses the same ones, since no link sees another.
-func routerV4() netip.Addr     { return netip.MustParseAddr("169.254.0.1") }
-func routerV6() netip.Addr     { return netip.MustParseAddr("fd00:6c61:62:ffff::1") } // the router as a client
-func memberV4() netip.Addr     { return netip.MustParseAddr("169.254.0.2") }          // next hop of the router
+// routerV4 returns the router's IPv4 address. It is the gateway of every member, and the source of the router's own
+// connections. All links use the same gateway and MAC addresses, which works because each is point-to-point.
+func routerV4() netip.Addr { return netip.MustParseAddr("169.254.0.1") }
+
+// routerV6 returns the source address of the router's own IPv6 connections.
+func routerV6() netip.Addr { return netip.MustParseAddr("fd00:6c61:62:ffff::1") }
+
+// memberV4 returns the router's IPv4 next hop to any member.
+func memberV4() netip.Addr     { return netip.MustParseAddr("169.254.0.2") }
 func routerLinkV6() netip.Addr { return netip.MustParseAddr("fe80::1") }
 func memberLinkV6() netip.Addr { return netip.MustParseAddr("fe80::2") }
 func routerMAC() []byte        { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 1} }
 func memberMAC() []byte        { return net.HardwareAddr{2, 0x62, 0x6c, 0, 0, 2} }
 
-// member is a namespace of the lab other than the router.
+// member describes the namespace of a node or a subnet, that is, any namespace of the lab except the router's.
 type member struct {
 	name     string
-	prefixes []netip.Prefix // what the router sends there
-	spare    []netip.Prefix // what it would send there after a move
-	subnet   bool           // prefixes are local as a whole
-	link     *topology.Link // nil: a veth pair
+	prefixes []netip.Prefix // the destinations that the router forwards to this member
+	spare    []netip.Prefix // addresses that the node may move to
+	isSubnet bool           // all addresses of the prefixes are local
+	link     *topology.Link // nil for a plain veth pair
 
-	// Set while the lab is built.
-	cookie  uint64
-	running *tunlink.Link
+	// These fields are set while the lab is built.
+	cookie      uint64
+	runningLink *tunlink.Link
 }
 
-func members(lab *topology.Lab) []member {
-	var all []member
+// labMembers returns the lab's nodes, followed by its subnets. A member's index determines the name and index of its
+// interface in the router.
+func labMembers(lab *topology.Lab) []member {
+	var members []member
 	for i := range lab.Nodes {
 		m := member{name: lab.Nodes[i].Name}
 		m.prefixes = hostPrefixes(lab.Nodes[i].Addresses)
 		m.spare = hostPrefixes(lab.Nodes[i].Spare)
-		all = append(all, m)
+		members = append(members, m)
 	}
 	for i := range lab.Subnets {
-		all = append(all, member{name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, subnet: true, link: lab.Subnets[i].Link})
+		members = append(members, member{name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, isSubnet: true, link: lab.Subnets[i].Link})
 	}
-	return all
+	return members
 }
 
+// hostPrefixes returns a /32 or /128 prefix for each address.
 func hostPrefixes(addresses []netip.Addr) []netip.Prefix {
-	var all []netip.Prefix
+	var prefixes []netip.Prefix
 	for _, a := range addresses {
-		all = append(all, netip.PrefixFrom(a, a.BitLen()))
+		prefixes = append(prefixes, netip.PrefixFrom(a, a.BitLen()))
 	}
-	return all
+	return prefixes
 }
 
-// IPv6 tells why this machine has no IPv6 for a lab; nil when it has. Only the kernel decides: net.ipv6.conf.all.disable_ipv6 applies
-// to one network namespace, and a lab enables IPv6 in its own.
+// IPv6 returns an error if labs on this machine cannot use IPv6. That depends only on the kernel:
+// net.ipv6.conf.all.disable_ipv6 applies to a single network namespace, and a lab enables IPv6 in its own.
 func IPv6() error {
 	if _, err := os.Stat("/proc/sys/net/ipv6/conf/all/disable_ipv6"); err != nil {
 		return errors.New("this kernel has no IPv6 (built without it, or started with ipv6.disable=1)")
@@ -80,40 +89,40 @@ func IPv6() error {
 	return nil
 }
 
-// network builds namespaces and links below h and sets the members' cookies. The folder for namespaces is mounted.
-// progress is told of each finished member, from several goroutines.
-func (h home) network(ctx context.Context, all []member, v6 bool, progress func()) error {
-	err := netns.Create([]string{h.netns(routerName)}, func(int) error { return setUpRouter(v6) })
+// buildNetwork creates the namespaces of the router and the members, connects them, and sets each member's cookie. The
+// lab's netns directory must be mounted. progress is called once per member, from several goroutines.
+func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, progress func()) error {
+	err := netns.Create([]string{dir.netnsPath(routerName)}, func(int) error { return setUpRouter(v6) })
 	if err != nil {
 		return err
 	}
-	router, err := netns.Open(h.netns(routerName))
+	router, err := netns.Open(dir.netnsPath(routerName))
 	if err != nil {
 		return err
 	}
-	defer router.Close() //nolint:errcheck // the thread ends either way
-	workers := min(2*runtime.NumCPU(), 8, max(len(all), 1))
+	defer router.Close() //nolint:errcheck // the handle's thread exits even if Close fails
+	workers := min(2*runtime.NumCPU(), 8, max(len(members), 1))
 	tasks, ctx := errgroup.WithContext(ctx)
 	for w := range workers {
-		var mine []int
-		for i := w; i < len(all); i += workers {
-			mine = append(mine, i)
+		var assigned []int
+		for i := w; i < len(members); i += workers {
+			assigned = append(assigned, i)
 		}
 		tasks.Go(func() error {
-			b := builder{router: router, v6: v6}
-			if err := router.Do(b.openRouter); err != nil {
+			b := memberBuilder{router: router, v6: v6}
+			if err := router.Do(b.openRouterNetlink); err != nil {
 				return err
 			}
-			defer b.routes.Close()
-			paths := make([]string, len(mine))
-			for k, i := range mine {
-				paths[k] = h.netns(all[i].name)
+			defer b.routerNetlink.Close()
+			paths := make([]string, len(assigned))
+			for k, i := range assigned {
+				paths[k] = dir.netnsPath(members[i].name)
 			}
 			return netns.Create(paths, func(k int) error {
 				if err := ctx.Err(); err != nil {
 					return err
 				}
-				err := b.member(mine[k], &all[mine[k]])
+				err := b.setUpMember(assigned[k], &members[assigned[k]])
 				progress()
 				return err
 			})
@@ -122,8 +131,9 @@ func (h home) network(ctx context.Context, all []member, v6 bool, progress func(
 	return tasks.Wait()
 }
 
-// sysctl writes a setting of the calling thread's namespace. Settings that this kernel lacks are left out.
-func sysctl(name, value string) error {
+// writeSysctl sets a sysctl below /proc/sys/net in the calling thread's network namespace. It ignores a setting that
+// this kernel lacks.
+func writeSysctl(name, value string) error {
 	err := os.WriteFile("/proc/sys/net/"+name, []byte(value), 0)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -134,21 +144,22 @@ func sysctl(name, value string) error {
 	return nil
 }
 
-// setting is a sysctl below net and its value.
-type setting struct{ name, value string }
+// sysctlSetting holds the name of a sysctl, relative to /proc/sys/net, and its value.
+type sysctlSetting struct{ name, value string }
 
-func apply(settings []setting) error {
+func applySysctls(settings []sysctlSetting) error {
 	for _, s := range settings {
-		if err := sysctl(s.name, s.value); err != nil {
+		if err := writeSysctl(s.name, s.value); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// quietV6 are the settings that keep a link from talking by itself. They come before the link does.
-func quietV6() []setting {
-	return []setting{
+// ipv6Sysctls returns the settings that enable IPv6 and lift the limit on its routes. They also keep interfaces from
+// sending packets of their own for autoconfiguration, so they must be applied before an interface is created.
+func ipv6Sysctls() []sysctlSetting {
+	return []sysctlSetting{
 		{"ipv6/conf/all/disable_ipv6", "0"},
 		{"ipv6/conf/default/disable_ipv6", "0"},
 		{"ipv6/conf/default/accept_dad", "0"},
@@ -158,129 +169,138 @@ func quietV6() []setting {
 	}
 }
 
+// setUpRouter enables forwarding in the calling thread's namespace, and adds the router's addresses to its loopback
+// interface.
 func setUpRouter(v6 bool) error {
-	settings := []setting{{"ipv4/ip_forward", "1"}, {"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"}}
+	settings := []sysctlSetting{{"ipv4/ip_forward", "1"}, {"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"}}
 	if v6 {
-		settings = append(settings, quietV6()...)
-		settings = append(settings, setting{"ipv6/conf/all/forwarding", "1"}, setting{"ipv6/conf/default/forwarding", "1"})
+		settings = append(settings, ipv6Sysctls()...)
+		settings = append(settings, sysctlSetting{"ipv6/conf/all/forwarding", "1"}, sysctlSetting{"ipv6/conf/default/forwarding", "1"})
 	}
-	if err := apply(settings); err != nil {
+	if err := applySysctls(settings); err != nil {
 		return err
 	}
-	here, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
-	defer here.Close()
-	if err := here.LinkSetUp(lo()); err != nil {
+	defer handle.Close()
+	if err := handle.LinkSetUp(loopbackLink()); err != nil {
 		return fmt.Errorf("lo up: %w", err)
 	}
 	addresses := []netip.Addr{routerV4()}
 	if v6 {
 		addresses = append(addresses, routerV6())
 	}
-	return addAddresses(here, loopback, addresses)
+	return addAddresses(handle, loopbackIndex, addresses)
 }
 
-func lo() netlink.Link { return &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: loopback}} }
-
-// builder makes members. Used by one goroutine, on a thread that is inside the member's namespace.
-type builder struct {
-	router *netns.Handle
-	routes *netlink.Handle // in the router's namespace
-	v6     bool
+func loopbackLink() netlink.Link {
+	return &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: loopbackIndex}}
 }
 
-func (b *builder) openRouter() (err error) {
-	b.routes, err = netlink.NewHandle(unix.NETLINK_ROUTE)
+// memberBuilder sets up the namespaces of members. It is used by one goroutine, on a thread inside the current member's
+// namespace.
+type memberBuilder struct {
+	router        *netns.Handle
+	routerNetlink *netlink.Handle // a netlink socket in the router's namespace
+	v6            bool
+}
+
+func (b *memberBuilder) openRouterNetlink() (err error) {
+	b.routerNetlink, err = netlink.NewHandle(unix.NETLINK_ROUTE)
 	return err
 }
 
-// member sets up the namespace that the calling thread is in as the i-th of the lab.
-func (b *builder) member(i int, m *member) error {
+// setUpMember configures the calling thread's namespace as the lab's i-th member, and connects it to the router.
+func (b *memberBuilder) setUpMember(i int, m *member) error {
 	var err error
 	if m.cookie, err = netns.ThreadCookie(); err != nil {
 		return err
 	}
-	// The host's choice of rp_filter is inherited.
-	settings := []setting{{"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"}}
+	// A new namespace inherits rp_filter from the host, so turn it off explicitly.
+	settings := []sysctlSetting{{"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"}}
 	if b.v6 {
-		settings = append(settings, quietV6()...)
+		settings = append(settings, ipv6Sysctls()...)
 	}
-	if m.subnet {
-		// Many connections from few addresses: all ports, and ports in TIME_WAIT again.
-		settings = append(settings, setting{"ipv4/ip_local_port_range", "1024 65535"}, setting{"ipv4/tcp_tw_reuse", "1"})
+	if m.isSubnet {
+		// Clients open many connections from few addresses. Allow all unprivileged ports, and the reuse of ports in
+		// TIME_WAIT.
+		settings = append(settings, sysctlSetting{"ipv4/ip_local_port_range", "1024 65535"}, sysctlSetting{"ipv4/tcp_tw_reuse", "1"})
 		if b.v6 {
-			settings = append(settings, setting{"ipv6/ip_nonlocal_bind", "1"})
+			settings = append(settings, sysctlSetting{"ipv6/ip_nonlocal_bind", "1"})
 		}
 	}
-	err = apply(settings)
+	err = applySysctls(settings)
 	if err != nil {
 		return err
 	}
-	here, err := netlink.NewHandle(unix.NETLINK_ROUTE)
+	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {
 		return err
 	}
-	defer here.Close()
-	if err := here.LinkSetUp(lo()); err != nil {
+	defer handle.Close()
+	if err := handle.LinkSetUp(loopbackLink()); err != nil {
 		return fmt.Errorf("lo up: %w", err)
 	}
 	index := firstIndex + 1 + i
-	if err := b.connect(i, index, m); err != nil {
+	if err := b.connectToRouter(i, index, m); err != nil {
 		return fmt.Errorf("link to the router: %w", err)
 	}
-	if err := memberRoutes(here, m); err != nil {
+	if err := addMemberRoutes(handle, m); err != nil {
 		return err
 	}
-	return b.routerRoutes(index, m)
+	return b.addRouterRoutes(index, m)
 }
 
-// connect joins the namespace of the calling thread to the router, whose end gets this interface index.
-func (b *builder) connect(i, index int, m *member) error {
+// connectToRouter links the calling thread's namespace, that of the i-th member, to the router. routerIfIndex is the
+// interface index for the router's end.
+func (b *memberBuilder) connectToRouter(i, routerIfIndex int, m *member) error {
 	if m.link != nil {
-		return b.tunPair(i, index, m)
+		return b.createTUNPair(i, routerIfIndex, m)
 	}
-	if err := vethPair(b.router.FD(), routerLink(i), index); err != nil {
+	if err := createVethPair(b.router.FD(), routerLinkName(i), routerIfIndex); err != nil {
 		return err
 	}
-	return b.routes.LinkSetUp(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}})
+	return b.routerNetlink.LinkSetUp(&netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: routerIfIndex}})
 }
 
-// memberRoutes gives the member its addresses and the way out.
-func memberRoutes(here *netlink.Handle, m *member) error {
+// addMemberRoutes adds the member's addresses and its default routes. For a subnet, it also makes every address of its
+// prefixes local.
+func addMemberRoutes(handle *netlink.Handle, m *member) error {
 	var addresses []netip.Addr
-	families := map[bool]bool{} // by Is6
+	families := map[bool]bool{} // the families that the member has: true for IPv6, false for IPv4
 	for _, p := range m.prefixes {
-		first := !families[p.Addr().Is6()]
+		firstOfFamily := !families[p.Addr().Is6()]
 		families[p.Addr().Is6()] = true
-		if !m.subnet {
+		if !m.isSubnet {
 			addresses = append(addresses, p.Addr())
 			continue
 		}
-		local := &netlink.Route{LinkIndex: loopback, Dst: ipNet(p), Type: unix.RTN_LOCAL, Table: unix.RT_TABLE_LOCAL, Scope: netlink.SCOPE_HOST}
+		local := &netlink.Route{LinkIndex: loopbackIndex, Dst: toIPNet(p), Type: unix.RTN_LOCAL, Table: unix.RT_TABLE_LOCAL, Scope: netlink.SCOPE_HOST}
 		if p.Addr().Is6() {
 			local.Scope = netlink.SCOPE_UNIVERSE
 		}
-		if err := here.RouteAdd(local); err != nil {
+		if err := handle.RouteAdd(local); err != nil {
 			return fmt.Errorf("make %s local: %w", p, err)
 		}
-		if first {
+		if firstOfFamily {
 			addresses = append(addresses, defaultSource(p))
 		}
 	}
-	if err := addAddresses(here, firstIndex, addresses); err != nil {
+	if err := addAddresses(handle, firstIndex, addresses); err != nil {
 		return err
 	}
 	for v6 := range families {
-		if err := m.hop(here, firstIndex, everything(v6), nextHop(v6, true), routerMAC()); err != nil {
+		if err := m.addRoute(handle, firstIndex, defaultRoutePrefix(v6), nextHop(v6, true), routerMAC()); err != nil {
 			return fmt.Errorf("default route: %w", err)
 		}
 	}
 	return nil
 }
 
-// defaultSource is the address of a subnet that programs use which do not choose one.
+// defaultSource returns the source address for programs in a subnet that do not bind one, such as 10.1.0.1 for
+// 10.1.0.0/24.
 func defaultSource(p netip.Prefix) netip.Addr {
 	if p.IsSingleIP() {
 		return p.Addr()
@@ -288,16 +308,17 @@ func defaultSource(p netip.Prefix) netip.Addr {
 	return p.Addr().Next()
 }
 
-// routerRoutes tells the router the way to the member.
-func (b *builder) routerRoutes(index int, m *member) error {
+// addRouterRoutes adds the router's routes to the member's prefixes, through the interface with this index.
+func (b *memberBuilder) addRouterRoutes(index int, m *member) error {
 	for _, p := range m.prefixes {
-		if err := m.hop(b.routes, index, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
+		if err := m.addRoute(b.routerNetlink, index, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
 			return fmt.Errorf("route to %s: %w", p, err)
 		}
 	}
 	return nil
 }
 
+// nextHop returns the gateway address of a route from a member to the router, or from the router to a member.
 func nextHop(v6, toRouter bool) netip.Addr {
 	switch {
 	case v6 && toRouter:
@@ -310,61 +331,63 @@ func nextHop(v6, toRouter bool) netip.Addr {
 	return memberV4()
 }
 
-func everything(v6 bool) netip.Prefix {
+func defaultRoutePrefix(v6 bool) netip.Prefix {
 	if v6 {
 		return netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 	}
 	return netip.PrefixFrom(netip.IPv4Unspecified(), 0)
 }
 
-// hop routes a prefix over a link to a neighbour whose hardware address is written down, so that nobody is ever asked.
-func (m *member) hop(in *netlink.Handle, index int, to netip.Prefix, via netip.Addr, mac net.HardwareAddr) error {
+// addRoute adds a route to dest through the interface with this index. On a veth it also adds a permanent neighbour
+// entry for gateway, so that no ARP or neighbour discovery is needed.
+func (m *member) addRoute(handle *netlink.Handle, index int, dest netip.Prefix, gateway netip.Addr, mac net.HardwareAddr) error {
 	if m.link != nil { // a TUN device has no neighbours
-		return in.RouteAdd(&netlink.Route{LinkIndex: index, Dst: ipNet(to)})
+		return handle.RouteAdd(&netlink.Route{LinkIndex: index, Dst: toIPNet(dest)})
 	}
-	neighbour := &netlink.Neigh{LinkIndex: index, IP: via.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT}
-	if err := in.NeighSet(neighbour); err != nil {
-		return fmt.Errorf("neighbour %s: %w", via, err)
+	neighbour := &netlink.Neigh{LinkIndex: index, IP: gateway.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT}
+	if err := handle.NeighSet(neighbour); err != nil {
+		return fmt.Errorf("neighbour %s: %w", gateway, err)
 	}
-	return in.RouteAdd(&netlink.Route{LinkIndex: index, Dst: ipNet(to), Gw: via.AsSlice(), Flags: int(netlink.FLAG_ONLINK)})
+	return handle.RouteAdd(&netlink.Route{LinkIndex: index, Dst: toIPNet(dest), Gw: gateway.AsSlice(), Flags: int(netlink.FLAG_ONLINK)})
 }
 
-func addAddresses(in *netlink.Handle, index int, addresses []netip.Addr) error {
-	on := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}}
+func addAddresses(handle *netlink.Handle, index int, addresses []netip.Addr) error {
+	link := &netlink.GenericLink{LinkAttrs: netlink.LinkAttrs{Index: index}}
 	for _, a := range addresses {
-		address := &netlink.Addr{IPNet: ipNet(netip.PrefixFrom(a, a.BitLen()))}
+		address := &netlink.Addr{IPNet: toIPNet(netip.PrefixFrom(a, a.BitLen()))}
 		if a.Is6() {
 			address.Flags = unix.IFA_F_NODAD
 		}
-		if err := in.AddrAdd(on, address); err != nil {
+		if err := handle.AddrAdd(link, address); err != nil {
 			return fmt.Errorf("add address %s: %w", a, err)
 		}
 	}
 	return nil
 }
 
-func ipNet(p netip.Prefix) *net.IPNet {
+func toIPNet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// vethPair makes the pair of links between the calling thread's namespace, where it is up, and the router's, in one request:
-// the library's own call can give neither an index nor a state.
-func vethPair(router int, name string, index int) error {
+// createVethPair creates a veth pair between the calling thread's namespace and the router's. name and index are those
+// of the router's end. Only the member's end is brought up. The netlink request is built by hand, because the library's
+// call cannot set the interface indexes and the state in the same request.
+func createVethPair(routerFD int, name string, index int) error {
 	req := nl.NewNetlinkRequest(unix.RTM_NEWLINK, unix.NLM_F_CREATE|unix.NLM_F_EXCL|unix.NLM_F_ACK)
-	near := nl.NewIfInfomsg(unix.AF_UNSPEC)
-	near.Index, near.Flags, near.Change = firstIndex, unix.IFF_UP, unix.IFF_UP
-	req.AddData(near)
-	req.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(uplink)))
+	memberEnd := nl.NewIfInfomsg(unix.AF_UNSPEC)
+	memberEnd.Index, memberEnd.Flags, memberEnd.Change = firstIndex, unix.IFF_UP, unix.IFF_UP
+	req.AddData(memberEnd)
+	req.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(uplinkName)))
 	req.AddData(nl.NewRtAttr(unix.IFLA_ADDRESS, memberMAC()))
 	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
 	info.AddRtAttr(nl.IFLA_INFO_KIND, nl.NonZeroTerminated("veth"))
 	peer := info.AddRtAttr(nl.IFLA_INFO_DATA, nil).AddRtAttr(nl.VETH_INFO_PEER, nil)
-	far := nl.NewIfInfomsgChild(peer, unix.AF_UNSPEC)
-	far.Index = int32(index) // it cannot be up before it has a peer
+	routerEnd := nl.NewIfInfomsgChild(peer, unix.AF_UNSPEC)
+	routerEnd.Index = int32(index) // this end cannot be brought up before it has a peer
 	peer.AddRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name))
 	peer.AddRtAttr(unix.IFLA_ADDRESS, routerMAC())
 	peer.AddRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(linkGroup))
-	peer.AddRtAttr(unix.IFLA_NET_NS_FD, nl.Uint32Attr(uint32(router)))
+	peer.AddRtAttr(unix.IFLA_NET_NS_FD, nl.Uint32Attr(uint32(routerFD)))
 	req.AddData(info)
 	_, err := req.Execute(unix.NETLINK_ROUTE, 0)
 	return err

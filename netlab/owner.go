@@ -21,43 +21,47 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Owner is the process behind a lab: it builds the lab and holds what must outlive lab up. [Owner.Run] is its life.
+// Owner is the background process of a lab. It builds the lab and holds everything that must outlive lab up.
+// [Owner.Run] is its main function.
 type Owner struct {
-	// Kernel, unless nil, starts counting for the lab's brokers. It is called once, before any node starts; stop is
-	// called when the owner ends by itself. An error does not fail the lab: inspect shows it. netlab knows nothing
-	// of BPF: whoever wires the binary does.
+	// Kernel, if not nil, starts counting the connections of the lab's brokers in the kernel. It is called once, before
+	// any node starts, unless the lab has no broker. stop is called when the owner shuts down in an orderly way. An
+	// error does not fail the lab, and is shown in [Status.Kernel]. The main program supplies this function, so that
+	// netlab does not depend on eBPF.
 	Kernel func(ctx context.Context, request KernelRequest) (mode string, stop func() error, err error)
-	// Log is the owner's own log.
+	// Log receives the owner's log messages.
 	Log *slog.Logger
 
-	home            home
-	state           *state
+	dir             labDir
+	state           *labState
 	router          *netns.Handle
-	nodes           []*process
+	nodes           []*nodeProcess
 	members         []member
-	authorities     *authorities
-	kernel          string
-	restorePriority func() error // nil unless the owner has raised its own
+	certs           *certManager
+	kernelMode      string
+	restorePriority func() error // nil unless the owner has raised its scheduling priority
 
-	mu       sync.Mutex // guards what follows
-	progress string
-	changed  chan struct{} // closed and replaced with each progress
-	outcome  error
-	built    bool // building has ended, with outcome
+	mu        sync.Mutex // guards the fields below, and changes to state, nodes and kernelMode
+	progress  string
+	changed   chan struct{} // closed and replaced when progress or buildDone changes
+	buildErr  error
+	buildDone bool // the build has finished, and buildErr holds its result
 }
 
-// KernelRequest is what a lab asks of whoever counts in the kernel.
+// KernelRequest holds the arguments of [Owner.Kernel].
 type KernelRequest struct {
-	// Listener is the Unix socket that brokers are given as kernel.accounting=lab:PATH. The callee closes it.
+	// Listener is the Unix socket that brokers are configured with, as kernel.accounting=lab:PATH. The callee must
+	// close it.
 	Listener net.Listener
-	// Nodes are the brokers, Apache Kafka's too, which cannot ask at the listener. Their namespaces stay open as long as the owner lives.
+	// Nodes are the lab's brokers. They include Apache Kafka nodes, although those cannot query Listener. Their
+	// namespace handles stay open as long as the owner runs.
 	Nodes []KernelNode
-	// Cgroup contains every process of the lab.
+	// Cgroup is the path of the cgroup that contains every process of the lab.
 	Cgroup string
 	Log    *slog.Logger
 }
 
-// KernelNode is a broker and where its sockets are.
+// KernelNode identifies a broker's listening sockets by network namespace and ports.
 type KernelNode struct {
 	Name        string
 	Kind        string // topology.Broker or topology.Kafka
@@ -66,64 +70,64 @@ type KernelNode struct {
 	Ports       []uint16
 }
 
-// Run builds the lab whose folder [Up] prepared and serves it until ctx ends or the process is killed. It removes a
-// temporary lab whose creator has exited.
-func (o *Owner) Run(ctx context.Context, folder string) error {
+// Run builds the lab in the directory that [Up] has prepared, and serves control requests until ctx ends. If the lab is
+// temporary, Run removes it and returns when the process that created it has exited.
+func (o *Owner) Run(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o.home, o.changed = home(folder), make(chan struct{})
-	lock, err := o.home.own()
+	o.dir, o.changed = labDir(dir), make(chan struct{})
+	lock, err := o.dir.lockAsOwner()
 	if err != nil {
 		return err
 	}
-	defer lock.Close() //nolint:errcheck // ends with the process at the latest
-	if o.state, err = o.home.readState(); err != nil {
+	defer lock.Close() //nolint:errcheck // the lock is released when the process exits anyway
+	if o.state, err = o.dir.readState(); err != nil {
 		return err
 	}
-	o.members = members(o.state.Lab)
+	o.members = labMembers(o.state.Lab)
 	if hasLinks(o.state.Lab) {
 		if o.restorePriority, err = raisePriority(); err != nil {
 			o.Log.Warn("cannot raise the scheduling priority: links will be slower on a busy machine", slog.Any("error", err))
 		}
 	}
 	var config net.ListenConfig
-	control, err := config.Listen(ctx, "unix", o.home.path("owner.sock"))
+	control, err := config.Listen(ctx, "unix", o.dir.path("owner.sock"))
 	if err != nil {
 		return err
 	}
-	if err := os.Chmod(o.home.path("owner.sock"), 0o600); err != nil {
+	if err := os.Chmod(o.dir.path("owner.sock"), 0o600); err != nil {
 		return err
 	}
-	var all sync.WaitGroup
+	var tasks sync.WaitGroup
 	abandoned := false
-	all.Go(func() {
-		if abandoned = o.abandoned(ctx); abandoned {
+	tasks.Go(func() {
+		if abandoned = o.waitUntilAbandoned(ctx); abandoned {
 			cancel()
 		}
 	})
 	context.AfterFunc(ctx, func() { _ = control.Close() })
-	all.Go(func() {
-		stop, err := o.build(ctx, &all)
+	tasks.Go(func() {
+		stopCounting, err := o.build(ctx, &tasks)
 		if err != nil {
 			o.Log.Error("build lab", slog.Any("error", err))
 		}
 		o.mu.Lock()
-		o.built, o.outcome = true, err
-		o.tell()
+		o.buildDone, o.buildErr = true, err
+		o.notifyWaiters()
 		o.mu.Unlock()
 		<-ctx.Done()
-		o.close(context.WithoutCancel(ctx), stop)
+		o.shutDown(context.WithoutCancel(ctx), stopCounting)
 	})
-	o.serve(ctx, control, &all)
-	all.Wait()
+	o.serve(ctx, control, &tasks)
+	tasks.Wait()
 	if abandoned {
 		return o.removeLab(ctx)
 	}
 	return nil
 }
 
-// close ends what the process's own end would end less politely.
-func (o *Owner) close(ctx context.Context, stop func() error) {
+// shutDown kills the nodes, closes the links and stops kernel accounting. stopCounting may be nil.
+func (o *Owner) shutDown(ctx context.Context, stopCounting func() error) {
 	for _, p := range o.nodes {
 		if err := errors.Join(p.group.kill(ctx), p.ns.Close()); err != nil {
 			o.Log.Warn("end node", slog.String("node", p.node.Name), slog.Any("error", err))
@@ -132,109 +136,111 @@ func (o *Owner) close(ctx context.Context, stop func() error) {
 	if err := o.closeLinks(); err != nil {
 		o.Log.Warn("close links", slog.Any("error", err))
 	}
-	if stop != nil {
-		if err := stop(); err != nil {
+	if stopCounting != nil {
+		if err := stopCounting(); err != nil {
 			o.Log.Warn("stop counting", slog.Any("error", err))
 		}
 	}
 }
 
-// step tells everybody who waits what happens now.
-func (o *Owner) step(format string, args ...any) {
+// setProgress publishes a progress message to the requests that are waiting for the build.
+func (o *Owner) setProgress(format string, args ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.progress = fmt.Sprintf(format, args...)
-	o.tell()
+	o.notifyWaiters()
 }
 
-// tell wakes everybody who waits. mu is held.
-func (o *Owner) tell() {
+// notifyWaiters wakes all callers of [Owner.waitForBuild]. The caller holds mu.
+func (o *Owner) notifyWaiters() {
 	close(o.changed)
 	o.changed = make(chan struct{})
 }
 
-// build makes the lab, step by step. The returned function, if any, stops counting.
-func (o *Owner) build(ctx context.Context, all *sync.WaitGroup) (stop func() error, err error) {
+// build creates the network and the lab's files, starts the nodes, and starts forwarding the exposed ports. If it got
+// as far as starting kernel accounting, stopCounting is set even when err is not nil.
+func (o *Owner) build(ctx context.Context, tasks *sync.WaitGroup) (stopCounting func() error, err error) {
 	lab := o.state.Lab
-	ports, err := exposeAll(ctx, lab) // first: a port in use is the likeliest thing to fail
+	ports, err := listenOnExposedPorts(ctx, lab) // Do this first, because a port in use is the most likely failure.
 	if err != nil {
 		return nil, err
 	}
-	err = o.mountNetns()
+	err = o.mountNetnsDir()
 	if err != nil {
 		return nil, err
 	}
-	var made atomic.Int64
-	o.step("namespaces: 0 of %d", len(o.members))
-	err = o.home.network(ctx, o.members, o.v6(), func() { o.step("namespaces: %d of %d", made.Add(1), len(o.members)) })
+	var created atomic.Int64
+	o.setProgress("namespaces: 0 of %d", len(o.members))
+	err = o.dir.buildNetwork(ctx, o.members, o.hasIPv6(), func() { o.setProgress("namespaces: %d of %d", created.Add(1), len(o.members)) })
 	if err != nil {
 		return nil, err
 	}
-	if o.router, err = netns.Open(o.home.netns(routerName)); err != nil {
+	if o.router, err = netns.Open(o.dir.netnsPath(routerName)); err != nil {
 		return nil, err
 	}
-	err = o.router.Do(func() error { return fence(lab, o.members) })
+	err = o.router.Do(func() error { return restrictEngineAccess(lab, o.members) })
 	if err != nil {
 		return nil, err
 	}
-	o.step("certificates and properties")
-	o.authorities, err = o.home.material(lab)
+	o.setProgress("certificates and properties")
+	o.certs, err = o.dir.writeLabFiles(lab)
 	if err != nil {
 		return nil, fmt.Errorf("write certificates and properties: %w", err)
 	}
-	handles, err := o.openNodes()
+	handles, err := o.openNodeNamespaces()
 	if err != nil {
 		return nil, err
 	}
-	socket, stop := o.startKernel(ctx, handles)
-	nodes := make([]*process, len(lab.Nodes))
+	socket, stopCounting := o.startKernelAccounting(ctx, handles)
+	nodes := make([]*nodeProcess, len(lab.Nodes))
 	for i := range lab.Nodes {
-		if nodes[i], err = o.node(&lab.Nodes[i], handles[i], socket); err != nil {
-			return stop, err
+		if nodes[i], err = o.prepareNode(&lab.Nodes[i], handles[i], socket); err != nil {
+			return stopCounting, err
 		}
 	}
 	o.mu.Lock()
 	o.nodes = nodes
 	o.mu.Unlock()
 	if err := o.startNodes(ctx); err != nil {
-		return stop, err
+		return stopCounting, err
 	}
 	for _, p := range ports {
-		f := forward{listener: p.listener, router: o.router, to: p.to, log: o.Log}
-		all.Go(func() { f.serve(ctx) })
+		f := portForwarder{listener: p.listener, router: o.router, target: p.target, log: o.Log}
+		tasks.Go(func() { f.serve(ctx) })
 	}
-	return stop, nil
+	return stopCounting, nil
 }
 
+// exposedPort is a listener on the host, with the node address that its connections are forwarded to.
 type exposedPort struct {
 	listener net.Listener
-	to       netip.AddrPort
+	target   netip.AddrPort
 }
 
-func exposeAll(ctx context.Context, lab *topology.Lab) ([]exposedPort, error) {
+func listenOnExposedPorts(ctx context.Context, lab *topology.Lab) ([]exposedPort, error) {
 	var ports []exposedPort
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		for _, e := range n.Expose {
-			to := n.Addr(false)
-			if !to.IsValid() {
-				to = n.Addr(true)
+			target := n.Addr(false)
+			if !target.IsValid() {
+				target = n.Addr(true)
 			}
-			l, err := expose(ctx, e.Port)
+			listener, err := listenOnHost(ctx, e.Port)
 			if err != nil {
 				return nil, fmt.Errorf("node %s: %w", n.Name, err)
 			}
-			ports = append(ports, exposedPort{l, netip.AddrPortFrom(to, e.Port)})
+			ports = append(ports, exposedPort{listener, netip.AddrPortFrom(target, e.Port)})
 		}
 	}
 	return ports, nil
 }
 
-// mountNetns makes the folder of namespaces a mount: one unmount removes them all, and no other mount namespace that
-// shares mounts with this one gets them.
-func (o *Owner) mountNetns() error {
-	path := o.home.path("netns")
-	if err := o.home.note(step{stepMount, path}); err != nil {
+// mountNetnsDir mounts a private tmpfs on the directory for the lab's namespaces. A single unmount then removes them
+// all, and they do not propagate to other mount namespaces.
+func (o *Owner) mountNetnsDir() error {
+	path := o.dir.path("netns")
+	if err := o.dir.appendJournal(journalEntry{journalMount, path}); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(path, 0o700); err != nil {
@@ -249,8 +255,8 @@ func (o *Owner) mountNetns() error {
 	return nil
 }
 
-// v6 tells whether the lab has IPv6.
-func (o *Owner) v6() bool {
+// hasIPv6 reports whether any node or subnet has an IPv6 address.
+func (o *Owner) hasIPv6() bool {
 	for i := range o.members {
 		for _, p := range o.members[i].prefixes {
 			if p.Addr().Is6() {
@@ -261,37 +267,38 @@ func (o *Owner) v6() bool {
 	return false
 }
 
-func (o *Owner) openNodes() ([]*netns.Handle, error) {
+func (o *Owner) openNodeNamespaces() ([]*netns.Handle, error) {
 	handles := make([]*netns.Handle, len(o.state.Lab.Nodes))
 	for i := range handles {
 		var err error
-		if handles[i], err = netns.Open(o.home.netns(o.state.Lab.Nodes[i].Name)); err != nil {
+		if handles[i], err = netns.Open(o.dir.netnsPath(o.state.Lab.Nodes[i].Name)); err != nil {
 			return nil, err
 		}
 	}
 	return handles, nil
 }
 
-// node prepares one node.
-func (o *Owner) node(n *topology.Node, ns *netns.Handle, kernel string) (*process, error) {
-	k, err := kindOf(n.Kind)
+// prepareNode writes a node's files and returns its process, which is not started yet.
+func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket string) (*nodeProcess, error) {
+	kind, err := lookupKind(n.Kind)
 	if err != nil {
 		return nil, err
 	}
-	err = k.prepare(o.home, o.state, n, kernel)
+	err = kind.prepare(o.dir, o.state, n, kernelSocket)
 	if err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
-	p := &process{home: o.home, node: n, ns: ns, view: o.home.view(o.state.Lab, n.Name), group: o.state.Cgroup.node(n.Name), state: StateNew}
-	p.restorePriority, p.kernel = o.restorePriority, kernel
-	if p.program, err = k.command(o.home, o.state, n); err != nil {
+	p := &nodeProcess{labDir: o.dir, node: n, ns: ns, view: o.dir.mountView(o.state.Lab, n.Name), group: o.state.Cgroup.child(n.Name), state: StateNew}
+	p.restorePriority, p.kernelSocket = o.restorePriority, kernelSocket
+	if p.program, err = kind.command(o.dir, o.state, n); err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
 	return p, nil
 }
 
-// startKernel starts counting. Without it the lab runs; inspect says why it does not count.
-func (o *Owner) startKernel(ctx context.Context, handles []*netns.Handle) (socket string, stop func() error) {
+// startKernelAccounting calls [Owner.Kernel], and returns the path of the socket for brokers, or "" if accounting is
+// off. A failure does not stop the lab: its reason is recorded for [Status.Kernel].
+func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Handle) (socket string, stop func() error) {
 	var nodes []KernelNode
 	for i := range o.state.Lab.Nodes {
 		if n := &o.state.Lab.Nodes[i]; n.Serves() {
@@ -303,8 +310,8 @@ func (o *Owner) startKernel(ctx context.Context, handles []*netns.Handle) (socke
 	case len(nodes) == 0:
 		mode = "off: the lab has no broker"
 	case o.Kernel != nil:
-		socket = o.home.path("kernel.sock")
-		o.step("counting in the kernel")
+		socket = o.dir.path("kernel.sock")
+		o.setProgress("counting in the kernel")
 		var config net.ListenConfig
 		var l net.Listener
 		if l, err = config.Listen(ctx, "unix", socket); err == nil {
@@ -316,52 +323,53 @@ func (o *Owner) startKernel(ctx context.Context, handles []*netns.Handle) (socke
 		o.Log.Warn("count in the kernel", slog.Any("error", err))
 	}
 	o.mu.Lock()
-	o.kernel = mode
+	o.kernelMode = mode
 	o.mu.Unlock()
 	return socket, stop
 }
 
-// startNodes starts what does not run and waits until all are ready: brokers that have their engine elsewhere once everything
-// else is.
+// startNodes starts the nodes that are not running, and waits until all are ready. Brokers with a remote engine start
+// last, once all other nodes are ready.
 func (o *Owner) startNodes(ctx context.Context) error {
 	o.mu.Lock()
 	nodes := o.nodes
 	o.mu.Unlock()
-	var first, then []*process
+	var others, proxies []*nodeProcess
 	for _, p := range nodes {
 		if p.node.Fronts() {
-			then = append(then, p)
+			proxies = append(proxies, p)
 		} else {
-			first = append(first, p)
+			others = append(others, p)
 		}
 	}
-	if err := o.startAll(ctx, first); err != nil {
+	if err := o.startAll(ctx, others); err != nil {
 		return err
 	}
-	return o.startAll(ctx, then)
+	return o.startAll(ctx, proxies)
 }
 
-// startAll starts those of nodes that do not run, side by side, and waits until all are ready.
-func (o *Owner) startAll(ctx context.Context, nodes []*process) error {
+// startAll first starts each of the nodes that is not running, and then waits until all are ready, so that their
+// startups overlap.
+func (o *Owner) startAll(ctx context.Context, nodes []*nodeProcess) error {
 	for _, p := range nodes {
-		o.step("starting %s", p.node.Name)
+		o.setProgress("starting %s", p.node.Name)
 		if err := p.start(ctx); err != nil {
 			return err
 		}
 	}
 	for _, p := range nodes {
-		o.step("waiting for %s", p.node.Name)
-		if err := p.ready(ctx); err != nil {
+		o.setProgress("waiting for %s", p.node.Name)
+		if err := p.waitUntilReady(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// serve answers requests until ctx ends.
-func (o *Owner) serve(ctx context.Context, control net.Listener, all *sync.WaitGroup) {
+// serve accepts connections on the control socket until ctx ends, and handles each in its own goroutine.
+func (o *Owner) serve(ctx context.Context, control net.Listener, tasks *sync.WaitGroup) {
 	for {
-		c, err := control.Accept()
+		conn, err := control.Accept()
 		if err != nil {
 			if ctx.Err() == nil {
 				o.Log.Error("accept on the owner's socket", slog.Any("error", err))
@@ -369,148 +377,152 @@ func (o *Owner) serve(ctx context.Context, control net.Listener, all *sync.WaitG
 			<-ctx.Done()
 			return
 		}
-		all.Go(func() {
-			defer c.Close() //nolint:errcheck // answered, or nobody listens
-			o.answer(ctx, c)
+		tasks.Go(func() {
+			defer conn.Close() //nolint:errcheck // the response has been sent, or the client is gone
+			o.handleConn(ctx, conn)
 		})
 	}
 }
 
-func (o *Owner) answer(ctx context.Context, c net.Conn) {
+// handleConn reads one request from conn, executes it, and writes the progress messages and the final response.
+func (o *Owner) handleConn(ctx context.Context, conn net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var r request
-	in := json.NewDecoder(c)
-	if err := in.Decode(&r); err != nil {
+	var req controlRequest
+	decoder := json.NewDecoder(conn)
+	if err := decoder.Decode(&req); err != nil {
 		return
 	}
-	go func() { // who asked says nothing more: this ends when they hang up, and then the work does
-		var nothing json.RawMessage
-		_ = in.Decode(&nothing)
+	go func() { // The client sends nothing more, so this read returns when it disconnects. That cancels the request.
+		var ignored json.RawMessage
+		_ = decoder.Decode(&ignored)
 		cancel()
 	}()
-	out := json.NewEncoder(c)
-	err := o.do(ctx, r, func(progress string) { _ = out.Encode(reply{Progress: progress}) })
-	last := reply{Done: true}
-	if r.Op != opLink {
-		last.Status = o.status()
+	encoder := json.NewEncoder(conn)
+	err := o.handleRequest(ctx, req, func(progress string) { _ = encoder.Encode(controlResponse{Progress: progress}) })
+	resp := controlResponse{Done: true}
+	if req.Op != opLink {
+		resp.Status = o.status()
 	} else if err == nil {
-		last.Status = &Status{}
-		last.Status.Links, err = o.changeLinks(r)
+		resp.Status = &Status{}
+		resp.Status.Links, err = o.changeLinks(req)
 	}
 	if err != nil {
-		last.Error = err.Error()
+		resp.Error = err.Error()
 	}
-	_ = out.Encode(last) //nolint:errchkjson // who asked may have gone
+	_ = encoder.Encode(resp) //nolint:errchkjson // the client may have disconnected
 }
 
-func (o *Owner) do(ctx context.Context, r request, progress func(string)) error {
-	if r.Op == opStatus {
+// handleRequest executes a request. Every operation except opStatus first waits until the lab is built.
+func (o *Owner) handleRequest(ctx context.Context, req controlRequest, progress func(string)) error {
+	if req.Op == opStatus {
 		return nil
 	}
-	if err := o.waitBuilt(ctx, progress); err != nil {
+	if err := o.waitForBuild(ctx, progress); err != nil {
 		return err
 	}
-	switch r.Op {
+	switch req.Op {
 	case opUp:
 		return o.startNodes(ctx)
 	case opTLS:
-		return o.authorities.change(ctx, &r.TLS)
-	case opLink: // carried out with the reply
+		return o.certs.applyChange(ctx, &req.TLS)
+	case opLink: // handleConn applies the change when it builds the response
 		return nil
 	}
-	i := slices.IndexFunc(o.nodes, func(p *process) bool { return p.node.Name == r.Node })
+	i := slices.IndexFunc(o.nodes, func(p *nodeProcess) bool { return p.node.Name == req.Node })
 	if i < 0 {
-		return fmt.Errorf("lab %s has no node %q", o.home.name(), r.Node)
+		return fmt.Errorf("lab %s has no node %q", o.dir.name(), req.Node)
 	}
-	return o.operate(ctx, i, r)
+	return o.handleNodeRequest(ctx, i, req)
 }
 
-// operate does what r asks of node i.
-func (o *Owner) operate(ctx context.Context, i int, r request) error {
+// handleNodeRequest applies the request's operation to the i-th node.
+func (o *Owner) handleNodeRequest(ctx context.Context, i int, req controlRequest) error {
 	p := o.nodes[i]
-	switch r.Op {
+	switch req.Op {
 	case opStop:
 		return p.stop(ctx)
 	case opKill:
 		return p.kill(ctx)
 	case opMove:
-		return o.move(i, r.Addresses)
+		return o.moveNode(i, req.Addresses)
 	case opPause, opResume:
-		p.op.Lock()
-		defer p.op.Unlock()
-		return p.freeze(ctx, r.Op == opPause)
+		p.opMu.Lock()
+		defer p.opMu.Unlock()
+		return p.setFrozen(ctx, req.Op == opPause)
 	case opRestart:
-		if err := checkChange(ctx, p.node, r); err != nil { // before anything is stopped
+		if err := checkRestart(ctx, p.node, req); err != nil { // Validate before stopping the node.
 			return err
 		}
 		if err := p.stop(ctx); err != nil {
 			return err
 		}
-		if r.Kafka != nil || len(r.Config) > 0 {
-			if err := o.change(p, r); err != nil {
+		if req.Kafka != nil || len(req.Config) > 0 {
+			if err := o.reconfigureNode(p, req); err != nil {
 				return err
 			}
 		}
 	case opStart:
 	default:
-		return fmt.Errorf("the lab's owner process does not support the operation %q", r.Op)
+		return fmt.Errorf("the lab's owner process does not support the operation %q", req.Op)
 	}
 	if err := p.start(ctx); err != nil {
 		return err
 	}
-	return p.ready(ctx)
+	return p.waitUntilReady(ctx)
 }
 
-// checkChange tells why a node cannot restart with the changes of a request.
-func checkChange(ctx context.Context, n *topology.Node, r request) error {
+// checkRestart returns an error if the node cannot restart with the configs or the Kafka release in req.
+func checkRestart(ctx context.Context, n *topology.Node, req controlRequest) error {
 	switch {
-	case len(r.Config) > 0 && !n.Serves():
+	case len(req.Config) > 0 && !n.Serves():
 		return fmt.Errorf("node %s is of kind %s, which has no configs", n.Name, n.Kind)
-	case r.Kafka == nil:
+	case req.Kafka == nil:
 		return nil
 	case n.Kind != topology.Kafka:
 		return fmt.Errorf("node %s is of kind %s: only a node of kind %s can change its version", n.Name, n.Kind, topology.Kafka)
 	}
-	return checkJava(ctx, n, *r.Kafka)
+	return checkJava(ctx, n, *req.Kafka)
 }
 
-// change gives a node that does not run other static configs or another release of Kafka, also for those who open the lab later.
-func (o *Owner) change(p *process, r request) error {
-	p.op.Lock()
-	defer p.op.Unlock()
+// reconfigureNode gives a stopped node the static configs and the Kafka release in req. It also saves them in
+// state.json, for processes that open the lab later.
+func (o *Owner) reconfigureNode(p *nodeProcess, req controlRequest) error {
+	p.opMu.Lock()
+	defer p.opMu.Unlock()
 	changed := *p.node
 	changed.Config = maps.Clone(changed.Config)
-	maps.Copy(changed.Config, r.Config)
-	if r.Kafka != nil {
-		kafka, err := kafkahome.At(r.Kafka.Folder)
+	maps.Copy(changed.Config, req.Config)
+	if req.Kafka != nil {
+		kafka, err := kafkahome.At(req.Kafka.Folder)
 		if err != nil {
 			return err
 		}
 		changed.Version, changed.Home = kafka.Version, kafka.Folder
 	}
-	k, err := kindOf(changed.Kind)
-	if err == nil && len(r.Config) > 0 {
-		err = k.prepare(o.home, o.state, &changed, p.kernel)
+	kind, err := lookupKind(changed.Kind)
+	if err == nil && len(req.Config) > 0 {
+		err = kind.prepare(o.dir, o.state, &changed, p.kernelSocket)
 	}
 	if err != nil {
 		return err
 	}
-	next, err := k.command(o.home, o.state, &changed)
+	newProgram, err := kind.command(o.dir, o.state, &changed)
 	if err != nil {
 		return err
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p.program, p.node.Version, p.node.Home, p.node.Config = next, changed.Version, changed.Home, changed.Config
-	return o.home.writeState(o.state)
+	p.program, p.node.Version, p.node.Home, p.node.Config = newProgram, changed.Version, changed.Home, changed.Config
+	return o.dir.writeState(o.state)
 }
 
-// waitBuilt waits until the lab was built, and gives the error if it was not.
-func (o *Owner) waitBuilt(ctx context.Context, progress func(string)) error {
+// waitForBuild waits until the build has finished, and returns its error. It passes progress messages to progress in
+// the meantime.
+func (o *Owner) waitForBuild(ctx context.Context, progress func(string)) error {
 	for {
 		o.mu.Lock()
-		built, err, text, changed := o.built, o.outcome, o.progress, o.changed
+		built, err, text, changed := o.buildDone, o.buildErr, o.progress, o.changed
 		o.mu.Unlock()
 		if built {
 			return err
@@ -526,18 +538,18 @@ func (o *Owner) waitBuilt(ctx context.Context, progress func(string)) error {
 	}
 }
 
-// status describes the lab as it is now.
+// status returns the current status of the lab and its nodes.
 func (o *Owner) status() *Status {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	st := o.home.describe(o.state)
-	st.OwnerPID, st.Kernel, st.State = os.Getpid(), o.kernel, LabBuilding
-	if o.built {
+	st := o.dir.statusFromState(o.state)
+	st.OwnerPID, st.Kernel, st.State = os.Getpid(), o.kernelMode, LabBuilding
+	if o.buildDone {
 		st.State = LabUp
-		if o.outcome != nil {
-			st.State, st.Error = LabFailed, o.outcome.Error()
+		if o.buildErr != nil {
+			st.State, st.Error = LabFailed, o.buildErr.Error()
 		}
-		for i := range o.members { // nodes, then subnets
+		for i := range o.members { // members lists the nodes first, then the subnets.
 			if i < len(st.Nodes) {
 				st.Nodes[i].NetnsCookie = o.members[i].cookie
 			} else {
@@ -548,9 +560,9 @@ func (o *Owner) status() *Status {
 	for i, p := range o.nodes {
 		p.mu.Lock()
 		n := &st.Nodes[i]
-		n.State, n.Reason, n.Since = p.state, p.reason, p.since
-		n.LogStart = p.from
-		if p.cmd != nil && p.ended != nil && !closed(p.ended) {
+		n.State, n.Reason, n.Since = p.state, p.exitReason, p.since
+		n.LogStart = p.logStart
+		if p.cmd != nil && p.exited != nil && !isClosed(p.exited) {
 			n.PID = p.cmd.Process.Pid
 		}
 		p.mu.Unlock()

@@ -8,59 +8,60 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/internal/tunlink"
 )
 
-// tunPair connects the namespace of the calling thread, the i-th member, to the router with two TUN devices in place of a veth pair.
-func (b *builder) tunPair(i, index int, m *member) error {
-	near, err := tunlink.Open(uplink, firstIndex)
+// createTUNPair connects the calling thread's namespace, that of the i-th member, to the router with two TUN devices in
+// place of a veth pair. It starts forwarding packets between them.
+func (b *memberBuilder) createTUNPair(i, index int, m *member) error {
+	memberDevice, err := tunlink.Open(uplinkName, firstIndex)
 	if err != nil {
 		return fmt.Errorf("%w (a subnet with a link needs TUN devices: see brokerlab doctor)", err)
 	}
-	var far *tunlink.Device
+	var routerDevice *tunlink.Device
 	err = b.router.Do(func() (err error) {
-		far, err = tunlink.Open(routerLink(i), index)
+		routerDevice, err = tunlink.Open(routerLinkName(i), index)
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, near.Close())
+		return errors.Join(err, memberDevice.Close())
 	}
-	m.running, err = tunlink.Start(m.name, near, far, *m.link)
+	m.runningLink, err = tunlink.Start(m.name, memberDevice, routerDevice, *m.link)
 	return err
 }
 
-// changeLinks carries out an opLink request, and returns the status of the links that it names. The lab is built.
-func (o *Owner) changeLinks(r request) ([]LinkStatus, error) {
-	named := o.members
-	if r.Subnet != "" {
-		i := slices.IndexFunc(named, func(m member) bool { return m.name == r.Subnet })
-		if i < 0 || named[i].running == nil {
+// changeLinks executes an opLink request, and returns the status of the links that it selects. The lab must be built.
+func (o *Owner) changeLinks(req controlRequest) ([]LinkStatus, error) {
+	selected := o.members
+	if req.Subnet != "" {
+		i := slices.IndexFunc(selected, func(m member) bool { return m.name == req.Subnet })
+		if i < 0 || selected[i].runningLink == nil {
 			return nil, errors.New("the subnet started without a link: add link: {} to it in the lab file, then run lab down and lab up")
 		}
-		named = named[i : i+1]
+		selected = selected[i : i+1]
 	}
-	var all []LinkStatus
-	for i := range named {
-		link := named[i].running
+	var statuses []LinkStatus
+	for i := range selected {
+		link := selected[i].runningLink
 		if link == nil {
 			continue
 		}
-		if err := link.Change(r.Link); err != nil {
+		if err := link.Change(req.Link); err != nil {
 			return nil, err
 		}
-		if r.Seed != nil {
-			link.Seed(*r.Seed)
+		if req.Seed != nil {
+			link.Seed(*req.Seed)
 		}
 		s, err := link.Status()
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, LinkStatus{named[i].name, s.Settings, s.Seed, LinkCounters(s.Out), LinkCounters(s.In)})
+		statuses = append(statuses, LinkStatus{selected[i].name, s.Settings, s.Seed, LinkCounters(s.Out), LinkCounters(s.In)})
 	}
-	return all, nil
+	return statuses, nil
 }
 
 // closeLinks removes the TUN devices.
 func (o *Owner) closeLinks() (err error) {
 	for i := range o.members {
-		if link := o.members[i].running; link != nil {
+		if link := o.members[i].runningLink; link != nil {
 			err = errors.Join(err, link.Close())
 		}
 	}

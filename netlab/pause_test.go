@@ -14,8 +14,8 @@ import (
 
 func TestAPausedNodeAcceptsConnectionsButDoesNotRespond(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {dc: {cidr: 10.1.0.0/24}}`, Options{})
-	ctx, dc, node := bounded(t), subnet(t, lab, "dc"), web(t, lab)
+	lab := startLab(t, echoNode+`subnets: {dc: {cidr: 10.1.0.0/24}}`, Options{})
+	ctx, dc, node := testContext(t), mustSubnet(t, lab, "dc"), webNode(t, lab)
 	open := echoConn(t, dc, "10.1.0.1")
 	if err := node.Pause(ctx); err != nil {
 		t.Fatal(err)
@@ -40,12 +40,12 @@ func TestAPausedNodeAcceptsConnectionsButDoesNotRespond(t *testing.T) {
 	}
 }
 
-func TestAPausedNodeCanBeEndedInEveryWay(t *testing.T) {
+func TestStopKillRestartAndStartWorkOnAPausedNode(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode, Options{})
-	ctx, node := bounded(t), web(t, lab)
+	lab := startLab(t, echoNode, Options{})
+	ctx, node := testContext(t), webNode(t, lab)
 	for op, want := range map[string]string{opStop: StateStopped, opKill: StateKilled, opRestart: StateRunning, opStart: StateRunning} {
-		err := errors.Join(node.Start(ctx), node.Pause(ctx), node.operate(ctx, op))
+		err := errors.Join(node.Start(ctx), node.Pause(ctx), node.runOp(ctx, op))
 		if st, _ := node.Status(ctx); err != nil || st.State != want {
 			t.Errorf("%s = %v, state %q, want %q", op, err, st.State, want)
 		}
@@ -53,24 +53,24 @@ func TestAPausedNodeCanBeEndedInEveryWay(t *testing.T) {
 	if err := errors.Join(node.Kill(ctx), node.Pause(ctx)); err == nil || !strings.Contains(err.Error(), "not running") {
 		t.Errorf("Pause after Kill = %v, want not running", err)
 	}
-	if err := errors.Join(node.Start(ctx), node.Pause(ctx)); err != nil { // raise checks that Down leaves nothing
+	if err := errors.Join(node.Start(ctx), node.Pause(ctx)); err != nil { // startLab checks that Down leaves nothing
 		t.Error(err)
 	}
 }
 
 func TestANodeStartsWithItsLimitOfOpenFiles(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, `defaults: {exec: {open-files: 77, env: {PATH: /nonexistent}}}
+	lab := startLab(t, `defaults: {exec: {open-files: 77, env: {PATH: /nonexistent}}}
 nodes: {web: {kind: exec, cmd: 'echo "limits $(ulimit -Sn) $(ulimit -Hn)"; exec SELF serve 80', ports: [80]}}`, Options{})
-	if log, err := os.ReadFile(web(t, lab).LogPath()); err != nil || !strings.Contains(string(log), "limits 77 77") {
+	if log, err := os.ReadFile(webNode(t, lab).LogPath()); err != nil || !strings.Contains(string(log), "limits 77 77") {
 		t.Errorf("log = %q, %v, want both limits at 77", log, err)
 	}
 }
 
 func TestAnIdleConnectionIsResetAtItsNextPacket(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {idle-timeout: 1h, on-idle: reset}}}`, Options{})
-	wan := subnet(t, lab, "wan")
+	lab := startLab(t, echoNode+`subnets: {wan: {cidr: [10.1.0.0/24, "fd00:1::/64"], link: {idle-timeout: 1h, on-idle: reset}}}`, Options{})
+	wan := mustSubnet(t, lab, "wan")
 	for _, source := range []string{"10.1.0.1", "fd00:1::1"} {
 		setLink(t, wan, topology.FileLink{IdleTimeout: "1h"})
 		c := echoConn(t, wan, source)

@@ -8,12 +8,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// linkNice is the nice value of an owner that forwards packets. A connection storm keeps every CPU busy, and the time that the
-// owner waits for one is added to each round trip.
+// linkNice is the nice value of an owner that forwards packets. A connection storm keeps every CPU busy, and any time
+// that the owner waits for a CPU would be added to each round trip.
 const linkNice = -20
 
-// raisePriority gives all threads of this process linkNice; later ones inherit it. restore gives the calling thread the earlier
-// value again, and is for threads that start a program and then end. That program needs a session of its own.
+// raisePriority sets the nice value of all threads of this process to linkNice. Threads created later inherit it.
+// restore resets the calling thread to the earlier value, and is meant for a thread that starts a program and then
+// exits. That program must also get its own session, so that it leaves this process's autogroup.
 func raisePriority() (restore func() error, err error) {
 	priority, err := unix.Getpriority(unix.PRIO_PROCESS, 0)
 	if err != nil {
@@ -21,7 +22,7 @@ func raisePriority() (restore func() error, err error) {
 	}
 	restore = func() error { return unix.Setpriority(unix.PRIO_PROCESS, 0, 20-priority) } // the system call returns 20 - nice
 	raised := map[string]bool{}
-	for before := -1; before < len(raised); { // until no thread has started meanwhile
+	for before := -1; before < len(raised); { // Repeat until a pass finds no new thread.
 		before = len(raised)
 		threads, err := os.ReadDir("/proc/self/task")
 		if err != nil {
@@ -35,7 +36,8 @@ func raisePriority() (restore func() error, err error) {
 			}
 		}
 	}
-	// Where the kernel schedules sessions as groups, a thread's value counts only within its session. Other kernels lack the file.
+	// With autogroup scheduling, a thread's nice value counts only within its session, so raise the session's priority
+	// too. Kernels without autogroups lack this file.
 	if err := os.WriteFile("/proc/self/autogroup", []byte(strconv.Itoa(linkNice)), 0); !errors.Is(err, os.ErrNotExist) {
 		return restore, err
 	}

@@ -22,28 +22,28 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// process runs the program of one node: in the node's namespace, in a cgroup of its own, with the lab's hosts.
-// Operations (start, stop, kill) run one after another; status may be asked at any time.
-type process struct {
-	home   home
-	node   *topology.Node
-	ns     *netns.Handle
-	view   netns.View
-	group  cgroup
-	kernel string // the socket at which a broker asks for the kernel's counts
-	// restorePriority, unless nil, keeps the program from inheriting the owner's raised priority.
+// nodeProcess runs the program of one node, in the node's namespace and cgroup and with the lab's /etc/hosts.
+// Operations such as start, stop and kill are serialized by opMu. The status can be read at any time under mu.
+type nodeProcess struct {
+	labDir       labDir
+	node         *topology.Node
+	ns           *netns.Handle
+	view         netns.View
+	group        cgroup
+	kernelSocket string // the path of the socket from which a broker reads the kernel's counts
+	// restorePriority, if not nil, keeps the program from inheriting the owner's raised priority.
 	restorePriority func() error
 
-	op      sync.Mutex // held during an operation; taken before mu
-	program program    // changed in an operation
+	opMu    sync.Mutex // held during an operation; lock it before mu
+	program program    // guarded by opMu
 
-	mu     sync.Mutex // guards what follows
-	cmd    *exec.Cmd
-	from   int64         // where the log of this run begins
-	ended  chan struct{} // closed when the program has ended; nil before the first start
-	since  time.Time     // of the last start or end
-	state  string
-	reason string // how it ended
+	mu         sync.Mutex // guards the fields below
+	cmd        *exec.Cmd
+	logStart   int64         // the log offset at which the output of the latest start begins
+	exited     chan struct{} // closed when the program has exited; nil before the first start
+	since      time.Time     // the time of the last start or exit
+	state      string
+	exitReason string // such as "exit status 1"; empty while the program runs
 }
 
 // States of a node's program.
@@ -51,24 +51,26 @@ const (
 	StateNew     = "not started"
 	StateRunning = "running"
 	StatePaused  = "paused"
-	StateExited  = "exited" // by itself, or killed by somebody else
+	StateExited  = "exited" // exited by itself, or was killed from outside the lab
 	StateStopped = "stopped"
 	StateKilled  = "killed"
 )
 
-func (p *process) logPath() string { return p.home.path("nodes", p.node.Name, "log") }
+func (p *nodeProcess) logPath() string { return p.labDir.path("nodes", p.node.Name, "log") }
 
-// start starts the program unless it runs, and resumes one that is paused.
-func (p *process) start(ctx context.Context) error {
-	p.op.Lock()
-	defer p.op.Unlock()
-	if p.running() {
-		return p.freeze(ctx, false)
+// start starts the program if it is not running, and resumes it if it is paused. It does not wait until the program is
+// ready.
+func (p *nodeProcess) start(ctx context.Context) error {
+	p.opMu.Lock()
+	defer p.opMu.Unlock()
+	if p.isRunning() {
+		return p.setFrozen(ctx, false)
 	}
-	if err := p.group.kill(ctx); err != nil { // what an earlier run left behind
+	if err := p.group.kill(ctx); err != nil { // Kill any processes that an earlier run left behind.
 		return err
 	}
-	// A new cgroup for each run: Linux 6.18 kills what is cloned into one that was ever killed through cgroup.kill.
+	// Each run gets a new cgroup. Linux 6.18 kills a process that is cloned into a cgroup on which cgroup.kill was ever
+	// used.
 	if err := p.group.remove(ctx); err != nil {
 		return err
 	}
@@ -78,72 +80,77 @@ func (p *process) start(ctx context.Context) error {
 	return nil
 }
 
-func (p *process) launch(ctx context.Context) error {
-	folder := p.home.path("nodes", p.node.Name)
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+// launch runs the setup commands, starts the program, and records its exit in the background. The caller holds opMu.
+func (p *nodeProcess) launch(ctx context.Context) error {
+	nodeDir := p.labDir.path("nodes", p.node.Name)
+	if err := os.MkdirAll(nodeDir, 0o700); err != nil {
 		return err
 	}
-	if err := p.group.make(); err != nil {
+	if err := p.group.createAll(); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(p.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer log.Close() //nolint:errcheck // the process has its own
-	born := func(cmd *exec.Cmd, out io.Writer) error {
-		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, folder), append(os.Environ(), p.program.env...)
+	defer log.Close() //nolint:errcheck // the process has its own descriptor
+	startCmd := func(cmd *exec.Cmd, out io.Writer) error {
+		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, nodeDir), append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		return p.ns.Start(p.view, func() error { return p.startOnThread(cmd) })
 	}
-	if p.program.before != nil {
-		err = p.runBefore(ctx, born)
+	if p.program.setupCommands != nil {
+		err = p.runSetupCommands(ctx, startCmd)
 		if err != nil {
 			return err
 		}
 	}
-	from, err := log.Seek(0, io.SeekEnd)
+	logStart, err := log.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
 	}
 	cmd := p.command()
-	if err := born(cmd, log); err != nil {
+	if err := startCmd(cmd, log); err != nil {
 		return err
 	}
-	ended := make(chan struct{})
+	exited := make(chan struct{})
 	p.mu.Lock()
-	p.cmd, p.from, p.ended, p.since, p.state, p.reason = cmd, from, ended, time.Now(), StateRunning, ""
+	p.cmd, p.logStart, p.exited, p.since, p.state, p.exitReason = cmd, logStart, exited, time.Now(), StateRunning, ""
 	p.mu.Unlock()
 	go func() {
-		_ = cmd.Wait() // its state says more
+		_ = cmd.Wait() // cmd.ProcessState describes the exit
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.since, p.reason = time.Now(), cmd.ProcessState.String()
+		p.since, p.exitReason = time.Now(), cmd.ProcessState.String()
 		if p.state == StateRunning || p.state == StatePaused {
 			p.state = StateExited
 		}
-		close(ended)
+		close(exited)
 	}()
 	return nil
 }
 
-// command returns the node's program, under its limit of open files.
-func (p *process) command() *exec.Cmd {
+// command returns the command for the node's program. If the node has an open-files limit, a shell sets it and then
+// executes the program.
+func (p *nodeProcess) command() *exec.Cmd {
 	args := p.program.args
-	cmd := exec.Command(args[0], args[1:]...)        //nolint:gosec,noctx // running what the lab file says is the purpose; it outlives any context
-	path := cmd.Path                                 // for a shell, which would search the node's PATH
-	if self, _ := os.Executable(); self == args[0] { // the file may have been replaced or removed since: go run does so
+	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec,noctx // running the lab file's command is the purpose; it must outlive any context
+	path := cmd.Path                          // resolved here, because the shell would search the node's PATH
+	// Use /proc, because this binary's file may have been replaced or removed, as go run does.
+	if self, _ := os.Executable(); self == args[0] {
 		cmd.Path, path = "/proc/self/exe", fmt.Sprintf("/proc/%d/exe", os.Getpid())
 	}
-	if limit := p.node.OpenFiles; limit > 0 { // a program reads its limit as it starts, and Go cannot set one between fork and exec
+	// A program reads its limit at startup, and Go cannot set one between fork and exec.
+	if limit := p.node.OpenFiles; limit > 0 {
 		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "open-files", path}, args[1:]...)
 	}
 	return cmd
 }
 
-// startOnThread starts cmd in the node's cgroup, at normal priority. The calling thread must have private mounts, and end afterwards.
-func (p *process) startOnThread(cmd *exec.Cmd) error {
+// startOnThread starts cmd in the node's cgroup, at normal priority. The calling thread must have private mounts, and
+// must exit afterwards.
+func (p *nodeProcess) startOnThread(cmd *exec.Cmd) error {
 	if p.restorePriority != nil {
 		cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
 		if err := p.restorePriority(); err != nil {
@@ -158,36 +165,36 @@ func (p *process) startOnThread(cmd *exec.Cmd) error {
 	return p.group.start(cmd)
 }
 
-// runBefore runs what has to be done before the program itself. What ctx cuts short is killed. What it prints is told only
-// where it fails.
-func (p *process) runBefore(ctx context.Context, born func(*exec.Cmd, io.Writer) error) error {
-	all, err := p.program.before()
+// runSetupCommands runs the program's setup commands in order, using startCmd. A command is killed when ctx ends. Its
+// output is discarded unless it fails, in which case the error includes the last lines.
+func (p *nodeProcess) runSetupCommands(ctx context.Context, startCmd func(*exec.Cmd, io.Writer) error) error {
+	commands, err := p.program.setupCommands()
 	if err != nil {
 		return err
 	}
-	for _, args := range all {
+	for _, args := range commands {
 		var out bytes.Buffer
-		cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // what the node's kind says
-		if err := born(cmd, &out); err != nil {
+		cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the command comes from the node's kind
+		if err := startCmd(cmd, &out); err != nil {
 			return err
 		}
 		if err := cmd.Wait(); err != nil {
 			if ctx.Err() != nil {
 				err = context.Cause(ctx)
 			}
-			return fmt.Errorf("%s: %w%s", filepath.Base(args[0]), err, lastOf(out.Bytes(), "its output"))
+			return fmt.Errorf("%s: %w%s", filepath.Base(args[0]), err, formatTail(out.Bytes(), "its output"))
 		}
 	}
 	return nil
 }
 
-func (p *process) running() bool {
+func (p *nodeProcess) isRunning() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ended != nil && !closed(p.ended)
+	return p.exited != nil && !isClosed(p.exited)
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true
@@ -196,85 +203,89 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// ready waits until the program listens on all its ports, and has said that it serves where it says so.
-func (p *process) ready(ctx context.Context) error {
+// waitUntilReady waits until the program listens on all its ports and has logged its ready message, if it has one. It
+// returns an error if the program exits first.
+func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 	p.mu.Lock()
-	ended, from := p.ended, p.from
+	exited, logStart := p.exited, p.logStart
 	p.mu.Unlock()
-	p.op.Lock()
-	says := p.program.says
-	p.op.Unlock()
+	p.opMu.Lock()
+	readyMessage := p.program.readyMessage
+	p.opMu.Unlock()
 	var missing []uint16
-	err := until(ctx, func() (bool, error) {
-		if ended == nil || closed(ended) {
+	err := pollUntil(ctx, func() (bool, error) {
+		if exited == nil || isClosed(exited) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return false, fmt.Errorf("node %s exited before it was ready (%s)%s", p.node.Name, p.reason, lastLines(p.logPath()))
+			return false, fmt.Errorf("node %s exited before it was ready (%s)%s", p.node.Name, p.exitReason, logTail(p.logPath()))
 		}
-		open, err := listening(p.ns)
-		missing = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return open[port] })
-		if err != nil || len(missing) > 0 || says == "" {
+		listening, err := listeningPorts(p.ns)
+		missing = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return listening[port] })
+		if err != nil || len(missing) > 0 || readyMessage == "" {
 			return len(missing) == 0, err
 		}
-		return logged(p.logPath(), from, says)
+		return logContains(p.logPath(), logStart, readyMessage)
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && len(missing) == 0:
-		return fmt.Errorf("node %s is listening but has not finished starting: %w%s", p.node.Name, err, lastLines(p.logPath()))
+		return fmt.Errorf("node %s is listening but has not finished starting: %w%s", p.node.Name, err, logTail(p.logPath()))
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missing, err, lastLines(p.logPath()))
+		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missing, err, logTail(p.logPath()))
 	}
 	return err
 }
 
-// logged tells whether a text is in a log, which may be being written, from a place on.
-func logged(path string, from int64, text string) (bool, error) {
+// logContains reports whether the file at path contains text at or after offset. The file may still be growing.
+func logContains(path string, offset int64, text string) (bool, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
 	}
 	defer f.Close() //nolint:errcheck // only read
-	have, err := io.ReadAll(io.NewSectionReader(f, from, math.MaxInt64-from))
-	return bytes.Contains(have, []byte(text)), err
+	content, err := io.ReadAll(io.NewSectionReader(f, offset, math.MaxInt64-offset))
+	return bytes.Contains(content, []byte(text)), err
 }
 
-// stop asks the program to end (SIGTERM) and waits until it has. What it leaves running is killed.
-func (p *process) stop(ctx context.Context) error {
-	p.op.Lock()
-	defer p.op.Unlock()
-	return p.end(ctx, StateStopped, func() error {
+// stop sends SIGTERM to the program and waits until it has exited. It then kills any processes that are left in its
+// cgroup.
+func (p *nodeProcess) stop(ctx context.Context) error {
+	p.opMu.Lock()
+	defer p.opMu.Unlock()
+	return p.terminate(ctx, StateStopped, func() error {
 		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return err
 		}
-		return p.group.freeze(ctx, false) // a paused program cannot handle the signal
+		return p.group.setFrozen(ctx, false) // thaw the program, because it cannot handle the signal while paused
 	})
 }
 
-// kill ends the program and all its children at once (SIGKILL).
-func (p *process) kill(ctx context.Context) error {
-	p.op.Lock()
-	defer p.op.Unlock()
-	return p.end(ctx, StateKilled, func() error { return p.group.kill(ctx) })
+// kill kills the program and all its children with SIGKILL.
+func (p *nodeProcess) kill(ctx context.Context) error {
+	p.opMu.Lock()
+	defer p.opMu.Unlock()
+	return p.terminate(ctx, StateKilled, func() error { return p.group.kill(ctx) })
 }
 
-func (p *process) end(ctx context.Context, state string, how func() error) error {
-	if p.running() {
+// terminate sets finalState, calls sendSignal and waits for the program to exit, if it is running. It then kills any
+// processes that are left in its cgroup. The caller holds opMu.
+func (p *nodeProcess) terminate(ctx context.Context, finalState string, sendSignal func() error) error {
+	if p.isRunning() {
 		p.mu.Lock()
-		p.state = state
-		ended := p.ended
+		p.state = finalState
+		exited := p.exited
 		p.mu.Unlock()
-		err := how()
+		err := sendSignal()
 		if err == nil {
 			select {
-			case <-ended:
+			case <-exited:
 			case <-ctx.Done():
 				err = context.Cause(ctx)
 			}
 		}
 		if err != nil {
 			p.mu.Lock()
-			if !closed(ended) {
-				p.state = StateRunning // it was asked, and goes on
+			if !isClosed(exited) {
+				p.state = StateRunning // the program has not exited after all
 			}
 			p.mu.Unlock()
 			return fmt.Errorf("stop node %s: %w", p.node.Name, err)
@@ -283,41 +294,43 @@ func (p *process) end(ctx context.Context, state string, how func() error) error
 	return p.group.kill(ctx)
 }
 
-// lastLines gives the end of a log for an error.
-func lastLines(path string) string {
+// logTail returns the last lines of a log file, formatted as a suffix for an error message. It returns "" if the file
+// cannot be read.
+func logTail(path string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return ""
 	}
-	return lastOf(text, filepath.Base(filepath.Dir(path))+"/"+filepath.Base(path))
+	return formatTail(text, filepath.Base(filepath.Dir(path))+"/"+filepath.Base(path))
 }
 
-// lastOf gives the last lines of a text, each on its own line, without the frames of Java's stack traces.
-func lastOf(text []byte, what string) string {
-	const most, lines = 16 << 10, 12
+// formatTail formats the last lines of text as a suffix for an error message, in which label names their source. It
+// omits the frames of Java stack traces.
+func formatTail(text []byte, label string) string {
+	const maxBytes, maxLines = 16 << 10, 12
 	if len(text) == 0 {
 		return ""
 	}
-	tail := strings.Split(strings.TrimSpace(string(text[max(0, len(text)-most):])), "\n")
+	tail := strings.Split(strings.TrimSpace(string(text[max(0, len(text)-maxBytes):])), "\n")
 	tail = slices.DeleteFunc(tail, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
-	tail = tail[max(0, len(tail)-lines):]
-	return fmt.Sprintf("; the end of %s:\n  %s", what, strings.Join(tail, "\n  "))
+	tail = tail[max(0, len(tail)-maxLines):]
+	return fmt.Sprintf("; the end of %s:\n  %s", label, strings.Join(tail, "\n  "))
 }
 
-// freeze pauses or resumes the program. op is held.
-func (p *process) freeze(ctx context.Context, frozen bool) error {
+// setFrozen pauses or resumes the program. The caller holds opMu.
+func (p *nodeProcess) setFrozen(ctx context.Context, frozen bool) error {
 	state := StateRunning
 	if frozen {
 		state = StatePaused
 	}
 	p.mu.Lock()
-	runs := p.state == StateRunning || p.state == StatePaused
-	if runs {
+	alive := p.state == StateRunning || p.state == StatePaused
+	if alive {
 		p.state = state
 	}
 	p.mu.Unlock()
-	if !runs {
+	if !alive {
 		return fmt.Errorf("node %s is not running", p.node.Name)
 	}
-	return p.group.freeze(ctx, frozen)
+	return p.group.setFrozen(ctx, frozen)
 }

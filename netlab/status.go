@@ -9,22 +9,23 @@ import (
 
 // Status describes a lab, as lab inspect shows it.
 type Status struct {
-	Name     string         `json:"name"`
-	Folder   string         `json:"folder"`
-	State    string         `json:"state"`           // building, up, failed, or ownerless after its owner was killed
-	Error    string         `json:"error,omitempty"` // why it failed
+	Name   string `json:"name"`
+	Folder string `json:"folder"`
+	// LabBuilding, LabUp, LabFailed, or LabOwnerless if the owner was killed
+	State    string         `json:"state"`
+	Error    string         `json:"error,omitempty"` // why the build failed
 	OwnerPID int            `json:"ownerPid,omitempty"`
 	Since    time.Time      `json:"since"`
-	Kernel   string         `json:"kernel"` // how the kernel counts for the brokers, or why it does not
-	Router   []netip.Addr   `json:"router"` // what a node sees as the client of an exposed port
+	Kernel   string         `json:"kernel"` // the mode of kernel accounting, or the reason why it is off
+	Router   []netip.Addr   `json:"router"` // the addresses that a node sees as the client of an exposed port
 	Nodes    []NodeStatus   `json:"nodes"`
 	Subnets  []SubnetStatus `json:"subnets"`
-	Cuts     []Cut          `json:"cuts,omitempty"`    // what [Lab.Cut] has cut, and nobody healed
-	Links    []LinkStatus   `json:"links,omitempty"`   // of the subnets that have one
-	Skipped  []Skipped      `json:"skipped,omitempty"` // what this machine cannot have
+	Cuts     []Cut          `json:"cuts,omitempty"`    // the partitions from [Lab.Cut] that have not been healed
+	Links    []LinkStatus   `json:"links,omitempty"`   // one for each subnet that has a link
+	Skipped  []Skipped      `json:"skipped,omitempty"` // addresses and prefixes that were left out for lack of IPv6
 }
 
-// Cut is two nodes or subnets between which no packet passes.
+// Cut names two nodes or subnets that are partitioned from each other.
 type Cut struct {
 	A string `json:"a"`
 	B string `json:"b"`
@@ -42,20 +43,20 @@ const (
 type NodeStatus struct {
 	Name        string           `json:"name"`
 	Kind        string           `json:"kind"`
-	Version     string           `json:"version,omitempty"` // of Apache Kafka, where the node runs it
-	Cluster     string           `json:"cluster,omitempty"` // of a broker, ours or Apache's, or an engine: see [topology.Node.ClusterName]
+	Version     string           `json:"version,omitempty"` // the Apache Kafka version, for a node of kind kafka
+	Cluster     string           `json:"cluster,omitempty"` // see [topology.Node.ClusterName]; empty for an exec node
 	State       string           `json:"state"`
-	Reason      string           `json:"reason,omitempty"` // how it ended
+	Reason      string           `json:"reason,omitempty"` // how the program exited, such as "exit status 1"
 	PID         int              `json:"pid,omitempty"`
 	Since       time.Time        `json:"since,omitzero"`
 	Addresses   []netip.Addr     `json:"addresses"`
 	Listeners   []ListenerStatus `json:"listeners,omitempty"`
 	Ports       []uint16         `json:"ports"`
 	Exposed     []uint16         `json:"exposed,omitempty"`
-	Netns       string           `json:"netns"` // path
+	Netns       string           `json:"netns"` // the path of the node's network namespace
 	NetnsCookie uint64           `json:"netnsCookie,omitempty"`
 	Cgroup      string           `json:"cgroup"`
-	Log         string           `json:"log"` // path
+	Log         string           `json:"log"` // the path of the node's log
 	// LogStart is the offset in Log at which the output of the latest start begins.
 	LogStart int64 `json:"logStart,omitempty"`
 }
@@ -66,59 +67,59 @@ type ListenerStatus struct {
 	Protocol   string   `json:"protocol"`
 	Port       uint16   `json:"port"`
 	Advertised string   `json:"advertised"`
-	Properties []string `json:"properties"`       // client.properties, one a user
-	PKCS12     []string `json:"pkcs12,omitempty"` // the same with PKCS12 stores, where TLS is spoken
+	Properties []string `json:"properties"`       // the paths of the client properties files, one per user
+	PKCS12     []string `json:"pkcs12,omitempty"` // like Properties, with PKCS12 stores; only for listeners with TLS
 }
 
 // SubnetStatus describes a subnet.
 type SubnetStatus struct {
 	Name        string         `json:"name"`
 	Prefixes    []netip.Prefix `json:"prefixes"`
-	Netns       string         `json:"netns"` // path
+	Netns       string         `json:"netns"` // the path of the subnet's network namespace
 	NetnsCookie uint64         `json:"netnsCookie,omitempty"`
 }
 
-// describe is what the state alone tells.
-func (h home) describe(s *state) *Status {
+// statusFromState returns the part of a lab's status that follows from state.json alone. Its State is [LabOwnerless].
+func (dir labDir) statusFromState(s *labState) *Status {
 	st := &Status{
-		Name: h.name(), Folder: string(h), State: LabOwnerless, Since: s.Since, Skipped: s.Skipped,
+		Name: dir.name(), Folder: string(dir), State: LabOwnerless, Since: s.Since, Skipped: s.Skipped,
 		Router: []netip.Addr{routerV4(), routerV6()}, Nodes: []NodeStatus{}, Subnets: []SubnetStatus{},
 	}
 	for i := range s.Lab.Nodes {
 		n := &s.Lab.Nodes[i]
-		ns := NodeStatus{
+		nodeStatus := NodeStatus{
 			Name: n.Name, Kind: n.Kind, Version: n.Version, Cluster: n.ClusterName(), State: StateNew, Addresses: n.Addresses, Ports: n.Ports,
-			Netns: h.netns(n.Name), Cgroup: string(s.Cgroup.node(n.Name)), Log: h.path("nodes", n.Name, "log"),
+			Netns: dir.netnsPath(n.Name), Cgroup: string(s.Cgroup.child(n.Name)), Log: dir.path("nodes", n.Name, "log"),
 		}
 		for _, e := range n.Expose {
-			ns.Exposed = append(ns.Exposed, e.Port)
+			nodeStatus.Exposed = append(nodeStatus.Exposed, e.Port)
 		}
 		if n.Serves() {
 			for _, l := range allListeners(n) {
-				ns.Listeners = append(ns.Listeners, h.listener(s.Lab, n, l))
+				nodeStatus.Listeners = append(nodeStatus.Listeners, dir.listenerStatus(s.Lab, n, l))
 			}
 		}
-		st.Nodes = append(st.Nodes, ns)
+		st.Nodes = append(st.Nodes, nodeStatus)
 	}
 	for i := range s.Lab.Subnets {
 		n := &s.Lab.Subnets[i]
-		st.Subnets = append(st.Subnets, SubnetStatus{Name: n.Name, Prefixes: n.Prefixes, Netns: h.netns(n.Name)})
+		st.Subnets = append(st.Subnets, SubnetStatus{Name: n.Name, Prefixes: n.Prefixes, Netns: dir.netnsPath(n.Name)})
 	}
 	return st
 }
 
-// listener describes a listener of a broker.
-func (h home) listener(lab *topology.Lab, n *topology.Node, l topology.Listener) ListenerStatus {
-	ls := ListenerStatus{Name: l.Name, Protocol: l.Protocol, Port: l.Port, Advertised: bootstrap(lab, n, l)}
+// listenerStatus describes a broker's listener, with the paths of its client properties files.
+func (dir labDir) listenerStatus(lab *topology.Lab, n *topology.Node, l topology.Listener) ListenerStatus {
+	status := ListenerStatus{Name: l.Name, Protocol: l.Protocol, Port: l.Port, Advertised: bootstrapAddress(lab, n, l)}
 	if l.Protocol == "PLAINTEXT" {
-		ls.Properties = []string{h.properties(l.Name, anonymous)}
-		return ls
+		status.Properties = []string{dir.propertiesPath(l.Name, anonymousUser)}
+		return status
 	}
 	for _, u := range lab.Users {
-		ls.Properties = append(ls.Properties, h.properties(l.Name, u.Name))
-		if encrypted(l.Protocol) {
-			ls.PKCS12 = append(ls.PKCS12, h.pkcs12Properties(l.Name, u.Name))
+		status.Properties = append(status.Properties, dir.propertiesPath(l.Name, u.Name))
+		if usesTLS(l.Protocol) {
+			status.PKCS12 = append(status.PKCS12, dir.pkcs12PropertiesPath(l.Name, u.Name))
 		}
 	}
-	return ls
+	return status
 }

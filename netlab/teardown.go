@@ -17,18 +17,19 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 
-// teardown removes everything the journal and the folder know of. The caller holds the lab's lock.
-func (h home) teardown(ctx context.Context) error {
-	steps, err := h.journal()
+// teardown kills the lab's processes, and removes its links, mounts, cgroups and directory. The caller holds the lab's
+// lock.
+func (dir labDir) teardown(ctx context.Context) error {
+	entries, err := dir.readJournal()
 	if err != nil {
 		return err
 	}
-	groups, err := h.killAll(ctx, steps) // processes first: they would go on making things
+	groups, err := dir.killAll(ctx, entries) // Kill the processes first, or they could keep creating things.
 	if err != nil {
 		return err
 	}
-	h.unlink()
-	err = h.unmount()
+	dir.deleteLinks()
+	err = dir.unmount()
 	if err != nil {
 		return err
 	}
@@ -37,23 +38,23 @@ func (h home) teardown(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		_ = os.Remove(filepath.Dir(string(g))) // the last lab takes the cgroup of all labs with it
+		_ = os.Remove(filepath.Dir(string(g))) // removes the parent cgroup if no other lab is left in it
 	}
-	return h.removeFiles()
+	return dir.removeFiles()
 }
 
-// killAll ends the lab's processes in the cgroups of the journal, and returns the cgroups that are now empty.
-func (h home) killAll(ctx context.Context, steps []step) (empty []cgroup, err error) {
-	for _, s := range steps {
-		if s.Do != stepCgroup {
+// killAll kills the lab's processes in the cgroups that the journal lists, and returns the cgroups that are now empty.
+func (dir labDir) killAll(ctx context.Context, entries []journalEntry) (empty []cgroup, err error) {
+	for _, entry := range entries {
+		if entry.Do != journalCgroup {
 			continue
 		}
-		group := cgroup(s.Path)
+		group := cgroup(entry.Path)
 		othersRemain := false
 		if group.hasID() {
 			err = group.kill(ctx)
 		} else {
-			othersRemain, err = h.killShared(ctx, group)
+			othersRemain, err = dir.killShared(ctx, group)
 		}
 		if err != nil {
 			return nil, err
@@ -65,13 +66,13 @@ func (h home) killAll(ctx context.Context, steps []step) (empty []cgroup, err er
 	return empty, nil
 }
 
-// unmount takes away everything that is mounted in the lab's folder.
-func (h home) unmount() error {
-	mounts, err := netns.MountsBelow(string(h))
+// unmount detaches all mounts below the lab's directory.
+func (dir labDir) unmount() error {
+	mounts, err := netns.MountsBelow(string(dir))
 	if err != nil {
 		return err
 	}
-	for _, m := range mounts { // the outermost takes all below it along
+	for _, m := range mounts { // Detaching a mount also detaches those below it, which then fail with EINVAL or ENOENT.
 		err = unix.Unmount(m, unix.MNT_DETACH)
 		if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("unmount %s: %w", m, err)
@@ -80,9 +81,10 @@ func (h home) unmount() error {
 	return nil
 }
 
-// removeFiles removes the folder. The journal goes last, so that a kill in between leaves a lab that can be removed.
-func (h home) removeFiles() error {
-	entries, err := os.ReadDir(string(h))
+// removeFiles removes the lab's directory. It deletes the journal last, so that a later teardown still finds it if this
+// process is killed partway.
+func (dir labDir) removeFiles() error {
+	entries, err := os.ReadDir(string(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -90,23 +92,23 @@ func (h home) removeFiles() error {
 		if e.Name() == "journal" {
 			continue
 		}
-		err = os.RemoveAll(h.path(e.Name()))
+		err = os.RemoveAll(dir.path(e.Name()))
 		if err != nil {
 			return err
 		}
 	}
-	return os.RemoveAll(string(h))
+	return os.RemoveAll(string(dir))
 }
 
-// unlink deletes all links of the lab at once. Without it they would go with their namespaces, some time later, and a
-// namespace that a lingering socket keeps alive would keep its link.
-func (h home) unlink() {
-	router, err := netns.Open(h.netns(routerName))
+// deleteLinks deletes all veth pairs of the lab with one request. Otherwise the kernel would delete them with their
+// namespaces some time later, and a namespace that a lingering socket keeps alive would keep its link.
+func (dir labDir) deleteLinks() {
+	router, err := netns.Open(dir.netnsPath(routerName))
 	if err != nil {
-		return // it was never made
+		return // the router was never created
 	}
-	defer router.Close()         //nolint:errcheck // the thread ends either way
-	_ = router.Do(func() error { // the namespaces take what is left along
+	defer router.Close()         //nolint:errcheck // the handle's thread exits even if Close fails
+	_ = router.Do(func() error { // On failure, the links are deleted with their namespaces.
 		req := nl.NewNetlinkRequest(unix.RTM_DELLINK, unix.NLM_F_ACK)
 		req.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
 		req.AddData(nl.NewRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(linkGroup)))
@@ -115,24 +117,24 @@ func (h home) unlink() {
 	})
 }
 
-// Leaks lists what is left of a lab of that name: files, mounts, cgroups, processes. After [Down] it is empty, unless
-// another container has a lab of that name in the same cgroup tree.
+// Leaks lists the files, mounts, cgroups and processes that exist for the named lab. After [Down] the list is empty,
+// unless another container has a lab of that name in the same cgroup tree.
 func Leaks(name string, o Options) ([]string, error) {
 	groups, err := o.cgroupsNamed(name)
 	if err != nil {
 		return nil, err
 	}
-	return o.home(name).leaks(groups)
+	return o.labDir(name).leaks(groups)
 }
 
-func (h home) leaks(groups []cgroup) ([]string, error) {
+func (dir labDir) leaks(groups []cgroup) ([]string, error) {
 	var leaks []string
-	for _, path := range []string{string(h), h.lockPath()} {
+	for _, path := range []string{string(dir), dir.lockPath()} {
 		if _, err := os.Lstat(path); err == nil {
 			leaks = append(leaks, "file "+path)
 		}
 	}
-	mounts, err := netns.MountsBelow(string(h))
+	mounts, err := netns.MountsBelow(string(dir))
 	if err != nil {
 		return nil, err
 	}
@@ -144,38 +146,39 @@ func (h home) leaks(groups []cgroup) ([]string, error) {
 			leaks = append(leaks, "cgroup "+string(group))
 		}
 	}
-	pids, err := processesOf(h, groups)
+	processes, err := findLabProcesses(dir, groups)
 	if err != nil {
 		return nil, err
 	}
-	for _, pid := range pids {
-		leaks = append(leaks, "process "+pid)
+	for _, description := range processes {
+		leaks = append(leaks, "process "+description)
 	}
 	return leaks, nil
 }
 
-// processesOf finds processes that have the lab's folder in their command line, or are in one of groups.
-func processesOf(h home, groups []cgroup) ([]string, error) {
+// findLabProcesses returns "PID: command line" for each process that has the lab's directory in its command line, or is
+// in one of groups.
+func findLabProcesses(dir labDir, groups []cgroup) ([]string, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
 		return nil, err
 	}
-	var pids []string
+	var processes []string
 	for _, e := range entries {
 		pid, err := strconv.Atoi(e.Name())
 		if err != nil {
 			continue
 		}
-		line, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline") // gone meanwhile: no leak
-		if len(line) == 0 {
-			continue // a zombie, whose parent has not looked yet, or a thread of the kernel
+		cmdline, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline") // empty if the process has exited
+		if len(cmdline) == 0 {
+			continue // the process has exited, or is a zombie or a kernel thread
 		}
-		args := strings.ReplaceAll(string(line), "\x00", " ") + " "
-		namesFolder := strings.Contains(args, string(h)+"/") || strings.Contains(args, string(h)+" ")
+		args := strings.ReplaceAll(string(cmdline), "\x00", " ") + " "
+		mentionsDir := strings.Contains(args, string(dir)+"/") || strings.Contains(args, string(dir)+" ")
 		inCgroup := slices.ContainsFunc(groups, func(group cgroup) bool { return group.hasProcess(pid) })
-		if namesFolder || inCgroup {
-			pids = append(pids, e.Name()+": "+strings.TrimSpace(args))
+		if mentionsDir || inCgroup {
+			processes = append(processes, e.Name()+": "+strings.TrimSpace(args))
 		}
 	}
-	return pids, nil
+	return processes, nil
 }

@@ -10,53 +10,54 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// killShared ends the lab's processes in a cgroup without an ID, which a lab of the same name in another container may use too.
-// It reports whether other processes remain there.
-func (h home) killShared(ctx context.Context, group cgroup) (othersRemain bool, err error) {
-	folder, err := os.Stat(string(h))
+// killShared kills the lab's processes in a cgroup without an ID, which a lab of the same name in another container may
+// also use. It reports whether processes of such a lab remain in the cgroup.
+func (dir labDir) killShared(ctx context.Context, group cgroup) (othersRemain bool, err error) {
+	dirInfo, err := os.Stat(string(dir))
 	if err != nil {
 		return false, err
 	}
-	err = until(ctx, func() (bool, error) {
-		pids, failed := group.pids()
-		others := 0
+	err = pollUntil(ctx, func() (bool, error) {
+		pids, errs := group.pids()
+		foreign := 0
 		for _, pid := range pids {
-			other, killErr := h.killUnlessOther(pid, folder)
-			failed = errors.Join(failed, killErr)
-			if other {
-				others++
+			isForeign, killErr := dir.killUnlessForeign(pid, dirInfo)
+			errs = errors.Join(errs, killErr)
+			if isForeign {
+				foreign++
 			}
 		}
-		othersRemain = others > 0
-		return others == len(pids), failed
+		othersRemain = foreign > 0
+		return foreign == len(pids), errs
 	})
-	if err == nil && othersRemain && !h.disowned(ctx) {
+	if err == nil && othersRemain && !dir.waitForOwnerExit(ctx) {
 		err = errors.New("its processes run in another container: run the command where brokerlab lab up ran")
 	}
 	return othersRemain, err
 }
 
-// killUnlessOther kills a process that finds this folder at the lab's path. It reports whether the process is another container's.
-func (h home) killUnlessOther(pid int, folder fs.FileInfo) (other bool, _ error) {
+// killUnlessForeign kills a process if it belongs to this lab, which means that it sees the directory dirInfo at the
+// lab's path. It reports whether the process belongs to another container instead.
+func (dir labDir) killUnlessForeign(pid int, dirInfo fs.FileInfo) (isForeign bool, _ error) {
 	if pid == outsidePID {
 		return true, nil
 	}
-	process, err := os.FindProcess(pid) // a pidfd, so that the signal goes to the process that was examined
+	process, err := os.FindProcess(pid) // uses a pidfd, so the signal cannot reach another process that reuses the PID
 	if err != nil {
 		return false, err
 	}
-	defer process.Release() //nolint:errcheck // only a descriptor
+	defer process.Release() //nolint:errcheck // only closes the pidfd
 	root := fmt.Sprintf("/proc/%d/root", pid)
-	theirs, err := os.Stat(root + string(h))
+	seenByProcess, err := os.Stat(root + string(dir))
 	_, rootErr := os.Stat(root)
 	switch {
 	case errors.Is(rootErr, fs.ErrNotExist), errors.Is(rootErr, unix.ESRCH):
-		return false, nil // it is exiting
+		return false, nil // the process is exiting
 	case errors.Is(err, fs.ErrNotExist):
 		return rootErr == nil, nil
 	case err != nil:
 		return false, fmt.Errorf("cannot tell whether process %d belongs to the lab; if it does, end it and try again: %w", pid, err)
-	case !os.SameFile(folder, theirs):
+	case !os.SameFile(dirInfo, seenByProcess):
 		return true, nil
 	}
 	if err := process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {

@@ -11,14 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Keep lets a lab of [Options.Temporary] outlive the process that built it.
-func (l *Lab) Keep() error { return os.WriteFile(l.home.path("kept"), nil, 0o600) }
+// Keep lets a lab that was built with [Options.Temporary] outlive the process that built it.
+func (l *Lab) Keep() error { return os.WriteFile(l.dir.path("kept"), nil, 0o600) }
 
 // Kept reports whether any process has called [Lab.Keep].
-func (l *Lab) Kept() bool { return l.home.kept() }
+func (l *Lab) Kept() bool { return l.dir.isKept() }
 
-func (h home) kept() bool {
-	_, err := os.Lstat(h.path("kept"))
+func (dir labDir) isKept() bool {
+	_, err := os.Lstat(dir.path("kept"))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
@@ -27,38 +27,40 @@ func (l *Lab) Temporary() bool {
 	return l.state.Creator == os.Getpid() && l.state.CreatorNamespace == pidNamespace()
 }
 
-// pidNamespace identifies this process's PID namespace.
+// pidNamespace returns a string that identifies this process's PID namespace.
 func pidNamespace() string {
-	name, _ := os.Readlink("/proc/self/ns/pid") // a kernel without PID namespaces has none
+	name, _ := os.Readlink("/proc/self/ns/pid") // empty on a kernel without PID namespaces
 	return name
 }
 
-// ending reports whether the owner of a temporary lab has stopped serving in order to remove it. The caller holds the lab's lock.
-func (h home) ending(ctx context.Context) bool {
-	if s, err := h.readState(); err != nil || s.Creator == 0 || h.kept() {
+// isBeingRemoved reports whether the owner of a temporary lab has stopped serving in order to remove the lab. The
+// caller holds the lab's lock.
+func (dir labDir) isBeingRemoved(ctx context.Context) bool {
+	if s, err := dir.readState(); err != nil || s.Creator == 0 || dir.isKept() {
 		return false
 	}
-	_, err := h.call(ctx, request{Op: opStatus}, nil)
+	_, err := dir.call(ctx, controlRequest{Op: opStatus}, nil)
 	return errors.Is(err, errNoOwner) && ctx.Err() == nil
 }
 
-// abandoned waits until the creator of a temporary lab has exited, and reports whether the lab is to be removed. It returns false
-// for other labs, and when ctx ends.
-func (o *Owner) abandoned(ctx context.Context) bool {
+// waitUntilAbandoned waits until the creator of a temporary lab has exited, and reports whether the lab should be
+// removed. It returns false if the lab is not temporary or was kept, or if ctx ends first.
+func (o *Owner) waitUntilAbandoned(ctx context.Context) bool {
 	if o.state.Creator == 0 {
 		return false
 	}
 	fd, err := unix.PidfdOpen(o.state.Creator, 0)
 	if err == nil {
 		defer unix.Close(fd) //nolint:errcheck // only polled
-		err = until(ctx, func() (bool, error) {
-			const milliseconds = 500
-			ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, milliseconds) // interrupted: poll again
+		err = pollUntil(ctx, func() (bool, error) {
+			const pollTimeoutMs = 500
+			// If Poll is interrupted, ready is not positive and it is called again.
+			ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, pollTimeoutMs)
 			return ready > 0, nil
 		})
 	}
 	if err == nil || errors.Is(err, unix.ESRCH) {
-		return !o.home.kept()
+		return !o.dir.isKept()
 	}
 	if ctx.Err() == nil {
 		o.Log.Warn("cannot watch the process that built the lab", slog.Any("error", err))
@@ -66,17 +68,18 @@ func (o *Owner) abandoned(ctx context.Context) bool {
 	return false
 }
 
-// removeLab removes the owner's own lab. The owner leaves the lab's cgroup only with the lock, so another [Down] still kills it.
+// removeLab removes the owner's own lab. The owner leaves the lab's cgroup only once it holds the lab's lock, so a
+// [Down] that gets the lock first still kills it.
 func (o *Owner) removeLab(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
-	unlock, err := o.home.lock(ctx, nil)
+	unlock, err := o.dir.lock(ctx, nil)
 	if err != nil {
 		return err
 	}
 	err = o.state.Cgroup.leave()
 	if err == nil {
-		err = o.home.teardown(ctx)
+		err = o.dir.teardown(ctx)
 	}
 	return errors.Join(err, unlock(err == nil))
 }

@@ -7,16 +7,16 @@ import (
 
 func TestUpReplacesATemporaryLabThatIsBeingRemoved(t *testing.T) {
 	t.Parallel()
-	lab := raise(t, echoNode, Options{Temporary: true})
-	if err := os.Remove(lab.home.path("owner.sock")); err != nil { // as its owner does before it waits for the lab's lock
+	lab := startLab(t, echoNode, Options{Temporary: true})
+	if err := os.Remove(lab.dir.path("owner.sock")); err != nil { // as its owner does before it waits for the lab's lock
 		t.Fatal(err)
 	}
-	again, err := Up(bounded(t), lab.state.Asked, Options{})
+	again, err := Up(testContext(t), lab.state.Asked, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer again.Close()
-	found, err := Up(bounded(t), lab.state.Asked, Options{Temporary: true})
+	found, err := Up(testContext(t), lab.state.Asked, Options{Temporary: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestUpReplacesATemporaryLabThatIsBeingRemoved(t *testing.T) {
 
 func TestALabIsNotTemporaryForItsCreatorsPIDInAnotherContainer(t *testing.T) {
 	t.Parallel()
-	lab := Lab{state: &state{Creator: os.Getpid(), CreatorNamespace: "pid:[1]"}}
+	lab := Lab{state: &labState{Creator: os.Getpid(), CreatorNamespace: "pid:[1]"}}
 	if lab.Temporary() {
 		t.Error("Temporary = true, want false")
 	}

@@ -15,44 +15,44 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-const twoHundred = `
+const twoHundredSubnets = `
 nodes: {web: {kind: exec, SERVE "80"], ports: [80]}}
 subnets: {many: {count: 200, from: [10.8.0.0/13, "fd00:8::/48"], prefix: [24, 64]}}
 `
 
-func TestTwoHundredSubnetsComeAndGoAgainAndAgain(t *testing.T) {
+func TestRepeatedUpAndDownWithTwoHundredSubnets(t *testing.T) {
 	testenv.Long(t, "it builds 200 subnets several times")
 	testenv.NeedRoot(t)
-	const rounds = 5 // make soak has fifty
-	file := resolved(t, twoHundred)
+	const rounds = 5 // make soak runs 50 labs by default
+	file := parseLab(t, twoHundredSubnets)
 	var up, down time.Duration
 	for range rounds {
 		begin := time.Now()
-		lab, err := Up(bounded(t), file, Options{})
+		lab, err := Up(testContext(t), file, Options{})
 		if err != nil {
 			t.Fatalf("Up = %v, want nil", err)
 		}
 		up += time.Since(begin)
 		for _, name := range []string{"many-1", "many-100", "many-200"} {
-			s := subnet(t, lab, name)
+			s := mustSubnet(t, lab, name)
 			for i := range 2 {
 				source := s.In(i == 1).Addr(255)
-				if got := seen(t, s, source.String()); got != source {
+				if got := sourceSeenByNode(t, s, source.String()); got != source {
 					t.Errorf("source seen = %s, want %s", got, source)
 				}
 			}
 		}
 		begin = time.Now()
-		lower(t, lab)
+		takeDown(t, lab)
 		down += time.Since(begin)
 	}
 	t.Logf("mean of %d rounds: up %v, down %v", rounds, up/time.Duration(rounds), down/time.Duration(rounds))
 }
 
-// Whatever is killed, at whatever moment: one down, and nothing is left.
+// Whichever process is killed, and at whatever moment, a single Down must leave nothing behind.
 func TestDownCleansUpAfterAnyKill(t *testing.T) {
 	testenv.NeedRoot(t)
-	rounds := 15 // make soak has many more; each victim has its turn thrice
+	rounds := 15 // three rounds for each kind of victim; make soak runs more
 	if testing.Short() {
 		rounds = 5
 	}
@@ -60,7 +60,7 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for i := range rounds {
-		file := resolved(t, strings.Replace(twoHundred, "200", "40", 1))
+		file := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
 		victim := []string{"up", "owner", "node", "owner, then down", "up, then up"}[i%5]
 		command := upCommand(t, file)
 		if err := command.Start(); err != nil {
@@ -71,32 +71,32 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 		case "up", "up, then up":
 			_ = command.Process.Kill()
 		case "node":
-			killIn(t, file.Name, "web")
+			killCgroup(t, file.Name, "web")
 		default:
-			killIn(t, file.Name, ownerCgroup)
+			killCgroup(t, file.Name, ownerCgroup)
 		}
 		if victim != "owner, then down" {
 			_ = command.Wait()
 		}
 		if victim == "up, then up" {
-			if _, err := Up(bounded(t), file, Options{}); err != nil {
+			if _, err := Up(testContext(t), file, Options{}); err != nil {
 				t.Errorf("round %d: Up after a killed up = %v, want nil", i, err)
 			}
 		}
-		if err := Down(bounded(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+		if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 			t.Errorf("round %d, %s killed: Down = %v, want nil", i, victim, err)
 		}
 		if victim == "owner, then down" {
-			_ = command.Wait() // an up that was waiting may have built the lab again, or given up
-			if err := Down(bounded(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+			_ = command.Wait() // an Up that was waiting for the lock may have rebuilt the lab, or failed
+			if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 				t.Errorf("round %d, %s killed: second Down = %v, want nil", i, victim, err)
 			}
 		}
-		noLeaks(t, file.Name)
+		wantNoLeaks(t, file.Name)
 	}
 }
 
-// A down that is killed leaves a lab that the next down removes.
+// If a Down is killed partway, the next Down must remove the rest of the lab.
 func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 	testenv.Long(t, "it builds a lab for each kill")
 	testenv.NeedRoot(t)
@@ -104,40 +104,40 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for range 8 {
-		file := resolved(t, strings.Replace(twoHundred, "200", "40", 1))
-		if _, err := Up(bounded(t), file, Options{}); err != nil {
+		file := parseLab(t, strings.Replace(twoHundredSubnets, "200", "40", 1))
+		if _, err := Up(testContext(t), file, Options{}); err != nil {
 			t.Fatal(err)
 		}
-		command := exec.CommandContext(bounded(t), os.Args[0], "down", file.Name)
+		command := exec.CommandContext(testContext(t), os.Args[0], "down", file.Name)
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
 		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(200*time.Millisecond)))) // the moment of the kill is what varies
 		_ = command.Process.Kill()
 		_ = command.Wait()
-		if err := Down(bounded(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
+		if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {
 			t.Errorf("Down after a killed down = %v, want nil", err)
 		}
-		noLeaks(t, file.Name)
+		wantNoLeaks(t, file.Name)
 	}
 }
 
-// killIn kills the processes of a node or of the owner, if the lab has come that far.
-func killIn(t *testing.T, lab, node string) {
+// killCgroup kills the processes of a node or of the owner, if the lab has been built that far.
+func killCgroup(t *testing.T, lab, node string) {
 	t.Helper()
-	if s, err := (Options{}).home(lab).readState(); err == nil {
-		_ = s.Cgroup.node(node).kill(bounded(t)) // the lab may be going down
+	if s, err := (Options{}).labDir(lab).readState(); err == nil {
+		_ = s.Cgroup.child(node).kill(testContext(t)) // the lab may be going down
 	}
 }
 
-// upCommand is a process of its own that brings the lab up.
+// upCommand returns a command that brings the lab up in a separate process.
 func upCommand(t *testing.T, file *topology.Lab) *exec.Cmd {
 	t.Helper()
 	path := t.TempDir() + "/lab.json"
 	if err := writeJSON(path, file); err != nil {
 		t.Fatal(err)
 	}
-	command := exec.CommandContext(bounded(t), os.Args[0], "up", path)
+	command := exec.CommandContext(testContext(t), os.Args[0], "up", path)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return command
 }

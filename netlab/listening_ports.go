@@ -11,13 +11,13 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 
-// listening tells which TCP ports have a listener in a namespace. It asks the kernel instead of connecting: a probe's
-// connection would be counted with the clients'.
-func listening(in *netns.Handle) (map[uint16]bool, error) {
+// listeningPorts returns the TCP ports that have a listening socket in a namespace. It queries sock_diag instead of
+// connecting, because a probe would be counted as a client's connection.
+func listeningPorts(ns *netns.Handle) (map[uint16]bool, error) {
 	ports := map[uint16]bool{}
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
 		var dump [][]byte
-		err := in.Do(func() (err error) {
+		err := ns.Do(func() (err error) {
 			req := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
 			req.AddData(diagRequest{family})
 			dump, err = req.Execute(unix.NETLINK_SOCK_DIAG, 0)
@@ -25,26 +25,27 @@ func listening(in *netns.Handle) (map[uint16]bool, error) {
 		})
 		if err != nil {
 			if family == unix.AF_INET6 && os.IsNotExist(err) {
-				continue // a kernel without IPv6
+				continue // the kernel has no IPv6
 			}
 			return nil, fmt.Errorf("list listeners: %w", err)
 		}
-		for _, m := range dump {
-			if len(m) >= 6 { // struct inet_diag_msg: family, state, timer, retrans, source port
-				ports[binary.BigEndian.Uint16(m[4:])] = true
+		for _, msg := range dump {
+			// struct inet_diag_msg begins with four bytes (family, state, timer, retrans), followed by the source port.
+			if len(msg) >= 6 {
+				ports[binary.BigEndian.Uint16(msg[4:])] = true
 			}
 		}
 	}
 	return ports, nil
 }
 
-// diagRequest is struct inet_diag_req_v2 for TCP sockets in LISTEN.
+// diagRequest is a struct inet_diag_req_v2 that selects the TCP sockets in state LISTEN.
 type diagRequest struct{ family uint8 }
 
-// Len is the size of the struct.
+// Len returns the size of struct inet_diag_req_v2 in bytes.
 func (diagRequest) Len() int { return 56 }
 
-// Serialize lays the struct out.
+// Serialize returns the request in the kernel's binary layout.
 func (d diagRequest) Serialize() []byte {
 	b := make([]byte, 56)
 	b[0], b[1] = d.family, unix.IPPROTO_TCP

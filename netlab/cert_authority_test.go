@@ -9,18 +9,18 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func TestAUsersCertificateHasTheBytesOfAHexValue(t *testing.T) {
+func TestUserCertificateKeepsHexEncodedDNValues(t *testing.T) {
 	t.Parallel()
 	const dn = "1.2.840.113549.1.9.1=#160f626f62406578616d706c652e636f6d,2.5.4.5=#0c023432,CN=bob"
 	lab, err := topology.Parse("lab.yaml", []byte("name: x\nnodes: {b: {kind: broker}}\nusers: {bob: {dn: '"+dn+"'}}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := home(t.TempDir())
-	if _, err = h.material(lab); err != nil {
+	dir := labDir(t.TempDir())
+	if _, err = dir.writeLabFiles(lab); err != nil {
 		t.Fatal(err)
 	}
-	if got := principal.Subject(pair(t, h.path("tls", userPEM("bob"))).Leaf.RawSubject); got != dn {
+	if got := principal.Subject(loadKeyPair(t, dir.path("tls", userPEMName("bob"))).Leaf.RawSubject); got != dn {
 		t.Errorf("subject = %s, want %s", got, dn)
 	}
 }
@@ -32,12 +32,12 @@ func TestAllCertificatesOfALabHaveItsKeyType(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h := home(t.TempDir())
-		if _, err = h.material(lab); err != nil {
+		dir := labDir(t.TempDir())
+		if _, err = dir.writeLabFiles(lab); err != nil {
 			t.Fatal(err)
 		}
-		for _, name := range []string{nodePEM("b"), userPEM("alice"), userPEM("bob")} {
-			id := pair(t, h.path("tls", name))
+		for _, name := range []string{nodePEMName("b"), userPEMName("alice"), userPEMName("bob")} {
+			id := loadKeyPair(t, dir.path("tls", name))
 			ca, err := x509.ParseCertificate(id.Certificate[1])
 			if err != nil {
 				t.Fatal(err)

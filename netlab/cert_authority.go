@@ -1,0 +1,155 @@
+package netlab
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"fmt"
+	"math/big"
+	"net/netip"
+	"time"
+
+	"software.sslmate.com/src/go-pkcs12"
+
+	"github.com/brokerlab/brokerlab/internal/principal"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// certAuthority is a CA that signs the certificates of one lab. Nothing outside the lab trusts it, and its key is never
+// written to disk.
+type certAuthority struct {
+	keyType string // the type of the CA's key and of every key that it generates
+	key     crypto.Signer
+	cert    *x509.Certificate
+	created time.Time
+	// validFor is the lifetime of the certificates issued from now on. Their expiry is rounded up to a whole second. 0
+	// selects the default of one year.
+	validFor time.Duration
+	// sharedUserKey is the key of all users if the lab has RSA keys, because generating thousands of them would take
+	// minutes. It is nil for other key types.
+	sharedUserKey crypto.Signer
+}
+
+func newCertAuthority(name, keyType string) (*certAuthority, error) {
+	key, err := tlsparams.GenerateKey(keyType)
+	if err != nil {
+		return nil, err
+	}
+	a := &certAuthority{keyType: keyType, key: key, created: time.Now()}
+	template := a.newTemplate(name)
+	template.IsCA, template.BasicConstraintsValid = true, true
+	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	if err != nil {
+		return nil, err
+	}
+	a.cert, err = x509.ParseCertificate(der)
+	return a, err
+}
+
+// newTemplate returns a certificate template with a random serial number, valid for a year from the CA's creation.
+func (a *certAuthority) newTemplate(commonName string) *x509.Certificate {
+	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	if err != nil {
+		serial = big.NewInt(a.created.UnixNano()) // only a fallback: the random source never fails on Linux
+	}
+	return &x509.Certificate{
+		SerialNumber: serial, Subject: pkix.Name{CommonName: commonName},
+		// NotBefore is backdated, because the clocks of containers can differ.
+		NotBefore: a.created.Add(-time.Hour), NotAfter: a.created.AddDate(1, 0, 0),
+		KeyUsage: x509.KeyUsageDigitalSignature,
+	}
+}
+
+// identity holds a private key, its certificate and the certificate of the issuing CA.
+type identity struct {
+	key  crypto.Signer
+	cert *x509.Certificate
+	ca   *x509.Certificate
+}
+
+// issue signs a certificate for key. If key is nil, it generates a new one.
+func (a *certAuthority) issue(template *x509.Certificate, key crypto.Signer) (*identity, error) {
+	if key == nil {
+		var err error
+		if key, err = tlsparams.GenerateKey(a.keyType); err != nil {
+			return nil, err
+		}
+	}
+	if a.validFor > 0 { // Read the clock after the key exists, because generating one can take seconds.
+		template.NotAfter = time.Now().Add(a.validFor + time.Second).Truncate(time.Second)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
+	if err != nil {
+		return nil, err
+	}
+	cert, err := x509.ParseCertificate(der)
+	return &identity{key, cert, a.cert}, err
+}
+
+// encodePEM returns the identity as a PEM key store, in the order that Kafka expects: key, certificate, CA certificate.
+func (id *identity) encodePEM() ([]byte, error) {
+	key, err := x509.MarshalPKCS8PrivateKey(id.key)
+	if err != nil {
+		return nil, err
+	}
+	text := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})
+	return append(append(text, encodeCertPEM(id.cert.Raw)...), encodeCertPEM(id.ca.Raw)...), nil
+}
+
+// storePassword is the password of the PKCS12 files of every lab. Java requires at least six characters. It is no
+// secret: file permissions protect these files, as they do the PEM files.
+const storePassword = "changeit"
+
+// encodePKCS12 returns the identity as a PKCS12 key store.
+func (id *identity) encodePKCS12() ([]byte, error) {
+	return pkcs12.Modern2023.Encode(id.key, id.cert, []*x509.Certificate{id.ca}, storePassword)
+}
+
+// encodeTrustStore returns a PKCS12 trust store with the CA's certificate.
+func (a *certAuthority) encodeTrustStore() ([]byte, error) {
+	return pkcs12.Modern2023.EncodeTrustStore([]*x509.Certificate{a.cert}, storePassword)
+}
+
+func encodeCertPEM(der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+}
+
+// issueServerCert issues a node's certificate, valid for the given host names and IP addresses. The node can also use
+// it as a client certificate.
+func (a *certAuthority) issueServerCert(name string, hosts []string) (*identity, error) {
+	template := a.newTemplate(name)
+	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	for _, host := range hosts {
+		if addr, err := netip.ParseAddr(host); err == nil {
+			template.IPAddresses = append(template.IPAddresses, addr.AsSlice())
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	return a.issue(template, nil)
+}
+
+// issueClientCert issues a user's client certificate. Its subject is the user's DN, or CN=NAME if the user has none.
+func (a *certAuthority) issueClientCert(user *topology.User) (*identity, error) {
+	template := a.newTemplate(user.Name)
+	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	if user.DN != "" {
+		var err error
+		if template.RawSubject, err = principal.MarshalDN(user.DN); err != nil {
+			return nil, fmt.Errorf("certificate of user %s: %w", user.Name, err)
+		}
+	}
+	id, err := a.issue(template, a.sharedUserKey)
+	if err != nil {
+		return nil, err
+	}
+	if _, isRSA := id.key.(*rsa.PrivateKey); isRSA {
+		a.sharedUserKey = id.key
+	}
+	return id, nil
+}

@@ -1,0 +1,365 @@
+package netlab
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/internal/javaprops"
+	"github.com/brokerlab/brokerlab/internal/serverconfig"
+	"github.com/brokerlab/brokerlab/internal/textfmt/outfile"
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+	"github.com/brokerlab/brokerlab/netlab/netns"
+	"github.com/brokerlab/brokerlab/netlab/topology"
+)
+
+// writeLabFiles writes the files that nodes and clients need: the hosts files, tls/, properties/ and the stores of
+// [SeparateStores]. It returns a manager that holds the lab's first CA.
+func (dir labDir) writeLabFiles(lab *topology.Lab) (*certManager, error) {
+	if err := dir.writeHosts(lab); err != nil {
+		return nil, err
+	}
+	ca, err := newCertAuthority("CA of lab "+lab.Name, cmp.Or(lab.TLS.KeyType, tlsparams.DefaultKeyType))
+	if err != nil {
+		return nil, err
+	}
+	files, err := ca.generateTLSFiles(lab)
+	if err != nil {
+		return nil, err
+	}
+	secrets := map[string][]byte{}
+	for name, text := range files {
+		secrets[dir.path("tls", name)] = text
+	}
+	for _, node := range lab.ClientBrokers() {
+		secrets[dir.path("nodes", node, keystoreFile)] = files[nodePEMName(node)]
+		secrets[dir.path("nodes", node, truststoreFile)] = files["ca.pem"]
+	}
+	for path, text := range secrets {
+		if err := writeSecret(path, text); err != nil {
+			return nil, err
+		}
+	}
+	if err := dir.writeClientProperties(lab); err != nil {
+		return nil, err
+	}
+	return &certManager{dir: dir, lab: lab, casByName: map[string]*certAuthority{topology.FirstCA: ca}}, dir.chownToSudoUser()
+}
+
+// generateTLSFiles issues the certificates of all nodes and users, and returns the contents of tls/ by file name. All
+// are in PEM format, and the trust store and the users' key stores also in PKCS12.
+func (a *certAuthority) generateTLSFiles(lab *topology.Lab) (map[string][]byte, error) {
+	trustStore, err := a.encodeTrustStore()
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{"ca.pem": encodeCertPEM(a.cert.Raw), "ca.p12": trustStore}
+	for i := range lab.Nodes {
+		id, err := a.issueServerCert(lab.Nodes[i].Name, certificateHosts(lab, &lab.Nodes[i]))
+		if err != nil {
+			return nil, err
+		}
+		if files[nodePEMName(lab.Nodes[i].Name)], err = id.encodePEM(); err != nil {
+			return nil, err
+		}
+	}
+	for _, u := range lab.Users {
+		id, err := a.issueClientCert(&u)
+		if err != nil {
+			return nil, err
+		}
+		if files[userPEMName(u.Name)], err = id.encodePEM(); err != nil {
+			return nil, err
+		}
+		if files[userPKCS12Name(u.Name)], err = id.encodePKCS12(); err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+func nodePEMName(name string) string { return "node-" + name + ".pem" }
+func userPEMName(name string) string { return "user-" + name + ".pem" }
+
+func userPKCS12Name(name string) string { return "user-" + name + ".p12" }
+
+// writeSecret writes a file with mode 0600, and creates its directory with mode 0700 if necessary.
+func writeSecret(path string, text []byte) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o600)
+}
+
+// hostsFileName returns the name of the hosts file for a namespace with these address families. A namespace with only
+// one family gets a file with only that family, because a Java client tries just the first family that a name resolves
+// to.
+func hostsFileName(v4, v6 bool) string {
+	switch {
+	case v4 && !v6:
+		return "hosts.ipv4"
+	case v6 && !v4:
+		return "hosts.ipv6"
+	}
+	return "hosts"
+}
+
+// writeHosts writes the hosts files and the resolv.conf through which programs in the lab resolve node names.
+func (dir labDir) writeHosts(lab *topology.Lab) error {
+	for _, v4 := range []bool{false, true} {
+		for _, v6 := range []bool{false, true} {
+			text := formatHosts(lab, v4 || !v6, v6 || !v4)
+			if err := overwriteInPlace(dir.path(hostsFileName(v4, v6)), text); err != nil {
+				return err
+			}
+		}
+	}
+	// Without this file, a lookup of any other name would wait for the host's name server, which the lab cannot reach.
+	const resolvConf = "# a lab has no DNS\nnameserver 127.0.0.1\noptions timeout:1 attempts:1\n"
+	return os.WriteFile(dir.path("resolv.conf"), []byte(resolvConf), 0o644) //nolint:gosec // like /etc/resolv.conf
+}
+
+// overwriteInPlace rewrites a file without replacing it, because running programs have it bind-mounted. It never
+// truncates the file, so that readers cannot find it empty or cut short. Shorter text is padded with blank lines.
+func overwriteInPlace(path, text string) error {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // like /etc/hosts
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err == nil {
+		_, err = f.WriteString(text + strings.Repeat("\n", max(int(info.Size())-len(text), 0)))
+	}
+	return errors.Join(err, f.Close())
+}
+
+// formatHosts returns the content of a hosts file that lists the nodes' addresses of the selected families.
+func formatHosts(lab *topology.Lab, v4, v6 bool) string {
+	var b strings.Builder
+	b.WriteString("127.0.0.1 localhost\n::1 localhost\n")
+	hostname, _ := os.Hostname() // on error, the host gets no entry
+	hasHostname := func(n topology.Node) bool { return strings.EqualFold(n.Name, hostname) }
+	if hostname != "" && !slices.ContainsFunc(lab.Nodes, hasHostname) {
+		fmt.Fprintf(&b, "127.0.1.1 %s\n", hostname) // Java programs resolve the machine's own host name
+	}
+	for i := range lab.Nodes {
+		for _, a := range lab.Nodes[i].Addresses {
+			if a.Is4() && v4 || a.Is6() && v6 {
+				fmt.Fprintf(&b, "%s %s\n", a, lab.Nodes[i].Name)
+			}
+		}
+	}
+	return b.String()
+}
+
+// mountView returns the mounts for programs in the named namespace. They see the lab's hosts and resolv.conf in /etc.
+// The mounted namespaces of all labs are hidden, because the programs would otherwise keep them alive.
+func (dir labDir) mountView(lab *topology.Lab, namespace string) netns.View {
+	v4, v6 := false, false
+	for _, m := range labMembers(lab) {
+		for _, p := range m.prefixes {
+			v4, v6 = v4 || m.name == namespace && p.Addr().Is4(), v6 || m.name == namespace && p.Addr().Is6()
+		}
+	}
+	return netns.View{
+		Files: map[string]string{"/etc/hosts": dir.path(hostsFileName(v4, v6)), "/etc/resolv.conf": dir.path("resolv.conf")},
+		Hide:  dir.root(),
+	}
+}
+
+// anonymousUser is the user name in the client config files of a PLAINTEXT listener, where clients do not authenticate.
+const anonymousUser = "anonymous"
+
+// writeClientProperties writes the client configs of each user for each listener of the lab:
+//
+//   - properties/LISTENER/USER.properties for Java clients
+//   - properties/LISTENER/USER.kcat for kcat -F and other librdkafka programs
+//   - properties/LISTENER/pkcs12/USER.properties, with PKCS12 stores, if the listener uses TLS
+//
+// The bootstrap servers are those in the cluster of the first node that has the listener. A client with servers of two
+// clusters would reach either of them unpredictably.
+func (dir labDir) writeClientProperties(lab *topology.Lab) error {
+	type listenerGroup struct {
+		clientAccess
+		first   *topology.Node
+		servers []string
+	}
+	groups := map[string]*listenerGroup{}
+	for i := range lab.Nodes {
+		n := &lab.Nodes[i]
+		if !n.Serves() {
+			continue
+		}
+		for _, l := range allListeners(n) {
+			g := groups[l.Name]
+			if g == nil {
+				g = &listenerGroup{clientAccess: clientAccessFor(n, l), first: n}
+				groups[l.Name] = g
+			}
+			if n.Kind != g.first.Kind || n.ClusterName() != g.first.ClusterName() {
+				continue
+			}
+			g.servers = slices.Compact(append(g.servers, bootstrapAddress(lab, n, l))) // brokers may share a load balancer
+		}
+	}
+	for name, g := range groups {
+		users := []topology.User{{Name: anonymousUser}}
+		if g.protocol != "PLAINTEXT" {
+			users = lab.Users
+		}
+		for _, u := range users {
+			if err := dir.writeUserConfigs(name, g.clientAccess, strings.Join(g.servers, ","), u); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// clientAccess describes how clients connect and authenticate to a listener.
+type clientAccess struct {
+	protocol         string
+	mechanism        string // the SASL mechanism, if the protocol uses SASL
+	sendsCertificate bool   // clients present a TLS certificate
+}
+
+func clientAccessFor(n *topology.Node, l topology.Listener) clientAccess {
+	clientAuth := n.Config[serverconfig.ClientAuthKey(n.Config, l.Name, l.Protocol)]
+	return clientAccess{l.Protocol, Mechanism(n, l), l.Protocol == "SSL" || strings.EqualFold(clientAuth, "required")}
+}
+
+// Mechanism returns the SASL mechanism that a lab's users use on a listener. It is PLAIN, unless the broker has PLAIN
+// disabled and a SCRAM mechanism enabled; then it is the first such mechanism. It does not check that the users have
+// SCRAM credentials.
+func Mechanism(n *topology.Node, l topology.Listener) string {
+	enabled := splitList(cmp.Or(n.Config[serverconfig.Prefix(l.Name)+"sasl.enabled.mechanisms"], n.Config["sasl.enabled.mechanisms"]))
+	if i := slices.IndexFunc(enabled, func(m string) bool { return strings.HasPrefix(m, "SCRAM-") }); i >= 0 && !slices.Contains(enabled, "PLAIN") {
+		return enabled[i]
+	}
+	return "PLAIN"
+}
+
+// writeUserConfigs writes the client config files of one user for one listener.
+func (dir labDir) writeUserConfigs(listener string, access clientAccess, servers string, u topology.User) error {
+	files := map[string]string{
+		dir.propertiesPath(listener, u.Name):                              dir.formatClientProperties(access, servers, u, "PEM"),
+		dir.path("properties", strings.ToLower(listener), u.Name+".kcat"): dir.formatKcatConfig(access, servers, u),
+	}
+	if usesTLS(access.protocol) {
+		files[dir.pkcs12PropertiesPath(listener, u.Name)] = dir.formatClientProperties(access, servers, u, "PKCS12")
+	}
+	for path, text := range files {
+		if err := writeSecret(path, []byte(text)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// usesTLS reports whether a security protocol is SSL or SASL_SSL.
+func usesTLS(protocol string) bool { return strings.HasSuffix(protocol, "SSL") }
+
+// propertiesPath returns the path of a user's client properties file for a listener.
+func (dir labDir) propertiesPath(listener, user string) string {
+	return dir.path("properties", strings.ToLower(listener), user+".properties")
+}
+
+// pkcs12PropertiesPath is like propertiesPath, for the file that uses PKCS12 stores. That file is in a subdirectory, so
+// its name cannot collide with another user's file.
+func (dir labDir) pkcs12PropertiesPath(listener, user string) string {
+	return dir.path("properties", strings.ToLower(listener), "pkcs12", user+".properties")
+}
+
+// formatClientProperties returns the content of a Java client's properties file. storeType is PEM or PKCS12.
+func (dir labDir) formatClientProperties(access clientAccess, servers string, u topology.User, storeType string) string {
+	trustFile, keyFile := "ca.pem", userPEMName(u.Name)
+	if storeType == "PKCS12" {
+		trustFile, keyFile = "ca.p12", userPKCS12Name(u.Name)
+	}
+	var b strings.Builder
+	writeStore := func(kind, file string) {
+		fmt.Fprintf(&b, "ssl.%s.type=%s\nssl.%s.location=%s\n", kind, storeType, kind, dir.path("tls", file))
+		if storeType == "PKCS12" {
+			fmt.Fprintf(&b, "ssl.%s.password=%s\n", kind, storePassword)
+		}
+	}
+	fmt.Fprintf(&b, "bootstrap.servers=%s\nsecurity.protocol=%s\n", servers, access.protocol)
+	if strings.HasPrefix(access.protocol, "SASL") {
+		module := plainModule
+		if access.mechanism != "PLAIN" {
+			module = scramModule
+		}
+		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", access.mechanism,
+			javaprops.EscapeValue(fmt.Sprintf(`%s required username=%s password=%s;`, module, quoteJAAS(u.SASLName()), quoteJAAS(u.Password))))
+	}
+	if usesTLS(access.protocol) {
+		writeStore("truststore", trustFile)
+	}
+	if access.sendsCertificate {
+		writeStore("keystore", keyFile)
+	}
+	return b.String()
+}
+
+// formatKcatConfig returns the same settings as formatClientProperties, with librdkafka's config names.
+func (dir labDir) formatKcatConfig(access clientAccess, servers string, u topology.User) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "bootstrap.servers=%s\nsecurity.protocol=%s\n", servers, access.protocol)
+	if strings.HasPrefix(access.protocol, "SASL") {
+		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n", access.mechanism, u.SASLName(), u.Password)
+	}
+	if usesTLS(access.protocol) {
+		fmt.Fprintf(&b, "ssl.ca.location=%s\n", dir.path("tls", "ca.pem"))
+	}
+	if access.sendsCertificate {
+		file := dir.path("tls", userPEMName(u.Name))
+		fmt.Fprintf(&b, "ssl.certificate.location=%s\nssl.key.location=%s\n", file, file)
+	}
+	return b.String()
+}
+
+const (
+	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
+)
+
+// quoteJAAS returns s as a quoted JAAS string.
+func quoteJAAS(s string) string {
+	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(s) + `"`
+}
+
+// chownToSudoUser makes the user who ran sudo the owner of tls/ and properties/, so that this user's clients on the
+// host can read them. The nodes' keys stay with root. Without sudo it does nothing.
+func (dir labDir) chownToSudoUser() error {
+	uid, gid, sudo := outfile.SudoUser()
+	if !sudo {
+		return nil
+	}
+	for _, subdir := range []string{"tls", "properties"} {
+		err := filepath.WalkDir(dir.path(subdir), func(path string, _ os.DirEntry, err error) error {
+			if err != nil || strings.HasPrefix(filepath.Base(path), "node-") {
+				return err
+			}
+			return os.Lchown(path, uid, gid) //nolint:gosec // only root can write there so far
+		})
+		if err != nil && !os.IsNotExist(err) {
+			return fmt.Errorf("give %s to the user behind sudo: %w", subdir, err)
+		}
+	}
+	return nil
+}
+
+// allListeners returns a broker's configured listeners, followed by one for each exposed port.
+func allListeners(n *topology.Node) []topology.Listener {
+	listeners := slices.Clone(n.Listeners)
+	for _, e := range n.Expose {
+		listeners = append(listeners, topology.Listener{Name: exposedListenerName(e), Protocol: e.Protocol, Port: e.Port})
+	}
+	return listeners
+}
+
+func exposedListenerName(e topology.Expose) string { return fmt.Sprintf("EXPOSED_%d", e.Port) }
