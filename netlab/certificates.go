@@ -70,7 +70,8 @@ func (n *Node) ReloadConfigs() (configs []topology.ConfigChange, err error) {
 	for key, store := range n.Config {
 		if store == keystoreFile || store == truststoreFile {
 			link := n.lab.dir.path("nodes", n.Name, rand.Text()[:8]+"-"+store)
-			configs, err = append(configs, topology.ConfigChange{Node: n.Name, Key: key, Value: link}), errors.Join(err, os.Symlink(store, link))
+			configs = append(configs, topology.ConfigChange{Node: n.Name, Key: key, Value: link})
+			err = errors.Join(err, os.Symlink(store, link))
 		}
 	}
 	return configs, err

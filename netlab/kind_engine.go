@@ -32,8 +32,9 @@ func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 func engineAddress(lab *topology.Lab, n *topology.Node, port uint16) string {
 	hasIPv4 := func(n *topology.Node) bool { return n.Addr(false).IsValid() }
 	brokers := lab.With(n, topology.Broker)
+	allHaveIPv4 := hasIPv4(n) && !slices.ContainsFunc(brokers, func(broker *topology.Node) bool { return !hasIPv4(broker) })
 	addr := n.Addr(true)
-	if hasIPv4(n) && !slices.ContainsFunc(brokers, func(broker *topology.Node) bool { return !hasIPv4(broker) }) || !addr.IsValid() {
+	if allHaveIPv4 || !addr.IsValid() {
 		addr = n.Addr(false)
 	}
 	return netip.AddrPortFrom(addr, port).String()

@@ -161,8 +161,12 @@ func formatHosts(lab *topology.Lab, v4, v6 bool) string {
 func (dir labDir) mountView(lab *topology.Lab, namespace string) netns.View {
 	v4, v6 := false, false
 	for _, m := range labMembers(lab) {
+		if m.name != namespace {
+			continue
+		}
 		for _, p := range m.prefixes {
-			v4, v6 = v4 || m.name == namespace && p.Addr().Is4(), v6 || m.name == namespace && p.Addr().Is6()
+			v4 = v4 || p.Addr().Is4()
+			v6 = v6 || p.Addr().Is6()
 		}
 	}
 	return netns.View{

@@ -305,7 +305,8 @@ func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Hand
 			nodes = append(nodes, KernelNode{n.Name, n.Kind, handles[i], o.members[i].cookie, n.Ports})
 		}
 	}
-	mode, stop, err := "off: this program does not count in the kernel", (func() error)(nil), error(nil)
+	mode := "off: this program does not count in the kernel"
+	var err error
 	switch {
 	case len(nodes) == 0:
 		mode = "off: the lab has no broker"

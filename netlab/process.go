@@ -116,7 +116,12 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	}
 	exited := make(chan struct{})
 	p.mu.Lock()
-	p.cmd, p.logStart, p.exited, p.since, p.state, p.exitReason = cmd, logStart, exited, time.Now(), StateRunning, ""
+	p.cmd = cmd
+	p.logStart = logStart
+	p.exited = exited
+	p.since = time.Now()
+	p.state = StateRunning
+	p.exitReason = ""
 	p.mu.Unlock()
 	go func() {
 		_ = cmd.Wait() // cmd.ProcessState describes the exit
