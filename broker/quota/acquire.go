@@ -6,32 +6,31 @@ import (
 	"time"
 )
 
-// Waited is what a connection waited for; the zero value says that it did not.
+// Waited describes how long a connection waited for admission, and why. The zero value means that it did not wait.
 type Waited struct {
-	Rate  time.Duration // until the delay of a rate was over
-	Slot  time.Duration // from then on, for a slot
-	Limit Limit         // that held it last
+	Rate  time.Duration // time spent in the delay of a connection rate limit
+	Slot  time.Duration // time spent waiting for a slot after that delay
+	Limit Limit         // the last limit that blocked the connection
 }
 
-// Acquire takes a slot for a connection of that address, as Kafka does:
+// Acquire takes a slot for a connection from addr on the named listener. It follows Kafka's steps:
 //
-//  1. The connection is recorded on the rate of the broker, unless the listener
-//     is protected, and of the listener. It stays recorded if one is exceeded.
-//  2. It waits until the longer of their delays is over and there is a slot.
-//  3. It is recorded on the rate of its address, if that has one. If that is
-//     exceeded, everything is taken back: a [*ThrottledError].
-//  4. It is counted. If the address had its maximum before: a [*TooManyError],
-//     and a slot to be released once the socket is closed.
+//  1. It records the connection on the listener's creation rate and, unless the
+//     listener is protected, on the broker's. Exceeding a rate does not undo that.
+//  2. It waits until the longer of the two delays is over and a slot is free.
+//  3. If the address has a rate quota, it records the connection on that rate. If
+//     the quota is exceeded, it undoes all records and returns a [*ThrottledError].
+//  4. It counts the connection. If the address was at its maximum already, it
+//     returns a [*TooManyError] and a slot to release once the socket is closed.
 //
-// Other errors are [ErrNoListener] and that of ctx, which ends the wait. What
-// was waited for is returned with any of them. It allocates nothing when it
-// does not wait and the address is known.
+// The other errors are [ErrNoListener] and the error of ctx, which ends the wait. The time spent waiting is returned
+// with any error. Acquire does not allocate if it does not wait and the address is already tracked.
 func (q *Connections) Acquire(ctx context.Context, name string, addr netip.Addr) (Slot, Waited, error) {
 	addr = canonical(addr)
 	now := time.Now()
 	q.mu.Lock()
-	// Under the lock, so that whoever gave up before its listener was removed
-	// gets no slot of another one that was added under the same name.
+	// Check ctx under the lock. An acceptor that was cancelled before its listener was removed must not get a slot of a
+	// new listener with the same name.
 	if err := ctx.Err(); err != nil {
 		q.mu.Unlock()
 		return Slot{}, Waited{}, err
@@ -41,58 +40,59 @@ func (q *Connections) Acquire(ctx context.Context, name string, addr netip.Addr)
 		q.mu.Unlock()
 		return Slot{}, Waited{}, ErrNoListener
 	}
-	delay, limit, exempt := q.record(l, now)
-	if delay == 0 && q.full(l) == None {
+	delay, limit, exempt := q.recordRates(l, now)
+	if delay == 0 && q.blockingLimit(l) == None {
 		slot, err := q.admit(l, addr, exempt, now)
-		q.unlock()
+		q.endUpdate()
 		return slot, Waited{}, err
 	}
-	w := &waiter{listener: l, addr: addr, since: now, delay: delay, rate: limit, exempt: exempt, ready: make(chan struct{})}
-	q.waiting = append(q.waiting, w)
-	q.unlock()
+	w := &waiter{listener: l, addr: addr, since: now, delay: delay, rateLimit: limit, exempt: exempt, ready: make(chan struct{})}
+	q.waiters = append(q.waiters, w)
+	q.endUpdate()
 	return q.wait(ctx, w)
 }
 
-// record adds a connection to the rates and returns the delay they ask for,
-// of which limit, and whether the broker's was left out.
-func (q *Connections) record(l *listener, now time.Time) (delay time.Duration, limit Limit, exempt bool) {
-	ms := q.millis(now)
-	exempt = q.protected(l)
+// recordRates records a connection on the creation rates of the broker and of the listener. It returns the longer of
+// their delays and the limit that imposed it. exempt is true if the listener is protected, so that the broker's rate
+// was skipped.
+func (q *Connections) recordRates(l *listener, now time.Time) (delay time.Duration, limit Limit, exempt bool) {
+	nowMs := q.millisSinceStart(now)
+	exempt = q.isProtected(l)
 	if !exempt {
-		if delay = q.created.throttle(q.window, q.config.CreationRate, ms); delay > 0 {
+		if delay = q.creationRate.throttle(q.window, q.config.CreationRate, nowMs); delay > 0 {
 			limit = ConnectionRate
 		}
 	}
-	if d := l.created.throttle(q.window, l.limits.CreationRate, ms); d > delay {
-		delay, limit = d, ListenerConnectionRate
+	if listenerDelay := l.creationRate.throttle(q.window, l.limits.CreationRate, nowMs); listenerDelay > delay {
+		delay, limit = listenerDelay, ListenerConnectionRate
 	}
 	if delay > 0 {
-		l.throttle.record(delay, ms)
+		l.throttleTime.record(delay, nowMs)
 	}
 	return delay, limit, exempt
 }
 
-// admit does what follows when there is a slot. exempt: the connection was not
-// recorded on the broker's rate.
+// admit applies the per-IP limits and counts the connection (steps 3 and 4 of Acquire). The caller has found a free
+// slot. exempt means that the connection was not recorded on the broker's rate.
 func (q *Connections) admit(l *listener, addr netip.Addr, exempt bool, now time.Time) (Slot, error) {
-	ms := q.millis(now)
-	q.ips.expire(ms, expireAtOnce)
-	e := q.ips.entry(addr)
-	if limit, _ := q.ips.limit(addr); limit != Unlimited {
-		s := q.ips.touch(e, ms)
-		if delay := s.throttle(q.window, limit, ms); delay > 0 {
-			s.unrecord(q.window, ms)
-			l.created.unrecord(q.window, ms)
-			l.throttleByIP.record(delay, ms)
+	nowMs := q.millisSinceStart(now)
+	q.ips.expireSensors(nowMs, expiriesPerAdmission)
+	entry := q.ips.getOrCreate(addr)
+	if limit, _ := q.ips.rateLimit(addr); limit != Unlimited {
+		sensor := q.ips.touchSensor(entry, nowMs)
+		if delay := sensor.throttle(q.window, limit, nowMs); delay > 0 {
+			sensor.unrecord(q.window, nowMs)
+			l.creationRate.unrecord(q.window, nowMs)
+			l.ipThrottleTime.record(delay, nowMs)
 			if !exempt {
-				q.created.unrecord(q.window, ms)
+				q.creationRate.unrecord(q.window, nowMs)
 			}
 			return Slot{}, &ThrottledError{Addr: addr, Listener: l.name, Delay: delay, Rate: limit}
 		}
 	}
-	previous := e.count
-	slot := q.count(l, e)
-	if limit, _ := q.config.perIP(addr); previous >= limit {
+	previous := entry.count
+	slot := q.takeSlot(l, entry)
+	if limit, _ := q.config.maxForIP(addr); previous >= limit {
 		return slot, &TooManyError{Addr: addr, Listener: l.name, Max: limit}
 	}
 	return slot, nil

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// crowd is that many addresses with a connection each.
-func crowd(b *testing.B, q *Connections, n int) {
+// connectAddresses opens one connection from each of n addresses.
+func connectAddresses(b *testing.B, q *Connections, n int) {
 	b.Helper()
 	for i := range n {
 		if _, _, err := q.Acquire(b.Context(), external, netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)})); err != nil {
@@ -17,17 +17,16 @@ func crowd(b *testing.B, q *Connections, n int) {
 	}
 }
 
-// admissions measures what one admission and its release cost: the decision of
-// an acceptor, and what a loop does when it closes. P15's question is whether
-// that allocates: it must not.
-func admissions(b *testing.B, c Config, ipRate, addresses int) {
+// benchmarkAdmissions measures one Acquire and its Release, which the acceptor and the network loop run for every
+// connection. They must not allocate.
+func benchmarkAdmissions(b *testing.B, c Config, ipRate, addresses int) {
 	b.Helper()
 	q := New(Window{Size: 10 * time.Millisecond}, c) // so that all samples are in use
 	q.AddListener(external, true)
 	q.AddListener(internal, false)
 	q.SetIPRates(ipRate, nil)
-	crowd(b, q, addresses)
-	ctx, cancel := context.WithCancel(b.Context()) // as an acceptor's
+	connectAddresses(b, q, addresses)
+	ctx, cancel := context.WithCancel(b.Context()) // cancellable, like an acceptor's context
 	defer cancel()
 	from := make([]netip.Addr, 256)
 	for i := range from {
@@ -46,27 +45,27 @@ func admissions(b *testing.B, c Config, ipRate, addresses int) {
 }
 
 func BenchmarkAcquire(b *testing.B) {
-	all := limited(func(c *Config) {
+	all := configWith(func(c *Config) {
 		c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP = 1_000_000, 500_000, 1000
 		c.PerIP = map[netip.Addr]int{addr("192.0.2.1"): 5}
 		c.Listeners[external] = ListenerConfig{MaxConnections: 900_000, CreationRate: Unlimited - 1}
 		c.CreationRate = Unlimited - 1
 	})
-	b.Run("limits=none/addresses=256", func(b *testing.B) { admissions(b, Default(), Unlimited, 0) })
-	b.Run("limits=none/addresses=10000", func(b *testing.B) { admissions(b, Default(), Unlimited, 10_000) })
-	b.Run("limits=all/addresses=256", func(b *testing.B) { admissions(b, all, Unlimited-1, 0) })
-	b.Run("limits=all/addresses=10000", func(b *testing.B) { admissions(b, all, Unlimited-1, 10_000) })
+	b.Run("limits=none/addresses=256", func(b *testing.B) { benchmarkAdmissions(b, Default(), Unlimited, 0) })
+	b.Run("limits=none/addresses=10000", func(b *testing.B) { benchmarkAdmissions(b, Default(), Unlimited, 10_000) })
+	b.Run("limits=all/addresses=256", func(b *testing.B) { benchmarkAdmissions(b, all, Unlimited-1, 0) })
+	b.Run("limits=all/addresses=10000", func(b *testing.B) { benchmarkAdmissions(b, all, Unlimited-1, 10_000) })
 }
 
-// A listener for each core, at the same time.
+// Each core uses its own listener.
 func BenchmarkAcquireParallel(b *testing.B) {
-	q := New(Window{}, limited(func(c *Config) { c.MaxPerIP = 1000 }))
+	q := New(Window{}, configWith(func(c *Config) { c.MaxPerIP = 1000 }))
 	q.AddListener(external, false)
-	crowd(b, q, 10_000)
+	connectAddresses(b, q, 10_000)
 	b.ReportAllocs()
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			slot, _, err := q.Acquire(b.Context(), external, own(external))
+			slot, _, err := q.Acquire(b.Context(), external, clientAddr(external))
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -75,14 +74,14 @@ func BenchmarkAcquireParallel(b *testing.B) {
 	})
 }
 
-// What each turn of a loop pays.
+// A network loop calls Exceeded in every iteration.
 func BenchmarkExceeded(b *testing.B) {
 	for name, maximum := range map[string]int{"below": 100, "above": 1} {
 		b.Run(name, func(b *testing.B) {
 			q := New(Window{}, Default())
 			q.AddListener(external, false)
-			crowd(b, q, 10)
-			q.Configure(limited(func(c *Config) { c.MaxConnections = maximum }))
+			connectAddresses(b, q, 10)
+			q.Configure(configWith(func(c *Config) { c.MaxConnections = maximum }))
 			b.ReportAllocs()
 			for b.Loop() {
 				q.Exceeded(external)
@@ -91,11 +90,11 @@ func BenchmarkExceeded(b *testing.B) {
 	}
 }
 
-// A slot that is passed on to a waiter of another listener.
+// A released slot goes to a waiter on another listener.
 func BenchmarkHandOver(b *testing.B) {
-	q := New(Window{}, limited(func(c *Config) { c.MaxConnections = 1 }))
+	q := New(Window{}, configWith(func(c *Config) { c.MaxConnections = 1 }))
 	q.AddListener(external, false)
-	slot, _, err := q.Acquire(b.Context(), external, own(external))
+	slot, _, err := q.Acquire(b.Context(), external, clientAddr(external))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -103,12 +102,12 @@ func BenchmarkHandOver(b *testing.B) {
 	for b.Loop() {
 		next := make(chan Slot, 1)
 		go func() {
-			s, _, _ := q.Acquire(b.Context(), external, own(external))
+			s, _, _ := q.Acquire(b.Context(), external, clientAddr(external))
 			next <- s
 		}()
 		for waiting := false; !waiting; {
 			q.mu.Lock()
-			waiting = len(q.waiting) > 0
+			waiting = len(q.waiters) > 0
 			q.mu.Unlock()
 		}
 		slot.Release()
@@ -116,12 +115,12 @@ func BenchmarkHandOver(b *testing.B) {
 	}
 }
 
-// What it costs to look on with many addresses.
+// Measures the cost of reading the state while many addresses are connected.
 func BenchmarkState(b *testing.B) {
 	q := New(Window{}, Default())
 	q.AddListener(external, false)
 	q.SetIPRates(Unlimited-1, nil)
-	crowd(b, q, 10_000)
+	connectAddresses(b, q, 10_000)
 	b.Run("State", func(b *testing.B) {
 		for b.Loop() {
 			q.State()
@@ -139,11 +138,10 @@ func BenchmarkState(b *testing.B) {
 	})
 }
 
-// An admission is within a microsecond, and allocates nothing, with everything
-// limited and 10,000 addresses there. The time is the benchmark's to tell; what
-// it allocates is held here.
+// An admission must not allocate, with every limit set and 10,000 addresses connected. BenchmarkAcquire measures its
+// duration.
 func TestAdmissionsAllocateNothing(t *testing.T) {
-	q := New(Window{Size: time.Hour}, limited(func(c *Config) {
+	q := New(Window{Size: time.Hour}, configWith(func(c *Config) {
 		c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP, c.CreationRate = 1_000_000, 1_000_000, 1000, Unlimited-1
 		c.PerIP = map[netip.Addr]int{addr("192.0.2.1"): 5}
 	}))
@@ -164,7 +162,7 @@ func TestAdmissionsAllocateNothing(t *testing.T) {
 	}); got != 0 {
 		t.Errorf("%v allocations an admission, want none", got)
 	}
-	// Neither does an address that comes and goes.
+	// An address that connects and disconnects does not allocate either.
 	q.SetIPRates(Unlimited, nil)
 	if got := testing.AllocsPerRun(1000, func() {
 		slot, _, _ := q.Acquire(ctx, external, addr("192.0.2.7"))

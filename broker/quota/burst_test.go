@@ -8,12 +8,11 @@ import (
 	"time"
 )
 
-// What eight clients that connect again as soon as they are through, in a
-// millisecond, see of a rate of ten a second: how many are admitted in each
-// second. Kafka 4.4.0 was seen to do this: the burst that the first windows
-// allow, a second for each connection until the burst leaves the windows, and
-// then the next burst. (The third fell into its seconds as 8 and 92.)
-func TestABurstGoesThroughAndThenOneASecond(t *testing.T) {
+// Eight clients reconnect a millisecond after each admission, under a rate limit of ten per second. The test counts the
+// admissions in each second. Kafka 4.4.0 showed this pattern: the burst that the first samples allow, then one
+// connection per second until the burst leaves the window, then the next burst. (Kafka's third burst was split over two
+// seconds, as 8 and 92.)
+func TestRateLimitAdmitsABurstAndThenOneConnectionPerSecond(t *testing.T) {
 	for name, test := range map[string]struct {
 		window Window
 		want   []int
@@ -23,9 +22,9 @@ func TestABurstGoesThroughAndThenOneASecond(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q := New(test.window, limited(func(c *Config) { c.CreationRate = 10 }))
+				q := New(test.window, configWith(func(c *Config) { c.CreationRate = 10 }))
 				q.AddListener(external, false)
-				if got := admitted(t, q, len(test.want)); !slices.Equal(got, test.want) {
+				if got := admissionsPerSecond(t, q, len(test.want)); !slices.Equal(got, test.want) {
 					t.Errorf("admitted a second:\n got %v\nwant %v", got, test.want)
 				}
 			})
@@ -33,14 +32,14 @@ func TestABurstGoesThroughAndThenOneASecond(t *testing.T) {
 	}
 }
 
-// admitted lets the clients come through one acceptor, which takes them one
-// after the other, and counts those of each second.
-func admitted(t *testing.T, q *Connections, seconds int) []int {
+// admissionsPerSecond runs the clients through one acceptor, one at a time, and returns the number of admissions in
+// each second.
+func admissionsPerSecond(t *testing.T, q *Connections, seconds int) []int {
 	t.Helper()
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(seconds)*time.Second-1)
 	defer cancel()
-	clients := make(chan int, 8) // connected, in the kernel's queue
+	clients := make(chan int, 8) // stands for the kernel's accept queue
 	for i := range cap(clients) {
 		clients <- i
 	}
@@ -48,7 +47,7 @@ func admitted(t *testing.T, q *Connections, seconds int) []int {
 	for {
 		client := <-clients
 		<-time.After(time.Millisecond)
-		slot, _, err := q.Acquire(ctx, external, own(external))
+		slot, _, err := q.Acquire(ctx, external, clientAddr(external))
 		if err != nil {
 			return counts
 		}

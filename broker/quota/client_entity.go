@@ -13,16 +13,17 @@ type ClientEntity struct{ User, ClientID Name }
 // user, or for any client ID.
 type Group struct{ User, ClientID string }
 
-// byteLimits are quotas in bytes per second. They are not changed after they are published.
+// byteLimits holds quotas in bytes per second. It is not modified after it is published.
 type byteLimits struct {
-	of map[ClientEntity]float64
-	// allUsers and allClientIDs say whether every entity has a user, and a client ID; anyClientID whether some entity has one.
+	byEntity map[ClientEntity]float64
+	// allUsers is true if every entity has a user, and allClientIDs if every entity has a client ID. anyClientID is
+	// true if at least one entity has a client ID.
 	allUsers, allClientIDs, anyClientID bool
 }
 
-func newByteLimits(of map[ClientEntity]float64) *byteLimits {
-	l := &byteLimits{of: of, allUsers: true, allClientIDs: true}
-	for e := range of {
+func newByteLimits(byEntity map[ClientEntity]float64) *byteLimits {
+	l := &byteLimits{byEntity: byEntity, allUsers: true, allClientIDs: true}
+	for e := range byEntity {
 		l.allUsers = l.allUsers && e.User != Name{}
 		l.allClientIDs = l.allClientIDs && e.ClientID != Name{}
 		l.anyClientID = l.anyClientID || e.ClientID != Name{}
@@ -30,9 +31,9 @@ func newByteLimits(of map[ClientEntity]float64) *byteLimits {
 	return l
 }
 
-// group returns the group of a client. The first entity that has a quota decides: the group has the parts that the
-// entity has, with the client's own names in place of defaults. While all entities have the same parts, Kafka groups
-// every client by those, also one without a quota.
+// group returns the group of a client. The most specific matching entity with a quota decides: the group has the same
+// parts (user, client ID or both), with the client's own names in place of defaults. If all entities have the same
+// parts, Kafka groups every client by those parts, even a client without a quota.
 func (l *byteLimits) group(user, clientID string) Group {
 	switch {
 	case l.allUsers && l.allClientIDs:
@@ -42,11 +43,11 @@ func (l *byteLimits) group(user, clientID string) Group {
 	}
 	for _, u := range [...]Name{{Value: user}, {Default: true}} {
 		for _, c := range [...]Name{{Value: clientID}, {Default: true}} {
-			if _, set := l.of[ClientEntity{u, c}]; set && u != (Name{}) && c != (Name{}) {
+			if _, set := l.byEntity[ClientEntity{u, c}]; set && u != (Name{}) && c != (Name{}) {
 				return Group{user, clientID}
 			}
 		}
-		if _, set := l.of[ClientEntity{User: u}]; set {
+		if _, set := l.byEntity[ClientEntity{User: u}]; set {
 			return Group{User: user}
 		}
 	}
@@ -57,7 +58,7 @@ func (l *byteLimits) group(user, clientID string) Group {
 func (l *byteLimits) quota(g Group) (entity ClientEntity, limit float64, limited bool) {
 	for _, u := range [...]Name{{Value: g.User}, {Default: g.User != ""}} {
 		for _, c := range [...]Name{{Value: g.ClientID}, {Default: g.ClientID != ""}} {
-			if limit, limited = l.of[ClientEntity{u, c}]; limited {
+			if limit, limited = l.byEntity[ClientEntity{u, c}]; limited {
 				return ClientEntity{u, c}, limit, true
 			}
 		}

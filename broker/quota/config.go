@@ -7,47 +7,46 @@ import (
 	"time"
 )
 
-// Unlimited is Kafka's default of every limit: off.
+// Unlimited turns a limit off. It is Kafka's default for every limit.
 const Unlimited = math.MaxInt32
 
-// Config is the limits in effect. Zero admits nothing, [Unlimited] everything;
-// [Default] is where to start from, not the zero value.
+// Config holds the connection limits. A maximum of zero admits no connection, and [Unlimited] turns a limit off. Start
+// from [Default], not from the zero value.
 type Config struct {
-	MaxConnections    int // of the broker; a protected listener is exempt, but counts
-	MaxSSLConnections int // of the broker's TLS listeners, likewise
-	MaxPerIP          int // of an address over all listeners
-	CreationRate      int // a second, of the broker without a protected listener
+	MaxConnections    int // broker-wide; a protected listener is exempt, but its connections count
+	MaxSSLConnections int // like MaxConnections, for TLS listeners only
+	MaxPerIP          int // per address, across all listeners
+	CreationRate      int // new connections per second, broker-wide, excluding a protected listener
 
-	// PerIP is instead of MaxPerIP for its addresses.
+	// PerIP overrides MaxPerIP for individual addresses.
 	PerIP map[netip.Addr]int
-	// Listeners by name, as configured (capitals). What falls back to the
-	// broker's value is resolved; a listener that is missing is unlimited.
+	// Listeners holds the limits of each listener, keyed by its upper-case name. The caller resolves any fallback to a
+	// broker-wide value. A listener without an entry has no limits of its own.
 	Listeners map[string]ListenerConfig
-	// InterBroker is the listener that is protected from the broker's own
-	// limits while there is another beside it.
+	// InterBroker is the name of the inter-broker listener. While any other listener exists, it is protected: exempt
+	// from MaxConnections, MaxSSLConnections and CreationRate.
 	InterBroker string
 }
 
-// ListenerConfig is the limits of one listener. The inter-broker listener is
-// held to them as well.
+// ListenerConfig holds the limits of one listener. They apply to the inter-broker listener too.
 type ListenerConfig struct {
 	MaxConnections int
-	CreationRate   int // a second
+	CreationRate   int // new connections per second
 }
 
-// Default limits nothing.
+// Default returns a Config in which every limit is off.
 func Default() Config {
 	return Config{MaxConnections: Unlimited, MaxSSLConnections: Unlimited, MaxPerIP: Unlimited, CreationRate: Unlimited}
 }
 
-// clone has maps of its own, with canonical addresses.
+// clone returns a copy of c that has its own maps, with addresses in canonical form.
 func (c Config) clone() Config {
 	c.PerIP = canonicalKeys(c.PerIP)
 	c.Listeners = maps.Clone(c.Listeners)
 	return c
 }
 
-// listener is the limits of the listener with that name.
+// listener returns the limits of the named listener.
 func (c Config) listener(name string) ListenerConfig {
 	if l, ok := c.Listeners[name]; ok {
 		return l
@@ -55,8 +54,8 @@ func (c Config) listener(name string) ListenerConfig {
 	return ListenerConfig{MaxConnections: Unlimited, CreationRate: Unlimited}
 }
 
-// perIP is the maximum of an address and whether it is its own.
-func (c Config) perIP(addr netip.Addr) (maximum int, override bool) {
+// maxForIP returns the maximum number of connections from addr, and whether that is an override.
+func (c Config) maxForIP(addr netip.Addr) (maximum int, override bool) {
 	if len(c.PerIP) > 0 {
 		if maximum, override = c.PerIP[addr]; override {
 			return maximum, true
@@ -65,15 +64,14 @@ func (c Config) perIP(addr netip.Addr) (maximum int, override bool) {
 	return c.MaxPerIP, false
 }
 
-// Window is what rates are measured over: quota.window.num samples of
-// quota.window.size.seconds each. What is not positive is Kafka's default, 11
-// and one second.
+// Window is the period over which rates are measured: quota.window.num samples of quota.window.size.seconds each. A
+// field that is not positive gets Kafka's default: 11 samples, or one second.
 type Window struct {
 	Samples int
-	Size    time.Duration // whole milliseconds
+	Size    time.Duration // truncated to whole milliseconds
 }
 
-func (w Window) resolve() Window {
+func (w Window) withDefaults() Window {
 	if w.Samples <= 0 {
 		w.Samples = 11
 	}
@@ -83,8 +81,8 @@ func (w Window) resolve() Window {
 	return w
 }
 
-// canonical is the address that a limit is counted by: without the zone, which
-// Java does not compare either, and IPv4 as itself.
+// canonical returns the form of addr under which connections are counted. It unmaps an IPv4-mapped address and drops
+// the zone, which Java ignores in comparisons too.
 func canonical(addr netip.Addr) netip.Addr {
 	return addr.Unmap().WithZone("")
 }

@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// Connections counts a broker's connections and holds them to its limits. Safe
-// for concurrent use: one lock guards everything, and is held for a bounded
-// number of steps (the listeners' waiters, the samples of three rates).
+// Connections counts a broker's connections and enforces its connection limits. It is safe for concurrent use. One
+// mutex guards all state, and is held only for bounded work, such as a pass over the waiting connections or over the
+// samples of three rates.
 type Connections struct {
 	window   window
-	start    time.Time // of the milliseconds of rates
+	start    time.Time // origin of the millisecond timestamps of the rates
 	onExcess func()
-	excess   atomic.Int64 // connections that somebody should claim for eviction
+	excess   atomic.Int64 // connections above the limits that are not yet claimed for eviction
 
-	mu        sync.Mutex // guards what follows
-	config    Config
-	listeners map[string]*listener
-	total     int // with those of listeners that are gone
-	ssl       int // of them, admitted by a TLS listener
-	claims    int // of them, about to be evicted
-	sslClaims int // of those, TLS
-	created   rate
-	waiting   []*waiter // in the order in which they came
-	ips       ipTable
+	mu           sync.Mutex // guards the fields below
+	config       Config
+	listeners    map[string]*listener
+	total        int // open connections, including those of removed listeners
+	ssl          int // open connections that a TLS listener admitted
+	claims       int // open connections that are claimed for eviction
+	sslClaims    int // claimed connections that a TLS listener admitted
+	creationRate rate
+	waiters      []*waiter // in order of arrival
+	ips          ipTable
 }
 
-// New limits by c and measures rates over w.
+// New returns a Connections that enforces c and measures rates over w.
 func New(w Window, c Config) *Connections {
-	w = w.resolve()
+	w = w.withDefaults()
 	q := &Connections{
 		window:    window{samples: w.Samples, size: w.Size.Milliseconds()},
 		start:     time.Now(),
@@ -41,48 +41,47 @@ func New(w Window, c Config) *Connections {
 	return q
 }
 
-// OnExcess sets what is called when connections may have to be evicted: each
-// loop is to look at [Connections.Exceeded] soon. It is called by whoever
-// caused the excess, with no lock held, by several at once perhaps, and must not
-// block. To be set once, before the first use.
+// OnExcess sets the callback that runs when connections may have to be evicted. In response, each network loop should
+// soon check [Connections.Exceeded]. f runs on the goroutine that caused the excess, with no lock of this package held.
+// It may run concurrently, and must not block. Call OnExcess once, before any other use of q.
 func (q *Connections) OnExcess(f func()) { q.onExcess = f }
 
-// Configure replaces all limits but the rates of addresses. Who waits for a
-// slot is tested again; a delay that a rate imposed stays what it was.
+// Configure replaces all limits except the per-IP rates. Waiting connections are admitted if the new limits allow it. A
+// delay that a rate limit has already imposed does not change.
 func (q *Connections) Configure(c Config) {
 	c = c.clone()
-	q.lock()
-	defer q.unlock()
+	q.beginUpdate()
+	defer q.endUpdate()
 	q.config = c
 	for name, l := range q.listeners {
 		l.limits = c.listener(name)
 	}
-	q.grant()
+	q.admitWaiters()
 }
 
-// SetIPRates replaces the rates of addresses, the client quota of KIP-612:
-// connections a second, overrides before the default. [Unlimited] is none; zero
-// holds every connection for one window.
+// SetIPRates replaces the per-IP connection rate quotas (KIP-612), in connections per second. An override takes
+// precedence over byDefault. [Unlimited] means no quota. Zero throttles every connection for one [Window.Size].
 func (q *Connections) SetIPRates(byDefault int, overrides map[netip.Addr]int) {
 	overrides = canonicalKeys(overrides)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.ips.rate, q.ips.rates = byDefault, overrides
+	q.ips.defaultRate, q.ips.rateOverrides = byDefault, overrides
 }
 
-// millis is the clock of rates.
-func (q *Connections) millis(now time.Time) int64 { return now.Sub(q.start).Milliseconds() }
+// millisSinceStart converts now to the timestamp that the rates use.
+func (q *Connections) millisSinceStart(now time.Time) int64 { return now.Sub(q.start).Milliseconds() }
 
-// lock begins what may end a wait.
-func (q *Connections) lock() {
+// beginUpdate locks q.mu for a change that may end a wait. It first records the limit that blocks each waiter.
+func (q *Connections) beginUpdate() {
 	q.mu.Lock()
-	q.note()
+	q.recordBlockingLimits()
 }
 
-// unlock ends what may have changed counts or limits.
-func (q *Connections) unlock() {
+// endUpdate unlocks q.mu after counts or limits may have changed. It publishes the new excess, and calls onExcess if
+// the excess has grown.
+func (q *Connections) endUpdate() {
 	before := q.excess.Load()
-	after := q.evictable()
+	after := q.unclaimedExcess()
 	if after != before {
 		q.excess.Store(after)
 	}

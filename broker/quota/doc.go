@@ -1,16 +1,13 @@
-// Package quota decides whether a connection may exist: Kafka's
-// ConnectionQuotas (KIP-402, KIP-612) with KIP-1015's max.ssl.connections.
-// [ByteRates] decides how fast its client may produce and fetch (KIP-13).
+// Package quota enforces a broker's connection limits and client quotas. [Connections] implements Kafka's
+// ConnectionQuotas (KIP-402, KIP-612) and KIP-1015's max.ssl.connections. [ByteRates] limits how fast clients may
+// produce and fetch (KIP-13).
 //
-// An acceptor that has taken a socket from the kernel calls
-// [Connections.Acquire], which takes Kafka's steps in Kafka's order: it records
-// the connection on the rates of the broker and of the listener, waits until
-// the delay that they ask for is over and there is a slot, looks at the rate of
-// the address, counts the connection, and only then looks at the maximum of the
-// address. What it returns is a [Slot], which the connection keeps until it is
-// closed and then releases. A limit that is lowered below what is open makes
-// [Connections.Exceeded] tell so, and [Slot.Evict] chooses connections to close.
+// An acceptor calls [Connections.Acquire] for each socket that it accepts. Acquire follows Kafka's steps in Kafka's
+// order. It records the connection on the creation rates of the broker and the listener, and waits until their delay is
+// over and a slot is free. Then it checks the rate of the client's address, counts the connection, and only then checks
+// the per-IP maximum. It returns a [Slot], which the connection releases after it is closed. If a limit is lowered
+// below the number of open connections, [Connections.Exceeded] reports that, and [Slot.Evict] claims the connections to
+// close.
 //
-// The package does no I/O, starts no goroutine and knows no protocol. It tells
-// time by the clock of package time alone.
+// The package does no I/O, starts no goroutines and knows no wire protocol. Its only clock is that of package time.
 package quota

@@ -1,12 +1,11 @@
 package quota
 
-// Exceeded says whether a connection of the listener ought to be closed: there
-// are more than max.connections and it is not protected, or it speaks TLS as
-// well and there are more than max.ssl.connections. The limit of a listener
-// itself closes nothing. It costs one atomic load when no limit is exceeded.
+// Exceeded reports whether a connection of the named listener should be evicted. That is the case if the broker is
+// above max.connections, or if the listener uses TLS and the broker is above max.ssl.connections. It is never the case
+// for a protected listener, and a listener's own limit evicts nothing. While no limit is exceeded, the call costs one
+// atomic load.
 //
-// A loop for which it is true takes its least recently used connection and asks
-// that one's slot: see [Slot.Evict].
+// If the result is true, a network loop calls [Slot.Evict] on its least recently used connection.
 func (q *Connections) Exceeded(name string) bool {
 	if q.excess.Load() == 0 {
 		return false
@@ -14,21 +13,20 @@ func (q *Connections) Exceeded(name string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	l := q.listeners[name]
-	return l != nil && q.exceeded(l, l.tls) != None
+	return l != nil && q.exceededLimit(l, l.tls) != None
 }
 
-// Evict claims the connection for eviction: true means that it is to be closed
-// now, for the limit that is returned. The claim ends when the slot is
-// released. As long as it lasts the connection no longer counts as too much, so
-// that several loops together evict no more than what exceeds a limit.
+// Evict tries to claim the connection for eviction. If it returns true, the caller must close the connection now,
+// because the returned limit is exceeded. The claim ends when the slot is released. A claimed connection no longer
+// counts towards the excess, so several loops together evict no more connections than necessary.
 func (s *Slot) Evict() (Limit, bool) {
 	if s.listener == nil || s.claimed {
 		return None, false
 	}
 	q := s.listener.quota
 	q.mu.Lock()
-	defer q.unlock()
-	limit := q.exceeded(s.listener, s.tls)
+	defer q.endUpdate()
+	limit := q.exceededLimit(s.listener, s.tls)
 	if limit == None {
 		return None, false
 	}
@@ -47,11 +45,11 @@ func (q *Connections) unclaim(s *Slot) {
 	}
 }
 
-// exceeded is the limit for which a connection of that listener and class ought
-// to go, beyond those that are claimed.
-func (q *Connections) exceeded(l *listener, tls bool) Limit {
+// exceededLimit returns the limit that requires evicting a connection of l, or None. tls is true for a TLS connection.
+// Connections that are already claimed do not count.
+func (q *Connections) exceededLimit(l *listener, tls bool) Limit {
 	switch {
-	case q.protected(l):
+	case q.isProtected(l):
 		return None
 	case q.total-q.claims > q.config.MaxConnections:
 		return MaxConnections
@@ -62,9 +60,9 @@ func (q *Connections) exceeded(l *listener, tls bool) Limit {
 	}
 }
 
-// evictable is by how many connections the limits are exceeded, beyond those
-// that are claimed.
-func (q *Connections) evictable() int64 {
+// unclaimedExcess returns the number of connections above the broker-wide limits, not counting those that are already
+// claimed.
+func (q *Connections) unclaimedExcess() int64 {
 	total := q.total - q.claims - q.config.MaxConnections
 	ssl := q.ssl - q.sslClaims - q.config.MaxSSLConnections
 	return int64(max(total, ssl, 0))

@@ -63,13 +63,13 @@ func TestLoopsEvictTogetherNoMoreThanTheExcess(t *testing.T) {
 	}
 }
 
-// A claim belongs to its connection: another one that closes meanwhile does not
-// end it, and the excess that it settles is not evicted twice.
+// A claim belongs to its connection. Closing another connection does not end the claim, and the claimed part of the
+// excess is not evicted twice.
 func TestAnotherCloseDoesNotEndAClaim(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
 		in := open(t, q, external, 4)
-		q.Configure(limited(func(c *Config) { c.MaxConnections = 2 }))
+		q.Configure(configWith(func(c *Config) { c.MaxConnections = 2 }))
 		if limit, ok := in[0].slot.Evict(); !ok || limit != MaxConnections {
 			t.Fatalf("Evict() = %v, %v", limit, ok)
 		}
@@ -90,12 +90,12 @@ func TestAnotherCloseDoesNotEndAClaim(t *testing.T) {
 	})
 }
 
-// A TLS connection that is evicted makes room under both limits.
-func TestOneEvictionSettlesBothLimits(t *testing.T) {
+// Evicting a TLS connection reduces the excess of both limits.
+func TestOneEvictionCountsForBothLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withTLS(Default(), false)
 		in, plain := open(t, q, secure, 2), open(t, q, external, 2)
-		q.Configure(limited(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 3, 1 }))
+		q.Configure(configWith(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 3, 1 }))
 		if _, ok := in[0].slot.Evict(); !ok {
 			t.Fatal("no claim")
 		}
@@ -107,30 +107,30 @@ func TestOneEvictionSettlesBothLimits(t *testing.T) {
 	})
 }
 
-func TestALoweredListenerLimitEvictsNobody(t *testing.T) {
+func TestLoweredListenerLimitEvictsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
 		in := open(t, q, external, 5)
-		q.Configure(limited(func(c *Config) {
+		q.Configure(configWith(func(c *Config) {
 			c.Listeners[external] = ListenerConfig{MaxConnections: 2, CreationRate: Unlimited}
 			c.MaxPerIP = 1
 		}))
 		if q.Exceeded(external) {
 			t.Error("Exceeded() for a listener's or an address's limit")
 		}
-		a := connect(t, q, external, own(admin))
+		a := connect(t, q, external, clientAddr(admin))
 		for i := range 4 {
 			a.mustWait(t, "above the listener's limit")
 			in[i].slot.Release()
 			synctest.Wait()
 		}
-		a.mustBeIn(t, "one is left")
+		a.mustBeAdmitted(t, "one is left")
 	})
 }
 
 func TestLoopsAreWokenWhenThereIsMoreExcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 2 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 2 }))
 		woken := 0
 		q.OnExcess(func() {
 			woken++
@@ -161,7 +161,7 @@ func TestALimitOfZeroEvictsAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
 		in := open(t, q, external, 3)
-		q.Configure(limited(func(c *Config) { c.MaxConnections = 0 }))
+		q.Configure(configWith(func(c *Config) { c.MaxConnections = 0 }))
 		for _, a := range in {
 			if _, ok := a.slot.Evict(); !ok {
 				t.Error("a connection was not claimed")

@@ -6,21 +6,19 @@ import (
 	"time"
 )
 
-// Forecast is what would become of a connection that came now, if nothing else
-// happened meanwhile. The zero value: it is admitted at once. What is in front
-// of it is not counted in: who waits already ([ListenerState.Waiting]), and who
-// is not accepted yet.
+// Forecast describes what would happen to a connection that arrived now, if nothing else changed. The zero value means
+// that it would be admitted immediately. Connections ahead of it are ignored: both one that is already waiting
+// ([ListenerState.Waiting]) and those in the accept queue.
 type Forecast struct {
-	Delay   time.Duration // that a rate of broker or listener would ask for
-	Rate    Limit         // whose delay it is
-	Slot    Limit         // that leaves no slot now; None: there is one
-	IPDelay time.Duration // how long it would be held for the rate of its address, then closed
-	TooMany bool          // its address has its maximum: it would be closed at once
+	Delay   time.Duration // delay that the broker's or the listener's rate limit would impose
+	Rate    Limit         // the limit that imposes Delay
+	Slot    Limit         // the limit that leaves no free slot; None if a slot is free
+	IPDelay time.Duration // how long the per-IP rate quota would hold the socket before it is closed
+	TooMany bool          // the address is at its maximum, so the socket would be closed immediately
 }
 
-// Forecast tells what [Connections.Acquire] would do with a connection. It
-// records nothing and so changes nothing for those that do come. A listener
-// that is not there is [ErrNoListener].
+// Forecast predicts what [Connections.Acquire] would do with a connection from addr. It records nothing, so it does not
+// affect real connections. It returns [ErrNoListener] for an unknown listener.
 func (q *Connections) Forecast(name string, addr netip.Addr) (Forecast, error) {
 	addr = canonical(addr)
 	q.mu.Lock()
@@ -29,15 +27,15 @@ func (q *Connections) Forecast(name string, addr netip.Addr) (Forecast, error) {
 	if l == nil {
 		return Forecast{}, ErrNoListener
 	}
-	ms := q.millis(time.Now())
-	f := Forecast{Slot: q.full(l)}
-	if !q.protected(l) {
-		if f.Delay = q.created.foresee(q.window, q.config.CreationRate, ms); f.Delay > 0 {
-			f.Rate = ConnectionRate
+	nowMs := q.millisSinceStart(time.Now())
+	forecast := Forecast{Slot: q.blockingLimit(l)}
+	if !q.isProtected(l) {
+		if forecast.Delay = q.creationRate.predictThrottle(q.window, q.config.CreationRate, nowMs); forecast.Delay > 0 {
+			forecast.Rate = ConnectionRate
 		}
 	}
-	if d := l.created.foresee(q.window, l.limits.CreationRate, ms); d > f.Delay {
-		f.Delay, f.Rate = d, ListenerConnectionRate
+	if listenerDelay := l.creationRate.predictThrottle(q.window, l.limits.CreationRate, nowMs); listenerDelay > forecast.Delay {
+		forecast.Delay, forecast.Rate = listenerDelay, ListenerConnectionRate
 	}
 	connected := 0
 	var measured rate
@@ -47,19 +45,19 @@ func (q *Connections) Forecast(name string, addr netip.Addr) (Forecast, error) {
 			measured = e.sensor.rate
 		}
 	}
-	if limit, _ := q.ips.limit(addr); limit != Unlimited {
-		f.IPDelay = measured.foresee(q.window, limit, ms)
+	if limit, _ := q.ips.rateLimit(addr); limit != Unlimited {
+		forecast.IPDelay = measured.predictThrottle(q.window, limit, nowMs)
 	}
-	limit, _ := q.config.perIP(addr)
-	f.TooMany = connected >= limit
-	return f, nil
+	limit, _ := q.config.maxForIP(addr)
+	forecast.TooMany = connected >= limit
+	return forecast, nil
 }
 
-// foresee is the delay that throttle would return.
-func (r *rate) foresee(w window, limit int, now int64) time.Duration {
+// predictThrottle returns the delay that throttle would return, without recording an event.
+func (r *rate) predictThrottle(w window, limit int, now int64) time.Duration {
 	if limit == Unlimited {
 		return 0
 	}
-	would := rate{sampled{ring: slices.Clone(r.ring), current: r.current}}
-	return would.throttle(w, limit, now)
+	clone := rate{sampledStat{ring: slices.Clone(r.ring), current: r.current}}
+	return clone.throttle(w, limit, now)
 }

@@ -12,18 +12,18 @@ import (
 	"time"
 )
 
-// What is foretold is what then happens, whatever happened before, and foretelling it changes nothing.
-func TestAForecastComesTrueAndChangesNothing(t *testing.T) {
+// After any history, Acquire does what Forecast predicted, and Forecast does not change the state.
+func TestForecastMatchesAcquireAndChangesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { foretell(t, rand.New(rand.NewPCG(seed, 4))) })
+			synctest.Test(t, func(t *testing.T) { checkRandomForecasts(t, rand.New(rand.NewPCG(seed, 4))) })
 		})
 	}
 }
 
-func foretell(t *testing.T, r *rand.Rand) {
+func checkRandomForecasts(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	c := Default()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP, c.CreationRate, c.InterBroker = 30, 10, 8, 3, "INTERNAL"
@@ -51,23 +51,23 @@ func foretell(t *testing.T, r *rand.Rand) {
 		if after := fmt.Sprint(q.State(), q.IP(addr)); err != nil || after != before {
 			t.Fatalf("Forecast() = %v, and the state went from %s to %s", err, before, after)
 		}
-		open = append(open, f.hold(t, q, name, addr))
+		open = append(open, f.checkAgainstAcquire(t, q, name, addr))
 	}
 	for _, s := range open {
 		s.Release()
 	}
 }
 
-// hold lets a connection come and compares what happens with what was foretold.
-func (f Forecast) hold(t *testing.T, q *Connections, name string, addr netip.Addr) *Slot {
+// checkAgainstAcquire opens a connection and compares the result with the forecast.
+func (f Forecast) checkAgainstAcquire(t *testing.T, q *Connections, name string, addr netip.Addr) *Slot {
 	t.Helper()
-	const patience = time.Minute
-	ctx, cancel := context.WithTimeout(t.Context(), f.Delay+patience)
+	const timeout = time.Minute
+	ctx, cancel := context.WithTimeout(t.Context(), f.Delay+timeout)
 	defer cancel()
 	slot, waited, err := q.Acquire(ctx, name, addr)
 	want := Waited{Rate: f.Delay, Limit: f.Rate}
 	if f.Slot != None {
-		want.Slot, want.Limit = patience, f.Slot
+		want.Slot, want.Limit = timeout, f.Slot
 	}
 	if waited != want {
 		t.Fatalf("waited = %+v, want %+v of %+v", waited, want, f)
@@ -79,7 +79,7 @@ func (f Forecast) hold(t *testing.T, q *Connections, name string, addr netip.Add
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("without a slot: %v", err)
 		}
-	case f.Delay > 0: // the rate of the address is another by now
+	case f.Delay > 0: // the address's rate has changed during the delay
 	case f.IPDelay > 0:
 		if !errors.As(err, &throttled) || throttled.Delay != f.IPDelay {
 			t.Fatalf("over the address's rate: %v, want %v", err, f.IPDelay)

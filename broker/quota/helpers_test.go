@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Three listeners, as upstream's tests have them; INTERNAL is the inter-broker
-// one in configs that say so.
+// The first three listeners mirror those of Kafka's tests. INTERNAL is the inter-broker listener in the configs that
+// set one.
 const (
 	external = "EXTERNAL"
 	admin    = "ADMIN"
@@ -20,13 +20,13 @@ const (
 
 func addr(s string) netip.Addr { return netip.MustParseAddr(s) }
 
-// own is the address that clients of a listener have unless a test says more.
-func own(listener string) netip.Addr {
+// clientAddr returns the default client address for a listener.
+func clientAddr(listener string) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, 0, 0, listener[0]})
 }
 
-// limited is the default with a change, and with an inter-broker listener.
-func limited(change func(c *Config)) Config {
+// configWith returns the default config with INTERNAL as the inter-broker listener, modified by change.
+func configWith(change func(c *Config)) Config {
 	c := Default()
 	c.InterBroker = internal
 	c.Listeners = map[string]ListenerConfig{}
@@ -34,8 +34,8 @@ func limited(change func(c *Config)) Config {
 	return c
 }
 
-// withListeners has EXTERNAL, ADMIN and INTERNAL, and the two samples that
-// upstream's tests have.
+// withListeners returns a Connections with the listeners EXTERNAL, ADMIN and INTERNAL, and a window of two samples, as
+// in Kafka's tests.
 func withListeners(c Config) *Connections {
 	q := New(Window{Samples: 2, Size: time.Second}, c)
 	for _, name := range []string{external, admin, internal} {
@@ -44,7 +44,7 @@ func withListeners(c Config) *Connections {
 	return q
 }
 
-// attempt is a connection that came.
+// attempt holds the result of one call to Acquire.
 type attempt struct {
 	slot   Slot
 	waited Waited
@@ -53,8 +53,8 @@ type attempt struct {
 	cancel func()
 }
 
-// connect lets a connection come and returns when it is admitted, refused or
-// waits. For use in a bubble of synctest.
+// connect calls Acquire on a new goroutine, and returns once the connection is admitted, refused or waiting. It must
+// run in a synctest bubble.
 func connect(t *testing.T, q *Connections, listener string, from netip.Addr) *attempt {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -67,7 +67,7 @@ func connect(t *testing.T, q *Connections, listener string, from netip.Addr) *at
 	return a
 }
 
-func (a *attempt) waits() bool {
+func (a *attempt) isWaiting() bool {
 	select {
 	case <-a.done:
 		return false
@@ -76,15 +76,15 @@ func (a *attempt) waits() bool {
 	}
 }
 
-// open lets n connections come, each of which must be admitted at once.
+// open opens n connections, each of which must be admitted without waiting.
 func open(t *testing.T, q *Connections, listener string, n int) []*attempt {
 	t.Helper()
 	all := make([]*attempt, n)
 	for i := range all {
-		all[i] = connect(t, q, listener, own(listener))
-		if all[i].waits() || all[i].err != nil || all[i].waited != (Waited{}) {
+		all[i] = connect(t, q, listener, clientAddr(listener))
+		if all[i].isWaiting() || all[i].err != nil || all[i].waited != (Waited{}) {
 			t.Fatalf("connection %d on %s: waits %v, error %v, waited %v; want it open at once",
-				i+1, listener, all[i].waits(), all[i].err, all[i].waited)
+				i+1, listener, all[i].isWaiting(), all[i].err, all[i].waited)
 		}
 	}
 	return all
@@ -92,19 +92,19 @@ func open(t *testing.T, q *Connections, listener string, n int) []*attempt {
 
 func (a *attempt) mustWait(t *testing.T, why string) {
 	t.Helper()
-	if !a.waits() {
+	if !a.isWaiting() {
 		t.Fatalf("%s: %v after %v, want it to wait", why, a.err, a.waited)
 	}
 }
 
-func (a *attempt) mustBeIn(t *testing.T, why string) {
+func (a *attempt) mustBeAdmitted(t *testing.T, why string) {
 	t.Helper()
-	if a.waits() || a.err != nil {
-		t.Fatalf("%s: waits %v, error %v, want it open", why, a.waits(), a.err)
+	if a.isWaiting() || a.err != nil {
+		t.Fatalf("%s: waits %v, error %v, want it open", why, a.isWaiting(), a.err)
 	}
 }
 
-// listenerState is the state of one listener.
+// listenerState returns the state of the named listener.
 func listenerState(t *testing.T, q *Connections, name string) ListenerState {
 	t.Helper()
 	for _, l := range q.State().Listeners {
@@ -125,18 +125,17 @@ func mustNotHaveBlocked(t *testing.T, q *Connections) {
 	}
 }
 
-// pass lets time go by in a bubble.
-func pass(d time.Duration) {
+// advanceTime advances the clock of a synctest bubble by d.
+func advanceTime(d time.Duration) {
 	if d > 0 {
 		<-time.After(d)
 	}
 	synctest.Wait()
 }
 
-// stream is upstream's acceptConnections: n connections, one each interval, or
-// as fast as the limits allow when that is slower. It returns how many were
-// held for the rate of their address, and how long it took.
-func stream(t *testing.T, q *Connections, listener string, from netip.Addr, n int, interval time.Duration) (held int, took time.Duration) {
+// acceptConnections mirrors the helper of that name in Kafka's tests. It opens n connections, one per interval, or more
+// slowly if the limits require it. It returns how many were throttled by the per-IP rate, and the elapsed time.
+func acceptConnections(t *testing.T, q *Connections, listener string, from netip.Addr, n int, interval time.Duration) (held int, took time.Duration) {
 	t.Helper()
 	start := time.Now()
 	next := start.Add(interval)

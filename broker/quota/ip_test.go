@@ -11,16 +11,16 @@ import (
 
 func TestAnAddressIsTheSameHoweverItIsWritten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) {
+		q := withListeners(configWith(func(c *Config) {
 			c.PerIP = map[netip.Addr]int{addr("::ffff:192.0.2.1"): 2, addr("fe80::1%3"): 1}
 		}))
-		connect(t, q, external, addr("192.0.2.1")).mustBeIn(t, "first")
-		connect(t, q, external, addr("::ffff:192.0.2.1")).mustBeIn(t, "second, mapped")
+		connect(t, q, external, addr("192.0.2.1")).mustBeAdmitted(t, "first")
+		connect(t, q, external, addr("::ffff:192.0.2.1")).mustBeAdmitted(t, "second, mapped")
 		var many *TooManyError
 		if a := connect(t, q, external, addr("192.0.2.1")); !errors.As(a.err, &many) || many.Max != 2 {
 			t.Errorf("third: %v", a.err)
 		}
-		connect(t, q, external, addr("fe80::1%2")).mustBeIn(t, "first")
+		connect(t, q, external, addr("fe80::1%2")).mustBeAdmitted(t, "first")
 		if a := connect(t, q, external, addr("fe80::1")); !errors.As(a.err, &many) || many.Max != 1 {
 			t.Errorf("second of another zone: %v", a.err)
 		}
@@ -35,13 +35,13 @@ func TestAnAddressIsTheSameHoweverItIsWritten(t *testing.T) {
 
 func TestZeroPerAddressAdmitsOnlyOverrides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) {
+		q := withListeners(configWith(func(c *Config) {
 			c.MaxPerIP = 0
 			c.PerIP = map[netip.Addr]int{addr("127.0.0.1"): 5, addr("127.0.0.2"): -1}
 		}))
 		var many *TooManyError
 		for range 5 {
-			connect(t, q, external, addr("127.0.0.1")).mustBeIn(t, "under the override")
+			connect(t, q, external, addr("127.0.0.1")).mustBeAdmitted(t, "under the override")
 		}
 		for _, from := range []string{"127.0.0.1", "127.0.0.2", "127.0.0.3"} {
 			if a := connect(t, q, external, addr(from)); !errors.As(a.err, &many) {
@@ -51,11 +51,10 @@ func TestZeroPerAddressAdmitsOnlyOverrides(t *testing.T) {
 	})
 }
 
-// No address is remembered once its connections are gone, unless its rate is
-// measured.
-func TestAddressesAreForgotten(t *testing.T) {
+// An address is dropped once its connections are closed, unless its rate is measured.
+func TestUnusedAddressesAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxPerIP = 1 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxPerIP = 1 }))
 		var slots []*Slot
 		for i := range 1000 {
 			for range 2 { // the second is refused
@@ -69,14 +68,14 @@ func TestAddressesAreForgotten(t *testing.T) {
 		for _, s := range slots {
 			s.Release()
 		}
-		if s := q.State(); s.IPs != 0 || len(q.ips.entries) != 0 || len(q.ips.spare) > spareEntries {
+		if s := q.State(); s.IPs != 0 || len(q.ips.entries) != 0 || len(q.ips.spare) > maxSpareEntries {
 			t.Errorf("addresses = %d, entries %d, spare %d: want none left", s.IPs, len(q.ips.entries), len(q.ips.spare))
 		}
 	})
 }
 
-// The memory of a burst of addresses is given back.
-func TestTheMemoryOfManyAddressesIsGivenBack(t *testing.T) {
+// The memory for a burst of addresses is freed.
+func TestMemoryOfManyAddressesIsFreed(t *testing.T) {
 	heap := func() int64 {
 		runtime.GC()
 		var m runtime.MemStats
@@ -109,7 +108,7 @@ func TestTheMemoryOfManyAddressesIsGivenBack(t *testing.T) {
 	}
 }
 
-func rates(q *Connections) map[netip.Addr]float64 {
+func measuredIPRates(q *Connections) map[netip.Addr]float64 {
 	all := map[netip.Addr]float64{}
 	q.EachIPRate(func(a netip.Addr, perSecond float64) bool {
 		all[a] = perSecond
@@ -125,45 +124,44 @@ func TestSensorsOfAddressesExpire(t *testing.T) {
 		q := withListeners(Default())
 		before := open(t, q, external, 1)[0]
 		q.SetIPRates(10, nil)
-		if len(rates(q)) != 0 {
-			t.Errorf("sensors = %v, want none before a connection under the quota", rates(q))
+		if len(measuredIPRates(q)) != 0 {
+			t.Errorf("sensors = %v, want none before a connection under the quota", measuredIPRates(q))
 		}
 		a := open(t, q, external, 1)[0]
-		b := connect(t, q, admin, own(admin))
-		if got := rates(q); len(got) != 2 || got[own(external)] != 1 {
+		b := connect(t, q, admin, clientAddr(admin))
+		if got := measuredIPRates(q); len(got) != 2 || got[clientAddr(external)] != 1 {
 			t.Errorf("sensors = %v, want two, one connection a second each", got)
 		}
-		pass(30 * time.Minute)
+		advanceTime(30 * time.Minute)
 		q.SetIPRates(Unlimited, nil)
 		c := open(t, q, external, 1)[0] // not measured any more
-		q.SetIPRates(10, map[netip.Addr]int{own(external): Unlimited})
-		d := connect(t, q, admin, own(admin))
-		pass(30 * time.Minute)
-		if got := rates(q); len(got) != 2 {
+		q.SetIPRates(10, map[netip.Addr]int{clientAddr(external): Unlimited})
+		d := connect(t, q, admin, clientAddr(admin))
+		advanceTime(30 * time.Minute)
+		if got := measuredIPRates(q); len(got) != 2 {
 			t.Errorf("sensors after exactly an hour = %v, want two", got)
 		}
-		pass(time.Millisecond)
-		if got := rates(q); len(got) != 1 || got[own(admin)] != 0 {
-			t.Errorf("sensors after more than an hour = %v, want that of %v", got, own(admin))
+		advanceTime(time.Millisecond)
+		if got := measuredIPRates(q); len(got) != 1 || got[clientAddr(admin)] != 0 {
+			t.Errorf("sensors after more than an hour = %v, want that of %v", got, clientAddr(admin))
 		}
 		for _, x := range []*attempt{before, a, b, c, d} {
-			x.mustBeIn(t, "connection")
+			x.mustBeAdmitted(t, "connection")
 			x.slot.Release()
 		}
 		if got := len(q.ips.entries); got != 1 {
 			t.Errorf("entries = %d, want the one with a sensor", got)
 		}
-		pass(time.Hour)
-		connect(t, q, external, own(external)).slot.Release() // whoever comes clears up
+		advanceTime(time.Hour)
+		connect(t, q, external, clientAddr(external)).slot.Release() // any admission drops expired sensors
 		if got := len(q.ips.entries); got != 0 {
 			t.Errorf("entries = %d, want none", got)
 		}
 	})
 }
 
-// A sensor that has expired measures nothing more, also when it is not dropped
-// yet and its windows are longer than an hour.
-func TestAnExpiredSensorBeginsAnew(t *testing.T) {
+// An expired sensor starts empty, even if it has not been dropped yet and its window is longer than an hour.
+func TestExpiredSensorIsReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := New(Window{Samples: 2, Size: 3 * time.Hour}, Default())
 		q.AddListener(external, false)
@@ -172,8 +170,8 @@ func TestAnExpiredSensorBeginsAnew(t *testing.T) {
 		for _, a := range addrs {
 			connect(t, q, external, a)
 		}
-		pass(time.Hour + time.Millisecond)
-		last := addrs[len(addrs)-1] // one connection drops two sensors, and those of others
+		advanceTime(time.Hour + time.Millisecond)
+		last := addrs[len(addrs)-1] // an admission drops only two sensors, so this one is still there
 		connect(t, q, external, last)
 		if got, want := q.IP(last).CreationRate, 1/(3*time.Hour).Seconds(); got != want {
 			t.Errorf("rate = %v, want one connection in a window: %v", got, want)
@@ -181,7 +179,7 @@ func TestAnExpiredSensorBeginsAnew(t *testing.T) {
 	})
 }
 
-// Addresses that keep changing keep no more sensors than an hour's.
+// If the addresses keep changing, only the sensors of the last hour are kept.
 func TestChangingAddressesDoNotPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
@@ -192,7 +190,7 @@ func TestChangingAddressesDoNotPileUp(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.Release()
-			pass(10 * time.Second)
+			advanceTime(10 * time.Second)
 			if got := len(q.ips.entries); got > 362 {
 				t.Fatalf("%d entries, want no more than an hour has connections", got)
 			}
@@ -200,7 +198,7 @@ func TestChangingAddressesDoNotPileUp(t *testing.T) {
 	})
 }
 
-func TestEachIPTellsAddressesWithConnections(t *testing.T) {
+func TestEachIPListsAddressesWithConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
 		q.SetIPRates(Unlimited, map[netip.Addr]int{addr("192.0.2.1"): 5})
@@ -213,7 +211,7 @@ func TestEachIPTellsAddressesWithConnections(t *testing.T) {
 			q.IP(a) // no lock is held
 			return true
 		})
-		if len(got) != 2 || got[own(external)] != 2 || got[own(admin)] != 3 {
+		if len(got) != 2 || got[clientAddr(external)] != 2 || got[clientAddr(admin)] != 3 {
 			t.Errorf("EachIP() = %v", got)
 		}
 		calls := 0

@@ -2,23 +2,22 @@ package quota
 
 import "strings"
 
-// Limit names one limit; the zero value is none.
+// Limit identifies a connection limit. The zero value is [None].
 type Limit uint8
 
-// The limits, in no order that matters.
+// The connection limits. Their order has no meaning.
 const (
 	None                   Limit = iota
-	MaxConnections               // connections of the broker
+	MaxConnections               // connections of the whole broker
 	ListenerMaxConnections       // connections of one listener
 	MaxSSLConnections            // TLS connections of the broker (KIP-1015)
-	MaxConnectionsPerIP          // connections of one address
-	ConnectionRate               // new connections a second of the broker
-	ListenerConnectionRate       // new connections a second of one listener
-	IPConnectionRate             // new connections a second of one address, a client quota
+	MaxConnectionsPerIP          // connections from one address
+	ConnectionRate               // new connections per second of the whole broker
+	ListenerConnectionRate       // new connections per second of one listener
+	IPConnectionRate             // new connections per second from one address (a client quota)
 )
 
-// String is Kafka's key, without the prefix that a listener's has; "none" for
-// [None].
+// String returns Kafka's config key for the limit, without a listener prefix. It returns "none" for [None].
 func (l Limit) String() string {
 	switch l {
 	case MaxConnections, ListenerMaxConnections:
@@ -36,8 +35,8 @@ func (l Limit) String() string {
 	}
 }
 
-// Key is the property that sets the limit: a listener's own begins with
-// listener.name. and the lower-case name of the listener.
+// Key returns the property that sets the limit. For a per-listener limit it has the prefix "listener.name.", followed
+// by the listener's name in lower case.
 func (l Limit) Key(listener string) string {
 	if l == ListenerMaxConnections || l == ListenerConnectionRate {
 		return "listener.name." + strings.ToLower(listener) + "." + l.String()

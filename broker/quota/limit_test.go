@@ -26,28 +26,28 @@ func TestLimitsHaveKafkasNames(t *testing.T) {
 	}
 }
 
-// What a caller does with its maps later changes nothing.
+// Modifying the caller's maps afterwards has no effect.
 func TestConfigsAreCopied(t *testing.T) {
-	c := limited(func(c *Config) { c.PerIP = map[netip.Addr]int{own(external): 1} })
+	c := configWith(func(c *Config) { c.PerIP = map[netip.Addr]int{clientAddr(external): 1} })
 	q := New(Window{}, c)
-	overrides := map[netip.Addr]int{own(external): 3}
+	overrides := map[netip.Addr]int{clientAddr(external): 3}
 	q.SetIPRates(Unlimited, overrides)
-	c.PerIP[own(external)], overrides[own(external)] = 7, 7
+	c.PerIP[clientAddr(external)], overrides[clientAddr(external)] = 7, 7
 	c.Listeners[external] = ListenerConfig{}
 	q.AddListener(external, false)
-	if got := q.IP(own(external)); got.Max != 1 || got.Rate != 3 {
+	if got := q.IP(clientAddr(external)); got.Max != 1 || got.Rate != 3 {
 		t.Errorf("IP() = %+v, want what was set", got)
 	}
-	if _, _, err := q.Acquire(t.Context(), external, own(admin)); err != nil {
+	if _, _, err := q.Acquire(t.Context(), external, clientAddr(admin)); err != nil {
 		t.Error(err)
 	}
 	s := q.State()
-	if s.IPDefaultRate != Unlimited || s.IPRates[own(external)] != 3 || s.Config.PerIP[own(external)] != 1 {
+	if s.IPDefaultRate != Unlimited || s.IPRates[clientAddr(external)] != 3 || s.Config.PerIP[clientAddr(external)] != 1 {
 		t.Errorf("state = %+v", s)
 	}
 }
 
-func TestWindowsAreKafkasUnlessGiven(t *testing.T) {
+func TestWindowHasKafkasDefaults(t *testing.T) {
 	for given, want := range map[Window]window{
 		{}:                                  {11, 1000},
 		{Samples: -1, Size: -time.Second}:   {11, 1000},
@@ -60,7 +60,7 @@ func TestWindowsAreKafkasUnlessGiven(t *testing.T) {
 	}
 }
 
-func TestErrorsSayWhatTheLimitIs(t *testing.T) {
+func TestErrorMessagesIncludeTheLimit(t *testing.T) {
 	many := &TooManyError{Addr: addr("192.0.2.1"), Listener: external, Max: 3}
 	if got, want := many.Error(), "192.0.2.1 already has the configured maximum of 3 connections"; got != want {
 		t.Errorf("Error() = %q, want %q", got, want)

@@ -2,8 +2,8 @@ package quota
 
 import "time"
 
-// listener is what is counted and measured of one listener. Its slots point to
-// it for as long as they live, also when it was removed or added anew.
+// listener holds the counts and rates of one listener. Its slots keep pointing to it until they are released, even if
+// the listener is removed or replaced.
 type listener struct {
 	quota   *Connections
 	name    string
@@ -12,57 +12,55 @@ type listener struct {
 	limits  ListenerConfig
 	count   int
 
-	created                rate
-	throttle, throttleByIP average // delays of the rates of broker and listener; of addresses
-	blocked                meter
+	creationRate rate
+	// average delays imposed by the broker and listener rates, and by the per-IP rates
+	throttleTime, ipThrottleTime average
+	blocked                      meter
 }
 
-// AddListener registers a listener; tls: it speaks TLS, with or without SASL.
-// A name that is there already becomes a new listener, as if the old one had
-// been removed before.
+// AddListener registers a listener. tls is true if it uses TLS, with or without SASL. An existing listener with the
+// same name is removed first.
 func (q *Connections) AddListener(name string, tls bool) {
-	q.lock()
-	defer q.unlock()
-	q.remove(name)
+	q.beginUpdate()
+	defer q.endUpdate()
+	q.removeListenerLocked(name)
 	l := &listener{quota: q, name: name, tls: tls, limits: q.config.listener(name)}
 	l.blocked.start = time.Now()
 	q.listeners[name] = l
-	q.grant()
+	q.admitWaiters()
 }
 
-// RemoveListener ends a listener: who waits on it gets [ErrNoListener]. Its
-// connections count for the broker, for TLS and for their addresses until their
-// slots are released.
+// RemoveListener removes a listener. Connections that wait on it get [ErrNoListener]. Its open connections still count
+// towards the broker-wide, TLS and per-IP limits until their slots are released.
 func (q *Connections) RemoveListener(name string) {
-	q.lock()
-	defer q.unlock()
-	q.remove(name)
-	q.grant()
+	q.beginUpdate()
+	defer q.endUpdate()
+	q.removeListenerLocked(name)
+	q.admitWaiters()
 }
 
-func (q *Connections) remove(name string) {
+func (q *Connections) removeListenerLocked(name string) {
 	l, ok := q.listeners[name]
 	if !ok {
 		return
 	}
 	l.removed = true
 	delete(q.listeners, name)
-	q.abandon(l)
+	q.failWaitersOf(l)
 }
 
-// protected says whether the listener is exempt from the broker's own limits:
-// Kafka protects brokers from clients, so there must be a listener for those.
-func (q *Connections) protected(l *listener) bool {
+// isProtected reports whether l is exempt from the broker-wide limits. Kafka protects inter-broker traffic from
+// clients, so the exemption applies only if there is another listener for clients.
+func (q *Connections) isProtected(l *listener) bool {
 	return l.name == q.config.InterBroker && len(q.listeners) > 1
 }
 
-// full is the limit that leaves no slot on the listener, [None] when there is
-// one.
-func (q *Connections) full(l *listener) Limit {
+// blockingLimit returns the limit that leaves no free slot on l, or [None] if a slot is free.
+func (q *Connections) blockingLimit(l *listener) Limit {
 	switch {
 	case l.count >= l.limits.MaxConnections:
 		return ListenerMaxConnections
-	case q.protected(l):
+	case q.isProtected(l):
 		return None
 	case q.total >= q.config.MaxConnections:
 		return MaxConnections
@@ -73,8 +71,8 @@ func (q *Connections) full(l *listener) Limit {
 	}
 }
 
-// Blocked adds time for which the acceptor was blocked by something that is no
-// limit: all of its loops had full queues.
+// Blocked adds d to the blocked time of the listener's acceptor. It is for waits that no limit caused, when the queues
+// of all network loops were full.
 func (q *Connections) Blocked(name string, d time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

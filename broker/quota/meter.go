@@ -5,64 +5,65 @@ import (
 	"time"
 )
 
-// Meter is a yammer Meter of blocked time. Its rates are nanoseconds a
-// nanosecond: the share of the time, 0 to 1, that the acceptor was blocked.
+// Meter is a snapshot of an acceptor's blocked time, in the form of the Yammer Meter that Kafka uses. Its rates are in
+// nanoseconds per nanosecond: the fraction of the time, from 0 to 1, that the acceptor was blocked.
 type Meter struct {
-	Count                                uint64 // nanoseconds in all
+	Count                                uint64 // total nanoseconds
 	Mean                                 float64
-	OneMinute, FiveMinute, FifteenMinute float64 // exponentially weighted
+	OneMinute, FiveMinute, FifteenMinute float64 // exponentially weighted moving averages
 }
 
 const (
-	tick        = 5 * time.Second
-	movingRates = 3
+	tickInterval = 5 * time.Second
+	movingRates  = 3
 )
 
-// meter is what a [Meter] is read from. A yammer Meter is ticked by a thread
-// every five seconds; this one catches up with its ticks when it is used.
+// meter holds the state behind a [Meter]. A Yammer Meter ticks every five seconds. This one has no timer, and catches
+// up on missed ticks whenever it is used.
 type meter struct {
-	start   time.Time
-	ticks   int64  // that it has seen
-	count   uint64 // ns
-	uncount uint64 // ns since the last tick
-	rates   [movingRates]float64
+	start     time.Time
+	ticks     int64  // ticks applied so far
+	count     uint64 // ns
+	sinceTick uint64 // ns since the last tick
+	rates     [movingRates]float64
 }
 
-// minutes that the rates are weighted over.
-func minutes() [movingRates]float64 { return [...]float64{1, 5, 15} }
+// movingRateMinutes returns the periods of the moving averages, in minutes.
+func movingRateMinutes() [movingRates]float64 { return [...]float64{1, 5, 15} }
 
+// mark adds d to the blocked time.
 func (m *meter) mark(d time.Duration, now time.Time) {
 	m.catchUp(now)
 	m.count += uint64(max(d, 0))
-	m.uncount += uint64(max(d, 0))
+	m.sinceTick += uint64(max(d, 0))
 }
 
-// catchUp does the ticks up to now: the first has what was marked since the
-// last one, those after it have nothing.
+// catchUp applies the ticks that are due by now. The first of them gets the time that was marked since the previous
+// tick, and the others get zero.
 func (m *meter) catchUp(now time.Time) {
-	ticks := int64(now.Sub(m.start) / tick)
-	n := ticks - m.ticks
-	if n <= 0 {
+	ticks := int64(now.Sub(m.start) / tickInterval)
+	missed := ticks - m.ticks
+	if missed <= 0 {
 		return
 	}
-	instant := float64(m.uncount) / float64(tick)
-	for i, over := range minutes() {
-		alpha := 1 - math.Exp(-tick.Minutes()/over)
+	instant := float64(m.sinceTick) / float64(tickInterval)
+	for i, minutes := range movingRateMinutes() {
+		alpha := 1 - math.Exp(-tickInterval.Minutes()/minutes)
 		if m.ticks == 0 {
 			m.rates[i] = instant
 		} else {
 			m.rates[i] += alpha * (instant - m.rates[i])
 		}
-		m.rates[i] *= math.Pow(1-alpha, float64(n-1))
+		m.rates[i] *= math.Pow(1-alpha, float64(missed-1))
 	}
-	m.ticks, m.uncount = ticks, 0
+	m.ticks, m.sinceTick = ticks, 0
 }
 
 func (m *meter) read(now time.Time) Meter {
 	m.catchUp(now)
-	r := Meter{Count: m.count, OneMinute: m.rates[0], FiveMinute: m.rates[1], FifteenMinute: m.rates[2]}
+	result := Meter{Count: m.count, OneMinute: m.rates[0], FiveMinute: m.rates[1], FifteenMinute: m.rates[2]}
 	if elapsed := now.Sub(m.start); m.count > 0 && elapsed > 0 {
-		r.Mean = float64(m.count) / float64(elapsed)
+		result.Mean = float64(m.count) / float64(elapsed)
 	}
-	return r
+	return result
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// The numbers of yammer's own test of its EWMA: three a tick interval once, and
-// then nothing.
-func TestMovingRatesAreYammers(t *testing.T) {
+// The expected values are from Yammer's own EWMA test: a value of three in the first tick interval, and nothing after
+// it.
+func TestMovingRatesMatchYammer(t *testing.T) {
 	start := time.Now()
 	m := meter{start: start}
 	m.mark(3*time.Second, start.Add(time.Second))
@@ -37,7 +37,7 @@ func TestMovingRatesAreYammers(t *testing.T) {
 	}
 }
 
-func TestAMeterThatNothingWasMarkedOnReadsZero(t *testing.T) {
+func TestUnusedMeterReadsZero(t *testing.T) {
 	start := time.Now()
 	m := meter{start: start}
 	for _, after := range []time.Duration{0, time.Second, time.Hour} {
@@ -47,9 +47,8 @@ func TestAMeterThatNothingWasMarkedOnReadsZero(t *testing.T) {
 	}
 }
 
-// What yammer's own Meter read (testdata/Blocked.java), ticked by a thread, is
-// what this one reads that catches up.
-func TestAMeterReadsAsYammersDoes(t *testing.T) {
+// The meter must read the same values as a real Yammer Meter did (testdata/Blocked.java).
+func TestMeterMatchesRecordedYammerMeter(t *testing.T) {
 	text, err := os.ReadFile("testdata/meter-2.2.0.txt")
 	if err != nil {
 		t.Fatal(err)

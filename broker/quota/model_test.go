@@ -13,9 +13,8 @@ import (
 	"time"
 )
 
-// Whatever happens, in whatever order, Connections says and does what the
-// reference says: see [reference].
-func TestAnythingThatHappensIsAsInTheReference(t *testing.T) {
+// For any sequence of operations, Connections must behave like the [reference] model.
+func TestRandomOperationsMatchTheReferenceModel(t *testing.T) {
 	t.Parallel()
 	steps, seeds := 600, uint64(30)
 	if testing.Short() {
@@ -29,13 +28,12 @@ func TestAnythingThatHappensIsAsInTheReference(t *testing.T) {
 			for i := range script {
 				script[i] = byte(r.Uint32())
 			}
-			synctest.Test(t, func(t *testing.T) { play(t, script) })
+			synctest.Test(t, func(t *testing.T) { runScript(t, script) })
 		})
 	}
 }
 
-// FuzzConnections holds Connections to the reference: the input is a script of
-// what happens.
+// FuzzConnections compares Connections with the reference model. The input is a script of operations.
 func FuzzConnections(f *testing.F) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for _, n := range []int{8, 60, 400} {
@@ -49,32 +47,32 @@ func FuzzConnections(f *testing.F) {
 		if len(script) > 4000 {
 			t.Skip("long")
 		}
-		synctest.Test(t, func(t *testing.T) { play(t, script) })
+		synctest.Test(t, func(t *testing.T) { runScript(t, script) })
 	})
 }
 
-// player does what a script says to a Connections and to its reference.
-type player struct {
-	t      *testing.T
-	script []byte
-	q      *Connections
-	m      *reference
-	known  []*refConn // all that came, until they were compared and closed
-	closed []*refConn // some of those that were released
-	woken  atomic.Int64
-	steps  int
+// scriptRunner applies the operations of a script to a Connections and to the reference model.
+type scriptRunner struct {
+	t       *testing.T
+	script  []byte
+	actual  *Connections
+	model   *reference
+	pending []*refConn // connections whose outcome has not been compared yet
+	closed  []*refConn // some of the released connections
+	woken   atomic.Int64
+	steps   int
 }
 
-func (p *player) next(n int) int {
-	if len(p.script) == 0 {
+func (r *scriptRunner) next(n int) int {
+	if len(r.script) == 0 {
 		return 0
 	}
-	b := p.script[0]
-	p.script = p.script[1:]
+	b := r.script[0]
+	r.script = r.script[1:]
 	return int(b) % n
 }
 
-func one[T any](p *player, of ...T) T { return of[p.next(len(of))] }
+func pickOne[T any](r *scriptRunner, values ...T) T { return values[r.next(len(values))] }
 
 func modelListeners() []string { return []string{"PLAIN", "SSL", "SASL_SSL", internal} }
 
@@ -82,178 +80,178 @@ func modelAddrs() []netip.Addr {
 	return []netip.Addr{addr("10.0.0.1"), addr("10.0.0.2"), addr("::1"), addr("10.0.0.4")}
 }
 
-func play(t *testing.T, script []byte) {
+func runScript(t *testing.T, script []byte) {
 	t.Helper()
-	p := &player{t: t, script: script}
-	w := Window{Samples: one(p, 11, 2, 3, 1), Size: one(p, time.Second, 2*time.Second, 300*time.Millisecond)}
-	c := p.config()
-	p.q, p.m = New(w, c), newReference(w, c)
-	p.q.OnExcess(func() { p.woken.Add(1) })
-	for i, name := range modelListeners()[:2+p.next(3)] {
-		p.q.AddListener(name, i%2 == 1)
-		p.m.addListener(name, i%2 == 1)
+	r := &scriptRunner{t: t, script: script}
+	w := Window{Samples: pickOne(r, 11, 2, 3, 1), Size: pickOne(r, time.Second, 2*time.Second, 300*time.Millisecond)}
+	c := r.config()
+	r.actual, r.model = New(w, c), newReference(w, c)
+	r.actual.OnExcess(func() { r.woken.Add(1) })
+	for i, name := range modelListeners()[:2+r.next(3)] {
+		r.actual.AddListener(name, i%2 == 1)
+		r.model.addListener(name, i%2 == 1)
 	}
-	for len(p.script) > 0 && !t.Failed() {
-		p.step()
+	for len(r.script) > 0 && !t.Failed() {
+		r.step()
 	}
-	p.finish()
+	r.finish()
 }
 
-func (p *player) config() Config {
-	limit := func() int { return one(p, Unlimited, Unlimited, 0, 1, 2, 3, 5, 8, 12) }
-	rate := func() int { return one(p, Unlimited, Unlimited, Unlimited, 0, 1, 3, 7, 20) }
+func (r *scriptRunner) config() Config {
+	limit := func() int { return pickOne(r, Unlimited, Unlimited, 0, 1, 2, 3, 5, 8, 12) }
+	rate := func() int { return pickOne(r, Unlimited, Unlimited, Unlimited, 0, 1, 3, 7, 20) }
 	c := Config{
-		MaxConnections: limit(), MaxSSLConnections: limit(), MaxPerIP: one(p, Unlimited, Unlimited, 3, 1, 0), CreationRate: rate(),
-		InterBroker: one(p, internal, internal, "SSL", ""), PerIP: map[netip.Addr]int{}, Listeners: map[string]ListenerConfig{},
+		MaxConnections: limit(), MaxSSLConnections: limit(), MaxPerIP: pickOne(r, Unlimited, Unlimited, 3, 1, 0), CreationRate: rate(),
+		InterBroker: pickOne(r, internal, internal, "SSL", ""), PerIP: map[netip.Addr]int{}, Listeners: map[string]ListenerConfig{},
 	}
-	for range p.next(3) {
-		c.PerIP[one(p, modelAddrs()...)] = one(p, 0, 2, 9, Unlimited)
+	for range r.next(3) {
+		c.PerIP[pickOne(r, modelAddrs()...)] = pickOne(r, 0, 2, 9, Unlimited)
 	}
-	for range p.next(4) {
-		c.Listeners[one(p, modelListeners()...)] = ListenerConfig{limit(), rate()}
+	for range r.next(4) {
+		c.Listeners[pickOne(r, modelListeners()...)] = ListenerConfig{limit(), rate()}
 	}
 	return c
 }
 
-// step does one thing and compares.
-func (p *player) step() {
-	p.steps++
-	before, woken, was := p.m.excess(), p.woken.Load(), p.q.State()
-	switch op := p.next(32); {
+// step applies one operation and compares the results.
+func (r *scriptRunner) step() {
+	r.steps++
+	before, woken, stateBefore := r.model.excess(), r.woken.Load(), r.actual.State()
+	switch op := r.next(32); {
 	case op < 11:
-		p.connect()
+		r.connect()
 	case op < 17:
-		p.release()
+		r.release()
 	case op < 19:
-		p.evict()
+		r.evict()
 	case op < 20:
-		p.cancel()
-	case op < 21 && len(p.closed) > 0:
-		p.closed[p.next(len(p.closed))].real.slot.Release() // once more
+		r.cancel()
+	case op < 21 && len(r.closed) > 0:
+		r.closed[r.next(len(r.closed))].real.slot.Release() // once more
 	case op < 22:
-		c := p.config()
-		p.m.configure(c)
-		p.q.Configure(c)
+		c := r.config()
+		r.model.configure(c)
+		r.actual.Configure(c)
 	case op < 23:
-		p.setIPRates()
+		r.setIPRates()
 	case op < 24:
-		name, tls := one(p, modelListeners()...), p.next(2) == 1
-		p.m.addListener(name, tls)
-		p.q.AddListener(name, tls)
+		name, tls := pickOne(r, modelListeners()...), r.next(2) == 1
+		r.model.addListener(name, tls)
+		r.actual.AddListener(name, tls)
 	case op < 25:
-		name := one(p, modelListeners()...)
-		p.m.removeListener(name)
-		p.q.RemoveListener(name)
+		name := pickOne(r, modelListeners()...)
+		r.model.removeListener(name)
+		r.actual.RemoveListener(name)
 	default:
-		d := one(p, 1, 10, 37, 100, 333, 1000, 1000, 2500, 12_000, 61_000, 3_700_000)
-		p.m.pass(time.Duration(d) * time.Millisecond)
-		pass(time.Duration(d) * time.Millisecond)
+		d := pickOne(r, 1, 10, 37, 100, 333, 1000, 1000, 2500, 12_000, 61_000, 3_700_000)
+		r.model.advanceTime(time.Duration(d) * time.Millisecond)
+		advanceTime(time.Duration(d) * time.Millisecond)
 	}
 	synctest.Wait()
-	if p.m.excess() > before && p.woken.Load() == woken {
-		p.t.Errorf("the excess went from %d to %d and nobody was woken", before, p.m.excess())
+	if r.model.excess() > before && r.woken.Load() == woken {
+		r.t.Errorf("the excess went from %d to %d and nobody was woken", before, r.model.excess())
 	}
-	p.compare()
-	p.check(was)
+	r.compare()
+	r.checkInvariants(stateBefore)
 }
 
-func (p *player) connect() {
-	name, from := one(p, modelListeners()...), one(p, modelAddrs()...)
-	c := p.m.connect(name, from)
-	a := connect(p.t, p.q, name, from)
+func (r *scriptRunner) connect() {
+	name, from := pickOne(r, modelListeners()...), pickOne(r, modelAddrs()...)
+	c := r.model.connect(name, from)
+	a := connect(r.t, r.actual, name, from)
 	if c == nil {
 		if !errors.Is(a.err, ErrNoListener) {
-			p.t.Errorf("Acquire() on no listener = %v", a.err)
+			r.t.Errorf("Acquire() on no listener = %v", a.err)
 		}
 		return
 	}
 	c.real = a
-	p.known = append(p.known, c)
+	r.pending = append(r.pending, c)
 }
 
-func (p *player) release() {
-	if n := len(p.m.conns); n > 0 {
-		c := p.m.conns[p.next(n)]
-		p.m.release(c)
+func (r *scriptRunner) release() {
+	if n := len(r.model.conns); n > 0 {
+		c := r.model.conns[r.next(n)]
+		r.model.release(c)
 		c.real.slot.Release()
-		if len(p.closed) < 8 {
-			p.closed = append(p.closed, c)
+		if len(r.closed) < 8 {
+			r.closed = append(r.closed, c)
 		}
 	}
 }
 
-func (p *player) evict() {
-	if n := len(p.m.conns); n > 0 {
-		c := p.m.conns[p.next(n)]
+func (r *scriptRunner) evict() {
+	if n := len(r.model.conns); n > 0 {
+		c := r.model.conns[r.next(n)]
 		want := None
 		if !c.claimed {
-			want = p.m.exceeded(c.listener, c.listener.tls)
+			want = r.model.exceeded(c.listener, c.listener.tls)
 			c.claimed = want != None
 		}
 		if got, ok := c.real.slot.Evict(); got != want || ok != (want != None) {
-			p.t.Errorf("Evict() = %v, %v, want %v", got, ok, want)
+			r.t.Errorf("Evict() = %v, %v, want %v", got, ok, want)
 		}
 	}
 }
 
-func (p *player) cancel() {
-	if n := len(p.m.waiting); n > 0 {
-		c := p.m.waiting[p.next(n)]
-		p.m.abort(c, isAborted)
+func (r *scriptRunner) cancel() {
+	if n := len(r.model.waiting); n > 0 {
+		c := r.model.waiting[r.next(n)]
+		r.model.abort(c, isAborted)
 		c.real.cancel()
 	}
 }
 
-func (p *player) setIPRates() {
-	byDefault, rates := one(p, Unlimited, Unlimited, 0, 2, 10), map[netip.Addr]int{}
-	for range p.next(3) {
-		rates[one(p, modelAddrs()...)] = one(p, 0, 1, 6, Unlimited)
+func (r *scriptRunner) setIPRates() {
+	byDefault, rates := pickOne(r, Unlimited, Unlimited, 0, 2, 10), map[netip.Addr]int{}
+	for range r.next(3) {
+		rates[pickOne(r, modelAddrs()...)] = pickOne(r, 0, 1, 6, Unlimited)
 	}
-	p.m.ipDefault, p.m.ipRates = byDefault, rates
-	p.q.SetIPRates(byDefault, rates)
+	r.model.ipDefault, r.model.ipRates = byDefault, rates
+	r.actual.SetIPRates(byDefault, rates)
 }
 
-// compare holds every answer to the reference's.
-func (p *player) compare() {
-	p.known = slices.DeleteFunc(p.known, func(c *refConn) bool {
-		if c.real.waits() != (c.outcome == waits) {
-			p.t.Errorf("step %d: waits = %v, want %v", p.steps, c.real.waits(), c.outcome)
+// compare checks all outcomes and the state against the reference model.
+func (r *scriptRunner) compare() {
+	r.pending = slices.DeleteFunc(r.pending, func(c *refConn) bool {
+		if c.real.isWaiting() != (c.outcome == waits) {
+			r.t.Errorf("step %d: waits = %v, want %v", r.steps, c.real.isWaiting(), c.outcome)
 		}
-		if c.outcome == waits || p.t.Failed() {
+		if c.outcome == waits || r.t.Failed() {
 			return false
 		}
 		if got := outcomeOf(c.real.err); got != c.outcome || c.real.waited != c.waited {
-			p.t.Errorf("step %d: %s after %+v, want %s after %+v", p.steps, got, c.real.waited, c.outcome, c.waited)
+			r.t.Errorf("step %d: %s after %+v, want %s after %+v", r.steps, got, c.real.waited, c.outcome, c.waited)
 		}
 		return true
 	})
-	s := p.q.State()
-	perSecond, _ := p.m.created.look().rate(p.m.ms())
-	if s.Connections != len(p.m.conns) || s.SSL != count(p.m.conns, isTLS) || s.CreationRate != perSecond {
-		p.t.Errorf("step %d: %d connections, %d TLS, %v a second; want %d, %d, %v", p.steps,
-			s.Connections, s.SSL, s.CreationRate, len(p.m.conns), count(p.m.conns, isTLS), perSecond)
+	s := r.actual.State()
+	perSecond, _ := r.model.created.clone().rate(r.model.ms())
+	if s.Connections != len(r.model.conns) || s.SSL != count(r.model.conns, isTLS) || s.CreationRate != perSecond {
+		r.t.Errorf("step %d: %d connections, %d TLS, %v a second; want %d, %d, %v", r.steps,
+			s.Connections, s.SSL, s.CreationRate, len(r.model.conns), count(r.model.conns, isTLS), perSecond)
 	}
-	if len(s.Listeners) != len(p.m.listeners) {
-		p.t.Errorf("step %d: %d listeners, want %d", p.steps, len(s.Listeners), len(p.m.listeners))
+	if len(s.Listeners) != len(r.model.listeners) {
+		r.t.Errorf("step %d: %d listeners, want %d", r.steps, len(s.Listeners), len(r.model.listeners))
 	}
 	for _, got := range s.Listeners {
-		p.compareListener(got)
+		r.compareListener(got)
 	}
 	connected := 0
 	for _, a := range modelAddrs() {
-		n := count(p.m.conns, func(c *refConn) bool { return c.addr == a })
+		n := count(r.model.conns, func(c *refConn) bool { return c.addr == a })
 		if n > 0 {
 			connected++
 		}
-		if got := p.q.IP(a); got.Connections != n || got.Max != p.m.perIP(a) || got.Rate != p.m.ipRate(a) {
-			p.t.Errorf("step %d: IP(%v) = %+v, want %d connections of %d, %d a second", p.steps, a, got, n, p.m.perIP(a), p.m.ipRate(a))
+		if got := r.actual.IP(a); got.Connections != n || got.Max != r.model.perIP(a) || got.Rate != r.model.ipRate(a) {
+			r.t.Errorf("step %d: IP(%v) = %+v, want %d connections of %d, %d a second", r.steps, a, got, n, r.model.perIP(a), r.model.ipRate(a))
 		}
 	}
 	if s.IPs != connected {
-		p.t.Errorf("step %d: %d addresses, want %d", p.steps, s.IPs, connected)
+		r.t.Errorf("step %d: %d addresses, want %d", r.steps, s.IPs, connected)
 	}
-	if p.steps%8 == 0 {
-		p.compareSensors()
+	if r.steps%8 == 0 {
+		r.compareSensors()
 	}
 }
 
@@ -273,107 +271,107 @@ func outcomeOf(err error) outcome {
 	return isAborted
 }
 
-func (p *player) compareListener(got ListenerState) {
-	l, now := p.m.listeners[got.Name], p.m.ms()
-	perSecond, _ := l.created.look().rate(now)
+func (r *scriptRunner) compareListener(got ListenerState) {
+	l, now := r.model.listeners[got.Name], r.model.ms()
+	perSecond, _ := l.created.clone().rate(now)
 	equal := func(a, b float64) bool { return a == b || (math.IsNaN(a) && math.IsNaN(b)) }
-	if got.TLS != l.tls || got.Protected != p.m.protected(l) || got.CreationRate != perSecond ||
-		got.Connections != count(p.m.conns, func(c *refConn) bool { return c.listener == l }) ||
-		!equal(got.ThrottleTime, l.throttle.look().avg(now)) || !equal(got.IPThrottleTime, l.ipThrottle.look().avg(now)) ||
+	if got.TLS != l.tls || got.Protected != r.model.protected(l) || got.CreationRate != perSecond ||
+		got.Connections != count(r.model.conns, func(c *refConn) bool { return c.listener == l }) ||
+		!equal(got.ThrottleTime, l.throttle.clone().avg(now)) || !equal(got.IPThrottleTime, l.ipThrottle.clone().avg(now)) ||
 		got.Blocked.Count != uint64(l.blocked) {
-		p.t.Errorf("step %d: listener %+v\nwant TLS %v, protected %v, %v a second, throttled %v and %v, blocked %d", p.steps, got,
-			l.tls, p.m.protected(l), perSecond, l.throttle.look().avg(now), l.ipThrottle.look().avg(now), l.blocked)
+		r.t.Errorf("step %d: listener %+v\nwant TLS %v, protected %v, %v a second, throttled %v and %v, blocked %d", r.steps, got,
+			l.tls, r.model.protected(l), perSecond, l.throttle.clone().avg(now), l.ipThrottle.clone().avg(now), l.blocked)
 	}
-	if want := p.m.exceeded(l, l.tls) != None; p.q.Exceeded(got.Name) != want {
-		p.t.Errorf("step %d: Exceeded(%s) = %v, want %v", p.steps, got.Name, !want, want)
+	if want := r.model.exceeded(l, l.tls) != None; r.actual.Exceeded(got.Name) != want {
+		r.t.Errorf("step %d: Exceeded(%s) = %v, want %v", r.steps, got.Name, !want, want)
 	}
-	i := slices.IndexFunc(p.m.waiting, func(c *refConn) bool { return c.listener == l })
+	i := slices.IndexFunc(r.model.waiting, func(c *refConn) bool { return c.listener == l })
 	if (got.Waiting != nil) != (i >= 0) {
-		p.t.Errorf("step %d: waiting = %+v, want %v", p.steps, got.Waiting, i >= 0)
+		r.t.Errorf("step %d: waiting = %+v, want %v", r.steps, got.Waiting, i >= 0)
 	} else if i >= 0 {
-		c := p.m.waiting[i]
+		c := r.model.waiting[i]
 		want := Waiting{Addr: c.addr, Since: c.since, Limit: c.rate, Delay: c.delay}
-		if !p.m.now.Before(c.since.Add(c.delay)) {
-			want.Limit = p.m.full(l)
+		if !r.model.now.Before(c.since.Add(c.delay)) {
+			want.Limit = r.model.blockingLimit(l)
 		}
 		if *got.Waiting != want {
-			p.t.Errorf("step %d: waiting = %+v, want %+v", p.steps, *got.Waiting, want)
+			r.t.Errorf("step %d: waiting = %+v, want %+v", r.steps, *got.Waiting, want)
 		}
 	}
 }
 
-// compareSensors also holds the memory to what there must be.
-func (p *player) compareSensors() {
-	got := rates(p.q)
+// compareSensors compares the per-IP rates, and checks that no unused address is still tracked.
+func (r *scriptRunner) compareSensors() {
+	got := measuredIPRates(r.actual)
 	entries := 0
 	for _, a := range modelAddrs() {
-		s := p.m.sensors[a]
-		alive := s != nil && p.m.ms()-s.last <= 3_600_000
+		s := r.model.sensors[a]
+		alive := s != nil && r.model.ms()-s.last <= 3_600_000
 		perSecond, measured := got[a]
 		if measured != alive {
-			p.t.Errorf("step %d: %v has a sensor: %v, want %v", p.steps, a, measured, alive)
+			r.t.Errorf("step %d: %v has a sensor: %v, want %v", r.steps, a, measured, alive)
 		} else if alive {
-			if want, _ := s.look().rate(p.m.ms()); perSecond != want {
-				p.t.Errorf("step %d: %v has a rate of %v, want %v", p.steps, a, perSecond, want)
+			if want, _ := s.clone().rate(r.model.ms()); perSecond != want {
+				r.t.Errorf("step %d: %v has a rate of %v, want %v", r.steps, a, perSecond, want)
 			}
 		}
-		if alive || count(p.m.conns, func(c *refConn) bool { return c.addr == a }) > 0 {
+		if alive || count(r.model.conns, func(c *refConn) bool { return c.addr == a }) > 0 {
 			entries++
 		}
 	}
-	if len(p.q.ips.entries) != entries {
-		p.t.Errorf("step %d: %d addresses are remembered, want %d", p.steps, len(p.q.ips.entries), entries)
+	if len(r.actual.ips.entries) != entries {
+		r.t.Errorf("step %d: %d addresses are remembered, want %d", r.steps, len(r.actual.ips.entries), entries)
 	}
 }
 
-// check holds the state itself, without the reference, to what must never be.
-func (p *player) check(was State) {
-	s := p.q.State()
+// checkInvariants checks the invariants of the state, without the reference model.
+func (r *scriptRunner) checkInvariants(before State) {
+	s := r.actual.State()
 	grown := map[string]bool{}
 	for _, l := range s.Listeners {
-		i := slices.IndexFunc(was.Listeners, func(o ListenerState) bool { return o.Name == l.Name })
-		grown[l.Name] = i < 0 || l.Connections > was.Listeners[i].Connections
+		i := slices.IndexFunc(before.Listeners, func(o ListenerState) bool { return o.Name == l.Name })
+		grown[l.Name] = i < 0 || l.Connections > before.Listeners[i].Connections
 		limits := s.Config.listener(l.Name)
 		if grown[l.Name] && l.Connections > limits.MaxConnections {
-			p.t.Errorf("step %d: %s grew to %d over its limit of %d", p.steps, l.Name, l.Connections, limits.MaxConnections)
+			r.t.Errorf("step %d: %s grew to %d over its limit of %d", r.steps, l.Name, l.Connections, limits.MaxConnections)
 		}
 		room := l.Connections < limits.MaxConnections &&
 			(l.Protected || (s.Connections < s.Config.MaxConnections && (!l.TLS || s.SSL < s.Config.MaxSSLConnections)))
 		if l.Waiting != nil && room && time.Since(l.Waiting.Since) >= l.Waiting.Delay {
-			p.t.Errorf("step %d: %s waits although there is room: %+v", p.steps, l.Name, s)
+			r.t.Errorf("step %d: %s waits although there is room: %+v", r.steps, l.Name, s)
 		}
 	}
-	// A protected connection may have come, or one that waited has taken the place of another.
+	// A connection on a protected listener may have been admitted, either a new one or one that was waiting.
 	exempt := slices.ContainsFunc(s.Listeners, func(l ListenerState) bool { return l.Protected && grown[l.Name] }) ||
-		slices.ContainsFunc(was.Listeners, func(l ListenerState) bool { return l.Name == s.Config.InterBroker && l.Waiting != nil })
-	if s.Connections > was.Connections && s.Connections > s.Config.MaxConnections && !exempt {
-		p.t.Errorf("step %d: grew to %d over the broker's limit of %d", p.steps, s.Connections, s.Config.MaxConnections)
+		slices.ContainsFunc(before.Listeners, func(l ListenerState) bool { return l.Name == s.Config.InterBroker && l.Waiting != nil })
+	if s.Connections > before.Connections && s.Connections > s.Config.MaxConnections && !exempt {
+		r.t.Errorf("step %d: grew to %d over the broker's limit of %d", r.steps, s.Connections, s.Config.MaxConnections)
 	}
-	if s.SSL > was.SSL && s.SSL > s.Config.MaxSSLConnections && !exempt {
-		p.t.Errorf("step %d: TLS grew to %d over its limit of %d", p.steps, s.SSL, s.Config.MaxSSLConnections)
+	if s.SSL > before.SSL && s.SSL > s.Config.MaxSSLConnections && !exempt {
+		r.t.Errorf("step %d: TLS grew to %d over its limit of %d", r.steps, s.SSL, s.Config.MaxSSLConnections)
 	}
 }
 
-// finish closes everything: nothing must be left.
-func (p *player) finish() {
-	for len(p.m.waiting) > 0 {
-		p.m.waiting[0].real.cancel()
+// finish closes all connections and checks that no state is left.
+func (r *scriptRunner) finish() {
+	for len(r.model.waiting) > 0 {
+		r.model.waiting[0].real.cancel()
 		synctest.Wait()
-		p.m.abort(p.m.waiting[0], isAborted)
+		r.model.abort(r.model.waiting[0], isAborted)
 	}
-	p.compare()
-	for len(p.m.conns) > 0 {
-		c := p.m.conns[len(p.m.conns)-1]
-		p.m.release(c)
+	r.compare()
+	for len(r.model.conns) > 0 {
+		c := r.model.conns[len(r.model.conns)-1]
+		r.model.release(c)
 		c.real.slot.Release()
 	}
-	p.compare()
-	pass(2 * time.Hour)
-	p.q.EachIPRate(func(a netip.Addr, _ float64) bool {
-		p.t.Errorf("the rate of %v is still measured", a)
+	r.compare()
+	advanceTime(2 * time.Hour)
+	r.actual.EachIPRate(func(a netip.Addr, _ float64) bool {
+		r.t.Errorf("the rate of %v is still measured", a)
 		return true
 	})
-	if s := p.q.State(); s.Connections != 0 || s.SSL != 0 || s.IPs != 0 || len(p.q.ips.entries) != 0 || len(p.q.waiting) != 0 || p.q.claims != 0 || p.q.sslClaims != 0 || p.q.excess.Load() != 0 {
-		p.t.Errorf("left: %+v, %d entries, %d waiting, %d claims", s, len(p.q.ips.entries), len(p.q.waiting), p.q.claims)
+	if s := r.actual.State(); s.Connections != 0 || s.SSL != 0 || s.IPs != 0 || len(r.actual.ips.entries) != 0 || len(r.actual.waiters) != 0 || r.actual.claims != 0 || r.actual.sslClaims != 0 || r.actual.excess.Load() != 0 {
+		r.t.Errorf("left: %+v, %d entries, %d waiting, %d claims", s, len(r.actual.ips.entries), len(r.actual.waiters), r.actual.claims)
 	}
 }

@@ -5,45 +5,46 @@ import (
 	"time"
 )
 
-// window is how events are sampled; times are milliseconds of one clock.
+// window is the internal form of a [Window]. size, like all timestamps in this file, is in milliseconds.
 type window struct {
 	samples int
 	size    int64
 }
 
-// expireAge is how long ago the last event of a sample may be.
+// expireAge returns how long after its last event a sample expires.
 func (w window) expireAge() int64 { return int64(w.samples) * w.size }
 
-// sample is what was recorded in one window.
+// sample holds the values recorded during one interval of window.size.
 type sample struct {
 	start, last int64
-	value       int64 // the sum of what was recorded
-	events      int64 // how often
+	value       int64 // sum of the recorded values
+	events      int64 // number of recorded values
 }
 
-// sampled is Kafka's SampledStat: a ring of one sample more than the window
-// has, made as they are needed. The zero value is empty.
-type sampled struct {
-	ring    []sample
-	current int
-	purged  int64 // nothing needs to be purged before; never too late
+// sampledStat is Kafka's SampledStat: a ring of up to window.samples+1 samples, which are allocated as needed. The zero
+// value is empty.
+type sampledStat struct {
+	ring      []sample
+	current   int
+	nextPurge int64 // no sample expires before this time
 }
 
-// record adds a value to the sample of now.
-func (s *sampled) record(w window, value, now int64) {
+// record adds value to the current sample, after starting a new sample if the current one has ended.
+func (s *sampledStat) record(w window, value, now int64) {
 	if len(s.ring) == 0 {
 		s.ring = append(s.ring, sample{start: now, last: now})
 	}
 	if now-s.ring[s.current].start >= w.size {
 		s.advance(w, now)
 	}
-	c := &s.ring[s.current]
-	c.value += value
-	c.events++
-	c.last = now
+	current := &s.ring[s.current]
+	current.value += value
+	current.events++
+	current.last = now
 }
 
-func (s *sampled) advance(w window, now int64) {
+// advance starts a new sample, which replaces the oldest one if the ring is full.
+func (s *sampledStat) advance(w window, now int64) {
 	s.current = (s.current + 1) % (w.samples + 1)
 	fresh := sample{start: now, last: now}
 	if s.current >= len(s.ring) {
@@ -53,24 +54,24 @@ func (s *sampled) advance(w window, now int64) {
 	}
 }
 
-// purge empties the samples whose last event is out of the window: one that
-// began before the window and reaches into it stays.
-func (s *sampled) purge(w window, now int64) {
-	if now < s.purged {
+// purge resets the samples whose last event lies before the window. A sample that began before the window and reaches
+// into it is kept.
+func (s *sampledStat) purge(w window, now int64) {
+	if now < s.nextPurge {
 		return
 	}
-	s.purged = now + w.expireAge()
+	s.nextPurge = now + w.expireAge()
 	for i := range s.ring {
 		if now-s.ring[i].last >= w.expireAge() {
 			s.ring[i] = sample{start: now, last: now}
 		}
-		s.purged = min(s.purged, s.ring[i].last+w.expireAge())
+		s.nextPurge = min(s.nextPurge, s.ring[i].last+w.expireAge())
 	}
 }
 
-// measure adds up what is in the window, and tells when its oldest sample
-// began. It changes nothing: that somebody looks does not move a limit.
-func (s *sampled) measure(w window, now int64) (value, events, oldest int64) {
+// measure sums the samples in the window, and returns the start time of the oldest one. It modifies nothing, so reading
+// a metric cannot affect throttling.
+func (s *sampledStat) measure(w window, now int64) (value, events, oldest int64) {
 	oldest = now
 	for i := range s.ring {
 		if c := &s.ring[i]; now-c.last < w.expireAge() {
@@ -82,14 +83,13 @@ func (s *sampled) measure(w window, now int64) (value, events, oldest int64) {
 	return value, events, oldest
 }
 
-// rate is Kafka's Rate of events (clients/…/metrics/stats/Rate.java).
-type rate struct{ sampled }
+// rate measures a value per second, like Kafka's org.apache.kafka.common.metrics.stats.Rate.
+type rate struct{ sampledStat }
 
-// measure is the rate in events a second, and the milliseconds that it was
-// measured over: since the oldest sample began, but never less than all windows
-// but one and what has passed of the last.
+// measure returns the rate per second, and the period in milliseconds over which it was measured. The period starts
+// with the oldest sample. If it spans fewer than w.samples-1 whole samples, the missing whole samples are added to it.
 func (r *rate) measure(w window, now int64) (perSecond float64, elapsed int64) {
-	value, _, oldest := r.sampled.measure(w, now)
+	value, _, oldest := r.sampledStat.measure(w, now)
 	elapsed = now - oldest
 	if full, least := elapsed/w.size, int64(w.samples-1); full < least {
 		elapsed += (least - full) * w.size
@@ -98,9 +98,8 @@ func (r *rate) measure(w window, now int64) (perSecond float64, elapsed int64) {
 	return float64(value) / (float64(elapsed) / 1000), elapsed
 }
 
-// throttle records one event and returns how long to wait until the rate is
-// the limit again, at most one window; zero when it is not exceeded. The event
-// stays recorded either way.
+// throttle records one event and returns how long to wait for the rate to fall back to limit, at most w.size. It
+// returns zero if the limit is not exceeded. The event stays recorded either way.
 func (r *rate) throttle(w window, limit int, now int64) time.Duration {
 	r.record(w, 1, now)
 	r.purge(w, now)
@@ -116,27 +115,27 @@ func (r *rate) throttle(w window, limit int, now int64) time.Duration {
 	return time.Duration(delay) * time.Millisecond
 }
 
-// excessMillis is how long a rate that was measured over elapsed milliseconds takes to fall to bound.
+// excessMillis returns how long a rate that was measured over elapsed milliseconds takes to fall to bound.
 func excessMillis(perSecond, bound float64, elapsed int64) float64 {
 	return math.Floor((perSecond-bound)/bound*float64(elapsed) + 0.5)
 }
 
-// unrecord takes an event back. Its own sample may be another by now, so that
-// a sample can be below zero.
+// unrecord undoes one event by recording -1. The event may be in an earlier sample, so a sample's value can become
+// negative.
 func (r *rate) unrecord(w window, now int64) { r.record(w, -1, now) }
 
-// average is Kafka's Avg, over the samples that metrics have by default.
-type average struct{ sampled }
+// average is Kafka's Avg, over the default metrics window of two 30-second samples.
+type average struct{ sampledStat }
 
 func averageWindow() window { return window{samples: 2, size: 30_000} }
 
 func (a *average) record(d time.Duration, now int64) {
-	a.sampled.record(averageWindow(), d.Milliseconds(), now)
+	a.sampledStat.record(averageWindow(), d.Milliseconds(), now)
 }
 
-// measure is in milliseconds, NaN when nothing was recorded lately.
+// measure returns the average in milliseconds, or NaN if nothing was recorded within the window.
 func (a *average) measure(now int64) float64 {
-	value, events, _ := a.sampled.measure(averageWindow(), now)
+	value, events, _ := a.sampledStat.measure(averageWindow(), now)
 	if events == 0 {
 		return math.NaN()
 	}

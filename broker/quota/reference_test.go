@@ -44,7 +44,7 @@ func (s *javaStat) purge(now int64) {
 	}
 }
 
-// rate is Rate.measure with the windowSize that it uses.
+// rate is Kafka's Rate.measure. It also returns the window size that it used.
 func (s *javaStat) rate(now int64) (perSecond float64, windowSize int64) {
 	s.purge(now)
 	if len(s.all) == 0 {
@@ -88,20 +88,20 @@ func (s *javaStat) avg(now int64) float64 {
 	return total / float64(count)
 }
 
-// look is a copy: reading changes Kafka's.
-func (s *javaStat) look() *javaStat {
+// clone returns a copy to read from, because reading purges samples, as in Kafka.
+func (s *javaStat) clone() *javaStat {
 	c := *s
 	c.all = slices.Clone(s.all)
 	return &c
 }
 
-// reference is what Connections is held to: everything is counted anew whenever
-// it is asked for, and nothing is fast. It runs on a clock that it is told.
+// reference is a slow, simple model that Connections is compared with. It recomputes every count on demand, and its
+// clock moves only in advanceTime.
 type reference struct {
 	now       time.Time
 	start     time.Time
 	window    Window
-	c         Config
+	config    Config
 	ipDefault int
 	ipRates   map[netip.Addr]int
 	listeners map[string]*refListener
@@ -150,9 +150,9 @@ const (
 )
 
 func newReference(w Window, c Config) *reference {
-	w = w.resolve()
+	w = w.withDefaults()
 	m := &reference{
-		now: time.Now(), start: time.Now(), window: w, c: c, ipDefault: Unlimited,
+		now: time.Now(), start: time.Now(), window: w, config: c, ipDefault: Unlimited,
 		listeners: map[string]*refListener{}, sensors: map[netip.Addr]*refSensor{},
 	}
 	m.created = m.stat()
@@ -179,28 +179,28 @@ func isTLS(c *refConn) bool     { return c.listener.tls }
 func isClaimed(c *refConn) bool { return c.claimed }
 
 func (m *reference) protected(l *refListener) bool {
-	return l.name == m.c.InterBroker && len(m.listeners) > 1
+	return l.name == m.config.InterBroker && len(m.listeners) > 1
 }
 
 func (m *reference) limits(l *refListener) ListenerConfig {
-	if c, ok := m.c.Listeners[l.name]; ok {
+	if c, ok := m.config.Listeners[l.name]; ok {
 		return c
 	}
 	return ListenerConfig{Unlimited, Unlimited}
 }
 
-// full is the slot test of the specification.
-func (m *reference) full(l *refListener) Limit {
+// blockingLimit returns the limit that leaves no free slot on l, or None.
+func (m *reference) blockingLimit(l *refListener) Limit {
 	if count(m.conns, func(c *refConn) bool { return c.listener == l }) >= m.limits(l).MaxConnections {
 		return ListenerMaxConnections
 	}
 	if m.protected(l) {
 		return None
 	}
-	if count(m.conns, all) >= m.c.MaxConnections {
+	if count(m.conns, all) >= m.config.MaxConnections {
 		return MaxConnections
 	}
-	if l.tls && count(m.conns, isTLS) >= m.c.MaxSSLConnections {
+	if l.tls && count(m.conns, isTLS) >= m.config.MaxSSLConnections {
 		return MaxSSLConnections
 	}
 	return None
@@ -214,13 +214,13 @@ func (m *reference) ipRate(addr netip.Addr) int {
 }
 
 func (m *reference) perIP(addr netip.Addr) int {
-	if n, ok := m.c.PerIP[addr]; ok {
+	if n, ok := m.config.PerIP[addr]; ok {
 		return n
 	}
-	return m.c.MaxPerIP
+	return m.config.MaxPerIP
 }
 
-// connect is a connection that comes; nil on a listener that is not there.
+// connect models a new connection. It returns nil for an unknown listener.
 func (m *reference) connect(name string, addr netip.Addr) *refConn {
 	l := m.listeners[name]
 	if l == nil {
@@ -229,7 +229,7 @@ func (m *reference) connect(name string, addr netip.Addr) *refConn {
 	c := &refConn{listener: l, addr: addr, since: m.now, outcome: waits}
 	broker := int64(0)
 	if c.onBroker = !m.protected(l); c.onBroker {
-		broker = m.created.throttleMs(m.c.CreationRate, m.ms())
+		broker = m.created.throttleMs(m.config.CreationRate, m.ms())
 	}
 	own := l.created.throttleMs(m.limits(l).CreationRate, m.ms())
 	delay := max(broker, own)
@@ -242,25 +242,24 @@ func (m *reference) connect(name string, addr netip.Addr) *refConn {
 	}
 	c.delay = time.Duration(delay) * time.Millisecond
 	m.waiting = append(m.waiting, c)
-	m.settle()
+	m.admitWaiters()
 	return c
 }
 
-// look keeps the limit that leaves no slot to each who waits for one, before
-// something changes.
-func (m *reference) look() {
+// recordBlockingLimits stores the limit that leaves each waiter no free slot. It runs before every change.
+func (m *reference) recordBlockingLimits() {
 	for _, c := range m.waiting {
-		if !m.now.Before(c.since.Add(c.delay)) && m.full(c.listener) != None {
-			c.waited.Limit = m.full(c.listener)
+		if !m.now.Before(c.since.Add(c.delay)) && m.blockingLimit(c.listener) != None {
+			c.waited.Limit = m.blockingLimit(c.listener)
 		}
 	}
 }
 
-// settle lets in who may go, one by one, until nobody may.
-func (m *reference) settle() {
+// admitWaiters admits waiters one at a time, until none can proceed.
+func (m *reference) admitWaiters() {
 	for i := 0; i < len(m.waiting); i++ {
 		c := m.waiting[i]
-		if m.now.Before(c.since.Add(c.delay)) || m.full(c.listener) != None {
+		if m.now.Before(c.since.Add(c.delay)) || m.blockingLimit(c.listener) != None {
 			continue
 		}
 		m.waiting = slices.Delete(m.waiting, i, i+1)
@@ -311,37 +310,37 @@ func (m *reference) end(c *refConn, o outcome) {
 }
 
 func (m *reference) abort(c *refConn, o outcome) {
-	m.look()
+	m.recordBlockingLimits()
 	m.waiting = slices.DeleteFunc(m.waiting, func(w *refConn) bool { return w == c })
 	m.end(c, o)
 }
 
 func (m *reference) release(c *refConn) {
-	m.look()
+	m.recordBlockingLimits()
 	m.conns = slices.DeleteFunc(m.conns, func(o *refConn) bool { return o == c })
-	m.settle()
+	m.admitWaiters()
 }
 
 func (m *reference) configure(c Config) {
-	m.look()
-	m.c = c
-	m.settle()
+	m.recordBlockingLimits()
+	m.config = c
+	m.admitWaiters()
 }
 
 func (m *reference) addListener(name string, tls bool) {
 	m.drop(name)
 	average := javaStat{samples: 2, windowMs: 30_000}
 	m.listeners[name] = &refListener{name: name, tls: tls, created: m.stat(), throttle: average, ipThrottle: average}
-	m.settle()
+	m.admitWaiters()
 }
 
 func (m *reference) removeListener(name string) {
 	m.drop(name)
-	m.settle()
+	m.admitWaiters()
 }
 
 func (m *reference) drop(name string) {
-	m.look()
+	m.recordBlockingLimits()
 	for _, c := range slices.Clone(m.waiting) {
 		if c.listener == m.listeners[name] {
 			m.abort(c, isGone)
@@ -350,8 +349,8 @@ func (m *reference) drop(name string) {
 	delete(m.listeners, name)
 }
 
-// pass lets time go by, stopping wherever a delay ends.
-func (m *reference) pass(d time.Duration) {
+// advanceTime advances the clock by d, stopping at the end of each delay.
+func (m *reference) advanceTime(d time.Duration) {
 	target := m.now.Add(d)
 	for {
 		next := target
@@ -361,31 +360,30 @@ func (m *reference) pass(d time.Duration) {
 			}
 		}
 		m.now = next
-		m.look()
-		m.settle()
+		m.recordBlockingLimits()
+		m.admitWaiters()
 		if next.Equal(target) {
 			return
 		}
 	}
 }
 
-// exceeded is the limit for which a connection of that listener and class has to
-// be closed.
+// exceeded returns the limit that requires evicting a connection of l, or None.
 func (m *reference) exceeded(l *refListener, tls bool) Limit {
 	left := slices.DeleteFunc(slices.Clone(m.conns), isClaimed)
 	switch {
 	case m.protected(l):
 		return None
-	case len(left) > m.c.MaxConnections:
+	case len(left) > m.config.MaxConnections:
 		return MaxConnections
-	case tls && count(left, isTLS) > m.c.MaxSSLConnections:
+	case tls && count(left, isTLS) > m.config.MaxSSLConnections:
 		return MaxSSLConnections
 	}
 	return None
 }
 
-// excess is by how many connections a limit is exceeded.
+// excess returns the number of unclaimed connections above the limits.
 func (m *reference) excess() int {
 	left := slices.DeleteFunc(slices.Clone(m.conns), isClaimed)
-	return max(0, len(left)-m.c.MaxConnections, count(left, isTLS)-m.c.MaxSSLConnections)
+	return max(0, len(left)-m.config.MaxConnections, count(left, isTLS)-m.config.MaxSSLConnections)
 }

@@ -7,13 +7,12 @@ import (
 	"time"
 )
 
-// The rules are Kafka's own unit tests (core/…/ConnectionQuotasTest.scala), in
-// their order. Rule 17, that a rate of 0 cannot be set while the broker runs, is
-// the validator's.
+// The TestRuleNN tests follow the assertions of Kafka's ConnectionQuotasTest.scala, numbered in their order. Number 17,
+// that a rate of 0 cannot be set dynamically, belongs to config validation and is not tested here.
 
 func TestRule01AListenerThatWasNeverAddedFailsAndDoesNotHang(t *testing.T) {
 	q := New(Window{}, Default())
-	if _, _, err := q.Acquire(t.Context(), external, own(external)); !errors.Is(err, ErrNoListener) {
+	if _, _, err := q.Acquire(t.Context(), external, clientAddr(external)); !errors.Is(err, ErrNoListener) {
 		t.Errorf("Acquire() = %v, want %v", err, ErrNoListener)
 	}
 	if s := q.State(); s.Connections != 0 || s.CreationRate != 0 {
@@ -21,8 +20,7 @@ func TestRule01AListenerThatWasNeverAddedFailsAndDoesNotHang(t *testing.T) {
 	}
 }
 
-// Kafka refuses to count an address down that has no connections. Here there is
-// nothing to count down with.
+// Kafka refuses to decrement the count of an address without connections. Here the caller has no slot to release.
 func TestRule02WhatWasNotAdmittedCannotBeReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
@@ -34,22 +32,22 @@ func TestRule02WhatWasNotAdmittedCannotBeReleased(t *testing.T) {
 		a := open(t, q, external, 2)
 		a[0].slot.Release()
 		a[0].slot.Release()
-		if s := q.State(); s.Connections != 1 || s.IPs != 1 || q.IP(own(external)).Connections != 1 {
+		if s := q.State(); s.Connections != 1 || s.IPs != 1 || q.IP(clientAddr(external)).Connections != 1 {
 			t.Errorf("state = %+v, want one connection left", s)
 		}
 	})
 }
 
-func TestRule03WithoutLimitsThousandsGoInAndNothingBlocks(t *testing.T) {
+func TestRule03WithoutLimitsThousandsAreAdmittedWithoutBlocking(t *testing.T) {
 	q := withListeners(Default())
 	for _, name := range []string{external, admin, internal} {
 		for range 10_000 {
-			if _, w, err := q.Acquire(t.Context(), name, own(name)); err != nil || w != (Waited{}) {
+			if _, w, err := q.Acquire(t.Context(), name, clientAddr(name)); err != nil || w != (Waited{}) {
 				t.Fatalf("Acquire() = %v, %v", w, err)
 			}
 		}
 		l := listenerState(t, q, name)
-		if got := q.IP(own(name)).Connections; got != 10_000 || l.Connections != 10_000 || l.CreationRate <= 0 {
+		if got := q.IP(clientAddr(name)).Connections; got != 10_000 || l.Connections != 10_000 || l.CreationRate <= 0 {
 			t.Errorf("%s: %d of the address, state %+v", name, got, l)
 		}
 	}
@@ -61,28 +59,28 @@ func TestRule03WithoutLimitsThousandsGoInAndNothingBlocks(t *testing.T) {
 
 func TestRule04TheConnectionOverAnAddressesMaximumIsCountedAndRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxPerIP = 17 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxPerIP = 17 }))
 		in := open(t, q, external, 17)
 		var surplus []*attempt
 		for range 2 {
-			a := connect(t, q, external, own(external))
+			a := connect(t, q, external, clientAddr(external))
 			var many *TooManyError
-			if !errors.As(a.err, &many) || *many != (TooManyError{Addr: own(external), Listener: external, Max: 17}) {
+			if !errors.As(a.err, &many) || *many != (TooManyError{Addr: clientAddr(external), Listener: external, Max: 17}) {
 				t.Fatalf("connection over the maximum: %v", a.err)
 			}
 			surplus = append(surplus, a)
 		}
-		if got := q.IP(own(external)).Connections; got != 19 {
+		if got := q.IP(clientAddr(external)).Connections; got != 19 {
 			t.Errorf("connections = %d, want the refused ones counted: 19", got)
 		}
 		for range 17 {
-			connect(t, q, external, addr("192.0.2.1")).mustBeIn(t, "another address")
+			connect(t, q, external, addr("192.0.2.1")).mustBeAdmitted(t, "another address")
 		}
 		for _, a := range append(surplus, in[:2]...) {
 			a.slot.Release()
 		}
 		open(t, q, external, 2)
-		if got := q.IP(own(external)).Connections; got != 17 {
+		if got := q.IP(clientAddr(external)).Connections; got != 17 {
 			t.Errorf("connections = %d, want 17", got)
 		}
 		mustNotHaveBlocked(t, q)
@@ -91,20 +89,20 @@ func TestRule04TheConnectionOverAnAddressesMaximumIsCountedAndRefused(t *testing
 
 func TestRule04ThePerAddressMaximumCountsOverAllListenersWithoutExemption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxPerIP = 3 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxPerIP = 3 }))
 		for _, name := range []string{external, admin, internal} {
-			connect(t, q, name, own(external)).mustBeIn(t, name)
+			connect(t, q, name, clientAddr(external)).mustBeAdmitted(t, name)
 		}
 		var many *TooManyError
-		if a := connect(t, q, internal, own(external)); !errors.As(a.err, &many) || many.Listener != internal {
+		if a := connect(t, q, internal, clientAddr(external)); !errors.As(a.err, &many) || many.Listener != internal {
 			t.Errorf("fourth, on the inter-broker listener: %v, want too many", a.err)
 		}
 	})
 }
 
-func TestRule05OneListenerMayTakeAllOfTheBroker(t *testing.T) {
+func TestRule05OneListenerMayUseAllBrokerSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 800 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
 		open(t, q, external, 800)
 		mustNotHaveBlocked(t, q)
 	})
@@ -112,7 +110,7 @@ func TestRule05OneListenerMayTakeAllOfTheBroker(t *testing.T) {
 
 func TestRule06ExactlyTheMaximumIsNotExceeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 800 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
 		a := open(t, q, external, 800)
 		if q.Exceeded(external) {
 			t.Error("Exceeded() at exactly the maximum")
@@ -125,20 +123,20 @@ func TestRule06ExactlyTheMaximumIsNotExceeded(t *testing.T) {
 
 func TestRule07AConnectionOverTheBrokersMaximumWaitsForAnyClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 800 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
 		open(t, q, external, 799)
 		other := open(t, q, admin, 1)[0]
-		a := connect(t, q, external, own(external))
+		a := connect(t, q, external, clientAddr(external))
 		a.mustWait(t, "connection 801")
-		pass(7 * time.Second)
+		advanceTime(7 * time.Second)
 		a.mustWait(t, "seven seconds later")
-		if w := listenerState(t, q, external).Waiting; w == nil || w.Limit != MaxConnections || w.Addr != own(external) || time.Since(w.Since) != 7*time.Second {
+		if w := listenerState(t, q, external).Waiting; w == nil || w.Limit != MaxConnections || w.Addr != clientAddr(external) || time.Since(w.Since) != 7*time.Second {
 			t.Errorf("waiting = %+v, want it for max.connections since seven seconds", w)
 		}
-		mustNotHaveBlocked(t, q) // not yet: only when the wait is over
+		mustNotHaveBlocked(t, q) // blocked time is recorded only when the wait is over
 		other.slot.Release()
 		<-a.done
-		a.mustBeIn(t, "after a close on another listener")
+		a.mustBeAdmitted(t, "after a close on another listener")
 		if want := (Waited{Slot: 7 * time.Second, Limit: MaxConnections}); a.waited != want {
 			t.Errorf("waited = %v, want %v", a.waited, want)
 		}
@@ -151,9 +149,9 @@ func TestRule07AConnectionOverTheBrokersMaximumWaitsForAnyClose(t *testing.T) {
 	})
 }
 
-func TestRule08AnInterBrokerConnectionGoesInAtTheBrokersMaximum(t *testing.T) {
+func TestRule08InterBrokerConnectionIsAdmittedAtTheBrokerMaximum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 800 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
 		open(t, q, external, 800)
 		open(t, q, internal, 1)
 		if !q.Exceeded(external) || !q.Exceeded(admin) || q.Exceeded(internal) {
@@ -165,10 +163,10 @@ func TestRule08AnInterBrokerConnectionGoesInAtTheBrokersMaximum(t *testing.T) {
 
 func TestRule09AfterAnOvershootEnoughHaveToClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 800 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 800 }))
 		in := open(t, q, external, 800)
 		open(t, q, internal, 1)
-		a := connect(t, q, admin, own(admin))
+		a := connect(t, q, admin, clientAddr(admin))
 		a.mustWait(t, "a client")
 		open(t, q, internal, 1) // although another waits
 		for i := range 2 {
@@ -178,14 +176,14 @@ func TestRule09AfterAnOvershootEnoughHaveToClose(t *testing.T) {
 		}
 		in[2].slot.Release()
 		<-a.done
-		a.mustBeIn(t, "the third close")
+		a.mustBeAdmitted(t, "the third close")
 	})
 }
 
 func TestRule10EachListenerBlocksAtItsOwnMaximum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		names := []string{external, admin, internal}
-		q := withListeners(limited(func(c *Config) {
+		q := withListeners(configWith(func(c *Config) {
 			c.MaxConnections = 800
 			for _, name := range names {
 				c.Listeners[name] = ListenerConfig{MaxConnections: 200, CreationRate: Unlimited}
@@ -199,7 +197,7 @@ func TestRule10EachListenerBlocksAtItsOwnMaximum(t *testing.T) {
 			}
 		}
 		for _, name := range names {
-			waiting[name] = connect(t, q, name, own(name))
+			waiting[name] = connect(t, q, name, clientAddr(name))
 			waiting[name].mustWait(t, name)
 			if w := listenerState(t, q, name).Waiting; w.Limit != ListenerMaxConnections {
 				t.Errorf("%s waits for %v", name, w.Limit)
@@ -209,7 +207,7 @@ func TestRule10EachListenerBlocksAtItsOwnMaximum(t *testing.T) {
 			waiting[name].mustWait(t, name+", which nothing of its own was closed of")
 			in[name].slot.Release()
 			synctest.Wait()
-			waiting[name].mustBeIn(t, name)
+			waiting[name].mustBeAdmitted(t, name)
 		}
 		if got := q.State().Connections; got != 600 {
 			t.Errorf("connections = %d, want 600", got)

@@ -1,34 +1,33 @@
 package quota
 
-// Slot is the place of one connection. It belongs to whoever owns the
-// connection, and is not to be copied once it is in use. The zero value is no
-// place.
+// Slot represents one connection in the counts of a [Connections]. It belongs to the owner of the connection, and must
+// not be copied once it is in use. The zero value holds no slot.
 type Slot struct {
 	listener *listener
 	ip       *ipEntry
-	tls      bool // the class it was admitted with
-	claimed  bool // is about to be evicted
+	tls      bool // admitted by a TLS listener
+	claimed  bool // claimed for eviction
 }
 
-// TLS says whether a TLS listener admitted the connection.
+// TLS reports whether a TLS listener admitted the connection.
 func (s *Slot) TLS() bool { return s.tls }
 
-// Release gives the place back, after the socket is closed. It does nothing
-// the second time and on the zero value.
+// Release frees the slot. Call it after the socket is closed. It does nothing on the zero value or on a slot that is
+// already released.
 func (s *Slot) Release() {
 	if s.listener == nil {
 		return
 	}
 	q := s.listener.quota
-	q.lock()
-	defer q.unlock()
-	q.uncount(s)
+	q.beginUpdate()
+	defer q.endUpdate()
+	q.releaseSlot(s)
 	*s = Slot{tls: s.tls}
-	q.grant()
+	q.admitWaiters()
 }
 
-// count makes a connection one of those that are open.
-func (q *Connections) count(l *listener, e *ipEntry) Slot {
+// takeSlot counts a new connection for the broker, the listener and the address.
+func (q *Connections) takeSlot(l *listener, e *ipEntry) Slot {
 	e.count++
 	if e.count == 1 {
 		q.ips.connected++
@@ -41,11 +40,12 @@ func (q *Connections) count(l *listener, e *ipEntry) Slot {
 	return Slot{listener: l, ip: e, tls: l.tls}
 }
 
-func (q *Connections) uncount(s *Slot) {
+// releaseSlot undoes takeSlot, and ends the slot's claim for eviction if it has one.
+func (q *Connections) releaseSlot(s *Slot) {
 	s.ip.count--
 	if s.ip.count == 0 {
 		q.ips.connected--
-		q.ips.drop(s.ip)
+		q.ips.dropIfUnused(s.ip)
 	}
 	q.total--
 	s.listener.count--

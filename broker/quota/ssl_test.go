@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// withTLS has a plaintext and two TLS listeners and an inter-broker listener
-// that may speak TLS as well.
+// withTLS returns a Connections with one plaintext listener, two TLS listeners, and an inter-broker listener that uses
+// TLS if internalTLS is set.
 func withTLS(c Config, internalTLS bool) *Connections {
 	q := New(Window{}, c)
 	q.AddListener(external, false)
@@ -19,21 +19,21 @@ func withTLS(c Config, internalTLS bool) *Connections {
 	return q
 }
 
-func counts(t *testing.T, q *Connections, total, ssl int) {
+func wantCounts(t *testing.T, q *Connections, total, ssl int) {
 	t.Helper()
 	if s := q.State(); s.Connections != total || s.SSL != ssl {
 		t.Errorf("connections = %d, of them TLS %d; want %d and %d", s.Connections, s.SSL, total, ssl)
 	}
 }
 
-func TestTheTLSLimitHoldsTLSConnectionsOnly(t *testing.T) {
+func TestTLSLimitAppliesOnlyToTLSConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxSSLConnections = 2 }), false)
+		q := withTLS(configWith(func(c *Config) { c.MaxSSLConnections = 2 }), false)
 		in := open(t, q, secure, 2)
 		if !in[0].slot.TLS() {
 			t.Error("a slot of a TLS listener is not TLS")
 		}
-		third := connect(t, q, secure, own(secure))
+		third := connect(t, q, secure, clientAddr(secure))
 		third.mustWait(t, "third TLS connection")
 		plain := open(t, q, external, 5)
 		if plain[0].slot.TLS() {
@@ -45,11 +45,11 @@ func TestTheTLSLimitHoldsTLSConnectionsOnly(t *testing.T) {
 		if w := listenerState(t, q, secure).Waiting; w == nil || w.Limit != MaxSSLConnections {
 			t.Errorf("waiting = %+v, want for max.ssl.connections", w)
 		}
-		pass(3 * time.Second)
+		advanceTime(3 * time.Second)
 		in[0].slot.Release()
 		<-third.done
-		third.mustBeIn(t, "a TLS connection closed")
-		counts(t, q, 6, 2)
+		third.mustBeAdmitted(t, "a TLS connection closed")
+		wantCounts(t, q, 6, 2)
 		for name, blocked := range map[string]bool{secure: true, external: false, "SASL_SSL": false} {
 			if got := listenerState(t, q, name).Blocked.Count; (got > 0) != blocked {
 				t.Errorf("blocked time of %s = %d", name, got)
@@ -60,32 +60,32 @@ func TestTheTLSLimitHoldsTLSConnectionsOnly(t *testing.T) {
 
 func TestTLSListenersShareTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxSSLConnections = 2 }), false)
+		q := withTLS(configWith(func(c *Config) { c.MaxSSLConnections = 2 }), false)
 		first := open(t, q, secure, 1)[0]
 		open(t, q, "SASL_SSL", 1)
-		a := connect(t, q, "SASL_SSL", own(secure))
+		a := connect(t, q, "SASL_SSL", clientAddr(secure))
 		a.mustWait(t, "third TLS connection")
 		first.slot.Release()
 		<-a.done
-		a.mustBeIn(t, "one on the other TLS listener closed")
-		counts(t, q, 2, 2)
+		a.mustBeAdmitted(t, "one on the other TLS listener closed")
+		wantCounts(t, q, 2, 2)
 	})
 }
 
-func TestPlaintextMayTakeAllOfTheBrokerBesideATLSLimit(t *testing.T) {
+func TestPlaintextMayUseAllBrokerSlotsDespiteATLSLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 10, 5 }), false)
+		q := withTLS(configWith(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 10, 5 }), false)
 		open(t, q, external, 10)
 	})
 }
 
 func TestATLSInterBrokerListenerIsExemptYetCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxSSLConnections = 2 }), true)
+		q := withTLS(configWith(func(c *Config) { c.MaxSSLConnections = 2 }), true)
 		in := open(t, q, secure, 2)
 		plain := open(t, q, external, 1)[0]
 		brokers := open(t, q, internal, 2)
-		counts(t, q, 5, 4)
+		wantCounts(t, q, 5, 4)
 		if !q.Exceeded(secure) || !q.Exceeded("SASL_SSL") || q.Exceeded(internal) || q.Exceeded(external) {
 			t.Errorf("Exceeded() = %v, %v, %v, %v, want it of the TLS listeners but the inter-broker one",
 				q.Exceeded(secure), q.Exceeded("SASL_SSL"), q.Exceeded(internal), q.Exceeded(external))
@@ -106,16 +106,16 @@ func TestATLSInterBrokerListenerIsExemptYetCounted(t *testing.T) {
 	})
 }
 
-func TestAloneATLSInterBrokerListenerIsHeldToTheLimits(t *testing.T) {
+func TestSoleTLSInterBrokerListenerIsNotExempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := New(Window{}, limited(func(c *Config) { c.MaxSSLConnections = 1 }))
+		q := New(Window{}, configWith(func(c *Config) { c.MaxSSLConnections = 1 }))
 		q.AddListener(internal, true)
 		open(t, q, internal, 1)
-		a := connect(t, q, internal, own(internal))
+		a := connect(t, q, internal, clientAddr(internal))
 		a.mustWait(t, "second TLS connection without protection")
 		q.AddListener(external, false)
 		<-a.done
-		a.mustBeIn(t, "another listener protects it")
+		a.mustBeAdmitted(t, "another listener protects it")
 		if q.Exceeded(internal) {
 			t.Error("Exceeded() of a protected listener")
 		}
@@ -128,8 +128,8 @@ func TestAloneATLSInterBrokerListenerIsHeldToTheLimits(t *testing.T) {
 
 func TestZeroTLSConnectionsAdmitNone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxSSLConnections = 0 }), true)
-		a := connect(t, q, secure, own(secure))
+		q := withTLS(configWith(func(c *Config) { c.MaxSSLConnections = 0 }), true)
+		a := connect(t, q, secure, clientAddr(secure))
 		a.mustWait(t, "TLS connection")
 		open(t, q, external, 1)
 		open(t, q, internal, 1)
@@ -140,12 +140,12 @@ func TestZeroTLSConnectionsAdmitNone(t *testing.T) {
 
 func TestLoweringTheTLSLimitEvictsAndRaisingItAdmits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(*Config) {}), false)
+		q := withTLS(configWith(func(*Config) {}), false)
 		woken := 0
 		q.OnExcess(func() { woken++ })
 		in := open(t, q, secure, 3)
 		plain := open(t, q, external, 3)
-		q.Configure(limited(func(c *Config) { c.MaxSSLConnections = 1 }))
+		q.Configure(configWith(func(c *Config) { c.MaxSSLConnections = 1 }))
 		if woken != 1 {
 			t.Errorf("loops were woken %d times, want once", woken)
 		}
@@ -162,22 +162,22 @@ func TestLoweringTheTLSLimitEvictsAndRaisingItAdmits(t *testing.T) {
 		if evicted != 2 {
 			t.Errorf("evicted %d, want 2", evicted)
 		}
-		a := connect(t, q, secure, own(secure))
+		a := connect(t, q, secure, clientAddr(secure))
 		a.mustWait(t, "TLS connection at the limit")
-		q.Configure(limited(func(c *Config) { c.MaxSSLConnections = 10 }))
+		q.Configure(configWith(func(c *Config) { c.MaxSSLConnections = 10 }))
 		<-a.done
-		a.mustBeIn(t, "the limit was raised")
-		counts(t, q, 5, 2)
+		a.mustBeAdmitted(t, "the limit was raised")
+		wantCounts(t, q, 5, 2)
 	})
 }
 
-// With both limits full a plaintext close does not let the TLS waiter in.
+// With both limits reached, closing a plaintext connection does not admit the TLS waiter.
 func TestATLSWaiterNeedsBothLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 4, 2 }), false)
+		q := withTLS(configWith(func(c *Config) { c.MaxConnections, c.MaxSSLConnections = 4, 2 }), false)
 		in := open(t, q, secure, 2)
 		plain := open(t, q, external, 2)
-		a := connect(t, q, secure, own(secure))
+		a := connect(t, q, secure, clientAddr(secure))
 		if w := listenerState(t, q, secure).Waiting; w.Limit != MaxConnections {
 			t.Errorf("waits for %v, want the broker's limit to be the first", w.Limit)
 		}
@@ -189,63 +189,63 @@ func TestATLSWaiterNeedsBothLimits(t *testing.T) {
 		}
 		in[0].slot.Release()
 		<-a.done
-		a.mustBeIn(t, "a TLS connection closed")
+		a.mustBeAdmitted(t, "a TLS connection closed")
 		if a.waited.Limit != MaxSSLConnections {
 			t.Errorf("waited = %+v, want the limit that held it last", a.waited)
 		}
 	})
 }
 
-// A name that is added again with another protocol is a new listener; who is in
-// keeps the class that it was admitted with, and gives it back.
-func TestAConnectionKeepsTheClassItWasAdmittedWith(t *testing.T) {
+// Adding a name again with another protocol creates a new listener. Open connections still count, and are released, as
+// TLS or plaintext according to the old listener.
+func TestConnectionKeepsItsTLSFlagWhenItsListenerIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxSSLConnections = 2 }), false)
+		q := withTLS(configWith(func(c *Config) { c.MaxSSLConnections = 2 }), false)
 		old := open(t, q, secure, 2)
 		q.RemoveListener(secure)
-		counts(t, q, 2, 2)
+		wantCounts(t, q, 2, 2)
 		q.AddListener(secure, false)
 		if got := listenerState(t, q, secure); got.Connections != 0 || got.TLS {
 			t.Errorf("state = %+v, want a new plaintext listener", got)
 		}
 		fresh := open(t, q, secure, 3)
-		counts(t, q, 5, 2)
-		a := connect(t, q, "SASL_SSL", own(secure))
+		wantCounts(t, q, 5, 2)
+		a := connect(t, q, "SASL_SSL", clientAddr(secure))
 		a.mustWait(t, "third TLS connection")
 		fresh[0].slot.Release()
 		synctest.Wait()
 		a.mustWait(t, "a plaintext connection closed")
 		old[0].slot.Release()
 		<-a.done
-		a.mustBeIn(t, "one that was admitted as TLS closed")
+		a.mustBeAdmitted(t, "one that was admitted as TLS closed")
 		if got := listenerState(t, q, secure).Connections; got != 2 {
 			t.Errorf("connections of the new listener = %d, want 2", got)
 		}
-		counts(t, q, 4, 2)
+		wantCounts(t, q, 4, 2)
 	})
 }
 
 func TestTLSCountsAreRightAfterEveryKindOfEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withTLS(limited(func(c *Config) { c.MaxPerIP = 1 }), false)
+		q := withTLS(configWith(func(c *Config) { c.MaxPerIP = 1 }), false)
 		in := open(t, q, secure, 1)[0]
 		var many *TooManyError
-		a := connect(t, q, secure, own(secure))
+		a := connect(t, q, secure, clientAddr(secure))
 		if !errors.As(a.err, &many) || !a.slot.TLS() {
 			t.Fatalf("error = %v, TLS = %v", a.err, a.slot.TLS())
 		}
-		counts(t, q, 2, 2)
+		wantCounts(t, q, 2, 2)
 		a.slot.Release()
-		counts(t, q, 1, 1)
-		q.SetIPRates(Unlimited, map[netip.Addr]int{own(secure): 0})
+		wantCounts(t, q, 1, 1)
+		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(secure): 0})
 		var held *ThrottledError
-		if a = connect(t, q, secure, own(secure)); !errors.As(a.err, &held) {
+		if a = connect(t, q, secure, clientAddr(secure)); !errors.As(a.err, &held) {
 			t.Fatalf("error = %v", a.err)
 		}
 		a.slot.Release()
-		counts(t, q, 1, 1)
+		wantCounts(t, q, 1, 1)
 		in.slot.Release()
-		counts(t, q, 0, 0)
+		wantCounts(t, q, 0, 0)
 		if !in.slot.TLS() {
 			t.Error("a released slot forgot its class")
 		}

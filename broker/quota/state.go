@@ -7,54 +7,54 @@ import (
 	"time"
 )
 
-// State is a consistent picture of everything. Its maps are shared: they are
-// never changed, and not to be changed.
+// State is a consistent snapshot of the counts, rates and limits. Its maps are shared with the [Connections], which
+// never modifies them. The caller must not modify them either.
 type State struct {
-	Connections   int     // all of the broker, as Kafka counts them
-	SSL           int     // of them, admitted by TLS listeners
-	CreationRate  float64 // a second, without a protected listener
+	Connections   int     // all connections of the broker, as Kafka counts them
+	SSL           int     // connections that TLS listeners admitted
+	CreationRate  float64 // new connections per second, excluding a protected listener
 	Config        Config
-	IPDefaultRate int // Unlimited: none
+	IPDefaultRate int // default per-IP rate quota, or Unlimited
 	IPRates       map[netip.Addr]int
-	Listeners     []ListenerState // by name
-	IPs           int             // addresses that have connections
+	Listeners     []ListenerState // sorted by name
+	IPs           int             // number of addresses that have connections
 }
 
-// ListenerState is one listener.
+// ListenerState holds the counts and rates of one listener.
 type ListenerState struct {
 	Name        string
 	TLS         bool
-	Protected   bool // from the broker's own limits
+	Protected   bool // exempt from the broker-wide limits
 	Connections int
-	// CreationRate is connections a second.
+	// CreationRate is the measured rate of new connections per second.
 	CreationRate float64
-	// Blocked is for how long the acceptor was blocked.
+	// Blocked measures the time that the acceptor was blocked.
 	Blocked Meter
-	// ThrottleTime and IPThrottleTime are the averages of the delays that the
-	// rates of broker and listener, and of addresses, asked for lately, in
-	// milliseconds: NaN when there were none.
+	// ThrottleTime is the recent average of the delays that the broker's and the listener's rate limits imposed.
+	// IPThrottleTime is the same for the per-IP rate quotas. Both are in milliseconds, and NaN if there was no recent
+	// delay.
 	ThrottleTime, IPThrottleTime float64
-	// Waiting is the socket that the acceptor holds; nil when it holds none.
+	// Waiting is the connection for which the acceptor is blocked, or nil.
 	Waiting *Waiting
 }
 
-// Waiting is a connection that waits to be admitted.
+// Waiting describes a connection that waits to be admitted.
 type Waiting struct {
 	Addr  netip.Addr
 	Since time.Time
-	Limit Limit         // that holds it now
-	Delay time.Duration // that a rate asked for, from Since on
+	Limit Limit         // the limit that blocks it now
+	Delay time.Duration // delay imposed by a rate limit, counted from Since
 }
 
-// State is what is counted and measured now.
+// State returns a snapshot of the current counts, rates and limits.
 func (q *Connections) State() State {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
-	perSecond, _ := q.created.measure(q.window, q.millis(now))
+	perSecond, _ := q.creationRate.measure(q.window, q.millisSinceStart(now))
 	s := State{
 		Connections: q.total, SSL: q.ssl, CreationRate: perSecond, Config: q.config,
-		IPDefaultRate: q.ips.rate, IPRates: q.ips.rates, IPs: q.ips.connected,
+		IPDefaultRate: q.ips.defaultRate, IPRates: q.ips.rateOverrides, IPs: q.ips.connected,
 		Listeners: make([]ListenerState, 0, len(q.listeners)),
 	}
 	for _, l := range q.listeners {
@@ -65,19 +65,19 @@ func (q *Connections) State() State {
 }
 
 func (q *Connections) listenerState(l *listener, now time.Time) ListenerState {
-	ms := q.millis(now)
-	perSecond, _ := l.created.measure(q.window, ms)
+	nowMs := q.millisSinceStart(now)
+	perSecond, _ := l.creationRate.measure(q.window, nowMs)
 	s := ListenerState{
-		Name: l.name, TLS: l.tls, Protected: q.protected(l), Connections: l.count,
+		Name: l.name, TLS: l.tls, Protected: q.isProtected(l), Connections: l.count,
 		CreationRate: perSecond, Blocked: l.blocked.read(now),
-		ThrottleTime: l.throttle.measure(ms), IPThrottleTime: l.throttleByIP.measure(ms),
+		ThrottleTime: l.throttleTime.measure(nowMs), IPThrottleTime: l.ipThrottleTime.measure(nowMs),
 	}
-	i := slices.IndexFunc(q.waiting, func(w *waiter) bool { return w.listener == l })
+	i := slices.IndexFunc(q.waiters, func(w *waiter) bool { return w.listener == l })
 	if i >= 0 {
-		w := q.waiting[i]
-		s.Waiting = &Waiting{Addr: w.addr, Since: w.since, Limit: w.rate, Delay: w.delay}
+		w := q.waiters[i]
+		s.Waiting = &Waiting{Addr: w.addr, Since: w.since, Limit: w.rateLimit, Delay: w.delay}
 		if now.Sub(w.since) >= w.delay {
-			s.Waiting.Limit = q.full(l)
+			s.Waiting.Limit = q.blockingLimit(l)
 		}
 	}
 	return s

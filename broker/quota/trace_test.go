@@ -15,11 +15,11 @@ import (
 	"time"
 )
 
-// What Kafka 4.4.0's own ConnectionQuotas did (testdata/Trace.java) is what
-// Connections does, to the millisecond and to the last digit of its metrics.
-func TestRatesAreWhatKafkaItselfDoes(t *testing.T) {
+// Connections must reproduce the traces of Kafka 4.4.0's ConnectionQuotas (testdata/Trace.java), to the millisecond and
+// to the last digit of each metric.
+func TestRatesMatchRecordedKafkaTraces(t *testing.T) {
 	t.Parallel()
-	scenarios := traces(t)
+	scenarios := readTraces(t)
 	if len(scenarios) != 20 {
 		t.Fatalf("%d scenarios, want 20", len(scenarios))
 	}
@@ -27,9 +27,9 @@ func TestRatesAreWhatKafkaItselfDoes(t *testing.T) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				r := replay{t: t, ipRates: map[netip.Addr]int{}, ipDefault: Unlimited}
+				r := traceReplayer{t: t, ipRates: map[netip.Addr]int{}, ipDefault: Unlimited}
 				for n, line := range lines {
-					if got := r.line(strings.Fields(line)); got != line {
+					if got := r.runLine(strings.Fields(line)); got != line {
 						t.Fatalf("line %d of scenario %d:\n got %q\nwant %q", n, i, got, line)
 					}
 				}
@@ -38,7 +38,7 @@ func TestRatesAreWhatKafkaItselfDoes(t *testing.T) {
 	}
 }
 
-func traces(t *testing.T) (scenarios [][]string) {
+func readTraces(t *testing.T) (scenarios [][]string) {
 	t.Helper()
 	f, err := os.Open("testdata/connections-4.4.0.txt")
 	if err != nil {
@@ -59,11 +59,11 @@ func traces(t *testing.T) (scenarios [][]string) {
 	return scenarios
 }
 
-// replay does what the lines of a trace say and says what came of it.
-type replay struct {
+// traceReplayer executes the lines of a trace and reports the results in the trace's format.
+type traceReplayer struct {
 	t         *testing.T
 	q         *Connections
-	c         Config
+	config    Config
 	ipDefault int
 	ipRates   map[netip.Addr]int
 	open      []*Slot
@@ -77,25 +77,25 @@ func number(s string) int {
 	return n
 }
 
-// line does one line and returns it as it ought to be.
-func (r *replay) line(f []string) string {
+// runLine executes one line, and returns it with the results that Connections produced.
+func (r *traceReplayer) runLine(f []string) string {
 	switch f[0] {
 	case "scenario":
-		r.c = Default()
-		r.c.CreationRate, r.c.MaxPerIP, r.c.InterBroker = number(f[3]), number(f[4]), internal
-		r.c.Listeners = map[string]ListenerConfig{}
-		r.q = New(Window{Samples: number(f[1]), Size: time.Duration(number(f[2])) * time.Millisecond}, r.c)
+		r.config = Default()
+		r.config.CreationRate, r.config.MaxPerIP, r.config.InterBroker = number(f[3]), number(f[4]), internal
+		r.config.Listeners = map[string]ListenerConfig{}
+		r.q = New(Window{Samples: number(f[1]), Size: time.Duration(number(f[2])) * time.Millisecond}, r.config)
 		for _, name := range []string{external, admin, internal} {
 			r.q.AddListener(name, false)
 		}
 	case "pass":
-		pass(time.Duration(number(f[1])) * time.Millisecond)
+		advanceTime(time.Duration(number(f[1])) * time.Millisecond)
 	case "rate":
-		r.c.CreationRate = number(f[1])
-		r.q.Configure(r.c)
+		r.config.CreationRate = number(f[1])
+		r.q.Configure(r.config)
 	case "listener-rate":
-		r.c.Listeners[f[1]] = ListenerConfig{MaxConnections: Unlimited, CreationRate: number(f[2])}
-		r.q.Configure(r.c)
+		r.config.Listeners[f[1]] = ListenerConfig{MaxConnections: Unlimited, CreationRate: number(f[2])}
+		r.q.Configure(r.config)
 	case "ip-rate":
 		r.ipRate(f[1], number(f[2]))
 	case "close":
@@ -110,7 +110,7 @@ func (r *replay) line(f []string) string {
 	return strings.Join(f, " ")
 }
 
-func (r *replay) ipRate(name string, perSecond int) {
+func (r *traceReplayer) ipRate(name string, perSecond int) {
 	switch {
 	case name == "default":
 		r.ipDefault = perSecond
@@ -122,7 +122,7 @@ func (r *replay) ipRate(name string, perSecond int) {
 	r.q.SetIPRates(r.ipDefault, r.ipRates)
 }
 
-func (r *replay) connect(listener, from string) string {
+func (r *traceReplayer) connect(listener, from string) string {
 	ctx, cancel := context.WithTimeout(r.t.Context(), time.Hour)
 	defer cancel()
 	start := time.Now()
@@ -148,9 +148,8 @@ func (r *replay) connect(listener, from string) string {
 	return fmt.Sprintf("connect %s %s waits %d %s", listener, from, took.Milliseconds(), outcome)
 }
 
-// metric reads what the trace has read. A number that is Kafka's to the last
-// digit is written as Kafka wrote it.
-func (r *replay) metric(f []string) string {
+// metric returns a metric line with the current values. A number that equals Kafka's keeps Kafka's formatting.
+func (r *traceReplayer) metric(f []string) string {
 	same := func(at int, got float64) {
 		want, err := strconv.ParseFloat(f[at], 64)
 		if err != nil && f[at] != "none" {

@@ -7,122 +7,122 @@ import (
 	"time"
 )
 
-// waiter is a connection whose acceptor is blocked. Whoever makes room admits
-// it, under the lock, so that nobody comes before it and nobody is woken in
-// vain.
+// waiter is a connection whose acceptor is blocked in Acquire. The goroutine that frees a slot admits the waiter while
+// it still holds the lock. So a new connection cannot overtake a waiter, and no waiter is woken without a result.
 type waiter struct {
-	listener *listener
-	addr     netip.Addr
-	since    time.Time
-	delay    time.Duration
-	rate     Limit // whose delay it is
-	slot     Limit // that left no slot after the delay, as it was last
-	exempt   bool  // not recorded on the broker's rate
+	listener  *listener
+	addr      netip.Addr
+	since     time.Time
+	delay     time.Duration
+	rateLimit Limit // the rate limit that imposed delay
+	slotLimit Limit // the limit that most recently left no free slot after the delay
+	exempt    bool  // not recorded on the broker's rate
 
-	done  bool // what follows is final, and ready is closed
-	ready chan struct{}
-	got   Slot
-	err   error
-	spent Waited
+	done   bool // ready is closed, and the fields below are final
+	ready  chan struct{}
+	slot   Slot
+	err    error
+	waited Waited
 }
 
-// wait blocks until the waiter is done, its own delay's end included.
+// wait blocks until w is admitted or refused, or ctx ends. When the delay of w is over, it runs admitWaiters itself.
 func (q *Connections) wait(ctx context.Context, w *waiter) (Slot, Waited, error) {
-	var over <-chan time.Time
+	var delayOver <-chan time.Time
 	if w.delay > 0 {
 		timer := time.NewTimer(w.delay)
 		defer timer.Stop()
-		over = timer.C
+		delayOver = timer.C
 	}
 	for {
 		select {
 		case <-w.ready:
-			return w.got, w.spent, w.err
-		case <-over:
-			over = nil
-			q.lock()
-			q.grant()
-			q.unlock()
+			return w.slot, w.waited, w.err
+		case <-delayOver:
+			delayOver = nil
+			q.beginUpdate()
+			q.admitWaiters()
+			q.endUpdate()
 		case <-ctx.Done():
-			q.lock()
+			q.beginUpdate()
 			if !w.done {
-				q.finish(w, ctx.Err(), time.Now())
+				q.failWaiter(w, ctx.Err(), time.Now())
 			}
-			q.unlock()
-			return w.got, w.spent, w.err
+			q.endUpdate()
+			return w.slot, w.waited, w.err
 		}
 	}
 }
 
-// note keeps the limit that leaves no slot to each who waits for one. To be
-// called before any change, as it is another after it.
-func (q *Connections) note() {
-	if len(q.waiting) == 0 {
+// recordBlockingLimits stores, in each waiter whose delay is over, the limit that leaves it no free slot. It must run
+// before counts or limits change, because that limit may no longer apply afterwards.
+func (q *Connections) recordBlockingLimits() {
+	if len(q.waiters) == 0 {
 		return
 	}
 	now := time.Now()
-	for _, w := range q.waiting {
+	for _, w := range q.waiters {
 		if now.Sub(w.since) < w.delay {
 			continue
 		}
-		if limit := q.full(w.listener); limit != None {
-			w.slot = limit
+		if limit := q.blockingLimit(w.listener); limit != None {
+			w.slotLimit = limit
 		}
 	}
 }
 
-// grant admits who waits and may go now, first come, first served. To be called
-// after any change that may have made room.
-func (q *Connections) grant() {
-	if len(q.waiting) == 0 {
+// admitWaiters admits the waiters that can proceed, in order of arrival. It must run after every change that may free a
+// slot.
+func (q *Connections) admitWaiters() {
+	if len(q.waiters) == 0 {
 		return
 	}
 	now := time.Now()
-	left := q.waiting[:0]
-	for _, w := range q.waiting {
-		if !q.try(w, now) {
-			left = append(left, w)
+	stillWaiting := q.waiters[:0]
+	for _, w := range q.waiters {
+		if !q.tryAdmit(w, now) {
+			stillWaiting = append(stillWaiting, w)
 		}
 	}
-	clear(q.waiting[len(left):])
-	q.waiting = left
+	clear(q.waiters[len(stillWaiting):])
+	q.waiters = stillWaiting
 }
 
-// try admits a waiter if it may go. It leaves the list to the caller.
-func (q *Connections) try(w *waiter, now time.Time) bool {
-	if now.Sub(w.since) < w.delay || q.full(w.listener) != None {
+// tryAdmit ends the wait of w if its delay is over and a slot is free, and reports whether it did. The per-IP limits
+// may still refuse w. The caller removes w from q.waiters.
+func (q *Connections) tryAdmit(w *waiter, now time.Time) bool {
+	if now.Sub(w.since) < w.delay || q.blockingLimit(w.listener) != None {
 		return false
 	}
 	w.listener.blocked.mark(now.Sub(w.since), now)
 	slot, err := q.admit(w.listener, w.addr, w.exempt, now)
-	w.end(slot, err, now)
+	w.complete(slot, err, now)
 	return true
 }
 
-// abandon ends the waits on a listener that is gone.
-func (q *Connections) abandon(l *listener) {
+// failWaitersOf ends all waits on a removed listener with ErrNoListener.
+func (q *Connections) failWaitersOf(l *listener) {
 	now := time.Now()
-	for _, w := range slices.Clone(q.waiting) {
+	for _, w := range slices.Clone(q.waiters) {
 		if w.listener == l {
-			q.finish(w, ErrNoListener, now)
+			q.failWaiter(w, ErrNoListener, now)
 		}
 	}
 }
 
-// finish ends a wait with an error. Its time is not marked as blocked, as in
-// Kafka: the acceptor is going.
-func (q *Connections) finish(w *waiter, err error, now time.Time) {
-	q.waiting = slices.DeleteFunc(q.waiting, func(other *waiter) bool { return other == w })
-	w.end(Slot{}, err, now)
+// failWaiter ends a wait with an error. As in Kafka, the wait does not count as blocked time, because the acceptor is
+// stopping.
+func (q *Connections) failWaiter(w *waiter, err error, now time.Time) {
+	q.waiters = slices.DeleteFunc(q.waiters, func(other *waiter) bool { return other == w })
+	w.complete(Slot{}, err, now)
 }
 
-// end makes the outcome known.
-func (w *waiter) end(slot Slot, err error, now time.Time) {
-	w.got, w.err, w.done = slot, err, true
+// complete stores the result and wakes the waiting acceptor.
+func (w *waiter) complete(slot Slot, err error, now time.Time) {
+	w.slot, w.err, w.done = slot, err, true
 	total := now.Sub(w.since)
-	w.spent = Waited{Rate: total, Limit: w.rate}
-	if w.slot != None {
-		w.spent = Waited{Rate: min(total, w.delay), Slot: total - min(total, w.delay), Limit: w.slot}
+	w.waited = Waited{Rate: total, Limit: w.rateLimit}
+	if w.slotLimit != None {
+		w.waited = Waited{Rate: min(total, w.delay), Slot: total - min(total, w.delay), Limit: w.slotLimit}
 	}
 	close(w.ready)
 }

@@ -11,9 +11,9 @@ import (
 
 func TestAWaitEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 0 }))
-		a := connect(t, q, external, own(external))
-		pass(5 * time.Second)
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 0 }))
+		a := connect(t, q, external, clientAddr(external))
+		advanceTime(5 * time.Second)
 		a.cancel()
 		<-a.done
 		if want := (Waited{Slot: 5 * time.Second, Limit: MaxConnections}); !errors.Is(a.err, context.Canceled) || a.waited != want {
@@ -22,10 +22,10 @@ func TestAWaitEndsWithItsContext(t *testing.T) {
 		if s := q.State(); s.Connections != 0 || listenerState(t, q, external).Waiting != nil {
 			t.Errorf("state = %+v, want nothing of it left", s)
 		}
-		mustNotHaveBlocked(t, q) // as upstream: the acceptor is going
+		mustNotHaveBlocked(t, q) // as in Kafka, because the acceptor is stopping
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, _, err := q.Acquire(ctx, external, own(external)); !errors.Is(err, context.Canceled) {
+		if _, _, err := q.Acquire(ctx, external, clientAddr(external)); !errors.Is(err, context.Canceled) {
 			t.Errorf("Acquire() after the end = %v", err)
 		}
 	})
@@ -33,9 +33,9 @@ func TestAWaitEndsWithItsContext(t *testing.T) {
 
 func TestAWaitEndsWithItsListener(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 1 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 1 }))
 		in := open(t, q, external, 1)[0]
-		a, b := connect(t, q, external, own(external)), connect(t, q, admin, own(admin))
+		a, b := connect(t, q, external, clientAddr(external)), connect(t, q, admin, clientAddr(admin))
 		q.RemoveListener(external)
 		<-a.done
 		if !errors.Is(a.err, ErrNoListener) {
@@ -48,14 +48,14 @@ func TestAWaitEndsWithItsListener(t *testing.T) {
 		}
 		in.slot.Release()
 		<-b.done
-		b.mustBeIn(t, "it was released")
+		b.mustBeAdmitted(t, "it was released")
 	})
 }
 
 func TestAReplacedListenerEndsItsWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 0 }))
-		a := connect(t, q, external, own(external))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 0 }))
+		a := connect(t, q, external, clientAddr(external))
 		q.AddListener(external, true)
 		<-a.done
 		if !errors.Is(a.err, ErrNoListener) {
@@ -64,20 +64,20 @@ func TestAReplacedListenerEndsItsWaits(t *testing.T) {
 	})
 }
 
-// A delay that was imposed stays, whatever becomes of the rate.
+// A delay that was imposed does not change with the rate limit.
 func TestARateChangeDoesNotShortenADelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.CreationRate = 0 }))
-		a := connect(t, q, external, own(external))
-		pass(400 * time.Millisecond)
-		q.Configure(limited(func(*Config) {}))
+		q := withListeners(configWith(func(c *Config) { c.CreationRate = 0 }))
+		a := connect(t, q, external, clientAddr(external))
+		advanceTime(400 * time.Millisecond)
+		q.Configure(configWith(func(*Config) {}))
 		synctest.Wait()
 		a.mustWait(t, "the rate was lifted")
 		open(t, q, admin, 1)
-		pass(599 * time.Millisecond)
+		advanceTime(599 * time.Millisecond)
 		a.mustWait(t, "a millisecond before its end")
-		pass(time.Millisecond)
-		a.mustBeIn(t, "the delay is over")
+		advanceTime(time.Millisecond)
+		a.mustBeAdmitted(t, "the delay is over")
 		if want := (Waited{Rate: time.Second, Limit: ConnectionRate}); a.waited != want {
 			t.Errorf("waited = %+v, want %+v", a.waited, want)
 		}
@@ -86,18 +86,18 @@ func TestARateChangeDoesNotShortenADelay(t *testing.T) {
 
 func TestAfterADelayThereMustStillBeASlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := limited(func(c *Config) {
+		c := configWith(func(c *Config) {
 			c.Listeners[external] = ListenerConfig{MaxConnections: 1, CreationRate: Unlimited}
 		})
 		q := withListeners(c)
 		in := open(t, q, external, 1)[0]
 		c.Listeners[external] = ListenerConfig{MaxConnections: 1, CreationRate: 0}
 		q.Configure(c)
-		a := connect(t, q, external, own(external))
+		a := connect(t, q, external, clientAddr(external))
 		if w := listenerState(t, q, external).Waiting; w.Limit != ListenerConnectionRate || w.Delay != time.Second {
 			t.Errorf("waiting = %+v, want for the listener's rate", w)
 		}
-		pass(3 * time.Second)
+		advanceTime(3 * time.Second)
 		a.mustWait(t, "no slot after the delay")
 		if w := listenerState(t, q, external).Waiting; w.Limit != ListenerMaxConnections {
 			t.Errorf("waiting = %+v, want for the listener's maximum", w)
@@ -114,67 +114,65 @@ func TestAfterADelayThereMustStillBeASlot(t *testing.T) {
 	})
 }
 
-// A slot that comes free while a delay runs is not kept for it, and a slot that
-// is there when the delay is over was not waited for.
+// A slot that becomes free during a delay is not reserved for the delayed connection. If a slot is free when the delay
+// ends, no slot wait is reported.
 func TestASlotThatComesFreeDuringADelayIsNotWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections, c.CreationRate = 1, 0 }))
-		first := connect(t, q, external, own(external))
-		second := connect(t, q, admin, own(admin))
-		pass(time.Second)
-		first.mustBeIn(t, "first come")
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections, c.CreationRate = 1, 0 }))
+		first := connect(t, q, external, clientAddr(external))
+		second := connect(t, q, admin, clientAddr(admin))
+		advanceTime(time.Second)
+		first.mustBeAdmitted(t, "first come")
 		second.mustWait(t, "the slot is taken")
-		third := connect(t, q, external, own(external))
-		pass(100 * time.Millisecond)
+		third := connect(t, q, external, clientAddr(external))
+		advanceTime(100 * time.Millisecond)
 		first.slot.Release()
 		<-second.done
-		second.mustBeIn(t, "it waited for the slot")
+		second.mustBeAdmitted(t, "it waited for the slot")
 		second.slot.Release()
-		pass(time.Second)
-		third.mustBeIn(t, "its delay is over")
+		advanceTime(time.Second)
+		third.mustBeAdmitted(t, "its delay is over")
 		if want := (Waited{Rate: time.Second, Limit: ConnectionRate}); third.waited != want {
 			t.Errorf("waited = %+v, want %+v", third.waited, want)
 		}
 	})
 }
 
-// Who makes room admits who waits, in the order in which they came; nobody who
-// comes later goes first.
-func TestWaitersGoInTheOrderInWhichTheyCame(t *testing.T) {
+// Freeing a slot admits the waiters in order of arrival. A later connection cannot overtake them.
+func TestWaitersAreAdmittedInOrderOfArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 1 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 1 }))
 		in := open(t, q, external, 1)[0]
-		a, b := connect(t, q, external, own(external)), connect(t, q, admin, own(admin))
+		a, b := connect(t, q, external, clientAddr(external)), connect(t, q, admin, clientAddr(admin))
 		in.slot.Release()
-		late := connect(t, q, admin, own(admin))
-		a.mustBeIn(t, "first come")
+		late := connect(t, q, admin, clientAddr(admin))
+		a.mustBeAdmitted(t, "first come")
 		b.mustWait(t, "second come")
 		late.mustWait(t, "late")
 		a.slot.Release()
 		synctest.Wait()
-		b.mustBeIn(t, "second come")
+		b.mustBeAdmitted(t, "second come")
 		late.mustWait(t, "late")
 		b.slot.Release()
 		synctest.Wait()
-		late.mustBeIn(t, "last")
+		late.mustBeAdmitted(t, "last")
 	})
 }
 
-// A waiter that turns out to be too fast for its address leaves the slot to the
-// next one.
-func TestAWaiterThatIsHeldForItsAddressLeavesItsSlot(t *testing.T) {
+// A waiter that exceeds its per-IP rate leaves the slot to the next waiter.
+func TestIPThrottledWaiterLeavesItsSlotToTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections = 1 }))
-		q.SetIPRates(Unlimited, map[netip.Addr]int{own(external): 0})
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections = 1 }))
+		q.SetIPRates(Unlimited, map[netip.Addr]int{clientAddr(external): 0})
 		in := open(t, q, admin, 1)[0]
-		a, b := connect(t, q, external, own(external)), connect(t, q, admin, own(admin))
-		pass(time.Minute)
+		a, b := connect(t, q, external, clientAddr(external)), connect(t, q, admin, clientAddr(admin))
+		advanceTime(time.Minute)
 		in.slot.Release()
 		synctest.Wait()
 		if _, ok := errors.AsType[*ThrottledError](a.err); !ok {
 			t.Fatalf("error = %v, want it held", a.err)
 		}
-		b.mustBeIn(t, "the slot was left")
+		b.mustBeAdmitted(t, "the slot was left")
 		if s := q.State(); s.Connections != 1 || s.CreationRate > 0.1 {
 			t.Errorf("state = %+v, want one connection and the other in no rate", s)
 		}
@@ -184,14 +182,13 @@ func TestAWaiterThatIsHeldForItsAddressLeavesItsSlot(t *testing.T) {
 	})
 }
 
-// A connection refused for its address's maximum has waited for a slot before,
-// and has one until its socket is closed.
+// A connection that the per-IP maximum refuses has first waited for a slot, and holds it until its socket is closed.
 func TestARefusedConnectionHasWaitedAndHoldsItsSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := withListeners(limited(func(c *Config) { c.MaxConnections, c.MaxPerIP = 2, 1 }))
+		q := withListeners(configWith(func(c *Config) { c.MaxConnections, c.MaxPerIP = 2, 1 }))
 		in := open(t, q, external, 1)
 		other := open(t, q, admin, 1)[0]
-		a := connect(t, q, external, own(external))
+		a := connect(t, q, external, clientAddr(external))
 		a.mustWait(t, "no slot")
 		other.slot.Release()
 		<-a.done
@@ -199,16 +196,16 @@ func TestARefusedConnectionHasWaitedAndHoldsItsSlot(t *testing.T) {
 		if !errors.As(a.err, &many) || a.waited.Limit != MaxConnections {
 			t.Fatalf("Acquire() = %+v, %v, want too many after a wait", a.waited, a.err)
 		}
-		b := connect(t, q, admin, own(admin))
+		b := connect(t, q, admin, clientAddr(admin))
 		b.mustWait(t, "the refused one is not closed yet")
 		a.slot.Release()
 		<-b.done
-		b.mustBeIn(t, "it is closed now")
+		b.mustBeAdmitted(t, "it is closed now")
 		in[0].slot.Release()
 	})
 }
 
-func TestRaisingAnyLimitLetsItsWaitersIn(t *testing.T) {
+func TestRaisingAnyLimitAdmitsItsWaiters(t *testing.T) {
 	for name, change := range map[string]func(c *Config, maximum int){
 		"broker":   func(c *Config, n int) { c.MaxConnections = n },
 		"TLS":      func(c *Config, n int) { c.MaxSSLConnections = n },
@@ -216,19 +213,19 @@ func TestRaisingAnyLimitLetsItsWaitersIn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				q := withTLS(limited(func(c *Config) { change(c, 1) }), false)
+				q := withTLS(configWith(func(c *Config) { change(c, 1) }), false)
 				open(t, q, secure, 1)
-				a := connect(t, q, secure, own(secure))
+				a := connect(t, q, secure, clientAddr(secure))
 				a.mustWait(t, "at the limit")
-				q.Configure(limited(func(c *Config) { change(c, 2) }))
+				q.Configure(configWith(func(c *Config) { change(c, 2) }))
 				<-a.done
-				a.mustBeIn(t, "the limit was raised")
+				a.mustBeAdmitted(t, "the limit was raised")
 			})
 		})
 	}
 }
 
-func TestTimeInFrontOfFullQueuesIsBlockedTimeToo(t *testing.T) {
+func TestWaitingForFullQueuesCountsAsBlockedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := withListeners(Default())
 		q.Blocked(external, 40*time.Millisecond)

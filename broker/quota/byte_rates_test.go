@@ -103,7 +103,7 @@ func TestThrottleTimeBringsTheRateBackToTheQuota(t *testing.T) {
 			wantDelay(t, "one byte more, by another client ID", b.Record("alice", "b", 1), time.Millisecond)
 			wantDelay(t, "far more than a window", b.Record("alice", "a", 59_999), time.Minute)
 			wantDelay(t, "another user", b.Record("bob", "a", 1<<30), 0)
-			pass(time.Duration(span+2) * time.Second)
+			advanceTime(time.Duration(span+2) * time.Second)
 			wantDelay(t, "after the window", b.Record("alice", "a", span*1000), 0)
 		})
 	}
@@ -140,9 +140,9 @@ func TestIdleGroupsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := byteRates(Window{}, map[ClientEntity]float64{anyClientID(): 1000})
 		b.Record("", "old", 1)
-		pass(time.Hour - time.Second)
+		advanceTime(time.Hour - time.Second)
 		b.Record("", "new", 1)
-		pass(time.Second)
+		advanceTime(time.Second)
 		if u := b.Usage(); len(u) != 1 || u[0].Group.ClientID != "new" || b.used != u[0].Group.cost() {
 			t.Errorf("Usage() = %+v with %d bytes used, want only the new group", u, b.used)
 		}
@@ -156,7 +156,7 @@ func TestNoClientEscapesItsQuotaWhenMemoryIsFull(t *testing.T) {
 		for i := range 3 {
 			wantDelay(t, "with room", b.Record("u", strconv.Itoa(i), 10_000), 0)
 		}
-		pass(5 * time.Second)
+		advanceTime(5 * time.Second)
 		wantDelay(t, "the first without room", b.Record("u", "x", 10_000), 0)
 		for i := range 1000 {
 			wantDelay(t, "a new client ID", b.Record("u", "x"+strconv.Itoa(i), 1), time.Duration(i+1)*time.Millisecond)
@@ -166,7 +166,7 @@ func TestNoClientEscapesItsQuotaWhenMemoryIsFull(t *testing.T) {
 			t.Errorf("%d sensors and %d rates, want 3 and the shared one", len(b.sensors), len(b.Usage()))
 		}
 		wantDelay(t, "a named entity has its own sensor", b.Record("named", "y", 10_000), 0)
-		pass(7 * time.Second) // the windows of 0 and 1 are empty now
+		advanceTime(7 * time.Second) // the windows of 0 and 1 are empty now
 		wantDelay(t, "no second burst with a sensor of its own", b.Record("u", "x", 0), time.Second)
 		if b.sensors[Group{ClientID: "x"}] == nil || b.used > b.budget {
 			t.Errorf("sensors = %v with %d of %d bytes used, want x in place of idle groups", b.sensors, b.used, b.budget)

@@ -30,26 +30,27 @@ type ByteRates struct {
 	budget int
 	limits atomic.Pointer[byteLimits] // nil: no quota is set
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	sensors  map[Group]*list.Element
 	byUse    list.List // of *byteSensor, the least recently used first
-	used     int       // of the budget
+	used     int       // bytes of the budget in use
 	overflow map[ClientEntity]*byteSensor
 }
 
 // byteSensor measures one group.
 type byteSensor struct {
-	group    Group
-	bytes    rate
-	throttle average
-	lastUse  int64
+	group        Group
+	bytes        rate
+	throttleTime average
+	lastUse      int64
 }
 
+// cost returns the estimated memory of the group's sensor, in bytes.
 func (g Group) cost() int { return sensorCost + len(g.User) + len(g.ClientID) }
 
 // NewByteRates returns a ByteRates without quotas.
 func NewByteRates(w Window) *ByteRates {
-	w = w.resolve()
+	w = w.withDefaults()
 	return &ByteRates{
 		window: window{samples: w.Samples, size: w.Size.Milliseconds()}, start: time.Now(), budget: sensorBudget,
 		sensors: map[Group]*list.Element{}, overflow: map[ClientEntity]*byteSensor{},
@@ -80,7 +81,8 @@ func (b *ByteRates) Reserve(user, clientID string, bytes int) time.Duration {
 	return b.record(user, clientID, bytes, false)
 }
 
-// Burst returns the most bytes that a client with an empty window can get at once without being throttled.
+// Burst returns the most bytes that a client with an empty window can transfer in one go without being throttled.
+// limited is false if no quota applies to the client.
 func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
 	limits := b.limits.Load()
 	if limits == nil {
@@ -90,7 +92,9 @@ func (b *ByteRates) Burst(user, clientID string) (bytes float64, limited bool) {
 	return limit * float64(b.window.samples-1) * float64(b.window.size) / 1000, limited
 }
 
-func (b *ByteRates) record(user, clientID string, bytes int, keep bool) time.Duration {
+// record counts bytes for a client and returns its throttle time. If the client is throttled, the bytes stay counted
+// only if countIfThrottled is set.
+func (b *ByteRates) record(user, clientID string, bytes int, countIfThrottled bool) time.Duration {
 	limits := b.limits.Load()
 	if limits == nil {
 		return 0
@@ -114,8 +118,8 @@ func (b *ByteRates) record(user, clientID string, bytes int, keep bool) time.Dur
 	}
 	delay := time.Duration(min(excessMillis(perSecond, limit, elapsed), math.MaxInt32)) * time.Millisecond
 	if delay > 0 {
-		s.throttle.record(delay, now)
-		if !keep {
+		s.throttleTime.record(delay, now)
+		if !countIfThrottled {
 			s.bytes.record(b.window, -int64(bytes), now)
 		}
 	}
@@ -124,7 +128,8 @@ func (b *ByteRates) record(user, clientID string, bytes int, keep bool) time.Dur
 
 func (b *ByteRates) now() int64 { return time.Since(b.start).Milliseconds() }
 
-// sensor returns the sensor that counts a group, or nil for a group without a quota that finds no room.
+// sensor returns the sensor that measures a group, creating it if needed. It returns nil if the group has no quota and
+// there is no memory for a new sensor.
 func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSensor {
 	b.expire(now)
 	if e := b.sensors[group]; e != nil {
@@ -146,8 +151,8 @@ func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSen
 	default: // one group per configured entity, so clients cannot multiply these
 	}
 	s := &byteSensor{group: group}
-	if shared := b.overflow[entity]; shared != nil && b.measuring(shared, now) {
-		// The group may have been counted there. An empty window would give it a second burst.
+	if shared := b.overflow[entity]; shared != nil && b.hasRecentUse(shared, now) {
+		// The group may have been counted in the shared sensor. An empty window would give it a second burst.
 		s.bytes = shared.bytes
 		s.bytes.ring = slices.Clone(shared.bytes.ring)
 	}
@@ -156,22 +161,23 @@ func (b *ByteRates) sensor(group Group, entity ClientEntity, now int64) *byteSen
 	return s
 }
 
-// measuring reports whether the window of s still holds anything.
-func (b *ByteRates) measuring(s *byteSensor, now int64) bool {
+// hasRecentUse reports whether s has recorded anything within its window.
+func (b *ByteRates) hasRecentUse(s *byteSensor, now int64) bool {
 	return now-s.lastUse < b.window.expireAge()
 }
 
-// makeRoom drops sensors with an empty window until at most target is used, and reports whether that succeeded.
+// makeRoom drops sensors with an empty window until at most target bytes are in use, and reports whether that
+// succeeded.
 func (b *ByteRates) makeRoom(target int, now int64) bool {
-	for e := b.byUse.Front(); e != nil && b.used > target && !b.measuring(sensorOf(e), now); e = b.byUse.Front() {
+	for e := b.byUse.Front(); e != nil && b.used > target && !b.hasRecentUse(sensorOf(e), now); e = b.byUse.Front() {
 		b.drop(e)
 	}
 	return b.used <= target
 }
 
-// expire drops the sensors that have been unused for sensorLife, unless the window is longer than that.
+// expire drops the sensors that have been unused for sensorExpiryMs, or for the whole window if that is longer.
 func (b *ByteRates) expire(now int64) {
-	life := max(sensorLife, b.window.expireAge())
+	life := max(sensorExpiryMs, b.window.expireAge())
 	for e := b.byUse.Front(); e != nil && now-sensorOf(e).lastUse >= life; e = b.byUse.Front() {
 		b.drop(e)
 	}
@@ -189,7 +195,7 @@ func sensorOf(e *list.Element) *byteSensor { return e.Value.(*byteSensor) } //no
 // Usage is the measured rate of one group.
 type Usage struct {
 	Group Group
-	// Entity has the quota that applies to the group. It is the zero value if none does.
+	// Entity is the entity whose quota applies to the group. It is the zero value if no quota applies.
 	Entity ClientEntity
 	// Overflow marks the sensor that groups of Entity share because memory is full. Group is then empty.
 	Overflow     bool
@@ -205,21 +211,21 @@ func (b *ByteRates) Usage() []Usage {
 	all := make([]Usage, 0, len(b.sensors)+len(b.overflow))
 	add := func(s *byteSensor, u Usage) {
 		u.PerSecond, _ = s.bytes.measure(b.window, now)
-		u.ThrottleTime = s.throttle.measure(now)
+		u.ThrottleTime = s.throttleTime.measure(now)
 		all = append(all, u)
 	}
 	for group, e := range b.sensors {
 		add(sensorOf(e), Usage{Group: group})
 	}
-	own := len(all)
+	groupCount := len(all)
 	for entity, s := range b.overflow {
-		if b.measuring(s, now) {
+		if b.hasRecentUse(s, now) {
 			add(s, Usage{Entity: entity, Overflow: true})
 		}
 	}
 	b.mu.Unlock()
 	if limits := b.limits.Load(); limits != nil {
-		for i := range all[:own] {
+		for i := range all[:groupCount] {
 			all[i].Entity, _, _ = limits.quota(all[i].Group)
 		}
 	}

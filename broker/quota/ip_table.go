@@ -1,0 +1,153 @@
+package quota
+
+import (
+	"maps"
+	"net/netip"
+	"time"
+)
+
+const (
+	// sensorExpiryMs is how long an unused sensor is kept, as in Kafka (ConnectionQuotaEntity.java).
+	sensorExpiryMs = int64(time.Hour / time.Millisecond)
+	// maxSpareEntries bounds the unused entries that are kept for reuse.
+	maxSpareEntries = 256
+	// expiriesPerAdmission bounds the expired sensors that one admission drops. An admission creates at most one
+	// sensor, so expiry keeps up.
+	expiriesPerAdmission = 2
+	// shrinkThreshold is the peak number of addresses above which the map is rebuilt once most of them are gone. A Go
+	// map never shrinks by itself.
+	shrinkThreshold = 4096
+	// entriesPerLock is how many addresses a scan handles before it briefly releases the lock.
+	entriesPerLock = 1000
+)
+
+// ipEntry holds the state of one address. It exists while the address has connections or a sensor.
+type ipEntry struct {
+	addr   netip.Addr
+	count  int
+	sensor *ipSensor
+}
+
+// ipSensor measures the connection rate of one address. The sensors form a circular list, least recently used first.
+type ipSensor struct {
+	rate
+	entry      *ipEntry
+	lastUse    int64
+	prev, next *ipSensor
+}
+
+// ipTable holds the addresses that have connections or a sensor, and the per-IP rate quotas. It is guarded by
+// Connections.mu.
+type ipTable struct {
+	entries       map[netip.Addr]*ipEntry
+	peakEntries   int // largest len(entries) since the map was created
+	connected     int // number of entries with connections
+	defaultRate   int
+	rateOverrides map[netip.Addr]int
+	sensors       ipSensor // root of the list of sensors
+	spare         []*ipEntry
+}
+
+func (t *ipTable) init() {
+	t.entries, t.defaultRate = map[netip.Addr]*ipEntry{}, Unlimited
+	t.sensors.prev, t.sensors.next = &t.sensors, &t.sensors
+}
+
+// getOrCreate returns the entry of addr, creating it if needed. A new entry that gets neither a connection nor a sensor
+// must be passed to dropIfUnused.
+func (t *ipTable) getOrCreate(addr netip.Addr) *ipEntry {
+	e := t.entries[addr]
+	if e == nil {
+		if n := len(t.spare); n > 0 {
+			e = t.spare[n-1]
+			t.spare = t.spare[:n-1]
+		} else {
+			e = &ipEntry{}
+		}
+		e.addr = addr
+		t.entries[addr] = e
+		t.peakEntries = max(t.peakEntries, len(t.entries))
+	}
+	return e
+}
+
+// dropIfUnused removes the entry if it has neither connections nor a sensor.
+func (t *ipTable) dropIfUnused(e *ipEntry) {
+	if e.count > 0 || e.sensor != nil {
+		return
+	}
+	delete(t.entries, e.addr)
+	*e = ipEntry{}
+	if len(t.spare) < maxSpareEntries {
+		t.spare = append(t.spare, e)
+	}
+	if t.peakEntries > shrinkThreshold && len(t.entries) < t.peakEntries/16 {
+		t.entries = maps.Collect(maps.All(t.entries))
+		t.peakEntries = len(t.entries)
+	}
+}
+
+// rateLimit returns the rate quota of addr, and whether that is an override.
+func (t *ipTable) rateLimit(addr netip.Addr) (perSecond int, override bool) {
+	if len(t.rateOverrides) > 0 {
+		if perSecond, override = t.rateOverrides[addr]; override {
+			return perSecond, true
+		}
+	}
+	return t.defaultRate, false
+}
+
+// touchSensor returns the sensor of an address, creating it if needed, and marks it as the most recently used.
+func (t *ipTable) touchSensor(e *ipEntry, now int64) *ipSensor {
+	s := e.sensor
+	if s == nil {
+		s = &ipSensor{entry: e}
+		e.sensor = s
+	} else {
+		s.prev.next, s.next.prev = s.next, s.prev
+		if now-s.lastUse > sensorExpiryMs { // expired, but not dropped yet
+			s.rate = rate{}
+		}
+	}
+	s.lastUse = now
+	root := &t.sensors
+	s.prev, s.next = root.prev, root
+	root.prev.next, root.prev = s, s
+	return s
+}
+
+// expireSensors drops up to budget sensors that have been unused for an hour. It returns false if it used up the
+// budget, so that expired sensors may remain.
+func (t *ipTable) expireSensors(now int64, budget int) bool {
+	for ; budget > 0; budget-- {
+		s := t.sensors.next
+		if s == &t.sensors || now-s.lastUse <= sensorExpiryMs {
+			return true
+		}
+		s.prev.next, s.next.prev = s.next, s.prev
+		s.entry.sensor = nil
+		t.dropIfUnused(s.entry)
+	}
+	return false
+}
+
+// forEachIPEntry calls f for each entry, with q.mu held. It releases the lock periodically, so it may miss entries that
+// are added or removed during the scan.
+func (q *Connections) forEachIPEntry(f func(e *ipEntry)) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	visited := 0
+	for _, e := range q.ips.entries {
+		f(e)
+		visited++
+		if visited%entriesPerLock == 0 {
+			q.yieldLock()
+		}
+	}
+}
+
+// yieldLock briefly releases q.mu, so that other goroutines can take it.
+func (q *Connections) yieldLock() {
+	q.mu.Unlock()
+	q.mu.Lock()
+}
