@@ -20,61 +20,59 @@ import (
 )
 
 const (
-	// recheckFiles is how often an acceptor that lacks file descriptors looks
-	// again.
-	recheckFiles = 100 * time.Millisecond
-	// pauseLogEvery keeps a broker that stays near its limit from filling the log.
-	pauseLogEvery = time.Minute
+	// descriptorPollInterval is how often a paused acceptor checks for free file descriptors.
+	descriptorPollInterval = 100 * time.Millisecond
+	// pauseLogInterval is the minimum time between two warnings about a pause. It keeps a broker that stays near its
+	// descriptor limit from filling the log.
+	pauseLogInterval = time.Minute
 )
 
-// listener is a listen socket with its acceptor, its loops and its counters.
-// The acceptor holds at most one socket that is in no loop's queue: the one for
-// which it waits for a slot or for room; those that are throttled have none and
-// want none.
+// listener is a listening socket with its acceptor, its loops and its counters. Apart from throttled sockets, the
+// acceptor holds at most one accepted socket: the one that waits for a slot or for room in a loop's queue.
 type listener struct {
 	Listener
-	server *Server
-	bound  netip.AddrPort
-	socket *os.File
-	raw    syscall.RawConn
-	loops  atomic.Pointer[[]*loop] // those that take new connections; the slice is never changed
-	// throttled are sockets of addresses that connect too often.
-	throttled throttled
-	ctx       context.Context //nolint:containedctx // the life of the acceptor, which outlives the call that starts it
+	server    *Server
+	boundAddr netip.AddrPort
+	socket    *os.File
+	raw       syscall.RawConn
+	loops     atomic.Pointer[[]*loop] // the loops that take new connections; the slice is immutable
+	// throttled holds the sockets of addresses that exceed their connection rate quota.
+	throttled throttledSockets
+	ctx       context.Context //nolint:containedctx // the acceptor's lifetime, which outlasts the call that starts it
 	cancel    context.CancelFunc
-	// removed: it is in no count any more, that of its limits included.
+	// removed is set by Server.Remove. The listener is then missing from Server.Counts and from Options.Limits.
 	removed atomic.Bool
 
-	mu        sync.Mutex // guards what follows
-	leaving   []*loop    // still have connections, take no new ones
-	pastBytes [2]uint64  // in and out, of the loops that are gone
+	mu            sync.Mutex // guards retiringLoops and retiredBytes
+	retiringLoops []*loop    // removed by Resize; they still have connections, but take no new ones
+	retiredBytes  [2]uint64  // bytes in and bytes out of the retired loops that have stopped
 
-	established, handshaking, queued, held atomic.Int64
-	accepted, admitted, ended, filePauses  atomic.Uint64
-	handshakes, handshakeFailures          atomic.Uint64
-	refused, closed                        [reasonCount]atomic.Uint64
-	complaints                             [reasonCount]Complaint
-	// The acceptor's own.
-	next        int // counts up; the remainder is the loop whose turn it is
-	pauseLogged time.Time
+	established, handshaking, queued, held      atomic.Int64
+	accepted, admitted, ended, descriptorPauses atomic.Uint64
+	handshakes, handshakeFailures               atomic.Uint64
+	refused, closed                             [reasonCount]atomic.Uint64
+	logLimiters                                 [reasonCount]Complaint
+	// Only the acceptor's goroutine uses the fields below.
+	nextLoop     int // round-robin counter, used modulo the number of loops
+	lastPauseLog time.Time
 }
 
-// bind makes the socket and binds it; it does not listen yet.
+// bind creates the socket and binds it, but does not listen yet.
 func (l *listener) bind() error {
-	addr, dual, err := resolve(l.Host)
+	addr, dualStack, err := resolveHost(l.Host)
 	if err != nil {
 		return err
 	}
-	fd, err := boundSocket(netip.AddrPortFrom(addr, uint16(l.Port)), dual)
+	fd, err := newBoundSocket(netip.AddrPortFrom(addr, uint16(l.Port)), dualStack)
 	if errors.Is(err, unix.EAFNOSUPPORT) && l.Host == "" {
-		fd, err = boundSocket(netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(l.Port)), false)
+		fd, err = newBoundSocket(netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(l.Port)), false)
 	}
 	if err != nil {
 		return err
 	}
 	l.socket = os.NewFile(uintptr(fd), "listen")
 	if l.raw, err = l.socket.SyscallConn(); err == nil {
-		l.bound, err = socketName(fd)
+		l.boundAddr, err = socketName(fd)
 	}
 	if err != nil {
 		_ = l.socket.Close()
@@ -83,69 +81,69 @@ func (l *listener) bind() error {
 	return nil
 }
 
-// listen lets the kernel complete connections.
+// listen calls listen(2), after which the kernel completes connections.
 func (l *listener) listen() error {
 	var err error
 	if controlErr := l.raw.Control(func(fd uintptr) { err = unix.Listen(int(fd), l.Backlog) }); controlErr != nil {
 		err = controlErr
 	}
 	if err != nil {
-		return fmt.Errorf("listen on %v: %w", l.bound, err)
+		return fmt.Errorf("listen on %v: %w", l.boundAddr, err)
 	}
 	return nil
 }
 
-// accept is the acceptor's goroutine.
-func (l *listener) accept(ctx context.Context) {
+// runAcceptor accepts and admits connections until the listener stops. It runs on its own goroutine.
+func (l *listener) runAcceptor(ctx context.Context) {
 	defer l.server.running.Done()
-	defer l.drain()
+	defer l.drainStoppedLoops()
 	defer l.throttled.closeAll()
 	defer l.server.options.Panics.Stop()
 	for {
-		fd, peer, err := l.take()
+		fd, peer, err := l.acceptSocket()
 		switch {
 		case err == nil:
 			l.held.Store(1)
 			l.admit(ctx, fd, unmapped(peer))
 			l.held.Store(0)
-			l.throttled.inspect()
+			l.throttled.closeDue()
 			if fd >= l.server.options.MaxFiles {
-				l.pause(ctx, nil)
+				l.pauseAccepting(ctx, nil)
 			}
 		case ctx.Err() != nil:
 			return
 		case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE), errors.Is(err, unix.ENOBUFS), errors.Is(err, unix.ENOMEM):
-			l.pause(ctx, err)
+			l.pauseAccepting(ctx, err)
 		case errors.Is(err, os.ErrClosed):
 			return
 		default:
-			// The client was gone before it was accepted (ECONNABORTED), or the
-			// network told of an error that is its own.
+			// The client went away before it was accepted (ECONNABORTED), or accept(2) returned a network error of the
+			// new socket.
 			l.server.log.DebugContext(ctx, "accept", slog.String("listener", l.Name), slog.String("error", err.Error()))
 		}
 	}
 }
 
-// drain closes what a loop that has ended cannot take any more.
-func (l *listener) drain() {
+// drainStoppedLoops closes the sockets that are still queued at stopping loops.
+func (l *listener) drainStoppedLoops() {
 	for _, lp := range *l.loops.Load() {
-		lp.discardLate()
+		lp.discardQueuedIfStopping()
 	}
 }
 
-// endReason is why connections that the listener can take no more are closed.
-func (l *listener) endReason() Reason {
+// stopReason returns the close reason for connections that end because their listener or loop stops.
+func (l *listener) stopReason() Reason {
 	if l.server.ctx.Err() != nil {
 		return ReasonShutdown
 	}
 	return ReasonListenerChanged
 }
 
-// take waits for a connection and takes it from the kernel.
-func (l *listener) take() (fd int, peer netip.AddrPort, err error) {
-	waitErr := l.raw.Read(func(listening uintptr) bool {
+// acceptSocket blocks until a connection arrives, and accepts it.
+func (l *listener) acceptSocket() (fd int, peer netip.AddrPort, err error) {
+	waitErr := l.raw.Read(func(listenFD uintptr) bool {
 		for {
-			fd, peer, err = nonblock.Accept(int(listening))
+			fd, peer, err = nonblock.Accept(int(listenFD))
 			if !errors.Is(err, unix.EINTR) {
 				return !errors.Is(err, unix.EAGAIN)
 			}
@@ -157,16 +155,16 @@ func (l *listener) take() (fd int, peer netip.AddrPort, err error) {
 	return fd, peer, err
 }
 
-// pause waits until there are file descriptors again. cause is the error that
-// said so; nil when the process has come near its limit.
-func (l *listener) pause(ctx context.Context, cause error) {
-	l.filePauses.Add(1)
-	defer l.awaitFiles(ctx)
+// pauseAccepting logs a warning, at most once per pauseLogInterval, and blocks until file descriptors are free again.
+// cause is the error from accept(2), or nil if the process has reached Options.MaxFiles.
+func (l *listener) pauseAccepting(ctx context.Context, cause error) {
+	l.descriptorPauses.Add(1)
+	defer l.waitForDescriptors(ctx)
 	now := time.Now()
-	if now.Sub(l.pauseLogged) < pauseLogEvery {
+	if now.Sub(l.lastPauseLog) < pauseLogInterval {
 		return
 	}
-	l.pauseLogged = now
+	l.lastPauseLog = now
 	attrs := []slog.Attr{slog.String("listener", l.Name), slog.Int("max_files", l.server.options.MaxFiles)}
 	if cause != nil {
 		attrs = append(attrs, slog.String("error", cause.Error()))
@@ -174,8 +172,8 @@ func (l *listener) pause(ctx context.Context, cause error) {
 	l.server.log.LogAttrs(ctx, slog.LevelWarn, "accepting is paused: too few file descriptors are left", attrs...)
 }
 
-func (l *listener) awaitFiles(ctx context.Context) {
-	ticker := time.NewTicker(recheckFiles)
+func (l *listener) waitForDescriptors(ctx context.Context) {
+	ticker := time.NewTicker(descriptorPollInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -183,26 +181,27 @@ func (l *listener) awaitFiles(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
-		if l.server.filesLeft() {
+		if l.server.hasFreeDescriptors() {
 			return
 		}
 	}
 }
 
-// localOf is the broker's end of a socket.
-func (l *listener) localOf(fd int) netip.AddrPort {
-	if !l.bound.Addr().IsUnspecified() {
-		return unmapped(l.bound)
+// localAddr returns the local address of an accepted socket.
+func (l *listener) localAddr(fd int) netip.AddrPort {
+	if !l.boundAddr.Addr().IsUnspecified() {
+		return unmapped(l.boundAddr)
 	}
 	local, err := socketName(fd)
 	if err != nil {
-		return l.bound
+		return l.boundAddr
 	}
 	return unmapped(local)
 }
 
-// resolve reads a listener's host. dual: one socket for both families.
-func resolve(host string) (addr netip.Addr, dual bool, err error) {
+// resolveHost returns the address to bind for a listener's host, preferring IPv4 for a host name. dualStack is true if
+// one socket must serve both IPv4 and IPv6.
+func resolveHost(host string) (addr netip.Addr, dualStack bool, err error) {
 	if host == "" {
 		return netip.IPv6Unspecified(), true, nil
 	}
@@ -223,9 +222,8 @@ func resolve(host string) (addr netip.Addr, dual bool, err error) {
 	return addrs[0], false, nil
 }
 
-// boundSocket makes a non-blocking stream socket and binds it. Accepted sockets
-// inherit its options.
-func boundSocket(addr netip.AddrPort, dual bool) (fd int, err error) {
+// newBoundSocket creates a non-blocking TCP socket and binds it. Accepted sockets inherit its options.
+func newBoundSocket(addr netip.AddrPort, dualStack bool) (fd int, err error) {
 	family := unix.AF_INET
 	if addr.Addr().Is6() {
 		family = unix.AF_INET6
@@ -234,15 +232,15 @@ func boundSocket(addr netip.AddrPort, dual bool) (fd int, err error) {
 	if err != nil {
 		return -1, fmt.Errorf("create socket: %w", err)
 	}
-	if err = setUp(fd, family, addr, dual); err != nil {
+	if err = configureAndBind(fd, family, addr, dualStack); err != nil {
 		_ = unix.Close(fd)
 		return -1, err
 	}
 	return fd, nil
 }
 
-// setUp sets a socket's options and binds it.
-func setUp(fd, family int, addr netip.AddrPort, dual bool) error {
+// configureAndBind sets a socket's options and binds it.
+func configureAndBind(fd, family int, addr netip.AddrPort, dualStack bool) error {
 	type option struct{ level, name, value int }
 	options := []option{
 		{unix.SOL_SOCKET, unix.SO_REUSEADDR, 1},
@@ -250,11 +248,11 @@ func setUp(fd, family int, addr netip.AddrPort, dual bool) error {
 		{unix.IPPROTO_TCP, unix.TCP_NODELAY, 1},
 	}
 	if family == unix.AF_INET6 {
-		only := option{unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1}
-		if dual {
-			only.value = 0
+		v6Only := option{unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 1}
+		if dualStack {
+			v6Only.value = 0
 		}
-		options = append(options, only)
+		options = append(options, v6Only)
 	}
 	for _, o := range options {
 		if err := unix.SetsockoptInt(fd, o.level, o.name, o.value); err != nil {
@@ -298,7 +296,7 @@ func socketName(fd int) (netip.AddrPort, error) {
 	return addrPort(sa), nil
 }
 
-// addrPort reads the kernel's address. A zone is numeric, as Java prints it.
+// addrPort converts a socket address. An IPv6 zone stays numeric, as Java prints it.
 func addrPort(sa unix.Sockaddr) netip.AddrPort {
 	switch sa := sa.(type) {
 	case *unix.SockaddrInet4:

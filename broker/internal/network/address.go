@@ -7,11 +7,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// JavaAddr prints an address as Java's InetAddress.getHostAddress does, which
-// is how Kafka's connection ids, logs and ACL hosts have it; see [acl.HostText].
+// JavaAddr formats an address like Java's InetAddress.getHostAddress. Kafka uses that form in connection IDs, logs and
+// ACL hosts; see [acl.HostText].
 func JavaAddr(addr netip.Addr) string { return acl.HostText(addr) }
 
-// connectionID is Kafka's ServerConnectionId:
+// connectionID formats an ID like Kafka's ServerConnectionId:
 // localHost:localPort-remoteHost:remotePort-processorId-index.
 func connectionID(local, remote netip.AddrPort, processor, index int32) string {
 	var text [128]byte

@@ -13,131 +13,132 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// accepted is a socket on its way from the acceptor to a loop, or to its end.
-type accepted struct {
-	fd     int
-	remote netip.AddrPort
-	slot   quota.Slot // the zero value: it has none
-	stamps stamps
+// acceptedSocket is a socket that has been accepted, but not registered with a loop.
+type acceptedSocket struct {
+	fd         int
+	remote     netip.AddrPort
+	slot       quota.Slot // the zero value if the socket has no slot
+	timestamps timestamps
 }
 
-// admit takes the slot of a socket and queues it at a loop. It may block for
-// either.
+// admit acquires a slot for an accepted socket and queues the socket at a loop, or refuses it. It may block until a
+// slot is free, and again until a queue has room.
 func (l *listener) admit(ctx context.Context, fd int, remote netip.AddrPort) {
-	a := accepted{fd: fd, remote: remote}
-	a.stamps.accept(l.server.clock.now())
-	a.stamps.established(fd)
+	socket := acceptedSocket{fd: fd, remote: remote}
+	socket.timestamps.markAccepted(l.server.clock.now())
+	socket.timestamps.markEstablished(fd)
 	l.accepted.Add(1)
 	if fenced := l.server.options.Fenced; fenced != nil && fenced(l.Name) {
-		l.refuse(ctx, a, errFenced)
+		l.refuse(ctx, socket, errFenced)
 		return
 	}
 	if limits := l.server.options.Limits; limits != nil {
 		slot, waited, err := limits.Acquire(ctx, l.Name, remote.Addr())
-		a.slot = slot
-		a.stamps.setWaited(waited)
+		socket.slot = slot
+		socket.timestamps.setWaited(waited)
 		if err != nil {
-			l.refuse(ctx, a, err)
+			l.refuse(ctx, socket, err)
 			return
 		}
 	}
-	a.stamps.admit(l.server.clock.now())
+	socket.timestamps.markAdmitted(l.server.clock.now())
 	l.admitted.Add(1)
-	l.handOver(ctx, a)
+	l.enqueue(ctx, socket)
 }
 
-// handOver queues a socket at the next loop that has room.
-func (l *listener) handOver(ctx context.Context, a accepted) {
+// enqueue queues a socket at the next loop, in round-robin order, whose queue has room.
+func (l *listener) enqueue(ctx context.Context, socket acceptedSocket) {
 	l.queued.Add(1)
 	loops := *l.loops.Load()
 	var lp *loop
 	for range loops {
-		lp = loops[l.next%len(loops)]
-		l.next++
+		lp = loops[l.nextLoop%len(loops)]
+		l.nextLoop++
 		select {
-		case lp.incoming <- a:
-			lp.took()
+		case lp.incoming <- socket:
+			lp.notifyQueued()
 			return
 		default:
 		}
 	}
-	// All are full: wait for the last one tried, as Kafka does.
-	began := time.Now()
+	// All queues are full. Wait for the last one tried, as Kafka does.
+	waitStart := time.Now()
 	select {
-	case lp.incoming <- a:
-		lp.took()
+	case lp.incoming <- socket:
+		lp.notifyQueued()
 	case <-ctx.Done():
 		l.queued.Add(-1)
-		l.discard(&a, l.endReason())
+		l.closeUnregistered(&socket, l.stopReason())
 	}
 	if limits := l.server.options.Limits; limits != nil {
-		limits.Blocked(l.Name, time.Since(began))
+		limits.Blocked(l.Name, time.Since(waitStart))
 	}
 }
 
-// took is told that something was put into the loop's queue.
-func (l *loop) took() {
+// notifyQueued wakes the loop after a socket was put into its queue. If the loop is stopping, it closes the queued
+// sockets.
+func (l *loop) notifyQueued() {
 	l.wake()
-	l.discardLate()
+	l.discardQueuedIfStopping()
 }
 
-// errFenced is why a socket is not admitted while the broker is fenced.
+// errFenced is the cause for refusing a socket while the broker is fenced.
 var errFenced = errors.New("the broker is fenced from its cluster")
 
-// refuse ends a socket that is not admitted, without a byte: at once, or after
-// the time for which its address is throttled.
-func (l *listener) refuse(ctx context.Context, a accepted, cause error) {
-	var tooMany *quota.TooManyError
-	var tooFast *quota.ThrottledError
-	reason := l.endReason() // the wait for a slot was given up
+// refuse closes a socket that was not admitted, without sending anything. If its address is throttled, the close is
+// delayed by the throttle time.
+func (l *listener) refuse(ctx context.Context, socket acceptedSocket, cause error) {
+	var tooManyErr *quota.TooManyError
+	var throttledErr *quota.ThrottledError
+	reason := l.stopReason() // the default: the wait for a slot was cancelled
 	switch {
 	case errors.Is(cause, errFenced):
 		reason = ReasonFenced
-	case errors.As(cause, &tooFast):
+	case errors.As(cause, &throttledErr):
 		reason = ReasonPerIPRate
-	case errors.As(cause, &tooMany):
+	case errors.As(cause, &tooManyErr):
 		reason = ReasonPerIPLimit
 	}
 	l.refused[reason].Add(1)
 	attrs := []slog.Attr{
-		slog.String("listener", l.Name), slog.String("remote", a.remote.String()), slog.String("reason", reason.String()),
+		slog.String("listener", l.Name), slog.String("remote", socket.remote.String()), slog.String("reason", reason.String()),
 	}
-	if tooFast != nil {
-		l.throttled.hold(a, tooFast.Delay)
-		l.server.log.LogAttrs(ctx, slog.LevelDebug, "delaying the close of a throttled connection", append(attrs, slog.Duration("delay", tooFast.Delay))...)
+	if throttledErr != nil {
+		l.throttled.hold(socket, throttledErr.Delay)
+		l.server.log.LogAttrs(ctx, slog.LevelDebug, "delaying the close of a throttled connection", append(attrs, slog.Duration("delay", throttledErr.Delay))...)
 		return
 	}
-	l.dismiss(&a, reason)
-	say, unsaid := l.complaints[reason].Admit(l.server.clock.now())
-	if unsaid > 0 {
-		attrs = append(attrs, slog.Uint64("not_logged", unsaid))
+	l.closeRefused(&socket, reason)
+	shouldLog, suppressed := l.logLimiters[reason].Admit(l.server.clock.now())
+	if suppressed > 0 {
+		attrs = append(attrs, slog.Uint64("not_logged", suppressed))
 	}
 	switch {
-	case !say:
-	case tooMany != nil:
-		text := fmt.Sprintf("Rejected connection from /%s, address already has the configured maximum of %d connections.", JavaAddr(tooMany.Addr), tooMany.Max)
+	case !shouldLog:
+	case tooManyErr != nil:
+		text := fmt.Sprintf("Rejected connection from /%s, address already has the configured maximum of %d connections.", JavaAddr(tooManyErr.Addr), tooManyErr.Max)
 		l.server.log.LogAttrs(ctx, slog.LevelInfo, text, attrs...) //nolint:sloglint // Kafka's text
 	default:
 		l.server.log.LogAttrs(ctx, slog.LevelInfo, "connection refused", append(attrs, slog.String("error", cause.Error()))...)
 	}
 }
 
-// dismiss closes a socket that was refused, and remembers it.
-func (l *listener) dismiss(a *accepted, reason Reason) {
-	_ = unix.Close(a.fd)
-	record := &Closed{Remote: a.remote, Listener: &l.Listener, Since: a.stamps.since(), Reason: reason, Refused: true, stamps: a.stamps}
-	l.server.ended.add(record, func() { l.release(a, reason) })
+// closeRefused closes a refused socket and adds it to the history of closed connections.
+func (l *listener) closeRefused(socket *acceptedSocket, reason Reason) {
+	_ = unix.Close(socket.fd)
+	record := &Closed{Remote: socket.remote, Listener: &l.Listener, Since: socket.timestamps.since(), Reason: reason, Refused: true, timestamps: socket.timestamps}
+	l.server.closedHistory.add(record, func() { l.release(socket, reason) })
 }
 
-// discard closes a socket that was admitted and never was in epoll.
-func (l *listener) discard(a *accepted, reason Reason) {
-	_ = unix.Close(a.fd)
-	l.release(a, reason)
+// closeUnregistered closes a socket that was admitted, but never registered with epoll.
+func (l *listener) closeUnregistered(socket *acceptedSocket, reason Reason) {
+	_ = unix.Close(socket.fd)
+	l.release(socket, reason)
 	l.ended.Add(1)
 }
 
-// release frees the slot of a closed socket that never was in epoll, and counts the close.
-func (l *listener) release(a *accepted, reason Reason) {
-	a.slot.Release()
+// release frees the slot of a closed socket that was never registered with epoll, and counts the close.
+func (l *listener) release(socket *acceptedSocket, reason Reason) {
+	socket.slot.Release()
 	l.closed[reason].Add(1)
 }

@@ -12,45 +12,45 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// busyLoop serves with one loop that is stuck in a handler until free is called, its queue being full
-// and the acceptor holding one socket.
-func busyLoop(t *testing.T) (s *serving, free func()) {
+// startWithBlockedLoop starts a server whose only loop is blocked in the handler until unblock is called. The loop's
+// queue is full, and the acceptor holds one more socket.
+func startWithBlockedLoop(t *testing.T) (s *testServer, unblock func()) {
 	t.Helper()
 	stuck := make(chan struct{})
-	s = serve(t, &echo{onFrame: func(c *Conn, frame []byte) {
+	s = startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		<-stuck
 		c.Reply(framed(frame))
-	}}, Listener{Threads: 1, Backlog: 100}, limited(quota.Default()))
-	free = sync.OnceFunc(func() { close(stuck) })
-	t.Cleanup(free) // before the server's shutdown
+	}}, Listener{Threads: 1, Backlog: 100}, withLimits(quota.Default()))
+	unblock = sync.OnceFunc(func() { close(stuck) })
+	t.Cleanup(unblock) // before the server's shutdown
 	send(t, s.dial(t), framed([]byte("holds the loop")))
 	testenv.Eventually(t, "the loop to be busy", func() bool { return s.counts().BytesIn > 0 })
-	for range newConnections + 1 {
+	for range connectionQueueSize + 1 {
 		s.dial(t)
 	}
-	testenv.Eventually(t, "the queue to be full", func() bool { n := s.counts(); return n.Held == 1 && n.Queued == newConnections+1 })
-	return s, free
+	testenv.Eventually(t, "the queue to be full", func() bool { n := s.counts(); return n.Held == 1 && n.Queued == connectionQueueSize+1 })
+	return s, unblock
 }
 
-func (s *serving) blocked() uint64 { return s.limits.State().Listeners[0].Blocked.Count }
+func (s *testServer) blockedNanos() uint64 { return s.limits.State().Listeners[0].Blocked.Count }
 
-// Rule 55 of Kafka's own tests.
+// Follows a case of Kafka's own tests.
 func TestTheTimeInWhichAllQueuesAreFullIsBlockedTime(t *testing.T) {
-	s, free := busyLoop(t)
-	if n := s.blocked(); n != 0 {
+	s, free := startWithBlockedLoop(t)
+	if n := s.blockedNanos(); n != 0 {
 		t.Errorf("blocked for %d ns before the wait has ended, want 0", n)
 	}
 	free()
-	s.wantEstablished(t, newConnections+2)
-	testenv.Eventually(t, "the wait to be counted", func() bool { return s.blocked() > 0 })
+	s.wantEstablished(t, connectionQueueSize+2)
+	testenv.Eventually(t, "the wait to be counted", func() bool { return s.blockedNanos() > 0 })
 }
 
-// Rule 26.
+// Follows a case of Kafka's own tests.
 func TestAnAcceptorThatIsBlockedByAFullQueueStops(t *testing.T) {
-	s, free := busyLoop(t)
+	s, free := startWithBlockedLoop(t)
 	shut := make(chan error, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 		defer cancel()
 		shut <- s.Shutdown(ctx)
 	}()
@@ -61,15 +61,15 @@ func TestAnAcceptorThatIsBlockedByAFullQueueStops(t *testing.T) {
 	}
 }
 
-// Rule 57: they look connected to clients before anybody accepts.
+// As in Kafka's own tests, clients can connect before the server accepts anything.
 func TestAsManyAsTheBacklogAreConnectedBeforeTheServerStarts(t *testing.T) {
-	s := New(Options{Handler: &echo{}})
+	s := New(Options{Handler: &echoHandler{}})
 	const backlog = 20
 	addr, err := s.Listen(Listener{Name: "PLAINTEXT", Host: "127.0.0.1", Backlog: backlog})
 	if err != nil {
 		t.Fatal(err)
 	}
-	early := &serving{Server: s, addr: addr}
+	early := &testServer{Server: s, addr: addr}
 	var conns []net.Conn
 	for range backlog {
 		conn := early.dial(t)
@@ -85,18 +85,20 @@ func TestAsManyAsTheBacklogAreConnectedBeforeTheServerStarts(t *testing.T) {
 	}
 }
 
-// Rules 40 and 51: a socket that cannot be registered is counted until it is closed, and the loop goes on.
-func TestASocketThatCannotBeRegisteredGivesItsSlotBack(t *testing.T) {
-	options := Options{Handler: &echo{}}
-	limited(quota.Default())(&options)
+// As in Kafka's own tests, a socket that cannot be registered is counted until it is closed, and the loop keeps
+// running.
+func TestFailedRegistrationReleasesTheSlot(t *testing.T) {
+	options := Options{Handler: &echoHandler{}}
+	withLimits(quota.Default())(&options)
 	server := New(options)
 	addr, err := server.Listen(Listener{Name: "PLAINTEXT", Host: "127.0.0.1", Threads: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
-	(*(*server.excessive.Load())[0].loops.Load())[0].epoll.FD = -1 // nothing but registration is by this field, once the loop waits
+	// once the loop is parked, only registration uses this field
+	(*(*server.listenerSnapshot.Load())[0].loops.Load())[0].epoll.FD = -1
 	server.Start()
-	s := &serving{Server: server, addr: addr, limits: options.Limits}
+	s := &testServer{Server: server, addr: addr, limits: options.Limits}
 	for range 3 {
 		wantEnd(t, s.dial(t), "")
 		roundTrip(t, s.dial(t), []byte("the other loop, whose turn it is"))
@@ -109,18 +111,18 @@ func TestASocketThatCannotBeRegisteredGivesItsSlotBack(t *testing.T) {
 	s.wantSlots(t, 0, 0)
 }
 
-// While the acceptor waits for a slot and others wait behind it.
-func TestAListenerMayGoWhileItIsFullAndComeBackWithAnotherProtocol(t *testing.T) {
+// The listener is removed while its acceptor waits for a slot and more connections are in the accept queue.
+func TestFullListenerCanBeRemovedAndAddedWithAnotherProtocol(t *testing.T) {
 	keys := newPKI(t)
 	c := quota.Default()
 	c.Listeners = map[string]quota.ListenerConfig{"X": {MaxConnections: 2, CreationRate: quota.Unlimited}}
-	s := serve(t, &echo{}, Listener{}, limited(c))
+	s := startServer(t, &echoHandler{}, Listener{}, withLimits(c))
 	plain, secure := Listener{Name: "X", Host: "127.0.0.1"}, keys.tlsListener()
 	secure.Name, secure.Host = "X", "127.0.0.1"
 	var finishes []func()
 	slots, ssl := 0, 0
 	for round, l := range []Listener{plain, secure, plain, secure} {
-		x := s.more(t, l)
+		x := s.addListener(t, l)
 		for range 2 {
 			if l.Protocol.TLS() {
 				roundTrip(t, x.dialTLS(t, keys.clientConfig()), []byte("in"))
@@ -132,7 +134,7 @@ func TestAListenerMayGoWhileItIsFullAndComeBackWithAnotherProtocol(t *testing.T)
 		}
 		held, queued := x.dial(t), x.dial(t)
 		testenv.Eventually(t, fmt.Sprintf("the acceptor to hold one in round %d", round), func() bool { return s.Counts()[1].Held == 1 })
-		s.wantSlots(t, slots, ssl) // those of earlier rounds live on
+		s.wantSlots(t, slots, ssl) // the connections of earlier rounds are still open
 		finish, err := s.Remove("X")
 		if err != nil {
 			t.Fatal(err)
@@ -152,11 +154,11 @@ func TestAListenerMayGoWhileItIsFullAndComeBackWithAnotherProtocol(t *testing.T)
 	}
 }
 
-// The one that frees a slot may be of any kind.
-func TestASlotThatIsGivenBackAdmitsTheWaitingOne(t *testing.T) {
+// Any kind of connection may free the slot.
+func TestReleasedSlotAdmitsTheWaitingConnection(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections = 2
-	s := serve(t, &echo{}, Listener{}, limited(c))
+	s := startServer(t, &echoHandler{}, Listener{}, withLimits(c))
 	first, second := s.dial(t), s.dial(t)
 	roundTrip(t, first, []byte("in"))
 	roundTrip(t, second, []byte("in"))
@@ -165,7 +167,7 @@ func TestASlotThatIsGivenBackAdmitsTheWaitingOne(t *testing.T) {
 		waiting[i] = s.dial(t)
 		send(t, waiting[i], framed([]byte("early")))
 	}
-	_ = waiting[0].Close() // it gave up, and gets the next slot all the same
+	_ = waiting[0].Close() // this client gives up, but its socket still gets the next slot
 	_ = first.Close()
 	wantFrame(t, waiting[1], []byte("early"))
 	_ = second.SetLinger(0)

@@ -9,10 +9,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// benched is a running server with limits on one listener.
-func benched(b *testing.B, limits *quota.Connections) *serving {
+// startBenchmarkServer starts a server with one listener and the given limits.
+func startBenchmarkServer(b *testing.B, limits *quota.Connections) *testServer {
 	b.Helper()
-	s := New(Options{Handler: &echo{}, Limits: limits})
+	s := New(Options{Handler: &echoHandler{}, Limits: limits})
 	addr, err := s.Listen(Listener{Name: "BENCH", Host: "127.0.0.1"})
 	if err != nil {
 		b.Fatal(err)
@@ -23,19 +23,18 @@ func benched(b *testing.B, limits *quota.Connections) *serving {
 			b.Error(err)
 		}
 	})
-	return &serving{Server: s, addr: addr, limits: limits}
+	return &testServer{Server: s, addr: addr, limits: limits}
 }
 
-// BenchmarkAccept is what a connection costs that is accepted, served once and
-// closed, in processor time of both ends: with every limit set, by what it costs
-// without limits. The two take turns.
+// BenchmarkAccept measures the CPU time, of client and server together, for a connection that is accepted, served once
+// and closed. It alternates between all limits set and no limits, and reports the ratio.
 func BenchmarkAccept(b *testing.B) {
 	c := quota.Default()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP, c.CreationRate = 1e6, 1e6, 1e6, math.MaxInt32-1
 	c.Listeners = map[string]quota.ListenerConfig{"BENCH": {MaxConnections: 1e6, CreationRate: math.MaxInt32 - 1}}
 	all := quota.New(quota.Window{}, c)
 	all.SetIPRates(math.MaxInt32-1, nil)
-	servers := []*serving{benched(b, nil), benched(b, all)}
+	servers := []*testServer{startBenchmarkServer(b, nil), startBenchmarkServer(b, all)}
 	frame := framed([]byte("x"))
 	var spent [2]int64
 	const batch = 50
@@ -47,7 +46,7 @@ func BenchmarkAccept(b *testing.B) {
 				b.Fatal(err)
 			}
 			for range batch {
-				conn := s.connect("127.0.0.1")
+				conn := s.tryDialFrom("127.0.0.1")
 				if conn == nil {
 					b.Fatal("no connection")
 				}

@@ -5,91 +5,90 @@ import (
 	"sync"
 )
 
-// Buffers come in powers of two between these sizes; larger ones are left to
-// the garbage collector.
+// Pooled buffers have sizes that are powers of two, with exponents in this range. Larger buffers are left to the
+// garbage collector.
 const (
-	smallestBuffer = 8  // 256 bytes
-	largestBuffer  = 24 // 16 MiB
+	minBufferShift = 8  // 256 bytes
+	maxBufferShift = 24 // 16 MiB
 )
 
-// buffer is memory for bytes in flight. b[:len(b)] is filled.
-type buffer struct{ b []byte }
+// buffer holds bytes that are being received or sent. The length of data is the filled part.
+type buffer struct{ data []byte }
 
-// bufferPool lends buffers, so that a connection holds memory only while bytes
-// of it are in flight. Safe for concurrent use.
+// bufferPool recycles buffers, so that a connection holds memory only while it has data in flight. It is safe for
+// concurrent use.
 type bufferPool struct {
-	classes [largestBuffer - smallestBuffer + 1]sync.Pool
+	classes [maxBufferShift - minBufferShift + 1]sync.Pool
 }
 
-// class is the pool's class whose buffers hold n bytes; past the largest it is
-// out of range.
-func class(n int) int {
-	return max(bits.Len(uint(max(n, 1)-1)), smallestBuffer) - smallestBuffer
+// sizeClass returns the index of the smallest size class that holds n bytes. The index is out of range if n exceeds the
+// largest class.
+func sizeClass(n int) int {
+	return max(bits.Len(uint(max(n, 1)-1)), minBufferShift) - minBufferShift
 }
 
-// get lends an empty buffer with room for n bytes.
+// get returns an empty buffer with capacity for at least n bytes.
 func (p *bufferPool) get(n int) *buffer {
-	k := class(n)
-	if k >= len(p.classes) {
-		return &buffer{b: make([]byte, 0, n)}
+	class := sizeClass(n)
+	if class >= len(p.classes) {
+		return &buffer{data: make([]byte, 0, n)}
 	}
-	if buf, ok := p.classes[k].Get().(*buffer); ok {
+	if buf, ok := p.classes[class].Get().(*buffer); ok {
 		return buf
 	}
-	return &buffer{b: make([]byte, 0, 1<<(k+smallestBuffer))}
+	return &buffer{data: make([]byte, 0, 1<<(class+minBufferShift))}
 }
 
-// put takes a buffer back; nobody may hold a slice of it any more. A nil one is
-// ignored.
+// put returns a buffer to the pool. No slice of it may be used afterwards. A nil buffer is ignored.
 func (p *bufferPool) put(buf *buffer) {
 	if buf == nil {
 		return
 	}
-	k := class(cap(buf.b))
-	if k >= len(p.classes) || cap(buf.b) != 1<<(k+smallestBuffer) {
+	class := sizeClass(cap(buf.data))
+	if class >= len(p.classes) || cap(buf.data) != 1<<(class+minBufferShift) {
 		return
 	}
-	buf.b = buf.b[:0]
-	p.classes[k].Put(buf)
+	buf.data = buf.data[:0]
+	p.classes[class].Put(buf)
 }
 
-// append adds data to buf, which may be nil, and returns the buffer that holds
-// both; buf itself is given back when it was too small. It grows by doubling,
-// so that memory follows the bytes that have arrived.
+// append appends data to buf, which may be nil, and returns the resulting buffer. If buf is too small, it goes back to
+// the pool. The capacity grows by doubling, so memory stays proportional to the bytes received.
 func (p *bufferPool) append(buf *buffer, data []byte) *buffer {
-	buf = p.room(buf, len(data))
-	buf.b = append(buf.b, data...)
+	buf = p.grow(buf, len(data))
+	buf.data = append(buf.data, data...)
 	return buf
 }
 
-// room returns a buffer with what buf holds and room for n bytes more.
-func (p *bufferPool) room(buf *buffer, n int) *buffer {
+// grow returns a buffer with the contents of buf, which may be nil, and capacity for n more bytes. If buf is too small,
+// it goes back to the pool.
+func (p *bufferPool) grow(buf *buffer, n int) *buffer {
 	if buf == nil {
 		return p.get(n)
 	}
-	need := len(buf.b) + n
-	if need <= cap(buf.b) {
+	need := len(buf.data) + n
+	if need <= cap(buf.data) {
 		return buf
 	}
-	grown := p.get(max(need, 2*len(buf.b)))
-	grown.b = append(grown.b, buf.b...)
+	grown := p.get(max(need, 2*len(buf.data)))
+	grown.data = append(grown.data, buf.data...)
 	p.put(buf)
 	return grown
 }
 
-// fit returns a buffer that holds data and is not much larger, in exchange for
-// buf, of which data may be a part; nil when data is empty.
-func (p *bufferPool) fit(buf *buffer, data []byte) *buffer {
+// shrinkToFit replaces buf with a buffer of the smallest size class that holds data, and copies data into it. data may
+// be a slice of buf. It returns nil if data is empty.
+func (p *bufferPool) shrinkToFit(buf *buffer, data []byte) *buffer {
 	if len(data) == 0 {
 		p.put(buf)
 		return nil
 	}
-	if class(cap(buf.b)) == class(len(data)) {
-		buf.b = buf.b[:copy(buf.b[:cap(buf.b)], data)]
+	if sizeClass(cap(buf.data)) == sizeClass(len(data)) {
+		buf.data = buf.data[:copy(buf.data[:cap(buf.data)], data)]
 		return buf
 	}
 	fitting := p.get(len(data))
-	fitting.b = append(fitting.b, data...)
+	fitting.data = append(fitting.data, data...)
 	p.put(buf)
 	return fitting
 }

@@ -10,253 +10,258 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// phase is how far a connection has come. It belongs to its loop.
+// phase is the stage of a connection's life cycle. Only the connection's loop reads and writes it.
 type phase uint8
 
 const (
-	phaseHello     phase = iota // a ClientHello is being collected
-	phaseHandshake              // a goroutine runs the handshake
-	phaseOpen                   // frames are read
+	phaseHello     phase = iota // the loop is collecting the ClientHello
+	phaseHandshake              // a goroutine runs the TLS handshake
+	phaseOpen                   // the loop reads frames
 	phaseClosed
 )
 
-// What Conn.run can be.
+// The values of Conn.runState.
 const (
-	// runIdle: nothing to do before the socket has an event. Only the loop
-	// leaves it.
+	// runIdle means that there is nothing to do until the socket has an event. Only the loop changes the state from
+	// runIdle.
 	runIdle uint32 = iota
-	// runBusy: the loop is reading, or a frame awaits its answer.
+	// runBusy means that the loop is reading, or that a request awaits its response.
 	runBusy
-	// runPending: busy, and there is more to read afterwards.
+	// runPending is like runBusy, but there is more to read afterwards.
 	runPending
 )
 
-// Conn is one connection. Its methods are safe for concurrent use; before the
-// handler's Open only those that describe it mean anything.
+// Conn is one client connection. Its methods are safe for concurrent use. Before [Handler.Open], only the methods that
+// describe the connection are meaningful.
 //
-// Who may touch the rest: its loop; but while a frame awaits its answer, frame,
-// lent and, unless the frame has its memory for itself, in are guarded by mu.
+// Plain fields belong to the connection's loop, unless a comment says otherwise. While a request awaits its response,
+// mu guards frameSize and frameBuf. Unless the request has been moved to frameBuf, mu also guards the input
+// (in and inOffset).
 type Conn struct {
 	loop          *loop
 	local, remote netip.AddrPort
 	cookie        uint64
 	fd            int32
-	slot          int32
+	tableSlot     int32
 	generation    uint32
 	index         int32
 
-	run           atomic.Uint32
-	ending        atomic.Uint32 // the Reason it ends for, once that is decided
-	phase         phase
-	drained       bool // the socket had nothing more to read
-	hungUp        bool // an event told that the client has ended its stream, or more
-	ended         bool // the end of the stream was read
-	opened        bool // the handler knows it
-	gone          bool // out of the idle list for good; guarded by the list
-	authenticated atomic.Bool
+	runState        atomic.Uint32
+	closeReason     atomic.Uint32 // the Reason for closing; ReasonNone until that is decided
+	phase           phase
+	drained         bool // the last read emptied the socket
+	peerHungUp      bool // epoll reported one of hangUpEvents
+	sawEOF          bool // a read reached the end of the stream
+	opened          bool // Handler.Open was called
+	removedFromIdle bool // has left the idle list permanently; guarded by idleList.mu
+	authenticated   atomic.Bool
 
-	frames uint32  // how many were handed over
-	linger uint32  // the frame whose answer a timer waits for, the client having ended its stream
-	frame  int     // size of the one awaiting its answer, prefix included; 0: none
-	begin  int     // where the first unread byte of in is
-	in     *buffer // bytes read and not consumed; nil: none
-	lent   *buffer // the memory of the frame that awaits its answer, while ahead
-	ahead  bool    // the next frame is read before the last one is answered
-	shown  bool    // the next frame is whole in in, and the handler has seen it
-	credit int64   // of the server's, for the memory of a frame that is not whole
+	frameCount     uint32  // number of frames passed to the handler
+	halfCloseFrame uint32  // frameCount when the half-close timer was last started
+	frameSize      int     // size of the request that awaits its response, with prefix; 0 if none
+	inOffset       int     // offset of the first unconsumed byte of in
+	in             *buffer // bytes read but not consumed; nil if none
+	frameBuf       *buffer // holds the request that awaits its response, while readingAhead
+	readingAhead   bool    // the next frame may be read before the current one is answered
+	nextPreviewed  bool    // the next frame is complete in the input, and was passed to Handler.Ahead
+	credit         int64   // bytes of Server.credit reserved for the frame that is being read
 
 	bytesIn, bytesOut atomic.Int64
-	lastActive        atomic.Int64 // a moment of the server's clock
-	older, newer      *Conn        // guarded by the idle list
+	lastActive        atomic.Int64 // on the server's clock
+	older, newer      *Conn        // guarded by idleList.mu
 	identity          atomic.Pointer[Identity]
 	tlsInfo           atomic.Pointer[TLSInfo]
 	failure           atomic.Pointer[protocol.ConnectionFailure]
-	session           *session // nil on a plaintext listener
-	stamps            stamps
-	held              quota.Slot // the zero value without limits
+	session           *tlsSession // nil on a plaintext listener
+	timestamps        timestamps
+	quotaSlot         quota.Slot // the zero value if the server has no limits
 
 	mu     sync.Mutex
-	closed bool    // fd is not ours any more; guarded by mu
-	out    *output // nil: nothing to send; guarded by mu
+	closed bool    // fd is closed, and its number may have been reused; guarded by mu
+	out    *output // nil if there is nothing to send; guarded by mu
 	state  any     // guarded by mu
 }
 
-// ID is Kafka's connection id: local and remote address and port, the number of
-// the loop, and that of the connection within it.
+// ID returns Kafka's connection ID. It consists of the local and the remote address and port, the loop's processor
+// number, and the connection's index within that loop.
 func (c *Conn) ID() string {
 	return connectionID(c.local, c.remote, c.loop.processor, c.index)
 }
 
-// AppendID appends the connection's id to dst.
+// AppendID appends the connection's ID to dst.
 func (c *Conn) AppendID(dst []byte) []byte {
 	return appendConnectionID(dst, c.local, c.remote, c.loop.processor, c.index)
 }
 
-// Local is the broker's end. An IPv4 address is one also on a dual-stack socket.
+// Local returns the broker's address. An IPv4 address is unmapped, even on a dual-stack socket.
 func (c *Conn) Local() netip.AddrPort { return c.local }
 
-// Remote is the client's end, in the same form.
+// Remote returns the client's address, in the same form as [Conn.Local].
 func (c *Conn) Remote() netip.AddrPort { return c.remote }
 
-// Listener is where it came in.
+// Listener returns the listener that accepted the connection.
 func (c *Conn) Listener() *Listener { return &c.loop.listener.Listener }
 
-// Since is when it was admitted.
-func (c *Conn) Since() time.Time { return c.stamps.since() }
+// Since returns the time at which the connection was admitted.
+func (c *Conn) Since() time.Time { return c.timestamps.since() }
 
-// LastActive is when bytes last moved, to the precision of one event.
+// LastActive returns the time of the last activity: a socket event, or a write of a response.
 func (c *Conn) LastActive() time.Time {
-	return c.stamps.time(c.lastActive.Load())
+	return c.timestamps.wallTime(c.lastActive.Load())
 }
 
-// Cookie is the kernel's cookie of the socket, by which other observers of the
-// same kernel know it; 0 where the kernel gave none.
+// Cookie returns the socket's SO_COOKIE, by which other observers on the same kernel identify it. It is 0 if the kernel
+// provided none.
 func (c *Conn) Cookie() uint64 { return c.cookie }
 
-// Slot is its place in the table. [Server.Connections] walks in the order of
-// slots, so that a listing can be paged; a slot is used again after a close.
-func (c *Conn) Slot() int32 { return c.slot }
+// Slot returns the connection's position in the connection table, which is unrelated to its quota slot.
+// [Server.Connections] iterates in this order, so a listing can be paged. A position is reused after a close.
+func (c *Conn) Slot() int32 { return c.tableSlot }
 
-// BytesIn counts the bytes read off the socket, ciphertext over TLS.
+// BytesIn returns the number of bytes read from the socket. With TLS it counts ciphertext.
 func (c *Conn) BytesIn() int64 { return c.bytesIn.Load() }
 
-// BytesOut counts the bytes that the kernel took, ciphertext over TLS.
+// BytesOut returns the number of bytes written to the socket. With TLS it counts ciphertext.
 func (c *Conn) BytesOut() int64 { return c.bytesOut.Load() }
 
-// Identity is who it belongs to. It is never nil, and must not be changed.
+// Identity returns the client's identity. It is never nil, and must not be modified.
 func (c *Conn) Identity() *Identity { return c.identity.Load() }
 
 // SetIdentity replaces the identity.
 func (c *Conn) SetIdentity(identity *Identity) { c.identity.Store(identity) }
 
-// TLS is what is known of the handshake; nil before its end and without one.
+// TLS returns the details of the TLS handshake. It returns nil for a plaintext connection, and until the handshake has
+// succeeded.
 func (c *Conn) TLS() *TLSInfo { return c.tlsInfo.Load() }
 
-// State is the handler's own value.
+// State returns the value that the handler stored with [Conn.SetState].
 func (c *Conn) State() any {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state
 }
 
-// SetState sets the handler's own value.
+// SetState stores a value for the handler.
 func (c *Conn) SetState(state any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state = state
 }
 
-// SetAuthenticated says whether the client of a SASL listener has authenticated:
-// until then its frames are limited to MaxAuthFrame. Called before the answer to
-// a frame, it holds for the next one.
-func (c *Conn) SetAuthenticated(yes bool) {
-	c.authenticated.Store(yes)
-	if yes && c.loop.listener.Protocol.SASL() {
-		c.stamps.mark(&c.stamps.authenticated, c.loop.server.clock.now())
+// SetAuthenticated sets whether the client of a SASL listener is authenticated. While it is not, its frames are limited
+// to MaxAuthFrame. A call made before the response to a frame takes effect for the next frame.
+func (c *Conn) SetAuthenticated(authenticated bool) {
+	c.authenticated.Store(authenticated)
+	if authenticated && c.loop.listener.Protocol.SASL() {
+		c.timestamps.mark(&c.timestamps.authenticated, c.loop.server.clock.now())
 	}
 }
 
-// Reply answers the frame with a whole response, its size prefix included. The
-// memory passes to the connection. It returns before a slow client has taken
-// the response, and the next frame is read when it has. Where no frame awaits
-// an answer (the connection closed meanwhile) it does nothing.
-func (c *Conn) Reply(frame []byte) { c.answer(frame, len(frame), nil, ReasonNone) }
+// Reply answers the current request with a complete response frame, including its size prefix. The connection takes
+// ownership of frame. Reply does not wait for a slow client. The next request is passed to the handler once the whole
+// response is written. Reply does nothing if no request awaits a response, for example because the connection has
+// closed.
+func (c *Conn) Reply(frame []byte) { c.respond(frame, len(frame), nil, ReasonNone) }
 
-// ReplyFrom is Reply with memory that is lent: sent takes it back once all has left, and is not called where the
-// connection closes before.
-func (c *Conn) ReplyFrom(frame []byte, sent func()) { c.answer(frame, len(frame), sent, ReasonNone) }
+// ReplyFrom is like [Conn.Reply], but only borrows frame. It calls onSent once the whole frame is written, after which
+// the caller may reuse it. onSent is not called if the connection closes first.
+func (c *Conn) ReplyFrom(frame []byte, onSent func()) {
+	c.respond(frame, len(frame), onSent, ReasonNone)
+}
 
-// NoReply answers the frame with nothing, as a produce with acks=0 wants it.
-func (c *Conn) NoReply() { c.answer(nil, 0, nil, ReasonNone) }
+// NoReply completes the current request without a response, as for a Produce with acks=0.
+func (c *Conn) NoReply() { c.respond(nil, 0, nil, ReasonNone) }
 
-// ReplyThenClose answers the frame after delay, then closes for reason once the
-// client has taken the response. A nil frame just closes. Nothing is read
-// meanwhile.
+// ReplyThenClose sends the response after delay, and closes the connection with reason once the response is written.
+// With a nil frame it only closes. No further request is passed to the handler.
 func (c *Conn) ReplyThenClose(frame []byte, delay time.Duration, reason Reason) {
 	if delay <= 0 {
-		c.answer(frame, len(frame), nil, reason)
+		c.respond(frame, len(frame), nil, reason)
 		return
 	}
-	time.AfterFunc(delay, func() { c.answer(frame, len(frame), nil, reason) })
+	time.AfterFunc(delay, func() { c.respond(frame, len(frame), nil, reason) })
 }
 
-// Close ends the connection soon, from any goroutine and at any time. The first
-// reason counts.
-func (c *Conn) Close(reason Reason) { c.fail(reason, nil) }
+// Close asks the connection's loop to close it. It may be called from any goroutine at any time. If there are several
+// calls, the first reason wins.
+func (c *Conn) Close(reason Reason) { c.closeWithError(reason, nil) }
 
-// fail is Close with what went wrong, for the log.
-func (c *Conn) fail(reason Reason, err error) {
-	if c.ending.CompareAndSwap(uint32(ReasonNone), uint32(reason)) {
+// closeWithError is like Close, with an error for the log.
+func (c *Conn) closeWithError(reason Reason, err error) {
+	if c.closeReason.CompareAndSwap(uint32(ReasonNone), uint32(reason)) {
 		c.loop.post(task{conn: c, kind: taskClose, err: err})
 	}
 }
 
-// answer consumes the outstanding frame and sends its response, of which the first ready bytes are there; sent, where there is one, takes
-// the memory back.
-func (c *Conn) answer(frame []byte, ready int, sent func(), then Reason) {
+// respond completes the current request and starts to send the response in frame, of which the first ready bytes are
+// filled in. onSent, if not nil, is called once all of it is written. Unless closeAfter is ReasonNone, the connection
+// is then closed with that reason.
+func (c *Conn) respond(frame []byte, ready int, onSent func(), closeAfter Reason) {
 	c.mu.Lock()
-	if c.closed || c.frame == 0 {
+	if c.closed || c.frameSize == 0 {
 		c.mu.Unlock()
 		return
 	}
-	c.release()
-	// Before the client can know: who was answered later was active later.
+	c.releaseFrame()
+	// Record the activity before the client can see the response, so that a connection that was answered later also
+	// counts as active later.
 	c.loop.idle.touch(c, c.loop.server.clock.now())
-	done, err := c.send(frame, ready, sent, then)
+	done, err := c.startResponse(frame, ready, onSent, closeAfter)
 	c.mu.Unlock()
 	switch {
 	case err != nil:
-		c.fail(ReasonClientReset, err)
+		c.closeWithError(ReasonClientReset, err)
 	case done:
-		c.answered(then)
+		c.afterResponse(closeAfter)
 	}
 }
 
-// answered goes on after a response has left. Nothing of c may be touched
-// afterwards.
-func (c *Conn) answered(then Reason) {
+// afterResponse closes the connection or resumes reading, once a response is written. The loop owns c again after this
+// call, so the caller must not touch its fields.
+func (c *Conn) afterResponse(closeAfter Reason) {
 	switch {
-	case then != ReasonNone:
-		c.Close(then)
-	case !c.run.CompareAndSwap(runBusy, runIdle):
+	case closeAfter != ReasonNone:
+		c.Close(closeAfter)
+	case !c.runState.CompareAndSwap(runBusy, runIdle):
 		c.loop.post(task{conn: c, kind: taskResume})
 	}
 }
 
-// release gives back the memory of the frame that is answered. c.mu is held.
-func (c *Conn) release() {
+// releaseFrame consumes the current request, and returns its buffer to the pool unless that holds more input. c.mu must
+// be held.
+func (c *Conn) releaseFrame() {
 	pool := &c.loop.server.buffers
-	if c.lent != nil {
-		pool.put(c.lent)
-		c.lent = nil
-	} else if c.begin += c.frame; c.begin == len(c.in.b) {
+	if c.frameBuf != nil {
+		pool.put(c.frameBuf)
+		c.frameBuf = nil
+	} else if c.inOffset += c.frameSize; c.inOffset == len(c.in.data) {
 		pool.put(c.in)
-		c.in, c.begin = nil, 0
+		c.in, c.inOffset = nil, 0
 	}
-	c.frame = 0
+	c.frameSize = 0
 }
 
-// receive adds what was read to the input.
-func (c *Conn) receive(data []byte) {
+// appendInput appends data to the input buffer.
+func (c *Conn) appendInput(data []byte) {
 	if len(data) == 0 {
 		return
 	}
-	c.compact()
+	c.compactInput()
 	c.in = c.loop.server.buffers.append(c.in, data)
 }
 
-// compact moves what was read and is not consumed to the front of its memory.
-func (c *Conn) compact() {
-	if c.begin > 0 {
-		c.in.b = c.in.b[:copy(c.in.b, c.in.b[c.begin:])]
-		c.begin = 0
+// compactInput moves the unconsumed input to the front of its buffer.
+func (c *Conn) compactInput() {
+	if c.inOffset > 0 {
+		c.in.data = c.in.data[:copy(c.in.data, c.in.data[c.inOffset:])]
+		c.inOffset = 0
 	}
 }
 
-// unread is what was read and is not consumed.
+// unread returns the input that has not been consumed yet.
 func (c *Conn) unread() []byte {
 	if c.in == nil {
 		return nil
 	}
-	return c.in.b[c.begin:]
+	return c.in.data[c.inOffset:]
 }

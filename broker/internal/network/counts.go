@@ -5,56 +5,53 @@ import (
 	"slices"
 )
 
-// ListenerCounts are one listener's gauges and counters at one moment.
+// ListenerCounts is a snapshot of one listener's gauges and counters.
 type ListenerCounts struct {
 	Listener *Listener
 	Bound    netip.AddrPort
-	// Threads is how many loops take new connections.
+	// Threads is the number of loops that take new connections.
 	Threads int
-	// Loops are those, and those that still have connections.
+	// Loops lists the active loops, followed by those that a resize is retiring.
 	Loops []LoopCounts
-	// Established counts registered connections, those in handshake included.
+	// Established counts registered connections, including those in their TLS handshake.
 	Established int64
-	// Handshaking counts those that are not through their TLS handshake.
+	// Handshaking counts connections that have not finished their TLS handshake.
 	Handshaking int64
-	// Accepted counts sockets taken from the kernel. Of each but the one that is
-	// Held it is known what became of it: it is among the Admitted or the
-	// Refused, and among RefusedFor by why.
+	// Accepted counts the sockets returned by accept(2). Each of them is also counted in Admitted or Refused, except
+	// one that is still waiting for admission (see Held).
 	Accepted, Admitted, Refused uint64
-	// RefusedFor is indexed with a [Reason].
+	// RefusedFor counts refused sockets, indexed by [Reason].
 	RefusedFor []uint64
-	// Ended counts those of the Admitted that have ended, for whatever reason.
+	// Ended counts admitted connections that have closed, for any reason.
 	Ended uint64
 	// Queued counts accepted sockets that no loop has registered yet.
 	Queued int64
-	// Held is 1 while the acceptor has a socket in its hand.
+	// Held is 1 while the acceptor is admitting or queueing a socket, and otherwise 0.
 	Held int64
-	// Throttled counts refused sockets that are kept open for a while, because
-	// their address connects faster than it may.
+	// Throttled counts refused sockets that are kept open for their throttle time, because their address exceeds its
+	// connection rate quota.
 	Throttled int64
-	// FilePauses counts the times that accepting paused for want of file
-	// descriptors.
+	// FilePauses counts the times that the acceptor paused because it ran out of file descriptors.
 	FilePauses uint64
-	// Handshakes counts TLS handshakes that succeeded, HandshakeFailures those
-	// that failed (not those that a client left).
+	// Handshakes counts successful TLS handshakes. HandshakeFailures counts failed ones, excluding those in which the
+	// client disconnected.
 	Handshakes, HandshakeFailures uint64
-	// Closed counts by reason; index it with a [Reason].
+	// Closed counts closed connections and refused sockets, indexed by [Reason].
 	Closed []uint64
-	// BytesIn and BytesOut are of all connections, open and closed.
+	// BytesIn and BytesOut are totals over all connections, open and closed.
 	BytesIn, BytesOut uint64
 }
 
-// LoopCounts are the figures of one loop, Kafka's network processor.
+// LoopCounts holds the gauges of one loop, the equivalent of Kafka's network processor.
 type LoopCounts struct {
 	Processor   int32
 	Connections int64
-	// Idle is the share of the last half minute to minute that it had nothing to
-	// do in, 0 to 1.
+	// Idle is the fraction of the last 30 to 60 seconds in which the loop was idle, from 0 to 1.
 	Idle float64
 }
 
-// Counts has the counters of each listener, in the order of the calls to
-// Listen. Each figure is exact; they are not of the very same moment.
+// Counts returns the counters of each listener, in the order in which the listeners were added. Each value is exact,
+// but they are not read atomically together.
 func (s *Server) Counts() []ListenerCounts {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,9 +63,9 @@ func (s *Server) Counts() []ListenerCounts {
 }
 
 func (l *listener) counts() ListenerCounts {
-	n := ListenerCounts{
+	counts := ListenerCounts{
 		Listener:          &l.Listener,
-		Bound:             l.bound,
+		Bound:             l.boundAddr,
 		Established:       l.established.Load(),
 		Handshaking:       l.handshaking.Load(),
 		Accepted:          l.accepted.Load(),
@@ -76,7 +73,7 @@ func (l *listener) counts() ListenerCounts {
 		Ended:             l.ended.Load(),
 		Queued:            l.queued.Load(),
 		Held:              l.held.Load(),
-		FilePauses:        l.filePauses.Load(),
+		FilePauses:        l.descriptorPauses.Load(),
 		Handshakes:        l.handshakes.Load(),
 		HandshakeFailures: l.handshakeFailures.Load(),
 		Throttled:         int64(l.throttled.count()),
@@ -84,19 +81,19 @@ func (l *listener) counts() ListenerCounts {
 		RefusedFor:        make([]uint64, reasonCount),
 	}
 	for i := range l.closed {
-		n.Closed[i] = l.closed[i].Load()
-		n.RefusedFor[i] = l.refused[i].Load()
-		n.Refused += n.RefusedFor[i]
+		counts.Closed[i] = l.closed[i].Load()
+		counts.RefusedFor[i] = l.refused[i].Load()
+		counts.Refused += counts.RefusedFor[i]
 	}
-	n.Threads = len(*l.loops.Load())
+	counts.Threads = len(*l.loops.Load())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n.BytesIn, n.BytesOut = l.pastBytes[0], l.pastBytes[1]
+	counts.BytesIn, counts.BytesOut = l.retiredBytes[0], l.retiredBytes[1]
 	now := l.server.clock.now()
-	for _, lp := range slices.Concat(*l.loops.Load(), l.leaving) {
-		n.Loops = append(n.Loops, LoopCounts{Processor: lp.processor, Connections: lp.conns.Load(), Idle: lp.idleShare(now)})
-		n.BytesIn += uint64(lp.bytesIn.Load())
-		n.BytesOut += uint64(lp.bytesOut.Load())
+	for _, lp := range slices.Concat(*l.loops.Load(), l.retiringLoops) {
+		counts.Loops = append(counts.Loops, LoopCounts{Processor: lp.processor, Connections: lp.conns.Load(), Idle: lp.idleRatio(now)})
+		counts.BytesIn += uint64(lp.bytesIn.Load())
+		counts.BytesOut += uint64(lp.bytesOut.Load())
 	}
-	return n
+	return counts
 }

@@ -6,21 +6,20 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// evictEvery is how long a loop waits for events while there are more
-// connections than there may be, as in Kafka.
-const evictEvery = 300 * time.Millisecond
+// evictInterval is the longest that a loop waits for events while a connection limit is exceeded, as in Kafka.
+const evictInterval = 300 * time.Millisecond
 
-// evict closes one connection when there are too many: once in each of the
-// loop's iterations, as Kafka does, and its least recently active one.
+// evict closes one of the loop's connections if a broker-wide limit is exceeded. As in Kafka, it runs once per
+// iteration of the loop.
 func (l *loop) evict() {
 	limits := l.server.options.Limits
 	l.evicting = limits != nil && l.conns.Load() > 0 && !l.listener.removed.Load() && limits.Exceeded(l.listener.Name)
 	if !l.evicting {
 		return
 	}
-	c := l.leastRecent()
-	switch limit, ok := c.held.Evict(); {
-	case !ok: // another loop was faster
+	c := l.evictionCandidate()
+	switch limit, ok := c.quotaSlot.Evict(); {
+	case !ok: // another loop has already claimed the excess
 	case limit == quota.MaxSSLConnections:
 		l.close(c, ReasonEvictedSSLConnections, nil)
 	default:
@@ -28,33 +27,33 @@ func (l *loop) evict() {
 	}
 }
 
-// leastRecent is the connection to close first: one that ends anyway, else the
-// one that has been silent for longest. There is one.
-func (l *loop) leastRecent() *Conn {
-	for c := range l.ending {
+// evictionCandidate returns the connection to evict first: a half-closed one if there is any, and otherwise the least
+// recently active one. The loop must have a connection.
+func (l *loop) evictionCandidate() *Conn {
+	for c := range l.halfClosed {
 		return c
 	}
 	return l.idle.first()
 }
 
-// lookForExcess makes the loop look whether it has to evict.
-func (l *loop) lookForExcess() {
+// requestEvictionCheck wakes the loop, so that it checks whether it must evict a connection.
+func (l *loop) requestEvictionCheck() {
 	l.mu.Lock()
-	l.excess = true
+	l.checkEviction = true
 	l.mu.Unlock()
 	l.wake()
 }
 
-// lookForExcess makes all loops look whether they have to evict. It is called
-// with locks of others held, and takes none but each loop's own.
-func (s *Server) lookForExcess() {
-	listeners := s.excessive.Load()
+// requestEvictionCheck makes every loop check whether it must evict a connection. Callers may hold other locks,
+// including s.mu, so it takes only the mutex of each loop.
+func (s *Server) requestEvictionCheck() {
+	listeners := s.listenerSnapshot.Load()
 	if listeners == nil {
 		return
 	}
 	for _, l := range *listeners {
 		for _, lp := range *l.loops.Load() {
-			lp.lookForExcess()
+			lp.requestEvictionCheck()
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// more serves another listener of the same server.
-func (s *serving) more(t *testing.T, l Listener) *serving {
+// addListener adds another listener to the same server, and returns a testServer that dials it.
+func (s *testServer) addListener(t *testing.T, l Listener) *testServer {
 	t.Helper()
 	l.Host = "127.0.0.1"
 	addr, err := s.Listen(l)
@@ -27,9 +27,8 @@ func (s *serving) more(t *testing.T, l Listener) *serving {
 	return &other
 }
 
-// endedFor lists the clients' ports of the connections that ended for reason,
-// in the order in which they did.
-func (s *serving) endedFor(reason Reason) (ports []uint16) {
+// portsClosedFor returns the client ports of the connections that were closed with reason, in order of closing.
+func (s *testServer) portsClosedFor(reason Reason) (ports []uint16) {
 	all, _, _ := s.ClosedConnections(0)
 	for i := range all {
 		if all[i].Reason == reason {
@@ -56,7 +55,7 @@ func equalPorts(got []uint16, want []net.Conn) bool {
 }
 
 func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 1}, limited(quota.Default()))
+	s := startServer(t, &echoHandler{}, Listener{Threads: 1}, withLimits(quota.Default()))
 	var conns []net.Conn
 	for range 5 {
 		conn := s.dial(t)
@@ -68,7 +67,7 @@ func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
 	c.MaxConnections = 3
 	s.limits.Configure(c)
 	s.wantClosed(t, ReasonEvictedConnections, 2)
-	if got := s.endedFor(ReasonEvictedConnections); !equalPorts(got, conns[1:3]) {
+	if got := s.portsClosedFor(ReasonEvictedConnections); !equalPorts(got, conns[1:3]) {
 		t.Errorf("evicted ports %d, want those of %v", got, conns[1:3])
 	}
 	wantEnd(t, conns[1], "")
@@ -84,7 +83,7 @@ func TestALoweredLimitClosesTheLeastRecentlyActiveUntilItIsMet(t *testing.T) {
 
 // A command that finds the limit met again must also find the eviction, or it cannot warn of it.
 func TestAnEvictionIsRecordedOnceItsSlotIsFree(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 1}, limited(quota.Default()))
+	s := startServer(t, &echoHandler{}, Listener{Threads: 1}, withLimits(quota.Default()))
 	for range 2 {
 		roundTrip(t, s.dial(t), []byte("opens"))
 	}
@@ -96,21 +95,21 @@ func TestAnEvictionIsRecordedOnceItsSlotIsFree(t *testing.T) {
 	s.limits.Configure(c)
 	s.wantSlots(t, 1, 0)
 	defer time.AfterFunc(100*time.Millisecond, resume).Stop()
-	if got := s.endedFor(ReasonEvictedConnections); len(got) != 1 {
+	if got := s.portsClosedFor(ReasonEvictedConnections); len(got) != 1 {
 		t.Errorf("evictions after the slot was freed = %d, want 1", len(got))
 	}
 }
 
-// Point 4 of KIP-1015's acceptance list.
-func TestALoweredLimitOfTLSClosesTLSAlone(t *testing.T) {
+// KIP-1015 requires this.
+func TestLoweredTLSLimitEvictsOnlyTLSConnections(t *testing.T) {
 	keys := newPKI(t)
 	secured := keys.tlsListener()
 	secured.Threads = 1
-	s := serve(t, &echo{}, secured, limited(quota.Default()))
-	plain := s.more(t, Listener{Name: "PLAIN", Threads: 1})
+	s := startServer(t, &echoHandler{}, secured, withLimits(quota.Default()))
+	plain := s.addListener(t, Listener{Name: "PLAIN", Threads: 1})
 	sasl := keys.tlsListener()
 	sasl.Name, sasl.Protocol, sasl.Threads = "SASL", SASLSSL, 1
-	login := s.more(t, sasl)
+	login := s.addListener(t, sasl)
 
 	oldest := plain.dial(t)
 	roundTrip(t, oldest, []byte("plaintext"))
@@ -130,7 +129,7 @@ func TestALoweredLimitOfTLSClosesTLSAlone(t *testing.T) {
 	s.limits.Configure(c)
 	s.wantSlots(t, 2, 1)
 	roundTrip(t, oldest, []byte("stays"))
-	evicted := s.endedFor(ReasonEvictedSSLConnections)
+	evicted := s.portsClosedFor(ReasonEvictedSSLConnections)
 	if len(evicted) != 2 {
 		t.Errorf("%d connections were evicted, want 2", len(evicted))
 	}
@@ -147,9 +146,9 @@ func TestALoweredLimitOfTLSClosesTLSAlone(t *testing.T) {
 	s.wantSlots(t, 3, 2)
 }
 
-// The broker has not read all that the client sent, and owes it an answer.
+// The broker has unread input from the client, and a response is pending.
 func TestAnEvictedClientReadsTheEndOfTheStream(t *testing.T) {
-	s := serve(t, &echo{onFrame: func(*Conn, []byte) {}}, Listener{Threads: 1}, limited(quota.Default()))
+	s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, Listener{Threads: 1}, withLimits(quota.Default()))
 	conn := s.dial(t)
 	send(t, conn, framed([]byte("never answered")))
 	testenv.Eventually(t, "the frame to arrive", func() bool { return s.counts().BytesIn > 0 })
@@ -163,12 +162,12 @@ func TestAnEvictedClientReadsTheEndOfTheStream(t *testing.T) {
 	s.wantClosed(t, ReasonEvictedConnections, 1)
 }
 
-func TestAConnectionThatEndsAnywayGoesFirst(t *testing.T) {
-	s := serve(t, &echo{onFrame: func(c *Conn, frame []byte) {
+func TestHalfClosedConnectionIsEvictedFirst(t *testing.T) {
+	s := startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		if string(frame) != "waits" {
 			c.Reply(framed(frame))
 		}
-	}}, Listener{Threads: 1}, limited(quota.Default()))
+	}}, Listener{Threads: 1}, withLimits(quota.Default()))
 	older := s.dial(t)
 	roundTrip(t, older, []byte("idle"))
 	ending := s.dial(t)
@@ -186,13 +185,13 @@ func TestAConnectionThatEndsAnywayGoesFirst(t *testing.T) {
 	roundTrip(t, older, []byte("stays"))
 }
 
-// Rule 63 of Kafka's own tests.
-func TestAProtectedListenerPushesOthersOut(t *testing.T) {
+// Follows a case of Kafka's own tests.
+func TestConnectionOnAProtectedListenerEvictsOthers(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections, c.InterBroker = 4, "BROKERS"
-	s := serve(t, &echo{}, Listener{Threads: 2}, limited(c))
-	brokers := s.more(t, Listener{Name: "BROKERS", Threads: 2})
-	dial := func(on *serving) *net.TCPConn {
+	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(c))
+	brokers := s.addListener(t, Listener{Name: "BROKERS", Threads: 2})
+	dial := func(on *testServer) *net.TCPConn {
 		conn := on.dial(t)
 		roundTrip(t, conn, []byte("in"))
 		return conn
@@ -208,7 +207,7 @@ func TestAProtectedListenerPushesOthersOut(t *testing.T) {
 	for _, conn := range peers {
 		roundTrip(t, conn, []byte("stays"))
 	}
-	// What is protected only while there is another listener loses that with it.
+	// The inter-broker listener loses its protection when the only other listener is removed.
 	finish, err := s.Remove(s.counts().Listener.Name)
 	if err != nil {
 		t.Fatal(err)

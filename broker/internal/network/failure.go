@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Explain records why the connection is about to fail, for the history and the log. It holds even if the client closes
-// first. The first call counts, and nil does nothing. The texts are truncated and copied.
+// Explain records why the connection is about to fail, for the history and the log. The explanation is kept even if the
+// client closes first. Only the first call has an effect, and a nil f is ignored. The strings are truncated and copied.
 func (c *Conn) Explain(f *protocol.ConnectionFailure) {
 	if f == nil {
 		return
@@ -24,8 +24,8 @@ func (c *Conn) Explain(f *protocol.ConnectionFailure) {
 	})
 }
 
-// closeFailure is the explanation of a close that nobody has explained, or nil if the reason says it all. It runs on the loop,
-// while the connection still has its buffers.
+// closeFailure derives the default explanation for a close, or returns nil if there is nothing to add to the reason. It
+// runs on the loop, while the connection still has its buffers.
 func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailure {
 	if version := proxyVersion(c.firstBytes()); version != 0 {
 		return &protocol.ConnectionFailure{
@@ -60,12 +60,12 @@ func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailur
 	return &protocol.ConnectionFailure{Cause: cause, Detail: err.Error()}
 }
 
-// firstBytes is the start of the stream, as long as no handshake or handler has taken it.
+// firstBytes returns the first bytes that the client sent, or nil once the handshake or the handler has consumed them.
 func (c *Conn) firstBytes() []byte {
 	switch {
 	case c.phase == phaseHello:
-		return c.session.heldBytes()
-	case c.phase == phaseOpen && c.frames == 0:
+		return c.session.bufferedCiphertext()
+	case c.phase == phaseOpen && c.frameCount == 0:
 		return c.unread()
 	}
 	return nil
@@ -73,42 +73,42 @@ func (c *Conn) firstBytes() []byte {
 
 // handshakeFailure explains the error of a TLS handshake. crypto/tls has no types for most of its errors, so their texts are
 // matched; a test covers each.
-func (s *session) handshakeFailure(err error) *protocol.ConnectionFailure {
+func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
 	subject := s.conn.loop.server.options.Subject
-	f := &protocol.ConnectionFailure{Cause: protocol.CauseTLSError, Detail: err.Error()}
+	failure := &protocol.ConnectionFailure{Cause: protocol.CauseTLSError, Detail: err.Error()}
 	presented := s.tls.ConnectionState().PeerCertificates
-	refused, unverified := errors.AsType[*tls.CertificateVerificationError](err)
+	verifyErr, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 	switch alert := s.clientAlert(err); {
 	case unverified:
-		presented = refused.UnverifiedCertificates
-		f.Cause, f.Detail = certificateFailure(refused.Err, presented[0], subject)
+		presented = verifyErr.UnverifiedCertificates
+		failure.Cause, failure.Detail = certificateFailure(verifyErr.Err, presented[0], subject)
 	case alert != "":
-		f.Detail = "the client sent the alert: " + alert
+		failure.Detail = "the client sent the alert: " + alert
 		if strings.Contains(alert, "certificate") {
-			f.Cause = protocol.CauseBrokerCertificateRejected
+			failure.Cause = protocol.CauseBrokerCertificateRejected
 		}
-	case strings.HasPrefix(f.Detail, "tls: client didn't provide a certificate"):
-		f.Cause, f.Detail = protocol.CauseNoCertificate, "the client has none, or none from a CA that the broker asked for"
-	case strings.HasPrefix(f.Detail, "tls: client offered only unsupported versions"):
-		f.Cause, f.Detail = protocol.CauseUnsupportedTLSVersion, "the client offered no version in ssl.enabled.protocols"
-	case strings.HasPrefix(f.Detail, "tls: no cipher suite"), strings.HasPrefix(f.Detail, "tls: no key exchanges"):
-		f.Cause = protocol.CauseNoCommonCipher
-	case strings.HasSuffix(f.Detail, "x509: negative serial number"): // it cannot be parsed, so its subject is unknown
-		f.Cause, f.Detail = protocol.CauseNegativeSerial, "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
-	case strings.Contains(f.Detail, "client certificate"):
-		f.Cause = protocol.CauseCertificateInvalid
+	case strings.HasPrefix(failure.Detail, "tls: client didn't provide a certificate"):
+		failure.Cause, failure.Detail = protocol.CauseNoCertificate, "the client has none, or none from a CA that the broker asked for"
+	case strings.HasPrefix(failure.Detail, "tls: client offered only unsupported versions"):
+		failure.Cause, failure.Detail = protocol.CauseUnsupportedTLSVersion, "the client offered no version in ssl.enabled.protocols"
+	case strings.HasPrefix(failure.Detail, "tls: no cipher suite"), strings.HasPrefix(failure.Detail, "tls: no key exchanges"):
+		failure.Cause = protocol.CauseNoCommonCipher
+	case strings.HasSuffix(failure.Detail, "x509: negative serial number"): // it cannot be parsed, so its subject is unknown
+		failure.Cause, failure.Detail = protocol.CauseNegativeSerial, "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
+	case strings.Contains(failure.Detail, "client certificate"):
+		failure.Cause = protocol.CauseCertificateInvalid
 		if inner := errors.Unwrap(err); inner != nil { // without the subject, which could fill the detail
-			f.Detail = inner.Error()
+			failure.Detail = inner.Error()
 		}
 	}
 	if len(presented) > 0 {
-		f.ClaimedType, f.ClaimedName = protocol.ClaimedSubject, subject(presented[0])
+		failure.ClaimedType, failure.ClaimedName = protocol.ClaimedSubject, subject(presented[0])
 	}
-	return f
+	return failure
 }
 
-// clientAlert is the name of the alert with which the client ended the handshake, or "".
-func (s *session) clientAlert(err error) string {
+// clientAlert returns the name of the alert with which the client ended the handshake, or "".
+func (s *tlsSession) clientAlert(err error) string {
 	op, ok := errors.AsType[*net.OpError](err)
 	switch {
 	case ok && op.Op == "remote error":
@@ -119,7 +119,7 @@ func (s *session) clientAlert(err error) string {
 	return ""
 }
 
-// certificateFailure is the cause and the detail of an error from verifying a client's certificate chain.
+// certificateFailure returns the cause and the detail for an error from verifying a client's certificate chain.
 func certificateFailure(err error, leaf *x509.Certificate, subject func(*x509.Certificate) string) (cause, detail string) {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		cause, detail = protocol.CauseCertificateNotYetValid, "valid from "+invalid.Cert.NotBefore.UTC().Format(time.RFC3339)

@@ -8,9 +8,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestAFencedServerTakesNobodyNewAndGoesOnWithWhoIsThere(t *testing.T) {
+func TestFencedServerRefusesNewConnectionsAndServesExistingOnes(t *testing.T) {
 	var fenced atomic.Bool
-	s := serve(t, &echo{}, Listener{Name: "CLIENTS"}, func(o *Options) {
+	s := startServer(t, &echoHandler{}, Listener{Name: "CLIENTS"}, func(o *Options) {
 		o.Fenced = func(listener string) bool { return fenced.Load() && listener == "CLIENTS" }
 	})
 	served := s.dial(t)

@@ -10,10 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// FuzzConnection sends a stream in two pieces to a plaintext and to a TLS
-// listener. Whatever it is, the connection ends with a reason of the list when
-// its client leaves, what was handed over is what a simple reading of the
-// stream gives, and the server goes on.
+// FuzzConnection sends a stream in two pieces to a plaintext and to a TLS listener. For any input, the connection must
+// close with a known reason once the client disconnects, the handler must get the frames that splitFrames finds, and
+// the server must keep running.
 func FuzzConnection(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x03abc\x00\x00\x00\x01x"), uint16(5))
 	f.Add([]byte("\x00\x00\x00\x00"), uint16(1))
@@ -42,7 +41,7 @@ func FuzzConnection(f *testing.F) {
 			return
 		}
 		at := min(int(cut), len(stream))
-		say := func(addr string) {
+		shouldLog := func(addr string) {
 			t.Helper()
 			conn, err := net.Dial("tcp", addr)
 			if err != nil {
@@ -51,7 +50,7 @@ func FuzzConnection(f *testing.F) {
 			_, _ = conn.Write(stream[:at])
 			_, _ = conn.Write(stream[at:])
 			_ = conn.(*net.TCPConn).CloseWrite()
-			_ = conn.SetReadDeadline(time.Now().Add(patience))
+			_ = conn.SetReadDeadline(time.Now().Add(testTimeout))
 			for {
 				if _, err := conn.Read(make([]byte, 4096)); err != nil {
 					if isTimeout(err) {
@@ -62,9 +61,9 @@ func FuzzConnection(f *testing.F) {
 			}
 			_ = conn.Close()
 		}
-		say(plain.String())
+		shouldLog(plain.String())
 		reason := <-closed
-		want, whole := framesOf(stream, limit)
+		want, whole := splitFrames(stream, limit)
 		for len(frames) > 0 {
 			got := <-frames
 			if len(want) == 0 || !bytes.Equal(got, want[0]) {
@@ -75,34 +74,33 @@ func FuzzConnection(f *testing.F) {
 		if reason == ReasonNone || reason.String() == "unknown" {
 			t.Errorf("closed for %v", reason)
 		}
-		// A stream that breaks the rules may be cut before all is answered.
+		// An invalid stream may be closed before all frames are answered.
 		if whole && len(want) > 0 && reason == ReasonClientClosed {
 			t.Errorf("%d frames were not handed over", len(want))
 		}
-		say(secured.String())
+		shouldLog(secured.String())
 		testenv.Eventually(t, "the TLS connection to end", func() bool { return s.Counts()[1].Established == 0 })
 	})
 }
 
-// framesOf reads a stream the simple way. whole is false where a size breaks
-// the rules.
-func framesOf(stream []byte, limit int) (frames [][]byte, whole bool) {
-	for len(stream) >= sizePrefix {
+// splitFrames is a simple reference parser. valid is false if the stream has an invalid frame size.
+func splitFrames(stream []byte, limit int) (frames [][]byte, valid bool) {
+	for len(stream) >= sizePrefixLen {
 		size := int(int32(binary.BigEndian.Uint32(stream)))
 		if size <= 0 || size > limit {
 			return frames, false
 		}
-		if len(stream) < sizePrefix+size {
+		if len(stream) < sizePrefixLen+size {
 			break
 		}
-		frames = append(frames, stream[sizePrefix:sizePrefix+size])
-		stream = stream[sizePrefix+size:]
+		frames = append(frames, stream[sizePrefixLen:sizePrefixLen+size])
+		stream = stream[sizePrefixLen+size:]
 	}
 	return frames, true
 }
 
 type fuzzHandler struct {
-	echo
+	echoHandler
 	frames chan []byte
 	closed chan Reason
 }
@@ -125,13 +123,13 @@ func (h *fuzzHandler) Closed(c *Conn, reason Reason) {
 func TestRecordSizesAreBoundedByTheProtocol(t *testing.T) {
 	f := func(b []byte, size int, whole bool) {
 		t.Helper()
-		if gotSize, gotWhole := record(b); gotSize != size || gotWhole != whole {
+		if gotSize, gotWhole := recordSize(b); gotSize != size || gotWhole != whole {
 			t.Errorf("record(%x) = %d, %t, want %d, %t", b, gotSize, gotWhole, size, whole)
 		}
 	}
 	f([]byte{23, 3, 3, 0}, 0, false)
 	f([]byte{23, 3, 3, 0, 2, 1}, 7, false)
 	f([]byte{23, 3, 3, 0, 2, 1, 2, 3}, 7, true)
-	f([]byte{23, 3, 3, 0x48, 0x00}, recordHeader+maxRecord, false)
-	f([]byte{23, 3, 3, 0x48, 0x01}, recordHeader, true)
+	f([]byte{23, 3, 3, 0x48, 0x00}, recordHeaderSize+maxRecordSize, false)
+	f([]byte{23, 3, 3, 0x48, 0x01}, recordHeaderSize, true)
 }

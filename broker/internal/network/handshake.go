@@ -15,16 +15,16 @@ import (
 
 var errNoTLSConfig = errors.New("listener has no TLS configuration")
 
-// heldBytes is the ciphertext that has arrived.
-func (s *session) heldBytes() []byte {
-	if s.held == nil {
+// bufferedCiphertext returns the ciphertext that has been read but not processed.
+func (s *tlsSession) bufferedCiphertext() []byte {
+	if s.buffered == nil {
 		return nil
 	}
-	return s.held.b
+	return s.buffered.data
 }
 
-// startHandshake passes the connection to a goroutine of its own, now or when
-// a token is free. c.run stays busy until it is back.
+// startHandshake runs the TLS handshake on a new goroutine, as soon as the handshake limiter has a token. c.runState
+// stays busy until the connection returns to the loop.
 func (l *loop) startHandshake(c *Conn) {
 	var config *tls.Config
 	if l.listener.TLS != nil {
@@ -35,24 +35,25 @@ func (l *loop) startHandshake(c *Conn) {
 		return
 	}
 	s := c.session
-	s.handshake = &handshake{wake: make(chan struct{}, 1)}
+	s.handshake = &handshakeState{wake: make(chan struct{}, 1)}
 	s.tls = tls.Server(s, config)
 	c.phase = phaseHandshake
 	l.server.running.Add(1)
-	l.server.turnstile.start(func() {
+	l.server.handshakeLimiter.start(func() {
 		defer l.server.running.Done()
 		tlsstate.GrowStack(0)
-		err := s.shake()
+		err := s.runHandshake()
 		if err != nil && !errors.Is(err, net.ErrClosed) && handshakeReason(err) == ReasonTLSFailed {
 			c.Explain(s.handshakeFailure(err))
 		}
-		l.post(task{conn: c, kind: taskHandshaken, err: err})
+		l.post(task{conn: c, kind: taskHandshakeDone, err: err})
 	})
 }
 
-// shake runs the handshake, with a token when it begins.
-func (s *session) shake() error {
-	s.handshake.tokened = true
+// runHandshake performs the TLS handshake. The caller must hold a token of the handshake limiter, which runHandshake
+// releases.
+func (s *tlsSession) runHandshake() error {
+	s.handshake.holdsToken = true
 	err := net.ErrClosed
 	s.conn.mu.Lock()
 	closed := s.conn.closed
@@ -63,14 +64,15 @@ func (s *session) shake() error {
 			err = s.tls.Handshake() //nolint:noctx // a context would cost a goroutine; the loop ends a handshake by closing its socket
 		}()
 	}
-	if s.handshake.tokened {
-		s.conn.loop.server.turnstile.release()
+	if s.handshake.holdsToken {
+		s.conn.loop.server.handshakeLimiter.release()
 	}
 	return err
 }
 
-// handshaken takes the connection back from its handshake.
-func (l *loop) handshaken(c *Conn, err error) {
+// finishHandshake continues on the loop after a handshake has ended with err. It opens and serves the connection, or
+// closes it if the handshake failed.
+func (l *loop) finishHandshake(c *Conn, err error) {
 	s := c.session
 	s.handshake = nil
 	if err != nil {
@@ -82,21 +84,22 @@ func (l *loop) handshaken(c *Conn, err error) {
 		return
 	}
 	l.listener.handshakes.Add(1)
-	c.stamps.mark(&c.stamps.handshaken, l.server.clock.now())
+	c.timestamps.mark(&c.timestamps.handshakeDone, l.server.clock.now())
 	l.listener.handshaking.Add(-1)
 	c.phase, c.drained = phaseOpen, false
 	state := s.tls.ConnectionState()
-	c.tlsInfo.Store(l.server.describe(&state))
+	c.tlsInfo.Store(l.server.newTLSInfo(&state))
 	l.open(c, &state)
-	l.server.fields.ForgetHandshake(s.tls)
-	if err := l.server.fields.DropBuffers(s.tls); err != nil {
+	l.server.tlsFields.ForgetHandshake(s.tls)
+	if err := l.server.tlsFields.DropBuffers(s.tls); err != nil {
 		l.close(c, ReasonTLSFailed, err)
 		return
 	}
 	l.serve(c)
 }
 
-// handshakeReason tells a client that left from one that failed.
+// handshakeReason returns the close reason for a handshake error. It distinguishes a client that disconnected from a
+// TLS failure.
 func handshakeReason(err error) Reason {
 	switch {
 	case errors.Is(err, panics.ErrRecovered):
@@ -110,8 +113,8 @@ func handshakeReason(err error) Reason {
 	}
 }
 
-// describe keeps of a handshake what is worth its memory.
-func (s *Server) describe(state *tls.ConnectionState) *TLSInfo {
+// newTLSInfo extracts the details of a handshake that are kept for the life of the connection.
+func (s *Server) newTLSInfo(state *tls.ConnectionState) *TLSInfo {
 	info := &TLSInfo{
 		Version:     state.Version,
 		CipherSuite: state.CipherSuite,

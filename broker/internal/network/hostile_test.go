@@ -20,7 +20,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestRefusesFramesByTheirSizeAtOnceAndWithoutAByte(t *testing.T) {
+func TestInvalidFrameSizesCloseImmediatelyWithoutAResponse(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		first  []byte
@@ -35,7 +35,7 @@ func TestRefusesFramesByTheirSizeAtOnceAndWithoutAByte(t *testing.T) {
 		{"HTTP", []byte("GET / HTTP/1.1\r\n\r\n"), ReasonOversizeFrame},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			s := serve(t, &echo{}, Listener{Protocol: Plaintext, MaxFrame: 1000})
+			s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, MaxFrame: 1000})
 			conn := s.dial(t)
 			send(t, conn, tc.first)
 			wantEnd(t, conn, "")
@@ -48,10 +48,10 @@ func TestRefusesFramesByTheirSizeAtOnceAndWithoutAByte(t *testing.T) {
 	}
 }
 
-func TestAProxyProtocolHeaderIsNamed(t *testing.T) {
+func TestProxyProtocolHeaderIsReportedAsTheCause(t *testing.T) {
 	for _, listener := range []Listener{{Protocol: Plaintext, MaxFrame: 100 << 20}, newPKI(t).tlsListener()} {
 		for _, header := range []string{"PROXY TCP4 10.1.0.1 10.2.0.1 5000 9092\r\n", "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"} {
-			s := serve(t, &echo{}, listener)
+			s := startServer(t, &echoHandler{}, listener)
 			send(t, s.dial(t), []byte(header))
 			testenv.Eventually(t, "the log to name the header", func() bool { return strings.Contains(s.log.String(), "PROXY protocol header") })
 		}
@@ -59,17 +59,17 @@ func TestAProxyProtocolHeaderIsNamed(t *testing.T) {
 }
 
 func TestFrameOfExactlyTheLimitIsServed(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext, MaxFrame: 1000})
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, MaxFrame: 1000})
 	roundTrip(t, s.dial(t), bytes.Repeat([]byte("x"), 1000))
 }
 
 func TestUnauthenticatedFramesAreBoundedUntilSetAuthenticated(t *testing.T) {
-	handler := &echo{}
+	handler := &echoHandler{}
 	handler.onFrame = func(c *Conn, frame []byte) {
 		c.SetAuthenticated(true)
 		c.Reply(framed(frame))
 	}
-	s := serve(t, handler, Listener{Protocol: SASLPlaintext, MaxFrame: 10_000, MaxAuthFrame: 100, FailureDelay: 50 * time.Millisecond})
+	s := startServer(t, handler, Listener{Protocol: SASLPlaintext, MaxFrame: 10_000, MaxAuthFrame: 100, FailureDelay: 50 * time.Millisecond})
 	conn := s.dial(t)
 	roundTrip(t, conn, make([]byte, 100))
 	roundTrip(t, conn, make([]byte, 10_000))
@@ -103,7 +103,7 @@ func TestUnauthenticatedFramesAreBoundedUntilSetAuthenticated(t *testing.T) {
 }
 
 func TestHalfAFrameCostsNoMoreThanItsBytes(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext})
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
 	claim := binary.BigEndian.AppendUint32(nil, 100<<20)
 	for range 200 {
 		send(t, s.dial(t), append(claim, "abc"...))
@@ -114,21 +114,21 @@ func TestHalfAFrameCostsNoMoreThanItsBytes(t *testing.T) {
 		return n.BytesIn == 200*7
 	})
 	for c := range s.Connections() {
-		// The loop is done with it once it is idle again.
-		testenv.Eventually(t, "the connection to be idle", func() bool { return c.run.Load() == runIdle })
+		// The loop has finished reading once the connection is idle again.
+		testenv.Eventually(t, "the connection to be idle", func() bool { return c.runState.Load() == runIdle })
 		c.mu.Lock()
-		if c.in == nil || cap(c.in.b) > 256 {
+		if c.in == nil || cap(c.in.data) > 256 {
 			t.Errorf("a frame of which 7 bytes arrived holds %+v", c.in)
 		}
 		c.mu.Unlock()
 	}
 }
 
-func TestAFrameInSinglePiecesIsPutTogether(t *testing.T) {
+func TestFragmentedFrameIsReassembled(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
-			s := serve(t, &echo{}, l)
+			s := startServer(t, &echoHandler{}, l)
 			var conn io.ReadWriter = s.dial(t)
 			if l.Protocol.TLS() {
 				conn = tls.Client(conn.(net.Conn), keys.clientConfig())
@@ -144,7 +144,7 @@ func TestAFrameInSinglePiecesIsPutTogether(t *testing.T) {
 
 func TestSeveralFramesInOneRecordAreAllServed(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	conn := s.dialTLS(t, keys.clientConfig())
 	var all []byte
 	for i := range 100 {
@@ -159,7 +159,7 @@ func TestSeveralFramesInOneRecordAreAllServed(t *testing.T) {
 func TestPlaintextOnATLSPortGetsJavasAlertAtItsFifthByte(t *testing.T) {
 	keys := newPKI(t)
 	const alert = "\x15\x03\x03\x00\x02\x02\x50"
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	request := framed([]byte{0, 18, 0, 3, 0, 0, 0, 1, 0, 0})
 
 	conn := s.dial(t)
@@ -188,7 +188,7 @@ func TestBrokenHellosFailTheHandshake(t *testing.T) {
 		"hello full of nothing": "\x16\x03\x01\x00\x08\x01\x00\x00\x04\x00\x00\x00\x00",
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := serve(t, &echo{}, keys.tlsListener())
+			s := startServer(t, &echoHandler{}, keys.tlsListener())
 			conn := s.dial(t)
 			send(t, conn, []byte(first))
 			if _, err := io.ReadAll(conn); err != nil && isTimeout(err) {
@@ -199,9 +199,9 @@ func TestBrokenHellosFailTheHandshake(t *testing.T) {
 	}
 }
 
-func TestThousandsOfHalfHandshakesDelayNobody(t *testing.T) {
+func TestThousandsOfPartialHandshakesDoNotDelayOtherClients(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	hello := clientHello(t, keys.clientConfig())
 	const silent = 2000
 	var wg sync.WaitGroup
@@ -236,9 +236,9 @@ func TestThousandsOfHalfHandshakesDelayNobody(t *testing.T) {
 	}
 }
 
-func TestWholeHellosThatFallSilentHoldNoToken(t *testing.T) {
+func TestHandshakesStalledAfterTheClientHelloHoldNoToken(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	hello := clientHello(t, keys.clientConfig())
 	for range 200 {
 		send(t, s.dial(t), hello)
@@ -247,7 +247,7 @@ func TestWholeHellosThatFallSilentHoldNoToken(t *testing.T) {
 	roundTrip(t, s.dialTLS(t, keys.clientConfig()), []byte("served"))
 }
 
-// clientHello is the first flight of a client.
+// clientHello returns the first TLS record that a client with this config sends.
 func clientHello(tb testing.TB, config *tls.Config) []byte {
 	tb.Helper()
 	client, server := net.Pipe()
@@ -256,7 +256,7 @@ func clientHello(tb testing.TB, config *tls.Config) []byte {
 		_ = tls.Client(client, config).HandshakeContext(tb.Context())
 		_ = client.Close()
 	}()
-	header := make([]byte, recordHeader)
+	header := make([]byte, recordHeaderSize)
 	if _, err := io.ReadFull(server, header); err != nil {
 		tb.Fatal(err)
 	}
@@ -269,7 +269,7 @@ func clientHello(tb testing.TB, config *tls.Config) []byte {
 
 func TestAHelloInOneByteRecordsIsUnderstood(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	conn := tls.Client(&splitHello{Conn: s.dial(t)}, keys.clientConfig())
 	roundTrip(t, conn, []byte("split"))
 }
@@ -287,7 +287,7 @@ func (c *splitHello) Write(p []byte) (int, error) {
 	}
 	c.done = true
 	var split []byte
-	for _, b := range p[recordHeader:] {
+	for _, b := range p[recordHeaderSize:] {
 		split = append(split, recordHandshake, 3, 1, 0, 1, b)
 	}
 	_, err := c.Conn.Write(split)
@@ -300,7 +300,7 @@ func TestSilentConnectionsExpire(t *testing.T) {
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
 			l.IdleTimeout = 200 * time.Millisecond
-			s := serve(t, &echo{}, l)
+			s := startServer(t, &echoHandler{}, l)
 			for i := range 300 {
 				conn := s.dial(t)
 				switch i % 3 {
@@ -318,10 +318,10 @@ func TestSilentConnectionsExpire(t *testing.T) {
 	}
 }
 
-// Rule 32 of Kafka's own tests: a request that is being processed, and more that wait, put nothing off.
+// As in Kafka's own tests, a request in progress and requests queued behind it do not postpone idle expiry.
 func TestConnectionsWithUnansweredRequestsExpire(t *testing.T) {
 	frames := make(chan string, 10)
-	s := serve(t, &echo{onFrame: func(_ *Conn, frame []byte) { frames <- string(frame) }}, Listener{IdleTimeout: 200 * time.Millisecond})
+	s := startServer(t, &echoHandler{onFrame: func(_ *Conn, frame []byte) { frames <- string(frame) }}, Listener{IdleTimeout: 200 * time.Millisecond})
 	one, two := s.dial(t), s.dial(t)
 	send(t, one, framed([]byte("a")))
 	send(t, two, append(framed([]byte("b")), framed([]byte("is never delivered"))...))
@@ -333,8 +333,8 @@ func TestConnectionsWithUnansweredRequestsExpire(t *testing.T) {
 	}
 }
 
-func TestActivityPutsExpiryOff(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext, IdleTimeout: 400 * time.Millisecond})
+func TestActivityPostponesIdleExpiry(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, IdleTimeout: 400 * time.Millisecond})
 	idle, busy := s.dial(t), s.dial(t)
 	s.wantEstablished(t, 2)
 	ended := make(chan struct{})
@@ -358,8 +358,8 @@ func TestActivityPutsExpiryOff(t *testing.T) {
 
 func TestConnectAndResetLeavesNothing(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
-	before := openFiles(t)
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
+	before := countOpenDescriptors(t)
 	hello := clientHello(t, keys.clientConfig())
 	var wg sync.WaitGroup
 	const cycles = 1000
@@ -388,11 +388,11 @@ func TestConnectAndResetLeavesNothing(t *testing.T) {
 	wg.Wait()
 	testenv.Eventually(t, fmt.Sprintf("every accepted connection to end, counts %+v", s.counts()), func() bool {
 		n := s.counts()
-		// Linux may drop what was reset before it was accepted.
+		// Linux may drop a connection that was reset before it was accepted.
 		ended := n.Closed[ReasonClientClosed] + n.Closed[ReasonClientReset]
 		return n.Established == 0 && n.Handshaking == 0 && n.Accepted == ended
 	})
-	testenv.Eventually(t, fmt.Sprintf("descriptors to return to %d", before), func() bool { return openFiles(t) <= before })
+	testenv.Eventually(t, fmt.Sprintf("descriptors to return to %d", before), func() bool { return countOpenDescriptors(t) <= before })
 	roundTrip(t, s.dialTLS(t, keys.clientConfig()), []byte("served"))
 }
 
@@ -400,14 +400,14 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
-			handler := &echo{}
+			handler := &echoHandler{}
 			answer := framed(make([]byte, 16<<20))
-			var frames int // on the loop's goroutine, read after the server has ended it
+			var frames int // written on the loop's goroutine, and read after the server has closed the connection
 			handler.onFrame = func(c *Conn, _ []byte) {
 				frames++
 				c.Reply(answer)
 			}
-			s := serve(t, handler, l)
+			s := startServer(t, handler, l)
 			var conn io.ReadWriter = s.dial(t)
 			if l.Protocol.TLS() {
 				conn = tls.Client(conn.(net.Conn), keys.clientConfig())
@@ -417,7 +417,7 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 			}
 			var c *Conn
 			testenv.Eventually(t, "the response to be stuck", func() bool {
-				if c = s.only(); c == nil {
+				if c = s.firstConn(); c == nil {
 					return false
 				}
 				c.mu.Lock()
@@ -427,7 +427,7 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 			c.mu.Lock()
 			held := 0
 			if c.out != nil && c.out.cipher != nil {
-				held = cap(c.out.cipher.b)
+				held = cap(c.out.cipher.data)
 			}
 			c.mu.Unlock()
 			if held > 256<<10 {
@@ -436,7 +436,7 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 			if got := s.Unsent(); got != int64(len(answer)) {
 				t.Errorf("Unsent() = %d, want the stuck response's %d", got, len(answer))
 			}
-			// It goes on when the client reads.
+			// The server resumes once the client reads.
 			for range 3 {
 				wantFrame(t, conn, answer[4:])
 			}
@@ -451,15 +451,15 @@ func TestAClientThatDoesNotReadIsMutedAndBounded(t *testing.T) {
 
 func TestKeyUpdatesAreAnswered(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
-	raw := takeOver(t, s.dialTLS(t, keys.clientConfig()))
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
+	raw := newRawTLS(t, s.dialTLS(t, keys.clientConfig()))
 	for i := range 5 {
 		body := fmt.Appendf(nil, "generation %d", i)
 		send(t, raw.conn, raw.keyUpdate(t))
 		send(t, raw, framed(body))
 		raw.wantFrame(t, body)
 	}
-	// Several in one piece, with a frame cut in two by them.
+	// Send several key updates in one write, between the two halves of a frame.
 	frame := framed([]byte("cut by new keys"))
 	all := append(raw.seal(23, frame[:7]), raw.keyUpdate(t)...)
 	all = append(all, raw.keyUpdate(t)...)
@@ -469,12 +469,12 @@ func TestKeyUpdatesAreAnswered(t *testing.T) {
 
 func TestKeyUpdatesOfAClientThatDoesNotReadCannotPileUp(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
-	raw := takeOver(t, s.dialTLS(t, keys.clientConfig()))
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
+	raw := newRawTLS(t, s.dialTLS(t, keys.clientConfig()))
 	if err := raw.conn.(*net.TCPConn).SetReadBuffer(4096); err != nil {
 		t.Fatal(err)
 	}
-	if err := unix.SetsockoptInt(int(s.only().fd), unix.SOL_SOCKET, unix.SO_SNDBUF, 4096); err != nil {
+	if err := unix.SetsockoptInt(int(s.firstConn().fd), unix.SOL_SOCKET, unix.SO_SNDBUF, 4096); err != nil {
 		t.Fatal(err)
 	}
 	send(t, raw, binary.BigEndian.AppendUint32(nil, 50<<20))
@@ -484,7 +484,7 @@ func TestKeyUpdatesOfAClientThatDoesNotReadCannotPileUp(t *testing.T) {
 		}
 		var batch []byte
 		for range 50 {
-			// A byte of a frame after each: crypto/tls bounds updates in a row.
+			// Add one byte of a frame after each, because crypto/tls limits consecutive key updates.
 			batch = append(append(batch, raw.keyUpdate(t)...), raw.seal(23, []byte{0})...)
 		}
 		if _, err := raw.conn.Write(batch); err != nil {
@@ -497,32 +497,32 @@ func TestKeyUpdatesOfAClientThatDoesNotReadCannotPileUp(t *testing.T) {
 
 func TestUnfinishedHandshakeMessagesAfterTheHandshakeEndIt(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
-	raw := takeOver(t, s.dialTLS(t, keys.clientConfig()))
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
+	raw := newRawTLS(t, s.dialTLS(t, keys.clientConfig()))
 	send(t, raw.conn, raw.seal(recordHandshake, append([]byte{24, 0, 0xff, 0}, make([]byte, 200)...)))
 	s.wantClosed(t, ReasonTLSFailed, 1)
 }
 
 func TestGarbageAfterTheHandshakeFailsTLS(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	conn := s.dialTLS(t, keys.clientConfig())
 	send(t, conn.NetConn(), []byte("\x17\x03\x03\x00\x20this is no ciphertext of any key"))
 	_, _ = io.ReadAll(conn)
 	s.wantClosed(t, ReasonTLSFailed, 1)
 }
 
-func TestHowAClientLeavesIsTold(t *testing.T) {
+func TestCloseReasonShowsHowTheClientDisconnected(t *testing.T) {
 	keys := newPKI(t)
 	t.Run("FIN", func(t *testing.T) {
-		s := serve(t, &echo{}, Listener{Protocol: Plaintext})
+		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
 		conn := s.dial(t)
 		roundTrip(t, conn, []byte("x"))
 		_ = conn.Close()
 		s.wantClosed(t, ReasonClientClosed, 1)
 	})
 	t.Run("RST", func(t *testing.T) {
-		s := serve(t, &echo{}, Listener{Protocol: Plaintext})
+		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
 		conn := s.dial(t)
 		roundTrip(t, conn, []byte("x"))
 		_ = conn.SetLinger(0)
@@ -530,14 +530,14 @@ func TestHowAClientLeavesIsTold(t *testing.T) {
 		s.wantClosed(t, ReasonClientReset, 1)
 	})
 	t.Run("close_notify", func(t *testing.T) {
-		s := serve(t, &echo{}, keys.tlsListener())
+		s := startServer(t, &echoHandler{}, keys.tlsListener())
 		conn := s.dialTLS(t, keys.clientConfig())
 		roundTrip(t, conn, []byte("x"))
 		_ = conn.CloseWrite()
 		s.wantClosed(t, ReasonClientClosed, 1)
 	})
 	t.Run("RST with a request in flight", func(t *testing.T) {
-		s := serve(t, &echo{onFrame: func(*Conn, []byte) {}}, Listener{Protocol: Plaintext})
+		s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, Listener{Protocol: Plaintext})
 		conn := s.dial(t)
 		send(t, conn, framed([]byte("long poll")))
 		testenv.Eventually(t, "the request to arrive", func() bool { return s.counts().BytesIn > 0 })
@@ -546,14 +546,14 @@ func TestHowAClientLeavesIsTold(t *testing.T) {
 		s.wantClosed(t, ReasonClientReset, 1)
 	})
 	t.Run("FIN with a request in flight", func(t *testing.T) {
-		s := serve(t, &echo{onFrame: func(*Conn, []byte) {}}, Listener{Protocol: Plaintext})
+		s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, Listener{Protocol: Plaintext})
 		conn := s.dial(t)
 		send(t, conn, framed([]byte("long poll")))
 		_ = conn.CloseWrite()
 		s.wantClosed(t, ReasonClientClosed, 1)
 	})
 	t.Run("half-close gets its answers first", func(t *testing.T) {
-		s := serve(t, &echo{}, Listener{Protocol: Plaintext})
+		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
 		conn := s.dial(t)
 		send(t, conn, append(framed([]byte("one")), framed([]byte("two"))...))
 		_ = conn.CloseWrite()
@@ -563,28 +563,26 @@ func TestHowAClientLeavesIsTold(t *testing.T) {
 	})
 }
 
-func TestEveryKillSaysGoodbyeOverTLS(t *testing.T) {
+func TestKilledTLSConnectionGetsCloseNotify(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	conn := s.dialTLS(t, keys.clientConfig())
 	roundTrip(t, conn, []byte("x"))
 	for c := range s.Connections() {
 		c.Close(ReasonKilled)
 	}
-	// io.EOF, which crypto/tls gives for close_notify only at a record's edge
-	// with the alert read; a bare FIN would be io.ErrUnexpectedEOF or io.EOF as
-	// well, so look at the raw bytes.
+	// crypto/tls can return io.EOF for a bare FIN as well as for close_notify, so check the raw bytes.
 	raw := conn.NetConn()
 	got, err := io.ReadAll(raw)
-	if err != nil || len(got) < recordHeader || got[0] != 23 || len(got) != recordHeader+int(binary.BigEndian.Uint16(got[3:])) {
+	if err != nil || len(got) < recordHeaderSize || got[0] != 23 || len(got) != recordHeaderSize+int(binary.BigEndian.Uint16(got[3:])) {
 		t.Fatalf("read %x, %v before the end, want one encrypted alert", got, err)
 	}
 	s.wantClosed(t, ReasonKilled, 1)
 }
 
 func TestDescriptorsRunningOutPauseTheAcceptorAndAreLoggedOnce(t *testing.T) {
-	limit := openFiles(t) + 30
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext}, func(o *Options) { o.MaxFiles = limit })
+	limit := countOpenDescriptors(t) + 30
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, func(o *Options) { o.MaxFiles = limit })
 	var conns []*net.TCPConn
 	for range 40 {
 		conns = append(conns, s.dial(t))
@@ -604,7 +602,7 @@ func TestDescriptorsRunningOutPauseTheAcceptorAndAreLoggedOnce(t *testing.T) {
 }
 
 func TestSocketOptionsAreInherited(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext})
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
 	s.dial(t)
 	s.wantEstablished(t, 1)
 	for c := range s.Connections() {
@@ -619,8 +617,8 @@ func TestSocketOptionsAreInherited(t *testing.T) {
 	}
 }
 
-func TestAcceptErrorsForWantOfDescriptorsPauseTheAcceptor(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext}, func(o *Options) { o.MaxFiles = 1 << 30 })
+func TestOutOfDescriptorErrorsPauseTheAcceptor(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, func(o *Options) { o.MaxFiles = 1 << 30 })
 	clients := make([]int, 20)
 	highest := 0
 	for i := range clients {
@@ -660,7 +658,7 @@ func TestAcceptErrorsForWantOfDescriptorsPauseTheAcceptor(t *testing.T) {
 
 func TestSteadyClientsAreServedThroughAStormOfHandshakes(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	const steady = 20
 	var storm, clients sync.WaitGroup
 	over := make(chan struct{})

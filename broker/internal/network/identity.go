@@ -2,33 +2,32 @@ package network
 
 import "time"
 
-// Identity is who a connection belongs to, as far as is known. It is immutable
-// once handed to [Conn.SetIdentity]; a change is a new value. Strings that many
-// connections share should be interned (unique.Make), since one Identity is
-// held per connection.
+// Identity holds what is known about the client of a connection. It must not be modified after [Conn.SetIdentity]; set
+// a new value instead. Each connection holds one Identity, so strings that many connections share should be interned
+// with unique.Make.
 type Identity struct {
-	// Type and Name are the two halves of a principal, such as User and alice.
-	// Type "" means that there is none yet or that none can be made.
+	// Type and Name are the two parts of the principal, such as User and alice. Type is "" if there is no principal
+	// yet, or if none could be derived.
 	Type, Name string
-	// Software and SoftwareVersion are what ApiVersions told, "" before.
+	// Software and SoftwareVersion come from the client's ApiVersions request, and are "" before it.
 	Software, SoftwareVersion string
-	// ClientID is that of the latest request.
+	// ClientID is the client ID of the latest request.
 	ClientID string
-	// Mechanism is the SASL mechanism, "" without SASL.
+	// Mechanism is the SASL mechanism, or "" without SASL.
 	Mechanism string
-	// AuthenticatedAt is when the present session began.
+	// AuthenticatedAt is the time at which the current session began.
 	AuthenticatedAt time.Time
 }
 
-// TLSInfo is what is kept of a TLS handshake.
+// TLSInfo holds the details of a completed TLS handshake.
 type TLSInfo struct {
 	Version, CipherSuite uint16
 	// ServerName is the SNI that the client sent, if any.
 	ServerName string
-	// Resumed tells that the session came from a ticket.
+	// Resumed is true if the session was resumed from a ticket.
 	Resumed bool
-	// Subject, Serial (decimal) and NotAfter are of the client's certificate;
-	// empty when it sent none.
+	// Subject, Serial (in decimal) and NotAfter describe the client's certificate. They are empty if the client sent
+	// none.
 	Subject, Serial string
 	NotAfter        time.Time
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestASlotIsTakenBeforeAByteAndGivenBackAfterTheClose(t *testing.T) {
+func TestSlotIsAcquiredBeforeAnyIOAndReleasedAfterTheClose(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections = 3
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext}, limited(c))
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, withLimits(c))
 	var served []*net.TCPConn
 	for range 3 {
 		conn := s.dial(t)
@@ -36,12 +36,12 @@ func TestASlotIsTakenBeforeAByteAndGivenBackAfterTheClose(t *testing.T) {
 	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 }
 
-// Rules 37 and 38 of Kafka's own tests.
-func TestAnAddressWithItsMaximumReadsTheEndOfTheStreamUntilOneCloses(t *testing.T) {
+// Follows cases of Kafka's own tests.
+func TestAddressAtItsMaximumGetsEOFUntilAConnectionCloses(t *testing.T) {
 	c := quota.Default()
 	c.MaxPerIP = 0
 	c.PerIP = map[netip.Addr]int{netip.MustParseAddr("127.0.0.1"): 5}
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext}, limited(c))
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, withLimits(c))
 	var served []*net.TCPConn
 	for range 5 {
 		conn := s.dial(t)
@@ -71,16 +71,16 @@ func TestAnAddressWithItsMaximumReadsTheEndOfTheStreamUntilOneCloses(t *testing.
 	}
 }
 
-func TestATimelineTellsWhatAConnectionWaitedForAndWhenItCameThroughEachStage(t *testing.T) {
+func TestTimelineRecordsWaitsAndStageTimes(t *testing.T) {
 	keys := newPKI(t)
 	c := quota.Default()
 	c.MaxSSLConnections = 1
 	l := keys.tlsListener()
 	l.Protocol = SASLSSL
-	s := serve(t, &echo{onFrame: func(c *Conn, frame []byte) {
+	s := startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		c.SetAuthenticated(true)
 		c.Reply(framed(frame))
-	}}, l, limited(c))
+	}}, l, withLimits(c))
 	first := s.dialTLS(t, keys.clientConfig())
 	s.wantSlots(t, 1, 1)
 	second := tls.Client(s.dial(t), keys.clientConfig())
@@ -88,8 +88,8 @@ func TestATimelineTellsWhatAConnectionWaitedForAndWhenItCameThroughEachStage(t *
 	_ = first.Close()
 	roundTrip(t, second, []byte("authenticates"))
 
-	line := s.only().Timeline()
-	if w := line.Waited; w.Limit != quota.MaxSSLConnections || w.Slot <= 0 || w.Rate != 0 || w != s.only().Waited() {
+	line := s.firstConn().Timeline()
+	if w := line.Waited; w.Limit != quota.MaxSSLConnections || w.Slot <= 0 || w.Rate != 0 || w != s.firstConn().Waited() {
 		t.Errorf("waited %+v, want a time for a slot of TLS", w)
 	}
 	if got := line.Admitted.Sub(line.Accepted); got < line.Waited.Slot {
@@ -100,12 +100,12 @@ func TestATimelineTellsWhatAConnectionWaitedForAndWhenItCameThroughEachStage(t *
 		t.Errorf("timeline = %+v, want no request after authentication and no end", line)
 	}
 	roundTrip(t, second, []byte("asks"))
-	line = s.only().Timeline()
+	line = s.firstConn().Timeline()
 	wantOrder(t, line.Authenticated, line.FirstRequest, line.LastActive)
-	if since := s.only().Since(); !since.Equal(line.Admitted) {
+	if since := s.firstConn().Since(); !since.Equal(line.Admitted) {
 		t.Errorf("since %v, want when it was admitted, %v", since, line.Admitted)
 	}
-	if !s.Close(s.only().ID()) {
+	if !s.Close(s.firstConn().ID()) {
 		t.Error("Close of a connection = false")
 	}
 	s.wantEstablished(t, 0)

@@ -14,33 +14,34 @@ import (
 )
 
 const (
-	// newConnections is the length of a loop's queue, as in Kafka.
-	newConnections = 20
-	// scratchSize is what a loop reads at once, but of a large frame. It holds the largest record.
+	// connectionQueueSize is the capacity of a loop's queue of new connections, as in Kafka.
+	connectionQueueSize = 20
+	// scratchSize is the most that a loop reads in one call, except for large frames. It exceeds the largest TLS
+	// record.
 	scratchSize = 64 << 10
-	// eventsAtOnce is how many sockets one look at epoll can name.
-	eventsAtOnce = 256
-	// interest never changes after a socket is registered.
-	interest = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
-	// hungUp are the events after which a read tells how the client left.
-	hungUp = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
-	// wakeSlot marks the events of the loop's own eventfd.
+	// maxEvents is the most events that one epoll call returns.
+	maxEvents = 256
+	// epollEventMask holds the events for which every socket is registered. The registration is never modified.
+	epollEventMask = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
+	// hangUpEvents are the events that signal a half-close, a close or an error. A read then shows which it was.
+	hangUpEvents = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
+	// wakeSlot takes the place of a table slot in the events of the loop's own eventfd.
 	wakeSlot = -1
 )
 
 type taskKind uint8
 
 const (
-	taskResume     taskKind = iota // the answer has left, and there is more to read
-	taskClose                      // Conn.ending says why
-	taskHandshaken                 // the handshake is over
-	taskLinger                     // a client that ended its stream was given its time
-	taskFlush                      // there is more to send
-	taskAhead                      // there is more to read of the frame after a large one
-	taskUnmute                     // the time of a mute is over
+	taskResume           taskKind = iota // continue reading requests
+	taskClose                            // close with the reason in Conn.closeReason
+	taskHandshakeDone                    // the TLS handshake has ended
+	taskHalfCloseTimeout                 // halfCloseTimeout has passed
+	taskFlush                            // continue writing the output
+	taskReadAhead                        // continue reading ahead
+	taskUnmute                           // the mute has ended
 )
 
-// task is what another goroutine wants a loop to do with a connection.
+// task asks a loop to do something with one of its connections.
 type task struct {
 	conn  *Conn
 	err   error
@@ -48,52 +49,53 @@ type task struct {
 	kind  taskKind
 }
 
-// loop owns a share of a listener's connections: it alone registers, reads and
-// closes them. What other goroutines want of it they post.
+// loop is an epoll loop, the equivalent of Kafka's network processor. It owns some of a listener's connections, and is
+// the only goroutine that registers them, reads their requests and closes them. Other goroutines post tasks to it.
 type loop struct {
 	server    *Server
 	listener  *listener
 	processor int32
 	idle      idleList
-	muted     mutes
-	incoming  chan accepted
+	muted     muteTable
+	incoming  chan acceptedSocket
 
 	bytesIn, bytesOut atomic.Int64
-	conns             atomic.Int64 // that are registered and not closed
+	conns             atomic.Int64 // number of registered connections
 
 	epoll    nonblock.Epoll
 	wakeFD   int
-	deadline int64 // of epoll's file, a moment of the server's clock; the largest is none
+	deadline int64 // read deadline of the epoll file, on the server's clock; MaxInt64 means none
 
-	// Scratch memory, of the loop's goroutine.
-	events    [eventsAtOnce]unix.EpollEvent
-	plain     []byte // what a read yields
-	cipher    []byte // ciphertext being decrypted; nil without TLS
-	doing     []task
-	nextIndex int32
-	ending    map[*Conn]struct{} // those whose client has ended its stream and awaits an answer; nil: none yet
-	evicting  bool               // the last iteration had to close one that was too many
+	// Only the loop's goroutine uses the fields below.
+	events       [maxEvents]unix.EpollEvent
+	plainBuf     []byte // scratch buffer for reads
+	cipherBuf    []byte // scratch buffer for ciphertext; nil without TLS
+	runningTasks []task
+	nextIndex    int32
+	// connections whose client half-closed while a response was pending; allocated on first use
+	halfClosed map[*Conn]struct{}
+	evicting   bool // a connection limit was exceeded in the last iteration
 
-	mu       sync.Mutex // guards what follows
-	tasks    []task
-	parked   bool // the loop is waiting, or about to: an eventfd wakes it
-	excess   bool // there may be too many connections: look before waiting
-	idling   idleShare
-	stopping bool
+	mu            sync.Mutex // guards the fields below
+	tasks         []task
+	parked        bool // the loop is waiting or about to wait, so waking it needs the eventfd
+	checkEviction bool // a limit may be exceeded, so the loop must run evict before it waits
+	idleTime      idleMeter
+	stopping      bool
 }
 
-// newLoop makes a loop that does not run yet.
+// newLoop creates a loop, but does not start it.
 func newLoop(s *Server, l *listener, processor int32) (*loop, error) {
 	lp := &loop{
 		server: s, listener: l, processor: processor,
-		incoming: make(chan accepted, newConnections),
-		plain:    make([]byte, scratchSize),
+		incoming: make(chan acceptedSocket, connectionQueueSize),
+		plainBuf: make([]byte, scratchSize),
 		deadline: math.MaxInt64,
 	}
 	if l.Protocol.TLS() {
-		lp.cipher = make([]byte, readAtOnce)
+		lp.cipherBuf = make([]byte, maxReadSize)
 	}
-	lp.idling = newIdleShare(s.clock.now())
+	lp.idleTime = newIdleMeter(s.clock.now())
 	var err error
 	if lp.epoll, err = nonblock.NewEpoll(); err != nil {
 		return nil, err
@@ -103,27 +105,27 @@ func newLoop(s *Server, l *listener, processor int32) (*loop, error) {
 		return nil, fmt.Errorf("create eventfd: %w", err)
 	}
 	if err = unix.EpollCtl(lp.epoll.FD, unix.EPOLL_CTL_ADD, lp.wakeFD, &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: wakeSlot}); err != nil {
-		lp.free()
+		lp.closeDescriptors()
 		return nil, fmt.Errorf("set up epoll: %w", err)
 	}
 	return lp, nil
 }
 
-// free gives the loop's own descriptors back.
-func (l *loop) free() {
+// closeDescriptors closes the loop's epoll instance and its eventfd.
+func (l *loop) closeDescriptors() {
 	_ = l.epoll.File.Close()
 	_ = unix.Close(l.wakeFD)
 }
 
-// run is the loop's goroutine.
+// run serves connections until the loop is stopped, and then closes them all. It runs on its own goroutine.
 func (l *loop) run() {
 	defer l.server.running.Done()
-	defer l.listener.gone(l)
-	defer l.free()
+	defer l.listener.loopStopped(l)
+	defer l.closeDescriptors()
 	defer l.server.options.Panics.Stop()
 	l.iterate()
 	l.mu.Lock()
-	l.parked = false // a panic may have left it set, and nobody may write to the eventfd after free
+	l.parked = false // a panic may have left it set, and the eventfd must not be written after it is closed
 	l.mu.Unlock()
 	l.closeAll()
 }
@@ -133,54 +135,53 @@ func (l *loop) iterate() {
 	defer l.server.options.Panics.Stop()
 	for {
 		for _, event := range l.events[:l.wait()] {
-			l.handle(event)
+			l.handleEvent(event)
 		}
-		if stopping := l.work(); stopping {
+		if stopping := l.runTasks(); stopping {
 			return
 		}
-		l.admit()
+		l.registerQueued()
 		l.evict()
-		l.expire()
+		l.expireIdle()
 	}
 }
 
-// wait returns how many events there are: at once when there is other work,
-// else when there is something to do.
+// wait fills l.events from epoll and returns the number of events. If the loop has other work, it does not block.
+// Otherwise it blocks until an event, a wake-up or the deadline.
 func (l *loop) wait() int {
 	n := 0
 	var err error
-	look := func(fd uintptr) bool {
+	poll := func(fd uintptr) bool {
 		n, err = nonblock.Look(int(fd), l.events[:])
 		return n != 0 || !errors.Is(err, unix.EINTR) && err != nil
 	}
 	l.mu.Lock()
-	l.parked = len(l.tasks) == 0 && len(l.incoming) == 0 && !l.excess && !l.stopping
+	l.parked = len(l.tasks) == 0 && len(l.incoming) == 0 && !l.checkEviction && !l.stopping
 	park := l.parked
 	if park {
-		l.idling.begin(l.server.clock.now())
+		l.idleTime.begin(l.server.clock.now())
 	}
 	l.mu.Unlock()
 	if !park {
-		look(uintptr(l.epoll.FD))
+		poll(uintptr(l.epoll.FD))
 		return max(n, 0)
 	}
-	// A deadline error just means that a connection may have expired.
-	_ = l.epoll.Raw.Read(look)
+	// A deadline error only means that it is time to expire or evict connections.
+	_ = l.epoll.Raw.Read(poll)
 	return max(n, 0)
 }
 
-// wake makes the loop look at its queues, unless it is going to.
+// wake interrupts the loop's wait, so that it checks its queues. It does nothing if the loop is not parked.
 func (l *loop) wake() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ring()
+	l.wakeLocked()
 }
 
-// ring writes to the eventfd if the loop is parked. l.mu is held during the
-// write: otherwise the loop could end first, and the bytes would go to the next
-// file with that number. The counter cannot overflow: a loop is rung once for
-// each time it parks.
-func (l *loop) ring() {
+// wakeLocked writes to the eventfd if the loop is parked. l.mu must be held during the write. Otherwise the loop could
+// end first, and the bytes would go to the next file that gets the descriptor's number. The eventfd's counter cannot
+// overflow, because there is at most one write each time that the loop parks.
+func (l *loop) wakeLocked() {
 	if !l.parked {
 		return
 	}
@@ -189,15 +190,15 @@ func (l *loop) ring() {
 	_, _ = nonblock.Write(l.wakeFD, one[:])
 }
 
-// post hands the loop a task.
+// post queues a task and wakes the loop.
 func (l *loop) post(t task) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tasks = append(l.tasks, t)
-	l.ring()
+	l.wakeLocked()
 }
 
-// stop makes the loop close all its connections and end.
+// stop asks the loop to close all its connections and exit. It does not wait for that.
 func (l *loop) stop() {
 	l.mu.Lock()
 	l.stopping = true
@@ -205,8 +206,8 @@ func (l *loop) stop() {
 	l.wake()
 }
 
-// handle takes one event of epoll.
-func (l *loop) handle(event unix.EpollEvent) {
+// handleEvent handles one epoll event.
+func (l *loop) handleEvent(event unix.EpollEvent) {
 	if event.Fd == wakeSlot {
 		var count [8]byte
 		_, _ = nonblock.Read(l.wakeFD, count[:])
@@ -214,7 +215,7 @@ func (l *loop) handle(event unix.EpollEvent) {
 	}
 	c := l.server.table.find(event.Fd, uint32(event.Pad))
 	if c == nil || c.phase == phaseClosed {
-		return // closed earlier in this round
+		return // the connection was closed earlier in this iteration
 	}
 	if event.Events&unix.EPOLLOUT != 0 {
 		l.flush(c)
@@ -223,97 +224,98 @@ func (l *loop) handle(event unix.EpollEvent) {
 		return
 	}
 	switch {
-	case !c.muted():
+	case !c.isMuted():
 		l.idle.touch(c, l.server.clock.now())
-	case event.Events&(unix.EPOLLHUP|unix.EPOLLERR) != 0: // no read would find the reset
-		l.hangUp(c, event.Events)
+	// a muted connection is not read, so no read would detect the reset
+	case event.Events&(unix.EPOLLHUP|unix.EPOLLERR) != 0:
+		l.handleHangUp(c, event.Events)
 		return
 	}
 	c.drained = false
-	c.hungUp = c.hungUp || event.Events&hungUp != 0
+	c.peerHungUp = c.peerHungUp || event.Events&hangUpEvents != 0
 	if c.phase == phaseHandshake {
 		c.session.wake()
 		return
 	}
-	if c.run.CompareAndSwap(runIdle, runBusy) {
+	if c.runState.CompareAndSwap(runIdle, runBusy) {
 		l.serve(c)
 		return
 	}
-	c.run.CompareAndSwap(runBusy, runPending)
-	if !c.run.CompareAndSwap(runIdle, runBusy) {
-		l.hangUp(c, event.Events)
+	c.runState.CompareAndSwap(runBusy, runPending)
+	if !c.runState.CompareAndSwap(runIdle, runBusy) {
+		l.handleHangUp(c, event.Events)
 		l.readAhead(c)
 		return
 	}
-	l.serve(c) // the answer left between the two
+	l.serve(c) // the response was completed concurrently, after the first check
 }
 
-// work does what others posted, and reports whether the loop is to end.
-func (l *loop) work() (stopping bool) {
+// runTasks runs the posted tasks, and reports whether the loop must stop.
+func (l *loop) runTasks() (stopping bool) {
 	l.mu.Lock()
-	l.parked, l.excess = false, false
-	l.idling.end(l.server.clock.now())
-	l.doing, l.tasks = l.tasks, l.doing[:0]
+	l.parked, l.checkEviction = false, false
+	l.idleTime.end(l.server.clock.now())
+	l.runningTasks, l.tasks = l.tasks, l.runningTasks[:0]
 	stopping = l.stopping
 	l.mu.Unlock()
-	for i, t := range l.doing {
-		l.do(t)
-		l.doing[i] = task{}
+	for i, t := range l.runningTasks {
+		l.runTask(t)
+		l.runningTasks[i] = task{}
 	}
-	if cap(l.doing) > 4096 {
-		l.doing = nil
+	if cap(l.runningTasks) > 4096 {
+		l.runningTasks = nil
 	}
 	return stopping
 }
 
-func (l *loop) do(t task) {
+func (l *loop) runTask(t task) {
 	c := t.conn
 	if c.phase == phaseClosed {
 		return
 	}
 	switch t.kind {
 	case taskClose:
-		l.close(c, Reason(c.ending.Load()), t.err)
-	case taskHandshaken:
-		l.handshaken(c, t.err)
-	case taskLinger:
-		l.linger(c, t.frame)
+		l.close(c, Reason(c.closeReason.Load()), t.err)
+	case taskHandshakeDone:
+		l.finishHandshake(c, t.err)
+	case taskHalfCloseTimeout:
+		l.closeIfUnanswered(c, t.frame)
 	case taskFlush:
 		l.flush(c)
-	case taskAhead:
+	case taskReadAhead:
 		l.readAhead(c)
 	case taskUnmute:
 		l.unmute(c)
 	case taskResume:
-		c.run.Store(runBusy)
+		c.runState.Store(runBusy)
 		l.serve(c)
 	}
 }
 
-// expire closes every connection that has been idle for too long, and sets the
-// moment at which the loop looks again if nothing happens before.
-func (l *loop) expire() {
+// expireIdle closes the connections that have exceeded the idle timeout. It then sets the deadline at which the loop
+// wakes up for the next expiry or eviction.
+func (l *loop) expireIdle() {
 	now := l.server.clock.now()
-	at := int64(math.MaxInt64)
+	wakeAt := int64(math.MaxInt64)
 	if timeout := int64(l.listener.IdleTimeout); timeout > 0 {
-		due, next, ok := l.idle.due(now - timeout)
-		for _, c := range due {
+		expired, next, ok := l.idle.inactiveSince(now - timeout)
+		for _, c := range expired {
 			l.close(c, ReasonIdle, nil)
 		}
 		if ok {
-			at = next + timeout
+			wakeAt = next + timeout
 		}
 	}
 	if l.evicting {
-		at = min(at, now+int64(evictEvery))
+		wakeAt = min(wakeAt, now+int64(evictInterval))
 	}
 	switch {
-	case at == l.deadline, l.deadline > now && l.deadline <= at && at != math.MaxInt64:
-		return // it wakes early enough, and looks again
-	case at == math.MaxInt64:
+	case wakeAt == l.deadline, l.deadline > now && l.deadline <= wakeAt && wakeAt != math.MaxInt64:
+		return // the current deadline is early enough
+	case wakeAt == math.MaxInt64:
 		_ = l.epoll.File.SetReadDeadline(time.Time{})
 	default:
-		_ = l.epoll.File.SetReadDeadline(l.server.clock.time(at))
+		_ = l.epoll.File.SetReadDeadline(l.server.clock.time(wakeAt))
 	}
-	l.deadline = at
+	l.deadline = wakeAt
 }

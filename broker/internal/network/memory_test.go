@@ -24,10 +24,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// The memory of an idle connection is measured in processes of their own: a
-// server that holds the connections and nothing else, and a client that makes
-// each of them send one request of 16 KB and then keeps silent. The test binary
-// plays both, by this variable.
+// The memory of an idle connection is measured in separate processes. A server only holds the connections, and a client
+// sends one 16 KB request on each and then stays idle. The test binary runs as either one, depending on this
+// environment variable.
 const roleVariable = "BROKERLAB_MEMORY_ROLE"
 
 const memoryRequest = 16 << 10
@@ -47,14 +46,14 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// memoryServers are the servers that are compared.
+// memoryServers lists the kinds of server that are compared.
 var memoryServers = []string{"plaintext", "tls", "half-hello", "goroutines"}
 
-// halfHello starts a ClientHello of 512 bytes.
+// halfHello is the start of a 512-byte ClientHello.
 const halfHello = "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03 and so on, for fewer bytes than were announced"
 
-// memoryServer serves, prints its address, and answers each line on its
-// standard input with its resident set; all as JSON.
+// memoryServer starts a server and prints its address. For each line on its standard input it then prints its resource
+// usage. All output is JSON.
 func memoryServer(kind string) error {
 	out := json.NewEncoder(os.Stdout)
 	addr, err := startMemoryServer(kind)
@@ -98,7 +97,7 @@ func startMemoryServer(kind string) (addr string, err error) {
 	if kind == "tls" || kind == "half-hello" {
 		l.Protocol, l.TLS = SSL, func() *tls.Config { return config }
 	}
-	s := New(Options{Handler: &echo{}})
+	s := New(Options{Handler: &echoHandler{}})
 	bound, err := s.Listen(l)
 	if err != nil {
 		return "", err
@@ -107,7 +106,7 @@ func startMemoryServer(kind string) (addr string, err error) {
 	return bound.String(), nil
 }
 
-// goroutinePerConnection is the server that one would write first.
+// goroutinePerConnection is the conventional Go server, for comparison.
 func goroutinePerConnection(ln net.Listener) {
 	for {
 		conn, err := ln.Accept()
@@ -132,8 +131,8 @@ func goroutinePerConnection(ln net.Listener) {
 	}
 }
 
-// memoryClient opens connections, sends a request over each, says so, and holds
-// them until its standard input ends.
+// memoryClient opens connections, sends a request on each, prints "ready", and keeps them open until its standard input
+// ends.
 func memoryClient(kind, addr, number string) error {
 	n, err := strconv.Atoi(number)
 	if err != nil {
@@ -188,8 +187,7 @@ func memoryRoundTrip(kind, addr string) (net.Conn, error) {
 	return raw, err
 }
 
-// usage is what a process has used: bytes of resident set, and nanoseconds of
-// processor time.
+// usage holds a process's resident set size in bytes, and its CPU time in nanoseconds.
 type usage struct{ RSS, CPU int64 }
 
 func ownUsage() (usage, error) {
@@ -208,8 +206,8 @@ func ownUsage() (usage, error) {
 	return usage{RSS: pages * int64(os.Getpagesize()), CPU: spent.Utime.Nano() + spent.Stime.Nano()}, nil
 }
 
-// role starts this binary in a role. It ends when its input is closed.
-func role(ctx context.Context, tb testing.TB, name string, args ...string) (in io.Writer, out *json.Decoder) {
+// startRole starts the test binary in the named role. The process exits when its standard input is closed.
+func startRole(ctx context.Context, tb testing.TB, name string, args ...string) (in io.Writer, out *json.Decoder) {
 	tb.Helper()
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
 	cmd.Env = append(os.Environ(), roleVariable+"="+name)
@@ -241,7 +239,7 @@ func bytesPerConnection(tb testing.TB, kind string, n int) int64 {
 			tb.Fatalf("%s ended: %v", kind, err)
 		}
 	}
-	in, out := role(tb.Context(), tb, kind)
+	in, out := startRole(tb.Context(), tb, kind)
 	var addr string
 	receive(out, &addr)
 	measure := func() usage {
@@ -255,11 +253,11 @@ func bytesPerConnection(tb testing.TB, kind string, n int) int64 {
 	}
 	connect := func(n int) {
 		tb.Helper()
-		_, out := role(tb.Context(), tb, "client", kind, addr, strconv.Itoa(n))
+		_, out := startRole(tb.Context(), tb, "client", kind, addr, strconv.Itoa(n))
 		var ready string
 		receive(out, &ready)
 	}
-	connect(160) // so that what is paid once is paid
+	connect(160) // warm up, to exclude one-time costs
 	before := measure()
 	connect(n)
 	return (measure().RSS - before.RSS) / int64(n)

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// Mute is why and until when the next frame of a connection is held back.
+// Mute describes why, and until when, a connection's next request is held back.
 type Mute struct {
 	Until time.Time
 	Cause string // as given to [Conn.Mute]
 }
 
-// mutes are the muted connections of a loop. They are kept here so that other connections pay no memory for them. Safe
-// for concurrent use.
-type mutes struct {
-	count atomic.Int64 // len(all), for a check without the lock
+// muteTable holds the muted connections of a loop. Keeping this state out of Conn saves memory on all other
+// connections. It is safe for concurrent use.
+type muteTable struct {
+	count atomic.Int64 // len(byConn), for a check without the lock
 
-	mu  sync.Mutex
-	all map[*Conn]timedMute
+	mu     sync.Mutex
+	byConn map[*Conn]timedMute
 }
 
 type timedMute struct {
@@ -30,31 +30,31 @@ type timedMute struct {
 // Mute holds back the connection's next frame for d (KIP-219). Call it before the current frame is answered; the
 // response is not delayed. A muted connection keeps its slot, holds no goroutine, and can expire as idle.
 //
-// Reading stops at the first bytes of the next frame. So a client that closes with nothing pending is noticed at once,
-// while requests that it sent before closing are still served in their turn.
+// Reading stops at the first bytes of the next frame. So if a client closes with nothing pending, that is noticed
+// immediately. Requests that it sent before closing are still served, in order.
 func (c *Conn) Mute(d time.Duration, cause string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m := &c.loop.muted
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, muted := m.all[c]; muted || c.closed {
+	if _, muted := m.byConn[c]; muted || c.closed {
 		return
 	}
-	if m.all == nil {
-		m.all = map[*Conn]timedMute{}
+	if m.byConn == nil {
+		m.byConn = map[*Conn]timedMute{}
 	}
-	m.all[c] = timedMute{
+	m.byConn[c] = timedMute{
 		Mute: Mute{Until: time.Now().Add(d), Cause: cause},
 		timer: time.AfterFunc(d, func() {
-			m.forget(c)
+			m.remove(c)
 			c.loop.post(task{conn: c, kind: taskUnmute})
 		}),
 	}
 	m.count.Add(1)
 }
 
-// Muted reports whether the connection is muted.
+// Muted returns the connection's current mute, and reports whether there is one.
 func (c *Conn) Muted() (Mute, bool) {
 	m := &c.loop.muted
 	if m.count.Load() == 0 {
@@ -62,29 +62,29 @@ func (c *Conn) Muted() (Mute, bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	mute, muted := m.all[c]
+	mute, muted := m.byConn[c]
 	return mute.Mute, muted
 }
 
-func (c *Conn) muted() bool {
+func (c *Conn) isMuted() bool {
 	_, muted := c.Muted()
 	return muted
 }
 
-// forget ends the mute of c, if it has one.
-func (m *mutes) forget(c *Conn) {
+// remove ends the mute of c, if it has one.
+func (m *muteTable) remove(c *Conn) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if mute, muted := m.all[c]; muted {
+	if mute, muted := m.byConn[c]; muted {
 		mute.timer.Stop()
-		delete(m.all, c)
+		delete(m.byConn, c)
 		m.count.Add(-1)
 	}
 }
 
 // unmute serves what arrived during the mute. A connection that is still sending its response continues by itself.
 func (l *loop) unmute(c *Conn) {
-	if !c.run.CompareAndSwap(runIdle, runBusy) {
+	if !c.runState.CompareAndSwap(runIdle, runBusy) {
 		return
 	}
 	if len(c.unread()) > 0 {

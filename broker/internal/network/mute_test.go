@@ -12,31 +12,31 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// muting echoes each frame and mutes its connection for d.
-func muting(d time.Duration) *echo {
-	return &echo{onFrame: func(c *Conn, frame []byte) {
+// mutingHandler returns a handler that echoes each frame and mutes its connection for d.
+func mutingHandler(d time.Duration) *echoHandler {
+	return &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		c.Mute(d, "test")
 		c.Reply(framed(frame))
 	}}
 }
 
-// overBoth runs test on a plaintext and on a TLS listener.
-func overBoth(t *testing.T, handler func() *echo, test func(t *testing.T, s *serving, dial func() net.Conn)) {
+// runWithLimitsOverPlaintextAndTLS runs test on a plaintext and on a TLS listener, each with the default limits.
+func runWithLimitsOverPlaintextAndTLS(t *testing.T, handler func() *echoHandler, test func(t *testing.T, s *testServer, dial func() net.Conn)) {
 	t.Helper()
 	t.Run("plaintext", func(t *testing.T) {
-		s := serve(t, handler(), Listener{Protocol: Plaintext}, limited(quota.Default()))
+		s := startServer(t, handler(), Listener{Protocol: Plaintext}, withLimits(quota.Default()))
 		test(t, s, func() net.Conn { return s.dial(t) })
 	})
 	t.Run("TLS", func(t *testing.T) {
 		p := newPKI(t)
-		s := serve(t, handler(), p.tlsListener(), limited(quota.Default()))
+		s := startServer(t, handler(), p.tlsListener(), withLimits(quota.Default()))
 		test(t, s, func() net.Conn { return s.dialTLS(t, p.clientConfig()) })
 	})
 }
 
 func TestPipelinedFramesWaitForEachMute(t *testing.T) {
 	const mute = 20 * time.Millisecond
-	overBoth(t, func() *echo { return muting(mute) }, func(t *testing.T, _ *serving, dial func() net.Conn) {
+	runWithLimitsOverPlaintextAndTLS(t, func() *echoHandler { return mutingHandler(mute) }, func(t *testing.T, _ *testServer, dial func() net.Conn) {
 		t.Helper()
 		var bodies [][]byte
 		var frames net.Buffers
@@ -56,7 +56,7 @@ func TestPipelinedFramesWaitForEachMute(t *testing.T) {
 }
 
 func TestMutedConnectionsHoldNoGoroutineAndFreeTheirSlotsWhenClosed(t *testing.T) {
-	overBoth(t, func() *echo { return muting(time.Hour) }, func(t *testing.T, s *serving, dial func() net.Conn) {
+	runWithLimitsOverPlaintextAndTLS(t, func() *echoHandler { return mutingHandler(time.Hour) }, func(t *testing.T, s *testServer, dial func() net.Conn) {
 		t.Helper()
 		const n = 40
 		before := runtime.NumGoroutine()
@@ -67,7 +67,7 @@ func TestMutedConnectionsHoldNoGoroutineAndFreeTheirSlotsWhenClosed(t *testing.T
 			conns = append(conns, conn)
 		}
 		testenv.Eventually(t, "no goroutine per connection", func() bool { return runtime.NumGoroutine() < before+n/4 })
-		first := s.only()
+		first := s.firstConn()
 		if mute, muted := first.Muted(); !muted || mute.Cause != "test" || time.Until(mute.Until) < time.Minute {
 			t.Errorf("Muted() = %+v, %v, want an hour for test", mute, muted)
 		}
@@ -84,18 +84,18 @@ func TestMutedConnectionsHoldNoGoroutineAndFreeTheirSlotsWhenClosed(t *testing.T
 
 func TestFramesSentBeforeACloseAreServedAfterTheMute(t *testing.T) {
 	var served atomic.Int64
-	silent := func() *echo {
+	silent := func() *echoHandler {
 		served.Store(0)
-		return &echo{onFrame: func(c *Conn, _ []byte) {
+		return &echoHandler{onFrame: func(c *Conn, _ []byte) {
 			mute := time.Millisecond
 			if served.Add(1) == 1 {
-				mute = halfClosedFor + 100*time.Millisecond
+				mute = halfCloseTimeout + 100*time.Millisecond
 			}
 			c.Mute(mute, "test")
 			c.NoReply()
 		}}
 	}
-	overBoth(t, silent, func(t *testing.T, s *serving, dial func() net.Conn) {
+	runWithLimitsOverPlaintextAndTLS(t, silent, func(t *testing.T, s *testServer, dial func() net.Conn) {
 		t.Helper()
 		conn := dial()
 		send(t, conn, bytes.Repeat(framed(make([]byte, 9<<10)), 5))
@@ -110,7 +110,7 @@ func TestFramesSentBeforeACloseAreServedAfterTheMute(t *testing.T) {
 }
 
 func TestAResetEndsAMutedConnectionWithAPendingFrame(t *testing.T) {
-	s := serve(t, muting(time.Hour), Listener{Protocol: Plaintext}, limited(quota.Default()))
+	s := startServer(t, mutingHandler(time.Hour), Listener{Protocol: Plaintext}, withLimits(quota.Default()))
 	conn := s.dial(t)
 	send(t, conn, append(framed([]byte("first")), framed([]byte("second"))...))
 	wantFrame(t, conn, []byte("first"))
@@ -123,7 +123,7 @@ func TestAResetEndsAMutedConnectionWithAPendingFrame(t *testing.T) {
 }
 
 func TestAMutedConnectionExpiresEvenIfItsClientKeepsSending(t *testing.T) {
-	s := serve(t, muting(time.Hour), Listener{Protocol: Plaintext, IdleTimeout: 500 * time.Millisecond})
+	s := startServer(t, mutingHandler(time.Hour), Listener{Protocol: Plaintext, IdleTimeout: 500 * time.Millisecond})
 	conn := s.dial(t)
 	roundTrip(t, conn, []byte("first"))
 	testenv.Eventually(t, "the connection to expire", func() bool {

@@ -1,29 +1,27 @@
-// Package network is the broker's front door: sockets, TLS and frames, and the
-// table of who is connected.
+// Package network is the broker's network layer. It handles sockets, TLS and the framing of requests, and keeps the
+// table of open connections.
 //
-// A listener is one acceptor and a fixed number of epoll loops, as in Kafka,
-// because Kafka's limits are made of them. The life of a connection: the
-// acceptor takes it from the kernel, takes its slot from the limits (which may
-// block, or want the socket closed, at once or after a while), and puts it into
-// a loop's queue; the loop registers it with epoll once, enters it in the table
-// and owns it from then on. On a TLS listener the loop collects the whole
-// ClientHello, then a short-lived goroutine runs the handshake. Then frame after
-// frame is read, handed to the [Handler] and answered, one at a time; the next is
-// read only when the answer has left, but for one after a large one, which is
-// read already and handed over then. At its end it is taken out of epoll,
-// closed, and only then its slot given back.
-// While there are more connections than there may be, each loop ends its least
-// recently active one once in each of its iterations.
+// As in Kafka, a listener has one acceptor and a configured number of epoll loops (Kafka's processors), because Kafka's
+// connection limits are defined in those terms. A connection goes through these steps:
 //
-// An idle connection holds no goroutine and no buffer. Nothing is allocated
-// because a peer claims a length: buffers grow as bytes arrive, but for a
-// bounded credit (large.go). Nothing here knows a Kafka API; whatever a request
-// means is the handler's.
+//   - The acceptor accepts the socket and acquires a slot from [Options.Limits]. That may block, or may require closing
+//     the socket, either immediately or after a delay. The acceptor then puts the socket into a loop's queue.
+//   - The loop adds the socket to the connection table, registers it with epoll, and owns it from then on.
+//   - On a TLS listener, the loop collects the whole ClientHello, and a short-lived goroutine runs the handshake.
+//   - The loop reads frames and passes them to the [Handler], one at a time. It reads the next frame after the response
+//     is written. After a frame of 8 KiB or more it reads the next one early, but still passes it on only after the
+//     response.
+//   - To close the connection, the loop removes the socket from epoll, closes it, and only then releases the slot.
 //
-// Locks, in the order in which they may be taken: [Conn].mu (one connection's
-// socket, TLS state and output) or the mutex of the closed connections, then
-// that of the limits, a loop or the table. The handler is called with none
-// of them held.
+// While a broker-wide connection limit is exceeded, each loop evicts its least recently active connection, one per
+// iteration.
+//
+// An idle connection holds no goroutine and no buffer. Buffers grow as bytes arrive, not according to the size that a
+// client claims, except within a bounded budget (see large_frames.go). The package knows no Kafka API; the handler
+// interprets the requests.
+//
+// Locks are taken in this order: first Conn.mu (one connection's socket, TLS state and output) or closedRing.mu, and
+// then the mutex of the limits, of a loop or of the table. The handler is called with none of them held.
 package network
 
 import (
@@ -37,16 +35,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// Listener is what a broker asks of one listener. It is not changed after
-// [Server.Listen].
+// Listener is the configuration of one listener. It must not be modified after [Server.Listen].
 type Listener struct {
-	// Name is the listener's name in capitals, as Kafka normalises it.
+	// Name is the listener's name in upper case, as Kafka normalises it.
 	Name     string
 	Protocol Protocol
-	// Host is an IP address, a name that resolves to one, or "" for all
-	// addresses of both families on one dual-stack socket (0.0.0.0 is IPv4 only).
+	// Host is an IP address or a host name. "" means all IPv4 and IPv6 addresses, on one dual-stack socket. 0.0.0.0 is
+	// IPv4 only.
 	Host string
-	// Port 0 lets the kernel choose.
+	// Port is the TCP port; 0 lets the kernel choose.
 	Port int
 	// Backlog is socket.listen.backlog.size; 0 means 50.
 	Backlog int
@@ -59,67 +56,60 @@ type Listener struct {
 	MaxAuthFrame int
 	// IdleTimeout is connections.max.idle.ms; 0 or less disables expiry.
 	IdleTimeout time.Duration
-	// FailureDelay is connection.failed.authentication.delay.ms: how long an
-	// oversize frame (or TLS bytes) on a SASL_PLAINTEXT or SASL_SSL listener is
-	// left unanswered before its connection closes, while not authenticated.
+	// FailureDelay is connection.failed.authentication.delay.ms. If an unauthenticated client of a SASL listener sends
+	// an oversize frame (or TLS to a plaintext port), its connection is closed only after this delay.
 	FailureDelay time.Duration
-	// TLS is asked for the configuration at each handshake. Needed where
-	// Protocol.TLS().
+	// TLS returns the TLS configuration, and is called for each handshake. It is required if the protocol uses TLS.
 	TLS func() *tls.Config
 }
 
-// Handler is who answers requests. Its methods for one connection
-// are all called on its loop's goroutine, one after another; none may block.
+// Handler processes the requests of connections. For one connection, all methods are called sequentially on its loop's
+// goroutine, so they must not block.
 type Handler interface {
-	// Open tells of a connection that is registered and, on a TLS listener,
-	// through its handshake (state is nil on a plaintext one). The handler sets
-	// identity and its own state here. state and its certificates may be kept,
-	// at their cost in memory; the connection itself keeps none of them.
+	// Open is called once a connection is registered and, on a TLS listener, has finished its handshake. state is nil
+	// on a plaintext listener. The handler sets the connection's identity and its own state here. It may keep state and
+	// its certificates, at their cost in memory; the connection does not keep them.
 	Open(c *Conn, state *tls.ConnectionState)
-	// Frame hands over one request without its size prefix. The next frame is
-	// handed over only after exactly one of Reply, NoReply, ReplyThenClose or Close.
-	// The memory of frame is the handler's until that answer and must not be
-	// touched after it.
+	// Frame delivers one request, without its size prefix. The handler must complete it with exactly one call of a
+	// Reply method, NoReply or Close, and gets no other frame before that. It may use the memory of frame until that
+	// call, but not afterwards.
 	Frame(c *Conn, frame []byte)
-	// Ahead may show the frame that will be handed over next, once, where all of
-	// it was read while the one before awaited its answer. Its memory is the
-	// handler's from now on, but it cannot be answered before Frame.
+	// Ahead previews the next frame, if all of it was read while the current one awaits its response. It is called at
+	// most once per frame. The handler may use the frame's memory from then on, but must not answer it before Frame
+	// delivers it.
 	Ahead(c *Conn, frame []byte)
-	// Closed comes once for each connection that was opened, after its socket
-	// is closed and its slot given back. An answer that comes later is dropped.
+	// Closed is called once for each connection that was passed to Open, after its socket is closed and its slot
+	// released. A later response is dropped.
 	Closed(c *Conn, reason Reason)
 }
 
-// Options are what a [Server] needs from its broker.
+// Options configures a [Server].
 type Options struct {
-	// NodeID is the broker's id, for log lines.
+	// NodeID is the broker's ID.
 	NodeID  int32
 	Handler Handler
 	// Log may be nil.
 	Log *slog.Logger
-	// Panics gets what panics; nil lets a panic end the process.
+	// Panics handles panics of the server's goroutines. If it is nil, a panic ends the process.
 	Panics *panics.Handler
-	// Limits decides whether a connection may exist; nil: it may. The server
-	// tells it of its listeners, takes a slot for each socket before a byte is
-	// read or written, and gives it back after close(2). It is one server's.
+	// Limits enforces the connection limits; nil means no limits. The server registers its listeners with it, acquires
+	// a slot for each socket before any read or write, and releases the slot after close(2). Limits must not be shared
+	// between servers.
 	Limits *quota.Connections
-	// Fenced, when set, tells whether the listener of a name takes no new
-	// connection. It is asked for each socket before anything else, and must not
-	// wait.
+	// Fenced, if set, reports whether the named listener must refuse new connections. It is called for each accepted
+	// socket, before the limits are checked, and must not block.
 	Fenced func(listener string) bool
-	// BeforeListen, when set, is called with the address of a socket that is bound
-	// and does not listen yet, so that a counter can be attached that misses no
-	// connection.
+	// BeforeListen, if set, is called with a listener's address between bind(2) and listen(2). A counter that is
+	// attached at that point misses no connection.
 	BeforeListen func(bound netip.AddrPort) error
-	// Subject prints a client certificate's name for [TLSInfo]; nil means
-	// RFC 2253 as crypto/x509 prints it.
+	// Subject formats a client certificate's subject for [TLSInfo]. If it is nil, crypto/x509's RFC 2253 format is
+	// used.
 	Subject func(*x509.Certificate) string
-	// MaxFiles is the number of file descriptors at which the server stops
-	// accepting until some are closed. 0 means a little below RLIMIT_NOFILE,
-	// whose soft limit Go has raised to the hard one at start.
+	// MaxFiles is the number of file descriptors at which the server pauses accepting until some are closed. 0 means a
+	// little below RLIMIT_NOFILE, after raising the soft limit to the hard limit.
 	MaxFiles int
 
-	// renamedTLSFields makes a test's server do as if a Go release had renamed
-	// the fields of crypto/tls that it knows.
+	// renamedTLSFields is for tests. It makes the server behave as if a Go release had renamed the private fields of
+	// crypto/tls that package tlsstate uses.
 	renamedTLSFields bool
 }

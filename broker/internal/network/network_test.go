@@ -8,7 +8,7 @@ import (
 )
 
 func TestEchoesFramesOfAnySizeOverPlaintext(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext})
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
 	conn := s.dial(t)
 	for _, size := range []int{1, 100, 16 << 10, 65532, 65533, 1 << 20, 5 << 20} {
 		roundTrip(t, conn, bytes.Repeat([]byte{byte(size)}, size))
@@ -19,7 +19,7 @@ func TestEchoesFramesOfAnySizeOverTLS(t *testing.T) {
 	keys := newPKI(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
-			s := serve(t, &echo{}, keys.tlsListener())
+			s := startServer(t, &echoHandler{}, keys.tlsListener())
 			config := keys.clientConfig()
 			config.MaxVersion = version
 			conn := s.dialTLS(t, config)
@@ -40,13 +40,13 @@ func TestPipelinedRequestsAreAnsweredInOrderOneAtATime(t *testing.T) {
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		for _, how := range []string{"at once", "from another goroutine"} {
 			t.Run(fmt.Sprint(l.Protocol, " ", how), func(t *testing.T) {
-				handler := &echo{}
+				handler := &echoHandler{}
 				if how != "at once" {
 					handler.onFrame = func(c *Conn, frame []byte) {
 						go c.Reply(framed(bytes.Clone(frame)))
 					}
 				}
-				s := serve(t, handler, l)
+				s := startServer(t, handler, l)
 				var conn interface {
 					Read([]byte) (int, error)
 					Write([]byte) (int, error)

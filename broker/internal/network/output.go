@@ -9,47 +9,45 @@ import (
 )
 
 const (
-	// encryptAtOnce is how much of an answer is encrypted before what is
-	// encrypted has left: it bounds what a reader that is slow costs beyond its
-	// answer. Its records fit a buffer of 256 KiB.
-	encryptAtOnce = 240 << 10
-	// sendAtOnce is how much of one connection's output goes out before it is
-	// another's turn.
-	sendAtOnce = 1 << 20
+	// encryptChunkSize is how much of a response is encrypted at a time. The next chunk is encrypted only after the
+	// previous one is written, which bounds the extra memory for a slow reader. The records of one chunk fit into a 256
+	// KiB buffer.
+	encryptChunkSize = 240 << 10
+	// maxWritePerTurn is roughly how many bytes are written to one connection before other connections get a turn.
+	maxWritePerTurn = 1 << 20
 )
 
-// output is what a connection has to send and the kernel has not taken yet.
-// Guarded by Conn.mu.
+// output holds the data that is still to be written to a connection's socket. It is guarded by Conn.mu.
 type output struct {
-	// cipher holds records that are encrypted; sent of its bytes have left.
-	cipher *buffer
-	sent   int
-	// rest is what remains of an answer: bytes to send as they are, or over TLS
-	// to encrypt. The first ready bytes of it are there.
-	rest  []byte
-	ready int
-	// held is the size of the answer, whose memory stays until all has left; it
-	// is counted in Server.unsent.
-	held int64
-	// gone takes back memory that was lent for the answer; nil: it was given.
-	gone func()
-	// answering: an answer is on its way; when all has left the connection goes
-	// on reading, or ends for the reason then.
-	answering bool
-	then      Reason
-	// room is told when the kernel may take more; nil: nobody waits for that.
-	room chan struct{}
+	// cipher holds encrypted TLS records, of which cipherSent bytes are already written.
+	cipher     *buffer
+	cipherSent int
+	// remaining is the part of the response that has not been written or, with TLS, encrypted yet. Only its first ready
+	// bytes are filled in.
+	remaining []byte
+	ready     int
+	// responseSize is the size of the whole response, which stays in memory until all of it is written. It is counted
+	// in Server.unsent.
+	responseSize int64
+	// onSent returns a borrowed response buffer to its owner. It is nil if the connection owns the buffer.
+	onSent func()
+	// hasResponse is true while a response is being sent, as opposed to TLS's own messages. After the response, the
+	// connection resumes reading, or closes if closeAfter is not ReasonNone.
+	hasResponse bool
+	closeAfter  Reason
+	// writable is signalled when the socket may accept more data. It is nil until ReplySplice needs it.
+	writable chan struct{}
 }
 
-// send starts an answer of which the first ready bytes are there, and reports
-// whether all of it has left. c.mu is held, and the connection is not closed.
-func (c *Conn) send(frame []byte, ready int, gone func(), then Reason) (done bool, err error) {
-	held := int64(len(frame))
-	if c.out == nil && c.session == nil && ready == len(frame) && ready <= sendAtOnce {
+// startResponse starts to write frame, of which the first ready bytes are filled in, and reports whether all of it was
+// written. c.mu must be held, and the connection must not be closed.
+func (c *Conn) startResponse(frame []byte, ready int, onSent func(), closeAfter Reason) (done bool, err error) {
+	size := int64(len(frame))
+	if c.out == nil && c.session == nil && ready == len(frame) && ready <= maxWritePerTurn {
 		n, writeErr := c.writeSocket(frame)
 		if writeErr != nil || n == len(frame) {
-			if writeErr == nil && gone != nil {
-				gone()
+			if writeErr == nil && onSent != nil {
+				onSent()
 			}
 			return writeErr == nil, writeErr
 		}
@@ -57,57 +55,56 @@ func (c *Conn) send(frame []byte, ready int, gone func(), then Reason) (done boo
 	}
 	if c.out == nil {
 		if c.session != nil {
-			c.out = &c.session.queue
+			c.out = &c.session.output
 		} else {
 			c.out = &output{}
 		}
 	}
-	c.out.rest, c.out.ready, c.out.gone, c.out.answering, c.out.then = frame, ready, gone, true, then
-	c.out.held += held
-	c.loop.server.unsent.Add(held)
-	return c.pump()
+	c.out.remaining, c.out.ready, c.out.onSent, c.out.hasResponse, c.out.closeAfter = frame, ready, onSent, true, closeAfter
+	c.out.responseSize += size
+	c.loop.server.unsent.Add(size)
+	return c.writeOutput()
 }
 
-// pump sends what it can of c.out and reports whether all has left; then c.out
-// is nil again. Of much output it sends a part and asks the loop to go on. c.mu
-// is held.
-func (c *Conn) pump() (done bool, err error) {
-	limit := c.bytesOut.Load() + sendAtOnce
+// writeOutput writes as much of c.out as it can, and reports whether everything was written, in which case c.out is
+// nil. After maxWritePerTurn bytes it stops and posts a task to continue. c.mu must be held.
+func (c *Conn) writeOutput() (done bool, err error) {
+	limit := c.bytesOut.Load() + maxWritePerTurn
 	for c.out != nil {
-		o := c.out
+		out := c.out
 		if c.bytesOut.Load() >= limit {
 			c.loop.post(task{conn: c, kind: taskFlush})
 			return false, nil
 		}
 		switch {
-		case o.cipher != nil:
-			n, err := c.writeSocket(o.cipher.b[o.sent:])
+		case out.cipher != nil:
+			n, err := c.writeSocket(out.cipher.data[out.cipherSent:])
 			if err != nil {
 				return false, err
 			}
-			if o.sent += n; o.sent < len(o.cipher.b) {
+			if out.cipherSent += n; out.cipherSent < len(out.cipher.data) {
 				return false, nil
 			}
-			c.loop.server.buffers.put(o.cipher)
-			o.cipher, o.sent = nil, 0
-		case len(o.rest) == 0:
-			c.finish()
-		case o.ready == 0:
+			c.loop.server.buffers.put(out.cipher)
+			out.cipher, out.cipherSent = nil, 0
+		case len(out.remaining) == 0:
+			c.finishOutput()
+		case out.ready == 0:
 			return false, nil
 		case c.session != nil:
-			part := o.rest[:min(o.ready, encryptAtOnce)]
-			o.cipher = c.loop.server.buffers.get(len(part))
+			part := out.remaining[:min(out.ready, encryptChunkSize)]
+			out.cipher = c.loop.server.buffers.get(len(part))
 			if _, err := c.session.tls.Write(part); err != nil {
 				return false, err
 			}
-			o.left(len(part))
+			out.advance(len(part))
 		default:
-			part := o.rest[:min(o.ready, sendAtOnce)]
+			part := out.remaining[:min(out.ready, maxWritePerTurn)]
 			n, err := c.writeSocket(part)
 			if err != nil {
 				return false, err
 			}
-			o.left(n)
+			out.advance(n)
 			if n < len(part) {
 				return false, nil
 			}
@@ -116,30 +113,29 @@ func (c *Conn) pump() (done bool, err error) {
 	return true, nil
 }
 
-// left says that n more bytes of what is ready have left, or are encrypted.
-func (o *output) left(n int) { o.rest, o.ready = o.rest[n:], o.ready-n }
+// advance consumes n ready bytes that have been written or encrypted.
+func (o *output) advance(n int) { o.remaining, o.ready = o.remaining[n:], o.ready-n }
 
-// wake tells who waits that the kernel may take more, or that nobody will.
-func (o *output) wake() {
+// signalWritable wakes a waiting ReplySplice, because the socket may accept more data or has been closed.
+func (o *output) signalWritable() {
 	select {
-	case o.room <- struct{}{}:
-	default: // it was told, or nobody waits
+	case o.writable <- struct{}{}:
+	default: // a signal is already pending, or there is no channel
 	}
 }
 
-// finish forgets an output of which all has left. c.mu is held.
-func (c *Conn) finish() {
-	o := c.out
-	c.loop.server.unsent.Add(-o.held)
-	if o.gone != nil {
-		o.gone()
+// finishOutput releases an output that has been written completely. c.mu must be held.
+func (c *Conn) finishOutput() {
+	out := c.out
+	c.loop.server.unsent.Add(-out.responseSize)
+	if out.onSent != nil {
+		out.onSent()
 	}
-	*o = output{}
+	*out = output{}
 	c.out = nil
 }
 
-// writeSocket writes until the kernel takes no more. A full socket is no error.
-// c.mu is held.
+// writeSocket writes p until it is done or the socket's send buffer is full, which is not an error. c.mu must be held.
 func (c *Conn) writeSocket(p []byte) (written int, err error) {
 	for written < len(p) {
 		n, err := nonblock.Write(int(c.fd), p[written:])
@@ -158,8 +154,8 @@ func (c *Conn) writeSocket(p []byte) (written int, err error) {
 	return written, nil
 }
 
-// readSocket reads once. 0 without an error is the end of the stream. The
-// socket must not be closed meanwhile: c.mu is held, or the caller is the loop.
+// readSocket reads from the socket once. It returns 0 and nil at the end of the stream. The caller must hold c.mu or be
+// the loop, so that the socket cannot be closed during the call.
 func (c *Conn) readSocket(p []byte) (int, error) {
 	for {
 		n, err := nonblock.Read(int(c.fd), p)

@@ -2,11 +2,10 @@ package network
 
 import "fmt"
 
-// Protocol is a Kafka security protocol: what a listener speaks before the
-// first request.
+// Protocol is a Kafka security protocol. It determines whether a listener uses TLS and SASL.
 type Protocol uint8
 
-// The four protocols, under Kafka's ids.
+// The four security protocols, with Kafka's IDs.
 const (
 	Plaintext     Protocol = 0
 	SSL           Protocol = 1
@@ -14,7 +13,7 @@ const (
 	SASLSSL       Protocol = 3
 )
 
-// String gives Kafka's name, such as SASL_SSL.
+// String returns Kafka's name of the protocol, such as SASL_SSL.
 func (p Protocol) String() string {
 	switch p {
 	case Plaintext:
@@ -33,11 +32,10 @@ func (p Protocol) String() string {
 // TLS reports whether the protocol starts with a TLS handshake.
 func (p Protocol) TLS() bool { return p == SSL || p == SASLSSL }
 
-// SASL reports whether the first requests authenticate the client.
+// SASL reports whether clients must authenticate with SASL.
 func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
 
-// ParseProtocol reads Kafka's name of a protocol, in capital letters as Kafka
-// wants them.
+// ParseProtocol parses Kafka's name of a security protocol. The name must be in upper case.
 func ParseProtocol(name string) (Protocol, error) {
 	for p := Plaintext; p <= SASLSSL; p++ {
 		if p.String() == name {

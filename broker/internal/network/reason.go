@@ -1,11 +1,10 @@
 package network
 
-// Reason says why a connection ended. The list is closed: a new cause is a new
-// line here, never a free text. It is the label of the closed-connections
-// metric and an attribute of the log line.
+// Reason is the reason why a connection was closed. The set is fixed: a new cause gets a new constant, never free text.
+// A Reason is a label of the closed-connections metric and an attribute of the log line.
 type Reason uint8
 
-// Every way in which a connection ends.
+// The reasons for closing a connection.
 const (
 	// ReasonNone is the zero value; no closed connection has it.
 	ReasonNone Reason = iota
@@ -15,41 +14,40 @@ const (
 	ReasonClientReset
 	// ReasonIdle: nothing was sent or received for connections.max.idle.ms.
 	ReasonIdle
-	// ReasonEvictedConnections: closed as least recently used over max.connections.
+	// ReasonEvictedConnections: evicted because the broker was above max.connections.
 	ReasonEvictedConnections
-	// ReasonEvictedSSLConnections: the same over max.ssl.connections.
+	// ReasonEvictedSSLConnections: evicted because the broker was above max.ssl.connections.
 	ReasonEvictedSSLConnections
 	// ReasonPerIPLimit: refused by max.connections.per.ip.
 	ReasonPerIPLimit
 	// ReasonPerIPRate: refused by the address's connection_creation_rate.
 	ReasonPerIPRate
-	// ReasonTLSFailed: the handshake failed, or a record did not decrypt later.
+	// ReasonTLSFailed: the handshake failed, or a later TLS record could not be processed.
 	ReasonTLSFailed
 	// ReasonPlaintextOnTLS: the first bytes on a TLS port were not TLS.
 	ReasonPlaintextOnTLS
 	// ReasonTLSOnPlaintext: a ClientHello arrived on a port without TLS.
 	ReasonTLSOnPlaintext
-	// ReasonAuthenticationFailed: SASL refused the client.
+	// ReasonAuthenticationFailed: SASL authentication failed.
 	ReasonAuthenticationFailed
-	// ReasonSessionExpired: a request came after the SASL session's lifetime.
+	// ReasonSessionExpired: a request arrived after the SASL session had expired.
 	ReasonSessionExpired
 	// ReasonOversizeFrame: the size prefix was over the limit.
 	ReasonOversizeFrame
-	// ReasonMalformedRequest: a negative or zero size, an unreadable header or
-	// body, an unknown key or version.
+	// ReasonMalformedRequest: a request had a negative or zero size, an unreadable header or body, or an unknown API
+	// key or version.
 	ReasonMalformedRequest
 	// ReasonKilled: closed by an operator's request.
 	ReasonKilled
 	// ReasonListenerChanged: its listener was removed or reconfigured.
 	ReasonListenerChanged
-	// ReasonPrincipalNotMappable: no rule maps the certificate's name.
+	// ReasonPrincipalNotMappable: no principal mapping rule matches the certificate's subject.
 	ReasonPrincipalNotMappable
-	// ReasonAcksZeroFailed: a produce without acknowledgement failed, which
-	// only closing can tell.
+	// ReasonAcksZeroFailed: a Produce with acks=0 failed. Closing is the only way to signal that to the client.
 	ReasonAcksZeroFailed
-	// ReasonRefusedFull: refused while full, where the policy is to refuse.
+	// ReasonRefusedFull: the socket could not be registered with epoll.
 	ReasonRefusedFull
-	// ReasonEngineUnavailable: the data plane is elsewhere and did not answer.
+	// ReasonEngineUnavailable: the remote engine or the upstream cluster did not respond.
 	ReasonEngineUnavailable
 	// ReasonFenced: refused because the broker is fenced from its cluster.
 	ReasonFenced
@@ -61,7 +59,7 @@ const (
 	reasonCount
 )
 
-// String gives the reason in snake case, as metrics and logs show it.
+// String returns the reason in snake case, as metrics and logs show it.
 func (r Reason) String() string {
 	names := [reasonCount]string{
 		ReasonNone:                  "none",
@@ -95,7 +93,7 @@ func (r Reason) String() string {
 	return names[r]
 }
 
-// Reasons lists every reason a closed connection can have, in a fixed order.
+// Reasons returns every reason that a closed connection can have, in a fixed order.
 func Reasons() []Reason {
 	all := make([]Reason, 0, reasonCount-1)
 	for r := ReasonNone + 1; r < reasonCount; r++ {
@@ -104,9 +102,8 @@ func Reasons() []Reason {
 	return all
 }
 
-// failure reports whether an operator wants to read of the close without
-// asking for debug lines.
-func (r Reason) failure() bool {
+// isFailure reports whether a close with this reason is logged at INFO instead of DEBUG.
+func (r Reason) isFailure() bool {
 	switch r {
 	case ReasonClientClosed, ReasonClientReset, ReasonIdle, ReasonShutdown, ReasonSessionExpired:
 		return false
@@ -115,5 +112,5 @@ func (r Reason) failure() bool {
 	}
 }
 
-// clientGone reports whether nobody is left to read a farewell.
-func (r Reason) clientGone() bool { return r == ReasonClientClosed || r == ReasonClientReset }
+// isClientClose reports whether the client closed or reset the connection, so that a graceful shutdown is pointless.
+func (r Reason) isClientClose() bool { return r == ReasonClientClosed || r == ReasonClientReset }

@@ -12,15 +12,15 @@ var (
 	errNoListener = errors.New("no such listener")
 )
 
-// Bound is a listener whose socket the kernel completes connections for, and
-// that nobody serves yet. Exactly one of Serve and Discard ends it; a second
-// call of either does nothing.
+// Bound is a listener that is bound and listening, but not served yet. The caller must call either Serve or Discard.
+// Any call after the first does nothing.
 type Bound struct {
 	listener *listener
 	done     bool
 }
 
-// Bind does all of [Server.Listen] that can fail.
+// Bind creates a listener's socket and loops, and starts to listen. It is the part of [Server.Listen] that can fail
+// while the server is running.
 func (s *Server) Bind(l Listener) (*Bound, error) {
 	added, err := s.bind(l)
 	if err != nil {
@@ -29,12 +29,11 @@ func (s *Server) Bind(l Listener) (*Bound, error) {
 	return &Bound{listener: added}, nil
 }
 
-// Addr is where the socket is bound.
-func (b *Bound) Addr() netip.AddrPort { return b.listener.bound }
+// Addr returns the address to which the socket is bound.
+func (b *Bound) Addr() netip.AddrPort { return b.listener.boundAddr }
 
-// Serve serves the listener from [Server.Start] on, or at once when that was
-// called. The error says that the server was shut down meanwhile; then the
-// listener is discarded.
+// Serve adds the listener to the server. It is served from [Server.Start] on, or immediately if the server has started.
+// If the server has been shut down, Serve discards the listener and returns an error.
 func (b *Bound) Serve() error {
 	s := b.listener.server
 	s.mu.Lock()
@@ -44,7 +43,7 @@ func (b *Bound) Serve() error {
 	}
 	b.done = true
 	if s.stopped {
-		b.listener.discardAll()
+		b.listener.closeUnstarted()
 		return errStopped
 	}
 	s.setListeners(append(slices.Clone(s.listeners), b.listener))
@@ -53,29 +52,28 @@ func (b *Bound) Serve() error {
 	}
 	if s.started {
 		b.listener.start()
-		s.lookForExcess() // which listener is protected may have changed
+		s.requestEvictionCheck() // the new listener may change which one is protected
 	}
 	return nil
 }
 
-// Discard gives the socket back. Whoever has connected to it gets a reset.
+// Discard closes the listener. Clients that have already connected get a reset.
 func (b *Bound) Discard() {
 	if !b.done {
 		b.done = true
 		b.listener.cancel()
-		b.listener.discardAll()
+		b.listener.closeUnstarted()
 	}
 }
 
-// setListeners replaces the listeners. s.mu is held.
+// setListeners replaces the list of listeners. s.mu must be held.
 func (s *Server) setListeners(all []*listener) {
 	s.listeners = all
-	s.excessive.Store(&all)
+	s.listenerSnapshot.Store(&all)
 }
 
-// Remove takes a listener away: from now on nobody can connect to it, it is in
-// no count and its name and port are free. Its connections stay until finish
-// closes them, with [ReasonListenerChanged].
+// Remove closes a listener's socket and removes the listener from the server's counts and limits, which frees its name
+// and port. Its connections stay open until the caller calls finish, which closes them with [ReasonListenerChanged].
 func (s *Server) Remove(name string) (finish func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,13 +86,13 @@ func (s *Server) Remove(name string) (finish func(), err error) {
 	l.removed.Store(true)
 	defer func() {
 		if limits := s.options.Limits; limits != nil {
-			limits.RemoveListener(name) // after whoever waits at it has been told to give up
-			s.lookForExcess()           // it may have been what made another one protected
+			limits.RemoveListener(name) // deferred, so that a waiting acceptor is cancelled first
+			s.requestEvictionCheck()    // the inter-broker listener may no longer be protected
 		}
 	}()
 	if !s.started {
 		l.cancel()
-		l.discardAll()
+		l.closeUnstarted()
 		return func() {}, nil
 	}
 	s.removed = append(s.removed, l)
@@ -108,19 +106,18 @@ func (s *Server) Remove(name string) (finish func(), err error) {
 	}, nil
 }
 
-// stopLoops ends all loops and their connections.
+// stopLoops asks all loops of the listener to close their connections and exit.
 func (l *listener) stopLoops() {
 	l.mu.Lock()
-	all := slices.Concat(*l.loops.Load(), l.leaving)
+	all := slices.Concat(*l.loops.Load(), l.retiringLoops)
 	l.mu.Unlock()
 	for _, lp := range all {
 		lp.stop()
 	}
 }
 
-// Resize changes a listener's number of loops, num.network.threads. Those that
-// are too many take no new connections any more; finish ends them and closes the
-// connections that they have, as Kafka does. finish is never nil.
+// Resize changes a listener's number of loops (num.network.threads). Surplus loops take no new connections. Calling
+// finish stops them and closes their connections, as Kafka does. finish is never nil.
 func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,47 +128,48 @@ func (s *Server) Resize(name string, threads int) (finish func(), err error) {
 	l := s.listeners[i]
 	loops := *l.loops.Load()
 	if threads >= len(loops) {
-		more, err := l.moreLoops(threads - len(loops))
+		added, err := l.newLoops(threads - len(loops))
 		if err != nil {
 			return func() {}, fmt.Errorf("resize listener %s: %w", name, err)
 		}
 		if s.started {
-			for _, lp := range more {
+			for _, lp := range added {
 				s.running.Add(1)
 				go lp.run()
 			}
 		}
-		all := slices.Concat(loops, more)
+		all := slices.Concat(loops, added)
 		l.loops.Store(&all)
 		return func() {}, nil
 	}
-	kept, leaving := slices.Clone(loops[:threads]), loops[threads:]
+	kept, retiring := slices.Clone(loops[:threads]), loops[threads:]
 	if !s.started {
 		l.loops.Store(&kept)
-		for _, lp := range leaving {
-			lp.free()
+		for _, lp := range retiring {
+			lp.closeDescriptors()
 		}
 		return func() {}, nil
 	}
 	l.mu.Lock()
 	l.loops.Store(&kept)
-	l.leaving = append(l.leaving, leaving...)
+	l.retiringLoops = append(l.retiringLoops, retiring...)
 	l.mu.Unlock()
 	return func() {
-		for _, lp := range leaving {
+		for _, lp := range retiring {
 			lp.stop()
 		}
 	}, nil
 }
 
-// gone notes that a loop has ended: its bytes stay in the listener's count.
-func (l *listener) gone(lp *loop) {
+// loopStopped removes a stopped loop from l.retiringLoops, if it is there, and keeps its byte counts in the listener's
+// totals.
+func (l *listener) loopStopped(lp *loop) {
 	l.mu.Lock()
-	i := slices.Index(l.leaving, lp)
+	i := slices.Index(l.retiringLoops, lp)
 	if i >= 0 {
-		l.leaving = slices.Delete(l.leaving, i, i+1)
-		l.pastBytes[0] += uint64(lp.bytesIn.Load())
-		l.pastBytes[1] += uint64(lp.bytesOut.Load())
+		l.retiringLoops = slices.Delete(l.retiringLoops, i, i+1)
+		l.retiredBytes[0] += uint64(lp.bytesIn.Load())
+		l.retiredBytes[1] += uint64(lp.bytesOut.Load())
 	}
 	l.mu.Unlock()
 }

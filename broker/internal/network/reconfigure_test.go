@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestConnectionsOfLoopsThatGoAreClosedAndTheOthersAreNot(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 4})
+func TestResizeClosesOnlyTheConnectionsOfRetiredLoops(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Threads: 4})
 	conns := make([]*net.TCPConn, 8)
 	for i := range conns {
 		conns[i] = s.dial(t)
@@ -34,7 +34,7 @@ func TestConnectionsOfLoopsThatGoAreClosedAndTheOthersAreNot(t *testing.T) {
 	if n := s.counts().Threads; n != 1 {
 		t.Errorf("Threads = %d, want 1", n)
 	}
-	// Loops are numbered on, as Kafka does.
+	// New loops get new processor numbers, as in Kafka.
 	if _, err = s.Resize(s.counts().Listener.Name, 2); err != nil {
 		t.Fatal(err)
 	}
@@ -50,9 +50,9 @@ func TestConnectionsOfLoopsThatGoAreClosedAndTheOthersAreNot(t *testing.T) {
 	}
 }
 
-// Whatever the moment, each connection is served or closed, and no slot, socket or goroutine is left.
-func TestConnectionsMayArriveWhileLoopsComeAndGo(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 2}, limited(quota.Default()))
+// Whenever it arrives, each connection is served or closed, and no slot, socket or goroutine leaks.
+func TestConnectionsMayArriveDuringResizes(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Threads: 2}, withLimits(quota.Default()))
 	name := s.counts().Listener.Name
 	stop, cancel := context.WithCancel(t.Context())
 	var dialing sync.WaitGroup
@@ -82,8 +82,8 @@ func TestConnectionsMayArriveWhileLoopsComeAndGo(t *testing.T) {
 	s.wantSlots(t, 0, 0)
 }
 
-func TestARemovedListenerGoesAtOnceAndItsConnectionsWhenToldSo(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 1})
+func TestRemoveClosesTheListenerImmediatelyAndItsConnectionsOnFinish(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Threads: 1})
 	addr, err := s.Listen(Listener{Name: "ADDED", Host: "127.0.0.1", Threads: 2})
 	if err != nil {
 		t.Fatal(err)
@@ -112,12 +112,12 @@ func TestARemovedListenerGoesAtOnceAndItsConnectionsWhenToldSo(t *testing.T) {
 	if _, err := s.Remove("ADDED"); !errors.Is(err, errNoListener) {
 		t.Errorf("Remove again = %v, want %v", err, errNoListener)
 	}
-	finish() // again: nothing
+	finish() // a second call does nothing
 }
 
-// The shutdown does not wait for a finish that never comes.
-func TestAShutdownTakesRemovedListenersWithIt(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 3})
+// Shutdown must not wait for a finish function that is never called.
+func TestShutdownAlsoStopsRemovedListeners(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Threads: 3})
 	addr, err := s.Listen(Listener{Name: "ADDED", Host: "127.0.0.1"})
 	if err != nil {
 		t.Fatal(err)
@@ -136,8 +136,8 @@ func TestAShutdownTakesRemovedListenersWithIt(t *testing.T) {
 	}
 }
 
-func TestABoundListenerIsNobodysBeforeItIsServed(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Threads: 1})
+func TestBoundListenerIsNotPartOfTheServerBeforeServe(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Threads: 1})
 	bound, err := s.Bind(Listener{Name: "BOUND", Host: "127.0.0.1"})
 	if err != nil {
 		t.Fatal(err)

@@ -14,36 +14,35 @@ import (
 	"github.com/brokerlab/brokerlab/internal/nonblock"
 )
 
-// admit registers the sockets that the acceptor has queued.
-func (l *loop) admit() {
+// registerQueued registers the sockets that the acceptor has queued.
+func (l *loop) registerQueued() {
 	for {
 		select {
-		case a := <-l.incoming:
+		case socket := <-l.incoming:
 			l.listener.queued.Add(-1)
-			l.register(a)
+			l.register(socket)
 		default:
 			return
 		}
 	}
 }
 
-// discardQueued closes the sockets that the acceptor has queued at a loop that
-// ends. Any goroutine may call it.
+// discardQueued closes the sockets in the queue of a stopping loop. Any goroutine may call it.
 func (l *loop) discardQueued() {
 	for {
 		select {
-		case a := <-l.incoming:
+		case socket := <-l.incoming:
 			l.listener.queued.Add(-1)
-			l.listener.discard(&a, l.listener.endReason())
+			l.listener.closeUnregistered(&socket, l.listener.stopReason())
 		default:
 			return
 		}
 	}
 }
 
-// discardLate closes what was queued at a loop that was told to end: it may
-// have looked at its queue for the last time.
-func (l *loop) discardLate() {
+// discardQueuedIfStopping closes the queued sockets if the loop has been asked to stop, because it may never check its
+// queue again.
+func (l *loop) discardQueuedIfStopping() {
 	l.mu.Lock()
 	stopping := l.stopping
 	l.mu.Unlock()
@@ -52,28 +51,27 @@ func (l *loop) discardLate() {
 	}
 }
 
-// register enters a socket in the table and in epoll. From here on it is a
-// connection.
-func (l *loop) register(a accepted) {
+// register creates a Conn for an admitted socket, and adds it to the connection table and to epoll.
+func (l *loop) register(socket acceptedSocket) {
 	c := &Conn{
-		loop:   l,
-		fd:     int32(a.fd),
-		remote: a.remote,
-		local:  l.listener.localOf(a.fd),
-		index:  l.nextIndex,
-		held:   a.slot,
-		stamps: a.stamps,
+		loop:       l,
+		fd:         int32(socket.fd),
+		remote:     socket.remote,
+		local:      l.listener.localAddr(socket.fd),
+		index:      l.nextIndex,
+		quotaSlot:  socket.slot,
+		timestamps: socket.timestamps,
 	}
 	now := l.server.clock.now()
-	c.stamps.mark(&c.stamps.registered, now)
+	c.timestamps.mark(&c.timestamps.registered, now)
 	l.conns.Add(1)
 	l.nextIndex = (l.nextIndex + 1) & math.MaxInt32
-	if cookie, err := nonblock.Option[uint64](a.fd, unix.SOL_SOCKET, unix.SO_COOKIE); err == nil {
+	if cookie, err := nonblock.Option[uint64](socket.fd, unix.SOL_SOCKET, unix.SO_COOKIE); err == nil {
 		c.cookie = cookie
 	}
-	c.identity.Store(l.server.nobody)
+	c.identity.Store(l.server.emptyIdentity)
 	if l.listener.Protocol.TLS() {
-		c.session = &session{conn: c}
+		c.session = &tlsSession{conn: c}
 		l.listener.handshaking.Add(1)
 	} else {
 		c.phase = phaseOpen
@@ -81,8 +79,8 @@ func (l *loop) register(a accepted) {
 	l.server.table.add(c)
 	l.listener.established.Add(1)
 	l.idle.touch(c, now)
-	event := unix.EpollEvent{Events: interest, Fd: c.slot, Pad: int32(c.generation)}
-	if err := unix.EpollCtl(l.epoll.FD, unix.EPOLL_CTL_ADD, a.fd, &event); err != nil {
+	event := unix.EpollEvent{Events: epollEventMask, Fd: c.tableSlot, Pad: int32(c.generation)}
+	if err := unix.EpollCtl(l.epoll.FD, unix.EPOLL_CTL_ADD, socket.fd, &event); err != nil {
 		l.close(c, ReasonRefusedFull, err)
 		return
 	}
@@ -91,109 +89,108 @@ func (l *loop) register(a accepted) {
 	}
 }
 
-// close ends a connection. The order is a contract with whoever counts sockets
-// from outside: out of epoll, closed, and only then the slot given back. A
-// socket that a thread waits on in epoll would outlive close(2).
+// close closes a connection. Observers that count sockets in the kernel rely on the order: remove the socket from
+// epoll, close it, and only then release the slot. A socket that a thread is waiting on in epoll would outlive
+// close(2).
 func (l *loop) close(c *Conn, reason Reason, err error) {
 	if c.phase == phaseClosed {
 		return
 	}
-	c.ending.CompareAndSwap(uint32(ReasonNone), uint32(reason))
-	if first := Reason(c.ending.Load()); first != reason {
-		reason, err = first, nil
+	c.closeReason.CompareAndSwap(uint32(ReasonNone), uint32(reason))
+	if firstReason := Reason(c.closeReason.Load()); firstReason != reason {
+		reason, err = firstReason, nil
 	}
 	c.Explain(c.closeFailure(reason, err))
-	was := c.phase
+	previousPhase := c.phase
 	c.phase = phaseClosed
 
 	c.mu.Lock()
-	if was == phaseOpen && !reason.clientGone() {
-		c.farewell()
+	if previousPhase == phaseOpen && !reason.isClientClose() {
+		c.sendCloseNotify()
 	}
 	_ = unix.EpollCtl(l.epoll.FD, unix.EPOLL_CTL_DEL, int(c.fd), nil)
-	if !reason.clientGone() {
-		// The client shall read the end of the stream, also where close(2)
-		// resets because of bytes that nobody has read.
+	if !reason.isClientClose() {
+		// Send a FIN first, so that the client reads EOF even if close(2) sends a reset because of unread input.
 		_ = unix.Shutdown(int(c.fd), unix.SHUT_WR)
 	}
 	_ = unix.Close(int(c.fd))
 	c.closed = true
-	if !c.shown && (c.frame == 0 || c.lent != nil) { // else the handler may still read it, as it may what is lent
+	// otherwise the handler may still read c.in; c.frameBuf is not pooled for the same reason
+	if !c.nextPreviewed && (c.frameSize == 0 || c.frameBuf != nil) {
 		l.server.buffers.put(c.in)
 	}
-	c.in, c.lent, c.frame = nil, nil, 0
+	c.in, c.frameBuf, c.frameSize = nil, nil, 0
 	if c.out != nil {
-		c.out.wake()
+		c.out.signalWritable()
 		l.server.buffers.put(c.out.cipher)
-		l.server.unsent.Add(-c.out.held)
+		l.server.unsent.Add(-c.out.responseSize)
 		c.out = nil
 	}
 	c.mu.Unlock()
 
-	l.repay(c)
-	l.server.ended.add(l.closedRecord(c, reason), func() { l.release(c, was, reason) })
-	delete(l.ending, c)
+	l.releaseCredit(c)
+	l.server.closedHistory.add(l.closedRecord(c, reason), func() { l.release(c, previousPhase, reason) })
+	delete(l.halfClosed, c)
 	if c.session != nil {
-		if was == phaseHandshake && c.session.handshake != nil {
+		if previousPhase == phaseHandshake && c.session.handshake != nil {
 			c.session.wake()
 		} else {
-			l.server.buffers.put(c.session.held)
-			c.session.held = nil
+			l.server.buffers.put(c.session.buffered)
+			c.session.buffered = nil
 		}
 	}
 	l.idle.remove(c)
-	l.muted.forget(c)
+	l.muted.remove(c)
 	l.logClose(c, reason, err)
 	if c.opened {
 		l.server.options.Handler.Closed(c, reason)
 	}
 }
 
-// release frees the slot of a closed connection, and removes the connection from the list and the counts.
-func (l *loop) release(c *Conn, was phase, reason Reason) {
-	c.held.Release()
+// release frees the slot of a closed connection, and removes the connection from the table and the counts.
+func (l *loop) release(c *Conn, previousPhase phase, reason Reason) {
+	c.quotaSlot.Release()
 	l.conns.Add(-1)
 	l.server.table.remove(c)
 	l.listener.established.Add(-1)
-	if was < phaseOpen {
+	if previousPhase < phaseOpen {
 		l.listener.handshaking.Add(-1)
 	}
 	l.listener.closed[reason].Add(1)
 	l.listener.ended.Add(1)
 }
 
-// farewell sends close_notify over TLS, when nothing else is on its way. c.mu
-// is held.
-func (c *Conn) farewell() {
+// sendCloseNotify sends the TLS close_notify alert, unless other output is pending. c.mu must be held.
+func (c *Conn) sendCloseNotify() {
 	if c.session == nil || c.out != nil {
 		return
 	}
 	if c.session.tls.CloseWrite() == nil {
-		_, _ = c.pump()
+		_, _ = c.writeOutput()
 	}
 }
 
-// open tells the handler.
+// open passes a new connection to Handler.Open.
 func (l *loop) open(c *Conn, state *tls.ConnectionState) {
 	c.opened = true
 	l.server.options.Handler.Open(c, state)
 }
 
+// closeAll closes every connection of a stopping loop.
 func (l *loop) closeAll() {
-	all, _, _ := l.idle.due(math.MaxInt64)
+	all, _, _ := l.idle.inactiveSince(math.MaxInt64)
 	for _, c := range all {
-		l.close(c, l.listener.endReason(), nil)
+		l.close(c, l.listener.stopReason(), nil)
 	}
-	// Whatever the acceptor put into the queue before it ended.
+	// Also close the sockets that the acceptor has queued.
 	l.discardQueued()
 }
 
-// logClose writes the one line that every connection gets: for failures at
-// INFO, else at DEBUG. A storm of failures is logged in part; the counters by
-// reason tell all.
+// logClose logs a closed connection, at INFO for a failure and at DEBUG otherwise. Lines for failures are rate-limited,
+// but the per-reason counters include every close.
 func (l *loop) logClose(c *Conn, reason Reason, err error) {
 	failure := c.failure.Load()
-	failed := reason.failure() || failure != nil
+	failed := reason.isFailure() || failure != nil
 	level := slog.LevelDebug
 	if failed {
 		level = slog.LevelInfo
@@ -202,10 +199,10 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 	if !l.server.log.Enabled(ctx, level) {
 		return
 	}
-	unsaid := uint64(0)
+	suppressed := uint64(0)
 	if failed {
-		var say bool
-		if say, unsaid = l.listener.complaints[reason].Admit(l.server.clock.now()); !say {
+		var shouldLog bool
+		if shouldLog, suppressed = l.listener.logLimiters[reason].Admit(l.server.clock.now()); !shouldLog {
 			return
 		}
 	}
@@ -219,8 +216,8 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 		slog.Int64("bytes_out", c.BytesOut()),
 	}
 	attrs = appendFailure(attrs, failure, err)
-	if unsaid > 0 {
-		attrs = append(attrs, slog.Uint64("not_logged", unsaid))
+	if suppressed > 0 {
+		attrs = append(attrs, slog.Uint64("not_logged", suppressed))
 	}
 	l.server.log.LogAttrs(ctx, level, "connection closed", attrs...)
 }
@@ -246,7 +243,7 @@ func appendFailure(attrs []slog.Attr, f *protocol.ConnectionFailure, err error) 
 	return attrs
 }
 
-// unmapped makes an address of a dual-stack socket one of its own family.
-func unmapped(a netip.AddrPort) netip.AddrPort {
-	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
+// unmapped converts an IPv4-mapped address of a dual-stack socket to plain IPv4.
+func unmapped(socket netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(socket.Addr().Unmap(), socket.Port())
 }

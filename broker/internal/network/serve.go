@@ -12,98 +12,97 @@ import (
 )
 
 const (
-	sizePrefix = 4
-	// readsAtOnce is how often one connection is read before it is another's
-	// turn.
-	readsAtOnce = 16
-	// halfClosedFor is how long a client that has ended its stream may wait for
-	// the answer to its last request. A client that closed is gone; one that
-	// only said that it will send no more gets what is quickly answered.
-	halfClosedFor = time.Second
-	// maxUnsent bounds what crypto/tls may want to send on its own (answers to
-	// key updates) to a client that does not read.
+	sizePrefixLen = 4
+	// maxReadsPerTurn is how many reads one connection gets before other connections get a turn.
+	maxReadsPerTurn = 16
+	// halfCloseTimeout is how long a connection stays open for a pending response after the client has sent its FIN. A
+	// client that only half-closed still gets a response that is ready in time, and the connection of a client that has
+	// gone does not linger.
+	halfCloseTimeout = time.Second
+	// maxUnsent bounds the queued output that crypto/tls generates itself (replies to key updates) for a client that
+	// does not read.
 	maxUnsent = 64 << 10
 )
 
 var (
-	errNegativeSize = errors.New("frame size is not positive")
-	errOversize     = errors.New("frame is over the limit")
-	errNotReading   = errors.New("client is not reading pending TLS data")
+	errNonPositiveSize = errors.New("frame size is not positive")
+	errOversize        = errors.New("frame is over the limit")
+	errNotReading      = errors.New("client is not reading pending TLS data")
 )
 
-// serve reads until a frame is handed over, the connection ends, or the socket
-// has no more. c.run is busy.
+// serve reads from c until it can dispatch a frame or start the TLS handshake, the connection closes, the socket is
+// drained, or c's turn is over. c.runState must not be runIdle.
 func (l *loop) serve(c *Conn) {
-	for reads := 0; c.ending.Load() == uint32(ReasonNone); reads++ {
+	for reads := 0; c.closeReason.Load() == uint32(ReasonNone); reads++ {
 		switch {
 		case c.phase == phaseHello:
-			if l.hello(c) {
+			if l.processHello(c) {
 				return
 			}
-		case len(c.unread()) > 0 && c.muted():
-			l.settle(c)
+		case len(c.unread()) > 0 && c.isMuted():
+			l.setIdle(c)
 			return
-		case l.nextFrame(c):
+		case l.dispatchFrame(c):
 			l.readAhead(c)
 			return
 		}
 		switch {
-		case c.ended:
+		case c.sawEOF:
 			l.close(c, ReasonClientClosed, nil)
 			return
 		case c.drained:
-			l.settle(c)
+			l.setIdle(c)
 			return
-		case reads == readsAtOnce:
-			c.run.Store(runPending)
+		case reads == maxReadsPerTurn:
+			c.runState.Store(runPending)
 			l.post(task{conn: c, kind: taskResume})
 			return
 		}
-		if reason, err := l.fill(c); reason != ReasonNone {
+		if reason, err := l.readOnce(c); reason != ReasonNone {
 			l.close(c, reason, err)
 			return
 		}
 	}
 }
 
-// settle makes c idle, with no more memory than its half-read frame needs.
-// A frame that the handler has seen stays where it is.
-func (l *loop) settle(c *Conn) {
-	if c.in != nil && c.credit == 0 && !c.shown {
-		c.in, c.begin = l.server.buffers.fit(c.in, c.unread()), 0
+// setIdle marks c as idle, and shrinks its input buffer to the unconsumed bytes. The buffer is left alone if it has
+// credit, or holds a frame that the handler has previewed.
+func (l *loop) setIdle(c *Conn) {
+	if c.in != nil && c.credit == 0 && !c.nextPreviewed {
+		c.in, c.inOffset = l.server.buffers.shrinkToFit(c.in, c.unread()), 0
 	}
-	c.run.Store(runIdle)
+	c.runState.Store(runIdle)
 }
 
-// hello looks at what has arrived of a ClientHello, and reports whether that
-// settled what becomes of the connection.
-func (l *loop) hello(c *Conn) (settled bool) {
-	switch readHello(c.session.heldBytes()) {
+// processHello starts the handshake if the ClientHello is complete, and closes the connection if it is invalid. It
+// returns false if more bytes are needed.
+func (l *loop) processHello(c *Conn) (done bool) {
+	switch scanHello(c.session.bufferedCiphertext()) {
 	case helloIncomplete:
 		return false
 	case helloComplete:
 		l.startHandshake(c)
 	case helloPlaintext:
-		l.refuse(c, ReasonPlaintextOnTLS, nil)
-	case helloBroken:
-		l.refuse(c, ReasonTLSFailed, errNoHello)
+		l.closeWithAlert(c, ReasonPlaintextOnTLS, nil)
+	case helloInvalid:
+		l.closeWithAlert(c, ReasonTLSFailed, errInvalidHello)
 	}
 	return true
 }
 
-// refuse sends a fatal alert and closes.
-func (l *loop) refuse(c *Conn, reason Reason, cause error) {
+// closeWithAlert sends a fatal TLS alert and closes the connection.
+func (l *loop) closeWithAlert(c *Conn, reason Reason, cause error) {
 	c.mu.Lock()
-	_, err := c.writeSocket(internalError())
+	_, err := c.writeSocket(internalErrorAlert())
 	c.mu.Unlock()
 	l.close(c, reason, cmp.Or(cause, err))
 }
 
-// nextFrame hands over the next frame, when all of it has arrived, and reports
-// whether c is done with for now: it has a frame to answer, or ends.
-func (l *loop) nextFrame(c *Conn) bool {
+// dispatchFrame passes the next frame to the handler if it is complete, or refuses it if its size is invalid. It
+// returns false if more bytes are needed.
+func (l *loop) dispatchFrame(c *Conn) bool {
 	data := c.unread()
-	if len(data) < sizePrefix {
+	if len(data) < sizePrefixLen {
 		return false
 	}
 	size := int(int32(binary.BigEndian.Uint32(data)))
@@ -112,31 +111,31 @@ func (l *loop) nextFrame(c *Conn) bool {
 		l.refuseFrame(c, data, size, limit, unauthenticated)
 		return true
 	}
-	if len(data) < sizePrefix+size {
+	if len(data) < sizePrefixLen+size {
 		return false
 	}
-	c.frames++
-	c.shown = false
-	if !unauthenticated && load(&c.stamps.first) == never {
-		c.stamps.mark(&c.stamps.first, l.server.clock.now())
+	c.frameCount++
+	c.nextPreviewed = false
+	if !unauthenticated && atomicLoadDuration(&c.timestamps.firstRequest) == unset {
+		c.timestamps.mark(&c.timestamps.firstRequest, l.server.clock.now())
 	}
 	state := runBusy
-	if len(data) > sizePrefix+size || !c.drained || c.ended {
+	if len(data) > sizePrefixLen+size || !c.drained || c.sawEOF {
 		state = runPending
 	}
-	c.run.Store(state)
+	c.runState.Store(state)
 	c.mu.Lock()
-	c.frame = sizePrefix + size
-	l.detach(c)
+	c.frameSize = sizePrefixLen + size
+	l.detachFrame(c)
 	c.mu.Unlock()
-	if c.hungUp {
-		l.limitWait(c)
+	if c.peerHungUp {
+		l.startHalfCloseTimer(c)
 	}
-	l.server.options.Handler.Frame(c, data[sizePrefix:sizePrefix+size:sizePrefix+size])
+	l.server.options.Handler.Frame(c, data[sizePrefixLen:sizePrefixLen+size:sizePrefixLen+size])
 	return true
 }
 
-// frameLimit is how large the next frame of c may be.
+// frameLimit returns the maximum size of c's next frame, and whether c still has to authenticate with SASL.
 func (l *loop) frameLimit(c *Conn) (limit int, unauthenticated bool) {
 	if l.listener.Protocol.SASL() && !c.authenticated.Load() {
 		return l.listener.MaxAuthFrame, true
@@ -144,106 +143,107 @@ func (l *loop) frameLimit(c *Conn) (limit int, unauthenticated bool) {
 	return l.listener.MaxFrame, false
 }
 
-// refuseFrame ends a connection whose frame cannot be read: at once, or, before
-// the client of a SASL listener has authenticated, after the delay that holds
-// off whoever guesses passwords. Nothing is read meanwhile.
+// refuseFrame closes a connection whose next frame has an invalid size. For an unauthenticated SASL client, it waits
+// for FailureDelay first, as after a wrong password, unless the size is zero. No frame is dispatched during the delay.
 func (l *loop) refuseFrame(c *Conn, data []byte, size, limit int, unauthenticated bool) {
 	reason, err := ReasonOversizeFrame, fmt.Errorf("%w: %d bytes of %d", errOversize, size, limit)
 	switch {
 	case size <= 0:
-		reason, err = ReasonMalformedRequest, fmt.Errorf("%w: %d", errNegativeSize, size)
+		reason, err = ReasonMalformedRequest, fmt.Errorf("%w: %d", errNonPositiveSize, size)
 	case !l.listener.Protocol.TLS() && looksLikeTLS(data):
 		reason = ReasonTLSOnPlaintext
 	}
 	if unauthenticated && size != 0 && l.listener.FailureDelay > 0 {
-		time.AfterFunc(l.listener.FailureDelay, func() { c.fail(reason, err) })
+		time.AfterFunc(l.listener.FailureDelay, func() { c.closeWithError(reason, err) })
 		return
 	}
 	l.close(c, reason, err)
 }
 
-// fill reads once from the socket. A reason tells that the connection must end.
-func (l *loop) fill(c *Conn) (Reason, error) {
+// readOnce reads from the socket once, and buffers the data. A reason other than ReasonNone means that the connection
+// must be closed.
+func (l *loop) readOnce(c *Conn) (Reason, error) {
 	if c.session != nil && c.phase == phaseOpen {
-		return l.fillTLS(c)
+		return l.readOnceTLS(c)
 	}
-	space := l.space(c)
-	into := space
+	space := l.largeFrameSpace(c)
+	buf := space
 	if space == nil {
-		into = l.scratch(c)
+		buf = l.scratchBuffer(c)
 	}
-	n, err := c.readSocket(into)
-	if reason := c.readResult(n, err, len(into)); reason != ReasonNone {
+	n, err := c.readSocket(buf)
+	if reason := c.recordRead(n, err, len(buf)); reason != ReasonNone {
 		return reason, err
 	}
 	switch {
 	case space != nil:
-		c.in.b = c.in.b[:len(c.in.b)+n]
+		c.in.data = c.in.data[:len(c.in.data)+n]
 	case c.session == nil:
-		c.receive(into[:n])
+		c.appendInput(buf[:n])
 	case n > 0:
-		c.session.held = l.server.buffers.append(c.session.held, into[:n])
+		c.session.buffered = l.server.buffers.append(c.session.buffered, buf[:n])
 	}
 	return ReasonNone, nil
 }
 
-// readResult notes what a read of up to want bytes told about the socket.
-func (c *Conn) readResult(n int, err error, want int) Reason {
+// recordRead updates c.drained and c.sawEOF from the result of a read of up to want bytes. It returns a close reason if
+// the read failed.
+func (c *Conn) recordRead(n int, err error, want int) Reason {
 	switch {
 	case n > 0:
-		// A short read has emptied the socket, unless its end follows: an
-		// event told of that end, or will.
-		c.drained = n < want && !c.hungUp
+		// A short read has emptied the socket. But if epoll has already reported a hang-up, no new event will come, so
+		// reading must continue up to the EOF.
+		c.drained = n < want && !c.peerHungUp
 	case errors.Is(err, unix.EAGAIN):
 		c.drained = true
 	case err != nil:
 		return ReasonClientReset
 	default:
-		c.ended = true
+		c.sawEOF = true
 	}
 	return ReasonNone
 }
 
-// fillTLS reads once and decrypts every record that is whole. What is left is
-// part of a record, and is held.
-func (l *loop) fillTLS(c *Conn) (Reason, error) {
+// readOnceTLS reads from the socket once, and decrypts every complete record. A trailing partial record is kept in the
+// session's buffer.
+func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 	s := c.session
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	kept := 0
-	if s.held != nil {
-		kept = copy(l.cipher, s.held.b)
-		l.server.buffers.put(s.held)
-		s.held = nil
+	carried := 0
+	if s.buffered != nil {
+		carried = copy(l.cipherBuf, s.buffered.data)
+		l.server.buffers.put(s.buffered)
+		s.buffered = nil
 	}
-	into := l.cipher[kept:max(scratchSize, len(l.space(c)))]
-	n, err := c.readSocket(into)
-	if reason := c.readResult(n, err, len(into)); reason != ReasonNone {
+	buf := l.cipherBuf[carried:max(scratchSize, len(l.largeFrameSpace(c)))]
+	n, err := c.readSocket(buf)
+	if reason := c.recordRead(n, err, len(buf)); reason != ReasonNone {
 		return reason, err
 	}
-	s.raw = l.cipher[:kept+n]
+	s.raw = l.cipherBuf[:carried+n]
 	reason, err := l.decrypt(c)
 	if len(s.raw) > 0 && reason == ReasonNone {
-		s.held = l.server.buffers.append(nil, s.raw)
+		s.buffered = l.server.buffers.append(nil, s.raw)
 	}
 	s.raw = nil
-	unsent := maxUnsent
-	if c.out != nil && c.out.answering {
-		unsent += 2 * encryptAtOnce // a part of the answer, which is sent by and by
-	} else if _, pumpErr := c.pump(); pumpErr != nil && reason == ReasonNone {
-		return ReasonClientReset, pumpErr
+	unsentLimit := maxUnsent
+	if c.out != nil && c.out.hasResponse {
+		unsentLimit += 2 * encryptChunkSize // allow for the encrypted chunk of the response that is being sent
+	} else if _, writeErr := c.writeOutput(); writeErr != nil && reason == ReasonNone {
+		return ReasonClientReset, writeErr
 	}
-	if c.out != nil && c.out.cipher != nil && len(c.out.cipher.b)-c.out.sent > unsent && reason == ReasonNone {
+	if c.out != nil && c.out.cipher != nil && len(c.out.cipher.data)-c.out.cipherSent > unsentLimit && reason == ReasonNone {
 		return ReasonTLSFailed, errNotReading
 	}
 	return reason, err
 }
 
-// decrypt takes the records of s.raw into the input. c.mu is held.
+// decrypt decrypts the complete records in c.session.raw into c's input. c.mu must be held.
 func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
-	s, fields := c.session, &l.server.fields
+	s, fields := c.session, &l.server.tlsFields
 	for {
-		size, whole := record(s.raw)
+		size, whole := recordSize(s.raw)
 		if !whole {
 			return ReasonNone, nil
 		}
@@ -258,7 +258,7 @@ func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 				return ReasonTLSFailed, dropErr
 			}
 		case errors.Is(err, io.EOF):
-			c.ended = true
+			c.sawEOF = true
 			s.raw = nil
 			return ReasonNone, nil
 		default:
@@ -267,75 +267,76 @@ func (l *loop) decrypt(c *Conn) (reason Reason, err error) {
 	}
 }
 
-// readRecord takes the next record that has data into the input: in the middle of a large frame, straight to its place.
+// readRecord decrypts the next record with application data into c's input. Within a large frame it decrypts directly
+// into the frame's buffer.
 func (l *loop) readRecord(c *Conn) error {
-	if space := l.space(c); len(space) >= maxRecord {
+	if space := l.largeFrameSpace(c); len(space) >= maxRecordSize {
 		n, err := c.session.tls.Read(space)
-		c.in.b = c.in.b[:len(c.in.b)+n]
+		c.in.data = c.in.data[:len(c.in.data)+n]
 		return err
 	}
-	n, err := c.session.tls.Read(l.plain)
-	c.receive(l.plain[:n])
+	n, err := c.session.tls.Read(l.plainBuf)
+	c.appendInput(l.plainBuf[:n])
 	return err
 }
 
-// flush goes on sending, now that the kernel may take more.
+// flush continues to write c's pending output, when the socket may accept more.
 func (l *loop) flush(c *Conn) {
 	c.mu.Lock()
 	if c.closed || c.out == nil {
 		c.mu.Unlock()
 		return
 	}
-	c.out.wake()
-	answering, then := c.out.answering, c.out.then
-	done, err := c.pump()
+	c.out.signalWritable()
+	hasResponse, closeAfter := c.out.hasResponse, c.out.closeAfter
+	done, err := c.writeOutput()
 	c.mu.Unlock()
 	l.idle.touch(c, l.server.clock.now())
 	switch {
 	case err != nil:
 		l.close(c, ReasonClientReset, err)
-	case done && answering:
-		c.answered(then)
+	case done && hasResponse:
+		c.afterResponse(closeAfter)
 	}
 }
 
-// hangUp is told of events on a connection that is not being read from.
-func (l *loop) hangUp(c *Conn, events uint32) {
+// handleHangUp handles hang-up and error events on a connection that is busy or muted, where no read would detect them.
+func (l *loop) handleHangUp(c *Conn, events uint32) {
 	switch {
 	case events&(unix.EPOLLHUP|unix.EPOLLERR) != 0:
 		l.close(c, ReasonClientReset, socketError(c.fd))
 	case events&unix.EPOLLRDHUP != 0:
-		l.limitWait(c)
+		l.startHalfCloseTimer(c)
 	}
 }
 
-// limitWait gives the present frame of a client that has ended its stream a
-// limited time to be answered.
-func (l *loop) limitWait(c *Conn) {
-	if c.linger == c.frames {
+// startHalfCloseTimer gives the current request of a half-closed connection halfCloseTimeout to be answered. It starts
+// at most one timer per request.
+func (l *loop) startHalfCloseTimer(c *Conn) {
+	if c.halfCloseFrame == c.frameCount {
 		return
 	}
-	c.linger = c.frames
-	if l.ending == nil {
-		l.ending = map[*Conn]struct{}{}
+	c.halfCloseFrame = c.frameCount
+	if l.halfClosed == nil {
+		l.halfClosed = map[*Conn]struct{}{}
 	}
-	l.ending[c] = struct{}{}
-	t := task{conn: c, kind: taskLinger, frame: c.frames}
-	time.AfterFunc(halfClosedFor, func() { l.post(t) })
+	l.halfClosed[c] = struct{}{}
+	t := task{conn: c, kind: taskHalfCloseTimeout, frame: c.frameCount}
+	time.AfterFunc(halfCloseTimeout, func() { l.post(t) })
 }
 
-// linger ends a connection whose client has ended its stream and whose frame is
-// still not answered.
-func (l *loop) linger(c *Conn, frame uint32) {
+// closeIfUnanswered runs when the half-close timer of the given frame fires. It closes the connection if that frame
+// still has no response.
+func (l *loop) closeIfUnanswered(c *Conn, frame uint32) {
 	c.mu.Lock()
-	waiting := c.frames == frame && (c.frame != 0 || c.out == nil) && c.run.Load() != runIdle
+	unanswered := c.frameCount == frame && (c.frameSize != 0 || c.out == nil) && c.runState.Load() != runIdle
 	c.mu.Unlock()
-	if waiting {
+	if unanswered {
 		l.close(c, ReasonClientClosed, nil)
 	}
 }
 
-// socketError is the error that the kernel holds for a socket; it may be nil.
+// socketError returns the pending error of a socket (SO_ERROR), or nil if there is none.
 func socketError(fd int32) error {
 	code, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR)
 	if err != nil {

@@ -25,46 +25,46 @@ import (
 // Server holds the listeners and connections of one broker. Its methods are
 // safe for concurrent use.
 type Server struct {
-	options   Options
-	log       *slog.Logger
-	clock     clock
-	table     table
-	ended     closedRing
-	buffers   bufferPool
-	credit    atomic.Int64 // bytes of memory that frames hold which are not whole
-	turnstile turnstile
-	fields    tlsstate.Fields
-	nobody    *Identity
+	options          Options
+	log              *slog.Logger
+	clock            clock
+	table            table
+	closedHistory    closedRing
+	buffers          bufferPool
+	credit           atomic.Int64 // total credit of all connections, in bytes; see large_frames.go
+	handshakeLimiter handshakeLimiter
+	tlsFields        tlsstate.Fields
+	emptyIdentity    *Identity
 
-	unsent atomic.Int64 // bytes of the answers that have not left
+	unsent atomic.Int64 // total size of the responses that are not completely written
 
-	// running counts acceptors, loops and handshakes.
+	// running counts the goroutines of acceptors, loops and handshakes.
 	running sync.WaitGroup
-	ctx     context.Context //nolint:containedctx // the life of the acceptors, which outlives the call that starts them
+	ctx     context.Context //nolint:containedctx // the acceptors' lifetime, which outlasts the call that starts them
 	cancel  context.CancelFunc
 
-	// excessive are the listeners whose loops evict; the slice is never changed.
-	excessive atomic.Pointer[[]*listener]
+	// listenerSnapshot lets requestEvictionCheck read the listeners without mu. The slice is immutable.
+	listenerSnapshot atomic.Pointer[[]*listener]
 
-	mu         sync.Mutex // guards what follows
-	listeners  []*listener
-	removed    []*listener // that still have connections, until Remove's finish
-	processors int32
-	started    bool
-	stopped    bool
+	mu            sync.Mutex // guards the fields below
+	listeners     []*listener
+	removed       []*listener // removed listeners for which Remove's finish has not been called yet
+	nextProcessor int32
+	started       bool
+	stopped       bool
 }
 
-// New makes a server without listeners.
+// New returns a server without listeners.
 func New(options Options) *Server {
 	s := &Server{
-		options:   options,
-		log:       options.Log,
-		clock:     clock{base: time.Now()},
-		turnstile: turnstile{free: runtime.GOMAXPROCS(0)},
-		nobody:    &Identity{},
+		options:          options,
+		log:              options.Log,
+		clock:            clock{base: time.Now()},
+		handshakeLimiter: handshakeLimiter{freeTokens: runtime.GOMAXPROCS(0)},
+		emptyIdentity:    &Identity{},
 	}
 	if s.options.Limits != nil {
-		s.options.Limits.OnExcess(s.lookForExcess)
+		s.options.Limits.OnExcess(s.requestEvictionCheck)
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if s.log == nil {
@@ -74,11 +74,11 @@ func New(options Options) *Server {
 		s.options.Subject = func(cert *x509.Certificate) string { return cert.Subject.String() }
 	}
 	if s.options.MaxFiles <= 0 {
-		s.options.MaxFiles = maxFiles()
+		s.options.MaxFiles = defaultMaxFiles()
 	}
 	var err error
-	if s.fields, err = tlsstate.Find(); s.options.renamedTLSFields {
-		s.fields = tlsstate.Fields{}
+	if s.tlsFields, err = tlsstate.Find(); s.options.renamedTLSFields {
+		s.tlsFields = tlsstate.Fields{}
 	}
 	if err != nil {
 		s.log.Warn("cannot free TLS handshake state: idle TLS connections use more memory", slog.String("error", err.Error()))
@@ -86,9 +86,8 @@ func New(options Options) *Server {
 	return s
 }
 
-// Listen binds a listener and lets the kernel complete connections; they are
-// served from [Server.Start] on, or at once when it was called. Loops are
-// numbered through all listeners in the order of the calls.
+// Listen binds a listener and starts to listen. Its connections are served from [Server.Start] on, or immediately if
+// the server has started. Loops are numbered consecutively across all listeners, in the order of the calls.
 func (s *Server) Listen(l Listener) (netip.AddrPort, error) {
 	bound, err := s.Bind(l)
 	if err != nil {
@@ -117,64 +116,64 @@ func (s *Server) bind(l Listener) (*listener, error) {
 		return nil, err
 	}
 	if err := added.prepare(); err != nil {
-		added.discardAll()
+		added.closeUnstarted()
 		return nil, err
 	}
 	added.ctx, added.cancel = context.WithCancel(s.ctx)
 	return added, nil
 }
 
-// moreLoops makes n loops, numbered on. s.mu is held.
-func (l *listener) moreLoops(n int) ([]*loop, error) {
+// newLoops creates n loops with the next processor numbers. Server.mu must be held.
+func (l *listener) newLoops(n int) ([]*loop, error) {
 	var loops []*loop
 	for i := range n {
-		lp, err := newLoop(l.server, l, l.server.processors+int32(i))
+		lp, err := newLoop(l.server, l, l.server.nextProcessor+int32(i))
 		if err != nil {
-			for _, made := range loops {
-				made.free()
+			for _, created := range loops {
+				created.closeDescriptors()
 			}
 			return nil, err
 		}
 		loops = append(loops, lp)
 	}
-	l.server.processors += int32(n)
+	l.server.nextProcessor += int32(n)
 	return loops, nil
 }
 
-// prepare makes the loops and starts to listen. s.mu is held.
+// prepare creates the loops and starts to listen. Server.mu must be held.
 func (l *listener) prepare() error {
-	loops, err := l.moreLoops(l.Threads)
+	loops, err := l.newLoops(l.Threads)
 	if err != nil {
 		return err
 	}
 	l.loops.Store(&loops)
 	if before := l.server.options.BeforeListen; before != nil {
-		if err := before(l.bound); err != nil {
-			return fmt.Errorf("before listening on port %d: %w", l.bound.Port(), err)
+		if err := before(l.boundAddr); err != nil {
+			return fmt.Errorf("before listening on port %d: %w", l.boundAddr.Port(), err)
 		}
 	}
 	return l.listen()
 }
 
-// start runs loops and acceptor. s.mu is held.
+// start starts the goroutines of the loops and the acceptor. Server.mu must be held.
 func (l *listener) start() {
 	for _, lp := range *l.loops.Load() {
 		l.server.running.Add(1)
 		go lp.run()
 	}
 	l.server.running.Add(1)
-	go l.accept(l.ctx)
+	go l.runAcceptor(l.ctx)
 }
 
-// discardAll frees a listener that was never started.
-func (l *listener) discardAll() {
+// closeUnstarted closes the descriptors of a listener that was never started.
+func (l *listener) closeUnstarted() {
 	_ = l.socket.Close()
 	for _, lp := range *l.loops.Load() {
-		lp.free()
+		lp.closeDescriptors()
 	}
 }
 
-// Start serves the listeners that are bound.
+// Start starts to serve the listeners that have been added.
 func (s *Server) Start() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,9 +186,8 @@ func (s *Server) Start() {
 	}
 }
 
-// Shutdown closes all listen sockets, then all connections, and waits until no
-// goroutine of the server is left. When ctx ends first it returns its error,
-// and the rest goes on behind it. Further calls wait as well.
+// Shutdown closes the listening sockets and all connections, and waits for the server's goroutines to exit. If ctx ends
+// first, Shutdown returns its error and the shutdown continues in the background. Later calls wait too.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.stop()
 	done := make(chan struct{})
@@ -215,25 +213,23 @@ func (s *Server) stop() {
 	s.cancel()
 	for _, l := range slices.Concat(s.listeners, s.removed) {
 		if !s.started {
-			l.discardAll()
+			l.closeUnstarted()
 			continue
 		}
-		_ = l.socket.Close() // a removed one's is closed
+		_ = l.socket.Close() // already closed if the listener was removed
 		l.stopLoops()
 	}
 }
 
-// Connections walks over all registered connections, those in their TLS
-// handshake included, without a lock. What opens or closes meanwhile may be
-// seen or not. A socket that the acceptor holds or that waits in a loop's queue
-// is no connection yet.
+// Connections iterates over all registered connections, including those in their TLS handshake. It takes no lock, so it
+// may or may not see connections that open or close meanwhile. A socket that the acceptor holds, or that waits in a
+// loop's queue, is not registered yet.
 func (s *Server) Connections() iter.Seq[*Conn] { return s.table.all() }
 
-// Unsent is how many bytes of memory the answers hold that clients have not
-// taken yet.
+// Unsent returns the total size in bytes of the responses that have not been written completely.
 func (s *Server) Unsent() int64 { return s.unsent.Load() }
 
-// Connection finds a connection by its id; nil when there is none.
+// Connection returns the connection with the given ID, or nil if there is none.
 func (s *Server) Connection(id string) *Conn {
 	parts := strings.Split(id, "-")
 	if len(parts) < 4 {
@@ -255,8 +251,8 @@ func (s *Server) Connection(id string) *Conn {
 	return nil
 }
 
-// Close ends the connection with this id for [ReasonKilled], soon. It reports
-// whether there was one; what ends already keeps its reason.
+// Close asynchronously closes the connection with the given ID, with [ReasonKilled], and reports whether it exists. A
+// connection that is already closing keeps its reason.
 func (s *Server) Close(id string) bool {
 	c := s.Connection(id)
 	if c != nil {
@@ -265,8 +261,8 @@ func (s *Server) Close(id string) bool {
 	return c != nil
 }
 
-// filesLeft reports whether the next descriptor would be below the limit.
-func (s *Server) filesLeft() bool {
+// hasFreeDescriptors reports whether the next file descriptor would be below Options.MaxFiles.
+func (s *Server) hasFreeDescriptors() bool {
 	fd, err := unix.Eventfd(0, unix.EFD_CLOEXEC)
 	if err != nil {
 		return false
@@ -275,9 +271,9 @@ func (s *Server) filesLeft() bool {
 	return fd < s.options.MaxFiles
 }
 
-// maxFiles raises the soft limit of open files to the hard one, and leaves some
-// for everything that is no client.
-func maxFiles() int {
+// defaultMaxFiles raises the soft RLIMIT_NOFILE to the hard limit. It returns that limit minus a reserve for
+// descriptors other than client connections.
+func defaultMaxFiles() int {
 	const unlimited = 1 << 30
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -289,6 +285,6 @@ func maxFiles() int {
 			limit = raised
 		}
 	}
-	files := int(min(limit.Cur, unlimited))
-	return files - serverconfig.DescriptorReserve(files)
+	descriptors := int(min(limit.Cur, unlimited))
+	return descriptors - serverconfig.DescriptorReserve(descriptors)
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestAConnectionKnowsWhereItComesFrom(t *testing.T) {
-	handler := &echo{}
-	s := serve(t, handler, Listener{Protocol: Plaintext, Threads: 2})
+func TestConnReportsItsAddressesAndCounters(t *testing.T) {
+	handler := &echoHandler{}
+	s := startServer(t, handler, Listener{Protocol: Plaintext, Threads: 2})
 	begin := time.Now()
 	for i := range 4 {
 		conn := s.dial(t)
@@ -40,7 +40,7 @@ func TestAConnectionKnowsWhereItComesFrom(t *testing.T) {
 		if last := c.LastActive(); last.Before(c.Since().Add(-time.Millisecond)) || last.After(time.Now()) {
 			t.Errorf("LastActive() = %v, want between Since() and now", last)
 		}
-		// The client may have its answer before the loop has counted it.
+		// The client may get the response before the loop has counted its bytes.
 		testenv.Eventually(t, "9 bytes each way", func() bool { return c.BytesIn() == 9 && c.BytesOut() == 9 })
 		if c.Identity() == nil || c.TLS() != nil || c.Listener().Name != "PLAINTEXT" {
 			t.Errorf("identity %v, TLS %v, listener %v", c.Identity(), c.TLS(), c.Listener())
@@ -59,7 +59,7 @@ func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
 		t.Skipf("this machine has no IPv6 loopback: %v", noIPv6)
 	}
 	_ = probe.Close()
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext, Host: "*"})
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: "*"})
 	for network, host := range map[string]string{"tcp4": "127.0.0.1", "tcp6": "::1"} {
 		conn, err := net.Dial(network, net.JoinHostPort(host, strconv.Itoa(int(s.addr.Port()))))
 		if err != nil {
@@ -82,7 +82,7 @@ func TestDualStackTakesBothFamiliesAndShowsIPv4AsIPv4(t *testing.T) {
 
 func TestIPv4WildcardAndIPv6AddressKeepToTheirFamily(t *testing.T) {
 	for host, other := range map[string]string{"0.0.0.0": "::1", "::1": "127.0.0.1"} {
-		s := serve(t, &echo{}, Listener{Protocol: Plaintext, Host: host})
+		s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Host: host})
 		if conn, err := net.Dial("tcp", net.JoinHostPort(other, strconv.Itoa(int(s.addr.Port())))); err == nil {
 			_ = conn.Close()
 			t.Errorf("a listener on %s is reached at %s", host, other)
@@ -90,8 +90,8 @@ func TestIPv4WildcardAndIPv6AddressKeepToTheirFamily(t *testing.T) {
 	}
 }
 
-func TestLoopsAreNumberedThroughAllListeners(t *testing.T) {
-	s := New(Options{Handler: &echo{}})
+func TestLoopsAreNumberedAcrossAllListeners(t *testing.T) {
+	s := New(Options{Handler: &echoHandler{}})
 	var last netip.AddrPort
 	for _, name := range []string{"A", "B"} {
 		var err error
@@ -121,13 +121,13 @@ func TestLoopsAreNumberedThroughAllListeners(t *testing.T) {
 func TestMutualTLSKeepsTheClientsNameAndDropsItsCertificate(t *testing.T) {
 	keys := newPKI(t)
 	var subject atomic.Value
-	handler := &echo{onOpen: func(_ *Conn, state *tls.ConnectionState) {
+	handler := &echoHandler{onOpen: func(_ *Conn, state *tls.ConnectionState) {
 		subject.Store(state.PeerCertificates[0].Subject.CommonName)
 	}}
 	l := keys.tlsListener(func(c *tls.Config) { c.ClientAuth = tls.RequireAndVerifyClientCert })
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
-			s := serve(t, handler, l)
+			s := startServer(t, handler, l)
 			config := keys.clientConfig()
 			config.MaxVersion = version
 			config.Certificates = []tls.Certificate{keys.client}
@@ -135,7 +135,7 @@ func TestMutualTLSKeepsTheClientsNameAndDropsItsCertificate(t *testing.T) {
 			if got := subject.Load(); got != "alice" {
 				t.Errorf("handler saw %v, want alice", got)
 			}
-			c := s.only()
+			c := s.firstConn()
 			info := c.TLS()
 			if info.Subject != `CN=alice,O=Acme\, Inc.` || info.Serial != "4711" || info.NotAfter.Before(time.Now()) {
 				t.Errorf("TLS() = %+v, want alice's certificate", info)
@@ -148,7 +148,7 @@ func TestMutualTLSKeepsTheClientsNameAndDropsItsCertificate(t *testing.T) {
 		})
 	}
 	t.Run("without a certificate", func(t *testing.T) {
-		s := serve(t, &echo{}, l)
+		s := startServer(t, &echoHandler{}, l)
 		conn := tls.Client(s.dial(t), keys.clientConfig())
 		if _, err := conn.Write(framed([]byte("x"))); err == nil {
 			_, err = conn.Read(make([]byte, 1))
@@ -162,7 +162,7 @@ func TestMutualTLSKeepsTheClientsNameAndDropsItsCertificate(t *testing.T) {
 		}
 	})
 	t.Run("with one of another authority", func(t *testing.T) {
-		s := serve(t, &echo{}, l)
+		s := startServer(t, &echoHandler{}, l)
 		config := keys.clientConfig()
 		config.Certificates = []tls.Certificate{newPKI(t).client}
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
@@ -177,7 +177,7 @@ func TestMutualTLSKeepsTheClientsNameAndDropsItsCertificate(t *testing.T) {
 
 func TestResumedSessionsWork(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener())
+	s := startServer(t, &echoHandler{}, keys.tlsListener())
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		config := keys.clientConfig()
 		config.MaxVersion = version
@@ -196,7 +196,7 @@ func TestResumedSessionsWork(t *testing.T) {
 func TestReplyThenCloseWaitsAndReadsNothingMeanwhile(t *testing.T) {
 	const delay = 100 * time.Millisecond
 	var frames atomic.Int64
-	handler := &echo{onFrame: func(c *Conn, frame []byte) {
+	handler := &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		if string(frame) == "acks=0" {
 			c.ReplyThenClose(nil, 0, ReasonAcksZeroFailed)
 			return
@@ -204,7 +204,7 @@ func TestReplyThenCloseWaitsAndReadsNothingMeanwhile(t *testing.T) {
 		frames.Add(1)
 		c.ReplyThenClose(framed([]byte("refused")), delay, ReasonAuthenticationFailed)
 	}}
-	s := serve(t, handler, Listener{Protocol: SASLPlaintext})
+	s := startServer(t, handler, Listener{Protocol: SASLPlaintext})
 	conn := s.dial(t)
 	begin := time.Now()
 	send(t, conn, append(framed([]byte("one")), framed([]byte("two"))...))
@@ -225,7 +225,7 @@ func TestReplyThenCloseWaitsAndReadsNothingMeanwhile(t *testing.T) {
 }
 
 func TestNoReplyGoesOnToTheNextFrame(t *testing.T) {
-	s := serve(t, &echo{onFrame: func(c *Conn, frame []byte) {
+	s := startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		if frame[0] == 'q' {
 			c.NoReply()
 			return
@@ -237,9 +237,9 @@ func TestNoReplyGoesOnToTheNextFrame(t *testing.T) {
 	wantFrame(t, conn, []byte("loud"))
 }
 
-func TestAnswersAfterTheEndAndSecondAnswersDoNothing(t *testing.T) {
+func TestRepliesAfterCloseAndDuplicateRepliesAreIgnored(t *testing.T) {
 	taken := make(chan *Conn, 1)
-	s := serve(t, &echo{onFrame: func(c *Conn, frame []byte) {
+	s := startServer(t, &echoHandler{onFrame: func(c *Conn, frame []byte) {
 		if string(frame) == "twice" {
 			c.Reply(framed(frame))
 			c.Reply(framed([]byte("once too often")))
@@ -261,13 +261,12 @@ func TestAnswersAfterTheEndAndSecondAnswersDoNothing(t *testing.T) {
 	c.NoReply()
 }
 
-func TestCloseFromAnywhereWhileFramesFly(t *testing.T) {
+func TestCloseFromAnyGoroutineDuringTraffic(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
-			// The count of each connection has no lock: Open, Frame and Closed
-			// are one after another.
-			handler := &echo{
+			// The per-connection count needs no lock, because Open, Frame and Closed run sequentially.
+			handler := &echoHandler{
 				onOpen: func(c *Conn, _ *tls.ConnectionState) { c.SetState(new(int)) },
 				onFrame: func(c *Conn, frame []byte) {
 					*c.State().(*int)++
@@ -275,7 +274,7 @@ func TestCloseFromAnywhereWhileFramesFly(t *testing.T) {
 				},
 				onClosed: func(c *Conn, _ Reason) { *c.State().(*int) = -1 },
 			}
-			s := serve(t, handler, l)
+			s := startServer(t, handler, l)
 			var wg sync.WaitGroup
 			stop := make(chan struct{})
 			for range 8 {
@@ -322,7 +321,7 @@ func TestCloseFromAnywhereWhileFramesFly(t *testing.T) {
 func TestShutdownEndsConnectionsInEveryState(t *testing.T) {
 	keys := newPKI(t)
 	hello := clientHello(t, keys.clientConfig())
-	s := serve(t, &echo{onFrame: func(*Conn, []byte) {}}, keys.tlsListener())
+	s := startServer(t, &echoHandler{onFrame: func(*Conn, []byte) {}}, keys.tlsListener())
 	s.dial(t)                                                                // silent
 	send(t, s.dial(t), hello[:100])                                          // half a hello
 	send(t, s.dial(t), hello)                                                // in its handshake
@@ -340,8 +339,8 @@ func TestShutdownEndsConnectionsInEveryState(t *testing.T) {
 }
 
 func TestAServerThatWasNeverStartedLeavesNothing(t *testing.T) {
-	before := openFiles(t)
-	s := New(Options{Handler: &echo{}})
+	before := countOpenDescriptors(t)
+	s := New(Options{Handler: &echoHandler{}})
 	addr, err := s.Listen(Listener{Host: "127.0.0.1"})
 	if err != nil {
 		t.Fatal(err)
@@ -357,14 +356,14 @@ func TestAServerThatWasNeverStartedLeavesNothing(t *testing.T) {
 	if err := s.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if after := openFiles(t); after != before {
+	if after := countOpenDescriptors(t); after != before {
 		t.Errorf("%d files are open, %d were before", after, before)
 	}
 }
 
 func TestTLSWorksWithoutTheFieldsThatIdleConnectionsDrop(t *testing.T) {
 	keys := newPKI(t)
-	s := serve(t, &echo{}, keys.tlsListener(), func(o *Options) { o.renamedTLSFields = true })
+	s := startServer(t, &echoHandler{}, keys.tlsListener(), func(o *Options) { o.renamedTLSFields = true })
 	var conns []*tls.Conn
 	for range 10 {
 		conns = append(conns, s.dialTLS(t, keys.clientConfig()))
@@ -380,7 +379,7 @@ func TestAnIdleConnectionHoldsNoBufferAndNoGoroutine(t *testing.T) {
 	keys := newPKI(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		t.Run(tls.VersionName(version), func(t *testing.T) {
-			s := serve(t, &echo{}, keys.tlsListener())
+			s := startServer(t, &echoHandler{}, keys.tlsListener())
 			config := keys.clientConfig()
 			config.MaxVersion = version
 			before := runtime.NumGoroutine()
@@ -391,11 +390,11 @@ func TestAnIdleConnectionHoldsNoBufferAndNoGoroutine(t *testing.T) {
 				t.Errorf("20 idle connections hold %d goroutines", after-before)
 			}
 			for c := range s.Connections() {
-				testenv.Eventually(t, "the connection to be idle", func() bool { return c.run.Load() == runIdle })
+				testenv.Eventually(t, "the connection to be idle", func() bool { return c.runState.Load() == runIdle })
 				c.mu.Lock()
-				kept := s.fields.Buffered(c.session.tls)
-				if c.in != nil || c.out != nil || c.session.held != nil || c.session.queue.cipher != nil || kept > 0 {
-					t.Errorf("idle connection holds in=%v out=%v held=%v, and %d bytes in crypto/tls", c.in, c.out, c.session.held, kept)
+				kept := s.tlsFields.Buffered(c.session.tls)
+				if c.in != nil || c.out != nil || c.session.buffered != nil || c.session.output.cipher != nil || kept > 0 {
+					t.Errorf("idle connection holds in=%v out=%v held=%v, and %d bytes in crypto/tls", c.in, c.out, c.session.buffered, kept)
 				}
 				c.mu.Unlock()
 			}

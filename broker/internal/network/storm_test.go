@@ -14,14 +14,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// connect dials from an address of this machine; nil when it does not succeed, which in a storm is no
-// error.
-func (s *serving) connect(from string) *net.TCPConn {
+// tryDialFrom connects from a local address. It returns nil on failure, which is expected under load.
+func (s *testServer) tryDialFrom(from string) *net.TCPConn {
 	conn, err := net.DialTCP("tcp", &net.TCPAddr{IP: net.ParseIP(from)}, net.TCPAddrFromAddrPort(s.addr))
 	if err != nil {
 		return nil
 	}
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(testTimeout))
 	return conn
 }
 
@@ -30,13 +29,13 @@ func reset(conn *net.TCPConn) {
 	_ = conn.Close()
 }
 
-// Case P2 of the field reports, KAFKA-3689: nothing is given back twice, or not at all.
+// KAFKA-3689: each slot must be released exactly once.
 func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 	keys := newPKI(t)
 	hello := clientHello(t, keys.clientConfig())
 	c := quota.Default()
 	c.MaxConnections, c.MaxSSLConnections, c.MaxPerIP = 50, 30, 40
-	s := serve(t, &echo{}, keys.tlsListener(), limited(c))
+	s := startServer(t, &echoHandler{}, keys.tlsListener(), withLimits(c))
 	stays := s.dialTLS(t, keys.clientConfig())
 	roundTrip(t, stays, []byte("in"))
 	const cycles, clients = 1000, 20
@@ -53,7 +52,7 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 	for range clients {
 		storm.Go(func() {
 			for i := range cycles / clients {
-				conn := s.connect("127.0.0.1")
+				conn := s.tryDialFrom("127.0.0.1")
 				if conn == nil {
 					continue
 				}
@@ -79,16 +78,16 @@ func TestSlotsAreExactAfterAThousandConnectionsThatAreReset(t *testing.T) {
 	})
 }
 
-// Case P3 of the field reports, KAFKA-13457.
+// Covers KAFKA-13457.
 func TestConnectionsThatAreResetBeforeTheyAreAcceptedLeaveNothing(t *testing.T) {
 	for _, bytes := range []string{"", "\x00\x00\x00\x01x"} {
 		c := quota.Default()
 		c.MaxConnections = 1
-		s := serve(t, &echo{}, Listener{Backlog: 200}, limited(c))
+		s := startServer(t, &echoHandler{}, Listener{Backlog: 200}, withLimits(c))
 		stays := s.dial(t)
 		roundTrip(t, stays, []byte("takes the slot"))
 		for range 200 {
-			conn := s.connect("127.0.0.1")
+			conn := s.tryDialFrom("127.0.0.1")
 			_, _ = conn.Write([]byte(bytes))
 			reset(conn)
 		}
@@ -101,24 +100,24 @@ func TestConnectionsThatAreResetBeforeTheyAreAcceptedLeaveNothing(t *testing.T) 
 	}
 }
 
-// Connects, resets, failed handshakes, refusals, evictions and reconfigurations at once. At the end
-// nothing is left: serve looks that slots, sockets, goroutines and all gauges are.
+// Connects, resets, failed handshakes, refusals, evictions and reconfigurations run concurrently. The cleanup of
+// startServer then checks that no slot, socket or goroutine has leaked, and that all gauges are zero.
 func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 	keys := newPKI(t)
 	hello := clientHello(t, keys.clientConfig())
 	c := quota.Default()
 	c.MaxConnections = 40
 	sameClass := func(c *Conn, _ *tls.ConnectionState) {
-		if l := c.Listener(); c.held.TLS() != l.Protocol.TLS() {
-			t.Errorf("a connection of %s, which is %v, has a slot with TLS = %t", l.Name, l.Protocol, c.held.TLS())
+		if l := c.Listener(); c.quotaSlot.TLS() != l.Protocol.TLS() {
+			t.Errorf("a connection of %s, which is %v, has a slot with TLS = %t", l.Name, l.Protocol, c.quotaSlot.TLS())
 		}
 	}
-	s := serve(t, &echo{onOpen: sameClass}, Listener{Threads: 2, IdleTimeout: 500 * time.Millisecond}, limited(c))
+	s := startServer(t, &echoHandler{onOpen: sameClass}, Listener{Threads: 2, IdleTimeout: 500 * time.Millisecond}, withLimits(c))
 	secure := keys.tlsListener()
 	secure.Name, secure.Host, secure.Port = "SECURE", "127.0.0.1", freePort(t)
 	plain := secure
 	plain.Protocol, plain.TLS = Plaintext, nil
-	changing := s.more(t, secure)
+	changing := s.addListener(t, secure)
 
 	over, end := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
@@ -127,9 +126,9 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 		clients.Go(func() {
 			for over.Err() == nil {
 				if rand.IntN(2) == 0 {
-					misbehave(s.connect(from), keys, nil)
+					misbehave(s.tryDialFrom(from), keys, nil)
 				} else {
-					misbehave(changing.connect(from), keys, hello)
+					misbehave(changing.tryDialFrom(from), keys, hello)
 				}
 			}
 		})
@@ -152,19 +151,19 @@ func TestNoSlotIsLeftAfterAStormOfEverything(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.more(t, []Listener{plain, secure}[round/4%2])
+			s.addListener(t, []Listener{plain, secure}[round/4%2])
 			finish()
 		}
 		testenv.Eventually(t, "some time to pass", func() bool { return rand.IntN(10) == 0 })
 	}
 	end()
-	s.limits.Configure(quota.Default()) // lets in who waits
+	s.limits.Configure(quota.Default()) // admits the waiting connections
 	clients.Wait()
 	s.wantSlots(t, 0, 0)
 	s.wantEstablished(t, 0)
 }
 
-// misbehave uses a connection in one of many ways.
+// misbehave uses and closes a connection in a randomly chosen way.
 func misbehave(conn *net.TCPConn, keys *pki, hello []byte) {
 	if conn == nil {
 		return
@@ -196,7 +195,7 @@ func misbehave(conn *net.TCPConn, keys *pki, hello []byte) {
 	}
 }
 
-// freePort is a port that nobody listens on now.
+// freePort returns a port that is currently unused.
 func freePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -7,54 +7,53 @@ import (
 	"sync/atomic"
 )
 
-// chunkSize is the number of connections in one piece of the table.
+// chunkSize is the number of connections in one chunk of the table.
 const chunkSize = 4096
 
 type chunk [chunkSize]atomic.Pointer[Conn]
 
-// table holds every registered connection. It grows by chunks and never moves
-// an entry, so that a walk needs no lock and stops no writer: a listing is
-// exact entry by entry and may miss or include what opens or closes meanwhile.
-// Safe for concurrent use.
+// table holds every registered connection. It grows by chunks and never moves an entry, so iterating needs no lock and
+// blocks no writer. An iteration may or may not see connections that open or close meanwhile. It is safe for concurrent
+// use.
 type table struct {
 	chunks atomic.Pointer[[]*chunk]
 
-	mu         sync.Mutex // guards what follows and the growth of chunks
+	mu         sync.Mutex // guards the fields below, and the growth of chunks
 	free       []int32
 	used       int32
 	generation uint32
 }
 
-// add enters c and sets its slot and generation, which together name it in
-// epoll's events: a slot is used again, a generation is not for a long time.
+// add inserts c, and sets its table slot and generation. Together they identify c in epoll events: a slot is reused,
+// but a generation repeats only when the counter wraps.
 func (t *table) add(c *Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.generation++
 	c.generation = t.generation
 	if n := len(t.free); n > 0 {
-		c.slot, t.free = t.free[n-1], t.free[:n-1]
+		c.tableSlot, t.free = t.free[n-1], t.free[:n-1]
 	} else {
-		c.slot = t.used
+		c.tableSlot = t.used
 		t.used++
 	}
 	chunks := t.load()
-	if int(c.slot)/chunkSize == len(chunks) {
+	if int(c.tableSlot)/chunkSize == len(chunks) {
 		chunks = append(slices.Clone(chunks), new(chunk))
 		t.chunks.Store(&chunks)
 	}
-	chunks[c.slot/chunkSize][c.slot%chunkSize].Store(c)
+	chunks[c.tableSlot/chunkSize][c.tableSlot%chunkSize].Store(c)
 }
 
-// remove takes c out.
+// remove deletes c and frees its table slot for reuse.
 func (t *table) remove(c *Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.load()[c.slot/chunkSize][c.slot%chunkSize].Store(nil)
-	t.free = append(t.free, c.slot)
+	t.load()[c.tableSlot/chunkSize][c.tableSlot%chunkSize].Store(nil)
+	t.free = append(t.free, c.tableSlot)
 }
 
-// find returns the connection that an epoll event names, or nil when it is gone.
+// find returns the connection that an epoll event refers to, or nil if it has been removed.
 func (t *table) find(slot int32, generation uint32) *Conn {
 	chunks := t.load()
 	if slot < 0 || int(slot)/chunkSize >= len(chunks) {
@@ -67,7 +66,7 @@ func (t *table) find(slot int32, generation uint32) *Conn {
 	return c
 }
 
-// all walks the table without a lock.
+// all iterates over the connections without a lock.
 func (t *table) all() iter.Seq[*Conn] {
 	return func(yield func(*Conn) bool) {
 		for _, chunk := range t.load() {

@@ -18,8 +18,8 @@ func TestTableHoldsWhatWasAddedAndNotRemoved(t *testing.T) {
 			tab.remove(c)
 			delete(want, c)
 			conns = slices.Delete(conns, i, i+1)
-			if got := tab.find(c.slot, c.generation); got != nil {
-				t.Fatalf("find(%d, %d) = %p after remove, want nil", c.slot, c.generation, got)
+			if got := tab.find(c.tableSlot, c.generation); got != nil {
+				t.Fatalf("find(%d, %d) = %p after remove, want nil", c.tableSlot, c.generation, got)
 			}
 			continue
 		}
@@ -27,8 +27,8 @@ func TestTableHoldsWhatWasAddedAndNotRemoved(t *testing.T) {
 		tab.add(c)
 		want[c] = true
 		conns = append(conns, c)
-		if got := tab.find(c.slot, c.generation); got != c {
-			t.Fatalf("find(%d, %d) = %p, want %p", c.slot, c.generation, got, c)
+		if got := tab.find(c.tableSlot, c.generation); got != c {
+			t.Fatalf("find(%d, %d) = %p, want %p", c.tableSlot, c.generation, got, c)
 		}
 	}
 	last := int32(-1)
@@ -36,10 +36,10 @@ func TestTableHoldsWhatWasAddedAndNotRemoved(t *testing.T) {
 		if !want[c] {
 			t.Fatalf("the walk shows %p, which is not there", c)
 		}
-		if c.slot <= last {
-			t.Fatalf("slot %d comes after %d", c.slot, last)
+		if c.tableSlot <= last {
+			t.Fatalf("slot %d comes after %d", c.tableSlot, last)
 		}
-		last = c.slot
+		last = c.tableSlot
 		delete(want, c)
 	}
 	if len(want) > 0 {
@@ -70,23 +70,23 @@ func TestIdleListKeepsTheOrderOfActivity(t *testing.T) {
 			want = slices.Delete(want, i, i+1)
 			continue
 		}
-		list.touch(c, at) // of one that was removed: nothing
+		list.touch(c, at) // has no effect on a removed connection
 		if i >= 0 {
 			want = append(slices.Delete(want, i, i+1), c)
 		}
 	}
-	got, _, _ := list.due(1 << 60)
+	got, _, _ := list.inactiveSince(1 << 60)
 	if !slices.Equal(got, want) {
 		t.Errorf("the list has %d connections in another order than their activity, want %d", len(got), len(want))
 	}
 	half := want[len(want)/2].lastActive.Load()
-	due, next, ok := list.due(half)
+	due, next, ok := list.inactiveSince(half)
 	if len(due) != len(want)/2+1 || !ok || next != want[len(want)/2+1].lastActive.Load() {
 		t.Errorf("due(%d) = %d connections, next %d %t", half, len(due), next, ok)
 	}
 }
 
-func TestEveryReasonHasANameOfItsOwn(t *testing.T) {
+func TestEveryReasonHasAUniqueName(t *testing.T) {
 	seen := map[string]Reason{}
 	for _, r := range Reasons() {
 		name := r.String()

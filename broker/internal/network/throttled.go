@@ -7,45 +7,44 @@ import (
 	"time"
 )
 
-// inspectEvery is how long a quiet listener lets throttled sockets be, as in
-// Kafka, whose acceptor looks at them whenever it has waited that long.
-const inspectEvery = 500 * time.Millisecond
+// throttleCheckInterval is how often throttled sockets are checked while no connection arrives. It equals the select
+// timeout of Kafka's acceptor.
+const throttleCheckInterval = 500 * time.Millisecond
 
-// throttled are the sockets of addresses that connect faster than they may:
-// open and in nobody's count, nothing is read from them or written to them,
-// until their time is up and they are closed. They are looked at after each
-// connection that is accepted, and every half second, also while the acceptor
-// waits for something. Safe for concurrent use.
-type throttled struct {
+// throttledSockets holds the sockets of addresses that exceed their connection rate quota. They have no slot, are
+// neither read nor written, and are closed when their throttle time ends. That is checked after each accepted
+// connection, and by a timer every throttleCheckInterval, even while the acceptor is blocked. It is safe for concurrent
+// use.
+type throttledSockets struct {
 	listener *listener // set before use
 
-	mu    sync.Mutex // guards what follows
-	held  heldSockets
-	timer *time.Timer // runs while something is held; nil before
+	mu    sync.Mutex // guards the fields below
+	held  heldSocketHeap
+	timer *time.Timer // runs while held is not empty; nil until first needed
 }
 
-// heldSocket is due at a moment of the server's clock.
+// heldSocket is a throttled socket, with the time on the server's clock at which it is due to be closed.
 type heldSocket struct {
-	accepted
+	acceptedSocket
 	due int64
 }
 
-// hold keeps a socket open for a while, then closes it.
-func (t *throttled) hold(a accepted, delay time.Duration) {
+// hold keeps a socket open for delay. A later closeDue closes it.
+func (t *throttledSockets) hold(socket acceptedSocket, delay time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	heap.Push(&t.held, heldSocket{accepted: a, due: t.listener.server.clock.now() + int64(delay)})
+	heap.Push(&t.held, heldSocket{acceptedSocket: socket, due: t.listener.server.clock.now() + int64(delay)})
 	switch {
 	case len(t.held) > 1:
 	case t.timer == nil:
-		t.timer = time.AfterFunc(inspectEvery, t.inspect)
+		t.timer = time.AfterFunc(throttleCheckInterval, t.closeDue)
 	default:
-		t.timer.Reset(inspectEvery)
+		t.timer.Reset(throttleCheckInterval)
 	}
 }
 
-// inspect closes what is due.
-func (t *throttled) inspect() {
+// closeDue closes the sockets whose throttle time has ended.
+func (t *throttledSockets) closeDue() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.held) == 0 {
@@ -53,14 +52,14 @@ func (t *throttled) inspect() {
 	}
 	t.closeUntil(t.listener.server.clock.now())
 	if len(t.held) > 0 {
-		t.timer.Reset(inspectEvery)
+		t.timer.Reset(throttleCheckInterval)
 	} else {
 		t.timer.Stop()
 	}
 }
 
-// closeAll closes everything; nothing is held any more.
-func (t *throttled) closeAll() {
+// closeAll closes all held sockets, whether they are due or not.
+func (t *throttledSockets) closeAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timer != nil {
@@ -69,32 +68,32 @@ func (t *throttled) closeAll() {
 	t.closeUntil(math.MaxInt64)
 }
 
-func (t *throttled) closeUntil(now int64) {
+func (t *throttledSockets) closeUntil(now int64) {
 	for len(t.held) > 0 && t.held[0].due <= now {
-		h := heap.Pop(&t.held).(heldSocket) //nolint:forcetypeassert // nothing else is pushed
-		t.listener.dismiss(&h.accepted, ReasonPerIPRate)
+		socket := heap.Pop(&t.held).(heldSocket) //nolint:forcetypeassert // nothing else is pushed
+		t.listener.closeRefused(&socket.acceptedSocket, ReasonPerIPRate)
 	}
 }
 
-// count is how many are held.
-func (t *throttled) count() int {
+// count returns the number of held sockets.
+func (t *throttledSockets) count() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.held)
 }
 
-// heldSockets is a [heap.Interface], the one that is due first on top.
-type heldSockets []heldSocket
+// heldSocketHeap is a min-heap of sockets by due time. It implements [heap.Interface].
+type heldSocketHeap []heldSocket
 
-func (h *heldSockets) Len() int           { return len(*h) }
-func (h *heldSockets) Less(i, j int) bool { return (*h)[i].due < (*h)[j].due }
-func (h *heldSockets) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *heldSocketHeap) Len() int           { return len(*h) }
+func (h *heldSocketHeap) Less(i, j int) bool { return (*h)[i].due < (*h)[j].due }
+func (h *heldSocketHeap) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
 
 // Push is part of [heap.Interface].
-func (h *heldSockets) Push(x any) { *h = append(*h, x.(heldSocket)) } //nolint:forcetypeassert // see hold
+func (h *heldSocketHeap) Push(x any) { *h = append(*h, x.(heldSocket)) } //nolint:forcetypeassert // hold pushes only heldSocket values
 
 // Pop is part of [heap.Interface].
-func (h *heldSockets) Pop() any {
+func (h *heldSocketHeap) Pop() any {
 	old := *h
 	last := old[len(old)-1]
 	old[len(old)-1] = heldSocket{}

@@ -15,36 +15,36 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// ratesOf gives a server rates of addresses, measured over two windows of this size.
-func ratesOf(window time.Duration, byDefault int, overrides map[netip.Addr]int) func(*Options) {
+// withIPRates returns an option that sets per-IP rate quotas, measured over two samples of the given size.
+func withIPRates(window time.Duration, byDefault int, overrides map[netip.Addr]int) func(*Options) {
 	return func(o *Options) {
 		o.Limits = quota.New(quota.Window{Samples: 2, Size: window}, quota.Default())
 		o.Limits.SetIPRates(byDefault, overrides)
 	}
 }
 
-func (s *serving) wantThrottled(t *testing.T, n int64) {
+func (s *testServer) wantThrottled(t *testing.T, n int64) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("%d sockets to be held", n), func() bool { return s.counts().Throttled == n })
 }
 
-// dialFrom connects from an address of this machine.
-func (s *serving) dialFrom(t *testing.T, from string) *net.TCPConn {
+// dialFrom connects from a local address.
+func (s *testServer) dialFrom(t *testing.T, from string) *net.TCPConn {
 	t.Helper()
 	conn, err := net.DialTCP("tcp", &net.TCPAddr{IP: net.ParseIP(from)}, net.TCPAddrFromAddrPort(s.addr))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return conn
 }
 
-// Rule 41 of Kafka's own tests.
-func TestAnAddressThatConnectsTooFastIsHeldThenClosed(t *testing.T) {
-	s := serve(t, &echo{}, Listener{}, ratesOf(time.Second, 5, nil))
+// Follows a case of Kafka's own tests.
+func TestThrottledSocketIsHeldThenClosed(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(time.Second, 5, nil))
 	var served []*net.TCPConn
 	for s.counts().Refused == 0 {
 		served = append(served, s.dial(t))
@@ -77,10 +77,10 @@ func TestAnAddressThatConnectsTooFastIsHeldThenClosed(t *testing.T) {
 	})
 }
 
-// Rule 42: though their time is not up.
-func TestHeldSocketsGoAtOnceWithTheirListenerAndWithTheServer(t *testing.T) {
-	s := serve(t, &echo{}, Listener{}, ratesOf(time.Hour, 0, nil))
-	other := s.more(t, Listener{Name: "OTHER"})
+// As in Kafka's own tests, they are closed although their throttle time has not ended.
+func TestHeldSocketsAreClosedImmediatelyOnRemoveAndShutdown(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(time.Hour, 0, nil))
+	other := s.addListener(t, Listener{Name: "OTHER"})
 	here, there := s.dial(t), other.dial(t)
 	testenv.Eventually(t, "two sockets to be held", func() bool { n := s.Counts(); return n[0].Throttled+n[1].Throttled == 2 })
 	s.wantSlots(t, 0, 0)
@@ -88,16 +88,17 @@ func TestHeldSocketsGoAtOnceWithTheirListenerAndWithTheServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantEnd(t, there, "") // before finish, which only connections wait for
+	wantEnd(t, there, "") // closed before finish, which only registered connections wait for
 	finish()
 	s.wantThrottled(t, 1)
-	_ = here // held until the shutdown, after which nothing may be left
+	_ = here // held until the shutdown, which must not leak it
 }
 
-// Kafka closes the one that is due last first, and may hold a short one for as long as others come.
+// Kafka closes the socket with the latest due time first, and so may hold an earlier one for as long as others keep
+// arriving.
 func TestTheHeldSocketThatIsDueFirstIsClosedFirst(t *testing.T) {
-	s := serve(t, &echo{}, Listener{})
-	l := (*s.excessive.Load())[0]
+	s := startServer(t, &echoHandler{}, Listener{})
+	l := (*s.listenerSnapshot.Load())[0]
 	ours := make([]int, 4)
 	for i, delay := range []time.Duration{3 * time.Hour, 0, 2 * time.Hour, 0} {
 		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
@@ -106,10 +107,10 @@ func TestTheHeldSocketThatIsDueFirstIsClosedFirst(t *testing.T) {
 		}
 		ours[i] = pair[0]
 		t.Cleanup(func() { _ = unix.Close(pair[0]) })
-		l.throttled.hold(accepted{fd: pair[1]}, delay)
+		l.throttled.hold(acceptedSocket{fd: pair[1]}, delay)
 	}
 	closed := func(fd int) bool { n, err := unix.Read(fd, make([]byte, 1)); return n == 0 && err == nil }
-	l.throttled.inspect()
+	l.throttled.closeDue()
 	for i, want := range []bool{false, true, false, true} {
 		if got := closed(ours[i]); got != want {
 			t.Errorf("socket %d closed = %t, want %t", i, got, want)
@@ -123,16 +124,16 @@ func TestTheHeldSocketThatIsDueFirstIsClosedFirst(t *testing.T) {
 	l.refused[ReasonPerIPRate].Add(4)
 }
 
-// The acceptor is blocked for as long as it likes.
+// The acceptor may be blocked for any length of time.
 func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
-	s := serve(t, &echo{}, Listener{}, ratesOf(200*time.Millisecond, math.MaxInt32, map[netip.Addr]int{netip.MustParseAddr("127.0.0.2"): 0}))
+	s := startServer(t, &echoHandler{}, Listener{}, withIPRates(200*time.Millisecond, math.MaxInt32, map[netip.Addr]int{netip.MustParseAddr("127.0.0.2"): 0}))
 	c := quota.Default()
 	c.MaxConnections = 1
 	s.limits.Configure(c)
 	held := s.dialFrom(t, "127.0.0.2")
 	s.wantThrottled(t, 1)
 	roundTrip(t, s.dial(t), []byte("takes the slot"))
-	s.dial(t) // for which the acceptor waits
+	s.dial(t) // the acceptor blocks on this one
 	testenv.Eventually(t, "the acceptor to hold one", func() bool { return s.counts().Held == 1 })
 	wantEnd(t, held, "")
 	if n := s.counts(); n.Held != 1 {
@@ -140,10 +141,10 @@ func TestHeldSocketsAreClosedWhileTheAcceptorWaits(t *testing.T) {
 	}
 }
 
-// They take descriptors without being anybody's connections.
+// Held sockets use descriptors, although they do not count as connections.
 func TestHeldSocketsNearTheLimitOfDescriptorsPauseTheAcceptor(t *testing.T) {
-	limit := openFiles(t) + 30
-	s := serve(t, &echo{}, Listener{}, func(o *Options) { o.MaxFiles = limit }, ratesOf(300*time.Millisecond, 0, nil))
+	limit := countOpenDescriptors(t) + 30
+	s := startServer(t, &echoHandler{}, Listener{}, func(o *Options) { o.MaxFiles = limit }, withIPRates(300*time.Millisecond, 0, nil))
 	const clients = 40
 	var conns []*net.TCPConn
 	for range clients {

@@ -11,160 +11,171 @@ import (
 	"github.com/brokerlab/brokerlab/internal/nonblock"
 )
 
-// Timeline is when a connection came through each of its stages. A stage that it has not reached, or that its listener
-// does not have, is the zero time. Moments of the first half hour are exact to a microsecond, later ones to a
-// millisecond; their order is kept when the wall clock is set meanwhile.
+// Timeline holds the times at which a connection reached each stage. A stage that it has not reached, or that does not
+// apply to its listener, has the zero time. Stages in the first half hour have microsecond precision, and later ones
+// millisecond precision. Their order is preserved if the wall clock jumps.
 type Timeline struct {
-	// Established is when TCP's handshake ended, as the kernel tells it at accept4(2), to a tick of its clock: 4 ms, or 20 on a busy
-	// machine. Until Accepted the socket was in the accept queue. It is the zero time where the kernel did not tell.
+	// Established is the end of the TCP handshake, as the kernel reports it right after accept4(2). Its precision is
+	// one kernel tick: 4 ms, or 20 ms on a busy machine. From then until Accepted, the socket was in the accept queue.
+	// It is the zero time if the kernel did not report it.
 	Established time.Time
-	// Accepted is when the acceptor took the socket from the kernel, Admitted when it got its slot: what lies between
-	// them is Waited.
+	// Accepted is when the acceptor accepted the socket, and Admitted is when the socket got its slot. Waited explains
+	// the time between them.
 	Accepted, Admitted time.Time
-	// Registered is when a loop made a connection of it; from here on it is listed.
+	// Registered is when a loop registered the connection. From then on it is in the connection table.
 	Registered time.Time
 	// HandshakeDone is the end of the TLS handshake.
 	HandshakeDone time.Time
-	// Authenticated is when SASL succeeded for the first time.
+	// Authenticated is when SASL authentication first succeeded.
 	Authenticated time.Time
-	// FirstRequest is when the first request was complete: on a SASL listener the first one after authentication.
+	// FirstRequest is when the first request had been read completely. On a SASL listener, only requests after
+	// authentication count.
 	FirstRequest time.Time
-	// LastActive is when bytes last moved; Closed is the end.
+	// LastActive is the time of the last activity, and Closed is when the connection was closed.
 	LastActive, Closed time.Time
 	Waited             quota.Waited
 }
 
-// after is a span of time in four bytes, plus one so that 0 is "never": microseconds up to 2³¹ of them, and from there
-// on (the top bit) milliseconds, up to 24 days.
-type after uint32
+// compactDuration stores a duration in four bytes, where 0 means unset. Durations up to about 2³¹ microseconds are
+// stored as microseconds plus one. Longer ones, up to 24 days, are stored as milliseconds with the top bit set.
+type compactDuration uint32
 
 const (
-	never     after = 0
-	inMillis  after = 1 << 31
-	mostMicro       = math.MaxInt32 - 1
+	unset      compactDuration = 0
+	millisFlag compactDuration = 1 << 31
+	maxMicros                  = math.MaxInt32 - 1
 )
 
-// afterOf rounds d down. What is negative counts as 0, what is too long as the longest.
-func afterOf(d time.Duration) after {
+// toCompactDuration converts d, rounding down. It clamps d to the range from zero to the longest representable
+// duration.
+func toCompactDuration(d time.Duration) compactDuration {
 	d = max(d, 0)
-	if us := d.Microseconds(); us <= mostMicro {
-		return after(us) + 1
+	if us := d.Microseconds(); us <= maxMicros {
+		return compactDuration(us) + 1
 	}
-	return inMillis | after(min(d.Milliseconds(), math.MaxInt32))
+	return millisFlag | compactDuration(min(d.Milliseconds(), math.MaxInt32))
 }
 
-// duration is what afterOf was told; never is 0.
-func (a after) duration() time.Duration {
+// duration converts d back to a time.Duration. It returns 0 for unset.
+func (d compactDuration) duration() time.Duration {
 	switch {
-	case a == never:
+	case d == unset:
 		return 0
-	case a&inMillis != 0:
-		return time.Duration(a&^inMillis) * time.Millisecond
+	case d&millisFlag != 0:
+		return time.Duration(d&^millisFlag) * time.Millisecond
 	default:
-		return time.Duration(a-1) * time.Microsecond
+		return time.Duration(d-1) * time.Microsecond
 	}
 }
 
-func load(a *after) after { return after(atomic.LoadUint32((*uint32)(a))) }
-
-// stamps are a [Timeline] in little memory. The fields above the gap are set before others see them; those below are
-// marked once each, by anyone, with atomic operations.
-type stamps struct {
-	wall     int64 // Unix nanoseconds of the moment at which the socket was accepted
-	accepted int64 // the same on the server's clock
-	queued   after // backwards: how long before that it was established
-	admitted after
-	rate     after // of quota.Waited, as the next two
-	slot     after
-	limit    quota.Limit
-
-	registered, handshaken, authenticated, first after
+func atomicLoadDuration(d *compactDuration) compactDuration {
+	return compactDuration(atomic.LoadUint32((*uint32)(d)))
 }
 
-// accept begins a timeline at the moment now of the server's clock.
-func (s *stamps) accept(now int64) { s.wall, s.accepted = time.Now().UnixNano(), now }
+// timestamps is the compact form of a [Timeline]. Stages are stored as offsets from the time of the accept. The fields
+// above the blank line are set before the value is shared. Those below it are set once each, atomically, by any
+// goroutine.
+type timestamps struct {
+	acceptedUnix  int64           // time of the accept, in Unix nanoseconds
+	accepted      int64           // time of the accept, on the server's clock
+	inAcceptQueue compactDuration // how long before the accept the connection was established
+	admitted      compactDuration
+	rateWait      compactDuration // this and the next two fields hold a quota.Waited
+	slotWait      compactDuration
+	waitLimit     quota.Limit
 
-// established notes for how long the kernel had the socket before it was
-// accepted. The kernel starts the clock of what a server sends last when the
-// handshake ends (net/ipv4/tcp_input.c, tcp_rcv_state_process), and before the
-// first byte nothing has moved it.
-func (s *stamps) established(fd int) {
+	registered, handshakeDone, authenticated, firstRequest compactDuration
+}
+
+// markAccepted starts the timeline at now, a time on the server's clock.
+func (s *timestamps) markAccepted(now int64) { s.acceptedUnix, s.accepted = time.Now().UnixNano(), now }
+
+// markEstablished records how long the socket was in the accept queue. It uses tcpi_last_data_sent: the kernel resets
+// that timer when the TCP handshake ends (net/ipv4/tcp_input.c, tcp_rcv_state_process), and the broker has not sent
+// anything since.
+func (s *timestamps) markEstablished(fd int) {
 	info, err := nonblock.Option[unix.TCPInfo](fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 	if err == nil {
-		s.queued = afterOf(time.Duration(info.Last_data_sent) * time.Millisecond)
+		s.inAcceptQueue = toCompactDuration(time.Duration(info.Last_data_sent) * time.Millisecond)
 	}
 }
 
-// admit notes that the slot was got at the moment now.
-func (s *stamps) admit(now int64) { s.admitted = afterOf(time.Duration(now - s.accepted)) }
-
-func (s *stamps) setWaited(w quota.Waited) {
-	s.rate, s.slot, s.limit = afterOf(w.Rate), afterOf(w.Slot), w.Limit
+// markAdmitted records that the socket got its slot at now.
+func (s *timestamps) markAdmitted(now int64) {
+	s.admitted = toCompactDuration(time.Duration(now - s.accepted))
 }
 
-// mark notes that the moment now is that of a stage, unless that was passed before.
-func (s *stamps) mark(stage *after, now int64) {
-	if load(stage) == never {
-		atomic.CompareAndSwapUint32((*uint32)(stage), uint32(never), uint32(afterOf(time.Duration(now-s.accepted))))
+func (s *timestamps) setWaited(w quota.Waited) {
+	s.rateWait, s.slotWait, s.waitLimit = toCompactDuration(w.Rate), toCompactDuration(w.Slot), w.Limit
+}
+
+// mark records now as the time of a stage, unless the stage is already set.
+func (s *timestamps) mark(stage *compactDuration, now int64) {
+	if atomicLoadDuration(stage) == unset {
+		atomic.CompareAndSwapUint32((*uint32)(stage), uint32(unset), uint32(toCompactDuration(time.Duration(now-s.accepted))))
 	}
 }
 
-// copy is s as it is now, with no marks to come.
-func (s *stamps) copy() stamps {
-	return stamps{
-		wall: s.wall, accepted: s.accepted, queued: s.queued, admitted: s.admitted, rate: s.rate, slot: s.slot, limit: s.limit,
-		registered: load(&s.registered), handshaken: load(&s.handshaken), authenticated: load(&s.authenticated), first: load(&s.first),
+// snapshot returns a copy of s. It is safe to call while other goroutines mark stages.
+func (s *timestamps) snapshot() timestamps {
+	return timestamps{
+		acceptedUnix: s.acceptedUnix, accepted: s.accepted, inAcceptQueue: s.inAcceptQueue, admitted: s.admitted, rateWait: s.rateWait, slotWait: s.slotWait, waitLimit: s.waitLimit,
+		registered: atomicLoadDuration(&s.registered), handshakeDone: atomicLoadDuration(&s.handshakeDone), authenticated: atomicLoadDuration(&s.authenticated), firstRequest: atomicLoadDuration(&s.firstRequest),
 	}
 }
 
-func (s *stamps) waited() quota.Waited {
-	return quota.Waited{Rate: s.rate.duration(), Slot: s.slot.duration(), Limit: s.limit}
+func (s *timestamps) waited() quota.Waited {
+	return quota.Waited{Rate: s.rateWait.duration(), Slot: s.slotWait.duration(), Limit: s.waitLimit}
 }
 
-// time is the wall clock's time of a moment on the server's clock.
-func (s *stamps) time(moment int64) time.Time { return time.Unix(0, s.wall+moment-s.accepted) }
+// wallTime converts a time on the server's clock to wall-clock time.
+func (s *timestamps) wallTime(moment int64) time.Time {
+	return time.Unix(0, s.acceptedUnix+moment-s.accepted)
+}
 
-// since is when the slot was got; without one, when the socket was accepted.
-func (s *stamps) since() time.Time { return time.Unix(0, s.wall).Add(s.admitted.duration()) }
+// since returns when the socket was admitted, or when it was accepted if it was never admitted.
+func (s *timestamps) since() time.Time {
+	return time.Unix(0, s.acceptedUnix).Add(s.admitted.duration())
+}
 
-// timeline unpacks all but LastActive and Closed.
-func (s *stamps) timeline() Timeline {
-	at := func(a after) time.Time {
-		if a == never {
+// timeline converts s to a Timeline, without LastActive and Closed.
+func (s *timestamps) timeline() Timeline {
+	at := func(a compactDuration) time.Time {
+		if a == unset {
 			return time.Time{}
 		}
-		return time.Unix(0, s.wall).Add(a.duration())
+		return time.Unix(0, s.acceptedUnix).Add(a.duration())
 	}
 	var established time.Time
-	if s.queued != never {
-		established = time.Unix(0, s.wall).Add(-s.queued.duration())
+	if s.inAcceptQueue != unset {
+		established = time.Unix(0, s.acceptedUnix).Add(-s.inAcceptQueue.duration())
 	}
 	return Timeline{
-		Established: established, Accepted: time.Unix(0, s.wall), Admitted: at(s.admitted), Waited: s.waited(),
-		Registered:    at(load(&s.registered)),
-		HandshakeDone: at(load(&s.handshaken)),
-		Authenticated: at(load(&s.authenticated)),
-		FirstRequest:  at(load(&s.first)),
+		Established: established, Accepted: time.Unix(0, s.acceptedUnix), Admitted: at(s.admitted), Waited: s.waited(),
+		Registered:    at(atomicLoadDuration(&s.registered)),
+		HandshakeDone: at(atomicLoadDuration(&s.handshakeDone)),
+		Authenticated: at(atomicLoadDuration(&s.authenticated)),
+		FirstRequest:  at(atomicLoadDuration(&s.firstRequest)),
 	}
 }
 
-// Waited is how long its socket waited for a slot, and for which limit.
-func (c *Conn) Waited() quota.Waited { return c.stamps.waited() }
+// Waited returns how long the connection waited for admission, and for which limit.
+func (c *Conn) Waited() quota.Waited { return c.timestamps.waited() }
 
-// Timeline is what has become of the connection so far.
+// Timeline returns the times of the stages that the connection has reached so far.
 func (c *Conn) Timeline() Timeline {
-	t := c.stamps.timeline()
+	t := c.timestamps.timeline()
 	t.LastActive = c.LastActive()
 	return t
 }
 
-// Timeline is what became of the connection. A socket that was refused was accepted, and that is all; one that a rate
-// held for a while ends after that while.
+// Timeline returns the times of the stages that the connection reached. A refused socket has no stage between Accepted
+// and Closed. For a throttled socket, Closed comes after its throttle time.
 func (c *Closed) Timeline() Timeline {
-	t := c.stamps.timeline()
+	t := c.timestamps.timeline()
 	t.Closed = c.At
 	if c.lastActive != 0 {
-		t.LastActive = c.stamps.time(c.lastActive)
+		t.LastActive = c.timestamps.wallTime(c.lastActive)
 	}
 	return t
 }

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The number of a closed eventfd goes to the next file that is opened. A late write would put eight bytes into it, such as
-// into a client's stream.
-func TestNobodyWakesALoopThatHasEnded(t *testing.T) {
+// The descriptor number of a closed eventfd is reused by the next open file. A late wake-up would write eight bytes
+// into that file, which could be a client's socket.
+func TestStoppedLoopIsNeverWoken(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // more threads than CPUs, so that the kernel preempts them
-	s := New(Options{Handler: &echo{}})
+	s := New(Options{Handler: &echoHandler{}})
 	for round := range 3000 {
 		lp, err := newLoop(s, &listener{server: s}, 0)
 		if err != nil {

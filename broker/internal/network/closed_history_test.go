@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-func TestTheRingRemembersTheLastThatEndedInOrder(t *testing.T) {
+func TestClosedRingKeepsTheLatestRecordsInOrder(t *testing.T) {
 	t.Parallel()
 	var r closedRing
 	if all, latest, complete := r.after(0); len(all) != 0 || latest != 0 || !complete.IsZero() {
@@ -39,13 +39,13 @@ func TestTheRingRemembersTheLastThatEndedInOrder(t *testing.T) {
 			}
 		}
 	}
-	if len(r.kept) != ClosedKept {
-		t.Errorf("the ring has grown to %d", len(r.kept))
+	if len(r.entries) != ClosedKept {
+		t.Errorf("the ring has grown to %d", len(r.entries))
 	}
 }
 
-// What all closed connections of a broker may cost together, names aside.
-func TestTheRingIsSmall(t *testing.T) {
+// Bounds the memory of a full history, excluding its strings.
+func TestClosedRingUsesLittleMemory(t *testing.T) {
 	t.Parallel()
 	if size := unsafe.Sizeof(Closed{}) * ClosedKept; size > 1<<20+1<<19 {
 		t.Errorf("the ring takes %d bytes", size)

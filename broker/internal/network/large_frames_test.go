@@ -11,13 +11,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// bothWays runs a test over plaintext and over TLS.
-func bothWays(t *testing.T, handler func() *echo, test func(t *testing.T, s *serving, dial func() io.ReadWriteCloser)) {
+// runOverPlaintextAndTLS runs test on a plaintext and on a TLS listener.
+func runOverPlaintextAndTLS(t *testing.T, handler func() *echoHandler, test func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser)) {
 	t.Helper()
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
-			s := serve(t, handler(), l)
+			s := startServer(t, handler(), l)
 			test(t, s, func() io.ReadWriteCloser {
 				if l.Protocol == Plaintext {
 					return s.dial(t)
@@ -28,8 +28,8 @@ func bothWays(t *testing.T, handler func() *echo, test func(t *testing.T, s *ser
 	}
 }
 
-// noise is bytes that no other call returns.
-func noise(n int) []byte {
+// randomBytes returns n random bytes.
+func randomBytes(n int) []byte {
 	b := make([]byte, n)
 	for i := 0; i < n; i += 8 {
 		copy(b[i:], binary.BigEndian.AppendUint64(nil, rand.Uint64()))
@@ -37,19 +37,19 @@ func noise(n int) []byte {
 	return b
 }
 
-func TestTheFrameAfterALargeOneIsReadBeforeItsAnswerAndHandedOverAfterIt(t *testing.T) {
+func TestFrameAfterALargeOneIsReadAheadButDispatchedAfterTheResponse(t *testing.T) {
 	type arrival struct {
 		conn  *Conn
 		frame []byte
 	}
 	arrived := make(chan arrival, 10)
-	handler := func() *echo {
-		return &echo{onFrame: func(c *Conn, frame []byte) { arrived <- arrival{c, frame} }}
+	handler := func() *echoHandler {
+		return &echoHandler{onFrame: func(c *Conn, frame []byte) { arrived <- arrival{c, frame} }}
 	}
-	bothWays(t, handler, func(t *testing.T, s *serving, dial func() io.ReadWriteCloser) {
+	runOverPlaintextAndTLS(t, handler, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
-		const size = 8 << 20 // more than the kernel keeps for a socket
-		first, second, small := noise(size), noise(size), noise(10)
+		const size = 8 << 20 // more than the socket buffers hold
+		first, second, small := randomBytes(size), randomBytes(size), randomBytes(10)
 		conn := dial()
 		go func() {
 			for _, body := range [][]byte{first, second, small} {
@@ -77,12 +77,12 @@ func TestTheFrameAfterALargeOneIsReadBeforeItsAnswerAndHandedOverAfterIt(t *test
 	})
 }
 
-func TestAFrameIsItsHandlersThoughItsConnectionEnds(t *testing.T) {
+func TestFrameStaysValidAfterItsConnectionCloses(t *testing.T) {
 	frames := make(chan []byte, 1)
 	first := true
-	handler := func() *echo {
+	handler := func() *echoHandler {
 		first = true
-		return &echo{onFrame: func(c *Conn, frame []byte) {
+		return &echoHandler{onFrame: func(c *Conn, frame []byte) {
 			if first {
 				first = false
 				frames <- frame
@@ -91,18 +91,18 @@ func TestAFrameIsItsHandlersThoughItsConnectionEnds(t *testing.T) {
 			c.Reply(framed(frame))
 		}}
 	}
-	bothWays(t, handler, func(t *testing.T, s *serving, dial func() io.ReadWriteCloser) {
+	runOverPlaintextAndTLS(t, handler, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
-		body := noise(1 << 20)
+		body := randomBytes(1 << 20)
 		gone := dial()
 		send(t, gone, framed(body))
 		kept := <-frames
-		send(t, gone, framed(noise(1 << 20))[:100_000]) // a part that is read ahead
+		send(t, gone, framed(randomBytes(1 << 20))[:100_000]) // a part that is read ahead
 		_ = gone.Close()
 		s.wantEstablished(t, 0)
 		other := dial()
 		for range 4 {
-			roundTrip(t, other, noise(1<<20))
+			roundTrip(t, other, randomBytes(1<<20))
 		}
 		if !bytes.Equal(kept, body) {
 			t.Error("its memory was used again")
@@ -110,11 +110,11 @@ func TestAFrameIsItsHandlersThoughItsConnectionEnds(t *testing.T) {
 	})
 }
 
-func TestAFrameThatWasShownAheadIsItsHandlersThoughItsConnectionEnds(t *testing.T) {
+func TestPreviewedFrameStaysValidAfterItsConnectionCloses(t *testing.T) {
 	shown := make(chan []byte, 2)
-	unanswered := noise(aheadFrom)
-	handler := func() *echo {
-		return &echo{
+	unanswered := randomBytes(readAheadThreshold)
+	handler := func() *echoHandler {
+		return &echoHandler{
 			onAhead: func(_ *Conn, frame []byte) { shown <- frame },
 			onFrame: func(c *Conn, frame []byte) {
 				if !bytes.Equal(frame, unanswered) {
@@ -123,20 +123,20 @@ func TestAFrameThatWasShownAheadIsItsHandlersThoughItsConnectionEnds(t *testing.
 			},
 		}
 	}
-	bothWays(t, handler, func(t *testing.T, s *serving, dial func() io.ReadWriteCloser) {
+	runOverPlaintextAndTLS(t, handler, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
-		body := noise(1 << 20)
+		body := randomBytes(1 << 20)
 		gone := dial()
 		send(t, gone, append(framed(unanswered), framed(body)...))
 		kept := <-shown
-		send(t, gone, framed(noise(10)))
+		send(t, gone, framed(randomBytes(10)))
 		_ = gone.Close()
 		s.wantEstablished(t, 0)
 		if len(shown) != 0 {
 			t.Error("more was shown than the next frame, once")
 		}
 		for range 4 {
-			roundTrip(t, dial(), noise(len(body)))
+			roundTrip(t, dial(), randomBytes(len(body)))
 		}
 		if !bytes.Equal(kept, body) {
 			t.Error("it is not what was sent")
@@ -144,11 +144,11 @@ func TestAFrameThatWasShownAheadIsItsHandlersThoughItsConnectionEnds(t *testing.
 	})
 }
 
-func TestCreditForLargeFramesIsBoundedAndGivenBack(t *testing.T) {
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext})
-	claim := append(binary.BigEndian.AppendUint32(nil, creditEach-sizePrefix), noise(credible)...)
+func TestCreditForLargeFramesIsBoundedAndReleased(t *testing.T) {
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext})
+	claim := append(binary.BigEndian.AppendUint32(nil, maxFrameCredit-sizePrefixLen), randomBytes(creditThreshold)...)
 	var conns []io.WriteCloser
-	for range 3 * creditMost / creditEach {
+	for range 3 * maxTotalCredit / maxFrameCredit {
 		conn := s.dial(t)
 		send(t, conn, claim)
 		conns = append(conns, conn)
@@ -157,8 +157,8 @@ func TestCreditForLargeFramesIsBoundedAndGivenBack(t *testing.T) {
 	for _, conn := range conns {
 		send(t, conn, []byte("more"))
 	}
-	testenv.Eventually(t, "all credit to be given", func() bool { return s.credit.Load() == creditMost })
-	roundTrip(t, s.dial(t), noise(2<<20)) // without
+	testenv.Eventually(t, "all credit to be given", func() bool { return s.credit.Load() == maxTotalCredit })
+	roundTrip(t, s.dial(t), randomBytes(2<<20)) // without
 	for _, conn := range conns {
 		_ = conn.Close()
 	}
@@ -166,9 +166,9 @@ func TestCreditForLargeFramesIsBoundedAndGivenBack(t *testing.T) {
 }
 
 func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
-	sizes := []int{1, 100, largeFrame - sizePrefix - 1, largeFrame - sizePrefix, largeFrame, 200_000, 1 << 20, 3 << 20}
-	handler := func() *echo {
-		return &echo{onFrame: func(c *Conn, frame []byte) {
+	sizes := []int{1, 100, largeFrameSize - sizePrefixLen - 1, largeFrameSize - sizePrefixLen, largeFrameSize, 200_000, 1 << 20, 3 << 20}
+	handler := func() *echoHandler {
+		return &echoHandler{onFrame: func(c *Conn, frame []byte) {
 			answer := framed(frame)
 			if len(frame)%3 == 0 {
 				c.Reply(answer)
@@ -177,7 +177,7 @@ func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
 			time.AfterFunc(time.Duration(len(frame)%1000)*time.Microsecond, func() { c.Reply(answer) })
 		}}
 	}
-	bothWays(t, handler, func(t *testing.T, s *serving, dial func() io.ReadWriteCloser) {
+	runOverPlaintextAndTLS(t, handler, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
 		random := rand.New(rand.NewPCG(1, 2))
 		var stream []byte
@@ -185,9 +185,9 @@ func TestFramesOfAllSizesArriveWholeAndInOrder(t *testing.T) {
 		for n := range 25 {
 			size := sizes[random.IntN(len(sizes))]
 			if n == 20 {
-				size = creditEach // which is more than gets credit
+				size = maxFrameCredit // with its prefix, too large for credit
 			}
-			bodies = append(bodies, noise(size))
+			bodies = append(bodies, randomBytes(size))
 			stream = append(stream, framed(bodies[n])...)
 		}
 		conn := dial()

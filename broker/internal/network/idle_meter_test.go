@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-func TestTheIdleShareIsOfTheLastMinute(t *testing.T) {
+func TestIdleRatioCoversTheLastMinute(t *testing.T) {
 	t.Parallel()
 	const second = int64(time.Second)
 	now := 1000 * second
-	s := newIdleShare(now)
+	s := newIdleMeter(now)
 	pass := func(busy, idle int64) {
 		s.end(now)
 		now += busy * second
@@ -18,11 +18,11 @@ func TestTheIdleShareIsOfTheLastMinute(t *testing.T) {
 	}
 	want := func(low, high float64) {
 		t.Helper()
-		if got := s.share(now); got < low || got > high {
+		if got := s.ratio(now); got < low || got > high {
 			t.Errorf("share = %v, want %v to %v", got, low, high)
 		}
 	}
-	want(1, 1) // nothing was to be done in no time
+	want(1, 1) // no time has passed, which counts as idle
 	for range 3 {
 		pass(1, 3)
 	}
@@ -30,9 +30,9 @@ func TestTheIdleShareIsOfTheLastMinute(t *testing.T) {
 	for range 100 {
 		pass(1, 0)
 	}
-	want(0, 0) // what was before is forgotten
+	want(0, 0) // the earlier windows have been dropped
 	pass(0, 3600)
-	want(0.99, 1) // the present wait counts
+	want(0.99, 1) // the current wait counts
 	want(0.99, 1)
 	pass(45, 0)
 	want(0, 0.6)

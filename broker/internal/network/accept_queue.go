@@ -6,16 +6,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AcceptQueue is who is connected for the kernel and waits to be accepted.
+// AcceptQueue describes the kernel's queue of established connections that the acceptor has not accepted yet.
 type AcceptQueue struct {
-	Length  int64 // connections
-	Backlog int64 // how many the kernel keeps; it lets in one more
+	Length  int64 // connections in the queue
+	Backlog int64 // the configured limit; Linux queues one connection more
 }
 
-// AcceptQueue asks the kernel for the queue of a listener, exactly and without
-// any privilege: tcp_info of a listening socket has its length in the place of
-// what is not acknowledged, and its limit in that of what is
-// (net/ipv4/tcp.c, tcp_get_info). A name that is none is an error.
+// AcceptQueue returns the exact state of a listener's accept queue, or an error for an unknown listener. It needs no
+// privileges: for a listening socket, TCP_INFO reports the queue's length in tcpi_unacked and its limit in tcpi_sacked
+// (net/ipv4/tcp.c, tcp_get_info).
 func (s *Server) AcceptQueue(name string) (AcceptQueue, error) {
 	l := s.listenerNamed(name)
 	if l == nil {

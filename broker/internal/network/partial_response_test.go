@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// filledPipe is a pipe with b in it.
+// filledPipe returns the read end of a pipe that contains b.
 func filledPipe(t *testing.T, b []byte) (out int) {
 	t.Helper()
 	var fds [2]int
@@ -31,8 +31,9 @@ func filledPipe(t *testing.T, b []byte) (out int) {
 	return fds[0]
 }
 
-// answerInParts gives out want in parts of all sizes, some of them in pipes where that is possible.
-func answerInParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
+// replyInRandomParts sends want as a response in parts of random sizes. Without TLS, it splices some of them from
+// pipes.
+func replyInRandomParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
 	t.Helper()
 	frame := framed(make([]byte, len(want)))
 	c.ReplyInParts(frame, func() { clear(frame) })
@@ -43,7 +44,7 @@ func answerInParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
 		if !c.Listener().Protocol.TLS() && random.IntN(2) == 0 && have+n < len(frame) {
 			c.ReplyMore(have)
 			pipe := filledPipe(t, part)
-			sent := c.ReplySplice(pipe, n, time.Now().Add(patience))
+			sent := c.ReplySplice(pipe, n, time.Now().Add(testTimeout))
 			if sent < n {
 				t.Errorf("%d bytes of %d left the pipe", sent, n)
 			}
@@ -59,23 +60,23 @@ func answerInParts(t *testing.T, c *Conn, want []byte, random *rand.Rand) {
 	}
 }
 
-// The next frame is answered after a response in parts, however slowly that comes and is read.
+// The next frame is answered only after a response in parts, however slowly that is supplied and read.
 func TestAResponseInPartsArrivesWholeAndBeforeTheNext(t *testing.T) {
 	answer := func(question []byte) []byte { return bytes.Repeat(question, 1+3_000_000/len(question)/len(question)) }
-	parts := func() *echo {
-		return &echo{onFrame: func(c *Conn, frame []byte) {
+	parts := func() *echoHandler {
+		return &echoHandler{onFrame: func(c *Conn, frame []byte) {
 			want, seed := answer(frame), uint64(len(frame))
-			go answerInParts(t, c, want, rand.New(rand.NewPCG(seed, seed)))
+			go replyInRandomParts(t, c, want, rand.New(rand.NewPCG(seed, seed)))
 		}}
 	}
-	bothWays(t, parts, func(t *testing.T, s *serving, dial func() io.ReadWriteCloser) {
+	runOverPlaintextAndTLS(t, parts, func(t *testing.T, s *testServer, dial func() io.ReadWriteCloser) {
 		t.Helper()
 		conn := dial()
 		for n := 1; n <= 12; n++ {
-			question := noise(n * 8)
+			question := randomBytes(n * 8)
 			send(t, conn, framed(question))
 			if n%3 == 0 {
-				<-time.After(20 * time.Millisecond) // so that the answer fills the sockets
+				<-time.After(20 * time.Millisecond) // so that the response fills the socket buffers
 			}
 			wantFrame(t, conn, answer(question))
 		}
@@ -83,11 +84,12 @@ func TestAResponseInPartsArrivesWholeAndBeforeTheNext(t *testing.T) {
 	})
 }
 
-// A pipe waits no longer than it may for a client that does not read; what has not left it goes on by the usual way.
-func TestAClientThatDoesNotReadHoldsAPipeForAsLongAsItMay(t *testing.T) {
-	want := noise(16 << 20)
+// ReplySplice returns at its deadline if the client does not read. The rest of the pipe's data is then sent in the
+// usual way.
+func TestReplySpliceWaitsForASlowClientOnlyUntilItsDeadline(t *testing.T) {
+	want := randomBytes(16 << 20)
 	sent, left := make(chan int, 1), make(chan struct{})
-	s := serve(t, &echo{onFrame: func(c *Conn, _ []byte) {
+	s := startServer(t, &echoHandler{onFrame: func(c *Conn, _ []byte) {
 		frame := framed(make([]byte, len(want)))
 		c.ReplyInParts(frame, func() { close(left) })
 		c.ReplyMore(4)
@@ -120,8 +122,8 @@ func TestAClientThatDoesNotReadHoldsAPipeForAsLongAsItMay(t *testing.T) {
 	<-left
 }
 
-// Whoever fills a pipe for a client that is gone is told at once.
-func TestAPipeIsGivenUpWhenItsClientIsGone(t *testing.T) {
+// ReplySplice does not wait for its deadline once the client has disconnected.
+func TestReplySpliceReturnsWhenTheClientDisconnects(t *testing.T) {
 	for name, leave := range map[string]func(*Conn, *net.TCPConn){
 		"reset":               func(_ *Conn, conn *net.TCPConn) { reset(conn) },
 		"closed":              func(_ *Conn, conn *net.TCPConn) { _ = conn.Close() },
@@ -129,7 +131,7 @@ func TestAPipeIsGivenUpWhenItsClientIsGone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			full, done := make(chan *Conn, 1), make(chan struct{})
-			s := serve(t, &echo{onFrame: func(c *Conn, _ []byte) {
+			s := startServer(t, &echoHandler{onFrame: func(c *Conn, _ []byte) {
 				frame := framed(make([]byte, 64<<20))
 				c.ReplyInParts(frame, func() { t.Error("all has left") })
 				c.ReplyMore(4)
@@ -138,7 +140,7 @@ func TestAPipeIsGivenUpWhenItsClientIsGone(t *testing.T) {
 					full <- c
 					for {
 						pipe := filledPipe(t, make([]byte, 1<<20))
-						k := c.ReplySplice(pipe, 1<<20, time.Now().Add(patience))
+						k := c.ReplySplice(pipe, 1<<20, time.Now().Add(testTimeout))
 						_ = unix.Close(pipe)
 						if k < 1<<20 {
 							break
@@ -154,7 +156,7 @@ func TestAPipeIsGivenUpWhenItsClientIsGone(t *testing.T) {
 			leave(c, conn)
 			select {
 			case <-done:
-			case <-time.After(patience / 2):
+			case <-time.After(testTimeout / 2):
 				t.Fatal("the pipe still waits for its client")
 			}
 			testenv.Eventually(t, "nothing is unsent", func() bool { return s.Unsent() == 0 })

@@ -9,15 +9,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// Lent memory is overwritten as soon as it is back: an answer that is whole shows that it did not come too early.
-func TestLentMemoryComesBackOnceItHasLeft(t *testing.T) {
+// The test overwrites the buffer as soon as it is returned, so an intact response shows that it was not returned too
+// early.
+func TestBorrowedBufferIsReturnedAfterItIsWritten(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		for _, size := range []int{1 << 10, 8 << 20} {
 			t.Run(l.Protocol.String(), func(t *testing.T) {
 				var back atomic.Int64
 				want := bytes.Repeat([]byte("lent"), size/4)
-				s := serve(t, &echo{onFrame: func(c *Conn, _ []byte) {
+				s := startServer(t, &echoHandler{onFrame: func(c *Conn, _ []byte) {
 					answer := framed(want)
 					c.ReplyFrom(answer, func() {
 						clear(answer)

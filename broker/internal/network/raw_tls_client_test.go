@@ -15,13 +15,13 @@ import (
 	"unsafe"
 )
 
-// rawTLS is a TLS 1.3 client that may write what crypto/tls would not: it takes
-// the keys of a connection after its handshake.
+// rawTLS is a TLS 1.3 client that can write records that crypto/tls would not. It takes over the keys of a connection
+// after its handshake.
 type rawTLS struct {
 	conn    net.Conn
 	reader  io.Reader
 	in, out direction
-	pending []byte // plaintext read and not taken
+	pending []byte // decrypted bytes that are not consumed yet
 }
 
 type direction struct {
@@ -31,8 +31,8 @@ type direction struct {
 	seq    uint64
 }
 
-// takeOver makes conn's session a rawTLS. conn must not be used any more.
-func takeOver(t *testing.T, conn *tls.Conn) *rawTLS {
+// newRawTLS takes over the session of conn, which must not be used afterwards.
+func newRawTLS(t *testing.T, conn *tls.Conn) *rawTLS {
 	t.Helper()
 	if got := conn.ConnectionState().CipherSuite; got != tls.TLS_AES_128_GCM_SHA256 {
 		t.Skipf("cipher suite is %s, and this client knows TLS_AES_128_GCM_SHA256 alone", tls.CipherSuiteName(got))
@@ -66,7 +66,7 @@ func (d *direction) derive(t *testing.T) {
 	d.iv = expandLabel(t, d.secret, "iv", 12)
 }
 
-// update goes to the next generation of keys.
+// update switches to the next generation of keys.
 func (d *direction) update(t *testing.T) {
 	t.Helper()
 	d.secret = expandLabel(t, d.secret, "traffic upd", 32)
@@ -97,7 +97,7 @@ func expandLabel(t *testing.T, secret []byte, label string, size int) []byte {
 	return key
 }
 
-// seal makes one encrypted record.
+// seal returns one encrypted record.
 func (r *rawTLS) seal(kind byte, data []byte) []byte {
 	inner := append(bytes.Clone(data), kind)
 	header := []byte{23, 3, 3, 0, 0}
@@ -116,7 +116,7 @@ func (r *rawTLS) Write(p []byte) (int, error) {
 // record reads one record.
 func (r *rawTLS) record(t *testing.T) (kind byte, data []byte) {
 	t.Helper()
-	header := make([]byte, recordHeader)
+	header := make([]byte, recordHeaderSize)
 	if _, err := io.ReadFull(r.reader, header); err != nil {
 		t.Fatalf("read record: %v", err)
 	}
@@ -131,8 +131,7 @@ func (r *rawTLS) record(t *testing.T) (kind byte, data []byte) {
 	return inner[len(inner)-1], inner[:len(inner)-1]
 }
 
-// wantFrame reads until one frame has come and wants it to be body; a key
-// update on the way is followed.
+// wantFrame reads one frame and checks that it holds body. It applies any key updates that it reads.
 func (r *rawTLS) wantFrame(t *testing.T, body []byte) {
 	t.Helper()
 	want := framed(body)
@@ -150,8 +149,8 @@ func (r *rawTLS) wantFrame(t *testing.T, body []byte) {
 	r.pending = r.pending[len(want):]
 }
 
-// keyUpdate makes a record that announces new keys, asking for the server's
-// too, and goes over to them.
+// keyUpdate returns a KeyUpdate record that also asks the server to update its keys, and switches to the new sending
+// keys.
 func (r *rawTLS) keyUpdate(t *testing.T) []byte {
 	t.Helper()
 	record := r.seal(recordHandshake, []byte{24, 0, 0, 1, 1})

@@ -29,14 +29,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// patience is how long a test waits for what must happen.
-const patience = 20 * time.Second
+// testTimeout is how long a test waits for an expected event.
+const testTimeout = 20 * time.Second
 
-// echo answers every frame with its own bytes, and remembers what it saw.
-type echo struct {
+// echoHandler answers every frame with the same bytes, and counts opens and closes.
+type echoHandler struct {
 	opened, closed atomic.Int64
 	onOpen         func(*Conn, *tls.ConnectionState)
-	onFrame        func(*Conn, []byte) // instead of the echo
+	onFrame        func(*Conn, []byte) // replaces the echo
 	onAhead        func(*Conn, []byte)
 	onClosed       func(*Conn, Reason)
 
@@ -44,14 +44,14 @@ type echo struct {
 	reasons map[Reason]int
 }
 
-func (e *echo) Open(c *Conn, state *tls.ConnectionState) {
+func (e *echoHandler) Open(c *Conn, state *tls.ConnectionState) {
 	e.opened.Add(1)
 	if e.onOpen != nil {
 		e.onOpen(c, state)
 	}
 }
 
-func (e *echo) Frame(c *Conn, frame []byte) {
+func (e *echoHandler) Frame(c *Conn, frame []byte) {
 	if e.onFrame != nil {
 		e.onFrame(c, frame)
 		return
@@ -59,13 +59,13 @@ func (e *echo) Frame(c *Conn, frame []byte) {
 	c.Reply(framed(frame))
 }
 
-func (e *echo) Ahead(c *Conn, frame []byte) {
+func (e *echoHandler) Ahead(c *Conn, frame []byte) {
 	if e.onAhead != nil {
 		e.onAhead(c, frame)
 	}
 }
 
-func (e *echo) Closed(c *Conn, reason Reason) {
+func (e *echoHandler) Closed(c *Conn, reason Reason) {
 	if e.onClosed != nil {
 		e.onClosed(c, reason)
 	}
@@ -78,15 +78,15 @@ func (e *echo) Closed(c *Conn, reason Reason) {
 	e.closed.Add(1)
 }
 
-// framed puts a size prefix before body.
+// framed returns body with a size prefix.
 func framed(body []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(body)), uint32(len(body))), body...)
 }
 
-// serving is a started server with one listener.
-type serving struct {
+// testServer is a started server, with the address of one of its listeners.
+type testServer struct {
 	*Server
-	handler *echo
+	handler *echoHandler
 	addr    netip.AddrPort
 	log     *lockedBuffer
 	limits  *quota.Connections // nil: none
@@ -109,11 +109,11 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// serve starts a server with listener l (Host defaults to 127.0.0.1); it is
-// shut down, and looked over for leaks, at the test's end.
-func serve(t *testing.T, handler *echo, l Listener, change ...func(*Options)) *serving {
+// startServer starts a server with the listener l, whose Host defaults to 127.0.0.1. When the test ends, the server is
+// shut down and checked for leaks.
+func startServer(t *testing.T, handler *echoHandler, l Listener, change ...func(*Options)) *testServer {
 	t.Helper()
-	before := openFiles(t)
+	before := countOpenDescriptors(t)
 	ignore := goleak.IgnoreCurrent()
 	switch l.Host {
 	case "":
@@ -136,7 +136,7 @@ func serve(t *testing.T, handler *echo, l Listener, change ...func(*Options)) *s
 	}
 	s.Start()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), testTimeout)
 		defer cancel()
 		if err := s.Shutdown(ctx); err != nil {
 			t.Fatalf("Shutdown() = %v", err)
@@ -162,19 +162,18 @@ func serve(t *testing.T, handler *echo, l Listener, change ...func(*Options)) *s
 			t.Errorf("after shutdown the table holds %v", c.ID())
 		}
 		goleak.VerifyNone(t, ignore)
-		testenv.Eventually(t, fmt.Sprintf("open files to return to %d", before), func() bool { return openFiles(t) <= before })
+		testenv.Eventually(t, fmt.Sprintf("open files to return to %d", before), func() bool { return countOpenDescriptors(t) <= before })
 	})
-	return &serving{Server: s, handler: handler, addr: addr, log: log, limits: options.Limits}
+	return &testServer{Server: s, handler: handler, addr: addr, log: log, limits: options.Limits}
 }
 
-// limited gives a server limits, whose rates are measured over two windows of
-// a second.
-func limited(c quota.Config) func(*Options) {
+// withLimits returns an option that sets the limits c, with rates measured over two one-second samples.
+func withLimits(c quota.Config) func(*Options) {
 	return func(o *Options) { o.Limits = quota.New(quota.Window{Samples: 2, Size: time.Second}, c) }
 }
 
-// wantSlots waits until this many slots are taken, of them by TLS.
-func (s *serving) wantSlots(t *testing.T, all, ssl int) {
+// wantSlots waits until the number of slots in use is all, of which ssl belong to TLS connections.
+func (s *testServer) wantSlots(t *testing.T, all, ssl int) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("%d slots to be taken, %d of them by TLS; there are %+v", all, ssl, s.limits.State()), func() bool {
 		n := s.limits.State()
@@ -182,10 +181,10 @@ func (s *serving) wantSlots(t *testing.T, all, ssl int) {
 	})
 }
 
-func (s *serving) counts() ListenerCounts { return s.Counts()[0] }
+func (s *testServer) counts() ListenerCounts { return s.Counts()[0] }
 
-// only is the first connection in the table; nil when it is empty.
-func (s *serving) only() *Conn {
+// firstConn returns the first connection in the table, or nil if it is empty.
+func (s *testServer) firstConn() *Conn {
 	for c := range s.Connections() {
 		return c
 	}
@@ -193,7 +192,7 @@ func (s *serving) only() *Conn {
 }
 
 // wantClosed waits until n connections have ended for reason.
-func (s *serving) wantClosed(t *testing.T, reason Reason, n uint64) {
+func (s *testServer) wantClosed(t *testing.T, reason Reason, n uint64) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("%d connections closed for %v", n, reason), func() bool { return s.counts().Closed[reason] >= n })
 	if got := s.counts().Closed[reason]; got != n {
@@ -202,12 +201,12 @@ func (s *serving) wantClosed(t *testing.T, reason Reason, n uint64) {
 }
 
 // wantEstablished waits until n connections are registered.
-func (s *serving) wantEstablished(t *testing.T, n int64) {
+func (s *testServer) wantEstablished(t *testing.T, n int64) {
 	t.Helper()
 	testenv.Eventually(t, fmt.Sprintf("%d connections established", n), func() bool { return s.counts().Established == n })
 }
 
-func openFiles(t *testing.T) int {
+func countOpenDescriptors(t *testing.T) int {
 	t.Helper()
 	entries, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
@@ -216,15 +215,15 @@ func openFiles(t *testing.T) int {
 	return len(entries)
 }
 
-// dial connects, with a deadline for all that follows.
-func (s *serving) dial(t *testing.T) *net.TCPConn {
+// dial connects to the server, and sets a deadline of testTimeout.
+func (s *testServer) dial(t *testing.T) *net.TCPConn {
 	t.Helper()
 	conn, err := net.DialTCP("tcp", nil, net.TCPAddrFromAddrPort(s.addr))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return conn
@@ -238,17 +237,17 @@ func send(t *testing.T, conn io.Writer, p []byte) {
 	}
 }
 
-// roundTrip sends body as a frame and wants it back.
+// roundTrip sends body as a frame, and checks that it is echoed.
 func roundTrip(t *testing.T, conn io.ReadWriter, body []byte) {
 	t.Helper()
-	if c, ok := conn.(net.Conn); ok { // what came before may have taken all the time of the dial
-		_ = c.SetDeadline(time.Now().Add(patience))
+	if c, ok := conn.(net.Conn); ok { // earlier steps may have used up the deadline that dial set
+		_ = c.SetDeadline(time.Now().Add(testTimeout))
 	}
 	send(t, conn, framed(body))
 	wantFrame(t, conn, body)
 }
 
-// wantFrame reads one frame and wants it to be body.
+// wantFrame reads one frame and checks that it holds body.
 func wantFrame(t *testing.T, conn io.Reader, body []byte) {
 	t.Helper()
 	got := make([]byte, 4+len(body))
@@ -260,12 +259,12 @@ func wantFrame(t *testing.T, conn io.Reader, body []byte) {
 	}
 }
 
-// wantEnd reads until the connection ends and wants exactly these bytes first.
+// wantEnd reads until the connection ends, and checks that it received exactly want.
 func wantEnd(t *testing.T, conn io.Reader, want string) {
 	t.Helper()
 	got, err := io.ReadAll(conn)
 	if isTimeout(err) {
-		t.Fatalf("connection is still open after %v", patience)
+		t.Fatalf("connection is still open after %v", testTimeout)
 	}
 	if string(got) != want {
 		t.Fatalf("read %q before the end, want %q", got, want)
@@ -277,7 +276,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &netErr) && netErr.Timeout()
 }
 
-// pki is one authority with a server's and a client's certificate.
+// pki holds a test CA, a server certificate and a client certificate.
 type pki struct {
 	pool           *x509.CertPool
 	server, client tls.Certificate
@@ -345,7 +344,7 @@ func (p *pki) clientConfig() *tls.Config {
 	return &tls.Config{RootCAs: p.pool, ServerName: "broker.test", CurvePreferences: []tls.CurveID{tls.X25519}}
 }
 
-// tlsListener is a TLS listener with the server configuration, changed by change.
+// tlsListener returns a TLS listener with the server config, modified by change.
 func (p *pki) tlsListener(change ...func(*tls.Config)) Listener {
 	config := p.serverConfig()
 	for _, f := range change {
@@ -355,7 +354,7 @@ func (p *pki) tlsListener(change ...func(*tls.Config)) Listener {
 }
 
 // dialTLS connects and runs the handshake.
-func (s *serving) dialTLS(t *testing.T, config *tls.Config) *tls.Conn {
+func (s *testServer) dialTLS(t *testing.T, config *tls.Config) *tls.Conn {
 	t.Helper()
 	conn := tls.Client(s.dial(t), config)
 	if err := conn.HandshakeContext(t.Context()); err != nil {

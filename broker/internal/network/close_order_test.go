@@ -16,13 +16,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// lockOf is the lock that a slot is taken and given back under.
-func lockOf(q *quota.Connections) *sync.Mutex {
+// quotaMutex returns the mutex under which q acquires and releases slots.
+func quotaMutex(q *quota.Connections) *sync.Mutex {
 	return (*sync.Mutex)(reflect.ValueOf(q).Elem().FieldByName("mu").Addr().UnsafePointer())
 }
 
-// establishedOn lists the peers of sockets of this namespace that are
-// established on a local port.
+// establishedOn returns the peer addresses of the established sockets on a local port, in this network namespace.
 func establishedOn(port uint16) (peers []string, err error) {
 	table, err := os.ReadFile("/proc/self/net/tcp")
 	if err != nil {
@@ -37,22 +36,22 @@ func establishedOn(port uint16) (peers []string, err error) {
 	return peers, nil
 }
 
-// While the test holds the lock of the slots none can come back; the kernel
-// closes the socket all the same. An order the other way round would wait here.
-func TestASlotComesBackAfterTheKernelHasClosedTheSocket(t *testing.T) {
+// While the test holds the quota mutex, no slot can be released, but the socket must still get closed. If the slot were
+// released first, the close would block.
+func TestSlotIsReleasedAfterTheKernelHasClosedTheSocket(t *testing.T) {
 	keys := newPKI(t)
 	for _, l := range []Listener{{Protocol: Plaintext}, keys.tlsListener()} {
 		t.Run(l.Protocol.String(), func(t *testing.T) {
 			l.IdleTimeout = 2 * time.Second
-			s := serve(t, &echo{}, l, limited(quota.Default()))
-			lock := lockOf(s.limits)
+			s := startServer(t, &echoHandler{}, l, withLimits(quota.Default()))
+			lock := quotaMutex(s.limits)
 			for _, way := range []struct {
 				name string
 				end  func(net.Conn)
 			}{
 				{"FIN", func(conn net.Conn) { _ = conn.Close() }},
 				{"RST", func(conn net.Conn) { _ = netConn(conn).SetLinger(0); _ = conn.Close() }},
-				{"killed", func(net.Conn) { s.Close(s.only().ID()) }},
+				{"killed", func(net.Conn) { s.Close(s.firstConn().ID()) }},
 				{"frame", func(conn net.Conn) { _, _ = conn.Write([]byte{0xff, 0xff, 0xff, 0xff}) }},
 				{"idleness", func(net.Conn) {}},
 			} {

@@ -9,10 +9,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestTheAcceptQueueIsWhoTheAcceptorHasNotTakenYet(t *testing.T) {
+func TestAcceptQueueCountsConnectionsNotYetAccepted(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections = 1
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext, Backlog: 7}, limited(c))
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext, Backlog: 7}, withLimits(c))
 	if _, err := s.AcceptQueue("NOBODY"); err == nil {
 		t.Error("AcceptQueue() of no listener succeeds")
 	}
@@ -24,7 +24,7 @@ func TestTheAcceptQueueIsWhoTheAcceptorHasNotTakenYet(t *testing.T) {
 	for range 4 {
 		s.dial(t)
 	}
-	want := AcceptQueue{3, 7} // one of the four is in the acceptor's hand
+	want := AcceptQueue{3, 7} // the acceptor holds one of the four
 	testenv.Eventually(t, fmt.Sprintf("the kernel to have %+v", want), func() bool {
 		got, err := s.AcceptQueue("PLAINTEXT")
 		return err == nil && got == want
@@ -36,11 +36,11 @@ func TestTheAcceptQueueIsWhoTheAcceptorHasNotTakenYet(t *testing.T) {
 	})
 }
 
-// Who waits in the kernel's queue is not accepted yet, so that only the kernel knows since when.
-func TestATimelineBeginsWhereTheKernelSaysNotWhereTheBrokerLooked(t *testing.T) {
+// Only the kernel knows how long a connection has been in the accept queue.
+func TestTimelineStartsAtTheTCPHandshakeNotAtAccept(t *testing.T) {
 	c := quota.Default()
 	c.MaxConnections = 1
-	s := serve(t, &echo{}, Listener{Protocol: Plaintext}, limited(c))
+	s := startServer(t, &echoHandler{}, Listener{Protocol: Plaintext}, withLimits(c))
 	first := s.dial(t)
 	roundTrip(t, first, []byte("in"))
 	held := s.dial(t)
@@ -58,8 +58,8 @@ func TestATimelineBeginsWhereTheKernelSaysNotWhereTheBrokerLooked(t *testing.T) 
 		return func() bool { all, _, _ := s.ClosedConnections(0); return len(all) == n }
 	}
 	testenv.Eventually(t, "the others to be gone", remembered(2))
-	line := s.only().Timeline()
-	const tick = 50 * time.Millisecond // the kernel's, and what a busy machine adds
+	line := s.firstConn().Timeline()
+	const tick = 50 * time.Millisecond // a kernel tick, plus a margin for a busy machine
 	if line.Established.Before(before.Add(-tick)) || line.Established.After(after.Add(tick)) {
 		t.Errorf("established at %v, want between %v and %v", line.Established, before, after)
 	}

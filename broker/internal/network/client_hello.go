@@ -1,0 +1,93 @@
+package network
+
+import "errors"
+
+// maxHelloSize bounds the size of a ClientHello, which is collected before the handshake starts. A typical one has a
+// few hundred bytes, or two kilobytes with post-quantum keys. Record headers add to the collected bytes if a client
+// splits it into many records.
+const maxHelloSize = 32 << 10
+
+// The constants of the TLS record layer that a loop needs.
+const (
+	recordHeaderSize   = 5
+	recordAlert        = 21
+	recordHandshake    = 22
+	typeClientHello    = 1
+	maxRecordPlaintext = 16384
+	// maxRecordSize is the most ciphertext that a TLS 1.2 record may carry.
+	maxRecordSize = maxRecordPlaintext + 2048
+)
+
+// helloState classifies the first bytes of a connection on a TLS listener.
+type helloState uint8
+
+const (
+	helloIncomplete helloState = iota
+	helloComplete
+	helloPlaintext // does not start like a TLS record
+	helloInvalid   // starts like a TLS record, but is not a valid ClientHello
+)
+
+// internalErrorAlert returns the fatal internal_error alert. Java's TLS sends it to a plaintext client after reading
+// five bytes.
+func internalErrorAlert() []byte { return []byte{recordAlert, 3, 3, 0, 2, 2, 80} }
+
+// looksLikeTLS reports whether b starts with a handshake record of SSL 3.0 to TLS 1.3. It needs the record type and
+// both version bytes.
+func looksLikeTLS(b []byte) bool {
+	return len(b) >= 3 && b[0] == recordHandshake && b[1] == 3 && b[2] <= 4
+}
+
+var errInvalidHello = errors.New("the first TLS record is not a valid ClientHello")
+
+// proxyVersion returns the version of the PROXY protocol header that b starts with, or 0. A prefix of the signature is
+// enough, but for version 2 it must be longer than the two empty lines that begin it.
+func proxyVersion(b []byte) int {
+	starts := func(signature string, minBytes int) bool {
+		n := min(len(b), len(signature))
+		return n >= minBytes && string(b[:n]) == signature[:n]
+	}
+	switch {
+	case starts("PROXY ", sizePrefixLen):
+		return 1
+	case starts("\r\n\r\n\x00\r\nQUIT\n", sizePrefixLen+1):
+		return 2
+	}
+	return 0
+}
+
+// scanHello checks whether b holds a complete ClientHello, which may span several records. It does not allocate, and
+// treats a message longer than maxHelloSize as invalid.
+func scanHello(b []byte) helloState {
+	if len(b) < recordHeaderSize {
+		return helloIncomplete
+	}
+	if (b[0] != recordHandshake && b[0] != recordAlert) || b[1] != 3 {
+		return helloPlaintext
+	}
+	var head [4]byte // type and length of the handshake message
+	received, needed, lengthKnown := 0, len(head), false
+	for len(b) >= recordHeaderSize {
+		size := int(b[3])<<8 | int(b[4])
+		if b[0] != recordHandshake || b[1] != 3 || size == 0 || size > maxRecordPlaintext {
+			return helloInvalid
+		}
+		body := b[recordHeaderSize:min(len(b), recordHeaderSize+size)]
+		if received < len(head) {
+			copy(head[received:], body)
+		}
+		received += len(body)
+		if received >= len(head) && !lengthKnown {
+			lengthKnown = true
+			needed += int(head[1])<<16 | int(head[2])<<8 | int(head[3])
+		}
+		if received > 0 && head[0] != typeClientHello || needed > maxHelloSize {
+			return helloInvalid
+		}
+		if lengthKnown && received >= needed {
+			return helloComplete
+		}
+		b = b[recordHeaderSize+len(body):]
+	}
+	return helloIncomplete
+}

@@ -1,0 +1,154 @@
+package network
+
+import "encoding/binary"
+
+// Clients that produce in bulk send large frames. Three measures make those cheap without trusting the size that a
+// client claims:
+//
+//   - A large frame is read directly into its own buffer.
+//   - Once the start of the frame has arrived, the buffer is allocated at its full size, if a server-wide memory budget
+//     allows it. A connection's part of that budget is called its credit.
+//   - The next frame is read while the current one is being handled, so the handler need not wait for the network.
+const (
+	// largeFrameSize is the size, including the prefix, from which a frame counts as large.
+	largeFrameSize = 64 << 10
+	// readAheadThreshold is the frame size from which the following frame is read ahead. It is half of the Java
+	// producer's default batch size.
+	readAheadThreshold = 8 << 10
+	// creditThreshold is how many bytes of a large frame must have arrived before it gets credit.
+	creditThreshold = 16 << 10
+	// maxFrameCredit is the size of the largest frame that gets credit. The buffer of a larger frame doubles as its
+	// bytes arrive, and only its start is read ahead.
+	maxFrameCredit = 16 << 20
+	// maxTotalCredit bounds the total credit of all frames that have not been passed to the handler yet.
+	maxTotalCredit = 64 << 20
+	// maxReadSize is the most bytes of a large frame that one read takes.
+	maxReadSize = 256 << 10
+)
+
+// nextFrameSize returns the size, including the prefix, of the frame at the start of c's input. It returns 0 if the
+// prefix is incomplete, or if the size will be refused.
+func (l *loop) nextFrameSize(c *Conn) int {
+	data := c.unread()
+	if len(data) < sizePrefixLen {
+		return 0
+	}
+	size := int(int32(binary.BigEndian.Uint32(data)))
+	if limit, _ := l.frameLimit(c); size <= 0 || size > limit {
+		return 0
+	}
+	return sizePrefixLen + size
+}
+
+// growForLargeFrame grows c's input buffer for the rest of a large frame: to the full size if credit is available, and
+// otherwise only if the buffer is full. It returns the number of missing bytes. It returns 0 if the input does not
+// start with an incomplete large frame, or has less than creditThreshold bytes of it.
+func (l *loop) growForLargeFrame(c *Conn) (missing int) {
+	frameSize, received := l.nextFrameSize(c), len(c.unread())
+	if frameSize < largeFrameSize || received < creditThreshold || received >= frameSize {
+		return 0
+	}
+	c.compactInput()
+	extra := 1
+	if l.acquireCredit(c, frameSize) {
+		extra = frameSize - received
+	}
+	c.in = l.server.buffers.grow(c.in, extra)
+	return frameSize - received
+}
+
+// largeFrameSpace returns the part of c's input buffer into which the next bytes of a large frame can be read directly.
+// It never extends past the frame's end. It returns nil if no large frame is being read.
+func (l *loop) largeFrameSpace(c *Conn) []byte {
+	missing := l.growForLargeFrame(c)
+	if missing == 0 {
+		return nil
+	}
+	b := c.in.data
+	return b[len(b):min(len(b)+min(missing, maxReadSize), cap(b))]
+}
+
+// scratchBuffer returns the loop's buffer for a read whose bytes are then copied to c's input. If another large frame
+// is likely, the buffer is cut to creditThreshold, which is just enough for that frame to get its own buffer.
+func (l *loop) scratchBuffer(c *Conn) []byte {
+	if c.readingAhead && len(c.unread()) < creditThreshold {
+		return l.plainBuf[:creditThreshold]
+	}
+	return l.plainBuf
+}
+
+// acquireCredit reserves credit for a frame of frameSize bytes, unless c already has credit. It reports whether c has
+// credit now.
+func (l *loop) acquireCredit(c *Conn, frameSize int) bool {
+	if c.credit > 0 {
+		return true
+	}
+	if frameSize > maxFrameCredit {
+		return false
+	}
+	if credit := &l.server.credit; credit.Add(int64(frameSize)) > maxTotalCredit {
+		credit.Add(-int64(frameSize))
+		return false
+	}
+	c.credit = int64(frameSize)
+	return true
+}
+
+// releaseCredit returns c's credit to the server's budget.
+func (l *loop) releaseCredit(c *Conn) {
+	l.server.credit.Add(-c.credit)
+	c.credit = 0
+}
+
+// detachFrame moves the current frame's buffer to c.frameBuf, so that the next frame can be read ahead into a new input
+// buffer. A frame smaller than readAheadThreshold stays in the input. c.mu must be held.
+func (l *loop) detachFrame(c *Conn) {
+	if c.readingAhead = c.frameSize >= readAheadThreshold; !c.readingAhead {
+		return
+	}
+	l.releaseCredit(c)
+	rest := c.unread()[c.frameSize:]
+	c.frameBuf, c.in, c.inOffset = c.in, nil, 0
+	c.appendInput(rest)
+}
+
+// readAhead reads the next frame while the current one awaits its response. It continues on later socket events, but
+// the frame is not passed to Handler.Frame before that response. c.runState is runPending whenever there may be more
+// input, so the response posts a task that resumes the loop.
+func (l *loop) readAhead(c *Conn) {
+	for reads := 0; c.readingAhead && c.phase == phaseOpen && !c.drained && !c.sawEOF && l.shouldReadAhead(c); reads++ {
+		if reads == maxReadsPerTurn {
+			l.post(task{conn: c, kind: taskReadAhead})
+			return
+		}
+		if reason, err := l.readOnce(c); reason != ReasonNone {
+			l.close(c, reason, err)
+			return
+		}
+	}
+	l.previewNextFrame(c)
+}
+
+// previewNextFrame passes the frame that was read ahead to Handler.Ahead, once it is complete. Nothing more is read
+// until the frame is dispatched, so it does not move in memory.
+func (l *loop) previewNextFrame(c *Conn) {
+	if !c.readingAhead || c.nextPreviewed || c.phase != phaseOpen || c.closeReason.Load() != uint32(ReasonNone) {
+		return
+	}
+	if frameSize, data := l.nextFrameSize(c), c.unread(); frameSize > 0 && len(data) >= frameSize {
+		c.nextPreviewed = true
+		l.server.options.Handler.Ahead(c, data[sizePrefixLen:frameSize:frameSize])
+	}
+}
+
+// shouldReadAhead reports whether more bytes of c's next frame should be read ahead.
+func (l *loop) shouldReadAhead(c *Conn) bool {
+	frameSize, received := l.nextFrameSize(c), len(c.unread())
+	switch {
+	case received < sizePrefixLen:
+		return true
+	case received >= frameSize: // the frame is complete, or will be refused
+		return false
+	}
+	return frameSize < largeFrameSize || received < creditThreshold || l.acquireCredit(c, frameSize)
+}

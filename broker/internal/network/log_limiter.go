@@ -1,0 +1,36 @@
+package network
+
+import (
+	"sync"
+	"time"
+)
+
+// maxLogLinesPerSecond bounds the log lines for one kind of failure, so that a client that fails in a loop cannot fill
+// a disk.
+const maxLogLinesPerSecond = 100
+
+// Complaint limits the rate of log lines about one kind of failure. The zero value is ready to use. It is safe for
+// concurrent use.
+type Complaint struct {
+	mu          sync.Mutex
+	windowStart int64 // start of the current one-second window, on the caller's clock
+	logged      int
+	suppressed  uint64
+}
+
+// Admit reports whether a failure may be logged now. If so, it also returns the number of failures suppressed since the
+// last logged one. now is in nanoseconds, on any monotonic clock.
+func (c *Complaint) Admit(now int64) (shouldLog bool, suppressed uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now-c.windowStart >= int64(time.Second) {
+		c.windowStart, c.logged = now, 0
+	}
+	if c.logged >= maxLogLinesPerSecond {
+		c.suppressed++
+		return false, 0
+	}
+	c.logged++
+	suppressed, c.suppressed = c.suppressed, 0
+	return true, suppressed
+}
