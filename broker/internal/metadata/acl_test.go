@@ -10,95 +10,95 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// rangeRule lets User:a read topic t from a host.
-func rangeRule(host string) acl.Binding {
+// aclForHost returns an ACL that allows User:a to read topic t from host.
+func aclForHost(host string) acl.Binding {
 	return acl.Binding{
 		Pattern:   acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal},
 		Principal: "User:a", Host: host, Operation: acl.Read, Permission: acl.Allow,
 	}
 }
 
-func level(n int16) Record { return SetFeature{Name: MetadataVersion, Level: n} }
+func setVersion(n int16) Record { return SetFeature{Name: MetadataVersion, Level: n} }
 
-func TestRangesNeedTheLevelThatTheLogHasReached(t *testing.T) {
+func TestCIDRACLsRequireTheFinalizedMetadataVersion(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		changes [][]Record
 		want    error
 	}{
-		"too low":              {[][]Record{{level(31)}, {AddACL{Binding: rangeRule("10.0.0.0/8")}}}, ErrUnsupported},
-		"too low, no range":    {[][]Record{{level(31)}, {AddACL{Binding: rangeRule("bad/path")}}}, ErrUnsupported},
-		"raised before":        {[][]Record{{level(31)}, {level(32)}, {AddACL{Binding: rangeRule("10.0.0.0/8")}}}, nil},
-		"raised in the change": {[][]Record{{level(31)}, {level(32), AddACL{Binding: rangeRule("10.0.0.0/8")}}}, nil},
-		"raised after":         {[][]Record{{level(31)}, {AddACL{Binding: rangeRule("10.0.0.0/8")}, level(32)}}, ErrUnsupported},
-		"not a range":          {[][]Record{{level(33)}, {AddACL{Binding: rangeRule("bad/path")}}}, ErrInvalid},
-		"made before the gate": {[][]Record{{level(30)}, {AddACL{Binding: rangeRule("bad/path"), Ungated: true}}}, nil},
-		"address":              {[][]Record{{level(7)}, {AddACL{Binding: rangeRule("10.0.0.1")}}}, nil},
-		"gone already":         {[][]Record{{level(33)}, {RemoveACL{Binding: rangeRule("*")}}}, ErrNotFound},
+		"too low":              {[][]Record{{setVersion(31)}, {AddACL{Binding: aclForHost("10.0.0.0/8")}}}, ErrUnsupported},
+		"too low, no range":    {[][]Record{{setVersion(31)}, {AddACL{Binding: aclForHost("bad/path")}}}, ErrUnsupported},
+		"raised before":        {[][]Record{{setVersion(31)}, {setVersion(32)}, {AddACL{Binding: aclForHost("10.0.0.0/8")}}}, nil},
+		"raised in the change": {[][]Record{{setVersion(31)}, {setVersion(32), AddACL{Binding: aclForHost("10.0.0.0/8")}}}, nil},
+		"raised after":         {[][]Record{{setVersion(31)}, {AddACL{Binding: aclForHost("10.0.0.0/8")}, setVersion(32)}}, ErrUnsupported},
+		"not a range":          {[][]Record{{setVersion(33)}, {AddACL{Binding: aclForHost("bad/path")}}}, ErrInvalid},
+		"made before the gate": {[][]Record{{setVersion(30)}, {AddACL{Binding: aclForHost("bad/path"), Ungated: true}}}, nil},
+		"address":              {[][]Record{{setVersion(7)}, {AddACL{Binding: aclForHost("10.0.0.1")}}}, nil},
+		"gone already":         {[][]Record{{setVersion(33)}, {RemoveACL{Binding: aclForHost("*")}}}, ErrNotFound},
 		"gone in the change": {[][]Record{
-			{level(33), AddACL{Binding: rangeRule("*")}},
-			{RemoveACL{Binding: rangeRule("*")}, RemoveACL{Binding: rangeRule("*")}},
+			{setVersion(33), AddACL{Binding: aclForHost("*")}},
+			{RemoveACL{Binding: aclForHost("*")}, RemoveACL{Binding: aclForHost("*")}},
 		}, ErrNotFound},
-		"twice": {[][]Record{{level(33)}, {AddACL{Binding: rangeRule("*")}, AddACL{Binding: rangeRule("*")}}}, nil},
+		"twice": {[][]Record{{setVersion(33)}, {AddACL{Binding: aclForHost("*")}, AddACL{Binding: aclForHost("*")}}}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, rejected := applied(t, c.changes...)
-			if got := errorOf(rejected); !errors.Is(got, c.want) {
+			_, rejected := applyChanges(t, c.changes...)
+			if got := asError(rejected); !errors.Is(got, c.want) {
 				t.Errorf("verdict = %v, want %v", got, c.want)
 			}
 		})
 	}
 }
 
-func errorOf(r *RejectedError) error {
+func asError(r *RejectedError) error {
 	if r == nil {
 		return nil
 	}
 	return r
 }
 
-func TestRulesOfARefusedChangeAreNeverSeen(t *testing.T) {
+func TestACLsOfARejectedChangeAreNeverVisible(t *testing.T) {
 	t.Parallel()
 	s := open(t, Options{NodeID: 1})
-	if err := s.Append(t.Context(), AddACL{Binding: rangeRule("*")}); err != nil {
+	if err := s.Append(t.Context(), AddACL{Binding: aclForHost("*")}); err != nil {
 		t.Fatal(err)
 	}
 	err := s.Append(t.Context(),
-		AddACL{Binding: rangeRule("10.0.0.0/8")}, RemoveACL{Binding: rangeRule("*")}, RemoveACL{Binding: rangeRule("10.9.9.9")})
+		AddACL{Binding: aclForHost("10.0.0.0/8")}, RemoveACL{Binding: aclForHost("*")}, RemoveACL{Binding: aclForHost("10.9.9.9")})
 	if !errors.Is(err, ErrNotFound) {
 		t.Fatalf("Append() = %v, want %v", err, ErrNotFound)
 	}
-	if x := s.ACLs(); x.Len() != 1 || !x.Has(rangeRule("*")) {
+	if x := s.ACLs(); x.Len() != 1 || !x.Has(aclForHost("*")) {
 		t.Errorf("%d rules after a refused change, want the one from before", x.Len())
 	}
 }
 
-func TestRulesAreThereAfterARestart(t *testing.T) {
+func TestACLsSurviveARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir, NodeID: 1})
 	const many = 10_000
 	add := make([]Record, many)
 	for i := range add {
-		add[i] = AddACL{Binding: rangeRule(fmt.Sprintf("10.%d.%d.0/24", i/256, i%256))}
+		add[i] = AddACL{Binding: aclForHost(fmt.Sprintf("10.%d.%d.0/24", i/256, i%256))}
 	}
 	if err := s.Append(t.Context(), add...); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Append(t.Context(), RemoveACL{Binding: rangeRule("10.0.7.0/24")}); err != nil {
+	if err := s.Append(t.Context(), RemoveACL{Binding: aclForHost("10.0.7.0/24")}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	x := open(t, Options{Dir: dir, NodeID: 1}).ACLs()
-	if x.Len() != many-1 || x.Has(rangeRule("10.0.7.0/24")) || !x.Has(rangeRule("10.0.8.0/24")) {
+	if x.Len() != many-1 || x.Has(aclForHost("10.0.7.0/24")) || !x.Has(aclForHost("10.0.8.0/24")) {
 		t.Errorf("%d rules after a restart, want %d", x.Len(), many-1)
 	}
 }
 
-// BenchmarkCreateRules makes 10,000 rules durable: in one change, and one after the other.
+// BenchmarkCreateRules stores 10,000 ACLs durably, both in one change and one at a time.
 func BenchmarkCreateRules(b *testing.B) {
 	const many = 10_000
 	for _, size := range []int{many, 100, 1} {
@@ -110,7 +110,7 @@ func BenchmarkCreateRules(b *testing.B) {
 				for from := 0; from < many; from += size {
 					add := make([]Record, size)
 					for i := range add {
-						add[i] = AddACL{Binding: rangeRule(fmt.Sprintf("10.%d.%d.0/24", (from+i)/256, (from+i)%256))}
+						add[i] = AddACL{Binding: aclForHost(fmt.Sprintf("10.%d.%d.0/24", (from+i)/256, (from+i)%256))}
 					}
 					if err := s.Append(b.Context(), add...); err != nil {
 						b.Fatal(err)
@@ -122,7 +122,7 @@ func BenchmarkCreateRules(b *testing.B) {
 	}
 }
 
-// BenchmarkLoadRules opens a log of a million rules.
+// BenchmarkLoadRules opens a log of a million ACLs.
 func BenchmarkLoadRules(b *testing.B) {
 	const many, size = 1_000_000, 10_000
 	dir := b.TempDir()
@@ -134,7 +134,7 @@ func BenchmarkLoadRules(b *testing.B) {
 		add := make([]Record, size)
 		for i := range add {
 			n := from + i
-			rule := rangeRule(fmt.Sprintf("10.%d.%d.%d/32", n>>16&255, n>>8&255, n&255))
+			rule := aclForHost(fmt.Sprintf("10.%d.%d.%d/32", n>>16&255, n>>8&255, n&255))
 			rule.Name = fmt.Sprintf("topic-%d", n%1000)
 			rule.Principal = fmt.Sprintf("User:u%d", n%97)
 			add[i] = AddACL{Binding: rule}
@@ -147,14 +147,14 @@ func BenchmarkLoadRules(b *testing.B) {
 		b.Fatal(err)
 	}
 	for b.Loop() {
-		before := heap()
+		before := liveHeapBytes()
 		began := time.Now()
 		s, err := Open(b.Context(), Options{Dir: dir, NodeID: 1})
 		if err != nil {
 			b.Fatal(err)
 		}
 		b.ReportMetric(time.Since(began).Seconds(), "s/load")
-		b.ReportMetric(float64(heap()-before)/many, "B/rule")
+		b.ReportMetric(float64(liveHeapBytes()-before)/many, "B/rule")
 		if s.ACLs().Len() != many {
 			b.Fatalf("%d rules", s.ACLs().Len())
 		}
@@ -164,7 +164,7 @@ func BenchmarkLoadRules(b *testing.B) {
 	}
 }
 
-func heap() int64 {
+func liveHeapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

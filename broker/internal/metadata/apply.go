@@ -9,97 +9,99 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// MetadataVersion is the feature that pins the rules of this file.
+// MetadataVersion is the name of the feature whose level determines which records the log accepts.
 const MetadataVersion = "metadata.version"
 
-// writerMark is the last entry of one node that was applied or refused.
+// writerMark identifies the last entry of one node that was applied or rejected.
 type writerMark struct {
 	incarnation int64
 	sequence    uint64
 }
 
-// builder turns an image into the next. What is applied here must depend on nothing but the record and the image so
-// far: every broker of a cluster applies the same log. Owned by one goroutine.
-type builder struct {
-	offset    int64
-	clusterID string
-	scram     *edit[string, userScram]
-	configs   *edit[Resource, map[string]string]
-	quotas    *edit[string, Quota]
-	features  map[string]int16
-	epoch     int64
-	writers   map[int32]writerMark
-	brokers   map[int32]Broker
-	acls      *acl.Index // the store's own, changed in place
-	rules     digest     // of what is in it
-	snapshot  snapshotMark
-	size      int64
-	pending   []ruleChange         // what the entry in progress does to it
-	indexed   map[acl.Binding]bool // pending by rule: the first counted of them
-	counted   int
+// imageBuilder applies log entries to an image to build the next one. The result must depend only on the entry and the
+// previous image, because every broker of a cluster applies the same log. It is used by one goroutine.
+type imageBuilder struct {
+	offset             int64
+	clusterID          string
+	scram              *tableEdit[string, userScram]
+	configs            *tableEdit[Resource, map[string]string]
+	quotas             *tableEdit[string, Quota]
+	features           map[string]int16
+	featureEpoch       int64
+	writers            map[int32]writerMark
+	brokers            map[int32]Broker
+	acls               *acl.Index // the store's index, modified in place
+	aclDigest          digest     // digest of the ACLs in the index
+	snapshot           snapshotMark
+	bytesSinceSnapshot int64
+	pendingACLs        []aclChange // ACL changes of the current entry, not yet in the index
+	// the net effect of pendingACLs[:pendingIndexed]: whether each ACL exists afterwards
+	pendingByBinding map[acl.Binding]bool
+	pendingIndexed   int
 
-	ownConfigs map[Resource]bool // inner maps that no image knows
-	ownQuotas  map[string]bool
-	ownBrokers bool // no image knows the map of brokers
+	ownedConfigs map[Resource]bool // inner maps that no image shares, which may be modified in place
+	ownedQuotas  map[string]bool
+	ownsBrokers  bool // no image shares the map of brokers
 
-	quotasChanged bool     // maybe to what they were, if a change was refused
-	undo          []func() // what takes back the change that is being applied
-	journal       bool     // whether undo is kept: not for a single record, which is refused before it changes anything
+	quotasChanged bool     // may be true even if the change was rejected and undone
+	undo          []func() // functions that undo the records of the current entry
+	keepUndo      bool     // false for an entry with one record, which is rejected before it changes anything
 }
 
-func newBuilder(from *Image, acls *acl.Index) *builder {
-	return &builder{
-		acls:       acls,
-		indexed:    map[acl.Binding]bool{},
-		offset:     from.offset,
-		clusterID:  from.clusterID,
-		scram:      newEdit(from.scram),
-		configs:    newEdit(from.configs),
-		quotas:     newEdit(from.quotas),
-		features:   maps.Clone(from.features),
-		epoch:      from.epoch,
-		writers:    maps.Clone(from.writers),
-		brokers:    from.brokers,
-		rules:      from.rules,
-		snapshot:   from.snapshot,
-		size:       from.size,
-		ownConfigs: map[Resource]bool{},
-		ownQuotas:  map[string]bool{},
+func newImageBuilder(from *Image, acls *acl.Index) *imageBuilder {
+	return &imageBuilder{
+		acls:               acls,
+		pendingByBinding:   map[acl.Binding]bool{},
+		offset:             from.offset,
+		clusterID:          from.clusterID,
+		scram:              newTableEdit(from.scram),
+		configs:            newTableEdit(from.configs),
+		quotas:             newTableEdit(from.quotas),
+		features:           maps.Clone(from.features),
+		featureEpoch:       from.featureEpoch,
+		writers:            maps.Clone(from.writers),
+		brokers:            from.brokers,
+		aclDigest:          from.aclDigest,
+		snapshot:           from.snapshot,
+		bytesSinceSnapshot: from.bytesSinceSnapshot,
+		ownedConfigs:       map[Resource]bool{},
+		ownedQuotas:        map[string]bool{},
 	}
 }
 
-// image returns the image as it is now. The builder may go on: nothing it does later shows in that image.
-func (b *builder) image() *Image {
-	clear(b.ownConfigs)
-	clear(b.ownQuotas)
-	b.ownBrokers = false
+// image returns the current state as an immutable image. The builder stays usable, and its later changes do not affect
+// that image.
+func (b *imageBuilder) image() *Image {
+	clear(b.ownedConfigs)
+	clear(b.ownedQuotas)
+	b.ownsBrokers = false
 	i := &Image{
-		offset:    b.offset,
-		clusterID: b.clusterID,
-		scram:     b.scram.freeze(),
-		configs:   b.configs.freeze(),
-		quotas:    b.quotas.freeze(),
-		features:  maps.Clone(b.features),
-		epoch:     b.epoch,
-		writers:   maps.Clone(b.writers),
-		brokers:   b.brokers,
-		rules:     b.rules,
-		snapshot:  b.snapshot,
-		size:      b.size,
+		offset:             b.offset,
+		clusterID:          b.clusterID,
+		scram:              b.scram.freeze(),
+		configs:            b.configs.freeze(),
+		quotas:             b.quotas.freeze(),
+		features:           maps.Clone(b.features),
+		featureEpoch:       b.featureEpoch,
+		writers:            maps.Clone(b.writers),
+		brokers:            b.brokers,
+		aclDigest:          b.aclDigest,
+		snapshot:           b.snapshot,
+		bytesSinceSnapshot: b.bytesSinceSnapshot,
 	}
-	i.hash = sync.OnceValue(i.digest)
+	i.hash = sync.OnceValue(i.computeHash)
 	return i
 }
 
-// apply applies one entry whole or refuses it whole. repeated tells that the entry had been seen before: then its
-// verdict was given before too, and nothing happens.
-func (b *builder) apply(e *entry) (repeated bool, rejected *RejectedError) {
+// apply applies all records of an entry, or none if one of them is rejected. repeated is true, and nothing changes, if
+// the entry is not newer than the last one from its node: it is a duplicate, or comes from an older incarnation.
+func (b *imageBuilder) apply(e *entry) (repeated bool, rejected *RejectedError) {
 	mark := b.writers[e.node]
 	if e.incarnation < mark.incarnation || e.incarnation == mark.incarnation && e.sequence <= mark.sequence {
 		return true, nil
 	}
 	b.writers[e.node] = writerMark{incarnation: e.incarnation, sequence: e.sequence}
-	b.undo, b.journal = b.undo[:0], len(e.records) > 1
+	b.undo, b.keepUndo = b.undo[:0], len(e.records) > 1
 	for i, r := range e.records {
 		err := b.check(r)
 		if err == nil {
@@ -109,7 +111,7 @@ func (b *builder) apply(e *entry) (repeated bool, rejected *RejectedError) {
 		for _, undo := range slices.Backward(b.undo) {
 			undo()
 		}
-		b.forgetACLs()
+		b.clearPendingACLs()
 		err.Index = i
 		return false, err
 	}
@@ -118,51 +120,51 @@ func (b *builder) apply(e *entry) (repeated bool, rejected *RejectedError) {
 	return false, nil
 }
 
-// ruleChange adds a rule or takes it away.
-type ruleChange struct {
-	rule acl.Binding
-	add  bool
+// aclChange adds or removes one ACL.
+type aclChange struct {
+	binding acl.Binding
+	add     bool
 }
 
-// flushACLs makes an entry's rules part of the index, once it is known that the entry holds.
-func (b *builder) flushACLs() {
+// flushACLs applies the pending ACL changes to the index, once the whole entry has been accepted.
+func (b *imageBuilder) flushACLs() {
 	var scratch writer
-	for _, c := range b.pending {
-		before := b.acls.Len() // only the builder changes it
+	for _, c := range b.pendingACLs {
+		before := b.acls.Len() // stable, because only the builder modifies the index
 		if c.add {
-			b.acls.Add(c.rule)
+			b.acls.Add(c.binding)
 		} else {
-			b.acls.Remove(c.rule)
+			b.acls.Remove(c.binding)
 		}
 		switch after := b.acls.Len(); {
 		case after > before:
-			b.rules.add(digestOf(&scratch, AddACL{Binding: c.rule}))
+			b.aclDigest.add(recordDigest(&scratch, AddACL{Binding: c.binding}))
 		case after < before:
-			b.rules.remove(digestOf(&scratch, AddACL{Binding: c.rule}))
+			b.aclDigest.remove(recordDigest(&scratch, AddACL{Binding: c.binding}))
 		}
 	}
-	b.forgetACLs()
+	b.clearPendingACLs()
 }
 
-func (b *builder) forgetACLs() {
-	b.pending, b.counted = b.pending[:0], 0
-	clear(b.indexed)
+func (b *imageBuilder) clearPendingACLs() {
+	b.pendingACLs, b.pendingIndexed = b.pendingACLs[:0], 0
+	clear(b.pendingByBinding)
 }
 
-// hasACL tells whether a rule is there, after what the entry in progress has done so far.
-func (b *builder) hasACL(rule acl.Binding) bool {
-	for _, c := range b.pending[b.counted:] {
-		b.indexed[c.rule] = c.add
+// hasACL reports whether an ACL exists, taking the pending changes of the current entry into account.
+func (b *imageBuilder) hasACL(binding acl.Binding) bool {
+	for _, c := range b.pendingACLs[b.pendingIndexed:] {
+		b.pendingByBinding[c.binding] = c.add
 	}
-	b.counted = len(b.pending)
-	if present, ok := b.indexed[rule]; ok {
+	b.pendingIndexed = len(b.pendingACLs)
+	if present, ok := b.pendingByBinding[binding]; ok {
 		return present
 	}
-	return b.acls.Has(rule)
+	return b.acls.Has(binding)
 }
 
-// check gives the verdict on one record.
-func (b *builder) check(r Record) *RejectedError {
+// check returns the reason for rejecting a record in the current state, or nil if it can be applied.
+func (b *imageBuilder) check(r Record) *RejectedError {
 	if err := r.validate(); err != nil {
 		return &RejectedError{Record: r, Detail: err.Error(), Err: ErrInvalid}
 	}
@@ -204,14 +206,14 @@ func (b *builder) check(r Record) *RejectedError {
 	return nil
 }
 
-// checkACL applies the rules of the level that is finalized where the log has come to: a range never races past the change
-// of metadata.version that allows it.
-func (b *builder) checkACL(r AddACL) *RejectedError {
-	rule := r.Binding
-	if r.Ungated && acl.IsCIDR(rule.Host) {
-		rule.Host = acl.AnyHost // the rest is as it always was
+// checkACL validates an ACL against the metadata.version that is finalized at this point of the log. So an ACL with a
+// CIDR range cannot race with the version change that allows such ranges.
+func (b *imageBuilder) checkACL(r AddACL) *RejectedError {
+	binding := r.Binding
+	if r.Ungated && acl.IsCIDR(binding.Host) {
+		binding.Host = acl.AnyHost // skip the host check, but validate the rest as usual
 	}
-	refusal := acl.Validate(rule, b.features[MetadataVersion])
+	refusal := acl.Validate(binding, b.features[MetadataVersion])
 	if refusal == nil {
 		return nil
 	}
@@ -222,8 +224,8 @@ func (b *builder) checkACL(r AddACL) *RejectedError {
 	return rejected
 }
 
-// put applies a record that check let pass.
-func (b *builder) put(r Record) {
+// put applies a record without checking it.
+func (b *imageBuilder) put(r Record) {
 	switch r := r.(type) {
 	case SetScram:
 		b.putScram(r.User, r.Mechanism, &r.ScramCredential)
@@ -236,9 +238,9 @@ func (b *builder) put(r Record) {
 	case SetFeature:
 		b.putFeature(r)
 	case AddACL:
-		b.pending = append(b.pending, ruleChange{r.Binding, true})
+		b.pendingACLs = append(b.pendingACLs, aclChange{r.Binding, true})
 	case RemoveACL:
-		b.pending = append(b.pending, ruleChange{r.Binding, false})
+		b.pendingACLs = append(b.pendingACLs, aclChange{r.Binding, false})
 	case RegisterBroker:
 		r.Epoch, r.Fenced = b.offset, false
 		b.putBroker(r.Broker)
@@ -247,7 +249,7 @@ func (b *builder) put(r Record) {
 		broker.Fenced = true
 		b.putBroker(broker)
 	case UnregisterBroker:
-		b.changeBroker(r.ID, nil)
+		b.setOrRemoveBroker(r.ID, nil)
 	case snapshotTaken:
 		b.putSnapshot(r)
 	case setCluster:
@@ -255,69 +257,69 @@ func (b *builder) put(r Record) {
 	}
 }
 
-func (b *builder) putScram(user, mechanism string, c *ScramCredential) {
+func (b *imageBuilder) putScram(user, mechanism string, c *ScramCredential) {
 	old, _ := b.scram.get(user)
 	next := old
 	next[scramIndex(mechanism)] = c
-	if b.journal {
+	if b.keepUndo {
 		b.undo = append(b.undo, func() { setOrRemove(b.scram, user, old, old != userScram{}) })
 	}
 	setOrRemove(b.scram, user, next, next != userScram{})
 }
 
-func (b *builder) putConfig(r SetConfig) {
+func (b *imageBuilder) putConfig(r SetConfig) {
 	configs, _ := b.configs.get(r.Resource)
-	if !b.ownConfigs[r.Resource] {
+	if !b.ownedConfigs[r.Resource] {
 		configs = cloneOrMake(configs)
 	}
-	publish := func() {
+	store := func() {
 		setOrRemove(b.configs, r.Resource, configs, len(configs) > 0)
-		b.ownConfigs[r.Resource] = len(configs) > 0
+		b.ownedConfigs[r.Resource] = len(configs) > 0
 	}
-	if b.journal {
-		restore := restorer(configs, r.Name)
-		b.undo = append(b.undo, func() { restore(); publish() })
+	if b.keepUndo {
+		restore := saveMapEntry(configs, r.Name)
+		b.undo = append(b.undo, func() { restore(); store() })
 	}
 	if r.Value == nil {
 		delete(configs, r.Name)
 	} else {
 		configs[r.Name] = *r.Value
 	}
-	publish()
+	store()
 }
 
-func (b *builder) putQuota(r SetQuota) {
+func (b *imageBuilder) putQuota(r SetQuota) {
 	b.quotasChanged = true
 	key := r.Entity.Identity()
 	q, ok := b.quotas.get(key)
 	if !ok {
 		q.Entity = r.Entity
 	}
-	if !b.ownQuotas[key] {
+	if !b.ownedQuotas[key] {
 		q.Values = cloneOrMake(q.Values)
 	}
-	publish := func() {
+	store := func() {
 		setOrRemove(b.quotas, key, q, len(q.Values) > 0)
-		b.ownQuotas[key] = len(q.Values) > 0
+		b.ownedQuotas[key] = len(q.Values) > 0
 	}
-	if b.journal {
-		restore := restorer(q.Values, r.Name)
-		b.undo = append(b.undo, func() { restore(); publish() })
+	if b.keepUndo {
+		restore := saveMapEntry(q.Values, r.Name)
+		b.undo = append(b.undo, func() { restore(); store() })
 	}
 	if r.Value == nil {
 		delete(q.Values, r.Name)
 	} else {
 		q.Values[r.Name] = *r.Value
 	}
-	publish()
+	store()
 }
 
-func (b *builder) putFeature(r SetFeature) {
-	if b.journal {
-		epoch, restore := b.epoch, restorer(b.features, r.Name)
-		b.undo = append(b.undo, func() { b.epoch = epoch; restore() })
+func (b *imageBuilder) putFeature(r SetFeature) {
+	if b.keepUndo {
+		epoch, restore := b.featureEpoch, saveMapEntry(b.features, r.Name)
+		b.undo = append(b.undo, func() { b.featureEpoch = epoch; restore() })
 	}
-	b.epoch++
+	b.featureEpoch++
 	if r.Level == 0 {
 		delete(b.features, r.Name)
 	} else {
@@ -325,15 +327,15 @@ func (b *builder) putFeature(r SetFeature) {
 	}
 }
 
-func (b *builder) putCluster(r setCluster) {
-	if b.journal {
+func (b *imageBuilder) putCluster(r setCluster) {
+	if b.keepUndo {
 		old := b.clusterID
 		b.undo = append(b.undo, func() { b.clusterID = old })
 	}
 	b.clusterID = r.ID
 }
 
-func setOrRemove[K comparable, V any](e *edit[K, V], k K, v V, keep bool) {
+func setOrRemove[K comparable, V any](e *tableEdit[K, V], k K, v V, keep bool) {
 	if keep {
 		e.set(k, v)
 	} else {
@@ -341,8 +343,8 @@ func setOrRemove[K comparable, V any](e *edit[K, V], k K, v V, keep bool) {
 	}
 }
 
-// restorer returns what makes m[k] what it is now.
-func restorer[V any](m map[string]V, k string) func() {
+// saveMapEntry returns a function that restores m[k] to its current value, or deletes it if it is absent now.
+func saveMapEntry[V any](m map[string]V, k string) func() {
 	old, ok := m[k]
 	return func() {
 		if ok {

@@ -15,10 +15,11 @@ func scramLevel() []Record {
 	return []Record{SetFeature{Name: MetadataVersion, Level: newClusterLevel}}
 }
 
-// applied is the image after the changes, each an entry of its own; the last one's verdict comes with it.
-func applied(t *testing.T, changes ...[]Record) (*Image, *RejectedError) {
+// applyChanges applies each change as one entry. It returns the resulting image, and the rejection of the last change,
+// if any.
+func applyChanges(t *testing.T, changes ...[]Record) (*Image, *RejectedError) {
 	t.Helper()
-	b := newBuilder(emptyImage(), acl.NewIndex())
+	b := newImageBuilder(emptyImage(), acl.NewIndex())
 	var verdict *RejectedError
 	for n, records := range changes {
 		e := &entry{node: 1, incarnation: 1, sequence: uint64(n + 1), records: records}
@@ -40,7 +41,7 @@ func TestChangeIsAppliedWholeOrNotAtAll(t *testing.T) {
 		},
 	}
 	refused := []Record{
-		SetConfig{Resource: broker1, Name: "a"}, // the resource is gone for a moment
+		SetConfig{Resource: broker1, Name: "a"}, // the resource is briefly removed
 		SetConfig{Resource: broker1, Name: "b", Value: new("2")},
 		SetConfig{Resource: Resource{Type: ResourceGroup, Name: "g"}, Name: "c", Value: new("3")},
 		SetQuota{Entity: Entity{{Type: EntityUser}}, Name: "producer_byte_rate"},
@@ -49,7 +50,7 @@ func TestChangeIsAppliedWholeOrNotAtAll(t *testing.T) {
 		RemoveScram{User: "alice", Mechanism: ScramSHA256},
 		RemoveScram{User: "alice", Mechanism: ScramSHA256},
 	}
-	got, verdict := applied(t, append(before, refused)...)
+	got, verdict := applyChanges(t, append(before, refused)...)
 	if !errors.Is(verdict, ErrNotFound) || verdict.Index != len(refused)-1 {
 		t.Fatalf("verdict = %v, want %v on the last record", verdict, ErrNotFound)
 	}
@@ -71,7 +72,7 @@ func TestChangeIsAppliedWholeOrNotAtAll(t *testing.T) {
 }
 
 func TestImageNeverChanges(t *testing.T) {
-	b := newBuilder(emptyImage(), acl.NewIndex())
+	b := newImageBuilder(emptyImage(), acl.NewIndex())
 	sequence := uint64(0)
 	apply := func(records ...Record) *Image {
 		sequence++
@@ -106,7 +107,7 @@ func TestImageNeverChanges(t *testing.T) {
 }
 
 func TestRepeatedEntryIsAppliedOnce(t *testing.T) {
-	b := newBuilder(emptyImage(), acl.NewIndex())
+	b := newImageBuilder(emptyImage(), acl.NewIndex())
 	e := func(incarnation int64, sequence uint64, value string) *entry {
 		return &entry{node: 1, incarnation: incarnation, sequence: sequence, records: []Record{SetConfig{Resource: broker1, Name: "a", Value: &value}}}
 	}
@@ -136,7 +137,7 @@ func TestRepeatedEntryIsAppliedOnce(t *testing.T) {
 	}
 }
 
-func TestRulesRefuse(t *testing.T) {
+func TestInvalidRecordsAreRejected(t *testing.T) {
 	weak, strong, unknown, nobody := alice(), alice(), alice(), alice()
 	weak.Iterations, strong.Iterations = MinScramIterations-1, MaxScramIterations+1
 	unknown.Mechanism, nobody.User = "SCRAM-SHA-1", ""
@@ -164,18 +165,18 @@ func TestRulesRefuse(t *testing.T) {
 		"another cluster's record": {setCluster{ID: "other"}, ErrInvalid},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, verdict := applied(t, append(scramLevel(), setCluster{ID: "this"}), []Record{c.record})
+			_, verdict := applyChanges(t, append(scramLevel(), setCluster{ID: "this"}), []Record{c.record})
 			if !errors.Is(verdict, c.want) {
 				t.Errorf("verdict on %+v = %v, want %v", c.record, verdict, c.want)
 			}
 		})
 	}
 	t.Run("scram before metadata.version 3.5-IV2", func(t *testing.T) {
-		_, verdict := applied(t, []Record{SetFeature{Name: MetadataVersion, Level: metadataVersionScram - 1}}, []Record{alice()})
+		_, verdict := applyChanges(t, []Record{SetFeature{Name: MetadataVersion, Level: metadataVersionScram - 1}}, []Record{alice()})
 		if !errors.Is(verdict, ErrUnsupported) {
 			t.Errorf("verdict = %v, want %v", verdict, ErrUnsupported)
 		}
-		_, verdict = applied(t, []Record{SetFeature{Name: MetadataVersion, Level: metadataVersionScram}, alice()})
+		_, verdict = applyChanges(t, []Record{SetFeature{Name: MetadataVersion, Level: metadataVersionScram}, alice()})
 		if verdict != nil {
 			t.Errorf("verdict = %v at the level that has SCRAM", verdict)
 		}

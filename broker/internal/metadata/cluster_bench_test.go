@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// millionRules fills a log with a million rules, 10,000 in an entry.
-func millionRules(b *testing.B, s *Store) {
+// appendMillionACLs appends a million ACLs to the log, 10,000 per entry.
+func appendMillionACLs(b *testing.B, s *Store) {
 	b.Helper()
 	const entries, each = 100, 10_000
 	for n := range entries {
@@ -41,22 +41,22 @@ func millionRules(b *testing.B, s *Store) {
 	}
 }
 
-// joinEnv names the servers of a cluster that a child joins.
+// joinEnv is the environment variable with the servers of the cluster that a child process joins.
 const joinEnv = "METADATA_TEST_JOIN"
 
-// joinChild joins a cluster and says how many rules it has, what their digest is and how many milliseconds it took to open
-// the store, to join, and of the processors.
+// joinChild joins a cluster. It prints its number of ACLs, their digest, the milliseconds until the store was open and
+// until it had joined, its CPU time in milliseconds, and its peak RSS in kB.
 func joinChild(servers []string, stdout io.Writer) {
 	ctx := context.Background()
 	began := time.Now()
 	s, err := Open(ctx, Options{NodeID: 2, Remote: &Remote{Servers: servers, Topic: sharedTopic}})
 	if err != nil {
-		say(stdout, "open", err)
+		printLine(stdout, "open", err)
 		return
 	}
 	opened := time.Since(began)
-	if err := s.Join(ctx, brokerOf(2), calm); err != nil {
-		say(stdout, "join", err)
+	if err := s.Join(ctx, newRegistration(2), longSession); err != nil {
+		printLine(stdout, "join", err)
 		return
 	}
 	joined := time.Since(began)
@@ -66,28 +66,28 @@ func joinChild(servers []string, stdout io.Writer) {
 	status, _ := os.ReadFile("/proc/self/status") // without it the parent fails on the missing figure
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	peakKB, _, _ := strings.Cut(peak, "kB")
-	say(stdout, s.ACLs().Len(), fmt.Sprintf("%x", s.Image().rules), opened.Milliseconds(), joined.Milliseconds(),
+	printLine(stdout, s.ACLs().Len(), fmt.Sprintf("%x", s.Image().aclDigest), opened.Milliseconds(), joined.Milliseconds(),
 		time.Duration(used.Utime.Nano()+used.Stime.Nano()).Milliseconds(), strings.TrimSpace(peakKB))
-	_ = s.Leave(ctx) // the parent has its figures
+	_ = s.Leave(ctx) // the parent already has the measurements
 	_ = s.Close()
 }
 
-// BenchmarkJoin is a process that joins a cluster with a million rules: from a log that was never shortened, and with a
-// snapshot of it.
+// BenchmarkJoin measures a process that joins a cluster with a million ACLs, both from the full log and from a
+// snapshot.
 func BenchmarkJoin(b *testing.B) {
-	for name, every := range map[string]snapshotEvery{
+	for name, every := range map[string]snapshotThresholds{
 		"log":      {entries: 1 << 40, bytes: 1 << 40},
 		"snapshot": {entries: 100_000, bytes: 20 << 20},
 	} {
 		b.Run(name, func(b *testing.B) {
-			c := shared(b, 3)
-			o := at(c, 1)
-			o.every = every
+			c := newSharedCluster(b, 3)
+			o := remoteOptions(c, 1)
+			o.thresholds = every
 			first := open(b, o)
-			millionRules(b, first)
-			join(b, first, calm)
+			appendMillionACLs(b, first)
+			join(b, first, longSession)
 			testenv.Eventually(b, "snapshots are done", func() bool { return !first.snapshotting.Load() })
-			want := fmt.Sprintf("%d %x", first.ACLs().Len(), first.Image().rules)
+			want := fmt.Sprintf("%d %x", first.ACLs().Len(), first.Image().aclDigest)
 			var opened, joined, used, memory float64
 			for b.Loop() {
 				cmd := exec.CommandContext(b.Context(), os.Args[0])
@@ -114,13 +114,13 @@ func BenchmarkJoin(b *testing.B) {
 	}
 }
 
-// BenchmarkPropagation is how long a change at one broker takes to hold at another: from the call of Append there to the
-// image here.
+// BenchmarkPropagation measures the time from a call of Append at one broker until the change is in another broker's
+// image.
 func BenchmarkPropagation(b *testing.B) {
-	c := shared(b, 3)
-	writes := open(b, at(c, 1))
+	c := newSharedCluster(b, 3)
+	writes := open(b, remoteOptions(c, 1))
 	images := make(chan int64, 1<<16)
-	o := at(c, 2)
+	o := remoteOptions(c, 2)
 	o.Changed = func(i *Image) { images <- i.Offset() }
 	open(b, o)
 	var acknowledged, visible time.Duration

@@ -6,15 +6,15 @@ import (
 	"fmt"
 )
 
-// An entry is the value of one Kafka record, and one change:
+// entry is one atomic change in the metadata log. It is stored as the value of one Kafka record:
 //
 //	entry  = format(0) node incarnation sequence count record…
 //	record = type version length body
 //
-// All of them are unsigned varints except node and incarnation, which are signed (zigzag) ones; body is length bytes.
-// In bodies, text and bytes are a length and that many bytes; a value that may be absent has a byte before it, 0 or 1;
-// a float is its IEEE bits, big endian. Bodies and entries end where their last field ends: bytes beyond are an error,
-// and so is a type or a version that the table does not have.
+// node and incarnation are signed (zigzag) varints, and the other numbers are unsigned varints. body has length bytes.
+// Within a body, strings and byte slices are prefixed with their length, a nullable value is prefixed with a byte that
+// is 0 or 1, and a float is stored as its big-endian IEEE 754 bits. Trailing bytes after the last field of a body or an
+// entry are an error, and so is an unknown record type or version.
 type entry struct {
 	node        int32
 	incarnation int64
@@ -24,7 +24,7 @@ type entry struct {
 
 const entryFormat = 0
 
-// The types of records. A number is never used again for something else.
+// The record types. They are stored in the log, so a number must never be reused.
 const (
 	typeSetCluster  = 1
 	typeSetFeature  = 2
@@ -41,14 +41,14 @@ const (
 	typeSnapshotTaken    = 12
 )
 
-// errMalformed is an entry that no store has written.
+// errMalformed is the error for an entry or a snapshot record that cannot be decoded.
 var errMalformed = errors.New("malformed metadata entry")
 
-// longestHead is the size of a head whose numbers are as long as they can be.
-const longestHead = 1 + 3*binary.MaxVarintLen64
+// maxHeaderSize is an upper bound for the number of bytes that appendHeader appends.
+const maxHeaderSize = 1 + 3*binary.MaxVarintLen64
 
-// appendHead appends what comes before the number of records.
-func (e *entry) appendHead(dst []byte) []byte {
+// appendHeader appends the fields that precede the record count.
+func (e *entry) appendHeader(dst []byte) []byte {
 	dst = append(dst, entryFormat)
 	dst = binary.AppendVarint(dst, int64(e.node))
 	dst = binary.AppendVarint(dst, e.incarnation)
@@ -57,54 +57,55 @@ func (e *entry) appendHead(dst []byte) []byte {
 
 // appendRecords appends the number of records and the records.
 func appendRecords(dst []byte, records []Record) []byte {
-	w := writer{b: binary.AppendUvarint(dst, uint64(len(records)))}
+	w := writer{buf: binary.AppendUvarint(dst, uint64(len(records)))}
 	var body writer
 	for _, r := range records {
-		appendOne(&w, &body, r)
+		appendFramedRecord(&w, &body, r)
 	}
-	return w.b
+	return w.buf
 }
 
-// appendOne appends a record with its type, version and length. body is memory to work with.
-func appendOne(w, body *writer, r Record) {
-	body.b = body.b[:0]
-	kind := appendRecord(body, r)
+// appendFramedRecord appends a record to w, with its type, version and length. body is scratch space.
+func appendFramedRecord(w, body *writer, r Record) {
+	body.buf = body.buf[:0]
+	kind := appendRecordBody(body, r)
 	w.uvarint(uint64(kind))
 	w.uvarint(0) // version
-	w.bytes(body.b)
+	w.bytes(body.buf)
 }
 
-// leastRecord is the size of the shortest record: type, version and length. It bounds what a claimed count can allocate.
-const leastRecord = 3
+// minRecordSize is the size of the shortest record: its type, version and length. It bounds the allocation that a
+// corrupt record count can cause.
+const minRecordSize = 3
 
-// decodeEntry reads what appendHead and appendRecords wrote. What it returns points into no part of b. A record of an unknown type or
-// version is [ErrUnknownRecord].
+// decodeEntry decodes the output of appendHeader and appendRecords. The result does not alias b. An unknown format,
+// record type or version yields [ErrUnknownRecord].
 func decodeEntry(b []byte) (*entry, error) {
-	r := reader{b: b}
-	if format := r.byte(); !r.bad && format != entryFormat {
+	r := reader{buf: b}
+	if format := r.byte(); !r.failed && format != entryFormat {
 		return nil, fmt.Errorf("%w: entry format %d", ErrUnknownRecord, format)
 	}
 	e := &entry{node: r.int32(), incarnation: r.varint(), sequence: r.uvarint()}
-	if r.bad {
+	if r.failed {
 		return nil, errMalformed
 	}
 	var err error
-	e.records, err = decodeRecords(r.b)
+	e.records, err = decodeRecords(r.buf)
 	return e, err
 }
 
-// decodeRecords reads what appendRecords wrote.
+// decodeRecords decodes the output of appendRecords.
 func decodeRecords(b []byte) ([]Record, error) {
-	r := reader{b: b}
+	r := reader{buf: b}
 	n := r.uvarint()
-	if r.bad || n > uint64(len(r.b)/leastRecord) {
+	if r.failed || n > uint64(len(r.buf)/minRecordSize) {
 		return nil, errMalformed
 	}
 	records := make([]Record, 0, n)
 	for range n {
 		kind, version := r.uvarint(), r.uvarint()
-		body := reader{b: r.span(r.uvarint())}
-		if r.bad {
+		body := reader{buf: r.take(r.uvarint())}
+		if r.failed {
 			return nil, errMalformed
 		}
 		if version != 0 {
@@ -114,19 +115,19 @@ func decodeRecords(b []byte) ([]Record, error) {
 		if rec == nil {
 			return nil, fmt.Errorf("%w: type %d", ErrUnknownRecord, kind)
 		}
-		if body.bad || len(body.b) > 0 {
+		if body.failed || len(body.buf) > 0 {
 			return nil, fmt.Errorf("%w: body of type %d", errMalformed, kind)
 		}
 		records = append(records, rec)
 	}
-	if len(r.b) > 0 {
+	if len(r.buf) > 0 {
 		return nil, errMalformed
 	}
 	return records, nil
 }
 
-// appendRecord appends the body of r and returns its type.
-func appendRecord(w *writer, r Record) int {
+// appendRecordBody appends the body of r and returns its type.
+func appendRecordBody(w *writer, r Record) int {
 	switch r := r.(type) {
 	case setCluster:
 		w.string(r.ID)
@@ -148,7 +149,7 @@ func appendRecord(w *writer, r Record) int {
 		w.string(r.Mechanism)
 		return typeRemoveScram
 	case SetConfig:
-		w.b = append(w.b, byte(r.Resource.Type))
+		w.buf = append(w.buf, byte(r.Resource.Type))
 		w.string(r.Resource.Name)
 		w.string(r.Name)
 		w.nullableString(r.Value)
@@ -164,7 +165,7 @@ func appendRecord(w *writer, r Record) int {
 		return typeSetQuota
 	case AddACL:
 		w.binding(r.Binding)
-		w.present(r.Ungated)
+		w.bool(r.Ungated)
 		return typeAddACL
 	case RemoveACL:
 		w.binding(r.Binding)
@@ -185,10 +186,10 @@ func appendRecord(w *writer, r Record) int {
 		w.varint(r.Bytes)
 		return typeSnapshotTaken
 	}
-	return 0 // Record cannot be implemented elsewhere, and a test encodes each type
+	return 0 // unreachable: no other package can implement Record, and a test encodes every type
 }
 
-// readRecord reads the body of a record of type kind; nil when there is no such type.
+// readRecord decodes the body of a record of type kind. It returns nil for an unknown type.
 func readRecord(r *reader, kind uint64) Record {
 	switch kind {
 	case typeSetCluster:
@@ -208,7 +209,7 @@ func readRecord(r *reader, kind uint64) Record {
 		rec.Name, rec.Value = r.string(), r.nullableFloat()
 		return rec
 	case typeAddACL:
-		return AddACL{Binding: r.binding(), Ungated: r.present()}
+		return AddACL{Binding: r.binding(), Ungated: r.bool()}
 	case typeRemoveACL:
 		return RemoveACL{Binding: r.binding()}
 	case typeRegisterBroker:

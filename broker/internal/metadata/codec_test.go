@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-func (e *entry) encode() []byte { return appendRecords(e.appendHead(nil), e.records) }
+func (e *entry) encode() []byte { return appendRecords(e.appendHeader(nil), e.records) }
 
-// everyRecord has each type of record at least once.
+// everyRecord returns at least one record of each type.
 func everyRecord() []Record {
 	return []Record{
 		setCluster{ID: "cluster"},
@@ -24,9 +24,9 @@ func everyRecord() []Record {
 		SetConfig{Resource: Resource{Type: ResourceBroker}, Name: "max.connections"},
 		SetQuota{Entity: Entity{{Type: EntityUser, Name: new("u")}, {Type: EntityClientID}}, Name: "producer_byte_rate", Value: new(0.5)},
 		SetQuota{Entity: Entity{{Type: EntityIP}}, Name: "connection_creation_rate"},
-		AddACL{Binding: rangeRule("10.0.0.0/8")},
-		AddACL{Binding: rangeRule("bad/path"), Ungated: true},
-		RemoveACL{Binding: rangeRule("10.0.0.0/8")},
+		AddACL{Binding: aclForHost("10.0.0.0/8")},
+		AddACL{Binding: aclForHost("bad/path"), Ungated: true},
+		RemoveACL{Binding: aclForHost("10.0.0.0/8")},
 		RegisterBroker{Broker: Broker{
 			ID: 3, Epoch: 1 << 40, Incarnation: "i", Rack: "r", MinLevel: 7, MaxLevel: 33, Fenced: true,
 			Listeners: []BrokerListener{{Name: "A", Protocol: "SSL", Host: "h", Port: 9092}, {Name: "B", Protocol: "PLAINTEXT"}},
@@ -37,7 +37,7 @@ func everyRecord() []Record {
 	}
 }
 
-func TestEntryIsReadAsItWasWritten(t *testing.T) {
+func TestEntryRoundTrips(t *testing.T) {
 	want := &entry{node: -1, incarnation: 1 << 60, sequence: 7, records: everyRecord()}
 	got, err := decodeEntry(want.encode())
 	if err != nil {
@@ -48,8 +48,8 @@ func TestEntryIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
-// The bytes of a log outlive the program that wrote them.
-func TestEntryFormatStaysAsItIs(t *testing.T) {
+// Stored logs must stay readable by later releases.
+func TestEntryFormatIsStable(t *testing.T) {
 	for name, c := range map[string]struct {
 		record Record
 		want   string
@@ -80,7 +80,7 @@ func TestEntryFormatStaysAsItIs(t *testing.T) {
 	}
 }
 
-func TestUnknownRecordsAreAnErrorOfTheirOwn(t *testing.T) {
+func TestUnknownRecordsReturnErrUnknownRecord(t *testing.T) {
 	for name, b := range map[string][]byte{
 		"type":    {0, 2, 4, 3, 1, 99, 0, 0},
 		"version": {0, 2, 4, 3, 1, typeSetCluster, 1, 2, 1, 'c'},
@@ -104,8 +104,8 @@ func TestTruncatedEntriesAreErrors(t *testing.T) {
 	}
 }
 
-// What decodes encodes to bytes that decode to the same, applies without a panic, and never costs more memory than a
-// small multiple of the bytes that claim it.
+// Any input that decodes must round-trip and apply without a panic. Two seeds claim huge counts, which must not cause
+// huge allocations.
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add((&entry{node: 1, incarnation: 2, sequence: 3, records: everyRecord()}).encode())
 	f.Add([]byte{0, 2, 4, 3, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
@@ -123,6 +123,6 @@ func FuzzDecodeEntry(f *testing.F) {
 		if second := again.encode(); !bytes.Equal(first, second) {
 			t.Fatalf("encoded once: %x, twice: %x", first, second)
 		}
-		_, _ = newBuilder(emptyImage(), acl.NewIndex()).apply(e)
+		_, _ = newImageBuilder(emptyImage(), acl.NewIndex()).apply(e)
 	})
 }

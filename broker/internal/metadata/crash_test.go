@@ -22,8 +22,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// childEnv names the folder in which a child of the tests appends until it is killed; its output is a line for each
-// change that was acknowledged.
+// childEnv is the environment variable with the directory in which a child process appends changes until it is killed.
+// The child prints a line for each acknowledged change.
 const (
 	childEnv = "METADATA_TEST_CHILD"
 	limitEnv = "METADATA_TEST_FILE_LIMIT" // largest file the child may write, in bytes
@@ -31,7 +31,7 @@ const (
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(childEnv); dir != "" {
-		child(dir, os.Stdout)
+		runAppendingChild(dir, os.Stdout)
 		return
 	}
 	if servers := os.Getenv(joinEnv); servers != "" {
@@ -41,22 +41,22 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func child(dir string, stdout io.Writer) {
+func runAppendingChild(dir string, stdout io.Writer) {
 	if limit, err := strconv.ParseUint(os.Getenv(limitEnv), 10, 64); err == nil {
 		signal.Ignore(unix.SIGXFSZ)
 		if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: limit, Max: unix.RLIM_INFINITY}); err != nil {
-			say(stdout, "setrlimit", err)
+			printLine(stdout, "setrlimit", err)
 			return
 		}
 	}
 	o := Options{}
 	if stage := os.Getenv(stageEnv); stage != "" {
-		o = diesAt(stage)
+		o = killAtStageOptions(stage)
 	}
 	o.Dir, o.NodeID = dir, 1
 	s, err := Open(context.Background(), o)
 	if err != nil {
-		say(stdout, "open", err)
+		printLine(stdout, "open", err)
 		return
 	}
 	var out sync.Mutex
@@ -66,56 +66,56 @@ func child(dir string, stdout io.Writer) {
 			for i := 0; ; i++ {
 				name, value := fmt.Sprintf("w%d-%d", w, i), strings.Repeat("v", 100)
 				err := s.Append(context.Background(),
-					SetConfig{Resource: Resource{Type: ResourceBroker}, Name: name, Value: &value}, AddACL{Binding: childRule(name)})
+					SetConfig{Resource: Resource{Type: ResourceBroker}, Name: name, Value: &value}, AddACL{Binding: childACL(name)})
 				out.Lock()
 				if err != nil {
-					say(stdout, "refused", strconv.Quote(err.Error()))
+					printLine(stdout, "refused", strconv.Quote(err.Error()))
 					out.Unlock()
 					return
 				}
-				say(stdout, "acked", name)
+				printLine(stdout, "acked", name)
 				out.Unlock()
 			}
 		})
 	}
-	wg.Wait() // the disk is full; now there is room again
+	wg.Wait() // every writer has hit the file size limit; lift it now
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY}); err != nil {
-		say(stdout, "setrlimit", err)
+		printLine(stdout, "setrlimit", err)
 		return
 	}
 	value := "later"
 	if err := s.Append(context.Background(), SetConfig{Resource: Resource{Type: ResourceBroker}, Name: value, Value: &value}); err != nil {
-		say(stdout, "still refused", err)
+		printLine(stdout, "still refused", err)
 		return
 	}
-	say(stdout, "acked", value)
+	printLine(stdout, "acked", value)
 }
 
-// childRule is the rule that a child adds in the same change as the config of a name.
-func childRule(name string) acl.Binding {
-	rule := rangeRule("10.0.0.5/8")
+// childACL returns the ACL that a child adds in the same change as the config with this name.
+func childACL(name string) acl.Binding {
+	rule := aclForHost("10.0.0.5/8")
 	rule.Name = name
 	return rule
 }
 
-// sameChange checks that of each change of a child both records are there, or neither.
-func sameChange(t *testing.T, s *Store) {
+// checkChangesAreAtomic checks that each change of a child has both of its records in the store, or neither.
+func checkChangesAreAtomic(t *testing.T, s *Store) {
 	t.Helper()
 	configs, rules := s.Image().Configs(Resource{Type: ResourceBroker}), s.ACLs()
 	if rules.Len() != len(configs) {
 		t.Errorf("%d rules and %d configs, want as many", rules.Len(), len(configs))
 	}
 	for name := range configs {
-		if !rules.Has(childRule(name)) {
+		if !rules.Has(childACL(name)) {
 			t.Errorf("config %s is there without its rule", name)
 		}
 	}
 }
 
-// say prints a line for the parent; when the parent is gone there is nobody to tell.
-func say(w io.Writer, words ...any) { _, _ = fmt.Fprintln(w, words...) }
+// printLine prints a line for the parent process. It ignores errors, which mean that the parent is gone.
+func printLine(w io.Writer, words ...any) { _, _ = fmt.Fprintln(w, words...) }
 
-// startChild starts a child and returns its lines.
+// startChild starts a child process, and returns it with a scanner of its output.
 func startChild(t *testing.T, dir string, env ...string) (*exec.Cmd, *bufio.Scanner) {
 	t.Helper()
 	exe, err := os.Executable()
@@ -162,14 +162,14 @@ func TestAcknowledgedChangesSurviveKill(t *testing.T) {
 				t.Errorf("round %d: %s was acknowledged and is gone", round, name)
 			}
 		}
-		sameChange(t, s)
+		checkChangesAreAtomic(t, s)
 		if err := s.Append(t.Context(), alice()); err != nil {
 			t.Errorf("round %d: Append() after a kill = %v", round, err)
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
-		// The next round writes the same names anew: it must not lose the ones of this round either.
+		// The next round writes the same names again, and must not lose those of this round.
 	}
 }
 
@@ -179,7 +179,7 @@ func TestKillAtAnyMomentLeavesALogThatOpens(t *testing.T) {
 		after := time.Duration(millis) * time.Millisecond
 		dir := t.TempDir()
 		cmd, lines := startChild(t, dir)
-		time.AfterFunc(after, func() { _ = cmd.Process.Kill() }) // it lives: it appends for ever
+		time.AfterFunc(after, func() { _ = cmd.Process.Kill() }) // it is still running, because it appends forever
 		acked := 0
 		for lines.Scan() {
 			if strings.HasPrefix(lines.Text(), "acked") {
@@ -194,14 +194,14 @@ func TestKillAtAnyMomentLeavesALogThatOpens(t *testing.T) {
 		if n := len(s.Image().Configs(Resource{Type: ResourceBroker})); n < acked || s.Image().Feature(MetadataVersion) == 0 {
 			t.Errorf("after a kill at %v: %d of %d changes, metadata.version %d", after, n, acked, s.Image().Feature(MetadataVersion))
 		}
-		sameChange(t, s)
+		checkChangesAreAtomic(t, s)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
-// A batch that was being written when the machine stopped is not there, whatever is left of its bytes.
+// A batch that was being written during a crash is dropped, however much of it reached the disk.
 func TestTornTailIsCutOff(t *testing.T) {
 	t.Parallel()
 	for _, torn := range []struct {
@@ -237,7 +237,7 @@ func TestTornTailIsCutOff(t *testing.T) {
 					acked = append(acked, name)
 				}
 				if len(acked) == 30 {
-					_ = cmd.Process.Kill() // it appends for ever
+					_ = cmd.Process.Kill() // it appends forever
 				}
 			}
 			_ = cmd.Wait() // killed

@@ -1,48 +1,63 @@
-// Package metadata is a cluster's own state: SCRAM users, dynamic configs, client quotas, feature levels, ACLs, and which
-// brokers there are. It is a log of changes that every broker applies alike, and the image that the log has led to so far.
+// Package metadata stores a cluster's metadata: SCRAM users, dynamic configs, client quotas, feature levels, ACLs and
+// broker registrations. Changes are written to a log. Every broker applies that log in the same way, to build a
+// metadata image.
 //
-// The life of a change: whoever received a request decides on its own settings whether to admit it, and hands the
-// records to [Store.Append]. They become one entry of the log: a Kafka record in a topic of one partition, durable when
-// it is answered, several waiting changes in one batch. The store reads its log in order and applies each entry to the
-// image: all of its records, or none when a rule refuses one ([RejectedError]). What that verdict may depend on is the
-// record, the image before it, and rules that belong to a metadata.version: never a broker's own configuration, nor the
-// clock. Only then does Append return, so that whoever was told "done" finds the change in [Store.Image].
+// The broker that receives a request first checks it against its own configuration, and then passes the records to
+// [Store.Append]. They become one entry of the log, which is one Kafka record in a single-partition topic. Concurrent
+// changes are written in one batch, and are durable once that is acknowledged. The store reads the log in order and
+// applies each entry to the image: either all of its records, or none if one of them is rejected ([RejectedError]).
+// That decision may depend only on the record, the previous image and the rules of its metadata.version. It never
+// depends on a broker's own configuration or on the clock. Append returns only after the entry is applied, so an
+// acknowledged change is visible in [Store.Image].
 //
-// An entry carries the node that wrote it, the incarnation of that node and a sequence number: what is appended twice
-// because an answer was lost is applied once. A record of an unknown type or version stops the store for good, with an
-// error that says so: it is never skipped, since the brokers that know it would have another image. Images that say the
-// same have the same [Image.Hash].
+// Each entry carries the ID of the node that wrote it, that node's incarnation and a sequence number. So an entry that
+// is written twice after a lost response is applied only once. A record of an unknown type or version stops the store
+// permanently, with an error. It is never skipped, because brokers that know the record would then have a different
+// image. Images with equal contents have the same [Image.Hash].
 //
-// # Where the log is
+// # Location of the log
 //
-// By default it lives in a Kafka of its own inside the process, which no client can reach. Or several brokers share it in
-// a cluster that speaks Kafka's protocol ([Remote]). They make its topics if there are none, and of those that begin a log
-// at the same time one does it for all. A far end that is out of reach does not end the store: it goes on with its image,
-// says so ([Store.Status]), tries again, and lets Append wait for as long as its context allows. So is another cluster at
-// its address, as of an engine that was started without its data: the cluster's id is asked whenever the log is reached again, topics
-// are named by their ids where the far end knows them, and nothing is made there. The store ends when the log is not the one that it
-// was: made anew, or shorter than what has been applied.
+// By default the log is private. It lives in an in-process kfake cluster that no client can reach. Alternatively,
+// several brokers share a log in a remote cluster that speaks the Kafka protocol ([Remote]). They create its topics if
+// those are missing. If several brokers initialize a new log at the same time, the first entry wins.
 //
-// # Who is there
+// An unreachable remote cluster does not stop the store. The store keeps its last image, reports the problem in
+// [Store.Status] and retries, and Append waits for as long as its context allows. A different cluster at the same
+// address, such as an engine that was restarted without its data, also counts as unreachable. To detect that, the store
+// checks the cluster ID whenever it reconnects, and refers to topics by ID if the remote cluster supports that. It
+// creates nothing in the wrong cluster. The store does stop if the log was re-created, or is shorter than the part that
+// it has applied.
 //
-// [Store.Join] registers a broker. Its signs of life go to a topic of their own, and whoever reads them notes when by its
-// own clock, which thus never shows in the image. A broker without a sign for a session is fenced by a record: by the live
-// one with the lowest id, or half a session later by any other. Before that it has fenced itself, counting from when it
-// sent the last sign that was acknowledged, or last read the log if it cannot: a sign alone keeps nobody in, and lets nobody in
-// again. Cut off, it can read no signs and write no records, so that it fences nobody else; and whoever has heard nothing for
-// half a session counts everybody's silence anew. Once it has read the log again, up to an end that it had since, a broker joins again. A level of metadata.version that a broker which is not fenced cannot work at is refused, and so
-// is the registration of a broker that cannot work at the level there is ([LevelError]).
+// # Membership
+//
+// [Store.Join] registers a broker. Heartbeats go to a separate topic. Each broker records by its own clock when it read
+// them, so no clock affects the image. A broker that sends no heartbeat for a session timeout is fenced by a
+// [FenceBroker] record. The live broker with the lowest ID writes that record, and any other broker does so half a
+// session later.
+//
+// By then the silent broker has fenced itself. It counts its session from when it sent its last acknowledged heartbeat
+// or, if it cannot read the log, from its last read. So heartbeats alone neither keep a broker unfenced nor unfence it.
+// A partitioned broker can neither read heartbeats nor write records, so it fences no other broker. A broker that could
+// not read heartbeats for half a session restarts the timeouts of all others. A fenced broker joins again once it can
+// read the log and has caught up with its end.
+//
+// The log rejects a metadata.version that an unfenced broker does not support, and the registration of a broker that
+// does not support the current metadata.version ([LevelError]).
 //
 // # Snapshots
 //
-// An image is written whole to a third topic when the log has 100,000 entries since the last, or 20 MiB of them and no less
-// than the last snapshot was long: so a start reads at most about twice the image. Where several brokers share the log,
-// the live one with the lowest id does it; where nobody has joined, anyone. First come the parts, then an end that makes
-// them a snapshot, then a record in the log that tells everybody, and only when that was accepted older snapshots go, and of
-// the log what came before the last of them: a broker that is a little behind still finds its next entry. Killed anywhere in
-// between, nothing is lost and the next one is made as usual. A snapshot is refused that is not later than the last in the
-// log: otherwise a slow broker could take away parts of the snapshot that a fast one relies on. The log is never emptied,
-// because the Kafka inside the process numbers a topic from 0 again when it finds it so. A store whose next entry is gone
-// reads itself anew from the snapshot, its ACLs in such an order that nothing is allowed for a moment that was not before
-// and will not be after.
+// The whole image is written to a third topic once the log has grown by 100,000 entries since the last snapshot, or by
+// 20 MiB and at least the size of that snapshot. So a start reads at most about twice the size of a large image. With a
+// shared log, the live broker with the lowest ID writes the snapshots. If no broker has registered, any store may.
+//
+// The writer first writes the parts, then an end marker that completes the snapshot, and then a log record that
+// announces it. Only after that record is accepted does it delete older snapshots, and the log entries before the
+// previous snapshot. So a broker that is slightly behind still finds its next entry. If the writer is killed at any
+// step, nothing is lost, and the next snapshot is taken as usual.
+//
+// The log rejects a snapshot that is not newer than the last announced one. Otherwise a slow broker could delete parts
+// of the snapshot that a faster one relies on. The log is never truncated to empty, because kfake restarts the offsets
+// of an empty topic at 0. A store whose next entry has been deleted reloads its image from the snapshot. It adds new
+// DENY ACLs first and new ALLOW ACLs last, so that the ACLs in between never grant access that neither the old nor the
+// new ACLs grant.
 package metadata

@@ -7,35 +7,37 @@ import (
 	"github.com/brokerlab/brokerlab/broker/feature"
 )
 
-// Why a change is refused, inside a [RejectedError].
+// The reasons for rejecting a change. A [RejectedError] wraps them.
 var (
-	ErrNotFound    = errors.New("does not exist")                                // what is to be removed is not there
-	ErrInvalid     = errors.New("is not valid")                                  // the record itself is wrong
+	// the record refers to something that does not exist
+	ErrNotFound    = errors.New("does not exist")
+	ErrInvalid     = errors.New("is not valid")                                  // the record itself is invalid
 	ErrUnsupported = errors.New("is not supported by the current feature level") // metadata.version is too low
 	// ErrDuplicateBroker is Kafka's DUPLICATE_BROKER_REGISTRATION.
 	ErrDuplicateBroker = errors.New("is registered by another live process; do two brokers have the same node.id?")
 )
 
-// Why a store does not work.
+// Errors of the store itself.
 var (
 	ErrClosed        = errors.New("metadata store is closed")
 	ErrInUse         = errors.New("in use by another process")
 	ErrUnknownRecord = errors.New("unknown metadata record")
-	// ErrLevel is a level of a feature that a broker cannot work at; a [*LevelError] says which.
+	// ErrLevel means that a broker does not support a feature level. A [*LevelError] has the details.
 	ErrLevel = errors.New("unsupported feature level")
-	// ErrVerdictLost is a change that was judged in a part of the log that was gone before this broker read it: whoever made
-	// it must look whether it has come true.
-	ErrVerdictLost = errors.New("the metadata log was truncated before the result of the change was read")
-	// ErrSuperseded is a change of a process whose node id has since been another's.
+	// ErrResultLost means that the log was truncated past a change before this broker had read it. The caller must
+	// check the image to see whether the change took effect.
+	ErrResultLost = errors.New("the metadata log was truncated before the result of the change was read")
+	// ErrSuperseded means that a change was ignored, because a newer process with the same node ID has written to the
+	// log.
 	ErrSuperseded = errors.New("another process writes the metadata log with this node id")
 )
 
-// LevelError says which broker cannot work at which level of a feature. It is [ErrLevel].
+// LevelError reports that a broker does not support a level of a feature. It matches [ErrLevel].
 type LevelError struct {
 	Feature  string
 	Level    int16
-	Broker   int32 // NodeID
-	Min, Max int16 // the levels that it works at
+	Broker   int32 // node ID
+	Min, Max int16 // the range of levels that the broker supports
 }
 
 func (e *LevelError) Error() string {
@@ -43,12 +45,12 @@ func (e *LevelError) Error() string {
 		e.Feature, e.Level, feature.Name(e.Level), e.Broker, e.Min, feature.Name(e.Min), e.Max, feature.Name(e.Max))
 }
 
-// Is makes it [ErrLevel].
+// Is reports whether target is [ErrLevel].
 func (*LevelError) Is(target error) bool { return target == ErrLevel }
 
-// RejectedError says which record of a change was refused, and why. The image is as if the change had never been.
+// RejectedError reports which record of a change was rejected, and why. No record of that change was applied.
 type RejectedError struct {
-	Index  int // of the record in the change
+	Index  int // position of the record in the change
 	Record Record
 	Detail string
 	Err    error // ErrNotFound, ErrInvalid, ErrUnsupported, ErrDuplicateBroker or a *LevelError

@@ -19,14 +19,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestBrokersThatBeginALogAtOnceAreOneCluster(t *testing.T) {
+func TestBrokersThatInitializeALogConcurrentlyFormOneCluster(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 3)
+	c := newSharedCluster(t, 3)
 	stores := make([]*Store, 5)
 	var wg sync.WaitGroup
 	for i := range stores {
 		wg.Go(func() {
-			s, err := Open(within(t), at(c, int32(i)))
+			s, err := Open(testContext(t), remoteOptions(c, int32(i)))
 			if err != nil {
 				t.Error(err)
 				return
@@ -41,40 +41,40 @@ func TestBrokersThatBeginALogAtOnceAreOneCluster(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = s.Close() })
 	}
-	same(t, stores...)
+	waitForSameImage(t, stores...)
 	first := stores[0].Image()
 	for _, s := range stores {
 		if i := s.Image(); i.ClusterID() != first.ClusterID() || i.FeatureEpoch() != 1 {
 			t.Errorf("cluster %s with %d changes of features, want %s with 1", i.ClusterID(), i.FeatureEpoch(), first.ClusterID())
 		}
 	}
-	o := at(c, 9)
+	o := remoteOptions(c, 9)
 	o.ClusterID = "another"
-	if _, err := Open(within(t), o); err == nil || !strings.Contains(err.Error(), first.ClusterID()) {
+	if _, err := Open(testContext(t), o); err == nil || !strings.Contains(err.Error(), first.ClusterID()) {
 		t.Errorf("Open() of another cluster's log = %v, want an error with its id", err)
 	}
 }
 
-func TestBrokerCutOffGoesOnIsFencedAndComesBack(t *testing.T) {
+func TestPartitionedBrokerKeepsItsImageIsFencedAndRejoins(t *testing.T) {
 	t.Parallel()
 	for name, reset := range map[string]bool{"silence": false, "resets": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := shared(t, 1)
+			c := newSharedCluster(t, 1)
 			way := newRelay(t)
-			a, b := open(t, at(c, 1)), open(t, way.through(at(c, 2)))
-			join(t, a, brisk)
-			join(t, b, brisk)
+			a, b := open(t, remoteOptions(c, 1)), open(t, way.through(remoteOptions(c, 2)))
+			join(t, a, shortSession)
+			join(t, b, shortSession)
 			before, _ := b.Image().Broker(2)
 			way.cut(reset)
-			if err := a.Append(within(t), alice()); err != nil {
+			if err := a.Append(testContext(t), alice()); err != nil {
 				t.Fatal(err)
 			}
 			testenv.Eventually(t, "broker 2 fences itself", b.Fenced)
 			testenv.Eventually(t, "broker 1 fences broker 2", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
 			testenv.Eventually(t, "broker 2 says that it is cut off", func() bool { return !b.Status().Connected })
 			status := b.Status()
-			if status.Why == nil || !status.Fenced || status.Since.IsZero() {
+			if status.Err == nil || !status.Fenced || status.Since.IsZero() {
 				t.Errorf("status of a broker that is cut off = %+v", status)
 			}
 			if got, ok := b.Image().Broker(1); !ok {
@@ -95,17 +95,17 @@ func TestBrokerCutOffGoesOnIsFencedAndComesBack(t *testing.T) {
 			}
 			testenv.Eventually(t, "broker 2 says that all is well", func() bool { return b.Status().Connected })
 			testenv.Eventually(t, "broker 1 lives on", func() bool { return !a.Fenced() })
-			same(t, a, b)
+			waitForSameImage(t, a, b)
 		})
 	}
 }
 
-func TestListenersThatChangeWhileCutOffAreKnownLater(t *testing.T) {
+func TestListenersChangedDuringAPartitionAreRegisteredLater(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
+	c := newSharedCluster(t, 1)
 	way := newRelay(t)
-	a, b := open(t, at(c, 1)), open(t, way.through(at(c, 2)))
-	me := join(t, b, calm)
+	a, b := open(t, remoteOptions(c, 1)), open(t, way.through(remoteOptions(c, 2)))
+	me := join(t, b, longSession)
 	way.cut(true)
 	me.Listeners = []BrokerListener{{Name: "NEW", Protocol: "SSL", Host: "h", Port: 1}}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -114,11 +114,11 @@ func TestListenersThatChangeWhileCutOffAreKnownLater(t *testing.T) {
 		t.Errorf("Reregister() at a broker that is cut off = %v, want %v", err, context.DeadlineExceeded)
 	}
 	way.heal()
-	testenv.Eventually(t, "broker 1 knows the new listener", func() bool { got, _ := a.Image().Broker(2); return got.says(me) })
+	testenv.Eventually(t, "broker 1 knows the new listener", func() bool { got, _ := a.Image().Broker(2); return got.sameRegistration(me) })
 }
 
-// lasting is a Kafka that can be stopped and started again at the same address.
-func lasting(tb testing.TB, dir string, port int) *kfake.Cluster {
+// startRestartableKafka starts a kfake cluster that can be restarted with the same directory and port.
+func startRestartableKafka(tb testing.TB, dir string, port int) *kfake.Cluster {
 	tb.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir))
 	if err != nil {
@@ -127,18 +127,18 @@ func lasting(tb testing.TB, dir string, port int) *kfake.Cluster {
 	return c
 }
 
-func TestLogThatIsGoneForAWhileFencesAllAndThenNobody(t *testing.T) {
+func TestLogOutageFencesAllBrokersOnlyUntilItEnds(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := lasting(t, dir, 0)
+	c := startRestartableKafka(t, dir, 0)
 	_, port, _ := strings.Cut(c.ListenAddrs()[0], ":")
 	number, err := strconv.Atoi(port)
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, b := open(t, at(c, 1)), open(t, at(c, 2))
-	join(t, a, brisk)
-	join(t, b, brisk)
+	a, b := open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2))
+	join(t, a, shortSession)
+	join(t, b, shortSession)
 	testenv.Eventually(t, "broker 1 knows both", func() bool { return len(a.Image().Brokers()) == 2 })
 	c.Close()
 	testenv.Eventually(t, "both fence themselves", func() bool { return a.Fenced() && b.Fenced() })
@@ -146,31 +146,31 @@ func TestLogThatIsGoneForAWhileFencesAllAndThenNobody(t *testing.T) {
 		t.Errorf("broker 1 knows %d brokers, want 2", len(a.Image().Brokers()))
 	}
 	waits := make(chan error, 1)
-	go func() { waits <- a.Append(within(t), alice()) }() // until there is a log again
-	c = lasting(t, dir, number)
+	go func() { waits <- a.Append(testContext(t), alice()) }() // blocks until the log is back
+	c = startRestartableKafka(t, dir, number)
 	t.Cleanup(c.Close)
 	testenv.Eventually(t, "both are back", func() bool { return !a.Fenced() && !b.Fenced() })
 	if err := <-waits; err != nil {
 		t.Errorf("Append() while the log is gone = %v", err)
 	}
-	same(t, a, b)
+	waitForSameImage(t, a, b)
 }
 
 func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
+	c := newSharedCluster(t, 1)
 	way := newRelay(t)
-	o := at(c, 1)
-	o.every = snapshotEvery{entries: 20, bytes: 1 << 30}
-	a, b := open(t, o), open(t, way.through(at(c, 2)))
-	if err := a.Append(within(t), AddACL{Binding: rangeRule("1.0.0.0/8")}, alice()); err != nil {
+	o := remoteOptions(c, 1)
+	o.thresholds = snapshotThresholds{entries: 20, bytes: 1 << 30}
+	a, b := open(t, o), open(t, way.through(remoteOptions(c, 2)))
+	if err := a.Append(testContext(t), AddACL{Binding: aclForHost("1.0.0.0/8")}, alice()); err != nil {
 		t.Fatal(err)
 	}
-	same(t, a, b)
+	waitForSameImage(t, a, b)
 	way.cut(true)
 	waits := make(chan error, 1)
-	go func() { waits <- b.Append(within(t), SetFeature{Name: "group.version", Level: 1}) }()
-	if err := a.Append(within(t), RemoveACL{Binding: rangeRule("1.0.0.0/8")}); err != nil {
+	go func() { waits <- b.Append(testContext(t), SetFeature{Name: "group.version", Level: 1}) }()
+	if err := a.Append(testContext(t), RemoveACL{Binding: aclForHost("1.0.0.0/8")}); err != nil {
 		t.Fatal(err)
 	}
 	fill(t, a, 0, 60)
@@ -178,10 +178,10 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	// A snapshot that covers the waiting change would leave its result unknown.
 	testenv.Eventually(t, "no snapshot is running or nearly due", func() bool {
 		image := a.Image()
-		if image.offset-image.snapshot.offset < o.every.entries/2 {
+		if image.offset-image.snapshot.offset < o.thresholds.entries/2 {
 			return !a.snapshotting.Load()
 		}
-		if err := a.Append(within(t), alice()); err != nil {
+		if err := a.Append(testContext(t), alice()); err != nil {
 			t.Fatal(err)
 		}
 		return false
@@ -190,31 +190,31 @@ func TestStoreThatFellBehindReadsTheSnapshot(t *testing.T) {
 	if err := <-waits; err != nil {
 		t.Errorf("Append() at a broker that had fallen behind = %v", err)
 	}
-	same(t, a, b)
-	if b.ACLs().Has(rangeRule("1.0.0.0/8")) || b.ACLs().Len() != a.ACLs().Len() {
+	waitForSameImage(t, a, b)
+	if b.ACLs().Has(aclForHost("1.0.0.0/8")) || b.ACLs().Len() != a.ACLs().Len() {
 		t.Errorf("broker 2 has %d rules, want %d", b.ACLs().Len(), a.ACLs().Len())
 	}
-	fresh := open(t, at(c, 3))
-	same(t, a, fresh)
+	fresh := open(t, remoteOptions(c, 3))
+	waitForSameImage(t, a, fresh)
 	if fresh.ACLs().Len() != 60 {
 		t.Errorf("a new broker has %d rules, want 60", fresh.ACLs().Len())
 	}
 }
 
-// A hundred writers at three brokers, one of them on a way that breaks again and again, take the same things away from each
-// other. Every change happens once, whatever was tried how often, and all brokers agree.
+// A hundred writers at three brokers compete to remove the same things, while one broker's connection breaks
+// repeatedly. Every change is applied once, however often it was retried, and all brokers agree.
 func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 3)
+	c := newSharedCluster(t, 3)
 	way := newRelay(t)
-	stores := []*Store{open(t, at(c, 1)), open(t, at(c, 2)), open(t, way.through(at(c, 3)))}
+	stores := []*Store{open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2)), open(t, way.through(remoteOptions(c, 3)))}
 	breaking, stop := context.WithCancel(t.Context())
 	var breaks sync.WaitGroup
 	breaks.Go(func() {
 		for span := 60 * time.Millisecond; breaking.Err() == nil; span += span / 2 { // on a slow machine even one request takes long
-			pause(breaking, span)
+			sleep(breaking, span)
 			way.cut(true)
-			pause(breaking, 20*time.Millisecond)
+			sleep(breaking, 20*time.Millisecond)
 			way.heal()
 		}
 	})
@@ -222,7 +222,7 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	var removed, added [things]atomic.Int64 // successes
 	user := func(n int) SetScram { u := alice(); u.User = "user-" + strconv.Itoa(n); return u }
 	for n := range things {
-		if err := stores[0].Append(within(t), user(n)); err != nil {
+		if err := stores[0].Append(testContext(t), user(n)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -231,8 +231,8 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 		wg.Go(func() {
 			s := stores[w%len(stores)]
 			n := w % things
-			// Whoever takes the user away puts it back together with a mark of its own.
-			err := s.Append(within(t), RemoveScram{User: user(n).User, Mechanism: ScramSHA256})
+			// The writer that removes the user adds it back, together with its own marker.
+			err := s.Append(testContext(t), RemoveScram{User: user(n).User, Mechanism: ScramSHA256})
 			switch {
 			case err == nil:
 				removed[n].Add(1)
@@ -240,7 +240,7 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 				t.Error(err)
 			}
 			own, value := fmt.Sprint("mark-", w), "1"
-			if err := s.Append(within(t), AddACL{Binding: rangeRule(fmt.Sprintf("10.0.%d.0/24", n))}, SetConfig{Resource: broker1, Name: own, Value: &value}); err != nil {
+			if err := s.Append(testContext(t), AddACL{Binding: aclForHost(fmt.Sprintf("10.0.%d.0/24", n))}, SetConfig{Resource: broker1, Name: own, Value: &value}); err != nil {
 				t.Error(err)
 				return
 			}
@@ -251,7 +251,7 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	stop()
 	breaks.Wait()
 	way.heal()
-	same(t, stores...)
+	waitForSameImage(t, stores...)
 	for n := range things {
 		if removed[n].Load() != 1 || added[n].Load() != writers/things {
 			t.Errorf("user %d was removed %d times and %d marks were set, want 1 and %d", n, removed[n].Load(), added[n].Load(), writers/things)
@@ -264,18 +264,19 @@ func TestWritersAtSeveralBrokersAgree(t *testing.T) {
 	}
 }
 
-// While one broker changes metadata.version to and fro, two add ranges: each is judged by the level at its place in the log.
-func TestRangesNeverRacePastTheirLevel(t *testing.T) {
+// One broker switches metadata.version back and forth while two others add CIDR ACLs. Each ACL is checked against the
+// level at its position in the log.
+func TestCIDRACLsDoNotRaceWithMetadataVersionChanges(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
-	stores := []*Store{open(t, at(c, 1)), open(t, at(c, 2)), open(t, at(c, 3))}
+	c := newSharedCluster(t, 1)
+	stores := []*Store{open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2)), open(t, remoteOptions(c, 3))}
 	const rounds = 20
 	var taken, refused atomic.Int64
 	var wg sync.WaitGroup
 	for w, s := range stores[1:] {
 		wg.Go(func() {
 			for n := range rounds * 5 {
-				err := s.Append(within(t), AddACL{Binding: rangeRule(fmt.Sprintf("10.%d.%d.0/24", w, n))})
+				err := s.Append(testContext(t), AddACL{Binding: aclForHost(fmt.Sprintf("10.%d.%d.0/24", w, n))})
 				switch {
 				case err == nil:
 					taken.Add(1)
@@ -290,13 +291,13 @@ func TestRangesNeverRacePastTheirLevel(t *testing.T) {
 	wg.Go(func() {
 		for n := range rounds {
 			level := int16(31 + n%2*2)
-			if err := stores[0].Append(within(t), SetFeature{Name: MetadataVersion, Level: level}); err != nil {
+			if err := stores[0].Append(testContext(t), SetFeature{Name: MetadataVersion, Level: level}); err != nil {
 				t.Error(err)
 			}
 		}
 	})
 	wg.Wait()
-	same(t, stores...)
+	waitForSameImage(t, stores...)
 	t.Logf("%d ranges taken, %d refused", taken.Load(), refused.Load())
 	for _, s := range stores {
 		if n := int64(s.ACLs().Len()); n != taken.Load() {
@@ -307,12 +308,12 @@ func TestRangesNeverRacePastTheirLevel(t *testing.T) {
 
 func TestLiveBrokerIsNotReplaced(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
-	a, again := open(t, at(c, 1)), open(t, at(c, 1))
-	join(t, a, calm)
+	c := newSharedCluster(t, 1)
+	a, again := open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 1))
+	join(t, a, longSession)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 	defer cancel()
-	if err := again.Join(ctx, brokerOf(1), calm); !errors.Is(err, ErrDuplicateBroker) {
+	if err := again.Join(ctx, newRegistration(1), longSession); !errors.Is(err, ErrDuplicateBroker) {
 		t.Errorf("Join() of a broker that lives already = %v, want %v", err, ErrDuplicateBroker)
 	}
 	if a.Fenced() {
@@ -322,43 +323,43 @@ func TestLiveBrokerIsNotReplaced(t *testing.T) {
 
 func TestChangesOfASupersededProcessAreRefused(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
-	old := open(t, at(c, 1))
-	later := open(t, at(c, 1))
-	if err := later.Append(within(t), alice()); err != nil {
+	c := newSharedCluster(t, 1)
+	old := open(t, remoteOptions(c, 1))
+	later := open(t, remoteOptions(c, 1))
+	if err := later.Append(testContext(t), alice()); err != nil {
 		t.Fatal(err)
 	}
-	if err := old.Append(within(t), SetFeature{Name: "group.version", Level: 1}); !errors.Is(err, ErrSuperseded) {
+	if err := old.Append(testContext(t), SetFeature{Name: "group.version", Level: 1}); !errors.Is(err, ErrSuperseded) {
 		t.Errorf("Append() with the node id of a later process = %v, want %v", err, ErrSuperseded)
 	}
 }
 
 func TestUnknownRecordStopsEveryBroker(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
-	a, b := open(t, at(c, 1)), open(t, at(c, 2))
-	if err := a.log.append(within(t), [][]byte{{0, 2, 4, 3, 1, 99, 0, 0}}); err != nil {
+	c := newSharedCluster(t, 1)
+	a, b := open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2))
+	if err := a.log.append(testContext(t), [][]byte{{0, 2, 4, 3, 1, 99, 0, 0}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range []*Store{a, b} {
 		select {
 		case <-s.Failed():
-		case <-within(t).Done():
+		case <-testContext(t).Done():
 			t.Fatal("a store goes on after a record that it does not know")
 		}
 		if err := s.Err(); !errors.Is(err, ErrUnknownRecord) || !strings.Contains(err.Error(), "type 99") {
 			t.Errorf("Err() = %v, want %v with its type", err, ErrUnknownRecord)
 		}
 	}
-	if _, err := Open(within(t), at(c, 3)); !errors.Is(err, ErrUnknownRecord) {
+	if _, err := Open(testContext(t), remoteOptions(c, 3)); !errors.Is(err, ErrUnknownRecord) {
 		t.Errorf("Open() = %v, want %v", err, ErrUnknownRecord)
 	}
 }
 
-func TestLogThatWasMadeAnewStopsTheStore(t *testing.T) {
+func TestRecreatedLogStopsTheStore(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
-	s := open(t, at(c, 1))
+	c := newSharedCluster(t, 1)
+	s := open(t, remoteOptions(c, 1))
 	fill(t, s, 0, 3)
 	admin, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
@@ -369,14 +370,14 @@ func TestLogThatWasMadeAnewStopsTheStore(t *testing.T) {
 	topic := kmsg.NewDeleteTopicsRequestTopic()
 	topic.Topic = new(sharedTopic)
 	req.Topics, req.TopicNames, req.TimeoutMillis = append(req.Topics, topic), []string{sharedTopic}, 5000
-	if _, err := req.RequestWith(within(t), admin); err != nil {
+	if _, err := req.RequestWith(testContext(t), admin); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the store misses its log", func() bool { return !s.Status().Connected })
-	other := open(t, at(c, 2))
+	other := open(t, remoteOptions(c, 2))
 	select {
 	case <-s.Failed():
-	case <-within(t).Done():
+	case <-testContext(t).Done():
 		t.Fatal("a store goes on with another log")
 	}
 	if err := s.Err(); !strings.Contains(err.Error(), "re-created") {
@@ -401,18 +402,18 @@ func TestTopicThatLosesRecordsIsRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			far := shared(t, 1)
+			far := newSharedCluster(t, 1)
 			if err := far.CreateTopic(c.topic, int32(c.partitions), c.configs); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := Open(within(t), at(far, 1)); err == nil || !strings.Contains(err.Error(), c.topic) || !strings.Contains(err.Error(), c.want) {
+			if _, err := Open(testContext(t), remoteOptions(far, 1)); err == nil || !strings.Contains(err.Error(), c.topic) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("Open() with a topic that was made otherwise = %v, want its name and %s", err, c.want)
 			}
 		})
 	}
 }
 
-func TestUnreachableLogIsNamed(t *testing.T) {
+func TestErrorNamesTheUnreachableLog(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -424,12 +425,12 @@ func TestUnreachableLogIsNamed(t *testing.T) {
 
 func TestEqualImagesHaveEqualHashes(t *testing.T) {
 	t.Parallel()
-	rule, other := rangeRule("10.0.0.0/8"), rangeRule("11.0.0.0/8")
+	rule, other := aclForHost("10.0.0.0/8"), aclForHost("11.0.0.0/8")
 	quota := func(parts ...EntityPart) SetQuota { return SetQuota{Entity: parts, Name: "q", Value: new(1.0)} }
 	user, client := EntityPart{EntityUser, new("u")}, EntityPart{EntityClientID, nil}
-	a, _ := applied(t, scramLevel(), []Record{alice()}, []Record{AddACL{Binding: rule}}, []Record{quota(user, client)},
+	a, _ := applyChanges(t, scramLevel(), []Record{alice()}, []Record{AddACL{Binding: rule}}, []Record{quota(user, client)},
 		[]Record{SetConfig{Resource: broker1, Name: "n", Value: new("v")}})
-	b, _ := applied(t, []Record{SetConfig{Resource: broker1, Name: "n", Value: new("other")}}, scramLevel(), []Record{quota(client, user)},
+	b, _ := applyChanges(t, []Record{SetConfig{Resource: broker1, Name: "n", Value: new("other")}}, scramLevel(), []Record{quota(client, user)},
 		[]Record{AddACL{Binding: other}, AddACL{Binding: rule}}, []Record{RemoveACL{Binding: other}}, []Record{AddACL{Binding: rule}},
 		[]Record{SetConfig{Resource: broker1, Name: "n", Value: new("v")}}, []Record{alice()})
 	if a.Hash() != b.Hash() {
@@ -443,12 +444,12 @@ func TestEqualImagesHaveEqualHashes(t *testing.T) {
 		"a feature":       SetFeature{Name: "group.version", Level: 1},
 		"another config":  SetConfig{Resource: broker1, Name: "n", Value: new("w")},
 		"another quota":   SetQuota{Entity: Entity{user, client}, Name: "q", Value: new(2.0)},
-		"a broker":        RegisterBroker{Broker: brokerOf(1)},
+		"a broker":        RegisterBroker{Broker: newRegistration(1)},
 		"another cluster": setCluster{ID: "c"},
 	} {
 		index := acl.NewIndex()
 		index.Add(rule)
-		builder := newBuilder(a, index)
+		builder := newImageBuilder(a, index)
 		if _, rejected := builder.apply(&entry{node: 7, incarnation: 1, sequence: 1, records: []Record{change}}); rejected != nil {
 			t.Fatal(rejected)
 		}

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// digest is a sum over things that have no order: adding the same ones in any order gives the same, and what is taken
-// away again leaves no trace.
+// digest is an order-independent hash of a set: the sum of its elements' hashes. Removing an element exactly undoes
+// adding it.
 type digest [sha256.Size / 8]uint64
 
 func (d *digest) add(o digest) {
@@ -24,11 +24,11 @@ func (d *digest) remove(o digest) {
 	}
 }
 
-// digestOf is the digest of one record. scratch is memory to work with.
-func digestOf(scratch *writer, r Record) digest {
-	scratch.b = append(scratch.b[:0], 0) // room for the type
-	scratch.b[0] = byte(appendRecord(scratch, r))
-	sum := sha256.Sum256(scratch.b)
+// recordDigest returns the digest of one record. scratch is a reusable buffer.
+func recordDigest(scratch *writer, r Record) digest {
+	scratch.buf = append(scratch.buf[:0], 0) // placeholder for the record type
+	scratch.buf[0] = byte(appendRecordBody(scratch, r))
+	sum := sha256.Sum256(scratch.buf)
 	var d digest
 	for i := range d {
 		d[i] = binary.BigEndian.Uint64(sum[8*i:])
@@ -36,16 +36,16 @@ func digestOf(scratch *writer, r Record) digest {
 	return d
 }
 
-// Hash is the same for images that say the same, whatever led to them: ACLs, SCRAM users, configs, quotas, features,
-// registrations and the cluster's id. It is hexadecimal, worked out when first asked for: with very many users that takes
-// a while.
+// Hash returns a hexadecimal hash of the image's contents: ACLs, SCRAM users, configs, quotas, features, registrations
+// and the cluster ID. Images with equal contents have equal hashes, whatever their history. The hash is computed on
+// first use, which can be slow with very many users.
 func (i *Image) Hash() string { return i.hash() }
 
-func (i *Image) digest() string {
-	sum := i.rules
+func (i *Image) computeHash() string {
+	sum := i.aclDigest
 	var scratch writer
 	for r := range i.records() {
-		sum.add(digestOf(&scratch, r))
+		sum.add(recordDigest(&scratch, r))
 	}
 	var b []byte
 	for _, part := range sum {
@@ -54,12 +54,12 @@ func (i *Image) digest() string {
 	return hex.EncodeToString(b)
 }
 
-// records goes over all that the image says, except for ACLs: as records that say the same to an empty image when they are
-// put there unchecked.
+// records iterates over the image's contents, except ACLs, as records. Putting them into an empty image without checks
+// restores those contents.
 func (i *Image) records() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for _, some := range []iter.Seq[Record]{i.clusterRecords(), i.scramRecords(), i.configRecords(), i.quotaRecords()} {
-			for r := range some {
+		for _, group := range []iter.Seq[Record]{i.clusterRecords(), i.scramRecords(), i.configRecords(), i.quotaRecords()} {
+			for r := range group {
 				if !yield(r) {
 					return
 				}
@@ -68,7 +68,7 @@ func (i *Image) records() iter.Seq[Record] {
 	}
 }
 
-// clusterRecords are those of which there are few.
+// clusterRecords returns the records for the cluster ID, the features and the broker registrations.
 func (i *Image) clusterRecords() iter.Seq[Record] {
 	var all []Record
 	if i.clusterID != "" {

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// ScramCredential is what a broker keeps of a user's password.
+// ScramCredential holds the salt and keys that a broker stores in place of a user's password.
 type ScramCredential struct {
 	Mechanism  string // SCRAM-SHA-256 or SCRAM-SHA-512
 	Salt       []byte
@@ -16,25 +16,25 @@ type ScramCredential struct {
 	Iterations int32
 }
 
-// Image is the cluster's state after some entry of the log. It never changes: all that its methods return must be left
-// as it is. Safe for concurrent use.
+// Image is the cluster's metadata at one offset of the log. It is immutable and safe for concurrent use. Callers must
+// not modify the maps and slices that its methods return.
 type Image struct {
-	offset    int64
-	clusterID string
-	scram     *table[string, userScram]
-	configs   *table[Resource, map[string]string]
-	quotas    *table[string, Quota] // by Entity.Identity
-	features  map[string]int16
-	epoch     int64                // changes of features so far
-	writers   map[int32]writerMark // the last entry of each node, so that a repeated one is known
-	brokers   map[int32]Broker
-	rules     digest        // of the ACLs, which are in the store's index
-	hash      func() string // digest, remembered
-	snapshot  snapshotMark
-	size      int64 // bytes of entries since the snapshot
+	offset             int64
+	clusterID          string
+	scram              *table[string, userScram]
+	configs            *table[Resource, map[string]string]
+	quotas             *table[string, Quota] // keyed by Entity.Identity
+	features           map[string]int16
+	featureEpoch       int64                // number of feature changes so far
+	writers            map[int32]writerMark // the last entry of each node, to detect duplicates
+	brokers            map[int32]Broker
+	aclDigest          digest        // digest of the ACLs, which are themselves in the store's index
+	hash               func() string // computeHash, cached
+	snapshot           snapshotMark
+	bytesSinceSnapshot int64 // total size of the entries since the last snapshot
 }
 
-// userScram is a user's credentials in the order of scramIndex.
+// userScram holds a user's credentials, indexed by scramIndex.
 type userScram [2]*ScramCredential
 
 func emptyImage() *Image {
@@ -46,14 +46,14 @@ func emptyImage() *Image {
 		writers:  map[int32]writerMark{},
 		brokers:  map[int32]Broker{},
 	}
-	i.hash = sync.OnceValue(i.digest)
+	i.hash = sync.OnceValue(i.computeHash)
 	return i
 }
 
-// Offset is the offset of the log's next entry: the image has applied all before it.
+// Offset returns the offset of the next entry to apply. The image reflects all entries before it.
 func (i *Image) Offset() int64 { return i.offset }
 
-// ClusterID is the cluster that the log belongs to.
+// ClusterID returns the ID of the cluster that the log belongs to.
 func (i *Image) ClusterID() string { return i.clusterID }
 
 // Scram returns the credential of user for mechanism.
@@ -79,7 +79,7 @@ func (i *Image) Users() []string {
 	return names
 }
 
-// UserScram returns the credentials of user, at most one a mechanism, in the order of the mechanisms' names.
+// UserScram returns the credentials of user, at most one per mechanism, sorted by mechanism.
 func (i *Image) UserScram(user string) []ScramCredential {
 	u, _ := i.scram.get(user)
 	var all []ScramCredential
@@ -91,7 +91,7 @@ func (i *Image) UserScram(user string) []ScramCredential {
 	return all
 }
 
-// Configs returns the dynamic configs of one resource by name; nil when it has none.
+// Configs returns the dynamic configs of a resource, keyed by name, or nil if it has none.
 func (i *Image) Configs(r Resource) map[string]string {
 	c, _ := i.configs.get(r)
 	return c
@@ -109,7 +109,7 @@ func (i *Image) Resources(t ResourceType) []Resource {
 	return all
 }
 
-// Quota returns the quotas of exactly this entity by name; nil when it has none.
+// Quota returns the quotas that are set on exactly this entity, keyed by name, or nil if it has none.
 func (i *Image) Quota(e Entity) map[string]float64 {
 	q, _ := i.quotas.get(e.Identity())
 	return q.Values
@@ -125,11 +125,12 @@ func (i *Image) Quotas() []Quota {
 	return all
 }
 
-// Feature returns the finalized level of a feature; 0 when it has none.
+// Feature returns the finalized level of a feature, or 0 if it has none.
 func (i *Image) Feature(name string) int16 { return i.features[name] }
 
 // Features returns the finalized features and their levels.
 func (i *Image) Features() map[string]int16 { return i.features }
 
-// FeatureEpoch grows with every change of a feature, as the finalized features' epoch in ApiVersions has to.
-func (i *Image) FeatureEpoch() int64 { return i.epoch }
+// FeatureEpoch returns a number that grows with every feature change, as ApiVersions requires of the finalized features
+// epoch.
+func (i *Image) FeatureEpoch() int64 { return i.featureEpoch }

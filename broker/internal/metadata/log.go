@@ -15,30 +15,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// privateTopic is the log where it is this broker's alone.
+// privateTopic is the topic of a private log, which only this broker uses.
 const privateTopic = "__cluster_metadata"
 
-// maxEntry bounds one change; a batch of changes may be twice as long.
+// maxEntryBytes bounds the encoded size of one change, and maxBatchBytes that of a batch of changes.
 const (
-	maxEntry = 16 << 20
-	maxBatch = 2 * maxEntry
+	maxEntryBytes = 16 << 20
+	maxBatchBytes = 2 * maxEntryBytes
 )
 
-// topicLog is the log in a topic of one partition.
+// topicLog is the metadata log, stored in a single-partition topic.
 type topicLog struct {
-	kafka *kafka
+	kafka *kafkaClient
 	topic string
 
-	remote *Remote // nil for a private log, which has what follows instead
+	remote *Remote // nil for a private log, which uses the fields below instead
 
-	lock    *flock.Flock // held while the folder is in use; nil in memory
+	lock    *flock.Flock // lock on the log's directory; nil for an in-memory log
 	cluster *kfake.Cluster
 }
 
-func (l *topicLog) snapshots() string  { return l.topic + "_snapshots" }
-func (l *topicLog) heartbeats() string { return l.topic + "_heartbeats" }
+func (l *topicLog) snapshotTopic() string  { return l.topic + "_snapshots" }
+func (l *topicLog) heartbeatTopic() string { return l.topic + "_heartbeats" }
 
-// openPrivate opens the log in a Kafka of its own in this process: nobody else can reach it, since it listens on a pipe.
+// openPrivate opens a log in an in-process kfake cluster. That cluster listens on an in-memory pipe, so no client can
+// reach it.
 func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 	l := &topicLog{topic: privateTopic}
 	opts := []kfake.Opt{
@@ -59,22 +60,23 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 	if l.cluster, err = kfake.NewCluster(opts...); err != nil {
 		return nil, errors.Join(fmt.Errorf("open metadata log: %w", err), l.close())
 	}
-	for _, topic := range []string{l.topic, l.snapshots()} {
+	for _, topic := range []string{l.topic, l.snapshotTopic()} {
 		if l.cluster.TopicInfo(topic) != nil {
 			continue
 		}
-		if err = l.cluster.CreateTopic(topic, 1, logSettings()); err != nil {
+		if err = l.cluster.CreateTopic(topic, 1, logTopicConfigs()); err != nil {
 			return nil, errors.Join(fmt.Errorf("create topic %s: %w", topic, err), l.close())
 		}
 	}
-	l.kafka, err = newKafka(inProcess, kgo.SeedBrokers(l.cluster.ListenAddrs()...), kgo.Dialer(pipe.DialContext))
+	l.kafka, err = newKafkaClient(inProcessOverhead, kgo.SeedBrokers(l.cluster.ListenAddrs()...), kgo.Dialer(pipe.DialContext))
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	return l, nil
 }
 
-// lockDir makes dir and keeps every other process out of it until this one ends, however it ends.
+// lockDir creates dir and locks it against other processes. The lock lasts until the log is closed or this process
+// ends, however it ends.
 func (l *topicLog) lockDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil { // the log holds SCRAM keys
 		return fmt.Errorf("create metadata directory: %w", err)
@@ -91,23 +93,24 @@ func (l *topicLog) lockDir(dir string) error {
 	return nil
 }
 
-// end returns the offset after the last entry.
-func (l *topicLog) end(ctx context.Context) (int64, error) {
-	return l.kafka.offset(ctx, l.topic, atEnd)
+// endOffset returns the offset after the last entry.
+func (l *topicLog) endOffset(ctx context.Context) (int64, error) {
+	return l.kafka.listOffset(ctx, l.topic, latestOffset)
 }
 
-// append makes values the next entries, all in one batch, and returns when they are durable.
+// append writes values as the next entries, in one batch, and returns once they are durable.
 func (l *topicLog) append(ctx context.Context, values [][]byte) error {
 	_, err := l.kafka.produce(ctx, l.topic, values, produceTimeout)
 	return err
 }
 
-// poll waits a while for entries from an offset on. end is the offset after the last.
+// poll returns entries from offset from on, and waits up to pollWait for some to arrive. end is the offset after the
+// log's last entry.
 func (l *topicLog) poll(ctx context.Context, from int64) (records []*kgo.Record, end int64, err error) {
 	return l.kafka.fetch(ctx, l.topic, from, pollWait)
 }
 
-// pollWait is how long a log that grows no more is silent: who hears nothing for longer has lost it.
+// pollWait is the maximum wait of a fetch. So a reachable log responds about this often, even if it has no new entries.
 const pollWait = 500 * time.Millisecond
 
 func (l *topicLog) close() error {
@@ -123,7 +126,7 @@ func (l *topicLog) close() error {
 	return l.lock.Unlock()
 }
 
-// kfakeLogger passes on what the in-process Kafka complains of.
+// kfakeLogger logs the warnings and errors of the in-process kfake cluster.
 type kfakeLogger struct{ log *slog.Logger }
 
 func (k kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
@@ -165,7 +168,7 @@ func (p *pipeListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends Accept and DialContext; it may be called more than once, but not at the same time.
+// Close makes Accept and DialContext fail. It may be called repeatedly, but not concurrently.
 func (p *pipeListener) Close() error {
 	select {
 	case <-p.done:
@@ -175,5 +178,5 @@ func (p *pipeListener) Close() error {
 	return nil
 }
 
-// Addr is a name only: nothing listens there.
+// Addr returns a placeholder address. The listener has no socket.
 func (*pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }

@@ -7,29 +7,29 @@ import (
 	"strings"
 )
 
-// EntityType is one of the parts that a quota's entity is made of.
+// EntityType is the type of one part of a quota entity.
 type EntityType string
 
-// The parts Kafka knows. User and client id may stand together; ip stands alone.
+// Kafka's entity types. A user and a client ID may be combined, but an IP address must stand alone.
 const (
 	EntityUser     EntityType = "user"
 	EntityClientID EntityType = "client-id"
 	EntityIP       EntityType = "ip"
 )
 
-// ConnectionCreationRate is the one quota of addresses: connections a second.
+// ConnectionCreationRate is the name of the only quota for IP addresses, in connections per second.
 const ConnectionCreationRate = "connection_creation_rate"
 
-// EntityPart is a user, a client id or an address; a nil Name is the default of its type.
+// EntityPart is a user, a client ID or an IP address. A nil Name means the default entity of that type.
 type EntityPart struct {
 	Type EntityType
 	Name *string
 }
 
-// Entity is whom a client quota is for: up to one part of each type. The order of the parts means nothing.
+// Entity identifies the clients that a quota applies to. It has at most one part of each type, in any order.
 type Entity []EntityPart
 
-// Identity tells entities apart: parts in order of their types, with lengths instead of separators.
+// Identity returns a map key for the entity, which does not depend on the order of its parts.
 func (e Entity) Identity() string {
 	var b strings.Builder
 	for _, p := range e.sorted() {
@@ -45,12 +45,12 @@ func (e Entity) Identity() string {
 	return b.String()
 }
 
-// sorted is the entity with its parts in order of their types.
+// sorted returns a copy of e with its parts sorted by type.
 func (e Entity) sorted() Entity {
 	return slices.SortedFunc(slices.Values(e), func(a, b EntityPart) int { return strings.Compare(string(a.Type), string(b.Type)) })
 }
 
-// String is the entity as Kafka's tools print it: user 'alice', client-id default.
+// String formats the entity for messages, for example "user 'alice', default client-id".
 func (e Entity) String() string {
 	parts := make([]string, 0, len(e))
 	for _, p := range e {
@@ -63,7 +63,7 @@ func (e Entity) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// Quota is an entity with all of its values by name.
+// Quota holds an entity and its quota values, keyed by name.
 type Quota struct {
 	Entity Entity
 	Values map[string]float64

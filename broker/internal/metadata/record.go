@@ -6,10 +6,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Record is one fact that a change adds to the image or takes from it. The types of this file are all there are. A new
-// one is a type here, a row in codec.go's table, a case in apply.go and a field of [Image].
+// Record is one modification of the metadata. Only this package can implement it. A new record needs a type here, a
+// number and cases in codec.go, a case in apply.go, and a field in [Image] that Image.records covers.
 type Record interface {
-	// validate tells what is wrong with the record itself, whatever the image.
+	// validate checks the record on its own, without regard to the image.
 	validate() error
 }
 
@@ -19,82 +19,82 @@ type SetScram struct {
 	ScramCredential
 }
 
-// RemoveScram takes away a SCRAM credential, which must exist.
+// RemoveScram removes a SCRAM credential, which must exist.
 type RemoveScram struct {
 	User      string
 	Mechanism string // SCRAM-SHA-256 or SCRAM-SHA-512
 }
 
-// SetConfig sets a dynamic config or, with a nil Value, takes it away.
+// SetConfig sets a dynamic config, or removes it if Value is nil.
 type SetConfig struct {
 	Resource Resource
 	Name     string
 	Value    *string
 }
 
-// SetQuota sets a client quota or, with a nil Value, takes it away.
+// SetQuota sets a client quota, or removes it if Value is nil.
 type SetQuota struct {
 	Entity Entity
-	Name   string // producer_byte_rate, connection_creation_rate …
+	Name   string // such as producer_byte_rate or connection_creation_rate
 	Value  *float64
 }
 
-// SetFeature finalizes a feature at a level; level 0 takes it away.
+// SetFeature finalizes a feature at a level. Level 0 removes the feature.
 type SetFeature struct {
-	Name  string // metadata.version, group.version …
+	Name  string // such as metadata.version or group.version
 	Level int16
 }
 
-// AddACL adds a rule; one that is there already stays as it is.
+// AddACL adds an ACL. Adding an ACL that already exists has no effect.
 type AddACL struct {
 	acl.Binding
-	// Ungated tells that the rule was made as brokers before 4.4-IV1 did, which did not look at hosts: what has a slash is
-	// kept at any level of metadata.version, whether it is a range or not.
+	// Ungated creates the ACL as brokers before 4.4-IV1 did, which did not validate hosts. A host that contains a slash
+	// is then accepted at any metadata.version, whether or not it is a valid CIDR range.
 	Ungated bool
 }
 
-// RemoveACL takes a rule away, which must exist.
+// RemoveACL removes an ACL, which must exist.
 type RemoveACL struct {
 	acl.Binding
 }
 
-// RegisterBroker makes a broker one of the cluster's, in place of what it was before. It is refused when the broker cannot
-// work at the level of metadata.version that is finalized, and while another incarnation of it is there and not fenced.
-// Epoch and Fenced are what the log makes of it, whatever the record says.
+// RegisterBroker registers a broker, replacing any earlier registration. It is rejected if the broker does not support
+// the finalized metadata.version, or while another incarnation of it is registered and unfenced. The record's Epoch and
+// Fenced are ignored: the epoch becomes the entry's offset, and the broker is unfenced.
 type RegisterBroker struct {
 	Broker
 }
 
-// FenceBroker says that a broker is out of touch: clients are not sent to it any more. It is refused unless the broker is
-// registered with this epoch and not fenced.
+// FenceBroker marks a broker as unavailable, so that clients are no longer sent to it. It is rejected unless the broker
+// is registered with this epoch and is unfenced.
 type FenceBroker struct {
 	ID    int32
 	Epoch int64
 }
 
-// UnregisterBroker forgets a broker, which must be registered. One that lives registers again.
+// UnregisterBroker removes a broker's registration, which must exist. A broker that is still running registers again.
 type UnregisterBroker struct {
 	ID int32
 }
 
-// setCluster names the cluster that the log belongs to. It opens every log, and comes once: of several brokers that begin
-// a log at the same time, one does.
+// setCluster sets the ID of the cluster that the log belongs to. It is the first record of every log, and is accepted
+// only once. So if several brokers initialize a log at the same time, only one succeeds.
 type setCluster struct {
 	ID string
 }
 
-// ResourceType is the kind of thing that has dynamic configs, by Kafka's numbers.
+// ResourceType is the type of a resource that has dynamic configs. The values are Kafka's.
 type ResourceType int8
 
-// The resources whose configs are metadata of the cluster. Topic configs belong to the data plane.
+// The resource types whose configs are stored in the metadata log. Topic configs are stored by the engine.
 const (
 	ResourceBroker        ResourceType = 4
 	ResourceClientMetrics ResourceType = 16
 	ResourceGroup         ResourceType = 32
 )
 
-// Resource is what a dynamic config belongs to. A broker is named by its node id; the empty name is every broker's
-// default.
+// Resource identifies the owner of dynamic configs. A broker's Name is its node ID, and an empty Name means the default
+// for all brokers.
 type Resource struct {
 	Type ResourceType
 	Name string

@@ -9,26 +9,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// relay is a way over loopback TCP that can be cut: silently, so that bytes stay where they are until it is healed, or with
-// a reset of every connection.
+// relay is a TCP proxy on loopback that simulates a network partition. It can either stall all data until it is healed,
+// or close every connection.
 type relay struct {
-	mu     sync.Mutex
-	open   chan struct{} // closed while bytes pass
-	refuse bool          // connections are closed instead
-	ways   map[string]net.Listener
-	conns  map[net.Conn]struct{}
-	ended  chan struct{}
-	work   sync.WaitGroup
+	mu        sync.Mutex
+	open      chan struct{} // closed while data may flow
+	refuse    bool          // new connections are closed immediately
+	listeners map[string]net.Listener
+	conns     map[net.Conn]struct{}
+	ended     chan struct{}
+	work      sync.WaitGroup
 }
 
 func newRelay(tb testing.TB) *relay {
 	tb.Helper()
-	r := &relay{open: make(chan struct{}), ways: map[string]net.Listener{}, conns: map[net.Conn]struct{}{}, ended: make(chan struct{})}
+	r := &relay{open: make(chan struct{}), listeners: map[string]net.Listener{}, conns: map[net.Conn]struct{}{}, ended: make(chan struct{})}
 	close(r.open)
 	tb.Cleanup(func() {
 		close(r.ended)
 		r.mu.Lock()
-		for _, l := range r.ways {
+		for _, l := range r.listeners {
 			_ = l.Close()
 		}
 		for c := range r.conns {
@@ -40,7 +40,7 @@ func newRelay(tb testing.TB) *relay {
 	return r
 }
 
-// through makes a store reach its log by this way.
+// through returns options with which a store reaches its log through the relay.
 func (r *relay) through(o Options) Options {
 	o.Remote.Client = append(o.Remote.Client, kgo.Dialer(r.dial))
 	return o
@@ -49,14 +49,14 @@ func (r *relay) through(o Options) Options {
 // dial connects to addr through the relay.
 func (r *relay) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	r.mu.Lock()
-	l := r.ways[addr]
+	l := r.listeners[addr]
 	if l == nil {
 		var err error
 		if l, err = new(net.ListenConfig).Listen(ctx, network, "127.0.0.1:0"); err != nil {
 			r.mu.Unlock()
 			return nil, err
 		}
-		r.ways[addr] = l
+		r.listeners[addr] = l
 		r.work.Go(func() { r.accept(l, addr) })
 	}
 	r.mu.Unlock()
@@ -71,19 +71,19 @@ func (r *relay) accept(l net.Listener, addr string) {
 		}
 		r.work.Go(func() {
 			defer near.Close()
-			if !r.keep(near) {
+			if !r.track(near) {
 				return
 			}
-			defer r.drop(near)
+			defer r.untrack(near)
 			far, err := net.Dial("tcp", addr)
 			if err != nil {
 				return
 			}
 			defer far.Close()
-			if !r.keep(far) {
+			if !r.track(far) {
 				return
 			}
-			defer r.drop(far)
+			defer r.untrack(far)
 			var both sync.WaitGroup
 			both.Go(func() { r.pump(far, near) })
 			both.Go(func() { r.pump(near, far) })
@@ -92,8 +92,8 @@ func (r *relay) accept(l net.Listener, addr string) {
 	}
 }
 
-// keep notes a connection, unless none may be.
-func (r *relay) keep(c net.Conn) bool {
+// track registers a connection. It returns false if the relay is refusing connections.
+func (r *relay) track(c net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.refuse {
@@ -103,13 +103,13 @@ func (r *relay) keep(c net.Conn) bool {
 	return true
 }
 
-func (r *relay) drop(c net.Conn) {
+func (r *relay) untrack(c net.Conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.conns, c)
 }
 
-// pump passes bytes on while the way is open.
+// pump copies data in one direction, and stalls while the relay is cut.
 func (r *relay) pump(to, from net.Conn) {
 	defer to.Close()
 	defer from.Close()
@@ -135,7 +135,7 @@ func (r *relay) pump(to, from net.Conn) {
 	}
 }
 
-// cut stops all bytes; with a reset it ends the connections, too.
+// cut stalls all data or, if reset is true, closes all connections and refuses new ones.
 func (r *relay) cut(reset bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

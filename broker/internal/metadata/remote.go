@@ -17,74 +17,79 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 )
 
-// Remote says where a log is that several brokers share: in a cluster that speaks Kafka's protocol.
+// Remote is the location of a log that several brokers share, in a cluster that speaks the Kafka protocol.
 type Remote struct {
-	// Servers are some of the cluster's addresses, host:port.
+	// Servers holds the cluster's bootstrap addresses, as host:port.
 	Servers []string
-	// Topic holds the log. Two more are beside it, with _snapshots and _heartbeats after its name. What is missing is made.
+	// Topic is the topic of the log. Two more topics have this name with the suffixes _snapshots and _heartbeats.
+	// Missing topics are created.
 	Topic string
-	// Client is how to reach them: TLS, SASL, a dialer.
+	// Client holds the options for connecting, such as TLS, SASL or a dialer.
 	Client []kgo.Opt
 }
 
-func (r *Remote) connect() (*kafka, error) {
-	return newKafka(overhead, append([]kgo.Opt{kgo.SeedBrokers(r.Servers...)}, r.Client...)...)
+func (r *Remote) connect() (*kafkaClient, error) {
+	return newKafkaClient(remoteOverhead, append([]kgo.Opt{kgo.SeedBrokers(r.Servers...)}, r.Client...)...)
 }
 
-// openRemote connects to a log that several brokers share, and makes its topics if nobody has yet. It tries until ctx ends.
+// openRemote connects to a shared log and creates any missing topics. It retries until ctx ends.
 func openRemote(ctx context.Context, r *Remote, log *slog.Logger) (*topicLog, error) {
 	k, err := r.connect()
 	if err != nil {
 		return nil, err
 	}
 	l := &topicLog{kafka: k, topic: r.Topic, remote: r}
-	err = l.untilReached(ctx, log, func(ctx context.Context) error { return l.makeTopics(ctx, log) })
+	err = l.retryUntilReachable(ctx, log, func(ctx context.Context) error { return l.ensureTopics(ctx, log) })
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	return l, nil
 }
 
-// untilReached does what a far end that is not there yet, or not any more, keeps from being done. The error is the last one.
-func (l *topicLog) untilReached(ctx context.Context, log *slog.Logger, do func(context.Context) error) error {
-	var why error // of the tries that had all the time they wanted
-	told := time.Now().Add(time.Second)
+// retryUntilReachable calls attempt until it succeeds, fails with an error that is not retriable, or ctx ends. When ctx
+// ends, it returns the last error of attempt.
+func (l *topicLog) retryUntilReachable(ctx context.Context, log *slog.Logger, attempt func(context.Context) error) error {
+	var lastErr error // error of the last attempt that ctx did not interrupt
+	nextWarning := time.Now().Add(time.Second)
 	for {
-		err := do(ctx)
-		if err == nil || !temporary(err) {
+		err := attempt(ctx)
+		if err == nil || !isRetriable(err) {
 			return err
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("metadata log at %s: %w", strings.Join(l.remote.Servers, ","), cmp.Or(why, err))
+			return fmt.Errorf("metadata log at %s: %w", strings.Join(l.remote.Servers, ","), cmp.Or(lastErr, err))
 		}
-		why = err
-		if time.Now().After(told) { // a topic that has just been made needs a moment
-			told = told.Add(time.Minute)
+		lastErr = err
+		// not in the first second, because a new topic takes a moment to become available
+		if time.Now().After(nextWarning) {
+			nextWarning = nextWarning.Add(time.Minute)
 			log.Warn("waiting for the metadata log", slog.String("servers", strings.Join(l.remote.Servers, ",")), slog.Any("error", err))
 		}
-		pause(ctx, retryPause)
+		sleep(ctx, retryBackoff)
 	}
 }
 
-// retryPause is between two tries.
-const retryPause = 250 * time.Millisecond
+// retryBackoff is the wait between two attempts.
+const retryBackoff = 250 * time.Millisecond
 
-// pause waits, or less when ctx ends.
-func pause(ctx context.Context, d time.Duration) { _ = wait.Sleep(ctx, d) }
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) { _ = wait.Sleep(ctx, d) }
 
-// logSettings are those of the log and of its snapshots: it is shortened by us alone, behind a snapshot.
-func logSettings() map[string]string {
+// logTopicConfigs returns the configs of the log and snapshot topics. Retention is off, because only the store may
+// truncate them, after a snapshot.
+func logTopicConfigs() map[string]string {
 	return map[string]string{
 		"cleanup.policy":    "delete",
 		"retention.ms":      "-1",
 		"retention.bytes":   "-1",
-		"max.message.bytes": strconv.Itoa(maxBatch + 1<<10),
-		"segment.bytes":     strconv.Itoa(2 * maxBatch), // what is shortened is given back in whole segments
+		"max.message.bytes": strconv.Itoa(maxBatchBytes + 1<<10),
+		"segment.bytes":     strconv.Itoa(2 * maxBatchBytes), // disk space is freed only in whole segments
 	}
 }
 
-// heartbeatSettings: old ones are of no use.
-func heartbeatSettings() map[string]string {
+// heartbeatTopicConfigs returns the configs of the heartbeat topic. Retention is short, because old heartbeats are
+// useless.
+func heartbeatTopicConfigs() map[string]string {
 	return map[string]string{
 		"cleanup.policy": "delete",
 		"retention.ms":   strconv.FormatInt((10 * time.Minute).Milliseconds(), 10),
@@ -92,42 +97,44 @@ func heartbeatSettings() map[string]string {
 	}
 }
 
-// makeTopics makes those topics that are missing, on as many replicas as there are brokers now, up to three. Another broker
-// may do the same at the same time.
-func (l *topicLog) makeTopics(ctx context.Context, log *slog.Logger) error {
+// ensureTopics creates the missing topics, with one replica per broker up to three, and finds their leaders. Other
+// brokers may do the same concurrently.
+func (l *topicLog) ensureTopics(ctx context.Context, log *slog.Logger) error {
 	for _, t := range []struct {
-		name     string
-		settings map[string]string
+		name    string
+		configs map[string]string
 	}{
-		{l.topic, logSettings()},
-		{l.snapshots(), logSettings()},
-		{l.heartbeats(), heartbeatSettings()},
+		{l.topic, logTopicConfigs()},
+		{l.snapshotTopic(), logTopicConfigs()},
+		{l.heartbeatTopic(), heartbeatTopicConfigs()},
 	} {
-		err := l.makeTopic(ctx, log, t.name, t.settings)
+		err := l.ensureTopic(ctx, log, t.name, t.configs)
 		if err != nil {
 			return err
 		}
-		if _, err := l.kafka.leader(ctx, t.name); err != nil {
+		if _, err := l.kafka.findLeader(ctx, t.name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (l *topicLog) makeTopic(ctx context.Context, log *slog.Logger, name string, settings map[string]string) error {
+// ensureTopic creates a topic if it is missing. If the log or snapshot topic already exists, it checks that topic's
+// configs.
+func (l *topicLog) ensureTopic(ctx context.Context, log *slog.Logger, name string, configs map[string]string) error {
 	_, err := l.kafka.describe(ctx, name)
-	if err == nil && name == l.heartbeats() {
-		return nil // may lose what it likes
+	if err == nil && name == l.heartbeatTopic() {
+		return nil // it may lose records, so its configs do not matter
 	}
 	if err == nil {
-		return l.checkTopic(ctx, name, settings)
+		return l.checkTopic(ctx, name, configs)
 	}
 	if !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return err
 	}
-	brokers := kmsg.NewPtrMetadataRequest()
-	brokers.Topics = []kmsg.MetadataRequestTopic{} // none: brokers only
-	meta, err := brokers.RequestWith(ctx, l.kafka.client)
+	metaReq := kmsg.NewPtrMetadataRequest()
+	metaReq.Topics = []kmsg.MetadataRequestTopic{} // no topics, only the brokers
+	meta, err := metaReq.RequestWith(ctx, l.kafka.client)
 	if err != nil {
 		return fmt.Errorf("find the brokers of the metadata log: %w", err)
 	}
@@ -139,7 +146,7 @@ func (l *topicLog) makeTopic(ctx context.Context, log *slog.Logger, name string,
 		c.Name, c.Value = k, &v
 		t.Configs = append(t.Configs, c)
 	}
-	for k, v := range settings {
+	for k, v := range configs {
 		set(k, v)
 	}
 	set("min.insync.replicas", strconv.Itoa(max(replicas-1, 1)))
@@ -166,8 +173,8 @@ func (l *topicLog) makeTopic(ctx context.Context, log *slog.Logger, name string,
 	return nil
 }
 
-// checkTopic refuses a topic that was made by somebody else so that it loses records.
-func (l *topicLog) checkTopic(ctx context.Context, name string, settings map[string]string) error {
+// checkTopic returns a permanentError if an existing topic has a cleanup policy or a retention that could lose records.
+func (l *topicLog) checkTopic(ctx context.Context, name string, configs map[string]string) error {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	r := kmsg.NewDescribeConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeTopic, name
@@ -184,8 +191,8 @@ func (l *topicLog) checkTopic(ctx context.Context, name string, settings map[str
 		return fmt.Errorf("check topic %s: %w", name, err)
 	}
 	for _, c := range resp.Resources[0].Configs {
-		if want, ok := settings[c.Name]; ok && c.Value != nil && *c.Value != want {
-			return final{fmt.Errorf("topic %s has %s=%s, but the metadata log needs %s", name, c.Name, *c.Value, want)}
+		if want, ok := configs[c.Name]; ok && c.Value != nil && *c.Value != want {
+			return permanentError{fmt.Errorf("topic %s has %s=%s, but the metadata log needs %s", name, c.Name, *c.Value, want)}
 		}
 	}
 	return nil

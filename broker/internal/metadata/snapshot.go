@@ -12,88 +12,89 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// A snapshot is an image in a topic of its own: some parts and then an end, each a Kafka record.
+// A snapshot is an image that is stored in the snapshot topic, as several parts followed by an end marker. Each of them
+// is one Kafka record:
 //
-//	part = format(0) 0 writer number offset index count record…
-//	end  = format(0) 1 writer number offset parts epoch marks mark… last size
+//	part = format(0) 0 writer attempt offset index count record…
+//	end  = format(0) 1 writer attempt offset parts epoch marks mark… last size
 //	writer = node incarnation
 //	mark   = node incarnation sequence
 //	last   = offset first bytes
 //
-// number tells the attempts of one writer apart. What is in a part are records as in an entry: put into an empty image
-// unchecked, they make it what it was. A snapshot whose end or one of whose parts is missing is none.
+// attempt distinguishes the snapshots of one writer. A part holds records, encoded as in an entry. Putting them into an
+// empty image without checks restores the image. A snapshot is ignored if its end marker or any part is missing.
 const (
 	snapshotFormat = 0
 	snapshotPart   = 0
 	snapshotEnd    = 1
 )
 
-// partSize is how long a part is, or a little more, and batchSize how much is written at once.
+// A part ends once it has reached partSize bytes. Parts are produced in batches of about batchSize bytes.
 const (
 	partSize  = 1 << 20
 	batchSize = 4 << 20
 )
 
-// snapshotEvery is how much there may be in a log since its last snapshot before the next is made. What is as large as the
-// snapshot itself is no trouble to read either.
-type snapshotEvery struct {
+// snapshotThresholds sets how much the log may grow after a snapshot before the next one is taken. Reaching either
+// threshold is enough.
+type snapshotThresholds struct {
 	entries int64
-	bytes   int64 // if the last one was not larger
+	bytes   int64 // the size of the last snapshot is used instead, if that is larger
 }
 
-// snapshotMark is the last snapshot that the log knows of.
+// snapshotMark describes the last snapshot that was announced in the log.
 type snapshotMark struct {
-	offset int64 // of the next entry after it
-	first  int64 // of its first part in the topic of snapshots
-	bytes  int64
+	offset    int64 // offset of the first log entry that the snapshot does not cover
+	firstPart int64 // offset of its first part in the snapshot topic
+	bytes     int64
 }
 
-// snapshotTaken says in the log that a snapshot is complete. Whoever wrote it may then take away older snapshots, and of the
-// log what came before the last of them. So it is refused when it is not later than the last: else one broker could take away
-// parts of the snapshot that another relies on.
+// snapshotTaken announces in the log that a snapshot is complete. Its writer may then delete older snapshots, and the
+// log entries before the previous snapshot. It is therefore rejected unless it is newer than the last announced
+// snapshot. Otherwise one broker could delete parts of a snapshot that another relies on.
 type snapshotTaken struct {
 	Offset, First, Bytes int64
 }
 
-func (b *builder) checkSnapshot(r snapshotTaken) *RejectedError {
-	if r.Offset > b.snapshot.offset && r.First >= b.snapshot.first {
+func (b *imageBuilder) checkSnapshot(r snapshotTaken) *RejectedError {
+	if r.Offset > b.snapshot.offset && r.First >= b.snapshot.firstPart {
 		return nil
 	}
 	return &RejectedError{Record: r, Detail: fmt.Sprintf("a snapshot at entry %d already exists", b.snapshot.offset), Err: ErrInvalid}
 }
 
-func (b *builder) putSnapshot(r snapshotTaken) {
-	if b.journal {
-		snapshot, size := b.snapshot, b.size
-		b.undo = append(b.undo, func() { b.snapshot, b.size = snapshot, size })
+func (b *imageBuilder) putSnapshot(r snapshotTaken) {
+	if b.keepUndo {
+		snapshot, size := b.snapshot, b.bytesSinceSnapshot
+		b.undo = append(b.undo, func() { b.snapshot, b.bytesSinceSnapshot = snapshot, size })
 	}
-	b.snapshot, b.size = snapshotMark{offset: r.Offset, first: r.First, bytes: r.Bytes}, 0
+	b.snapshot, b.bytesSinceSnapshot = snapshotMark{offset: r.Offset, firstPart: r.First, bytes: r.Bytes}, 0
 }
 
-// snapshotID tells snapshots apart.
+// snapshotID identifies one attempt to write a snapshot.
 type snapshotID struct {
 	node        int32
 	incarnation int64
-	number      uint64
+	attempt     uint64
 	offset      int64
 }
 
-func (w *writer) snapshotHead(kind byte, id snapshotID) {
-	w.b = append(w.b, snapshotFormat, kind)
+func (w *writer) snapshotHeader(kind byte, id snapshotID) {
+	w.buf = append(w.buf, snapshotFormat, kind)
 	w.varint(int64(id.node))
 	w.varint(id.incarnation)
-	w.uvarint(id.number)
+	w.uvarint(id.attempt)
 	w.varint(id.offset)
 }
 
-// considerSnapshot begins a snapshot when it is time for one and it is this broker's task. Called by the goroutine that
-// applies, so that image and rules are of one offset.
-func (s *Store) considerSnapshot() {
+// maybeSnapshot starts a snapshot in the background if one is due and this broker is responsible for it. It must run on
+// the goroutine of applyLoop, so that the image and the ACLs are from the same offset.
+func (s *Store) maybeSnapshot() {
 	image := s.Image()
-	if image.offset-image.snapshot.offset < s.every.entries && image.size < max(s.every.bytes, image.snapshot.bytes) {
+	if image.offset-image.snapshot.offset < s.thresholds.entries && image.bytesSinceSnapshot < max(s.thresholds.bytes, image.snapshot.bytes) {
 		return
 	}
-	if !s.takesSnapshots(image) || !s.snapshotting.CompareAndSwap(false, true) {
+	if !s.isSnapshotWriter(image) || !s.snapshotting.CompareAndSwap(false, true) {
 		return
 	}
 	if time.Now().Before(s.nextSnapshot) {
@@ -101,32 +102,33 @@ func (s *Store) considerSnapshot() {
 		return
 	}
 	s.snapshotNumber++
-	id := snapshotID{node: s.node, incarnation: s.incarnation, number: s.snapshotNumber, offset: image.offset}
-	rules := s.acls.Select(acl.AnyFilter())
-	s.work.Go(func() {
+	id := snapshotID{node: s.node, incarnation: s.incarnation, attempt: s.snapshotNumber, offset: image.offset}
+	bindings := s.acls.Select(acl.AnyFilter())
+	s.workers.Go(func() {
 		defer s.panics.Stop()
 		defer s.snapshotting.Store(false)
 		began := time.Now()
-		err := s.takeSnapshot(s.done, id, image, rules)
+		err := s.takeSnapshot(s.ctx, id, image, bindings)
 		var rejected *RejectedError
 		switch {
-		case s.done.Err() != nil:
+		case s.ctx.Err() != nil:
 		case errors.As(err, &rejected): // another broker was faster
 		case err != nil:
-			s.nextSnapshot = time.Now().Add(snapshotPause)
-			s.slog.Warn("snapshot of the metadata log failed", slog.Int64("offset", id.offset), slog.Any("error", err))
+			s.nextSnapshot = time.Now().Add(snapshotRetryBackoff)
+			s.logger.Warn("snapshot of the metadata log failed", slog.Int64("offset", id.offset), slog.Any("error", err))
 		default:
-			s.slog.Info("took snapshot of the metadata log", slog.Int64("offset", id.offset), slog.Duration("took", time.Since(began)))
+			s.logger.Info("took snapshot of the metadata log", slog.Int64("offset", id.offset), slog.Duration("took", time.Since(began)))
 		}
 	})
 }
 
-// snapshotPause is how long after one that failed another is tried.
-const snapshotPause = 10 * time.Second
+// snapshotRetryBackoff is the minimum wait after a failed snapshot.
+const snapshotRetryBackoff = 10 * time.Second
 
-// takesSnapshots tells whether that is this broker's task: the live one with the lowest id has it. A process that has only the id of
-// that one, and may never be let in, would have the log take the other's changes for those of the past.
-func (s *Store) takesSnapshots(image *Image) bool {
+// isSnapshotWriter reports whether this process is responsible for snapshots, which is the job of the live broker with
+// the lowest ID. The incarnation must match too. If a second process with the same node ID wrote to the log, the
+// registered broker's later changes would be ignored as outdated.
+func (s *Store) isSnapshotWriter(image *Image) bool {
 	brokers := image.Brokers()
 	for _, b := range brokers {
 		if !b.Fenced {
@@ -134,193 +136,198 @@ func (s *Store) takesSnapshots(image *Image) bool {
 			return m != nil && b.ID == s.node && b.Incarnation == m.incarnation && !s.Fenced()
 		}
 	}
-	return len(brokers) == 0 // alone, or nobody has joined yet
+	return len(brokers) == 0 // a standalone broker, or no broker has joined yet
 }
 
-// takeSnapshot writes a snapshot, tells the log, and then shortens the log. It may end at any point: what it has written is
-// of no use then, or the next snapshot shortens the log.
-func (s *Store) takeSnapshot(ctx context.Context, id snapshotID, image *Image, rules []acl.Binding) error {
-	w := snapshotWriter{ctx: ctx, log: s.log, id: id, first: -1}
+// takeSnapshot writes a snapshot, announces it in the log, and then truncates the log and the snapshot topic. It is
+// safe to interrupt at any point: an incomplete snapshot is ignored, and the next snapshot does the truncation.
+func (s *Store) takeSnapshot(ctx context.Context, id snapshotID, image *Image, bindings []acl.Binding) error {
+	w := snapshotWriter{ctx: ctx, log: s.log, id: id, firstPart: -1}
 	for r := range image.records() {
 		w.add(r)
 	}
-	for _, rule := range rules {
-		w.add(AddACL{Binding: rule})
+	for _, binding := range bindings {
+		w.add(AddACL{Binding: binding})
 	}
 	w.endPart()
 	w.flush()
-	s.stage("parts written")
-	w.end(image)
+	s.onSnapshotStage("parts written")
+	w.addEndMarker(image)
 	w.flush()
 	if w.err != nil {
 		return w.err
 	}
-	s.stage("end written")
-	if err := s.Append(ctx, snapshotTaken{Offset: id.offset, First: w.first, Bytes: w.size}); err != nil {
+	s.onSnapshotStage("end written")
+	if err := s.Append(ctx, snapshotTaken{Offset: id.offset, First: w.firstPart, Bytes: w.size}); err != nil {
 		return err
 	}
-	s.stage("log told")
-	// What came since the snapshot before stays for brokers that are a little behind; and a topic without any entry could
-	// begin again at 0 (kfake does, after a start).
+	s.onSnapshotStage("log told")
+	// Keep the entries since the previous snapshot. Brokers that are slightly behind need them, and an empty topic
+	// could restart at offset 0, as it does in kfake after a restart.
 	if err := s.log.kafka.deleteBefore(ctx, s.log.topic, image.snapshot.offset); err != nil {
 		return err
 	}
-	s.stage("log shortened")
-	return s.log.kafka.deleteBefore(ctx, s.log.snapshots(), w.first)
+	s.onSnapshotStage("log shortened")
+	return s.log.kafka.deleteBefore(ctx, s.log.snapshotTopic(), w.firstPart)
 }
 
-// snapshotWriter writes a snapshot part by part, until something goes wrong.
+// snapshotWriter writes a snapshot part by part. After the first error, which it keeps in err, it produces nothing
+// more.
 type snapshotWriter struct {
-	ctx   context.Context
-	log   *topicLog
-	id    snapshotID
-	first int64 // offset of the first part
-	size  int64 // of all that is written
-	parts uint64
-	err   error
+	ctx       context.Context
+	log       *topicLog
+	id        snapshotID
+	firstPart int64 // offset of the first part; -1 until it is written
+	size      int64 // bytes written so far
+	parts     uint64
+	err       error
 
-	body   writer // records of the part in progress
-	count  uint64
-	one    writer // a record
-	values [][]byte
-	bytes  int // of values
+	body        writer // encoded records of the current part
+	count       uint64
+	scratch     writer // body of the record that is being encoded
+	queued      [][]byte
+	queuedBytes int // total size of queued
 }
 
 func (w *snapshotWriter) add(r Record) {
 	if w.err != nil {
 		return
 	}
-	appendOne(&w.body, &w.one, r)
+	appendFramedRecord(&w.body, &w.scratch, r)
 	w.count++
-	if len(w.body.b) >= partSize {
+	if len(w.body.buf) >= partSize {
 		w.endPart()
 	}
 }
 
+// endPart queues the current part, unless it is empty.
 func (w *snapshotWriter) endPart() {
 	if w.count == 0 {
 		return
 	}
-	var v writer
-	v.b = make([]byte, 0, len(w.body.b)+64)
-	v.snapshotHead(snapshotPart, w.id)
-	v.uvarint(w.parts)
-	v.uvarint(w.count)
-	v.b = append(v.b, w.body.b...)
+	var value writer
+	value.buf = make([]byte, 0, len(w.body.buf)+64)
+	value.snapshotHeader(snapshotPart, w.id)
+	value.uvarint(w.parts)
+	value.uvarint(w.count)
+	value.buf = append(value.buf, w.body.buf...)
 	w.parts++
-	w.body.b, w.count = w.body.b[:0], 0
-	w.put(v.b)
+	w.body.buf, w.count = w.body.buf[:0], 0
+	w.enqueue(value.buf)
 }
 
-func (w *snapshotWriter) end(image *Image) {
-	var v writer
-	v.snapshotHead(snapshotEnd, w.id)
-	v.uvarint(w.parts)
-	v.varint(image.epoch)
-	v.uvarint(uint64(len(image.writers)))
+func (w *snapshotWriter) addEndMarker(image *Image) {
+	var value writer
+	value.snapshotHeader(snapshotEnd, w.id)
+	value.uvarint(w.parts)
+	value.varint(image.featureEpoch)
+	value.uvarint(uint64(len(image.writers)))
 	for node, mark := range image.writers {
-		v.varint(int64(node))
-		v.varint(mark.incarnation)
-		v.uvarint(mark.sequence)
+		value.varint(int64(node))
+		value.varint(mark.incarnation)
+		value.uvarint(mark.sequence)
 	}
-	v.varint(image.snapshot.offset)
-	v.varint(image.snapshot.first)
-	v.varint(image.snapshot.bytes)
-	v.varint(image.size)
-	w.put(v.b)
+	value.varint(image.snapshot.offset)
+	value.varint(image.snapshot.firstPart)
+	value.varint(image.snapshot.bytes)
+	value.varint(image.bytesSinceSnapshot)
+	w.enqueue(value.buf)
 }
 
-func (w *snapshotWriter) put(value []byte) {
-	w.values = append(w.values, value)
-	if w.bytes += len(value); w.bytes >= batchSize {
+func (w *snapshotWriter) enqueue(value []byte) {
+	w.queued = append(w.queued, value)
+	if w.queuedBytes += len(value); w.queuedBytes >= batchSize {
 		w.flush()
 	}
 }
 
-// flush writes what is there. One that several brokers share may be out of reach for a moment.
+// flush produces the queued values. For a shared log, which may be unreachable for a while, it retries after retriable
+// errors.
 func (w *snapshotWriter) flush() {
-	for w.err == nil && len(w.values) > 0 {
-		base, err := w.log.kafka.produce(w.ctx, w.log.snapshots(), w.values, produceTimeout)
+	for w.err == nil && len(w.queued) > 0 {
+		base, err := w.log.kafka.produce(w.ctx, w.log.snapshotTopic(), w.queued, produceTimeout)
 		switch {
 		case err == nil:
-			if w.first < 0 {
-				w.first = base
+			if w.firstPart < 0 {
+				w.firstPart = base
 			}
-			w.size += int64(w.bytes)
-			w.values, w.bytes = w.values[:0], 0
-		case w.ctx.Err() != nil || w.log.remote == nil || !temporary(err):
+			w.size += int64(w.queuedBytes)
+			w.queued, w.queuedBytes = w.queued[:0], 0
+		case w.ctx.Err() != nil || w.log.remote == nil || !isRetriable(err):
 			w.err = err
 		default:
-			pause(w.ctx, retryPause)
+			sleep(w.ctx, retryBackoff)
 		}
 	}
 }
 
-// snapshot is one that is complete, as it was read.
+// snapshot is a complete snapshot that was read from the snapshot topic.
 type snapshot struct {
 	snapshotID
 
-	parts    [][]byte // counts and records
-	epoch    int64
-	writers  map[int32]writerMark
-	previous snapshotMark
-	size     int64
+	parts              [][]byte // each holds a record count and the encoded records
+	featureEpoch       int64
+	writers            map[int32]writerMark
+	previous           snapshotMark
+	bytesSinceSnapshot int64
 }
 
-// snapshotReader finds the last complete snapshot among the records of the topic.
+// snapshotReader finds the newest complete snapshot among the records of the snapshot topic.
 type snapshotReader struct {
-	pending map[int32]*pendingSnapshot // by node: a later attempt tells that an earlier one was given up
+	pending map[int32]*pendingSnapshot // keyed by node; a node's later attempt replaces its earlier, abandoned one
 	last    *snapshot
 }
 
+// pendingSnapshot collects the parts of a snapshot whose end marker has not been read yet.
 type pendingSnapshot struct {
 	snapshotID
 
 	parts map[uint64][]byte
 }
 
-// latestSnapshot reads the last complete snapshot; nil when there is none.
+// latestSnapshot returns the newest complete snapshot, or nil if there is none.
 func (l *topicLog) latestSnapshot(ctx context.Context) (*snapshot, error) {
 	for {
 		s, err := l.readSnapshots(ctx)
 		if l.remote != nil && errors.Is(err, kerr.OffsetOutOfRange) && ctx.Err() == nil {
-			continue // another broker has just made a new one and taken away what we read
+			continue // another broker has just taken a snapshot and deleted the records that were being read
 		}
 		return s, err
 	}
 }
 
 func (l *topicLog) readSnapshots(ctx context.Context) (*snapshot, error) {
-	at, err := l.kafka.offset(ctx, l.snapshots(), atStart)
+	offset, err := l.kafka.listOffset(ctx, l.snapshotTopic(), earliestOffset)
 	if err != nil {
 		return nil, err
 	}
-	end, err := l.kafka.offset(ctx, l.snapshots(), atEnd)
+	end, err := l.kafka.listOffset(ctx, l.snapshotTopic(), latestOffset)
 	if err != nil {
 		return nil, err
 	}
-	read := snapshotReader{pending: map[int32]*pendingSnapshot{}}
-	for at < end {
-		records, _, err := l.kafka.fetch(ctx, l.snapshots(), at, pollWait)
+	collector := snapshotReader{pending: map[int32]*pendingSnapshot{}}
+	for offset < end {
+		records, _, err := l.kafka.fetch(ctx, l.snapshotTopic(), offset, pollWait)
 		if err != nil {
 			return nil, err
 		}
 		for _, r := range records {
-			at = r.Offset + 1
-			if err := read.record(r.Value); err != nil {
-				return nil, final{fmt.Errorf("metadata snapshot record %d: %w", r.Offset, err)}
+			offset = r.Offset + 1
+			if err := collector.add(r.Value); err != nil {
+				return nil, permanentError{fmt.Errorf("metadata snapshot record %d: %w", r.Offset, err)}
 			}
 		}
 	}
-	return read.last, nil
+	return collector.last, nil
 }
 
-func (s *snapshotReader) record(value []byte) error {
-	r := reader{b: value}
+// add processes one record of the snapshot topic: a part or an end marker.
+func (s *snapshotReader) add(value []byte) error {
+	r := reader{buf: value}
 	format, kind := r.byte(), r.byte()
-	id := snapshotID{node: r.int32(), incarnation: r.varint(), number: r.uvarint(), offset: r.varint()}
+	id := snapshotID{node: r.int32(), incarnation: r.varint(), attempt: r.uvarint(), offset: r.varint()}
 	switch {
-	case r.bad:
+	case r.failed:
 		return errMalformed
 	case format != snapshotFormat || kind != snapshotPart && kind != snapshotEnd:
 		return fmt.Errorf("%w: snapshot format %d, kind %d", ErrUnknownRecord, format, kind)
@@ -332,14 +339,14 @@ func (s *snapshotReader) record(value []byte) error {
 	}
 	index := r.uvarint()
 	if kind == snapshotPart {
-		p.parts[index] = r.b
+		p.parts[index] = r.buf
 		return nil
 	}
 	delete(s.pending, id.node)
 	if uint64(len(p.parts)) != index || s.last != nil && s.last.offset >= id.offset {
 		return nil
 	}
-	found := &snapshot{snapshotID: id, epoch: r.varint(), writers: map[int32]writerMark{}}
+	found := &snapshot{snapshotID: id, featureEpoch: r.varint(), writers: map[int32]writerMark{}}
 	for i := range index {
 		part, ok := p.parts[i]
 		if !ok {
@@ -347,47 +354,49 @@ func (s *snapshotReader) record(value []byte) error {
 		}
 		found.parts = append(found.parts, part)
 	}
-	for n := r.uvarint(); n > 0 && !r.bad; n-- {
+	for n := r.uvarint(); n > 0 && !r.failed; n-- {
 		node := r.int32()
 		found.writers[node] = writerMark{incarnation: r.varint(), sequence: r.uvarint()}
 	}
-	found.previous = snapshotMark{offset: r.varint(), first: r.varint(), bytes: r.varint()}
-	found.size = r.varint()
-	if r.bad || len(r.b) > 0 {
+	found.previous = snapshotMark{offset: r.varint(), firstPart: r.varint(), bytes: r.varint()}
+	found.bytesSinceSnapshot = r.varint()
+	if r.failed || len(r.buf) > 0 {
 		return errMalformed
 	}
 	s.last = found
 	return nil
 }
 
-// restore makes an empty builder what the snapshot says. Its rules go to keep, some at a time.
-func (b *builder) restore(s *snapshot, keep func([]acl.Binding)) error {
-	var rules []acl.Binding
+// restore loads a snapshot into an empty builder. It does not modify the ACL index, but passes the ACLs of each part to
+// addACLs.
+func (b *imageBuilder) restore(s *snapshot, addACLs func([]acl.Binding)) error {
+	var bindings []acl.Binding
 	var scratch writer
 	for n, part := range s.parts {
 		records, err := decodeRecords(part)
 		if err != nil {
-			return final{fmt.Errorf("metadata snapshot of entry %d, part %d: %w", s.offset, n, err)}
+			return permanentError{fmt.Errorf("metadata snapshot of entry %d, part %d: %w", s.offset, n, err)}
 		}
-		rules = rules[:0]
+		bindings = bindings[:0]
 		for _, r := range records {
 			switch r := r.(type) {
 			case AddACL:
-				rules = append(rules, r.Binding)
-				b.rules.add(digestOf(&scratch, r))
+				bindings = append(bindings, r.Binding)
+				b.aclDigest.add(recordDigest(&scratch, r))
 			case RegisterBroker:
 				b.putBroker(r.Broker)
 			default:
 				b.put(r)
 			}
 		}
-		keep(rules)
+		addACLs(bindings)
 	}
-	b.offset, b.epoch, b.writers, b.snapshot, b.size = s.offset, s.epoch, s.writers, s.previous, s.size
+	b.offset, b.featureEpoch, b.writers, b.snapshot, b.bytesSinceSnapshot = s.offset, s.featureEpoch, s.writers, s.previous, s.bytesSinceSnapshot
 	return nil
 }
 
-// reload replaces the image by a later one, from a snapshot: the log does not go back to where the store has come to.
+// reload replaces the image with the newest snapshot. It is needed when the log has been truncated past the store's
+// next entry.
 func (s *Store) reload(ctx context.Context) error {
 	from := s.Image().offset
 	snapshot, err := s.log.latestSnapshot(ctx)
@@ -395,34 +404,36 @@ func (s *Store) reload(ctx context.Context) error {
 		return err
 	}
 	if snapshot == nil || snapshot.offset <= from {
-		return errShortened(from)
+		return truncatedLogError(from)
 	}
-	b := newBuilder(emptyImage(), s.acls)
+	b := newImageBuilder(emptyImage(), s.acls)
 	wanted := map[acl.Binding]struct{}{}
-	err = b.restore(snapshot, func(rules []acl.Binding) {
-		for _, r := range rules {
+	err = b.restore(snapshot, func(bindings []acl.Binding) {
+		for _, r := range bindings {
 			wanted[r] = struct{}{}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	s.replaceRules(wanted)
-	s.slog.Warn("reloaded metadata from a snapshot because the log was truncated",
+	s.replaceACLs(wanted)
+	s.logger.Warn("reloaded metadata from a snapshot because the log was truncated",
 		slog.Int64("from", from), slog.Int64("to", snapshot.offset))
 	err = s.publish(b.image(), true)
-	s.settleReloaded(b.writers[s.node])
+	s.failSkippedChanges(b.writers[s.node])
 	return err
 }
 
-// errShortened is a log that does not go back far enough. It may be that another broker has just made a snapshot.
-func errShortened(from int64) error {
+// truncatedLogError returns the error for a log that starts after entry from. The error is retriable, because another
+// broker may just have taken a snapshot.
+func truncatedLogError(from int64) error {
 	return fmt.Errorf("metadata log no longer has entry %d, and no snapshot covers it", from)
 }
 
-// replaceRules changes the index in such an order that whatever is allowed meanwhile was allowed before and will be after.
-func (s *Store) replaceRules(wanted map[acl.Binding]struct{}) {
-	var add, remove [2][]acl.Binding // denying, allowing
+// replaceACLs changes the index to hold exactly the wanted ACLs. It adds DENY ACLs first and ALLOW ACLs last, so any
+// access that the ACLs grant in between is granted by the old or by the new ACLs.
+func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
+	var add, remove [2][]acl.Binding // index 0 holds DENY ACLs, and index 1 ALLOW ACLs
 	kind := func(r acl.Binding) int {
 		if r.Permission == acl.Allow {
 			return 1
@@ -443,17 +454,18 @@ func (s *Store) replaceRules(wanted map[acl.Binding]struct{}) {
 	s.acls.Add(add[1]...)
 }
 
-// settleReloaded answers those whose changes were judged in entries that this store has not read.
-func (s *Store) settleReloaded(mark writerMark) {
+// failSkippedChanges completes pending changes with ErrResultLost if the reloaded snapshot covers their entries, which
+// this store will never read.
+func (s *Store) failSkippedChanges(mark writerMark) {
 	s.mu.Lock()
-	var judged []uint64
-	for sequence := range s.waiting {
+	var skipped []uint64
+	for sequence := range s.pending {
 		if mark.incarnation > s.incarnation || mark.incarnation == s.incarnation && sequence <= mark.sequence {
-			judged = append(judged, sequence)
+			skipped = append(skipped, sequence)
 		}
 	}
 	s.mu.Unlock()
-	for _, sequence := range judged {
-		s.settle(sequence, ErrVerdictLost)
+	for _, sequence := range skipped {
+		s.complete(sequence, ErrResultLost)
 	}
 }

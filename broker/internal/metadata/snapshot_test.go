@@ -15,18 +15,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// fill appends n entries, each with a rule, a config, and a user whose name comes back now and then.
+// fill appends n entries. Each has an ACL, a config, a quota and one of seven SCRAM users.
 func fill(tb testing.TB, s *Store, from, n int) {
 	tb.Helper()
 	for i := from; i < from+n; i++ {
-		if err := s.Append(within(tb), filling(i)...); err != nil {
+		if err := s.Append(testContext(tb), fillRecords(i)...); err != nil {
 			tb.Fatal(err)
 		}
 	}
 }
 
-func filling(i int) []Record {
-	rule := rangeRule(fmt.Sprintf("10.%d.%d.0/24", i/256%256, i%256))
+func fillRecords(i int) []Record {
+	rule := aclForHost(fmt.Sprintf("10.%d.%d.0/24", i/256%256, i%256))
 	rule.Name = "topic-" + strconv.Itoa(i)
 	user := alice()
 	user.User = "user-" + strconv.Itoa(i%7)
@@ -39,10 +39,10 @@ func filling(i int) []Record {
 	}
 }
 
-// logStart is where a store's log begins.
+// logStart returns the start offset of a store's log.
 func logStart(tb testing.TB, s *Store) int64 {
 	tb.Helper()
-	start, err := s.log.kafka.offset(within(tb), s.log.topic, atStart)
+	start, err := s.log.kafka.listOffset(testContext(tb), s.log.topic, earliestOffset)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -52,10 +52,10 @@ func logStart(tb testing.TB, s *Store) int64 {
 func TestSnapshotBoundsTheReplay(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	o := Options{Dir: dir, NodeID: 1, every: snapshotEvery{entries: 20, bytes: 1 << 30}}
+	o := Options{Dir: dir, NodeID: 1, thresholds: snapshotThresholds{entries: 20, bytes: 1 << 30}}
 	s := open(t, o)
 	fill(t, s, 0, 50)
-	if err := s.Append(within(t), RemoveACL{Binding: filling(3)[0].(AddACL).Binding}, SetFeature{Name: "group.version", Level: 1}); err != nil {
+	if err := s.Append(testContext(t), RemoveACL{Binding: fillRecords(3)[0].(AddACL).Binding}, SetFeature{Name: "group.version", Level: 1}); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, s) >= 19 })
@@ -70,8 +70,8 @@ func TestSnapshotBoundsTheReplay(t *testing.T) {
 		t.Errorf("after a start: image %s at %d, features at %d, want %s at %d, %d",
 			got.Hash(), got.Offset(), got.FeatureEpoch(), want.Hash(), want.Offset(), want.FeatureEpoch())
 	}
-	if got.snapshot != want.snapshot || got.size != want.size {
-		t.Errorf("after a start: snapshot %+v and %d bytes since, want %+v and %d", got.snapshot, got.size, want.snapshot, want.size)
+	if got.snapshot != want.snapshot || got.bytesSinceSnapshot != want.bytesSinceSnapshot {
+		t.Errorf("after a start: snapshot %+v and %d bytes since, want %+v and %d", got.snapshot, got.bytesSinceSnapshot, want.snapshot, want.bytesSinceSnapshot)
 	}
 	if n := s.ACLs().Len(); n != 49 {
 		t.Errorf("%d rules, want 49", n)
@@ -82,27 +82,27 @@ func TestSnapshotBoundsTheReplay(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsTheSameAsTheLog holds for entries that may come in any order: what a snapshot restores is what it was made of.
-func TestSnapshotIsTheSameAsTheLog(t *testing.T) {
+// For entries in any order, a snapshot restores the image that it was taken from.
+func TestSnapshotRestoresTheSameImageAsTheLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := open(t, Options{Dir: dir, NodeID: 4})
 	fill(t, s, 0, 30)
 	image := s.Image()
-	id := snapshotID{node: 4, incarnation: s.incarnation, number: 1, offset: image.Offset()}
+	id := snapshotID{node: 4, incarnation: s.incarnation, attempt: 1, offset: image.Offset()}
 	var rules []acl.Binding
 	for r := range s.ACLs().All() {
 		rules = append(rules, r)
 	}
-	if err := s.takeSnapshot(within(t), id, image, rules); err != nil {
+	if err := s.takeSnapshot(testContext(t), id, image, rules); err != nil {
 		t.Fatal(err)
 	}
-	found, err := s.log.latestSnapshot(within(t))
+	found, err := s.log.latestSnapshot(testContext(t))
 	if err != nil || found == nil || found.snapshotID != id {
 		t.Fatalf("latestSnapshot() = %+v, %v, want the one just made", found, err)
 	}
 	index := acl.NewIndex()
-	b := newBuilder(emptyImage(), index)
+	b := newImageBuilder(emptyImage(), index)
 	if err := b.restore(found, func(rules []acl.Binding) { index.Add(rules...) }); err != nil {
 		t.Fatal(err)
 	}
@@ -112,18 +112,18 @@ func TestSnapshotIsTheSameAsTheLog(t *testing.T) {
 	}
 }
 
-// stageEnv names the stage of a snapshot at which a child kills itself.
+// stageEnv is the environment variable with the snapshot stage at which a child process kills itself.
 const stageEnv = "METADATA_TEST_STAGE"
 
-// stages are where a process may die while it makes a snapshot.
+// stages lists the points of a snapshot at which a process may be killed.
 var stages = []string{"parts written", "end written", "log told", "log shortened"}
 
-// diesAt makes a child die in the middle of its second snapshot.
-func diesAt(stage string) Options {
+// killAtStageOptions returns options that make a child process kill itself at the given stage of its second snapshot.
+func killAtStageOptions(stage string) Options {
 	times := 0
 	return Options{
-		every: snapshotEvery{entries: 20, bytes: 1 << 30},
-		stage: func(now string) {
+		thresholds: snapshotThresholds{entries: 20, bytes: 1 << 30},
+		onSnapshotStage: func(now string) {
 			if now != stage {
 				return
 			}
@@ -162,16 +162,16 @@ func TestKillInTheMiddleOfASnapshotLosesNothing(t *testing.T) {
 						t.Errorf("round %d: %s was acknowledged and is gone", round, name)
 					}
 				}
-				sameChange(t, s)
-				if err := s.Append(within(t), alice()); err != nil {
+				checkChangesAreAtomic(t, s)
+				if err := s.Append(testContext(t), alice()); err != nil {
 					t.Errorf("round %d: Append() after a kill = %v", round, err)
 				}
 				if err := s.Close(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			// And the next one is made, and shortens the log.
-			s := open(t, Options{Dir: dir, NodeID: 1, every: snapshotEvery{entries: 1, bytes: 1 << 30}})
+			// The next snapshot succeeds and truncates the log.
+			s := open(t, Options{Dir: dir, NodeID: 1, thresholds: snapshotThresholds{entries: 1, bytes: 1 << 30}})
 			before := s.Image().Offset()
 			fill(t, s, 0, 2)
 			testenv.Eventually(t, "the log is shortened", func() bool { return logStart(t, s) >= before-1 })
@@ -179,15 +179,15 @@ func TestKillInTheMiddleOfASnapshotLosesNothing(t *testing.T) {
 	}
 }
 
-// Nobody has joined, so each of three brokers takes snapshots whenever it thinks that it is time: they must not take away
-// parts of each other's.
-func TestSnapshotsOfSeveralBrokersDoNotHurtEachOther(t *testing.T) {
+// No broker has joined, so each of the three takes snapshots whenever one is due. They must not delete parts of each
+// other's snapshots.
+func TestSnapshotsOfSeveralBrokersDoNotInterfere(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 3)
+	c := newSharedCluster(t, 3)
 	var stores []*Store
 	for id := range int32(3) {
-		o := at(c, id+1)
-		o.every = snapshotEvery{entries: 5, bytes: 1 << 30}
+		o := remoteOptions(c, id+1)
+		o.thresholds = snapshotThresholds{entries: 5, bytes: 1 << 30}
 		stores = append(stores, open(t, o))
 	}
 	const each = 60
@@ -195,9 +195,10 @@ func TestSnapshotsOfSeveralBrokersDoNotHurtEachOther(t *testing.T) {
 	for n, s := range stores {
 		wg.Go(func() {
 			for i := range each {
-				err := ErrVerdictLost
-				for errors.Is(err, ErrVerdictLost) { // so small a log may be gone before a broker has read it: once more
-					err = s.Append(within(t), filling(n*each+i)...)
+				err := ErrResultLost
+				// such a small log may be truncated before a broker has read it, so retry
+				for errors.Is(err, ErrResultLost) {
+					err = s.Append(testContext(t), fillRecords(n*each+i)...)
 				}
 				if err != nil {
 					t.Error(err)
@@ -205,8 +206,8 @@ func TestSnapshotsOfSeveralBrokersDoNotHurtEachOther(t *testing.T) {
 			}
 		})
 	}
-	for range 5 { // whatever was shortened until now, a new broker finds its way
-		fresh := open(t, at(c, 9))
+	for range 5 { // a new broker can start, however the log has been truncated so far
+		fresh := open(t, remoteOptions(c, 9))
 		if got := fresh.Image(); got.ClusterID() != stores[0].Image().ClusterID() {
 			t.Errorf("a new broker is of cluster %q", got.ClusterID())
 		}
@@ -216,44 +217,44 @@ func TestSnapshotsOfSeveralBrokersDoNotHurtEachOther(t *testing.T) {
 	}
 	wg.Wait()
 	testenv.Eventually(t, "the log was shortened", func() bool { return logStart(t, stores[0]) > each })
-	fresh := open(t, at(c, 10))
-	same(t, append(stores, fresh)...)
+	fresh := open(t, remoteOptions(c, 10))
+	waitForSameImage(t, append(stores, fresh)...)
 	if n := fresh.ACLs().Len(); n != len(stores)*each {
 		t.Errorf("a new broker has %d rules, want %d", n, len(stores)*each)
 	}
 }
 
-// A broker that ends in the middle of a snapshot leaves it to another one.
-func TestSnapshotThatABrokerBeganIsTakenByAnother(t *testing.T) {
+// If a broker stops in the middle of a snapshot, another broker takes one instead.
+func TestAnotherBrokerTakesOverAfterAnInterruptedSnapshot(t *testing.T) {
 	t.Parallel()
 	for _, stage := range stages {
 		t.Run(stage, func(t *testing.T) {
 			t.Parallel()
-			c := shared(t, 1)
+			c := newSharedCluster(t, 1)
 			dying := make(chan struct{})
 			var once sync.Once
-			o := at(c, 1)
-			o.every = snapshotEvery{entries: 20, bytes: 1 << 30}
+			o := remoteOptions(c, 1)
+			o.thresholds = snapshotThresholds{entries: 20, bytes: 1 << 30}
 			var first *Store
-			o.stage = func(now string) {
+			o.onSnapshotStage = func(now string) {
 				if now == stage {
 					once.Do(func() { close(dying) })
-					<-first.done.Done() // it gets no further
+					<-first.ctx.Done() // blocks here until the store is closed
 				}
 			}
 			first = open(t, o)
-			join(t, first, calm)
-			o = at(c, 2)
-			o.every = snapshotEvery{entries: 20, bytes: 1 << 30}
+			join(t, first, longSession)
+			o = remoteOptions(c, 2)
+			o.thresholds = snapshotThresholds{entries: 20, bytes: 1 << 30}
 			second := open(t, o)
-			join(t, second, calm)
+			join(t, second, longSession)
 			fill(t, first, 0, 20)
 			select {
 			case <-dying:
-			case <-within(t).Done():
+			case <-testContext(t).Done():
 				t.Fatal("broker 1 takes no snapshot")
 			}
-			if err := first.Leave(within(t)); err != nil {
+			if err := first.Leave(testContext(t)); err != nil {
 				t.Fatal(err)
 			}
 			if err := first.Close(); err != nil {
@@ -261,8 +262,8 @@ func TestSnapshotThatABrokerBeganIsTakenByAnother(t *testing.T) {
 			}
 			fill(t, second, 20, 60)
 			testenv.Eventually(t, "broker 2 has shortened the log", func() bool { return logStart(t, second) >= 30 })
-			fresh := open(t, at(c, 3))
-			same(t, second, fresh)
+			fresh := open(t, remoteOptions(c, 3))
+			waitForSameImage(t, second, fresh)
 			if n := fresh.ACLs().Len(); n != 80 {
 				t.Errorf("a new broker has %d rules, want 80", n)
 			}
@@ -270,15 +271,15 @@ func TestSnapshotThatABrokerBeganIsTakenByAnother(t *testing.T) {
 	}
 }
 
-// Whatever is in the topic of snapshots, reading it ends in a snapshot, none or an error, and what is found is restored or
-// refused.
+// For any contents of the snapshot topic, reading yields a snapshot, no snapshot or an error. Restoring a snapshot that
+// was found either succeeds or returns an error.
 func FuzzSnapshot(f *testing.F) {
-	id := snapshotID{node: 1, incarnation: 2, number: 3, offset: 4}
+	id := snapshotID{node: 1, incarnation: 2, attempt: 3, offset: 4}
 	var part, end writer
-	part.snapshotHead(snapshotPart, id)
+	part.snapshotHeader(snapshotPart, id)
 	part.uvarint(0)
-	part.b = appendRecords(part.b, everyRecord())
-	end.snapshotHead(snapshotEnd, id)
+	part.buf = appendRecords(part.buf, everyRecord())
+	end.snapshotHeader(snapshotEnd, id)
 	end.uvarint(1)
 	end.varint(7)    // epoch
 	end.uvarint(1)   // marks
@@ -289,12 +290,12 @@ func FuzzSnapshot(f *testing.F) {
 	end.varint(0)    // first
 	end.varint(10)   // bytes
 	end.varint(1000) // size
-	f.Add(part.b, end.b)
-	f.Add(end.b, part.b)
+	f.Add(part.buf, end.buf)
+	f.Add(end.buf, part.buf)
 	f.Fuzz(func(_ *testing.T, first, second []byte) {
 		read := snapshotReader{pending: map[int32]*pendingSnapshot{}}
 		for _, value := range [][]byte{first, second} {
-			if err := read.record(value); err != nil {
+			if err := read.add(value); err != nil {
 				return
 			}
 		}
@@ -302,6 +303,6 @@ func FuzzSnapshot(f *testing.F) {
 			return
 		}
 		index := acl.NewIndex()
-		_ = newBuilder(emptyImage(), index).restore(read.last, func(rules []acl.Binding) { index.Add(rules...) })
+		_ = newImageBuilder(emptyImage(), index).restore(read.last, func(rules []acl.Binding) { index.Add(rules...) })
 	})
 }

@@ -9,116 +9,117 @@ import (
 	"time"
 )
 
-// Status is how a store is with its log.
+// Status describes a store's connection to its log, and its progress in applying it.
 type Status struct {
-	Offset    int64     // of the next entry to apply
-	End       int64     // after the last entry that the log was seen to have
-	Connected bool      // all that was last tried worked: to read the log, to write it, to give a sign of life
-	Since     time.Time // when the log last answered
-	Why       error     // what did not work, when not Connected
+	Offset    int64     // offset of the next entry to apply
+	End       int64     // the log's end offset when it was last read
+	Connected bool      // the last read, write and heartbeat all succeeded
+	Since     time.Time // when the log last responded
+	Err       error     // the failure, if Connected is false
 	Fenced    bool      // see [Store.Fenced]
 }
 
-// Status says how the store is with its log. The image's [Image.Hash] is a question of its own, since it may take a while.
+// Status returns the store's current status. It does not include [Image.Hash], which can be slow to compute.
 func (s *Store) Status() Status {
-	s.link.mu.Lock()
-	defer s.link.mu.Unlock()
+	s.health.mu.Lock()
+	defer s.health.mu.Unlock()
 	offset := s.Image().offset
-	status := Status{Offset: offset, End: max(offset, s.link.end), Connected: true, Since: s.link.since, Fenced: s.Fenced()}
-	for _, why := range s.link.why {
-		if why != nil && status.Why == nil {
-			status.Connected, status.Why = false, why
+	status := Status{Offset: offset, End: max(offset, s.health.end), Connected: true, Since: s.health.lastContact, Fenced: s.Fenced()}
+	for _, err := range s.health.errs {
+		if err != nil && status.Err == nil {
+			status.Connected, status.Err = false, err
 		}
 	}
 	return status
 }
 
-// Fenced tells whether the broker is fenced: by the log, or because no heartbeat of its own was acknowledged for a session.
-// A store that has not joined a cluster is not fenced. It costs next to nothing.
+// Fenced reports whether the broker is fenced, either by a record in the log or because its session has expired. A
+// store that has not joined a cluster is not fenced. The call costs two atomic loads.
 func (s *Store) Fenced() bool {
 	m := s.member.Load()
 	return m != nil && m.fenced.Load()
 }
 
-// way is something that a store does with its log.
-type way int
+// logOperation is a kind of access to the log. Failures are tracked separately for each kind.
+type logOperation int
 
 const (
-	reading way = iota
-	writing
-	beating
-	ways
+	opRead logOperation = iota
+	opWrite
+	opHeartbeat
+	opCount
 )
 
-func (w way) String() string {
-	return [ways]string{"read", "write", "send heartbeat"}[w]
+func (op logOperation) String() string {
+	return [opCount]string{"read", "write", "send heartbeat"}[op]
 }
 
-// link is what a store knows of its ways to the log. Safe for concurrent use.
-type link struct {
+// logHealth tracks whether the log is reachable, and logs when that changes. It is safe for concurrent use.
+type logHealth struct {
 	log     *slog.Logger
 	servers []string
 
-	mu     sync.Mutex // guards what follows
-	since  time.Time
-	read   time.Time // when the log was last read
-	end    int64
-	why    [ways]error  // what went wrong last time
-	absent [ways]string // what was said of a log that is not where it was, until the way works again
+	mu              sync.Mutex // guards the fields below
+	lastContact     time.Time
+	readAt          time.Time // when the log was last read
+	end             int64
+	errs            [opCount]error  // error of each operation's last attempt; nil after a success
+	missingMessages [opCount]string // each operation's last logMissingError text; "" after a success
 }
 
-// heard notes an answer of the log.
-func (l *link) heard(w way) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.since = time.Now()
-	if w == reading {
-		l.read = l.since
+// recordSuccess records that an operation has succeeded.
+func (h *logHealth) recordSuccess(op logOperation) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.lastContact = time.Now()
+	if op == opRead {
+		h.readAt = h.lastContact
 	}
-	l.absent[w] = ""
-	if l.why[w] != nil {
-		l.why[w] = nil
-		l.log.Info("metadata log is reachable again", slog.String("to", w.String()))
+	h.missingMessages[op] = ""
+	if h.errs[op] != nil {
+		h.errs[op] = nil
+		h.log.Info("metadata log is reachable again", slog.String("to", op.String()))
 	}
 }
 
-// reaches notes where the log ends.
-func (l *link) reaches(end int64) {
-	l.heard(reading)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.end = end
+// recordRead records a successful read, and the log's end offset.
+func (h *logHealth) recordRead(end int64) {
+	h.recordSuccess(opRead)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.end = end
 }
 
-// missed notes why the log did not answer, or not as it should.
-func (l *link) missed(w way, why error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if absent := new(absentError); errors.As(why, &absent) {
-		if !slices.Contains(l.absent[:], absent.text) { // told of another way
-			l.log.Error("metadata log was lost or replaced: continuing with the last known metadata",
-				slog.String("servers", strings.Join(l.servers, ",")), slog.String("error", absent.text))
+// recordFailure records that an operation has failed. It logs the first failure, but not its repeats.
+func (h *logHealth) recordFailure(op logOperation, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if missing := new(logMissingError); errors.As(err, &missing) {
+		if !slices.Contains(h.missingMessages[:], missing.text) { // not yet logged for any operation
+			h.log.Error("metadata log was lost or replaced: continuing with the last known metadata",
+				slog.String("servers", strings.Join(h.servers, ",")), slog.String("error", missing.text))
 		}
-		l.absent[w] = absent.text
-	} else if l.why[w] == nil {
-		l.log.Warn("metadata log is unreachable: continuing with the last known metadata", slog.String("to", w.String()), slog.Any("error", why))
+		h.missingMessages[op] = missing.text
+	} else if h.errs[op] == nil {
+		h.log.Warn("metadata log is unreachable: continuing with the last known metadata", slog.String("to", op.String()), slog.Any("error", err))
 	}
-	l.why[w] = why
+	h.errs[op] = err
 }
 
-// current is until when the image is known to be that of the log: now, unless the log was not read last time.
-func (l *link) current() time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.why[reading] == nil {
+// upToDateAt returns the last time at which the image counts as up to date. That is now, unless the last read failed,
+// in which case it is the time of the last successful read.
+func (h *logHealth) upToDateAt() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.errs[opRead] == nil {
 		return time.Now()
 	}
-	return l.read
+	return h.readAt
 }
 
-// lastRead is when the log was last read.
-func (l *link) lastRead() time.Time {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.read
+// lastRead returns the time of the last successful read.
+func (h *logHealth) lastRead() time.Time {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.readAt
 }

@@ -19,41 +19,41 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
-// Options are what a store needs to know.
+// Options configures a [Store].
 type Options struct {
-	// Dir is the folder of the log. "" keeps it in memory.
+	// Dir is the directory of a private log. "" keeps the log in memory.
 	Dir string
-	// Remote is where the log is that several brokers share. nil is a log of this broker's own, in Dir.
+	// Remote is the location of a shared log. If it is nil, the store uses a private log in Dir.
 	Remote *Remote
-	// Supported are the levels of metadata.version that the broker works at. A log at another level is [ErrLevel].
+	// Supported is the range of metadata.version that the broker supports. A log at any other level causes [ErrLevel].
 	Supported Levels
-	// NodeID is the broker that appends through this store.
+	// NodeID is the ID of the broker that uses this store.
 	NodeID int32
-	// ClusterID is the cluster's; a log that belongs to another cluster is refused. "" takes the log's own, and makes a
-	// new one for a new log.
+	// ClusterID is the expected cluster ID. Open refuses a log that belongs to another cluster. "" accepts the ID of an
+	// existing log, and generates one for a new log.
 	ClusterID string
-	// Bootstrap is the first change of a new log: the feature levels of a new cluster. nil is metadata.version 33
+	// Bootstrap holds the initial records of a new log, normally its feature levels. nil means metadata.version 33
 	// (4.4-IV2).
 	Bootstrap []Record
-	// QuotasChanged is told of each image whose quotas are others than before, and of the first, before anybody is told
-	// that the change is done. It must not wait for the store. nil is nobody.
+	// QuotasChanged, if set, is called with the first image and with each image whose quotas may have changed. It runs
+	// before Append returns for the change, and must not wait for the store.
 	QuotasChanged func(*Image)
-	// Changed is told of every image, the first one too, before anybody is told that a change is done. It must not wait for
-	// the store. nil is nobody.
+	// Changed, if set, is called with every image, including the first. It runs before Append returns for the change,
+	// and must not wait for the store.
 	Changed func(*Image)
-	// Log says what the store did. nil is silence.
+	// Log receives the store's log lines. It may be nil.
 	Log *slog.Logger
-	// Panics gets what panics; nil lets a panic end the process.
+	// Panics handles panics of the store's goroutines. If it is nil, a panic ends the process.
 	Panics *panics.Handler
 
-	every snapshotEvery // zero is what doc.go says
-	stage func(string)  // told how far a snapshot is: tests end the process there
+	thresholds      snapshotThresholds // the zero value selects the defaults
+	onSnapshotStage func(string)       // called after each step of a snapshot, so that tests can kill the process there
 }
 
-// Levels are those of metadata.version from Min to Max. The zero value is all there are.
+// Levels is an inclusive range of metadata.version levels. The zero value includes all levels.
 type Levels struct{ Min, Max int16 }
 
-// check refuses a level that is not among them.
+// check returns a LevelError if level is outside the range. Level 0 is always accepted.
 func (l Levels) check(node int32, level int16) error {
 	if l == (Levels{}) || level == 0 || l.Min <= level && level <= l.Max {
 		return nil
@@ -64,60 +64,62 @@ func (l Levels) check(node int32, level int16) error {
 // newClusterLevel is 4.4-IV2, the level that Kafka 4.4 gives to a new cluster.
 const newClusterLevel = 33
 
-// maxGroup is how many changes one batch may hold, and maxHeads more than what is needed to tell them apart.
+// maxBatchChanges bounds the number of changes in one batch. batchHeaderReserve is a generous allowance, in bytes, for
+// their entry and record headers.
 const (
-	maxGroup = 4096
-	maxHeads = maxGroup * 128
+	maxBatchChanges    = 4096
+	batchHeaderReserve = maxBatchChanges * 128
 )
 
-// Store holds the image and appends to the log. It is safe for concurrent use.
+// Store holds the current metadata image and appends changes to the log. It is safe for concurrent use.
 //
-// Two goroutines work for it, and one more once it has joined a cluster: one writes waiting changes to the log, as many as there are in one batch; one reads the
-// log, applies it and answers those who wait.
+// It runs two goroutines. appendLoop writes waiting changes to the log in batches. applyLoop reads and applies the log,
+// and delivers the results to the callers of Append. A third goroutine sends heartbeats once the broker has joined a
+// cluster.
 type Store struct {
-	node        int32
-	incarnation int64
-	log         *topicLog
-	slog        *slog.Logger
-	panics      *panics.Handler
-	image       atomic.Pointer[Image]
-	moved       moves
-	quotas      func(*Image)
-	changed     func(*Image)
-	acls        *acl.Index
-	supported   Levels
-	queue       chan *change
-	link        link
-	every       snapshotEvery
-	stage       func(string)
-	member      atomic.Pointer[member] // once the broker has joined
+	node            int32
+	incarnation     int64
+	log             *topicLog
+	logger          *slog.Logger
+	panics          *panics.Handler
+	image           atomic.Pointer[Image]
+	newImage        imageNotifier
+	onQuotasChanged func(*Image)
+	onChanged       func(*Image)
+	acls            *acl.Index
+	supported       Levels
+	queue           chan *change
+	health          logHealth
+	thresholds      snapshotThresholds
+	onSnapshotStage func(string)
+	member          atomic.Pointer[member] // nil until the broker joins
 
-	snapshotting   atomic.Bool // one is being made: whoever sets it owns the next two
-	nextSnapshot   time.Time   // not before
+	snapshotting   atomic.Bool // a snapshot is in progress; the goroutine that sets it owns the next two fields
+	nextSnapshot   time.Time   // earliest time for the next attempt
 	snapshotNumber uint64
 
-	mu      sync.Mutex         // guards what follows
-	waiting map[uint64]*change // in the log or on the way to it, by sequence
-	err     error              // why nothing can be appended any more
+	mu      sync.Mutex         // guards the fields below
+	pending map[uint64]*change // changes that are being written or await their result, keyed by sequence number
+	err     error              // why the store has stopped; nil while it runs
 
-	stop   context.CancelFunc
-	done   context.Context // cancelled by stop: the store is closed or has failed
-	failed chan struct{}
-	work   sync.WaitGroup
-	close  func() error // ends the goroutines and closes the log, once
+	cancel  context.CancelFunc
+	ctx     context.Context // cancelled when the store is closed or has failed
+	failed  chan struct{}
+	workers sync.WaitGroup
+	close   func() error // stops the goroutines and closes the log; runs only once
 }
 
-// change is an Append in progress.
+// change holds the state of one call of Append.
 type change struct {
-	ctx     context.Context // of whoever waits for it
-	encoded []byte          // its records
-	verdict chan error      // buffered: whoever gives the verdict does not wait
+	ctx     context.Context // the context of the Append call
+	encoded []byte          // the encoded records
+	result  chan error      // buffered, so that sending the result never blocks
 
-	sequence uint64 // once it is on its way
+	sequence uint64 // assigned by appendLoop, like entry
 	entry    []byte
 }
 
-// Open opens the log, or makes a new one, and returns once the image holds everything that was ever acknowledged.
+// Open opens or creates the log. It returns once the image holds every change that was acknowledged before.
 func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.QuotasChanged == nil {
 		o.QuotasChanged = func(*Image) {}
@@ -125,11 +127,11 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 	if o.Changed == nil {
 		o.Changed = func(*Image) {}
 	}
-	if o.stage == nil {
-		o.stage = func(string) {}
+	if o.onSnapshotStage == nil {
+		o.onSnapshotStage = func(string) {}
 	}
-	if o.every == (snapshotEvery{}) {
-		o.every = snapshotEvery{entries: 100_000, bytes: 20 << 20}
+	if o.thresholds == (snapshotThresholds{}) {
+		o.thresholds = snapshotThresholds{entries: 100_000, bytes: 20 << 20}
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -146,31 +148,31 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{
-		node:      o.NodeID,
-		acls:      acl.NewIndex(),
-		quotas:    o.QuotasChanged,
-		changed:   o.Changed,
-		supported: o.Supported,
-		every:     o.every,
-		stage:     o.stage,
-		log:       log,
-		slog:      o.Log,
-		panics:    o.Panics,
-		link:      link{log: o.Log},
-		queue:     make(chan *change),
-		waiting:   map[uint64]*change{},
-		failed:    make(chan struct{}),
+		node:            o.NodeID,
+		acls:            acl.NewIndex(),
+		onQuotasChanged: o.QuotasChanged,
+		onChanged:       o.Changed,
+		supported:       o.Supported,
+		thresholds:      o.thresholds,
+		onSnapshotStage: o.onSnapshotStage,
+		log:             log,
+		logger:          o.Log,
+		panics:          o.Panics,
+		health:          logHealth{log: o.Log},
+		queue:           make(chan *change),
+		pending:         map[uint64]*change{},
+		failed:          make(chan struct{}),
 	}
 	if o.Remote != nil {
-		s.link.servers = o.Remote.Servers
+		s.health.servers = o.Remote.Servers
 	}
-	s.done, s.stop = context.WithCancel(context.WithoutCancel(ctx))
+	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	s.close = sync.OnceValue(func() error {
-		s.end(ErrClosed)
+		s.terminate(ErrClosed)
 		if m := s.member.Load(); m != nil {
 			m.stop()
 		}
-		s.work.Wait()
+		s.workers.Wait()
 		return s.log.close()
 	})
 	if err := s.start(ctx, o); err != nil {
@@ -185,16 +187,16 @@ func Open(ctx context.Context, o Options) (*Store, error) {
 func (s *Store) start(ctx context.Context, o Options) error {
 	replay := s.replay
 	if s.log.remote != nil {
-		replay = func(ctx context.Context) error { return s.log.untilReached(ctx, s.slog, s.replay) }
+		replay = func(ctx context.Context) error { return s.log.retryUntilReachable(ctx, s.logger, s.replay) }
 	}
 	if err := replay(ctx); err != nil {
 		return err
 	}
 	image := s.Image()
-	// Later than every incarnation before it, even when the clock has been set back.
+	// The incarnation must exceed all earlier ones, even if the clock has been set back.
 	s.incarnation = max(time.Now().UnixNano(), image.writers[s.node].incarnation+1)
-	s.work.Go(s.appendLoop)
-	s.work.Go(s.applyLoop)
+	s.workers.Go(s.appendLoop)
+	s.workers.Go(s.applyLoop)
 	if image.clusterID == "" {
 		if err := s.bootstrap(ctx, o); err != nil {
 			return err
@@ -207,43 +209,44 @@ func (s *Store) start(ctx context.Context, o Options) error {
 	return nil
 }
 
-// replay applies the last snapshot and all of the log that comes after it.
+// replay builds the first image from the newest snapshot and the log entries after it.
 func (s *Store) replay(ctx context.Context) error {
-	s.acls.Remove(s.acls.Select(acl.AnyFilter())...) // of a try before
-	b := newBuilder(emptyImage(), s.acls)
+	s.acls.Remove(s.acls.Select(acl.AnyFilter())...) // left over from a failed attempt
+	b := newImageBuilder(emptyImage(), s.acls)
 	snapshot, err := s.log.latestSnapshot(ctx)
 	if err != nil {
 		return err
 	}
 	if snapshot != nil {
-		err = b.restore(snapshot, func(rules []acl.Binding) { s.acls.Add(rules...) })
+		err = b.restore(snapshot, func(bindings []acl.Binding) { s.acls.Add(bindings...) })
 	}
 	if err != nil {
 		return err
 	}
-	end, err := s.log.end(ctx)
+	end, err := s.log.endOffset(ctx)
 	if err != nil {
 		return err
 	}
 	for b.offset < end {
 		records, _, err := s.log.poll(ctx, b.offset)
 		if errors.Is(err, kerr.OffsetOutOfRange) {
-			return errShortened(b.offset)
+			return truncatedLogError(b.offset)
 		}
 		if err != nil {
 			return err
 		}
 		for _, r := range records {
-			if _, _, _, err := b.step(r.Offset, r.Value); err != nil {
+			if _, _, _, err := b.applyAt(r.Offset, r.Value); err != nil {
 				return err
 			}
 		}
 	}
-	s.link.reaches(end)
+	s.health.recordRead(end)
 	return s.publish(b.image(), true)
 }
 
-// bootstrap begins a new log. Of several stores that do at the same time, one does it for all.
+// bootstrap writes the first entry of a new log. If several stores do so at the same time, the first entry wins, and
+// the other stores adopt it.
 func (s *Store) bootstrap(ctx context.Context, o Options) error {
 	id := o.ClusterID
 	if id == "" {
@@ -264,8 +267,8 @@ func (s *Store) bootstrap(ctx context.Context, o Options) error {
 	return nil
 }
 
-// newClusterID is a random id in Kafka's form: 16 bytes as base64 without padding, not beginning with a dash, which
-// command lines would take for a flag.
+// newClusterID returns a random ID in Kafka's format: 16 bytes in URL-safe base64, without padding. It never starts
+// with a dash, which a command line would take for a flag.
 func newClusterID() string {
 	for {
 		var id [16]byte
@@ -276,15 +279,16 @@ func newClusterID() string {
 	}
 }
 
-// Image returns the latest image. It never changes; the next call may return a newer one.
+// Image returns the latest image. An image is immutable, but the next call may return a newer one.
 func (s *Store) Image() *Image { return s.image.Load() }
 
-// ACLs is the index of the rules that are part of the image. It is one and the same for as long as the store is open, and
-// holds an acknowledged change; what is not acknowledged yet may be in it in parts. Only the store changes it.
+// ACLs returns the index of the current ACLs. Unlike an image, the index is modified in place, and is the same object
+// for the life of the store. It holds every change for which Append has returned, and may hold part of a change that is
+// being applied. Only the store may modify it.
 func (s *Store) ACLs() *acl.Index { return s.acls }
 
-// Append makes records one change: all of them or none. It returns when the change is durable and in the image. A
-// change that a rule refuses is a [*RejectedError]; after any other error the change may still come true.
+// Append writes records as one atomic change, and returns once that is durable and in the image. If a record is
+// rejected, it returns a [*RejectedError] and applies nothing. After any other error, the change may still take effect.
 func (s *Store) Append(ctx context.Context, records ...Record) error {
 	if len(records) == 0 {
 		return nil
@@ -294,39 +298,40 @@ func (s *Store) Append(ctx context.Context, records ...Record) error {
 			return &RejectedError{Index: i, Record: r, Detail: err.Error(), Err: ErrInvalid}
 		}
 	}
-	c := &change{ctx: ctx, encoded: appendRecords(nil, records), verdict: make(chan error, 1)}
-	if len(c.encoded) > maxEntry {
+	c := &change{ctx: ctx, encoded: appendRecords(nil, records), result: make(chan error, 1)}
+	if len(c.encoded) > maxEntryBytes {
 		return &RejectedError{
 			Record: records[0], Err: ErrInvalid,
-			Detail: fmt.Sprintf("the change has %d bytes, but the limit is %d", len(c.encoded), maxEntry),
+			Detail: fmt.Sprintf("the change has %d bytes, but the limit is %d", len(c.encoded), maxEntryBytes),
 		}
 	}
 	select {
 	case s.queue <- c:
-	case <-s.done.Done():
-		return s.closedErr()
+	case <-s.ctx.Done():
+		return s.stopErr()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	select {
-	case err := <-c.verdict:
+	case err := <-c.result:
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// maxTries bounds how often Update asks again: each time, somebody else's change has won.
-const maxTries = 16
+// maxUpdateAttempts bounds the attempts of Update. Each retry follows a rejected change.
+const maxUpdateAttempts = 16
 
-// Update appends what admit makes of an image that is not behind ([Store.CatchUp]). When the image has changed meanwhile so that a rule
-// refuses the change, admit is asked again; when it admits the same although nothing has changed, the refusal is the answer. An error of
-// admit is returned as it is, and no records are no change.
+// Update catches up with the log ([Store.CatchUp]), calls admit with the image, and appends the records that admit
+// returns. If the change is rejected and the log has advanced since that image, Update calls admit again with the new
+// image, for up to maxUpdateAttempts attempts. An entry that the log rejects advances the log too. An error from admit
+// is returned unchanged. If admit returns no records, nothing is written.
 func (s *Store) Update(ctx context.Context, admit func(*Image) ([]Record, error)) error {
 	if err := s.CatchUp(ctx); err != nil {
 		return err
 	}
-	for try := 1; ; try++ {
+	for attempt := 1; ; attempt++ {
 		image := s.Image()
 		records, err := admit(image)
 		if err != nil {
@@ -334,13 +339,13 @@ func (s *Store) Update(ctx context.Context, admit func(*Image) ([]Record, error)
 		}
 		err = s.Append(ctx, records...)
 		var rejected *RejectedError
-		if !errors.As(err, &rejected) || try == maxTries || s.Image().offset == image.offset {
+		if !errors.As(err, &rejected) || attempt == maxUpdateAttempts || s.Image().offset == image.offset {
 			return err
 		}
 	}
 }
 
-// appendLoop writes waiting changes to the log. Those that arrive while it writes wait for the next batch together.
+// appendLoop writes waiting changes to the log. Changes that arrive during a write go into the next batch.
 func (s *Store) appendLoop() {
 	defer s.panics.Stop()
 	var sequence uint64
@@ -348,68 +353,68 @@ func (s *Store) appendLoop() {
 		var group []*change
 		select {
 		case c := <-s.queue:
-			group = s.gather(c)
-		case <-s.done.Done():
+			group = s.collectBatch(c)
+		case <-s.ctx.Done():
 			return
 		}
 		for _, c := range group {
 			sequence++
 			head := entry{node: s.node, incarnation: s.incarnation, sequence: sequence}
 			c.sequence = sequence
-			c.entry = append(head.appendHead(make([]byte, 0, len(c.encoded)+longestHead)), c.encoded...)
+			c.entry = append(head.appendHeader(make([]byte, 0, len(c.encoded)+maxHeaderSize)), c.encoded...)
 		}
-		if !s.expect(group) {
+		if !s.addPending(group) {
 			return
 		}
-		s.write(group)
+		s.writeBatch(group)
 	}
 }
 
-// write writes a group to the log. A private log says what became of it, unless this process was stopped meanwhile. One that several
-// brokers share may be out of reach for a while: then the group is written again, without the changes that nobody waits for any more, until it is
-// there. That it may have been there all the time does no harm: repeated entries are known.
-func (s *Store) write(group []*change) {
+// writeBatch writes a group of changes to the log. It retries while a shared log is unreachable, or if a private log
+// did not respond, for example because the process was suspended. A retry omits the changes whose callers have given
+// up. It is harmless if a failed attempt was in fact written, because duplicate entries are ignored.
+func (s *Store) writeBatch(group []*change) {
 	for len(group) > 0 {
 		values := make([][]byte, len(group))
 		for i, c := range group {
 			values[i] = c.entry
 		}
-		err := s.log.append(s.done, values)
-		if s.done.Err() != nil {
+		err := s.log.append(s.ctx, values)
+		if s.ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			s.link.heard(writing)
+			s.health.recordSuccess(opWrite)
 			return
 		}
-		if !temporary(err) || s.log.remote == nil && !unanswered(err) {
+		if !isRetriable(err) || s.log.remote == nil && !isUnanswered(err) {
 			for _, c := range group {
-				s.settle(c.sequence, err)
+				s.complete(c.sequence, err)
 			}
 			return
 		}
-		s.link.missed(writing, err)
-		pause(s.done, retryPause)
+		s.health.recordFailure(opWrite, err)
+		sleep(s.ctx, retryBackoff)
 		group = slices.DeleteFunc(group, func(c *change) bool {
 			if err := c.ctx.Err(); err != nil {
-				s.settle(c.sequence, err)
+				s.complete(c.sequence, err)
 			}
-			return !s.waits(c)
+			return !s.isPending(c)
 		})
 	}
 }
 
-// waits tells whether there is no verdict on a change yet.
-func (s *Store) waits(c *change) bool {
+// isPending reports whether a change still awaits its result.
+func (s *Store) isPending(c *change) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.waiting[c.sequence] == c
+	return s.pending[c.sequence] == c
 }
 
-// gather adds to c the changes that wait already.
-func (s *Store) gather(c *change) []*change {
+// collectBatch returns c together with as many already waiting changes as fit into one batch.
+func (s *Store) collectBatch(c *change) []*change {
 	group, size := []*change{c}, len(c.encoded)
-	for len(group) < maxGroup && size < maxBatch-maxEntry-maxHeads {
+	for len(group) < maxBatchChanges && size < maxBatchBytes-maxEntryBytes-batchHeaderReserve {
 		select {
 		case c := <-s.queue:
 			group, size = append(group, c), size+len(c.encoded)
@@ -420,51 +425,52 @@ func (s *Store) gather(c *change) []*change {
 	return group
 }
 
-// expect registers a group, so that its verdicts find it; false when the store has ended and the group was told so.
-func (s *Store) expect(group []*change) bool {
+// addPending adds a group of changes to s.pending, so that their results can be delivered. If the store has stopped, it
+// fails them instead and returns false.
+func (s *Store) addPending(group []*change) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range group {
 		if s.err != nil {
-			c.verdict <- s.err
+			c.result <- s.err
 			continue
 		}
-		s.waiting[c.sequence] = c
+		s.pending[c.sequence] = c
 	}
 	return s.err == nil
 }
 
-// settle gives the verdict on a change of this store.
-func (s *Store) settle(sequence uint64, verdict error) {
+// complete delivers the result of the pending change with this sequence number, if there is one.
+func (s *Store) complete(sequence uint64, result error) {
 	s.mu.Lock()
-	c := s.waiting[sequence]
-	delete(s.waiting, sequence)
+	c := s.pending[sequence]
+	delete(s.pending, sequence)
 	s.mu.Unlock()
 	if c != nil {
-		c.verdict <- verdict
+		c.result <- result
 	}
 }
 
-// applyLoop reads the log and applies it, all entries that came together in one step.
+// applyLoop reads and applies the log. It publishes one new image for all entries of a fetch.
 func (s *Store) applyLoop() {
 	defer s.panics.Stop()
 	for {
-		records, end, err := s.log.poll(s.done, s.Image().offset)
-		if s.done.Err() != nil {
+		records, end, err := s.log.poll(s.ctx, s.Image().offset)
+		if s.ctx.Err() != nil {
 			return
 		}
 		if err != nil {
-			if err = s.missed(err); err != nil {
+			if err = s.handleReadError(err); err != nil {
 				s.fail(err)
 				return
 			}
 			continue
 		}
-		verdicts, err := s.applyAll(records)
-		s.link.reaches(end)
-		s.considerSnapshot()
-		for sequence, verdict := range verdicts {
-			s.settle(sequence, verdict)
+		results, err := s.applyAll(records)
+		s.health.recordRead(end)
+		s.maybeSnapshot()
+		for sequence, result := range results {
+			s.complete(sequence, result)
 		}
 		if err != nil {
 			s.fail(err)
@@ -473,136 +479,142 @@ func (s *Store) applyLoop() {
 	}
 }
 
-// missed is what becomes of the store when it cannot read its log: an error is the end of it.
-func (s *Store) missed(why error) error {
+// handleReadError handles a failed read of the log. It returns nil if the read should be retried, or an error that
+// stops the store.
+func (s *Store) handleReadError(err error) error {
 	switch {
-	case errors.Is(why, kerr.OffsetOutOfRange):
-		return s.lost()
-	case errors.As(why, new(final)), s.log.remote == nil && !unanswered(why):
-		return why
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		return s.handleOffsetOutOfRange()
+	case errors.As(err, new(permanentError)), s.log.remote == nil && !isUnanswered(err):
+		return err
 	}
-	s.link.missed(reading, why)
-	pause(s.done, retryPause)
+	s.health.recordFailure(opRead, err)
+	sleep(s.ctx, retryBackoff)
 	return nil
 }
 
-// lost is what to do when the log does not have the entry that comes next.
-func (s *Store) lost() error {
+// handleOffsetOutOfRange handles a log that lacks the store's next entry. If the log was truncated past that entry, it
+// reloads from a snapshot. If the log ends before that entry, it returns an error.
+func (s *Store) handleOffsetOutOfRange() error {
 	next := s.Image().offset
-	start, err := s.log.kafka.offset(s.done, s.log.topic, atStart)
+	start, err := s.log.kafka.listOffset(s.ctx, s.log.topic, earliestOffset)
 	if err != nil {
-		return s.missed(err)
+		return s.handleReadError(err)
 	}
-	end, err := s.log.end(s.done)
+	end, err := s.log.endOffset(s.ctx)
 	if err != nil {
-		return s.missed(err)
+		return s.handleReadError(err)
 	}
 	switch {
 	case next > end:
 		return fmt.Errorf("metadata log ends at %d, but this broker has applied %d entries: entries were lost, or the log was replaced", end, next)
-	case next >= start: // it was not there for a moment
-		pause(s.done, retryPause)
+	case next >= start: // the offset is in range again, so the error was transient
+		sleep(s.ctx, retryBackoff)
 		return nil
 	}
-	if err := s.reload(s.done); err != nil {
-		return s.missed(err)
+	if err := s.reload(s.ctx); err != nil {
+		return s.handleReadError(err)
 	}
 	return nil
 }
 
-// applyAll makes records part of the image and returns the verdicts on changes of this store. After an error the image
-// and the verdicts are those of the records before.
-func (s *Store) applyAll(records []*kgo.Record) (verdicts map[uint64]error, err error) {
+// applyAll applies log records and publishes the new image. It returns the results of this store's own changes, keyed
+// by sequence number. After an error, the image and the results cover the records before the failed one.
+func (s *Store) applyAll(records []*kgo.Record) (results map[uint64]error, err error) {
 	if len(records) == 0 {
 		return nil, nil
 	}
-	verdicts = make(map[uint64]error, len(records))
-	b := newBuilder(s.Image(), s.acls)
+	results = make(map[uint64]error, len(records))
+	b := newImageBuilder(s.Image(), s.acls)
 	defer func() {
 		err = errors.Join(err, s.publish(b.image(), b.quotasChanged))
 	}()
 	for _, r := range records {
-		e, repeated, rejected, err := b.step(r.Offset, r.Value)
+		e, repeated, rejected, err := b.applyAt(r.Offset, r.Value)
 		switch {
 		case err != nil:
-			return verdicts, err
+			return results, err
 		case e.node != s.node || e.incarnation != s.incarnation:
 		case repeated:
-			if _, ok := verdicts[e.sequence]; !ok { // nor has anybody waited for it since an earlier verdict, if there was one
-				verdicts[e.sequence] = ErrSuperseded
+			// for a duplicate of an entry from an earlier fetch, the change is already complete and this result is
+			// ignored
+			if _, ok := results[e.sequence]; !ok {
+				results[e.sequence] = ErrSuperseded
 			}
 		case rejected != nil:
-			verdicts[e.sequence] = rejected
+			results[e.sequence] = rejected
 		default:
-			verdicts[e.sequence] = nil
+			results[e.sequence] = nil
 		}
 	}
-	return verdicts, nil
+	return results, nil
 }
 
-// publish makes an image the latest. It is an error when the broker cannot work with what it says.
+// publish makes image the latest image, and notifies the callbacks and waiters. It returns an error if the broker does
+// not support the image's metadata.version.
 func (s *Store) publish(image *Image, quotasChanged bool) error {
 	s.image.Store(image)
-	s.moved.move()
+	s.newImage.notify()
 	if quotasChanged {
-		s.quotas(image)
+		s.onQuotasChanged(image)
 	}
-	s.changed(image)
+	s.onChanged(image)
 	if m := s.member.Load(); m != nil {
-		m.judge()
+		m.updateFenced()
 	}
 	if err := s.supported.check(s.node, image.Feature(MetadataVersion)); err != nil {
-		return final{fmt.Errorf("metadata log: %w", err)}
+		return permanentError{fmt.Errorf("metadata log: %w", err)}
 	}
 	return nil
 }
 
-// step applies the entry at offset.
-func (b *builder) step(offset int64, value []byte) (e *entry, repeated bool, rejected *RejectedError, err error) {
+// applyAt decodes and applies the entry at offset, which must be the next one.
+func (b *imageBuilder) applyAt(offset int64, value []byte) (e *entry, repeated bool, rejected *RejectedError, err error) {
 	if offset != b.offset {
-		return nil, false, nil, final{fmt.Errorf("metadata log has no entry %d: the next one is %d", b.offset, offset)}
+		return nil, false, nil, permanentError{fmt.Errorf("metadata log has no entry %d: the next one is %d", b.offset, offset)}
 	}
 	if e, err = decodeEntry(value); err != nil {
-		return nil, false, nil, final{fmt.Errorf("metadata entry %d: %w", offset, err)}
+		return nil, false, nil, permanentError{fmt.Errorf("metadata entry %d: %w", offset, err)}
 	}
 	repeated, rejected = b.apply(e)
 	b.offset++
-	b.size += int64(len(value))
+	b.bytesSinceSnapshot += int64(len(value))
 	return e, repeated, rejected, nil
 }
 
-// fail ends the store because of err.
+// fail stops the store because of err, and closes the channel of [Store.Failed].
 func (s *Store) fail(err error) {
-	s.slog.Error("stopped applying metadata", slog.Any("error", err))
-	s.end(err)
+	s.logger.Error("stopped applying metadata", slog.Any("error", err))
+	s.terminate(err)
 	close(s.failed)
 }
 
-// end makes err the answer to everybody who waits and to all who come.
-func (s *Store) end(err error) {
+// terminate stops the store, and fails all pending and future changes. The error of the first call is kept.
+func (s *Store) terminate(err error) {
 	s.mu.Lock()
 	if s.err == nil {
 		s.err = err
 	}
-	for sequence, c := range s.waiting {
-		c.verdict <- s.err
-		delete(s.waiting, sequence)
+	for sequence, c := range s.pending {
+		c.result <- s.err
+		delete(s.pending, sequence)
 	}
 	s.mu.Unlock()
-	s.stop()
+	s.cancel()
 }
 
-func (s *Store) closedErr() error {
+func (s *Store) stopErr() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-// Failed is closed when the store cannot go on, as after a record that it does not know; [Store.Err] says why.
+// Failed returns a channel that is closed if the store fails, for example on an unknown record. [Store.Err] then
+// returns the cause.
 func (s *Store) Failed() <-chan struct{} { return s.failed }
 
-// Err is why the store cannot go on, [ErrClosed] after Close; nil while it can.
-func (s *Store) Err() error { return s.closedErr() }
+// Err returns the error that stopped the store, or [ErrClosed] after Close. It returns nil while the store is running.
+func (s *Store) Err() error { return s.stopErr() }
 
-// Close stops the store. What was acknowledged is durable with or without it.
+// Close stops the store. Acknowledged changes are durable even without a call of Close.
 func (s *Store) Close() error { return s.close() }

@@ -50,7 +50,7 @@ func TestAppendIsInTheImageWhenItReturns(t *testing.T) {
 	}
 }
 
-func TestRestartBringsBackEveryAcknowledgedChange(t *testing.T) {
+func TestRestartRestoresEveryAcknowledgedChange(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "metadata")
 	s := open(t, Options{Dir: dir, NodeID: 3})
@@ -76,7 +76,7 @@ func TestRestartBringsBackEveryAcknowledgedChange(t *testing.T) {
 	}
 }
 
-func TestFolderIsForOneStore(t *testing.T) {
+func TestDirectoryIsLockedByOneStore(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	open(t, Options{Dir: dir})
@@ -100,7 +100,7 @@ func TestLogOfAnotherClusterIsRefused(t *testing.T) {
 	}
 }
 
-func TestNewLogBeginsAsToldAndOnlyOnce(t *testing.T) {
+func TestBootstrapRecordsApplyOnlyToANewLog(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for range 2 {
@@ -154,7 +154,7 @@ func TestWaitingChangesShareABatch(t *testing.T) {
 	}
 }
 
-func TestUpdateAsksAgainWhenAnotherChangeWon(t *testing.T) {
+func TestUpdateRetriesAfterAConflictingChange(t *testing.T) {
 	t.Parallel()
 	s := open(t, Options{})
 	if err := s.Append(t.Context(), alice()); err != nil {
@@ -163,7 +163,7 @@ func TestUpdateAsksAgainWhenAnotherChangeWon(t *testing.T) {
 	asked := 0
 	err := s.Update(t.Context(), func(i *Image) ([]Record, error) {
 		asked++
-		if asked == 1 { // somebody else removes her between admission and the log
+		if asked == 1 { // another writer removes the user between admit and Append
 			if err := s.Append(t.Context(), RemoveScram{User: "alice", Mechanism: ScramSHA256}); err != nil {
 				t.Fatal(err)
 			}
@@ -245,7 +245,7 @@ func TestReadersSeeWholeChangesOnly(t *testing.T) {
 	readers.Wait()
 }
 
-func TestClosedStoreAnswers(t *testing.T) {
+func TestClosedStoreReturnsErrClosed(t *testing.T) {
 	t.Parallel()
 	s := open(t, Options{})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -253,7 +253,7 @@ func TestClosedStoreAnswers(t *testing.T) {
 	if err := s.Append(ctx, alice()); err != nil && !errors.Is(err, context.Canceled) {
 		t.Errorf("Append() with a cancelled context = %v", err)
 	}
-	if err := s.Append(t.Context(), SetFeature{Name: "big", Level: 1}, SetConfig{Resource: broker1, Name: strings.Repeat("n", maxEntry)}); !errors.Is(err, ErrInvalid) {
+	if err := s.Append(t.Context(), SetFeature{Name: "big", Level: 1}, SetConfig{Resource: broker1, Name: strings.Repeat("n", maxEntryBytes)}); !errors.Is(err, ErrInvalid) {
 		t.Errorf("Append() of too much = %v, want %v", err, ErrInvalid)
 	}
 	if err := s.Append(t.Context()); err != nil {
@@ -292,17 +292,18 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// A process that was stopped for long has had no answer of its own log in time: it asks again, and does not end for that.
-func TestPrivateLogThatDidNotAnswerInTimeIsAskedAgain(t *testing.T) {
+// If the process was suspended for long, requests to its private log time out. The store must retry them instead of
+// stopping.
+func TestPrivateLogIsRetriedAfterATimeout(t *testing.T) {
 	t.Parallel()
 	s := open(t, Options{NodeID: 1})
-	if err := s.missed(fmt.Errorf("read topic: %w", os.ErrDeadlineExceeded)); err != nil {
+	if err := s.handleReadError(fmt.Errorf("read topic: %w", os.ErrDeadlineExceeded)); err != nil {
 		t.Errorf("after no answer in time: %v, want to go on", err)
 	}
-	if err := s.missed(fmt.Errorf("read topic: %w", kerr.KafkaStorageError)); err == nil {
+	if err := s.handleReadError(fmt.Errorf("read topic: %w", kerr.KafkaStorageError)); err == nil {
 		t.Error("after a disk that failed: nil, want an end")
 	}
-	if err := s.Append(within(t), alice()); err != nil {
+	if err := s.Append(testContext(t), alice()); err != nil {
 		t.Error(err)
 	}
 }

@@ -6,20 +6,21 @@ import (
 	"maps"
 )
 
-// shards is how many maps a table is split into. A change copies the maps it touches, so more shards make a change
-// cheaper and an empty image larger.
-const shards = 256
+// shardCount is the number of maps that a table is split into. A change copies the shards that it touches, so more
+// shards make a change cheaper and an empty image larger.
+const shardCount = 256
 
-// table is a map that never changes once it is part of an image: an [edit] of it copies what it touches.
+// table is a sharded, copy-on-write map. It is immutable once it is part of an image, and a [tableEdit] copies the
+// shards that it modifies.
 type table[K comparable, V any] struct {
 	seed   maphash.Seed
-	shards [shards]map[K]V
+	shards [shardCount]map[K]V
 	len    int
 }
 
 func newTable[K comparable, V any]() *table[K, V] { return &table[K, V]{seed: maphash.MakeSeed()} }
 
-func (t *table[K, V]) shard(k K) int { return int(maphash.Comparable(t.seed, k) % shards) }
+func (t *table[K, V]) shard(k K) int { return int(maphash.Comparable(t.seed, k) % shardCount) }
 
 func (t *table[K, V]) get(k K) (V, bool) {
 	v, ok := t.shards[t.shard(k)][k]
@@ -38,16 +39,19 @@ func (t *table[K, V]) all() iter.Seq2[K, V] {
 	}
 }
 
-// edit is a table that is being changed. Owned by one goroutine; the table it began with stays as it was.
-type edit[K comparable, V any] struct {
+// tableEdit is a modifiable copy of a table, which leaves the original unchanged. It is used by one goroutine.
+type tableEdit[K comparable, V any] struct {
 	table[K, V]
 
-	owned [shards]bool // of these maps nobody else knows
+	owned [shardCount]bool // shards that no table shares, which may be modified in place
 }
 
-func newEdit[K comparable, V any](t *table[K, V]) *edit[K, V] { return &edit[K, V]{table: *t} }
+func newTableEdit[K comparable, V any](t *table[K, V]) *tableEdit[K, V] {
+	return &tableEdit[K, V]{table: *t}
+}
 
-func (e *edit[K, V]) own(i int) map[K]V {
+// ownedShard returns shard i for modification, after copying it if it is shared.
+func (e *tableEdit[K, V]) ownedShard(i int) map[K]V {
 	if !e.owned[i] {
 		e.owned[i] = true
 		if e.shards[i] == nil {
@@ -59,23 +63,24 @@ func (e *edit[K, V]) own(i int) map[K]V {
 	return e.shards[i]
 }
 
-func (e *edit[K, V]) set(k K, v V) {
-	m := e.own(e.shard(k))
+func (e *tableEdit[K, V]) set(k K, v V) {
+	m := e.ownedShard(e.shard(k))
 	before := len(m)
 	m[k] = v
 	e.len += len(m) - before
 }
 
-func (e *edit[K, V]) remove(k K) {
-	m := e.own(e.shard(k))
+func (e *tableEdit[K, V]) remove(k K) {
+	m := e.ownedShard(e.shard(k))
 	before := len(m)
 	delete(m, k)
 	e.len += len(m) - before
 }
 
-// freeze returns the table as it is now. The edit may go on: it copies again what it touches.
-func (e *edit[K, V]) freeze() *table[K, V] {
+// freeze returns the current contents as an immutable table. The edit stays usable, and copies shards again before it
+// modifies them.
+func (e *tableEdit[K, V]) freeze() *table[K, V] {
 	t := e.table
-	e.owned = [shards]bool{}
+	e.owned = [shardCount]bool{}
 	return &t
 }

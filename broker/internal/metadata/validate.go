@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// SCRAM mechanisms and the bounds of their iterations, as Kafka has them.
+// The SCRAM mechanisms and the bounds of their iteration count, as in Kafka.
 const (
 	ScramSHA256        = "SCRAM-SHA-256"
 	ScramSHA512        = "SCRAM-SHA-512"
@@ -14,7 +14,7 @@ const (
 	MaxScramIterations = 16384
 )
 
-// metadataVersionScram is 3.5-IV2: the first level that has SCRAM.
+// metadataVersionScram is 3.5-IV2, the first level that supports SCRAM.
 const metadataVersionScram = 11
 
 func (r SetScram) validate() error {
@@ -27,7 +27,7 @@ func (r SetScram) validate() error {
 		return errors.New("too few iterations")
 	case r.Iterations > MaxScramIterations:
 		return errors.New("too many iterations")
-	case len(r.StoredKey) == 0 || len(r.ServerKey) == 0: // Kafka takes a salt of no bytes
+	case len(r.StoredKey) == 0 || len(r.ServerKey) == 0: // an empty salt is allowed, as in Kafka
 		return errors.New("a key is empty")
 	}
 	return nil
@@ -89,7 +89,7 @@ func (r setCluster) validate() error {
 	return nil
 }
 
-// What a rule must be depends on the image, see checkACL; here is what no level allows.
+// validate makes the checks that apply at every metadata.version. checkACL makes those that depend on the image.
 func (r AddACL) validate() error {
 	if r.Host == "" || r.Name == "" {
 		return errors.New("an ACL needs a host and a resource name")

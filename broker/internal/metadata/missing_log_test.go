@@ -20,27 +20,27 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// lines is a log that a test reads.
-type lines struct {
+// logBuffer collects log output for a test to inspect.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(p)
 }
 
-func (l *lines) count(text string) int {
+func (l *logBuffer) count(text string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Count(l.text.String(), text)
 }
 
-func (l *lines) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
+func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 
-// portOf is where a Kafka of one node is, for another one to be there.
+// portOf returns the port of a single-node cluster, so that another cluster can take its place.
 func portOf(tb testing.TB, c *kfake.Cluster) int {
 	tb.Helper()
 	_, text, err := net.SplitHostPort(c.ListenAddrs()[0])
@@ -54,8 +54,8 @@ func portOf(tb testing.TB, c *kfake.Cluster) int {
 	return port
 }
 
-// kafkaAt is a Kafka of one node that can be stopped, with a directory, at a port and with an id of its cluster.
-func kafkaAt(tb testing.TB, dir string, port int, cluster string) *kfake.Cluster {
+// startKafkaWithID starts a single-node kfake cluster with the given data directory, port and cluster ID.
+func startKafkaWithID(tb testing.TB, dir string, port int, cluster string) *kfake.Cluster {
 	tb.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(dir), kfake.ClusterID(cluster))
 	if err != nil {
@@ -65,15 +65,15 @@ func kafkaAt(tb testing.TB, dir string, port int, cluster string) *kfake.Cluster
 	return c
 }
 
-// contents says which topics a Kafka has and where each ends.
-func contents(tb testing.TB, c *kfake.Cluster) string {
+// topicEndOffsets returns the cluster's topics and their end offsets, as text.
+func topicEndOffsets(tb testing.TB, c *kfake.Cluster) string {
 	tb.Helper()
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	if err != nil {
 		tb.Fatal(err)
 	}
 	defer client.Close()
-	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(within(tb), client)
+	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(testContext(tb), client)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -84,9 +84,9 @@ func contents(tb testing.TB, c *kfake.Cluster) string {
 	return fmt.Sprint(all)
 }
 
-// What answers at the address of the log and is not the cluster that has it is as good as out of reach: nothing is made or written
-// there, whatever it holds, and nothing of it is read.
-func TestLogThatIsElsewhereIsOutOfReach(t *testing.T) {
+// A cluster at the log's address that does not have the log counts as unreachable. Whatever it contains, the store does
+// not create, write or read anything there.
+func TestWrongClusterAtTheLogsAddressCountsAsUnreachable(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		cluster string
@@ -101,41 +101,41 @@ func TestLogThatIsElsewhereIsOutOfReach(t *testing.T) {
 			t.Parallel()
 			own, foreign := t.TempDir(), t.TempDir()
 			if c.holds > 0 {
-				other := kafkaAt(t, foreign, 0, c.cluster)
-				s := open(t, at(other, 1))
+				other := startKafkaWithID(t, foreign, 0, c.cluster)
+				s := open(t, remoteOptions(other, 1))
 				fill(t, s, 0, c.holds)
 				if err := s.Close(); err != nil {
 					t.Fatal(err)
 				}
 				other.Close()
 			}
-			log := kafkaAt(t, own, 0, "own")
+			log := startKafkaWithID(t, own, 0, "own")
 			port := portOf(t, log)
-			var said lines
-			o := at(log, 1)
+			var said logBuffer
+			o := remoteOptions(log, 1)
 			o.Log = said.logger()
 			s := open(t, o)
-			join(t, s, brisk)
-			if err := s.Append(within(t), alice()); err != nil {
+			join(t, s, shortSession)
+			if err := s.Append(testContext(t), alice()); err != nil {
 				t.Fatal(err)
 			}
 			log.Close()
 
-			log = kafkaAt(t, foreign, port, c.cluster)
-			before := contents(t, log)
+			log = startKafkaWithID(t, foreign, port, c.cluster)
+			before := topicEndOffsets(t, log)
 			waits := make(chan error, 1)
-			go func() { waits <- s.Append(within(t), AddACL{Binding: rangeRule("10.0.0.0/8")}) }() // until the log is back
+			go func() { waits <- s.Append(testContext(t), AddACL{Binding: aclForHost("10.0.0.0/8")}) }() // until the log is back
 			testenv.Eventually(t, "the broker is fenced", s.Fenced)
 			testenv.Eventually(t, "the store says why", func() bool {
 				status := s.Status()
-				return !status.Connected && strings.Contains(status.Why.Error(), c.told)
+				return !status.Connected && strings.Contains(status.Err.Error(), c.told)
 			})
-			for end := time.Now().Add(brisk.Session); time.Now().Before(end); pause(t.Context(), brisk.Heartbeat) {
+			for end := time.Now().Add(shortSession.Session); time.Now().Before(end); sleep(t.Context(), shortSession.Heartbeat) {
 				if !s.Fenced() || s.Err() != nil || s.ACLs().Len() != 0 {
 					t.Fatalf("fenced %v, error %v, %d rules, want a store that goes on as it was, fenced", s.Fenced(), s.Err(), s.ACLs().Len())
 				}
 			}
-			if after := contents(t, log); after != before {
+			if after := topicEndOffsets(t, log); after != before {
 				t.Errorf("there is %s, want what was there before: %s", after, before)
 			}
 			if n := said.count(c.told); n != 1 {
@@ -143,31 +143,32 @@ func TestLogThatIsElsewhereIsOutOfReach(t *testing.T) {
 			}
 			log.Close()
 
-			kafkaAt(t, own, port, "own")
+			startKafkaWithID(t, own, port, "own")
 			testenv.Eventually(t, "the broker is let in again", func() bool { return !s.Fenced() })
 			if err := <-waits; err != nil {
 				t.Errorf("Append() while the log was elsewhere = %v", err)
 			}
-			if !s.ACLs().Has(rangeRule("10.0.0.0/8")) {
+			if !s.ACLs().Has(aclForHost("10.0.0.0/8")) {
 				t.Error("the change that was waiting is not there")
 			}
 		})
 	}
 }
 
-// A sign of life says that a broker runs, and not that it knows what holds: it has to read the log, too.
-func TestSignsOfLifeAloneDoNotDo(t *testing.T) {
+// A heartbeat shows that a broker is running, but not that its metadata is current. The broker must also be able to
+// read the log.
+func TestHeartbeatsAloneDoNotKeepABrokerUnfenced(t *testing.T) {
 	t.Parallel()
-	c := shared(t, 1)
+	c := newSharedCluster(t, 1)
 	reads := newRelay(t)
-	var said lines
-	o := reads.through(at(c, 2))
+	var said logBuffer
+	o := reads.through(remoteOptions(c, 2))
 	o.Log = said.logger()
-	a, b := open(t, at(c, 1)), open(t, o)
+	a, b := open(t, remoteOptions(c, 1)), open(t, o)
 	signs := newRelay(t)
-	o.Remote.Client = []kgo.Opt{kgo.Dialer(signs.dial)} // what follows is the way of its signs of life
-	join(t, a, brisk)
-	join(t, b, brisk)
+	o.Remote.Client = []kgo.Opt{kgo.Dialer(signs.dial)} // clients created from here on, for heartbeats, use this relay
+	join(t, a, shortSession)
+	join(t, b, shortSession)
 
 	reads.cut(true)
 	testenv.Eventually(t, "broker 2 fences itself, though its signs of life arrive", b.Fenced)
@@ -179,8 +180,8 @@ func TestSignsOfLifeAloneDoNotDo(t *testing.T) {
 	reads.cut(true)
 	testenv.Eventually(t, "broker 2 is fenced", b.Fenced)
 	signs.heal()
-	// Nothing comes after: broker 1 has not written meanwhile, so that there is no entry that broker 2 lacks.
-	for end := time.Now().Add(2 * brisk.Session); time.Now().Before(end); pause(t.Context(), 10*time.Millisecond) {
+	// Broker 2 must stay fenced, although it lacks no entry: broker 1 has written nothing in the meantime.
+	for end := time.Now().Add(2 * shortSession.Session); time.Now().Before(end); sleep(t.Context(), 10*time.Millisecond) {
 		if !b.Fenced() {
 			t.Fatal("broker 2 is let in before it has read the log")
 		}
@@ -193,13 +194,13 @@ func TestSignsOfLifeAloneDoNotDo(t *testing.T) {
 	}
 }
 
-// A copy of the log that is older than what a broker has applied ends it, and lets nobody in before.
+// A copy of the log that is older than a broker's image stops its store, and does not unfence the broker first.
 func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	t.Parallel()
 	dir, copied := t.TempDir(), t.TempDir()
-	c := kafkaAt(t, dir, 0, "own")
+	c := startKafkaWithID(t, dir, 0, "own")
 	port := portOf(t, c)
-	first := open(t, at(c, 1))
+	first := open(t, remoteOptions(c, 1))
 	if err := first.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -207,16 +208,16 @@ func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
-	c = kafkaAt(t, dir, port, "own")
-	s := open(t, at(c, 1))
-	join(t, s, brisk)
+	c = startKafkaWithID(t, dir, port, "own")
+	s := open(t, remoteOptions(c, 1))
+	join(t, s, shortSession)
 	fill(t, s, 0, 3)
 	c.Close()
 	testenv.Eventually(t, "the broker is fenced", s.Fenced)
-	kafkaAt(t, copied, port, "own")
+	startKafkaWithID(t, copied, port, "own")
 	select {
 	case <-s.Failed():
-	case <-within(t).Done():
+	case <-testContext(t).Done():
 		t.Fatal("a store goes on with an older copy of its log")
 	}
 	if err := s.Err(); err == nil || !strings.Contains(err.Error(), "entries were lost") || !s.Fenced() {
@@ -224,19 +225,19 @@ func TestOlderCopyOfTheLogStopsTheStore(t *testing.T) {
 	}
 }
 
-// A far end that names topics in its requests, and not their ids, holds a log as well.
-func TestLogIsHeldByAFarEndThatKnowsNoTopicIDs(t *testing.T) {
+// The log also works on a cluster whose requests identify topics by name, not by ID.
+func TestLogWorksOnAClusterWithoutTopicIDs(t *testing.T) {
 	t.Parallel()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.MaxVersions(kversion.V2_7_0()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	a, b := open(t, at(c, 1)), open(t, at(c, 2))
-	join(t, a, brisk)
-	join(t, b, brisk)
-	if err := a.Append(within(t), alice()); err != nil {
+	a, b := open(t, remoteOptions(c, 1)), open(t, remoteOptions(c, 2))
+	join(t, a, shortSession)
+	join(t, b, shortSession)
+	if err := a.Append(testContext(t), alice()); err != nil {
 		t.Fatal(err)
 	}
-	same(t, a, b)
+	waitForSameImage(t, a, b)
 }

@@ -8,84 +8,87 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-type writer struct{ b []byte }
+// writer encodes fields by appending them to buf.
+type writer struct{ buf []byte }
 
-func (w *writer) uvarint(v uint64) { w.b = binary.AppendUvarint(w.b, v) }
-func (w *writer) varint(v int64)   { w.b = binary.AppendVarint(w.b, v) }
+func (w *writer) uvarint(v uint64) { w.buf = binary.AppendUvarint(w.buf, v) }
+func (w *writer) varint(v int64)   { w.buf = binary.AppendVarint(w.buf, v) }
 
 func (w *writer) string(s string) {
 	w.uvarint(uint64(len(s)))
-	w.b = append(w.b, s...)
+	w.buf = append(w.buf, s...)
 }
 
 func (w *writer) bytes(s []byte) {
 	w.uvarint(uint64(len(s)))
-	w.b = append(w.b, s...)
+	w.buf = append(w.buf, s...)
 }
 
-func (w *writer) present(yes bool) bool {
-	if yes {
-		w.b = append(w.b, 1)
+// bool appends v as one byte, and returns v.
+func (w *writer) bool(v bool) bool {
+	if v {
+		w.buf = append(w.buf, 1)
 	} else {
-		w.b = append(w.b, 0)
+		w.buf = append(w.buf, 0)
 	}
-	return yes
+	return v
 }
 
 func (w *writer) nullableString(s *string) {
-	if w.present(s != nil) {
+	if w.bool(s != nil) {
 		w.string(*s)
 	}
 }
 
 func (w *writer) nullableFloat(f *float64) {
-	if w.present(f != nil) {
-		w.b = binary.BigEndian.AppendUint64(w.b, math.Float64bits(*f))
+	if w.bool(f != nil) {
+		w.buf = binary.BigEndian.AppendUint64(w.buf, math.Float64bits(*f))
 	}
 }
 
-// reader reads fields until one is wrong; from then on it is bad and all fields are zero.
+// reader decodes fields from buf. After the first error, failed is set and every read returns the zero value.
 type reader struct {
-	b   []byte
-	bad bool
+	buf    []byte
+	failed bool
 }
 
-func (r *reader) fail() { r.b, r.bad = nil, true }
+func (r *reader) fail() { r.buf, r.failed = nil, true }
 
-func (r *reader) span(n uint64) []byte {
-	if n > uint64(len(r.b)) {
+// take consumes and returns the next n bytes, without copying them.
+func (r *reader) take(n uint64) []byte {
+	if n > uint64(len(r.buf)) {
 		r.fail()
 		return nil
 	}
-	s := r.b[:n]
-	r.b = r.b[n:]
+	s := r.buf[:n]
+	r.buf = r.buf[n:]
 	return s
 }
 
 func (r *reader) byte() byte {
-	if s := r.span(1); s != nil {
+	if s := r.take(1); s != nil {
 		return s[0]
 	}
 	return 0
 }
 
 func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.b)
+	v, n := binary.Uvarint(r.buf)
 	if n <= 0 {
 		r.fail()
 		return 0
 	}
-	r.b = r.b[n:]
+	r.buf = r.buf[n:]
 	return v
 }
 
 func (r *reader) varint() int64 {
-	v, n := binary.Varint(r.b)
+	v, n := binary.Varint(r.buf)
 	if n <= 0 {
 		r.fail()
 		return 0
 	}
-	r.b = r.b[n:]
+	r.buf = r.buf[n:]
 	return v
 }
 
@@ -107,22 +110,23 @@ func (r *reader) int16() int16 {
 	return int16(v)
 }
 
-func (r *reader) string() string { return string(r.span(r.uvarint())) }
+func (r *reader) string() string { return string(r.take(r.uvarint())) }
 
-// credential keeps its salt and keys in one piece of memory: there can be millions.
+// credential decodes a SCRAM credential. Its salt and keys share one allocation, because there can be millions of
+// credentials.
 func (r *reader) credential() ScramCredential {
 	c := ScramCredential{Mechanism: r.mechanism()}
-	salt, stored, server := r.span(r.uvarint()), r.span(r.uvarint()), r.span(r.uvarint())
+	salt, stored, server := r.take(r.uvarint()), r.take(r.uvarint()), r.take(r.uvarint())
 	all := slices.Concat(salt, stored, server)
-	n, m := len(salt), len(salt)+len(stored)
-	c.Salt, c.StoredKey, c.ServerKey = all[:n:n], all[n:m:m], all[m:]
+	saltEnd, storedEnd := len(salt), len(salt)+len(stored)
+	c.Salt, c.StoredKey, c.ServerKey = all[:saltEnd:saltEnd], all[saltEnd:storedEnd:storedEnd], all[storedEnd:]
 	c.Iterations = r.int32()
 	return c
 }
 
-// mechanism is a string that is nearly always one of two, which need no memory of their own.
+// mechanism decodes a SCRAM mechanism's name. It does not allocate for the two known names.
 func (r *reader) mechanism() string {
-	switch s := r.span(r.uvarint()); string(s) {
+	switch s := r.take(r.uvarint()); string(s) {
 	case ScramSHA256:
 		return ScramSHA256
 	case ScramSHA512:
@@ -132,7 +136,7 @@ func (r *reader) mechanism() string {
 	}
 }
 
-func (r *reader) present() bool {
+func (r *reader) bool() bool {
 	switch r.byte() {
 	case 0:
 		return false
@@ -144,7 +148,7 @@ func (r *reader) present() bool {
 }
 
 func (r *reader) nullableString() *string {
-	if !r.present() {
+	if !r.bool() {
 		return nil
 	}
 	s := r.string()
@@ -152,10 +156,10 @@ func (r *reader) nullableString() *string {
 }
 
 func (r *reader) nullableFloat() *float64 {
-	if !r.present() {
+	if !r.bool() {
 		return nil
 	}
-	b := r.span(8)
+	b := r.take(8)
 	if b == nil {
 		return nil
 	}
@@ -164,9 +168,9 @@ func (r *reader) nullableFloat() *float64 {
 }
 
 func (r *reader) entity() Entity {
-	const leastPart = 2
+	const minPartSize = 2
 	n := r.uvarint()
-	if n > uint64(len(r.b)/leastPart) {
+	if n > uint64(len(r.buf)/minPartSize) {
 		r.fail()
 		return nil
 	}
@@ -178,7 +182,7 @@ func (r *reader) entity() Entity {
 }
 
 func (w *writer) binding(b acl.Binding) {
-	w.b = append(w.b, byte(b.Type), byte(b.Kind), byte(b.Operation), byte(b.Permission))
+	w.buf = append(w.buf, byte(b.Type), byte(b.Kind), byte(b.Operation), byte(b.Permission))
 	w.string(b.Name)
 	w.string(b.Principal)
 	w.string(b.Host)
@@ -205,20 +209,20 @@ func (w *writer) broker(b Broker) {
 	}
 	w.varint(int64(b.MinLevel))
 	w.varint(int64(b.MaxLevel))
-	w.present(b.Fenced)
+	w.bool(b.Fenced)
 }
 
 func (r *reader) broker() Broker {
-	const leastListener = 4
+	const minListenerSize = 4
 	b := Broker{ID: r.int32(), Epoch: r.varint(), Incarnation: r.string(), Rack: r.string()}
 	n := r.uvarint()
-	if n > uint64(len(r.b)/leastListener) {
+	if n > uint64(len(r.buf)/minListenerSize) {
 		r.fail()
 		return Broker{}
 	}
 	for range n {
 		b.Listeners = append(b.Listeners, BrokerListener{Name: r.string(), Protocol: r.string(), Host: r.string(), Port: r.int32()})
 	}
-	b.MinLevel, b.MaxLevel, b.Fenced = r.int16(), r.int16(), r.present()
+	b.MinLevel, b.MaxLevel, b.Fenced = r.int16(), r.int16(), r.bool()
 	return b
 }
