@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package kernelcount gives a broker that is embedded in a Go program the kernel's count of its connections, as the command
-// brokerlab broker has it. It is a package of its own so that programs which do not count need not link the BPF programs.
+// Package kernelcount enables kernel connection counting for a broker that is embedded in a Go program, as in the
+// command brokerlab broker. It is a separate package so that programs which do not need the counts do not link the eBPF
+// programs.
 package kernelcount
 
 import (
@@ -11,11 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernelsource"
 )
 
-// Option makes [broker.New] count as cfg.KernelAccounting (kernel.accounting) says: auto uses BPF programs where the process may
-// load them and the socket table otherwise, require makes New fail without them, and off or "" counts nothing.
+// Option returns an option that makes [broker.New] count connections according to cfg.KernelAccounting
+// (kernel.accounting). With auto, the broker uses eBPF programs if the process may load them, and polls the socket
+// table otherwise. With require, New fails if it cannot load them. With off or "", nothing is counted.
 //
-// The broker reports the counts in its DescribeKernel responses and its metrics, and ends the counting when it stops. log takes
-// what goes wrong between two reports; it may be nil.
+// The broker reports the counts in its DescribeKernel responses and its metrics, and stops counting when it shuts down.
+// log receives errors that occur between reports, and may be nil.
 func Option(cfg *broker.Config, log *slog.Logger) broker.Option {
 	setting := cfg.KernelAccounting
 	if setting == "" || setting == string(kernelsource.Off) {

@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/kernelcount"
 )
 
-func TestAnEmbeddedBrokerCountsAsItsConfigSays(t *testing.T) {
+func TestEmbeddedBrokerHonoursKernelAccountingSetting(t *testing.T) {
 	testenv.NeedRoot(t)
 	for setting, want := range map[string]string{"require": "full exact", "off": "off unavailable"} {
 		option := kernelcount.Option(&broker.Config{KernelAccounting: setting}, nil)
