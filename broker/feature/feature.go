@@ -1,5 +1,5 @@
-// Package feature knows the features of a Kafka 4.4 cluster, their levels, and what it takes to go from one to another. It is
-// pure: the finalized levels themselves are metadata.
+// Package feature describes the features of a Kafka 4.4 cluster: their levels, and which downgrades lose metadata. It
+// holds no state and does no I/O. A cluster's finalized levels are stored in its metadata log.
 package feature
 
 import (
@@ -8,15 +8,15 @@ import (
 	"strings"
 )
 
-// MetadataVersion is the name of the feature that pins the rules of the metadata log.
+// MetadataVersion is the name of the feature that determines which records the metadata log may contain.
 const MetadataVersion = "metadata.version"
 
-// Levels of metadata.version (MetadataVersion.java).
+// Levels of metadata.version, from Kafka's MetadataVersion.java.
 const (
 	Minimum = 7  // 3.3-IV3
-	SCRAM   = 11 // 3.5-IV2: SCRAM users
-	CIDR    = 32 // 4.4-IV1: ACLs may be made with ranges (KIP-1276)
-	Latest  = 33 // 4.4-IV2: what Kafka 4.4 gives a new cluster
+	SCRAM   = 11 // 3.5-IV2, which adds SCRAM users
+	CIDR    = 32 // 4.4-IV1, which allows CIDR ranges in ACLs (KIP-1276)
+	Latest  = 33 // 4.4-IV2, Kafka 4.4's default for a new cluster
 )
 
 // Version is one level of metadata.version.
@@ -24,17 +24,17 @@ type Version struct {
 	Level   int16
 	Name    string // such as 4.4-IV1
 	Release string // such as 4.4
-	Changes bool   // it brought records that older levels cannot read: going back below it would lose something
+	Changes bool   // whether the level changed the metadata records, so that a downgrade below it may lose data
 }
 
-// Versions lists the levels that Kafka 4.4 works with, lowest first.
+// Versions returns the levels of metadata.version that Kafka 4.4 supports, lowest first.
 func Versions() []Version {
 	level := int16(Minimum)
 	var all []Version
 	for _, r := range []struct {
 		release string
 		first   int
-		changes string // T or F for each of its levels
+		changes string // one letter per level of the release: T if Version.Changes is true, F if not
 	}{
 		{"3.3", 3, "T"},
 		{"3.4", 0, "T"},
@@ -57,7 +57,8 @@ func Versions() []Version {
 	return all
 }
 
-// Name is the name of a level, such as 4.4-IV1; a level that Kafka 4.4 does not know is its number.
+// Name returns the name of a level, such as 4.4-IV1. For a level that Kafka 4.4 does not support, it returns the
+// number.
 func Name(level int16) string {
 	for _, v := range Versions() {
 		if v.Level == level {
@@ -67,16 +68,17 @@ func Name(level int16) string {
 	return strconv.Itoa(int(level))
 }
 
-// ToolVersions lists the levels that kafka-features.sh of Kafka 4.4 knows: those of [Versions], and one more that no broker
-// accepts yet.
+// ToolVersions returns the levels that kafka-features.sh of Kafka 4.4 knows: those of [Versions], and one more that no
+// broker accepts yet.
 func ToolVersions() []Version {
 	return append(Versions(), Version{Level: Latest + 1, Name: "4.5-IV0", Release: "4.5"})
 }
 
-// Parse reads the name of a level, or of a release, which is that release's last level. The error is Kafka's.
+// Parse returns the level for a name such as 4.4-IV1. A release such as 4.4 selects its last level. The error has
+// Kafka's wording.
 func Parse(text string) (int16, error) { return ParseAmong(Versions(), text) }
 
-// ParseAmong is [Parse] for another list of levels, such as [ToolVersions].
+// ParseAmong is like [Parse], for another list of levels such as [ToolVersions].
 func ParseAmong(versions []Version, text string) (int16, error) {
 	var found int16
 	var names []string
@@ -93,8 +95,8 @@ func ParseAmong(versions []Version, text string) (int16, error) {
 	return found, nil
 }
 
-// Lossy tells whether going from one level of metadata.version down to another would lose something. Kafka 4.4 refuses it then,
-// safe or not, whatever is in the metadata (FeatureControlManager).
+// Lossy reports whether a downgrade of metadata.version between two levels may lose metadata. Kafka 4.4 refuses such a
+// downgrade even if it is requested as unsafe, regardless of the actual metadata (see its FeatureControlManager).
 func Lossy(from, to int16) bool {
 	for _, v := range Versions() {
 		if v.Changes && to < v.Level && v.Level <= from {
@@ -104,13 +106,13 @@ func Lossy(from, to int16) bool {
 	return false
 }
 
-// Feature is one that a broker can work with, and the levels it knows. Level 0 is "not enabled".
+// Feature is a feature that a broker supports, with the range of supported levels. Level 0 means disabled.
 type Feature struct {
 	Name     string
 	Min, Max int16
 }
 
-// Supported lists what a broker of Kafka 4.4 names in ApiVersions, in order of name.
+// Supported returns the features that a Kafka 4.4 broker lists in ApiVersions, sorted by name.
 func Supported() []Feature {
 	return []Feature{
 		{Name: "eligible.leader.replicas.version", Max: 1},
@@ -135,7 +137,7 @@ func Mapping(level int16) []Level {
 	all := []Level{{MetadataVersion, level}}
 	for _, f := range []struct {
 		name  string
-		since []int16 // the metadata.version that brings the feature's level 1, 2, …
+		since []int16 // the metadata.version levels at which the feature reaches level 1, 2, …
 	}{
 		{"kraft.version", []int16{21}},                    // 3.9-IV0
 		{"transaction.version", []int16{24, 24}},          // 4.0-IV2
@@ -155,8 +157,9 @@ func Mapping(level int16) []Level {
 	return all
 }
 
-// Defaults are the levels of the other features in a new cluster, by name: the [Mapping] of its metadata.version without the
-// features at level 0, and without kraft.version, which a cluster of static voters leaves at 0.
+// Defaults returns the levels of the other features in a new cluster with the given metadata.version, keyed by name.
+// This is [Mapping] without the features at level 0, and without kraft.version, which stays at 0 in a cluster with
+// static voters.
 func Defaults(level int16) map[string]int16 {
 	levels := map[string]int16{}
 	for _, l := range Mapping(level)[1:] {
@@ -167,7 +170,7 @@ func Defaults(level int16) map[string]int16 {
 	return levels
 }
 
-// Find is the feature of a name.
+// Find returns the supported feature with the given name, and whether there is one.
 func Find(name string) (Feature, bool) {
 	for _, f := range Supported() {
 		if f.Name == name {

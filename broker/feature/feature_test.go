@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// The table of MetadataVersion.java, written out.
-func TestLevelsAreKafkas(t *testing.T) {
+// The expected values are the table of Kafka's MetadataVersion.java.
+func TestLevelsMatchKafka(t *testing.T) {
 	t.Parallel()
 	const table = `7 3.3-IV3 T, 8 3.4-IV0 T, 9 3.5-IV0 F, 10 3.5-IV1 F, 11 3.5-IV2 T, 12 3.6-IV0 F, 13 3.6-IV1 T, 14 3.6-IV2 T, 15 3.7-IV0 T,
 16 3.7-IV1 F, 17 3.7-IV2 T, 18 3.7-IV3 F, 19 3.7-IV4 F, 20 3.8-IV0 F, 21 3.9-IV0 F, 22 4.0-IV0 F, 23 4.0-IV1 T, 24 4.0-IV2 F, 25 4.0-IV3 F,
@@ -38,7 +38,7 @@ func itoa(level int16) string {
 	return string(rune('0'+level/10)) + string(rune('0'+level%10))
 }
 
-func TestAReleaseIsItsLastLevel(t *testing.T) {
+func TestReleaseNameSelectsItsLastLevel(t *testing.T) {
 	t.Parallel()
 	for release, want := range map[string]int16{"3.3": 7, "3.5": 11, "3.9": 21, "4.0": 25, "4.3": 30, "4.4": 33} {
 		if got, err := Parse(release); err != nil || got != want {
@@ -52,7 +52,7 @@ func TestAReleaseIsItsLastLevel(t *testing.T) {
 	}
 }
 
-func TestWhichDowngradesLoseSomething(t *testing.T) {
+func TestLossyDowngrades(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		from, to int16
@@ -64,8 +64,8 @@ func TestWhichDowngradesLoseSomething(t *testing.T) {
 	}
 }
 
-// What StorageTool of Kafka 4.4.0 printed for version-mapping of the same levels.
-func TestDefaultsOfOtherFeaturesAreThoseOfTheirLevel(t *testing.T) {
+// The expected values are the output of version-mapping in Kafka 4.4.0's StorageTool for the same levels.
+func TestFeatureDefaultsFollowMetadataVersion(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[int16]string{
 		7:  "map[]",
