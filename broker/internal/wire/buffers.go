@@ -5,34 +5,34 @@ import (
 	"sync"
 )
 
-// Buffers keeps byte slices for reuse, by size in powers of two from 4 KB up. The zero value is empty; safe for
-// concurrent use.
+// Buffers is a pool of byte slices, with one size class for each power of two from 4 KB to 16 MB. The zero value is an
+// empty pool. It is safe for concurrent use.
 type Buffers struct {
-	pools [buffersLargest - buffersSmallest + 1]sync.Pool
+	pools [maxSizeClass - minSizeClass + 1]sync.Pool
 }
 
 const (
-	buffersSmallest = 12 // 4 KB
-	buffersLargest  = 24 // 16 MB; larger ones are not kept
+	minSizeClass = 12 // 1<<12 bytes, or 4 KB
+	maxSizeClass = 24 // 1<<24 bytes, or 16 MB; Get allocates larger slices directly
 )
 
-// Get returns an empty slice with room for n bytes.
+// Get returns an empty slice with a capacity of at least n bytes.
 func (b *Buffers) Get(n int) []byte {
-	class := max(bits.Len(uint(max(n, 1)-1)), buffersSmallest)
-	if class > buffersLargest {
+	class := max(bits.Len(uint(max(n, 1)-1)), minSizeClass)
+	if class > maxSizeClass {
 		return make([]byte, 0, n)
 	}
-	if kept, ok := b.pools[class-buffersSmallest].Get().(*[]byte); ok {
-		return (*kept)[:0]
+	if pooled, ok := b.pools[class-minSizeClass].Get().(*[]byte); ok {
+		return (*pooled)[:0]
 	}
 	return make([]byte, 0, 1<<class)
 }
 
-// Put takes back what Get gave, or what has grown out of it. Nobody may use it any more.
+// Put returns a slice from Get to the pool, even if it has grown since. The slice must not be used afterwards.
 func (b *Buffers) Put(s []byte) {
-	class := bits.Len(uint(cap(s))) - 1 // what it has room for
-	if class < buffersSmallest || class > buffersLargest {
+	class := bits.Len(uint(cap(s))) - 1 // the largest size class that fits in its capacity
+	if class < minSizeClass || class > maxSizeClass {
 		return
 	}
-	b.pools[class-buffersSmallest].Put(&s)
+	b.pools[class-minSizeClass].Put(&s)
 }

@@ -2,7 +2,7 @@ package wire
 
 import "testing"
 
-func TestBuffersHaveRoomForWhatIsAskedFor(t *testing.T) {
+func TestBuffersHaveRequestedCapacity(t *testing.T) {
 	var b Buffers
 	for _, n := range []int{0, 1, 4096, 4097, 1 << 20, 1<<20 + 1, 1 << 24, 1<<24 + 1} {
 		s := b.Get(n)
@@ -16,8 +16,8 @@ func TestBuffersHaveRoomForWhatIsAskedFor(t *testing.T) {
 	}
 }
 
-// Memory that has grown to an odd size serves the smaller requests.
-func TestGrownMemoryServesWhatItHasRoomFor(t *testing.T) {
+// A slice that has grown to a size between two classes is reused for the smaller class.
+func TestGrownBufferIsReusedForSmallerSizeClass(t *testing.T) {
 	var b Buffers
 	b.Put(make([]byte, 0, 12_000))
 	if s := b.Get(9_000); cap(s) < 9_000 {

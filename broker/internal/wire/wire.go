@@ -1,11 +1,9 @@
-// Package wire knows the frames of the Kafka protocol: how a request header is
-// laid out and how a response is wrapped. It reads from a byte slice that
-// somebody else has bounded (package network holds the size limit), and it
-// never allocates what a peer claims: a length is believed only as far as the
-// bytes behind it are there.
+// Package wire parses the request headers and frames the responses of the Kafka protocol. It reads from byte slices
+// whose size package network has limited already. It never allocates memory for a length that a client sends before it
+// has checked that the frame contains that many bytes.
 //
-// It knows no API. Whether a (key, version) pair has a flexible header is told
-// by the caller, who owns the table of APIs.
+// The package knows no individual API. The caller has the table of APIs, and decides whether a key and version have a
+// flexible header.
 package wire
 
 import (
@@ -17,27 +15,22 @@ import (
 // ErrTruncated is wrapped by every error about a frame that ends too early.
 var ErrTruncated = errors.New("truncated")
 
-// Header is a Kafka request header: v1, or v2 where the version of the API is
-// flexible.
+// Header is a Kafka request header. It is encoded as v2 for flexible API versions, and as v1 otherwise.
 type Header struct {
 	Key, Version  int16
 	CorrelationID int32
-	// ClientID is nil where the client sent null, which any negative length
-	// means.
+	// ClientID is nil if the client sent null. Any negative length means null.
 	ClientID *string
 }
 
-// ParseHeader splits a request frame, without its length prefix, into its
-// header and the body behind it, which shares memory with frame. flexible tells
-// whether a key and version has header v2. What it cannot tell (an unknown key)
-// it should answer with false.
+// ParseHeader splits a request frame, without its length prefix, into its header and body. The body shares memory with
+// frame. isFlexible reports whether an API key and version use header v2, and should return false for an unknown key.
 //
-// When the frame ends inside the client id or the tags the error wraps
-// [ErrTruncated] and the returned header still carries key, version and
-// correlation id; only a frame shorter than those leaves it empty.
-func ParseHeader(frame []byte, flexible func(key, version int16) bool) (Header, []byte, error) {
-	const fixed = 2 + 2 + 4
-	if len(frame) < fixed {
+// If the frame ends inside the client ID or the tagged fields, the error wraps [ErrTruncated], and the returned header
+// still has the key, version and correlation ID. The header is empty only if the frame is too short for these three.
+func ParseHeader(frame []byte, isFlexible func(key, version int16) bool) (Header, []byte, error) {
+	const fixedSize = 2 + 2 + 4
+	if len(frame) < fixedSize {
 		return Header{}, nil, fmt.Errorf("request header of %d bytes: %w", len(frame), ErrTruncated)
 	}
 	h := Header{
@@ -45,12 +38,12 @@ func ParseHeader(frame []byte, flexible func(key, version int16) bool) (Header, 
 		Version:       int16(binary.BigEndian.Uint16(frame[2:])),
 		CorrelationID: int32(binary.BigEndian.Uint32(frame[4:])),
 	}
-	id, rest, err := nullableString(frame[fixed:])
+	id, rest, err := readNullableString(frame[fixedSize:])
 	if err != nil {
 		return h, nil, fmt.Errorf("client id of request key %d: %w", h.Key, err)
 	}
 	h.ClientID = id
-	if flexible(h.Key, h.Version) {
+	if isFlexible(h.Key, h.Version) {
 		if rest, err = skipTags(rest); err != nil {
 			return h, nil, fmt.Errorf("header tags of request key %d: %w", h.Key, err)
 		}
@@ -58,10 +51,9 @@ func ParseHeader(frame []byte, flexible func(key, version int16) bool) (Header, 
 	return h, rest, nil
 }
 
-// AppendResponse appends a whole response to dst: the int32 length of what
-// follows it, the correlation id, for a flexible response the empty tag buffer
-// of header v1 (never for ApiVersions, whose clients cannot know the version
-// yet), and the body.
+// AppendResponse appends a complete response frame to dst: the int32 length, the correlation ID, the empty tagged
+// fields of header v1 if flexible is set, and the body. flexible must be false for ApiVersions, whose client cannot
+// know the header version yet.
 func AppendResponse(dst []byte, correlationID int32, flexible bool, body interface{ AppendTo([]byte) []byte }) []byte {
 	start := len(dst)
 	dst = binary.BigEndian.AppendUint32(dst, 0)
@@ -74,8 +66,9 @@ func AppendResponse(dst []byte, correlationID int32, flexible bool, body interfa
 	return dst
 }
 
-// nullableString reads an int16 length and that many bytes.
-func nullableString(b []byte) (*string, []byte, error) {
+// readNullableString reads a string with an int16 length, or nil if the length is negative. It also returns the
+// remaining bytes.
+func readNullableString(b []byte) (*string, []byte, error) {
 	if len(b) < 2 {
 		return nil, nil, ErrTruncated
 	}
@@ -91,19 +84,19 @@ func nullableString(b []byte) (*string, []byte, error) {
 	return &s, b[n:], nil
 }
 
-// skipTags steps over a tag buffer: a count, then for each tag its number, its
-// size and its bytes.
+// skipTags skips the tagged fields at the start of b and returns the remaining bytes. The encoding is a count, followed
+// by the tag, size and content of each field.
 func skipTags(b []byte) ([]byte, error) {
-	count, b, err := uvarint(b)
+	count, b, err := readUvarint(b)
 	if err != nil {
 		return nil, err
 	}
 	for range count {
-		if _, b, err = uvarint(b); err != nil {
+		if _, b, err = readUvarint(b); err != nil {
 			return nil, err
 		}
 		var size uint32
-		if size, b, err = uvarint(b); err != nil {
+		if size, b, err = readUvarint(b); err != nil {
 			return nil, err
 		}
 		if uint64(size) > uint64(len(b)) {
@@ -114,8 +107,8 @@ func skipTags(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// uvarint reads an unsigned 32-bit varint of at most five bytes.
-func uvarint(b []byte) (uint32, []byte, error) {
+// readUvarint reads an unsigned 32-bit varint of at most five bytes. It also returns the remaining bytes.
+func readUvarint(b []byte) (uint32, []byte, error) {
 	v, n := binary.Uvarint(b)
 	switch {
 	case n == 0:

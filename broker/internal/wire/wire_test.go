@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-func never(int16, int16) bool  { return false }
-func always(int16, int16) bool { return true }
+func neverFlexible(int16, int16) bool  { return false }
+func alwaysFlexible(int16, int16) bool { return true }
 
-// header builds a request header by hand.
-func header(key, version int16, correlation int32, clientID []byte, rest ...byte) []byte {
+// encodeHeader encodes a request header without using the package. clientID includes its length prefix.
+func encodeHeader(key, version int16, correlation int32, clientID []byte, rest ...byte) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
 	b = binary.BigEndian.AppendUint32(b, uint32(correlation))
@@ -19,17 +19,17 @@ func header(key, version int16, correlation int32, clientID []byte, rest ...byte
 }
 
 func TestParseHeaderReadsBothVersions(t *testing.T) {
-	frame := header(18, 3, -7, []byte("\x00\x05alice"), 0, 'b', 'o', 'd', 'y')
-	h, body, err := ParseHeader(frame, always)
+	frame := encodeHeader(18, 3, -7, []byte("\x00\x05alice"), 0, 'b', 'o', 'd', 'y')
+	h, body, err := ParseHeader(frame, alwaysFlexible)
 	if err != nil || h.Key != 18 || h.Version != 3 || h.CorrelationID != -7 || h.ClientID == nil || *h.ClientID != "alice" || string(body) != "body" {
 		t.Errorf("ParseHeader(v2) = %+v, %q, %v", h, body, err)
 	}
-	_, body, err = ParseHeader(frame, never)
+	_, body, err = ParseHeader(frame, neverFlexible)
 	if err != nil || string(body) != "\x00body" {
 		t.Errorf("ParseHeader(v1) leaves %q, %v, want the body from its first byte", body, err)
 	}
 	tags := append([]byte{2, 0, 3, 'a', 'b', 'c', 0x81, 0x01, 0}, "body"...)
-	_, body, err = ParseHeader(header(3, 12, 1, []byte{0, 0}, tags...), always)
+	_, body, err = ParseHeader(encodeHeader(3, 12, 1, []byte{0, 0}, tags...), alwaysFlexible)
 	if err != nil || string(body) != "body" {
 		t.Errorf("ParseHeader with two tags leaves %q, %v, want the body", body, err)
 	}
@@ -37,7 +37,7 @@ func TestParseHeaderReadsBothVersions(t *testing.T) {
 
 func TestAnyNegativeClientIDLengthIsNull(t *testing.T) {
 	for _, length := range []string{"\xff\xff", "\x80\x00"} {
-		h, body, err := ParseHeader(header(3, 1, 1, []byte(length), 'x'), never)
+		h, body, err := ParseHeader(encodeHeader(3, 1, 1, []byte(length), 'x'), neverFlexible)
 		if err != nil || h.ClientID != nil || string(body) != "x" {
 			t.Errorf("length %x: %+v, %q, %v, want null", length, h, body, err)
 		}
@@ -45,9 +45,9 @@ func TestAnyNegativeClientIDLengthIsNull(t *testing.T) {
 }
 
 func TestTruncatedHeadersAreErrorsThatStillNameTheRequest(t *testing.T) {
-	whole := header(18, 3, 42, []byte("\x00\x05alice"), 1, 0, 3, 'a', 'b', 'c')
+	whole := encodeHeader(18, 3, 42, []byte("\x00\x05alice"), 1, 0, 3, 'a', 'b', 'c')
 	for n := range whole {
-		h, _, err := ParseHeader(whole[:n], always)
+		h, _, err := ParseHeader(whole[:n], alwaysFlexible)
 		if !errors.Is(err, ErrTruncated) {
 			t.Errorf("first %d bytes: %v, want ErrTruncated", n, err)
 		}
@@ -57,14 +57,14 @@ func TestTruncatedHeadersAreErrorsThatStillNameTheRequest(t *testing.T) {
 	}
 }
 
-func TestHostileTagsAreRefusedWithoutWork(t *testing.T) {
+func TestMalformedTaggedFieldsAreRefused(t *testing.T) {
 	for name, tags := range map[string]string{
 		"four billion tags":  "\xff\xff\xff\xff\x0f",
 		"tag of 4 GB":        "\x01\x00\xff\xff\xff\xff\x0f",
 		"varint of 10 bytes": "\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",
 		"varint over uint32": "\xff\xff\xff\xff\x1f",
 	} {
-		if _, _, err := ParseHeader(header(3, 12, 1, []byte{0, 0}, []byte(tags)...), always); err == nil {
+		if _, _, err := ParseHeader(encodeHeader(3, 12, 1, []byte{0, 0}, []byte(tags)...), alwaysFlexible); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
@@ -74,7 +74,7 @@ type body string
 
 func (b body) AppendTo(dst []byte) []byte { return append(dst, b...) }
 
-func TestAppendResponseCountsWhatFollowsThePrefix(t *testing.T) {
+func TestResponseLengthExcludesLengthPrefix(t *testing.T) {
 	f := func(dst string, flexible bool, want string) {
 		t.Helper()
 		if got := AppendResponse([]byte(dst), 258, flexible, body("xy")); string(got) != want {
@@ -86,11 +86,11 @@ func TestAppendResponseCountsWhatFollowsThePrefix(t *testing.T) {
 	f("before", true, "before\x00\x00\x00\x07\x00\x00\x01\x02\x00xy")
 }
 
-// FuzzParseHeader: it never panics, the body is a tail of the frame, and a
-// header that was read can be written again.
+// FuzzParseHeader checks that ParseHeader never panics, that the body is a suffix of the frame, and that a parsed
+// header can be encoded again.
 func FuzzParseHeader(f *testing.F) {
-	f.Add(header(18, 3, 1, []byte("\x00\x05alice"), 0), true)
-	f.Add(header(3, 1, 1, []byte("\xff\xff")), false)
+	f.Add(encodeHeader(18, 3, 1, []byte("\x00\x05alice"), 0), true)
+	f.Add(encodeHeader(3, 1, 1, []byte("\xff\xff")), false)
 	f.Add([]byte{}, true)
 	f.Fuzz(func(t *testing.T, frame []byte, flexible bool) {
 		h, rest, err := ParseHeader(frame, func(int16, int16) bool { return flexible })
