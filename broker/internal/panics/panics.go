@@ -1,5 +1,6 @@
-// Package panics keeps a panic from ending the process. A panic in one request costs its connection. One that may have left
-// shared state half changed makes the owner of the [Handler] shut down. Each is logged with its stack, and counted.
+// Package panics keeps a panic from ending the process. A panic in one request closes only that request's connection. A
+// panic that may have left shared state inconsistent is fatal, and makes the owner of the [Handler] shut down. Every
+// panic is logged with its stack trace and counted.
 package panics
 
 import (
@@ -11,25 +12,27 @@ import (
 	"sync/atomic"
 )
 
-// ErrRecovered is the error of work that panicked.
+// ErrRecovered is wrapped by the error that replaces a recovered panic.
 var ErrRecovered = errors.New("internal error")
 
-// Handler receives the panics of one broker or engine. A nil Handler panics again. Safe for concurrent use.
+// Handler logs and counts the panics of one broker or engine. A nil Handler re-raises them. It is safe for concurrent
+// use.
 type Handler struct {
-	log   *slog.Logger
-	count atomic.Uint64
-	fatal context.Context //nolint:containedctx // keeps the first fatal panic
-	stop  context.CancelCauseFunc
+	log         *slog.Logger
+	count       atomic.Uint64
+	fatal       context.Context //nolint:containedctx // its cancel cause is the first fatal panic
+	cancelFatal context.CancelCauseFunc
 }
 
 // New returns a Handler that logs to log.
 func New(log *slog.Logger) *Handler {
 	h := &Handler{log: log}
-	h.fatal, h.stop = context.WithCancelCause(context.Background())
+	h.fatal, h.cancelFatal = context.WithCancelCause(context.Background())
 	return h
 }
 
-// Report records the value of recover, and returns it as an error. It is called while the stack of the panic still exists.
+// Report logs and counts a value returned by recover, and returns it as an error. Call it from the deferred function,
+// so that the logged stack trace shows the panic. If fatal is set, it also closes the [Handler.Failed] channel.
 func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 	if h == nil {
 		panic(value)
@@ -39,19 +42,19 @@ func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 	h.log.LogAttrs(h.fatal, slog.LevelError, "recovered from a panic", attrs...)
 	err := fmt.Errorf("%w: %v", ErrRecovered, value)
 	if fatal {
-		h.stop(err)
+		h.cancelFatal(err)
 	}
 	return err
 }
 
-// Catch is deferred by a function that changes no shared state. It makes a panic the function's error.
+// Catch recovers from a panic and stores it in *err. Defer it in a function that changes no shared state.
 func (h *Handler) Catch(err *error) { //nolint:gocritic // it sets the caller's result
 	if p := recover(); p != nil {
 		*err = h.Report(p, false)
 	}
 }
 
-// Stop is deferred by a goroutine that all connections depend on. It makes a panic fatal.
+// Stop recovers from a panic and reports it as fatal. Defer it in a goroutine that all connections depend on.
 func (h *Handler) Stop() {
 	if p := recover(); p != nil {
 		_ = h.Report(p, true)
@@ -61,7 +64,7 @@ func (h *Handler) Stop() {
 // Count returns the number of panics.
 func (h *Handler) Count() uint64 { return h.count.Load() }
 
-// Failed is closed after a fatal panic.
+// Failed returns a channel that is closed after a fatal panic.
 func (h *Handler) Failed() <-chan struct{} { return h.fatal.Done() }
 
 // Err returns the first fatal panic, or nil.
