@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/inetaddress"
 )
 
-func TestLiteralsAreReadAsJavaReadsThem(t *testing.T) {
+func TestLiteralsAreParsedAsInJava(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]string{
 		"": "127.0.0.1", "127.0.0.1": "127.0.0.1", "127.1": "127.0.0.1", "127.0.1": "127.0.0.1", "2130706434": "127.0.0.2", "10.1.258": "10.1.1.2",
