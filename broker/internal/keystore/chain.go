@@ -32,22 +32,23 @@ func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
-// warnOfSHA1 names the certificates of a key's chain that brokerlab refuses as a peer. A root's own signature is never checked.
-func (r *reading) warnOfSHA1(id tls.Certificate) {
+// warnOfSHA1 warns of each certificate in a key's chain that is signed with SHA-1, which brokerlab refuses from a peer.
+// It skips root certificates, whose own signatures are never checked.
+func (r *storeReader) warnOfSHA1(id tls.Certificate) {
 	for _, der := range id.Certificate {
 		c, err := x509.ParseCertificate(der)
-		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !selfIssued(c) {
+		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !isSelfIssued(c) {
 			r.warn("certificate %s is signed with SHA-1: Kafka accepts it, but brokerlab's broker and clients refuse it", DistinguishedName(c))
 		}
 	}
 }
 
-func selfIssued(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
+func isSelfIssued(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
 
-// sortChain puts the key's own certificate first and its issuers behind it;
-// what belongs to neither is left out.
+// sortChain returns the key's certificate followed by its issuers, and omits all other certificates. If no certificate
+// matches the key, it returns certs unchanged.
 func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certificate {
-	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return belongs(key, c) })
+	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return keyMatches(key, c) })
 	if i < 0 {
 		return certs
 	}
@@ -55,8 +56,8 @@ func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certifi
 	certs = slices.Delete(slices.Clone(certs), i, i+1)
 	for {
 		last := chain[len(chain)-1]
-		i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return issued(c, last) })
-		if i < 0 || selfIssued(last) {
+		i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return isIssuerOf(c, last) })
+		if i < 0 || isSelfIssued(last) {
 			return chain
 		}
 		chain = append(chain, certs[i])
@@ -64,12 +65,14 @@ func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certifi
 	}
 }
 
-// issued reports whether issuer signed c, with SHA-1 too: the result only orders a chain.
-func issued(issuer, c *x509.Certificate) bool {
+// isIssuerOf reports whether issuer signed c. It accepts SHA-1 signatures, because the result is used only to find the
+// members of a chain.
+func isIssuerOf(issuer, c *x509.Certificate) bool {
 	return bytes.Equal(issuer.RawSubject, c.RawIssuer) && issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
-func belongs(key crypto.PrivateKey, cert *x509.Certificate) bool {
+// keyMatches reports whether cert has the public key that belongs to the private key.
+func keyMatches(key crypto.PrivateKey, cert *x509.Certificate) bool {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
 		return false
@@ -78,15 +81,15 @@ func belongs(key crypto.PrivateKey, cert *x509.Certificate) bool {
 	return ok && public.Equal(cert.PublicKey)
 }
 
-// identity joins a key and its chain, the key's own certificate first.
-func identity(key crypto.PrivateKey, chain []*x509.Certificate) (tls.Certificate, error) {
+// newIdentity combines a private key and its certificate chain. The first certificate must match the key.
+func newIdentity(key crypto.PrivateKey, chain []*x509.Certificate) (tls.Certificate, error) {
 	if len(chain) == 0 {
 		return tls.Certificate{}, errors.New("no certificate found")
 	}
 	if _, ok := key.(crypto.Signer); !ok {
 		return tls.Certificate{}, fmt.Errorf("private keys of type %T are not supported: use RSA, EC or Ed25519", key)
 	}
-	if !belongs(key, chain[0]) {
+	if !keyMatches(key, chain[0]) {
 		return tls.Certificate{}, fmt.Errorf("the first certificate (%s) does not match the private key", DistinguishedName(chain[0]))
 	}
 	c := tls.Certificate{PrivateKey: key, Leaf: chain[0]}

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// selfSigned is a certificate that nobody trusts.
+// selfSigned returns a self-signed certificate that is in no trust store.
 func selfSigned(t *testing.T) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -31,7 +31,7 @@ func selfSigned(t *testing.T) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-func foreignPEM(t *testing.T) string {
+func untrustedPEM(t *testing.T) string {
 	t.Helper()
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: selfSigned(t).Certificate[0]}))
 }

@@ -14,7 +14,7 @@ import (
 // loadJKS reads a JKS file. Without a password it skips the integrity check, as Java does.
 func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
-	if err := claimsOfJKS(content); err != nil {
+	if err := checkJKSLengths(content); err != nil {
 		return store, err
 	}
 	// The library checks the digest after it has read all entries, and has no error value for a mismatch.
@@ -24,35 +24,35 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	return store, nil
 }
 
-// identitiesFromJKS returns the keys in the order of their aliases. One that cannot be used is left out with a warning, unless no
-// key remains.
-func (r *reading) identitiesFromJKS(content []byte) ([]tls.Certificate, error) {
+// identitiesFromJKS returns the private keys with their chains, sorted by alias. An unusable key is skipped with a
+// warning. It is an error if no key remains.
+func (r *storeReader) identitiesFromJKS(content []byte) ([]tls.Certificate, error) {
 	store, err := loadJKS(content, r.Password)
 	if err != nil {
-		return nil, r.where.with(err)
+		return nil, r.origin.wrap(err)
 	}
 	var ids []tls.Certificate
-	var leftOut []error
+	var skipped []error
 	for _, alias := range store.Aliases() {
 		if !store.IsPrivateKeyEntry(alias) {
 			continue
 		}
-		if id, err := keyOfJKS(store, alias, cmp.Or(r.KeyPassword, r.Password)); err != nil {
-			leftOut = append(leftOut, fmt.Errorf("key %q: %w", alias, err))
+		if id, err := readJKSKey(store, alias, cmp.Or(r.KeyPassword, r.Password)); err != nil {
+			skipped = append(skipped, fmt.Errorf("key %q: %w", alias, err))
 		} else {
 			ids = append(ids, id)
 		}
 	}
 	if len(ids) == 0 {
-		return nil, r.where.with(cmp.Or(errors.Join(leftOut...), errNoKey))
+		return nil, r.origin.wrap(cmp.Or(errors.Join(skipped...), errNoKey))
 	}
-	for _, err := range leftOut {
+	for _, err := range skipped {
 		r.warn("%v; the key is not used", err)
 	}
 	return ids, nil
 }
 
-func keyOfJKS(store jks.KeyStore, alias, password string) (tls.Certificate, error) {
+func readJKSKey(store jks.KeyStore, alias, password string) (tls.Certificate, error) {
 	entry, err := store.GetPrivateKeyEntry(alias, []byte(password))
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("%w; is ssl.key.password correct? (%w)", ErrPassword, err)
@@ -69,11 +69,12 @@ func keyOfJKS(store jks.KeyStore, alias, password string) (tls.Certificate, erro
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return identity(key, chain)
+	return newIdentity(key, chain)
 }
 
-// trustedInJKS returns what Java trusts: the trusted certificate entries, and the first certificate of each key.
-func (r *reading) trustedInJKS(content []byte) ([][]byte, error) {
+// trustedInJKS returns the DER certificates that Java trusts in a JKS file: the trusted certificate entries, and the
+// first certificate of each key.
+func (r *storeReader) trustedInJKS(content []byte) ([][]byte, error) {
 	store, err := loadJKS(content, r.Password)
 	if err != nil {
 		return nil, err

@@ -17,18 +17,18 @@ import (
 
 const password = "changeit"
 
-func file(name string) string { return filepath.Join("testdata", name) }
+func testdataPath(name string) string { return filepath.Join("testdata", name) }
 
-func text(t *testing.T, name string) string {
+func readTestdata(t *testing.T, name string) string {
 	t.Helper()
-	raw, err := os.ReadFile(file(name))
+	raw, err := os.ReadFile(testdataPath(name))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(raw)
 }
 
-// oneLine is a PEM text as it comes out of a properties file with continued lines.
+// oneLine joins the lines of a PEM text with spaces, as line continuations in a properties file do.
 func oneLine(pem string) string { return strings.ReplaceAll(strings.TrimSpace(pem), "\n", " ") }
 
 // loadIdentity returns the first key of a store.
@@ -45,9 +45,9 @@ func loadTrust(s keystore.Store) (*x509.CertPool, error) {
 	return pool, err
 }
 
-func trust(t *testing.T) *x509.CertPool {
+func testCAPool(t *testing.T) *x509.CertPool {
 	t.Helper()
-	pool, err := loadTrust(keystore.Store{Type: "PEM", Location: file("ca.pem")})
+	pool, err := loadTrust(keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,22 +57,22 @@ func trust(t *testing.T) *x509.CertPool {
 func TestEveryKindOfKeyStoreLoads(t *testing.T) {
 	t.Parallel()
 	for what, s := range map[string]keystore.Store{
-		"JKS":                         {Type: "JKS", Location: file("server.jks"), Password: password},
-		"JKS by default":              {Location: file("server.jks"), Password: password},
-		"JKS that is PKCS12":          {Type: "JKS", Location: file("server.p12"), Password: password},
-		"JKS with a key password":     {Type: "jks", Location: file("keypass.jks"), Password: password, KeyPassword: "secret2"},
-		"PKCS12":                      {Type: "PKCS12", Location: file("server.p12"), Password: password},
-		"PKCS12 that is JKS":          {Type: "PKCS12", Location: file("server.jks"), Password: password},
-		"PKCS12 and its key password": {Type: "pkcs12", Location: file("server.p12"), Password: password, KeyPassword: password},
-		"PKCS12 with another entry":   {Type: "PKCS12", Location: file("mixed.p12"), Password: password},
-		"PKCS12 of openssl":           {Type: "PKCS12", Location: file("openssl.p12"), Password: password},
-		"PKCS12 of openssl -legacy":   {Type: "PKCS12", Location: file("openssl-legacy.p12"), Password: password},
-		"PEM file":                    {Type: "PEM", Location: file("server.pem")},
-		"encrypted PEM file":          {Type: "PEM", Location: file("server-encrypted.pem"), KeyPassword: "secret2"},
-		"inline PEM":                  {Type: "PEM", Key: text(t, "key.pem"), Chain: text(t, "chain.pem")},
-		"inline PEM on one line":      {Type: "PEM", Key: oneLine(text(t, "key.pem")), Chain: oneLine(text(t, "chain.pem"))},
-		"inline encrypted PEM":        {Type: "PEM", Key: oneLine(text(t, "key-encrypted.pem")), Chain: text(t, "chain.pem"), KeyPassword: "secret2"},
-		"inline PKCS#1":               {Type: "PEM", Key: text(t, "key-pkcs1.pem"), Chain: text(t, "chain.pem")},
+		"JKS":                         {Type: "JKS", Location: testdataPath("server.jks"), Password: password},
+		"JKS by default":              {Location: testdataPath("server.jks"), Password: password},
+		"JKS that is PKCS12":          {Type: "JKS", Location: testdataPath("server.p12"), Password: password},
+		"JKS with a key password":     {Type: "jks", Location: testdataPath("keypass.jks"), Password: password, KeyPassword: "secret2"},
+		"PKCS12":                      {Type: "PKCS12", Location: testdataPath("server.p12"), Password: password},
+		"PKCS12 that is JKS":          {Type: "PKCS12", Location: testdataPath("server.jks"), Password: password},
+		"PKCS12 and its key password": {Type: "pkcs12", Location: testdataPath("server.p12"), Password: password, KeyPassword: password},
+		"PKCS12 with another entry":   {Type: "PKCS12", Location: testdataPath("mixed.p12"), Password: password},
+		"PKCS12 of openssl":           {Type: "PKCS12", Location: testdataPath("openssl.p12"), Password: password},
+		"PKCS12 of openssl -legacy":   {Type: "PKCS12", Location: testdataPath("openssl-legacy.p12"), Password: password},
+		"PEM file":                    {Type: "PEM", Location: testdataPath("server.pem")},
+		"encrypted PEM file":          {Type: "PEM", Location: testdataPath("server-encrypted.pem"), KeyPassword: "secret2"},
+		"inline PEM":                  {Type: "PEM", Key: readTestdata(t, "key.pem"), Chain: readTestdata(t, "chain.pem")},
+		"inline PEM on one line":      {Type: "PEM", Key: oneLine(readTestdata(t, "key.pem")), Chain: oneLine(readTestdata(t, "chain.pem"))},
+		"inline encrypted PEM":        {Type: "PEM", Key: oneLine(readTestdata(t, "key-encrypted.pem")), Chain: readTestdata(t, "chain.pem"), KeyPassword: "secret2"},
+		"inline PKCS#1":               {Type: "PEM", Key: readTestdata(t, "key-pkcs1.pem"), Chain: readTestdata(t, "chain.pem")},
 	} {
 		c, err := loadIdentity(s)
 		if err != nil {
@@ -82,11 +82,11 @@ func TestEveryKindOfKeyStoreLoads(t *testing.T) {
 		if got, want := keystore.DistinguishedName(c.Leaf), `CN=localhost,OU=Eng\, Ops,O=brokerlab`; got != want || len(c.Certificate) != 2 {
 			t.Errorf("%s: LoadIdentity = %d certificates, first of %s, want 2, %s", what, len(c.Certificate), got, want)
 		}
-		if _, err := c.Leaf.Verify(x509.VerifyOptions{Roots: trust(t), DNSName: "localhost"}); err != nil {
+		if _, err := c.Leaf.Verify(x509.VerifyOptions{Roots: testCAPool(t), DNSName: "localhost"}); err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
-	if c, err := loadIdentity(keystore.Store{Type: "PEM", Location: file("client.pem")}); err != nil || keystore.DistinguishedName(c.Leaf) != "CN=alice,O=brokerlab" {
+	if c, err := loadIdentity(keystore.Store{Type: "PEM", Location: testdataPath("client.pem")}); err != nil || keystore.DistinguishedName(c.Leaf) != "CN=alice,O=brokerlab" {
 		t.Errorf("EC PRIVATE KEY: LoadIdentity = %v", err)
 	}
 }
@@ -94,21 +94,21 @@ func TestEveryKindOfKeyStoreLoads(t *testing.T) {
 func TestEveryKindOfTrustStoreLoads(t *testing.T) {
 	t.Parallel()
 	for what, s := range map[string]keystore.Store{
-		"JKS":                    {Type: "JKS", Location: file("trust.jks"), Password: password},
-		"JKS by default":         {Location: file("trust.jks"), Password: password},
-		"JKS without a password": {Location: file("trust.jks")},
-		"PKCS12":                 {Type: "PKCS12", Location: file("trust.p12"), Password: password},
-		"JKS that is PKCS12":     {Type: "JKS", Location: file("trust.p12"), Password: password},
-		"PEM":                    {Type: "PEM", Location: file("ca.pem")},
-		"inline PEM":             {Type: "PEM", Certificates: text(t, "ca.pem")},
-		"inline PEM on one line": {Type: "PEM", Certificates: oneLine(text(t, "chain.pem"))},
+		"JKS":                    {Type: "JKS", Location: testdataPath("trust.jks"), Password: password},
+		"JKS by default":         {Location: testdataPath("trust.jks"), Password: password},
+		"JKS without a password": {Location: testdataPath("trust.jks")},
+		"PKCS12":                 {Type: "PKCS12", Location: testdataPath("trust.p12"), Password: password},
+		"JKS that is PKCS12":     {Type: "JKS", Location: testdataPath("trust.p12"), Password: password},
+		"PEM":                    {Type: "PEM", Location: testdataPath("ca.pem")},
+		"inline PEM":             {Type: "PEM", Certificates: readTestdata(t, "ca.pem")},
+		"inline PEM on one line": {Type: "PEM", Certificates: oneLine(readTestdata(t, "chain.pem"))},
 	} {
 		pool, err := loadTrust(s)
 		if err != nil {
 			t.Errorf("%s: LoadTrust = %v", what, err)
 			continue
 		}
-		c, err := loadIdentity(keystore.Store{Type: "PEM", Location: file("client.pem")})
+		c, err := loadIdentity(keystore.Store{Type: "PEM", Location: testdataPath("client.pem")})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,7 +133,7 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		want  []string
 	}{
 		{"nothing", keystore.Store{}, []string{"ssl.keystore.location: ", "required"}},
-		{"no password", keystore.Store{Location: file("server.jks")}, []string{"ssl.keystore.location: ", "ssl.keystore.password"}},
+		{"no password", keystore.Store{Location: testdataPath("server.jks")}, []string{"ssl.keystore.location: ", "ssl.keystore.password"}},
 		{"password only", keystore.Store{Password: "x"}, []string{"ssl.keystore.password: "}},
 		{"no such file", keystore.Store{Location: "/nowhere/x.jks", Password: "x"}, []string{"ssl.keystore.location=/nowhere/x.jks: no such file"}},
 		{"a folder", keystore.Store{Location: "testdata", Password: "x"}, []string{"ssl.keystore.location=testdata: is a directory"}},
@@ -141,26 +141,26 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		{"pem in lower case", keystore.Store{Type: "pem", Location: garbage, Password: "x"}, []string{"ssl.keystore.type: "}},
 		{"garbage", keystore.Store{Location: garbage, Password: "x"}, []string{garbage, "not a readable JKS or PKCS12"}},
 		{"garbage as PEM", keystore.Store{Type: "PEM", Location: garbage}, []string{garbage, "no PEM block of type PRIVATE KEY"}},
-		{"PEM as JKS", keystore.Store{Location: file("server.pem"), Password: "x"}, []string{"server.pem", "type to PEM"}},
-		{"wrong JKS password", keystore.Store{Location: file("server.jks"), Password: "x"}, []string{"server.jks", "wrong password"}},
-		{"wrong PKCS12 password", keystore.Store{Location: file("server.p12"), Password: "x"}, []string{"server.p12", "wrong password"}},
-		{"wrong key password", keystore.Store{Location: file("keypass.jks"), Password: password, KeyPassword: "x"}, []string{"keypass.jks", `"server"`, "ssl.key.password"}},
-		{"missing key password", keystore.Store{Location: file("keypass.jks"), Password: password}, []string{"keypass.jks", "ssl.key.password"}},
-		{"another key password in PKCS12", keystore.Store{Location: file("server.p12"), Password: password, KeyPassword: "x"}, []string{"server.p12", "differs"}},
-		{"trust store as key store", keystore.Store{Location: file("trust.jks"), Password: password}, []string{"trust.jks", "no private key"}},
-		{"PKCS12 trust store as key store", keystore.Store{Location: file("trust.p12"), Password: password}, []string{"trust.p12", "no private key"}},
-		{"encrypted without password", keystore.Store{Type: "PEM", Location: file("server-encrypted.pem")}, []string{"server-encrypted.pem", "ssl.key.password"}},
-		{"encrypted with a wrong password", keystore.Store{Type: "PEM", Location: file("server-encrypted.pem"), KeyPassword: "x"}, []string{"server-encrypted.pem", "wrong password"}},
-		{"password for a plain key", keystore.Store{Type: "PEM", Location: file("server.pem"), KeyPassword: "x"}, []string{"server.pem", "not encrypted"}},
-		{"old encryption", keystore.Store{Type: "PEM", Key: text(t, "key-oldstyle.pem"), Chain: text(t, "chain.pem"), KeyPassword: "secret2"}, []string{"ssl.keystore.key: ", "openssl pkcs8"}},
-		{"store password for PEM", keystore.Store{Type: "PEM", Location: file("server.pem"), Password: "x"}, []string{"ssl.keystore.password: "}},
-		{"inline key as JKS", keystore.Store{Key: text(t, "key.pem"), Chain: text(t, "chain.pem")}, []string{"ssl.keystore.key: ", "PEM", "JKS"}},
-		{"inline key without chain", keystore.Store{Type: "PEM", Key: text(t, "key.pem")}, []string{"ssl.keystore.certificate.chain"}},
-		{"inline chain without key", keystore.Store{Type: "PEM", Chain: text(t, "chain.pem")}, []string{"ssl.keystore.certificate.chain: ", "ssl.keystore.key"}},
+		{"PEM as JKS", keystore.Store{Location: testdataPath("server.pem"), Password: "x"}, []string{"server.pem", "type to PEM"}},
+		{"wrong JKS password", keystore.Store{Location: testdataPath("server.jks"), Password: "x"}, []string{"server.jks", "wrong password"}},
+		{"wrong PKCS12 password", keystore.Store{Location: testdataPath("server.p12"), Password: "x"}, []string{"server.p12", "wrong password"}},
+		{"wrong key password", keystore.Store{Location: testdataPath("keypass.jks"), Password: password, KeyPassword: "x"}, []string{"keypass.jks", `"server"`, "ssl.key.password"}},
+		{"missing key password", keystore.Store{Location: testdataPath("keypass.jks"), Password: password}, []string{"keypass.jks", "ssl.key.password"}},
+		{"another key password in PKCS12", keystore.Store{Location: testdataPath("server.p12"), Password: password, KeyPassword: "x"}, []string{"server.p12", "differs"}},
+		{"trust store as key store", keystore.Store{Location: testdataPath("trust.jks"), Password: password}, []string{"trust.jks", "no private key"}},
+		{"PKCS12 trust store as key store", keystore.Store{Location: testdataPath("trust.p12"), Password: password}, []string{"trust.p12", "no private key"}},
+		{"encrypted without password", keystore.Store{Type: "PEM", Location: testdataPath("server-encrypted.pem")}, []string{"server-encrypted.pem", "ssl.key.password"}},
+		{"encrypted with a wrong password", keystore.Store{Type: "PEM", Location: testdataPath("server-encrypted.pem"), KeyPassword: "x"}, []string{"server-encrypted.pem", "wrong password"}},
+		{"password for a plain key", keystore.Store{Type: "PEM", Location: testdataPath("server.pem"), KeyPassword: "x"}, []string{"server.pem", "not encrypted"}},
+		{"old encryption", keystore.Store{Type: "PEM", Key: readTestdata(t, "key-oldstyle.pem"), Chain: readTestdata(t, "chain.pem"), KeyPassword: "secret2"}, []string{"ssl.keystore.key: ", "openssl pkcs8"}},
+		{"store password for PEM", keystore.Store{Type: "PEM", Location: testdataPath("server.pem"), Password: "x"}, []string{"ssl.keystore.password: "}},
+		{"inline key as JKS", keystore.Store{Key: readTestdata(t, "key.pem"), Chain: readTestdata(t, "chain.pem")}, []string{"ssl.keystore.key: ", "PEM", "JKS"}},
+		{"inline key without chain", keystore.Store{Type: "PEM", Key: readTestdata(t, "key.pem")}, []string{"ssl.keystore.certificate.chain"}},
+		{"inline chain without key", keystore.Store{Type: "PEM", Chain: readTestdata(t, "chain.pem")}, []string{"ssl.keystore.certificate.chain: ", "ssl.keystore.key"}},
 		{"inline and file", keystore.Store{Type: "PEM", Key: "x", Chain: "x", Location: "x"}, []string{"both"}},
-		{"two keys", keystore.Store{Type: "PEM", Key: text(t, "key.pem") + text(t, "key.pem"), Chain: text(t, "chain.pem")}, []string{"ssl.keystore.key: ", "2"}},
-		{"chain of another key", keystore.Store{Type: "PEM", Key: text(t, "key.pem"), Chain: text(t, "ca.pem")}, []string{"ssl.keystore.certificate.chain: ", "CN=Test CA,O=brokerlab", "does not match"}},
-		{"no certificate", keystore.Store{Type: "PEM", Location: file("key.pem")}, []string{"key.pem", "CERTIFICATE"}},
+		{"two keys", keystore.Store{Type: "PEM", Key: readTestdata(t, "key.pem") + readTestdata(t, "key.pem"), Chain: readTestdata(t, "chain.pem")}, []string{"ssl.keystore.key: ", "2"}},
+		{"chain of another key", keystore.Store{Type: "PEM", Key: readTestdata(t, "key.pem"), Chain: readTestdata(t, "ca.pem")}, []string{"ssl.keystore.certificate.chain: ", "CN=Test CA,O=brokerlab", "does not match"}},
+		{"no certificate", keystore.Store{Type: "PEM", Location: testdataPath("key.pem")}, []string{"key.pem", "CERTIFICATE"}},
 	} {
 		_, err := loadIdentity(c.store)
 		checkError(t, c.what, err, c.want)
@@ -171,32 +171,32 @@ func TestErrorsNamePropertyFileAndReason(t *testing.T) {
 		want  []string
 	}{
 		{"no such file", keystore.Store{Location: "/nowhere/x.jks", Password: "x"}, []string{"ssl.truststore.location=/nowhere/x.jks: no such file"}},
-		{"wrong password", keystore.Store{Location: file("trust.jks"), Password: "x"}, []string{"trust.jks", "wrong password"}},
-		{"PKCS12 without its password", keystore.Store{Location: file("trust.p12")}, []string{"trust.p12", "ssl.truststore.password"}},
-		{"inline as JKS", keystore.Store{Certificates: text(t, "ca.pem")}, []string{"ssl.truststore.certificates: "}},
+		{"wrong password", keystore.Store{Location: testdataPath("trust.jks"), Password: "x"}, []string{"trust.jks", "wrong password"}},
+		{"PKCS12 without its password", keystore.Store{Location: testdataPath("trust.p12")}, []string{"trust.p12", "ssl.truststore.password"}},
+		{"inline as JKS", keystore.Store{Certificates: readTestdata(t, "ca.pem")}, []string{"ssl.truststore.certificates: "}},
 		{"damaged inline", keystore.Store{Type: "PEM", Certificates: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"}, []string{"ssl.truststore.certificates: certificate 1"}},
-		{"password for PEM", keystore.Store{Type: "PEM", Location: file("ca.pem"), Password: "x"}, []string{"ssl.truststore.password: "}},
-		{"unknown type", keystore.Store{Type: "X", Location: file("ca.pem")}, []string{"ssl.truststore.type: "}},
+		{"password for PEM", keystore.Store{Type: "PEM", Location: testdataPath("ca.pem"), Password: "x"}, []string{"ssl.truststore.password: "}},
+		{"unknown type", keystore.Store{Type: "X", Location: testdataPath("ca.pem")}, []string{"ssl.truststore.type: "}},
 	} {
 		_, err := loadTrust(c.store)
 		checkError(t, "trust: "+c.what, err, c.want)
 	}
 }
 
-func checkError(t *testing.T, what string, err error, want []string) {
+func checkError(t *testing.T, name string, err error, want []string) {
 	t.Helper()
 	if _, ok := errors.AsType[*keystore.Error](err); !ok {
-		t.Errorf("%s: error %v is no *Error", what, err)
+		t.Errorf("%s: error %v is no *Error", name, err)
 		return
 	}
 	for _, w := range want {
 		if !strings.Contains(err.Error(), w) {
-			t.Errorf("%s: error %q does not say %q", what, err, w)
+			t.Errorf("%s: error %q does not say %q", name, err, w)
 		}
 	}
 }
 
-// handshake connects client and server and says what each made of it.
+// handshake runs a TLS handshake over loopback. It returns the server's connection state and the error of each side.
 func handshake(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, serverErr, clientErr error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -234,8 +234,8 @@ func handshake(t *testing.T, server, client *tls.Config) (state tls.ConnectionSt
 
 func serverOptions(clientAuth string) keystore.Options {
 	return keystore.Options{
-		Identity:   keystore.Store{Type: "PKCS12", Location: file("server.p12"), Password: password},
-		Trust:      keystore.Store{Type: "JKS", Location: file("trust.jks"), Password: password},
+		Identity:   keystore.Store{Type: "PKCS12", Location: testdataPath("server.p12"), Password: password},
+		Trust:      keystore.Store{Type: "JKS", Location: testdataPath("trust.jks"), Password: password},
 		ClientAuth: clientAuth,
 	}
 }
@@ -261,18 +261,18 @@ func mustClient(t *testing.T, o keystore.Options) *tls.Config {
 
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
-	ca := keystore.Store{Type: "PEM", Location: file("ca.pem")}
-	alice := keystore.Store{Type: "PEM", Location: file("client.pem")}
+	ca := keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")}
+	alice := keystore.Store{Type: "PEM", Location: testdataPath("client.pem")}
 	anonymous := mustClient(t, keystore.Options{Trust: ca, Endpoint: "https"})
 	known := mustClient(t, keystore.Options{Trust: ca, Identity: alice, Endpoint: "HTTPS"})
-	// A certificate that the server does not trust, sent although the server did not name its issuer.
+	// The client sends a certificate that the server does not trust, although the server did not list its issuer.
 	stranger := mustClient(t, keystore.Options{Trust: ca, Endpoint: "https"})
 	foreign := selfSigned(t)
 	stranger.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &foreign, nil }
 	for _, c := range []struct {
 		auth   string
 		client *tls.Config
-		want   string // subject; "-" is a failed handshake
+		want   string // the client's subject, or "-" if the handshake must fail
 	}{
 		{"none", anonymous, ""},
 		{"none", known, ""},
@@ -297,7 +297,7 @@ func TestClientCertificates(t *testing.T) {
 func TestClientsCheckTheServersName(t *testing.T) {
 	t.Parallel()
 	server := mustServer(t, serverOptions("none"))
-	ca := keystore.Store{Type: "PEM", Location: file("ca.pem")}
+	ca := keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")}
 	named := mustClient(t, keystore.Options{Trust: ca, Endpoint: "https"})
 	named.ServerName = "elsewhere"
 	if _, _, err := handshake(t, server, named); err == nil {
@@ -308,15 +308,15 @@ func TestClientsCheckTheServersName(t *testing.T) {
 	if _, _, err := handshake(t, server, unnamed); err != nil {
 		t.Errorf("a client without endpoint identification: %v", err)
 	}
-	untrusting := mustClient(t, keystore.Options{Trust: keystore.Store{Type: "PEM", Location: file("server-cert.pem")}})
+	untrusting := mustClient(t, keystore.Options{Trust: keystore.Store{Type: "PEM", Location: testdataPath("server-cert.pem")}})
 	untrusting.RootCAs = x509.NewCertPool()
-	untrusting.VerifyConnection = mustClient(t, keystore.Options{Trust: keystore.Store{Type: "PEM", Certificates: foreignPEM(t)}}).VerifyConnection
+	untrusting.VerifyConnection = mustClient(t, keystore.Options{Trust: keystore.Store{Type: "PEM", Certificates: untrustedPEM(t)}}).VerifyConnection
 	if _, _, err := handshake(t, server, untrusting); err == nil {
 		t.Error("a client without endpoint identification takes a certificate of an unknown issuer")
 	}
 }
 
-func TestProtocolsAndSuitesBoundTheHandshake(t *testing.T) {
+func TestProtocolsAndSuitesRestrictTheHandshake(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		what      string
@@ -359,7 +359,7 @@ func TestProtocolsAndSuitesBoundTheHandshake(t *testing.T) {
 			t.Errorf("%s: versions %x-%x, error %v, want %x-%x", c.what, got.MinVersion, got.MaxVersion, err, c.min, c.max)
 			continue
 		}
-		client := mustClient(t, keystore.Options{Trust: keystore.Store{Type: "PEM", Location: file("ca.pem")}, Endpoint: "https"})
+		client := mustClient(t, keystore.Options{Trust: keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")}, Endpoint: "https"})
 		client.CipherSuites = got.CipherSuites
 		state, _, err := handshake(t, got, client)
 		if err != nil || state.Version != c.max {
@@ -385,8 +385,8 @@ func TestAServerConfigReportsAllProblems(t *testing.T) {
 	}
 }
 
-// Files that a real keytool of this machine has just made.
-func TestStoresOfThisMachinesKeytoolLoad(t *testing.T) {
+// The stores are created during the test by the keytool that is installed on this machine.
+func TestStoresCreatedByInstalledKeytoolLoad(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts several JVMs")
@@ -412,10 +412,10 @@ func TestStoresOfThisMachinesKeytoolLoad(t *testing.T) {
 	}
 }
 
-// Damaged stores are refused, never believed.
+// Loading any content must not panic, and an identity that loads must have a certificate.
 func FuzzStores(f *testing.F) {
 	for _, name := range []string{"server.jks", "server.p12", "trust.jks", "trust.p12", "server.pem", "server-encrypted.pem", "openssl-legacy.p12"} {
-		raw, err := os.ReadFile(file(name))
+		raw, err := os.ReadFile(testdataPath(name))
 		if err != nil {
 			f.Fatal(err)
 		}

@@ -6,5 +6,5 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// DistinguishedName is the certificate's subject as Kafka prints it: see [principal.Subject].
+// DistinguishedName returns the certificate's subject as Kafka prints it: see [principal.Subject].
 func DistinguishedName(cert *x509.Certificate) string { return principal.Subject(cert.RawSubject) }

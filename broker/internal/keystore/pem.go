@@ -13,25 +13,25 @@ import (
 	"github.com/youmark/pkcs8"
 )
 
-// block is one PEM block.
-type block struct {
+// pemBlock is one decoded PEM block.
+type pemBlock struct {
 	label   string // such as ENCRYPTED PRIVATE KEY
 	headers string
 	der     []byte
 }
 
-// blocks finds the PEM blocks whose label ends in kind. As for Kafka, any
-// white space does between markers and content: a value in a properties file
-// often has lost its line ends. What stands around blocks is ignored.
-func blocks(text []byte, kind string) ([]block, error) {
+// findPEMBlocks returns the PEM blocks whose label ends in kind, or an error if there are none. As in Kafka, any white
+// space may separate the markers from the content, because a value in a properties file has often lost its line breaks.
+// Text outside the blocks is ignored.
+func findPEMBlocks(text []byte, kind string) ([]pemBlock, error) {
 	re := regexp.MustCompile(`-+BEGIN\s+([A-Z0-9 ]*?` + strings.ReplaceAll(kind, " ", `\s+`) + `)\s*-+\s+((?:[A-Za-z0-9-]+:[^\r\n]*[\r\n]+)*)\s*([a-zA-Z0-9/+=\s]*?)\s*-+END\s[^-]*-+`)
-	var found []block
+	var found []pemBlock
 	for _, m := range re.FindAllSubmatch(text, -1) {
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(m[3])), ""))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m[1], err)
 		}
-		found = append(found, block{label: strings.Join(strings.Fields(string(m[1])), " "), headers: string(m[2]), der: der})
+		found = append(found, pemBlock{label: strings.Join(strings.Fields(string(m[1])), " "), headers: string(m[2]), der: der})
 	}
 	if len(found) == 0 {
 		return nil, fmt.Errorf("no PEM block of type %s found", kind)
@@ -39,9 +39,9 @@ func blocks(text []byte, kind string) ([]block, error) {
 	return found, nil
 }
 
-// certificates returns the certificates of a PEM text as DER.
-func certificates(text []byte) ([][]byte, error) {
-	found, err := blocks(text, "CERTIFICATE")
+// parsePEMCertificates returns the certificates of a PEM text as DER.
+func parsePEMCertificates(text []byte) ([][]byte, error) {
+	found, err := findPEMBlocks(text, "CERTIFICATE")
 	certs := make([][]byte, len(found))
 	for i, b := range found {
 		certs[i] = b.der
@@ -49,50 +49,51 @@ func certificates(text []byte) ([][]byte, error) {
 	return certs, err
 }
 
-func (r *reading) identityFromPEM(keyText, chainText []byte) ([]tls.Certificate, error) {
-	key, err := privateKey(keyText, r.KeyPassword)
+func (r *storeReader) identityFromPEM(keyText, chainText []byte) ([]tls.Certificate, error) {
+	key, err := parsePEMPrivateKey(keyText, r.KeyPassword)
 	if errors.Is(err, errKeyEncryption) {
-		err = fmt.Errorf("%w. %s", err, convertPEM(r.Location))
+		err = fmt.Errorf("%w. %s", err, reencryptPEMHint(r.Location))
 	}
 	if err != nil {
-		return nil, r.where.with(err)
+		return nil, r.origin.wrap(err)
 	}
 	if r.Location == "" {
-		r.where = &Error{Property: "ssl.keystore.certificate.chain"}
+		r.origin = &Error{Property: "ssl.keystore.certificate.chain"}
 	}
-	ders, err := certificates(chainText)
+	ders, err := parsePEMCertificates(chainText)
 	if err != nil {
-		return nil, r.where.with(err)
+		return nil, r.origin.wrap(err)
 	}
 	chain, err := parseCertificates(ders)
 	if err != nil {
-		return nil, r.where.with(err)
+		return nil, r.origin.wrap(err)
 	}
-	id, err := identity(key, chain)
+	id, err := newIdentity(key, chain)
 	if err != nil {
-		return nil, r.where.with(err)
+		return nil, r.origin.wrap(err)
 	}
 	return []tls.Certificate{id}, nil
 }
 
 var errKeyEncryption = errors.New("the key's encryption is not supported")
 
-// decryptKey reads an ENCRYPTED PRIVATE KEY.
+// decryptKey decrypts and parses the content of an ENCRYPTED PRIVATE KEY block.
 func decryptKey(der []byte, password string) (crypto.PrivateKey, error) {
 	key, err := pkcs8.ParsePKCS8PrivateKey(der, []byte(password))
 	switch {
 	case err == nil:
 		return key, nil
-	case strings.Contains(err.Error(), "supported"): // "only PBES2 supported", "unsupported cipher": the library has no error values
+	// matches "only PBES2 supported" and "unsupported cipher"; the library has no error values
+	case strings.Contains(err.Error(), "supported"):
 		return nil, fmt.Errorf("%w (%s)", errKeyEncryption, strings.TrimPrefix(err.Error(), "pkcs8: "))
 	}
 	return nil, fmt.Errorf("%w: is ssl.key.password correct? (%w)", ErrPassword, err)
 }
 
-// privateKey reads the one private key of a text: PKCS#8, encrypted or not;
-// also the older forms RSA PRIVATE KEY and EC PRIVATE KEY, which Kafka refuses.
-func privateKey(text []byte, password string) (crypto.PrivateKey, error) {
-	found, err := blocks(text, "PRIVATE KEY")
+// parsePEMPrivateKey parses the only private key in a PEM text. It accepts PKCS#8, encrypted or not, and also the older
+// forms RSA PRIVATE KEY and EC PRIVATE KEY, which Kafka refuses.
+func parsePEMPrivateKey(text []byte, password string) (crypto.PrivateKey, error) {
+	found, err := findPEMBlocks(text, "PRIVATE KEY")
 	if err != nil {
 		return nil, err
 	}

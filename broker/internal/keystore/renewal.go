@@ -8,31 +8,34 @@ import (
 	"strings"
 )
 
-// CheckRenewals is [CheckRenewal] for key stores: each existing key needs a successor.
+// CheckRenewals applies [CheckRenewal] to whole key stores: for each existing key, next must have a certificate that
+// may replace it.
 func CheckRenewals(existing, next []tls.Certificate, allowDN, allowSAN bool) error {
-	for _, was := range existing {
-		if !slices.ContainsFunc(next, func(is tls.Certificate) bool { return CheckRenewal(was.Leaf, is.Leaf, allowDN, allowSAN) == nil }) {
-			return CheckRenewal(was.Leaf, next[0].Leaf, allowDN, allowSAN)
+	for _, old := range existing {
+		if !slices.ContainsFunc(next, func(candidate tls.Certificate) bool {
+			return CheckRenewal(old.Leaf, candidate.Leaf, allowDN, allowSAN) == nil
+		}) {
+			return CheckRenewal(old.Leaf, next[0].Leaf, allowDN, allowSAN)
 		}
 	}
 	return nil
 }
 
-// CheckRenewal tells whether a running listener may take a new certificate for
-// the one it has: the subject must stay, but for case, and every alternative
-// name too, unless changes of them are allowed. The texts are Kafka's, with
-// the alias that it gives to PEM.
+// CheckRenewal returns an error if a running listener may not replace its existing certificate with next. Unless
+// allowDN is set, the subject must be the same, ignoring case. Unless allowSAN is set, next must have all the existing
+// alternative names. The errors have Kafka's wording, with the alias that Kafka gives to PEM keys.
 func CheckRenewal(existing, next *x509.Certificate, allowDN, allowSAN bool) error {
-	if was, is := DistinguishedName(existing), DistinguishedName(next); !allowDN && !strings.EqualFold(was, is) {
-		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", was, is) //nolint:staticcheck // Kafka's text
+	if before, after := DistinguishedName(existing), DistinguishedName(next); !allowDN && !strings.EqualFold(before, after) {
+		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", before, after) //nolint:staticcheck // Kafka's text
 	}
-	was, is := alternativeNames(existing), alternativeNames(next)
-	if !allowSAN && slices.ContainsFunc(was, func(name string) bool { return !slices.Contains(is, name) }) {
-		return fmt.Errorf("Keystore SubjectAltNames do not match:  existing={alias=kafka, SAN=%s}, new={alias=kafka, SAN=%s}", javaNames(was), javaNames(is)) //nolint:staticcheck // Kafka's text
+	before, after := alternativeNames(existing), alternativeNames(next)
+	if !allowSAN && slices.ContainsFunc(before, func(name string) bool { return !slices.Contains(after, name) }) {
+		return fmt.Errorf("Keystore SubjectAltNames do not match:  existing={alias=kafka, SAN=%s}, new={alias=kafka, SAN=%s}", formatJavaList(before), formatJavaList(after)) //nolint:staticcheck // Kafka's text
 	}
 	return nil
 }
 
+// alternativeNames returns a certificate's subject alternative names as Java prints them: "[type, name]".
 func alternativeNames(c *x509.Certificate) []string {
 	var names []string
 	add := func(kind int, name string) { names = append(names, fmt.Sprintf("[%d, %s]", kind, name)) }
@@ -51,7 +54,7 @@ func alternativeNames(c *x509.Certificate) []string {
 	return names
 }
 
-// Kinds of GeneralName, RFC 5280.
+// The types of GeneralName in RFC 5280.
 const (
 	nameEmail = 1
 	nameDNS   = 2
@@ -59,4 +62,4 @@ const (
 	nameIP    = 7
 )
 
-func javaNames(names []string) string { return "[" + strings.Join(names, ", ") + "]" }
+func formatJavaList(names []string) string { return "[" + strings.Join(names, ", ") + "]" }

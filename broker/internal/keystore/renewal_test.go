@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 )
 
-func TestARenewedCertificateKeepsItsNames(t *testing.T) {
+func TestRenewedCertificateMustKeepItsNames(t *testing.T) {
 	t.Parallel()
 	subject := func(name string) []byte {
 		return append([]byte{0x30, byte(11 + len(name)), 0x31, byte(9 + len(name)), 0x30, byte(7 + len(name)), 6, 3, 0x55, 4, 3, 0x0c, byte(len(name))}, name...)
@@ -41,9 +41,9 @@ func TestARenewedCertificateKeepsItsNames(t *testing.T) {
 	}
 }
 
-func TestEveryKeyOfARenewedStoreNeedsASuccessor(t *testing.T) {
+func TestRenewedStoreMustReplaceEveryKey(t *testing.T) {
 	t.Parallel()
-	two, _, err := keystore.LoadIdentities(keystore.Store{Location: unusual("two.p12"), Password: password})
+	two, _, err := keystore.LoadIdentities(keystore.Store{Location: unusualPath("two.p12"), Password: password})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,37 +11,37 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
-// Options is what the ssl.* properties of one listener, or of a client, say.
+// Options holds the ssl.* properties of one listener or client.
 type Options struct {
 	Identity Store
 	Trust    Store
-	// EnabledProtocols are Java's names; none is TLSv1.2 and TLSv1.3.
+	// EnabledProtocols holds Java's names of TLS versions. Empty means TLSv1.2 and TLSv1.3.
 	EnabledProtocols []string
-	// CipherSuites are Java's names; none is Go's choice.
+	// CipherSuites holds Java's names of cipher suites. Empty means Go's defaults.
 	CipherSuites []string
-	// ClientAuth is none, requested or required; "" is none.
+	// ClientAuth is "none", "requested" or "required". Empty means "none".
 	ClientAuth string
-	// Endpoint is a client's ssl.endpoint.identification.algorithm: https, in
-	// any case, or "" for a server whose name is not to be checked.
+	// Endpoint is a client's ssl.endpoint.identification.algorithm. It is "https" in upper or lower case, or empty to
+	// skip host name verification.
 	Endpoint string
 }
 
-// ServerConfig makes a listener's TLS configuration. Session tickets are on and
-// curves are Go's choice. Warnings name what Go cannot do as asked. The error
-// joins all problems, each an [*Error].
+// ServerConfig builds a listener's TLS configuration, with session tickets enabled and Go's default curves. The
+// warnings describe settings that cannot be honoured exactly, and doubtful keys and certificates. The error joins all
+// problems, each an [*Error].
 func ServerConfig(o Options) (c *tls.Config, warnings []string, err error) {
 	c = &tls.Config{VerifyConnection: verifyClientUsage}
 	var problems []error
-	note := func(err error) {
+	addProblem := func(err error) {
 		if err != nil {
 			problems = append(problems, err)
 		}
 	}
-	var ofKeys, ofTrust []string
-	c.Certificates, ofKeys, err = LoadIdentities(o.Identity)
-	note(err)
-	c.ClientCAs, ofTrust, err = LoadTrust(o.Trust)
-	note(err)
+	var keyWarnings, trustWarnings []string
+	c.Certificates, keyWarnings, err = LoadIdentities(o.Identity)
+	addProblem(err)
+	c.ClientCAs, trustWarnings, err = LoadTrust(o.Trust)
+	addProblem(err)
 	switch o.ClientAuth {
 	case "", "none":
 		c.ClientAuth = tls.NoClientCert
@@ -50,59 +50,60 @@ func ServerConfig(o Options) (c *tls.Config, warnings []string, err error) {
 	case "required":
 		c.ClientAuth = tls.RequireAndVerifyClientCert
 	default:
-		note(problem("ssl.client.auth", "%q is not one of none, requested, required", o.ClientAuth))
+		addProblem(propertyError("ssl.client.auth", "%q is not one of none, requested, required", o.ClientAuth))
 	}
-	warnings, err = o.versionsAndSuites(c)
-	note(err)
-	warnings = slices.Concat(ofKeys, ofTrust, warnings)
+	warnings, err = o.setVersionsAndSuites(c)
+	addProblem(err)
+	warnings = slices.Concat(keyWarnings, trustWarnings, warnings)
 	if len(problems) > 0 {
 		return nil, warnings, errors.Join(problems...)
 	}
 	return c, warnings, nil
 }
 
-// ClientConfig makes a client's TLS configuration; whoever dials passes it to
-// [tlsparams.ForHost]. The error joins all problems, each an [*Error].
+// ClientConfig builds a client's TLS configuration. Pass it to [tlsparams.ForHost] before dialing. The error joins all
+// problems, each an [*Error].
 func ClientConfig(o Options) (c *tls.Config, warnings []string, err error) {
 	c = &tls.Config{}
 	var problems []error
-	note := func(err error) {
+	addProblem := func(err error) {
 		if err != nil {
 			problems = append(problems, err)
 		}
 	}
-	var ofKeys, ofTrust []string
-	if o.Identity != (Store{Type: o.Identity.Type, KeyPassword: o.Identity.KeyPassword}) { // Kafka ignores these two without a key store
-		c.Certificates, ofKeys, err = LoadIdentities(o.Identity)
-		note(err)
+	var keyWarnings, trustWarnings []string
+	// Kafka ignores the type and the key password if there is no key store
+	if o.Identity != (Store{Type: o.Identity.Type, KeyPassword: o.Identity.KeyPassword}) {
+		c.Certificates, keyWarnings, err = LoadIdentities(o.Identity)
+		addProblem(err)
 	}
-	c.RootCAs, ofTrust, err = LoadTrust(o.Trust)
-	note(err)
+	c.RootCAs, trustWarnings, err = LoadTrust(o.Trust)
+	addProblem(err)
 	switch {
 	case o.Endpoint == "":
-		c.InsecureSkipVerify = true // only the name is not checked
+		c.InsecureSkipVerify = true // VerifyConnection still verifies the chain
 		c.VerifyConnection = func(s tls.ConnectionState) error { return tlsparams.VerifyChain(s, c.RootCAs) }
 	case !strings.EqualFold(o.Endpoint, "https"):
-		note(problem("ssl.endpoint.identification.algorithm", "%q is not supported (allowed: https, or empty to skip host name verification)", o.Endpoint))
+		addProblem(propertyError("ssl.endpoint.identification.algorithm", "%q is not supported (allowed: https, or empty to skip host name verification)", o.Endpoint))
 	}
-	warnings, err = o.versionsAndSuites(c)
-	note(err)
-	warnings = slices.Concat(ofKeys, ofTrust, warnings)
+	warnings, err = o.setVersionsAndSuites(c)
+	addProblem(err)
+	warnings = slices.Concat(keyWarnings, trustWarnings, warnings)
 	if len(problems) > 0 {
 		return nil, warnings, errors.Join(problems...)
 	}
 	return c, warnings, nil
 }
 
-// versionsAndSuites sets MinVersion, MaxVersion and CipherSuites.
-func (o Options) versionsAndSuites(c *tls.Config) (warnings []string, err error) {
-	with12, with13, warnings, err := o.versions()
+// setVersionsAndSuites sets c.MinVersion, c.MaxVersion and c.CipherSuites.
+func (o Options) setVersionsAndSuites(c *tls.Config) (warnings []string, err error) {
+	with12, with13, warnings, err := o.parseVersions()
 	if err != nil {
 		return warnings, err
 	}
 	if len(o.CipherSuites) > 0 {
-		ids, suites13, more, err := cipherSuites(o.CipherSuites)
-		warnings = append(warnings, more...)
+		ids, suites13, suiteWarnings, err := parseCipherSuites(o.CipherSuites)
+		warnings = append(warnings, suiteWarnings...)
 		if err != nil {
 			return warnings, err
 		}
@@ -110,7 +111,7 @@ func (o Options) versionsAndSuites(c *tls.Config) (warnings []string, err error)
 		with12 = with12 && len(ids) > 0
 		with13 = with13 && suites13
 		if !with12 && !with13 {
-			return warnings, problem("ssl.cipher.suites", "none of the cipher suites can be used with ssl.enabled.protocols")
+			return warnings, propertyError("ssl.cipher.suites", "none of the cipher suites can be used with ssl.enabled.protocols")
 		}
 	}
 	c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS13
@@ -123,9 +124,9 @@ func (o Options) versionsAndSuites(c *tls.Config) (warnings []string, err error)
 	return warnings, nil
 }
 
-// versions reads ssl.enabled.protocols. What Java 17 has switched off, though
-// it knows the name, is left out with a warning.
-func (o Options) versions() (with12, with13 bool, warnings []string, err error) {
+// parseVersions reports whether ssl.enabled.protocols enables TLS 1.2 and TLS 1.3. Older protocols, which Java 17 knows
+// but disables, are skipped with a warning.
+func (o Options) parseVersions() (with12, with13 bool, warnings []string, err error) {
 	if len(o.EnabledProtocols) == 0 {
 		return true, true, nil, nil
 	}
@@ -138,23 +139,23 @@ func (o Options) versions() (with12, with13 bool, warnings []string, err error) 
 		case "TLSv1.1", "TLSv1", "SSLv3", "SSLv2Hello":
 			warnings = append(warnings, fmt.Sprintf("ssl.enabled.protocols: %s is disabled, as in Java", p))
 		default:
-			return false, false, warnings, problem("ssl.enabled.protocols", "unsupported protocol %q: use TLSv1.2 and TLSv1.3", p)
+			return false, false, warnings, propertyError("ssl.enabled.protocols", "unsupported protocol %q: use TLSv1.2 and TLSv1.3", p)
 		}
 	}
 	if !with12 && !with13 {
-		return false, false, warnings, problem("ssl.enabled.protocols", "none of %s can be used: use TLSv1.2 and TLSv1.3", strings.Join(o.EnabledProtocols, ", "))
+		return false, false, warnings, propertyError("ssl.enabled.protocols", "none of %s can be used: use TLSv1.2 and TLSv1.3", strings.Join(o.EnabledProtocols, ", "))
 	}
 	return with12, with13, warnings, nil
 }
 
-// cipherSuites translates Java's names. with13 tells that one of TLS 1.3 is
-// among them; Go then offers all three.
-func cipherSuites(names []string) (ids []uint16, with13 bool, warnings []string, err error) {
+// parseCipherSuites converts Java's names of cipher suites to the IDs of TLS 1.2 suites. with13 reports whether the
+// list has a TLS 1.3 suite, in which case Go offers all three.
+func parseCipherSuites(names []string) (ids []uint16, with13 bool, warnings []string, err error) {
 	known := map[string]*tls.CipherSuite{}
 	for _, s := range slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites()) {
 		known[s.Name] = s
 	}
-	form := regexp.MustCompile(`\ATLS_[A-Za-z0-9_]+_WITH_[A-Z0-9_]+\z`)
+	suiteNamePattern := regexp.MustCompile(`\ATLS_[A-Za-z0-9_]+_WITH_[A-Z0-9_]+\z`)
 	count13 := 0
 	for _, name := range names {
 		ianaName := "TLS_" + strings.TrimPrefix(strings.TrimPrefix(name, "SSL_"), "TLS_")
@@ -167,11 +168,11 @@ func cipherSuites(names []string) (ids []uint16, with13 bool, warnings []string,
 			}
 		case suite != nil:
 			count13++
-		case name == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // no suite
-		case form.MatchString(ianaName):
+		case name == "TLS_EMPTY_RENEGOTIATION_INFO_SCSV": // a signalling value, not a real suite
+		case suiteNamePattern.MatchString(ianaName):
 			warnings = append(warnings, fmt.Sprintf("ssl.cipher.suites: %s is not supported and is ignored", name))
 		default:
-			return nil, false, warnings, problem("ssl.cipher.suites", "unsupported cipher suite %q", name)
+			return nil, false, warnings, propertyError("ssl.cipher.suites", "unsupported cipher suite %q", name)
 		}
 	}
 	const all13 = 3

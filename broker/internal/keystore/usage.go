@@ -9,15 +9,16 @@ import (
 	"slices"
 )
 
-// The extensions that restrict what a certificate is for.
+// The OIDs of the extensions that restrict how a certificate may be used.
 const (
 	oidKeyUsage         = "2.5.29.15"
 	oidExtendedKeyUsage = "2.5.29.37"
 	oidNetscapeCertType = "2.16.840.1.113730.1.1"
 )
 
-// verifyClientUsage refuses a client certificate that Java's EndEntityChecker refuses for a TLS client; crypto/tls ignores
-// keyUsage and the Netscape certificate type. It is a VerifyConnection, which also runs when a session is resumed.
+// verifyClientUsage refuses a client certificate that Java's EndEntityChecker refuses for a TLS client. crypto/tls
+// itself ignores keyUsage and the Netscape certificate type. The function is used as VerifyConnection, which also runs
+// when a session is resumed.
 func verifyClientUsage(s tls.ConnectionState) error {
 	if len(s.PeerCertificates) == 0 {
 		return nil
@@ -27,16 +28,17 @@ func verifyClientUsage(s tls.ConnectionState) error {
 		return nil
 	}
 	cert := s.PeerCertificates[0]
-	if err := clientUsage(cert); err != nil {
+	if err := checkClientUsage(cert); err != nil {
 		return fmt.Errorf("client certificate %q: %w", DistinguishedName(cert), err)
 	}
 	return nil
 }
 
-// clientUsage returns Java's reason. An absent extension allows every use, and an empty one none.
+// checkClientUsage returns Java's error if a certificate may not be used by a TLS client. An absent extension allows
+// every use, and an empty extension allows none.
 //
 //nolint:staticcheck // Java's texts
-func clientUsage(cert *x509.Certificate) error {
+func checkClientUsage(cert *x509.Certificate) error {
 	for _, e := range cert.Extensions {
 		switch e.Id.String() {
 		case oidKeyUsage:

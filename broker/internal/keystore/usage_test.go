@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/keystore"
 )
 
-// issue makes a certificate with one extension, or with none. Without an issuer it is self-signed.
+// issue creates a certificate with the given extension, or with none if id is nil. It is self-signed if issuer is nil.
 func issue(t *testing.T, name string, issuer *tls.Certificate, id asn1.ObjectIdentifier, value string) tls.Certificate {
 	t.Helper()
 	public, key, err := ed25519.GenerateKey(nil)
@@ -58,8 +58,8 @@ func serverTrusting(t *testing.T, trusted tls.Certificate, clientAuth string) *t
 	return config
 }
 
-// accept returns the server's view of one handshake over loopback.
-func accept(t *testing.T, server, client *tls.Config) (resumed bool, err error) {
+// serverHandshake runs one handshake over loopback and returns the server's result.
+func serverHandshake(t *testing.T, server, client *tls.Config) (resumed bool, err error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -70,7 +70,7 @@ func accept(t *testing.T, server, client *tls.Config) (resumed bool, err error) 
 	go func() {
 		defer close(done)
 		if c, dialErr := tls.Dial("tcp", l.Addr().String(), client); dialErr == nil {
-			_, _ = io.Copy(io.Discard, c) // takes the session ticket
+			_, _ = io.Copy(io.Discard, c) // receives the session ticket
 			c.Close()
 		}
 	}()
@@ -85,7 +85,7 @@ func accept(t *testing.T, server, client *tls.Config) (resumed bool, err error) 
 	return c.ConnectionState().DidResume, err
 }
 
-func presenting(cert tls.Certificate, version uint16) *tls.Config {
+func clientWithCertificate(cert tls.Certificate, version uint16) *tls.Config {
 	return &tls.Config{
 		Certificates: []tls.Certificate{cert}, InsecureSkipVerify: true, ServerName: "localhost", MaxVersion: version,
 		ClientSessionCache: tls.NewLRUClientSessionCache(1),
@@ -119,7 +119,7 @@ func TestAClientCertificateMustBeMeantForTLSClients(t *testing.T) {
 		cert := issue(t, name, &ca, c.id, c.value)
 		for _, clientAuth := range []string{"required", "requested"} {
 			for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-				_, err := accept(t, serverTrusting(t, ca, clientAuth), presenting(cert, version))
+				_, err := serverHandshake(t, serverTrusting(t, ca, clientAuth), clientWithCertificate(cert, version))
 				if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(err.Error(), c.refusal) {
 					t.Errorf("%s, %s, %s: handshake = %v, want refusal %q", name, clientAuth, tls.VersionName(version), err, c.refusal)
 				}
@@ -131,9 +131,9 @@ func TestAClientCertificateMustBeMeantForTLSClients(t *testing.T) {
 func TestTheKeyUsageOfACertificateInTheTrustStoreIsNotChecked(t *testing.T) {
 	t.Parallel()
 	cert := issue(t, "self", nil, keyUsage, keyEncipherment)
-	server, client := serverTrusting(t, cert, "required"), presenting(cert, tls.VersionTLS13)
+	server, client := serverTrusting(t, cert, "required"), clientWithCertificate(cert, tls.VersionTLS13)
 	for _, want := range []bool{false, true} {
-		if resumed, err := accept(t, server, client); err != nil || resumed != want {
+		if resumed, err := serverHandshake(t, server, client); err != nil || resumed != want {
 			t.Errorf("resumed = %t, %v, want %t, nil", resumed, err, want)
 		}
 	}
@@ -143,16 +143,16 @@ func TestKeyUsageIsCheckedWhenASessionIsResumed(t *testing.T) {
 	t.Parallel()
 	ca := issue(t, "ca", nil, nil, "")
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		server, client := serverTrusting(t, ca, "required"), presenting(issue(t, "alice", &ca, keyUsage, keyEncipherment), version)
+		server, client := serverTrusting(t, ca, "required"), clientWithCertificate(issue(t, "alice", &ca, keyUsage, keyEncipherment), version)
 		server.SetSessionTicketKeys([][32]byte{{1}})
 		lenient := server.Clone()
 		lenient.VerifyConnection = nil
 		for _, want := range []bool{false, true} {
-			if resumed, err := accept(t, lenient, client); err != nil || resumed != want {
+			if resumed, err := serverHandshake(t, lenient, client); err != nil || resumed != want {
 				t.Fatalf("without the check: resumed = %t, %v, want %t, nil", resumed, err, want)
 			}
 		}
-		if _, err := accept(t, server, client); err == nil || !strings.Contains(err.Error(), "KeyUsage") {
+		if _, err := serverHandshake(t, server, client); err == nil || !strings.Contains(err.Error(), "KeyUsage") {
 			t.Errorf("%s: handshake = %v, want a refusal", tls.VersionName(version), err)
 		}
 	}

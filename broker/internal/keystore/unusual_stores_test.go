@@ -17,16 +17,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
-func unusual(name string) string { return file(filepath.Join("unusual", name)) }
+func unusualPath(name string) string { return testdataPath(filepath.Join("unusual", name)) }
 
-func testCA() keystore.Store { return keystore.Store{Type: "PEM", Location: file("ca.pem")} }
+func testCA() keystore.Store { return keystore.Store{Type: "PEM", Location: testdataPath("ca.pem")} }
 
-// poolOf holds the first certificate of each file.
+// poolOf returns a pool with the first certificate of each file.
 func poolOf(t *testing.T, names ...string) *x509.CertPool {
 	t.Helper()
 	pool := x509.NewCertPool()
 	for _, name := range names {
-		block, rest := pem.Decode([]byte(text(t, name)))
+		block, rest := pem.Decode([]byte(readTestdata(t, name)))
 		for block.Type != "CERTIFICATE" {
 			block, rest = pem.Decode(rest)
 		}
@@ -46,18 +46,18 @@ func TestAStoreWithKeysTrustsWhatJavaTrusts(t *testing.T) {
 		"unusual/chain-and-other.p12": {"server-cert.pem", "unusual/other-ca.pem"},
 		"unusual/unprotected.p12":     {"ca.pem"},
 	} {
-		pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: file(store), Password: password})
+		pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: testdataPath(store), Password: password})
 		if err != nil || len(warnings) > 0 || !pool.Equal(poolOf(t, want...)) {
 			t.Errorf("%s: warnings %q, error %v, want exactly %v trusted", store, warnings, err, want)
 		}
 	}
 }
 
-func TestAClientTakesTheKeyThatTheServerAsksFor(t *testing.T) {
+func TestClientSelectsTheKeyThatTheServerAccepts(t *testing.T) {
 	t.Parallel()
 	for store, leftOut := range map[string]int{"two.jks": 1, "two.p12": 0} {
 		client, warnings, err := keystore.ClientConfig(keystore.Options{
-			Trust: testCA(), Identity: keystore.Store{Location: unusual(store), Password: password}, Endpoint: "https",
+			Trust: testCA(), Identity: keystore.Store{Location: unusualPath(store), Password: password}, Endpoint: "https",
 		})
 		if err != nil || len(warnings) != leftOut || len(client.Certificates) != 2 {
 			t.Fatalf("%s: warnings %q, error %v, want two keys and %d warnings", store, warnings, err, leftOut)
@@ -97,7 +97,7 @@ func TestTheCommonNameCountsOnlyWithoutDNSNames(t *testing.T) {
 		{"cn-address.pem", "127.0.0.1", "use SANs instead"},
 		{"sha1.pem", "localhost", "SHA1"},
 	} {
-		server, _, err := keystore.ServerConfig(keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusual(c.store)}})
+		server, _, err := keystore.ServerConfig(keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusualPath(c.store)}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,31 +107,31 @@ func TestTheCommonNameCountsOnlyWithoutDNSNames(t *testing.T) {
 		}
 	}
 	client.RootCAs = poolOf(t, "unusual/other-ca.pem")
-	server := mustServer(t, keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusual("cn-only.pem")}})
+	server := mustServer(t, keystore.Options{Identity: keystore.Store{Type: "PEM", Location: unusualPath("cn-only.pem")}})
 	if _, _, err := handshake(t, server, tlsparams.ForHost(client, "localhost")); err == nil {
 		t.Error("a certificate of an unknown CA was accepted by its common name")
 	}
 }
 
-func TestSHA1AndNegativeSerialNumbersAreNamed(t *testing.T) {
+func TestSHA1AndNegativeSerialNumbersAreReported(t *testing.T) {
 	t.Parallel()
-	_, warnings, err := keystore.LoadIdentities(keystore.Store{Type: "PEM", Location: unusual("sha1.pem")})
+	_, warnings, err := keystore.LoadIdentities(keystore.Store{Type: "PEM", Location: unusualPath("sha1.pem")})
 	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], "CN=localhost is signed with SHA-1") {
 		t.Errorf("SHA-1: warnings %q, error %v", warnings, err)
 	}
-	negative := keystore.Store{Type: "PEM", Location: unusual("negative.pem")}
+	negative := keystore.Store{Type: "PEM", Location: unusualPath("negative.pem")}
 	_, err = loadIdentity(negative)
 	checkError(t, "key store", err, []string{"negative.pem", "serial number is negative"})
 	_, err = loadTrust(negative)
 	checkError(t, "the only trusted certificate", err, []string{"negative.pem", "serial number is negative"})
-	pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: unusual("negative.jks")})
+	pool, warnings, err := keystore.LoadTrust(keystore.Store{Location: unusualPath("negative.jks")})
 	if err != nil || !pool.Equal(poolOf(t, "ca.pem")) || len(warnings) != 1 || !strings.Contains(warnings[0], "negative") {
 		t.Errorf("one of two trusted certificates: warnings %q, error %v", warnings, err)
 	}
 }
 
-// convert runs the command that a refusal ends with, in dir, and types the passwords.
-func convert(t *testing.T, dir string, refusal error, passwords ...string) {
+// runConversionHint runs the command at the end of an error message in dir, and enters the passwords.
+func runConversionHint(t *testing.T, dir string, refusal error, passwords ...string) {
 	t.Helper()
 	if refusal == nil {
 		t.Fatal("the store was not refused")
@@ -151,7 +151,7 @@ func convert(t *testing.T, dir string, refusal error, passwords ...string) {
 	}
 }
 
-func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
+func TestConversionHintConvertsTheStore(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		file      string
@@ -174,7 +174,7 @@ func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
 			c.from.Location, c.to.Location = filepath.Join(dir, "ann's store.x"), filepath.Join(dir, "ann's store-converted"+c.extension)
-			if err := os.WriteFile(c.from.Location, []byte(text(t, c.file)), 0o600); err != nil {
+			if err := os.WriteFile(c.from.Location, []byte(readTestdata(t, c.file)), 0o600); err != nil {
 				t.Fatal(err)
 			}
 			load := func(s keystore.Store) (err error) {
@@ -185,7 +185,7 @@ func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
 				}
 				return err
 			}
-			convert(t, dir, load(c.from), password, password, password, cmp.Or(c.from.KeyPassword, "no")) // keytool may ask whether to quit
+			runConversionHint(t, dir, load(c.from), password, password, password, cmp.Or(c.from.KeyPassword, "no")) // keytool may ask whether to quit
 			if err := load(c.to); err != nil {
 				t.Error(err)
 			}
@@ -193,15 +193,15 @@ func TestTheCommandOfARefusalConvertsTheStore(t *testing.T) {
 	}
 }
 
-func TestTheCommandOfARefusalConvertsAnInlineKey(t *testing.T) {
+func TestConversionHintConvertsAnInlineKey(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := keystore.Store{Type: "PEM", Key: text(t, "key-oldstyle.pem"), Chain: text(t, "chain.pem"), KeyPassword: "secret2"}
+	s := keystore.Store{Type: "PEM", Key: readTestdata(t, "key-oldstyle.pem"), Chain: readTestdata(t, "chain.pem"), KeyPassword: "secret2"}
 	if err := os.WriteFile(filepath.Join(dir, "key.pem"), []byte(s.Key), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, err := loadIdentity(s)
-	convert(t, dir, err, "secret2", "secret2", "secret2")
+	runConversionHint(t, dir, err, "secret2", "secret2", "secret2")
 	key, err := os.ReadFile(filepath.Join(dir, "key-converted.pem"))
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,108 @@
+package keystore
+
+import (
+	"encoding/asn1"
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// The libraries that read stores trust the sizes in a file, even an entry length of 4 GB or two billion password hash
+// iterations. The checks in this file run first, so that a damaged file cannot cost that much memory or time.
+
+// maxIterations limits the hash iterations of a PKCS12 file. It is far above Java's default of 10,000. That many
+// iterations take a few seconds.
+const maxIterations = 5_000_000
+
+var errTruncated = errors.New("the file is damaged: an entry is truncated")
+
+// checkJKSLengths returns an error if a length in a JKS file exceeds the rest of the file, or an entry has an unknown
+// type. The format is that of sun.security.provider.JavaKeyStore.
+func checkJKSLengths(content []byte) error {
+	const (
+		magic, version      = 4, 4
+		privateKey, trusted = 1, 2
+		timestamp           = 8
+		typedFromVersion    = 2
+	)
+	r := lengthReader{rest: content}
+	r.skip(magic)
+	hasCertificateType := r.uint32() >= typedFromVersion
+	skipCertificate := func() {
+		if hasCertificateType {
+			r.skip(int64(r.uint16()))
+		}
+		r.skip(int64(r.uint32()))
+	}
+	for entries := r.uint32(); entries > 0 && !r.truncated; entries-- {
+		tag := r.uint32()
+		r.skip(int64(r.uint16())) // alias
+		r.skip(timestamp)
+		switch tag {
+		case privateKey:
+			r.skip(int64(r.uint32()))
+			for chain := r.uint32(); chain > 0 && !r.truncated; chain-- {
+				skipCertificate()
+			}
+		case trusted:
+			skipCertificate()
+		default:
+			return fmt.Errorf("the file is damaged: unknown entry type %d", tag)
+		}
+	}
+	if r.truncated {
+		return errTruncated
+	}
+	return nil
+}
+
+// lengthReader reads big-endian integers and skips bytes. After a read past the end, truncated is set and all reads
+// return 0.
+type lengthReader struct {
+	rest      []byte
+	truncated bool
+}
+
+func (r *lengthReader) skip(n int64) []byte {
+	if r.truncated || n > int64(len(r.rest)) {
+		r.truncated = true
+		return nil
+	}
+	skipped := r.rest[:n]
+	r.rest = r.rest[n:]
+	return skipped
+}
+
+func (r *lengthReader) uint16() uint16 {
+	if b := r.skip(2); b != nil {
+		return binary.BigEndian.Uint16(b)
+	}
+	return 0
+}
+
+func (r *lengthReader) uint32() uint32 {
+	if b := r.skip(4); b != nil {
+		return binary.BigEndian.Uint32(b)
+	}
+	return 0
+}
+
+// checkPKCS12Iterations returns an error if the MAC of a PKCS12 file needs more than maxIterations (RFC 7292, MacData).
+func checkPKCS12Iterations(content []byte) error {
+	var pfx struct {
+		Version  int
+		AuthSafe asn1.RawValue
+		MacData  struct {
+			Mac        asn1.RawValue
+			Salt       []byte
+			Iterations int `asn1:"optional,default:1"`
+		} `asn1:"optional"`
+	}
+	if _, err := asn1.Unmarshal(content, &pfx); err != nil {
+		return nil //nolint:nilerr // the PKCS12 library reports the syntax error later
+	}
+	if n := pfx.MacData.Iterations; n > maxIterations {
+		return fmt.Errorf("its checksum needs %d iterations (allowed: up to %d)", n, maxIterations)
+	}
+	return nil
+}
