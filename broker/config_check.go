@@ -85,7 +85,7 @@ func checking(properties map[string]string, where func(key string) string) *load
 
 // notResolved warns of the keys whose values come from config providers, and returns them.
 func (l *loading) notResolved() []string {
-	keys := provider.Users(l.values())
+	keys := provider.ReferringKeys(l.values())
 	for _, key := range keys {
 		l.warn(key, "not checked: the value is not known until the broker starts and resolves its config provider")
 	}

@@ -15,8 +15,8 @@ import (
 
 const javaPackage = "org.apache.kafka.common.config.provider."
 
-// configure makes the provider whose properties begin with prefix.
-func configure(properties map[string]string, prefix string) (source, *Problem) {
+// newSource creates the provider whose properties start with prefix.
+func newSource(properties map[string]string, prefix string) (source, *Problem) {
 	class, param := properties[prefix+"class"], prefix+"param.allowed.paths"
 	var s source
 	var err error
@@ -27,12 +27,12 @@ func configure(properties map[string]string, prefix string) (source, *Problem) {
 		if !given {
 			pattern = ".*"
 		}
-		s, err = environment(pattern)
+		s, err = newEnvSource(pattern)
 	case javaPackage + "FileConfigProvider":
-		s, err = within(properties[param], fromFile)
+		s, err = restrictToPaths(properties[param], readFromFile)
 	case javaPackage + "DirectoryConfigProvider":
-		s, err = within(properties[param], fromDirectory)
-	default: // harmless until a value needs it
+		s, err = restrictToPaths(properties[param], readFromDirectory)
+	default: // an unsupported class is an error only if a value refers to it
 		s = func(string, string) (string, error) {
 			return "", fmt.Errorf("the class %q is not supported (allowed: EnvVarConfigProvider, FileConfigProvider and DirectoryConfigProvider of %s); "+
 				"give the value itself", class, strings.TrimSuffix(javaPackage, "."))
@@ -44,7 +44,9 @@ func configure(properties map[string]string, prefix string) (source, *Problem) {
 	return s, nil
 }
 
-func environment(allowlist string) (source, error) {
+// newEnvSource returns a source that reads the environment variables whose names match the regular expression
+// allowlist.
+func newEnvSource(allowlist string) (source, error) {
 	allowed, err := principal.CompileWhole(allowlist)
 	if err != nil {
 		return nil, err
@@ -63,11 +65,12 @@ func environment(allowlist string) (source, error) {
 	}, nil
 }
 
-// within limits a source to allowed.paths. Symbolic links are followed before paths are compared.
-func within(list string, read source) (source, error) {
+// restrictToPaths limits a source to the comma-separated directories of allowed.paths. An empty list allows every path.
+// Symbolic links are followed before paths are compared.
+func restrictToPaths(allowedPaths string, read source) (source, error) {
 	var allowed []string
-	for dir := range strings.SplitSeq(strings.TrimRight(list, ","), ",") {
-		if list == "" {
+	for dir := range strings.SplitSeq(strings.TrimRight(allowedPaths, ","), ",") {
+		if allowedPaths == "" {
 			break
 		}
 		if !filepath.IsAbs(dir) {
@@ -83,7 +86,7 @@ func within(list string, read source) (source, error) {
 		if path == "" {
 			return "", absentError("it has no path: write ${PROVIDER:PATH:KEY}")
 		}
-		if list == "" {
+		if allowedPaths == "" {
 			return read(path, key)
 		}
 		target, err := realPath(path)
@@ -94,7 +97,8 @@ func within(list string, read source) (source, error) {
 	}, nil
 }
 
-// realPath resolves links before it applies "..", which [filepath.Abs] would not.
+// realPath returns the absolute path without symbolic links. Unlike [filepath.Abs], it resolves links before it applies
+// "..".
 func realPath(path string) (string, error) {
 	if !filepath.IsAbs(path) {
 		dir, err := os.Getwd()
@@ -106,8 +110,8 @@ func realPath(path string) (string, error) {
 	return filepath.EvalSymlinks(path)
 }
 
-// fromFile reads a key of a properties file in UTF-8.
-func fromFile(path, key string) (string, error) {
+// readFromFile returns the value of a key in a UTF-8 properties file.
+func readFromFile(path, key string) (string, error) {
 	content, err := javaprops.ReadFile(path)
 	if err != nil {
 		return "", err
@@ -125,8 +129,8 @@ func fromFile(path, key string) (string, error) {
 	return "", absentError("the file has no such key")
 }
 
-// fromDirectory reads a whole file of a directory, with its line end.
-func fromDirectory(path, key string) (string, error) {
+// readFromDirectory returns the whole content of the file named key in the directory path, including a final newline.
+func readFromDirectory(path, key string) (string, error) {
 	file := path + "/" + key
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || strings.Contains(key, "/") {
 		return "", absentError("the directory has no such file")
