@@ -16,8 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// benchBroker serves a broker in memory, with an authorizer or without one.
-func benchBroker(b *testing.B, authorizer string) netip.AddrPort {
+// startBenchBroker starts an in-memory broker with the given authorizer, or with none if that is "", and returns its
+// address.
+func startBenchBroker(b *testing.B, authorizer string) netip.AddrPort {
 	b.Helper()
 	cfg := plainConfig()
 	cfg.Authorizer, cfg.AllowEveryone = authorizer, true
@@ -38,14 +39,14 @@ func benchBroker(b *testing.B, authorizer string) netip.AddrPort {
 	return br.Addr("PLAINTEXT")
 }
 
-// asker sends one request again and again.
-type asker struct {
+// benchClient is a connection that can repeat a request without encoding it again.
+type benchClient struct {
 	conn  net.Conn
 	frame []byte
-	into  []byte
+	buf   []byte
 }
 
-func newAsker(b *testing.B, addr netip.AddrPort) *asker {
+func newBenchClient(b *testing.B, addr netip.AddrPort) *benchClient {
 	b.Helper()
 	var d net.Dialer
 	conn, err := d.DialContext(b.Context(), "tcp", addr.String())
@@ -53,10 +54,10 @@ func newAsker(b *testing.B, addr netip.AddrPort) *asker {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = conn.Close() })
-	return &asker{conn: conn, into: make([]byte, 16<<20)}
+	return &benchClient{conn: conn, buf: make([]byte, 16<<20)}
 }
 
-func (a *asker) ask(b *testing.B, req kmsg.Request) []byte {
+func (c *benchClient) roundTrip(b *testing.B, req kmsg.Request) []byte {
 	b.Helper()
 	head := binary.BigEndian.AppendUint16(make([]byte, 4), uint16(req.Key()))
 	head = binary.BigEndian.AppendUint16(head, uint16(req.GetVersion()))
@@ -64,51 +65,51 @@ func (a *asker) ask(b *testing.B, req kmsg.Request) []byte {
 	if req.IsFlexible() {
 		head = append(head, 0)
 	}
-	a.frame = req.AppendTo(head)
-	binary.BigEndian.PutUint32(a.frame, uint32(len(a.frame)-4))
-	return a.again(b)
+	c.frame = req.AppendTo(head)
+	binary.BigEndian.PutUint32(c.frame, uint32(len(c.frame)-4))
+	return c.repeat(b)
 }
 
-// again sends what was sent last.
-func (a *asker) again(b *testing.B) []byte {
+// repeat sends the last request again and returns the response.
+func (c *benchClient) repeat(b *testing.B) []byte {
 	b.Helper()
-	if _, err := a.conn.Write(a.frame); err != nil {
+	if _, err := c.conn.Write(c.frame); err != nil {
 		b.Fatal(err)
 	}
-	if _, err := io.ReadFull(a.conn, a.into[:4]); err != nil {
+	if _, err := io.ReadFull(c.conn, c.buf[:4]); err != nil {
 		b.Fatal(err)
 	}
-	answer := a.into[4 : 4+binary.BigEndian.Uint32(a.into)]
-	if _, err := io.ReadFull(a.conn, answer); err != nil {
+	response := c.buf[4 : 4+binary.BigEndian.Uint32(c.buf)]
+	if _, err := io.ReadFull(c.conn, response); err != nil {
 		b.Fatal(err)
 	}
-	return answer
+	return response
 }
 
-// BenchmarkAuthorizedRequest asks a broker with a million ACLs and one without an authorizer in turns where a topic's records begin. The
-// ratio is how much longer the answer takes with them.
+// BenchmarkAuthorizedRequest alternately requests a topic's first offset from a broker with a million ACLs and from a
+// broker without an authorizer. The ratio shows how much longer the response takes with the ACLs.
 func BenchmarkAuthorizedRequest(b *testing.B) {
 	const million, batch = 1_000_000, 10_000
-	with, without := newAsker(b, benchBroker(b, broker.StandardAuthorizer)), newAsker(b, benchBroker(b, ""))
+	with, without := newBenchClient(b, startBenchBroker(b, broker.StandardAuthorizer)), newBenchClient(b, startBenchBroker(b, ""))
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version, metadata.AllowAutoTopicCreation = 9, true
 	metadata.Topics = []kmsg.MetadataRequestTopic{{Topic: new("topic-0")}}
-	with.ask(b, metadata) // makes the topic
-	without.ask(b, metadata)
+	with.roundTrip(b, metadata) // creates the topic
+	without.roundTrip(b, metadata)
 	began := time.Now()
 	for i := 0; i < million; i += batch {
 		create := kmsg.NewPtrCreateACLsRequest()
 		create.Version = 3
 		for j := i; j < i+batch; j++ {
-			create.Creations = append(create.Creations, creation(func(c *kmsg.CreateACLsRequestCreation) {
+			create.Creations = append(create.Creations, aclCreation(func(c *kmsg.CreateACLsRequestCreation) {
 				c.ResourceName, c.Principal = fmt.Sprintf("topic-%d", j/100), fmt.Sprintf("User:u%d", j%1000)
 				c.Host = fmt.Sprintf("10.%d.%d.0/24", j/256%256, j%256)
-				if j/100%100 == 0 { // as many rules that let the asker in
+				if j/100%100 == 0 { // every hundredth topic gets ACLs for the benchmark's own principal
 					c.Principal, c.Host = "User:ANONYMOUS", fmt.Sprintf("127.0.0.%d/32", j%100+1)
 				}
 			}))
 		}
-		with.ask(b, create)
+		with.roundTrip(b, create)
 	}
 	loaded := time.Since(began)
 	list := kmsg.NewPtrListOffsetsRequest()
@@ -116,19 +117,19 @@ func BenchmarkAuthorizedRequest(b *testing.B) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
 	partition.Timestamp = -2
 	list.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "topic-0", Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
-	for _, a := range []*asker{with, without} {
+	for _, a := range []*benchClient{with, without} {
 		resp := kmsg.NewPtrListOffsetsResponse()
 		resp.Version = 7
-		if err := resp.ReadFrom(a.ask(b, list)[5:]); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		if err := resp.ReadFrom(a.roundTrip(b, list)[5:]); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			b.Fatalf("ListOffsets = %+v, %v", resp, err)
 		}
 	}
 	var took [2]time.Duration
 	b.ResetTimer()
 	for b.Loop() {
-		for i, a := range []*asker{with, without} {
+		for i, a := range []*benchClient{with, without} {
 			start := time.Now()
-			a.again(b)
+			a.repeat(b)
 			took[i] += time.Since(start)
 		}
 	}

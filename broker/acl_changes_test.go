@@ -11,62 +11,64 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// errorCodes are those of an answer, each once, without 0.
+// errorCodes returns the distinct non-zero error codes of a response, as text.
 func errorCodes(resp kmsg.Response, ids map[string][16]byte) string {
-	found := regexp.MustCompile(`ErrorCode=(-?\d+)`).FindAllString(shown(reflect.ValueOf(resp).Elem(), ids), -1)
+	found := regexp.MustCompile(`ErrorCode=(-?\d+)`).FindAllString(formatResponse(reflect.ValueOf(resp).Elem(), ids), -1)
 	slices.Sort(found)
 	return strings.Join(slices.Compact(found), " ")
 }
 
-// underWay is what a user has under way through one connection: a group that it is in, and a transaction that it has begun.
-type underWay struct {
-	*raw
-	ids           map[string][16]byte
-	classic       string // its member id in the classic group
-	generation    int32
-	epoch         int32 // in the new group
-	producer      int64
-	producerEpoch int16
+// activeClient is a connection that has joined two groups and initialized a transactional producer.
+type activeClient struct {
+	*rawConn
+	ids             map[string][16]byte
+	classicMemberID string // member ID in the classic group
+	generation      int32
+	memberEpoch     int32 // epoch in the group with the consumer protocol
+	producerID      int64
+	producerEpoch   int16
 }
 
-// begin joins a classic group and one of the new protocol, and begins a transaction.
-func begin(t *testing.T, r *raw, ids map[string][16]byte) *underWay {
+// joinGroupsAndInitProducer joins a classic group and a group with the consumer protocol, and initializes a
+// transactional producer.
+func joinGroupsAndInitProducer(t *testing.T, r *rawConn, ids map[string][16]byte) *activeClient {
 	t.Helper()
-	u := &underWay{raw: r, ids: ids}
-	join := request(t, ids, "JoinGroup", 7, `{"Group":"classic","SessionTimeoutMillis":30000,"RebalanceTimeoutMillis":30000,"ProtocolType":"consumer","Protocols":[{"Name":"range","Metadata":"x"}]}`).(*kmsg.JoinGroupRequest)
-	joined := ask[*kmsg.JoinGroupResponse](r, join)
-	if joined.ErrorCode == 79 { // it is told its id first
+	c := &activeClient{rawConn: r, ids: ids}
+	join := requestFromJSON(t, ids, "JoinGroup", 7, `{"Group":"classic","SessionTimeoutMillis":30000,"RebalanceTimeoutMillis":30000,"ProtocolType":"consumer","Protocols":[{"Name":"range","Metadata":"x"}]}`).(*kmsg.JoinGroupRequest)
+	joined := roundTrip[*kmsg.JoinGroupResponse](r, join)
+	if joined.ErrorCode == 79 { // MEMBER_ID_REQUIRED: the first response assigns the member ID
 		join.MemberID = joined.MemberID
-		joined = ask[*kmsg.JoinGroupResponse](r, join)
+		joined = roundTrip[*kmsg.JoinGroupResponse](r, join)
 	}
 	if joined.ErrorCode != 0 {
 		t.Fatalf("JoinGroup: %d", joined.ErrorCode)
 	}
-	u.classic, u.generation = joined.MemberID, joined.Generation
-	sync := request(t, ids, "SyncGroup", 5, fmt.Sprintf(`{"Group":"classic","Generation":%d,"MemberID":%q,"ProtocolType":"consumer","Protocol":"range"}`, u.generation, u.classic))
-	if resp := ask[*kmsg.SyncGroupResponse](r, sync); resp.ErrorCode != 0 {
+	c.classicMemberID, c.generation = joined.MemberID, joined.Generation
+	sync := requestFromJSON(t, ids, "SyncGroup", 5, fmt.Sprintf(`{"Group":"classic","Generation":%d,"MemberID":%q,"ProtocolType":"consumer","Protocol":"range"}`, c.generation, c.classicMemberID))
+	if resp := roundTrip[*kmsg.SyncGroupResponse](r, sync); resp.ErrorCode != 0 {
 		t.Fatalf("SyncGroup: %d", resp.ErrorCode)
 	}
-	beat := request(t, ids, "ConsumerGroupHeartbeat", 1, `{"Group":"modern","MemberID":"m","RebalanceTimeoutMillis":30000,"SubscribedTopicNames":["one"],"Topics":[]}`)
-	modern := ask[*kmsg.ConsumerGroupHeartbeatResponse](r, beat)
+	heartbeat := requestFromJSON(t, ids, "ConsumerGroupHeartbeat", 1, `{"Group":"modern","MemberID":"m","RebalanceTimeoutMillis":30000,"SubscribedTopicNames":["one"],"Topics":[]}`)
+	modern := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](r, heartbeat)
 	if modern.ErrorCode != 0 {
 		t.Fatalf("ConsumerGroupHeartbeat: %d", modern.ErrorCode)
 	}
-	u.epoch = modern.MemberEpoch
-	init := request(t, ids, "InitProducerID", 4, `{"TransactionalID":"tx","TransactionTimeoutMillis":60000,"ProducerID":-1,"ProducerEpoch":-1}`)
-	made := ask[*kmsg.InitProducerIDResponse](r, init)
-	if made.ErrorCode != 0 {
-		t.Fatalf("InitProducerId: %d", made.ErrorCode)
+	c.memberEpoch = modern.MemberEpoch
+	init := requestFromJSON(t, ids, "InitProducerID", 4, `{"TransactionalID":"tx","TransactionTimeoutMillis":60000,"ProducerID":-1,"ProducerEpoch":-1}`)
+	initResp := roundTrip[*kmsg.InitProducerIDResponse](r, init)
+	if initResp.ErrorCode != 0 {
+		t.Fatalf("InitProducerId: %d", initResp.ErrorCode)
 	}
-	u.producer, u.producerEpoch = made.ProducerID, made.ProducerEpoch
-	return u
+	c.producerID, c.producerEpoch = initResp.ProducerID, initResp.ProducerEpoch
+	return c
 }
 
-// goOn goes on with each, and lists the error codes by API.
-func (u *underWay) goOn() map[string]string {
-	u.t.Helper()
-	producer := fmt.Sprintf(`"TransactionalID":"tx","ProducerEpoch":%d`, u.producerEpoch)
-	member := fmt.Sprintf(`"Generation":%d,"MemberID":%q`, u.generation, u.classic)
+// sendFollowUpRequests sends the next requests of the groups and of a transaction, and a Produce and a Fetch. It
+// returns the error codes per API.
+func (c *activeClient) sendFollowUpRequests() map[string]string {
+	c.t.Helper()
+	producer := fmt.Sprintf(`"TransactionalID":"tx","ProducerEpoch":%d`, c.producerEpoch)
+	member := fmt.Sprintf(`"Generation":%d,"MemberID":%q`, c.generation, c.classicMemberID)
 	codes := map[string]string{}
 	for _, r := range []struct {
 		api     string
@@ -76,7 +78,7 @@ func (u *underWay) goOn() map[string]string {
 		{"Heartbeat", 4, `{"Group":"classic",` + member + `}`},
 		{"OffsetCommit", 8, `{"Group":"classic",` + member + `,"Topics":[{"Topic":"one","Partitions":[{"Offset":1}]}]}`},
 		{"OffsetFetch", 7, `{"Group":"classic","Topics":[{"Topic":"one","Partitions":[0]}]}`},
-		{"ConsumerGroupHeartbeat", 1, fmt.Sprintf(`{"Group":"modern","MemberID":"m","MemberEpoch":%d}`, u.epoch)},
+		{"ConsumerGroupHeartbeat", 1, fmt.Sprintf(`{"Group":"modern","MemberID":"m","MemberEpoch":%d}`, c.memberEpoch)},
 		{"AddPartitionsToTxn", 3, `{` + producer + `,"Topics":[{"Topic":"one","Partitions":[0]}]}`},
 		{"AddOffsetsToTxn", 3, `{` + producer + `,"Group":"classic"}`},
 		{"TxnOffsetCommit", 3, `{` + producer + `,"Group":"classic",` + member + `,"Topics":[{"Topic":"one","Partitions":[{"Offset":1}]}]}`},
@@ -84,35 +86,35 @@ func (u *underWay) goOn() map[string]string {
 		{"Fetch", 12, `{"ReplicaID":-1,"MaxBytes":1000,"SessionEpoch":-1,"Topics":[{"Topic":"one","Partitions":[{"CurrentLeaderEpoch":-1,"PartitionMaxBytes":1000}]}]}`},
 		{"EndTxn", 3, `{` + producer + `}`},
 	} {
-		req := request(u.t, u.ids, r.api, r.version, r.body)
+		req := requestFromJSON(c.t, c.ids, r.api, r.version, r.body)
 		if id := reflect.ValueOf(req).Elem().FieldByName("ProducerID"); id.IsValid() {
-			id.SetInt(u.producer) // JSON's numbers are too short for it
+			id.SetInt(c.producerID) // the ID does not fit in a float64 from JSON
 		}
-		u.request(req)
+		c.send(req)
 		resp := req.ResponseKind()
-		b, err := u.answer(resp.IsFlexible())
+		b, err := c.readResponse(resp.IsFlexible())
 		if err != nil {
-			u.t.Fatalf("%s: %v", r.api, err)
+			c.t.Fatalf("%s: %v", r.api, err)
 		}
 		if err := resp.ReadFrom(b); err != nil {
-			u.t.Fatalf("%s: %v", r.api, err)
+			c.t.Fatalf("%s: %v", r.api, err)
 		}
-		if said := errorCodes(resp, u.ids); said != "" {
-			codes[r.api] = said
+		if found := errorCodes(resp, c.ids); found != "" {
+			codes[r.api] = found
 		}
 	}
 	return codes
 }
 
-// What is under way is asked for again with each request: groups that were joined, offsets, and transactions that were begun.
-func TestAChangeOfRulesActsOnWhatIsUnderWay(t *testing.T) {
+// Each request is authorized again, even for a group that was joined, its offsets, or a transaction that has begun.
+func TestACLChangeAppliesToJoinedGroupsAndOpenTransactions(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
-	root := &authority{login(t, addr, "root"), map[string][16]byte{}}
-	root.make("one")
+	root := &superUser{login(t, addr, "root"), map[string][16]byte{}}
+	root.createTopics("one")
 	const everything = "allow ALL Topic *; allow ALL Group *; allow ALL Txn *"
-	root.rules(rules(t, everything))
-	u := begin(t, login(t, addr, "alice"), root.ids)
+	root.replaceACLs(parseACLs(t, everything))
+	u := joinGroupsAndInitProducer(t, login(t, addr, "alice"), root.ids)
 	for _, c := range []struct {
 		when, rules string
 		want        map[string]string
@@ -136,8 +138,8 @@ func TestAChangeOfRulesActsOnWhatIsUnderWay(t *testing.T) {
 		}},
 		{"all allowed again", everything, map[string]string{}},
 	} {
-		root.rules(rules(t, c.rules))
-		if got := u.goOn(); !reflect.DeepEqual(got, c.want) {
+		root.replaceACLs(parseACLs(t, c.rules))
+		if got := u.sendFollowUpRequests(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %v, want %v", c.when, got, c.want)
 		}
 	}

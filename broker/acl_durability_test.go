@@ -13,50 +13,53 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// writer makes rules, ten with each request, until its broker is gone.
-type writer struct {
+// aclWriter creates ACLs, ten per request, until its broker is killed.
+type aclWriter struct {
 	name         string
-	acknowledged []string // the topics of requests that were answered: each request has a topic of its own
-	asked        int
+	acknowledged []string // the topics of the acknowledged requests; each request uses a new topic
+	requests     int
 }
 
-// rulesOf is how many rules one request of a writer makes, and how many it removes again.
-const rulesOf, removedOf = 10, 3
+// aclsPerRequest is the number of ACLs that an aclWriter creates per request, and aclsDeleted the number of them that
+// it may delete.
+const aclsPerRequest, aclsDeleted = 10, 3
 
-// write goes on until the connection breaks. Every third request's rules are removed in part again.
-func (w *writer) write(t *testing.T, addr netip.AddrPort) {
+// write creates ACLs until the connection breaks. After every third request, it deletes some of that request's ACLs.
+func (w *aclWriter) write(t *testing.T, addr netip.AddrPort) {
 	t.Helper()
 	r := dial(t, addr)
 	for {
-		topic := fmt.Sprintf("%s-%d", w.name, w.asked)
-		w.asked++
+		topic := fmt.Sprintf("%s-%d", w.name, w.requests)
+		w.requests++
 		req := kmsg.NewPtrCreateACLsRequest()
-		req.Version, req.Creations = 3, many(topic, rulesOf)
-		if !r.answered(req) {
+		req.Version, req.Creations = 3, manyACLs(topic, aclsPerRequest)
+		if !r.tryACLRequest(req) {
 			return
 		}
 		w.acknowledged = append(w.acknowledged, topic)
-		if w.asked%3 != 0 {
+		if w.requests%3 != 0 {
 			continue
 		}
 		remove := kmsg.NewPtrDeleteACLsRequest()
 		remove.Version = 3
-		for i := range removedOf {
+		for i := range aclsDeleted {
 			f := kmsg.NewDeleteACLsRequestFilter()
 			f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType = 1, 1, 1, 1
 			f.ResourceName, f.Host = &topic, new(fmt.Sprintf("10.0.%d.0/24", i))
 			remove.Filters = append(remove.Filters, f)
 		}
-		w.acknowledged = w.acknowledged[:len(w.acknowledged)-1] // until it is known
-		if !r.answered(remove) {
+		// the topic's state is unknown until the deletion is acknowledged
+		w.acknowledged = w.acknowledged[:len(w.acknowledged)-1]
+		if !r.tryACLRequest(remove) {
 			return
 		}
 		w.acknowledged = append(w.acknowledged, topic+" less")
 	}
 }
 
-// answered sends a request about ACLs and tells whether an answer came that says 0 for every part of it.
-func (r *raw) answered(req kmsg.Request) bool {
+// tryACLRequest sends a CreateAcls or DeleteAcls request, and reports whether a response arrived in which every part
+// succeeded.
+func (r *rawConn) tryACLRequest(req kmsg.Request) bool {
 	body := req.AppendTo(nil)
 	b := binary.BigEndian.AppendUint16(nil, uint16(req.Key()))
 	b = binary.BigEndian.AppendUint16(b, uint16(req.GetVersion()))
@@ -69,12 +72,12 @@ func (r *raw) answered(req kmsg.Request) bool {
 	if _, err := io.ReadFull(r.conn, size[:]); err != nil {
 		return false
 	}
-	answer := make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(r.conn, answer); err != nil {
+	response := make([]byte, binary.BigEndian.Uint32(size[:]))
+	if _, err := io.ReadFull(r.conn, response); err != nil {
 		return false
 	}
 	resp := req.ResponseKind()
-	if err := resp.ReadFrom(answer[5:]); err != nil {
+	if err := resp.ReadFrom(response[5:]); err != nil {
 		r.t.Errorf("decode: %v", err)
 		return false
 	}
@@ -87,8 +90,8 @@ func (r *raw) answered(req kmsg.Request) bool {
 	return false
 }
 
-// rulesByTopic counts the rules of each topic.
-func (r *raw) rulesByTopic() map[string]int {
+// countACLsPerTopic returns the number of ACLs of each topic.
+func (r *rawConn) countACLsPerTopic() map[string]int {
 	r.t.Helper()
 	count := map[string]int{}
 	for _, rule := range r.allACLs("") {
@@ -98,31 +101,32 @@ func (r *raw) rulesByTopic() map[string]int {
 	return count
 }
 
-// A request's rules are one change: a kill leaves all of them or, where nobody was told that they are there, none.
-func TestRulesSurviveKill9UnderLoadAllOfARequestOrNone(t *testing.T) {
+// The ACLs of one request are one atomic change. After a kill all of them exist, or possibly none if the request was
+// not acknowledged.
+func TestACLRequestsAreAtomicAndSurviveKill9UnderLoad(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	var writers []*writer
+	var writers []*aclWriter
 	for round := range 4 {
-		b := startChild(t, dir, childAuthorizer+"=1")
+		b := startChild(t, dir, childAuthorizerEnv+"=1")
 		addr := netip.MustParseAddrPort(b.seed)
 		reader := dial(t, addr)
-		there := reader.rulesByTopic()
+		there := reader.countACLsPerTopic()
 		total := 0
 		for topic, n := range there {
 			total += n
-			if n != rulesOf && n != rulesOf-removedOf {
+			if n != aclsPerRequest && n != aclsPerRequest-aclsDeleted {
 				t.Errorf("%d rules of %s are there: a request in part", n, topic)
 			}
 		}
 		for _, w := range writers {
 			for _, said := range w.acknowledged {
 				topic, less := strings.CutSuffix(said, " less")
-				if want := map[bool]int{false: rulesOf, true: rulesOf - removedOf}[less]; there[topic] != want {
+				if want := map[bool]int{false: aclsPerRequest, true: aclsPerRequest - aclsDeleted}[less]; there[topic] != want {
 					t.Errorf("%d rules of %s are there, and %d were acknowledged", there[topic], topic, want)
 				}
 			}
-			if lost := w.asked - len(w.acknowledged); lost > 1 {
+			if lost := w.requests - len(w.acknowledged); lost > 1 {
 				t.Errorf("%s has %d requests without an answer", w.name, lost)
 			}
 		}
@@ -131,11 +135,11 @@ func TestRulesSurviveKill9UnderLoadAllOfARequestOrNone(t *testing.T) {
 		}
 		var writing sync.WaitGroup
 		for i := range 4 {
-			w := &writer{name: fmt.Sprintf("w%d-%d", round, i)}
+			w := &aclWriter{name: fmt.Sprintf("w%d-%d", round, i)}
 			writers = append(writers, w)
 			writing.Go(func() { w.write(t, addr) })
 		}
-		for len(reader.allACLs("")) < total+500 { // in the middle of it
+		for len(reader.allACLs("")) < total+500 { // kill the broker in the middle of the writes
 		}
 		b.kill()
 		writing.Wait()

@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// aclHosts has a line for each host: the host in JSON, then what Kafka 4.4.0 said of it. With BROKERLAB_TEST_KAFKA it is asked again.
-const aclHosts = "testdata/acl-hosts.txt"
+// aclHostsFile has one line per host: the host as JSON, then Kafka 4.4.0's response to an ACL with that host. If
+// BROKERLAB_TEST_KAFKA is set, the test sends the hosts to that Kafka again.
+const aclHostsFile = "testdata/acl-hosts.txt"
 
-// creation is a rule that lets User:h read the topic h.
-func creation(change func(*kmsg.CreateACLsRequestCreation)) kmsg.CreateACLsRequestCreation {
+// aclCreation returns an ACL that allows User:h to read the topic h, after applying change to it.
+func aclCreation(change func(*kmsg.CreateACLsRequestCreation)) kmsg.CreateACLsRequestCreation {
 	c := kmsg.NewCreateACLsRequestCreation()
 	c.ResourceType, c.ResourceName, c.ResourcePatternType = kmsg.ACLResourceTypeTopic, "h", kmsg.ACLResourcePatternTypeLiteral
 	c.Principal, c.Host, c.Operation, c.PermissionType = "User:h", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
@@ -22,43 +23,44 @@ func creation(change func(*kmsg.CreateACLsRequestCreation)) kmsg.CreateACLsReque
 	return c
 }
 
-// create asks for rules and returns a line for each: "0" or an error code and its text.
-func (r *raw) create(creations ...kmsg.CreateACLsRequestCreation) []string {
+// createACLs sends a CreateAcls request. For each ACL it returns the error code and the error message as JSON.
+func (r *rawConn) createACLs(creations ...kmsg.CreateACLsRequestCreation) []string {
 	r.t.Helper()
 	req := kmsg.NewPtrCreateACLsRequest()
 	req.Version, req.Creations = 3, creations
-	var said []string
-	for _, result := range ask[*kmsg.CreateACLsResponse](r, req).Results {
+	var results []string
+	for _, result := range roundTrip[*kmsg.CreateACLsResponse](r, req).Results {
 		text, err := json.Marshal(result.ErrorMessage)
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		said = append(said, fmt.Sprint(result.ErrorCode, " ", string(text)))
+		results = append(results, fmt.Sprint(result.ErrorCode, " ", string(text)))
 	}
-	return said
+	return results
 }
 
-// stricter are the hosts that Kafka takes and brokerlab does not: digits that are not ASCII.
-func stricter(host string) bool {
+// hasNonASCIIDigits reports whether host contains Arabic-Indic digits. Kafka accepts such hosts, and brokerlab does
+// not.
+func hasNonASCIIDigits(host string) bool {
 	return strings.ContainsFunc(host, func(r rune) bool { return r >= '٠' && r <= '٩' })
 }
 
-func TestHostsAreJudgedAsByKafka(t *testing.T) {
+func TestACLHostsAreValidatedAsInKafka(t *testing.T) {
 	t.Parallel()
-	_, recording := os.LookupEnv(kafkaAddress)
+	_, recording := os.LookupEnv(kafkaAddressEnv)
 	var hosts, want []string
 	var creations []kmsg.CreateACLsRequestCreation
-	for line := range lines(t, aclHosts) {
+	for line := range dataLines(t, aclHostsFile) {
 		quoted, verdict, _ := strings.Cut(line, " => ")
 		var host string
 		if err := json.Unmarshal([]byte(quoted), &host); err != nil {
 			t.Fatal(line, err)
 		}
 		hosts, want = append(hosts, quoted), append(want, verdict)
-		creations = append(creations, creation(func(c *kmsg.CreateACLsRequestCreation) { c.Host = host }))
+		creations = append(creations, aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.Host = host }))
 	}
-	addr := testAddr(t)
-	got := login(t, addr, "root").create(creations...)
+	addr := brokerOrKafkaAddr(t)
+	got := login(t, addr, "root").createACLs(creations...)
 	if len(got) != len(want) {
 		t.Fatalf("%d results for %d hosts", len(got), len(want))
 	}
@@ -67,13 +69,13 @@ func TestHostsAreJudgedAsByKafka(t *testing.T) {
 		for i := range hosts {
 			record = append(record, hosts[i]+" => "+got[i])
 		}
-		if err := os.WriteFile(aclHosts, []byte(strings.Join(record, "\n")+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(aclHostsFile, []byte(strings.Join(record, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
 	for i := range hosts {
-		if strings.HasPrefix(want[i], "0 ") && stricter(creations[i].Host) {
+		if strings.HasPrefix(want[i], "0 ") && hasNonASCIIDigits(creations[i].Host) {
 			if !strings.HasPrefix(got[i], "42 ") {
 				t.Errorf("host %s: %s, want it refused", hosts[i], got[i])
 			}

@@ -15,14 +15,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func brokerConfig(r *raw, resource string, names ...string) map[string]kmsg.DescribeConfigsResponseResourceConfig {
+func describeBrokerConfigs(r *rawConn, resource string, names ...string) map[string]kmsg.DescribeConfigsResponseResourceConfig {
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version, req.IncludeSynonyms, req.IncludeDocumentation = 4, true, true
 	one := kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName, one.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, names
 	req.Resources = append(req.Resources, one)
-	resp := ask[*kmsg.DescribeConfigsResponse](r, req)
+	resp := roundTrip[*kmsg.DescribeConfigsResponse](r, req)
 	if resp.Resources[0].ErrorCode != 0 {
 		r.t.Fatalf("DescribeConfigs of broker %q = %+v", resource, resp.Resources[0])
 	}
@@ -33,10 +33,10 @@ func brokerConfig(r *raw, resource string, names ...string) map[string]kmsg.Desc
 	return found
 }
 
-// alter sets (or, with a nil value, deletes) configs of a broker and returns code and message.
-func alter(r *raw, resource string, configs map[string]*string) (int16, string) {
+// alterBrokerConfigs sets broker configs, or deletes those with a nil value. It returns the error code and message.
+func alterBrokerConfigs(r *rawConn, resource string, configs map[string]*string) (int16, string) {
 	r.t.Helper()
-	out := ask[*kmsg.IncrementalAlterConfigsResponse](r, alterRequest(resource, configs)).Resources[0]
+	out := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, alterRequest(resource, configs)).Resources[0]
 	if out.ErrorMessage == nil {
 		return out.ErrorCode, ""
 	}
@@ -60,19 +60,19 @@ func alterRequest(resource string, configs map[string]*string) *kmsg.Incremental
 	return req
 }
 
-func TestBrokerConfigsAreDescribedWithWhereTheyComeFrom(t *testing.T) {
+func TestBrokerConfigsAreDescribedWithTheirSources(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.Properties["ssl.key.password"], cfg.Properties["my.own"] = "secret", "x"
 	b := start(t, cfg)
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if code, message := alter(r, "", map[string]*string{"num.io.threads": new("6")}); code != 0 {
+	if code, message := alterBrokerConfigs(r, "", map[string]*string{"num.io.threads": new("6")}); code != 0 {
 		t.Fatalf("alter the default: %d %s", code, message)
 	}
-	if code, message := alter(r, "1", map[string]*string{"num.io.threads": new("5")}); code != 0 {
+	if code, message := alterBrokerConfigs(r, "1", map[string]*string{"num.io.threads": new("5")}); code != 0 {
 		t.Fatalf("alter the broker: %d %s", code, message)
 	}
-	all := brokerConfig(r, "1")
+	all := describeBrokerConfigs(r, "1")
 	threads := all["num.io.threads"]
 	synonyms := []string{}
 	for _, s := range threads.ConfigSynonyms {
@@ -92,19 +92,19 @@ func TestBrokerConfigsAreDescribedWithWhereTheyComeFrom(t *testing.T) {
 	if c := all["max.connections"]; c.Source != kmsg.ConfigSourceDefaultConfig || *c.Value != "2147483647" || c.ConfigType != kmsg.ConfigTypeInt || c.Documentation == nil {
 		t.Errorf("max.connections = %+v, want Kafka's default", c)
 	}
-	if cluster := brokerConfig(r, ""); len(cluster) != 2 || *cluster["num.io.threads"].Value != "6" || len(cluster["num.io.threads"].ConfigSynonyms) != 1 ||
+	if cluster := describeBrokerConfigs(r, ""); len(cluster) != 2 || *cluster["num.io.threads"].Value != "6" || len(cluster["num.io.threads"].ConfigSynonyms) != 1 ||
 		*cluster["min.insync.replicas"].Value != "1" {
 		t.Errorf("cluster-wide configs = %+v, want num.io.threads=6 and what a new cluster has", cluster)
 	}
-	if code, message := alter(r, "1", map[string]*string{"num.io.threads": nil}); code != 0 {
+	if code, message := alterBrokerConfigs(r, "1", map[string]*string{"num.io.threads": nil}); code != 0 {
 		t.Fatalf("delete: %d %s", code, message)
 	}
-	if c := brokerConfig(r, "1", "num.io.threads"); len(c) != 1 || *c["num.io.threads"].Value != "6" {
+	if c := describeBrokerConfigs(r, "1", "num.io.threads"); len(c) != 1 || *c["num.io.threads"].Value != "6" {
 		t.Errorf("num.io.threads = %+v, want the default of all brokers, 6", c)
 	}
 }
 
-func TestAlterationsThatKafkaRefusesAreRefusedInItsWords(t *testing.T) {
+func TestInvalidConfigChangesGetKafkasErrorMessages(t *testing.T) {
 	t.Parallel()
 	b := start(t, fourProtocols(t, newPKI(t)))
 	r := dial(t, b.Addr("PLAINTEXT_V4"))
@@ -121,21 +121,21 @@ func TestAlterationsThatKafkaRefusesAreRefusedInItsWords(t *testing.T) {
 		{"2", "num.io.threads", "5", "Unexpected broker id, expected 1, but received 2"},
 		{"one", "num.io.threads", "5", "Node id must be an integer, but it is: one"},
 	} {
-		if code, message := alter(r, c.resource, map[string]*string{c.name: &c.value}); code != 42 || !strings.Contains(message, c.want) {
+		if code, message := alterBrokerConfigs(r, c.resource, map[string]*string{c.name: &c.value}); code != 42 || !strings.Contains(message, c.want) {
 			t.Errorf("%s: %s=%s: %d %q, want 42 %q", c.resource, c.name, c.value, code, message, c.want)
 		}
 	}
-	for name := range brokerConfig(r, "1") {
+	for name := range describeBrokerConfigs(r, "1") {
 		if strings.HasPrefix(name, "listener.name.") {
 			t.Errorf("a refused %s was stored", name)
 		}
 	}
 }
 
-func TestTopicConfigsAreTheDataPlanes(t *testing.T) {
+func TestTopicConfigsAreAlteredAndDescribedByTheEngine(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
-	ctx := limit(t)
+	ctx := testContext(t)
 	admin := kadm.NewClient(client(t, b.Addr("PLAINTEXT")))
 	if _, err := admin.CreateTopic(ctx, 1, 1, nil, "configured"); err != nil {
 		t.Fatal(err)
@@ -157,10 +157,10 @@ func TestTopicConfigsAreTheDataPlanes(t *testing.T) {
 	}
 }
 
-func TestQuotasAreKeptAndDescribed(t *testing.T) {
+func TestQuotasAreStoredAndDescribed(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
-	ctx := limit(t)
+	ctx := testContext(t)
 	admin := kadm.NewClient(client(t, b.Addr("PLAINTEXT")))
 	user := "alice"
 	set := func(kind, key string, value float64) error {
@@ -189,7 +189,7 @@ func TestQuotasAreKeptAndDescribed(t *testing.T) {
 	}
 }
 
-func TestClusterQuestionsAreAnswered(t *testing.T) {
+func TestClusterRequestsGetResponses(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.Rack = "r1"
@@ -197,33 +197,33 @@ func TestClusterQuestionsAreAnswered(t *testing.T) {
 	r := dial(t, b.Addr("PLAINTEXT"))
 	cluster := kmsg.NewPtrDescribeClusterRequest()
 	cluster.Version, cluster.EndpointType, cluster.IncludeClusterAuthorizedOperations = 2, 1, true
-	if resp := ask[*kmsg.DescribeClusterResponse](r, cluster); resp.ErrorCode != 0 || resp.ControllerID != 1 || len(resp.ClusterID) != 22 ||
+	if resp := roundTrip[*kmsg.DescribeClusterResponse](r, cluster); resp.ErrorCode != 0 || resp.ControllerID != 1 || len(resp.ClusterID) != 22 ||
 		resp.ClusterAuthorizedOperations != 8096 || *resp.Brokers[0].Rack != "r1" || resp.Brokers[0].Port != int32(b.Addr("PLAINTEXT").Port()) {
 		t.Errorf("DescribeCluster = %+v", resp)
 	}
 	cluster.EndpointType = 2
-	if resp := ask[*kmsg.DescribeClusterResponse](r, cluster); resp.ErrorCode != 114 {
+	if resp := roundTrip[*kmsg.DescribeClusterResponse](r, cluster); resp.ErrorCode != 114 {
 		t.Errorf("DescribeCluster of controllers = error %d, want 114", resp.ErrorCode)
 	}
 	quorum := kmsg.NewPtrDescribeQuorumRequest()
 	quorum.Version = 2
 	quorum.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-	if p := ask[*kmsg.DescribeQuorumResponse](r, quorum).Topics[0].Partitions[0]; p.LeaderID != 1 || len(p.CurrentVoters) != 1 || p.HighWatermark <= 0 {
+	if p := roundTrip[*kmsg.DescribeQuorumResponse](r, quorum).Topics[0].Partitions[0]; p.LeaderID != 1 || len(p.CurrentVoters) != 1 || p.HighWatermark <= 0 {
 		t.Errorf("DescribeQuorum = %+v, want leader and voter 1", p)
 	}
 	acls := kmsg.NewPtrDescribeACLsRequest()
 	acls.Version, acls.ResourceType, acls.ResourcePatternType, acls.Operation, acls.PermissionType = 3, 1, 1, 1, 1
-	if resp := ask[*kmsg.DescribeACLsResponse](r, acls); resp.ErrorCode != 54 || *resp.ErrorMessage != "No Authorizer is configured on the broker" {
+	if resp := roundTrip[*kmsg.DescribeACLsResponse](r, acls); resp.ErrorCode != 54 || *resp.ErrorMessage != "No Authorizer is configured on the broker" {
 		t.Errorf("DescribeAcls = %+v, want 54", resp)
 	}
 	resources := kmsg.NewPtrListConfigResourcesRequest()
 	resources.Version = 1
-	if resp := ask[*kmsg.ListConfigResourcesResponse](r, resources); resp.ErrorCode != 0 || len(resp.ConfigResources) == 0 {
+	if resp := roundTrip[*kmsg.ListConfigResourcesResponse](r, resources); resp.ErrorCode != 0 || len(resp.ConfigResources) == 0 {
 		t.Errorf("ListConfigResources = %+v, want the broker", resp)
 	}
 }
 
-func TestFeatureLevelsChangeAsKafkasDo(t *testing.T) {
+func TestFeatureLevelsChangeAsInKafka(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
@@ -233,7 +233,7 @@ func TestFeatureLevelsChangeAsKafkasDo(t *testing.T) {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, kind
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
-		resp := ask[*kmsg.UpdateFeaturesResponse](r, req)
+		resp := roundTrip[*kmsg.UpdateFeaturesResponse](r, req)
 		if resp.ErrorMessage == nil {
 			return ""
 		}
@@ -259,7 +259,7 @@ func TestFeatureLevelsChangeAsKafkasDo(t *testing.T) {
 		}
 	}
 	finalized := map[string]int16{}
-	for _, f := range ask[*kmsg.ApiVersionsResponse](r, versionsRequest(4)).FinalizedFeatures {
+	for _, f := range roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(4)).FinalizedFeatures {
 		finalized[f.Name] = f.MaxVersionLevel
 	}
 	if finalized["metadata.version"] != 33 || finalized["group.version"] != 1 || finalized["transaction.version"] != 2 {
@@ -278,7 +278,7 @@ func TestMetadataHandlesTopicsInEveryVersion(t *testing.T) {
 		req.Version, req.AllowAutoTopicCreation = version, true
 		name := fmt.Sprint("topic-", version)
 		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}, {Topic: new("not valid")}}
-		resp := ask[*kmsg.MetadataResponse](r, req)
+		resp := roundTrip[*kmsg.MetadataResponse](r, req)
 		if version >= 2 && len(*resp.ClusterID) != 22 || version >= 1 && resp.ControllerID != 1 || len(resp.Brokers) != 1 || resp.Brokers[0].NodeID != 1 {
 			t.Errorf("Metadata v%d = %+v", version, resp)
 		}
@@ -295,28 +295,28 @@ func TestMetadataHandlesTopicsInEveryVersion(t *testing.T) {
 	for _, version := range []int16{0, 1, 12} {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = version
-		if resp := ask[*kmsg.MetadataResponse](r, req); len(resp.Topics) != 14 {
+		if resp := roundTrip[*kmsg.MetadataResponse](r, req); len(resp.Topics) != 14 {
 			t.Errorf("Metadata v%d of all topics = %d topics, want 14", version, len(resp.Topics))
 		}
 	}
 	off := kmsg.NewPtrMetadataRequest()
 	off.Version, off.AllowAutoTopicCreation = 12, false
 	off.Topics = []kmsg.MetadataRequestTopic{{Topic: new("not-made")}}
-	if resp := ask[*kmsg.MetadataResponse](r, off); resp.Topics[0].ErrorCode != 3 {
+	if resp := roundTrip[*kmsg.MetadataResponse](r, off); resp.Topics[0].ErrorCode != 3 {
 		t.Errorf("Metadata without auto-creation = error %d, want 3", resp.Topics[0].ErrorCode)
 	}
 }
 
-func TestMetricsAreServedAndNothingElse(t *testing.T) {
+func TestMetricsListenerServesOnlyItsOwnEndpoints(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.MetricsListener = "127.0.0.1:0"
 	b := start(t, cfg)
 	r := dial(t, b.Addr("PLAINTEXT"))
-	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 	bad := dial(t, b.Addr("PLAINTEXT"))
-	bad.frame(9999, 0, false, nil)
-	bad.closed("an unknown key")
+	bad.sendFrame(9999, 0, false, nil)
+	bad.wantClosedWithoutResponse("an unknown key")
 	get := func(path string) (int, string) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.MetricsAddr().String()+path, http.NoBody)
 		if err != nil {
@@ -382,7 +382,7 @@ func TestTopicConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
 	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: new("1000")}}
 	create.Topics = append(create.Topics, topic)
-	created := ask[*kmsg.CreateTopicsResponse](r, create)
+	created := roundTrip[*kmsg.CreateTopicsResponse](r, create)
 	if created.Topics[0].ErrorCode != 0 || len(created.Topics[0].Configs) != 37 {
 		t.Fatalf("CreateTopics = error %d, %d configs, want Kafka's 37", created.Topics[0].ErrorCode, len(created.Topics[0].Configs))
 	}
@@ -398,7 +398,7 @@ func TestTopicConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeTopic, "t"
 	req.Resources = append(req.Resources, one)
 	found := map[string]kmsg.DescribeConfigsResponseResourceConfig{}
-	for _, c := range ask[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs {
+	for _, c := range roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs {
 		found[c.Name] = c
 	}
 	if len(found) != 37 {
@@ -426,7 +426,7 @@ func TestTopicConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 		t.Error("max.message.bytes is not documented")
 	}
 	req.Resources[0].ConfigNames = []string{"flush.ms", "no.such"}
-	if got := ask[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs; len(got) != 1 || got[0].Name != "flush.ms" {
+	if got := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs; len(got) != 1 || got[0].Name != "flush.ms" {
 		t.Errorf("asked for two names: %+v, want flush.ms alone", got)
 	}
 }
@@ -440,7 +440,7 @@ func TestGroupConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	one := kmsg.NewDescribeConfigsRequestResource()
 	one.ResourceType, one.ResourceName = kmsg.ConfigResourceTypeGroupConfig, "g"
 	req.Resources = append(req.Resources, one)
-	configs := ask[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs
+	configs := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs
 	if len(configs) != 21 {
 		t.Errorf("%d configs are described, want Kafka's 21", len(configs))
 	}

@@ -24,33 +24,37 @@ import (
 )
 
 const (
-	// kafkaAnswers is what Kafka 4.4.0 said: a line for each request and the rules that its sender had.
-	kafkaAnswers = "testdata/authorize-4.4.0.txt"
-	// ourAnswers is what ours says where that is another thing, for reasons that docs/differences.md gives.
-	ourAnswers = "testdata/authorize-differences.txt"
-	// differences makes the test write that file anew.
-	differences = "BROKERLAB_TEST_DIFFERENCES"
-	// kafkaAddress makes the test ask the Kafka there and write the file anew. That Kafka is fresh, has the users of
-	// authorizedBroker, the same super users and one listener of SASL_PLAINTEXT.
-	kafkaAddress = "BROKERLAB_TEST_KAFKA"
+	// kafkaResponsesFile holds Kafka 4.4.0's responses, with one line for each request and set of ACLs.
+	kafkaResponsesFile = "testdata/authorize-4.4.0.txt"
+	// differencesFile holds brokerlab's responses where they differ from Kafka's. docs/differences.md gives the
+	// reasons.
+	differencesFile = "testdata/authorize-differences.txt"
+	// updateDifferencesEnv is the environment variable that makes the test rewrite differencesFile.
+	updateDifferencesEnv = "BROKERLAB_TEST_DIFFERENCES"
+	// kafkaAddressEnv is the environment variable with the address of a Kafka broker. It makes the test send its
+	// requests there and rewrite kafkaResponsesFile. That broker must be empty, and have the users and super users of
+	// authorizedBroker and one SASL_PLAINTEXT listener.
+	kafkaAddressEnv = "BROKERLAB_TEST_KAFKA"
 )
 
-// authorizedBroker is a broker that asks for a password and for rights.
+// authorizedBroker starts a broker with SASL authentication and an authorizer, and returns its address.
 func authorizedBroker(t *testing.T) netip.AddrPort {
 	t.Helper()
 	return admintest.Real(t, authorizedConfig()).Addr("SASL_PLAINTEXT")
 }
 
-// testAddr is where the broker of a test is whose answers Kafka gave once: Kafka's, where it is to give them again.
-func testAddr(t *testing.T) netip.AddrPort {
+// brokerOrKafkaAddr starts an authorizedBroker and returns its address. If kafkaAddressEnv is set, it returns that
+// address instead, so that the test runs against Kafka.
+func brokerOrKafkaAddr(t *testing.T) netip.AddrPort {
 	t.Helper()
-	if kafka, asked := os.LookupEnv(kafkaAddress); asked {
+	if kafka, asked := os.LookupEnv(kafkaAddressEnv); asked {
 		return netip.MustParseAddrPort(kafka)
 	}
 	return authorizedBroker(t)
 }
 
-// authorizedConfig has the users root, alice and bob, whose passwords are their names; root is a super user.
+// authorizedConfig returns the properties of a broker with an authorizer and the users root, alice and bob. Each
+// password is the user's name, and root is a super user.
 func authorizedConfig(properties ...string) []string {
 	return append([]string{
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
@@ -60,24 +64,24 @@ func authorizedConfig(properties ...string) []string {
 	}, properties...)
 }
 
-// login is a connection of a user, whose password is the name.
-func login(t *testing.T, addr netip.AddrPort, user string) *raw {
+// login returns a connection that is authenticated with PLAIN, using the user's name as the password.
+func login(t *testing.T, addr netip.AddrPort, user string) *rawConn {
 	t.Helper()
 	r := dial(t, addr)
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, "PLAIN"
-	ask[*kmsg.SASLHandshakeResponse](r, handshake)
+	roundTrip[*kmsg.SASLHandshakeResponse](r, handshake)
 	authenticate := kmsg.NewPtrSASLAuthenticateRequest()
 	authenticate.Version, authenticate.SASLAuthBytes = 2, []byte("\x00"+user+"\x00"+user)
-	if resp := ask[*kmsg.SASLAuthenticateResponse](r, authenticate); resp.ErrorCode != 0 {
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, authenticate); resp.ErrorCode != 0 {
 		t.Fatalf("login as %s: %d", user, resp.ErrorCode)
 	}
 	return r
 }
 
-// rules reads rules such as "allow WRITE Topic one; deny READ Group pre~" of User:alice; a name that ends in ~ is a prefix, and a last
-// word is another's name.
-func rules(t *testing.T, text string) []acl.Binding {
+// parseACLs parses ACLs such as "allow WRITE Topic one; deny READ Group pre~". A resource name that ends in ~ is a
+// prefix. The principal is User:alice, unless a fifth word names another user.
+func parseACLs(t *testing.T, text string) []acl.Binding {
 	t.Helper()
 	var out []acl.Binding
 	for one := range strings.SplitSeq(text, ";") {
@@ -110,20 +114,20 @@ func rules(t *testing.T, text string) []acl.Binding {
 	return out
 }
 
-// authority changes rules, and makes and removes topics, as root.
-type authority struct {
-	*raw
+// superUser is root's connection, which sets up ACLs and topics. ids holds the IDs of the topics that it has created.
+type superUser struct {
+	*rawConn
 	ids map[string][16]byte
 }
 
-func (a *authority) rules(bindings []acl.Binding) {
-	a.t.Helper()
+func (u *superUser) replaceACLs(bindings []acl.Binding) {
+	u.t.Helper()
 	remove := kmsg.NewPtrDeleteACLsRequest()
 	remove.Version = 3
 	every := kmsg.NewDeleteACLsRequestFilter()
 	every.ResourceType, every.ResourcePatternType, every.Operation, every.PermissionType = 1, 1, 1, 1
 	remove.Filters = append(remove.Filters, every)
-	ask[*kmsg.DeleteACLsResponse](a.raw, remove)
+	roundTrip[*kmsg.DeleteACLsResponse](u.rawConn, remove)
 	create := kmsg.NewPtrCreateACLsRequest()
 	create.Version = 3
 	for _, b := range bindings {
@@ -132,28 +136,28 @@ func (a *authority) rules(bindings []acl.Binding) {
 		c.Principal, c.Host, c.Operation, c.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
 		create.Creations = append(create.Creations, c)
 	}
-	for _, r := range ask[*kmsg.CreateACLsResponse](a.raw, create).Results {
+	for _, r := range roundTrip[*kmsg.CreateACLsResponse](u.rawConn, create).Results {
 		if r.ErrorCode != 0 {
-			a.t.Fatalf("create rule: %d %s", r.ErrorCode, *r.ErrorMessage)
+			u.t.Fatalf("create rule: %d %s", r.ErrorCode, *r.ErrorMessage)
 		}
 	}
-	// Kafka's brokers learn of rules after their controller has acknowledged them.
+	// A Kafka broker learns of ACLs only after the controller has acknowledged them, so poll.
 	describe := kmsg.NewPtrDescribeACLsRequest()
 	describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 3, 1, 1, 1, 1
 	for range 1000 {
 		n := 0
-		for _, r := range ask[*kmsg.DescribeACLsResponse](a.raw, describe).Resources {
+		for _, r := range roundTrip[*kmsg.DescribeACLsResponse](u.rawConn, describe).Resources {
 			n += len(r.ACLs)
 		}
 		if n == len(bindings) {
 			return
 		}
 	}
-	a.t.Fatal("the rules are not in force")
+	u.t.Fatal("the rules are not in force")
 }
 
-func (a *authority) make(topics ...string) {
-	a.t.Helper()
+func (u *superUser) createTopics(topics ...string) {
+	u.t.Helper()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version, create.TimeoutMillis = 7, 30_000
 	for _, name := range topics {
@@ -161,19 +165,19 @@ func (a *authority) make(topics ...string) {
 		c.Topic, c.NumPartitions, c.ReplicationFactor = name, 1, 1
 		create.Topics = append(create.Topics, c)
 	}
-	for _, topic := range ask[*kmsg.CreateTopicsResponse](a.raw, create).Topics {
+	for _, topic := range roundTrip[*kmsg.CreateTopicsResponse](u.rawConn, create).Topics {
 		if topic.ErrorCode != 0 && topic.ErrorCode != 36 {
-			a.t.Fatalf("create %s: %d", topic.Topic, topic.ErrorCode)
+			u.t.Fatalf("create %s: %d", topic.Topic, topic.ErrorCode)
 		}
 	}
-	// Kafka's broker learns of topics after its controller.
+	// A Kafka broker learns of topics later than the controller, so poll.
 	for range 1000 {
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Version = 12
 		found := 0
-		for _, topic := range ask[*kmsg.MetadataResponse](a.raw, metadata).Topics {
+		for _, topic := range roundTrip[*kmsg.MetadataResponse](u.rawConn, metadata).Topics {
 			if slices.Contains(topics, *topic.Topic) && topic.ErrorCode == 0 {
-				a.ids[*topic.Topic] = topic.TopicID
+				u.ids[*topic.Topic] = topic.TopicID
 				found++
 			}
 		}
@@ -181,11 +185,11 @@ func (a *authority) make(topics ...string) {
 			return
 		}
 	}
-	a.t.Fatal("the topics are not there")
+	u.t.Fatal("the topics are not there")
 }
 
-func (a *authority) remove(topics ...string) {
-	a.t.Helper()
+func (u *superUser) deleteTopics(topics ...string) {
+	u.t.Helper()
 	remove := kmsg.NewPtrDeleteTopicsRequest()
 	remove.Version, remove.TimeoutMillis = 6, 30_000
 	for _, name := range topics {
@@ -193,51 +197,52 @@ func (a *authority) remove(topics ...string) {
 		d.Topic = &name
 		remove.Topics = append(remove.Topics, d)
 	}
-	ask[*kmsg.DeleteTopicsResponse](a.raw, remove)
+	roundTrip[*kmsg.DeleteTopicsResponse](u.rawConn, remove)
 }
 
-// authorizedRequests is the table of requests: "API version {json}" lines, each with lines of rules under it, indented. "-" is
-// none.
-const authorizedRequests = "testdata/authorize.txt"
+// authorizeCasesFile lists the requests to test, as lines of the form "API version {json}". The indented lines below a
+// request are the sets of ACLs to test it with, and "-" means no ACLs.
+const authorizeCasesFile = "testdata/authorize.txt"
 
-// TestRequestsAreAuthorizedAsByKafka sends each request of a table with each set of rights there. What Kafka 4.4.0 said is on file.
-func TestRequestsAreAuthorizedAsByKafka(t *testing.T) {
+// TestRequestsAreAuthorizedAsInKafka sends each request of authorizeCasesFile with each of its sets of ACLs, and
+// compares the response with that recorded from Kafka 4.4.0.
+func TestRequestsAreAuthorizedAsInKafka(t *testing.T) {
 	t.Parallel()
-	address, recording := os.LookupEnv(kafkaAddress)
+	address, recording := os.LookupEnv(kafkaAddressEnv)
 	var addr netip.AddrPort
 	known, ours := map[string]string{}, map[string]string{}
-	_, differing := os.LookupEnv(differences)
+	_, differing := os.LookupEnv(updateDifferencesEnv)
 	recording = recording || differing
 	kafka := address != ""
 	if kafka {
 		addr = netip.MustParseAddrPort(address)
 	} else {
 		addr = authorizedBroker(t)
-		for line := range lines(t, kafkaAnswers) {
+		for line := range dataLines(t, kafkaResponsesFile) {
 			what, answer, _ := strings.Cut(line, " => ")
 			known[what] = answer
 		}
-		for line := range lines(t, ourAnswers) {
+		for line := range dataLines(t, differencesFile) {
 			what, answer, _ := strings.Cut(line, " => ")
 			ours[what] = answer
 		}
 	}
-	root := &authority{login(t, addr, "root"), map[string][16]byte{}}
-	root.make("one", "two")
+	root := &superUser{login(t, addr, "root"), map[string][16]byte{}}
+	root.createTopics("one", "two")
 	ids := root.ids
-	for _, user := range []string{"commit g1", "commit g2"} { // groups that are there
-		req := request(t, ids, "OffsetCommit", 8, `{"Group":"`+strings.Fields(user)[1]+`","Generation":-1,"Topics":[`+
+	for _, user := range []string{"commit g1", "commit g2"} { // creates the groups that the cases expect
+		req := requestFromJSON(t, ids, "OffsetCommit", 8, `{"Group":"`+strings.Fields(user)[1]+`","Generation":-1,"Topics":[`+
 			`{"Topic":"one","Partitions":[{"Partition":0,"Offset":5}]},{"Topic":"two","Partitions":[{"Partition":0,"Offset":6}]}]}`)
 		for range 1000 {
-			if resp := ask[*kmsg.OffsetCommitResponse](root.raw, req); resp.Topics[0].Partitions[0].ErrorCode == 0 {
+			if resp := roundTrip[*kmsg.OffsetCommitResponse](root.rawConn, req); resp.Topics[0].Partitions[0].ErrorCode == 0 {
 				break
 			}
 		}
 	}
-	for _, id := range []string{"x1", "x2"} { // transactions that are there
-		init := request(t, ids, "InitProducerID", 4, `{"TransactionalID":"`+id+`","TransactionTimeoutMillis":600000,"ProducerID":-1,"ProducerEpoch":-1}`)
+	for _, id := range []string{"x1", "x2"} { // creates the transactions that the cases expect
+		init := requestFromJSON(t, ids, "InitProducerID", 4, `{"TransactionalID":"`+id+`","TransactionTimeoutMillis":600000,"ProducerID":-1,"ProducerEpoch":-1}`)
 		for range 1000 {
-			resp := ask[*kmsg.InitProducerIDResponse](root.raw, init)
+			resp := roundTrip[*kmsg.InitProducerIDResponse](root.rawConn, init)
 			if resp.ErrorCode == 0 {
 				add := kmsg.NewPtrAddPartitionsToTxnRequest()
 				add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch = 3, id, resp.ProducerID, resp.ProducerEpoch
@@ -246,7 +251,7 @@ func TestRequestsAreAuthorizedAsByKafka(t *testing.T) {
 					topic.Topic, topic.Partitions = name, []int32{0}
 					add.Topics = append(add.Topics, topic)
 				}
-				if ask[*kmsg.AddPartitionsToTxnResponse](root.raw, add).Topics[0].Partitions[0].ErrorCode == 0 {
+				if roundTrip[*kmsg.AddPartitionsToTxnResponse](root.rawConn, add).Topics[0].Partitions[0].ErrorCode == 0 {
 					break
 				}
 			}
@@ -255,7 +260,7 @@ func TestRequestsAreAuthorizedAsByKafka(t *testing.T) {
 	var record strings.Builder
 	var api, body string
 	var version int16
-	for line := range lines(t, authorizedRequests) {
+	for line := range dataLines(t, authorizeCasesFile) {
 		if !strings.HasPrefix(line, " ") {
 			head := strings.SplitN(line, " ", 3)
 			if _, err := fmt.Sscan(head[1], &version); err != nil {
@@ -267,15 +272,15 @@ func TestRequestsAreAuthorizedAsByKafka(t *testing.T) {
 		what := fmt.Sprintf("%s %d %s [%s]", api, version, body, strings.TrimSpace(line))
 		var rights []acl.Binding
 		if strings.TrimSpace(line) != "-" {
-			rights = rules(t, line)
+			rights = parseACLs(t, line)
 		}
 		if strings.Contains(body, "gone") {
-			root.make("gone")
+			root.createTopics("gone")
 		}
-		root.rules(rights)
-		got := outcome(t, addr, request(t, ids, api, version, body), ids)
+		root.replaceACLs(rights)
+		got := responseForAlice(t, addr, requestFromJSON(t, ids, api, version, body), ids)
 		if strings.Contains(body, "gone") || strings.Contains(body, "fresh") {
-			root.remove("gone", "fresh", "fresh2")
+			root.deleteTopics("gone", "fresh", "fresh2")
 		}
 		if kafka || differing && got != known[what] {
 			fmt.Fprintf(&record, "%s => %s\n", what, got)
@@ -289,9 +294,9 @@ func TestRequestsAreAuthorizedAsByKafka(t *testing.T) {
 		}
 	}
 	if recording {
-		name := ourAnswers
+		name := differencesFile
 		if kafka {
-			name = kafkaAnswers
+			name = kafkaResponsesFile
 		}
 		if err := os.WriteFile(name, []byte(record.String()), 0o644); err != nil {
 			t.Fatal(err)
@@ -299,8 +304,8 @@ func TestRequestsAreAuthorizedAsByKafka(t *testing.T) {
 	}
 }
 
-// lines are a file's lines that say something.
-func lines(t *testing.T, name string) func(func(string) bool) {
+// dataLines iterates over the lines of a file, skipping empty lines and comments.
+func dataLines(t *testing.T, name string) func(func(string) bool) {
 	t.Helper()
 	f, err := os.Open(name)
 	if err != nil {
@@ -318,9 +323,9 @@ func lines(t *testing.T, name string) func(func(string) bool) {
 	}
 }
 
-// request makes a request of JSON that names the fields as Go does. Ids of topics are those of their names; "id:one" as a name is by
-// id alone. Records are "plain" or "transactional".
-func request(t *testing.T, ids map[string][16]byte, api string, version int16, body string) kmsg.Request {
+// requestFromJSON builds a request from JSON that uses kmsg's field names. Topic IDs are filled in from the topic
+// names, and a name such as "id:one" sends only the ID. Records must be "plain" or "transactional".
+func requestFromJSON(t *testing.T, ids map[string][16]byte, api string, version int16, body string) kmsg.Request {
 	t.Helper()
 	var req kmsg.Request
 	for key := range int16(100) {
@@ -339,13 +344,14 @@ func request(t *testing.T, ids map[string][16]byte, api string, version int16, b
 	if err := json.Unmarshal([]byte(body), &fields); err != nil {
 		t.Fatalf("%s %s: %v", api, body, err)
 	}
-	fill(t, reflect.ValueOf(req).Elem(), fields)
-	identify(reflect.ValueOf(req).Elem(), ids)
+	fillFromJSON(t, reflect.ValueOf(req).Elem(), fields)
+	fillTopicIDsAndRecords(reflect.ValueOf(req).Elem(), ids)
 	return req
 }
 
-// fill sets what JSON says. encoding/json would ask enumerations for numbers that they do not have.
-func fill(t *testing.T, v reflect.Value, from any) {
+// fillFromJSON sets v from a decoded JSON value. It is used in place of encoding/json, which would refuse numbers for
+// kmsg's enum types.
+func fillFromJSON(t *testing.T, v reflect.Value, from any) {
 	t.Helper()
 	if v.Kind() == reflect.Pointer {
 		v.Set(reflect.New(v.Type().Elem()))
@@ -361,12 +367,12 @@ func fill(t *testing.T, v reflect.Value, from any) {
 			if !field.IsValid() {
 				t.Fatalf("%s has no field %s", v.Type(), name)
 			}
-			fill(t, field, value)
+			fillFromJSON(t, field, value)
 		}
 	case []any:
 		v.Set(reflect.MakeSlice(v.Type(), len(from), len(from)))
 		for i := range from {
-			fill(t, v.Index(i), from[i])
+			fillFromJSON(t, v.Index(i), from[i])
 		}
 	case float64:
 		if v.CanFloat() {
@@ -385,15 +391,15 @@ func fill(t *testing.T, v reflect.Value, from any) {
 	}
 }
 
-func identify(v reflect.Value, ids map[string][16]byte) {
+func fillTopicIDsAndRecords(v reflect.Value, ids map[string][16]byte) {
 	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
-			identify(v.Index(i), ids)
+			fillTopicIDsAndRecords(v.Index(i), ids)
 		}
 	case reflect.Struct:
 		if records := v.FieldByName("Records"); records.IsValid() {
-			records.SetBytes(batchOf(string(records.Bytes())))
+			records.SetBytes(batchOfKind(string(records.Bytes())))
 		}
 		if id, name := v.FieldByName("TopicID"), v.FieldByName("Topic"); id.IsValid() && name.IsValid() {
 			text := name
@@ -418,14 +424,14 @@ func identify(v reflect.Value, ids map[string][16]byte) {
 			id.Set(reflect.ValueOf(ids["one"]))
 		}
 		for _, field := range v.Fields() {
-			identify(field, ids)
+			fillTopicIDsAndRecords(field, ids)
 		}
 	default:
 	}
 }
 
-// batchOf is a batch of one record: "plain", or "transactional".
-func batchOf(kind string) []byte {
+// batchOfKind returns a batch with one record. kind is "plain" or "transactional".
+func batchOfKind(kind string) []byte {
 	b := batch("v")
 	if kind == "transactional" {
 		binary.BigEndian.PutUint16(b[21:], 1<<4)
@@ -434,17 +440,17 @@ func batchOf(kind string) []byte {
 	return b
 }
 
-// outcome is what alice is answered, without what is different every time.
-func outcome(t *testing.T, addr netip.AddrPort, req kmsg.Request, ids map[string][16]byte) string {
+// responseForAlice sends req as alice, and returns the response as text without the fields that vary between runs.
+func responseForAlice(t *testing.T, addr netip.AddrPort, req kmsg.Request, ids map[string][16]byte) string {
 	t.Helper()
 	alice := login(t, addr, "alice")
 	defer alice.close()
 	if err := alice.conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
 		t.Fatal(err)
 	}
-	alice.request(req)
+	alice.send(req)
 	resp := req.ResponseKind()
-	b, err := alice.answer(resp.IsFlexible())
+	b, err := alice.readResponse(resp.IsFlexible())
 	switch {
 	case errors.Is(err, io.EOF), isReset(err):
 		return "closed"
@@ -454,26 +460,27 @@ func outcome(t *testing.T, addr netip.AddrPort, req kmsg.Request, ids map[string
 	if err := resp.ReadFrom(b); err != nil {
 		t.Fatalf("decode %T: %v", resp, err)
 	}
-	return shown(reflect.ValueOf(resp).Elem(), ids)
+	return formatResponse(reflect.ValueOf(resp).Elem(), ids)
 }
 
-// processorNoise is how Kafka's controller spells a request in its refusals.
-var processorNoise = regexp.MustCompile(`^Request Request\(.*\) needs \w+ permission\.$`)
+// controllerRefusal matches the authorization error of Kafka's controller, which quotes the whole request.
+var controllerRefusal = regexp.MustCompile(`^Request Request\(.*\) needs \w+ permission\.$`)
 
-// shown prints an answer: fields that say something of rights, elements in an order of their own.
-func shown(v reflect.Value, ids map[string][16]byte) string {
+// formatResponse formats a response for comparison. It omits zero fields and those unrelated to authorization, and
+// sorts the elements of lists.
+func formatResponse(v reflect.Value, ids map[string][16]byte) string {
 	switch v.Kind() {
 	case reflect.Pointer:
 		if v.IsNil() {
 			return "null"
 		}
 		if text := v.Elem().String(); v.Elem().Kind() == reflect.String {
-			if processorNoise.MatchString(text) {
+			if controllerRefusal.MatchString(text) {
 				text = "Cluster authorization failed."
 			}
 			return fmt.Sprintf("%q", text)
 		}
-		return shown(v.Elem(), ids)
+		return formatResponse(v.Elem(), ids)
 	case reflect.String:
 		return fmt.Sprintf("%q", v.String())
 	case reflect.Slice:
@@ -482,7 +489,7 @@ func shown(v reflect.Value, ids map[string][16]byte) string {
 		}
 		var all []string
 		for i := range v.Len() {
-			all = append(all, shown(v.Index(i), ids))
+			all = append(all, formatResponse(v.Index(i), ids))
 		}
 		slices.Sort(all)
 		return "[" + strings.Join(all, " ") + "]"
@@ -513,7 +520,7 @@ func shown(v reflect.Value, ids map[string][16]byte) string {
 			if f.Kind() == reflect.Pointer && f.IsNil() && name != "ErrorMessage" {
 				continue
 			}
-			all = append(all, name+"="+shown(f, ids))
+			all = append(all, name+"="+formatResponse(f, ids))
 		}
 		return "{" + strings.Join(all, " ") + "}"
 	default:

@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// batch is a record batch of one record.
-func batch(value string) []byte { return numbered(value, -1, -1, -1) }
+// batch returns a record batch with one record.
+func batch(value string) []byte { return idempotentBatch(value, -1, -1, -1) }
 
-// numbered is one of an idempotent producer.
-func numbered(value string, producer int64, epoch int16, sequence int32) []byte {
+// idempotentBatch returns a record batch with one record and the given producer ID, epoch and sequence number.
+func idempotentBatch(value string, producer int64, epoch int16, sequence int32) []byte {
 	record := kmsg.NewRecord()
 	record.Value = []byte(value)
 	body := record.AppendTo(nil)

@@ -30,27 +30,27 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// shutdownPatience is how long [Broker.Serve] waits for its parts after its context has ended.
-const shutdownPatience = 10 * time.Second
+// shutdownTimeout is the longest time that [Broker.Serve] waits for the broker to shut down.
+const shutdownTimeout = 10 * time.Second
 
 // defaultFetchMaxBytes is Kafka's default of fetch.max.bytes.
 const defaultFetchMaxBytes = 55 << 20
 
-// Broker is a Kafka broker. [New] takes all that it needs, [Broker.Serve] serves, and
-// [Broker.Shutdown] gives everything back. Its methods are safe for concurrent use.
+// Broker is a Kafka broker. [New] acquires its resources, [Broker.Serve] serves clients, and [Broker.Shutdown] releases
+// the resources. Its methods are safe for concurrent use.
 type Broker struct {
 	cfg     *Config
 	log     *slog.Logger
 	panics  *panics.Handler
-	kernel  KernelSource // nil: nobody counts
+	kernel  KernelSource // nil if kernel accounting is off
 	created time.Time
 
-	openKernel func() (KernelSource, error) // nil: kernel is what there is
-	start      context.Context              //nolint:containedctx // an option of New, and of it alone
+	openKernel func() (KernelSource, error) // if not nil, New calls it to set kernel
+	startCtx   context.Context              //nolint:containedctx // set by WithStart and used only during New
 
-	quota        *quota.Connections
-	overrides    overrides
-	clientQuotas api.ClientQuotas
+	connectionQuotas *quota.Connections
+	ipOverrides      ipOverrides
+	clientQuotas     api.ClientQuotas
 
 	dir     *dataDir // nil without log.dirs
 	meta    *metadata.Store
@@ -58,54 +58,54 @@ type Broker struct {
 	network *network.Server
 	policy  configpush.Policy // nil without client.config.policy.class.name
 	api     *api.Server
-	handler late
+	handler lateHandler
 	metrics *metricsServer // nil without metrics.listener
 
-	incarnation string                           // of this start, where brokers register
-	joined      atomic.Bool                      // it is registered, or was
-	listeners   atomic.Pointer[[]*boundListener] // replaced as a whole by alterations
+	incarnation string                           // random ID of this run, sent with the broker's registration
+	joined      atomic.Bool                      // set once the broker has registered, and never cleared
+	listeners   atomic.Pointer[[]*boundListener] // a config change replaces the whole slice
 	sasl        *sasl.Server
 	serving     atomic.Bool
 	ready       chan struct{}
 	stop        chan struct{}
-	stopping    sync.Once
+	stopOnce    sync.Once
 	stopped     chan struct{}
 	closeErr    error // written before stopped is closed
 }
 
-// boundListener is a listener with its socket's address. It is not changed once it is in Broker.listeners: an
-// alteration makes another, which shares the TLS configuration of the moment.
+// boundListener is a listener's configuration together with the address of its socket. A config change does not modify
+// a boundListener that is in Broker.listeners. It creates a new one, which shares the tls pointer with the old one.
 type boundListener struct {
 	*ListenerConfig
 	bound      netip.AddrPort
 	advertised api.Endpoint
 	tls        *atomic.Pointer[tls.Config]
-	nextTLS    *tls.Config // what tls is to be from the commit on
+	nextTLS    *tls.Config // stored in tls when the config change is committed
 }
 
-// Option changes how a broker is made.
+// Option is an optional setting for [New].
 type Option func(*Broker)
 
-// WithKernel lets src count the broker's sockets. The broker closes it.
+// WithKernel makes the broker use src to count its sockets in the kernel. The broker closes src when it shuts down.
 func WithKernel(src KernelSource) Option { return func(b *Broker) { b.kernel = src } }
 
-// WithKernelFrom is [WithKernel] for a source that takes its time: open runs while the broker opens
-// its data, and an error of it is one of [New].
+// WithKernelFrom is like [WithKernel], for a source that is slow to open. [New] runs open while the broker opens its
+// data, and fails if open returns an error.
 func WithKernelFrom(open func() (KernelSource, error)) Option {
 	return func(b *Broker) { b.openKernel = open }
 }
 
-// WithStart lets [New] give up waiting for what is elsewhere when ctx ends.
-func WithStart(ctx context.Context) Option { return func(b *Broker) { b.start = ctx } }
+// WithStart makes [New] stop waiting for a remote engine or metadata log when ctx ends.
+func WithStart(ctx context.Context) Option { return func(b *Broker) { b.startCtx = ctx } }
 
-// WithLog gives the broker its log; without it a broker is silent.
+// WithLog sets the broker's logger. By default the broker logs nothing.
 func WithLog(log *slog.Logger) Option { return func(b *Broker) { b.log = log } }
 
-// New makes a broker: it locks and reads the data directory and binds every listener, but serves
-// nobody before [Broker.Serve]. After an error nothing is left: no socket, no lock, no goroutine.
+// New creates a broker. It locks and reads the data directory and binds every listener, but no client is served until
+// [Broker.Serve] is called. If New fails, it leaves no socket, lock or goroutine behind.
 func New(cfg *Config, opts ...Option) (*Broker, error) {
 	b := &Broker{
-		cfg: cfg, log: slog.New(slog.DiscardHandler), created: time.Now(), incarnation: randomUUID(), start: context.Background(),
+		cfg: cfg, log: slog.New(slog.DiscardHandler), created: time.Now(), incarnation: randomUUID(), startCtx: context.Background(),
 		ready: make(chan struct{}), stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	for _, o := range opts {
@@ -118,7 +118,7 @@ func New(cfg *Config, opts ...Option) (*Broker, error) {
 	return b, nil
 }
 
-// open takes everything, in the order in which close gives it back last to first.
+// open acquires the broker's resources. If it fails, the caller must call close to release those acquired so far.
 func (b *Broker) open() error {
 	if b.cfg.KernelAccounting == "require" && b.kernel == nil && b.openKernel == nil {
 		return errNoKernelSource
@@ -129,30 +129,31 @@ func (b *Broker) open() error {
 	if len(b.cfg.Ignored) > 0 {
 		b.log.Info("properties of Kafka that have no use here", slog.String("properties", strings.Join(b.cfg.Ignored, ", ")))
 	}
-	b.overrides = overrides{b.cfg.Properties[dynamicconfig.PerIPOverrides], b.cfg.PerIPOverrides}
-	b.quota = quota.New(b.cfg.Window, b.cfg.quotas(b.cfg.Properties, nil, b.overrides))
+	b.ipOverrides = ipOverrides{b.cfg.Properties[dynamicconfig.PerIPOverrides], b.cfg.PerIPOverrides}
+	b.connectionQuotas = quota.New(b.cfg.Window, b.cfg.quotaConfig(b.cfg.Properties, nil, b.ipOverrides))
 	b.clientQuotas = api.NewClientQuotas(b.cfg.Window)
-	ctx, cancel := context.WithTimeout(b.start, cmp.Or(b.cfg.StartTimeout, defaultStartTimeout))
+	ctx, cancel := context.WithTimeout(b.startCtx, cmp.Or(b.cfg.StartTimeout, defaultStartTimeout))
 	defer cancel()
-	var opening sync.WaitGroup
+	var wg sync.WaitGroup
 	var kernelErr error
 	if b.openKernel != nil {
-		opening.Go(func() {
+		wg.Go(func() {
 			if b.kernel, kernelErr = b.openKernel(); kernelErr != nil {
-				b.kernel = nil // not a nil pointer in an interface
+				b.kernel = nil // a typed nil pointer would make the interface non-nil
 			}
 		})
 	}
-	cluster, err := b.openStores(ctx)
-	opening.Wait()
-	if failed := errors.Join(err, kernelErr); failed != nil {
-		return failed
+	clusterID, err := b.openStores(ctx)
+	wg.Wait()
+	if openErr := errors.Join(err, kernelErr); openErr != nil {
+		return openErr
 	}
-	return b.openListeners(ctx, cluster)
+	return b.openListeners(ctx, clusterID)
 }
 
-// openDir locks the data directory and returns the cluster's id, which is known where somebody else has given it.
-func (b *Broker) openDir(known string) (cluster string, err error) {
+// openDir locks the data directory, if there is one, and returns the cluster ID. knownClusterID is the ID from
+// cluster.id or from a remote engine. If it is empty, openDir uses the ID stored in the directory or generates one.
+func (b *Broker) openDir(knownClusterID string) (clusterID string, err error) {
 	if len(b.cfg.LogDirs) == 0 {
 		switch {
 		case b.cfg.Engine == nil:
@@ -160,75 +161,76 @@ func (b *Broker) openDir(known string) (cluster string, err error) {
 		case b.cfg.Metadata == nil:
 			b.log.Info("no log.dirs and no remote metadata log: ACLs, users, configs and quotas are lost when the broker stops")
 		}
-		return cmp.Or(known, randomUUID()), nil
+		return cmp.Or(knownClusterID, randomUUID()), nil
 	}
 	if len(b.cfg.LogDirs) > 1 {
 		b.log.Warn("only the first of log.dirs is used", slog.Any("log_dirs", b.cfg.LogDirs))
 	}
-	b.dir, err = openDataDir(b.cfg.LogDirs[0], known, b.cfg.NodeID)
+	b.dir, err = openDataDir(b.cfg.LogDirs[0], knownClusterID, b.cfg.NodeID)
 	if err != nil {
 		return "", err
 	}
-	return b.dir.cluster, nil
+	return b.dir.clusterID, nil
 }
 
-// openStores opens the data plane and the metadata, and returns the cluster's id. A data plane by address comes first: it says
-// which cluster this is.
-func (b *Broker) openStores(ctx context.Context) (cluster string, err error) {
+// openStores opens the data directory, the engine and the metadata log, and returns the cluster ID. A remote engine is
+// opened first, because it determines the cluster ID.
+func (b *Broker) openStores(ctx context.Context) (clusterID string, err error) {
 	if b.cfg.Engine != nil {
-		if cluster, err = b.reachEngine(ctx); err != nil {
+		if clusterID, err = b.connectRemoteEngine(ctx); err != nil {
 			return "", err
 		}
-		if cluster, err = b.openDir(cluster); err != nil {
+		if clusterID, err = b.openDir(clusterID); err != nil {
 			return "", err
 		}
-		return cluster, b.openMetadata(ctx, cluster)
+		return clusterID, b.openMetadata(ctx, clusterID)
 	}
-	if cluster, err = b.openDir(b.cfg.ClusterID); err != nil {
+	if clusterID, err = b.openDir(b.cfg.ClusterID); err != nil {
 		return "", err
 	}
-	if failed := b.openMetadata(ctx, cluster); failed != nil {
-		return "", failed
+	if metadataErr := b.openMetadata(ctx, clusterID); metadataErr != nil {
+		return "", metadataErr
 	}
 	b.engine, err = engine.Open(ctx, engine.Options{
-		Dir: b.dir.sub("data"), NodeID: b.cfg.NodeID, ClusterID: cluster, SyncWrites: b.cfg.SyncWrites,
+		Dir: b.dir.subdir("data"), NodeID: b.cfg.NodeID, ClusterID: clusterID, SyncWrites: b.cfg.SyncWrites,
 		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.cfg.Properties, Dynamic: b.storedConfigs(), Log: b.log, Panics: b.panics,
 	})
 	if err != nil {
 		return "", fmt.Errorf("open topics: %w", err)
 	}
-	return cluster, nil
+	return clusterID, nil
 }
 
-// openMetadata opens the metadata log, wherever it is.
-func (b *Broker) openMetadata(ctx context.Context, cluster string) error {
+// openMetadata opens the metadata log, which is either private to this broker or shared in a remote cluster.
+func (b *Broker) openMetadata(ctx context.Context, clusterID string) error {
 	level, err := newClusterLevel(b.cfg.MetadataVersion)
 	if err != nil {
 		return err
 	}
-	o := metadata.Options{
-		NodeID: b.cfg.NodeID, ClusterID: cluster, Log: b.log, Panics: b.panics, Supported: b.cfg.supported(),
+	options := metadata.Options{
+		NodeID: b.cfg.NodeID, ClusterID: clusterID, Log: b.log, Panics: b.panics, Supported: b.cfg.supportedLevels(),
 		Bootstrap:     api.Bootstrap(level, dynamicconfig.Values(b.cfg.Properties).Get("min.insync.replicas")),
 		QuotasChanged: b.applyQuotas, Changed: b.imageChanged,
 	}
 	if b.cfg.Metadata == nil {
-		o.Dir = b.dir.sub("metadata")
+		options.Dir = b.dir.subdir("metadata")
 	} else {
-		o.Remote = b.cfg.metadataLog()
+		options.Remote = b.cfg.remoteMetadataLog()
 	}
-	if b.meta, err = metadata.Open(ctx, o); err != nil {
+	if b.meta, err = metadata.Open(ctx, options); err != nil {
 		return fmt.Errorf("open metadata: %w", err)
 	}
 	return nil
 }
 
-// applyQuotas enforces the quotas of an image.
+// applyQuotas applies the per-IP connection rates and the client quotas of a metadata image.
 func (b *Broker) applyQuotas(image *metadata.Image) {
 	b.setIPRates(image)
 	b.clientQuotas.Apply(image)
 }
 
-// newClusterLevel is the level of a new cluster by name; without one it is what Kafka 4.4 gives.
+// newClusterLevel parses the metadata.version of a new cluster. An empty name selects Kafka 4.4's default, the latest
+// level.
 func newClusterLevel(name string) (int16, error) {
 	if name == "" {
 		return feature.Latest, nil
@@ -236,7 +238,7 @@ func newClusterLevel(name string) (int16, error) {
 	return feature.Parse(name)
 }
 
-// storedConfigs returns the dynamic broker configs of an earlier run.
+// storedConfigs returns the dynamic broker configs that are stored in the metadata log.
 func (b *Broker) storedConfigs() engine.DynamicConfigs {
 	image := b.meta.Image()
 	return engine.DynamicConfigs{
@@ -245,11 +247,12 @@ func (b *Broker) storedConfigs() engine.DynamicConfigs {
 	}
 }
 
-// openListeners binds every listener and makes what serves them.
-func (b *Broker) openListeners(ctx context.Context, cluster string) error {
+// openListeners creates the network, SASL and API servers and the config push policy. It then binds every listener,
+// including the metrics listener.
+func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 	b.network = network.New(network.Options{
 		NodeID: b.cfg.NodeID, Handler: &b.handler, Log: b.log, Panics: b.panics, Subject: keystore.DistinguishedName,
-		BeforeListen: b.watch, Limits: b.quota, Fenced: b.refuses,
+		BeforeListen: b.watchListener, Limits: b.connectionQuotas, Fenced: b.isFencedOn,
 	})
 	b.listeners.Store(&[]*boundListener{})
 	keys := protocol.DefaultKeys()
@@ -266,29 +269,29 @@ func (b *Broker) openListeners(ctx context.Context, cluster string) error {
 	if b.policy, err = b.openPolicy(); err != nil {
 		return err
 	}
-	b.sasl = b.authenticator()
+	b.sasl = b.newSASLServer()
 	options := api.Options{
-		NodeID: b.cfg.NodeID, ClusterID: cluster, Rack: b.cfg.Rack,
-		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.hides, SupportedLevel: b.cfg.SupportedLevel,
-		Connections: b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts, AcceptQueue: b.network.AcceptQueue, Limits: b.quota, Unsent: b.network.Unsent, Log: b.log,
+		NodeID: b.cfg.NodeID, ClusterID: clusterID, Rack: b.cfg.Rack,
+		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.isHiddenTopic, SupportedLevel: b.cfg.SupportedLevel,
+		Connections: b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts, AcceptQueue: b.network.AcceptQueue, Limits: b.connectionQuotas, Unsent: b.network.Unsent, Log: b.log,
 		Panics: b.panics, Quotas: b.clientQuotas, ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
 		Workers: b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests, FetchMaxBytes: cmp.Or(b.cfg.FetchMaxBytes, defaultFetchMaxBytes), FailedAuthDelay: b.cfg.FailedAuthDelay,
 		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions, Replication: b.cfg.DefaultReplicationFactor,
 		OwnAPIs: b.cfg.APIsEnabled, Keys: keys,
-		Properties: api.Properties{Static: b.cfg.Properties, InterBroker: b.cfg.InterBrokerListener, Fixed: own, Prepare: b.prepare},
+		Properties: api.Properties{Static: b.cfg.Properties, InterBroker: b.cfg.InterBrokerListener, Fixed: isBrokerlabOnlyProperty, Prepare: b.prepareReconfiguration},
 	}
 	if b.cfg.Authorizer != "" {
-		options.Authorizer = b.authorizer()
+		options.Authorizer = b.newAuthorizer()
 		options.AuthorizerLog = b.log.With(slog.String("logger", "kafka.authorizer.logger"))
 	}
 	if b.kernel != nil {
-		options.Kernel = kernelMessages{source: b.kernel, names: b.listenerNames}
+		options.Kernel = kernelAdapter{source: b.kernel, listenerNames: b.listenerNames}
 	}
 	b.api = api.New(ctx, options)
-	b.handler.handler.Store(b.api)
-	b.observe()
-	if unbound := b.listenAll(); unbound != nil { //nolint:contextcheck // binding waits for nothing
-		return unbound
+	b.handler.server.Store(b.api)
+	b.connectPolicyObserver()
+	if bindErr := b.listenAll(); bindErr != nil { //nolint:contextcheck // binding does not block
+		return bindErr
 	}
 	if b.cfg.MetricsListener == "" {
 		return nil
@@ -297,52 +300,56 @@ func (b *Broker) openListeners(ctx context.Context, cluster string) error {
 	return err
 }
 
-// authorizer decides by the rules of the metadata. It says which of them were made before ranges meant anything: they do now.
-func (b *Broker) authorizer() *acl.Authorizer {
-	a := &acl.Authorizer{Index: b.meta.ACLs(), AllowEveryone: b.cfg.AllowEveryone, SuperUsers: map[string]struct{}{}}
+// newAuthorizer returns an authorizer that uses the ACLs of the metadata log. If metadata.version is below 4.4-IV1, it
+// warns of ACLs whose host contains a slash: such a host used to match no client, and this broker treats it as a CIDR
+// range.
+func (b *Broker) newAuthorizer() *acl.Authorizer {
+	authorizer := &acl.Authorizer{Index: b.meta.ACLs(), AllowEveryone: b.cfg.AllowEveryone, SuperUsers: map[string]struct{}{}}
 	for _, user := range b.cfg.SuperUsers {
-		a.SuperUsers[user] = struct{}{}
+		authorizer.SuperUsers[user] = struct{}{}
 	}
 	level := b.meta.Image().Feature(feature.MetadataVersion)
 	if level >= feature.CIDR {
-		return a
+		return authorizer
 	}
-	const most = 20
-	slashes := 0
-	for rule := range a.Index.All() {
-		if !acl.IsCIDR(rule.Host) {
+	const maxWarnings = 20
+	cidrACLs := 0
+	for binding := range authorizer.Index.All() {
+		if !acl.IsCIDR(binding.Host) {
 			continue
 		}
-		slashes++
-		if slashes <= most {
+		cidrACLs++
+		if cidrACLs <= maxWarnings {
 			b.log.Warn("an ACL from before metadata.version 4.4-IV1 has a slash in its host: it matched no client then, and is a CIDR range now",
-				slog.String("acl", rule.String()), slog.String("metadata_version", feature.Name(level)))
+				slog.String("acl", binding.String()), slog.String("metadata_version", feature.Name(level)))
 		}
 	}
-	if slashes > most {
-		b.log.Warn("more ACLs have a slash in their host", slog.Int("acls", slashes-most))
+	if cidrACLs > maxWarnings {
+		b.log.Warn("more ACLs have a slash in their host", slog.Int("acls", cidrACLs-maxWarnings))
 	}
-	return a
+	return authorizer
 }
 
-// listenAll binds the listeners of the properties file and puts the dynamic configs of an earlier run to work.
+// listenAll binds the listeners of the static configuration, and then applies the stored dynamic configs.
 func (b *Broker) listenAll() error {
-	at := &reconfiguration{broker: b}
+	change := &reconfiguration{broker: b}
 	for i := range b.cfg.Listeners {
-		if err := at.add(b.cfg.Listeners[i]); err != nil {
-			at.discard()
+		if err := change.addListener(b.cfg.Listeners[i]); err != nil {
+			change.discard()
 			return err
 		}
 	}
-	at.limit(api.Alteration{}, b.cfg.Properties)
-	at.values = b.cfg.Properties
-	at.commit()()
+	change.planLimits(api.Alteration{}, b.cfg.Properties)
+	change.values = b.cfg.Properties
+	change.commit()()
 	b.api.Start()
 	return nil
 }
 
-// advertised is where clients of a listener are sent.
-func (b *Broker) advertised(ctx context.Context, l *boundListener) (host string, port int32) {
+// advertisedAddress returns the host and port that are advertised to the clients of a listener. The port defaults to
+// the bound port. The host defaults to the listener's host, or to the machine's name if that host is empty or a
+// wildcard address.
+func (b *Broker) advertisedAddress(ctx context.Context, l *boundListener) (host string, port int32) {
 	host, port = l.AdvertisedHost, int32(l.AdvertisedPort)
 	if port == 0 {
 		port = int32(l.bound.Port())
@@ -356,14 +363,14 @@ func (b *Broker) advertised(ctx context.Context, l *boundListener) (host string,
 	return host, port
 }
 
-// hostName is the machine's name, if it leads anywhere.
+// hostName returns the machine's host name, or "localhost" if that name does not resolve.
 func (b *Broker) hostName(ctx context.Context) string {
-	const patience = 100 * time.Millisecond
+	const lookupTimeout = 100 * time.Millisecond
 	name, err := os.Hostname()
 	if err == nil {
-		lookup, cancel := context.WithTimeout(ctx, patience)
+		lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 		defer cancel()
-		if _, err = resolver().LookupHost(lookup, name); err == nil {
+		if _, err = resolver().LookupHost(lookupCtx, name); err == nil {
 			return name
 		}
 	}
@@ -371,15 +378,16 @@ func (b *Broker) hostName(ctx context.Context) string {
 	return "localhost"
 }
 
-// authenticator knows the SCRAM users; what listeners offer is told it by [Broker.publish].
-func (b *Broker) authenticator() *sasl.Server {
+// newSASLServer returns a SASL server that looks up SCRAM users in the metadata image. [Broker.publishListeners] sets
+// each listener's mechanisms and PLAIN users later.
+func (b *Broker) newSASLServer() *sasl.Server {
 	return sasl.NewServer(sasl.Options{Scram: func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool) {
 		c, ok := b.meta.Image().Scram(user, mechanism)
 		return c.Salt, c.StoredKey, c.ServerKey, int(c.Iterations), ok
 	}})
 }
 
-// Addr is where a listener is bound; the zero value for a name that is none.
+// Addr returns the address that the named listener is bound to, or the zero value if there is no such listener.
 func (b *Broker) Addr(listener string) netip.AddrPort {
 	for _, l := range *b.listeners.Load() {
 		if l.Name == listener {
@@ -389,7 +397,7 @@ func (b *Broker) Addr(listener string) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// MetricsAddr is where metrics.listener is bound; the zero value without one.
+// MetricsAddr returns the address that metrics.listener is bound to, or the zero value if it is not set.
 func (b *Broker) MetricsAddr() netip.AddrPort {
 	if b.metrics == nil {
 		return netip.AddrPort{}
@@ -397,20 +405,20 @@ func (b *Broker) MetricsAddr() netip.AddrPort {
 	return b.metrics.bound
 }
 
-// Ready is closed once clients are served.
+// Ready returns a channel that is closed once the broker serves clients.
 func (b *Broker) Ready() <-chan struct{} { return b.ready }
 
-// Serve serves clients until ctx ends or [Broker.Shutdown] is called, and returns when everything is
-// given back. It is called once. An error means that the broker could not go on, or not stop
-// cleanly.
+// Serve serves clients until ctx ends or [Broker.Shutdown] is called, and then shuts the broker down and waits for its
+// resources to be released. Call it only once. It returns an error if the broker could not keep running or did not shut
+// down cleanly.
 func (b *Broker) Serve(ctx context.Context) error {
 	b.serving.Store(true)
 	if err := b.join(ctx); err != nil || ctx.Err() != nil {
-		patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownPatience)
+		shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 		defer cancel()
-		return errors.Join(err, b.shutdown(patience))
+		return errors.Join(err, b.shutdown(shutdownCtx))
 	}
-	b.network.Start() //nolint:contextcheck // Shutdown ends it, not a context
+	b.network.Start() //nolint:contextcheck // Shutdown stops the network server, so it needs no context
 	if b.metrics != nil {
 		b.metrics.start()
 	}
@@ -420,39 +428,39 @@ func (b *Broker) Serve(ctx context.Context) error {
 	}
 	b.log.InfoContext(ctx, "started", slog.Int("node_id", int(b.cfg.NodeID)), slog.String("cluster_id", b.api.ClusterID()),
 		slog.String("listeners", strings.Join(names, ",")), slog.Duration("took", time.Since(b.created)))
-	var watching sync.WaitGroup
-	defer watching.Wait()
+	var storeWatcher sync.WaitGroup
+	defer storeWatcher.Wait()
 	if b.cfg.StoreWatch > 0 {
-		seen := b.seenStores()
-		watching.Go(func() { b.watchStores(seen) })
+		states := b.allStoreStates()
+		storeWatcher.Go(func() { b.watchStores(states) })
 	}
 	close(b.ready)
 
-	var failed error
+	var fatalErr error
 	select {
 	case <-ctx.Done():
 		b.log.InfoContext(ctx, "shutting down")
 	case <-b.stop:
 		b.log.InfoContext(ctx, "shutting down")
 	case <-b.panics.Failed():
-		failed = b.panics.Err()
-		b.log.ErrorContext(ctx, "shutting down: state may be inconsistent after a panic", slog.Any("error", failed))
+		fatalErr = b.panics.Err()
+		b.log.ErrorContext(ctx, "shutting down: state may be inconsistent after a panic", slog.Any("error", fatalErr))
 	case <-b.meta.Failed():
-		failed = fmt.Errorf("metadata: %w", b.meta.Err())
-		b.log.ErrorContext(ctx, "shutting down: cannot follow the metadata log", slog.Any("error", failed))
+		fatalErr = fmt.Errorf("metadata: %w", b.meta.Err())
+		b.log.ErrorContext(ctx, "shutting down: cannot follow the metadata log", slog.Any("error", fatalErr))
 	}
-	patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownPatience)
+	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	return errors.Join(failed, b.shutdown(patience))
+	return errors.Join(fatalErr, b.shutdown(shutdownCtx))
 }
 
-// Shutdown closes every connection with reason shutdown and gives everything back; what clients were
-// told is done is kept. It returns when that is over, or with ctx's error before. A broker that never
-// served is shut down too.
+// Shutdown closes every connection with the reason "shutdown" and releases the broker's resources. Unless the data is
+// kept in memory, every acknowledged write is preserved. Shutdown returns when it has finished, or with ctx's error if
+// ctx ends first. It may also be called on a broker that has never served.
 func (b *Broker) Shutdown(ctx context.Context) error { return b.shutdown(ctx) }
 
 func (b *Broker) shutdown(ctx context.Context) error {
-	b.stopping.Do(func() {
+	b.stopOnce.Do(func() {
 		close(b.stop)
 		go func() {
 			b.closeErr = b.close(ctx)
@@ -468,10 +476,10 @@ func (b *Broker) shutdown(ctx context.Context) error {
 	}
 }
 
-// close gives back whatever open has taken so far, last to first. deadline bounds only the wait for the policy, which is
-// foreign code; the stores are closed before that wait.
-func (b *Broker) close(deadline context.Context) error {
-	ctx := context.WithoutCancel(deadline)
+// close releases the resources that open has acquired so far. deadlineCtx limits only the wait for the config push
+// policy, which may be third-party code. The engine and the metadata log are closed before that wait.
+func (b *Broker) close(deadlineCtx context.Context) error {
+	ctx := context.WithoutCancel(deadlineCtx)
 	var errs []error
 	if b.metrics != nil {
 		errs = append(errs, b.metrics.close(ctx))
@@ -492,10 +500,11 @@ func (b *Broker) close(deadline context.Context) error {
 	if b.kernel != nil {
 		errs = append(errs, b.kernel.Close())
 	}
-	errs = append(errs, b.closePolicy(deadline), b.dir.release())
+	errs = append(errs, b.closePolicy(deadlineCtx), b.dir.unlock())
 	return errors.Join(errs...)
 }
 
+// listenerNames returns the listeners' names, keyed by their bound addresses in the form of [kernelAddr].
 func (b *Broker) listenerNames() map[netip.AddrPort]string {
 	names := map[netip.AddrPort]string{}
 	for _, l := range *b.listeners.Load() {

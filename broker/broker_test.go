@@ -14,7 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// plainConfig is a broker in memory with one PLAINTEXT listener on a port of the kernel's choice.
+// plainConfig returns the configuration of an in-memory broker with one PLAINTEXT listener on a free port.
 func plainConfig() *broker.Config {
 	return &broker.Config{
 		NodeID:           1,
@@ -30,13 +30,13 @@ func plainConfig() *broker.Config {
 	}
 }
 
-// testLog writes a broker's log to the test's.
+// testLog returns a logger that writes to the test's output.
 func testLog(t *testing.T) *slog.Logger {
 	t.Helper()
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
 }
 
-// start serves cfg until the test ends, and waits until it is ready.
+// start starts a broker that runs until the test ends, and waits until it is ready.
 func start(t *testing.T, cfg *broker.Config, opts ...broker.Option) *broker.Broker {
 	t.Helper()
 	b, err := broker.New(cfg, append([]broker.Option{broker.WithLog(testLog(t))}, opts...)...)
@@ -56,15 +56,15 @@ func start(t *testing.T, cfg *broker.Config, opts ...broker.Option) *broker.Brok
 	return b
 }
 
-// limit is a context that ends with the test or after a time that only a hang can take.
-func limit(t *testing.T) context.Context {
+// testContext returns a context that ends with the test, or after one minute in case the test hangs.
+func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// client is a franz-go client of the broker at seed.
+// client returns a franz-go client for the broker at seed.
 func client(t *testing.T, seed netip.AddrPort, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seed.String())}, opts...)...)
@@ -78,7 +78,7 @@ func client(t *testing.T, seed netip.AddrPort, opts ...kgo.Opt) *kgo.Client {
 func TestARecordThatIsProducedIsConsumed(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
-	ctx := limit(t)
+	ctx := testContext(t)
 	c := client(t, b.Addr("PLAINTEXT"), kgo.AllowAutoTopicCreation(), kgo.ConsumeTopics("greetings"), kgo.DefaultProduceTopic("greetings"))
 	for i := range 10 {
 		if err := c.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint("hello ", i))).FirstErr(); err != nil {

@@ -13,16 +13,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// A listing is no snapshot, but what was open all the time is in it, once.
-func TestListingDuringChurnMissesNobodyWhoStays(t *testing.T) {
+// A listing is not an atomic snapshot, but it contains each connection that stays open throughout exactly once.
+func TestListingDuringChurnIncludesEveryStableConnection(t *testing.T) {
 	t.Parallel()
 	b := start(t, fourProtocols(t, newPKI(t)))
 	me := dial(t, b.Addr("PLAINTEXT_V4"))
-	stay := []*raw{me}
+	stay := []*rawConn{me}
 	for range 40 {
 		stay = append(stay, dial(t, b.Addr("PLAINTEXT_V6")))
 	}
-	testenv.Eventually(t, "those who stay are listed", func() bool { return len(list(me, nil, nil, nil).Connections) == len(stay) })
+	testenv.Eventually(t, "those who stay are listed", func() bool { return len(listConnections(me, nil, nil, nil).Connections) == len(stay) })
 	ctx, stop := context.WithCancel(t.Context())
 	var churn sync.WaitGroup
 	for _, listener := range []string{"PLAINTEXT_V4", "SASL_PLAINTEXT_V4", "SSL_V4", "SSL_V6"} {
@@ -30,20 +30,20 @@ func TestListingDuringChurnMissesNobodyWhoStays(t *testing.T) {
 			for ctx.Err() == nil {
 				r := dial(t, b.Addr(listener)) //nolint:contextcheck // the test's own is what it needs
 				if listener == "SASL_PLAINTEXT_V4" {
-					ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
+					roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
 				}
 				r.close()
 			}
 		})
 	}
 	for range 60 {
-		rows := list(me, nil, nil, nil).Connections
+		rows := listConnections(me, nil, nil, nil).Connections
 		seen := map[string]int{}
 		for i := range rows {
 			seen[rows[i].ConnectionID]++
 		}
 		for _, r := range stay {
-			row := find(rows, r)
+			row := findConnection(rows, r)
 			if row == nil || seen[row.ConnectionID] != 1 {
 				t.Fatalf("a connection that stays is missing or listed twice: %v", row)
 			}
@@ -51,10 +51,10 @@ func TestListingDuringChurnMissesNobodyWhoStays(t *testing.T) {
 	}
 	stop()
 	churn.Wait()
-	testenv.Eventually(t, "only those who stay are left", func() bool { return len(list(me, nil, nil, nil).Connections) == len(stay) })
+	testenv.Eventually(t, "only those who stay are left", func() bool { return len(listConnections(me, nil, nil, nil).Connections) == len(stay) })
 }
 
-func TestAnIdleConnectionExpiresAndItsRowVanishes(t *testing.T) {
+func TestIdleConnectionExpiresAndLeavesTheList(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.IdleTimeout = 300 * time.Millisecond
@@ -62,13 +62,13 @@ func TestAnIdleConnectionExpiresAndItsRowVanishes(t *testing.T) {
 	silent := dial(t, b.Addr("PLAINTEXT"))
 	me := dial(t, b.Addr("PLAINTEXT"))
 	testenv.Eventually(t, "the silent connection is gone from the list", func() bool {
-		rows := list(me, nil, nil, nil).Connections
-		return find(rows, silent) == nil && find(rows, me) != nil
+		rows := listConnections(me, nil, nil, nil).Connections
+		return findConnection(rows, silent) == nil && findConnection(rows, me) != nil
 	})
-	silent.closed("an idle connection")
+	silent.wantClosedWithoutResponse("an idle connection")
 }
 
-// It runs before the tests that run in parallel, so that the goroutines are its own.
+// Not parallel: it inspects the goroutines of the whole process.
 func TestShutdownLeavesNoGoroutine(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	cfg := fourProtocols(t, newPKI(t))
@@ -81,9 +81,9 @@ func TestShutdownLeavesNoGoroutine(t *testing.T) {
 	go func() { served <- b.Serve(context.WithoutCancel(t.Context())) }()
 	<-b.Ready()
 	r := dial(t, b.Addr("PLAINTEXT_V4"))
-	ask[*kmsg.MetadataResponse](r, autoCreate("t"))
-	dial(t, b.Addr("SSL_V4")) // in its handshake
-	if err := b.Shutdown(limit(t)); err != nil {
+	roundTrip[*kmsg.MetadataResponse](r, autoCreateRequest("t"))
+	dial(t, b.Addr("SSL_V4")) // stays in its TLS handshake
+	if err := b.Shutdown(testContext(t)); err != nil {
 		t.Error(err)
 	}
 	if err := <-served; err != nil {

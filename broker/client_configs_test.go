@@ -13,17 +13,18 @@ import (
 
 func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 	t.Parallel()
-	cfg := load(t, "listeners=PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT\n"+
+	cfg := loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0\nlistener.security.protocol.map=PLAINTEXT:PLAINTEXT,OTHER:PLAINTEXT\n"+
 		"client.config.policy.class.name=store\nlog.dirs="+t.TempDir()+"\n")
 	b := start(t, cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
 	me := dial(t, b.Addr("PLAINTEXT"))
-	answered(me, pushing("acks", "all", "ssl.key.password", "secret"), 0)
-	answered(dial(t, b.Addr("PLAINTEXT")), pushing("acks", "1\x1b[2J"), 0) // of the same identity: ambiguous
-	answered(dial(t, b.Addr("OTHER")), pushing("acks", "0"), 0)
+	wantPushResult(me, pushRequest("acks", "all", "ssl.key.password", "secret"), 0)
+	// a second client with the same identity, which makes it ambiguous
+	wantPushResult(dial(t, b.Addr("PLAINTEXT")), pushRequest("acks", "1\x1b[2J"), 0)
+	wantPushResult(dial(t, b.Addr("OTHER")), pushRequest("acks", "0"), 0)
 	described := func(set func(*protocol.DescribeClientConfigsRequest)) *protocol.DescribeClientConfigsResponse {
 		req := protocol.NewPtrDescribeClientConfigsRequest()
 		set(req)
-		return ask[*protocol.DescribeClientConfigsResponse](me, req)
+		return roundTrip[*protocol.DescribeClientConfigsResponse](me, req)
 	}
 	first := described(func(req *protocol.DescribeClientConfigsRequest) { req.Most, req.WithEntries = 1, true })
 	if len(first.Clients) != 1 || len(first.Clients[0].Configurations) != 2 || first.NextID != first.Clients[0].ID || first.NodeID != cfg.NodeID {
@@ -65,21 +66,21 @@ func TestPushedConfigurationsAreDescribedPageByPage(t *testing.T) {
 	}
 }
 
-func TestWhoKeepsNoConfigurationsSaysSo(t *testing.T) {
+func TestDescribeClientConfigsIsUnsupportedWithoutStorePolicy(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"", "client.config.policy.class.name=log\n"} {
-		b := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+policy))
-		got := ask[*protocol.DescribeClientConfigsResponse](dial(t, b.Addr("PLAINTEXT")), protocol.NewPtrDescribeClientConfigsRequest())
+		b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+policy))
+		got := roundTrip[*protocol.DescribeClientConfigsResponse](dial(t, b.Addr("PLAINTEXT")), protocol.NewPtrDescribeClientConfigsRequest())
 		if got.ErrorCode != kerr.UnsupportedVersion.Code || got.ErrorMessage == nil || !strings.Contains(*got.ErrorMessage, "client.config.policy.class.name=store") {
 			t.Errorf("with %q DescribeClientConfigs = %+v, want UNSUPPORTED_VERSION and what would keep them", policy, got)
 		}
 	}
 }
 
-func TestPushedConfigurationsAreForThoseWhoMayDescribeTheCluster(t *testing.T) {
+func TestPushedConfigurationsRequireDescribeOnTheCluster(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
-	root, alice := &authority{raw: login(t, addr, "root")}, login(t, addr, "alice")
+	root, alice := &superUser{rawConn: login(t, addr, "root")}, login(t, addr, "alice")
 	for _, test := range []struct {
 		rules string
 		may   bool
@@ -88,8 +89,8 @@ func TestPushedConfigurationsAreForThoseWhoMayDescribeTheCluster(t *testing.T) {
 		{"allow DESCRIBE Cluster kafka-cluster", true},
 		{"allow ALTER Cluster kafka-cluster; deny DESCRIBE Cluster kafka-cluster", false},
 	} {
-		root.rules(rules(t, test.rules))
-		got := ask[*protocol.DescribeClientConfigsResponse](alice, protocol.NewPtrDescribeClientConfigsRequest())
+		root.replaceACLs(parseACLs(t, test.rules))
+		got := roundTrip[*protocol.DescribeClientConfigsResponse](alice, protocol.NewPtrDescribeClientConfigsRequest())
 		if may := got.ErrorCode != kerr.ClusterAuthorizationFailed.Code; may != test.may || !may && (got.NodeID != 0 || got.Time != 0) {
 			t.Errorf("with %q DescribeClientConfigs = %+v", test.rules, got)
 		}

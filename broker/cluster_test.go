@@ -26,11 +26,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// engineHost is where the engines of these tests are. Nothing else is there, so that no client may ever read it.
+// engineHost is the address of the engines in these tests. No broker uses it, so it must never appear in a response to
+// a client.
 const engineHost = "127.0.0.9"
 
-// engineAt serves an engine for three brokers until the test ends, or stop is called.
-func engineAt(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string, stop func()) {
+// startEngine runs an engine, by default for three brokers, until the test ends or stop is called.
+func startEngine(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string, stop func()) {
 	t.Helper()
 	ready := make(chan [2]string, 1)
 	cfg.Nodes, cfg.Log = cmp.Or(cfg.Nodes, 3), cmp.Or(cfg.Log, testLog(t))
@@ -57,8 +58,9 @@ func engineAt(t *testing.T, cfg broker.EngineConfig) (bootstrap, metadata string
 	return "", "", nil
 }
 
-// faceOf is a broker's configuration in front of an engine: two listeners, of which INTERNAL is for brokers.
-func faceOf(t *testing.T, node int, bootstrap, metadata string, more ...string) *broker.Config {
+// proxyConfig returns the configuration of a broker in front of a remote engine. It has the listeners PLAINTEXT and
+// INTERNAL, which is the inter-broker listener.
+func proxyConfig(t *testing.T, node int, bootstrap, metadata string, more ...string) *broker.Config {
 	t.Helper()
 	cfg, err := broker.LoadConfig("", append([]string{
 		fmt.Sprint("node.id=", node), "listeners=PLAINTEXT://127.0.0.1:0,INTERNAL://127.0.0.1:0", "kernel.accounting=off",
@@ -72,17 +74,17 @@ func faceOf(t *testing.T, node int, bootstrap, metadata string, more ...string) 
 	return cfg
 }
 
-// threeFaces are the brokers 1, 2 and 3 of one cluster; stopping one is calling its function.
-func threeFaces(t *testing.T) (all [3]*broker.Broker, stops [3]func()) {
+// startThreeProxies starts an engine and brokers 1, 2 and 3 in front of it. stops[i] stops all[i].
+func startThreeProxies(t *testing.T) (all [3]*broker.Broker, stops [3]func()) {
 	t.Helper()
-	bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	for i := range all {
-		all[i], stops[i] = startStoppable(t, faceOf(t, i+1, bootstrap, metadata))
+		all[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata))
 	}
 	return all, stops
 }
 
-// startStoppable is start with a way to stop before the test ends.
+// startStoppable is like start, but also returns a function that stops the broker before the test ends.
 func startStoppable(t *testing.T, cfg *broker.Config, opts ...broker.Option) (*broker.Broker, func()) {
 	t.Helper()
 	b, err := broker.New(cfg, append([]broker.Option{broker.WithLog(testLog(t))}, opts...)...)
@@ -108,7 +110,7 @@ func startStoppable(t *testing.T, cfg *broker.Config, opts ...broker.Option) (*b
 	return b, stop
 }
 
-func topicsOf(r *raw, topics ...string) *kmsg.MetadataResponse {
+func fetchMetadata(r *rawConn, topics ...string) *kmsg.MetadataResponse {
 	r.t.Helper()
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
@@ -120,21 +122,22 @@ func topicsOf(r *raw, topics ...string) *kmsg.MetadataResponse {
 	if len(topics) == 0 {
 		req.Topics = nil
 	}
-	return ask[*kmsg.MetadataResponse](r, req)
+	return roundTrip[*kmsg.MetadataResponse](r, req)
 }
 
-func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
+func TestClientsGetProxyAddressesOfTheirListener(t *testing.T) {
 	t.Parallel()
-	all, stops := threeFaces(t)
-	ctx := limit(t)
+	all, stops := startThreeProxies(t)
+	ctx := testContext(t)
 	adm := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT")))
-	if _, err := adm.CreateTopic(ctx, 60, 1, nil, "spread"); err != nil { // by chance none of them is led by broker 3, once in 10¹⁰ times
+	// the chance that broker 3 leads no partition is below 1 in 10¹⁰
+	if _, err := adm.CreateTopic(ctx, 60, 1, nil, "spread"); err != nil {
 		t.Fatal(err)
 	}
 	for _, listener := range []string{"PLAINTEXT", "INTERNAL"} {
 		for i, b := range all {
 			r := dial(t, b.Addr(listener))
-			resp := topicsOf(r, "spread")
+			resp := fetchMetadata(r, "spread")
 			if len(resp.Brokers) != 3 || resp.ControllerID < 1 || resp.ControllerID > 3 {
 				t.Fatalf("Metadata of broker %d by %s = %+v, controller %d, want three brokers", i+1, listener, resp.Brokers, resp.ControllerID)
 			}
@@ -156,7 +159,7 @@ func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
 	r := dial(t, all[0].Addr("PLAINTEXT"))
 	var resp *kmsg.MetadataResponse
 	testenv.Eventually(t, "broker 1 knows that broker 3 has left", func() bool {
-		resp = topicsOf(r, "spread")
+		resp = fetchMetadata(r, "spread")
 		return len(resp.Brokers) == 2
 	})
 	if resp.ControllerID == 3 {
@@ -173,11 +176,11 @@ func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
 	}
 	cluster := kmsg.NewPtrDescribeClusterRequest()
 	cluster.Version, cluster.IncludeFencedBrokers = 2, true
-	if got := ask[*kmsg.DescribeClusterResponse](r, cluster).Brokers; len(got) != 3 || got[0].IsFenced || !got[2].IsFenced {
+	if got := roundTrip[*kmsg.DescribeClusterResponse](r, cluster).Brokers; len(got) != 3 || got[0].IsFenced || !got[2].IsFenced {
 		t.Errorf("DescribeCluster = %+v, want broker 3 fenced", got)
 	}
 	cluster.IncludeFencedBrokers = false
-	if got := ask[*kmsg.DescribeClusterResponse](r, cluster).Brokers; len(got) != 2 {
+	if got := roundTrip[*kmsg.DescribeClusterResponse](r, cluster).Brokers; len(got) != 2 {
 		t.Errorf("DescribeCluster = %+v, want two", got)
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
@@ -186,7 +189,7 @@ func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
 		find.CoordinatorKeys = append(find.CoordinatorKeys, fmt.Sprint("group-", i))
 	}
 	found := map[int32]int{}
-	for _, c := range ask[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
+	for _, c := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
 		found[c.NodeID]++
 		if (c.NodeID == -1) != (c.ErrorCode == kerr.CoordinatorNotAvailable.Code) || c.NodeID == -1 && c.Host != "" {
 			t.Errorf("coordinator = %+v, want an address or COORDINATOR_NOT_AVAILABLE", c)
@@ -198,16 +201,16 @@ func TestClientsAreToldOfTheFacesOfTheirListener(t *testing.T) {
 	quorum := kmsg.NewPtrDescribeQuorumRequest()
 	quorum.Version = 2
 	quorum.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-	got := ask[*kmsg.DescribeQuorumResponse](r, quorum)
+	got := roundTrip[*kmsg.DescribeQuorumResponse](r, quorum)
 	if p := got.Topics[0].Partitions[0]; p.LeaderID != 1 || len(p.CurrentVoters) != 1 || len(p.Observers) != 1 || p.Observers[0].ReplicaID != 2 || len(got.Nodes) != 2 {
 		t.Errorf("DescribeQuorum = %+v, want broker 1 with 2 as an observer", got)
 	}
 }
 
-func TestAClientProducesAndConsumesAcrossAllFaces(t *testing.T) {
+func TestClientProducesAndConsumesAcrossAllProxies(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
-	ctx := limit(t)
+	all, _ := startThreeProxies(t)
+	ctx := testContext(t)
 	c := client(t, all[1].Addr("PLAINTEXT"), kgo.ConsumeTopics("wide"), kgo.ConsumerGroup("readers"), kgo.DefaultProduceTopic("wide"),
 		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if _, err := kadm.NewClient(c).CreateTopic(ctx, 6, 1, nil, "wide"); err != nil {
@@ -232,28 +235,29 @@ func TestAClientProducesAndConsumesAcrossAllFaces(t *testing.T) {
 	if len(partitions) != 6 {
 		t.Errorf("records came from partitions %v, want all six", partitions)
 	}
-	// The data plane sees brokers only; what is told of a member is where it is.
+	// The engine sees only connections from brokers, but a member's host must be the client's address.
 	groups, err := kadm.NewClient(c).DescribeGroups(ctx, "readers")
 	if err != nil || len(groups["readers"].Members) != 1 || groups["readers"].Members[0].ClientHost != "/127.0.0.1" {
 		t.Errorf("DescribeGroups = %+v, %v, want one member at /127.0.0.1", groups["readers"], err)
 	}
 }
 
-func TestNobodySeesTheTopicsOfTheMetadataLog(t *testing.T) {
+func TestMetadataLogTopicsAreHidden(t *testing.T) {
 	t.Parallel()
-	bootstrap, _, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"}) // which holds the log, too
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, bootstrap))
-	ctx := limit(t)
+	// the engine also stores the metadata log
+	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, bootstrap))
+	ctx := testContext(t)
 	adm := kadm.NewClient(client(t, b.Addr("PLAINTEXT")))
 	if _, err := adm.CreateTopic(ctx, 1, 1, nil, "seen"); err != nil {
 		t.Fatal(err)
 	}
 	const log = "__brokerlab_metadata"
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if all := topicsOf(r).Topics; len(all) != 1 || *all[0].Topic != "seen" {
+	if all := fetchMetadata(r).Topics; len(all) != 1 || *all[0].Topic != "seen" {
 		t.Errorf("Metadata of all = %+v, want seen alone", all)
 	}
-	if got := topicsOf(r, log).Topics[0]; got.ErrorCode != kerr.UnknownTopicOrPartition.Code || len(got.Partitions) != 0 {
+	if got := fetchMetadata(r, log).Topics[0]; got.ErrorCode != kerr.UnknownTopicOrPartition.Code || len(got.Partitions) != 0 {
 		t.Errorf("Metadata of the log = %+v, want UNKNOWN_TOPIC_OR_PARTITION", got)
 	}
 	for _, name := range []string{log, log + "_heartbeats", log + "_of_another"} {
@@ -261,7 +265,7 @@ func TestNobodySeesTheTopicsOfTheMetadataLog(t *testing.T) {
 			t.Errorf("CreateTopic(%s) = %v, want INVALID_TOPIC_EXCEPTION", name, err)
 		}
 	}
-	// What names the log in a request is answered as what does not exist, whatever the API.
+	// Every API must treat the topics of the metadata log as nonexistent.
 	for _, req := range []kmsg.Request{
 		&kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: log, Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}},
 		&kmsg.FetchRequest{Version: 12, ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: log, Partitions: []kmsg.FetchRequestTopicPartition{{}}}}},
@@ -277,12 +281,12 @@ func TestNobodySeesTheTopicsOfTheMetadataLog(t *testing.T) {
 		&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: log}}},
 		&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: log, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: new("1")}}}}},
 	} {
-		resp := ask[kmsg.Response](r, req)
-		if codes := codesOf(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, []int16{kerr.UnknownTopicOrPartition.Code}) {
+		resp := roundTrip[kmsg.Response](r, req)
+		if codes := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, []int16{kerr.UnknownTopicOrPartition.Code}) {
 			t.Errorf("%s v%d = %+v, want UNKNOWN_TOPIC_OR_PARTITION alone", kmsg.NameForKey(req.Key()), req.GetVersion(), resp)
 		}
 	}
-	page := ask[*kmsg.DescribeTopicPartitionsResponse](r, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 2000})
+	page := roundTrip[*kmsg.DescribeTopicPartitionsResponse](r, &kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 2000})
 	if len(page.Topics) != 1 || *page.Topics[0].Topic != "seen" {
 		t.Errorf("DescribeTopicPartitions of all = %+v, want seen alone", page.Topics)
 	}
@@ -293,14 +297,14 @@ func TestNobodySeesTheTopicsOfTheMetadataLog(t *testing.T) {
 	}
 	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	join.Version, join.MemberID, join.RebalanceTimeoutMillis = 1, "AAAAAAAAAAAAAAAAAAAAAQ", 60_000
-	for _, at := range ask[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
-		if at.ErrorCode == 0 { // the others' nodes have no face
+	for _, at := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
+		if at.ErrorCode == 0 { // the other keys belong to nodes without a proxy broker
 			join.Group = at.Key
 		}
 	}
 	join.SubscribedTopicRegex, join.Topics = new(".*"), []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	testenv.Eventually(t, "the member to have its topic", func() bool {
-		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](r, join)
+		resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](r, join)
 		if resp.ErrorCode != 0 {
 			t.Fatalf("ConsumerGroupHeartbeat = %+v", resp)
 		}
@@ -315,14 +319,14 @@ func TestNobodySeesTheTopicsOfTheMetadataLog(t *testing.T) {
 	})
 }
 
-// codesOf are the error codes of the innermost parts of an answer, each once.
-func codesOf(v reflect.Value) []int16 {
+// innermostErrorCodes returns the distinct error codes of the most deeply nested parts of a response, sorted.
+func innermostErrorCodes(v reflect.Value) []int16 {
 	var codes []int16
 	inner := false
 	for _, f := range v.Fields() {
 		if f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct && f.Len() > 0 {
 			for j := range f.Len() {
-				codes = append(codes, codesOf(f.Index(j))...)
+				codes = append(codes, innermostErrorCodes(f.Index(j))...)
 			}
 			inner = true
 		}
@@ -336,16 +340,16 @@ func codesOf(v reflect.Value) []int16 {
 
 func TestAFeatureIsUpgradedOnceEveryLiveBrokerSupportsIt(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	_, stopOld := startStoppable(t, faceOf(t, 3, bootstrap, metadata, "supported.metadata.version.max=4.3"))
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata))
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	_, stopOld := startStoppable(t, proxyConfig(t, 3, bootstrap, metadata, "supported.metadata.version.max=4.3"))
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata))
 	r := dial(t, b.Addr("PLAINTEXT"))
 	update := kmsg.NewPtrUpdateFeaturesRequest()
 	update.Version = 1
 	update.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "metadata.version", MaxVersionLevel: 32, UpgradeType: 1}}
 	for _, validate := range []bool{true, false} {
 		update.ValidateOnly = validate
-		resp := ask[*kmsg.UpdateFeaturesResponse](r, update)
+		resp := roundTrip[*kmsg.UpdateFeaturesResponse](r, update)
 		const want = "The update failed for all features since the following feature had an error: " +
 			"Invalid update version 32 for feature metadata.version. Broker 3 only supports versions 7-30"
 		if resp.ErrorCode != kerr.InvalidUpdateVersion.Code || *resp.ErrorMessage != want {
@@ -353,26 +357,26 @@ func TestAFeatureIsUpgradedOnceEveryLiveBrokerSupportsIt(t *testing.T) {
 		}
 	}
 	stopOld()
-	if resp := ask[*kmsg.UpdateFeaturesResponse](r, update); resp.ErrorCode != 0 {
+	if resp := roundTrip[*kmsg.UpdateFeaturesResponse](r, update); resp.ErrorCode != 0 {
 		t.Errorf("UpdateFeatures without broker 3 = %d %q", resp.ErrorCode, *resp.ErrorMessage)
 	}
-	_, err := broker.New(faceOf(t, 3, bootstrap, metadata, "supported.metadata.version.max=4.3"), broker.WithLog(testLog(t)))
+	_, err := broker.New(proxyConfig(t, 3, bootstrap, metadata, "supported.metadata.version.max=4.3"), broker.WithLog(testLog(t)))
 	if err == nil || !strings.Contains(err.Error(), "metadata.version") {
 		t.Errorf("New() of the older broker = %v, want it refused for metadata.version", err)
 	}
 }
 
-func TestABrokerThatIsUnregisteredIsForgottenUnlessItLives(t *testing.T) {
+func TestUnregisteredBrokerIsRemovedUnlessStillRunning(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata))
-	_, stopOther := startStoppable(t, faceOf(t, 2, bootstrap, metadata))
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata))
+	_, stopOther := startStoppable(t, proxyConfig(t, 2, bootstrap, metadata))
 	stopOther()
 	r := dial(t, b.Addr("PLAINTEXT"))
 	brokers := func() []kmsg.DescribeClusterResponseBroker {
 		cluster := kmsg.NewPtrDescribeClusterRequest()
 		cluster.Version, cluster.IncludeFencedBrokers = 2, true
-		return ask[*kmsg.DescribeClusterResponse](r, cluster).Brokers
+		return roundTrip[*kmsg.DescribeClusterResponse](r, cluster).Brokers
 	}
 	testenv.Eventually(t, "broker 1 to see that broker 2 is fenced", func() bool {
 		got := brokers()
@@ -383,7 +387,7 @@ func TestABrokerThatIsUnregisteredIsForgottenUnlessItLives(t *testing.T) {
 		code    int16
 		message string
 	}{{2, 0, ""}, {2, kerr.BrokerIDNotRegistered.Code, "Broker ID 2 is not currently registered"}, {1, 0, ""}} {
-		resp := ask[*kmsg.UnregisterBrokerResponse](r, &kmsg.UnregisterBrokerRequest{BrokerID: c.id})
+		resp := roundTrip[*kmsg.UnregisterBrokerResponse](r, &kmsg.UnregisterBrokerRequest{BrokerID: c.id})
 		if resp.ErrorCode != c.code || resp.ErrorMessage == nil || *resp.ErrorMessage != c.message {
 			t.Errorf("UnregisterBroker(%d) = %+v, want %d %q", c.id, resp, c.code, c.message)
 		}
@@ -394,97 +398,98 @@ func TestABrokerThatIsUnregisteredIsForgottenUnlessItLives(t *testing.T) {
 	})
 }
 
-func TestWhatIsAlteredForAllBrokersActsAtEach(t *testing.T) {
+func TestClusterWideChangesApplyToEveryBroker(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
-	if code, message := alter(dial(t, all[0].Addr("PLAINTEXT")), "", map[string]*string{"max.connections.per.ip": new("1")}); code != 0 {
+	all, _ := startThreeProxies(t)
+	if code, message := alterBrokerConfigs(dial(t, all[0].Addr("PLAINTEXT")), "", map[string]*string{"max.connections.per.ip": new("1")}); code != 0 {
 		t.Fatalf("alter: %d %s", code, message)
 	}
 	held := dial(t, all[1].Addr("INTERNAL"))
 	testenv.Eventually(t, "broker 2 to refuse a second connection", func() bool {
 		r := dial(t, all[1].Addr("INTERNAL"))
 		defer r.close()
-		if _, err := r.conn.Write(framed(18, 0, false, nil)); err != nil {
+		if _, err := r.conn.Write(encodeFrame(18, 0, false, nil)); err != nil {
 			return true
 		}
-		_, err := r.answer(false)
+		_, err := r.readResponse(false)
 		return err != nil
 	})
-	ask[*kmsg.ApiVersionsResponse](held, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](held, versionsRequest(3))
 }
 
-func TestAFencedBrokerTakesNoNewClientsUntilItHasCaughtUp(t *testing.T) {
+func TestFencedBrokerRefusesNewClientsUntilCaughtUp(t *testing.T) {
 	t.Parallel()
-	bootstrap, _, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
 	dir := t.TempDir()
-	metadata, _, stopLog := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Dir: dir})
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata, "metrics.listener=127.0.0.1:0"))
+	metadata, _, stopLog := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Dir: dir})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, "metrics.listener=127.0.0.1:0"))
 	served := dial(t, b.Addr("PLAINTEXT"))
-	ask[*kmsg.ApiVersionsResponse](served, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](served, versionsRequest(3))
 	stopLog()
-	answers := func(listener string) bool { return letsIn(t, b, listener) }
+	answers := func(listener string) bool { return admitsNewClient(t, b, listener) }
 	testenv.Eventually(t, "the broker to be fenced", func() bool { return !answers("PLAINTEXT") })
 	if !answers("INTERNAL") {
 		t.Error("the inter-broker listener takes nobody, want it open")
 	}
-	if resp := topicsOf(served); len(resp.Brokers) != 1 { // it goes on with what it knows
+	// an open connection is still served from the broker's last metadata
+	if resp := fetchMetadata(served); len(resp.Brokers) != 1 {
 		t.Errorf("Metadata by who was there = %+v", resp.Brokers)
 	}
-	if text := metrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 1\n") || !strings.Contains(text, `reason="fenced"`) {
+	if text := scrapeMetrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 1\n") || !strings.Contains(text, `reason="fenced"`) {
 		t.Error("metrics do not say brokerlab_fenced 1 and count the refused")
 	}
-	status := ask[*protocol.DescribeMetadataResponse](served, protocol.NewPtrDescribeMetadataRequest())
+	status := roundTrip[*protocol.DescribeMetadataResponse](served, protocol.NewPtrDescribeMetadataRequest())
 	if !status.Fenced || status.Connected || !status.Shared {
 		t.Errorf("DescribeMetadata = %+v, want it fenced and not connected", status)
 	}
-	engineAt(t, broker.EngineConfig{Listen: metadata, Dir: dir})
+	startEngine(t, broker.EngineConfig{Listen: metadata, Dir: dir})
 	testenv.Eventually(t, "the broker to be let in again", func() bool { return answers("PLAINTEXT") })
-	if text := metrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 0\n") {
+	if text := scrapeMetrics(t, b); !strings.Contains(text, "\nbrokerlab_fenced 0\n") {
 		t.Error("metrics do not say brokerlab_fenced 0")
 	}
 }
 
-// wiretap is a dialer that keeps everything that is read.
+// wiretap is a dialer that records every byte that its connections read.
 type wiretap struct {
 	mu   sync.Mutex
 	read bytes.Buffer // guarded by mu
 }
 
-func (r *wiretap) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (w *wiretap) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	return &tapped{c, r}, nil
+	return &tappedConn{c, w}, nil
 }
 
-type tapped struct {
+type tappedConn struct {
 	net.Conn
-	to *wiretap
+	tap *wiretap
 }
 
-func (c *tapped) Read(p []byte) (int, error) {
+func (c *tappedConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.to.mu.Lock()
-	defer c.to.mu.Unlock()
-	c.to.read.Write(p[:n])
+	c.tap.mu.Lock()
+	defer c.tap.mu.Unlock()
+	c.tap.read.Write(p[:n])
 	return n, err
 }
 
-// Whatever a client asks, of whichever broker, while all is well and while a broker and then the engine are gone: among the bytes
-// it reads there is never where the engine is.
-func TestNoAnswerTellsWhereTheEngineIs(t *testing.T) {
+// The engine's address must not appear in any response, for any request to any broker. This is checked with a healthy
+// cluster, with a broker down, and with the engine down.
+func TestNoResponseRevealsTheEngineAddress(t *testing.T) {
 	testenv.Long(t, "it waits for requests to a stopped engine")
 	t.Parallel()
-	bootstrap, metadata, stopEngine := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	bootstrap, metadata, stopEngine := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	var all [3]*broker.Broker
 	var stops [3]func()
 	for i := range all {
 		// A fenced broker would refuse the connections whose responses this test reads.
-		all[i], stops[i] = startStoppable(t, faceOf(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=300000"))
+		all[i], stops[i] = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=300000"))
 	}
 	var capture wiretap
-	ctx := limit(t)
+	ctx := testContext(t)
 	c := client(t, all[0].Addr("PLAINTEXT"), kgo.Dialer(capture.dial), kgo.ConsumeTopics("t"), kgo.ConsumerGroup("consumer"), admin.Versions(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(c)
@@ -508,10 +513,10 @@ func TestNoAnswerTellsWhereTheEngineIs(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	g := &filler{Rand: rand.New(rand.NewPCG(9, 9)), more: []string{"t", "t", "t", "consumer", "consumer", "__brokerlab_metadata", "__cluster_metadata"}}
+	g := &randomFiller{Rand: rand.New(rand.NewPCG(9, 9)), extraStrings: []string{"t", "t", "t", "consumer", "consumer", "__brokerlab_metadata", "__cluster_metadata"}}
 	sweep := func(rounds int) {
 		for _, b := range all[:2] {
-			capture.everything(t, b, g, rounds)
+			capture.sendAllRequests(t, b, g, rounds)
 		}
 	}
 	sweep(2)
@@ -527,20 +532,21 @@ func TestNoAnswerTellsWhereTheEngineIs(t *testing.T) {
 	}
 }
 
-// everything sends requests of every key and version that a broker serves, some rounds of each, and keeps what it reads.
-func (r *wiretap) everything(t *testing.T, b *broker.Broker, g *filler, rounds int) {
+// sendAllRequests sends random requests for every key and version that a broker supports, rounds times each, and
+// records the responses.
+func (w *wiretap) sendAllRequests(t *testing.T, b *broker.Broker, g *randomFiller, rounds int) {
 	t.Helper()
-	connect := func() *raw {
-		conn, err := r.dial(t.Context(), "tcp", b.Addr("PLAINTEXT").String())
+	connect := func() *rawConn {
+		conn, err := w.dial(t.Context(), "tcp", b.Addr("PLAINTEXT").String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		one := &raw{t, conn}
+		one := &rawConn{t, conn}
 		t.Cleanup(one.close)
 		return one
 	}
-	asking := connect()
-	for _, k := range ask[*kmsg.ApiVersionsResponse](asking, versionsRequest(4)).ApiKeys {
+	current := connect()
+	for _, k := range roundTrip[*kmsg.ApiVersionsResponse](current, versionsRequest(4)).ApiKeys {
 		for version := k.MinVersion; version <= k.MaxVersion; version++ {
 			for range rounds {
 				req := requestFor(k.ApiKey)
@@ -552,18 +558,19 @@ func (r *wiretap) everything(t *testing.T, b *broker.Broker, g *filler, rounds i
 				case *kmsg.ProduceRequest:
 					req.Acks = 1
 				case *kmsg.UnregisterBrokerRequest:
-					req.BrokerID = 3 // the brokers 1 and 2 would refuse connections until they have registered again
+					// unregistering broker 1 or 2 would make it refuse connections until it registers again
+					req.BrokerID = 3
 				}
-				if _, err := asking.conn.Write(framed(req.Key(), version, req.IsFlexible(), req.AppendTo(nil))); err != nil {
-					asking = connect()
+				if _, err := current.conn.Write(encodeFrame(req.Key(), version, req.IsFlexible(), req.AppendTo(nil))); err != nil {
+					current = connect()
 					continue
 				}
-				if err := asking.conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
+				if err := current.conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 					t.Fatal(err)
 				}
-				if _, err := asking.answer(false); err != nil {
-					asking.close()
-					asking = connect()
+				if _, err := current.readResponse(false); err != nil {
+					current.close()
+					current = connect()
 				}
 			}
 		}

@@ -13,63 +13,64 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// Keys that say where a broker's parts are when they are not in it.
+// Keys that configure a remote engine, a shared metadata log and the broker's membership in a cluster.
 const (
-	engineServers    = "engine.bootstrap.servers"
-	metadataServers  = "metadata.bootstrap.servers"
-	metadataTopicKey = "metadata.topic"
-	supportedMax     = "supported.metadata.version.max"
-	heartbeatKey     = "broker.heartbeat.interval.ms"
-	sessionKey       = "broker.session.timeout.ms"
+	engineServersKey   = "engine.bootstrap.servers"
+	metadataServersKey = "metadata.bootstrap.servers"
+	metadataTopicKey   = "metadata.topic"
+	supportedLevelKey  = "supported.metadata.version.max"
+	heartbeatKey       = "broker.heartbeat.interval.ms"
+	sessionKey         = "broker.session.timeout.ms"
 )
 
-// DefaultMetadataTopic is the topic of a metadata log that brokers share.
+// DefaultMetadataTopic is the default topic of a shared metadata log.
 const DefaultMetadataTopic = "__brokerlab_metadata"
 
-// RemoteCluster is a cluster of Kafka that a broker is a client of.
+// RemoteCluster is a Kafka cluster that the broker connects to as a client.
 type RemoteCluster struct {
-	Servers []string            // host:port, at least one
-	Client  *admin.ClientConfig // how to authenticate and encrypt
+	Servers []string            // bootstrap servers as host:port; at least one
+	Client  *admin.ClientConfig // TLS and SASL settings
 }
 
-// cluster reads where the data plane and the metadata log are, and who else there may be.
-func (c *Config) cluster(l *loading, p properties) {
-	c.Engine = l.remote("engine.", engineServers, p.EngineServers)
-	_, said := l.settings[metadataServers]
+// loadCluster reads the settings of the remote engine, the shared metadata log, heartbeats and metadata.version.
+func (c *Config) loadCluster(l *configLoader, p properties) {
+	c.Engine = l.loadRemoteCluster("engine.", engineServersKey, p.EngineServers)
+	_, metadataSet := l.settings[metadataServersKey]
 	switch {
-	case !said:
-		c.Metadata = c.Engine // nil: in this process
+	case !metadataSet:
+		c.Metadata = c.Engine // nil if the engine runs in this process
 	case len(p.MetadataServers) > 0 && len(p.EngineServers) == 0:
-		l.problem(metadataServers, "a shared metadata log needs a shared engine: set %s too, or leave this empty", engineServers)
+		l.addProblem(metadataServersKey, "a shared metadata log needs a shared engine: set %s too, or leave this empty", engineServersKey)
 	default:
-		c.Metadata = l.remote("metadata.", metadataServers, p.MetadataServers)
+		c.Metadata = l.loadRemoteCluster("metadata.", metadataServersKey, p.MetadataServers)
 	}
 	c.MetadataTopic = p.MetadataTopic
-	if why := checkMetadataTopic(p.MetadataTopic); why != "" {
-		l.problem(metadataTopicKey, "%q %s", p.MetadataTopic, why)
+	if reason := checkMetadataTopic(p.MetadataTopic); reason != "" {
+		l.addProblem(metadataTopicKey, "%q %s", p.MetadataTopic, reason)
 	}
 	c.Heartbeat, c.Session = time.Duration(p.Heartbeat)*time.Millisecond, time.Duration(p.Session)*time.Millisecond
 	c.StartTimeout = time.Duration(p.StartTimeout) * time.Millisecond
 	if c.Heartbeat >= c.Session {
-		l.problem(heartbeatKey, "%d must be less than %s, which is %d", p.Heartbeat, sessionKey, p.Session)
+		l.addProblem(heartbeatKey, "%d must be less than %s, which is %d", p.Heartbeat, sessionKey, p.Session)
 	}
-	c.levels(l, p)
+	c.loadLevels(l, p)
 	if c.Engine == nil {
 		return
 	}
-	c.DefaultReplicationFactor = -1 // the engine's own
+	c.DefaultReplicationFactor = -1 // use the engine's default
 	if _, given := l.settings["default.replication.factor"]; given {
 		c.DefaultReplicationFactor = int16(p.DefaultReplicationFactor)
 	}
 }
 
-// levels reads which level a new cluster gets and how high this broker can go.
-func (c *Config) levels(l *loading, p properties) {
+// loadLevels reads the highest metadata.version that the broker supports, and the metadata.version of a new cluster. If
+// the latter is not set, it is capped at the former.
+func (c *Config) loadLevels(l *configLoader, p properties) {
 	c.SupportedLevel = feature.Latest
 	if p.SupportedLevel != "" {
 		level, err := feature.Parse(p.SupportedLevel)
 		if err != nil {
-			l.problem(supportedMax, "%w", err)
+			l.addProblem(supportedLevelKey, "%w", err)
 			return
 		}
 		c.SupportedLevel = level
@@ -79,25 +80,26 @@ func (c *Config) levels(l *loading, p properties) {
 	_, given := l.settings["metadata.version"]
 	switch {
 	case err != nil:
-		l.problem("metadata.version", "%w", err)
+		l.addProblem("metadata.version", "%w", err)
 	case level <= c.SupportedLevel:
 	case given:
-		l.problem("metadata.version", "%s is above %s, which is %s", p.MetadataVersion, supportedMax, feature.Name(c.SupportedLevel))
+		l.addProblem("metadata.version", "%s is above %s, which is %s", p.MetadataVersion, supportedLevelKey, feature.Name(c.SupportedLevel))
 	default:
 		c.MetadataVersion = feature.Name(c.SupportedLevel)
 	}
 }
 
-// checkMetadataTopic tells what is wrong with the name of the metadata log; the topics beside it have longer ones.
+// checkMetadataTopic returns the reason why name is not valid for the metadata topic, or "". The length limit is below
+// Kafka's, to leave room for the suffixes of the heartbeat and snapshot topics.
 func checkMetadataTopic(name string) string {
-	const longest = 200
-	ok := func(r rune) bool {
+	const maxLength = 200
+	isLegal := func(r rune) bool {
 		return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '.' || r == '_' || r == '-'
 	}
 	switch {
-	case name == "" || name == "." || name == ".." || len(name) > longest:
-		return "is not a valid topic name (allowed: 1 to " + strconv.Itoa(longest) + " characters)"
-	case strings.ContainsFunc(name, func(r rune) bool { return !ok(r) }):
+	case name == "" || name == "." || name == ".." || len(name) > maxLength:
+		return "is not a valid topic name (allowed: 1 to " + strconv.Itoa(maxLength) + " characters)"
+	case strings.ContainsFunc(name, func(r rune) bool { return !isLegal(r) }):
 		return "is not a valid topic name (allowed: letters, digits, dot, underscore, dash)"
 	case name == "__cluster_metadata":
 		return "is reserved for Kafka's metadata log"
@@ -105,16 +107,17 @@ func checkMetadataTopic(name string) string {
 	return ""
 }
 
-// remote reads one cluster; nil where no servers are given. Its properties are those of Kafka's clients behind a prefix.
-func (l *loading) remote(prefix, key string, servers []string) *RemoteCluster {
+// loadRemoteCluster reads the settings of a remote cluster, which are Kafka's client properties with a prefix. key is
+// the property that lists servers. The result is nil if servers is empty or the client properties are invalid.
+func (l *configLoader) loadRemoteCluster(prefix, key string, servers []string) *RemoteCluster {
 	for _, s := range servers {
 		l.checkServer(key, s)
 	}
 	props := map[string]string{}
 	for name, s := range l.settings {
-		if rest, ok := strings.CutPrefix(name, prefix); ok && clientProperty(rest) {
+		if rest, ok := strings.CutPrefix(name, prefix); ok && isClientSecurityProperty(rest) {
 			if len(servers) == 0 {
-				l.warnIdle(name, "has no effect without %s", key)
+				l.warnNoEffect(name, "has no effect without %s", key)
 			}
 			props[rest] = s.value
 		}
@@ -123,12 +126,12 @@ func (l *loading) remote(prefix, key string, servers []string) *RemoteCluster {
 		return nil
 	}
 	client, err := admin.NewClientConfig(props)
-	for _, e := range split(err) {
+	for _, e := range splitErrors(err) {
 		name, text := key, e.Error()
-		if known, ok := errors.AsType[*admin.PropertyError](e); ok {
-			name, text = prefix+known.Key, known.Err.Error()
+		if propertyErr, ok := errors.AsType[*admin.PropertyError](e); ok {
+			name, text = prefix+propertyErr.Key, propertyErr.Err.Error()
 		}
-		l.problem(name, "%s", text)
+		l.addProblem(name, "%s", text)
 	}
 	if err != nil {
 		return nil
@@ -142,33 +145,34 @@ func (l *loading) remote(prefix, key string, servers []string) *RemoteCluster {
 	return &RemoteCluster{Servers: servers, Client: client}
 }
 
-// checkServer checks one host:port of bootstrap servers.
-func (l *loading) checkServer(key, server string) {
+// checkServer checks that an entry of a bootstrap server list has the form host:port.
+func (l *configLoader) checkServer(key, server string) {
 	host, port, err := net.SplitHostPort(server)
 	n, portErr := strconv.ParseUint(port, 10, 16)
 	if err != nil || host == "" || portErr != nil || n == 0 {
-		l.problem(key, "invalid address %q (expected host:port, with an IPv6 address in brackets)", server)
+		l.addProblem(key, "invalid address %q (expected host:port, with an IPv6 address in brackets)", server)
 	}
 }
 
-// clientProperty tells of the properties of Kafka's clients that say how to authenticate and encrypt.
-func clientProperty(name string) bool {
+// isClientSecurityProperty reports whether name is a Kafka client property that configures TLS or SASL.
+func isClientSecurityProperty(name string) bool {
 	return name == "security.protocol" || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 }
 
-// ofClient tells of a key that is such a property for the engine or the metadata log.
-func ofClient(key string) bool {
+// isRemoteClientKey reports whether key configures TLS or SASL for the connection to a remote engine or metadata log.
+func isRemoteClientKey(key string) bool {
 	for _, prefix := range []string{"engine.", "metadata."} {
-		if rest, ok := strings.CutPrefix(key, prefix); ok && clientProperty(rest) {
+		if rest, ok := strings.CutPrefix(key, prefix); ok && isClientSecurityProperty(rest) {
 			return true
 		}
 	}
 	return false
 }
 
-// hides tells whether a topic is brokerlab's own, which no client sees.
-func (c *Config) hides(topic string) bool {
-	topic = strings.ReplaceAll(topic, ".", "_") // as Kafka compares names: it refuses one that differs in that only, and says from which
+// isHiddenTopic reports whether a topic name is reserved for brokerlab's metadata log, and so hidden from clients.
+func (c *Config) isHiddenTopic(topic string) bool {
+	// Kafka treats "." and "_" as equal. It refuses a colliding name with an error that would reveal the hidden topic.
+	topic = strings.ReplaceAll(topic, ".", "_")
 	if strings.HasPrefix(topic, DefaultMetadataTopic) {
 		return true
 	}
@@ -176,12 +180,13 @@ func (c *Config) hides(topic string) bool {
 	return ok && c.MetadataTopic != "" && slices.Contains([]string{"", "_heartbeats", "_snapshots"}, rest)
 }
 
-// sensitive tells whether a property holds a secret.
-func sensitive(name string) bool {
+// isSensitive reports whether a property holds a secret. Unknown TLS and SASL properties of a remote cluster count as
+// secrets.
+func isSensitive(name string) bool {
 	if c, ok := kafkaconfig.Lookup(name); ok {
 		return c.Sensitive()
 	}
-	if _, rest, _ := strings.Cut(name, "."); ofClient(name) {
+	if _, rest, _ := strings.Cut(name, "."); isRemoteClientKey(name) {
 		c, ok := kafkaconfig.Lookup(rest)
 		return !ok || c.Sensitive()
 	}

@@ -6,7 +6,7 @@ import "reflect"
 func PropertyNames() []string {
 	var names []string
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {
-		for _, p := range propertiesOf(t) {
+		for _, p := range listProperties(t) {
 			names = append(names, p.name)
 		}
 	}

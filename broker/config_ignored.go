@@ -1,6 +1,6 @@
 package broker
 
-// IgnoredProperties returns, sorted, the keys that Apache Kafka reads and that this broker accepts without using them.
+// IgnoredProperties returns the sorted keys that Apache Kafka reads and that brokerlab accepts but ignores.
 func IgnoredProperties(properties map[string]string) []string {
-	return checking(properties, func(string) string { return "" }).load(false).Ignored
+	return newOfflineLoader(properties, func(string) string { return "" }).load(false).Ignored
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// classify goes through the keys that nothing has read. Those of Kafka without
-// a use here are listed; those that would change who gets in are problems; those
-// that nobody knows are warnings, or problems when strict.
-func (l *loading) classify(c *Config, controllers []string, strict bool) {
-	var names []string
+// classifyKeys checks every key that is set. An unsupported key that would change who can connect is a problem, and a
+// key without effect causes a warning. Kafka keys that brokerlab does not use are added to c.Ignored. An unknown key is
+// a warning, or a problem if strict is set.
+func (l *configLoader) classifyKeys(c *Config, controllers []string, strict bool) {
+	var listenerNames []string
 	for i := range c.Listeners {
-		names = append(names, c.Listeners[i].Name)
+		listenerNames = append(listenerNames, c.Listeners[i].Name)
 	}
 	keys := make([]string, 0, len(l.settings))
 	for key := range l.settings {
@@ -32,26 +32,26 @@ func (l *loading) classify(c *Config, controllers []string, strict bool) {
 	for _, key := range keys {
 		value := l.settings[key].value
 		listener, rest, prefixed := kafkaconfig.SplitListener(key)
-		if reason := refusal(rest, value); reason != "" {
-			l.problem(key, "%s", reason)
+		if reason := refusalReason(rest, value); reason != "" {
+			l.addProblem(key, "%s", reason)
 			continue
 		}
-		known, note := useOf(key, value, rest, listener, prefixed, names, controllers)
+		use, warning := classifyKey(key, value, rest, listener, prefixed, listenerNames, controllers)
 		switch {
-		case note != "":
-			l.warnIdle(key, "%s", note)
-		case known == useless:
+		case warning != "":
+			l.warnNoEffect(key, "%s", warning)
+		case use == keyIgnored:
 			c.Ignored = append(c.Ignored, key)
-		case known == unknown && !slices.Contains(configpush.DeclaredKeys(), key):
-			l.unknown(key, strict)
+		case use == keyUnknown && !slices.Contains(configpush.DeclaredKeys(), key):
+			l.reportUnknownKey(key, strict)
 		}
 	}
 }
 
-// unknown reports a key that nobody knows.
-func (l *loading) unknown(key string, strict bool) {
+// reportUnknownKey records a warning about an unknown key, or a problem if strict is set.
+func (l *configLoader) reportUnknownKey(key string, strict bool) {
 	s := l.settings[key]
-	e := &PropertyError{Where: s.where, Key: key, Err: errors.New(unknownText(key))}
+	e := &PropertyError{Where: s.location, Key: key, Err: errors.New(unknownKeyMessage(key))}
 	if s.line < afterAllLines && !javaprops.Printable(key) {
 		e.Key, e.Err = "syntax", errors.New("not a key=value line; is a backslash missing at the end of the previous line?")
 	}
@@ -59,57 +59,58 @@ func (l *loading) unknown(key string, strict bool) {
 		l.problems = append(l.problems, e)
 	} else {
 		l.warnings = append(l.warnings, e.Error())
-		l.markIdle(key)
+		l.markNoEffect(key)
 	}
 }
 
-// use is what a key is good for.
-type use uint8
+// keyUse classifies a key as unknown, ignored or used.
+type keyUse uint8
 
 const (
-	unknown use = iota
-	useless     // Kafka's, and nothing here reads it
-	used
+	keyUnknown keyUse = iota
+	keyIgnored        // a Kafka property that brokerlab does not read
+	keyUsed
 )
 
-// useOf judges a key. A note says why a known one has no effect as it is written.
-func useOf(key, value, rest, listener string, prefixed bool, listeners, controllers []string) (kind use, note string) {
-	name, mechanism := withoutMechanism(rest)
-	perListener, ours := obeyed(name)
+// classifyKey returns how the broker uses a key. If the key is known but has no effect as it is written, warning gives
+// the reason. listener, rest and prefixed are the results of [kafkaconfig.SplitListener] for key.
+func classifyKey(key, value, rest, listener string, prefixed bool, listeners, controllers []string) (kind keyUse, warning string) {
+	name, mechanism := splitMechanism(rest)
+	perListener, supported := lookupProperty(name)
 	if !prefixed {
 		switch {
 		case name == "sasl.jaas.config" && mechanism == "":
-			return used, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
-		case ours, slices.Contains(engine.Obeys(), key), ofClient(key), strings.HasPrefix(key, "config.providers"):
-			return used, ""
+			return keyUsed, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
+		case supported, slices.Contains(engine.Obeys(), key), isRemoteClientKey(key), strings.HasPrefix(key, "config.providers"):
+			return keyUsed, ""
 		}
-		return kafkas(key), unenforced(key, value)
+		return classifyUnreadKey(key), unenforcedWarning(key, value)
 	}
 	upper := strings.ToUpper(listener)
-	_, kafkaKnows := kafkaconfig.Resolve(key)
+	_, kafkaReadsKey := kafkaconfig.Resolve(key)
 	_, kafkaHasName := kafkaconfig.Lookup(name)
 	switch {
 	case slices.Contains(controllers, upper):
-		return useless, ""
-	case !kafkaHasName && !ours:
-		return unknown, ""
+		return keyIgnored, ""
+	case !kafkaHasName && !supported:
+		return keyUnknown, ""
 	case !slices.Contains(listeners, upper):
-		return used, "has no effect: there is no listener " + upper
+		return keyUsed, "has no effect: there is no listener " + upper
 	case listener != strings.ToLower(listener):
-		return used, "has no effect: the listener name must be in lower case"
-	case !kafkaKnows:
-		return used, fmt.Sprintf("has no effect: %s cannot be set per listener", name)
+		return keyUsed, "has no effect: the listener name must be in lower case"
+	case !kafkaReadsKey:
+		return keyUsed, fmt.Sprintf("has no effect: %s cannot be set per listener", name)
 	case name == "sasl.jaas.config" && mechanism == "":
-		return used, "has no effect without a mechanism prefix, as in listener.name." + listener + ".plain.sasl.jaas.config"
-	case ours && perListener:
-		return used, ""
+		return keyUsed, "has no effect without a mechanism prefix, as in listener.name." + listener + ".plain.sasl.jaas.config"
+	case supported && perListener:
+		return keyUsed, ""
 	}
-	return useless, ""
+	return keyIgnored, ""
 }
 
-// unenforced warns of a property that forbids something in Kafka, and nothing
-// here.
-func unenforced(name, value string) string {
+// unenforcedWarning returns a warning if a property sets a restriction that Kafka enforces and brokerlab does not.
+// Otherwise it returns "".
+func unenforcedWarning(name, value string) string {
 	switch name {
 	case "delete.topic.enable":
 		if strings.EqualFold(value, "false") {
@@ -123,8 +124,9 @@ func unenforced(name, value string) string {
 	return ""
 }
 
-// withoutMechanism takes a SASL mechanism off a key.
-func withoutMechanism(key string) (name, mechanism string) {
+// splitMechanism splits a key such as plain.sasl.jaas.config into the property's name and the SASL mechanism, in lower
+// case. For a key without a mechanism prefix it returns key and "".
+func splitMechanism(key string) (name, mechanism string) {
 	for _, m := range append(sasl.Supported(), "GSSAPI", "OAUTHBEARER") {
 		lower := strings.ToLower(m)
 		name, ok := strings.CutPrefix(key, lower+".")
@@ -135,26 +137,27 @@ func withoutMechanism(key string) (name, mechanism string) {
 	return key, ""
 }
 
-// kafkas judges whether a key without prefix is one of Kafka's.
-func kafkas(key string) use {
-	if _, ok := kafkaconfig.Resolve(key); ok || zooKeeperEra(key) {
-		return useless
+// classifyUnreadKey classifies a key that has no listener prefix and that brokerlab does not read. It returns
+// keyIgnored for a Kafka property, and keyUnknown otherwise.
+func classifyUnreadKey(key string) keyUse {
+	if _, ok := kafkaconfig.Resolve(key); ok || isZooKeeperEraKey(key) {
+		return keyIgnored
 	}
-	if name, mechanism := withoutMechanism(key); mechanism != "" && name != "" {
-		return useless
+	if name, mechanism := splitMechanism(key); mechanism != "" && name != "" {
+		return keyIgnored
 	}
 	for _, prefix := range []string{"rsm.config.", "rlmm.config.", "group.coordinator.new.", "kafka.metrics."} {
 		if strings.HasPrefix(key, prefix) {
-			return useless
+			return keyIgnored
 		}
 	}
-	return unknown
+	return keyUnknown
 }
 
-// refusal says why the start is refused with a property, "" when it is not:
-// those of Kafka's that would let in others than Kafka does.
-func refusal(name, value string) string {
-	if bare, mechanism := withoutMechanism(name); mechanism != "" {
+// refusalReason returns the reason why the broker refuses to start with a property, or "". It refuses the unsupported
+// Kafka properties that affect who can connect, because ignoring them would admit different clients than Kafka does.
+func refusalReason(name, value string) string {
+	if bare, mechanism := splitMechanism(name); mechanism != "" {
 		name = bare
 	}
 	switch name {
@@ -178,8 +181,8 @@ func refusal(name, value string) string {
 	return ""
 }
 
-// unknownText suggests the nearest name.
-func unknownText(key string) string {
+// unknownKeyMessage returns the message for an unknown key, with a suggestion if a known name is similar.
+func unknownKeyMessage(key string) string {
 	listener, rest, prefixed := kafkaconfig.SplitListener(key)
 	prefix := ""
 	if prefixed {
@@ -191,11 +194,11 @@ func unknownText(key string) string {
 	return "unknown property"
 }
 
-// nearestName is the known property whose name is closest to this one, or "" if none is close.
+// nearestName returns the known property whose name is closest to name, or "" if none is close.
 func nearestName(name string) string {
 	candidates := configpush.DeclaredKeys()
 	for _, t := range []reflect.Type{reflect.TypeFor[properties](), reflect.TypeFor[listenerProperties]()} {
-		for _, p := range propertiesOf(t) {
+		for _, p := range listProperties(t) {
 			candidates = append(candidates, p.name)
 		}
 	}

@@ -16,103 +16,104 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// limits reads what the start needs of connection limits. Their values are taken from the properties when they are put
-// to work, since alterations go over them.
-func (c *Config) limits(l *loading, p properties) {
+// loadLimits reads the quota window and resolves the per-IP overrides. The other limits are read when they are applied,
+// because dynamic configs can override them.
+func (c *Config) loadLimits(l *configLoader, p properties) {
 	c.Window = quota.Window{Samples: p.QuotaWindowNum, Size: time.Duration(p.QuotaWindowSize) * time.Second}
 	values := dynamicconfig.Values(c.Properties)
-	if check(dynamicconfig.MaxPerIP, values.Get(dynamicconfig.MaxPerIP)) != nil {
-		return // said before
+	if checkKafkaValue(dynamicconfig.MaxPerIP, values.Get(dynamicconfig.MaxPerIP)) != nil {
+		return // the error was reported already
 	}
 	var err error
 	if l.offline {
 		_, err = values.PerIP()
 	} else {
-		c.PerIPOverrides, err = perIP(context.Background(), values, func(text string) { l.warn(dynamicconfig.PerIPOverrides, "%s", text) })
+		c.PerIPOverrides, err = resolvePerIPOverrides(context.Background(), values, func(text string) { l.warn(dynamicconfig.PerIPOverrides, "%s", text) })
 	}
 	if err != nil {
-		l.problem(dynamicconfig.PerIPOverrides, "%w", err)
+		l.addProblem(dynamicconfig.PerIPOverrides, "%w", err)
 	}
 }
 
-// perIP reads max.connections.per.ip.overrides and looks its names up. A host that is unknown is an
-// [inetaddress.ErrUnknownHost], everything else is in Kafka's words. If all are known, warn is called for each host with
-// addresses that no override covers.
-func perIP(ctx context.Context, v dynamicconfig.Values, warn func(string)) (map[netip.Addr]int, error) {
-	overrides, err := v.PerIP()
+// resolvePerIPOverrides parses max.connections.per.ip.overrides and looks up its host names. The error for a host that
+// does not resolve wraps [inetaddress.ErrUnknownHost]; other errors have Kafka's wording. If all hosts resolve, warn is
+// called for each host that has further addresses which no override covers.
+func resolvePerIPOverrides(ctx context.Context, values dynamicconfig.Values, warn func(string)) (map[netip.Addr]int, error) {
+	overrides, err := values.PerIP()
 	if err != nil {
 		return nil, err
 	}
-	const patience = 20 * time.Second // for all names together
-	lookups, cancel := context.WithTimeout(ctx, patience)
+	const lookupTimeout = 20 * time.Second // for all lookups together
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	byAddress := make(map[netip.Addr]int, len(overrides))
-	var unknown []error
+	var lookupErrs []error
 	first, others := make([]netip.Addr, len(overrides)), make([][]netip.Addr, len(overrides))
 	for i, o := range overrides {
-		first[i], others[i], err = inetaddress.ResolveAll(lookups, o.Host)
+		first[i], others[i], err = inetaddress.ResolveAll(lookupCtx, o.Host)
 		if err != nil {
-			unknown = append(unknown, err)
+			lookupErrs = append(lookupErrs, err)
 			continue
 		}
 		byAddress[first[i]] = max(o.Count, 0)
 	}
-	if len(unknown) > 0 {
-		return byAddress, errors.Join(unknown...)
+	if len(lookupErrs) > 0 {
+		return byAddress, errors.Join(lookupErrs...)
 	}
 	for i, o := range overrides {
-		if left := slices.DeleteFunc(others[i], func(a netip.Addr) bool { _, covered := byAddress[a]; return covered }); len(left) > 0 {
-			warn(inetaddress.LeftOut(o.Host, first[i], left))
+		if uncovered := slices.DeleteFunc(others[i], func(a netip.Addr) bool { _, covered := byAddress[a]; return covered }); len(uncovered) > 0 {
+			warn(inetaddress.LeftOut(o.Host, first[i], uncovered))
 		}
 	}
 	return byAddress, nil
 }
 
-// overrides are max.connections.per.ip.overrides as they were put to work last. Guarded by the lock of alterations.
-type overrides struct {
-	text      string // also when its names could not be found, so that they are not looked for at each alteration
+// ipOverrides holds a value of max.connections.per.ip.overrides and the limits that it resolved to. Broker.ipOverrides
+// is the value that was applied last, and is guarded by the API server's lock for config changes.
+type ipOverrides struct {
+	text      string // kept even if a lookup failed, so that later config changes do not repeat the lookups
 	addresses map[netip.Addr]int
 }
 
-// protected is the listener that limits of the broker spare, as Kafka finds it: where nothing is said it is the one
-// named PLAINTEXT, and none if there is none.
-func (c *Config) protected() string {
+// protectedListener returns the name of the inter-broker listener, which is exempt from broker-wide limits. As in
+// Kafka, the default is PLAINTEXT. If no listener has that name, none is exempt.
+func (c *Config) protectedListener() string {
 	return strings.ToUpper(cmp.Or(c.Properties["inter.broker.listener.name"], c.Properties["security.inter.broker.protocol"], string(Plaintext)))
 }
 
-// quotas are the limits that values come to for these listeners. A listener without a limit of its own has the
-// broker's, the inter-broker listener too.
-func (c *Config) quotas(v dynamicconfig.Values, listeners []*boundListener, o overrides) quota.Config {
-	q := quota.Config{
-		MaxConnections: int(v.Int(dynamicconfig.MaxConnections)), MaxSSLConnections: int(v.Int(dynamicconfig.MaxSSL)),
-		MaxPerIP: int(v.Int(dynamicconfig.MaxPerIP)), CreationRate: int(v.Int(dynamicconfig.ConnectionRate)),
-		PerIP: o.addresses, Listeners: make(map[string]quota.ListenerConfig, len(listeners)), InterBroker: c.protected(),
+// quotaConfig builds the connection limits of the broker and its listeners from the effective config values. A listener
+// without its own limit gets the broker's value, and so does the inter-broker listener.
+func (c *Config) quotaConfig(values dynamicconfig.Values, listeners []*boundListener, overrides ipOverrides) quota.Config {
+	config := quota.Config{
+		MaxConnections: int(values.Int(dynamicconfig.MaxConnections)), MaxSSLConnections: int(values.Int(dynamicconfig.MaxSSL)),
+		MaxPerIP: int(values.Int(dynamicconfig.MaxPerIP)), CreationRate: int(values.Int(dynamicconfig.ConnectionRate)),
+		PerIP: overrides.addresses, Listeners: make(map[string]quota.ListenerConfig, len(listeners)), InterBroker: c.protectedListener(),
 	}
 	for _, l := range listeners {
-		q.Listeners[l.Name] = quota.ListenerConfig{
-			MaxConnections: int(v.IntOf(l.Name, dynamicconfig.MaxConnections)), CreationRate: int(v.IntOf(l.Name, dynamicconfig.ConnectionRate)),
+		config.Listeners[l.Name] = quota.ListenerConfig{
+			MaxConnections: int(values.IntOf(l.Name, dynamicconfig.MaxConnections)), CreationRate: int(values.IntOf(l.Name, dynamicconfig.ConnectionRate)),
 		}
 	}
-	return q
+	return config
 }
 
-// readOverrides are the overrides by address that values come to. What cannot be found leaves the former, as in Kafka, and
-// is the error.
-func (b *Broker) readOverrides(v dynamicconfig.Values) (overrides, error) {
-	next := overrides{text: v.Get(dynamicconfig.PerIPOverrides), addresses: b.overrides.addresses}
-	if next.text == b.overrides.text {
+// nextIPOverrides resolves the per-IP overrides in values, unless they are unchanged. If that fails, it returns the
+// error together with the previous limits, which stay in effect as in Kafka.
+func (b *Broker) nextIPOverrides(values dynamicconfig.Values) (ipOverrides, error) {
+	next := ipOverrides{text: values.Get(dynamicconfig.PerIPOverrides), addresses: b.ipOverrides.addresses}
+	if next.text == b.ipOverrides.text {
 		return next, nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go func() { // a broker that stops waits for no name server
+	go func() { // cancels the DNS lookups at shutdown
 		select {
 		case <-b.stop:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	addresses, err := perIP(ctx, v, func(text string) {
+	addresses, err := resolvePerIPOverrides(ctx, values, func(text string) {
 		b.log.Warn("configuration", slog.String("warning", dynamicconfig.PerIPOverrides+": "+text))
 	})
 	if err == nil {
@@ -121,9 +122,9 @@ func (b *Broker) readOverrides(v dynamicconfig.Values) (overrides, error) {
 	return next, err
 }
 
-// setIPRates makes the image's quotas of addresses the rates that they are held to.
+// setIPRates applies the per-IP connection_creation_rate quotas of a metadata image.
 func (b *Broker) setIPRates(image *metadata.Image) {
-	byDefault, rates := quota.Unlimited, map[netip.Addr]int{}
+	defaultRate, rates := quota.Unlimited, map[netip.Addr]int{}
 	for _, q := range image.Quotas() {
 		rate, ok := q.Values[metadata.ConnectionCreationRate]
 		if !ok || len(q.Entity) != 1 || q.Entity[0].Type != metadata.EntityIP {
@@ -131,10 +132,10 @@ func (b *Broker) setIPRates(image *metadata.Image) {
 		}
 		name := q.Entity[0].Name
 		if name == nil {
-			byDefault = int(rate)
-		} else if addr, literal := inetaddress.Parse(*name); literal { // names are looked up before they are stored
+			defaultRate = int(rate)
+		} else if addr, literal := inetaddress.Parse(*name); literal { // host names are resolved before they are stored
 			rates[addr] = int(rate)
 		}
 	}
-	b.quota.SetIPRates(byDefault, rates)
+	b.connectionQuotas.SetIPRates(defaultRate, rates)
 }

@@ -17,22 +17,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// endpoint is one NAME://host:port.
+// endpoint is one NAME://host:port entry of listeners or advertised.listeners.
 type endpoint = serverconfig.Endpoint
 
-// endpoints reads listeners or advertised.listeners.
-func (l *loading) endpoints(key string, texts []string) []endpoint {
+// parseEndpoints parses the entries of listeners or advertised.listeners, and records errors under key.
+func (l *configLoader) parseEndpoints(key string, texts []string) []endpoint {
 	all, problems := serverconfig.ParseEndpoints(texts)
 	for _, err := range problems {
-		l.problem(key, "%w", err)
+		l.addProblem(key, "%w", err)
 	}
 	return all
 }
 
-// controllers lists the listeners (upper case) that are none of ours.
-func (l *loading) controllers(p properties) []string {
+// controllerListeners returns the names of the controller listeners, in upper case, which the broker ignores. It also
+// checks that process.roles contains broker.
+func (l *configLoader) controllerListeners(p properties) []string {
 	if !slices.Contains(p.ProcessRoles, "broker") {
-		l.problem("process.roles", "controller-only nodes are not supported (allowed: broker; broker,controller)")
+		l.addProblem("process.roles", "controller-only nodes are not supported (allowed: broker; broker,controller)")
 	}
 	var names []string
 	for _, n := range p.ControllerListeners {
@@ -41,20 +42,20 @@ func (l *loading) controllers(p properties) []string {
 	return names
 }
 
-// protocols reads listener.security.protocol.map.
-func (l *loading) protocols(text string) map[string]string {
+// parseProtocolMap parses listener.security.protocol.map.
+func (l *configLoader) parseProtocolMap(text string) map[string]string {
 	protocols, problems := serverconfig.ParseProtocolMap(text)
 	for _, err := range problems {
-		l.problem("listener.security.protocol.map", "%w", err)
+		l.addProblem("listener.security.protocol.map", "%w", err)
 	}
 	return protocols
 }
 
-// listeners resolves every listener that is not a controller's.
-func (l *loading) listeners(p properties, controllers []string) []ListenerConfig {
-	protocols := l.protocols(p.ProtocolMap)
-	advertised := l.endpoints("advertised.listeners", p.AdvertisedListeners)
-	all := l.endpoints("listeners", p.Listeners)
+// loadListeners validates the listeners and builds the configuration of each, except for controller listeners.
+func (l *configLoader) loadListeners(p properties, controllers []string) []ListenerConfig {
+	protocols := l.parseProtocolMap(p.ProtocolMap)
+	advertised := l.parseEndpoints("advertised.listeners", p.AdvertisedListeners)
+	all := l.parseEndpoints("listeners", p.Listeners)
 	l.checkAdvertised(advertised, all, controllers)
 	var configs []ListenerConfig
 	var served []endpoint
@@ -66,28 +67,30 @@ func (l *loading) listeners(p properties, controllers []string) []ListenerConfig
 		served = append(served, e)
 		protocol, ok := protocols[e.Name]
 		if !ok {
-			l.problem("listener.security.protocol.map", "no security protocol defined for listener %s", e.Name)
+			l.addProblem("listener.security.protocol.map", "no security protocol defined for listener %s", e.Name)
 			continue
 		}
 		c := ListenerConfig{Name: e.Name, Protocol: Protocol(protocol), Host: e.Host, Port: e.Port, AdvertisedHost: e.Host, AdvertisedPort: e.Port}
 		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
 			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
-		} else if isUnspecified4(e.Host) {
-			l.problem("advertised.listeners", "listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.Name)
+		} else if isIPv4Wildcard(e.Host) {
+			l.addProblem("advertised.listeners", "listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.Name)
 		}
-		l.secure(&c)
+		l.loadSecurity(&c)
 		configs = append(configs, c)
 	}
 	if len(all) > 0 && len(served) == 0 {
-		l.problem("listeners", "no client listener: every listener is in controller.listener.names")
+		l.addProblem("listeners", "no client listener: every listener is in controller.listener.names")
 	}
 	l.checkPorts(served)
 	return configs
 }
 
-func isUnspecified4(host string) bool { return host == "0.0.0.0" }
+func isIPv4Wildcard(host string) bool { return host == "0.0.0.0" }
 
-func (l *loading) checkAdvertised(advertised, all []endpoint, controllers []string) {
+// checkAdvertised checks that each advertised listener is among all listeners, and is not advertised as 0.0.0.0. It
+// skips controller listeners.
+func (l *configLoader) checkAdvertised(advertised, all []endpoint, controllers []string) {
 	const key = "advertised.listeners"
 	var names []string
 	for _, e := range all {
@@ -97,35 +100,36 @@ func (l *loading) checkAdvertised(advertised, all []endpoint, controllers []stri
 		switch {
 		case slices.Contains(controllers, a.Name):
 		case !slices.Contains(names, a.Name):
-			l.problem(key, "%s is not in listeners (allowed: %s)", a.Name, strings.Join(names, ", "))
-		case isUnspecified4(a.Host):
-			l.problem(key, "%s: the nonroutable meta-address 0.0.0.0 cannot be advertised: use a routable address", a.Name)
+			l.addProblem(key, "%s is not in listeners (allowed: %s)", a.Name, strings.Join(names, ", "))
+		case isIPv4Wildcard(a.Host):
+			l.addProblem(key, "%s: the nonroutable meta-address 0.0.0.0 cannot be advertised: use a routable address", a.Name)
 		}
 	}
 }
 
-// checkPorts refuses a port twice, but for one IPv4 and one IPv6 address.
-func (l *loading) checkPorts(served []endpoint) {
+// checkPorts records a problem if listeners share a port. As an exception, one IPv4 and one IPv6 address may share a
+// port.
+func (l *configLoader) checkPorts(served []endpoint) {
 	byPort := map[int][]endpoint{}
 	for _, e := range served {
 		if e.Port != 0 {
 			byPort[e.Port] = append(byPort[e.Port], e)
 		}
 	}
-	for port, same := range byPort {
-		if len(same) == 1 || len(same) == 2 && family(same[0].Host)*family(same[1].Host) == 4*6 {
+	for port, sharing := range byPort {
+		if len(sharing) == 1 || len(sharing) == 2 && ipFamily(sharing[0].Host)*ipFamily(sharing[1].Host) == 4*6 {
 			continue
 		}
 		var names []string
-		for _, e := range same {
+		for _, e := range sharing {
 			names = append(names, e.Name)
 		}
-		l.problem("listeners", "%s have the same port %d; only one IPv4 and one IPv6 address may share a port", strings.Join(names, ", "), port)
+		l.addProblem("listeners", "%s have the same port %d; only one IPv4 and one IPv6 address may share a port", strings.Join(names, ", "), port)
 	}
 }
 
-// family is 4 or 6, or 0 for what is no address.
-func family(host string) int {
+// ipFamily returns 4 for an IPv4 address, 6 for an IPv6 address, and 0 if host is not an IP address.
+func ipFamily(host string) int {
 	addr, err := netip.ParseAddr(host)
 	switch {
 	case err != nil:
@@ -136,8 +140,7 @@ func family(host string) int {
 	return 6
 }
 
-// advertisedNames lists the names in advertised.listeners; what is wrong with them
-// is reported elsewhere.
+// advertisedNames returns the listener names in advertised.listeners, in upper case. It does not validate the entries.
 func advertisedNames(p properties) []string {
 	var names []string
 	for _, text := range p.AdvertisedListeners {
@@ -147,9 +150,9 @@ func advertisedNames(p properties) []string {
 	return names
 }
 
-// interBroker finds the listener for other brokers. Without the property it is
-// PLAINTEXT as in Kafka, or the first where there is none.
-func (l *loading) interBroker(p properties, listeners []ListenerConfig) string {
+// interBrokerListener validates and returns the name of the inter-broker listener. If none is configured, it returns
+// PLAINTEXT as in Kafka, or the first listener if no listener has that name.
+func (l *configLoader) interBrokerListener(p properties, listeners []ListenerConfig) string {
 	var names []string
 	for i := range listeners {
 		names = append(names, listeners[i].Name)
@@ -158,7 +161,7 @@ func (l *loading) interBroker(p properties, listeners []ListenerConfig) string {
 	_, byProtocol := l.settings["security.inter.broker.protocol"]
 	switch {
 	case name != "" && byProtocol:
-		l.problem(key, "only one of inter.broker.listener.name and security.inter.broker.protocol may be set")
+		l.addProblem(key, "only one of inter.broker.listener.name and security.inter.broker.protocol may be set")
 		return ""
 	case byProtocol:
 		name, key = strings.ToUpper(p.InterBrokerProtocol), "security.inter.broker.protocol"
@@ -168,37 +171,39 @@ func (l *loading) interBroker(p properties, listeners []ListenerConfig) string {
 		}
 		return string(Plaintext)
 	}
-	if len(p.AdvertisedListeners) > 0 { // then it must be one of those
+	if len(p.AdvertisedListeners) > 0 { // the listener must then be advertised
 		advertised := advertisedNames(p)
 		names = slices.DeleteFunc(names, func(n string) bool { return !slices.Contains(advertised, n) })
 	}
 	if !slices.Contains(names, name) {
-		l.problem(key, "%s is not an advertised listener (allowed: %s)", name, strings.Join(names, ", "))
+		l.addProblem(key, "%s is not an advertised listener (allowed: %s)", name, strings.Join(names, ", "))
 	}
 	return name
 }
 
-// secure resolves what a listener's protocol needs.
-func (l *loading) secure(c *ListenerConfig) {
+// loadSecurity fills in a listener's TLS and SASL settings, as far as its protocol needs them. It also sets the thread
+// count and the request size limit before authentication.
+func (l *configLoader) loadSecurity(c *ListenerConfig) {
 	var p listenerProperties
 	l.decode(&p, scope{listener: c.Name})
 	c.Threads, c.MaxAuthFrame = p.Threads, p.MaxAuthFrame
 	if c.Protocol.TLS() {
-		c.TLS = l.tls(c.Name, c.Protocol)
+		c.TLS = l.loadTLS(c.Name, c.Protocol)
 		rules, err := sasl.ParseRules(p.MappingRules)
 		if err != nil {
 			key, _, _ := l.lookup("ssl.principal.mapping.rules", scope{listener: c.Name})
-			l.problem(key, "%w", err)
+			l.addProblem(key, "%w", err)
 		}
 		c.Principals = rules
 	}
 	if c.Protocol.SASL() {
-		l.sasl(c, p)
+		l.loadSASL(c, p)
 	}
 }
 
-// tls loads a listener's stores and makes its configuration.
-func (l *loading) tls(listener string, protocol Protocol) *tls.Config {
+// loadTLS loads a listener's key and trust stores and builds its TLS configuration. It returns nil after recording a
+// problem with them.
+func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 	s := scope{listener: listener}
 	var p listenerProperties
 	l.decode(&p, s)
@@ -221,30 +226,32 @@ func (l *loading) tls(listener string, protocol Protocol) *tls.Config {
 	for _, w := range warnings {
 		l.warnings = append(l.warnings, "listener "+listener+": "+w)
 	}
-	for _, e := range split(err) {
+	for _, e := range splitErrors(err) {
 		name, reason := "ssl.keystore.location", e
-		if known, ok := errors.AsType[*keystore.Error](e); ok {
-			name, reason = known.Property, known.Err
-			if known.Location != "" {
-				l.storeProblem(name, s, listener, known.Location+": "+reason.Error())
+		if storeErr, ok := errors.AsType[*keystore.Error](e); ok {
+			name, reason = storeErr.Property, storeErr.Err
+			if storeErr.Location != "" {
+				l.addStoreProblem(name, s, listener, storeErr.Location+": "+reason.Error())
 				continue
 			}
 		}
-		l.storeProblem(name, s, listener, reason.Error())
+		l.addStoreProblem(name, s, listener, reason.Error())
 	}
 	return config
 }
 
-func (l *loading) storeProblem(name string, s scope, listener, text string) {
+// addStoreProblem records a problem under the key that sets the named ssl.* property for a listener. If no key sets it,
+// the message names the listener.
+func (l *configLoader) addStoreProblem(name string, s scope, listener, text string) {
 	key, _, ok := l.lookup(name, s)
 	if !ok {
 		text = "listener " + listener + ": " + text
 	}
-	l.problem(key, "%s", text)
+	l.addProblem(key, "%s", text)
 }
 
-// split takes a joined error apart.
-func split(err error) []error {
+// splitErrors returns the errors that err joins, or err itself if it is a single error. It returns nil for nil.
+func splitErrors(err error) []error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		return joined.Unwrap()
 	}
@@ -254,66 +261,67 @@ func split(err error) []error {
 	return []error{err}
 }
 
-// sasl resolves a listener's mechanisms, users and lifetimes.
-func (l *loading) sasl(c *ListenerConfig, p listenerProperties) {
+// loadSASL fills in a listener's SASL mechanisms, PLAIN users and session lifetimes.
+func (l *configLoader) loadSASL(c *ListenerConfig, p listenerProperties) {
 	key, _, given := l.lookup("sasl.enabled.mechanisms", scope{listener: c.Name})
 	c.Mechanisms, c.Plain, c.MaxReauth = p.Mechanisms, map[string]string{}, map[string]time.Duration{}
 	supported := strings.Join(sasl.Supported(), ", ")
 	if len(p.Mechanisms) == 0 {
-		l.problem(key, "the %s listener %s needs a mechanism (allowed: %s)", c.Protocol, c.Name, supported)
+		l.addProblem(key, "the %s listener %s needs a mechanism (allowed: %s)", c.Protocol, c.Name, supported)
 	}
 	for _, m := range p.Mechanisms {
 		switch {
 		case slices.Contains(sasl.Supported(), m):
-			l.mechanism(c, m)
+			l.loadMechanism(c, m)
 		case !given:
-			l.problem(key, "the %s listener %s defaults to %s, which is not supported: set a mechanism (allowed: %s)", c.Protocol, c.Name, m, supported)
+			l.addProblem(key, "the %s listener %s defaults to %s, which is not supported: set a mechanism (allowed: %s)", c.Protocol, c.Name, m, supported)
 		default:
-			l.problem(key, "%s is not supported (allowed: %s)", m, supported)
+			l.addProblem(key, "%s is not supported (allowed: %s)", m, supported)
 		}
 	}
 }
 
-// mechanism resolves one mechanism of a listener.
-func (l *loading) mechanism(c *ListenerConfig, mechanism string) {
+// loadMechanism reads the session lifetime and the JAAS config of one SASL mechanism of a listener.
+func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 	s := scope{listener: c.Name, mechanism: mechanism}
 	var p listenerProperties
-	reauth, _, _ := l.lookup("connections.max.reauth.ms", s)
+	reauthKey, _, _ := l.lookup("connections.max.reauth.ms", s)
 	l.decode(&p, s)
 	if p.MaxReauth < 0 {
-		l.problem(reauth, "%d must not be negative; 0 disables it", p.MaxReauth)
+		l.addProblem(reauthKey, "%d must not be negative; 0 disables it", p.MaxReauth)
 	}
 	if p.MaxReauth > 0 {
-		c.MaxReauth[mechanism] = l.milliseconds(reauth, p.MaxReauth)
+		c.MaxReauth[mechanism] = l.parseTimeout(reauthKey, p.MaxReauth)
 	}
-	// Kafka reads the JAAS entry only with the mechanism before its name.
+	// Kafka reads sasl.jaas.config only if it has the mechanism as a prefix.
 	lower := strings.ToLower(mechanism)
-	key, given, ok := l.lookup(lower+".sasl.jaas.config", scope{listener: c.Name})
+	key, jaasConfig, ok := l.lookup(lower+".sasl.jaas.config", scope{listener: c.Name})
 	if !ok {
 		if mechanism == sasl.Plain {
-			l.usersFromFile(c)
+			l.loadUsersFromJAASFile(c)
 		}
 		return
 	}
-	modules, err := sasl.JAAS(given.value)
+	modules, err := sasl.JAAS(jaasConfig.value)
 	want := sasl.ModuleOf(mechanism)
 	switch {
 	case err != nil:
-		l.problem(key, "%s", sasl.WithoutSecrets(err.Error()))
+		l.addProblem(key, "%s", sasl.WithoutSecrets(err.Error()))
 	case len(modules) != 1:
-		l.problem(key, "JAAS config property contains %d login modules, should be 1 module", len(modules))
+		l.addProblem(key, "JAAS config property contains %d login modules, should be 1 module", len(modules))
 	case modules[0].Class != want:
-		l.problem(key, "login module %s is not supported for %s (allowed: %s)", modules[0].Class, mechanism, want)
+		l.addProblem(key, "login module %s is not supported for %s (allowed: %s)", modules[0].Class, mechanism, want)
 	case mechanism == sasl.Plain:
 		c.Plain = sasl.PlainUsers(modules)
 	}
 }
 
-// usersFromFile takes the PLAIN users of a listener from the JAAS file: from its own section, else from KafkaServer.
-func (l *loading) usersFromFile(c *ListenerConfig) {
+// loadUsersFromJAASFile reads a listener's PLAIN users from the JAAS file. It uses the listener's own section, or else
+// KafkaServer.
+func (l *configLoader) loadUsersFromJAASFile(c *ListenerConfig) {
 	key := serverconfig.Prefix(c.Name) + "plain.sasl.jaas.config"
 	if l.jaas == nil {
-		l.problem(key, "PLAIN on listener %s has no users: define them in this property, or in a JAAS file that KAFKA_OPTS names with -D%s=FILE",
+		l.addProblem(key, "PLAIN on listener %s has no users: define them in this property, or in a JAAS file that KAFKA_OPTS names with -D%s=FILE",
 			c.Name, sasl.JAASProperty)
 		return
 	}
@@ -322,13 +330,13 @@ func (l *loading) usersFromFile(c *ListenerConfig) {
 		err = fmt.Errorf("its section of %s has no %s", l.jaas.Path, sasl.PlainLoginModule)
 	}
 	if err != nil {
-		l.problem(key, "not set, and PLAIN on listener %s needs users; %w", c.Name, err)
+		l.addProblem(key, "not set, and PLAIN on listener %s needs users; %w", c.Name, err)
 	}
 	c.Plain = sasl.PlainUsers(modules)
 }
 
-// checkAddress checks a host:port.
-func (l *loading) checkAddress(key, value string) {
+// checkAddress checks that value is empty or has the form host:port.
+func (l *configLoader) checkAddress(key, value string) {
 	if value == "" {
 		return
 	}
@@ -337,6 +345,6 @@ func (l *loading) checkAddress(key, value string) {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil {
-		l.problem(key, "invalid address %q (expected host:port)", value)
+		l.addProblem(key, "invalid address %q (expected host:port)", value)
 	}
 }

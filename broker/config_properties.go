@@ -10,9 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// properties are the broker's properties as they are written; [Config] is what
-// comes of them. Each field's comment is the property's manual, printed by
-// [ConfigReference]. Defaults are Kafka 4.4's unless a tag gives another.
+// properties holds the broker-wide properties as they are written, and is converted to a [Config]. Each field's comment
+// is the property's documentation, which [ConfigReference] prints. The defaults are Kafka 4.4's, unless a field has a
+// default tag.
 type properties struct {
 	// NodeID is the broker's ID in the cluster. It is stored in log.dirs, and a directory with a different ID is refused.
 	NodeID int32 `property:"node.id" default:"1"`
@@ -172,7 +172,7 @@ type properties struct {
 	ListClientConnectionsKey int32 `property:"list.client.connections.api.key" default:"93"`
 }
 
-// listenerProperties can be given for all listeners, or for one with the prefix
+// listenerProperties holds the properties that can be set for all listeners, or for one with the prefix
 // listener.name.<name in lower case>.
 type listenerProperties struct {
 	// Threads is the number of network threads per listener.
@@ -237,21 +237,21 @@ type listenerProperties struct {
 	TruststoreCertificates string `property:"ssl.truststore.certificates"`
 }
 
-// property is what a field's tags say.
+// property describes one field of [properties] or [listenerProperties].
 type property struct {
 	name         string
-	byMechanism  bool
+	perMechanism bool
 	defaultValue string
-	index        int
+	fieldIndex   int
 }
 
-// propertiesOf lists the properties that a struct is read from.
-func propertiesOf(t reflect.Type) []property {
+// listProperties returns a description of each field of the struct type t, built from its tags and Kafka's defaults.
+func listProperties(t reflect.Type) []property {
 	var list []property
 	for i := range t.NumField() {
 		tag := t.Field(i).Tag
-		p := property{name: tag.Get("property"), byMechanism: tag.Get("mechanism") != "", index: i}
-		if value, ours := tag.Lookup("default"); ours {
+		p := property{name: tag.Get("property"), perMechanism: tag.Get("mechanism") != "", fieldIndex: i}
+		if value, hasDefault := tag.Lookup("default"); hasDefault {
 			p.defaultValue = value
 		} else if c, ok := kafkaconfig.Lookup(p.name); ok && c.Default != nil {
 			p.defaultValue = *c.Default
@@ -261,41 +261,42 @@ func propertiesOf(t reflect.Type) []property {
 	return list
 }
 
-// obeyed tells whether a property is read at all, and whether for each listener.
-func obeyed(name string) (perListener, ok bool) {
+// lookupProperty reports whether the broker reads the named property (ok), and whether it can be set per listener.
+func lookupProperty(name string) (perListener, ok bool) {
 	named := func(p property) bool { return p.name == name }
-	if slices.ContainsFunc(propertiesOf(reflect.TypeFor[listenerProperties]()), named) {
+	if slices.ContainsFunc(listProperties(reflect.TypeFor[listenerProperties]()), named) {
 		return true, true
 	}
-	return false, slices.ContainsFunc(propertiesOf(reflect.TypeFor[properties]()), named)
+	return false, slices.ContainsFunc(listProperties(reflect.TypeFor[properties]()), named)
 }
 
-// decode fills a struct of properties from the settings of a scope. Values that
-// cannot be used become problems, and the field gets its default.
-func (l *loading) decode(into any, s scope) {
-	v := reflect.ValueOf(into).Elem()
-	for _, p := range propertiesOf(v.Type()) {
-		in := s
-		if !p.byMechanism {
-			in.mechanism = ""
+// decode fills target, a pointer to [properties] or [listenerProperties], from the settings in a scope. An invalid
+// value is recorded as a problem. If it violates Kafka's rules, the field gets its default.
+func (l *configLoader) decode(target any, s scope) {
+	v := reflect.ValueOf(target).Elem()
+	for _, p := range listProperties(v.Type()) {
+		propertyScope := s
+		if !p.perMechanism {
+			propertyScope.mechanism = ""
 		}
-		key, given, ok := l.lookup(p.name, in)
+		key, given, ok := l.lookup(p.name, propertyScope)
 		value := p.defaultValue
 		if ok {
-			if err := check(p.name, given.value); err != nil {
-				l.problem(key, "%w", err)
+			if err := checkKafkaValue(p.name, given.value); err != nil {
+				l.addProblem(key, "%w", err)
 			} else {
 				value = given.value
 			}
 		}
-		if err := set(v.Field(p.index), value); err != nil {
-			l.problem(key, "%w", err)
+		if err := setField(v.Field(p.fieldIndex), value); err != nil {
+			l.addProblem(key, "%w", err)
 		}
 	}
 }
 
-// check holds a value to Kafka's own rules, if it is a property of Kafka's.
-func check(name, value string) error {
+// checkKafkaValue validates a value against Kafka's rules for the named property. It returns nil if Kafka has no such
+// property.
+func checkKafkaValue(name, value string) error {
 	c, ok := kafkaconfig.Lookup(name)
 	if !ok {
 		return nil
@@ -305,7 +306,7 @@ func check(name, value string) error {
 	if !ok || invalid.Why == "" {
 		return err
 	}
-	text := shown(name, value) + ": " + invalid.Why
+	text := displayValue(name, value) + ": " + invalid.Why
 	if c.Min != nil {
 		text += " (allowed: from " + strconv.FormatFloat(*c.Min, 'f', -1, 64)
 		if c.Max != nil {
@@ -316,8 +317,8 @@ func check(name, value string) error {
 	return errors.New(text)
 }
 
-// set converts a value that has passed check.
-func set(field reflect.Value, value string) error {
+// setField parses value according to the field's type, and stores it in the field.
+func setField(field reflect.Value, value string) error {
 	switch field.Kind() {
 	case reflect.String:
 		field.SetString(value)

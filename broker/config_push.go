@@ -20,66 +20,68 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 )
 
-// The keys of KIP-1324, and what policies are told beside them.
+// The keys of KIP-1324, and log.dirs, which is also passed to policies.
 const (
-	configMaxBytes = "client.config.max.bytes"
-	configPolicy   = "client.config.policy.class.name"
-	logDirs        = "log.dirs"
+	configMaxBytesKey = "client.config.max.bytes"
+	configPolicyKey   = "client.config.policy.class.name"
+	logDirsKey        = "log.dirs"
 )
 
-// policyDir is the folder of log.dirs that policies may write to; it is not made before one does.
+// policyDir is the subdirectory of log.dirs that policies may write to. It is not created until a policy needs it.
 const policyDir = store.Dir
 
-// configPush reads what is done with the configurations that clients push.
-func (c *Config) configPush(l *loading, p properties) {
+// loadConfigPush reads and validates the settings for the configurations that clients push (KIP-1324).
+func (c *Config) loadConfigPush(l *configLoader, p properties) {
 	c.ConfigPolicy = strings.TrimSpace(p.ConfigPolicy)
-	if _, registered := configpush.Lookup(c.ConfigPolicy); c.ConfigPolicy == "null" && !registered { // KIP-1324's word for off
+	// in KIP-1324, "null" disables pushes
+	if _, registered := configpush.Lookup(c.ConfigPolicy); c.ConfigPolicy == "null" && !registered {
 		c.ConfigPolicy = ""
 	}
 	if c.ConfigPolicy != "" && !slices.Contains(configpush.Names(), c.ConfigPolicy) {
-		l.problem(configPolicy, "unknown policy %q (allowed: empty, %s)", c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
+		l.addProblem(configPolicyKey, "unknown policy %q (allowed: empty, %s)", c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
 	}
 	if p.ConfigPolicyTimeout < 1 {
-		l.problem("client.config.policy.timeout.ms", "%d must be at least 1", p.ConfigPolicyTimeout)
+		l.addProblem("client.config.policy.timeout.ms", "%d must be at least 1", p.ConfigPolicyTimeout)
 	}
 	c.ConfigPolicyTimeout = time.Duration(p.ConfigPolicyTimeout) * time.Millisecond
 	if p.ConfigStoreMax < 1 {
-		l.problem(store.MaxInstances, "%d must be at least 1", p.ConfigStoreMax)
+		l.addProblem(store.MaxInstances, "%d must be at least 1", p.ConfigStoreMax)
 	}
-	for name, rules := range map[string]string{
+	for name, selectors := range map[string]string{
 		fault.Panic: p.ConfigFaultPanic, fault.Fail: p.ConfigFaultFail, fault.Sleep: p.ConfigFaultSleep,
 	} {
-		if err := fault.CheckRules(rules); err != nil {
-			l.problem(name, "%v", err)
+		if err := fault.CheckRules(selectors); err != nil {
+			l.addProblem(name, "%v", err)
 		}
 	}
 	if ms := p.ConfigFaultSleepMillis; ms < 0 || ms > fault.MaxSleepMillis {
-		l.problem(fault.SleepMillis, "%d is out of range (allowed: 0 to %d)", ms, fault.MaxSleepMillis)
+		l.addProblem(fault.SleepMillis, "%d is out of range (allowed: 0 to %d)", ms, fault.MaxSleepMillis)
 	}
 }
 
-// openPolicy makes the policy for pushed configurations; nil when there is to be none. An error leaves nothing open.
+// openPolicy creates and configures the config push policy. It returns nil if no policy is set. If the policy cannot be
+// configured, it is closed again.
 func (b *Broker) openPolicy() (configpush.Policy, error) {
 	name := b.cfg.ConfigPolicy
-	var anew func() configpush.Policy
+	var newPolicy func() configpush.Policy
 	switch name {
 	case "":
-		return nil, nil //nolint:nilnil // no policy is what most brokers have
+		return nil, nil //nolint:nilnil // having no policy is not an error
 	case configpush.Log:
-		anew = func() configpush.Policy { return pushlog.New(b.log) }
+		newPolicy = func() configpush.Policy { return pushlog.New(b.log) }
 	case configpush.Store:
-		anew = func() configpush.Policy { return store.New(b.log) }
+		newPolicy = func() configpush.Policy { return store.New(b.log) }
 	case configpush.Fault:
-		anew = func() configpush.Policy { return fault.New(b.log) }
+		newPolicy = func() configpush.Policy { return fault.New(b.log) }
 	default:
 		var ok bool
-		if anew, ok = configpush.Lookup(name); !ok {
-			return nil, fmt.Errorf("%s: unknown policy %q (allowed: %s)", configPolicy, name, strings.Join(configpush.Names(), ", "))
+		if newPolicy, ok = configpush.Lookup(name); !ok {
+			return nil, fmt.Errorf("%s: unknown policy %q (allowed: %s)", configPolicyKey, name, strings.Join(configpush.Names(), ", "))
 		}
 	}
 	var policy configpush.Policy
 	err := api.Guarded(func() error {
-		if policy = anew(); policy == nil {
+		if policy = newPolicy(); policy == nil {
 			return errors.New("the policy's constructor returned nil")
 		}
 		return policy.Configure(b.policyProperties(b.cfg.Properties))
@@ -90,39 +92,41 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 	if policy != nil {
 		err = errors.Join(err, api.Guarded(policy.Close))
 	}
-	return nil, fmt.Errorf("%s: configure %s: %w", configPolicy, name, err)
+	return nil, fmt.Errorf("%s: configure %s: %w", configPolicyKey, name, err)
 }
 
-// policyProperties is what a policy is told: the properties, and what is always among them.
+// policyProperties returns the properties to pass to a policy: values, defaults for the push limits that values lacks,
+// and log.dirs.
 func (b *Broker) policyProperties(values map[string]string) map[string]string {
 	all := map[string]string{
-		configMaxBytes:                    strconv.Itoa(configpush.DefaultMaxBytes),
+		configMaxBytesKey:                 strconv.Itoa(configpush.DefaultMaxBytes),
 		store.MaxInstances:                strconv.Itoa(store.DefaultMaxInstances),
 		"client.config.policy.timeout.ms": strconv.FormatInt(cmp.Or(b.cfg.ConfigPolicyTimeout, api.DefaultPolicyTimeout).Milliseconds(), 10),
 	}
 	maps.Copy(all, values)
-	all[logDirs] = strings.Join(b.cfg.LogDirs, ",")
+	all[logDirsKey] = strings.Join(b.cfg.LogDirs, ",")
 	return all
 }
 
-// observe lets the policy see the connections, if it asks for them.
-func (b *Broker) observe() {
-	if o, ok := b.policy.(configpush.Observer); ok {
-		if err := api.Guarded(func() error { o.Observe(b.api.OpenFor); return nil }); err != nil {
+// connectPolicyObserver gives the policy access to the open connections, if it implements [configpush.Observer].
+func (b *Broker) connectPolicyObserver() {
+	if observer, ok := b.policy.(configpush.Observer); ok {
+		if err := api.Guarded(func() error { observer.Observe(b.api.OpenFor); return nil }); err != nil {
 			b.log.Error("the client config policy cannot observe connections", slog.Any("error", err))
 		}
 	}
 }
 
-// closePolicy closes the policy after its last push. If ctx ends first, the policy is never closed. A ctx without a deadline gets
-// that of [Broker.Serve], so that a policy that hangs cannot keep the data directory locked.
+// closePolicy waits until the policy has processed its last push, and then closes it. If ctx ends first, the policy is
+// never closed. If ctx has no deadline, shutdownTimeout applies, so that a hanging policy cannot keep the data
+// directory locked.
 func (b *Broker) closePolicy(ctx context.Context) error {
 	if b.policy == nil {
 		return nil
 	}
 	if _, bounded := ctx.Deadline(); !bounded {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, shutdownPatience)
+		ctx, cancel = context.WithTimeout(ctx, shutdownTimeout)
 		defer cancel()
 	}
 	if b.api != nil {
@@ -136,9 +140,10 @@ func (b *Broker) closePolicy(ctx context.Context) error {
 	return nil
 }
 
-// limitPushes puts to work what values say of pushed configurations.
-func (b *Broker) limitPushes(values dynamicconfig.Values, changed bool) {
-	b.api.SetConfigMaxBytes(values.Int(configMaxBytes))
+// applyPushConfigs applies client.config.max.bytes from values. If changed is set, it also passes the new values to the
+// policy.
+func (b *Broker) applyPushConfigs(values dynamicconfig.Values, changed bool) {
+	b.api.SetConfigMaxBytes(values.Int(configMaxBytesKey))
 	if changed {
 		b.api.Reconfigure(b.policyProperties(values))
 	}

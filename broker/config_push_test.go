@@ -29,20 +29,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// recorder is a policy that tells what it was told, and behaves as it is asked to.
-type recorder struct {
+// recordingPolicy is a config push policy that records its calls. A test can replace its behaviour.
+type recordingPolicy struct {
 	name string
 
-	mu         sync.Mutex
-	configured []map[string]string
-	altered    []map[string]string
-	pushes     []*configpush.Push
-	closed     int
-	process    func(ctx context.Context, p *configpush.Push) error // nil: takes everything
-	configure  func() error
+	mu           sync.Mutex
+	configured   []map[string]string
+	reconfigured []map[string]string
+	pushes       []*configpush.Push
+	closed       int
+	process      func(ctx context.Context, p *configpush.Push) error // if nil, every push is accepted
+	configure    func() error
 }
 
-func (r *recorder) Configure(properties map[string]string) error {
+func (r *recordingPolicy) Configure(properties map[string]string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.configured = append(r.configured, properties)
@@ -52,14 +52,14 @@ func (r *recorder) Configure(properties map[string]string) error {
 	return nil
 }
 
-func (r *recorder) Reconfigure(properties map[string]string) error {
+func (r *recordingPolicy) Reconfigure(properties map[string]string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.altered = append(r.altered, properties)
+	r.reconfigured = append(r.reconfigured, properties)
 	return nil
 }
 
-func (r *recorder) Process(ctx context.Context, p *configpush.Push) error {
+func (r *recordingPolicy) Process(ctx context.Context, p *configpush.Push) error {
 	r.mu.Lock()
 	r.pushes = append(r.pushes, p)
 	process := r.process
@@ -70,57 +70,57 @@ func (r *recorder) Process(ctx context.Context, p *configpush.Push) error {
 	return nil
 }
 
-func (r *recorder) Close() error {
+func (r *recordingPolicy) Close() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.closed++
 	return nil
 }
 
-func (r *recorder) calls() int {
+func (r *recordingPolicy) calls() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.pushes)
 }
 
-// last is the latest push.
-func (r *recorder) last() *configpush.Push {
+// last returns the latest push.
+func (r *recordingPolicy) last() *configpush.Push {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.pushes[len(r.pushes)-1]
 }
 
-// told is how often the policy was closed, and what it was configured and reconfigured with.
-func (r *recorder) told() (closed int, configured, altered []map[string]string) {
+// history returns the number of Close calls, and the arguments of all Configure and Reconfigure calls.
+func (r *recordingPolicy) history() (closed int, configured, reconfigured []map[string]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.closed, slices.Clone(r.configured), slices.Clone(r.altered)
+	return r.closed, slices.Clone(r.configured), slices.Clone(r.reconfigured)
 }
 
-func (r *recorder) behave(process func(context.Context, *configpush.Push) error) {
+func (r *recordingPolicy) setProcess(process func(context.Context, *configpush.Push) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.process = process
 }
 
-// policy registers a recorder under a name of the test's.
-func policy(t *testing.T) *recorder {
+// registerRecordingPolicy registers a new recordingPolicy under a unique name.
+func registerRecordingPolicy(t *testing.T) *recordingPolicy {
 	t.Helper()
-	r := &recorder{}
-	r.name = register(t, func() configpush.Policy { return r })
+	r := &recordingPolicy{}
+	r.name = registerPolicy(t, func() configpush.Policy { return r })
 	return r
 }
 
-// register registers a policy under a name that no other test has, nor the same one when it runs again.
-func register(t *testing.T, policy func() configpush.Policy) string {
+// registerPolicy registers a policy and returns its name, which is unique even if the test runs several times.
+func registerPolicy(t *testing.T, policy func() configpush.Policy) string {
 	t.Helper()
 	name := fmt.Sprintf("test.%s.%d", t.Name(), time.Now().UnixNano())
 	configpush.Register(name, policy)
 	return name
 }
 
-// pushing is a request with keys and values in turn.
-func pushing(configs ...string) *protocol.PushConfigRequest {
+// pushRequest returns a PushConfig request. configs holds alternating keys and values.
+func pushRequest(configs ...string) *protocol.PushConfigRequest {
 	req := protocol.NewPtrPushConfigRequest()
 	for i := 0; i < len(configs); i += 2 {
 		req.Configs = append(req.Configs, protocol.PushConfigRequestConfig{Key: configs[i], Value: configs[i+1], Type: protocol.ConfigTypeString})
@@ -128,10 +128,11 @@ func pushing(configs ...string) *protocol.PushConfigRequest {
 	return req
 }
 
-// answered fails unless a push is answered with a code, and a message that has some texts in it.
-func answered(r *raw, req *protocol.PushConfigRequest, code int16, texts ...string) {
+// wantPushResult sends a push, and checks that the response has the given error code and a message that contains all
+// texts.
+func wantPushResult(r *rawConn, req *protocol.PushConfigRequest, code int16, texts ...string) {
 	r.t.Helper()
-	resp := ask[*protocol.PushConfigResponse](r, req)
+	resp := roundTrip[*protocol.PushConfigResponse](r, req)
 	message := ""
 	if resp.ErrorMessage != nil {
 		message = *resp.ErrorMessage
@@ -146,15 +147,15 @@ func answered(r *raw, req *protocol.PushConfigRequest, code int16, texts ...stri
 	}
 }
 
-// advertised tells whether ApiVersions has a key.
-func advertised(resp *kmsg.ApiVersionsResponse, key int16) bool {
+// advertisesKey reports whether an ApiVersions response offers a key, in version 0 only.
+func advertisesKey(resp *kmsg.ApiVersionsResponse, key int16) bool {
 	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == key && k.MinVersion == 0 && k.MaxVersion == 0
 	})
 }
 
-// over is a connection to one of the four protocols, authenticated where that is asked for.
-func over(t *testing.T, p *pki, listener string, addr netip.AddrPort) *raw {
+// dialAuthenticated connects to a listener of [fourProtocols], using TLS and SASL as the listener's name indicates.
+func dialAuthenticated(t *testing.T, p *pki, listener string, addr netip.AddrPort) *rawConn {
 	t.Helper()
 	r := dial(t, addr)
 	if strings.Contains(listener, "SSL") {
@@ -163,8 +164,8 @@ func over(t *testing.T, p *pki, listener string, addr netip.AddrPort) *raw {
 		r.conn = tls.Client(r.conn, config)
 	}
 	if strings.HasPrefix(listener, "SASL") {
-		ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-		if resp := ask[*kmsg.SASLAuthenticateResponse](r, token("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
+		roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+		if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
 			t.Fatalf("SaslAuthenticate = %+v", resp)
 		}
 	}
@@ -174,24 +175,24 @@ func over(t *testing.T, p *pki, listener string, addr netip.AddrPort) *raw {
 func TestPushConfigIsAdvertisedWithAPolicyAndNeverWithout(t *testing.T) {
 	t.Parallel()
 	pki := newPKI(t)
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	with, without := fourProtocols(t, pki), fourProtocols(t, pki)
 	with.ConfigPolicy = rec.name
 	for wants, b := range map[bool]*broker.Broker{true: start(t, with), false: start(t, without)} {
 		for i := range with.Listeners {
 			name := with.Listeners[i].Name
 			for _, version := range []int16{0, 3, 4} {
-				if name[:4] != "SASL" || version == 3 { // before authentication once only
+				if name[:4] != "SASL" || version == 3 { // SASL listeners are checked with one version only
 					r := dial(t, b.Addr(name))
 					if strings.Contains(name, "SSL") {
-						r.conn = tls.Client(r.conn, insecure())
+						r.conn = tls.Client(r.conn, insecureTLS())
 					}
-					if got := advertised(ask[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wants {
+					if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wants {
 						t.Errorf("%s, before authentication: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wants)
 					}
 				}
-				r := over(t, pki, name, b.Addr(name))
-				if got := advertised(ask[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wants {
+				r := dialAuthenticated(t, pki, name, b.Addr(name))
+				if got := advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version)), 95); got != wants {
 					t.Errorf("%s: ApiVersions v%d has PushConfig: %v, want %v", name, version, got, wants)
 				}
 			}
@@ -199,52 +200,52 @@ func TestPushConfigIsAdvertisedWithAPolicyAndNeverWithout(t *testing.T) {
 	}
 }
 
-func TestWithoutAPolicyAPushIsAnsweredThatItIsNotSupported(t *testing.T) {
+func TestPushWithoutAPolicyIsUnsupported(t *testing.T) {
 	t.Parallel()
 	pki := newPKI(t)
 	cfg := fourProtocols(t, pki)
 	b := start(t, cfg)
 	for i := range cfg.Listeners {
 		name := cfg.Listeners[i].Name
-		r := over(t, pki, name, b.Addr(name))
-		for range 2 { // it is no reason to close
-			answered(r, pushing("acks", "all"), 35, "client.config.policy.class.name")
+		r := dialAuthenticated(t, pki, name, b.Addr(name))
+		for range 2 { // the connection stays open after the error
+			wantPushResult(r, pushRequest("acks", "all"), 35, "client.config.policy.class.name")
 		}
-		r.frame(95, 1, true, nil)
-		r.closed("version 1 of PushConfig")
+		r.sendFrame(95, 1, true, nil)
+		r.wantClosedWithoutResponse("version 1 of PushConfig")
 	}
 }
 
-// A controller's listener is not there at all: no scope of it can have the request.
-func TestControllerListenersAreNotThere(t *testing.T) {
+// brokerlab does not open controller listeners, so PushConfig cannot be sent to one.
+func TestControllerListenersAreNotOpened(t *testing.T) {
 	t.Parallel()
-	b := start(t, load(t, "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0\n"+
+	b := start(t, loadConfig(t, "process.roles=broker,controller\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0\n"+
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\nclient.config.policy.class.name=log\n"))
 	if addr := b.Addr("CONTROLLER"); addr.IsValid() {
 		t.Errorf("the controller's listener is at %v", addr)
 	}
-	if !advertised(ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
+	if !advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
 		t.Error("the broker's listener does not have PushConfig")
 	}
 }
 
-func TestThePolicySeesWhoPushesOverEveryProtocol(t *testing.T) {
+func TestPolicyGetsClientIdentityOverEveryProtocol(t *testing.T) {
 	t.Parallel()
 	pki := newPKI(t)
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	cfg := fourProtocols(t, pki)
 	cfg.ConfigPolicy = rec.name
 	b := start(t, cfg)
 	for i := range cfg.Listeners {
 		l := &cfg.Listeners[i]
-		r := over(t, pki, l.Name, b.Addr(l.Name))
-		ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-		body := pushing("acks", "all", "ssl.keystore.password", "hunter2").AppendTo(nil)
+		r := dialAuthenticated(t, pki, l.Name, b.Addr(l.Name))
+		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+		body := pushRequest("acks", "all", "ssl.keystore.password", "hunter2").AppendTo(nil)
 		header := binary.BigEndian.AppendUint32([]byte{0, 95, 0, 0}, 7)
 		header = append(header, 0, 3, 'a', 'p', 'p', 0)
 		before := time.Now()
-		r.bytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body))), append(header, body...)...))
-		if got, err := r.answer(true); err != nil || !bytes.Equal(got, []byte{0, 0, 0, 0, 0, 0, 0, 0}) {
+		r.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body))), append(header, body...)...))
+		if got, err := r.readResponse(true); err != nil || !bytes.Equal(got, []byte{0, 0, 0, 0, 0, 0, 0, 0}) {
 			t.Fatalf("%s: answer = %x, %v, want success", l.Name, got, err)
 		}
 		got := rec.last()
@@ -256,7 +257,7 @@ func TestThePolicySeesWhoPushesOverEveryProtocol(t *testing.T) {
 		if got.Context != want {
 			t.Errorf("%s: the policy saw\n%+v, want\n%+v", l.Name, got.Context, want)
 		}
-		rows := list(r, nil, nil, new(l.Name)).Connections
+		rows := listConnections(r, nil, nil, new(l.Name)).Connections
 		if !slices.ContainsFunc(rows, func(c protocol.ListClientConnectionsResponseConnection) bool {
 			return c.ConnectionID == got.ConnectionID && c.Principal == got.Principal && c.ConnectedSince == got.Connected.UnixMilli()
 		}) {
@@ -271,44 +272,45 @@ func TestThePolicySeesWhoPushesOverEveryProtocol(t *testing.T) {
 	}
 }
 
-func TestAPushOfAsManyBytesAsAllowedPassesAndNotOneMore(t *testing.T) {
+func TestPushSizeLimitIsExact(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	cfg := plainConfig()
 	cfg.ConfigPolicy = rec.name
 	r := dial(t, start(t, cfg).Addr("PLAINTEXT"))
 	value := strings.Repeat("x", 10240-1)
-	answered(r, pushing("k", value), 0)
-	answered(r, pushing("k", value+"x"), 137, "10240", "10241")
-	answered(r, pushing("kk", value), 137, "10240", "10241")
-	// Bytes count, not characters.
+	wantPushResult(r, pushRequest("k", value), 0)
+	wantPushResult(r, pushRequest("k", value+"x"), 137, "10240", "10241")
+	wantPushResult(r, pushRequest("kk", value), 137, "10240", "10241")
+	// The limit counts bytes, not characters.
 	wide := strings.Repeat("語", (10240-1)/3)
-	answered(r, pushing("k", wide), 0)
-	answered(r, pushing("k", wide+"é"), 137, "10240", "10242")
-	answered(r, pushing("é", wide, "k", "v"), 137, "10243")
-	// A key that comes twice counts twice, and is refused only when it is not too large.
-	answered(r, pushing("k", value[:5120], "k", value[:5120]), 137, "10242")
-	answered(r, pushing("k", "v", "k", "v"), 42, "duplicate key")
+	wantPushResult(r, pushRequest("k", wide), 0)
+	wantPushResult(r, pushRequest("k", wide+"é"), 137, "10240", "10242")
+	wantPushResult(r, pushRequest("é", wide, "k", "v"), 137, "10243")
+	// A duplicate key counts twice, and the size is checked before duplicates are.
+	wantPushResult(r, pushRequest("k", value[:5120], "k", value[:5120]), 137, "10242")
+	wantPushResult(r, pushRequest("k", "v", "k", "v"), 42, "duplicate key")
 	if n := rec.calls(); n != 2 {
 		t.Errorf("the policy was called %d times, want 2", n)
 	}
 }
 
-func TestEveryStrangePushHasItsAnswer(t *testing.T) {
+func TestUnusualPushesGetTheExpectedResponses(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	cfg := plainConfig()
 	cfg.ConfigPolicy = rec.name
 	r := dial(t, start(t, cfg).Addr("PLAINTEXT"))
-	answered(r, pushing(), 0)
-	answered(r, pushing("acks", ""), 0)
-	answered(r, pushing("", "v"), 42, "empty")
-	answered(r, pushing("", ""), 42, "empty")
-	answered(r, pushing("a\x1b[31m", "v", "a\x1b[31m", "w"), 42, `a\x1b[31m`)
+	wantPushResult(r, pushRequest(), 0)
+	wantPushResult(r, pushRequest("acks", ""), 0)
+	wantPushResult(r, pushRequest("", "v"), 42, "empty")
+	wantPushResult(r, pushRequest("", ""), 42, "empty")
+	wantPushResult(r, pushRequest("a\x1b[31m", "v", "a\x1b[31m", "w"), 42, `a\x1b[31m`)
 	for typ := -128; typ <= 127; typ++ { // any byte
-		req := pushing("k", "v")
+		req := pushRequest("k", "v")
 		req.Configs[0].Type = int8(typ)
-		if resp := ask[*protocol.PushConfigResponse](r, req); typ > -40 && typ < 40 && resp.ErrorCode != 0 { // then the connection is told to rest
+		// later pushes exceed the connection's allowance
+		if resp := roundTrip[*protocol.PushConfigResponse](r, req); typ > -40 && typ < 40 && resp.ErrorCode != 0 {
 			t.Errorf("a type of %d is answered %d", typ, resp.ErrorCode)
 		}
 		if typ == -40 {
@@ -320,9 +322,9 @@ func TestEveryStrangePushHasItsAnswer(t *testing.T) {
 	for i := range 100_000 {
 		many = append(many, fmt.Sprint("key", i), "")
 	}
-	answered(r, pushing(many...), 137)
-	answered(r, pushing(make([]string, 200_000)...), 42, "empty")
-	answered(r, pushing("\xff\xfe\x00", "\x00\xff"), 0)
+	wantPushResult(r, pushRequest(many...), 137)
+	wantPushResult(r, pushRequest(make([]string, 200_000)...), 42, "empty")
+	wantPushResult(r, pushRequest("\xff\xfe\x00", "\x00\xff"), 0)
 	if got := rec.last().Entries[0]; got.Key != "\xff\xfe\x00" || got.Value != "\x00\xff" {
 		t.Errorf("the policy saw %q, want what was sent", []string{got.Key, got.Value})
 	}
@@ -330,46 +332,47 @@ func TestEveryStrangePushHasItsAnswer(t *testing.T) {
 
 func TestAnUnauthenticatedPushEndsTheConnection(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	cfg := saslConfig()
 	cfg.ConfigPolicy = rec.name
 	addr := start(t, cfg).Addr("SASL")
 	r := dial(t, addr)
-	r.request(pushing("acks", "all"))
-	r.closed("PushConfig before anything")
+	r.send(pushRequest("acks", "all"))
+	r.wantClosedWithoutResponse("PushConfig before anything")
 	r = dial(t, addr)
-	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-	r.request(pushing("acks", "all"))
-	r.closed("PushConfig after ApiVersions")
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	r.send(pushRequest("acks", "all"))
+	r.wantClosedWithoutResponse("PushConfig after ApiVersions")
 	r = dial(t, addr)
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	answered(r, pushing("acks", "all"), 34, "") // as every request then
-	r.closed("PushConfig during authentication")
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	// ILLEGAL_SASL_STATE, as for any request during authentication
+	wantPushResult(r, pushRequest("acks", "all"), 34, "")
+	r.wantClosedWithoutResponse("PushConfig during authentication")
 	if n := rec.calls(); n != 0 {
 		t.Errorf("the policy was called %d times, want never", n)
 	}
 }
 
-func TestAPolicyThatFailsOrPanicsIsAnsweredAndCounted(t *testing.T) {
+func TestPolicyErrorsAndPanicsAreReportedAndCounted(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
-	b := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\nclient.config.policy.class.name="+rec.name+"\n"))
+	rec := registerRecordingPolicy(t)
+	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\nclient.config.policy.class.name="+rec.name+"\n"))
 	r := dial(t, b.Addr("PLAINTEXT"))
-	rec.behave(func(context.Context, *configpush.Push) error { return errors.New("no room in here") })
-	answered(r, pushing("acks", "all"), -1)
+	rec.setProcess(func(context.Context, *configpush.Push) error { return errors.New("no room in here") })
+	wantPushResult(r, pushRequest("acks", "all"), -1)
 	for _, boom := range []any{"boom", errors.New("boom"), kmsg.NewPtrProduceRequest()} {
-		rec.behave(func(context.Context, *configpush.Push) error { panic(boom) })
-		answered(r, pushing("acks", "all"), -1)
+		rec.setProcess(func(context.Context, *configpush.Push) error { panic(boom) })
+		wantPushResult(r, pushRequest("acks", "all"), -1)
 	}
-	rec.behave(func(_ context.Context, p *configpush.Push) error {
+	rec.setProcess(func(_ context.Context, p *configpush.Push) error {
 		return []error{nil}[len(p.Entries)] // a bug
 	})
-	answered(r, pushing("acks", "all"), -1)
-	rec.behave(nil)
-	answered(r, pushing("acks", "all"), 0)
-	answered(r, pushing("acks", strings.Repeat("x", 10241)), 137)
-	answered(r, pushing("a", "1", "a", "2"), 42)
-	body := metrics(t, b)
+	wantPushResult(r, pushRequest("acks", "all"), -1)
+	rec.setProcess(nil)
+	wantPushResult(r, pushRequest("acks", "all"), 0)
+	wantPushResult(r, pushRequest("acks", strings.Repeat("x", 10241)), 137)
+	wantPushResult(r, pushRequest("a", "1", "a", "2"), 42)
+	body := scrapeMetrics(t, b)
 	for name, want := range map[string]float64{
 		`brokerlab_config_pushes_total{result="accepted"}`: 1, `brokerlab_config_pushes_total{result="too_large"}`: 1,
 		`brokerlab_config_pushes_total{result="invalid"}`: 1, `brokerlab_config_pushes_total{result="policy_error"}`: 1,
@@ -378,81 +381,81 @@ func TestAPolicyThatFailsOrPanicsIsAnsweredAndCounted(t *testing.T) {
 		`kafka_network_requestmetrics_requestspersec_count{request="PushConfig",version="0"}`:            8,
 		`kafka_network_requestmetrics_errorspersec_count{error="CONFIG_TOO_LARGE",request="PushConfig"}`: 1,
 	} {
-		if got := series(body, name); got != want {
+		if got := metricValue(body, name); got != want {
 			t.Errorf("%s = %v, want %v", name, got, want)
 		}
 	}
-	sum, longest, average := series(body, "brokerlab_config_push_policy_time_ms_sum"), series(body, "brokerlab_config_push_policy_time_ms_max"), series(body, "brokerlab_config_push_policy_time_ms_avg")
+	sum, longest, average := metricValue(body, "brokerlab_config_push_policy_time_ms_sum"), metricValue(body, "brokerlab_config_push_policy_time_ms_max"), metricValue(body, "brokerlab_config_push_policy_time_ms_avg")
 	if sum <= 0 || longest <= 0 || longest > sum || average <= 0 || average > longest {
 		t.Errorf("the policy took %v ms, at most %v, on average %v", sum, longest, average)
 	}
 }
 
-// A policy that does not come back costs those who push their patience, and nobody else anything.
-func TestAPolicyThatSleepsHoldsUpNobodyElse(t *testing.T) {
+// If a policy blocks, pushes time out and no other request is delayed.
+func TestBlockedPolicyDoesNotDelayOtherRequests(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	wake := make(chan struct{})
-	rec.behave(func(context.Context, *configpush.Push) error { <-wake; return nil })
-	cfg := load(t, "listeners=PLAINTEXT://127.0.0.1:0\nnum.io.threads=1\nmetrics.listener=127.0.0.1:0\nclient.config.policy.timeout.ms=300\nclient.config.policy.class.name="+rec.name+"\n")
+	rec.setProcess(func(context.Context, *configpush.Push) error { <-wake; return nil })
+	cfg := loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nnum.io.threads=1\nmetrics.listener=127.0.0.1:0\nclient.config.policy.timeout.ms=300\nclient.config.policy.class.name="+rec.name+"\n")
 	b := start(t, cfg)
 	const clients = 20
-	var pushers []*raw
-	for range clients { // more than there are workers
+	var pushers []*rawConn
+	for range clients { // more than the number of workers
 		r := dial(t, b.Addr("PLAINTEXT"))
-		r.request(pushing("acks", "all"))
+		r.send(pushRequest("acks", "all"))
 		pushers = append(pushers, r)
 	}
 	other := dial(t, b.Addr("PLAINTEXT"))
 	testenv.Eventually(t, "the policy has all that it takes at a time", func() bool { return rec.calls() == 4 })
-	ask[*kmsg.ApiVersionsResponse](other, versionsRequest(3)) // served meanwhile
+	roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)) // other requests are served meanwhile
 	for _, r := range pushers {
-		answer, err := r.answer(true)
+		answer, err := r.readResponse(true)
 		if err != nil || len(answer) < 6 || int16(binary.BigEndian.Uint16(answer[4:])) != -1 || !strings.Contains(string(answer), "300ms") {
 			t.Errorf("a push that takes too long is answered %q, %v, want -1 and the time", answer, err)
 		}
-		ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3)) // the connection goes on
+		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)) // the connection stays open
 	}
-	if got := series(metrics(t, b), `brokerlab_config_pushes_total{result="timeout"}`); got != clients {
+	if got := metricValue(scrapeMetrics(t, b), `brokerlab_config_pushes_total{result="timeout"}`); got != clients {
 		t.Errorf("%v pushes took too long, want %d", got, clients)
 	}
-	rec.behave(nil)
+	rec.setProcess(nil)
 	close(wake)
-	answered(other, pushing("acks", "all"), 0)
-	if n := rec.calls(); n != 5 { // nobody wants those that waited too long
+	wantPushResult(other, pushRequest("acks", "all"), 0)
+	if n := rec.calls(); n != 5 { // pushes that timed out in the queue never reach the policy
 		t.Errorf("the policy was called %d times, want 5", n)
 	}
 }
 
-// batcher is a recorder that takes several pushes at a time.
-type batcher struct {
-	*recorder
+// batchingPolicy is a recordingPolicy that processes several pushes per call.
+type batchingPolicy struct {
+	*recordingPolicy
 
-	batches chan handed
+	batches chan pendingBatch
 }
 
-// handed is what a batcher was given, until it is told what to make of it.
-type handed struct {
-	pushes []*configpush.Push
-	answer chan func(n int) []error
+// pendingBatch is a ProcessAll call that waits until the test supplies its results.
+type pendingBatch struct {
+	pushes  []*configpush.Push
+	results chan func(n int) []error
 }
 
-func (b *batcher) ProcessAll(_ context.Context, pushes []*configpush.Push) []error {
-	it := handed{pushes, make(chan func(int) []error)}
-	b.batches <- it
-	return (<-it.answer)(len(pushes))
+func (b *batchingPolicy) ProcessAll(_ context.Context, pushes []*configpush.Push) []error {
+	pending := pendingBatch{pushes, make(chan func(int) []error)}
+	b.batches <- pending
+	return (<-pending.results)(len(pushes))
 }
 
-func TestAPolicyThatTakesSeveralPushesIsGivenThoseThatWait(t *testing.T) {
+func TestBatchingPolicyReceivesQueuedPushesTogether(t *testing.T) {
 	t.Parallel()
-	b := &batcher{recorder: &recorder{}, batches: make(chan handed)}
-	name := register(t, func() configpush.Policy { return b })
-	broke := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\nclient.config.policy.timeout.ms=60000\nclient.config.policy.class.name="+name+"\n"))
-	var first []*raw
-	var alone []handed
-	for range 4 { // as many as there are workers
+	b := &batchingPolicy{recordingPolicy: &recordingPolicy{}, batches: make(chan pendingBatch)}
+	name := registerPolicy(t, func() configpush.Policy { return b })
+	broke := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\nclient.config.policy.timeout.ms=60000\nclient.config.policy.class.name="+name+"\n"))
+	var first []*rawConn
+	var alone []pendingBatch
+	for range 4 { // the number of workers
 		r := dial(t, broke.Addr("PLAINTEXT"))
-		r.request(pushing("acks", "all"))
+		r.send(pushRequest("acks", "all"))
 		first = append(first, r)
 		got := <-b.batches
 		if len(got.pushes) != 1 {
@@ -461,19 +464,19 @@ func TestAPolicyThatTakesSeveralPushesIsGivenThoseThatWait(t *testing.T) {
 		alone = append(alone, got)
 	}
 	const waiting = 300
-	var rest []*raw
+	var rest []*rawConn
 	for i := range waiting {
 		r := dial(t, broke.Addr("PLAINTEXT"))
-		r.request(pushing("n", strconv.Itoa(i)))
+		r.send(pushRequest("n", strconv.Itoa(i)))
 		rest = append(rest, r)
 	}
-	testenv.Eventually(t, "all wait", func() bool { return series(metrics(t, broke), "brokerlab_config_push_queue") == waiting })
-	alone[0].answer <- func(int) []error { return []error{nil} }
+	testenv.Eventually(t, "all wait", func() bool { return metricValue(scrapeMetrics(t, broke), "brokerlab_config_push_queue") == waiting })
+	alone[0].results <- func(int) []error { return []error{nil} }
 	many := <-b.batches
 	if len(many.pushes) != 256 {
 		t.Errorf("the policy is given %d pushes of %d that wait, want 256", len(many.pushes), waiting)
 	}
-	many.answer <- func(n int) []error {
+	many.results <- func(n int) []error {
 		errs := make([]error, n)
 		errs[7] = errors.New("no room for this one")
 		return errs
@@ -482,13 +485,13 @@ func TestAPolicyThatTakesSeveralPushesIsGivenThoseThatWait(t *testing.T) {
 	if len(last.pushes) != waiting-256 {
 		t.Errorf("the policy is given %d pushes, want the other %d", len(last.pushes), waiting-256)
 	}
-	last.answer <- func(int) []error { panic("boom") }
+	last.results <- func(int) []error { panic("boom") }
 	for _, it := range alone[1:] {
-		it.answer <- func(int) []error { return []error{nil, nil} } // a bug
+		it.results <- func(int) []error { return []error{nil, nil} } // a bug
 	}
 	codes := map[int16]int{}
 	for _, r := range append(first, rest...) {
-		answer, err := r.answer(true)
+		answer, err := r.readResponse(true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -497,24 +500,24 @@ func TestAPolicyThatTakesSeveralPushesIsGivenThoseThatWait(t *testing.T) {
 	if want := 1 + 255; codes[0] != want || codes[-1] != 4+waiting-want {
 		t.Errorf("answers are %v, want %d times 0", codes, want)
 	}
-	body := metrics(t, broke)
+	body := scrapeMetrics(t, broke)
 	for name, want := range map[string]float64{
 		`brokerlab_config_pushes_total{result="accepted"}`: 256, `brokerlab_config_pushes_total{result="policy_panic"}`: waiting - 256,
 		`brokerlab_config_pushes_total{result="policy_error"}`: 4, "brokerlab_config_push_policy_calls_total": 4 + waiting, "brokerlab_config_push_queue": 0,
 	} {
-		if got := series(body, name); got != want {
+		if got := metricValue(body, name); got != want {
 			t.Errorf("%s = %v, want %v", name, got, want)
 		}
 	}
 }
 
-// stuckInProcess starts a broker whose policy stays in Process, whatever its context says, until release is called. stopping is
-// closed when that context ends.
-func stuckInProcess(t *testing.T) (b *broker.Broker, rec *recorder, stopping <-chan struct{}, release func()) {
+// startWithBlockedPolicy starts a broker and sends it a push. The policy blocks in Process until release is called,
+// even after its context has ended. stopping is closed when that context ends.
+func startWithBlockedPolicy(t *testing.T) (b *broker.Broker, rec *recordingPolicy, stopping <-chan struct{}, release func()) {
 	t.Helper()
-	rec = policy(t)
+	rec = registerRecordingPolicy(t)
 	wake, ended := make(chan struct{}), make(chan struct{})
-	rec.behave(func(ctx context.Context, _ *configpush.Push) error {
+	rec.setProcess(func(ctx context.Context, _ *configpush.Push) error {
 		<-ctx.Done()
 		close(ended)
 		<-wake
@@ -527,52 +530,52 @@ func stuckInProcess(t *testing.T) (b *broker.Broker, rec *recorder, stopping <-c
 		t.Fatal(err)
 	}
 	var served sync.WaitGroup
-	served.Go(func() { _ = b.Serve(t.Context()) }) // it returns what Shutdown does
+	served.Go(func() { _ = b.Serve(t.Context()) }) // Serve returns the same error as Shutdown
 	release = sync.OnceFunc(func() { close(wake) })
 	t.Cleanup(func() { release(); served.Wait() })
 	<-b.Ready()
-	dial(t, b.Addr("PLAINTEXT")).request(pushing("acks", "all"))
+	dial(t, b.Addr("PLAINTEXT")).send(pushRequest("acks", "all"))
 	testenv.Eventually(t, "the policy has the push", func() bool { return rec.calls() == 1 })
 	return b, rec, ended, release
 }
 
 func TestAPolicyIsClosedOnlyAfterItsLastProcess(t *testing.T) {
 	t.Parallel()
-	b, rec, stopping, release := stuckInProcess(t)
+	b, rec, stopping, release := startWithBlockedPolicy(t)
 	stopped := make(chan error, 1)
-	go func() { stopped <- b.Shutdown(limit(t)) }()
+	go func() { stopped <- b.Shutdown(testContext(t)) }()
 	<-stopping
 	select {
 	case err := <-stopped:
 		t.Fatalf("Shutdown = %v during Process, want it to wait", err)
 	case <-time.After(2500 * time.Millisecond):
 	}
-	during, _, _ := rec.told()
+	during, _, _ := rec.history()
 	release()
 	err := <-stopped
-	if after, _, _ := rec.told(); err != nil || during != 0 || after != 1 {
+	if after, _, _ := rec.history(); err != nil || during != 0 || after != 1 {
 		t.Errorf("Shutdown = %v with %d calls of Close during Process and %d in all, want nil, 0 and 1", err, during, after)
 	}
 }
 
 func TestAPolicyThatOutlastsTheShutdownIsNeverClosed(t *testing.T) {
 	t.Parallel()
-	b, rec, _, _ := stuckInProcess(t)
+	b, rec, _, _ := startWithBlockedPolicy(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := b.Shutdown(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Shutdown = %v, want %v", err, context.DeadlineExceeded)
 	}
-	err := b.Shutdown(limit(t)) // waits for the rest of the first
-	if closed, _, _ := rec.told(); closed != 0 || err == nil || !strings.Contains(err.Error(), "still processing a push") {
+	err := b.Shutdown(testContext(t)) // waits for the rest of the first
+	if closed, _, _ := rec.history(); closed != 0 || err == nil || !strings.Contains(err.Error(), "still processing a push") {
 		t.Errorf("Shutdown = %v with %d calls of Close, want an error that names the policy, and none", err, closed)
 	}
 }
 
 func TestThePolicyNullTurnsPushesOff(t *testing.T) {
 	t.Parallel()
-	b := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=null\n"))
-	if advertised(ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
+	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=null\n"))
+	if advertisesKey(roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3)), 95) {
 		t.Error("PushConfig is advertised, want it off")
 	}
 }
@@ -587,16 +590,16 @@ func TestOnlyDeclaredKeysOfAPolicyAreKnown(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatPushesAgainAndAgainIsToldToRest(t *testing.T) {
+func TestRepeatedPushesOnOneConnectionAreThrottled(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	cfg := plainConfig()
 	cfg.ConfigPolicy = rec.name
 	b := start(t, cfg)
 	r := dial(t, b.Addr("PLAINTEXT"))
 	passed := 0
 	for range 300 {
-		if resp := ask[*protocol.PushConfigResponse](r, pushing("acks", "all")); resp.ErrorCode == 0 {
+		if resp := roundTrip[*protocol.PushConfigResponse](r, pushRequest("acks", "all")); resp.ErrorCode == 0 {
 			passed++
 		} else if resp.ErrorCode != -1 || !strings.Contains(*resp.ErrorMessage, "too often") {
 			t.Fatalf("PushConfig = %+v, want -1", resp)
@@ -605,11 +608,11 @@ func TestAConnectionThatPushesAgainAndAgainIsToldToRest(t *testing.T) {
 	if passed < 100 || passed == 300 || passed != rec.calls() {
 		t.Errorf("%d of 300 pushes passed, and the policy saw %d; want a hundred, and few more", passed, rec.calls())
 	}
-	answered(dial(t, b.Addr("PLAINTEXT")), pushing("acks", "all"), 0)
+	wantPushResult(dial(t, b.Addr("PLAINTEXT")), pushRequest("acks", "all"), 0)
 }
 
-// P62: a client that ignores the answer and sends what is too large for ever is named, ever more seldom.
-func TestAClientThatIgnoresItsLimitIsNamedInTheLog(t *testing.T) {
+// A client that keeps sending oversized pushes is logged, at exponentially growing intervals.
+func TestRepeatedOversizedPushesAreLoggedWithBackoff(t *testing.T) {
 	t.Parallel()
 	text := &logText{}
 	cfg := plainConfig()
@@ -617,7 +620,7 @@ func TestAClientThatIgnoresItsLimitIsNamedInTheLog(t *testing.T) {
 	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(text, nil))))
 	r := dial(t, b.Addr("PLAINTEXT"))
 	for range 1000 {
-		answered(r, pushing("k", strings.Repeat("x", 20000)), 137)
+		wantPushResult(r, pushRequest("k", strings.Repeat("x", 20000)), 137)
 	}
 	for _, want := range []string{"refused_on_connection=1 ", "refused_on_connection=512 "} {
 		if !strings.Contains(text.String(), want) {
@@ -629,21 +632,22 @@ func TestAClientThatIgnoresItsLimitIsNamedInTheLog(t *testing.T) {
 	}
 }
 
-// A policy whose disk is full fails each push, and a log on that disk must not be what fills it.
+// A policy whose disk is full fails every push. The broker must limit its log lines about that, because its log may be
+// on the same disk.
 func TestAPolicyThatFailsForEveryClientDoesNotFillTheLog(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
-	rec.behave(func(context.Context, *configpush.Push) error { return errors.New("disk is full") })
+	rec := registerRecordingPolicy(t)
+	rec.setProcess(func(context.Context, *configpush.Push) error { return errors.New("disk is full") })
 	text := &logText{}
 	cfg := plainConfig()
 	cfg.ConfigPolicy = rec.name
 	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(text, nil))))
 	const pushes, aSecond = 2000, 100
 	begun := time.Now()
-	for range pushes / 100 { // so many each may send
+	for range pushes / 100 { // each connection may send 100 pushes
 		r := dial(t, b.Addr("PLAINTEXT"))
 		for range 100 {
-			answered(r, pushing("acks", "all"), -1)
+			wantPushResult(r, pushRequest("acks", "all"), -1)
 		}
 	}
 	seconds := int(time.Since(begun)/time.Second) + 2
@@ -667,28 +671,28 @@ func TestThePropertiesOfPushesAreChecked(t *testing.T) {
 		"push.config.api.key=0":                            "push.config.api.key: invalid API key 0",
 		"push.config.api.key=40000":                        "push.config.api.key: invalid API key 40000",
 	} {
-		_, err := broker.LoadConfig(write(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+text+"\n"), nil, true)
+		_, err := broker.LoadConfig(writeProperties(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+text+"\n"), nil, true)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("LoadConfig of %s = %v, want %q in it", text, err, want)
 		}
 	}
 	for _, keys := range []string{"push.config.api.key=93", "push.config.api.key=18", "push.config.api.key=10001", "list.client.connections.api.key=95"} {
-		b, err := broker.New(load(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+keys+"\n"))
+		b, err := broker.New(loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\n"+keys+"\n"))
 		if err == nil || !strings.Contains(err.Error(), "push.config.api.key") {
 			t.Errorf("New with %s = %v, %v, want an error that names the property", keys, b, err)
 		}
 	}
-	rec := policy(t)
-	b := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\npush.config.api.key=20095\nclient.config.policy.class.name="+rec.name+"\n"))
+	rec := registerRecordingPolicy(t)
+	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\npush.config.api.key=20095\nclient.config.policy.class.name="+rec.name+"\n"))
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if versions := ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3)); advertised(versions, 95) || !advertised(versions, 20095) {
+	if versions := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)); advertisesKey(versions, 95) || !advertisesKey(versions, 20095) {
 		t.Error("the moved key is not where it was moved to")
 	}
-	req := pushing("acks", "all")
+	req := pushRequest("acks", "all")
 	req.SetKey(20095)
-	answered(r, req, 0)
-	r.request(pushing("acks", "all"))
-	r.closed("PushConfig under the key that was moved")
+	wantPushResult(r, req, 0)
+	r.send(pushRequest("acks", "all"))
+	r.wantClosedWithoutResponse("PushConfig under the key that was moved")
 }
 
 func TestAPolicyThatCannotBeConfiguredFailsTheStart(t *testing.T) {
@@ -696,38 +700,38 @@ func TestAPolicyThatCannotBeConfiguredFailsTheStart(t *testing.T) {
 	for what, configure := range map[string]func() error{
 		"error": func() error { return errors.New("no such table") }, "panic": func() error { panic("no such table") },
 	} {
-		rec := policy(t)
+		rec := registerRecordingPolicy(t)
 		rec.configure = configure
 		dir := t.TempDir()
-		_, err := broker.New(load(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name="+rec.name+"\nlog.dirs="+dir+"\n"))
+		_, err := broker.New(loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name="+rec.name+"\nlog.dirs="+dir+"\n"))
 		if err == nil || !strings.Contains(err.Error(), "client.config.policy.class.name") || !strings.Contains(err.Error(), "no such table") {
 			t.Errorf("New with a policy of an %s = %v, want the property and the cause", what, err)
 		}
-		if closed, _, _ := rec.told(); closed != 1 {
+		if closed, _, _ := rec.history(); closed != 1 {
 			t.Errorf("a policy that cannot be configured is closed %d times, want once", closed)
 		}
-		start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs="+dir+"\n")) // nothing holds the directory
+		start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nlog.dirs="+dir+"\n")) // nothing holds the directory
 	}
-	none := register(t, func() configpush.Policy { return nil })
-	if _, err := broker.New(load(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name="+none+"\n")); err == nil {
+	none := registerPolicy(t, func() configpush.Policy { return nil })
+	if _, err := broker.New(loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name="+none+"\n")); err == nil {
 		t.Error("New with a policy that is none succeeds")
 	}
 }
 
-func TestTheLimitOfPushesIsAlteredWhileTheBrokerRunsAndOutlivesIt(t *testing.T) {
+func TestPushSizeLimitIsDynamicAndSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	rec := policy(t)
+	rec := registerRecordingPolicy(t)
 	dir := t.TempDir()
 	properties := "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.max.bytes=100\nlog.dirs=" + dir + "\nclient.config.policy.class.name=" + rec.name + "\n"
 	b, stop := startLogged(t, properties, &logText{})
 	r := dial(t, b.Addr("PLAINTEXT"))
 	limited := func(n int) {
 		t.Helper()
-		answered(r, pushing("k", strings.Repeat("x", n-1)), 0)
-		answered(r, pushing("k", strings.Repeat("x", n)), 137, strconv.Itoa(n), strconv.Itoa(n+1))
+		wantPushResult(r, pushRequest("k", strings.Repeat("x", n-1)), 0)
+		wantPushResult(r, pushRequest("k", strings.Repeat("x", n)), 137, strconv.Itoa(n), strconv.Itoa(n+1))
 	}
 	limited(100)
-	_, configured, before := rec.told() // a new cluster has dynamic configs from the start
+	_, configured, before := rec.history() // a new cluster starts with some dynamic configs
 	if got := configured[0]; got["log.dirs"] != dir || got["client.config.max.bytes"] != "100" || got["client.config.policy.timeout.ms"] != "5000" ||
 		got["client.config.store.max.instances"] != "10000" {
 		t.Errorf("the policy was configured with %v", got)
@@ -736,12 +740,12 @@ func TestTheLimitOfPushesIsAlteredWhileTheBrokerRunsAndOutlivesIt(t *testing.T) 
 	limited(200)
 	mustAlter(r, "1", map[string]*string{"client.config.max.bytes": new("300")})
 	limited(300)
-	_, _, altered := rec.told()
+	_, _, altered := rec.history()
 	if told := altered[len(before):]; len(told) != 2 || told[0]["client.config.max.bytes"] != "200" || told[1]["client.config.max.bytes"] != "300" {
 		t.Errorf("the policy was told of %d alterations: %v, want two", len(told), told)
 	}
 	for value, want := range map[string]string{"0": "Value must be at least 1", "abc": "Not a number of type INT", "": "Not a number of type INT"} {
-		if code, text := alter(r, "1", map[string]*string{"client.config.max.bytes": &value}); code != 42 || !strings.Contains(text, want) {
+		if code, text := alterBrokerConfigs(r, "1", map[string]*string{"client.config.max.bytes": &value}); code != 42 || !strings.Contains(text, want) {
 			t.Errorf("client.config.max.bytes=%q = %d %s, want 42 %s", value, code, text, want)
 		}
 	}
@@ -749,7 +753,7 @@ func TestTheLimitOfPushesIsAlteredWhileTheBrokerRunsAndOutlivesIt(t *testing.T) 
 		"client.config.policy.class.name": "log", "push.config.api.key": "96", "client.config.policy.timeout.ms": "1", "client.config.store.max.instances": "1",
 		"client.config.fault.fail": "*",
 	} {
-		if code, text := alter(r, "1", map[string]*string{name: &value}); code != 42 || !strings.Contains(text, "Cannot update these configs dynamically: ["+name+"]") {
+		if code, text := alterBrokerConfigs(r, "1", map[string]*string{name: &value}); code != 42 || !strings.Contains(text, "Cannot update these configs dynamically: ["+name+"]") {
 			t.Errorf("%s = %d %s, want 42", name, code, text)
 		}
 	}
@@ -760,7 +764,7 @@ func TestTheLimitOfPushesIsAlteredWhileTheBrokerRunsAndOutlivesIt(t *testing.T) 
 		one := kmsg.NewDescribeConfigsRequestResource()
 		one.ResourceType, one.ResourceName, one.ConfigNames = kmsg.ConfigResourceTypeBroker, resource, []string{name}
 		req.Resources = append(req.Resources, one)
-		all := ask[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs
+		all := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs
 		if len(all) != 1 || all[0].Value == nil {
 			return fmt.Sprintf("%+v", all)
 		}
@@ -778,14 +782,14 @@ func TestTheLimitOfPushesIsAlteredWhileTheBrokerRunsAndOutlivesIt(t *testing.T) 
 	}
 	r.close()
 	stop()
-	if closed, _, _ := rec.told(); closed != 1 {
+	if closed, _, _ := rec.history(); closed != 1 {
 		t.Errorf("the policy was closed %d times, want once", closed)
 	}
 	b, stop = startLogged(t, properties, &logText{})
 	defer stop()
 	r = dial(t, b.Addr("PLAINTEXT"))
 	limited(300)
-	_, _, altered = rec.told()
+	_, _, altered = rec.history()
 	if n := len(altered); n == len(before)+2 || altered[n-1]["client.config.max.bytes"] != "300" {
 		t.Errorf("the policy was not told what an earlier run has stored: %v", altered)
 	}
@@ -795,15 +799,15 @@ func TestTheLimitOfPushesIsAlteredWhileTheBrokerRunsAndOutlivesIt(t *testing.T) 
 	limited(100)
 }
 
-func TestWhatWasPushedSurvivesKill9(t *testing.T) {
+func TestPushedConfigurationsSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	const clients = 200
 	for round := range 3 {
-		c := startChild(t, dir, childPolicy+"=store")
+		c := startChild(t, dir, childPolicyEnv+"=store")
 		for i := range clients {
-			r := dial(t, seedOf(t, c))
-			answered(r, pushing("round", strconv.Itoa(round), "n", strconv.Itoa(i), "my.password", "hunter2"), 0)
+			r := dial(t, childAddr(t, c))
+			wantPushResult(r, pushRequest("round", strconv.Itoa(round), "n", strconv.Itoa(i), "my.password", "hunter2"), 0)
 			r.close()
 		}
 		c.kill()
@@ -813,7 +817,8 @@ func TestWhatWasPushedSurvivesKill9(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, err := p.List(t.Context(), configpush.Filter{Entries: true})
-	if err = errors.Join(err, p.Close()); err != nil || len(all) != 1 { // they have one identity, and none stayed
+	// all clients had the same identity, and none stayed connected
+	if err = errors.Join(err, p.Close()); err != nil || len(all) != 1 {
 		t.Fatalf("List() = %d clients, %v, want one", len(all), err)
 	}
 	if got := all[0].Configurations[0].Entries; got[0].Value != "2" || got[1].Value != strconv.Itoa(clients-1) || got[2].Value != configpush.Redacted {
@@ -825,8 +830,8 @@ func TestWhatWasPushedSurvivesKill9(t *testing.T) {
 	}
 }
 
-// The store of a broker, with real connections: who is told apart, and who is not.
-func TestTheStoreTellsClientsApartByTheirConnections(t *testing.T) {
+// This test uses real connections to check which clients the store policy distinguishes.
+func TestStorePolicyDistinguishesClientsByConnection(t *testing.T) {
 	t.Parallel()
 	pki := newPKI(t)
 	cfg := fourProtocols(t, pki)
@@ -841,11 +846,11 @@ func TestTheStoreTellsClientsApartByTheirConnections(t *testing.T) {
 	<-served.Ready()
 	for i := range cfg.Listeners {
 		name := cfg.Listeners[i].Name
-		answered(over(t, pki, name, served.Addr(name)), pushing("listener", name), 0)
+		wantPushResult(dialAuthenticated(t, pki, name, served.Addr(name)), pushRequest("listener", name), 0)
 	}
-	twin := over(t, pki, "PLAINTEXT_V4", served.Addr("PLAINTEXT_V4"))
-	answered(twin, pushing("listener", "another"), 0)
-	if err = errors.Join(served.Shutdown(limit(t)), <-done); err != nil {
+	twin := dialAuthenticated(t, pki, "PLAINTEXT_V4", served.Addr("PLAINTEXT_V4"))
+	wantPushResult(twin, pushRequest("listener", "another"), 0)
+	if err = errors.Join(served.Shutdown(testContext(t)), <-done); err != nil {
 		t.Fatal(err)
 	}
 	p := store.New(slog.New(slog.DiscardHandler))
@@ -863,36 +868,36 @@ func TestTheStoreTellsClientsApartByTheirConnections(t *testing.T) {
 	}
 }
 
-// Thousands push at once: each is answered, and memory is bounded.
-func TestThousandsPushAtOnce(t *testing.T) {
+// Each of thousands of concurrent pushes gets a response, and memory use stays bounded.
+func TestThousandsOfConcurrentPushes(t *testing.T) {
 	t.Parallel()
-	cfg := load(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=store\nclient.config.policy.timeout.ms=60000\nlog.dirs="+t.TempDir()+"\n")
+	cfg := loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nclient.config.policy.class.name=store\nclient.config.policy.timeout.ms=60000\nlog.dirs="+t.TempDir()+"\n")
 	b := start(t, cfg, broker.WithLog(slog.New(slog.DiscardHandler)))
 	const clients = 1000
-	var all []*raw
+	var all []*rawConn
 	for range clients {
 		all = append(all, dial(t, b.Addr("PLAINTEXT")))
 	}
 	begun := time.Now()
 	for i, r := range all {
-		body := pushing("n", strconv.Itoa(i), "value", strings.Repeat("x", 1000)).AppendTo(nil)
+		body := pushRequest("n", strconv.Itoa(i), "value", strings.Repeat("x", 1000)).AppendTo(nil)
 		id := fmt.Sprint("client-", i)
 		header := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32([]byte{0, 95, 0, 0}, 7), uint16(len(id)))
 		header = append(append(header, id...), 0)
-		r.bytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body))), append(header, body...)...))
+		r.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(header)+len(body))), append(header, body...)...))
 	}
 	for _, r := range all {
-		if answer, err := r.answer(true); err != nil || !bytes.Equal(answer, make([]byte, 8)) {
+		if answer, err := r.readResponse(true); err != nil || !bytes.Equal(answer, make([]byte, 8)) {
 			t.Fatalf("a push is answered %x, %v, want success", answer, err)
 		}
 	}
 	t.Logf("%d clients pushed within %v, on %d processors", clients, time.Since(begun), runtime.NumCPU())
 }
 
-// Whatever body comes, it is answered or the connection is closed, and the broker lives.
+// For any request body, the broker responds or closes the connection, and keeps running.
 func FuzzPushConfig(f *testing.F) {
-	f.Add(pushing("acks", "all", "k\x00", "\xff").AppendTo(nil))
-	f.Add(pushing().AppendTo(nil))
+	f.Add(pushRequest("acks", "all", "k\x00", "\xff").AppendTo(nil))
+	f.Add(pushRequest().AppendTo(nil))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0x0f})
 	cfg := plainConfig()
 	cfg.ConfigPolicy = configpush.Store
@@ -900,13 +905,13 @@ func FuzzPushConfig(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	go func() { _ = b.Serve(f.Context()) }() // ends with the process
+	go func() { _ = b.Serve(f.Context()) }() // not waited for; it ends with the process
 	<-b.Ready()
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := dial(t, b.Addr("PLAINTEXT"))
 		defer r.close()
-		r.frame(95, 0, true, body)
-		answer, err := r.answer(true)
+		r.sendFrame(95, 0, true, body)
+		answer, err := r.readResponse(true)
 		if err != nil {
 			if !isReset(err) && err.Error() != "EOF" {
 				t.Fatalf("%x: %v", body, err)

@@ -1,7 +1,7 @@
 package broker
 
 import (
-	_ "embed" // the manual
+	_ "embed" // for propertiesSource
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -15,12 +15,12 @@ import (
 )
 
 //go:embed config_properties.go
-var manual string
+var propertiesSource string
 
-// ConfigReference prints the manual of every property that the broker obeys,
-// as Markdown, from the code that reads them.
+// ConfigReference writes the documentation of every property that the broker honours to w, as Markdown. The text comes
+// from the field comments of the structs that the properties are read into.
 func ConfigReference(w io.Writer) error {
-	file, err := parser.ParseFile(token.NewFileSet(), "config_properties.go", manual, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "config_properties.go", propertiesSource, parser.ParseComments)
 	if err != nil {
 		return fmt.Errorf("parse the property descriptions: %w", err)
 	}
@@ -36,20 +36,20 @@ func ConfigReference(w io.Writer) error {
 	} {
 		b.WriteString("\n" + part.title + "\n")
 		comments := fieldComments(file, part.of.Name())
-		for _, p := range propertiesOf(part.of) {
-			writeProperty(&b, p, comments[part.of.Field(p.index).Name])
+		for _, p := range listProperties(part.of) {
+			writeProperty(&b, p, comments[part.of.Field(p.fieldIndex).Name])
 		}
 	}
-	writeDataPlane(&b)
-	b.WriteString(elsewhere)
+	writeEngineProperties(&b)
+	b.WriteString(otherPropertiesSection)
 	if _, err := io.WriteString(w, b.String()); err != nil {
 		return fmt.Errorf("write the configuration reference: %w", err)
 	}
 	return nil
 }
 
-// elsewhere ends the manual with the keys that are not in it.
-const elsewhere = "\n## Other Kafka properties\n\n" +
+// otherPropertiesSection is the last section of the reference. It describes how all other keys are treated.
+const otherPropertiesSection = "\n## Other Kafka properties\n\n" +
 	"- Properties with no use in brokerlab, such as those of replication, log cleaning and the controller quorum, are\n" +
 	"  accepted and listed in one log line.\n" +
 	"- Unsupported properties that would change who can connect stop the broker from starting: a custom\n" +
@@ -59,11 +59,11 @@ const elsewhere = "\n## Other Kafka properties\n\n" +
 	"  mechanisms on a SASL listener.\n" +
 	"- An unknown property is a warning that suggests the closest name, or an error with `--strict`.\n"
 
-// writeDataPlane lists what the broker hands to its data plane without reading it.
-func writeDataPlane(b *strings.Builder) {
+// writeEngineProperties writes the section on the properties that the broker passes to its engine without reading them.
+func writeEngineProperties(b *strings.Builder) {
 	b.WriteString("\n## Topics and groups\n\nTopic defaults and limits for groups and transactions. They have the same meaning as in Kafka.\n\n")
 	for _, name := range engine.Obeys() {
-		if _, ours := obeyed(name); ours {
+		if _, readByBroker := lookupProperty(name); readByBroker {
 			continue
 		}
 		c, _ := kafkaconfig.Lookup(name)
@@ -75,26 +75,27 @@ func writeDataPlane(b *strings.Builder) {
 	}
 }
 
+// writeProperty writes the section of one property. comment is the doc comment of its field.
 func writeProperty(b *strings.Builder, p property, comment string) {
-	// A comment begins with the field's name, which a reader of the manual does not know.
+	// Remove the field's name from the start of the comment, because it means nothing to users.
 	_, comment, _ = strings.Cut(strings.Join(strings.Fields(comment), " "), " ")
 	comment = strings.TrimPrefix(strings.TrimPrefix(comment, "is "), "are ")
 	fmt.Fprintf(b, "\n### %s\n\n%s%s\n", p.name, strings.ToUpper(comment[:1]), comment[1:])
-	c, kafkas := kafkaconfig.Lookup(p.name)
+	c, inKafka := kafkaconfig.Lookup(p.name)
 	value := "none"
 	if p.defaultValue != "" {
 		value = "`" + p.defaultValue + "`"
 	}
 	fmt.Fprintf(b, "\n- Default: %s\n", value)
-	if kafkas && c.Valid != "" {
+	if inKafka && c.Valid != "" {
 		fmt.Fprintf(b, "- Valid: `%s`\n", c.Valid)
 	}
-	if !kafkas && p.name != "super.users" && p.name != "allow.everyone.if.no.acl.found" {
+	if !inKafka && p.name != "super.users" && p.name != "allow.everyone.if.no.acl.found" {
 		b.WriteString("- Not an Apache Kafka property\n")
 	}
 }
 
-// fieldComments are the comments of a struct's fields.
+// fieldComments returns the doc comments of the named struct's fields, keyed by field name.
 func fieldComments(file *ast.File, name string) map[string]string {
 	comments := map[string]string{}
 	ast.Inspect(file, func(n ast.Node) bool {

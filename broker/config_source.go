@@ -18,7 +18,7 @@ import (
 )
 
 // readFile reads a broker's configuration in any supported format, and refuses a file of another kind.
-func (l *loading) readFile(path, service string) error {
+func (l *configLoader) readFile(path, service string) error {
 	content, err := javaprops.ReadFile(path)
 	if err != nil {
 		return fmt.Errorf("read configuration: %w", err)
@@ -33,14 +33,15 @@ func (l *loading) readFile(path, service string) error {
 	}
 	l.warnings = append(l.warnings, file.Warnings...)
 	for key, s := range file.Settings {
-		l.settings[key] = setting{value: s.Value, where: s.Where, line: s.Line, unknown: s.Unknown}
+		l.settings[key] = setting{value: s.Value, location: s.Where, line: s.Line, unknownReason: s.Unknown}
 	}
 	l.jaas = sasl.OpenJAASFile(file.JavaOptions, file.JAASFile)
 	return nil
 }
 
-// readJavaOptions takes the JAAS file that KAFKA_OPTS names, in place of a container's.
-func (l *loading) readJavaOptions() {
+// readJavaOptions opens the JAAS file that this process's KAFKA_OPTS names, if any. It replaces the JAAS file of a
+// container.
+func (l *configLoader) readJavaOptions() {
 	named := sasl.OpenJAASFile(os.Getenv("KAFKA_OPTS"), "")
 	if named == nil {
 		return
@@ -51,36 +52,37 @@ func (l *loading) readJavaOptions() {
 	l.jaas = named
 }
 
-// afterAllLines is the line of the first override.
+// afterAllLines is the line number given to the first override, so that overrides sort after every line of the file.
 const afterAllLines = 1 << 30
 
-// readOverrides lets key=value texts replace what the file says.
-func (l *loading) readOverrides(overrides []string) {
+// readOverrides applies key=value overrides, which replace the file's values.
+func (l *configLoader) readOverrides(overrides []string) {
 	for i, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
 		if key = strings.TrimSpace(key); !ok || key == "" {
 			l.problems = append(l.problems, &PropertyError{Where: "--set", Key: o, Err: errors.New("expected key=value")})
 			continue
 		}
-		l.settings[key] = setting{value: value, where: "--set", line: afterAllLines + i}
+		l.settings[key] = setting{value: value, location: "--set", line: afterAllLines + i}
 	}
 }
 
-// resolve gives the settings their final values. It returns false if a value that the broker needs is missing.
-func (l *loading) resolve() bool {
+// resolveValues resolves config providers and trims the values. A setting whose value is unknown is a problem if it
+// affects the broker, and is dropped otherwise. The result is false if resolveValues recorded a problem.
+func (l *configLoader) resolveValues() bool {
 	before := len(l.problems)
 	for _, key := range slices.Sorted(maps.Keys(l.settings)) {
-		switch why := l.settings[key].unknown; {
-		case why == "":
-		case matters(key):
-			l.problem(key, "the value is not known: %s; supply it with -o %s=VALUE", why, key)
+		switch reason := l.settings[key].unknownReason; {
+		case reason == "":
+		case affectsBroker(key):
+			l.addProblem(key, "the value is not known: %s; supply it with -o %s=VALUE", reason, key)
 		default:
 			delete(l.settings, key)
 		}
 	}
 	resolved := provider.Resolve(l.values())
 	for _, p := range resolved.Errors {
-		l.problem(p.Key, "%w", p.Err)
+		l.addProblem(p.Key, "%w", p.Err)
 	}
 	for _, p := range resolved.Warnings {
 		l.warn(p.Key, "%w", p.Err)
@@ -93,11 +95,11 @@ func (l *loading) resolve() bool {
 	return len(l.problems) == before
 }
 
-// matters tells whether a key's value can change what the broker does.
-func matters(key string) bool {
+// affectsBroker reports whether a key's value can change the broker's behaviour.
+func affectsBroker(key string) bool {
 	_, rest, _ := kafkaconfig.SplitListener(key)
-	name, _ := withoutMechanism(rest)
-	_, ours := obeyed(name)
-	return ours && key != "sasl.jaas.config" || refusal(rest, "any") != "" || slices.Contains(engine.Obeys(), key) || ofClient(key) ||
+	name, _ := splitMechanism(rest)
+	_, readByBroker := lookupProperty(name)
+	return readByBroker && key != "sasl.jaas.config" || refusalReason(rest, "any") != "" || slices.Contains(engine.Obeys(), key) || isRemoteClientKey(key) ||
 		strings.HasPrefix(key, "config.providers")
 }

@@ -22,24 +22,24 @@ const (
 		"own.KafkaServer {\n " + plainEntry + `user_own="b";` + "\n};\n"
 )
 
-// logsIn tells whether a PLAIN user can connect to a listener.
-func logsIn(t *testing.T, b *broker.Broker, listener, user, password string) bool {
+// canLogIn reports whether a PLAIN user can connect to a listener.
+func canLogIn(t *testing.T, b *broker.Broker, listener, user, password string) bool {
 	t.Helper()
-	return client(t, b.Addr(listener), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())).Ping(limit(t)) == nil
+	return client(t, b.Addr(listener), kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism())).Ping(testContext(t)) == nil
 }
 
 func TestPlainUsersComeFromThePropertyThenTheListenersSectionThenKafkaServer(t *testing.T) {
-	t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+write(t, jaasFile))
-	c := load(t, "listeners=ALL://:1,OWN://:2,INLINE://:3\nsasl.enabled.mechanisms=PLAIN\n"+jaasOf("inline")+
+	t.Setenv("KAFKA_OPTS", "-Djava.security.auth.login.config="+writeProperties(t, jaasFile))
+	c := loadConfig(t, "listeners=ALL://:1,OWN://:2,INLINE://:3\nsasl.enabled.mechanisms=PLAIN\n"+plainJAASProperty("inline")+
 		"listener.security.protocol.map=ALL:SASL_PLAINTEXT,OWN:SASL_PLAINTEXT,INLINE:SASL_PLAINTEXT\n")
 	if got, want := fmt.Sprint(c.Listeners[0].Plain, c.Listeners[1].Plain, c.Listeners[2].Plain), "map[all:a] map[own:b] map[alice:alice-secret]"; got != want {
 		t.Errorf("users = %s, want %s", got, want)
 	}
 }
 
-func TestAComposeServiceWithAMountedJAASFileBecomesABroker(t *testing.T) {
+func TestBrokerStartsFromComposeServiceWithMountedJAASFile(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
-	path := write(t, `services:
+	path := writeProperties(t, `services:
   other: {image: apache/kafka, environment: {KAFKA_LISTENERS: "PLAINTEXT://:0"}}
   kafka:
     image: apache/kafka
@@ -64,31 +64,31 @@ func TestAComposeServiceWithAMountedJAASFileBecomesABroker(t *testing.T) {
 	}
 	b := start(t, cfg)
 	// An alteration of the listener's SASL settings keeps the file's users.
-	if code, message := alter(dial(t, b.Addr("PLAINTEXT")), "1", map[string]*string{"listener.name.sasl_plaintext.sasl.enabled.mechanisms": new("PLAIN,SCRAM-SHA-256")}); code != 0 {
+	if code, message := alterBrokerConfigs(dial(t, b.Addr("PLAINTEXT")), "1", map[string]*string{"listener.name.sasl_plaintext.sasl.enabled.mechanisms": new("PLAIN,SCRAM-SHA-256")}); code != 0 {
 		t.Fatalf("alter = %d, %s", code, message)
 	}
-	if !logsIn(t, b, "SASL_PLAINTEXT", "all", "a") || logsIn(t, b, "SASL_PLAINTEXT", "own", "b") {
+	if !canLogIn(t, b, "SASL_PLAINTEXT", "all", "a") || canLogIn(t, b, "SASL_PLAINTEXT", "own", "b") {
 		t.Error("want only the user of KafkaServer to log in")
 	}
 }
 
 func TestAProvidersSecretWorksAndIsNeverShown(t *testing.T) {
 	t.Setenv("SECRET", "Hunter2")
-	cfg := load(t, envProvider+"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0\nsasl.enabled.mechanisms=PLAIN\nkernel.accounting=off\n"+
+	cfg := loadConfig(t, envProvider+"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0\nsasl.enabled.mechanisms=PLAIN\nkernel.accounting=off\n"+
 		"plain.sasl.jaas.config="+plainEntry+`user_alice="${env:SECRET}";`+"\nssl.key.password=${env:SECRET}\nmy.plugin.token=${env:SECRET}\n")
 	b := start(t, cfg)
-	if !logsIn(t, b, "SASL_PLAINTEXT", "alice", "Hunter2") {
+	if !canLogIn(t, b, "SASL_PLAINTEXT", "alice", "Hunter2") {
 		t.Error("alice cannot log in with the provider's password")
 	}
 	shown := slices.Clone(cfg.Warnings)
-	for _, c := range brokerConfig(dial(t, b.Addr("PLAINTEXT")), "1") {
+	for _, c := range describeBrokerConfigs(dial(t, b.Addr("PLAINTEXT")), "1") {
 		shown = append(shown, *cmp.Or(c.Value, new("")))
 		for _, s := range c.ConfigSynonyms {
 			shown = append(shown, *cmp.Or(s.Value, new("")))
 		}
 	}
 	for _, key := range []string{"num.io.threads", "listeners", "super.users", "inter.broker.listener.name", "authorizer.class.name", "engine.bootstrap.servers"} {
-		_, err := broker.LoadConfig(write(t, envProvider+key+"=${env:SECRET}"), nil, false)
+		_, err := broker.LoadConfig(writeProperties(t, envProvider+key+"=${env:SECRET}"), nil, false)
 		if shown = append(shown, fmt.Sprint(err)); !strings.Contains(fmt.Sprint(err), "(the value is from ${env:SECRET})") {
 			t.Errorf("%s: LoadConfig = %v, want the reference", key, err)
 		}
@@ -98,7 +98,7 @@ func TestAProvidersSecretWorksAndIsNeverShown(t *testing.T) {
 	}
 }
 
-func TestACheckForAnotherMachineResolvesNoProvider(t *testing.T) {
+func TestCheckPropertiesDoesNotResolveProviders(t *testing.T) {
 	t.Setenv("THREADS", "many")
 	properties := map[string]string{
 		"config.providers": "env", "config.providers.env.class": "org.apache.kafka.common.config.provider.EnvVarConfigProvider",
@@ -115,7 +115,7 @@ func TestACheckForAnotherMachineResolvesNoProvider(t *testing.T) {
 func TestAZooKeeperEraFileEnforcesACLsAndWarns(t *testing.T) {
 	t.Parallel()
 	for _, class := range []string{"kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer"} {
-		c, err := broker.LoadConfig(write(t, "broker.id=-1\nzookeeper.connect=zk:2181\nzookeeper.set.acl=true\nhost.name=127.0.0.1\n"+
+		c, err := broker.LoadConfig(writeProperties(t, "broker.id=-1\nzookeeper.connect=zk:2181\nzookeeper.set.acl=true\nhost.name=127.0.0.1\n"+
 			"inter.broker.protocol.version=2.8\nauthorizer.class.name="+class), nil, true)
 		if err != nil || c.Authorizer != broker.StandardAuthorizer || c.NodeID != 1 {
 			t.Fatalf("LoadConfig = %+v, %v", c, err)

@@ -18,7 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// writePEM puts a certificate and its key into one file, as ssl.keystore.type=PEM has them.
+// writePEM writes a key and its certificate to one file, in the format of ssl.keystore.type=PEM.
 func writePEM(t *testing.T, path string, cert tls.Certificate) {
 	t.Helper()
 	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
@@ -36,7 +36,7 @@ func writePEM(t *testing.T, path string, cert tls.Certificate) {
 	}
 }
 
-func TestAPropertiesFileBecomesABroker(t *testing.T) {
+func TestBrokerStartsFromAPropertiesFile(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
 	dir := t.TempDir()
@@ -63,27 +63,27 @@ num.partitions=2
 		t.Fatal(err)
 	}
 	b := start(t, cfg)
-	ctx := limit(t)
+	ctx := testContext(t)
 	alice := []kgo.Opt{kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism()), kgo.DialTLSConfig(p.client(t))}
 	c := client(t, b.Addr("SECURE"), append(alice, kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))...)
 	if err := c.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr(); err != nil {
 		t.Fatalf("produce: %v", err)
 	}
 
-	// A renewed certificate is taken up by setting the same path again, one for another name is not.
+	// Setting the same path again loads a renewed certificate. A certificate for another name is refused.
 	serial := func() string {
 		conn, err := tls.Dial("tcp", b.Addr("SECURE").String(), p.client(t))
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = conn.Close() }() // only looked at
+		defer func() { _ = conn.Close() }() // the connection is used only to read the certificate
 		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
 	before := serial()
 	r := dial(t, b.Addr("PLAIN"))
 	key, path := "listener.name.secure.ssl.keystore.location", dir+"/broker.pem"
 	writePEM(t, path, p.issue(t, pkix.Name{CommonName: "broker"}))
-	if code, message := alter(r, "7", map[string]*string{key: &path}); code != 0 {
+	if code, message := alterBrokerConfigs(r, "7", map[string]*string{key: &path}); code != 0 {
 		t.Fatalf("reload: %d %s", code, message)
 	}
 	renewed := serial()
@@ -91,11 +91,11 @@ num.partitions=2
 		t.Error("the renewed certificate is not used")
 	}
 	writePEM(t, path, p.issue(t, pkix.Name{CommonName: "somebody else"}))
-	if code, message := alter(r, "7", map[string]*string{key: &path}); code != 42 || !strings.Contains(message, "DistinguishedName does not match") {
+	if code, message := alterBrokerConfigs(r, "7", map[string]*string{key: &path}); code != 42 || !strings.Contains(message, "DistinguishedName does not match") {
 		t.Errorf("another name: %d %q, want 42 and why", code, message)
 	}
 	missing := dir + "/missing.pem"
-	if code, _ := alter(r, "7", map[string]*string{key: &missing}); code != 42 {
+	if code, _ := alterBrokerConfigs(r, "7", map[string]*string{key: &missing}); code != 42 {
 		t.Errorf("a missing file: %d, want 42", code)
 	}
 	if after := serial(); after != renewed {
@@ -103,7 +103,7 @@ num.partitions=2
 	}
 }
 
-func TestAnAPIKeyOfAnotherCannotBeTaken(t *testing.T) {
+func TestAPIKeyThatIsInUseFailsTheStart(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.ListClientConnectionsKey = 3

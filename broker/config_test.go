@@ -13,16 +13,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-const stores = "internal/keystore/testdata/"
+const storesDir = "internal/keystore/testdata/"
 
-// withTLS makes a listener of TLS possible.
-const withTLS = "ssl.keystore.type=PKCS12\nssl.keystore.location=" + stores + "server.p12\nssl.keystore.password=changeit\n"
+// withTLS holds the key store properties that a TLS listener needs.
+const withTLS = "ssl.keystore.type=PKCS12\nssl.keystore.location=" + storesDir + "server.p12\nssl.keystore.password=changeit\n"
 
 const plainUsers = `listener.name.%s.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="alice-secret";`
 
-func jaasOf(listener string) string { return strings.ReplaceAll(plainUsers, "%s", listener) + "\n" }
+func plainJAASProperty(listener string) string {
+	return strings.ReplaceAll(plainUsers, "%s", listener) + "\n"
+}
 
-func write(t *testing.T, text string) string {
+func writeProperties(t *testing.T, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "server.properties")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -31,9 +33,9 @@ func write(t *testing.T, text string) string {
 	return path
 }
 
-func load(t *testing.T, text string, overrides ...string) *broker.Config {
+func loadConfig(t *testing.T, text string, overrides ...string) *broker.Config {
 	t.Helper()
-	c, err := broker.LoadConfig(write(t, text), overrides, false)
+	c, err := broker.LoadConfig(writeProperties(t, text), overrides, false)
 	if err != nil {
 		t.Fatalf("LoadConfig of\n%s= %v", text, err)
 	}
@@ -61,7 +63,7 @@ func TestWithoutAFileTheDefaultsAreKafkas(t *testing.T) {
 
 func TestAServerPropertiesOfKafkaInCombinedModeIsUsable(t *testing.T) {
 	t.Parallel()
-	c := load(t, `# The role of this server.
+	c := loadConfig(t, `# The role of this server.
 process.roles=broker,controller
 node.id=7
 controller.quorum.bootstrap.servers=localhost:9093
@@ -93,9 +95,9 @@ listener.name.controller.ssl.client.auth=required
 	}
 }
 
-func TestAllProblemsAreReportedAtOnceWithTheirPlace(t *testing.T) {
+func TestAllProblemsAreReportedTogetherWithTheirLocations(t *testing.T) {
 	t.Parallel()
-	_, err := broker.LoadConfig(write(t, `
+	_, err := broker.LoadConfig(writeProperties(t, `
 node.id=x
 listeners=EXTERNAL://:9092,\
    EXTERNAL://:9093,nonsense
@@ -124,13 +126,13 @@ authorizer.class.name=com.example.Authorizer
 	}
 }
 
-func TestProblems(t *testing.T) {
+func TestInvalidPropertiesAreReported(t *testing.T) {
 	t.Parallel()
 	sasl := "listeners=SASL_PLAINTEXT://:9092\n"
 	for _, c := range []struct{ what, text, want string }{
 		{"the default mechanism", sasl, "defaults to GSSAPI, which is not supported"},
 		{"GSSAPI", sasl + "sasl.enabled.mechanisms=GSSAPI", "sasl.enabled.mechanisms: GSSAPI is not supported (allowed: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512)"},
-		{"OAUTHBEARER", sasl + "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER\n" + jaasOf("sasl_plaintext"), "OAUTHBEARER is not supported"},
+		{"OAUTHBEARER", sasl + "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER\n" + plainJAASProperty("sasl_plaintext"), "OAUTHBEARER is not supported"},
 		{"PLAIN without users", sasl + "sasl.enabled.mechanisms=PLAIN", "listener.name.sasl_plaintext.plain.sasl.jaas.config: PLAIN on listener SASL_PLAINTEXT has no users"},
 		{"no mechanism", sasl + "sasl.enabled.mechanisms=", "needs a mechanism"},
 		{"JAAS without an end", sasl + "sasl.enabled.mechanisms=PLAIN\nplain.sasl.jaas.config=a required", "plain.sasl.jaas.config: JAAS config entry not terminated by semi-colon"},
@@ -141,7 +143,7 @@ func TestProblems(t *testing.T) {
 		{"negative reauth", sasl + "sasl.enabled.mechanisms=SCRAM-SHA-256\nconnections.max.reauth.ms=-5", "connections.max.reauth.ms: -5 must not be negative"},
 		{"TLS without a key store", "listeners=SSL://:9093", "ssl.keystore.location: listener SSL: a key store is required"},
 		{"a key store that is not there", "listeners=SSL://:9093\nssl.keystore.location=/nowhere/x.jks\nssl.keystore.password=p", "server.properties:2: ssl.keystore.location: /nowhere/x.jks: no such file or directory"},
-		{"a wrong password", "listeners=SSL://:9093\nlistener.name.ssl.ssl.keystore.location=" + stores + "server.jks\nssl.keystore.password=wrong", "server.properties:2: listener.name.ssl.ssl.keystore.location: " + stores + "server.jks: wrong password"},
+		{"a wrong password", "listeners=SSL://:9093\nlistener.name.ssl.ssl.keystore.location=" + storesDir + "server.jks\nssl.keystore.password=wrong", "server.properties:2: listener.name.ssl.ssl.keystore.location: " + storesDir + "server.jks: wrong password"},
 		{"mapping rules", "listeners=SSL://:9093\n" + withTLS + "ssl.principal.mapping.rules=RULE:.*/x", "ssl.principal.mapping.rules: Invalid rule: `RULE:.*/x`, unmatched substring: `RULE:.*/x`"},
 		{"look-around", "listeners=SSL://:9093\n" + withTLS + "ssl.principal.mapping.rules=RULE:(?=a)/x/", "look-around"},
 		{"a port twice", "listeners=A://:9092,B://:9092\nlistener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT", "A, B have the same port 9092"},
@@ -187,7 +189,7 @@ func TestProblems(t *testing.T) {
 		{"boolean", "brokerlab.apis.enable=yes", "brokerlab.apis.enable: yes: expected true or false"},
 		{"escape", `node.id=\u12`, "server.properties:1: syntax: "},
 	} {
-		_, err := broker.LoadConfig(write(t, c.text), nil, false)
+		_, err := broker.LoadConfig(writeProperties(t, c.text), nil, false)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: LoadConfig = %v, want %q", c.what, err, c.want)
 		}
@@ -197,7 +199,7 @@ func TestProblems(t *testing.T) {
 	}
 }
 
-func TestUnknownKeysAreWarnedOfWithTheNearestName(t *testing.T) {
+func TestUnknownKeyWarningsSuggestTheNearestName(t *testing.T) {
 	t.Parallel()
 	text := "num.io.treads=8\nlistener.name.plaintext.ssl.keystore.locatoin=/x\nmetrics.listner=\nwholly.different=1\n"
 	want := []string{
@@ -206,12 +208,12 @@ func TestUnknownKeysAreWarnedOfWithTheNearestName(t *testing.T) {
 		"server.properties:3: metrics.listner: unknown property; did you mean metrics.listener?",
 		"server.properties:4: wholly.different: unknown property",
 	}
-	c := load(t, text)
+	c := loadConfig(t, text)
 	slices.Sort(c.Warnings)
 	if !slices.Equal(c.Warnings, want) {
 		t.Errorf("Warnings = %q, want %q", c.Warnings, want)
 	}
-	_, err := broker.LoadConfig(write(t, text), nil, true)
+	_, err := broker.LoadConfig(writeProperties(t, text), nil, true)
 	for _, w := range want {
 		if err == nil || !strings.Contains(err.Error(), w) {
 			t.Errorf("strict: error does not say %q: %v", w, err)
@@ -219,7 +221,7 @@ func TestUnknownKeysAreWarnedOfWithTheNearestName(t *testing.T) {
 	}
 }
 
-func TestKeysWithoutEffectAreWarnedOf(t *testing.T) {
+func TestKeysWithoutEffectCauseWarnings(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"listener.name.plaintext.connections.max.idle.ms=5": "connections.max.idle.ms cannot be set per listener",
@@ -232,16 +234,16 @@ func TestKeysWithoutEffectAreWarnedOf(t *testing.T) {
 		"node.id=1\nnode.id=2":                              "given before at server.properties:1",
 		"listeners=SASL_SSL://:9093\nsasl.enabled.mechanisms=SCRAM-SHA-256\nssl.client.auth=required\n" + withTLS: "set listener.name.sasl_ssl.ssl.client.auth instead",
 	} {
-		c := load(t, text)
+		c := loadConfig(t, text)
 		if len(c.Warnings) != 1 || !strings.Contains(c.Warnings[0], want) {
 			t.Errorf("%q: Warnings = %q, want %q", text, c.Warnings, want)
 		}
 	}
 }
 
-func TestListeners(t *testing.T) {
+func TestListenerPropertiesAreResolved(t *testing.T) {
 	t.Parallel()
-	c := load(t, `listeners=external://[::1]:9092,INTERNAL://127.0.0.1:9092,DUAL://:0,CLIENTS://host.example:9095
+	c := loadConfig(t, `listeners=external://[::1]:9092,INTERNAL://127.0.0.1:9092,DUAL://:0,CLIENTS://host.example:9095
 listener.security.protocol.map=EXTERNAL:ssl,INTERNAL:PLAINTEXT,DUAL:SASL_PLAINTEXT,CLIENTS:SASL_SSL
 advertised.listeners=EXTERNAL://[2001:db8::1]:19092,clients://public.example:443,INTERNAL://127.0.0.1:9092
 inter.broker.listener.name=internal
@@ -250,9 +252,9 @@ listener.name.external.num.network.threads=5
 listener.name.external.ssl.client.auth=required
 listener.name.clients.ssl.client.auth=requested
 listener.name.clients.ssl.keystore.type=PEM
-listener.name.clients.ssl.keystore.location=`+stores+`server.pem
+listener.name.clients.ssl.keystore.location=`+storesDir+`server.pem
 listener.name.external.ssl.principal.mapping.rules=RULE:^CN=(.*?),.*$/$1/L
-ssl.keystore.location=`+stores+`server.jks
+ssl.keystore.location=`+storesDir+`server.jks
 listener.name.external.ssl.keystore.password=changeit
 sasl.enabled.mechanisms=SCRAM-SHA-512
 listener.name.dual.sasl.enabled.mechanisms=PLAIN, SCRAM-SHA-256
@@ -260,7 +262,7 @@ connections.max.reauth.ms=60000
 listener.name.dual.plain.connections.max.reauth.ms=1000
 listener.name.clients.connections.max.reauth.ms=0
 sasl.server.max.receive.size=1000
-`+jaasOf("dual"))
+`+plainJAASProperty("dual"))
 	if len(c.Listeners) != 4 || c.InterBrokerListener != "INTERNAL" {
 		t.Fatalf("LoadConfig = %+v", c)
 	}
@@ -288,7 +290,7 @@ sasl.server.max.receive.size=1000
 
 func TestOverridesWinAndAreTrimmed(t *testing.T) {
 	t.Parallel()
-	c := load(t, "node.id=1\nlog.flush.interval.messages = 1 \nsuper.users = User:a ; User:CN=b,O=c;\n", "node.id = 5", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=lab:/run/x", "metrics.listener=127.0.0.1:9404")
+	c := loadConfig(t, "node.id=1\nlog.flush.interval.messages = 1 \nsuper.users = User:a ; User:CN=b,O=c;\n", "node.id = 5", "listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=lab:/run/x", "metrics.listener=127.0.0.1:9404")
 	if c.NodeID != 5 || !c.SyncWrites || !slices.Equal(c.SuperUsers, []string{"User:CN=b,O=c", "User:a"}) || c.KernelAccounting != "lab:/run/x" || c.Listeners[0].Port != 0 || c.Properties["node.id"] != "5" {
 		t.Errorf("LoadConfig = %+v", c)
 	}
@@ -307,27 +309,27 @@ func TestTheReferenceNamesEveryPropertyOnce(t *testing.T) {
 	}
 }
 
-// Whatever the file says, loading ends with a configuration that has a listener or with an error.
+// For any file content, LoadConfig returns either an error or a configuration with a listener.
 func FuzzLoadConfig(f *testing.F) {
 	f.Add("node.id=1\nlisteners=PLAINTEXT://:9092\n")
 	f.Add("listeners=SASL_PLAINTEXT://[::1]:0\nsasl.enabled.mechanisms=PLAIN\nplain.sasl.jaas.config=a\\\n required;")
 	f.Add("a\\\n\\u0041:b\n#c\\\n!d")
 	f.Fuzz(func(t *testing.T, text string) {
-		c, err := broker.LoadConfig(write(t, text), nil, false)
+		c, err := broker.LoadConfig(writeProperties(t, text), nil, false)
 		if err == nil && len(c.Listeners) == 0 {
 			t.Fatalf("no listener and no error from %q", text)
 		}
 	})
 }
 
-func TestAFileOfAnotherKindNeverMakesAnOpenBroker(t *testing.T) {
+func TestNonBrokerFileNeverStartsAnUnsecuredBroker(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"KAFKA_BOOTSTRAP_SERVERS=a:9092\nKAFKA_TOPIC=orders\n":    "an environment file",
 		"security.protocol=SSL\nssl.truststore.location=ca.jks\n": "a client's properties",
 		"\xff\xfen\x00o\x00": "UTF-16",
 	} {
-		c, err := broker.LoadConfig(write(t, text), []string{"listeners=PLAINTEXT://127.0.0.1:0"}, false)
+		c, err := broker.LoadConfig(writeProperties(t, text), []string{"listeners=PLAINTEXT://127.0.0.1:0"}, false)
 		if c != nil || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: LoadConfig = %v, want an error that says %q", text, err, want)
 		}
@@ -349,7 +351,7 @@ func TestAnyOnePropertyIsABrokerConfiguration(t *testing.T) {
 
 func TestTheFileIsReadAsKafkaReadsIt(t *testing.T) {
 	t.Parallel()
-	c := load(t, "==========\r\nsuper.users=User:ops;\\\r\n  User:CN=Zo\\u00eb;User:CN=Zoë\r\nbroker.rack=à \r\nnode.id=3\\")
+	c := loadConfig(t, "==========\r\nsuper.users=User:ops;\\\r\n  User:CN=Zo\\u00eb;User:CN=Zoë\r\nbroker.rack=à \r\nnode.id=3\\")
 	if want := []string{"User:CN=ZoÃ«", "User:CN=Zoë", "User:ops"}; !slices.Equal(c.SuperUsers, want) || c.NodeID != 3 || c.Rack != "Ã\u00a0" {
 		t.Errorf("super users %q, node %d, rack %q", c.SuperUsers, c.NodeID, c.Rack)
 	}
@@ -358,9 +360,9 @@ func TestTheFileIsReadAsKafkaReadsIt(t *testing.T) {
 	}
 }
 
-func TestALineThatFellOutOfASecretIsNotShown(t *testing.T) {
+func TestStrayLineOfASecretIsNotShownInWarnings(t *testing.T) {
 	t.Parallel()
-	c := load(t, "node.id=1\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBg+kqhkiG9w0\n")
+	c := loadConfig(t, "node.id=1\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIIEvQIBADANBg+kqhkiG9w0\n")
 	if len(c.Warnings) != 1 || strings.Contains(c.Warnings[0], "MIIE") || !strings.HasPrefix(c.Warnings[0], "server.properties:3: ") {
 		t.Errorf("Warnings = %q, want line 3 without its text", c.Warnings)
 	}

@@ -5,13 +5,14 @@ import (
 	"strings"
 )
 
-// zooKeeperAuthorizer tells whether a class is one of the authorizers that Kafka removed with ZooKeeper.
-func zooKeeperAuthorizer(class string) bool {
+// isZooKeeperAuthorizer reports whether class is one of the authorizers that Kafka removed together with ZooKeeper.
+func isZooKeeperAuthorizer(class string) bool {
 	return class == "kafka.security.authorizer.AclAuthorizer" || class == "kafka.security.auth.SimpleAclAuthorizer"
 }
 
-// zooKeeperEra tells whether Kafka removed a property in 3.0 or, with ZooKeeper, in 4.0. Like Kafka 4, the broker ignores it.
-func zooKeeperEra(key string) bool {
+// isZooKeeperEraKey reports whether Kafka removed a property in 3.0, or in 4.0 together with ZooKeeper. Like Kafka 4,
+// the broker ignores such properties.
+func isZooKeeperEraKey(key string) bool {
 	return strings.HasPrefix(key, "zookeeper.") || strings.HasPrefix(key, "password.encoder.") || slices.Contains([]string{
 		"inter.broker.protocol.version", "log.message.format.version", "log.message.downconversion.enable",
 		"log.message.timestamp.difference.max.ms", "broker.id.generation.enable", "reserved.broker.max.id", "control.plane.listener.name",
@@ -20,16 +21,16 @@ func zooKeeperEra(key string) bool {
 	}, key)
 }
 
-// zooKeeperSettings warns of the settings of a ZooKeeper-era file whose absence a user would notice.
-func (l *loading) zooKeeperSettings() {
+// warnOfZooKeeperSettings warns of the ZooKeeper-era settings that a user would expect to have an effect.
+func (l *configLoader) warnOfZooKeeperSettings() {
 	if l.settings["zookeeper.connect"].value != "" {
-		l.warnIdle("zookeeper.connect", "has no effect: the ACLs, SCRAM users, topics and dynamic configs in ZooKeeper are not read")
+		l.warnNoEffect("zookeeper.connect", "has no effect: the ACLs, SCRAM users, topics and dynamic configs in ZooKeeper are not read")
 	}
-	for key, instead := range map[string]string{
+	for key, replacement := range map[string]string{
 		"port": "listeners", "host.name": "listeners", "advertised.port": "advertised.listeners", "advertised.host.name": "advertised.listeners",
 	} {
-		if _, replaced := l.settings[instead]; !replaced && l.settings[key].value != "" {
-			l.warnIdle(key, "has no effect, as in Kafka since 3.0: set %s=PLAINTEXT://HOST:PORT", instead)
+		if _, replaced := l.settings[replacement]; !replaced && l.settings[key].value != "" {
+			l.warnNoEffect(key, "has no effect, as in Kafka since 3.0: set %s=PLAINTEXT://HOST:PORT", replacement)
 		}
 	}
 }

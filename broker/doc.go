@@ -1,19 +1,18 @@
-// Package broker is a Kafka broker made to be looked at: it speaks Kafka's protocol on Kafka's
-// listeners, and knows who is connected to it, from where and how.
+// Package broker implements a Kafka broker that is built for observing connections. It speaks the Kafka protocol on
+// listeners that are configured as in Kafka, and tracks each connection's client, address and security protocol.
 //
-// The life of a broker: [LoadConfig] reads a server.properties; [New] locks the data directory, opens
-// the metadata log and the data plane and binds every listener, or leaves nothing behind;
-// [Broker.Serve] serves until its context ends, then gives everything back.
+// [LoadConfig] reads a server.properties. [New] locks the data directory, opens the metadata log and the engine, which
+// stores topics and groups, and binds every listener. If New fails, it leaves nothing open. [Broker.Serve] serves
+// clients until its context ends, and then releases all resources.
 //
-// The life of a connection: the kernel completes it, and counts it if a [KernelSource] was given; the
-// acceptor of its listener takes it, and one of num.network.threads loops keeps it from then on. On a
-// TLS listener a handshake comes first, and a client certificate's name becomes a principal by
-// ssl.principal.mapping.rules. On a SASL listener the first requests authenticate. Every request is
-// a row in one table of APIs: answered by the front door itself, or by the data plane and then
-// completed with the address of the listener it came through. The connection ends with one of a
-// closed list of reasons.
+// When the kernel establishes a connection, it counts it if the broker has a [KernelSource]. The listener's acceptor
+// accepts the connection and assigns it to one of num.network.threads event loops. On a TLS listener the handshake
+// comes first, and ssl.principal.mapping.rules maps the subject of a client certificate to a principal. On a SASL
+// listener the first requests authenticate the client. Each request is then looked up in the table of APIs. The broker
+// either handles it or passes it to the engine, and the response advertises the addresses of the listener that the
+// client used. Every connection ends with one reason from a fixed list.
 //
-// Locks: each of the parts has its own, and none calls another with one held. Package network says
-// in which order its own are taken; the front door (package api) holds its lock for the alteration of
-// broker configs while it waits for the metadata log, and no other.
+// Each component has its own locks, and package network documents the order of its locks. Package api serializes
+// changes of broker configs with one lock. It holds that lock, and no other, while it waits for the metadata log, and
+// keeps it while the broker applies the change.
 package broker

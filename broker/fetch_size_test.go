@@ -14,23 +14,24 @@ import (
 
 const fetchedBatch = 1_000_000
 
-// lagging starts a broker whose topic "t" has some batches of fetchedBatch bytes, and returns a connection of alice.
-func lagging(t *testing.T, batches int, quota float64, properties ...string) *raw {
+// startLaggingConsumer starts a broker whose topic "t" has the given number of batches of fetchedBatch bytes. It sets
+// alice's consumer_byte_rate if quota is positive, and returns her connection.
+func startLaggingConsumer(t *testing.T, batches int, quota float64, properties ...string) *rawConn {
 	t.Helper()
-	b, root := throttling(t, properties...)
-	ask[*kmsg.MetadataResponse](root.raw, autoCreate("t"))
+	b, root := startQuotaBroker(t, properties...)
+	roundTrip[*kmsg.MetadataResponse](root.rawConn, autoCreateRequest("t"))
 	for range batches {
-		ask[*kmsg.ProduceResponse](root.raw, produceOf("t", fetchedBatch))
+		roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("t", fetchedBatch))
 	}
 	if quota > 0 {
-		setByteRate(root.raw, "alice", protocol.ConsumerByteRate, quota)
+		setByteRate(root.rawConn, "alice", protocol.ConsumerByteRate, quota)
 	}
 	return login(t, b.Addr("SASL_PLAINTEXT"), "alice")
 }
 
-func batchesFetched(r *raw, req *kmsg.FetchRequest) int {
+func batchesFetched(r *rawConn, req *kmsg.FetchRequest) int {
 	r.t.Helper()
-	return len(ask[*kmsg.FetchResponse](r, req).Topics[0].Partitions[0].RecordBatches) / fetchedBatch
+	return len(roundTrip[*kmsg.FetchResponse](r, req).Topics[0].Partitions[0].RecordBatches) / fetchedBatch
 }
 
 func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
@@ -48,7 +49,7 @@ func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if got := batchesFetched(lagging(t, c.want+1, c.quota, c.properties...), fetchAll()); got != c.want {
+			if got := batchesFetched(startLaggingConsumer(t, c.want+1, c.quota, c.properties...), fetchAll()); got != c.want {
 				t.Errorf("Fetch = %d batches, want %d", got, c.want)
 			}
 		})
@@ -57,7 +58,7 @@ func TestAFetchIsLimitedByFetchMaxBytesAndByItsQuotaOrShare(t *testing.T) {
 
 func TestAConsumerWithAQuotaWaitsForRecordsAndGetsFullResponsesOnceItLags(t *testing.T) {
 	t.Parallel()
-	alice, atEnd := lagging(t, 10, 1e9), fetchAll()
+	alice, atEnd := startLaggingConsumer(t, 10, 1e9), fetchAll()
 	atEnd.MinBytes, atEnd.MaxWaitMillis, atEnd.Topics[0].Partitions[0].FetchOffset = 1, 100, 10
 	for range 2 {
 		began := time.Now()
@@ -75,13 +76,13 @@ func TestAConsumerWithAQuotaWaitsForRecordsAndGetsFullResponsesOnceItLags(t *tes
 func TestUnreadResponsesOfLaggingConsumersWithAQuotaAreBounded(t *testing.T) {
 	t.Parallel()
 	const consumers, batches, most = 60, 12, 300 << 20 // 128 MiB unread, as much in progress, and one batch for each later Fetch
-	addr := netip.MustParseAddrPort(lagging(t, batches, 1e9).conn.RemoteAddr().String())
-	var all [consumers]*raw
+	addr := netip.MustParseAddrPort(startLaggingConsumer(t, batches, 1e9).conn.RemoteAddr().String())
+	var all [consumers]*rawConn
 	for i := range all {
 		all[i] = login(t, addr, "alice")
 	}
 	for _, r := range all {
-		r.request(fetchAll())
+		r.send(fetchAll())
 	}
 	total := 0
 	for _, r := range all {

@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// FuzzRequests sends any bytes as the body of any request. Whatever they are, the request is answered
-// or its connection closed, and the broker goes on serving others.
+// FuzzRequests sends arbitrary bytes as the body of any request. The broker must respond or close the connection, and
+// keep serving other clients.
 func FuzzRequests(f *testing.F) {
 	b, err := broker.New(plainConfig())
 	if err != nil {
@@ -48,22 +48,22 @@ func FuzzRequests(f *testing.F) {
 	} {
 		f.Add(req.Key(), int16(0), true, req.AppendTo(nil))
 	}
-	f.Add(int16(3), int16(12), true, autoCreate("fuzzed").AppendTo(nil))
+	f.Add(int16(3), int16(12), true, autoCreateRequest("fuzzed").AppendTo(nil))
 
 	f.Fuzz(func(t *testing.T, key, version int16, flexible bool, body []byte) {
 		if len(body) > 1<<20 {
 			return
 		}
 		r := dial(t, b.Addr("PLAINTEXT"))
-		r.frame(key, version, flexible, body)
-		// A long poll is cut off by hanging up.
+		r.sendFrame(key, version, flexible, body)
+		// The short deadline ends the wait for a long poll.
 		if err := r.conn.SetReadDeadline(time.Now().Add(20 * time.Millisecond)); err != nil {
 			t.Fatal(err)
 		}
-		_, _ = io.CopyN(io.Discard, r.conn, 1) // an answer, a close, a reset or silence
+		_, _ = io.CopyN(io.Discard, r.conn, 1) // any outcome is fine: a response, a close, a reset or a timeout
 		r.close()
 		other := dial(t, b.Addr("PLAINTEXT"))
-		if resp := ask[*kmsg.ApiVersionsResponse](other, versionsRequest(3)); resp.ErrorCode != 0 {
+		if resp := roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)); resp.ErrorCode != 0 {
 			t.Errorf("afterwards ApiVersions = error %d", resp.ErrorCode)
 		}
 		other.close()

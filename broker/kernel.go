@@ -7,39 +7,40 @@ import (
 	"time"
 )
 
-// KernelSource counts the broker's sockets from outside the broker: in the kernel, where
-// nothing that this process believes about its own connections can hide a mistake.
-// A broker asks; whoever runs it decides how it is answered ([WithKernel]). The package
-// [github.com/brokerlab/brokerlab/kernelcount] has the source that the brokerlab command uses.
+// KernelSource counts the broker's sockets in the kernel, independently of the broker's own bookkeeping, so that the
+// counts can expose a mistake in that bookkeeping. The program that runs the broker supplies the source with
+// [WithKernel]. Package [github.com/brokerlab/brokerlab/kernelcount] provides the source that the brokerlab command
+// uses.
 //
-// All methods are safe for concurrent use, and none is called after Close.
+// All methods must be safe for concurrent use. None is called after Close.
 type KernelSource interface {
-	// Watch adds ports of the broker, in the network namespace of the calling process. It is
-	// called for each socket after it is bound and before its listen(2), so that no connection
-	// can be established uncounted; the ports of all calls form one group.
+	// Watch starts counting connections to the given ports, in the network namespace of the calling process. The broker
+	// calls it for each socket between bind(2) and listen(2), so that no connection is missed. The ports of all calls
+	// form one group.
 	Watch(ports []uint16) error
-	// Report returns what the kernel counted for the watched ports.
+	// Report returns the kernel's counts for the watched ports.
 	Report(ctx context.Context) (KernelReport, error)
 	// Sockets lists the established server sockets of one watched port.
 	Sockets(ctx context.Context, port uint16) ([]KernelSocket, error)
-	// Close stops the counting and frees what it took.
+	// Close stops counting and releases the source's resources.
 	Close() error
 }
 
-// KernelListenerSource is a [KernelSource] that tells listeners on one port apart by their
-// addresses. A broker calls its WatchListener in place of Watch.
+// KernelListenerSource is a [KernelSource] that can distinguish listeners on the same port by their addresses. The
+// broker calls WatchListener instead of Watch.
 type KernelListenerSource interface {
 	KernelSource
-	// WatchListener is Watch for the one listener that is bound to this address and port.
+	// WatchListener is like Watch, for the one listener that is bound to the given address and port.
 	WatchListener(bound netip.AddrPort) error
 }
 
-// errNoKernelSource is why a broker with kernel.accounting=require does not start by itself.
+// errNoKernelSource is returned by [New] if kernel.accounting is require and no option supplies a [KernelSource].
 var errNoKernelSource = errors.New("kernel.accounting=require, but the broker has no kernel source: pass kernelcount.Option " +
 	"(github.com/brokerlab/brokerlab/kernelcount) to broker.New")
 
-// watch has the kernel count a listener before anyone can connect to it.
-func (b *Broker) watch(bound netip.AddrPort) error {
+// watchListener makes the kernel source count a listener's connections. It is called before the listener's socket
+// starts listening.
+func (b *Broker) watchListener(bound netip.AddrPort) error {
 	switch source := b.kernel.(type) {
 	case nil:
 		return nil
@@ -50,77 +51,83 @@ func (b *Broker) watch(bound netip.AddrPort) error {
 	}
 }
 
-// kernelAddr is a listener's address as a [KernelPort] has it.
+// kernelAddr converts a listener's address to the form that a [KernelPort] uses: without IPv4 mapping and without a
+// zone.
 func kernelAddr(bound netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(bound.Addr().Unmap().WithZone(""), bound.Port())
 }
 
-// Kernel counting modes, as [KernelReport.Mode] names them.
+// The values of [KernelReport.Mode], which name the way in which connections are counted.
 const (
-	KernelModeFull     = "full"      // BPF programs see every state change and the first bytes of each connection
-	KernelModeSockDiag = "sock_diag" // a poll of the kernel's socket table: short connections between two polls are missed
-	KernelModeOff      = "off"       // nobody counts
+	KernelModeFull = "full" // eBPF programs see every state change and the first bytes of each connection
+	// the kernel's socket table is polled, which misses connections that open and close between two polls
+	KernelModeSockDiag = "sock_diag"
+	KernelModeOff      = "off" // connections are not counted
 )
 
-// How far a kernel number may be trusted, as [KernelReport.Exactness] names it. No number is
-// shown without it.
+// The values of [KernelReport.Exactness], which rate the accuracy of the counts. Kernel counts are always shown with
+// this rating.
 const (
 	KernelExact       = "exact"
 	KernelLowerBound  = "lower bound"
 	KernelUnavailable = "unavailable"
 )
 
-// KernelReport is the kernel's own count of a broker's connections at one moment.
+// KernelReport is a snapshot of the kernel's counts of a broker's connections.
 type KernelReport struct {
 	Mode      string            `json:"mode"`      // full, sock_diag or off
 	Exactness string            `json:"exactness"` // exact, lower bound or unavailable
-	Why       string            `json:"why"`       // what keeps the numbers from being exact; "" when nothing does
-	Ports     []KernelPort      `json:"ports"`     // in the order of port numbers, then of addresses
-	Group     KernelGauge       `json:"group"`     // all ports together
-	Lost      map[string]uint64 `json:"lost"`      // events that were not counted, by cause; empty when none were lost
+	Why       string            `json:"why"`       // why the counts are not exact; "" if they are
+	Ports     []KernelPort      `json:"ports"`     // sorted by port, then by address
+	Group     KernelGauge       `json:"group"`     // totals of all ports
+	Lost      map[string]uint64 `json:"lost"`      // number of missed events per cause; empty if none were missed
 }
 
-// KernelPort is what the kernel counted for one listener, or for a whole port. Counters count from Watch.
+// KernelPort holds the kernel's counts for one listener, or for a whole port. Counters start when the port is first
+// watched.
 type KernelPort struct {
 	Port     uint16 `json:"port"`
-	Listener string `json:"listener"` // the broker's name of the port; "" for a port of another program
-	// Address is what the listener is bound to; the zero Addr for a whole port.
+	Listener string `json:"listener"` // the listener's name; "" for a port of another program
+	// Address is the address that the listener is bound to. It is the zero Addr if the counts cover the whole port.
 	Address netip.Addr `json:"address,omitzero"`
-	// Listening is how many sockets listen there now.
+	// Listening is the current number of listening sockets.
 	Listening int `json:"listening,omitempty"`
 
-	// Established server sockets now, and what their first payload bytes showed them to be.
+	// Established is the current number of established server sockets. The next four fields divide them by the protocol
+	// that their first payload bytes indicate.
 	Established int64 `json:"established"`
 	TLS         int64 `json:"tls"`
 	Plaintext   int64 `json:"plaintext"`
-	Undecided   int64 `json:"undecided"` // no payload yet
-	Unknown     int64 `json:"unknown"`   // seeded, or first bytes that were not seen
+	Undecided   int64 `json:"undecided"` // no payload has arrived yet
+	Unknown     int64 `json:"unknown"`   // the first bytes were not seen, as for seeded sockets
 
 	Opened uint64 `json:"opened"`
 	Closed uint64 `json:"closed"`
-	Seeded uint64 `json:"seeded"` // were there before counting began; not part of Opened
+	Seeded uint64 `json:"seeded"` // connections that existed before counting began; not included in Opened
 
 	BytesIn  uint64 `json:"bytesIn"`
 	BytesOut uint64 `json:"bytesOut"`
 
-	// Sockets that have sent payload to their client and have not begun to close, and the
-	// most there ever were at one instant.
+	// Served is the number of sockets that have sent payload to their client and have not begun to close. ServedTLS
+	// counts those that use TLS. The Max fields are their high-water marks, and ServedTotal counts all sockets that
+	// were ever served.
 	Served       int64  `json:"served"`
 	ServedMax    int64  `json:"servedMax"`
 	ServedTLS    int64  `json:"servedTls"`
 	ServedTLSMax int64  `json:"servedTlsMax"`
 	ServedTotal  uint64 `json:"servedTotal"`
 
-	AcceptQueue int64 `json:"acceptQueue"` // established, not yet accepted by the program
-	Closing     int64 `json:"closing"`     // of Established: the program has closed it, and TCP has not ended yet
-	Backlog     int64 `json:"backlog"`     // the limit of the accept queue
-	Overflows   int64 `json:"overflows"`   // upper bound of the connection attempts that found the accept queue full
+	AcceptQueue int64 `json:"acceptQueue"` // established connections that the program has not accepted yet
+	// the part of Established that the program has closed and TCP has not ended yet
+	Closing   int64 `json:"closing"`
+	Backlog   int64 `json:"backlog"`   // capacity of the accept queue
+	Overflows int64 `json:"overflows"` // upper bound of the connection attempts that found the accept queue full
 
 	Sources []KernelSourceCount `json:"sources"`
 }
 
-// KernelGauge is what the kernel counted over several ports together. High-water marks of a
-// group are its own: they cannot be computed from those of its ports.
+// KernelGauge holds the kernel's counts for a group of ports. The fields have the same meaning as in [KernelPort]. A
+// group's high-water marks are tracked separately, because they cannot be computed from those of its ports.
 type KernelGauge struct {
 	Established  int64  `json:"established"`
 	TLS          int64  `json:"tls"`
@@ -136,21 +143,22 @@ type KernelGauge struct {
 	ServedTotal  uint64 `json:"servedTotal"`
 }
 
-// KernelSourceCount is how many established connections one client address holds.
+// KernelSourceCount is the number of established connections from one client address.
 type KernelSourceCount struct {
 	Addr  netip.Addr `json:"addr"`
 	Count int64      `json:"count"`
 }
 
-// KernelSocket is one server socket as the kernel sees it. Cookie is the kernel's own name of
-// the socket (SO_COOKIE) and joins it to the broker's connection.
+// KernelSocket is the kernel's view of one server socket. Cookie is the kernel's ID of the socket (SO_COOKIE), and is
+// used to match it with the broker's connection.
 type KernelSocket struct {
 	Cookie    uint64         `json:"cookie"`
 	Remote    netip.AddrPort `json:"remote"`
 	BytesIn   uint64         `json:"bytesIn"`
 	BytesOut  uint64         `json:"bytesOut"`
-	RTTMicros uint32         `json:"rttMicros"`      // smoothed round-trip time; 0 when not measured
-	State     string         `json:"state"`          // as ss(8) prints it: ESTAB, CLOSE-WAIT …
-	Protocol  string         `json:"protocol"`       // by the first bytes: tls, plaintext, undecided or unknown
-	Since     time.Time      `json:"since,omitzero"` // when it became established; the zero time where nobody saw it
+	RTTMicros uint32         `json:"rttMicros"` // smoothed round-trip time; 0 when not measured
+	State     string         `json:"state"`     // as ss(8) prints it: ESTAB, CLOSE-WAIT …
+	// detected from the first bytes: tls, plaintext, undecided or unknown
+	Protocol string    `json:"protocol"`
+	Since    time.Time `json:"since,omitzero"` // when the socket was established; zero if that was not observed
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// countingKernel is a kernel that says what the test wants it to.
-type countingKernel struct {
+// fakeKernel is a KernelSource that returns the counts that the test supplies.
+type fakeKernel struct {
 	mu      sync.Mutex
 	watched []uint16
 	closed  int
@@ -23,39 +23,39 @@ type countingKernel struct {
 	sockets []broker.KernelSocket
 }
 
-func (k *countingKernel) Watch(ports []uint16) error {
+func (k *fakeKernel) Watch(ports []uint16) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.watched = append(k.watched, ports...)
 	return nil
 }
 
-func (k *countingKernel) Report(context.Context) (broker.KernelReport, error) {
+func (k *fakeKernel) Report(context.Context) (broker.KernelReport, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.report(k.watched), nil
 }
 
-func (k *countingKernel) Sockets(context.Context, uint16) ([]broker.KernelSocket, error) {
+func (k *fakeKernel) Sockets(context.Context, uint16) ([]broker.KernelSocket, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.sockets, nil
 }
 
-func (k *countingKernel) Close() error {
+func (k *fakeKernel) Close() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.closed++
 	return nil
 }
 
-func TestTheKernelsCountStandsBesideTheBrokers(t *testing.T) {
+func TestKernelCountsAreReportedWithBrokerCounts(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	second := cfg.Listeners[0]
 	second.Name = "SECOND"
 	cfg.Listeners = append(cfg.Listeners, second)
-	kernel := &countingKernel{report: func(ports []uint16) broker.KernelReport {
+	kernel := &fakeKernel{report: func(ports []uint16) broker.KernelReport {
 		r := broker.KernelReport{Mode: broker.KernelModeFull, Exactness: broker.KernelExact, Lost: map[string]uint64{"map full": 2}}
 		for _, port := range ports {
 			r.Ports = append(r.Ports, broker.KernelPort{
@@ -74,10 +74,10 @@ func TestTheKernelsCountStandsBesideTheBrokers(t *testing.T) {
 	kernel.mu.Unlock()
 
 	r := dial(t, b.Addr("SECOND"))
-	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 	req := protocol.NewPtrDescribeKernelRequest()
 	req.Sources = true
-	resp := ask[*protocol.DescribeKernelResponse](r, req)
+	resp := roundTrip[*protocol.DescribeKernelResponse](r, req)
 	if resp.ErrorCode != 0 || resp.NodeID != 1 || resp.Mode != "full" || resp.Exactness != "exact" || len(resp.Ports) != 2 || resp.Group.Established != 10 || len(resp.Lost) != 1 {
 		t.Fatalf("DescribeKernel = %+v", resp)
 	}
@@ -90,34 +90,34 @@ func TestTheKernelsCountStandsBesideTheBrokers(t *testing.T) {
 	}
 	name := "second"
 	req.ListenerFilter, req.Sources = &name, false
-	if resp := ask[*protocol.DescribeKernelResponse](r, req); len(resp.Ports) != 1 || resp.Ports[0].ListenerName != "SECOND" || resp.Ports[0].Sources != nil {
+	if resp := roundTrip[*protocol.DescribeKernelResponse](r, req); len(resp.Ports) != 1 || resp.Ports[0].ListenerName != "SECOND" || resp.Ports[0].Sources != nil {
 		t.Errorf("filtered = %+v, want SECOND without sources", resp.Ports)
 	}
 
-	row := describe(r, nil).Connections[0]
+	row := describeConnections(r, nil).Connections[0]
 	kernel.mu.Lock()
 	kernel.sockets = []broker.KernelSocket{{Cookie: row.SocketCookie, State: "ESTAB", Protocol: "plaintext", RTTMicros: 40, BytesIn: 77}}
 	kernel.mu.Unlock()
-	rich := describe(r, func(q *protocol.DescribeConnectionsRequest) { q.Kernel = true })
+	rich := describeConnections(r, func(q *protocol.DescribeConnectionsRequest) { q.Kernel = true })
 	if k := rich.Connections[0].Kernel; rich.KernelSource != "full" || k == nil || k.State != "ESTAB" || k.BytesIn != 77 || k.RTTMicros != 40 {
 		t.Errorf("DescribeConnections = %+v, kernel %+v, want the socket of the cookie", rich, k)
 	}
 }
 
-func TestWithoutAKernelTheBrokersCountStandsAlone(t *testing.T) {
+func TestOnlyBrokerCountsAreReportedWithoutKernelSource(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
-	resp := ask[*protocol.DescribeKernelResponse](r, protocol.NewPtrDescribeKernelRequest())
+	resp := roundTrip[*protocol.DescribeKernelResponse](r, protocol.NewPtrDescribeKernelRequest())
 	if resp.ErrorCode != 0 || resp.Mode != "off" || resp.Exactness != "unavailable" || resp.Why == "" || len(resp.Ports) != 1 || resp.Ports[0].Broker.Listed != 1 {
 		t.Errorf("DescribeKernel = %+v, want the broker's own count and why there is no other", resp)
 	}
 }
 
-// A broker whose socket cannot be watched does not listen: its first connections would be uncounted.
+// A broker must not listen on a socket that cannot be watched, because its connections would not be counted.
 func TestAPortThatCannotBeWatchedIsNotServed(t *testing.T) {
 	t.Parallel()
-	b, err := broker.New(plainConfig(), broker.WithKernel(refusingKernel{&countingKernel{}}))
+	b, err := broker.New(plainConfig(), broker.WithKernel(refusingKernel{&fakeKernel{}}))
 	if !errors.Is(err, errRefused) {
 		t.Errorf("New = %v, %v, want the kernel's refusal", b, err)
 	}
@@ -125,6 +125,6 @@ func TestAPortThatCannotBeWatchedIsNotServed(t *testing.T) {
 
 var errRefused = errors.New("not today")
 
-type refusingKernel struct{ *countingKernel }
+type refusingKernel struct{ *fakeKernel }
 
 func (refusingKernel) Watch([]uint16) error { return errRefused }

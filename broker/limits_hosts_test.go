@@ -55,13 +55,13 @@ func TestTheLogNamesTheAddressesThatALimitForAHostLeavesOut(t *testing.T) {
 		return client, nil
 	}}
 	const covers = ".test has several addresses, and as in Kafka the limit covers only 127.0.0.2; left out: "
-	log := new(saying)
-	cfg := load(t, limitableProperties(t)+"max.connections.per.ip.overrides=static.test:0\n")
+	log := new(searchableLog)
+	cfg := loadConfig(t, limitsBrokerProperties(t)+"max.connections.per.ip.overrides=static.test:0\n")
 	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(log, nil))))
-	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).refused("the first address")
-	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).served("an address that is left out")
+	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).wantRefused("the first address")
+	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).wantServed("an address that is left out")
 	admin := dial(t, b.Addr("INSIDE"))
-	if code, why := alter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": new("dynamic.test:0,127.0.0.3:5")}); code != 0 {
+	if code, why := alterBrokerConfigs(admin, "1", map[string]*string{"max.connections.per.ip.overrides": new("dynamic.test:0,127.0.0.3:5")}); code != 0 {
 		t.Fatalf("alter = %d, %s", code, why)
 	}
 	setIPRate(admin, new("quota.test"), 2)

@@ -23,8 +23,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// limited is a broker with a listener for clients and one for brokers, which the limits of the broker do not hold.
-func limited(t *testing.T, options []broker.Option, properties ...string) *broker.Broker {
+// startTwoListenerBroker starts a broker with the listeners CLIENT and INSIDE. INSIDE is the inter-broker listener,
+// which is exempt from broker-wide limits.
+func startTwoListenerBroker(t *testing.T, options []broker.Option, properties ...string) *broker.Broker {
 	t.Helper()
 	return admintest.Real(t, append([]string{
 		"listeners=CLIENT://127.0.0.1:0,INSIDE://127.0.0.1:0", "advertised.listeners=CLIENT://127.0.0.1:0,INSIDE://127.0.0.1:0",
@@ -32,8 +33,8 @@ func limited(t *testing.T, options []broker.Option, properties ...string) *broke
 	}, properties...), options...)
 }
 
-// setConfig sets a broker config; node "" is for all brokers.
-func setConfig(r *raw, node, name, value string) {
+// setConfig sets a broker config. An empty node sets the cluster-wide default.
+func setConfig(r *rawConn, node, name, value string) {
 	r.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
@@ -43,13 +44,13 @@ func setConfig(r *raw, node, name, value string) {
 	c.Name, c.Value = name, &value
 	res.Configs = append(res.Configs, c)
 	req.Resources = append(req.Resources, res)
-	if got := ask[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]; got.ErrorCode != 0 {
+	if got := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]; got.ErrorCode != 0 {
 		r.t.Fatalf("set %s=%s: %d %s", name, value, got.ErrorCode, *got.ErrorMessage)
 	}
 }
 
-// setIPRate sets the quota of an address; nil is the default of all.
-func setIPRate(r *raw, addr *string, perSecond float64) {
+// setIPRate sets the connection_creation_rate of an address, or the default for all addresses if addr is nil.
+func setIPRate(r *rawConn, addr *string, perSecond float64) {
 	r.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Version = 1
@@ -61,18 +62,18 @@ func setIPRate(r *raw, addr *string, perSecond float64) {
 	op.Key, op.Value = "connection_creation_rate", perSecond
 	e.Ops = append(e.Ops, op)
 	req.Entries = append(req.Entries, e)
-	if got := ask[*kmsg.AlterClientQuotasResponse](r, req).Entries[0]; got.ErrorCode != 0 {
+	if got := roundTrip[*kmsg.AlterClientQuotasResponse](r, req).Entries[0]; got.ErrorCode != 0 {
 		r.t.Fatalf("set the rate of %v: %d %v", addr, got.ErrorCode, got.ErrorMessage)
 	}
 }
 
-func describeLimits(r *raw, set func(*protocol.DescribeLimitsRequest)) *protocol.DescribeLimitsResponse {
+func describeLimits(r *rawConn, set func(*protocol.DescribeLimitsRequest)) *protocol.DescribeLimitsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrDescribeLimitsRequest()
 	if set != nil {
 		set(req)
 	}
-	return ask[*protocol.DescribeLimitsResponse](r, req)
+	return roundTrip[*protocol.DescribeLimitsResponse](r, req)
 }
 
 func limitRow(resp *protocol.DescribeLimitsResponse, name, listener string) protocol.DescribeLimitsResponseLimit {
@@ -93,15 +94,15 @@ func limitListener(resp *protocol.DescribeLimitsResponse, name string) protocol.
 	return protocol.DescribeLimitsResponseListener{}
 }
 
-// from connects from another address of the loopback network.
-func from(t *testing.T, source string, to netip.AddrPort) *raw {
+// dialFrom connects from the given loopback address.
+func dialFrom(t *testing.T, source string, to netip.AddrPort) *rawConn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(source), 0))}
 	conn, err := d.DialContext(t.Context(), "tcp", to.String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &raw{t, conn}
+	r := &rawConn{t, conn}
 	t.Cleanup(r.close)
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
@@ -109,17 +110,17 @@ func from(t *testing.T, source string, to netip.AddrPort) *raw {
 	return r
 }
 
-func TestLimitsNameTheirValuesSourcesAndUse(t *testing.T) {
+func TestDescribeLimitsReportsValuesSourcesAndUsage(t *testing.T) {
 	t.Parallel()
-	b := limited(t, nil, "max.connections=50", "listener.name.client.max.connections=3", "max.connections.per.ip=40", "max.connections.per.ip.overrides=127.0.0.9:2")
+	b := startTwoListenerBroker(t, nil, "max.connections=50", "listener.name.client.max.connections=3", "max.connections.per.ip=40", "max.connections.per.ip.overrides=127.0.0.9:2")
 	me := dial(t, b.Addr("INSIDE"))
 	setConfig(me, "", "max.connection.creation.rate", "1000")
 	setConfig(me, "1", "max.ssl.connections", "7")
 	setIPRate(me, nil, 500)
 	setIPRate(me, new("127.0.0.8"), 100)
-	ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
 	for range 2 {
-		ask[*kmsg.ApiVersionsResponse](from(t, "127.0.0.9", b.Addr("CLIENT")), versionsRequest(3))
+		roundTrip[*kmsg.ApiVersionsResponse](dialFrom(t, "127.0.0.9", b.Addr("CLIENT")), versionsRequest(3))
 	}
 	resp := describeLimits(me, nil)
 	if resp.ErrorCode != 0 || resp.NodeID != 1 || resp.Time == 0 {
@@ -130,7 +131,7 @@ func TestLimitsNameTheirValuesSourcesAndUse(t *testing.T) {
 		{Name: "max.ssl.connections", Scope: "broker", Value: 7, Source: "dynamic broker", SetBy: "max.ssl.connections", Unit: "connections"},
 		{Name: "max.connection.creation.rate", Scope: "broker", Value: 1000, Source: "dynamic default", SetBy: "max.connection.creation.rate", Unit: "connections/s"},
 		{Name: "max.connections", ListenerName: "CLIENT", Scope: "listener", Value: 3, Source: "static", SetBy: "listener.name.client.max.connections", InUse: 3, Unit: "connections"},
-		// The trap: the broker's value is also the limit of a listener that has none, and of the protected one too.
+		// The broker's value is also the limit of each listener without its own, including the inter-broker listener.
 		{Name: "max.connections", ListenerName: "INSIDE", Scope: "listener", Value: 50, Source: "static", SetBy: "max.connections", InUse: 1, Unit: "connections"},
 		{Name: "max.connection.creation.rate", ListenerName: "INSIDE", Scope: "listener", Value: 1000, Source: "dynamic default", SetBy: "max.connection.creation.rate", Unit: "connections/s"},
 		{Name: "max.connections.per.ip", Scope: "address", Value: 40, Source: "static", SetBy: "max.connections.per.ip", InUse: 2, Unit: "connections"},
@@ -138,7 +139,7 @@ func TestLimitsNameTheirValuesSourcesAndUse(t *testing.T) {
 	} {
 		got := limitRow(resp, want.Name, want.ListenerName)
 		want.CountedBy, want.Exactness = "broker", "exact"
-		if want.Unit == "connections/s" { // what it is depends on time
+		if want.Unit == "connections/s" { // a measured rate depends on timing
 			if got.InUse < 0 || got.InUse > 4 {
 				t.Errorf("%s of %q has %v in use", want.Name, want.ListenerName, got.InUse)
 			}
@@ -188,21 +189,21 @@ func TestLimitsNameTheirValuesSourcesAndUse(t *testing.T) {
 	}
 }
 
-func TestLimitsShowWhoWaitsAndWhatTheNextOneMeets(t *testing.T) {
+func TestDescribeLimitsReportsWaitingConnectionsAndNextOutcome(t *testing.T) {
 	t.Parallel()
-	b := limited(t, nil, "listener.name.client.max.connections=2")
+	b := startTwoListenerBroker(t, nil, "listener.name.client.max.connections=2")
 	me := dial(t, b.Addr("INSIDE"))
-	var inside []*raw
+	var inside []*rawConn
 	for range 2 {
 		r := dial(t, b.Addr("CLIENT"))
-		ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 		inside = append(inside, r)
 	}
 	began := time.Now().UnixMilli()
-	var waiting []*raw
+	var waiting []*rawConn
 	for range 3 {
-		r := from(t, "127.0.0.5", b.Addr("CLIENT"))
-		r.request(versionsRequest(3))
+		r := dialFrom(t, "127.0.0.5", b.Addr("CLIENT"))
+		r.send(versionsRequest(3))
 		waiting = append(waiting, r)
 	}
 	var l protocol.DescribeLimitsResponseListener
@@ -219,28 +220,29 @@ func TestLimitsShowWhoWaitsAndWhatTheNextOneMeets(t *testing.T) {
 
 	shut := protocol.NewPtrCloseConnectionsRequest()
 	shut.ListenerFilter, shut.Most = new("CLIENT"), 1
-	ask[*kmsg.ApiVersionsResponse](inside[0], versionsRequest(3)) // the other one is now least recently active
-	closed := ask[*protocol.CloseConnectionsResponse](me, shut)
-	if closed.ErrorCode != 0 || closed.Matched != 2 || len(closed.Connections) != 1 || closed.Connections[0].ClientPort != int32(local(inside[1]).Port()) || closed.Pending != 0 {
+	// the other connection is now the least recently active
+	roundTrip[*kmsg.ApiVersionsResponse](inside[0], versionsRequest(3))
+	closed := roundTrip[*protocol.CloseConnectionsResponse](me, shut)
+	if closed.ErrorCode != 0 || closed.Matched != 2 || len(closed.Connections) != 1 || closed.Connections[0].ClientPort != int32(localAddr(inside[1]).Port()) || closed.Pending != 0 {
 		t.Errorf("closed = %+v, want the least recently active one", closed)
 	}
-	inside[1].closed("a connection that was closed on request")
-	if _, err := waiting[0].answer(false); err != nil {
+	inside[1].wantClosedWithoutResponse("a connection that was closed on request")
+	if _, err := waiting[0].readResponse(false); err != nil {
 		t.Errorf("who waited first is not served: %v", err)
 	}
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
-	timeline.AddressFilter, timeline.ClientPort = new("127.0.0.5"), int32(local(waiting[0]).Port())
-	got := ask[*protocol.DescribeConnectionTimelineResponse](me, timeline)
+	timeline.AddressFilter, timeline.ClientPort = new("127.0.0.5"), int32(localAddr(waiting[0]).Port())
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline)
 	if len(got.Connections) != 1 || got.Matched != 1 {
 		t.Fatalf("timelines = %+v, want that of who waited", got)
 	}
-	slot := event(got.Connections[0], protocol.EventWaitedSlot)
-	if slot.Limit != "max.connections" || slot.Scope != "listener" || slot.Micros <= 0 || event(got.Connections[0], protocol.EventWaitedRate).Name != "" {
+	slot := findEvent(got.Connections[0], protocol.EventWaitedSlot)
+	if slot.Limit != "max.connections" || slot.Scope != "listener" || slot.Micros <= 0 || findEvent(got.Connections[0], protocol.EventWaitedRate).Name != "" {
 		t.Errorf("events = %+v, want a wait for the listener's slot alone", got.Connections[0].Events)
 	}
 }
 
-func event(c protocol.DescribeConnectionTimelineResponseConnection, name string) protocol.DescribeConnectionTimelineResponseEvent {
+func findEvent(c protocol.DescribeConnectionTimelineResponseConnection, name string) protocol.DescribeConnectionTimelineResponseEvent {
 	for _, e := range c.Events {
 		if e.Name == name {
 			return e
@@ -249,16 +251,17 @@ func event(c protocol.DescribeConnectionTimelineResponseConnection, name string)
 	return protocol.DescribeConnectionTimelineResponseEvent{}
 }
 
-// A rate of one a second, measured over two samples, holds the third connection; who comes after it waits longer.
-func TestLimitsTellForHowLongARateHoldsTheNextOne(t *testing.T) {
+// With a rate of one per second over two samples, DescribeLimits must predict a delay once the rate is used up, and the
+// next connection's timeline must show it.
+func TestDescribeLimitsPredictsRateDelayOfNextConnection(t *testing.T) {
 	t.Parallel()
-	b := limited(t, nil, "quota.window.num=2", "quota.window.size.seconds=5", "listener.name.client.max.connection.creation.rate=1")
+	b := startTwoListenerBroker(t, nil, "quota.window.num=2", "quota.window.size.seconds=5", "listener.name.client.max.connection.creation.rate=1")
 	me := dial(t, b.Addr("INSIDE"))
 	var next protocol.DescribeLimitsResponseNext
 	testenv.Eventually(t, "a rate is used up", func() bool {
 		next = limitListener(describeLimits(me, nil), "CLIENT").Next
 		if next.Outcome == "admitted" {
-			ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
+			roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("CLIENT")), versionsRequest(3))
 		}
 		return next.Outcome != "admitted"
 	})
@@ -266,28 +269,29 @@ func TestLimitsTellForHowLongARateHoldsTheNextOne(t *testing.T) {
 		t.Errorf("next = %+v", next)
 	}
 	waiter := dial(t, b.Addr("CLIENT"))
-	waiter.request(versionsRequest(3))
-	if _, err := waiter.answer(false); err != nil {
+	waiter.send(versionsRequest(3))
+	if _, err := waiter.readResponse(false); err != nil {
 		t.Fatal(err)
 	}
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
-	timeline.ClientPort = int32(local(waiter).Port())
-	got := ask[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
-	rate := event(got, protocol.EventWaitedRate)
-	if rate.Limit != "max.connection.creation.rate" || rate.Scope != "listener" || rate.Micros <= 0 || event(got, protocol.EventWaitedSlot).Name != "" {
+	timeline.ClientPort = int32(localAddr(waiter).Port())
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
+	rate := findEvent(got, protocol.EventWaitedRate)
+	if rate.Limit != "max.connection.creation.rate" || rate.Scope != "listener" || rate.Micros <= 0 || findEvent(got, protocol.EventWaitedSlot).Name != "" {
 		t.Errorf("events = %+v, want a wait for the listener's rate alone", got.Events)
 	}
 }
 
-// KAFKA-10023: a wait may go on after the rate's delay, and each part is its own limit's.
-func TestAWaitForARateAndThenForASlotIsToldApart(t *testing.T) {
+// KAFKA-10023: a connection may wait for a slot after its rate delay. Each part of the wait must be attributed to its
+// own limit.
+func TestRateWaitFollowedBySlotWaitIsReportedSeparately(t *testing.T) {
 	t.Parallel()
-	b := limited(t, nil, "quota.window.num=2", "listener.name.client.max.connections=1", "listener.name.client.max.connection.creation.rate=1")
+	b := startTwoListenerBroker(t, nil, "quota.window.num=2", "listener.name.client.max.connections=1", "listener.name.client.max.connection.creation.rate=1")
 	me := dial(t, b.Addr("INSIDE"))
 	first := dial(t, b.Addr("CLIENT"))
-	ask[*kmsg.ApiVersionsResponse](first, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](first, versionsRequest(3))
 	waiter := dial(t, b.Addr("CLIENT"))
-	waiter.request(versionsRequest(3))
+	waiter.send(versionsRequest(3))
 	var for1, for2 *protocol.DescribeLimitsResponseHeld
 	testenv.Eventually(t, "it waits for the rate, then for the slot", func() bool {
 		h := limitListener(describeLimits(me, nil), "CLIENT").Held
@@ -304,26 +308,26 @@ func TestAWaitForARateAndThenForASlotIsToldApart(t *testing.T) {
 		t.Fatalf("held for %+v, then for %+v", for1, for2)
 	}
 	first.close()
-	if _, err := waiter.answer(false); err != nil {
+	if _, err := waiter.readResponse(false); err != nil {
 		t.Fatal(err)
 	}
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
-	timeline.ClientPort = int32(local(waiter).Port())
-	got := ask[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
-	rate, slot := event(got, protocol.EventWaitedRate), event(got, protocol.EventWaitedSlot)
+	timeline.ClientPort = int32(localAddr(waiter).Port())
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
+	rate, slot := findEvent(got, protocol.EventWaitedRate), findEvent(got, protocol.EventWaitedSlot)
 	if rate.Limit != "max.connection.creation.rate" || rate.Micros != for1.DelayMillis*1000 || slot.Limit != "max.connections" || slot.Scope != "listener" ||
 		slot.Micros <= 0 || slot.At-slot.Micros != rate.At {
 		t.Errorf("events = %+v, want %d ms for the rate, then the rest for the slot", got.Events, for1.DelayMillis)
 	}
 }
 
-func TestAnAddressThatConnectsTooOftenIsToldOfBothWays(t *testing.T) {
+func TestExceededIPRateIsReportedInLimitsAndTimeline(t *testing.T) {
 	t.Parallel()
-	b := limited(t, nil, "quota.window.num=2")
+	b := startTwoListenerBroker(t, nil, "quota.window.num=2")
 	me := dial(t, b.Addr("INSIDE"))
 	setIPRate(me, new("127.0.0.6"), 1)
 	for range 3 {
-		_ = from(t, "127.0.0.6", b.Addr("CLIENT"))
+		_ = dialFrom(t, "127.0.0.6", b.Addr("CLIENT"))
 	}
 	testenv.Eventually(t, "one is held", func() bool { return limitListener(describeLimits(me, nil), "CLIENT").Throttled > 0 })
 	resp := describeLimits(me, func(req *protocol.DescribeLimitsRequest) { req.AddressFilter = new("127.0.0.6") })
@@ -335,34 +339,34 @@ func TestAnAddressThatConnectsTooOftenIsToldOfBothWays(t *testing.T) {
 	timeline.AddressFilter = new("127.0.0.6")
 	var refused []protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, "it is closed", func() bool {
-		refused = slices.DeleteFunc(ask[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections,
+		refused = slices.DeleteFunc(roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections,
 			func(c protocol.DescribeConnectionTimelineResponseConnection) bool { return c.State != "refused" })
 		return len(refused) > 0
 	})
-	end := event(refused[0], protocol.EventClosed)
+	end := findEvent(refused[0], protocol.EventClosed)
 	if refused[0].ConnectionID != "" || refused[0].Reason != "per_ip_rate" || refused[0].ClosedBy != "broker" || end.Limit != "connection_creation_rate" ||
-		end.Scope != "address" || end.Micros <= 0 || event(refused[0], protocol.EventAdmitted).Name != "" {
+		end.Scope != "address" || end.Micros <= 0 || findEvent(refused[0], protocol.EventAdmitted).Name != "" {
 		t.Errorf("refused = %+v", refused[0])
 	}
 }
 
-// logged is a log that a test reads.
-type logged struct {
-	mu sync.Mutex
-	b  bytes.Buffer
+// lineLog collects log output, so that a test can search its lines.
+type lineLog struct {
+	mu  sync.Mutex
+	buf bytes.Buffer
 }
 
-func (l *logged) Write(p []byte) (int, error) {
+func (l *lineLog) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.b.Write(p)
+	return l.buf.Write(p)
 }
 
-// line is the last line that has text in it; "" without one.
-func (l *logged) line(text string) (last string) {
+// lastLine returns the last line that contains text, or "" if there is none.
+func (l *lineLog) lastLine(text string) (last string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for line := range strings.Lines(l.b.String()) {
+	for line := range strings.Lines(l.buf.String()) {
 		if strings.Contains(line, text) {
 			last = line
 		}
@@ -370,23 +374,23 @@ func (l *logged) line(text string) (last string) {
 	return last
 }
 
-func TestConnectionsAreClosedOnRequestAndNoOthers(t *testing.T) {
+func TestCloseConnectionsClosesOnlySelectedConnections(t *testing.T) {
 	t.Parallel()
-	log := &logged{}
-	b := limited(t, []broker.Option{broker.WithLog(slog.New(slog.NewTextHandler(log, nil)))})
+	log := &lineLog{}
+	b := startTwoListenerBroker(t, []broker.Option{broker.WithLog(slog.New(slog.NewTextHandler(log, nil)))})
 	me := dial(t, b.Addr("INSIDE"))
-	var clients []*raw
+	var clients []*rawConn
 	for i := range 6 {
-		r := from(t, "127.0.0."+strconv.Itoa(10+i), b.Addr("CLIENT"))
-		ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+		r := dialFrom(t, "127.0.0."+strconv.Itoa(10+i), b.Addr("CLIENT"))
+		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 		clients = append(clients, r)
 	}
 	shut := func(set func(*protocol.CloseConnectionsRequest)) *protocol.CloseConnectionsResponse {
 		req := protocol.NewPtrCloseConnectionsRequest()
 		set(req)
-		return ask[*protocol.CloseConnectionsResponse](me, req)
+		return roundTrip[*protocol.CloseConnectionsResponse](me, req)
 	}
-	open := func() int { return len(list(me, nil, nil, nil).Connections) }
+	open := func() int { return len(listConnections(me, nil, nil, nil).Connections) }
 
 	for name, set := range map[string]func(*protocol.CloseConnectionsRequest){
 		"nothing":           func(*protocol.CloseConnectionsRequest) {},
@@ -398,7 +402,7 @@ func TestConnectionsAreClosedOnRequestAndNoOthers(t *testing.T) {
 		}
 	}
 	would := shut(func(req *protocol.CloseConnectionsRequest) { req.All, req.ValidateOnly = true, true })
-	if len(would.Connections) != 6 || !would.Spared || would.Matched != 6 || open() != 7 || log.line("closed connections on request") != "" {
+	if len(would.Connections) != 6 || !would.Spared || would.Matched != 6 || open() != 7 || log.lastLine("closed connections on request") != "" {
 		t.Errorf("what would be closed = %+v, and %d are open; want six of seven, and all still open", would, open())
 	}
 
@@ -406,9 +410,9 @@ func TestConnectionsAreClosedOnRequestAndNoOthers(t *testing.T) {
 	if len(got.Connections) != 2 || got.Spared || got.Pending != 0 || open() != 5 {
 		t.Errorf("closed by address = %+v, and %d are open; want two closed, five left", got, open())
 	}
-	clients[0].closed("the first")
-	clients[1].closed("the second")
-	line := log.line("closed connections on request")
+	clients[0].wantClosedWithoutResponse("the first")
+	clients[1].wantClosedWithoutResponse("the second")
+	line := log.lastLine("closed connections on request")
 	for _, want := range []string{"principal=User:ANONYMOUS", "host=127.0.0.1", "closed=2", "address_filter=127.0.0.10/31", got.Connections[0].ConnectionID} {
 		if !strings.Contains(line, want) {
 			t.Errorf("log = %q, want %q in it", line, want)
@@ -431,17 +435,17 @@ func TestConnectionsAreClosedOnRequestAndNoOthers(t *testing.T) {
 	if all := shut(func(req *protocol.CloseConnectionsRequest) { req.All = true }); len(all.Connections) != 3 || !all.Spared || open() != 1 {
 		t.Errorf("all = %+v, want three closed and the one that asks left", all)
 	}
-	own := list(me, nil, nil, nil).Connections[0].ConnectionID
+	own := listConnections(me, nil, nil, nil).Connections[0].ConnectionID
 	suicide := shut(func(req *protocol.CloseConnectionsRequest) { req.ConnectionIDs = []string{own} })
 	if len(suicide.Connections) != 1 || suicide.Pending != 1 {
 		t.Errorf("the connection that asks, by its id = %+v, want it to be closed after the answer", suicide)
 	}
-	me.closed("the connection that named itself")
+	me.wantClosedWithoutResponse("the connection that named itself")
 
 	me = dial(t, b.Addr("INSIDE"))
 	timeline := protocol.NewPtrDescribeConnectionTimelineRequest()
 	timeline.ConnectionID = &id
-	killed := ask[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
+	killed := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, timeline).Connections[0]
 	if killed.Reason != "killed" || killed.ClosedBy != "operator" || killed.ClosedFor != "User:ANONYMOUS from 127.0.0.1" || killed.State != "closed" {
 		t.Errorf("timeline = %+v, want to know who closed it", killed)
 	}
@@ -460,22 +464,22 @@ func TestConnectionsAreClosedOnRequestAndNoOthers(t *testing.T) {
 	}
 }
 
-// Where the kernel's own programs count, a timeline begins with what they saw, and says so.
-func TestATimelineHasTheKernelsTimeWhereTheKernelSawIt(t *testing.T) {
+// With eBPF counting, a timeline starts at the time that the kernel observed, and names the kernel as its source.
+func TestTimelineUsesKernelTimeIfAvailable(t *testing.T) {
 	t.Parallel()
-	kernel := &countingKernel{report: func(ports []uint16) broker.KernelReport {
+	kernel := &fakeKernel{report: func(ports []uint16) broker.KernelReport {
 		r := broker.KernelReport{Mode: broker.KernelModeSockDiag, Why: "polled"}
 		for _, port := range ports {
 			r.Ports = append(r.Ports, broker.KernelPort{Port: port, Overflows: 4})
 		}
 		return r
 	}}
-	b := limited(t, []broker.Option{broker.WithKernel(kernel)})
+	b := startTwoListenerBroker(t, []broker.Option{broker.WithKernel(kernel)})
 	me := dial(t, b.Addr("INSIDE"))
 	first := func() (protocol.DescribeConnectionTimelineResponseEvent, string) {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
-		req.ClientPort = int32(local(me).Port())
-		resp := ask[*protocol.DescribeConnectionTimelineResponse](me, req)
+		req.ClientPort = int32(localAddr(me).Port())
+		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](me, req)
 		return resp.Connections[0].Events[0], resp.KernelWhy
 	}
 	if q := limitListener(describeLimits(me, nil), "CLIENT").AcceptQueue; q.Overflows != 4 || q.Exactness != "exact" {
@@ -484,7 +488,7 @@ func TestATimelineHasTheKernelsTimeWhereTheKernelSawIt(t *testing.T) {
 	if e, why := first(); e.Name != "established" || e.CountedBy != "kernel" || e.Exactness != "rounded" || why != "polled" {
 		t.Errorf("unseen = %+v, %q, want it rounded and why", e, why)
 	}
-	page := ask[*protocol.DescribeConnectionsResponse](me, protocol.NewPtrDescribeConnectionsRequest())
+	page := roundTrip[*protocol.DescribeConnectionsResponse](me, protocol.NewPtrDescribeConnectionsRequest())
 	seen := time.Now().Add(-time.Hour)
 	kernel.mu.Lock()
 	kernel.sockets = []broker.KernelSocket{{Cookie: page.Connections[0].SocketCookie, Since: seen}}
@@ -494,12 +498,12 @@ func TestATimelineHasTheKernelsTimeWhereTheKernelSawIt(t *testing.T) {
 	}
 }
 
-func TestATimelineHasTheStagesThatItsListenerHas(t *testing.T) {
+func TestTimelineHasTheStagesOfItsListenersProtocol(t *testing.T) {
 	t.Parallel()
-	names := func(r *raw) (all []string) {
+	names := func(r *rawConn) (all []string) {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
-		req.ClientPort = int32(local(r).Port())
-		resp := ask[*protocol.DescribeConnectionTimelineResponse](r, req)
+		req.ClientPort = int32(localAddr(r).Port())
+		resp := roundTrip[*protocol.DescribeConnectionTimelineResponse](r, req)
 		for i := range resp.Connections[0].Events {
 			all = append(all, resp.Connections[0].Events[i].Name)
 		}
@@ -508,7 +512,7 @@ func TestATimelineHasTheStagesThatItsListenerHas(t *testing.T) {
 	p := newPKI(t)
 	b := start(t, fourProtocols(t, p))
 	for what, test := range map[string]struct {
-		of   *raw
+		of   *rawConn
 		want []string
 	}{
 		"TLS": {
@@ -521,7 +525,7 @@ func TestATimelineHasTheStagesThatItsListenerHas(t *testing.T) {
 		},
 	} {
 		got := names(test.of)
-		// Bytes may have come before a stage was over that they ended.
+		// Ignore the order: bytes can arrive before the stage that they complete has ended.
 		slices.Sort(got)
 		slices.Sort(test.want)
 		if !slices.Equal(got, test.want) {
@@ -532,28 +536,28 @@ func TestATimelineHasTheStagesThatItsListenerHas(t *testing.T) {
 
 func TestTimelinesOfTheLatestConnectionsComeLastAndAreBounded(t *testing.T) {
 	t.Parallel()
-	b := limited(t, nil)
+	b := startTwoListenerBroker(t, nil)
 	me := dial(t, b.Addr("INSIDE"))
 	for range 12 {
 		r := dial(t, b.Addr("CLIENT"))
-		ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 		r.close()
 	}
 	last := dial(t, b.Addr("CLIENT"))
-	ask[*kmsg.ApiVersionsResponse](last, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](last, versionsRequest(3))
 	lines := func(set func(*protocol.DescribeConnectionTimelineRequest)) *protocol.DescribeConnectionTimelineResponse {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
 		if set != nil {
 			set(req)
 		}
-		return ask[*protocol.DescribeConnectionTimelineResponse](me, req)
+		return roundTrip[*protocol.DescribeConnectionTimelineResponse](me, req)
 	}
 	var all *protocol.DescribeConnectionTimelineResponse
 	testenv.Eventually(t, "all are remembered, and the closes seen", func() bool {
 		all = lines(nil)
 		return all.Matched == 14 && len(all.Connections) == 10 && all.Connections[8].ClosedBy != ""
 	})
-	if all.Connections[9].ClientPort != int32(local(last).Port()) || all.Connections[9].State != "open" || all.Connections[8].ClosedBy != "client" {
+	if all.Connections[9].ClientPort != int32(localAddr(last).Port()) || all.Connections[9].State != "open" || all.Connections[8].ClosedBy != "client" {
 		t.Errorf("latest = %+v, want ten and the open one last", all)
 	}
 	if got := lines(func(req *protocol.DescribeConnectionTimelineRequest) {
@@ -575,12 +579,12 @@ func TestTimelinesOfTheLatestConnectionsComeLastAndAreBounded(t *testing.T) {
 	}
 }
 
-func TestRequestsAboutLimitsNeedRightsOnTheClusterAndRefusalsTellNothing(t *testing.T) {
+func TestLimitRequestsNeedClusterPermissionsAndRefusalsRevealNothing(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
-	root := &authority{raw: login(t, addr, "root")}
+	root := &superUser{rawConn: login(t, addr, "root")}
 	alice, victim := login(t, addr, "alice"), login(t, addr, "bob")
-	id := find(list(root.raw, nil, nil, nil).Connections, victim).ConnectionID
+	id := findConnection(listConnections(root.rawConn, nil, nil, nil).Connections, victim).ConnectionID
 	limits, timeline, shut := protocol.NewPtrDescribeLimitsRequest(), protocol.NewPtrDescribeConnectionTimelineRequest(), protocol.NewPtrCloseConnectionsRequest()
 	shut.ConnectionIDs, shut.ValidateOnly = []string{id}, true
 	for _, test := range []struct {
@@ -595,29 +599,31 @@ func TestRequestsAboutLimitsNeedRightsOnTheClusterAndRefusalsTellNothing(t *test
 		{"allow ALL Cluster kafka-cluster; deny ALTER Cluster kafka-cluster", true, false},
 		{"allow ALL Cluster kafka-cluster", true, true},
 	} {
-		root.rules(rules(t, test.rules))
-		l, tl, c := ask[*protocol.DescribeLimitsResponse](alice, limits), ask[*protocol.DescribeConnectionTimelineResponse](alice, timeline), ask[*protocol.CloseConnectionsResponse](alice, shut)
+		root.replaceACLs(parseACLs(t, test.rules))
+		l, tl, c := roundTrip[*protocol.DescribeLimitsResponse](alice, limits), roundTrip[*protocol.DescribeConnectionTimelineResponse](alice, timeline), roundTrip[*protocol.CloseConnectionsResponse](alice, shut)
 		if test.describe != (l.ErrorCode == 0 && len(l.Limits) > 0) || test.describe != (tl.ErrorCode == 0 && len(tl.Connections) > 0) || test.kill != (c.ErrorCode == 0 && len(c.Connections) == 1) {
 			t.Errorf("with %q: limits %+v, timeline %+v, close %+v", test.rules, l, tl, c)
 		}
-		// A refusal is 31 and nothing else: not even the broker's id or whether there is such a connection.
-		if !test.describe && (!refused(l) || !refused(tl)) {
+		// A refusal contains only CLUSTER_AUTHORIZATION_FAILED (31). It reveals neither the broker's ID nor whether the
+		// connection exists.
+		if !test.describe && (!isBareClusterAuthorizationFailure(l) || !isBareClusterAuthorizationFailure(tl)) {
 			t.Errorf("with %q: refused with %+v and %+v", test.rules, l, tl)
 		}
-		if !test.kill && !refused(c) {
+		if !test.kill && !isBareClusterAuthorizationFailure(c) {
 			t.Errorf("with %q: refused with %+v", test.rules, c)
 		}
 	}
-	root.rules(rules(t, "allow DESCRIBE Cluster kafka-cluster"))
+	root.replaceACLs(parseACLs(t, "allow DESCRIBE Cluster kafka-cluster"))
 	shut.ValidateOnly = false
-	ask[*protocol.CloseConnectionsResponse](alice, shut)
-	if find(list(root.raw, nil, nil, nil).Connections, victim) == nil {
+	roundTrip[*protocol.CloseConnectionsResponse](alice, shut)
+	if findConnection(listConnections(root.rawConn, nil, nil, nil).Connections, victim) == nil {
 		t.Error("who may not has closed a connection")
 	}
 }
 
-// refused tells whether an answer is that to who has no right to ask, and has nothing beside.
-func refused(resp kmsg.Response) bool {
+// isBareClusterAuthorizationFailure reports whether resp contains CLUSTER_AUTHORIZATION_FAILED with its message, and
+// nothing else.
+func isBareClusterAuthorizationFailure(resp kmsg.Response) bool {
 	code, text := kerr.ClusterAuthorizationFailed.Code, new("Cluster authorization failed.")
 	want := resp.RequestKind().ResponseKind()
 	switch r := want.(type) {

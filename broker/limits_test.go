@@ -17,18 +17,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// attempt is a client that connects, shakes hands where it has to, and asks once: done says how that ended.
-type attempt struct {
-	*raw
+// connectionAttempt is a client that connects, runs a TLS handshake if needed, and sends one request. done receives the
+// result.
+type connectionAttempt struct {
+	*rawConn
 
 	done chan error
 }
 
-// connect begins an attempt from an address of the loopback network; config is nil without TLS. The kernel takes the
-// connection whatever the broker does, unless the accept queue is full.
-func connect(t *testing.T, source string, to netip.AddrPort, config *tls.Config) *attempt {
+// connect starts a connectionAttempt from the given loopback address. config is nil for plaintext. The kernel
+// establishes the connection even if the broker does not accept it, unless the accept queue is full.
+func connect(t *testing.T, source string, to netip.AddrPort, config *tls.Config) *connectionAttempt {
 	t.Helper()
-	a := &attempt{from(t, source, to), make(chan error, 1)}
+	a := &connectionAttempt{dialFrom(t, source, to), make(chan error, 1)}
 	if config != nil {
 		a.conn = tls.Client(a.conn, config)
 	}
@@ -36,10 +37,10 @@ func connect(t *testing.T, source string, to netip.AddrPort, config *tls.Config)
 	return a
 }
 
-// exchange asks once and reads the whole answer.
-func (a *attempt) exchange() error {
+// exchange sends an ApiVersions request and reads the whole response.
+func (a *connectionAttempt) exchange() error {
 	req := versionsRequest(3)
-	if _, err := a.conn.Write(framed(req.Key(), req.Version, true, req.AppendTo(nil))); err != nil {
+	if _, err := a.conn.Write(encodeFrame(req.Key(), req.Version, true, req.AppendTo(nil))); err != nil {
 		return err
 	}
 	var size [4]byte
@@ -50,79 +51,81 @@ func (a *attempt) exchange() error {
 	return err
 }
 
-// served fails unless the broker answers.
-func (a *attempt) served(what string) {
+// wantServed fails the test unless the broker responds.
+func (a *connectionAttempt) wantServed(description string) {
 	a.t.Helper()
 	select {
 	case err := <-a.done:
 		if err != nil {
-			a.t.Fatalf("%s: %v, want it served", what, err)
+			a.t.Fatalf("%s: %v, want it served", description, err)
 		}
 	case <-time.After(30 * time.Second):
-		a.t.Fatalf("%s waits, want it served", what)
+		a.t.Fatalf("%s waits, want it served", description)
 	}
 }
 
-// silence is how long nothing must come for a client to be waiting. A broker that serves it answers in far less, and a
-// longer one would fail nobody.
-const silence = 250 * time.Millisecond
+// waitingThreshold is how long a client must go without a response to count as waiting. A broker that serves a client
+// responds much sooner. A longer time would only slow the tests down.
+const waitingThreshold = 250 * time.Millisecond
 
-// waits fails unless the connection is open and nobody answers; what becomes of it later is still to be asked.
-func (a *attempt) waits(what string) {
+// wantWaiting fails the test unless the connection stays open without a response for waitingThreshold. Its later
+// outcome can still be checked.
+func (a *connectionAttempt) wantWaiting(description string) {
 	a.t.Helper()
 	select {
 	case err := <-a.done:
-		a.t.Fatalf("%s: done with %v, want it to wait", what, err)
-	case <-time.After(silence):
+		a.t.Fatalf("%s: done with %v, want it to wait", description, err)
+	case <-time.After(waitingThreshold):
 	}
 }
 
-// refused fails unless the broker closes without an answer.
-func (a *attempt) refused(what string) {
+// wantRefused fails the test unless the broker closes the connection without a response.
+func (a *connectionAttempt) wantRefused(description string) {
 	a.t.Helper()
 	select {
 	case err := <-a.done:
 		if !errors.Is(err, io.EOF) && !isReset(err) {
-			a.t.Fatalf("%s: %v, want it closed", what, err)
+			a.t.Fatalf("%s: %v, want it closed", description, err)
 		}
 	case <-time.After(30 * time.Second):
-		a.t.Fatalf("%s waits, want it closed", what)
+		a.t.Fatalf("%s waits, want it closed", description)
 	}
 }
 
-// ended fails unless the broker ends a connection that it has served.
-func (a *attempt) ended(what string) {
+// wantClosed fails the test unless the broker closes a connection that it has served.
+func (a *connectionAttempt) wantClosed(description string) {
 	a.t.Helper()
 	if err := a.conn.SetReadDeadline(time.Now().Add(30 * time.Second)); err != nil {
 		a.t.Fatal(err)
 	}
 	if n, err := io.Copy(io.Discard, a.conn); errors.Is(err, os.ErrDeadlineExceeded) {
-		a.t.Errorf("%s: open after %d bytes, want it closed", what, n)
+		a.t.Errorf("%s: open after %d bytes, want it closed", description, n)
 	}
 }
 
-// stays fails unless a connection that was served still is.
-func (a *attempt) stays(what string) {
+// wantStillServed fails the test unless another request on the connection gets a response.
+func (a *connectionAttempt) wantStillServed(description string) {
 	a.t.Helper()
 	if err := a.exchange(); err != nil {
-		a.t.Fatalf("%s: %v, want it served still", what, err)
+		a.t.Fatalf("%s: %v, want it served still", description, err)
 	}
 }
 
-// insecure asks for no certificate that is known.
-func insecure() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
+// insecureTLS returns a client configuration that does not verify the server's certificate.
+func insecureTLS() *tls.Config { return &tls.Config{InsecureSkipVerify: true} }
 
-// limitable is a broker with a listener of every kind: CLIENT, SECURE (SSL), LOGIN (SASL_SSL), and INSIDE for brokers.
-// Each has one network thread. What is more comes last.
-func limitable(t *testing.T, more string) *broker.Broker {
+// startLimitsBroker starts a broker with the listeners CLIENT (PLAINTEXT), SECURE (SSL), LOGIN (SASL_SSL) and INSIDE,
+// which is the inter-broker listener. Each has one network thread. more holds further properties, which take
+// precedence.
+func startLimitsBroker(t *testing.T, more string) *broker.Broker {
 	t.Helper()
-	return start(t, load(t, limitableProperties(t)+more))
+	return start(t, loadConfig(t, limitsBrokerProperties(t)+more))
 }
 
-func limitableProperties(t *testing.T) string {
+func limitsBrokerProperties(t *testing.T) string {
 	t.Helper()
 	store := filepath.Join(t.TempDir(), "one.pem")
-	writeStore(t, store, "one", []string{"localhost"})
+	writePEMStores(t, store, "one", []string{"localhost"})
 	return fmt.Sprintf(`listeners=CLIENT://127.0.0.1:0,SECURE://127.0.0.1:0,LOGIN://127.0.0.1:0,INSIDE://127.0.0.1:0
 listener.security.protocol.map=CLIENT:PLAINTEXT,SECURE:SSL,LOGIN:SASL_SSL,INSIDE:PLAINTEXT
 inter.broker.listener.name=INSIDE
@@ -133,22 +136,22 @@ ssl.keystore.location=%s
 `, store)
 }
 
-// limitKey is one limit, N of which are let in and not one more.
-type limitKey struct {
+// limitCase describes one connection limit and the exact number of clients that it admits.
+type limitCase struct {
 	name     string
-	static   string             // properties
-	dynamic  map[string]*string // the same, altered
+	static   string             // the limit as static properties
+	dynamic  map[string]*string // the same limit as dynamic configs
 	listener string
-	clients  int    // that are served besides the one that asks, which is on INSIDE and from 127.0.0.1
-	fate     string // of one more: waits, delayed, refused
+	clients  int    // number of clients admitted, besides the admin connection on INSIDE from 127.0.0.1
+	outcome  string // outcome of the next connection: waits, delayed or refused
 }
 
-// limitKeys are all there are, each so that it alone is in the way. A rate of one a second over two windows of ten seconds
-// lets ten through, and delays the next.
-func limitKeys() []limitKey {
+// limitCases returns a case for every connection limit, in which only that limit is reached. A rate of one per second
+// over two windows of ten seconds admits ten connections and delays the next.
+func limitCases() []limitCase {
 	const slow = "quota.window.num=2\nquota.window.size.seconds=10\n"
 	one := new("1")
-	return []limitKey{
+	return []limitCase{
 		{
 			"max.connections", "max.connections=3\n",
 			map[string]*string{"max.connections": new("3")},
@@ -222,10 +225,10 @@ func limitKeys() []limitKey {
 	}
 }
 
-// A limit that is read and shown and not enforced would let one more in.
-func TestEachLimitLetsInAsManyAsItSaysAndNoMore(t *testing.T) {
+// The test catches a limit that is parsed and described but not enforced.
+func TestEachLimitAdmitsExactlyItsValue(t *testing.T) {
 	t.Parallel()
-	for _, k := range limitKeys() {
+	for _, k := range limitCases() {
 		for _, level := range []string{"static", "dynamic", "dynamic default"} {
 			t.Run(k.name+" "+level, func(t *testing.T) {
 				t.Parallel()
@@ -233,7 +236,7 @@ func TestEachLimitLetsInAsManyAsItSaysAndNoMore(t *testing.T) {
 				if level != "static" {
 					more = "quota.window.num=2\nquota.window.size.seconds=10\n"
 				}
-				b := limitable(t, more)
+				b := startLimitsBroker(t, more)
 				admin := dial(t, b.Addr("INSIDE"))
 				switch level {
 				case "dynamic":
@@ -241,118 +244,119 @@ func TestEachLimitLetsInAsManyAsItSaysAndNoMore(t *testing.T) {
 				case "dynamic default":
 					mustAlter(admin, "", k.dynamic)
 				}
-				exhaust(t, b, &k)
+				checkLimit(t, b, &k)
 			})
 		}
 	}
 }
 
-// exhaust takes a limit up to its last connection, sees what becomes of one more, and that one is let in for one that goes.
-func exhaust(t *testing.T, b *broker.Broker, k *limitKey) {
+// checkLimit opens as many connections as a limit admits, and checks the outcome of one more. For a limit on the count,
+// it also checks that closing a connection frees a slot.
+func checkLimit(t *testing.T, b *broker.Broker, c *limitCase) {
 	t.Helper()
-	at, config := b.Addr(k.listener), (*tls.Config)(nil)
-	if k.listener == "SECURE" || k.listener == "LOGIN" {
-		config = insecure()
+	addr, config := b.Addr(c.listener), (*tls.Config)(nil)
+	if c.listener == "SECURE" || c.listener == "LOGIN" {
+		config = insecureTLS()
 	}
-	var inside []*attempt
-	for i := range k.clients {
-		a := connect(t, "127.0.0.2", at, config)
-		a.served(fmt.Sprintf("client %d of %d", i+1, k.clients))
-		inside = append(inside, a)
+	var admitted []*connectionAttempt
+	for i := range c.clients {
+		a := connect(t, "127.0.0.2", addr, config)
+		a.wantServed(fmt.Sprintf("client %d of %d", i+1, c.clients))
+		admitted = append(admitted, a)
 	}
 	begin := time.Now()
-	more := connect(t, "127.0.0.2", at, config)
-	if k.fate == "delayed" { // for about a second, which may be over before a busy machine looks
-		more.served("one more, after its delay")
-		if took := time.Since(begin); took < silence {
+	extra := connect(t, "127.0.0.2", addr, config)
+	if c.outcome == "delayed" { // the delay is about a second, which may be over before a busy machine can observe it
+		extra.wantServed("one more, after its delay")
+		if took := time.Since(begin); took < waitingThreshold {
 			t.Errorf("one more was served after %v, want it delayed", took)
 		}
 		return
 	}
-	if k.fate == "refused" {
-		more.refused("one more")
-		inside[0].close()
+	if c.outcome == "refused" {
+		extra.wantRefused("one more")
+		admitted[0].close()
 		testenv.Eventually(t, "a place is free again", func() bool {
-			again := connect(t, "127.0.0.2", at, config)
+			again := connect(t, "127.0.0.2", addr, config)
 			return <-again.done == nil
 		})
 		return
 	}
-	more.waits("one more")
-	inside[0].close()
-	more.served("one more, once one has gone")
+	extra.wantWaiting("one more")
+	admitted[0].close()
+	extra.wantServed("one more, once one has gone")
 }
 
-func TestARateOfAnAddressHoldsTheNextConnectionAndClosesIt(t *testing.T) {
+func TestIPRateDelaysAndThenClosesExcessConnection(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "quota.window.num=2\nquota.window.size.seconds=1\n")
+	b := startLimitsBroker(t, "quota.window.num=2\nquota.window.size.seconds=1\n")
 	admin := dial(t, b.Addr("INSIDE"))
 	setIPRate(admin, new("127.0.0.2"), 2)
 	for range 2 {
-		connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).served("a connection within the rate")
+		connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).wantServed("a connection within the rate")
 	}
 	held := connect(t, "127.0.0.2", b.Addr("CLIENT"), nil)
-	elsewhere := connect(t, "127.0.0.2", b.Addr("SECURE"), insecure())
-	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).served("another address")
-	held.refused("a connection too many, when its time is up")
-	elsewhere.refused("one too many over all listeners")
+	elsewhere := connect(t, "127.0.0.2", b.Addr("SECURE"), insecureTLS())
+	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).wantServed("another address")
+	held.wantRefused("a connection too many, when its time is up")
+	elsewhere.wantRefused("one too many over all listeners")
 	removeIPRate(admin, new("127.0.0.2"))
-	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).served("a connection without a rate")
+	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).wantServed("a connection without a rate")
 
-	// The default holds for addresses that have none; next to nothing is nothing.
+	// The default applies to addresses without their own rate. A rate close to zero admits no connection.
 	setIPRate(admin, nil, 1e-7)
 	setIPRate(admin, new("127.0.0.1"), 1000)
-	connect(t, "127.0.0.4", b.Addr("CLIENT"), nil).refused("an address with the default")
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).served("an address with its own")
+	connect(t, "127.0.0.4", b.Addr("CLIENT"), nil).wantRefused("an address with the default")
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantServed("an address with its own")
 	removeIPRate(admin, nil)
-	connect(t, "127.0.0.4", b.Addr("CLIENT"), nil).served("an address once there is no default")
+	connect(t, "127.0.0.4", b.Addr("CLIENT"), nil).wantServed("an address once there is no default")
 }
 
-func TestLimitsOfPropertiesHoldForHostNames(t *testing.T) {
+func TestStaticPerIPOverridesAcceptHostNames(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.connections.per.ip=0\nmax.connections.per.ip.overrides=127.0.0.2:1, localhost:9 ,127.2:3\n")
+	b := startLimitsBroker(t, "max.connections.per.ip=0\nmax.connections.per.ip.overrides=127.0.0.2:1, localhost:9 ,127.2:3\n")
 	dial(t, b.Addr("INSIDE")) // 127.0.0.1
-	var inside []*attempt
-	for range 3 { // the last entry of the address
+	var inside []*connectionAttempt
+	for range 3 { // the last entry for the address wins: 127.2:3
 		a := connect(t, "127.0.0.2", b.Addr("CLIENT"), nil)
-		a.served("an address with an override")
+		a.wantServed("an address with an override")
 		inside = append(inside, a)
 	}
-	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).refused("one more than the override")
-	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).refused("an address without one")
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).served("an address by its name")
+	connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).wantRefused("one more than the override")
+	connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).wantRefused("an address without one")
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantServed("an address by its name")
 	for _, a := range inside {
-		a.stays("an address with an override")
+		a.wantStillServed("an address with an override")
 	}
 }
 
-func TestAStaticZeroAdmitsNobody(t *testing.T) {
+func TestStaticLimitOfZeroAdmitsNoConnection(t *testing.T) {
 	t.Parallel()
 	for limit, listener := range map[string]string{"max.ssl.connections": "SECURE", "listener.name.client.max.connections": "CLIENT"} {
-		b := limitable(t, limit+"=0\n")
-		connect(t, "127.0.0.1", b.Addr("INSIDE"), nil).served("another listener")
-		config := insecure()
+		b := startLimitsBroker(t, limit+"=0\n")
+		connect(t, "127.0.0.1", b.Addr("INSIDE"), nil).wantServed("another listener")
+		config := insecureTLS()
 		if listener == "CLIENT" {
 			config = nil
 		}
-		connect(t, "127.0.0.1", b.Addr(listener), config).waits(limit)
+		connect(t, "127.0.0.1", b.Addr(listener), config).wantWaiting(limit)
 	}
 }
 
-// stopsWithin shuts a broker down that nobody serves any more.
-func stopsWithin(t *testing.T, b *broker.Broker, patience time.Duration) {
+// wantShutdownWithin shuts a broker down, and fails the test if that takes longer than timeout.
+func wantShutdownWithin(t *testing.T, b *broker.Broker, timeout time.Duration) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	if err := b.Shutdown(ctx); err != nil {
 		t.Errorf("Shutdown = %v, want nil", err)
 	}
 }
 
-// Kafka's shutdown hangs then: its acceptor waits for a slot that never comes.
-func TestABrokerStopsThoughAClientWaitsForASlotThatNeverComes(t *testing.T) {
+// Kafka's shutdown hangs in this case, because its acceptor waits for a slot forever.
+func TestShutdownSucceedsWhileAClientWaitsForASlot(t *testing.T) {
 	t.Parallel()
-	b, err := broker.New(load(t, limitableProperties(t)+"listener.name.client.max.connections=0\n"), broker.WithLog(testLog(t)))
+	b, err := broker.New(loadConfig(t, limitsBrokerProperties(t)+"listener.name.client.max.connections=0\n"), broker.WithLog(testLog(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -360,10 +364,10 @@ func TestABrokerStopsThoughAClientWaitsForASlotThatNeverComes(t *testing.T) {
 	go func() { served <- b.Serve(context.WithoutCancel(t.Context())) }()
 	<-b.Ready()
 	waiting := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
-	waiting.waits("a client of a listener for nobody")
-	stopsWithin(t, b, 20*time.Second)
+	waiting.wantWaiting("a client of a listener for nobody")
+	wantShutdownWithin(t, b, 20*time.Second)
 	if err := <-served; err != nil {
 		t.Errorf("Serve = %v, want nil", err)
 	}
-	waiting.refused("a client that waited")
+	waiting.wantRefused("a client that waited")
 }

@@ -31,10 +31,10 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 			if l.Protocol.TLS() {
 				r = overTLS(t, r, certified)
 			}
-			ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+			roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
 			if l.Protocol.SASL() {
-				ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-				ask[*kmsg.SASLAuthenticateResponse](r, token("\x00alice\x00alice-secret"))
+				roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+				roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("\x00alice\x00alice-secret"))
 			}
 		}
 	}
@@ -53,16 +53,16 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 	}
 	connect(few)
 	for i := range cases {
-		cases[i].before = allocationsOf(me, &cases[i].req)
+		cases[i].before = countAllocations(me, &cases[i].req)
 	}
 	connect(many - few)
 	// Slices double a few times more. One allocation per row on a single listener would add 54.
 	const growth = 12
 	for _, c := range cases {
-		if rows := len(ask[*protocol.ListClientConnectionsResponse](me, &c.req).Connections); rows/many != c.listeners {
+		if rows := len(roundTrip[*protocol.ListClientConnectionsResponse](me, &c.req).Connections); rows/many != c.listeners {
 			t.Errorf("%s: %d rows, want %d of each of %d listeners", c.name, rows, many, c.listeners)
 		}
-		after := allocationsOf(me, &c.req)
+		after := countAllocations(me, &c.req)
 		t.Logf("%s: %d allocations for %d rows, %d for %d", c.name, c.before, few*c.listeners, after, many*c.listeners)
 		if after > c.before+growth {
 			t.Errorf("%s: ten times the rows take %d more allocations, want at most %d", c.name, after-c.before, growth)
@@ -70,14 +70,14 @@ func TestTheListAllocatesNothingPerRow(t *testing.T) {
 	}
 }
 
-// allocationsOf counts the allocations from sending req to the last byte of its response, which is not decoded. It returns the least of
+// countAllocations counts the allocations from sending req to the last byte of its response, which is not decoded. It returns the least of
 // several runs: timers allocate too, and under the race detector a [sync.Pool] drops items at random.
-func allocationsOf(r *raw, req kmsg.Request) int {
+func countAllocations(r *rawConn, req kmsg.Request) int {
 	r.t.Helper()
-	frame, least := frameOf(req), math.MaxInt
+	frame, least := encodeRequest(req), math.MaxInt
 	for range 10 {
 		least = min(least, int(testing.AllocsPerRun(1, func() {
-			r.bytes(frame)
+			r.sendBytes(frame)
 			var size uint32
 			if err := binary.Read(r.conn, binary.BigEndian, &size); err != nil {
 				r.t.Fatal(err)

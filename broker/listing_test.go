@@ -18,37 +18,37 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func list(r *raw, principal, address, listener *string) *protocol.ListClientConnectionsResponse {
+func listConnections(r *rawConn, principal, address, listener *string) *protocol.ListClientConnectionsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrListClientConnectionsRequest()
 	req.PrincipalFilter, req.ClientAddressFilter, req.ListenerFilter = principal, address, listener
-	return ask[*protocol.ListClientConnectionsResponse](r, req)
+	return roundTrip[*protocol.ListClientConnectionsResponse](r, req)
 }
 
-func local(r *raw) netip.AddrPort { return r.conn.LocalAddr().(*net.TCPAddr).AddrPort() }
+func localAddr(r *rawConn) netip.AddrPort { return r.conn.LocalAddr().(*net.TCPAddr).AddrPort() }
 
-// find is the row of a client's connection.
-func find(rows []protocol.ListClientConnectionsResponseConnection, r *raw) *protocol.ListClientConnectionsResponseConnection {
+// findConnection returns the row of r's connection, or nil.
+func findConnection(rows []protocol.ListClientConnectionsResponseConnection, r *rawConn) *protocol.ListClientConnectionsResponseConnection {
 	for i := range rows {
-		if rows[i].ClientPort == int32(local(r).Port()) {
+		if rows[i].ClientPort == int32(localAddr(r).Port()) {
 			return &rows[i]
 		}
 	}
 	return nil
 }
 
-// overTLS makes r speak TLS.
-func overTLS(t *testing.T, r *raw, config *tls.Config) *raw {
+// overTLS runs a TLS handshake on r and returns the encrypted connection.
+func overTLS(t *testing.T, r *rawConn, config *tls.Config) *rawConn {
 	t.Helper()
 	config.ServerName = "localhost"
 	c := tls.Client(r.conn, config)
 	if err := c.HandshakeContext(t.Context()); err != nil {
 		t.Fatalf("handshake: %v", err)
 	}
-	return &raw{t, c}
+	return &rawConn{t, c}
 }
 
-func TestTheListShowsConnectionsInEveryStateOfBecomingSomebody(t *testing.T) {
+func TestListShowsConnectionsInEveryAuthenticationState(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
 	cfg := fourProtocols(t, p)
@@ -63,17 +63,17 @@ func TestTheListShowsConnectionsInEveryStateOfBecomingSomebody(t *testing.T) {
 	b := start(t, cfg)
 	began := time.Now()
 	me := dial(t, b.Addr("PLAINTEXT_V4"))
-	ask[*kmsg.ApiVersionsResponse](me, versionsRequest(3))
+	roundTrip[*kmsg.ApiVersionsResponse](me, versionsRequest(3))
 
 	silent := dial(t, b.Addr("PLAINTEXT_V6"))
 	handshaking := dial(t, b.Addr("SSL_V4"))
 	unmappable := overTLS(t, dial(t, b.Addr("SSL_V6")), p.client(t, pkix.Name{CommonName: "stranger"}))
 	mapped := overTLS(t, dial(t, b.Addr("SSL_V4")), p.client(t, pkix.Name{CommonName: "bob", OrganizationalUnit: []string{"apps"}}))
 	halfway := dial(t, b.Addr("SASL_PLAINTEXT_V4"))
-	ask[*kmsg.ApiVersionsResponse](halfway, versionsRequest(3))
-	ask[*kmsg.SASLHandshakeResponse](halfway, handshake("SCRAM-SHA-256"))
+	roundTrip[*kmsg.ApiVersionsResponse](halfway, versionsRequest(3))
+	roundTrip[*kmsg.SASLHandshakeResponse](halfway, saslHandshakeRequest("SCRAM-SHA-256"))
 
-	want := map[*raw][3]string{
+	want := map[*rawConn][3]string{
 		me:          {"User:ANONYMOUS", "PLAINTEXT_V4", "raw-test"},
 		silent:      {"User:ANONYMOUS", "PLAINTEXT_V6", ""},
 		handshaking: {"User:ANONYMOUS", "SSL_V4", ""},
@@ -83,10 +83,10 @@ func TestTheListShowsConnectionsInEveryStateOfBecomingSomebody(t *testing.T) {
 	}
 	var rows []protocol.ListClientConnectionsResponseConnection
 	testenv.Eventually(t, "all six connections are listed as they should be", func() bool {
-		resp := list(me, nil, nil, nil)
+		resp := listConnections(me, nil, nil, nil)
 		rows = resp.Connections
 		for r, w := range want {
-			row := find(rows, r)
+			row := findConnection(rows, r)
 			if row == nil || [3]string{row.Principal, row.ListenerName, row.SoftwareName} != w {
 				return false
 			}
@@ -94,71 +94,71 @@ func TestTheListShowsConnectionsInEveryStateOfBecomingSomebody(t *testing.T) {
 		return resp.ErrorCode == 0 && len(rows) == len(want)
 	})
 	for r := range want {
-		row := find(rows, r)
+		row := findConnection(rows, r)
 		if since := time.UnixMilli(row.ConnectedSince); since.Before(began.Add(-time.Second)) || since.After(time.Now().Add(time.Second)) {
 			t.Errorf("%s is connected since %v, want about %v", row.ConnectionID, since, began)
 		}
-		remote := strings.ReplaceAll(local(r).Addr().String(), "::1", "0:0:0:0:0:0:0:1")
+		remote := strings.ReplaceAll(localAddr(r).Addr().String(), "::1", "0:0:0:0:0:0:0:1")
 		if row.ClientAddress != remote || !strings.Contains(row.ConnectionID, "-"+remote+":") || strings.Count(row.ConnectionID, "-") != 3 {
 			t.Errorf("row %+v: want client address %s, also in the connection id", row, remote)
 		}
 	}
-	if row := find(rows, silent); row.SecurityProtocol != "PLAINTEXT" || row.PrincipalType != "User" {
+	if row := findConnection(rows, silent); row.SecurityProtocol != "PLAINTEXT" || row.PrincipalType != "User" {
 		t.Errorf("row %+v, want PLAINTEXT and User", row)
 	}
 
-	// A principal that cannot be mapped ends the connection at its first request.
-	unmappable.request(versionsRequest(3))
-	unmappable.closed("the first request of a certificate that no rule maps")
+	// If the certificate cannot be mapped to a principal, the first request closes the connection.
+	unmappable.send(versionsRequest(3))
+	unmappable.wantClosedWithoutResponse("the first request of a certificate that no rule maps")
 	silent.close()
 	testenv.Eventually(t, "rows vanish with their connections", func() bool {
-		rows := list(me, nil, nil, nil).Connections
-		return len(rows) == len(want)-2 && find(rows, silent) == nil && find(rows, unmappable) == nil
+		rows := listConnections(me, nil, nil, nil).Connections
+		return len(rows) == len(want)-2 && findConnection(rows, silent) == nil && findConnection(rows, unmappable) == nil
 	})
 }
 
-func TestFiltersOfTheListAreThoseOfTheSpecification(t *testing.T) {
+func TestListFiltersFollowKIP1329(t *testing.T) {
 	t.Parallel()
 	b := start(t, fourProtocols(t, newPKI(t)))
 	v4, v6 := dial(t, b.Addr("PLAINTEXT_V4")), dial(t, b.Addr("PLAINTEXT_V6"))
 	alice := dial(t, b.Addr("SASL_PLAINTEXT_V4"))
-	ask[*kmsg.SASLHandshakeResponse](alice, handshake("PLAIN"))
-	ask[*kmsg.SASLAuthenticateResponse](alice, token("\x00alice\x00alice-secret"))
+	roundTrip[*kmsg.SASLHandshakeResponse](alice, saslHandshakeRequest("PLAIN"))
+	roundTrip[*kmsg.SASLAuthenticateResponse](alice, saslAuthenticateRequest("\x00alice\x00alice-secret"))
 	halfway := dial(t, b.Addr("SASL_PLAINTEXT_V6"))
-	ask[*kmsg.SASLHandshakeResponse](halfway, handshake("PLAIN"))
-	testenv.Eventually(t, "four connections", func() bool { return len(list(v4, nil, nil, nil).Connections) == 4 })
+	roundTrip[*kmsg.SASLHandshakeResponse](halfway, saslHandshakeRequest("PLAIN"))
+	testenv.Eventually(t, "four connections", func() bool { return len(listConnections(v4, nil, nil, nil).Connections) == 4 })
 
 	text := func(s string) *string { return &s }
 	for what, c := range map[string]struct {
 		principal, address, listener *string
-		want                         []*raw
+		want                         []*rawConn
 	}{
-		"no filter":             {want: []*raw{v4, v6, alice, halfway}},
-		"a principal":           {principal: text("User:alice"), want: []*raw{alice}},
+		"no filter":             {want: []*rawConn{v4, v6, alice, halfway}},
+		"a principal":           {principal: text("User:alice"), want: []*rawConn{alice}},
 		"a bare name":           {principal: text("alice")},
 		"another case":          {principal: text("user:alice")},
-		"nobody yet":            {principal: text(""), want: []*raw{halfway}},
-		"an address":            {address: text("127.0.0.1"), want: []*raw{v4, alice}},
-		"a mapped address":      {address: text("::ffff:127.0.0.1"), want: []*raw{v4, alice}},
-		"a short IPv6 address":  {address: text("::1"), want: []*raw{v6, halfway}},
-		"a long IPv6 address":   {address: text("0:0:0:0:0:0:0:1"), want: []*raw{v6, halfway}},
+		"nobody yet":            {principal: text(""), want: []*rawConn{halfway}},
+		"an address":            {address: text("127.0.0.1"), want: []*rawConn{v4, alice}},
+		"a mapped address":      {address: text("::ffff:127.0.0.1"), want: []*rawConn{v4, alice}},
+		"a short IPv6 address":  {address: text("::1"), want: []*rawConn{v6, halfway}},
+		"a long IPv6 address":   {address: text("0:0:0:0:0:0:0:1"), want: []*rawConn{v6, halfway}},
 		"no address":            {address: text("localhost")},
 		"an empty address":      {address: text("")},
 		"a prefix":              {address: text("127.0.0.0/8")},
-		"a listener":            {listener: text("PLAINTEXT_V4"), want: []*raw{v4}},
-		"a listener, lower":     {listener: text("sasl_plaintext_v4"), want: []*raw{alice}},
+		"a listener":            {listener: text("PLAINTEXT_V4"), want: []*rawConn{v4}},
+		"a listener, lower":     {listener: text("sasl_plaintext_v4"), want: []*rawConn{alice}},
 		"an unknown listener":   {listener: text("NOPE")},
 		"an empty listener":     {listener: text("")},
-		"all three":             {text("User:alice"), text("127.0.0.1"), text("SASL_PLAINTEXT_V4"), []*raw{alice}},
+		"all three":             {text("User:alice"), text("127.0.0.1"), text("SASL_PLAINTEXT_V4"), []*rawConn{alice}},
 		"three that do not fit": {text("User:alice"), text("::1"), text("SASL_PLAINTEXT_V4"), nil},
 	} {
-		resp := list(v4, c.principal, c.address, c.listener)
+		resp := listConnections(v4, c.principal, c.address, c.listener)
 		ports, want := []int32{}, []int32{}
 		for _, row := range resp.Connections {
 			ports = append(ports, row.ClientPort)
 		}
 		for _, r := range c.want {
-			want = append(want, int32(local(r).Port()))
+			want = append(want, int32(localAddr(r).Port()))
 		}
 		slices.Sort(ports)
 		slices.Sort(want)
@@ -168,7 +168,7 @@ func TestFiltersOfTheListAreThoseOfTheSpecification(t *testing.T) {
 	}
 }
 
-func TestReauthenticationKeepsThePrincipalOfTheSessionBefore(t *testing.T) {
+func TestReauthenticationKeepsThePreviousPrincipal(t *testing.T) {
 	t.Parallel()
 	cfg := saslConfig()
 	cfg.Listeners[0].MaxReauth = map[string]time.Duration{"PLAIN": time.Hour}
@@ -176,14 +176,14 @@ func TestReauthenticationKeepsThePrincipalOfTheSessionBefore(t *testing.T) {
 	b := start(t, cfg)
 	me := dial(t, b.Addr("PLAINTEXT"))
 	alice := dial(t, b.Addr("SASL"))
-	ask[*kmsg.SASLHandshakeResponse](alice, handshake("PLAIN"))
-	first := ask[*kmsg.SASLAuthenticateResponse](alice, token("\x00alice\x00alice-secret"))
+	roundTrip[*kmsg.SASLHandshakeResponse](alice, saslHandshakeRequest("PLAIN"))
+	first := roundTrip[*kmsg.SASLAuthenticateResponse](alice, saslAuthenticateRequest("\x00alice\x00alice-secret"))
 	if first.SessionLifetimeMillis != time.Hour.Milliseconds() {
 		t.Errorf("session lifetime = %d ms, want an hour", first.SessionLifetimeMillis)
 	}
 	state := func() (principal, state string) {
-		for _, row := range describe(me, nil).Connections {
-			if row.ClientPort == int32(local(alice).Port()) {
+		for _, row := range describeConnections(me, nil).Connections {
+			if row.ClientPort == int32(localAddr(alice).Port()) {
 				return row.Principal, row.State
 			}
 		}
@@ -192,11 +192,11 @@ func TestReauthenticationKeepsThePrincipalOfTheSessionBefore(t *testing.T) {
 	if p, s := state(); p != "User:alice" || s != protocol.StateOpen {
 		t.Errorf("authenticated: %s, %s", p, s)
 	}
-	ask[*kmsg.SASLHandshakeResponse](alice, handshake("PLAIN"))
+	roundTrip[*kmsg.SASLHandshakeResponse](alice, saslHandshakeRequest("PLAIN"))
 	if p, s := state(); p != "User:alice" || s != protocol.StateReauthenticating {
 		t.Errorf("during re-authentication: %s, %s, want User:alice, reauthenticating", p, s)
 	}
-	if resp := ask[*kmsg.SASLAuthenticateResponse](alice, token("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](alice, saslAuthenticateRequest("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
 		t.Errorf("re-authentication = %+v", resp)
 	}
 	if p, s := state(); p != "User:alice" || s != protocol.StateOpen {
@@ -204,28 +204,28 @@ func TestReauthenticationKeepsThePrincipalOfTheSessionBefore(t *testing.T) {
 	}
 }
 
-func describe(r *raw, change func(*protocol.DescribeConnectionsRequest)) *protocol.DescribeConnectionsResponse {
+func describeConnections(r *rawConn, change func(*protocol.DescribeConnectionsRequest)) *protocol.DescribeConnectionsResponse {
 	r.t.Helper()
 	req := protocol.NewPtrDescribeConnectionsRequest()
 	if change != nil {
 		change(req)
 	}
-	return ask[*protocol.DescribeConnectionsResponse](r, req)
+	return roundTrip[*protocol.DescribeConnectionsResponse](r, req)
 }
 
-func TestPagesOfTheRichListMeetEveryConnectionOnce(t *testing.T) {
+func TestDescribeConnectionsPagesContainEachConnectionOnce(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	me := dial(t, b.Addr("PLAINTEXT"))
-	open := []*raw{me}
+	open := []*rawConn{me}
 	for range 24 {
 		open = append(open, dial(t, b.Addr("PLAINTEXT")))
 	}
-	testenv.Eventually(t, "all connections are listed", func() bool { return describe(me, nil).Total == int64(len(open)) })
+	testenv.Eventually(t, "all connections are listed", func() bool { return describeConnections(me, nil).Total == int64(len(open)) })
 	seen := map[int32]int{}
 	var cursor []byte
 	for pages := 1; ; pages++ {
-		page := describe(me, func(q *protocol.DescribeConnectionsRequest) { q.PageSize, q.Cursor = 7, cursor })
+		page := describeConnections(me, func(q *protocol.DescribeConnectionsRequest) { q.PageSize, q.Cursor = 7, cursor })
 		if page.ErrorCode != 0 || len(page.Connections) > 7 || page.NodeID != 1 || page.Total != int64(len(open)) {
 			t.Fatalf("page %d = %+v", pages, page)
 		}
@@ -240,15 +240,15 @@ func TestPagesOfTheRichListMeetEveryConnectionOnce(t *testing.T) {
 		}
 	}
 	for _, r := range open {
-		if n := seen[int32(local(r).Port())]; n != 1 {
-			t.Errorf("%v was listed %d times, want once", local(r), n)
+		if n := seen[int32(localAddr(r).Port())]; n != 1 {
+			t.Errorf("%v was listed %d times, want once", localAddr(r), n)
 		}
 	}
-	bad := describe(me, func(q *protocol.DescribeConnectionsRequest) { q.Cursor = []byte("made up") })
+	bad := describeConnections(me, func(q *protocol.DescribeConnectionsRequest) { q.Cursor = []byte("made up") })
 	if bad.ErrorCode != 42 || bad.ErrorMessage == nil {
 		t.Errorf("a made-up cursor = %+v, want 42 with a reason", bad)
 	}
-	other := describe(me, func(q *protocol.DescribeConnectionsRequest) {
+	other := describeConnections(me, func(q *protocol.DescribeConnectionsRequest) {
 		q.Cursor = protocol.Cursor{Incarnation: 1, Slot: 2}.AppendTo(nil)
 	})
 	if other.ErrorCode != 42 {
@@ -269,21 +269,21 @@ func TestPagesOfTheRichListMeetEveryConnectionOnce(t *testing.T) {
 		"unnamed software":    {func(q *protocol.DescribeConnectionsRequest) { q.SoftwareFilter = text("") }, 0, 25},
 		"an anonymous client": {func(q *protocol.DescribeConnectionsRequest) { q.PrincipalFilter = text("User:ANONYMOUS") }, 0, 25},
 	} {
-		if resp := describe(me, c.change); resp.ErrorCode != c.code || len(resp.Connections) != c.want {
+		if resp := describeConnections(me, c.change); resp.ErrorCode != c.code || len(resp.Connections) != c.want {
 			t.Errorf("%s: error %d and %d rows, want %d and %d", what, resp.ErrorCode, len(resp.Connections), c.code, c.want)
 		}
 	}
 }
 
-func TestTheRichListKnowsWhatTheHandshakesSaid(t *testing.T) {
+func TestDescribeConnectionsReportsHandshakeDetails(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
 	b := start(t, fourProtocols(t, p))
 	bob := overTLS(t, dial(t, b.Addr("SASL_SSL_V4")), p.client(t, pkix.Name{CommonName: "bob"}))
-	ask[*kmsg.ApiVersionsResponse](bob, versionsRequest(3))
-	ask[*kmsg.SASLHandshakeResponse](bob, handshake("PLAIN"))
-	ask[*kmsg.SASLAuthenticateResponse](bob, token("\x00alice\x00alice-secret"))
-	resp := describe(bob, nil)
+	roundTrip[*kmsg.ApiVersionsResponse](bob, versionsRequest(3))
+	roundTrip[*kmsg.SASLHandshakeResponse](bob, saslHandshakeRequest("PLAIN"))
+	roundTrip[*kmsg.SASLAuthenticateResponse](bob, saslAuthenticateRequest("\x00alice\x00alice-secret"))
+	resp := describeConnections(bob, nil)
 	if len(resp.Connections) != 1 {
 		t.Fatalf("DescribeConnections = %+v, want one row", resp)
 	}
@@ -300,14 +300,14 @@ func TestTheRichListKnowsWhatTheHandshakesSaid(t *testing.T) {
 	}
 }
 
-func TestOurOwnRequestsCanBeTurnedOff(t *testing.T) {
+func TestBrokerlabAPIsCanBeDisabled(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.APIsEnabled, cfg.ListClientConnectionsKey = false, 4242
 	b := start(t, cfg)
 	r := dial(t, b.Addr("PLAINTEXT"))
 	have := []int16{}
-	for _, k := range ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3)).ApiKeys {
+	for _, k := range roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)).ApiKeys {
 		have = append(have, k.ApiKey)
 	}
 	if !slices.Contains(have, 4242) || slices.Contains(have, 93) || slices.ContainsFunc(have, func(key int16) bool { return key > 10_000 }) {
@@ -315,9 +315,9 @@ func TestOurOwnRequestsCanBeTurnedOff(t *testing.T) {
 	}
 	req := protocol.NewPtrListClientConnectionsRequest()
 	req.SetKey(4242)
-	if resp := ask[*protocol.ListClientConnectionsResponse](r, req); len(resp.Connections) != 1 {
+	if resp := roundTrip[*protocol.ListClientConnectionsResponse](r, req); len(resp.Connections) != 1 {
 		t.Errorf("ListClientConnections at 4242 = %+v, want one row", resp)
 	}
-	r.request(protocol.NewPtrDescribeConnectionsRequest())
-	r.closed("a request that is turned off")
+	r.send(protocol.NewPtrDescribeConnectionsRequest())
+	r.wantClosedWithoutResponse("a request that is turned off")
 }

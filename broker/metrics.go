@@ -20,16 +20,16 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
-// metricsServer is metrics.listener: /metrics for Prometheus, /healthz, and nothing else.
+// metricsServer is the HTTP server of metrics.listener. It serves only /metrics, for Prometheus, and /healthz.
 type metricsServer struct {
 	http   http.Server
 	socket net.Listener
 	bound  netip.AddrPort
-	done   chan struct{} // closed when serving is over; nil before start
+	done   chan struct{} // closed when the server has stopped; nil before start is called
 	log    *slog.Logger
 }
 
-// listenMetrics binds; start serves.
+// listenMetrics binds the metrics listener. Requests are not served until [metricsServer.start] is called.
 func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServer, error) {
 	var lc net.ListenConfig
 	socket, err := lc.Listen(ctx, "tcp", address)
@@ -44,15 +44,15 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 	}
 	mux := http.NewServeMux()
 	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
-	counts := prometheus.NewRegistry()
-	counts.MustRegister(&collector{broker: b, onlyCounts: true})
-	all, few := promhttp.HandlerFor(withAliases(registry), options), promhttp.HandlerFor(counts, options)
+	countsRegistry := prometheus.NewRegistry()
+	countsRegistry.MustRegister(&collector{broker: b, onlyCounts: true})
+	fullHandler, countsHandler := promhttp.HandlerFor(withAliases(registry), options), promhttp.HandlerFor(countsRegistry, options)
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("only") == "connection_count" {
-			few.ServeHTTP(w, r)
+			countsHandler.ServeHTTP(w, r)
 			return
 		}
-		all.ServeHTTP(w, r)
+		fullHandler.ServeHTTP(w, r)
 	})
 	mux.HandleFunc("GET /healthz", b.healthz)
 	m := &metricsServer{socket: socket, log: b.log}
@@ -81,9 +81,9 @@ func (m *metricsServer) close(ctx context.Context) error {
 	if m.done == nil {
 		return m.socket.Close()
 	}
-	patience, cancel := context.WithTimeout(ctx, time.Second)
+	shutdownCtx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	if err := m.http.Shutdown(patience); err != nil {
+	if err := m.http.Shutdown(shutdownCtx); err != nil {
 		err = m.http.Close()
 		<-m.done
 		return err
@@ -92,7 +92,8 @@ func (m *metricsServer) close(ctx context.Context) error {
 	return nil
 }
 
-// healthz says that clients are served.
+// healthz handles /healthz. It responds with 200 while the broker serves clients, and with 503 and the reason
+// otherwise.
 func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 	select {
 	case <-b.ready:
@@ -110,37 +111,37 @@ func (b *Broker) healthz(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, "fenced from its cluster", http.StatusServiceUnavailable)
 			return
 		}
-		_, _ = w.Write([]byte("ok\n")) // whoever asked may be gone
+		_, _ = w.Write([]byte("ok\n")) // the client may have disconnected
 	}
 }
 
-// collector reads the broker's own counters when it is scraped.
+// collector is a Prometheus collector that reads the broker's counters at each scrape.
 type collector struct {
 	broker     *Broker
-	onlyCounts bool // see [Broker.connectionCounts]
+	onlyCounts bool // if set, only [Broker.collectConnectionCounts] is called
 }
 
-// Describe sends nothing: what there is depends on the listeners.
+// Describe sends no descriptors, because the set of series depends on the current listeners.
 func (*collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect sends everything at one moment.
+// Collect sends the current value of every series.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	b := c.broker
 	if c.onlyCounts {
-		b.connectionCounts(out)
+		b.collectConnectionCounts(out)
 		return
 	}
 	counts := b.network.Counts()
 	for i := range counts {
-		listenerMetrics(out, &counts[i])
-		authenticationMetrics(out, &counts[i], b.api.Authentications(counts[i].Listener.Name))
-		admissionMetrics(out, &counts[i])
+		collectListenerMetrics(out, &counts[i])
+		collectAuthenticationMetrics(out, &counts[i], b.api.Authentications(counts[i].Listener.Name))
+		collectAdmissionMetrics(out, &counts[i])
 	}
-	idleMetrics(out, counts)
-	limitMetrics(out, b.quota)
-	b.quotaMetrics(out)
-	softwareMetrics(out, b.network)
-	b.clusterMetrics(out)
+	collectIdleMetrics(out, counts)
+	collectLimitMetrics(out, b.connectionQuotas)
+	b.collectClientQuotaMetrics(out)
+	collectSoftwareMetrics(out, b.network)
+	b.collectClusterMetrics(out)
 	waiting, busy, workers := b.api.Load()
 	gauge(out, "kafka_network_requestchannel_requestqueuesize_value", "Requests waiting for an I/O thread.", float64(waiting))
 	gauge(out, "brokerlab_io_threads_busy", "I/O threads handling a request; a request that waits for the engine holds none.", float64(busy))
@@ -151,20 +152,20 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 		gauge(out, "brokerlab_file_descriptors_limit", "File descriptor limit of the process.", float64(limit.Cur))
 	}
 	if b.kernel != nil {
-		b.kernelMetrics(out)
+		b.collectKernelMetrics(out)
 	}
 }
 
 func gauge(out chan<- prometheus.Metric, name, help string, value float64, labels ...string) {
-	send(out, prometheus.GaugeValue, name, help, value, labels...)
+	sendMetric(out, prometheus.GaugeValue, name, help, value, labels...)
 }
 
 func counter(out chan<- prometheus.Metric, name, help string, value float64, labels ...string) {
-	send(out, prometheus.CounterValue, name, help, value, labels...)
+	sendMetric(out, prometheus.CounterValue, name, help, value, labels...)
 }
 
-// send makes one sample; labels are names and values in turn.
-func send(out chan<- prometheus.Metric, kind prometheus.ValueType, name, help string, value float64, labels ...string) {
+// sendMetric sends one sample to out. labels holds alternating names and values.
+func sendMetric(out chan<- prometheus.Metric, kind prometheus.ValueType, name, help string, value float64, labels ...string) {
 	names, values := make([]string, 0, len(labels)/2), make([]string, 0, len(labels)/2)
 	for i := 0; i+1 < len(labels); i += 2 {
 		names, values = append(names, labels[i]), append(values, labels[i+1])
@@ -176,59 +177,61 @@ func send(out chan<- prometheus.Metric, kind prometheus.ValueType, name, help st
 	out <- m
 }
 
-// connectionCounts sends only the size of each listener's connection table. Unlike a full scrape, it visits no connection.
-func (b *Broker) connectionCounts(out chan<- prometheus.Metric) {
+// collectConnectionCounts sends only the number of connections of each listener. Unlike a full scrape, it does not
+// iterate over the connections.
+func (b *Broker) collectConnectionCounts(out chan<- prometheus.Metric) {
 	counts := b.network.Counts()
 	for i := range counts {
-		connectionCount(out, &counts[i])
+		collectConnectionCount(out, &counts[i])
 	}
 }
 
-func connectionCount(out chan<- prometheus.Metric, n *network.ListenerCounts) {
-	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(n.Established), "listener", n.Listener.Name)
+func collectConnectionCount(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
+	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(counts.Established), "listener", counts.Listener.Name)
 }
 
-func listenerMetrics(out chan<- prometheus.Metric, n *network.ListenerCounts) {
-	l := []string{"listener", n.Listener.Name}
+func collectListenerMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
+	labels := []string{"listener", counts.Listener.Name}
 	for _, reason := range network.Reasons() {
-		counter(out, "brokerlab_connections_closed_total", "Closed connections, by reason.", float64(n.Closed[reason]), append(l, "reason", reason.String())...)
+		counter(out, "brokerlab_connections_closed_total", "Closed connections, by reason.", float64(counts.Closed[reason]), append(labels, "reason", reason.String())...)
 	}
-	connectionCount(out, n)
-	counter(out, "kafka_server_socket_server_metrics_connection_creation_total", "Admitted connections.", float64(n.Admitted), l...)
-	counter(out, "kafka_server_socket_server_metrics_connection_close_total", "Admitted connections that have closed.", float64(n.Ended), l...)
-	counter(out, "kafka_server_socket_server_metrics_incoming_byte_total", "Bytes read from clients, ciphertext over TLS.", float64(n.BytesIn), l...)
-	counter(out, "kafka_server_socket_server_metrics_outgoing_byte_total", "Bytes written to clients, ciphertext over TLS.", float64(n.BytesOut), l...)
-	counter(out, "kafka_network_socketserver_expiredconnectionskilledcount_value", "Connections closed because their SASL session had expired.", float64(n.Closed[network.ReasonSessionExpired]), l...)
-	gauge(out, "brokerlab_connections_handshaking", "Connections in a TLS handshake.", float64(n.Handshaking), l...)
-	gauge(out, "brokerlab_connections_queued", "Accepted sockets that no network thread has registered yet.", float64(n.Queued), l...)
-	gauge(out, "brokerlab_connections_held", "Accepted sockets that the acceptor holds.", float64(n.Held), l...)
-	counter(out, "brokerlab_connections_refused_total", "Accepted sockets refused by a limit.", float64(n.Refused), l...)
-	counter(out, "brokerlab_accept_pauses_total", "Pauses in accepting because file descriptors ran out.", float64(n.FilePauses), l...)
-	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(n.Handshakes), append(l, "result", "success")...)
-	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(n.HandshakeFailures), append(l, "result", "failure")...)
+	collectConnectionCount(out, counts)
+	counter(out, "kafka_server_socket_server_metrics_connection_creation_total", "Admitted connections.", float64(counts.Admitted), labels...)
+	counter(out, "kafka_server_socket_server_metrics_connection_close_total", "Admitted connections that have closed.", float64(counts.Ended), labels...)
+	counter(out, "kafka_server_socket_server_metrics_incoming_byte_total", "Bytes read from clients, ciphertext over TLS.", float64(counts.BytesIn), labels...)
+	counter(out, "kafka_server_socket_server_metrics_outgoing_byte_total", "Bytes written to clients, ciphertext over TLS.", float64(counts.BytesOut), labels...)
+	counter(out, "kafka_network_socketserver_expiredconnectionskilledcount_value", "Connections closed because their SASL session had expired.", float64(counts.Closed[network.ReasonSessionExpired]), labels...)
+	gauge(out, "brokerlab_connections_handshaking", "Connections in a TLS handshake.", float64(counts.Handshaking), labels...)
+	gauge(out, "brokerlab_connections_queued", "Accepted sockets that no network thread has registered yet.", float64(counts.Queued), labels...)
+	gauge(out, "brokerlab_connections_held", "Accepted sockets that the acceptor holds.", float64(counts.Held), labels...)
+	counter(out, "brokerlab_connections_refused_total", "Accepted sockets refused by a limit.", float64(counts.Refused), labels...)
+	counter(out, "brokerlab_accept_pauses_total", "Pauses in accepting because file descriptors ran out.", float64(counts.FilePauses), labels...)
+	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(counts.Handshakes), append(labels, "result", "success")...)
+	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(counts.HandshakeFailures), append(labels, "result", "failure")...)
 }
 
-// authenticationMetrics count as Kafka does: over TLS alone the handshake is the authentication, and with SASL a handshake that
-// fails is one that failed.
-func authenticationMetrics(out chan<- prometheus.Metric, n *network.ListenerCounts, sasl api.Authentications) {
-	succeeded, failed := sasl.Succeeded, sasl.Failed+n.HandshakeFailures+n.Closed[network.ReasonPlaintextOnTLS]
-	if n.Listener.Protocol == network.SSL {
-		succeeded = n.Handshakes
+// collectAuthenticationMetrics sends a listener's authentication counters. As in Kafka, a completed handshake counts as
+// a successful authentication on an SSL listener, and a failed handshake counts as a failed authentication on any TLS
+// listener.
+func collectAuthenticationMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts, sasl api.Authentications) {
+	succeeded, failed := sasl.Succeeded, sasl.Failed+counts.HandshakeFailures+counts.Closed[network.ReasonPlaintextOnTLS]
+	if counts.Listener.Protocol == network.SSL {
+		succeeded = counts.Handshakes
 	}
-	l := []string{"listener", n.Listener.Name}
-	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total", "Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), l...)
-	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "Successful SASL re-authentications.", float64(sasl.Again), l...)
-	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total", "Failed SASL authentications and TLS handshakes.", float64(failed), l...)
-	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "Failed SASL re-authentications.", float64(sasl.FailedAgain), l...)
+	labels := []string{"listener", counts.Listener.Name}
+	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total", "Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), labels...)
+	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "Successful SASL re-authentications.", float64(sasl.Again), labels...)
+	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total", "Failed SASL authentications and TLS handshakes.", float64(failed), labels...)
+	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "Failed SASL re-authentications.", float64(sasl.FailedAgain), labels...)
 }
 
-// idleMetrics say how much time the network threads have to spare.
-func idleMetrics(out chan<- prometheus.Metric, counts []network.ListenerCounts) {
+// collectIdleMetrics sends the idle fraction of each network thread, and their average.
+func collectIdleMetrics(out chan<- prometheus.Metric, counts []network.ListenerCounts) {
 	threads, sum := 0, 0.0
 	for i := range counts {
-		for _, l := range counts[i].Loops {
-			gauge(out, "kafka_network_processor_idlepercent_value", "Fraction of the last 30 to 60 seconds that a network thread was idle, 0 to 1.", l.Idle, "networkprocessor", strconv.Itoa(int(l.Processor)))
-			sum += l.Idle
+		for _, loop := range counts[i].Loops {
+			gauge(out, "kafka_network_processor_idlepercent_value", "Fraction of the last 30 to 60 seconds that a network thread was idle, 0 to 1.", loop.Idle, "networkprocessor", strconv.Itoa(int(loop.Processor)))
+			sum += loop.Idle
 			threads++
 		}
 	}
@@ -237,59 +240,59 @@ func idleMetrics(out chan<- prometheus.Metric, counts []network.ListenerCounts) 
 	}
 }
 
-// kernelMetrics are the kernel's own counts, each series beside the one that says how far to trust
-// it.
-func (b *Broker) kernelMetrics(out chan<- prometheus.Metric) {
+// collectKernelMetrics sends the kernel's counts, together with brokerlab_kernel_info, which gives their source and
+// accuracy.
+func (b *Broker) collectKernelMetrics(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	r, err := kernelMessages{source: b.kernel, names: b.listenerNames}.report(ctx)
+	report, err := kernelAdapter{source: b.kernel, listenerNames: b.listenerNames}.namedReport(ctx)
 	if err != nil {
-		r = KernelReport{Mode: KernelModeOff, Exactness: KernelUnavailable, Why: err.Error()}
+		report = KernelReport{Mode: KernelModeOff, Exactness: KernelUnavailable, Why: err.Error()}
 	}
-	gauge(out, "brokerlab_kernel_info", "Source and exactness of the kernel counts; always 1.", 1, "mode", r.Mode, "exactness", r.Exactness, "why", r.Why)
-	for i := range r.Ports {
-		kernelPortMetrics(out, &r.Ports[i])
-		if r.Mode == KernelModeFull {
-			kernelServedMetrics(out, &r.Ports[i])
+	gauge(out, "brokerlab_kernel_info", "Source and exactness of the kernel counts; always 1.", 1, "mode", report.Mode, "exactness", report.Exactness, "why", report.Why)
+	for i := range report.Ports {
+		collectKernelPortMetrics(out, &report.Ports[i])
+		if report.Mode == KernelModeFull {
+			collectKernelServedMetrics(out, &report.Ports[i])
 		}
 	}
-	if r.Mode == KernelModeFull {
-		gauge(out, "brokerlab_kernel_group_served", "Served connections on all listeners: the broker has sent data and has not closed them.", float64(r.Group.Served))
-		gauge(out, "brokerlab_kernel_group_served_max", "High-water mark of served connections.", float64(r.Group.ServedMax))
-		gauge(out, "brokerlab_kernel_group_served_tls", "Served connections that use TLS.", float64(r.Group.ServedTLS))
-		gauge(out, "brokerlab_kernel_group_served_tls_max", "High-water mark of served TLS connections.", float64(r.Group.ServedTLSMax))
+	if report.Mode == KernelModeFull {
+		gauge(out, "brokerlab_kernel_group_served", "Served connections on all listeners: the broker has sent data and has not closed them.", float64(report.Group.Served))
+		gauge(out, "brokerlab_kernel_group_served_max", "High-water mark of served connections.", float64(report.Group.ServedMax))
+		gauge(out, "brokerlab_kernel_group_served_tls", "Served connections that use TLS.", float64(report.Group.ServedTLS))
+		gauge(out, "brokerlab_kernel_group_served_tls_max", "High-water mark of served TLS connections.", float64(report.Group.ServedTLSMax))
 	}
-	for cause, n := range r.Lost {
+	for cause, n := range report.Lost {
 		counter(out, "brokerlab_kernel_lost_total", "Events that kernel accounting missed, by cause.", float64(n), "cause", cause)
 	}
 }
 
-func kernelPortMetrics(out chan<- prometheus.Metric, p *KernelPort) {
-	l := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
+func collectKernelPortMetrics(out chan<- prometheus.Metric, p *KernelPort) {
+	labels := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
 	for _, k := range []struct {
 		name string
 		n    int64
 	}{{"tls", p.TLS}, {"plaintext", p.Plaintext}, {"undecided", p.Undecided}, {"unknown", p.Unknown}} {
-		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by the protocol of their first bytes.", float64(k.n), append(l, "protocol", k.name)...)
+		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by the protocol of their first bytes.", float64(k.n), append(labels, "protocol", k.name)...)
 	}
-	gauge(out, "brokerlab_kernel_established", "Established server sockets.", float64(p.Established), l...)
-	counter(out, "brokerlab_kernel_opened_total", "Connections established since counting began.", float64(p.Opened), l...)
-	counter(out, "brokerlab_kernel_closed_total", "Connections closed since counting began.", float64(p.Closed), l...)
-	gauge(out, "brokerlab_kernel_seeded", "Connections that existed when counting began.", float64(p.Seeded), l...)
-	counter(out, "brokerlab_kernel_received_bytes_total", "Bytes from clients, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesIn), l...)
-	counter(out, "brokerlab_kernel_sent_bytes_total", "Bytes that clients acknowledged, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesOut), l...)
-	gauge(out, "brokerlab_kernel_accept_queue", "Established connections in the accept queue.", float64(p.AcceptQueue), l...)
-	gauge(out, "brokerlab_kernel_closing", "Connections that the broker has closed but TCP has not yet ended.", float64(p.Closing), l...)
-	gauge(out, "brokerlab_kernel_accept_backlog", "Capacity of the accept queue.", float64(p.Backlog), l...)
-	counter(out, "brokerlab_kernel_accept_overflows_total", "Upper bound of the connection attempts that found the accept queue full.", float64(p.Overflows), l...)
+	gauge(out, "brokerlab_kernel_established", "Established server sockets.", float64(p.Established), labels...)
+	counter(out, "brokerlab_kernel_opened_total", "Connections established since counting began.", float64(p.Opened), labels...)
+	counter(out, "brokerlab_kernel_closed_total", "Connections closed since counting began.", float64(p.Closed), labels...)
+	gauge(out, "brokerlab_kernel_seeded", "Connections that existed when counting began.", float64(p.Seeded), labels...)
+	counter(out, "brokerlab_kernel_received_bytes_total", "Bytes from clients, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesIn), labels...)
+	counter(out, "brokerlab_kernel_sent_bytes_total", "Bytes that clients acknowledged, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesOut), labels...)
+	gauge(out, "brokerlab_kernel_accept_queue", "Established connections in the accept queue.", float64(p.AcceptQueue), labels...)
+	gauge(out, "brokerlab_kernel_closing", "Connections that the broker has closed but TCP has not yet ended.", float64(p.Closing), labels...)
+	gauge(out, "brokerlab_kernel_accept_backlog", "Capacity of the accept queue.", float64(p.Backlog), labels...)
+	counter(out, "brokerlab_kernel_accept_overflows_total", "Upper bound of the connection attempts that found the accept queue full.", float64(p.Overflows), labels...)
 }
 
-// kernelServedMetrics are what only BPF programs see.
-func kernelServedMetrics(out chan<- prometheus.Metric, p *KernelPort) {
-	l := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
-	gauge(out, "brokerlab_kernel_served", "Served connections: the broker has sent data and has not closed them.", float64(p.Served), l...)
-	gauge(out, "brokerlab_kernel_served_max", "High-water mark of served connections.", float64(p.ServedMax), l...)
-	gauge(out, "brokerlab_kernel_served_tls", "Served connections that use TLS.", float64(p.ServedTLS), l...)
-	gauge(out, "brokerlab_kernel_served_tls_max", "High-water mark of served TLS connections.", float64(p.ServedTLSMax), l...)
-	counter(out, "brokerlab_kernel_served_total", "Connections on which the broker has ever sent data.", float64(p.ServedTotal), l...)
+// collectKernelServedMetrics sends a port's counts of served connections, which only the eBPF programs can measure.
+func collectKernelServedMetrics(out chan<- prometheus.Metric, p *KernelPort) {
+	labels := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
+	gauge(out, "brokerlab_kernel_served", "Served connections: the broker has sent data and has not closed them.", float64(p.Served), labels...)
+	gauge(out, "brokerlab_kernel_served_max", "High-water mark of served connections.", float64(p.ServedMax), labels...)
+	gauge(out, "brokerlab_kernel_served_tls", "Served connections that use TLS.", float64(p.ServedTLS), labels...)
+	gauge(out, "brokerlab_kernel_served_tls_max", "High-water mark of served TLS connections.", float64(p.ServedTLSMax), labels...)
+	counter(out, "brokerlab_kernel_served_total", "Connections on which the broker has ever sent data.", float64(p.ServedTotal), labels...)
 }

@@ -5,18 +5,19 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// alias is a second name of a kafka_network_* series.
-type alias struct {
+// metricAlias is an additional name of a kafka_network_* series.
+type metricAlias struct {
 	name  string
 	mbean string // the value of the label "name", which jmx_exporter adds where no rule matches
 }
 
-// aliases gives the names that jmx_exporter gives Kafka's MBeans, by the name under which the broker collects them. They
-// follow its example rules for Kafka and Strimzi's, which differ only in spelling "_percent". Neither exports the
-// acceptor's rates, so those have the name that jmx_exporter uses without rules.
-func aliases() map[string][]alias {
+// metricAliases maps the name of a series to the names under which jmx_exporter exports the same Kafka MBean. These
+// names follow jmx_exporter's example rules for Kafka and Strimzi's rules, which differ only in the spelling of
+// "_percent". Neither set of rules exports the acceptor's rates, so these have the names that jmx_exporter uses without
+// rules.
+func metricAliases() map[string][]metricAlias {
 	const blocked = "AcceptorBlockedPercent"
-	return map[string][]alias{
+	return map[string][]metricAlias{
 		"kafka_network_requestmetrics_requestspersec_count":               {{name: "kafka_network_requestmetrics_requests_total"}},
 		"kafka_network_requestmetrics_errorspersec_count":                 {{name: "kafka_network_requestmetrics_errors_total"}},
 		"kafka_network_requestchannel_requestqueuesize_value":             {{name: "kafka_network_requestchannel_requestqueuesize"}},
@@ -37,28 +38,28 @@ func aliases() map[string][]alias {
 	}
 }
 
-// withAliases serves each series under its aliases too, with the values of the same scrape.
+// withAliases wraps g so that it also returns each series under its aliases, with the values of the same scrape.
 func withAliases(g prometheus.Gatherer) prometheus.Gatherer {
-	table := aliases()
+	table := metricAliases()
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := g.Gather()
 		var added []*dto.MetricFamily
 		for _, f := range families {
 			for _, a := range table[f.GetName()] {
-				added = append(added, a.of(f))
+				added = append(added, a.copyFamily(f))
 			}
 		}
 		return append(families, added...), err
 	})
 }
 
-// of returns a counter or gauge family under the alias.
-func (a alias) of(f *dto.MetricFamily) *dto.MetricFamily {
+// copyFamily returns a copy of a counter or gauge family with the alias's name and labels.
+func (a metricAlias) copyFamily(f *dto.MetricFamily) *dto.MetricFamily {
 	out := &dto.MetricFamily{Name: &a.name, Help: f.Help, Type: f.Type}
 	for _, m := range f.GetMetric() {
 		var labels []*dto.LabelPair
 		for _, l := range m.GetLabel() {
-			if l.GetName() == "networkprocessor" { // the rules keep the case of labels
+			if l.GetName() == "networkprocessor" { // jmx_exporter's rules preserve the case of label names
 				l = &dto.LabelPair{Name: new("networkProcessor"), Value: l.Value}
 			}
 			labels = append(labels, l)

@@ -11,23 +11,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// The page's last table is the list of aliases. Each has the value of its series in the same scrape.
+// The last table of docs/metrics.md lists the aliases. Each alias must have the value of its series in the same scrape.
 func TestNetworkMetricsHaveTheNamesOfJMXExporterToo(t *testing.T) {
 	t.Parallel()
-	b := start(t, load(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\n"))
-	ask[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3))
+	b := start(t, loadConfig(t, "listeners=PLAINTEXT://127.0.0.1:0\nmetrics.listener=127.0.0.1:0\n"))
+	roundTrip[*kmsg.ApiVersionsResponse](dial(t, b.Addr("PLAINTEXT")), versionsRequest(3))
 	var body string
 	testenv.Eventually(t, "the request to be counted", func() bool {
-		body = metrics(t, b)
-		return series(body, `kafka_network_requestmetrics_requests_total{request="ApiVersions",version="3"}`) == 1 &&
-			series(body, `kafka_network_requestmetrics_errors_total{error="NONE",request="ApiVersions"}`) == 1 &&
-			series(body, `kafka_network_requestmetrics_totaltimems_count{request="ApiVersions"}`) == 1
+		body = scrapeMetrics(t, b)
+		return metricValue(body, `kafka_network_requestmetrics_requests_total{request="ApiVersions",version="3"}`) == 1 &&
+			metricValue(body, `kafka_network_requestmetrics_errors_total{error="NONE",request="ApiVersions"}`) == 1 &&
+			metricValue(body, `kafka_network_requestmetrics_totaltimems_count{request="ApiVersions"}`) == 1
 	})
 	for _, name := range []string{
 		`kafka_network_processor_idlepercent{networkProcessor="0"}`,
 		`kafka_network_acceptor_meanrate{listener="PLAINTEXT",name="AcceptorBlockedPercent"}`,
 	} {
-		if series(body, name) < 0 {
+		if metricValue(body, name) < 0 {
 			t.Errorf("there is no %s", name)
 		}
 	}

@@ -13,51 +13,52 @@ import (
 )
 
 const (
-	// mostAddresses bounds the series with an address: a label that clients
-	// choose must not grow without end. Those that connect fastest are shown.
-	mostAddresses = 100
-	// mostSoftware bounds the series with the name of a client's software; the
-	// rest are one, named other.
-	mostSoftware = 100
+	// maxAddressSeries limits the number of series with an IP address label, so that clients cannot create unlimited
+	// series. The addresses with the highest connection rates are exported.
+	maxAddressSeries = 100
+	// maxSoftwareSeries limits the number of series with a client software label. The remaining connections are
+	// exported under the name "other", per listener.
+	maxSoftwareSeries = 100
 )
 
-// limitMetrics are what is counted and measured to hold connections to their
-// limits (KIP-402, KIP-612, KIP-1015).
-func limitMetrics(out chan<- prometheus.Metric, q *quota.Connections) {
-	s := q.State()
-	gauge(out, "kafka_network_connectionquotas_connectionscount_value", "Connections that hold a slot, on all listeners.", float64(s.Connections))
-	gauge(out, "kafka_network_connectionquotas_sslconnectionscount_value", "Connections that hold a slot, on SSL and SASL_SSL listeners.", float64(s.SSL))
-	gauge(out, "kafka_server_socket_server_metrics_broker_connection_accept_rate", "Connections accepted per second, excluding the protected inter-broker listener.", s.CreationRate)
-	for i := range s.Listeners {
-		l := &s.Listeners[i]
-		blockedMetrics(out, l.Name, &l.Blocked)
-		acceptRate(out, l.CreationRate, "listener", l.Name)
+// collectLimitMetrics sends the counts and rates that are used to enforce connection limits (KIP-402, KIP-612,
+// KIP-1015).
+func collectLimitMetrics(out chan<- prometheus.Metric, q *quota.Connections) {
+	state := q.State()
+	gauge(out, "kafka_network_connectionquotas_connectionscount_value", "Connections that hold a slot, on all listeners.", float64(state.Connections))
+	gauge(out, "kafka_network_connectionquotas_sslconnectionscount_value", "Connections that hold a slot, on SSL and SASL_SSL listeners.", float64(state.SSL))
+	gauge(out, "kafka_server_socket_server_metrics_broker_connection_accept_rate", "Connections accepted per second, excluding the protected inter-broker listener.", state.CreationRate)
+	for i := range state.Listeners {
+		l := &state.Listeners[i]
+		collectBlockedMetrics(out, l.Name, &l.Blocked)
+		collectAcceptRate(out, l.CreationRate, "listener", l.Name)
 		gauge(out, "kafka_server_socket_server_metrics_connection_accept_throttle_time", "Average delay from broker and listener connection rate limits, in milliseconds; NaN if there was none.", l.ThrottleTime, "listener", l.Name)
 		gauge(out, "kafka_server_socket_server_metrics_ip_connection_accept_throttle_time", "Average delay from per-IP connection rate limits, in milliseconds; NaN if there was none.", l.IPThrottleTime, "listener", l.Name)
 	}
-	type measured struct {
+	type addressRate struct {
 		addr      netip.Addr
 		perSecond float64
 	}
-	var addresses []measured
+	var addresses []addressRate
 	q.EachIPRate(func(addr netip.Addr, perSecond float64) bool {
-		addresses = append(addresses, measured{addr, perSecond})
+		addresses = append(addresses, addressRate{addr, perSecond})
 		return true
 	})
-	slices.SortFunc(addresses, func(a, b measured) int {
+	slices.SortFunc(addresses, func(a, b addressRate) int {
 		return cmp.Or(cmp.Compare(b.perSecond, a.perSecond), a.addr.Compare(b.addr))
 	})
-	for _, a := range addresses[:min(len(addresses), mostAddresses)] {
-		acceptRate(out, a.perSecond, "ip", network.JavaAddr(a.addr))
+	for _, a := range addresses[:min(len(addresses), maxAddressSeries)] {
+		collectAcceptRate(out, a.perSecond, "ip", network.JavaAddr(a.addr))
 	}
 }
 
-func acceptRate(out chan<- prometheus.Metric, perSecond float64, labels ...string) {
+func collectAcceptRate(out chan<- prometheus.Metric, perSecond float64, labels ...string) {
 	gauge(out, "kafka_server_socket_server_metrics_connection_accept_rate", "Connections accepted per second, by listener, and by IP address where it has a quota.", perSecond, labels...)
 }
 
-// blockedMetrics are a meter of Kafka's: its rates are nanoseconds a nanosecond.
-func blockedMetrics(out chan<- prometheus.Metric, listener string, m *quota.Meter) {
+// collectBlockedMetrics sends Kafka's AcceptorBlockedPercent meter for a listener. Its rates are blocked nanoseconds
+// per nanosecond, so they range from 0 to 1.
+func collectBlockedMetrics(out chan<- prometheus.Metric, listener string, m *quota.Meter) {
 	const help = "Time that the acceptor was blocked: "
 	counter(out, "kafka_network_acceptor_acceptorblockedpercent_count", help+"total nanoseconds.", float64(m.Count), "listener", listener)
 	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_meanrate", help+"fraction since the start, 0 to 1.", m.Mean, "listener", listener)
@@ -66,52 +67,53 @@ func blockedMetrics(out chan<- prometheus.Metric, listener string, m *quota.Mete
 	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_fifteenminuterate", help+"fifteen-minute moving average, 0 to 1.", m.FifteenMinute, "listener", listener)
 }
 
-// admissionMetrics say what became of every socket that a listener accepted.
-func admissionMetrics(out chan<- prometheus.Metric, n *network.ListenerCounts) {
+// collectAdmissionMetrics sends the number of a listener's accepted sockets per outcome, its throttled sockets, and the
+// connections of each network thread.
+func collectAdmissionMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
 	outcome := func(reason string, sockets uint64) {
-		counter(out, "brokerlab_connections_outcome_total", "Accepted sockets, by outcome.", float64(sockets), "listener", n.Listener.Name, "reason", reason)
+		counter(out, "brokerlab_connections_outcome_total", "Accepted sockets, by outcome.", float64(sockets), "listener", counts.Listener.Name, "reason", reason)
 	}
-	outcome("admitted", n.Admitted)
+	outcome("admitted", counts.Admitted)
 	for _, reason := range []network.Reason{network.ReasonPerIPLimit, network.ReasonPerIPRate, network.ReasonFenced, network.ReasonListenerChanged, network.ReasonShutdown} {
-		outcome(reason.String(), n.RefusedFor[reason])
+		outcome(reason.String(), counts.RefusedFor[reason])
 	}
-	gauge(out, "brokerlab_connections_throttled", "Sockets held open because their IP address exceeds its connection rate.", float64(n.Throttled), "listener", n.Listener.Name)
-	for _, l := range n.Loops {
-		gauge(out, "brokerlab_network_thread_connections", "Connections per network thread.", float64(l.Connections),
-			"listener", n.Listener.Name, "networkprocessor", strconv.Itoa(int(l.Processor)))
+	gauge(out, "brokerlab_connections_throttled", "Sockets held open because their IP address exceeds its connection rate.", float64(counts.Throttled), "listener", counts.Listener.Name)
+	for _, loop := range counts.Loops {
+		gauge(out, "brokerlab_network_thread_connections", "Connections per network thread.", float64(loop.Connections),
+			"listener", counts.Listener.Name, "networkprocessor", strconv.Itoa(int(loop.Processor)))
 	}
 }
 
-// software is what KIP-511 counts connections by.
-type software struct{ listener, name, version string }
+// softwareKey holds the labels by which KIP-511 counts connections.
+type softwareKey struct{ listener, name, version string }
 
-// softwareMetrics count the connections of each kind of client software.
-func softwareMetrics(out chan<- prometheus.Metric, s *network.Server) {
-	counts := map[software]int{}
+// collectSoftwareMetrics sends the number of open connections per listener, client software name and version.
+func collectSoftwareMetrics(out chan<- prometheus.Metric, s *network.Server) {
+	counts := map[softwareKey]int{}
 	for c := range s.Connections() {
 		id := c.Identity()
-		counts[software{c.Listener().Name, cmp.Or(id.Software, "unknown"), cmp.Or(id.SoftwareVersion, "unknown")}]++
+		counts[softwareKey{c.Listener().Name, cmp.Or(id.Software, "unknown"), cmp.Or(id.SoftwareVersion, "unknown")}]++
 	}
-	kinds := make([]software, 0, len(counts))
+	kinds := make([]softwareKey, 0, len(counts))
 	for kind := range counts {
 		kinds = append(kinds, kind)
 	}
-	slices.SortFunc(kinds, func(a, b software) int {
+	slices.SortFunc(kinds, func(a, b softwareKey) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.listener, b.listener), cmp.Compare(a.name, b.name), cmp.Compare(a.version, b.version))
 	})
-	show := func(kind software, n int) {
+	send := func(kind softwareKey, n int) {
 		gauge(out, "kafka_server_socket_server_metrics_connections", "Open connections, by client software.", float64(n),
 			"listener", kind.listener, "clientsoftwarename", kind.name, "clientsoftwareversion", kind.version)
 	}
-	others := map[software]int{}
+	others := map[softwareKey]int{}
 	for i, kind := range kinds {
-		if i < mostSoftware {
-			show(kind, counts[kind])
+		if i < maxSoftwareSeries {
+			send(kind, counts[kind])
 		} else {
-			others[software{kind.listener, "other", "other"}] += counts[kind]
+			others[softwareKey{kind.listener, "other", "other"}] += counts[kind]
 		}
 	}
 	for kind, n := range others {
-		show(kind, n)
+		send(kind, n)
 	}
 }

@@ -13,11 +13,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// mostQuotaGroups bounds the series with a user or client ID, for produce and for fetch. The busiest groups are shown.
-const mostQuotaGroups = 100
+// maxQuotaGroupSeries limits the number of quota groups (a user and client ID) that are exported, separately for
+// produce and fetch. The groups with the highest byte rates are exported.
+const maxQuotaGroupSeries = 100
 
-// quotaMetrics are Kafka's metrics of client quotas (KIP-13).
-func (b *Broker) quotaMetrics(out chan<- prometheus.Metric) {
+// collectClientQuotaMetrics sends Kafka's metrics of client quotas (KIP-13).
+func (b *Broker) collectClientQuotaMetrics(out chan<- prometheus.Metric) {
 	muted := map[string]int{}
 	for c := range b.network.Connections() {
 		if mute, ok := c.Muted(); ok {
@@ -26,11 +27,13 @@ func (b *Broker) quotaMetrics(out chan<- prometheus.Metric) {
 	}
 	gauge(out, "kafka_server_produce_queue_size", "Connections muted by producer_byte_rate.", float64(muted[protocol.ProducerByteRate]))
 	gauge(out, "kafka_server_fetch_queue_size", "Connections muted by consumer_byte_rate.", float64(muted[protocol.ConsumerByteRate]))
-	groupMetrics(out, "produce", b.clientQuotas.Produce.Usage())
-	groupMetrics(out, "fetch", b.clientQuotas.Fetch.Usage())
+	collectQuotaGroupMetrics(out, "produce", b.clientQuotas.Produce.Usage())
+	collectQuotaGroupMetrics(out, "fetch", b.clientQuotas.Fetch.Usage())
 }
 
-func groupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage) {
+// collectQuotaGroupMetrics sends the byte rate and throttle time of the busiest quota groups. kind is "produce" or
+// "fetch".
+func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage) {
 	slices.SortFunc(usage, func(a, b quota.Usage) int {
 		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(a.Group.User, b.Group.User), cmp.Compare(a.Group.ClientID, b.Group.ClientID))
 	})
@@ -40,10 +43,10 @@ func groupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage
 		if u.Overflow {
 			overflow += u.PerSecond
 		}
-		if u.Overflow || len(shown) == mostQuotaGroups {
+		if u.Overflow || len(shown) == maxQuotaGroupSeries {
 			continue
 		}
-		g := quota.Group{User: api.ShortName(sanitize(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID)}
+		g := quota.Group{User: api.ShortName(sanitizeUser(u.Group.User)), ClientID: api.ShortName(u.Group.ClientID)}
 		if shown[g] {
 			continue
 		}
@@ -61,7 +64,7 @@ func groupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage
 	gauge(out, "brokerlab_quota_overflow_byte_rate", "Bytes per second of clients that share a quota because too many are tracked.", overflow, "type", kind)
 }
 
-// sanitize encodes a user name as Kafka does in metric tags.
-func sanitize(user string) string {
+// sanitizeUser encodes a user name as Kafka does in metric tags.
+func sanitizeUser(user string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(url.QueryEscape(user), "+", "%20"), "~", "%7E")
 }

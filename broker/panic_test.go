@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// logFunc is a log that calls a function for each line.
+// logFunc is a slog.Handler that calls the function for each record.
 type logFunc func(slog.Record)
 
 func (logFunc) Enabled(context.Context, slog.Level) bool { return true }
@@ -31,7 +31,8 @@ func (f logFunc) Handle(_ context.Context, r slog.Record) error {
 
 const panicLine = "recovered from a panic"
 
-// panicAt makes the goroutine panic that first logs a line with text. It counts the panics that the broker logs.
+// panicAt returns an option with a logger that panics at the first message that contains text. It counts the panics
+// that the broker logs in logged.
 func panicAt(text string, logged *atomic.Int32) broker.Option {
 	var done atomic.Bool
 	return broker.WithLog(slog.New(logFunc(func(r slog.Record) {
@@ -44,7 +45,7 @@ func panicAt(text string, logged *atomic.Int32) broker.Option {
 	})))
 }
 
-func configOf(t *testing.T, properties ...string) *broker.Config {
+func configFromProperties(t *testing.T, properties ...string) *broker.Config {
 	t.Helper()
 	cfg, err := broker.LoadConfig("", append([]string{"listeners=PLAINTEXT://127.0.0.1:0", "kernel.accounting=off"}, properties...), true)
 	if err != nil {
@@ -72,11 +73,11 @@ func TestAPanicInARequestClosesOnlyItsConnection(t *testing.T) {
 			if name == "worker" {
 				properties = append(properties, withAuthorizer)
 			}
-			b := start(t, configOf(t, properties...), panicAt(c.line, &logged))
+			b := start(t, configFromProperties(t, properties...), panicAt(c.line, &logged))
 			other, r := dial(t, b.Addr("PLAINTEXT")), dial(t, b.Addr("PLAINTEXT"))
-			r.request(c.req)
-			r.closed("a request that panics")
-			ask[*kmsg.MetadataResponse](other, &kmsg.MetadataRequest{Version: 12})
+			r.send(c.req)
+			r.wantClosedWithoutResponse("a request that panics")
+			roundTrip[*kmsg.MetadataResponse](other, &kmsg.MetadataRequest{Version: 12})
 			if logged.Load() != 1 {
 				t.Errorf("%d panics were logged, want 1", logged.Load())
 			}
@@ -97,23 +98,23 @@ func TestAPanicInARequestClosesOnlyItsConnection(t *testing.T) {
 func TestAPanicInANetworkLoopStopsTheBrokerAndKeepsItsData(t *testing.T) {
 	t.Parallel()
 	var logged atomic.Int32
-	cfg := configOf(t, "log.dirs="+t.TempDir(), "num.network.threads=1")
+	cfg := configFromProperties(t, "log.dirs="+t.TempDir(), "num.network.threads=1")
 	b, err := broker.New(cfg, panicAt("connection closed", &logged))
 	if err != nil {
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
-	go func() { served <- b.Serve(limit(t)) }()
+	go func() { served <- b.Serve(testContext(t)) }()
 	<-b.Ready()
 	r, other := dial(t, b.Addr("PLAINTEXT")), dial(t, b.Addr("PLAINTEXT"))
-	ask[*kmsg.MetadataResponse](other, autoCreate("t"))
-	ask[*kmsg.ProduceResponse](r, produceOf("t", 1))
+	roundTrip[*kmsg.MetadataResponse](other, autoCreateRequest("t"))
+	roundTrip[*kmsg.ProduceResponse](r, produceRequest("t", 1))
 	r.close()
 	if err := <-served; !errors.Is(err, panics.ErrRecovered) || logged.Load() != 1 {
 		t.Fatalf("Serve() = %v after %d logged panics, want the error of one", err, logged.Load())
 	}
-	other.closed("the shutdown")
-	resp := ask[*kmsg.FetchResponse](dial(t, start(t, cfg).Addr("PLAINTEXT")), fetchAll())
+	other.wantClosedWithoutResponse("the shutdown")
+	resp := roundTrip[*kmsg.FetchResponse](dial(t, start(t, cfg).Addr("PLAINTEXT")), fetchAll())
 	if end := resp.Topics[0].Partitions[0].HighWatermark; end != 1 {
 		t.Errorf("high watermark after a restart = %d, want 1", end)
 	}

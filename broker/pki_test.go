@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// pki is a certificate authority of one test.
+// pki is a certificate authority for one test.
 type pki struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -44,7 +44,7 @@ func newPKI(t *testing.T) *pki {
 	return p
 }
 
-// issue makes a certificate for name, good for localhost and both loopback addresses.
+// issue creates a certificate for name that is valid for localhost, 127.0.0.1 and ::1.
 func (p *pki) issue(t *testing.T, name pkix.Name) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -64,7 +64,7 @@ func (p *pki) issue(t *testing.T, name pkix.Name) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// server is a listener's configuration; clients may show a certificate of the same authority.
+// server returns a listener's TLS configuration. Clients may present a certificate from the same CA.
 func (p *pki) server(t *testing.T) *tls.Config {
 	t.Helper()
 	return &tls.Config{
@@ -73,7 +73,7 @@ func (p *pki) server(t *testing.T) *tls.Config {
 	}
 }
 
-// client is a client's configuration, with a certificate for each name given.
+// client returns a client's TLS configuration, with one certificate for each name.
 func (p *pki) client(t *testing.T, names ...pkix.Name) *tls.Config {
 	t.Helper()
 	c := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.pool}

@@ -16,14 +16,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// placementOf prints each partition's leader and replicas, which Metadata and DescribeTopicPartitions must agree on.
-func placementOf(t *testing.T, r *raw, topic string) string {
+// formatPlacement returns each partition's leader and replicas as text. It checks that Metadata and
+// DescribeTopicPartitions agree on them.
+func formatPlacement(t *testing.T, r *rawConn, topic string) string {
 	t.Helper()
 	var listed []string
 	describe := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	describe.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}
-	described := ask[*kmsg.DescribeTopicPartitionsResponse](r, describe).Topics[0].Partitions
-	for i, p := range topicsOf(r, topic).Topics[0].Partitions {
+	described := roundTrip[*kmsg.DescribeTopicPartitionsResponse](r, describe).Topics[0].Partitions
+	for i, p := range fetchMetadata(r, topic).Topics[0].Partitions {
 		one := fmt.Sprint(p.Leader, p.Replicas)
 		if other := fmt.Sprint(described[i].LeaderID, described[i].Replicas); other != one {
 			t.Errorf("partition %d is %s in Metadata and %s in DescribeTopicPartitions", i, one, other)
@@ -33,29 +34,29 @@ func placementOf(t *testing.T, r *raw, topic string) string {
 	return strings.Join(listed, ", ")
 }
 
-func createWithReplicas(r *raw, name string, replicas ...[]int32) kmsg.CreateTopicsResponseTopic {
+func createWithReplicas(r *rawConn, name string, replicas ...[]int32) kmsg.CreateTopicsResponseTopic {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for i, list := range replicas {
 		topic.ReplicaAssignment = append(topic.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: list})
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.Topics = 7, []kmsg.CreateTopicsRequestTopic{topic}
-	return ask[*kmsg.CreateTopicsResponse](r, req).Topics[0]
+	return roundTrip[*kmsg.CreateTopicsResponse](r, req).Topics[0]
 }
 
-func reassign(r *raw, topic string, partition int32, resize bool, replicas ...int32) error {
+func reassign(r *rawConn, topic string, partition int32, resize bool, replicas ...int32) error {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Version, req.AllowReplicationFactorChange = 1, resize
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{
 		{Topic: topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: partition, Replicas: replicas}}},
 	}
-	return kerr.ErrorForCode(ask[*kmsg.AlterPartitionAssignmentsResponse](r, req).Topics[0].Partitions[0].ErrorCode)
+	return kerr.ErrorForCode(roundTrip[*kmsg.AlterPartitionAssignmentsResponse](r, req).Topics[0].Partitions[0].ErrorCode)
 }
 
 func TestASharedEnginePlacesReplicasAsAskedOrRefuses(t *testing.T) {
 	t.Parallel()
 	cfg := broker.EngineConfig{Listen: engineHost + ":0", Dir: t.TempDir()}
-	bootstrap, _, stop := engineAt(t, cfg)
+	bootstrap, _, stop := startEngine(t, cfg)
 	r := dial(t, netip.MustParseAddrPort(bootstrap))
 	if got := createWithReplicas(r, "t", []int32{3, 1}, []int32{3, 2}); got.ErrorCode != 0 {
 		t.Fatalf("CreateTopics = %+v", got)
@@ -63,7 +64,7 @@ func TestASharedEnginePlacesReplicasAsAskedOrRefuses(t *testing.T) {
 	grow := func(replicas ...int32) error {
 		req := kmsg.NewPtrCreatePartitionsRequest()
 		req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 3, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: replicas}}}}
-		return kerr.ErrorForCode(ask[*kmsg.CreatePartitionsResponse](r, req).Topics[0].ErrorCode)
+		return kerr.ErrorForCode(roundTrip[*kmsg.CreatePartitionsResponse](r, req).Topics[0].ErrorCode)
 	}
 	for _, step := range []struct {
 		what      string
@@ -81,19 +82,19 @@ func TestASharedEnginePlacesReplicasAsAskedOrRefuses(t *testing.T) {
 		}
 	}
 	const want = "3 [3 2 1], 3 [3 2], 2 [2 1]"
-	if got := placementOf(t, r, "t"); got != want {
+	if got := formatPlacement(t, r, "t"); got != want {
 		t.Errorf("placement = %s, want %s", got, want)
 	}
 	stop()
-	bootstrap, _, _ = engineAt(t, cfg)
-	if got := placementOf(t, dial(t, netip.MustParseAddrPort(bootstrap)), "t"); got != want {
+	bootstrap, _, _ = startEngine(t, cfg)
+	if got := formatPlacement(t, dial(t, netip.MustParseAddrPort(bootstrap)), "t"); got != want {
 		t.Errorf("placement after a restart = %s, want %s", got, want)
 	}
 }
 
 func TestANewTopicGetsTheDefaultsThatItsBrokerDescribes(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	for i, test := range []struct {
 		properties           []string
 		partitions, replicas int
@@ -101,13 +102,13 @@ func TestANewTopicGetsTheDefaultsThatItsBrokerDescribes(t *testing.T) {
 		{nil, 1, 1},
 		{[]string{"num.partitions=4", "default.replication.factor=2"}, 4, 2},
 	} {
-		b, _ := startStoppable(t, faceOf(t, i+1, bootstrap, metadata, test.properties...))
+		b, _ := startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, test.properties...))
 		r, name := dial(t, b.Addr("PLAINTEXT")), fmt.Sprint("t", i)
 		createWithReplicas(r, name)
 		auto := kmsg.NewPtrMetadataRequest()
 		auto.Version, auto.AllowAutoTopicCreation = 12, true
 		auto.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}, {Topic: new(name + "-auto")}}
-		for _, topic := range ask[*kmsg.MetadataResponse](r, auto).Topics {
+		for _, topic := range roundTrip[*kmsg.MetadataResponse](r, auto).Topics {
 			if got := topic.Partitions; len(got) != test.partitions || len(got[0].Replicas) != test.replicas {
 				t.Errorf("with %v, %s has %+v, want %d partitions of %d replicas", test.properties, *topic.Topic, got, test.partitions, test.replicas)
 			}
@@ -117,16 +118,16 @@ func TestANewTopicGetsTheDefaultsThatItsBrokerDescribes(t *testing.T) {
 
 func TestAnElectionFailsForAPartitionWhoseBrokerIsDown(t *testing.T) {
 	t.Parallel()
-	all, stops := threeFaces(t)
+	all, stops := startThreeProxies(t)
 	r := dial(t, all[0].Addr("PLAINTEXT"))
 	createWithReplicas(r, "t", []int32{1, 3}, []int32{3, 1})
 	stops[2]()
-	testenv.Eventually(t, "only broker 3 to be fenced", func() bool { return len(topicsOf(r, "t").Brokers) == 2 })
+	testenv.Eventually(t, "only broker 3 to be fenced", func() bool { return len(fetchMetadata(r, "t").Brokers) == 2 })
 	elect := func(election int8, topics ...kmsg.ElectLeadersRequestTopic) string {
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.Version, req.ElectionType, req.Topics = 2, election, topics
 		var results []string
-		for _, topic := range ask[*kmsg.ElectLeadersResponse](r, req).Topics {
+		for _, topic := range roundTrip[*kmsg.ElectLeadersResponse](r, req).Topics {
 			for _, p := range topic.Partitions {
 				results = append(results, fmt.Sprint(topic.Topic, "-", p.Partition, " ", kerr.TypedErrorForCode(p.ErrorCode).Message))
 			}
@@ -144,12 +145,12 @@ func TestAnElectionFailsForAPartitionWhoseBrokerIsDown(t *testing.T) {
 
 func TestNoBrokerIsAheadOfTheQuorumLeader(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
+	all, _ := startThreeProxies(t)
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
 	for i, b := range all {
-		p := ask[*kmsg.DescribeQuorumResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0]
+		p := roundTrip[*kmsg.DescribeQuorumResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0]
 		end := p.CurrentVoters[0].LogEndOffset
 		for _, o := range p.Observers {
 			if o.LogEndOffset > end || p.HighWatermark > end {
@@ -161,8 +162,8 @@ func TestNoBrokerIsAheadOfTheQuorumLeader(t *testing.T) {
 
 func TestInternalTopicsOfASharedEngineTakeNoRecords(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
-	ctx, cl := limit(t), client(t, all[2].Addr("PLAINTEXT"), kgo.AllowAutoTopicCreation())
+	all, _ := startThreeProxies(t)
+	ctx, cl := testContext(t), client(t, all[2].Addr("PLAINTEXT"), kgo.AllowAutoTopicCreation())
 	if _, err := kadm.NewClient(cl).CreateTopic(ctx, 2, 1, nil, "__transaction_state"); err != nil {
 		t.Fatal(err)
 	}
@@ -170,7 +171,7 @@ func TestInternalTopicsOfASharedEngineTakeNoRecords(t *testing.T) {
 		if err := cl.ProduceSync(ctx, &kgo.Record{Topic: name, Key: []byte("k")}).FirstErr(); !errors.Is(err, kerr.InvalidTopicException) {
 			t.Errorf("producing to %s = %v, want INVALID_TOPIC_EXCEPTION", name, err)
 		}
-		if got := topicsOf(dial(t, all[0].Addr("PLAINTEXT")), name).Topics[0]; !got.IsInternal || len(got.Partitions) != partitions {
+		if got := fetchMetadata(dial(t, all[0].Addr("PLAINTEXT")), name).Topics[0]; !got.IsInternal || len(got.Partitions) != partitions {
 			t.Errorf("%s has %d partitions and IsInternal %t, want %d and true", name, len(got.Partitions), got.IsInternal, partitions)
 		}
 	}

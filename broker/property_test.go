@@ -63,8 +63,9 @@ func TestLongNoWellFormedRequestPanics(t *testing.T) {
 	}
 }
 
-// sendEveryVersion runs one seed, and opens the data directories again. With upstream the broker has a remote engine: at that
-// address, or brokerlab's if it is empty.
+// sendEveryVersion sends the random requests of one seed, and then restarts the broker on the same data directories. If
+// upstream is not nil, the broker uses a remote engine: the one at that address, or a new brokerlab engine if it is
+// empty.
 func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 	t.Helper()
 	log := slog.New(logFunc(func(r slog.Record) {
@@ -82,12 +83,12 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 		case upstream == nil:
 		case *upstream == "":
 			var bootstrap string
-			bootstrap, _, stopEngine = engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Nodes: 1, Dir: engineDir, Log: log})
+			bootstrap, _, stopEngine = startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Nodes: 1, Dir: engineDir, Log: log})
 			properties = append(properties, "engine.bootstrap.servers="+bootstrap)
 		default:
 			properties = append(properties, "engine.bootstrap.servers="+*upstream)
 		}
-		cfg := configOf(t, properties...)
+		cfg := configFromProperties(t, properties...)
 		cfg.StartTimeout = 5 * time.Minute // Kafka may still be starting
 		b, stopBroker := startStoppable(t, cfg, broker.WithLog(log))
 		return b.Addr("PLAINTEXT"), func() { stopBroker(); stopEngine() }
@@ -95,7 +96,7 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 	addr, stop := open()
 	g := &requester{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, addr: addr, r: dial(t, addr), pools: valuePools()}
 	var all []kmsg.Request
-	for _, row := range ask[*kmsg.ApiVersionsResponse](g.r, versionsRequest(3)).ApiKeys {
+	for _, row := range roundTrip[*kmsg.ApiVersionsResponse](g.r, versionsRequest(3)).ApiKeys {
 		for version := row.MinVersion; version <= row.MaxVersion; version++ {
 			repeats := 3
 			if version == row.MaxVersion {
@@ -115,7 +116,7 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 	answered, unanswered := 0, map[string]int{}
 	for i, req := range all {
 		if i%100 == 0 {
-			g.restock()
+			g.recreateResources()
 		}
 		g.fill("", reflect.ValueOf(req).Elem())
 		if g.send(req) != nil {
@@ -128,22 +129,22 @@ func sendEveryVersion(t *testing.T, seed uint64, upstream *string) {
 	if answered < len(all)/2 {
 		t.Error("too few requests were answered")
 	}
-	g.restock()
+	g.recreateResources()
 	stop()
 	addr, _ = open()
-	if topics := topicsOf(dial(t, addr), "live").Topics; len(topics) != 1 || len(topics[0].Partitions) < 2 {
+	if topics := fetchMetadata(dial(t, addr), "live").Topics; len(topics) != 1 || len(topics[0].Partitions) < 2 {
 		t.Errorf("after a restart, Metadata of the topic live = %+v", topics)
 	}
 }
 
-// requester fills requests from small pools of values, so that they meet the same topics, groups and transactions.
+// requester fills requests from small pools of values, so that they refer to the same topics, groups and transactions.
 type requester struct {
 	*rand.Rand
 
 	t     *testing.T
 	addr  netip.AddrPort
-	r     *raw
-	pools map[string][]any // by field name; "" has the texts for other fields
+	r     *rawConn
+	pools map[string][]any // keyed by field name; "" holds the strings for all other fields
 }
 
 func valuePools() map[string][]any {
@@ -174,8 +175,8 @@ func valuePools() map[string][]any {
 	return pools
 }
 
-// restock makes sure of two live topics, a deleted one, and a producer with a transactional ID.
-func (g *requester) restock() {
+// recreateResources ensures that there are two topics, a deleted topic, and a producer with a transactional ID.
+func (g *requester) recreateResources() {
 	g.send(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{ // a random ACL may have denied the topic
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("live"), ResourcePatternType: kmsg.ACLResourcePatternTypeMatch,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
@@ -197,7 +198,8 @@ func (g *requester) restock() {
 	g.send(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: new("tx"), TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1})
 }
 
-// send returns the response to req, or nil if there is none. It hangs up on a request that may wait for other clients.
+// send returns the response to req, or nil if there is none. It waits only briefly, and then reconnects, if the request
+// may block on other clients or gets no response.
 func (g *requester) send(req kmsg.Request) kmsg.Response {
 	wait := time.Minute
 	switch r := req.(type) {
@@ -213,10 +215,10 @@ func (g *requester) send(req kmsg.Request) kmsg.Response {
 	if err := g.r.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		g.t.Fatal(err)
 	}
-	g.r.request(req)
+	g.r.send(req)
 	_ = g.r.conn.SetReadDeadline(time.Now().Add(wait))
 	resp := req.ResponseKind()
-	body, err := g.r.answer(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
+	body, err := g.r.readResponse(resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16())
 	if err != nil {
 		if wait == time.Minute && errors.Is(err, os.ErrDeadlineExceeded) {
 			g.t.Fatalf("no response to %T%+v", req, req)
@@ -228,12 +230,13 @@ func (g *requester) send(req kmsg.Request) kmsg.Response {
 	if err := resp.ReadFrom(body); err != nil {
 		g.t.Errorf("decode the response to %T%+v: %v", req, req, err)
 	}
-	g.learn(req, resp)
+	g.trackState(req, resp)
 	return resp
 }
 
-// learn follows the producer of "tx", the newest member of a group and the broker's registration.
-func (g *requester) learn(req kmsg.Request, resp kmsg.Response) {
+// trackState updates the pools with the producer of "tx" and the newest group member. After a successful
+// UnregisterBroker, it waits for the broker to register again.
+func (g *requester) trackState(req kmsg.Request, resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.InitProducerIDResponse:
 		if id := req.(*kmsg.InitProducerIDRequest).TransactionalID; r.ErrorCode == 0 && id != nil && *id == "tx" {
@@ -312,7 +315,7 @@ func startKafka(t *testing.T) string {
 		addrs[i] = l.Addr().String()
 		_ = l.Close()
 	}
-	config := write(t, fmt.Sprintf(`node.id=1
+	config := writeProperties(t, fmt.Sprintf(`node.id=1
 process.roles=broker,controller
 listeners=PLAINTEXT://%s,CONTROLLER://%s
 controller.listener.names=CONTROLLER

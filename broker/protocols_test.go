@@ -18,8 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// fourProtocols is a broker with a listener for each security protocol on each of two loopback
-// addresses, named by protocol and family: SASL_SSL_V6.
+// fourProtocols returns a configuration with a listener for each security protocol on both 127.0.0.1 and ::1. The
+// listeners are named by protocol and IP family, as in SASL_SSL_V6.
 func fourProtocols(t *testing.T, p *pki) *broker.Config {
 	t.Helper()
 	cfg := plainConfig()
@@ -44,8 +44,8 @@ func fourProtocols(t *testing.T, p *pki) *broker.Config {
 	return cfg
 }
 
-// versions admits brokerlab's own requests.
-func versions() kgo.Opt {
+// withBrokerlabAPIs returns a client option that allows brokerlab's own requests.
+func withBrokerlabAPIs() kgo.Opt {
 	v := kversion.Stable()
 	for _, key := range []int16{
 		protocol.DefaultListClientConnectionsKey, protocol.DefaultDescribeConnectionsKey, protocol.DefaultDescribeKernelKey, protocol.DefaultDescribeClosedKey,
@@ -57,7 +57,7 @@ func versions() kgo.Opt {
 	return kgo.MaxVersions(v)
 }
 
-func TestEveryProtocolServesBothFamiliesAndKnowsItsClients(t *testing.T) {
+func TestEveryProtocolServesIPv4AndIPv6AndIdentifiesClients(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
 	b := start(t, fourProtocols(t, p))
@@ -78,10 +78,10 @@ func TestEveryProtocolServesBothFamiliesAndKnowsItsClients(t *testing.T) {
 	} {
 		t.Run(listener, func(t *testing.T) {
 			t.Parallel()
-			ctx := limit(t) // from when it runs, which may be long after its parent
+			ctx := testContext(t) // created here, because the subtest may run long after its parent
 			topic := "topic-" + listener
 			addr := b.Addr(listener)
-			c := client(t, addr, append(want.opts, versions(), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic(topic),
+			c := client(t, addr, append(want.opts, withBrokerlabAPIs(), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic(topic),
 				kgo.ConsumeTopics(topic), kgo.SoftwareNameAndVersion("protocols-test", "1.2.3"))...)
 			if err := c.ProduceSync(ctx, kgo.StringRecord("over "+listener)).FirstErr(); err != nil {
 				t.Fatalf("produce: %v", err)
@@ -91,7 +91,7 @@ func TestEveryProtocolServesBothFamiliesAndKnowsItsClients(t *testing.T) {
 				t.Fatalf("poll = %d records, %v, want the one produced", f.NumRecords(), err)
 			}
 
-			// The address that clients are sent to is that of the listener they came through.
+			// Clients must get the address of the listener that they connected to.
 			brokers, err := kadm.NewClient(c).BrokerMetadata(ctx)
 			if err != nil || len(brokers.Brokers) != 1 {
 				t.Fatalf("BrokerMetadata = %+v, %v, want one broker", brokers, err)
@@ -116,10 +116,10 @@ func TestEveryProtocolServesBothFamiliesAndKnowsItsClients(t *testing.T) {
 	}
 }
 
-func TestASCRAMUserIsMadeAtRunTimeAndAuthenticates(t *testing.T) {
+func TestSCRAMUserCreatedAtRunTimeAuthenticates(t *testing.T) {
 	t.Parallel()
 	b := start(t, fourProtocols(t, newPKI(t)))
-	ctx := limit(t)
+	ctx := testContext(t)
 	admin := kadm.NewClient(client(t, b.Addr("PLAINTEXT_V4")))
 	carol := func(secret string) kgo.Opt {
 		return kgo.SASL(scram.Auth{User: "carol", Pass: secret}.AsSha512Mechanism())
@@ -161,7 +161,7 @@ func TestGroupsAndTransactionsWork(t *testing.T) {
 	cfg := plainConfig()
 	cfg.NumPartitions = 3
 	b := start(t, cfg)
-	ctx := limit(t)
+	ctx := testContext(t)
 	seed := b.Addr("PLAINTEXT")
 	producer := client(t, seed, kgo.TransactionalID("tx"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"))
 	for i := range 4 {

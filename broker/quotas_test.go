@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// quotaCase is a rule and what Kafka 4.4.0 answered to requests about client quotas, one after another. The file was
-// written by a program that sent them to a real one.
+// quotaCase is a sequence of client quota requests that tests one rule, with the responses that were recorded from
+// Kafka 4.4.0.
 type quotaCase struct {
 	Rule  string
 	Steps []struct {
@@ -36,12 +36,12 @@ type quotaEntry struct {
 	}
 	Ops []struct {
 		Key    string
-		Value  any // a number, or NaN or +Inf in letters
+		Value  any // a number, or the string "NaN" or "+Inf"
 		Remove bool
 	}
 }
 
-func TestClientQuotasAreAnsweredAsKafkaAnswers(t *testing.T) { //nolint:tparallel // one broker is asked by one case after the other
+func TestClientQuotaRequestsGetKafkasResponses(t *testing.T) { //nolint:tparallel // one broker is asked by one case after the other
 	t.Parallel()
 	content, err := os.ReadFile("testdata/quotas-4.4.0.json")
 	if err != nil {
@@ -67,18 +67,18 @@ func TestClientQuotasAreAnsweredAsKafkaAnswers(t *testing.T) { //nolint:tparalle
 						component.EntityType, component.MatchType, component.Match = d.Type, kmsg.QuotasMatchType(d.Kind), d.Match
 						req.Components = append(req.Components, component)
 					}
-					got = describedQuotas(r, req)
+					got = describeQuotas(r, req)
 				}
 				if !slices.Equal(got, s.Answer) {
 					t.Errorf("step %d %+v %+v = %q, want %q", i, s.Alter, s.Describe, got, s.Answer)
 				}
 			}
-			forgetQuotas(r)
+			removeAllQuotas(r)
 		})
 	}
 }
 
-// Kafka takes 10,000 changes in one request.
+// Kafka accepts at most 10,000 changes in one request.
 func TestTooManyQuotasInOneRequestAreAllRefused(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
@@ -100,7 +100,7 @@ func TestTooManyQuotasInOneRequestAreAllRefused(t *testing.T) {
 	}
 }
 
-func alterQuotas(r *raw, entries []quotaEntry, validateOnly bool) []string {
+func alterQuotas(r *rawConn, entries []quotaEntry, validateOnly bool) []string {
 	r.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Version, req.ValidateOnly = 1, validateOnly
@@ -125,7 +125,7 @@ func alterQuotas(r *raw, entries []quotaEntry, validateOnly bool) []string {
 		req.Entries = append(req.Entries, entry)
 	}
 	answers := []string{}
-	for _, e := range ask[*kmsg.AlterClientQuotasResponse](r, req).Entries {
+	for _, e := range roundTrip[*kmsg.AlterClientQuotasResponse](r, req).Entries {
 		var parts []string
 		for _, p := range e.Entity {
 			parts = append(parts, p.Type+"="+orNil(p.Name))
@@ -135,10 +135,11 @@ func alterQuotas(r *raw, entries []quotaEntry, validateOnly bool) []string {
 	return sorted(answers)
 }
 
-// describedQuotas is the outcome, then each entity with its values.
-func describedQuotas(r *raw, req *kmsg.DescribeClientQuotasRequest) []string {
+// describeQuotas sends req. It returns a line with the error code and message, followed by a line for each entity and
+// its values.
+func describeQuotas(r *rawConn, req *kmsg.DescribeClientQuotasRequest) []string {
 	r.t.Helper()
-	resp := ask[*kmsg.DescribeClientQuotasResponse](r, req)
+	resp := roundTrip[*kmsg.DescribeClientQuotasResponse](r, req)
 	head := fmt.Sprintf("%d %s", resp.ErrorCode, orNil(resp.ErrorMessage))
 	if resp.Entries == nil {
 		head += " null"
@@ -157,11 +158,11 @@ func describedQuotas(r *raw, req *kmsg.DescribeClientQuotasRequest) []string {
 	return append([]string{head}, sorted(entries)...)
 }
 
-func allQuotas(r *raw) []string {
+func allQuotas(r *rawConn) []string {
 	r.t.Helper()
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Version = 1
-	return describedQuotas(r, req)
+	return describeQuotas(r, req)
 }
 
 func orNil(s *string) string {
@@ -171,14 +172,14 @@ func orNil(s *string) string {
 	return *s
 }
 
-// forgetQuotas removes all.
-func forgetQuotas(r *raw) {
+// removeAllQuotas removes every client quota.
+func removeAllQuotas(r *rawConn) {
 	r.t.Helper()
 	all := kmsg.NewPtrDescribeClientQuotasRequest()
 	all.Version = 1
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Version = 1
-	for _, e := range ask[*kmsg.DescribeClientQuotasResponse](r, all).Entries {
+	for _, e := range roundTrip[*kmsg.DescribeClientQuotasResponse](r, all).Entries {
 		entry := kmsg.NewAlterClientQuotasRequestEntry()
 		for _, p := range e.Entity {
 			part := kmsg.NewAlterClientQuotasRequestEntryEntity()
@@ -192,14 +193,14 @@ func forgetQuotas(r *raw) {
 		}
 		req.Entries = append(req.Entries, entry)
 	}
-	ask[*kmsg.AlterClientQuotasResponse](r, req)
+	roundTrip[*kmsg.AlterClientQuotasResponse](r, req)
 	if left := allQuotas(r); len(left) != 1 {
 		r.t.Errorf("after removing all, there are %q", left)
 	}
 }
 
-// removeIPRate takes the rate of an address away, or that of all with nil.
-func removeIPRate(r *raw, name *string) {
+// removeIPRate removes the connection_creation_rate of an address, or the default if name is nil.
+func removeIPRate(r *rawConn, name *string) {
 	r.t.Helper()
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Version = 1
@@ -210,12 +211,12 @@ func removeIPRate(r *raw, name *string) {
 	op.Key, op.Remove = "connection_creation_rate", true
 	entry.Entity, entry.Ops = append(entry.Entity, part), append(entry.Ops, op)
 	req.Entries = append(req.Entries, entry)
-	if e := ask[*kmsg.AlterClientQuotasResponse](r, req).Entries[0]; e.ErrorCode != 0 {
+	if e := roundTrip[*kmsg.AlterClientQuotasResponse](r, req).Entries[0]; e.ErrorCode != 0 {
 		r.t.Fatalf("remove the rate of %s = %d %s", orNil(name), e.ErrorCode, orNil(e.ErrorMessage))
 	}
 }
 
-func TestAnAddressHasOneRateHoweverItIsWritten(t *testing.T) {
+func TestAllSpellingsOfAnAddressShareOneRate(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
 	for _, c := range []struct {
@@ -237,7 +238,7 @@ func TestAnAddressHasOneRateHoweverItIsWritten(t *testing.T) {
 			component := kmsg.NewDescribeClientQuotasRequestComponent()
 			component.EntityType, component.Match = "ip", &name
 			req.Components = append(req.Components, component)
-			if got := describedQuotas(r, req); !slices.Equal(got, want) {
+			if got := describeQuotas(r, req); !slices.Equal(got, want) {
 				t.Errorf("described by %s: %q, want %q", name, got, want)
 			}
 		}

@@ -24,133 +24,137 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// reconfiguration is what an alteration of dynamic configs makes of the broker's listeners. It is made by
-// [Broker.prepare], under the lock of alterations, and ends by commit or discard.
+// reconfiguration is a prepared change of the broker's listeners and limits. [Broker.prepareReconfiguration] creates it
+// from a change of dynamic configs, while the API server holds its lock for config changes. It ends with a call of
+// commit or discard.
 type reconfiguration struct {
-	broker  *Broker
-	next    []*boundListener // what there will be, in order
-	added   []*network.Bound // their sockets
-	removed []*boundListener // what will be no more
-	resized map[string]int   // threads by listener
-	changed []string         // listeners that stay and obey something else, for the log
+	broker   *Broker
+	next     []*boundListener // all listeners after the change, in order
+	added    []*network.Bound // sockets of the new listeners
+	removed  []*boundListener // listeners that the change removes
+	resized  map[string]int   // new number of network threads, keyed by listener name
+	reloaded []string         // names of the listeners whose TLS or SASL settings were reloaded, for the log
 
-	limits    quota.Config
-	overrides overrides
-	unknown   error  // hosts of overrides that could not be found
-	unapplied string // Kafka's words for that
+	limits              quota.Config
+	ipOverrides         ipOverrides
+	overridesErr        error  // error from resolving the per-IP overrides
+	overridesErrMessage string // the message that Kafka logs for overridesErr
 
-	values  dynamicconfig.Values // everything that will be in force
-	altered bool                 // and is not now
+	values        dynamicconfig.Values // the effective configs after the change
+	valuesChanged bool                 // whether any dynamic config gets a different value
 }
 
-// prepare checks what dynamic configs are to become, and takes what they need.
-func (b *Broker) prepare(a api.Alteration) (api.Prepared, error) {
+// prepareReconfiguration validates a change of dynamic configs and acquires what it needs, such as new sockets and key
+// stores. It applies nothing yet.
+func (b *Broker) prepareReconfiguration(change api.Alteration) (api.Prepared, error) {
 	r := &reconfiguration{broker: b, resized: map[string]int{}}
-	if err := r.plan(a); err != nil {
+	if err := r.plan(change); err != nil {
 		r.discard()
 		return api.Prepared{}, err
 	}
 	return api.Prepared{Commit: r.commit, Discard: r.discard}, nil
 }
 
-// differs tells whether a config is set to something else, or was set again.
-func differs(a api.Alteration, name string) bool {
-	was, had := a.Now[name]
-	is, has := a.Next[name]
-	return had != has || was != is || a.Named[name]
+// isAltered reports whether the change sets or deletes the named config. Setting it to the same value counts too.
+func isAltered(change api.Alteration, name string) bool {
+	oldValue, had := change.Now[name]
+	newValue, has := change.Next[name]
+	return had != has || oldValue != newValue || change.Named[name]
 }
 
-// touched lists the properties without prefixes that are altered for a listener, its own and those of all.
-func touched(a api.Alteration, listener string) map[string]bool {
+// alteredProperties returns the names, without prefixes, of the altered properties that apply to a listener. These are
+// the properties with its prefix and those without a listener prefix.
+func alteredProperties(change api.Alteration, listener string) map[string]bool {
 	names := map[string]bool{}
-	for _, all := range []iter.Seq[string]{maps.Keys(a.Now), maps.Keys(a.Next), maps.Keys(a.Named)} {
-		for key := range all {
-			if !differs(a, key) {
+	for _, keys := range []iter.Seq[string]{maps.Keys(change.Now), maps.Keys(change.Next), maps.Keys(change.Named)} {
+		for key := range keys {
+			if !isAltered(change, key) {
 				continue
 			}
 			rest := key
-			if of, own, prefixed := kafkaconfig.SplitListener(key); prefixed {
-				if !strings.EqualFold(of, listener) {
+			if keyListener, unprefixed, prefixed := kafkaconfig.SplitListener(key); prefixed {
+				if !strings.EqualFold(keyListener, listener) {
 					continue
 				}
-				rest = own
+				rest = unprefixed
 			}
-			name, _ := withoutMechanism(rest)
+			name, _ := splitMechanism(rest)
 			names[name] = true
 		}
 	}
 	return names
 }
 
-// plan works out what there will be, and binds what is new.
-func (r *reconfiguration) plan(a api.Alteration) error {
+// plan computes the listeners and limits after the change, and binds the new listeners.
+func (r *reconfiguration) plan(change api.Alteration) error {
 	b := r.broker
-	merged := dynamicconfig.Merge(b.cfg.Properties, nil, a.Next)
-	now := *b.listeners.Load()
-	wanted, err := r.wanted(a, merged, now)
+	merged := dynamicconfig.Merge(b.cfg.Properties, nil, change.Next)
+	current := *b.listeners.Load()
+	wanted, err := r.wantedListeners(change, merged, current)
 	if err != nil {
 		return err
 	}
 	for i := range wanted {
-		w := &wanted[i]
-		at := slices.IndexFunc(now, func(l *boundListener) bool { return l.Name == w.Name })
-		// A listener that is served keeps its address until a restart, as in Kafka.
-		if at >= 0 && (b.serving.Load() || now[at].Host == w.Host && now[at].Port == w.Port) {
-			stays, unusable := r.stays(a, merged, now[at])
-			if unusable != nil {
-				return unusable
+		listener := &wanted[i]
+		index := slices.IndexFunc(current, func(l *boundListener) bool { return l.Name == listener.Name })
+		// Once the broker serves clients, an existing listener keeps its address until a restart, as in Kafka.
+		if index >= 0 && (b.serving.Load() || current[index].Host == listener.Host && current[index].Port == listener.Port) {
+			updated, updateErr := r.updateListener(change, merged, current[index])
+			if updateErr != nil {
+				return updateErr
 			}
-			r.next = append(r.next, stays)
+			r.next = append(r.next, updated)
 			continue
 		}
-		if r.ofFile(w) && len(touched(api.Alteration{Next: a.Next}, w.Name)) == 0 {
-			err = r.add(*w)
+		if r.isStaticListener(listener) && len(alteredProperties(api.Alteration{Next: change.Next}, listener.Name)) == 0 {
+			err = r.addListener(*listener)
 		} else {
-			err = r.addBy(merged, *w)
+			err = r.loadAndAddListener(merged, *listener)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	for _, l := range now {
+	for _, l := range current {
 		if !slices.ContainsFunc(r.next, func(n *boundListener) bool { return n.tls == l.tls }) {
 			r.removed = append(r.removed, l)
 		}
 	}
-	r.limit(a, merged)
-	r.values, r.altered = merged, !maps.Equal(a.Now, a.Next)
+	r.planLimits(change, merged)
+	r.values, r.valuesChanged = merged, !maps.Equal(change.Now, change.Next)
 	return nil
 }
 
-// limit works out which connection limits there will be.
-func (r *reconfiguration) limit(a api.Alteration, merged dynamicconfig.Values) {
+// planLimits computes the connection limits after the change.
+func (r *reconfiguration) planLimits(change api.Alteration, merged dynamicconfig.Values) {
 	b := r.broker
-	r.overrides, r.unknown = b.readOverrides(merged)
-	r.limits = b.cfg.quotas(merged, r.next, r.overrides)
-	if r.unknown != nil {
-		r.unapplied = a.Unapplied(dynamicconfig.PerIPOverrides)
+	r.ipOverrides, r.overridesErr = b.nextIPOverrides(merged)
+	r.limits = b.cfg.quotaConfig(merged, r.next, r.ipOverrides)
+	if r.overridesErr != nil {
+		r.overridesErrMessage = change.Unapplied(dynamicconfig.PerIPOverrides)
 	}
 }
 
-// wanted lists the listeners that there are to be; of those that run only the name counts.
-func (r *reconfiguration) wanted(a api.Alteration, merged dynamicconfig.Values, now []*boundListener) ([]ListenerConfig, error) {
+// wantedListeners returns the listeners that should exist after the change. Those that come from a dynamic listeners
+// config have only their name, protocol and addresses filled in.
+func (r *reconfiguration) wantedListeners(change api.Alteration, merged dynamicconfig.Values, current []*boundListener) ([]ListenerConfig, error) {
 	var all []ListenerConfig
-	if !differs(a, "listeners") && !differs(a, "listener.security.protocol.map") {
-		for _, l := range now {
+	if !isAltered(change, "listeners") && !isAltered(change, "listener.security.protocol.map") {
+		for _, l := range current {
 			all = append(all, *l.ListenerConfig)
 		}
 		return all, nil
 	}
-	if _, dynamic := a.Next["listeners"]; !dynamic {
+	if _, dynamic := change.Next["listeners"]; !dynamic {
 		return r.broker.cfg.Listeners, nil
 	}
-	l := r.loadingOf(merged)
+	l := r.newLoader(merged)
 	var p properties
 	l.decode(&p, scope{})
-	controllers := l.controllers(p)
-	protocols := l.protocols(p.ProtocolMap)
-	advertised := l.endpoints("advertised.listeners", p.AdvertisedListeners)
-	for _, e := range l.endpoints("listeners", p.Listeners) {
+	controllers := l.controllerListeners(p)
+	protocols := l.parseProtocolMap(p.ProtocolMap)
+	advertised := l.parseEndpoints("advertised.listeners", p.AdvertisedListeners)
+	for _, e := range l.parseEndpoints("listeners", p.Listeners) {
 		if slices.Contains(controllers, e.Name) {
 			continue
 		}
@@ -160,74 +164,77 @@ func (r *reconfiguration) wanted(a api.Alteration, merged dynamicconfig.Values, 
 		}
 		all = append(all, c)
 	}
-	return all, l.failed()
+	return all, l.singleLineError()
 }
 
-// ofFile tells whether a listener is the properties file's, with all that it needs.
-func (r *reconfiguration) ofFile(c *ListenerConfig) bool {
+// isStaticListener reports whether c is a listener of the static configuration, whose TLS and SASL settings are loaded
+// already.
+func (r *reconfiguration) isStaticListener(c *ListenerConfig) bool {
 	all := r.broker.cfg.Listeners
 	return len(all) > 0 && slices.ContainsFunc(all, func(o ListenerConfig) bool {
 		return o.Name == c.Name && o.Host == c.Host && o.Port == c.Port && o.Threads == c.Threads
 	})
 }
 
-// loadingOf reads values that are no file's.
-func (r *reconfiguration) loadingOf(values map[string]string) *loading {
-	l := &loading{settings: map[string]setting{}, jaas: r.broker.cfg.jaas}
+// newLoader returns a loader for values that do not come from a file.
+func (r *reconfiguration) newLoader(values map[string]string) *configLoader {
+	l := &configLoader{settings: map[string]setting{}, jaas: r.broker.cfg.jaas}
 	for key, value := range values {
 		l.settings[key] = setting{value: value}
 	}
 	return l
 }
 
-// failed is all problems in one line, or nil.
-func (l *loading) failed() error {
+// singleLineError returns all problems as an error of one line, or nil if there are none.
+func (l *configLoader) singleLineError() error {
 	if len(l.problems) == 0 {
 		return nil
 	}
-	return errors.New(strings.ReplaceAll(l.joined().Error(), "\n", "; "))
+	return errors.New(strings.ReplaceAll(l.joinProblems().Error(), "\n", "; "))
 }
 
-// stays is a listener that runs, with what it is to obey from now on.
-func (r *reconfiguration) stays(a api.Alteration, merged dynamicconfig.Values, was *boundListener) (*boundListener, error) {
-	names := touched(a, was.Name)
-	config := *was.ListenerConfig
-	next := &boundListener{ListenerConfig: &config, bound: was.bound, advertised: was.advertised, tls: was.tls, nextTLS: was.tls.Load()}
-	l := r.loadingOf(merged)
+// updateListener returns a copy of an existing listener with the altered thread count, SASL settings and TLS settings
+// applied.
+func (r *reconfiguration) updateListener(change api.Alteration, merged dynamicconfig.Values, old *boundListener) (*boundListener, error) {
+	altered := alteredProperties(change, old.Name)
+	config := *old.ListenerConfig
+	next := &boundListener{ListenerConfig: &config, bound: old.bound, advertised: old.advertised, tls: old.tls, nextTLS: old.tls.Load()}
+	l := r.newLoader(merged)
 	var p listenerProperties
-	l.decode(&p, scope{listener: was.Name})
-	if names["num.network.threads"] && p.Threads > 0 {
+	l.decode(&p, scope{listener: old.Name})
+	if altered["num.network.threads"] && p.Threads > 0 {
 		config.Threads = p.Threads
-		r.resized[was.Name] = p.Threads
+		r.resized[old.Name] = p.Threads
 	}
 	isSASL := func(n string) bool { return strings.HasPrefix(n, "sasl.") || n == "connections.max.reauth.ms" }
 	isTLS := func(n string) bool { return strings.HasPrefix(n, "ssl.") }
-	if config.Protocol.SASL() && slices.ContainsFunc(slices.Collect(maps.Keys(names)), isSASL) {
-		l.sasl(&config, p)
-		r.changed = append(r.changed, was.Name)
+	if config.Protocol.SASL() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isSASL) {
+		l.loadSASL(&config, p)
+		r.reloaded = append(r.reloaded, old.Name)
 	}
-	if config.Protocol.TLS() && slices.ContainsFunc(slices.Collect(maps.Keys(names)), isTLS) {
-		if err := r.renew(l, next); err != nil {
+	if config.Protocol.TLS() && slices.ContainsFunc(slices.Collect(maps.Keys(altered)), isTLS) {
+		if err := r.renewTLS(l, next); err != nil {
 			return nil, err
 		}
-		r.changed = append(r.changed, was.Name)
+		r.reloaded = append(r.reloaded, old.Name)
 	}
-	return next, l.failed()
+	return next, l.singleLineError()
 }
 
-// renew loads a listener's stores anew. The certificate keeps the names that it has, unless the properties file says
-// otherwise: altered at run time, ssl.allow.dn.changes and ssl.allow.san.changes have no effect.
-func (r *reconfiguration) renew(l *loading, next *boundListener) error {
-	const failed = "Validation of dynamic config update of SSLFactory failed: org.apache.kafka.common."
+// renewTLS reloads a listener's key and trust stores into next. The new certificate must keep the subject and
+// alternative names of the old one, unless the static configuration sets ssl.allow.dn.changes or ssl.allow.san.changes.
+// Dynamic values of these two have no effect.
+func (r *reconfiguration) renewTLS(l *configLoader, next *boundListener) error {
+	const errorPrefix = "Validation of dynamic config update of SSLFactory failed: org.apache.kafka.common."
 	var static, dynamic listenerProperties
 	l.decode(&dynamic, scope{listener: next.Name})
-	config, err := l.stores(next.ListenerConfig, dynamic)
+	config, err := l.reloadTLS(next.ListenerConfig, dynamic)
 	if err != nil {
-		return errors.New(failed + "errors.InvalidConfigurationException: " + err.Error())
+		return errors.New(errorPrefix + "errors.InvalidConfigurationException: " + err.Error())
 	}
-	r.loadingOf(r.broker.cfg.Properties).decode(&static, scope{listener: next.Name})
+	r.newLoader(r.broker.cfg.Properties).decode(&static, scope{listener: next.Name})
 	if err = keystore.CheckRenewals(next.nextTLS.Certificates, config.Certificates, static.AllowDNChanges, static.AllowSANChanges); err != nil {
-		return errors.New(failed + "config.ConfigException: " + err.Error())
+		return errors.New(errorPrefix + "config.ConfigException: " + err.Error())
 	}
 	rules, err := sasl.ParseRules(dynamic.MappingRules)
 	if err != nil {
@@ -237,16 +244,16 @@ func (r *reconfiguration) renew(l *loading, next *boundListener) error {
 	return nil
 }
 
-// stores loads a listener's key and trust stores; what is wrong with them is said in Kafka's words as far as it
-// has any.
-func (l *loading) stores(c *ListenerConfig, p listenerProperties) (*tls.Config, error) {
+// reloadTLS loads a listener's key and trust stores for a config change. Errors have Kafka's wording where Kafka has a
+// message.
+func (l *configLoader) reloadTLS(c *ListenerConfig, p listenerProperties) (*tls.Config, error) {
 	switch {
 	case p.KeystoreLocation != "" && p.KeystoreType == "PEM" && p.KeystorePassword != "":
 		return nil, errors.New("SSL key store password cannot be specified with PEM format, only key password may be specified")
 	case p.KeystoreLocation != "" && p.KeystoreType != "PEM" && p.KeystorePassword == "":
 		return nil, errors.New("SSL key store is specified, but key store password is not specified.") //nolint:revive,staticcheck // Kafka's text
 	}
-	config := l.tls(c.Name, c.Protocol)
+	config := l.loadTLS(c.Name, c.Protocol)
 	for _, problem := range l.problems {
 		text := problem.Err.Error()
 		for location, kind := range map[string]string{p.KeystoreLocation: p.KeystoreType, p.TruststoreLocation: p.TruststoreType} {
@@ -255,21 +262,21 @@ func (l *loading) stores(c *ListenerConfig, p listenerProperties) (*tls.Config, 
 			}
 		}
 	}
-	return config, l.failed()
+	return config, l.singleLineError()
 }
 
-// addBy is add for a listener whose protocol needs what values say.
-func (r *reconfiguration) addBy(merged dynamicconfig.Values, config ListenerConfig) error {
-	l := r.loadingOf(merged)
-	l.secure(&config)
-	if err := l.failed(); err != nil {
+// loadAndAddListener loads a new listener's TLS and SASL settings from merged, and then calls addListener.
+func (r *reconfiguration) loadAndAddListener(merged dynamicconfig.Values, config ListenerConfig) error {
+	l := r.newLoader(merged)
+	l.loadSecurity(&config)
+	if err := l.singleLineError(); err != nil {
 		return err
 	}
-	return r.add(config)
+	return r.addListener(config)
 }
 
-// add binds a listener that is new.
-func (r *reconfiguration) add(config ListenerConfig) error {
+// addListener binds a new listener. It does not accept connections before the commit.
+func (r *reconfiguration) addListener(config ListenerConfig) error {
 	l := &boundListener{ListenerConfig: &config, tls: &atomic.Pointer[tls.Config]{}, nextTLS: config.TLS}
 	l.tls.Store(config.TLS)
 	socket, err := r.broker.bind(l)
@@ -280,43 +287,43 @@ func (r *reconfiguration) add(config ListenerConfig) error {
 	return nil
 }
 
-// discard gives back the sockets of listeners that are not to be.
+// discard closes the sockets of the new listeners.
 func (r *reconfiguration) discard() {
 	for _, socket := range r.added {
 		socket.Discard()
 	}
 }
 
-// commit puts everything to work. finish ends the connections of listeners and threads that are no more.
+// commit applies the change. The returned function closes the connections of the removed listeners and network threads.
 func (r *reconfiguration) commit() (finish func()) {
 	b := r.broker
-	var ends []func()
+	var closers []func()
 	for _, l := range r.removed {
-		end, err := b.network.Remove(l.Name)
+		closeConnections, err := b.network.Remove(l.Name)
 		if err != nil {
 			b.log.Error("cannot remove a listener", slog.String("listener", l.Name), slog.Any("error", err))
 			continue
 		}
-		ends = append(ends, end)
+		closers = append(closers, closeConnections)
 		b.log.Info("listener removed", slog.String("listener", l.Name), slog.String("address", l.bound.String()))
 	}
 	for _, l := range r.next {
 		l.tls.Store(l.nextTLS)
 	}
 	b.listeners.Store(&r.next)
-	if r.unknown != nil {
-		b.log.Error(r.unapplied, slog.Any("error", r.unknown)) //nolint:sloglint // Kafka's line, with the names of configs in it
+	if r.overridesErr != nil {
+		b.log.Error(r.overridesErrMessage, slog.Any("error", r.overridesErr)) //nolint:sloglint // the message is Kafka's, and contains config names
 	}
-	b.overrides = r.overrides
-	b.quota.Configure(r.limits)
-	b.limitPushes(r.values, r.altered)
-	b.publish(r.removed)
+	b.ipOverrides = r.ipOverrides
+	b.connectionQuotas.Configure(r.limits)
+	b.applyPushConfigs(r.values, r.valuesChanged)
+	b.publishListeners(r.removed)
 	for _, name := range slices.Sorted(maps.Keys(r.resized)) {
-		end, err := b.network.Resize(name, r.resized[name])
+		closeConnections, err := b.network.Resize(name, r.resized[name])
 		if err != nil {
 			b.log.Error("num.network.threads is unchanged", slog.String("listener", name), slog.Any("error", err))
 		}
-		ends = append(ends, end)
+		closers = append(closers, closeConnections)
 	}
 	for _, socket := range r.added {
 		if err := socket.Serve(); err != nil {
@@ -324,34 +331,34 @@ func (r *reconfiguration) commit() (finish func()) {
 		}
 	}
 	b.reregister()
-	for _, name := range r.changed {
+	for _, name := range r.reloaded {
 		b.log.Info("reloaded listener configuration", slog.String("listener", name))
 	}
 	return func() {
-		for _, end := range ends {
-			end()
+		for _, closeConnections := range closers {
+			closeConnections()
 		}
 		if len(r.removed) > 0 {
-			b.publish(nil)
+			b.publishListeners(nil)
 		}
 	}
 }
 
-// bind opens a listener's socket; its port is watched by the kernel before anyone can connect.
+// bind opens a listener's socket and sets l.bound. Kernel counting starts before any client can connect.
 func (b *Broker) bind(l *boundListener) (*network.Bound, error) {
 	security, err := network.ParseProtocol(string(l.Protocol))
 	if err != nil {
 		return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 	}
-	n := network.Listener{
+	options := network.Listener{
 		Name: l.Name, Protocol: security, Host: l.Host, Port: l.Port,
 		Backlog: b.cfg.Backlog, Threads: l.Threads, MaxFrame: b.cfg.MaxRequestBytes, MaxAuthFrame: l.MaxAuthFrame,
 		IdleTimeout: b.cfg.IdleTimeout, FailureDelay: b.cfg.FailedAuthDelay,
 	}
 	if security.TLS() {
-		n.TLS = l.tls.Load
+		options.TLS = l.tls.Load
 	}
-	socket, err := b.network.Bind(n)
+	socket, err := b.network.Bind(options)
 	if err != nil {
 		return nil, err
 	}
@@ -359,14 +366,14 @@ func (b *Broker) bind(l *boundListener) (*network.Bound, error) {
 	return socket, nil
 }
 
-// publish tells the parts of the broker which listeners there are, and what each obeys. Those that are leaving
-// have connections that are answered still.
-func (b *Broker) publish(leaving []*boundListener) {
+// publishListeners passes the current listeners and their settings to the API and SASL servers. leaving holds removed
+// listeners whose connections are still open and need responses.
+func (b *Broker) publishListeners(leaving []*boundListener) {
 	all := map[string]api.Listener{}
 	mechanisms, plain, lifetimes := map[string][]string{}, map[string]map[string]string{}, map[string]map[string]time.Duration{}
 	for _, l := range slices.Concat(leaving, *b.listeners.Load()) {
 		if l.advertised.Port == 0 {
-			host, port := b.advertised(context.Background(), l)
+			host, port := b.advertisedAddress(context.Background(), l)
 			l.advertised = api.Endpoint{Host: host, Port: port}
 			b.log.Info("listening", slog.String("listener", l.Name), slog.String("protocol", string(l.Protocol)),
 				slog.String("address", l.bound.String()), slog.String("advertised", net.JoinHostPort(host, strconv.Itoa(int(port)))))
@@ -380,13 +387,15 @@ func (b *Broker) publish(leaving []*boundListener) {
 	b.sasl.Update(mechanisms, plain, func(listener, mechanism string) time.Duration { return lifetimes[listener][mechanism] })
 }
 
-// own tells of properties that Kafka does not have: they are read at the start.
-func own(name string) bool {
+// isBrokerlabOnlyProperty reports whether name is a property that brokerlab reads and Kafka does not have. Such
+// properties are read only at startup, and cannot be altered.
+func isBrokerlabOnlyProperty(name string) bool {
 	switch name {
-	case "super.users", "allow.everyone.if.no.acl.found": // Kafka's authorizer has them, and its brokers take them for somebody's own
+	// Kafka's authorizer reads these, and its broker treats them as custom configs
+	case "super.users", "allow.everyone.if.no.acl.found":
 		return false
 	}
-	_, ours := obeyed(name)
-	_, kafkas := kafkaconfig.Lookup(name)
-	return ours && !kafkas || ofClient(name)
+	_, readByBroker := lookupProperty(name)
+	_, inKafka := kafkaconfig.Lookup(name)
+	return readByBroker && !inKafka || isRemoteClientKey(name)
 }

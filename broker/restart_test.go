@@ -19,31 +19,31 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// childDir, when set in the environment, makes this test binary a broker that keeps its data there.
-const childDir = "BROKERLAB_TEST_BROKER_DIR"
+// childDirEnv is the environment variable that makes this test binary run as a broker. Its value is the data directory.
+const childDirEnv = "BROKERLAB_TEST_BROKER_DIR"
 
-// childAuthorizer, set beside it, gives that broker an authorizer that lets everybody do what no rule is about.
-const childAuthorizer = "BROKERLAB_TEST_BROKER_AUTHORIZER"
+// childAuthorizerEnv gives the child broker an authorizer with allow.everyone.if.no.acl.found=true.
+const childAuthorizerEnv = "BROKERLAB_TEST_BROKER_AUTHORIZER"
 
-// childPolicy, set beside it, is that broker's client.config.policy.class.name.
-const childPolicy = "BROKERLAB_TEST_BROKER_POLICY"
+// childPolicyEnv sets the child broker's client.config.policy.class.name.
+const childPolicyEnv = "BROKERLAB_TEST_BROKER_POLICY"
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(childDir); dir != "" {
-		os.Exit(childBroker(dir))
+	if dir := os.Getenv(childDirEnv); dir != "" {
+		os.Exit(runChildBroker(dir))
 	}
 	os.Exit(m.Run())
 }
 
-// childBroker serves until it is killed, or until whoever started it is gone. Its address is its
-// first line.
-func childBroker(dir string) int {
+// runChildBroker runs a broker until it is killed or its standard input is closed. It prints the broker's address as
+// the first line, and returns the exit status.
+func runChildBroker(dir string) int {
 	cfg := plainConfig()
 	cfg.LogDirs = []string{dir}
-	if os.Getenv(childAuthorizer) != "" {
+	if os.Getenv(childAuthorizerEnv) != "" {
 		cfg.Authorizer, cfg.AllowEveryone = broker.StandardAuthorizer, true
 	}
-	cfg.ConfigPolicy = os.Getenv(childPolicy)
+	cfg.ConfigPolicy = os.Getenv(childPolicyEnv)
 	b, err := broker.New(cfg)
 	if err != nil {
 		_, _ = fmt.Fprintln(os.Stderr, err)
@@ -51,7 +51,7 @@ func childBroker(dir string) int {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // ends with the parent
+		_, _ = io.Copy(io.Discard, os.Stdin) // returns when the parent closes the pipe or exits
 		stop()
 	}()
 	if _, err := fmt.Fprintln(os.Stdout, b.Addr("PLAINTEXT")); err != nil {
@@ -64,20 +64,20 @@ func childBroker(dir string) int {
 	return 0
 }
 
-// child is a broker in a process of its own.
-type child struct {
+// childProcess is a broker that runs in a separate process.
+type childProcess struct {
 	cmd  *exec.Cmd
 	seed string
 }
 
-func startChild(t *testing.T, dir string, env ...string) *child {
+func startChild(t *testing.T, dir string, env ...string) *childProcess {
 	t.Helper()
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(context.WithoutCancel(t.Context()), exe)
-	cmd.Env = append(append(os.Environ(), childDir+"="+dir), env...)
+	cmd.Env = append(append(os.Environ(), childDirEnv+"="+dir), env...)
 	cmd.Stderr = t.Output()
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -90,9 +90,9 @@ func startChild(t *testing.T, dir string, env ...string) *child {
 	if err = cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c := &child{cmd: cmd}
+	c := &childProcess{cmd: cmd}
 	t.Cleanup(func() {
-		_ = stdin.Close() // a killed child has closed it
+		_ = stdin.Close() // the pipe is closed already if the child was killed
 		c.kill()
 	})
 	line := make([]byte, 64)
@@ -104,16 +104,16 @@ func startChild(t *testing.T, dir string, env ...string) *child {
 	return c
 }
 
-// kill is kill -9.
-func (c *child) kill() {
-	_ = c.cmd.Process.Kill() // it may be gone
+// kill sends SIGKILL and waits for the process to exit.
+func (c *childProcess) kill() {
+	_ = c.cmd.Process.Kill() // the process may have exited already
 	_ = c.cmd.Wait()
 }
 
-func TestWhatWasAcknowledgedSurvivesKill9(t *testing.T) {
+func TestAcknowledgedWritesSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	ctx := limit(t)
+	ctx := testContext(t)
 	var want []string
 	var cluster string
 	for round := range 3 {
@@ -173,7 +173,7 @@ func TestWhatWasAcknowledgedSurvivesKill9(t *testing.T) {
 	}
 }
 
-func TestADataDirectoryHasOneBroker(t *testing.T) {
+func TestDataDirectoryIsLockedByOneBroker(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	cfg := plainConfig()
@@ -206,8 +206,8 @@ func TestADirectoryOfAnotherClusterOrBrokerIsRefused(t *testing.T) {
 	}
 }
 
-// After an error nothing is left: the same port can be bound, the same directory locked.
-func TestABrokerThatCannotStartLeavesNothing(t *testing.T) {
+// After New has failed, the same port can be bound and the same directory can be locked.
+func TestFailedStartReleasesAllResources(t *testing.T) {
 	t.Parallel()
 	taken := start(t, plainConfig())
 	dir := t.TempDir()
@@ -236,7 +236,7 @@ func TestABrokerThatCannotStartLeavesNothing(t *testing.T) {
 	start(t, cfg)
 }
 
-func TestShutdownEndsWhatClientsWaitFor(t *testing.T) {
+func TestShutdownEndsPendingRequests(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	b, err := broker.New(cfg, broker.WithLog(testLog(t)))
@@ -247,15 +247,15 @@ func TestShutdownEndsWhatClientsWaitFor(t *testing.T) {
 	go func() { served <- b.Serve(context.WithoutCancel(t.Context())) }()
 	<-b.Ready()
 	r := dial(t, b.Addr("PLAINTEXT"))
-	ask[*kmsg.MetadataResponse](r, autoCreate("waited-for"))
+	roundTrip[*kmsg.MetadataResponse](r, autoCreateRequest("waited-for"))
 	fetch := kmsg.NewPtrFetchRequest()
 	fetch.Version, fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes = 12, 60_000, 1, 1<<20
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.PartitionMaxBytes = 1 << 20
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "waited-for", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	r.request(fetch)
+	r.send(fetch)
 	began := time.Now()
-	if err := b.Shutdown(limit(t)); err != nil {
+	if err := b.Shutdown(testContext(t)); err != nil {
 		t.Errorf("Shutdown: %v", err)
 	}
 	if err := <-served; err != nil {
@@ -264,10 +264,10 @@ func TestShutdownEndsWhatClientsWaitFor(t *testing.T) {
 	if took := time.Since(began); took > 30*time.Second {
 		t.Errorf("Shutdown took %v: it waited for a long poll", took)
 	}
-	r.closed("a long poll at shutdown")
+	r.wantClosedWithoutResponse("a long poll at shutdown")
 }
 
-func autoCreate(topic string) *kmsg.MetadataRequest {
+func autoCreateRequest(topic string) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = 4, true
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}

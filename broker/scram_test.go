@@ -7,8 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What Kafka 4.4.0 answered to several changes of the credentials of one user, and to a salt of no bytes.
-func TestTheFirstRefusalOfACredentialStands(t *testing.T) {
+// The expected results are Kafka 4.4.0's, for several changes of one user's credentials in a request and for an empty
+// salt.
+func TestFirstErrorForASCRAMUserIsReturned(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
 	put := func(user string, iterations int32, salt string) kmsg.AlterUserSCRAMCredentialsRequestUpsertion {
@@ -36,7 +37,7 @@ func TestTheFirstRefusalOfACredentialStands(t *testing.T) {
 	} {
 		req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 		req.Upsertions, req.Deletions = c.puts, c.drops
-		results := ask[*kmsg.AlterUserSCRAMCredentialsResponse](r, req).Results
+		results := roundTrip[*kmsg.AlterUserSCRAMCredentialsResponse](r, req).Results
 		if len(results) != 1 {
 			t.Errorf("%s: %d results, want 1", c.name, len(results))
 			continue
@@ -49,7 +50,7 @@ func TestTheFirstRefusalOfACredentialStands(t *testing.T) {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
 		}
 	}
-	described := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](r, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	described := roundTrip[*kmsg.DescribeUserSCRAMCredentialsResponse](r, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 	if len(described.Results) != 1 || described.Results[0].ErrorMessage == nil || *described.Results[0].ErrorMessage != "" {
 		t.Errorf("the user is described as %+v, want one without a problem, told as an empty text", described.Results)
 	}

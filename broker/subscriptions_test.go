@@ -15,21 +15,21 @@ import (
 
 // regexMember is a member of a consumer group that subscribes by a regular expression.
 type regexMember struct {
-	*raw
+	*rawConn
 	ids   map[string][16]byte
 	epoch int32
 }
 
-// beat sends a heartbeat, of all that the member has to say where regex is not empty. It returns the names of the topics that the member is
-// given, and false where the answer has no assignment.
-func (m *regexMember) beat(regex string) ([]string, bool) {
+// heartbeat sends a heartbeat, which includes the full subscription if regex is not empty. It returns the names of the
+// assigned topics, and false if the response has no assignment.
+func (m *regexMember) heartbeat(regex string) ([]string, bool) {
 	m.t.Helper()
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.MemberEpoch = 1, "regular", "member", m.epoch
 	if regex != "" {
 		req.RebalanceTimeoutMillis, req.SubscribedTopicRegex, req.Topics = 10_000, &regex, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
-	resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](m.raw, req)
+	resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](m.rawConn, req)
 	if resp.ErrorCode != 0 {
 		m.t.Fatalf("heartbeat: %d", resp.ErrorCode)
 	}
@@ -49,13 +49,14 @@ func (m *regexMember) beat(regex string) ([]string, bool) {
 	return names, true
 }
 
-// Kafka's coordinator leaves out of a regular expression what its member may not describe: the ids of an assignment would tell of it.
-func TestARegularExpressionGivesOnlyTopicsThatItsMemberMayDescribe(t *testing.T) {
+// Kafka's coordinator excludes the topics that a member may not describe from its regular expression, because their IDs
+// in an assignment would reveal them.
+func TestRegexSubscriptionMatchesOnlyDescribableTopics(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
-	root := &authority{login(t, addr, "root"), map[string][16]byte{}}
-	root.make("one", "two")
-	root.rules(rules(t, "allow READ Group *; allow DESCRIBE Topic one"))
+	root := &superUser{login(t, addr, "root"), map[string][16]byte{}}
+	root.createTopics("one", "two")
+	root.replaceACLs(parseACLs(t, "allow READ Group *; allow DESCRIBE Topic one"))
 	m := &regexMember{login(t, addr, "alice"), root.ids, 0}
 	expect := func(when string, got []string, want ...string) {
 		t.Helper()
@@ -63,41 +64,42 @@ func TestARegularExpressionGivesOnlyTopicsThatItsMemberMayDescribe(t *testing.T)
 			t.Errorf("%s: given %v, want %v", when, got, want)
 		}
 	}
-	joined, _ := m.beat("one|two|thr.*")
+	joined, _ := m.heartbeat("one|two|thr.*")
 	expect("on joining", joined, "one")
-	if again, told := m.beat(""); told {
+	if again, told := m.heartbeat(""); told {
 		t.Errorf("a heartbeat without news is answered %v", again)
 	}
-	root.rules(rules(t, "allow READ Group *; allow READ Topic *"))
-	allowed, _ := m.beat("")
+	root.replaceACLs(parseACLs(t, "allow READ Group *; allow READ Topic *"))
+	allowed, _ := m.heartbeat("")
 	expect("once all is allowed", allowed, "one", "two")
-	root.make("three")
-	more, _ := m.beat("")
+	root.createTopics("three")
+	more, _ := m.heartbeat("")
 	expect("once there is another topic", more, "one", "three", "two")
-	root.rules(rules(t, "allow READ Group *; allow READ Topic *; deny DESCRIBE Topic two"))
-	fewer, _ := m.beat("")
+	root.replaceACLs(parseACLs(t, "allow READ Group *; allow READ Topic *; deny DESCRIBE Topic two"))
+	fewer, _ := m.heartbeat("")
 	expect("once one is denied", fewer, "one", "three")
-	root.rules(rules(t, "allow READ Group *"))
-	none, told := m.beat("")
+	root.replaceACLs(parseACLs(t, "allow READ Group *"))
+	none, told := m.heartbeat("")
 	expect("once nothing is allowed", none)
 	if !told {
 		t.Error("nothing tells the member that it has no topics any more")
 	}
 }
 
-// A broker that was restarted does not know what the members of groups subscribe to, and the data plane has names in its place.
-func TestARegularExpressionGivesNewTopicsAlsoAfterARestart(t *testing.T) {
+// A restarted broker does not know the members' regular expressions, and the engine has only the topic names that they
+// resolved to.
+func TestRegexSubscriptionMatchesNewTopicsAfterARestart(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	var r *raw
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	var r *rawConn
 	var stop func()
 	start := func() {
 		var b *broker.Broker
-		b, stop = startStoppable(t, faceOf(t, 1, bootstrap, metadata))
+		b, stop = startStoppable(t, proxyConfig(t, 1, bootstrap, metadata))
 		r = dial(t, b.Addr("PLAINTEXT"))
 	}
 	makeTopic := func(name string) {
-		made := ask[*kmsg.CreateTopicsResponse](r, &kmsg.CreateTopicsRequest{
+		made := roundTrip[*kmsg.CreateTopicsResponse](r, &kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}},
 		}).Topics[0]
 		if made.ErrorCode != 0 {
@@ -109,9 +111,9 @@ func TestARegularExpressionGivesNewTopicsAlsoAfterARestart(t *testing.T) {
 		beat.MemberEpoch, beat.SubscribedTopicRegex, beat.RebalanceTimeoutMillis = 0, new("seen.*"), 60_000
 		beat.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	}
-	given := func(n int) func() bool { // n topics in the end
+	given := func(n int) func() bool { // reports whether the assignment has n topics
 		return func() bool {
-			resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](r, beat)
+			resp := roundTrip[*kmsg.ConsumerGroupHeartbeatResponse](r, beat)
 			if resp.ErrorCode == kerr.FencedMemberEpoch.Code {
 				joinAnew()
 				return false
@@ -136,8 +138,8 @@ func TestARegularExpressionGivesNewTopicsAlsoAfterARestart(t *testing.T) {
 	for i := range 50 {
 		find.CoordinatorKeys = append(find.CoordinatorKeys, fmt.Sprint("group-", i))
 	}
-	for _, at := range ask[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
-		if at.ErrorCode == 0 { // the others' nodes have no face
+	for _, at := range roundTrip[*kmsg.FindCoordinatorResponse](r, find).Coordinators {
+		if at.ErrorCode == 0 { // the other keys belong to nodes without a proxy broker
 			beat.Group = at.Key
 		}
 	}
@@ -150,19 +152,19 @@ func TestARegularExpressionGivesNewTopicsAlsoAfterARestart(t *testing.T) {
 	testenv.Eventually(t, "the member to have the topic that was made after the restart", given(2))
 }
 
-// A page's cursor names the topic that the next begins with, which must be one that its reader may describe.
-func TestThePagesOfTopicsTellOfNoTopicThatIsDenied(t *testing.T) {
+// A page's cursor names the first topic of the next page, so it must be a topic that the client may describe.
+func TestTopicPagesRevealNoDeniedTopic(t *testing.T) {
 	t.Parallel()
 	addr := authorizedBroker(t)
-	root := &authority{login(t, addr, "root"), map[string][16]byte{}}
-	root.make("a-secret", "b-open", "c-secret", "d-open", "e-secret", "f-open", "g-secret")
-	root.rules(rules(t, "allow DESCRIBE Topic b-open; allow DESCRIBE Topic d-open; allow DESCRIBE Topic f-open"))
+	root := &superUser{login(t, addr, "root"), map[string][16]byte{}}
+	root.createTopics("a-secret", "b-open", "c-secret", "d-open", "e-secret", "f-open", "g-secret")
+	root.replaceACLs(parseACLs(t, "allow DESCRIBE Topic b-open; allow DESCRIBE Topic d-open; allow DESCRIBE Topic f-open"))
 	alice := login(t, addr, "alice")
 	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	req.ResponsePartitionLimit = 1
 	var got []string
 	for range 10 {
-		resp := ask[*kmsg.DescribeTopicPartitionsResponse](alice, req)
+		resp := roundTrip[*kmsg.DescribeTopicPartitionsResponse](alice, req)
 		for i := range resp.Topics {
 			got = append(got, *resp.Topics[i].Topic)
 		}

@@ -24,22 +24,22 @@ const (
 	longWindowSeconds = 3600
 )
 
-func throttling(t *testing.T, more ...string) (*broker.Broker, *authority) {
+func startQuotaBroker(t *testing.T, more ...string) (*broker.Broker, *superUser) {
 	t.Helper()
 	b := admintest.Real(t, authorizedConfig(append(strings.Fields(longWindow), more...)...))
-	root := &authority{login(t, b.Addr("SASL_PLAINTEXT"), "root"), map[string][16]byte{}}
-	root.rules(rules(t, "allow ALL Topic *; allow READ Group *"))
+	root := &superUser{login(t, b.Addr("SASL_PLAINTEXT"), "root"), map[string][16]byte{}}
+	root.replaceACLs(parseACLs(t, "allow ALL Topic *; allow READ Group *"))
 	return b, root
 }
 
 // setByteRate sets a quota of a user, or of the default client ID for "". A rate of 0 removes it.
-func setByteRate(r *raw, user, key string, rate float64) {
+func setByteRate(r *rawConn, user, key string, rate float64) {
 	r.t.Helper()
 	entity := kmsg.AlterClientQuotasRequestEntryEntity{Type: "user", Name: &user}
 	if user == "" {
 		entity = kmsg.AlterClientQuotasRequestEntryEntity{Type: "client-id"}
 	}
-	resp := ask[*kmsg.AlterClientQuotasResponse](r, &kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{{
+	resp := roundTrip[*kmsg.AlterClientQuotasResponse](r, &kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{{
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{entity},
 		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: rate, Remove: rate == 0}},
 	}}})
@@ -48,13 +48,13 @@ func setByteRate(r *raw, user, key string, rate float64) {
 	}
 }
 
-func produceOf(topic string, size int) *kmsg.ProduceRequest {
+func produceRequest(topic string, size int) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch(strings.Repeat("v", size))}},
 	}}}
 }
 
-// fetchAll reads the topic "t" from its start.
+// fetchAll returns a request that fetches the topic "t" from its start.
 func fetchAll() *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.MaxBytes, partition.PartitionMaxBytes = 12, math.MaxInt32, math.MaxInt32
@@ -62,13 +62,13 @@ func fetchAll() *kmsg.FetchRequest {
 	return req
 }
 
-func clientQuotas(r *raw) *protocol.DescribeLimitsResponseClientQuotas {
+func clientQuotas(r *rawConn) *protocol.DescribeLimitsResponseClientQuotas {
 	r.t.Helper()
-	return ask[*protocol.DescribeLimitsResponse](r, protocol.NewPtrDescribeLimitsRequest()).ClientQuotas
+	return roundTrip[*protocol.DescribeLimitsResponse](r, protocol.NewPtrDescribeLimitsRequest()).ClientQuotas
 }
 
 // wantThrottled waits until exactly one connection is muted, alice's, for cause.
-func wantThrottled(r *raw, cause string) {
+func wantThrottled(r *rawConn, cause string) {
 	r.t.Helper()
 	testenv.Eventually(r.t, "alice to be throttled by "+cause, func() bool {
 		got := clientQuotas(r).Throttled
@@ -87,41 +87,41 @@ func wantThrottleTime(t *testing.T, millis int32, size int, rate float64, began 
 
 func TestAProducerOverItsQuotaIsThrottledInEveryVersion(t *testing.T) {
 	t.Parallel()
-	b, root := throttling(t)
-	root.make("t")
-	setByteRate(root.raw, "alice", protocol.ProducerByteRate, 1)
+	b, root := startQuotaBroker(t)
+	root.createTopics("t")
+	setByteRate(root.rawConn, "alice", protocol.ProducerByteRate, 1)
 	total, began := 0, time.Now()
 	for version := int16(3); version <= 13; version++ {
-		alice, req := login(t, b.Addr("SASL_PLAINTEXT"), "alice"), produceOf("t", 5000)
+		alice, req := login(t, b.Addr("SASL_PLAINTEXT"), "alice"), produceRequest("t", 5000)
 		req.Version, req.Topics[0].TopicID = version, root.ids["t"]
-		total += len(frameOf(req)) - 4
-		resp := ask[*kmsg.ProduceResponse](alice, req)
+		total += len(encodeRequest(req)) - 4
+		resp := roundTrip[*kmsg.ProduceResponse](alice, req)
 		wantThrottleTime(t, resp.ThrottleMillis, total, 1, began)
 		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != int64(version-3) {
 			t.Errorf("v%d: partition = %+v, want the batch written", version, p)
 		}
-		wantThrottled(root.raw, protocol.ProducerByteRate)
+		wantThrottled(root.rawConn, protocol.ProducerByteRate)
 		alice.close()
-		testenv.Eventually(t, "the close to be noticed", func() bool { return clientQuotas(root.raw).ThrottledCount == 0 })
+		testenv.Eventually(t, "the close to be noticed", func() bool { return clientQuotas(root.rawConn).ThrottledCount == 0 })
 	}
-	if resp := ask[*kmsg.ProduceResponse](root.raw, produceOf("t", 50_000)); resp.ThrottleMillis != 0 {
+	if resp := roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("t", 50_000)); resp.ThrottleMillis != 0 {
 		t.Errorf("another user's throttle time = %d, want 0", resp.ThrottleMillis)
 	}
 }
 
 func TestAcksZeroIsCountedAndMutedAlsoWhenItFails(t *testing.T) {
 	t.Parallel()
-	b, root := throttling(t)
-	root.make("t")
-	setByteRate(root.raw, "alice", protocol.ProducerByteRate, 1)
-	failing, small := produceOf("t", 5000), produceOf("t", 1)
+	b, root := startQuotaBroker(t)
+	root.createTopics("t")
+	setByteRate(root.rawConn, "alice", protocol.ProducerByteRate, 1)
+	failing, small := produceRequest("t", 5000), produceRequest("t", 1)
 	failing.Acks, failing.Topics[0].Partitions[0].Partition, small.Acks = 0, 7, 0
 	alice := login(t, b.Addr("SASL_PLAINTEXT"), "alice")
-	alice.request(failing)
-	alice.closed("acks=0 to an unknown partition")
-	login(t, b.Addr("SASL_PLAINTEXT"), "alice").bytes(bytes.Repeat(frameOf(small), 3))
-	wantThrottled(root.raw, protocol.ProducerByteRate)
-	if end := ask[*kmsg.FetchResponse](root.raw, fetchAll()).Topics[0].Partitions[0].HighWatermark; end != 1 {
+	alice.send(failing)
+	alice.wantClosedWithoutResponse("acks=0 to an unknown partition")
+	login(t, b.Addr("SASL_PLAINTEXT"), "alice").sendBytes(bytes.Repeat(encodeRequest(small), 3))
+	wantThrottled(root.rawConn, protocol.ProducerByteRate)
+	if end := roundTrip[*kmsg.FetchResponse](root.rawConn, fetchAll()).Topics[0].Partitions[0].HighWatermark; end != 1 {
 		t.Errorf("%d of 3 pipelined requests were written, want 1", end)
 	}
 }
@@ -134,22 +134,22 @@ func TestQuotaChangesApplyToOpenConnectionsAndSurviveARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, stop := startStoppable(t, cfg)
-	root := &authority{login(t, b.Addr("SASL_PLAINTEXT"), "root"), map[string][16]byte{}}
-	root.make("t")
+	root := &superUser{login(t, b.Addr("SASL_PLAINTEXT"), "root"), map[string][16]byte{}}
+	root.createTopics("t")
 	producer := login(t, b.Addr("SASL_PLAINTEXT"), "root")
 	for _, step := range []struct {
 		set       []float64
 		throttled bool
 	}{{nil, false}, {[]float64{1, 0}, false}, {[]float64{1, 1000}, false}, {[]float64{1}, true}} {
 		for _, rate := range step.set {
-			setByteRate(root.raw, "root", protocol.ProducerByteRate, rate)
+			setByteRate(root.rawConn, "root", protocol.ProducerByteRate, rate)
 		}
-		if got := ask[*kmsg.ProduceResponse](producer, produceOf("t", 5000)).ThrottleMillis; got > 0 != step.throttled {
+		if got := roundTrip[*kmsg.ProduceResponse](producer, produceRequest("t", 5000)).ThrottleMillis; got > 0 != step.throttled {
 			t.Errorf("after setting %v: throttle time = %d, want throttled: %v", step.set, got, step.throttled)
 		}
 	}
 	stop()
-	if ask[*kmsg.ProduceResponse](login(t, start(t, cfg).Addr("SASL_PLAINTEXT"), "root"), produceOf("t", 5000)).ThrottleMillis == 0 {
+	if roundTrip[*kmsg.ProduceResponse](login(t, start(t, cfg).Addr("SASL_PLAINTEXT"), "root"), produceRequest("t", 5000)).ThrottleMillis == 0 {
 		t.Error("the stored quota is not enforced after a restart")
 	}
 }
@@ -160,7 +160,7 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 		"standalone": func(*testing.T) []string { return nil },
 		"shared engine": func(t *testing.T) []string {
 			t.Helper()
-			bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+			bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 			return []string{"node.id=1", "engine.bootstrap.servers=" + bootstrap, "metadata.bootstrap.servers=" + metadata}
 		},
 		"proxy": func(t *testing.T) []string {
@@ -171,18 +171,18 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			b, root := throttling(t, properties(t)...)
-			here := ask[*protocol.DescribeLimitsResponse](root.raw, protocol.NewPtrDescribeLimitsRequest()).NodeID
-			ask[*kmsg.CreateTopicsResponse](root.raw, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
+			b, root := startQuotaBroker(t, properties(t)...)
+			here := roundTrip[*protocol.DescribeLimitsResponse](root.rawConn, protocol.NewPtrDescribeLimitsRequest()).NodeID
+			roundTrip[*kmsg.CreateTopicsResponse](root.rawConn, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
 				Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{here}}},
 			}}})
 			for range 5 {
-				ask[*kmsg.ProduceResponse](root.raw, produceOf("t", 100_000)) // large enough to be streamed
+				roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("t", 100_000)) // large enough to be streamed
 			}
 			const rate = 70 // 252,000 bytes in a window
-			setByteRate(root.raw, "alice", protocol.ConsumerByteRate, rate)
+			setByteRate(root.rawConn, "alice", protocol.ConsumerByteRate, rate)
 			alice, began := login(t, b.Addr("SASL_PLAINTEXT"), "alice"), time.Now()
-			first := ask[*kmsg.FetchResponse](alice, fetchAll())
+			first := roundTrip[*kmsg.FetchResponse](alice, fetchAll())
 			if got := len(first.Topics[0].Partitions[0].RecordBatches); first.ThrottleMillis != 0 || got/100_000 != 2 {
 				t.Fatalf("first Fetch = %d bytes, throttle time %d, want the two batches that fit a window", got, first.ThrottleMillis)
 			}
@@ -193,52 +193,52 @@ func TestAThrottledFetchIsEmptyAndNotCounted(t *testing.T) {
 			for range 2 {
 				alice.close()
 				alice = login(t, b.Addr("SASL_PLAINTEXT"), "alice")
-				resp := ask[*kmsg.FetchResponse](alice, fetchAll())
+				resp := roundTrip[*kmsg.FetchResponse](alice, fetchAll())
 				if len(resp.Topics) != 0 || resp.ErrorCode != 0 || resp.SessionID != 0 {
 					t.Errorf("throttled Fetch has %d topics and error %d, want neither", len(resp.Topics), resp.ErrorCode)
 				}
 				wantThrottleTime(t, resp.ThrottleMillis, 2*size, rate, began)
 			}
-			wantThrottled(root.raw, protocol.ConsumerByteRate)
+			wantThrottled(root.rawConn, protocol.ConsumerByteRate)
 		})
 	}
 }
 
 func TestAFollowerIsNotThrottled(t *testing.T) {
 	t.Parallel()
-	_, root := throttling(t)
-	root.make("t")
-	ask[*kmsg.ProduceResponse](root.raw, produceOf("t", 50_000))
-	setByteRate(root.raw, "root", protocol.ConsumerByteRate, 1)
+	_, root := startQuotaBroker(t)
+	root.createTopics("t")
+	roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("t", 50_000))
+	setByteRate(root.rawConn, "root", protocol.ConsumerByteRate, 1)
 	req := fetchAll()
 	req.ReplicaID = 2
-	if resp := ask[*kmsg.FetchResponse](root.raw, req); resp.ThrottleMillis != 0 || len(resp.Topics) != 1 {
+	if resp := roundTrip[*kmsg.FetchResponse](root.rawConn, req); resp.ThrottleMillis != 0 || len(resp.Topics) != 1 {
 		t.Errorf("Fetch has %d topics and throttle time %d, want 1 and 0", len(resp.Topics), resp.ThrottleMillis)
 	}
 }
 
 func TestAThrottledShareFetchKeepsOnlyItsAcknowledgements(t *testing.T) {
 	t.Parallel()
-	b, root := throttling(t)
-	root.make("one", "two")
-	s := joinShares(root, login(t, b.Addr("SASL_PLAINTEXT"), "alice"))
+	b, root := startQuotaBroker(t)
+	root.createTopics("one", "two")
+	s := joinShareGroup(root, login(t, b.Addr("SASL_PLAINTEXT"), "alice"))
 	root.produce()
-	req := s.ask(10*time.Second, "one")
-	if got := s.told(req); got != "one 0-0" {
+	req := s.sendShareFetch(10*time.Second, "one")
+	if got := s.readShareFetch(req); got != "one 0-0" {
 		t.Fatalf("first ShareFetch = %q, want one 0-0", got)
 	}
-	setByteRate(root.raw, "alice", protocol.ConsumerByteRate, 1)
-	ask[*kmsg.ProduceResponse](root.raw, produceOf("one", 50_000))
+	setByteRate(root.rawConn, "alice", protocol.ConsumerByteRate, 1)
+	roundTrip[*kmsg.ProduceResponse](root.rawConn, produceRequest("one", 50_000))
 	req.ShareSessionEpoch++
 	req.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}
-	resp := ask[*kmsg.ShareFetchResponse](s.raw, req)
+	resp := roundTrip[*kmsg.ShareFetchResponse](s.rawConn, req)
 	if resp.ThrottleMillis == 0 || len(resp.Topics) != 1 {
 		t.Fatalf("ShareFetch has %d topics and throttle time %d, want 1 and a throttle time", len(resp.Topics), resp.ThrottleMillis)
 	}
 	if p := resp.Topics[0].Partitions[0]; p.AcknowledgeErrorCode != 0 || len(p.Records) != 0 || len(p.AcquiredRecords) != 0 {
 		t.Errorf("partition has error %d and %d bytes, want an acknowledgement without records", p.AcknowledgeErrorCode, len(p.Records))
 	}
-	wantThrottled(root.raw, protocol.ConsumerByteRate)
+	wantThrottled(root.rawConn, protocol.ConsumerByteRate)
 }
 
 // upstreamKafka starts a cluster that a broker takes for Kafka, and returns the properties of a proxy in front of it.
@@ -249,7 +249,7 @@ func upstreamKafka(t *testing.T) (*kfake.Cluster, []string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(cluster.Close)
-	_, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	return cluster, []string{"node.id=0", "engine.bootstrap.servers=" + cluster.ListenAddrs()[0], "metadata.bootstrap.servers=" + metadata}
 }
 
@@ -261,28 +261,28 @@ func TestAProxyReportsAndEnforcesTheLargerThrottleTime(t *testing.T) {
 		cluster.KeepControl()
 		return &kmsg.ProduceResponse{Version: req.GetVersion(), ThrottleMillis: upstream}, nil, true
 	})
-	b, root := throttling(t, properties...)
-	root.make("t")
-	setByteRate(root.raw, "alice", protocol.ProducerByteRate, 1)
+	b, root := startQuotaBroker(t, properties...)
+	root.createTopics("t")
+	setByteRate(root.rawConn, "alice", protocol.ProducerByteRate, 1)
 	alice, began := login(t, b.Addr("SASL_PLAINTEXT"), "alice"), time.Now()
-	small, large := produceOf("t", 4000), produceOf("t", 20_000)
-	if got := ask[*kmsg.ProduceResponse](alice, small).ThrottleMillis; got != upstream {
+	small, large := produceRequest("t", 4000), produceRequest("t", 20_000)
+	if got := roundTrip[*kmsg.ProduceResponse](alice, small).ThrottleMillis; got != upstream {
 		t.Errorf("throttle time = %d, want Kafka's %d", got, upstream)
 	}
-	wantThrottled(root.raw, protocol.ThrottledByUpstream)
+	wantThrottled(root.rawConn, protocol.ThrottledByUpstream)
 	alice.close()
-	resp := ask[*kmsg.ProduceResponse](login(t, b.Addr("SASL_PLAINTEXT"), "alice"), large)
-	wantThrottleTime(t, resp.ThrottleMillis, len(frameOf(small))+len(frameOf(large))-8, 1, began)
-	wantThrottled(root.raw, protocol.ProducerByteRate)
+	resp := roundTrip[*kmsg.ProduceResponse](login(t, b.Addr("SASL_PLAINTEXT"), "alice"), large)
+	wantThrottleTime(t, resp.ThrottleMillis, len(encodeRequest(small))+len(encodeRequest(large))-8, 1, began)
+	wantThrottled(root.rawConn, protocol.ProducerByteRate)
 }
 
 func TestAProxySendsNothingAheadOfAThrottledProduce(t *testing.T) {
 	t.Parallel()
 	k := startSlowKafka(t)
-	root := login(t, k.face, "root")
+	root := login(t, k.proxy, "root")
 	setByteRate(root, "alice", protocol.ProducerByteRate, 1)
-	first := producing(0, fullBatch)
-	wantProduced(k.holding(t, 1, frameOf(first), frameOf(producing(1, fullBatch))), first, 0, 0)
+	first := idempotentProduce(0, fullBatch)
+	wantProduced(k.sendWhileResponsesAreHeld(t, 1, encodeRequest(first), encodeRequest(idempotentProduce(1, fullBatch))), first, 0, 0)
 	wantThrottled(root, protocol.ProducerByteRate)
 	if n := k.produces.Load(); n != 1 {
 		t.Errorf("Kafka got %d requests, want 1", n)
@@ -290,24 +290,24 @@ func TestAProxySendsNothingAheadOfAThrottledProduce(t *testing.T) {
 }
 
 // sendAs sends req with a client ID.
-func sendAs(r *raw, clientID string, req kmsg.Request) {
+func sendAs(r *rawConn, clientID string, req kmsg.Request) {
 	r.t.Helper()
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 7)
-	r.bytes(frame)
+	r.sendBytes(frame)
 }
 
 func TestQuotaUsageIsDescribedAndMeasuredWithBoundedNames(t *testing.T) {
 	t.Parallel()
-	b, root := throttling(t)
-	root.make("t")
-	setByteRate(root.raw, "", protocol.ProducerByteRate, 2)
-	setByteRate(root.raw, "CN=a b*~", "request_percentage", 5)
+	b, root := startQuotaBroker(t)
+	root.createTopics("t")
+	setByteRate(root.rawConn, "", protocol.ProducerByteRate, 2)
+	setByteRate(root.rawConn, "CN=a b*~", "request_percentage", 5)
 	alice := login(t, b.Addr("SASL_PLAINTEXT"), "alice")
 	long := strings.Repeat("é", 300)
 	produce := func(clientID string, size int) {
-		req := produceOf("t", size)
+		req := produceRequest("t", size)
 		sendAs(alice, clientID, req)
-		answerTo[*kmsg.ProduceResponse](alice, req)
+		decodeResponse[*kmsg.ProduceResponse](alice, req)
 	}
 	for i := range 120 {
 		produce(fmt.Sprint("app-", i), 10)
@@ -317,20 +317,20 @@ func TestQuotaUsageIsDescribedAndMeasuredWithBoundedNames(t *testing.T) {
 	}
 	produce("noisy", 36_000)
 
-	got := clientQuotas(root.raw)
+	got := clientQuotas(root.rawConn)
 	if got.QuotaCount != 2 || got.Quotas[1].Enforced || got.Quotas[1].User != "CN=a b*~" {
 		t.Fatalf("quotas = %+v, want request_percentage last and not enforced", got.Quotas)
 	}
 	if q := got.Quotas[0]; !q.Enforced || !q.DefaultClientID || q.Value != 2 || q.Groups != 124 || q.BusiestClientID != "noisy" || math.Round(q.InUse) != 10 {
 		t.Errorf("quota = %+v, want 124 groups, and noisy at 10 B/s", q)
 	}
-	body := metrics(t, b)
+	body := scrapeMetrics(t, b)
 	if n := strings.Count(body, "\nkafka_server_produce_byte_rate{"); n != 100 || strings.Contains(body, long) {
 		t.Errorf("%d byte-rate series, want 100 with short names", n)
 	}
 	const noisy = `{client_id="noisy",user=""}`
-	if math.Round(series(body, "kafka_server_produce_byte_rate"+noisy)) != 10 || series(body, "kafka_server_produce_throttle_time"+noisy) < 1e7 ||
-		series(body, "kafka_server_produce_queue_size") != 1 || series(body, "kafka_server_fetch_queue_size") != 0 {
+	if math.Round(metricValue(body, "kafka_server_produce_byte_rate"+noisy)) != 10 || metricValue(body, "kafka_server_produce_throttle_time"+noisy) < 1e7 ||
+		metricValue(body, "kafka_server_produce_queue_size") != 1 || metricValue(body, "kafka_server_fetch_queue_size") != 0 {
 		t.Errorf("metrics do not show noisy at 10 B/s and muted:\n%s", body)
 	}
 }

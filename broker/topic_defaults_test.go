@@ -19,7 +19,7 @@ import (
 func topicConfig(t *testing.T, adm *kadm.Client, name string) string {
 	t.Helper()
 	const topic = "t"
-	described, err := adm.DescribeTopicConfigs(limit(t), topic)
+	described, err := adm.DescribeTopicConfigs(testContext(t), topic)
 	if err != nil || described[0].Err != nil {
 		t.Fatalf("DescribeTopicConfigs(%s) = %v, %v", topic, described, err)
 	}
@@ -37,15 +37,15 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 		Listen: engineHost + ":0", Metadata: engineHost + ":0", Dir: t.TempDir(),
 		Properties: map[string]string{"log.retention.hours": "100", "log.retention.bytes": "5000000000"},
 	}
-	bootstrap, metadata, stopEngine := engineAt(t, cfg)
+	bootstrap, metadata, stopEngine := startEngine(t, cfg)
 	var stops []func()
 	var b *broker.Broker
 	for node := 1; node <= 3; node++ {
 		var stop func()
-		b, stop = startStoppable(t, faceOf(t, node, bootstrap, metadata, "log.segment.bytes=2000000"))
+		b, stop = startStoppable(t, proxyConfig(t, node, bootstrap, metadata, "log.segment.bytes=2000000"))
 		stops = append(stops, stop)
 	}
-	ctx, cl := limit(t), client(t, b.Addr("PLAINTEXT"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	ctx, cl := testContext(t), client(t, b.Addr("PLAINTEXT"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	adm := kadm.NewClient(cl)
 	created, err := adm.CreateTopic(ctx, 1, 1, nil, "t")
 	if c := created.Configs["retention.bytes"]; err != nil || c.MaybeValue() != "5000000000" {
@@ -78,7 +78,7 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 	}
 	stopEngine()
 	cfg.Properties = nil
-	bootstrap, _, _ = engineAt(t, cfg)
+	bootstrap, _, _ = startEngine(t, cfg)
 	direct := kadm.NewClient(client(t, netip.MustParseAddrPort(bootstrap)))
 	if got := topicConfig(t, direct, "max.message.bytes"); got != want {
 		t.Errorf("after a restart without brokers, max.message.bytes = %s, want %s", got, want)
@@ -91,10 +91,10 @@ func TestTopicsOfASharedEngineInheritFromItAndFromClusterDefaults(t *testing.T) 
 func TestAClusterDefaultReachesAnEngineThatWasDown(t *testing.T) {
 	t.Parallel()
 	const cluster = "MkU3OEVBNTcwNTJENDM2Qg"
-	_, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0", ClusterID: cluster})
-	cfg := broker.EngineConfig{Listen: fmt.Sprint(otherHost, ":", freePorts(t, 4)), ClusterID: cluster, Dir: t.TempDir()}
-	bootstrap, _, stop := engineAt(t, cfg)
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata))
+	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0", ClusterID: cluster})
+	cfg := broker.EngineConfig{Listen: fmt.Sprint(restartHost, ":", freePorts(t, 4)), ClusterID: cluster, Dir: t.TempDir()}
+	bootstrap, _, stop := startEngine(t, cfg)
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata))
 	r := dial(t, b.Addr("PLAINTEXT"))
 	createWithReplicas(r, "t", []int32{1})
 	stop()
@@ -103,10 +103,10 @@ func TestAClusterDefaultReachesAnEngineThatWasDown(t *testing.T) {
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "log.retention.ms", Value: new("-1")}},
 	}}
-	if got := ask[*kmsg.IncrementalAlterConfigsResponse](r, alter).Resources[0]; got.ErrorCode != 0 {
+	if got := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, alter).Resources[0]; got.ErrorCode != 0 {
 		t.Fatalf("IncrementalAlterConfigs = %+v", got)
 	}
-	engineAt(t, cfg)
+	startEngine(t, cfg)
 	direct := kadm.NewClient(client(t, netip.MustParseAddrPort(bootstrap)))
 	testenv.Eventually(t, "the cluster default", func() bool { return topicConfig(t, direct, "retention.ms") == "-1 DYNAMIC_DEFAULT_BROKER_CONFIG" })
 }

@@ -9,31 +9,31 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// One worker serves everybody: whoever waits for records or for a group does not hold it.
+// The broker has one worker. A request that waits for records or for a group must not occupy it.
 func TestALongPollHoldsNoWorker(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.NumIOThreads = 1
 	b := start(t, cfg)
 	me := dial(t, b.Addr("PLAINTEXT"))
-	ask[*kmsg.MetadataResponse](me, autoCreate("quiet"))
+	roundTrip[*kmsg.MetadataResponse](me, autoCreateRequest("quiet"))
 	for range 10 {
 		fetch := kmsg.NewPtrFetchRequest()
 		fetch.Version, fetch.MaxWaitMillis, fetch.MinBytes, fetch.MaxBytes = 12, 60_000, 1, 1<<20
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.PartitionMaxBytes = 1 << 20
 		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "quiet", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		dial(t, b.Addr("PLAINTEXT")).request(fetch)
+		dial(t, b.Addr("PLAINTEXT")).send(fetch)
 	}
-	testenv.Eventually(t, "all eleven are connected", func() bool { return len(list(me, nil, nil, nil).Connections) == 11 })
+	testenv.Eventually(t, "all eleven are connected", func() bool { return len(listConnections(me, nil, nil, nil).Connections) == 11 })
 	for range 20 {
-		if resp := ask[*kmsg.MetadataResponse](me, autoCreate("quiet")); len(resp.Brokers) != 1 {
+		if resp := roundTrip[*kmsg.MetadataResponse](me, autoCreateRequest("quiet")); len(resp.Brokers) != 1 {
 			t.Fatalf("Metadata = %+v", resp)
 		}
 	}
 }
 
-func TestATopicThatManyAskForIsMadeOnce(t *testing.T) {
+func TestConcurrentlyRequestedTopicIsCreatedOnce(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.NumPartitions = 2
@@ -43,9 +43,9 @@ func TestATopicThatManyAskForIsMadeOnce(t *testing.T) {
 	for i := range ids {
 		r := dial(t, b.Addr("PLAINTEXT"))
 		clients.Go(func() {
-			req := autoCreate("wanted")
+			req := autoCreateRequest("wanted")
 			req.Version = 12
-			resp := ask[*kmsg.MetadataResponse](r, req)
+			resp := roundTrip[*kmsg.MetadataResponse](r, req)
 			if len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == 0 && len(resp.Topics[0].Partitions) == 2 {
 				ids[i] = resp.Topics[0].TopicID
 			}

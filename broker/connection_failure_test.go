@@ -27,33 +27,33 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// diagnosed is a broker with every security protocol, its log, and an operator's connection.
-type diagnosed struct {
+// failureFixture holds a broker, its log, and an operator's connection for inspecting failed connections.
+type failureFixture struct {
 	*broker.Broker
 
-	log      *saying
-	operator *raw
+	log      *searchableLog
+	operator *rawConn
 }
 
-func startDiagnosed(t *testing.T, cfg *broker.Config) *diagnosed {
+func newFailureFixture(t *testing.T, cfg *broker.Config) *failureFixture {
 	t.Helper()
-	log := new(saying)
+	log := new(searchableLog)
 	b := start(t, cfg, broker.WithLog(slog.New(slog.NewTextHandler(log, nil))))
-	return &diagnosed{b, log, dial(t, b.Addr("PLAINTEXT_V4"))}
+	return &failureFixture{b, log, dial(t, b.Addr("PLAINTEXT_V4"))}
 }
 
-// explanation is what a test expects of a closed connection. The actual detail must contain detail.
-type explanation struct{ reason, cause, detail, claimed string }
+// expectedFailure describes why a connection should have been closed. The actual detail must contain detail.
+type expectedFailure struct{ reason, cause, detail, claimed string }
 
-// want waits until r is closed, and checks the history, the timeline and the log. The connection must have no other principal
-// than it had before it authenticated.
-func (d *diagnosed) want(t *testing.T, name string, r *raw, want explanation) {
+// wantFailure waits until r is closed, and checks the failure in the list of closed connections, the timeline and the
+// log. The identity that the client claimed must not be reported as its principal.
+func (fixture *failureFixture) wantFailure(t *testing.T, name string, r *rawConn, want expectedFailure) {
 	t.Helper()
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()
-	req.ClientPort, req.Most = int32(local(r).Port()), 1
+	req.ClientPort, req.Most = int32(localAddr(r).Port()), 1
 	var line protocol.DescribeConnectionTimelineResponseConnection
 	testenv.Eventually(t, name+" to close", func() bool {
-		if lines := ask[*protocol.DescribeConnectionTimelineResponse](d.operator, req).Connections; len(lines) > 0 {
+		if lines := roundTrip[*protocol.DescribeConnectionTimelineResponse](fixture.operator, req).Connections; len(lines) > 0 {
 			line = lines[0]
 		}
 		return line.State == protocol.StateClosed
@@ -64,7 +64,7 @@ func (d *diagnosed) want(t *testing.T, name string, r *raw, want explanation) {
 		t.Errorf("%s: timeline has %s, %+v, want %+v", name, line.Reason, f, want)
 		return
 	}
-	rows := ask[*protocol.DescribeClosedConnectionsResponse](d.operator, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
+	rows := roundTrip[*protocol.DescribeClosedConnectionsResponse](fixture.operator, protocol.NewPtrDescribeClosedConnectionsRequest()).Connections
 	row := rows[len(rows)-1]
 	if row.ConnectionID != line.ConnectionID || fmt.Sprint(row.Failure) != fmt.Sprint(f) {
 		t.Errorf("%s: history has %+v, want %+v", name, row.Failure, f)
@@ -74,14 +74,14 @@ func (d *diagnosed) want(t *testing.T, name string, r *raw, want explanation) {
 	}
 	filtered := protocol.NewPtrDescribeClosedConnectionsRequest()
 	filtered.PrincipalFilter = new("User:" + f.ClaimedName)
-	if got := ask[*protocol.DescribeClosedConnectionsResponse](d.operator, filtered).Connections; len(got) > 0 {
+	if got := roundTrip[*protocol.DescribeClosedConnectionsResponse](fixture.operator, filtered).Connections; len(got) > 0 {
 		t.Errorf("%s: the claimed name matches as a principal: %+v", name, got)
 	}
-	testenv.Eventually(t, name+" in the log", func() bool { return d.log.has("cause=" + want.cause) })
+	testenv.Eventually(t, name+" in the log", func() bool { return fixture.log.has("cause=" + want.cause) })
 }
 
-// variant makes a client certificate for CN=alice with one change.
-func (p *pki) variant(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
+// clientCertificate issues a client certificate for CN=alice, after applying change to its template.
+func (p *pki) clientCertificate(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -102,14 +102,15 @@ func (p *pki) variant(t *testing.T, change func(*x509.Certificate)) tls.Certific
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
 }
 
-// chained makes a client certificate that is signed by an intermediate CA with one change.
-func (p *pki) chained(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
+// chainedCertificate issues a client certificate through an intermediate CA, after applying change to the CA's
+// template.
+func (p *pki) chainedCertificate(t *testing.T, change func(*x509.Certificate)) tls.Certificate {
 	t.Helper()
-	ca := p.variant(t, func(c *x509.Certificate) {
+	ca := p.clientCertificate(t, func(c *x509.Certificate) {
 		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid = "intermediate", true, true
 		change(c)
 	})
-	cert := (&pki{cert: ca.Leaf, key: ca.PrivateKey.(*ecdsa.PrivateKey)}).variant(t, func(*x509.Certificate) {})
+	cert := (&pki{cert: ca.Leaf, key: ca.PrivateKey.(*ecdsa.PrivateKey)}).clientCertificate(t, func(*x509.Certificate) {})
 	cert.Certificate = append(cert.Certificate, ca.Certificate...)
 	return cert
 }
@@ -127,7 +128,7 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 			l.TLS.ClientAuth, l.Principals = tls.RequireAndVerifyClientCert, rules
 		}
 	}
-	d := startDiagnosed(t, cfg)
+	d := newFailureFixture(t, cfg)
 	same := func(*x509.Certificate) {}
 	expired := func(c *x509.Certificate) {
 		c.NotBefore, c.NotAfter = time.Date(2019, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -137,62 +138,62 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 			c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil }
 		}
 	}
-	alone, wrongKey := p.chained(t, same), p.variant(t, same)
+	alone, wrongKey := p.chainedCertificate(t, same), p.clientCertificate(t, same)
 	alone.Certificate, wrongKey.PrivateKey = alone.Certificate[:1], p.key
-	negative := p.variant(t, func(c *x509.Certificate) { c.SerialNumber.SetBytes([]byte("serial")) })
+	negative := p.clientCertificate(t, func(c *x509.Certificate) { c.SerialNumber.SetBytes([]byte("serial")) })
 	negative.Certificate[0] = bytes.Replace(negative.Certificate[0], []byte("serial"), []byte("\x80erial"), 1)
 	const failed, alice = "tls_failed", "subject CN=alice"
 	for name, test := range map[string]struct {
 		change func(*tls.Config)
-		want   explanation
+		want   expectedFailure
 	}{
-		"expired": {with(p.variant(t, expired)), explanation{failed, "certificate_expired", "until 2020-01-02T03:04:05Z", alice}},
+		"expired": {with(p.clientCertificate(t, expired)), expectedFailure{failed, "certificate_expired", "until 2020-01-02T03:04:05Z", alice}},
 		"not yet valid": {
-			with(p.variant(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour / 2) })),
-			explanation{failed, "certificate_not_yet_valid", "valid from", alice},
+			with(p.clientCertificate(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour / 2) })),
+			expectedFailure{failed, "certificate_not_yet_valid", "valid from", alice},
 		},
-		"unknown CA":          {with(alone), explanation{failed, "unknown_ca", "lacks the issuer CN=intermediate", alice}},
-		"CA of the same name": {with(newPKI(t).variant(t, same)), explanation{failed, "unknown_ca", "key of the issuer CN=test CA", alice}},
-		"expired CA":          {with(p.chained(t, expired)), explanation{failed, "ca_not_valid", "until 2020-01-02T03:04:05Z: CN=intermediate", alice}},
+		"unknown CA":          {with(alone), expectedFailure{failed, "unknown_ca", "lacks the issuer CN=intermediate", alice}},
+		"CA of the same name": {with(newPKI(t).clientCertificate(t, same)), expectedFailure{failed, "unknown_ca", "key of the issuer CN=test CA", alice}},
+		"expired CA":          {with(p.chainedCertificate(t, expired)), expectedFailure{failed, "ca_not_valid", "until 2020-01-02T03:04:05Z: CN=intermediate", alice}},
 		"SHA-1": {
-			with(p.variant(t, func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 })),
-			explanation{failed, "insecure_signature", "SHA-1 signatures (ECDSA-SHA1)", alice},
+			with(p.clientCertificate(t, func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 })),
+			expectedFailure{failed, "insecure_signature", "SHA-1 signatures (ECDSA-SHA1)", alice},
 		},
 		"CA with SHA-1": {
-			with(p.chained(t, func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 })),
-			explanation{failed, "insecure_signature", "SHA-1 signatures (ECDSA-SHA1); issuer CN=test CA", alice},
+			with(p.chainedCertificate(t, func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 })),
+			expectedFailure{failed, "insecure_signature", "SHA-1 signatures (ECDSA-SHA1); issuer CN=test CA", alice},
 		},
-		"negative serial number": {with(negative), explanation{failed, "negative_serial", "negative serial number", ""}},
+		"negative serial number": {with(negative), expectedFailure{failed, "negative_serial", "negative serial number", ""}},
 		"for servers only": {
-			with(p.variant(t, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })),
-			explanation{failed, "certificate_invalid", "key usage", alice},
+			with(p.clientCertificate(t, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })),
+			expectedFailure{failed, "certificate_invalid", "key usage", alice},
 		},
-		"another's certificate": {with(wrongKey), explanation{failed, "certificate_invalid", "invalid signature", alice}},
+		"another's certificate": {with(wrongKey), expectedFailure{failed, "certificate_invalid", "invalid signature", alice}},
 		"long subject": {
-			with(p.variant(t, func(c *x509.Certificate) { expired(c); c.Subject.CommonName = "\x1b[2J" + strings.Repeat("x", 9000) })),
-			explanation{failed, "certificate_expired", "", "subject CN=\x1b[2J" + strings.Repeat("x", 249) + "…"},
+			with(p.clientCertificate(t, func(c *x509.Certificate) { expired(c); c.Subject.CommonName = "\x1b[2J" + strings.Repeat("x", 9000) })),
+			expectedFailure{failed, "certificate_expired", "", "subject CN=\x1b[2J" + strings.Repeat("x", 249) + "…"},
 		},
-		"no certificate":  {func(*tls.Config) {}, explanation{failed, "no_certificate", "", ""}},
-		"no mapping rule": {with(p.variant(t, same)), explanation{"principal_not_mappable", "no_mapping_rule", "", alice}},
+		"no certificate":  {func(*tls.Config) {}, expectedFailure{failed, "no_certificate", "", ""}},
+		"no mapping rule": {with(p.clientCertificate(t, same)), expectedFailure{"principal_not_mappable", "no_mapping_rule", "", alice}},
 		"distrusts the broker": {
-			func(c *tls.Config) { c.RootCAs = x509.NewCertPool() }, explanation{failed, "broker_certificate_rejected", "bad certificate", ""},
+			func(c *tls.Config) { c.RootCAs = x509.NewCertPool() }, expectedFailure{failed, "broker_certificate_rejected", "bad certificate", ""},
 		},
 		"TLS 1.1": {
-			func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS11, tls.VersionTLS11 }, explanation{failed, "unsupported_tls_version", "", ""},
+			func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS11, tls.VersionTLS11 }, expectedFailure{failed, "unsupported_tls_version", "", ""},
 		},
 		"RSA only": {
 			func(c *tls.Config) {
 				c.MinVersion, c.MaxVersion, c.CipherSuites = tls.VersionTLS12, tls.VersionTLS12, []uint16{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256}
 			},
-			explanation{failed, "no_common_cipher", "", ""},
+			expectedFailure{failed, "no_common_cipher", "", ""},
 		},
 	} {
 		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 			config := &tls.Config{RootCAs: p.pool, ServerName: "localhost", MinVersion: version, MaxVersion: version}
 			test.change(config)
 			r := dial(t, d.Addr("SSL_V4"))
-			_, _ = tls.Client(r.conn, config).Write(frameOf(versionsRequest(3))) // the handshake may fail first
-			d.want(t, name+" with "+tls.VersionName(version), r, test.want)
+			_, _ = tls.Client(r.conn, config).Write(encodeRequest(versionsRequest(3))) // the handshake may fail first
+			d.wantFailure(t, name+" with "+tls.VersionName(version), r, test.want)
 		}
 	}
 	if !d.log.has(`unverified_subject="CN=alice"`) || d.log.has("\x1b") || d.log.has(strings.Repeat("x", 300)) {
@@ -202,46 +203,46 @@ func TestAFailedTLSHandshakeHasACauseAndTheClaimedSubject(t *testing.T) {
 
 func TestAnUnencryptedAlertInTLS13IsTheClientsAlert(t *testing.T) {
 	t.Parallel()
-	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	d := newFailureFixture(t, fourProtocols(t, newPKI(t)))
 	r := dial(t, d.Addr("SSL_V4"))
 	config := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13, VerifyConnection: func(tls.ConnectionState) error {
-		r.bytes([]byte{21, 3, 3, 0, 2, 2, 48}) // unknown_ca, as OpenSSL sends it
+		r.sendBytes([]byte{21, 3, 3, 0, 2, 2, 48}) // unknown_ca, as OpenSSL sends it
 		return net.ErrClosed
 	}}
 	if err := tls.Client(r.conn, config).HandshakeContext(t.Context()); err == nil {
 		t.Fatal("the handshake succeeded")
 	}
-	d.want(t, "alert", r, explanation{"tls_failed", "broker_certificate_rejected", "unknown certificate authority", ""})
+	d.wantFailure(t, "alert", r, expectedFailure{"tls_failed", "broker_certificate_rejected", "unknown certificate authority", ""})
 }
 
 func TestAFailedPLAINLoginHasACauseAndTheClaimedUser(t *testing.T) {
 	t.Parallel()
-	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	d := newFailureFixture(t, fourProtocols(t, newPKI(t)))
 	const failed, invalid = "authentication_failed", "Authentication failed: Invalid username or password"
 	for text, test := range map[string]struct {
 		told string
-		want explanation
+		want expectedFailure
 	}{
-		"\x00alice\x00bad-secret":      {invalid, explanation{failed, "wrong_password", "PLAIN", "user alice"}},
-		"\x00bob\x00bad-secret":        {invalid, explanation{failed, "unknown_user", "PLAIN", "user bob"}},
-		"\x00alice-secret\x00alice":    {invalid, explanation{failed, "unknown_user", "swapped", ""}},
-		"alice\x00alice-secret\x00":    {"password not specified", explanation{failed, "sasl_error", "password not specified", ""}},
-		"\x00alice\x00":                {"password not specified", explanation{failed, "sasl_error", "password not specified", "user alice"}},
-		"alice\x00alice-secret":        {"expected 3 tokens", explanation{failed, "sasl_error", "expected 3 tokens", ""}},
-		"bob\x00alice\x00alice-secret": {"authorization id", explanation{failed, "sasl_error", "authorization id", "user alice"}},
+		"\x00alice\x00bad-secret":      {invalid, expectedFailure{failed, "wrong_password", "PLAIN", "user alice"}},
+		"\x00bob\x00bad-secret":        {invalid, expectedFailure{failed, "unknown_user", "PLAIN", "user bob"}},
+		"\x00alice-secret\x00alice":    {invalid, expectedFailure{failed, "unknown_user", "swapped", ""}},
+		"alice\x00alice-secret\x00":    {"password not specified", expectedFailure{failed, "sasl_error", "password not specified", ""}},
+		"\x00alice\x00":                {"password not specified", expectedFailure{failed, "sasl_error", "password not specified", "user alice"}},
+		"alice\x00alice-secret":        {"expected 3 tokens", expectedFailure{failed, "sasl_error", "expected 3 tokens", ""}},
+		"bob\x00alice\x00alice-secret": {"authorization id", expectedFailure{failed, "sasl_error", "authorization id", "user alice"}},
 		"\x00\x1b[2J\xff" + strings.Repeat("x", 9000) + "\x00bad-secret": {
-			invalid, explanation{failed, "unknown_user", "", "user \x1b[2J\ufffd" + strings.Repeat("x", 249) + "…"},
+			invalid, expectedFailure{failed, "unknown_user", "", "user \x1b[2J\ufffd" + strings.Repeat("x", 249) + "…"},
 		},
 	} {
 		name := fmt.Sprintf("%.30q", text)
 		r := dial(t, d.Addr("SASL_PLAINTEXT_V4"))
-		ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-		if got := ask[*kmsg.SASLAuthenticateResponse](r, token(text)); got.ErrorMessage == nil || !strings.Contains(*got.ErrorMessage, test.told) {
+		roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+		if got := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest(text)); got.ErrorMessage == nil || !strings.Contains(*got.ErrorMessage, test.told) {
 			t.Errorf("%s: response = %+v, want %q", name, got, test.told)
 		}
-		d.want(t, name, r, test.want)
+		d.wantFailure(t, name, r, test.want)
 	}
-	history := ask[*protocol.DescribeClosedConnectionsResponse](d.operator, protocol.NewPtrDescribeClosedConnectionsRequest())
+	history := roundTrip[*protocol.DescribeClosedConnectionsResponse](d.operator, protocol.NewPtrDescribeClosedConnectionsRequest())
 	if d.log.has("-secret") || strings.Contains(string(history.AppendTo(nil)), "-secret") {
 		t.Error("the log or the history has a password")
 	}
@@ -250,16 +251,16 @@ func TestAFailedPLAINLoginHasACauseAndTheClaimedUser(t *testing.T) {
 	}
 
 	r := dial(t, d.Addr("SASL_PLAINTEXT_V4"))
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("GSSAPI\x1b"))
-	d.want(t, "mechanism", r, explanation{failed, "unsupported_mechanism", `requested "GSSAPI\x1b"; enabled: PLAIN`, ""})
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("GSSAPI\x1b"))
+	d.wantFailure(t, "mechanism", r, expectedFailure{failed, "unsupported_mechanism", `requested "GSSAPI\x1b"; enabled: PLAIN`, ""})
 }
 
 func TestAFailedSCRAMLoginHasACauseAndTheClaimedUser(t *testing.T) {
 	t.Parallel()
 	p := newPKI(t)
-	d := startDiagnosed(t, fourProtocols(t, p))
+	d := newFailureFixture(t, fourProtocols(t, p))
 	user := []kadm.UpsertSCRAM{{User: "a,b", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}}
-	if _, err := kadm.NewClient(client(t, d.Addr("PLAINTEXT_V4"))).AlterUserSCRAMs(limit(t), nil, user); err != nil {
+	if _, err := kadm.NewClient(client(t, d.Addr("PLAINTEXT_V4"))).AlterUserSCRAMs(testContext(t), nil, user); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
@@ -272,7 +273,7 @@ func TestAFailedSCRAMLoginHasACauseAndTheClaimedUser(t *testing.T) {
 		{"SCRAM-SHA-512", scram.SHA512, "a,b", "unknown_user"},
 	} {
 		r := overTLS(t, dial(t, d.Addr("SASL_SSL_V4")), p.client(t))
-		ask[*kmsg.SASLHandshakeResponse](r, handshake(test.mechanism))
+		roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest(test.mechanism))
 		login, err := test.hash.NewClient(test.user, "wrong", "")
 		if err != nil {
 			t.Fatal(err)
@@ -283,13 +284,13 @@ func TestAFailedSCRAMLoginHasACauseAndTheClaimedUser(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			resp = ask[*kmsg.SASLAuthenticateResponse](r, token(next))
+			resp = roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest(next))
 		}
 		told := "Authentication failed during authentication due to invalid credentials with SASL mechanism " + test.mechanism
 		if resp.ErrorCode != kerr.SaslAuthenticationFailed.Code || *resp.ErrorMessage != told {
 			t.Errorf("%s: response = %d, %s", test.cause, resp.ErrorCode, *resp.ErrorMessage)
 		}
-		d.want(t, test.cause, r, explanation{"authentication_failed", test.cause, test.mechanism, "user " + test.user})
+		d.wantFailure(t, test.cause, r, expectedFailure{"authentication_failed", test.cause, test.mechanism, "user " + test.user})
 	}
 }
 
@@ -297,59 +298,59 @@ func TestAProxyHeaderIsTheCauseOnEveryListener(t *testing.T) {
 	t.Parallel()
 	cfg := fourProtocols(t, newPKI(t))
 	cfg.FailedAuthDelay = time.Millisecond
-	d := startDiagnosed(t, cfg)
+	d := newFailureFixture(t, cfg)
 	for listener, reason := range map[string]string{
 		"PLAINTEXT_V4": "oversize_frame", "SASL_PLAINTEXT_V4": "oversize_frame", "SSL_V4": "plaintext_on_tls", "SASL_SSL_V4": "plaintext_on_tls",
 	} {
 		other := map[string]string{"oversize_frame": "frame_too_large", "plaintext_on_tls": "not_tls"}[reason]
-		for first, want := range map[string]explanation{
+		for first, want := range map[string]expectedFailure{
 			"PROXY TCP4 10.1.0.1 10.2.0.1 5000 9092\r\n": {reason, "proxy_header", "PROXY protocol header (v1)", ""},
 			"\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00":     {reason, "proxy_header", "PROXY protocol header (v2)", ""},
 			"\r\n\r\n\r\n":                               {reason, other, "", ""},
 			"PROXIMITY":                                  {reason, other, "", ""},
 		} {
 			r := dial(t, d.Addr(listener))
-			r.bytes([]byte(first))
-			d.want(t, fmt.Sprintf("%q to %s", first, listener), r, want)
+			r.sendBytes([]byte(first))
+			d.wantFailure(t, fmt.Sprintf("%q to %s", first, listener), r, want)
 		}
 	}
 }
 
-// A version 2 header reads as a frame of 209 MiB, which a broker may allow.
+// A version 2 PROXY header parses as the length of a 209 MiB frame, which a broker may allow.
 func TestAProxyHeaderIsTheCauseWhenTheClientClosesFirst(t *testing.T) {
 	t.Parallel()
 	cfg := fourProtocols(t, newPKI(t))
 	cfg.MaxRequestBytes = 1 << 30
-	d := startDiagnosed(t, cfg)
+	d := newFailureFixture(t, cfg)
 	r := dial(t, d.Addr("PLAINTEXT_V4"))
-	r.bytes([]byte("\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"))
+	r.sendBytes([]byte("\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00"))
 	r.close()
-	d.want(t, "header", r, explanation{"client_closed", "proxy_header", "(v2)", ""})
+	d.wantFailure(t, "header", r, expectedFailure{"client_closed", "proxy_header", "(v2)", ""})
 }
 
 func TestARequestBeforeTheSASLHandshakeIsTheCause(t *testing.T) {
 	t.Parallel()
-	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	d := newFailureFixture(t, fourProtocols(t, newPKI(t)))
 	r := dial(t, d.Addr("SASL_PLAINTEXT_V4"))
-	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-	r.request(&kmsg.MetadataRequest{Version: 9})
-	d.want(t, "Metadata", r, explanation{"malformed_request", "no_sasl_handshake", "METADATA request before authentication", ""})
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	r.send(&kmsg.MetadataRequest{Version: 9})
+	d.wantFailure(t, "Metadata", r, expectedFailure{"malformed_request", "no_sasl_handshake", "METADATA request before authentication", ""})
 }
 
 func TestTLSOrSASLOnAListenerWithoutItIsTheCause(t *testing.T) {
 	t.Parallel()
-	d := startDiagnosed(t, fourProtocols(t, newPKI(t)))
+	d := newFailureFixture(t, fourProtocols(t, newPKI(t)))
 	for _, listener := range []string{"PLAINTEXT_V4", "SASL_PLAINTEXT_V4"} {
 		r := dial(t, d.Addr(listener))
 		if err := tls.Client(r.conn, &tls.Config{ServerName: "localhost"}).HandshakeContext(t.Context()); err == nil {
 			t.Fatal("the handshake succeeded")
 		}
-		d.want(t, "TLS to "+listener, r, explanation{"tls_on_plaintext", "unexpected_tls", "security.protocol", ""})
+		d.wantFailure(t, "TLS to "+listener, r, expectedFailure{"tls_on_plaintext", "unexpected_tls", "security.protocol", ""})
 	}
 	r := dial(t, d.Addr("PLAINTEXT_V4"))
-	if got := ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN")); got.ErrorCode != kerr.IllegalSaslState.Code {
+	if got := roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN")); got.ErrorCode != kerr.IllegalSaslState.Code {
 		t.Errorf("error code = %d, want ILLEGAL_SASL_STATE", got.ErrorCode)
 	}
 	r.close()
-	d.want(t, "SASL", r, explanation{"client_closed", "unexpected_sasl", "security.protocol", ""})
+	d.wantFailure(t, "SASL", r, expectedFailure{"client_closed", "unexpected_sasl", "security.protocol", ""})
 }

@@ -17,19 +17,19 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// FuzzValidRequests sends requests of every key and version that the broker says it serves, valid in form and random in
-// content, over real connections to a broker of their own, so that a seed always gives the same. Each is answered or
-// its connection closed, what the broker holds stays within a bound, and it goes on serving others.
+// FuzzValidRequests sends well-formed requests with random content, for every key and version that the broker
+// advertises. It uses real connections and a new broker, so that a seed is reproducible. The broker must respond to
+// each request or close its connection, keep its memory bounded, and keep serving other clients.
 func FuzzValidRequests(f *testing.F) {
 	for seed := range uint64(40) {
 		f.Add(seed, uint8(60))
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, n uint8) {
-		b := serveAlone(t)
+		b := startInMemoryBroker(t)
 		other := dial(t, b.Addr("PLAINTEXT"))
-		served := ask[*kmsg.ApiVersionsResponse](other, versionsRequest(3)).ApiKeys
-		before := heap()
-		g := &filler{Rand: rand.New(rand.NewPCG(seed, 0))}
+		served := roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)).ApiKeys
+		before := heapBytes()
+		g := &randomFiller{Rand: rand.New(rand.NewPCG(seed, 0))}
 		r := dial(t, b.Addr("PLAINTEXT"))
 		for range n {
 			row := served[g.IntN(len(served))]
@@ -40,44 +40,46 @@ func FuzzValidRequests(f *testing.F) {
 			req.SetVersion(row.MinVersion + int16(g.IntN(int(row.MaxVersion-row.MinVersion)+1)))
 			g.fill(reflect.ValueOf(req).Elem())
 			if shut, ok := req.(*protocol.CloseConnectionsRequest); ok {
-				shut.ValidateOnly = true // what it is for would be no fault: to close the others
+				shut.ValidateOnly = true // otherwise it would legitimately close the other connections
 			}
-			r.frame(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
-			// A long poll is cut off by hanging up.
+			r.sendFrame(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
+			// The short deadline ends the wait for a long poll.
 			if err := r.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := r.answer(false); err != nil {
+			if _, err := r.readResponse(false); err != nil {
 				r.close()
 				r = dial(t, b.Addr("PLAINTEXT"))
 			}
-			// What requests of some hundred bytes may make a broker hold: far more than it needs, far less than they can claim.
+			// The heap limit is far above what requests of a few hundred bytes need, and far below the sizes that they
+			// can declare.
 			const most = 512 << 20
-			if after := heap(); after > before+most {
+			if after := heapBytes(); after > before+most {
 				t.Fatalf("after %s v%d the heap = %d MiB, before %d MiB", kmsg.NameForKey(req.Key()), req.GetVersion(), after>>20, before>>20)
 			}
 		}
 		r.close()
-		if resp := ask[*kmsg.ApiVersionsResponse](other, versionsRequest(3)); resp.ErrorCode != 0 {
+		if resp := roundTrip[*kmsg.ApiVersionsResponse](other, versionsRequest(3)); resp.ErrorCode != 0 {
 			t.Errorf("afterwards ApiVersions = error %d", resp.ErrorCode)
 		}
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Version = 12
-		if resp := ask[*kmsg.MetadataResponse](other, metadata); len(resp.Brokers) != 1 {
+		if resp := roundTrip[*kmsg.MetadataResponse](other, metadata); len(resp.Brokers) != 1 {
 			t.Errorf("afterwards Metadata names %d brokers, want 1", len(resp.Brokers))
 		}
 	})
 }
 
-// FuzzSoftwareNames sends any name and version of client software. What KIP-511 allows is kept, everything else refused
-// with INVALID_REQUEST on a connection that goes on.
+// FuzzSoftwareNames sends arbitrary client software names and versions. The broker must record those that KIP-511
+// allows, and refuse all others with INVALID_REQUEST without closing the connection.
 func FuzzSoftwareNames(f *testing.F) {
-	b := serveAlone(f)
+	b := startInMemoryBroker(f)
 	for _, s := range []string{"apache-kafka-java", "", "-", "a.", "ä", "\x1b[2J", "<script>", "a\x00b", "v1.2-rc"} {
 		f.Add(s, "1.0")
 		f.Add("librdkafka", s)
 	}
-	allowed := regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`) // KIP-511's, which Go's $ takes as \z
+	// KIP-511's pattern; in Go, $ matches only at the end of the text
+	allowed := regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 	f.Fuzz(func(t *testing.T, name, version string) {
 		if len(name)+len(version) > 1<<16 {
 			return
@@ -90,10 +92,10 @@ func FuzzSoftwareNames(f *testing.F) {
 		if !allowed.MatchString(name) || !allowed.MatchString(version) {
 			want = 42 // INVALID_REQUEST
 		}
-		if got := ask[*kmsg.ApiVersionsResponse](r, req).ErrorCode; got != want {
+		if got := roundTrip[*kmsg.ApiVersionsResponse](r, req).ErrorCode; got != want {
 			t.Errorf("ApiVersions of %q %q = error %d, want %d", name, version, got, want)
 		}
-		list := ask[*protocol.ListClientConnectionsResponse](r, protocol.NewPtrListClientConnectionsRequest())
+		list := roundTrip[*protocol.ListClientConnectionsResponse](r, protocol.NewPtrListClientConnectionsRequest())
 		for i := range list.Connections {
 			for _, s := range []string{list.Connections[i].SoftwareName, list.Connections[i].SoftwareVersion} {
 				if s != "" && !allowed.MatchString(s) {
@@ -104,8 +106,8 @@ func FuzzSoftwareNames(f *testing.F) {
 	})
 }
 
-// serveAlone starts a broker in memory that ends with tb.
-func serveAlone(tb testing.TB) *broker.Broker {
+// startInMemoryBroker starts an in-memory broker that runs until tb ends.
+func startInMemoryBroker(tb testing.TB) *broker.Broker {
 	tb.Helper()
 	b, err := broker.New(plainConfig())
 	if err != nil {
@@ -124,7 +126,7 @@ func serveAlone(tb testing.TB) *broker.Broker {
 	return b
 }
 
-// requestFor is an empty request of a served key, Kafka's or ours.
+// requestFor returns an empty request for an API key of Kafka or of brokerlab.
 func requestFor(key int16) kmsg.Request {
 	for _, ours := range []kmsg.Request{
 		protocol.NewPtrListClientConnectionsRequest(), protocol.NewPtrDescribeConnectionsRequest(), protocol.NewPtrDescribeKernelRequest(),
@@ -138,20 +140,20 @@ func requestFor(key int16) kmsg.Request {
 	return kmsg.RequestForKey(key)
 }
 
-// heap is what live and not yet collected objects take, in bytes.
-func heap() uint64 {
+// heapBytes returns the size of all heap objects, including those that have not been collected yet.
+func heapBytes() uint64 {
 	s := []runtimemetrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
 	runtimemetrics.Read(s)
 	return s[0].Value.Uint64()
 }
 
-// filler gives every field of a message a random value of its type.
-type filler struct {
+// randomFiller sets every field of a message to a random value of its type.
+type randomFiller struct {
 	*rand.Rand
-	more []string // texts beside the usual ones
+	extraStrings []string // strings to choose from, in addition to the built-in ones
 }
 
-func (g *filler) fill(v reflect.Value) {
+func (g *randomFiller) fill(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
@@ -197,12 +199,12 @@ func (g *filler) fill(v reflect.Value) {
 	}
 }
 
-func (g *filler) text() string {
+func (g *randomFiller) text() string {
 	texts := []string{
 		"", "t", "t", "u", "User:alice", "User:*", "*", "1", "-1", "PLAIN", "SCRAM-SHA-256", "consumer", "range", "retention.ms", "listeners", "max.connections",
 		"num.network.threads", "PLAINTEXT://127.0.0.1:0", "10.0.0.0/8", "::1", "\x00", "ä", "99999999999999999999", "metadata.version", "ip", "client-id", "user",
 	}
-	texts = append(texts, g.more...)
+	texts = append(texts, g.extraStrings...)
 	i := g.IntN(len(texts) + 1)
 	if i == len(texts) {
 		return fmt.Sprintf("n%d", g.IntN(1000))
@@ -210,7 +212,7 @@ func (g *filler) text() string {
 	return texts[i]
 }
 
-func (g *filler) bytes() []byte {
+func (g *randomFiller) bytes() []byte {
 	b := make([]byte, g.IntN(120))
 	for i := range b {
 		b[i] = byte(g.Uint32())

@@ -12,11 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// What is read in a transaction, with either kind of group, is written and committed through whichever faces it takes.
-func TestTransactionsAndGroupsOfBothProtocolsPassThroughFaces(t *testing.T) {
+// Records are consumed with either group protocol, and then written and committed in a transaction, across several
+// proxy brokers.
+func TestTransactionsAndGroupsOfBothProtocolsPassThroughProxies(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
-	ctx := limit(t)
+	all, _ := startThreeProxies(t)
+	ctx := testContext(t)
 	first := client(t, all[0].Addr("PLAINTEXT"), kgo.DefaultProduceTopic("in"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	adm := kadm.NewClient(first)
 	if _, err := adm.CreateTopics(ctx, 6, 1, nil, "in", "out-classic", "out-consumer"); err != nil {
@@ -77,21 +78,21 @@ func TestTransactionsAndGroupsOfBothProtocolsPassThroughFaces(t *testing.T) {
 	}
 }
 
-// Several requests are sent before the first is answered: none of those that want no answer is lost, and none gets one.
-func TestAProduceThatWantsNoAnswerPassesThroughAFace(t *testing.T) {
+// Several requests are pipelined. No acks=0 request may be lost, and none may get a response.
+func TestAcksZeroProducePassesThroughAProxy(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
-	ctx := limit(t)
+	all, _ := startThreeProxies(t)
+	ctx := testContext(t)
 	if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateTopic(ctx, 1, 1, nil, "silent"); err != nil {
 		t.Fatal(err)
 	}
-	leader := topicsOf(dial(t, all[0].Addr("PLAINTEXT")), "silent").Topics[0].Partitions[0].Leader
+	leader := fetchMetadata(dial(t, all[0].Addr("PLAINTEXT")), "silent").Topics[0].Partitions[0].Leader
 	r := dial(t, all[leader-1].Addr("PLAINTEXT"))
-	wantSilence(t, r, "silent", 5)
+	checkAcksZero(t, r, "silent", 5)
 }
 
-// An engine that is not ours may have an API 93 of its own, and has clients wait.
-func TestAFacePassesOnHowLongToWaitAndNoKey93(t *testing.T) {
+// An upstream cluster may throttle clients, and may use key 93 for an API of its own.
+func TestProxyForwardsThrottleTimeButNotUpstreamKey93(t *testing.T) {
 	t.Parallel()
 	const wait = 1234
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
@@ -111,15 +112,15 @@ func TestAFacePassesOnHowLongToWaitAndNoKey93(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	_, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	for _, more := range [][]string{nil, {"list.client.connections.api.key=96"}} {
-		b, stop := startStoppable(t, faceOf(t, 0, kafka.ListenAddrs()[0], metadata, more...))
+		b, stop := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata, more...))
 		r := dial(t, b.Addr("PLAINTEXT"))
-		if resp := ask[*kmsg.ListGroupsResponse](r, &kmsg.ListGroupsRequest{Version: 4}); resp.ThrottleMillis != wait {
+		if resp := roundTrip[*kmsg.ListGroupsResponse](r, &kmsg.ListGroupsRequest{Version: 4}); resp.ThrottleMillis != wait {
 			t.Errorf("ListGroups tells to wait for %d ms, want %d", resp.ThrottleMillis, wait)
 		}
 		most := map[int16]int16{}
-		for _, k := range ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3)).ApiKeys {
+		for _, k := range roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)).ApiKeys {
 			most[k.ApiKey] = k.MaxVersion
 		}
 		if version, offered := most[93]; offered != (more == nil) || version != 0 {

@@ -18,26 +18,26 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-// dataDir is a log directory that this process alone uses. A nil one is memory.
+// dataDir is a log directory that this process has locked. A nil *dataDir means that data is kept in memory.
 type dataDir struct {
-	path    string
-	lock    *flock.Flock
-	cluster string
+	path      string
+	lock      *flock.Flock
+	clusterID string
 }
 
-// metaFile is where Kafka keeps whose directory it is, too.
+// metaFile stores the cluster ID and node ID that a directory belongs to, as in Kafka.
 const metaFile = "meta.properties"
 
-// openDataDir locks a directory and makes sure that it belongs to the cluster and the broker. cluster
-// may be empty: then it is what the directory says, or a new one.
-func openDataDir(path, cluster string, node int32) (*dataDir, error) {
+// openDataDir creates a log directory if necessary, locks it, and checks that it belongs to the given cluster and node.
+// If clusterID is empty, the ID stored in the directory is used, or a new one is generated.
+func openDataDir(path, clusterID string, nodeID int32) (*dataDir, error) {
 	if err := checkVersions(path); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("create log directory: %w", err)
 	}
-	if err := onlyOurs(path); err != nil {
+	if err := checkNoForeignFiles(path); err != nil {
 		return nil, err
 	}
 	lock, err := datadir.Lock(filepath.Join(path, ".lock"))
@@ -45,17 +45,19 @@ func openDataDir(path, cluster string, node int32) (*dataDir, error) {
 		return nil, fmt.Errorf("lock log directory %s: %w", path, err)
 	}
 	datadir.RemoveLeftovers(path)
-	d := &dataDir{path: path, lock: lock, cluster: cluster}
-	if err := d.claim(node); err != nil {
-		return nil, errors.Join(err, d.release())
+	d := &dataDir{path: path, lock: lock, clusterID: clusterID}
+	if err := d.readOrCreateMeta(nodeID); err != nil {
+		return nil, errors.Join(err, d.unlock())
 	}
 	return d, nil
 }
 
-// checkVersions refuses a directory that a later release wrote, before anything in it is changed.
+// checkVersions returns an error if a later release of brokerlab wrote the directory. It runs before anything in the
+// directory is changed.
 func checkVersions(path string) error {
 	file := filepath.Join(path, metaFile)
-	// An unreadable file is reported by claim. Kafka's ZooKeeper mode writes version 0, which onlyOurs explains better.
+	// readOrCreateMeta reports an unreadable file later. Version 0 is written by Kafka's ZooKeeper mode, for which
+	// checkNoForeignFiles has a better message.
 	if stored, _ := readMeta(file); !slices.Contains([]string{"", "0", "1"}, stored["version"]) {
 		return fmt.Errorf("%s has version %q, but this release of brokerlab reads only version 1: use the release that wrote it; nothing was changed",
 			file, stored["version"])
@@ -77,9 +79,9 @@ func readMeta(file string) (map[string]string, error) {
 	return stored, nil
 }
 
-// onlyOurs refuses a directory that holds anything which no broker of ours has made, above all the one of a real Kafka:
-// its meta.properties looks like ours.
-func onlyOurs(path string) error {
+// checkNoForeignFiles returns an error if the directory contains an entry that brokerlab did not create. This mainly
+// protects the log directory of an Apache Kafka broker, whose meta.properties has the same format as brokerlab's.
+func checkNoForeignFiles(path string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return fmt.Errorf("read log directory: %w", err)
@@ -99,49 +101,50 @@ func onlyOurs(path string) error {
 	return nil
 }
 
-// claim reads meta.properties, or writes it into a directory that has none.
-func (d *dataDir) claim(node int32) error {
+// readOrCreateMeta checks the IDs in meta.properties against the expected ones, or creates the file if it is missing.
+// It sets d.clusterID if that is empty.
+func (d *dataDir) readOrCreateMeta(nodeID int32) error {
 	file := filepath.Join(d.path, metaFile)
 	stored, err := readMeta(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		if d.cluster == "" {
-			d.cluster = randomUUID()
+		if d.clusterID == "" {
+			d.clusterID = randomUUID()
 		}
-		return datadir.WriteFile(file, fmt.Appendf(nil, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", d.cluster, node, randomUUID()))
+		return datadir.WriteFile(file, fmt.Appendf(nil, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", d.clusterID, nodeID, randomUUID()))
 	}
 	if err != nil {
 		return err
 	}
-	if id := stored["cluster.id"]; d.cluster != "" && d.cluster != id {
-		return fmt.Errorf("invalid cluster.id in %s: expected %s, but read %s", file, d.cluster, id)
+	if id := stored["cluster.id"]; d.clusterID != "" && d.clusterID != id {
+		return fmt.Errorf("invalid cluster.id in %s: expected %s, but read %s", file, d.clusterID, id)
 	}
-	if id := stored["node.id"]; id != strconv.Itoa(int(node)) {
-		return fmt.Errorf("stored node id %s doesn't match node id %d in %s", id, node, file)
+	if id := stored["node.id"]; id != strconv.Itoa(int(nodeID)) {
+		return fmt.Errorf("stored node id %s doesn't match node id %d in %s", id, nodeID, file)
 	}
 	if stored["cluster.id"] == "" {
 		return fmt.Errorf("%s has no cluster.id", file)
 	}
-	d.cluster = stored["cluster.id"]
+	d.clusterID = stored["cluster.id"]
 	return nil
 }
 
-// sub is a folder of the directory; "" in memory.
-func (d *dataDir) sub(name string) string {
+// subdir returns the path of a subdirectory, or "" if d is nil.
+func (d *dataDir) subdir(name string) string {
 	if d == nil {
 		return ""
 	}
 	return filepath.Join(d.path, name)
 }
 
-// release lets another process have the directory.
-func (d *dataDir) release() error {
+// unlock releases the directory's lock, so that another process can use it.
+func (d *dataDir) unlock() error {
 	if d == nil {
 		return nil
 	}
 	return d.lock.Unlock()
 }
 
-// randomUUID is a random UUID as Kafka prints them: 22 characters that do not begin with a dash.
+// randomUUID returns a random UUID in Kafka's format: 22 characters of URL-safe base64 that do not start with a dash.
 func randomUUID() string {
 	for {
 		var b [16]byte

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// resourceStep is one request about the configs of one resource, and what Kafka 4.4.0 answered.
+// resourceStep is one request about the configs of a resource, with Kafka 4.4.0's response.
 type resourceStep struct {
-	Do       string // incremental, legacy, describe, list
+	Do       string // incremental, legacy, describe or list
 	Kind     int8
 	Name     string
 	Names    []string
@@ -27,8 +27,8 @@ type resourceStep struct {
 	Answer []string
 }
 
-// The file was written by a program that sent the requests to a real Kafka with one topic, t.
-func TestConfigsOfResourcesAreAnsweredAsKafkaAnswers(t *testing.T) { //nolint:tparallel // one broker is asked by one case after the other
+// The expected responses were recorded from a real Kafka with one topic, t.
+func TestResourceConfigRequestsGetKafkasResponses(t *testing.T) { //nolint:tparallel // one broker is asked by one case after the other
 	t.Parallel()
 	content, err := os.ReadFile("testdata/resource-configs-4.4.0.json")
 	if err != nil {
@@ -47,7 +47,7 @@ func TestConfigsOfResourcesAreAnsweredAsKafkaAnswers(t *testing.T) { //nolint:tp
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
 	create.Topics = append(create.Topics, topic)
-	if got := ask[*kmsg.CreateTopicsResponse](r, create).Topics[0]; got.ErrorCode != 0 {
+	if got := roundTrip[*kmsg.CreateTopicsResponse](r, create).Topics[0]; got.ErrorCode != 0 {
 		t.Fatalf("create topic t: %d", got.ErrorCode)
 	}
 	forget := resourceStep{Do: "incremental", Kind: 16, Name: "m"}
@@ -58,16 +58,16 @@ func TestConfigsOfResourcesAreAnsweredAsKafkaAnswers(t *testing.T) { //nolint:tp
 		t.Run(c.Rule, func(t *testing.T) {
 			for i := range c.Steps {
 				s := &c.Steps[i]
-				if got := resourceAnswer(r, s); !slices.Equal(got, s.Answer) {
+				if got := runResourceStep(r, s); !slices.Equal(got, s.Answer) {
 					t.Errorf("step %d, %s of %d %q %+v = %q, want %q", i, s.Do, s.Kind, s.Name, s.Configs, got, s.Answer)
 				}
 			}
-			resourceAnswer(r, &forget)
+			runResourceStep(r, &forget)
 		})
 	}
 }
 
-func resourceAnswer(r *raw, s *resourceStep) []string {
+func runResourceStep(r *rawConn, s *resourceStep) []string {
 	r.t.Helper()
 	kind := kmsg.ConfigResourceType(s.Kind)
 	switch s.Do {
@@ -78,11 +78,11 @@ func resourceAnswer(r *raw, s *resourceStep) []string {
 		resource.ResourceType, resource.ResourceName = kind, s.Name
 		for _, c := range s.Configs {
 			config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-			config.Name, config.Op, config.Value = c.Name, operation(c.Op), c.Value
+			config.Name, config.Op, config.Value = c.Name, alterConfigOp(c.Op), c.Value
 			resource.Configs = append(resource.Configs, config)
 		}
 		req.Resources = append(req.Resources, resource)
-		got := ask[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]
+		got := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]
 		return []string{fmt.Sprintf("%d %s", got.ErrorCode, orNil(got.ErrorMessage))}
 	case "legacy":
 		req := kmsg.NewPtrAlterConfigsRequest()
@@ -95,7 +95,7 @@ func resourceAnswer(r *raw, s *resourceStep) []string {
 			resource.Configs = append(resource.Configs, config)
 		}
 		req.Resources = append(req.Resources, resource)
-		got := ask[*kmsg.AlterConfigsResponse](r, req).Resources[0]
+		got := roundTrip[*kmsg.AlterConfigsResponse](r, req).Resources[0]
 		return []string{fmt.Sprintf("%d %s", got.ErrorCode, orNil(got.ErrorMessage))}
 	case "describe":
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -103,7 +103,7 @@ func resourceAnswer(r *raw, s *resourceStep) []string {
 		resource := kmsg.NewDescribeConfigsRequestResource()
 		resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, s.Name, s.Names
 		req.Resources = append(req.Resources, resource)
-		got := ask[*kmsg.DescribeConfigsResponse](r, req).Resources[0]
+		got := roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0]
 		var configs []string
 		for _, c := range got.Configs {
 			line := fmt.Sprintf("%s=%s src=%d ro=%v sens=%v type=%d syn=", c.Name, orNil(c.Value), c.Source, c.ReadOnly, c.IsSensitive, c.ConfigType)
@@ -119,7 +119,7 @@ func resourceAnswer(r *raw, s *resourceStep) []string {
 		if req.Version = 1; s.Kind > 0 {
 			req.ResourceTypes = []int8{s.Kind}
 		}
-		got := ask[*kmsg.ListConfigResourcesResponse](r, req)
+		got := roundTrip[*kmsg.ListConfigResourcesResponse](r, req)
 		var resources []string
 		for _, resource := range got.ConfigResources {
 			resources = append(resources, fmt.Sprintf("%d %s", resource.Type, resource.Name))
@@ -128,8 +128,8 @@ func resourceAnswer(r *raw, s *resourceStep) []string {
 	}
 }
 
-// The texts are those of Kafka 4.4.0 with the ranges that it has where none is set.
-func TestConfigsOfGroupsStayInTheRangesOfTheBroker(t *testing.T) {
+// The expected messages are those of Kafka 4.4.0 with its default ranges.
+func TestGroupConfigsAreLimitedToTheBrokersRanges(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	r := dial(t, start(t, cfg).Addr("PLAINTEXT"))
@@ -137,7 +137,7 @@ func TestConfigsOfGroupsStayInTheRangesOfTheBroker(t *testing.T) {
 		t.Helper()
 		var code int16
 		var message *string
-		switch resp := ask[kmsg.Response](r, req).(type) {
+		switch resp := roundTrip[kmsg.Response](r, req).(type) {
 		case *kmsg.IncrementalAlterConfigsResponse:
 			code, message = resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage
 		case *kmsg.AlterConfigsResponse:
@@ -176,7 +176,7 @@ func TestConfigsOfGroupsStayInTheRangesOfTheBroker(t *testing.T) {
 		req.Version = 4
 		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g"}}
 		set := map[string]string{}
-		for _, c := range ask[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs {
+		for _, c := range roundTrip[*kmsg.DescribeConfigsResponse](r, req).Resources[0].Configs {
 			if c.Source == kmsg.ConfigSourceGroupConfig {
 				set[c.Name] = *c.Value
 			}
@@ -200,8 +200,8 @@ func TestConfigsOfGroupsStayInTheRangesOfTheBroker(t *testing.T) {
 	}
 }
 
-// What is appended to and subtracted from a list of a topic.
-func TestListsOfTopicsHaveEachEntryOnce(t *testing.T) {
+// Entries are appended to and subtracted from a topic config of type list.
+func TestTopicListConfigsHaveNoDuplicates(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -209,11 +209,11 @@ func TestListsOfTopicsHaveEachEntryOnce(t *testing.T) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
 	create.Topics = append(create.Topics, topic)
-	ask[*kmsg.CreateTopicsResponse](r, create)
+	roundTrip[*kmsg.CreateTopicsResponse](r, create)
 	for _, c := range []struct {
 		op          kmsg.IncrementalAlterConfigOp
 		name, value string
-		want        string // the value, or the refusal
+		want        string // the resulting value, or the error
 	}{
 		{kmsg.IncrementalAlterConfigOpAppend, "cleanup.policy", "compact", "delete,compact"},
 		{kmsg.IncrementalAlterConfigOpAppend, "cleanup.policy", "compact", "delete,compact"},
@@ -230,13 +230,13 @@ func TestListsOfTopicsHaveEachEntryOnce(t *testing.T) {
 			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: c.name, Op: c.op, Value: &c.value}},
 		}}
 		var got string
-		if answer := ask[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]; answer.ErrorMessage != nil {
+		if answer := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]; answer.ErrorMessage != nil {
 			got = *answer.ErrorMessage
 		} else {
 			describe := kmsg.NewPtrDescribeConfigsRequest()
 			describe.Version = 4
 			describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", ConfigNames: []string{c.name}}}
-			got = *ask[*kmsg.DescribeConfigsResponse](r, describe).Resources[0].Configs[0].Value
+			got = *roundTrip[*kmsg.DescribeConfigsResponse](r, describe).Resources[0].Configs[0].Value
 		}
 		if got != c.want {
 			t.Errorf("operation %d of %s with %q leads to %q, want %q", c.op, c.name, c.value, got, c.want)

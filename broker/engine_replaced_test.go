@@ -15,20 +15,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// otherHost is where the engines of these tests are, which are started again at the ports that they had.
-const otherHost = "127.0.0.19"
+// restartHost is the address of the engines in this file, which are restarted on the same ports.
+const restartHost = "127.0.0.19"
 
-// freePorts are n ports of otherHost one after another; the first is returned.
+// freePorts finds n consecutive free ports on restartHost, and returns the first.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
 	for range 100 {
-		first, err := net.Listen("tcp", otherHost+":0")
+		first, err := net.Listen("tcp", restartHost+":0")
 		if err != nil {
 			t.Fatal(err)
 		}
 		port, taken := first.Addr().(*net.TCPAddr).Port, []net.Listener{first}
 		for len(taken) < n {
-			l, err := net.Listen("tcp", otherHost+":"+strconv.Itoa(port+len(taken)))
+			l, err := net.Listen("tcp", restartHost+":"+strconv.Itoa(port+len(taken)))
 			if err != nil {
 				break
 			}
@@ -47,56 +47,57 @@ func freePorts(t *testing.T, n int) int {
 	return 0
 }
 
-// letsIn tells whether a listener answers a new client.
-func letsIn(t *testing.T, b *broker.Broker, listener string) bool {
+// admitsNewClient reports whether a listener responds to a new connection.
+func admitsNewClient(t *testing.T, b *broker.Broker, listener string) bool {
 	t.Helper()
 	r := dial(t, b.Addr(listener))
 	defer r.close()
-	if _, err := r.conn.Write(framed(18, 0, false, nil)); err != nil {
+	if _, err := r.conn.Write(encodeFrame(18, 0, false, nil)); err != nil {
 		return false
 	}
-	_, err := r.answer(false)
+	_, err := r.readResponse(false)
 	return err == nil
 }
 
-// An engine that was started without its data directory is not the one that has the log, wherever that is: brokers count as fenced
-// by their own clock, say why, and make nothing there. When the right data is back at the address they are let in again.
-func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
+// An engine that is restarted without its data directory no longer has the cluster's metadata log, whether the log has
+// its own address or not. The brokers must fence themselves, log the reason, and create no topic there. They are
+// unfenced when the original data is back.
+func TestBrokersAreFencedWhileEngineServesAnotherCluster(t *testing.T) {
 	t.Parallel()
 	for name, apart := range map[string]bool{"log of its own": true, "log beside the topics": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const nodes = 3
 			port := freePorts(t, 2+nodes)
-			cfg := broker.EngineConfig{Listen: otherHost + ":" + strconv.Itoa(port)}
+			cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(port)}
 			if apart {
-				cfg.Metadata = otherHost + ":" + strconv.Itoa(port+1+nodes)
+				cfg.Metadata = restartHost + ":" + strconv.Itoa(port+1+nodes)
 			}
 			right := cfg
 			right.Dir = t.TempDir()
-			bootstrap, metadata, stop := engineAt(t, right)
+			bootstrap, metadata, stop := startEngine(t, right)
 			if !apart {
 				metadata = bootstrap
 			}
 			var logs [2]logText
 			var all [2]*broker.Broker
 			for i := range all {
-				all[i] = start(t, faceOf(t, i+1, bootstrap, metadata, "authorizer.class.name="+broker.StandardAuthorizer, "super.users=User:ANONYMOUS"),
+				all[i] = start(t, proxyConfig(t, i+1, bootstrap, metadata, "authorizer.class.name="+broker.StandardAuthorizer, "super.users=User:ANONYMOUS"),
 					broker.WithLog(slog.New(slog.NewTextHandler(&logs[i], nil))))
 			}
-			ctx := limit(t)
+			ctx := testContext(t)
 			rule := kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("orders").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
 			if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateACLs(ctx, rule); err != nil {
 				t.Fatal(err)
 			}
 			stop()
 
-			_, _, stop = engineAt(t, cfg) // with no directory
+			_, _, stop = startEngine(t, cfg) // without its data directory
 			const said = "its address now serves cluster"
 			for i, b := range all {
-				testenv.Eventually(t, "the broker to refuse new clients", func() bool { return !letsIn(t, b, "PLAINTEXT") })
+				testenv.Eventually(t, "the broker to refuse new clients", func() bool { return !admitsNewClient(t, b, "PLAINTEXT") })
 				testenv.Eventually(t, "the broker to log why", func() bool { return strings.Contains(logs[i].String(), said) })
-				if !letsIn(t, b, "INTERNAL") {
+				if !admitsNewClient(t, b, "INTERNAL") {
 					t.Errorf("broker %d refuses whoever looks after it, too", i+1)
 				}
 				if n := strings.Count(logs[i].String(), said); n != 1 {
@@ -111,10 +112,10 @@ func TestAnEngineWithOtherDataIsNotTakenForTheLog(t *testing.T) {
 			}
 			stop()
 
-			engineAt(t, right)
+			startEngine(t, right)
 			for i, b := range all {
 				const let = "this broker is no longer fenced"
-				testenv.Eventually(t, "the broker to be let in again", func() bool { return letsIn(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), let) })
+				testenv.Eventually(t, "the broker to be let in again", func() bool { return admitsNewClient(t, b, "PLAINTEXT") && strings.Contains(logs[i].String(), let) })
 				lines := slices.Collect(strings.Lines(logs[i].String()))
 				last := func(text string) int {
 					at := -1

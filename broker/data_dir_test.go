@@ -32,7 +32,7 @@ func TestTheDirectoryOfARealKafkaIsRefusedUntouched(t *testing.T) {
 	}
 }
 
-func TestADirectoryOfOursIsOpenedAgain(t *testing.T) {
+func TestBrokerlabDirectoryIsReopened(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {
 		d, err := openDataDir(dir, "", 1)
@@ -44,7 +44,7 @@ func TestADirectoryOfOursIsOpenedAgain(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := d.release(); err != nil {
+		if err := d.unlock(); err != nil {
 			t.Fatalf("release = %v, want nil", err)
 		}
 	}
@@ -69,7 +69,7 @@ func TestTemporaryFilesOfAKilledStartAreRemoved(t *testing.T) {
 	if _, err = openDataDir(dir, "", 1); !errors.Is(err, datadir.ErrInUse) {
 		t.Errorf("a second openDataDir = %v, want %v", err, datadir.ErrInUse)
 	}
-	if err = d.release(); err != nil {
+	if err = d.unlock(); err != nil {
 		t.Errorf("release = %v, want nil", err)
 	}
 }

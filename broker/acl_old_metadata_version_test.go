@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// logText collects what a broker logs.
+// logText collects a broker's log output.
 type logText struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -34,9 +34,9 @@ func (l *logText) String() string {
 	return l.text.String()
 }
 
-// Before 4.4-IV1 nothing stopped anybody from making a rule whose host has a slash. It matched nobody; a broker of 4.4 takes it
-// for a range whatever the level, and says so when it starts.
-func TestHostsWithASlashFromAnOldLevelAreRangesAndAreWarnedOf(t *testing.T) {
+// Before metadata.version 4.4-IV1, Kafka accepted an ACL whose host has a slash, and it matched no client. A 4.4 broker
+// treats such a host as a CIDR range at any level, and warns of it at startup.
+func TestOldACLHostsWithASlashBecomeCIDRRangesWithAWarning(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + dir, "metadata.version=4.3"})

@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An answer that cannot be decoded, or none, is what a client of just that version would meet.
-func TestEveryServedVersionOfEveryAPIAnswersAnEmptyRequest(t *testing.T) {
+// A missing or undecodable response would break any client that uses exactly that version.
+func TestEverySupportedAPIVersionRespondsToAnEmptyRequest(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
-	served := ask[*kmsg.ApiVersionsResponse](r, versionsRequest(4)).ApiKeys
+	served := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(4)).ApiKeys
 	if len(served) < 60 {
 		t.Errorf("%d APIs are served, want more than 60", len(served))
 	}
@@ -20,12 +20,12 @@ func TestEveryServedVersionOfEveryAPIAnswersAnEmptyRequest(t *testing.T) {
 			req := requestFor(k.ApiKey)
 			if produce, ok := req.(*kmsg.ProduceRequest); ok {
 				produce.Acks = 1
-				if version < 3 { // advertised and not served, as in Kafka
+				if version < 3 { // as in Kafka, these versions are advertised but not supported
 					continue
 				}
 			}
 			req.SetVersion(version)
-			ask[kmsg.Response](r, req)
+			roundTrip[kmsg.Response](r, req)
 		}
 	}
 }

@@ -19,31 +19,32 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// hold connects n clients that are all served.
-func hold(t *testing.T, n int, source string, b *broker.Broker, listener string) []*attempt {
+// connectServed connects n clients from source, checks that each is served, and leaves them open.
+func connectServed(t *testing.T, n int, source string, b *broker.Broker, listener string) []*connectionAttempt {
 	t.Helper()
-	config := insecure()
-	if listener == "CLIENT" || listener == "INSIDE" { // ADDED speaks TLS where clients are held there
+	config := insecureTLS()
+	// the other listeners use TLS, and so does ADDED when it is passed here
+	if listener == "CLIENT" || listener == "INSIDE" {
 		config = nil
 	}
-	var all []*attempt
+	var all []*connectionAttempt
 	for i := range n {
 		a := connect(t, source, b.Addr(listener), config)
-		a.served(fmt.Sprintf("client %d of %d on %s", i+1, n, listener))
+		a.wantServed(fmt.Sprintf("client %d of %d on %s", i+1, n, listener))
 		all = append(all, a)
 	}
 	return all
 }
 
-// inUse is how many connections a limit counts.
-func inUse(admin *raw, name, listener string) int {
+// inUse returns the number of connections that count towards a limit.
+func inUse(admin *rawConn, name, listener string) int {
 	admin.t.Helper()
 	return int(limitRow(describeLimits(admin, nil), name, listener).InUse)
 }
 
-// A name server that does not answer holds up who set the names, and not the end of the broker. It is the default of the
-// whole process that is replaced: no other test runs meanwhile.
-func TestABrokerStopsThoughNobodyKnowsTheNamesOfOverrides(t *testing.T) { //nolint:paralleltest // see above
+// An unresponsive DNS server delays the request that sets the overrides, but not the broker's shutdown. The test is not
+// parallel, because it replaces the process's resolver.
+func TestShutdownDoesNotWaitForOverrideLookups(t *testing.T) { //nolint:paralleltest // see above
 	asked := make(chan struct{}, 100)
 	usual := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -52,129 +53,125 @@ func TestABrokerStopsThoughNobodyKnowsTheNamesOfOverrides(t *testing.T) { //noli
 		return nil, ctx.Err()
 	}}
 	defer func() { net.DefaultResolver = usual }()
-	b := limitable(t, "")
+	b := startLimitsBroker(t, "")
 	admin := dial(t, b.Addr("INSIDE"))
-	admin.request(alterRequest("1", map[string]*string{"max.connections.per.ip.overrides": new("a.example:1,b.example:1,c.example:1,d.example:1")}))
+	admin.send(alterRequest("1", map[string]*string{"max.connections.per.ip.overrides": new("a.example:1,b.example:1,c.example:1,d.example:1")}))
 	<-asked
-	stopsWithin(t, b, 4*time.Second) // one name alone takes longer
+	wantShutdownWithin(t, b, 4*time.Second) // shorter than the timeout of a single lookup
 }
 
-// Rule 60.
-func TestAnAlteredMaximumOfAddressesHoldsForTheNextConnection(t *testing.T) {
+func TestAlteredPerIPLimitAppliesToTheNextConnection(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "")
-	admin := from(t, "127.0.0.9", b.Addr("INSIDE"))
-	inside := hold(t, 2, "127.0.0.1", b, "CLIENT")
+	b := startLimitsBroker(t, "")
+	admin := dialFrom(t, "127.0.0.9", b.Addr("INSIDE"))
+	inside := connectServed(t, 2, "127.0.0.1", b, "CLIENT")
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip": new("5")})
-	inside = append(inside, hold(t, 3, "127.0.0.1", b, "CLIENT")...)
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).refused("the sixth")
+	inside = append(inside, connectServed(t, 3, "127.0.0.1", b, "CLIENT")...)
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantRefused("the sixth")
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": new("localhost:7")})
-	inside = append(inside, hold(t, 2, "127.0.0.1", b, "CLIENT")...)
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).refused("the eighth")
+	inside = append(inside, connectServed(t, 2, "127.0.0.1", b, "CLIENT")...)
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantRefused("the eighth")
 
-	// Lowered, it closes nobody.
+	// Lowering the limit closes no connection.
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": new("localhost:1")})
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).refused("one more")
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantRefused("one more")
 	for _, a := range inside {
-		a.stays("who was there before")
+		a.wantStillServed("who was there before")
 	}
 	mustAlter(admin, "1", map[string]*string{"max.connections.per.ip.overrides": nil, "max.connections.per.ip": nil})
-	hold(t, 2, "127.0.0.1", b, "CLIENT")
+	connectServed(t, 2, "127.0.0.1", b, "CLIENT")
 }
 
-// Rule 61.
-func TestAWaitingClientIsServedWhenAnotherGoesOrTheLimitIsRaised(t *testing.T) {
+func TestWaitingClientIsServedWhenAnotherClosesOrTheLimitIsRaised(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		what string
-		free func(admin *raw, inside []*attempt)
+		free func(admin *rawConn, inside []*connectionAttempt)
 	}{
-		{"a client goes", func(_ *raw, inside []*attempt) { inside[2].close() }},
-		{"the limit is raised", func(admin *raw, _ []*attempt) {
+		{"a client goes", func(_ *rawConn, inside []*connectionAttempt) { inside[2].close() }},
+		{"the limit is raised", func(admin *rawConn, _ []*connectionAttempt) {
 			mustAlter(admin, "1", map[string]*string{"max.connections": new("7")})
 		}},
-		{"the limit of all brokers comes into force", func(admin *raw, _ []*attempt) {
+		{"the limit of all brokers comes into force", func(admin *rawConn, _ []*connectionAttempt) {
 			mustAlter(admin, "", map[string]*string{"max.connections": new("9")})
 			mustAlter(admin, "1", map[string]*string{"max.connections": nil})
 		}},
-		{"there is no limit any more", func(admin *raw, _ []*attempt) {
+		{"there is no limit any more", func(admin *rawConn, _ []*connectionAttempt) {
 			mustAlter(admin, "1", map[string]*string{"max.connections": nil})
 		}},
 	} {
 		t.Run(c.what, func(t *testing.T) {
 			t.Parallel()
-			b := limitable(t, "")
+			b := startLimitsBroker(t, "")
 			admin := dial(t, b.Addr("INSIDE"))
 			mustAlter(admin, "1", map[string]*string{"max.connections": new("6")})
-			inside := hold(t, 5, "127.0.0.1", b, "CLIENT")
+			inside := connectServed(t, 5, "127.0.0.1", b, "CLIENT")
 			sixth := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
-			sixth.waits("the sixth client")
+			sixth.wantWaiting("the sixth client")
 			c.free(admin, inside)
-			sixth.served("the sixth client, when " + c.what)
+			sixth.wantServed("the sixth client, when " + c.what)
 		})
 	}
 }
 
-// Rule 62.
 func TestListenersHaveLimitsOfTheirOwn(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "")
-	admin := dial(t, b.Addr("LOGIN")) // never speaks; keeps its place in nobody's way
+	b := startLimitsBroker(t, "")
+	admin := dial(t, b.Addr("LOGIN")) // closed again without a request, so it holds no slot
 	admin.close()
 	inside := dial(t, b.Addr("INSIDE"))
 	mustAlter(inside, "", map[string]*string{
 		"max.connections": new("10"), "listener.name.inside.max.connections": new("5"), "listener.name.client.max.connections": new("5"),
 	})
-	first := hold(t, 5, "127.0.0.1", b, "CLIENT")
-	hold(t, 4, "127.0.0.1", b, "INSIDE")
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).waits("the sixth client")
+	first := connectServed(t, 5, "127.0.0.1", b, "CLIENT")
+	connectServed(t, 4, "127.0.0.1", b, "INSIDE")
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantWaiting("the sixth client")
 	sixth := connect(t, "127.0.0.1", b.Addr("INSIDE"), nil)
-	sixth.waits("the sixth of the inter-broker listener")
+	sixth.wantWaiting("the sixth of the inter-broker listener")
 	mustAlter(inside, "1", map[string]*string{"listener.name.inside.max.connections": new("7")})
-	sixth.served("the sixth, once its listener has seven")
-	last := hold(t, 1, "127.0.0.1", b, "INSIDE")
+	sixth.wantServed("the sixth, once its listener has seven")
+	last := connectServed(t, 1, "127.0.0.1", b, "INSIDE")
 	eighth := connect(t, "127.0.0.1", b.Addr("INSIDE"), nil)
-	eighth.waits("the eighth")
+	eighth.wantWaiting("the eighth")
 	last[0].close()
-	eighth.served("the eighth, when one of its listener has gone")
+	eighth.wantServed("the eighth, when one of its listener has gone")
 
-	// That is twelve with a limit of ten: clients have paid for it.
+	// That makes twelve connections with a limit of ten, so the broker closes two clients.
 	testenv.Eventually(t, "the total is ten again", func() bool { return inUse(inside, "max.connections", "") == 10 })
 	if left := inUse(inside, "max.connections", "CLIENT"); left != 3 {
 		t.Errorf("CLIENT has %d connections, want 3", left)
 	}
-	first[0].ended("the least recently active client")
+	first[0].wantClosed("the least recently active client")
 }
 
-// Rule 63.
-func TestInterBrokerConnectionsComeInAtTheLimitAndOthersGo(t *testing.T) {
+func TestInterBrokerConnectionsEvictClientsAtTheLimit(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.connections=10\nlistener.name.inside.max.connections=20\n")
+	b := startLimitsBroker(t, "max.connections=10\nlistener.name.inside.max.connections=20\n")
 	admin := dial(t, b.Addr("INSIDE"))
-	clients := hold(t, 5, "127.0.0.1", b, "CLIENT")
-	brokers := hold(t, 4, "127.0.0.1", b, "INSIDE")
+	clients := connectServed(t, 5, "127.0.0.1", b, "CLIENT")
+	brokers := connectServed(t, 4, "127.0.0.1", b, "INSIDE")
 	for _, a := range clients[:3] {
-		a.stays("a client that is active")
+		a.wantStillServed("a client that is active")
 	}
-	brokers = append(brokers, hold(t, 2, "127.0.0.1", b, "INSIDE")...)
+	brokers = append(brokers, connectServed(t, 2, "127.0.0.1", b, "INSIDE")...)
 	testenv.Eventually(t, "the total is ten again", func() bool { return inUse(admin, "max.connections", "") == 10 })
 	for _, a := range clients[3:] {
-		a.ended("one of the two least recently active clients")
+		a.wantClosed("one of the two least recently active clients")
 	}
 	for _, a := range append(clients[:3], brokers...) {
-		a.stays("everybody else")
+		a.wantStillServed("everybody else")
 	}
 	waiting := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
-	waiting.waits("another client")
+	waiting.wantWaiting("another client")
 	brokers[0].close()
-	waiting.served("another client, when a broker has gone")
+	waiting.wantServed("another client, when a broker has gone")
 }
 
-// Rule 64: a connection's delay for a rate is bounded by one window, so that a lower bound of time can be held to it, and
-// an upper one by how many there were.
-func TestRatesAreAlteredWhileTheyHold(t *testing.T) {
+// A rate limit delays a connection by at most one quota window. The test checks a lower bound of the time with a rate
+// limit, and an upper bound without one.
+func TestConnectionRatesCanBeAlteredAtRunTime(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "quota.window.num=2\nquota.window.size.seconds=1\n")
+	b := startLimitsBroker(t, "quota.window.num=2\nquota.window.size.seconds=1\n")
 	admin := dial(t, b.Addr("INSIDE"))
 	mustAlter(admin, "", map[string]*string{
 		"max.connection.creation.rate": new("9"), "listener.name.client.max.connection.creation.rate": new("4"),
@@ -182,7 +179,7 @@ func TestRatesAreAlteredWhileTheyHold(t *testing.T) {
 	})
 	pass := func(listener string, n int) time.Duration {
 		began := time.Now()
-		for _, a := range hold(t, n, "127.0.0.1", b, listener) {
+		for _, a := range connectServed(t, n, "127.0.0.1", b, listener) {
 			a.close()
 		}
 		return time.Since(began)
@@ -207,21 +204,20 @@ func TestRatesAreAlteredWhileTheyHold(t *testing.T) {
 	}
 }
 
-// Acceptance 1, 2 and 6.
 func TestAllTLSListenersShareOneLimitAndOthersDoNotWait(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.ssl.connections=2\nmetrics.listener=127.0.0.1:0\n")
+	b := startLimitsBroker(t, "max.ssl.connections=2\nmetrics.listener=127.0.0.1:0\n")
 	admin := dial(t, b.Addr("INSIDE"))
-	secure, login := hold(t, 1, "127.0.0.1", b, "SECURE"), hold(t, 1, "127.0.0.1", b, "LOGIN")
-	third, fourth := connect(t, "127.0.0.1", b.Addr("SECURE"), insecure()), connect(t, "127.0.0.1", b.Addr("LOGIN"), insecure())
-	third.waits("a third over TLS")
-	fourth.waits("a fourth over TLS")
-	hold(t, 5, "127.0.0.1", b, "CLIENT")
+	secure, login := connectServed(t, 1, "127.0.0.1", b, "SECURE"), connectServed(t, 1, "127.0.0.1", b, "LOGIN")
+	third, fourth := connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS()), connect(t, "127.0.0.1", b.Addr("LOGIN"), insecureTLS())
+	third.wantWaiting("a third over TLS")
+	fourth.wantWaiting("a fourth over TLS")
+	connectServed(t, 5, "127.0.0.1", b, "CLIENT")
 	if n := inUse(admin, "max.ssl.connections", ""); n != 2 {
 		t.Errorf("max.ssl.connections counts %d, want 2", n)
 	}
 	login[0].close()
-	first, second := third, fourth // who gets the place is the luck of two listeners
+	first, second := third, fourth // either listener may get the free slot
 	select {
 	case err := <-third.done:
 		third.done <- err
@@ -229,10 +225,10 @@ func TestAllTLSListenersShareOneLimitAndOthersDoNotWait(t *testing.T) {
 		fourth.done <- err
 		first, second = fourth, third
 	}
-	first.served("the one that got the place")
-	second.waits("the one that did not")
+	first.wantServed("the one that got the place")
+	second.wantWaiting("the one that did not")
 	secure[0].close()
-	second.served("the other, for the next that goes")
+	second.wantServed("the other, for the next that goes")
 	for _, l := range describeLimits(admin, nil).Listeners {
 		blocked := l.Blocked > 0
 		if want := l.ListenerName == "SECURE" || l.ListenerName == "LOGIN"; blocked != want {
@@ -241,52 +237,49 @@ func TestAllTLSListenersShareOneLimitAndOthersDoNotWait(t *testing.T) {
 	}
 }
 
-// Acceptance 4.
-func TestALoweredTLSLimitEndsTheLeastRecentlyActiveOfTLSAlone(t *testing.T) {
+func TestLoweredTLSLimitClosesOnlyLeastRecentlyActiveTLSConnections(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "")
+	b := startLimitsBroker(t, "")
 	admin := dial(t, b.Addr("INSIDE"))
-	plain := hold(t, 3, "127.0.0.1", b, "CLIENT")
-	secure := hold(t, 3, "127.0.0.1", b, "SECURE")
-	secure[0].stays("the first over TLS, now the most recently active")
+	plain := connectServed(t, 3, "127.0.0.1", b, "CLIENT")
+	secure := connectServed(t, 3, "127.0.0.1", b, "SECURE")
+	secure[0].wantStillServed("the first over TLS, now the most recently active")
 	mustAlter(admin, "1", map[string]*string{"max.ssl.connections": new("1")})
-	secure[1].ended("the least recently active over TLS")
-	secure[2].ended("the next")
-	secure[0].stays("the most recently active over TLS")
-	more := connect(t, "127.0.0.1", b.Addr("SECURE"), insecure())
-	more.waits("one more over TLS")
+	secure[1].wantClosed("the least recently active over TLS")
+	secure[2].wantClosed("the next")
+	secure[0].wantStillServed("the most recently active over TLS")
+	more := connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS())
+	more.wantWaiting("one more over TLS")
 	mustAlter(admin, "1", map[string]*string{"max.ssl.connections": new("10")})
-	more.served("one more over TLS, when there is room")
+	more.wantServed("one more over TLS, when there is room")
 	for _, a := range plain {
-		a.stays("a client without TLS")
+		a.wantStillServed("a client without TLS")
 	}
 }
 
-// Acceptance 5.
-func TestATLSListenerOfBrokersIsExemptAndCounted(t *testing.T) {
+func TestInterBrokerTLSListenerIsExemptButCounted(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "inter.broker.listener.name=SECURE\nmax.ssl.connections=1\n")
+	b := startLimitsBroker(t, "inter.broker.listener.name=SECURE\nmax.ssl.connections=1\n")
 	admin := dial(t, b.Addr("INSIDE"))
-	login := hold(t, 1, "127.0.0.1", b, "LOGIN")
-	brokers := hold(t, 3, "127.0.0.1", b, "SECURE")
-	login[0].ended("a client over TLS that brokers have pushed out")
+	login := connectServed(t, 1, "127.0.0.1", b, "LOGIN")
+	brokers := connectServed(t, 3, "127.0.0.1", b, "SECURE")
+	login[0].wantClosed("a client over TLS that brokers have pushed out")
 	if n := inUse(admin, "max.ssl.connections", ""); n != 3 {
 		t.Errorf("max.ssl.connections counts %d, want 3", n)
 	}
-	waiting := connect(t, "127.0.0.1", b.Addr("LOGIN"), insecure())
-	waiting.waits("a client over TLS")
+	waiting := connect(t, "127.0.0.1", b.Addr("LOGIN"), insecureTLS())
+	waiting.wantWaiting("a client over TLS")
 	for _, a := range brokers[:2] {
 		a.close()
 	}
-	waiting.waits("a client over TLS, while a broker has the place")
+	waiting.wantWaiting("a client over TLS, while a broker has the place")
 	brokers[2].close()
-	waiting.served("a client over TLS, when the place is free")
+	waiting.wantServed("a client over TLS, when the place is free")
 }
 
-// Acceptance 3: counts are the truth, whichever way a connection goes.
-func TestCountsAreTrueHoweverAConnectionEnds(t *testing.T) {
+func TestCountsStayCorrectHoweverAConnectionEnds(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.connections.per.ip.overrides=127.0.0.3:1\n")
+	b := startLimitsBroker(t, "max.connections.per.ip.overrides=127.0.0.3:1\n")
 	admin := dial(t, b.Addr("INSIDE"))
 	setIPRate(admin, new("127.0.0.4"), 1e-7)
 	at := func(what string, connections, ssl int) {
@@ -296,29 +289,28 @@ func TestCountsAreTrueHoweverAConnectionEnds(t *testing.T) {
 		})
 	}
 	at("the admin alone", 1, 0)
-	secure, plain := hold(t, 2, "127.0.0.1", b, "SECURE"), hold(t, 2, "127.0.0.1", b, "CLIENT")
+	secure, plain := connectServed(t, 2, "127.0.0.1", b, "SECURE"), connectServed(t, 2, "127.0.0.1", b, "CLIENT")
 	at("four more", 5, 2)
 	secure[0].close()
 	plain[0].close()
 	at("two gone", 3, 1)
-	reset(t, connect(t, "127.0.0.1", b.Addr("SECURE"), insecure()))
-	reset(t, &attempt{raw: from(t, "127.0.0.1", b.Addr("SECURE"))}) // before its handshake
+	resetConnection(t, connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS()))
+	resetConnection(t, &connectionAttempt{rawConn: dialFrom(t, "127.0.0.1", b.Addr("SECURE"))}) // before its handshake
 	at("two reset", 3, 1)
-	failed := from(t, "127.0.0.1", b.Addr("SECURE"))
-	failed.bytes([]byte("no hello at all, but long enough to be judged"))
+	failed := dialFrom(t, "127.0.0.1", b.Addr("SECURE"))
+	failed.sendBytes([]byte("no hello at all, but long enough to be judged"))
 	at("a handshake that failed", 3, 1)
-	only := hold(t, 1, "127.0.0.3", b, "SECURE")
-	connect(t, "127.0.0.3", b.Addr("SECURE"), insecure()).refused("one too many of an address")
+	only := connectServed(t, 1, "127.0.0.3", b, "SECURE")
+	connect(t, "127.0.0.3", b.Addr("SECURE"), insecureTLS()).wantRefused("one too many of an address")
 	at("one refused", 4, 2)
 	only[0].close()
-	connect(t, "127.0.0.4", b.Addr("SECURE"), insecure()).refused("an address whose rate is nothing, held and never counted")
+	connect(t, "127.0.0.4", b.Addr("SECURE"), insecureTLS()).wantRefused("an address whose rate is nothing, held and never counted")
 	at("one held", 3, 1)
 }
 
-// Acceptance 7.
-func TestATLSLimitThatIsNoneIsRefusedInKafkasWords(t *testing.T) {
+func TestInvalidTLSLimitGetsKafkasErrorMessage(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "")
+	b := startLimitsBroker(t, "")
 	admin := dial(t, b.Addr("INSIDE"))
 	mixUp := func(key, value string) string {
 		return "Invalid value org.apache.kafka.common.config.ConfigException: Invalid " + key + " " + value + " for configuration Invalid dynamic configuration"
@@ -330,64 +322,63 @@ func TestATLSLimitThatIsNoneIsRefusedInKafkasWords(t *testing.T) {
 		"":           "Invalid value  for configuration max.ssl.connections: Not a number of type INT",
 	} {
 		for _, resource := range []string{"", "1"} {
-			if code, text := alter(admin, resource, map[string]*string{"max.ssl.connections": &value}); code != 42 || text != want {
+			if code, text := alterBrokerConfigs(admin, resource, map[string]*string{"max.ssl.connections": &value}); code != 42 || text != want {
 				t.Errorf("max.ssl.connections=%q of %q = %d %s, want 42 %s", value, resource, code, text, want)
 			}
 		}
 	}
 	mustAlter(admin, "1", map[string]*string{"max.ssl.connections": new(" +1 ")})
-	hold(t, 1, "127.0.0.1", b, "SECURE")
-	waiting := connect(t, "127.0.0.1", b.Addr("SECURE"), insecure())
-	waiting.waits("a second over TLS")
+	connectServed(t, 1, "127.0.0.1", b, "SECURE")
+	waiting := connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS())
+	waiting.wantWaiting("a second over TLS")
 	mustAlter(admin, "1", map[string]*string{"max.ssl.connections": nil})
-	waiting.served("a second over TLS, without a limit")
+	waiting.wantServed("a second over TLS, without a limit")
 }
 
-// Acceptance 8.
-func TestAPlaceOfTheBrokerIsNoneOfTLS(t *testing.T) {
+func TestFreeBrokerSlotDoesNotAdmitClientOverTLSLimit(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.ssl.connections=1\nmax.connections=3\nlistener.name.inside.max.connections=9\n")
+	b := startLimitsBroker(t, "max.ssl.connections=1\nmax.connections=3\nlistener.name.inside.max.connections=9\n")
 	dial(t, b.Addr("INSIDE"))
-	plain, secure := hold(t, 1, "127.0.0.1", b, "CLIENT"), hold(t, 1, "127.0.0.1", b, "SECURE")
-	waiting := connect(t, "127.0.0.1", b.Addr("SECURE"), insecure())
-	waiting.waits("a client over TLS")
+	plain, secure := connectServed(t, 1, "127.0.0.1", b, "CLIENT"), connectServed(t, 1, "127.0.0.1", b, "SECURE")
+	waiting := connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS())
+	waiting.wantWaiting("a client over TLS")
 	plain[0].close()
-	waiting.waits("a client over TLS, when another protocol's has gone")
-	plain = hold(t, 1, "127.0.0.1", b, "CLIENT")
+	waiting.wantWaiting("a client over TLS, when another protocol's has gone")
+	plain = connectServed(t, 1, "127.0.0.1", b, "CLIENT")
 	secure[0].close()
-	waiting.served("a client over TLS, when one over TLS has gone")
-	plain[0].stays("the other protocol's")
+	waiting.wantServed("a client over TLS, when one over TLS has gone")
+	plain[0].wantStillServed("the other protocol's")
 }
 
-// P16.
-func TestALimitThatIsLoweredEndsConnectionsIfItIsTheBrokers(t *testing.T) {
+func TestLoweredBrokerLimitClosesConnectionsButListenerLimitDoesNot(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "listener.name.inside.max.connections=9\n")
+	b := startLimitsBroker(t, "listener.name.inside.max.connections=9\n")
 	admin := dial(t, b.Addr("INSIDE"))
-	all := hold(t, 40, "127.0.0.1", b, "CLIENT")
+	all := connectServed(t, 40, "127.0.0.1", b, "CLIENT")
 	mustAlter(admin, "1", map[string]*string{"listener.name.client.max.connections": new("20")})
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).waits("one more than the listener has room for")
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantWaiting("one more than the listener has room for")
 	for i, a := range slices.Backward(all) {
-		a.stays(fmt.Sprintf("client %d of a listener whose limit was lowered", i))
+		a.wantStillServed(fmt.Sprintf("client %d of a listener whose limit was lowered", i))
 	}
-	for _, a := range all[:20] { // an answer counts as activity when it has left, which may be after the next client's question
-		a.stays("a client that will have been active last")
+	// refreshes these clients; activity is recorded after a response is sent, which may be later than the next client's
+	// request
+	for _, a := range all[:20] {
+		a.wantStillServed("a client that will have been active last")
 	}
 	mustAlter(admin, "1", map[string]*string{"max.connections": new("21"), "listener.name.client.max.connections": new("100")})
 	testenv.Eventually(t, "there are as many as the broker's limit", func() bool { return inUse(admin, "max.connections", "") == 21 })
 	for i, a := range all {
 		if i < 20 {
-			a.stays(fmt.Sprintf("client %d of a broker whose limit was lowered, one of the most recently active", i))
+			a.wantStillServed(fmt.Sprintf("client %d of a broker whose limit was lowered, one of the most recently active", i))
 		} else {
-			a.ended(fmt.Sprintf("client %d, one of the least recently active", i))
+			a.wantClosed(fmt.Sprintf("client %d, one of the least recently active", i))
 		}
 	}
 }
 
-// P6.
-func TestAMaximumOfAddressesThatIsToggledIsAlwaysOneOfItsValues(t *testing.T) {
+func TestToggledPerIPLimitAlwaysEnforcesOneOfItsValues(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.connections.per.ip.overrides=127.0.0.1:1000\n")
+	b := startLimitsBroker(t, "max.connections.per.ip.overrides=127.0.0.1:1000\n")
 	admin, watch := dial(t, b.Addr("INSIDE")), dial(t, b.Addr("INSIDE"))
 	stop := time.Now().Add(2 * time.Second)
 	toggled := make(chan int)
@@ -422,25 +413,25 @@ func TestAMaximumOfAddressesThatIsToggledIsAlwaysOneOfItsValues(t *testing.T) {
 	testenv.Eventually(t, "the two that watch alone", func() bool { return inUse(admin, "max.connections", "") == 2 })
 }
 
-// P10: what a rate of ten lets through at once is the burst of its windows.
-func TestAStaticRateActsFromTheFirstConnectionOn(t *testing.T) {
+// The initial burst that a rate of ten per second admits depends on the number of quota windows.
+func TestStaticRateAppliesFromTheFirstConnection(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		properties string
-		atOnce     int // that pass without a delay, at least
+		atOnce     int // the minimum number of connections that are admitted without a delay
 		delayed    bool
 	}{
 		{"quota.window.num=2\n", 10, true},
 		{"", 50, false},
 	} {
-		b := limitable(t, "listener.name.client.max.connection.creation.rate=10\n"+c.properties)
+		b := startLimitsBroker(t, "listener.name.client.max.connection.creation.rate=10\n"+c.properties)
 		admin := dial(t, b.Addr("INSIDE"))
-		var all []*attempt
+		var all []*connectionAttempt
 		for range 50 {
 			all = append(all, connect(t, "127.0.0.1", b.Addr("CLIENT"), nil))
 		}
 		for i, a := range all[:c.atOnce] {
-			a.served(fmt.Sprintf("connection %d", i))
+			a.wantServed(fmt.Sprintf("connection %d", i))
 		}
 		if !c.delayed {
 			continue
@@ -456,31 +447,30 @@ func TestAStaticRateActsFromTheFirstConnectionOn(t *testing.T) {
 	}
 }
 
-// P11.
-func TestAWaitForASlotIsToldApartFromOneForARate(t *testing.T) {
+func TestTimelineDistinguishesSlotWaitFromRateWait(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.connection.creation.rate=5\nlistener.name.inside.max.connection.creation.rate=1000\nmax.connections=6\n")
+	b := startLimitsBroker(t, "max.connection.creation.rate=5\nlistener.name.inside.max.connection.creation.rate=1000\nmax.connections=6\n")
 	admin := dial(t, b.Addr("INSIDE"))
 	describeLimits(admin, nil) // so it has its slot before the others connect
-	inside := hold(t, 5, "127.0.0.1", b, "CLIENT")
+	inside := connectServed(t, 5, "127.0.0.1", b, "CLIENT")
 	waiting := connect(t, "127.0.0.1", b.Addr("CLIENT"), nil)
-	waiting.waits("one more")
+	waiting.wantWaiting("one more")
 	inside[0].close()
-	waiting.served("one more, when one has gone")
+	waiting.wantServed("one more, when one has gone")
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()
-	req.ClientPort = int32(local(waiting.raw).Port())
-	got := ask[*protocol.DescribeConnectionTimelineResponse](admin, req).Connections
+	req.ClientPort = int32(localAddr(waiting.rawConn).Port())
+	got := roundTrip[*protocol.DescribeConnectionTimelineResponse](admin, req).Connections
 	if len(got) != 1 {
 		t.Fatalf("timelines = %+v, want one", got)
 	}
-	slot, rate := event(got[0], protocol.EventWaitedSlot), event(got[0], protocol.EventWaitedRate)
-	if slot.Limit != "max.connections" || time.Duration(slot.Micros)*time.Microsecond < silence/2 || rate.Name != "" {
+	slot, rate := findEvent(got[0], protocol.EventWaitedSlot), findEvent(got[0], protocol.EventWaitedRate)
+	if slot.Limit != "max.connections" || time.Duration(slot.Micros)*time.Microsecond < waitingThreshold/2 || rate.Name != "" {
 		t.Errorf("events = %+v, want a wait for a slot and none for a rate, which is cold", got[0].Events)
 	}
 }
 
-// An override whose host is unknown is stored and described, and the former ones stay.
-func TestOverridesOfAnUnknownHostLeaveTheFormerOnes(t *testing.T) {
+// Overrides with an unknown host are stored and described, but the previous overrides stay in effect.
+func TestOverridesWithUnknownHostKeepThePreviousOverrides(t *testing.T) {
 	t.Parallel()
 	for resource, line := range map[string]string{
 		"1": "Per-broker configs of 1 could not be applied: [max.connections.per.ip.overrides]",
@@ -488,7 +478,7 @@ func TestOverridesOfAnUnknownHostLeaveTheFormerOnes(t *testing.T) {
 	} {
 		text := &logText{}
 		dir := t.TempDir()
-		properties := limitableProperties(t) + "log.dirs=" + dir + "\n"
+		properties := limitsBrokerProperties(t) + "log.dirs=" + dir + "\n"
 		b, stop := startLogged(t, properties, text)
 		admin := dial(t, b.Addr("INSIDE"))
 		mustAlter(admin, resource, map[string]*string{"max.connections.per.ip.overrides": new("127.0.0.2:1")})
@@ -498,11 +488,11 @@ func TestOverridesOfAnUnknownHostLeaveTheFormerOnes(t *testing.T) {
 		if log := text.String(); !strings.Contains(log, "level=ERROR") || !strings.Contains(log, line[:len(line)-len("[max.connections.per.ip.overrides]")]) {
 			t.Errorf("the log lacks %q:\n%s", line, log)
 		}
-		hold(t, 1, "127.0.0.2", b, "CLIENT")
-		connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).refused("a second of an address with the former override")
-		hold(t, 4, "127.0.0.3", b, "CLIENT")
-		connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).refused("a fifth of another: the other config of the alteration holds")
-		if c := brokerConfig(admin, resource)["max.connections.per.ip.overrides"]; c.Value == nil || *c.Value != "127.0.0.2:2,no-such-host.invalid:3" {
+		connectServed(t, 1, "127.0.0.2", b, "CLIENT")
+		connect(t, "127.0.0.2", b.Addr("CLIENT"), nil).wantRefused("a second of an address with the former override")
+		connectServed(t, 4, "127.0.0.3", b, "CLIENT")
+		connect(t, "127.0.0.3", b.Addr("CLIENT"), nil).wantRefused("a fifth of another: the other config of the alteration holds")
+		if c := describeBrokerConfigs(admin, resource)["max.connections.per.ip.overrides"]; c.Value == nil || *c.Value != "127.0.0.2:2,no-such-host.invalid:3" {
 			t.Errorf("described as %+v, want what was stored", c)
 		}
 		stop()
@@ -512,16 +502,16 @@ func TestOverridesOfAnUnknownHostLeaveTheFormerOnes(t *testing.T) {
 		if log := text.String(); !strings.Contains(log, "could not be applied") {
 			t.Errorf("the log of the next start does not say it:\n%s", log)
 		}
-		hold(t, 3, "127.0.0.2", b, "CLIENT") // there are no former ones now
+		connectServed(t, 3, "127.0.0.2", b, "CLIENT") // after a restart there are no previous overrides
 		stop()
 	}
 }
 
-// startLogged serves until stop, with a log that can be read.
+// startLogged starts a broker that logs to text and runs until stop is called.
 func startLogged(t *testing.T, properties string, text *logText) (b *broker.Broker, stop func()) {
 	t.Helper()
 	log := slog.New(slog.NewTextHandler(text, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	b, err := broker.New(load(t, properties), broker.WithLog(log))
+	b, err := broker.New(loadConfig(t, properties), broker.WithLog(log))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -530,7 +520,7 @@ func startLogged(t *testing.T, properties string, text *logText) (b *broker.Brok
 	<-b.Ready()
 	return b, func() {
 		t.Helper()
-		if err := b.Shutdown(limit(t)); err != nil {
+		if err := b.Shutdown(testContext(t)); err != nil {
 			t.Errorf("Shutdown: %v", err)
 		}
 		if err := <-served; err != nil {
@@ -543,7 +533,7 @@ func TestLimitsAndRatesSurviveKill9(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	first := startChild(t, dir)
-	admin := dial(t, seedOf(t, first))
+	admin := dial(t, childAddr(t, first))
 	mustAlter(admin, "", map[string]*string{"max.connections": new("9")})
 	mustAlter(admin, "1", map[string]*string{"max.connections": new("4"), "max.connections.per.ip.overrides": new("127.0.0.2:1")})
 	setIPRate(admin, new("127.0.0.3"), 1e-7)
@@ -551,22 +541,22 @@ func TestLimitsAndRatesSurviveKill9(t *testing.T) {
 	first.kill()
 
 	second := startChild(t, dir)
-	at := seedOf(t, second)
+	at := childAddr(t, second)
 	admin = dial(t, at)
 	if got := allQuotas(admin); !slices.Equal(got, quotas) {
 		t.Errorf("after kill -9 quotas are %q, want %q", got, quotas)
 	}
-	connect(t, "127.0.0.3", at, nil).refused("an address whose rate is nothing")
-	connect(t, "127.0.0.2", at, nil).served("the first of an address with an override")
-	connect(t, "127.0.0.2", at, nil).refused("the second")
+	connect(t, "127.0.0.3", at, nil).wantRefused("an address whose rate is nothing")
+	connect(t, "127.0.0.2", at, nil).wantServed("the first of an address with an override")
+	connect(t, "127.0.0.2", at, nil).wantRefused("the second")
 	for range 2 {
-		connect(t, "127.0.0.1", at, nil).served("one of four")
+		connect(t, "127.0.0.1", at, nil).wantServed("one of four")
 	}
-	connect(t, "127.0.0.1", at, nil).waits("the fifth")
+	connect(t, "127.0.0.1", at, nil).wantWaiting("the fifth")
 }
 
-// seedOf is where a child listens.
-func seedOf(t *testing.T, c *child) netip.AddrPort {
+// childAddr returns the address of a child broker.
+func childAddr(t *testing.T, c *childProcess) netip.AddrPort {
 	t.Helper()
 	addr, err := netip.ParseAddrPort(c.seed)
 	if err != nil {
@@ -575,19 +565,19 @@ func seedOf(t *testing.T, c *child) netip.AddrPort {
 	return addr
 }
 
-// Precedence: this broker's value, that of all brokers, the static one, the default; a listener's own beats them all.
-func TestTheStrongestLevelOfALimitHoldsAndIsDescribed(t *testing.T) {
+// The order of precedence is per-broker, cluster-wide, static and default. A listener's own limit overrides them all.
+func TestLimitWithHighestPrecedenceIsEnforcedAndDescribed(t *testing.T) {
 	t.Parallel()
-	b := limitable(t, "max.connections=30\nlistener.name.client.max.connections=3\n")
+	b := startLimitsBroker(t, "max.connections=30\nlistener.name.client.max.connections=3\n")
 	admin := dial(t, b.Addr("INSIDE"))
 	mustAlter(admin, "", map[string]*string{"max.connections": new("20"), "listener.name.secure.max.connections": new("2")})
 	mustAlter(admin, "1", map[string]*string{"max.connections": new("6")})
-	hold(t, 3, "127.0.0.1", b, "CLIENT")
-	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).waits("a fourth of a listener that has three in the properties file")
-	hold(t, 2, "127.0.0.1", b, "SECURE")
-	connect(t, "127.0.0.1", b.Addr("SECURE"), insecure()).waits("a third of a listener that all brokers give two")
+	connectServed(t, 3, "127.0.0.1", b, "CLIENT")
+	connect(t, "127.0.0.1", b.Addr("CLIENT"), nil).wantWaiting("a fourth of a listener that has three in the properties file")
+	connectServed(t, 2, "127.0.0.1", b, "SECURE")
+	connect(t, "127.0.0.1", b.Addr("SECURE"), insecureTLS()).wantWaiting("a third of a listener that all brokers give two")
 
-	configs := brokerConfig(admin, "1")
+	configs := describeBrokerConfigs(admin, "1")
 	for name, want := range map[string]string{
 		"max.connections":                      "6 2 false: 2 max.connections=6, 3 max.connections=20, 4 max.connections=30, 5 max.connections=2147483647",
 		"listener.name.client.max.connections": "3 4 true: 4 listener.name.client.max.connections=3, 4 max.connections=30, 5 max.connections=2147483647",
@@ -609,7 +599,7 @@ func TestTheStrongestLevelOfALimitHoldsAndIsDescribed(t *testing.T) {
 			t.Errorf("%s is described as %q, want %q", name, got, want)
 		}
 	}
-	clusterWide := brokerConfig(admin, "")
+	clusterWide := describeBrokerConfigs(admin, "")
 	if len(clusterWide) != 3 || orNil(clusterWide["max.connections"].Value) != "20" {
 		t.Errorf("for all brokers there are %+v, want the two that are set and what a new cluster has", clusterWide)
 	}
@@ -623,8 +613,8 @@ func synonyms(c kmsg.DescribeConfigsResponseResourceConfig) string {
 	return strings.Join(all, ", ")
 }
 
-// reset ends a connection at once, with what was sent unread.
-func reset(t *testing.T, a *attempt) {
+// resetConnection closes a connection with a TCP reset.
+func resetConnection(t *testing.T, a *connectionAttempt) {
 	t.Helper()
 	conn := a.conn
 	if secured, ok := conn.(*tls.Conn); ok {
@@ -633,57 +623,58 @@ func reset(t *testing.T, a *attempt) {
 	if err := conn.(*net.TCPConn).SetLinger(0); err != nil {
 		t.Fatal(err)
 	}
-	_ = conn.Close() // the broker may have been first
+	_ = conn.Close() // the broker may have closed it first
 }
 
-// A listener comes, is full, goes and comes again with another protocol: counts stay right, and who waited is told.
-func TestALimitedListenerMayGoAndComeBackOverTLS(t *testing.T) {
+// A listener is added, filled, removed, and added again with another protocol. The counts must stay correct, and a
+// waiting connection is closed when its listener is removed.
+func TestLimitedListenerCanBeRemovedAndAddedAgainWithTLS(t *testing.T) {
 	t.Parallel()
-	properties := limitableProperties(t)
-	b := start(t, load(t, strings.Replace(properties, "INSIDE:PLAINTEXT\n", "INSIDE:PLAINTEXT,ADDED:PLAINTEXT\n", 1)+
+	properties := limitsBrokerProperties(t)
+	b := start(t, loadConfig(t, strings.Replace(properties, "INSIDE:PLAINTEXT\n", "INSIDE:PLAINTEXT,ADDED:PLAINTEXT\n", 1)+
 		"advertised.listeners=CLIENT://127.0.0.1:0,SECURE://127.0.0.1:0,LOGIN://127.0.0.1:0,INSIDE://127.0.0.1:0\nmax.ssl.connections=2\n"))
 	admin := dial(t, b.Addr("INSIDE"))
 	const others = "CLIENT://127.0.0.1:0,SECURE://127.0.0.1:0,LOGIN://127.0.0.1:0,INSIDE://127.0.0.1:0"
 	add := map[string]*string{"listeners": new(others + ",ADDED://127.0.0.1:0"), "listener.name.added.max.connections": new("2")}
 	mustAlter(admin, "1", add)
-	inside := hold(t, 2, "127.0.0.1", b, "INSIDE")
-	full := []*attempt{connect(t, "127.0.0.1", b.Addr("ADDED"), nil), connect(t, "127.0.0.1", b.Addr("ADDED"), nil)}
+	inside := connectServed(t, 2, "127.0.0.1", b, "INSIDE")
+	full := []*connectionAttempt{connect(t, "127.0.0.1", b.Addr("ADDED"), nil), connect(t, "127.0.0.1", b.Addr("ADDED"), nil)}
 	for _, a := range full {
-		a.served("a client of the added listener")
+		a.wantServed("a client of the added listener")
 	}
 	waiting := connect(t, "127.0.0.1", b.Addr("ADDED"), nil)
-	waiting.waits("one more")
+	waiting.wantWaiting("one more")
 	mustAlter(admin, "1", map[string]*string{"listeners": nil})
-	waiting.refused("who waited for a listener that goes")
+	waiting.wantRefused("who waited for a listener that goes")
 	for _, a := range full {
-		a.ended("who was served by a listener that goes")
+		a.wantClosed("who was served by a listener that goes")
 	}
 	testenv.Eventually(t, "the others alone are counted", func() bool { return inUse(admin, "max.connections", "") == 3 })
 
 	add["listener.security.protocol.map"] = new("CLIENT:PLAINTEXT,SECURE:SSL,LOGIN:SASL_SSL,INSIDE:PLAINTEXT,ADDED:SSL")
 	mustAlter(admin, "1", add)
-	secure := hold(t, 1, "127.0.0.1", b, "ADDED")
+	secure := connectServed(t, 1, "127.0.0.1", b, "ADDED")
 	if connections, ssl := inUse(admin, "max.connections", ""), inUse(admin, "max.ssl.connections", ""); connections != 4 || ssl != 1 {
 		t.Errorf("%d connections are counted, %d over TLS, want 4 and 1", connections, ssl)
 	}
-	hold(t, 1, "127.0.0.1", b, "SECURE")
-	third := connect(t, "127.0.0.1", b.Addr("ADDED"), insecure())
-	third.waits("a third over TLS")
+	connectServed(t, 1, "127.0.0.1", b, "SECURE")
+	third := connect(t, "127.0.0.1", b.Addr("ADDED"), insecureTLS())
+	third.wantWaiting("a third over TLS")
 	secure[0].close()
-	third.served("a third over TLS, when one has gone")
+	third.wantServed("a third over TLS, when one has gone")
 	mustAlter(admin, "1", map[string]*string{"listeners": nil, "listener.name.added.max.connections": nil, "listener.security.protocol.map": nil})
-	third.ended("who was served by the listener")
+	third.wantClosed("who was served by the listener")
 	testenv.Eventually(t, "TLS has the other one", func() bool {
 		return inUse(admin, "max.ssl.connections", "") == 1 && inUse(admin, "max.connections", "") == 4
 	})
 	for _, a := range inside {
-		a.stays("another listener's")
+		a.wantStillServed("another listener's")
 	}
 }
 
-// The inter-broker listener is the one that is named, or the one of the protocol that is named, or PLAINTEXT; if there is
-// no such listener, or no other one, nobody is spared.
-func TestOnlyTheInterBrokerListenerIsSpared(t *testing.T) {
+// The inter-broker listener is given by its name or by its protocol, and defaults to PLAINTEXT. No listener is exempt
+// if that listener does not exist or is the only one.
+func TestOnlyTheInterBrokerListenerIsExempt(t *testing.T) {
 	t.Parallel()
 	const two = "listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,PLAINTEXT:PLAINTEXT\nlisteners="
 	for _, c := range []struct{ properties, spared string }{
@@ -693,15 +684,15 @@ func TestOnlyTheInterBrokerListenerIsSpared(t *testing.T) {
 		{two + "A://127.0.0.1:0,B://127.0.0.1:0\n", ""},
 		{two + "PLAINTEXT://127.0.0.1:0\n", ""},
 	} {
-		b := start(t, load(t, c.properties+"max.connections=2\n"))
+		b := start(t, loadConfig(t, c.properties+"max.connections=2\n"))
 		var spared []string
 		for _, name := range []string{"A", "B", "PLAINTEXT"} {
 			if !b.Addr(name).IsValid() {
 				continue
 			}
 			a := connect(t, "127.0.0.1", b.Addr(name), nil)
-			a.served("a question to " + name)
-			if limitListener(describeLimits(a.raw, nil), name).Protected {
+			a.wantServed("a question to " + name)
+			if limitListener(describeLimits(a.rawConn, nil), name).Protected {
 				spared = append(spared, name)
 			}
 			a.close()

@@ -8,12 +8,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// Changes of the metadata wait for a log that does not answer; who only uses the broker must not wait with them.
-func TestChangesThatWaitForTheMetadataLogKeepNobodyElseWaiting(t *testing.T) {
+// Metadata changes block while the metadata log is unresponsive. Other requests must not be delayed by them.
+func TestChangesBlockedOnMetadataLogDoNotDelayOtherRequests(t *testing.T) {
 	t.Parallel()
-	bootstrap, _, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"})
-	metadata, _, stopLog := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata, "num.io.threads=2",
+	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	metadata, _, stopLog := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, "num.io.threads=2",
 		"authorizer.class.name="+broker.StandardAuthorizer, "super.users=User:ANONYMOUS"))
 	r := dial(t, b.Addr("INTERNAL"))
 	changes := []kmsg.Request{
@@ -33,18 +33,19 @@ func TestChangesThatWaitForTheMetadataLogKeepNobodyElseWaiting(t *testing.T) {
 		&kmsg.UpdateFeaturesRequest{Version: 1, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "group.version", MaxVersionLevel: 0, UpgradeType: 2}}},
 		&kmsg.UnregisterBrokerRequest{BrokerID: 7},
 	}
-	var waiting []*raw
+	var waiting []*rawConn
 	for range changes {
 		one := dial(t, b.Addr("INTERNAL"))
-		ask[*kmsg.ApiVersionsResponse](one, versionsRequest(3)) // it is served, whatever becomes of the listener
+		// ensures that the connection is admitted before the broker can be fenced
+		roundTrip[*kmsg.ApiVersionsResponse](one, versionsRequest(3))
 		waiting = append(waiting, one)
 	}
 	stopLog()
 	for i, req := range changes {
-		waiting[i].request(req)
+		waiting[i].send(req)
 	}
-	for range 20 { // more than there are workers
-		if resp := topicsOf(r); len(resp.Brokers) != 1 {
+	for range 20 { // more than the number of workers
+		if resp := fetchMetadata(r); len(resp.Brokers) != 1 {
 			t.Fatalf("Metadata = %+v", resp)
 		}
 	}

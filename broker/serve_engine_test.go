@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestAnEngineMakesEachBatchDurableWhereItIsAskedTo(t *testing.T) {
+func TestEngineSyncsEachBatchWithFlushIntervalOne(t *testing.T) {
 	for _, test := range []struct {
 		value   string
 		durable bool
@@ -18,7 +18,7 @@ func TestAnEngineMakesEachBatchDurableWhereItIsAskedTo(t *testing.T) {
 		{"often", false, "log.flush.interval.messages=often: must be an integer"},
 	} {
 		given := map[string]string{"log.flush.interval.messages": test.value, "num.partitions": "3"}
-		rest, durable, err := flushed(given)
+		rest, durable, err := extractFlushInterval(given)
 		if test.problem != "" {
 			if err == nil || !strings.Contains(err.Error(), test.problem) {
 				t.Errorf("flushed(%s) = %v, want %q", test.value, err, test.problem)

@@ -14,15 +14,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// Whoever learns a topic's id from the broker that made it, and may not read it, is faster at another than that broker's next look
-// at the engine.
-func TestATopicThatAnotherBrokerHasJustMadeIsNobodysWithoutARight(t *testing.T) {
+// A client can learn a new topic's ID from the broker that created it, and use the ID at another broker before that
+// broker has refreshed its topics from the engine. The request must still be authorized.
+func TestTopicJustCreatedByAnotherBrokerIsAuthorizedByID(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	bootstrap, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	authorizer := "authorizer.class.name=" + broker.StandardAuthorizer
-	one, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata, authorizer, "super.users=User:ANONYMOUS"))
-	two, _ := startStoppable(t, faceOf(t, 2, bootstrap, metadata, authorizer, "super.users=User:nobody"))
-	ctx := limit(t)
+	one, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, authorizer, "super.users=User:ANONYMOUS"))
+	two, _ := startStoppable(t, proxyConfig(t, 2, bootstrap, metadata, authorizer, "super.users=User:nobody"))
+	ctx := testContext(t)
 	adm := kadm.NewClient(client(t, one.Addr("PLAINTEXT")))
 	allow := kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Groups("*").Topics("*").Operations(kadm.OpDescribe, kadm.OpRead)
 	deny := kadm.NewACLs().Deny("User:ANONYMOUS").DenyHosts("*").Topics("*").Operations(kadm.OpRead, kadm.OpWrite, kadm.OpDelete)
@@ -33,7 +33,7 @@ func TestATopicThatAnotherBrokerHasJustMadeIsNobodysWithoutARight(t *testing.T) 
 	}
 	r := dial(t, two.Addr("PLAINTEXT"))
 	testenv.Eventually(t, "broker 2 to know the rules", func() bool {
-		return topicsOf(r, "none").Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
+		return fetchMetadata(r, "none").Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code
 	})
 	maker := dial(t, one.Addr("PLAINTEXT"))
 	refused := []int16{kerr.TopicAuthorizationFailed.Code}
@@ -53,45 +53,46 @@ func TestATopicThatAnotherBrokerHasJustMadeIsNobodysWithoutARight(t *testing.T) 
 			return &kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
 		},
 	} {
-		made := ask[*kmsg.CreateTopicsResponse](maker, &kmsg.CreateTopicsRequest{
+		made := roundTrip[*kmsg.CreateTopicsResponse](maker, &kmsg.CreateTopicsRequest{
 			Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 2, ReplicationFactor: 1}},
 		}).Topics[0]
 		if made.ErrorCode != 0 {
 			t.Fatalf("CreateTopics = %+v", made)
 		}
-		resp := ask[kmsg.Response](r, of(made.TopicID))
-		if codes := codesOf(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, refused) {
+		resp := roundTrip[kmsg.Response](r, of(made.TopicID))
+		if codes := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, refused) {
 			t.Errorf("%s at broker 2 of the topic that broker 1 made = %+v, want TOPIC_AUTHORIZATION_FAILED alone", name, resp)
 		}
-		resp = ask[kmsg.Response](r, of([16]byte{1, 2, 3}))
-		if codes := codesOf(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, []int16{kerr.UnknownTopicID.Code}) {
+		resp = roundTrip[kmsg.Response](r, of([16]byte{1, 2, 3}))
+		if codes := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(codes, []int16{kerr.UnknownTopicID.Code}) {
 			t.Errorf("%s of an id that is no topic's = %+v, want UNKNOWN_TOPIC_ID alone", name, resp)
 		}
 	}
 }
 
-// Kafka refuses a name that differs from another in dots and underscores alone, and its refusal tells the other.
-func TestNoTopicIsMadeWhoseNameCollidesWithAHiddenOne(t *testing.T) {
+// Kafka refuses a topic name that differs from an existing one only in dots and underscores, and its error would reveal
+// the hidden topic.
+func TestTopicNameThatCollidesWithHiddenTopicIsRefused(t *testing.T) {
 	t.Parallel()
-	bootstrap, _, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, bootstrap, "metadata.topic=own.log"))
+	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, bootstrap, "metadata.topic=own.log"))
 	adm := kadm.NewClient(client(t, b.Addr("PLAINTEXT")))
 	for _, name := range []string{"__brokerlab.metadata", "..brokerlab_metadata", "own_log", "own.log_heartbeats"} {
-		resp, err := adm.CreateTopic(limit(t), 1, 1, nil, name)
+		resp, err := adm.CreateTopic(testContext(t), 1, 1, nil, name)
 		if want := "Creation of internal topic " + name + " is prohibited."; err == nil || !strings.Contains(err.Error(), "INVALID_TOPIC_EXCEPTION") || resp.ErrMessage != want {
 			t.Errorf("CreateTopic(%s) = %q, %v, want INVALID_TOPIC_EXCEPTION %q", name, resp.ErrMessage, err, want)
 		}
 	}
 }
 
-func TestElectingTheLeadersOfAllTopicsNamesNoHiddenOne(t *testing.T) {
+func TestElectingAllLeadersRevealsNoHiddenTopic(t *testing.T) {
 	t.Parallel()
-	bootstrap, _, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, bootstrap))
+	bootstrap, _, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, bootstrap))
 	if got := createWithReplicas(dial(t, b.Addr("PLAINTEXT")), "seen", []int32{1}, []int32{1}); got.ErrorCode != 0 { // on the only live broker
 		t.Fatalf("CreateTopics = %+v", got)
 	}
-	resp := ask[*kmsg.ElectLeadersResponse](dial(t, b.Addr("PLAINTEXT")), &kmsg.ElectLeadersRequest{Version: 2})
+	resp := roundTrip[*kmsg.ElectLeadersResponse](dial(t, b.Addr("PLAINTEXT")), &kmsg.ElectLeadersRequest{Version: 2})
 	if len(resp.Topics) != 1 || resp.Topics[0].Topic != "seen" || len(resp.Topics[0].Partitions) != 0 {
 		t.Errorf("ElectLeaders of all = %+v, want the topic seen, where none is needed", resp.Topics)
 	}

@@ -14,19 +14,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// A string has 32767 bytes at most in every version: one rule or group with a longer name would spoil the lists of all for clients whose
-// version writes lengths in 16 bits. Kafka 4.4.0 closes the connection, too.
-func TestNamesThatOldVersionsCouldNotBeToldOfAreRefused(t *testing.T) {
+// Strings are limited to 32767 bytes in every version. A single ACL or group with a longer name would corrupt the
+// listings for clients whose version encodes lengths in 16 bits. Kafka 4.4.0 also closes the connection.
+func TestStringsTooLongForOldVersionsCloseTheConnection(t *testing.T) {
 	t.Parallel()
-	addr := testAddr(t)
+	addr := brokerOrKafkaAddr(t)
 	root := login(t, addr, "root")
 	const longest = 32767
-	if said := root.create(creation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", longest) })); said[0] != `0 ""` {
+	if said := root.createACLs(aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", longest) })); said[0] != `0 ""` {
 		t.Errorf("a name of %d bytes: %s", longest, said[0])
 	}
 	rule := kmsg.NewPtrCreateACLsRequest()
 	rule.Version = 3
-	rule.Creations = append(rule.Creations, creation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", longest+1) }))
+	rule.Creations = append(rule.Creations, aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.ResourceName = strings.Repeat("n", longest+1) }))
 	host := kmsg.NewPtrDescribeACLsRequest()
 	host.Version, host.ResourceType, host.ResourcePatternType, host.Operation, host.PermissionType = 3, 1, 1, 1, 1
 	host.Host = new(strings.Repeat("h", longest+1))
@@ -34,20 +34,21 @@ func TestNamesThatOldVersionsCouldNotBeToldOfAreRefused(t *testing.T) {
 	group.Version, group.Group, group.Generation = 8, strings.Repeat("g", longest+1), -1
 	for what, req := range map[string]kmsg.Request{"a rule's name": rule, "a filter's host": host, "a group's name": group} {
 		r := login(t, addr, "root")
-		r.request(req)
-		r.closed(what)
+		r.send(req)
+		r.wantClosedWithoutResponse(what)
 	}
 	describe := kmsg.NewPtrDescribeACLsRequest()
 	describe.Version, describe.ResourceType, describe.ResourcePatternType, describe.Operation, describe.PermissionType = 1, 1, 1, 1, 1
-	for _, resource := range ask[*kmsg.DescribeACLsResponse](root, describe).Resources {
+	for _, resource := range roundTrip[*kmsg.DescribeACLsResponse](root, describe).Resources {
 		if len(resource.ResourceName) > longest {
 			t.Errorf("a name of %d bytes is there", len(resource.ResourceName))
 		}
 	}
 }
 
-// Each resource used to be compared with every other, before anything was asked of its sender's rights.
-func TestAnAlterationOfVeryManyConfigsIsAnswered(t *testing.T) {
+// The broker must not compare each resource of a request with every other one, least of all before it has authorized
+// the request.
+func TestAlteringVeryManyResourcesGetsAResponse(t *testing.T) {
 	t.Parallel()
 	r := dial(t, start(t, plainConfig()).Addr("PLAINTEXT"))
 	many := 500_000
@@ -61,14 +62,15 @@ func TestAnAlterationOfVeryManyConfigsIsAnswered(t *testing.T) {
 		resource.ResourceType, resource.ResourceName = 99, strconv.Itoa(i) // no such type
 		req.Resources = append(req.Resources, resource)
 	}
-	resp := ask[*kmsg.IncrementalAlterConfigsResponse](r, req)
+	resp := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req)
 	if len(resp.Resources) != many || resp.Resources[many-1].ErrorCode != 42 {
 		t.Errorf("%d results, the last %+v; want %d, each 42", len(resp.Resources), resp.Resources[len(resp.Resources)-1], many)
 	}
 }
 
-// A client that comes to a dual-stack socket over IPv4 is one of IPv4: ranges of IPv6 that hold its mapped address do not have it.
-func TestMappedAddressesAreThoseOfIPv4(t *testing.T) {
+// A client that connects to a dual-stack socket over IPv4 is an IPv4 client. IPv6 CIDR ranges that contain its mapped
+// address do not match it.
+func TestMappedAddressesMatchAsIPv4(t *testing.T) {
 	t.Parallel()
 	b := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://[::]:0", "advertised.listeners=PLAINTEXT://localhost:9092", "authorizer.class.name=" + broker.StandardAuthorizer, "allow.everyone.if.no.acl.found=true",
@@ -100,18 +102,18 @@ func TestMappedAddressesAreThoseOfIPv4(t *testing.T) {
 		{"127.0.0.01/32", true, false},
 	} {
 		topic := fmt.Sprint("t", i)
-		rule := creation(func(c2 *kmsg.CreateACLsRequestCreation) {
+		rule := aclCreation(func(c2 *kmsg.CreateACLsRequestCreation) {
 			c2.ResourceName, c2.Host, c2.Principal, c2.Operation = topic, c.host, "User:*", kmsg.ACLOperationDescribe
 		})
-		if said := four.create(rule); said[0] != `0 ""` {
+		if said := four.createACLs(rule); said[0] != `0 ""` {
 			t.Fatalf("host %q: %s", c.host, said[0])
 		}
 		for _, family := range []struct {
 			name string
-			conn *raw
+			conn *rawConn
 			want bool
 		}{{"IPv4", four, c.four}, {"IPv6", six, c.six}} {
-			code := ask[*kmsg.MetadataResponse](family.conn, metadataOf(topic)).Topics[0].ErrorCode
+			code := roundTrip[*kmsg.MetadataResponse](family.conn, metadataRequest(topic)).Topics[0].ErrorCode
 			if got := code != 29; got != family.want {
 				t.Errorf("host %q lets %s in: %v, want %v", c.host, family.name, got, family.want)
 			}
@@ -119,8 +121,8 @@ func TestMappedAddressesAreThoseOfIPv4(t *testing.T) {
 	}
 }
 
-// What looks like somebody's name, or like everybody's, is nobody else's.
-func TestOddUsersHaveNoRightsOfOthers(t *testing.T) {
+// A user name that resembles another principal or the wildcard gets none of their permissions.
+func TestLookalikeUserNamesGetNoPermissions(t *testing.T) {
 	t.Parallel()
 	addr := admintest.Real(t, []string{
 		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms=PLAIN",
@@ -129,19 +131,19 @@ func TestOddUsersHaveNoRightsOfOthers(t *testing.T) {
 		"authorizer.class.name=" + broker.StandardAuthorizer, "super.users= User:root ;;User:x; Group:alice;Use:r:root",
 	}).Addr("SASL_PLAINTEXT")
 	rule := func(principal string) kmsg.CreateACLsRequestCreation {
-		return creation(func(c *kmsg.CreateACLsRequestCreation) { c.Principal = principal })
+		return aclCreation(func(c *kmsg.CreateACLsRequestCreation) { c.Principal = principal })
 	}
-	for _, said := range login(t, addr, "root").create(rule("User:root"), rule("User:a"), rule("Group:*"), rule("user:*"), rule("User:**")) {
+	for _, said := range login(t, addr, "root").createACLs(rule("User:root"), rule("User:a"), rule("Group:*"), rule("user:*"), rule("User:**")) {
 		if said != `0 ""` {
 			t.Fatalf("a rule: %s", said)
 		}
 	}
 	for _, user := range []string{"*", "root ", "Root", "User:root", "alice;User:root", "a:b"} {
 		r := login(t, addr, user)
-		if code := ask[*kmsg.MetadataResponse](r, metadataOf("h")).Topics[0].ErrorCode; code != 29 {
+		if code := roundTrip[*kmsg.MetadataResponse](r, metadataRequest("h")).Topics[0].ErrorCode; code != 29 {
 			t.Errorf("user %q describes a topic: %d, want 29", user, code)
 		}
-		if said := r.create(rule("User:" + user)); !strings.HasPrefix(said[0], "31 ") {
+		if said := r.createACLs(rule("User:" + user)); !strings.HasPrefix(said[0], "31 ") {
 			t.Errorf("user %q changes rules: %s, want 31", user, said[0])
 		}
 	}

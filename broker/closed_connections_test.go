@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestConnectionsThatEndedAreRememberedWithTheirReason(t *testing.T) {
+func TestClosedConnectionsAreListedWithTheirReason(t *testing.T) {
 	t.Parallel()
 	began := time.Now().UnixMilli()
 	b := start(t, plainConfig())
@@ -23,28 +23,28 @@ func TestConnectionsThatEndedAreRememberedWithTheirReason(t *testing.T) {
 		if set != nil {
 			set(req)
 		}
-		return ask[*protocol.DescribeClosedConnectionsResponse](me, req)
+		return roundTrip[*protocol.DescribeClosedConnectionsResponse](me, req)
 	}
 	if first := closed(nil); first.ErrorCode != 0 || first.NodeID != 1 || first.Sequence != 0 || len(first.Connections) != 0 || first.Capacity < 1000 {
 		t.Fatalf("nothing has ended, but the answer is %+v", first)
 	}
 
 	want := map[int32]string{}
-	end := func(reason string, how func(r *raw)) {
+	end := func(reason string, how func(r *rawConn)) {
 		r := dial(t, b.Addr("PLAINTEXT"))
-		ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-		want[int32(local(r).Port())] = reason
+		roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+		want[int32(localAddr(r).Port())] = reason
 		how(r)
 	}
-	send := func(bytes ...byte) func(*raw) {
-		return func(r *raw) {
+	send := func(bytes ...byte) func(*rawConn) {
+		return func(r *rawConn) {
 			if _, err := r.conn.Write(bytes); err != nil {
 				t.Error(err)
 			}
 		}
 	}
-	end("client_closed", func(r *raw) { _ = r.conn.Close() })
-	end("client_reset", func(r *raw) {
+	end("client_closed", func(r *rawConn) { _ = r.conn.Close() })
+	end("client_reset", func(r *rawConn) {
 		_ = r.conn.(*net.TCPConn).SetLinger(0)
 		_ = r.conn.Close()
 	})

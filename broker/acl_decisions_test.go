@@ -18,56 +18,56 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// decided is what an authorizer logged.
-type decided struct {
-	mu    sync.Mutex // guards lines
-	lines []string
-	own   bool // the logger is the authorizer's
-	to    *decided
+// authorizerLog is a slog.Handler that collects the lines of kafka.authorizer.logger.
+type authorizerLog struct {
+	mu           sync.Mutex // guards lines
+	lines        []string
+	isAuthorizer bool // whether this handler belongs to the authorizer's logger
+	root         *authorizerLog
 }
 
-func (*decided) Enabled(context.Context, slog.Level) bool { return true }
+func (*authorizerLog) Enabled(context.Context, slog.Level) bool { return true }
 
-func (d *decided) Handle(_ context.Context, r slog.Record) error {
-	if d.own {
-		d.to.mu.Lock()
-		defer d.to.mu.Unlock()
-		d.to.lines = append(d.to.lines, r.Level.String()+" "+r.Message)
+func (l *authorizerLog) Handle(_ context.Context, r slog.Record) error {
+	if l.isAuthorizer {
+		l.root.mu.Lock()
+		defer l.root.mu.Unlock()
+		l.root.lines = append(l.root.lines, r.Level.String()+" "+r.Message)
 	}
 	return nil
 }
 
-func (d *decided) WithAttrs(attrs []slog.Attr) slog.Handler {
-	own := slices.ContainsFunc(attrs, func(a slog.Attr) bool { return a.Key == "logger" && a.Value.String() == "kafka.authorizer.logger" })
-	to := d
-	if d.to != nil {
-		to = d.to
+func (l *authorizerLog) WithAttrs(attrs []slog.Attr) slog.Handler {
+	isAuthorizer := slices.ContainsFunc(attrs, func(a slog.Attr) bool { return a.Key == "logger" && a.Value.String() == "kafka.authorizer.logger" })
+	root := l
+	if l.root != nil {
+		root = l.root
 	}
-	return &decided{own: own || d.own, to: to}
+	return &authorizerLog{isAuthorizer: isAuthorizer || l.isAuthorizer, root: root}
 }
 
-func (d *decided) WithGroup(string) slog.Handler { return d }
+func (l *authorizerLog) WithGroup(string) slog.Handler { return l }
 
-func (d *decided) has(line string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Contains(d.lines, line)
+func (l *authorizerLog) has(line string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Contains(l.lines, line)
 }
 
-// await waits until n lines have been logged that hold a text.
-func (d *decided) await(t *testing.T, text string, n int) {
+// await waits until n lines that contain text have been logged.
+func (l *authorizerLog) await(t *testing.T, text string, n int) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for ctx := limit(t); ; {
-		d.mu.Lock()
+	for ctx := testContext(t); ; {
+		l.mu.Lock()
 		found := 0
-		for _, line := range d.lines {
+		for _, line := range l.lines {
 			if strings.Contains(line, text) {
 				found++
 			}
 		}
-		d.mu.Unlock()
+		l.mu.Unlock()
 		if found >= n {
 			return
 		}
@@ -79,23 +79,24 @@ func (d *decided) await(t *testing.T, text string, n int) {
 	}
 }
 
-// guarded is a broker whose clients at 127.0.0.1 may do everything, and those at 127.0.0.2 what they are let.
-type guarded struct {
+// aclFixture is a broker with an authorizer. Clients at 127.0.0.1 have all permissions, and the guest at 127.0.0.2 has
+// only those that a test adds.
+type aclFixture struct {
 	t     *testing.T
 	addr  netip.AddrPort
-	log   *decided
+	log   *authorizerLog
 	admin *kgo.Client
 }
 
-func guard(t *testing.T) *guarded {
+func newACLFixture(t *testing.T) *aclFixture {
 	t.Helper()
 	cfg := plainConfig()
 	cfg.Authorizer, cfg.AllowEveryone, cfg.NumPartitions = broker.StandardAuthorizer, true, 2
-	g := &guarded{t: t, log: &decided{}}
-	g.addr = start(t, cfg, broker.WithLog(slog.New(g.log))).Addr("PLAINTEXT")
-	g.admin = client(t, g.addr, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	f := &aclFixture{t: t, log: &authorizerLog{}}
+	f.addr = start(t, cfg, broker.WithLog(slog.New(f.log))).Addr("PLAINTEXT")
+	f.admin = client(t, f.addr, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for kind, name := range map[acl.ResourceType]string{acl.Topic: "*", acl.Group: "*", acl.Cluster: acl.ClusterName} {
-		g.change(acl.Binding{
+		f.addACL(acl.Binding{
 			Pattern: acl.Pattern{Type: kind, Name: name, Kind: acl.Literal}, Principal: "User:ANONYMOUS", Host: "127.0.0.1",
 			Operation: acl.All, Permission: acl.Allow,
 		})
@@ -106,51 +107,51 @@ func guard(t *testing.T) *guarded {
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 2, 1
 		create.Topics = append(create.Topics, topic)
 	}
-	if _, err := create.RequestWith(limit(t), g.admin); err != nil {
+	if _, err := create.RequestWith(testContext(t), f.admin); err != nil {
 		t.Fatal(err)
 	}
-	return g
+	return f
 }
 
-// change adds a rule.
-func (g *guarded) change(b acl.Binding) {
-	g.t.Helper()
+// addACL creates an ACL.
+func (f *aclFixture) addACL(b acl.Binding) {
+	f.t.Helper()
 	c := kmsg.NewCreateACLsRequestCreation()
 	c.ResourceType, c.ResourceName, c.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
 	c.Principal, c.Host, c.Operation, c.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
 	req := kmsg.NewPtrCreateACLsRequest()
 	req.Creations = append(req.Creations, c)
-	resp, err := req.RequestWith(limit(g.t), g.admin)
+	resp, err := req.RequestWith(testContext(f.t), f.admin)
 	if err != nil || resp.Results[0].ErrorCode != 0 {
-		g.t.Fatalf("create %v: %v, %+v", b, err, resp)
+		f.t.Fatalf("create %v: %v, %+v", b, err, resp)
 	}
 }
 
-// reads is a rule about reading the topic open from 127.0.0.2.
-func reads(p acl.Permission) acl.Binding {
+// guestReadACL returns an ACL that allows or denies reading the topic "open" from the guest's address.
+func guestReadACL(p acl.Permission) acl.Binding {
 	return acl.Binding{
 		Pattern: acl.Pattern{Type: acl.Topic, Name: "open", Kind: acl.Literal}, Principal: "User:ANONYMOUS", Host: "127.0.0.2/31",
 		Operation: acl.Read, Permission: p,
 	}
 }
 
-// guest is a connection from 127.0.0.2.
-func (g *guarded) guest() *raw {
-	g.t.Helper()
+// dialAsGuest returns a connection from 127.0.0.2.
+func (f *aclFixture) dialAsGuest() *rawConn {
+	f.t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	conn, err := d.DialContext(g.t.Context(), "tcp", g.addr.String())
+	conn, err := d.DialContext(f.t.Context(), "tcp", f.addr.String())
 	if err != nil {
-		g.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	r := &raw{g.t, conn}
-	g.t.Cleanup(r.close)
+	r := &rawConn{f.t, conn}
+	f.t.Cleanup(r.close)
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		g.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return r
 }
 
-func metadataOf(names ...string) *kmsg.MetadataRequest {
+func metadataRequest(names ...string) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 9
 	for _, name := range names {
@@ -161,7 +162,7 @@ func metadataOf(names ...string) *kmsg.MetadataRequest {
 	return req
 }
 
-func fetchOf(topic string, waitMillis int32, partitions ...int32) *kmsg.FetchRequest {
+func fetchRequest(topic string, waitMillis int32, partitions ...int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = 12, waitMillis, 1, 1<<20
 	t := kmsg.NewFetchRequestTopic()
@@ -177,16 +178,16 @@ func fetchOf(topic string, waitMillis int32, partitions ...int32) *kmsg.FetchReq
 
 func TestDecisionsAreLoggedAsKafkaLogsThem(t *testing.T) {
 	t.Parallel()
-	g := guard(t)
-	g.change(reads(acl.Allow))
-	guest := g.guest()
-	ask[*kmsg.FetchResponse](guest, fetchOf("open", 0, 0, 1))
-	ask[*kmsg.FetchResponse](guest, fetchOf("shut", 0, 0, 1))
-	ask[*kmsg.MetadataResponse](guest, metadataOf())
-	ask[*kmsg.MetadataResponse](guest, metadataOf("shut"))
+	g := newACLFixture(t)
+	g.addACL(guestReadACL(acl.Allow))
+	guest := g.dialAsGuest()
+	roundTrip[*kmsg.FetchResponse](guest, fetchRequest("open", 0, 0, 1))
+	roundTrip[*kmsg.FetchResponse](guest, fetchRequest("shut", 0, 0, 1))
+	roundTrip[*kmsg.MetadataResponse](guest, metadataRequest())
+	roundTrip[*kmsg.MetadataResponse](guest, metadataRequest("shut"))
 	id := kmsg.NewPtrInitProducerIDRequest()
 	id.Version = 4
-	ask[*kmsg.InitProducerIDResponse](guest, id)
+	roundTrip[*kmsg.InitProducerIDResponse](guest, id)
 	const who, where = "Principal = User:ANONYMOUS is ", " from host = 127.0.0.2 on resource = "
 	for _, line := range []string{
 		"DEBUG " + who + "Allowed operation = READ" + where + "Topic:LITERAL:open for request = Fetch with resourceRefCount = 2 based on rule " +
@@ -206,18 +207,18 @@ func TestDecisionsAreLoggedAsKafkaLogsThem(t *testing.T) {
 
 func TestAWaitingFetchGetsNothingOnceItsReaderIsDenied(t *testing.T) {
 	t.Parallel()
-	g := guard(t)
-	g.change(reads(acl.Allow))
-	guest := g.guest()
-	req := fetchOf("open", 30_000, 0)
-	guest.request(req)
+	g := newACLFixture(t)
+	g.addACL(guestReadACL(acl.Allow))
+	guest := g.dialAsGuest()
+	req := fetchRequest("open", 30_000, 0)
+	guest.send(req)
 	g.log.await(t, "User:ANONYMOUS is Allowed operation = READ from host = 127.0.0.2 on resource = Topic:LITERAL:open for request = Fetch", 1)
-	g.change(reads(acl.Deny))
-	if err := g.admin.ProduceSync(limit(t), &kgo.Record{Topic: "open", Value: []byte("a secret")}).FirstErr(); err != nil {
+	g.addACL(guestReadACL(acl.Deny))
+	if err := g.admin.ProduceSync(testContext(t), &kgo.Record{Topic: "open", Value: []byte("a secret")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
 	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	body, err := guest.answer(resp.IsFlexible())
+	body, err := guest.readResponse(resp.IsFlexible())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,21 +230,23 @@ func TestAWaitingFetchGetsNothingOnceItsReaderIsDenied(t *testing.T) {
 	}
 }
 
-func TestAChangeOfRulesActsOnOpenConnections(t *testing.T) {
+func TestACLChangeAppliesToOpenConnections(t *testing.T) {
 	t.Parallel()
-	g := guard(t)
-	guest := g.guest()
-	code := func() int16 { return ask[*kmsg.MetadataResponse](guest, metadataOf("open")).Topics[0].ErrorCode }
+	g := newACLFixture(t)
+	guest := g.dialAsGuest()
+	code := func() int16 {
+		return roundTrip[*kmsg.MetadataResponse](guest, metadataRequest("open")).Topics[0].ErrorCode
+	}
 	if got := code(); got != 29 {
 		t.Errorf("without a rule: %d, want 29", got)
 	}
-	g.change(reads(acl.Allow))
+	g.addACL(guestReadACL(acl.Allow))
 	if got := code(); got != 0 {
 		t.Errorf("once it is allowed: %d, want 0", got)
 	}
-	deny := reads(acl.Deny)
+	deny := guestReadACL(acl.Deny)
 	deny.Operation = acl.Describe
-	g.change(deny)
+	g.addACL(deny)
 	if got := code(); got != 29 {
 		t.Errorf("once it is denied: %d, want 29", got)
 	}

@@ -10,16 +10,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestLeadersAreHintedAtOnlyInVersionsThatHaveThat(t *testing.T) {
+func TestLeaderHintsAreSentOnlyInVersionsThatSupportThem(t *testing.T) {
 	t.Parallel()
-	all, _ := threeFaces(t)
-	const partitions = 60 // by chance broker 1 leads all of them, once in 10²⁸ times
-	if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateTopic(limit(t), partitions, 1, nil, "spread"); err != nil {
+	all, _ := startThreeProxies(t)
+	const partitions = 60 // the chance that broker 1 leads all of them is below 1 in 10²⁸
+	if _, err := kadm.NewClient(client(t, all[0].Addr("PLAINTEXT"))).CreateTopic(testContext(t), partitions, 1, nil, "spread"); err != nil {
 		t.Fatal(err)
 	}
 	r := dial(t, all[0].Addr("PLAINTEXT"))
-	testenv.Eventually(t, "broker 1 knows the others", func() bool { return len(topicsOf(r, "spread").Brokers) == len(all) })
-	described := topicsOf(r, "spread").Topics[0]
+	testenv.Eventually(t, "broker 1 knows the others", func() bool { return len(fetchMetadata(r, "spread").Brokers) == len(all) })
+	described := fetchMetadata(r, "spread").Topics[0]
 	for _, p := range described.Partitions {
 		if p.Leader == 1 {
 			continue
@@ -33,9 +33,9 @@ func TestLeadersAreHintedAtOnlyInVersionsThatHaveThat(t *testing.T) {
 			partition.Partition, partition.PartitionMaxBytes = p.Partition, 1<<20
 			topic.Partitions = append(topic.Partitions, partition)
 			fetch.Topics = append(fetch.Topics, topic)
-			resp := ask[*kmsg.FetchResponse](r, fetch)
+			resp := roundTrip[*kmsg.FetchResponse](r, fetch)
 			got := resp.Topics[0].Partitions[0]
-			hinted(t, "Fetch", version, version >= 16, got.ErrorCode, got.CurrentLeader.LeaderID, len(resp.Brokers))
+			checkLeaderHint(t, "Fetch", version, version >= 16, got.ErrorCode, got.CurrentLeader.LeaderID, len(resp.Brokers))
 		}
 		for _, version := range []int16{9, 10} {
 			produce := kmsg.NewPtrProduceRequest()
@@ -46,17 +46,18 @@ func TestLeadersAreHintedAtOnlyInVersionsThatHaveThat(t *testing.T) {
 			partition.Partition, partition.Records = p.Partition, batch("hello")
 			topic.Partitions = append(topic.Partitions, partition)
 			produce.Topics = append(produce.Topics, topic)
-			resp := ask[*kmsg.ProduceResponse](r, produce)
+			resp := roundTrip[*kmsg.ProduceResponse](r, produce)
 			got := resp.Topics[0].Partitions[0]
-			hinted(t, "Produce", version, version >= 10, got.ErrorCode, got.CurrentLeader.LeaderID, len(resp.Brokers))
+			checkLeaderHint(t, "Produce", version, version >= 10, got.ErrorCode, got.CurrentLeader.LeaderID, len(resp.Brokers))
 		}
 		return
 	}
 	t.Error("broker 1 leads all partitions: nothing was tried")
 }
 
-// hinted holds the answer of one who does not lead a partition to whether it tells who does.
-func hinted(t *testing.T, what string, version int16, want bool, code int16, leader int32, brokers int) {
+// checkLeaderHint checks that a broker that does not lead a partition returned NOT_LEADER_OR_FOLLOWER, with a hint to
+// the leader if and only if want is set.
+func checkLeaderHint(t *testing.T, what string, version int16, want bool, code int16, leader int32, brokers int) {
 	t.Helper()
 	if code != kerr.NotLeaderForPartition.Code || (leader > 1) != want || (brokers == 1) != want || !want && brokers != 0 {
 		t.Errorf("%s, version %d, of a partition that another leads = %v, leader %d, %d addresses, want NOT_LEADER_OR_FOLLOWER with a hint: %v",

@@ -12,22 +12,22 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// kernelMessages puts what a [KernelSource] says into the shape of the messages that ask for it.
-type kernelMessages struct {
-	source KernelSource
-	names  func() map[netip.AddrPort]string // of the listeners, by what they are bound to
+// kernelAdapter converts the results of a [KernelSource] to the protocol messages that the API server returns.
+type kernelAdapter struct {
+	source        KernelSource
+	listenerNames func() map[netip.AddrPort]string // returns the listeners' names, keyed by bound address
 }
 
-// Report is the answer to a DescribeKernel.
-func (k kernelMessages) Report(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
-	r, err := k.report(ctx)
+// Report returns the response to a DescribeKernel request.
+func (k kernelAdapter) Report(ctx context.Context) (*protocol.DescribeKernelResponse, error) {
+	r, err := k.namedReport(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return r.Message(), nil
 }
 
-// Message puts a report into the shape of the answer to a DescribeKernel.
+// Message converts the report to a DescribeKernel response.
 func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 	resp := protocol.NewPtrDescribeKernelResponse()
 	resp.Mode, resp.Exactness, resp.Why = r.Mode, r.Exactness, r.Why
@@ -62,23 +62,23 @@ func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 	return resp
 }
 
-// report asks the source, and names the ports.
-func (k kernelMessages) report(ctx context.Context) (KernelReport, error) {
+// namedReport returns the source's report, with the listener's name filled in for each port.
+func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
 	r, err := k.source.Report(ctx)
 	if err != nil {
 		return KernelReport{}, err
 	}
-	names := k.names()
+	names := k.listenerNames()
 	ports := make([]KernelPort, 0, len(r.Ports))
 	for i := range r.Ports {
 		p := r.Ports[i]
-		name, known := nameOf(names, &p)
+		name, known := findListenerName(names, &p)
 		if !known && p.Established == 0 {
-			continue // of a listener that was removed
+			continue // the listener was removed
 		}
 		p.Listener = cmp.Or(p.Listener, name)
 		if p.Listener == "" && slices.ContainsFunc(ports, func(q KernelPort) bool { return q.Port == p.Port && q.Listener == "" }) {
-			p.Listener = p.Address.String() // metrics need to tell two removed listeners apart
+			p.Listener = p.Address.String() // metrics need distinct labels for two removed listeners
 		}
 		ports = append(ports, p)
 	}
@@ -86,8 +86,9 @@ func (k kernelMessages) report(ctx context.Context) (KernelReport, error) {
 	return r, nil
 }
 
-// nameOf finds the listener that p counts. Of several on a whole port it takes the first by name.
-func nameOf(names map[netip.AddrPort]string, p *KernelPort) (name string, known bool) {
+// findListenerName returns the name of the listener that p counts. If p covers a whole port with several listeners, it
+// returns the name that sorts first.
+func findListenerName(names map[netip.AddrPort]string, p *KernelPort) (name string, known bool) {
 	for bound, n := range names {
 		if bound.Port() == p.Port && (!p.Address.IsValid() || p.Address == bound.Addr()) && (!known || n < name) {
 			name, known = n, true
@@ -96,8 +97,8 @@ func nameOf(names map[netip.AddrPort]string, p *KernelPort) (name string, known 
 	return name, known
 }
 
-// Sockets are one port's sockets by cookie.
-func (k kernelMessages) Sockets(ctx context.Context, port uint16) (map[uint64]*protocol.DescribeConnectionsResponseKernel, error) {
+// Sockets returns the established sockets of one port, keyed by socket cookie.
+func (k kernelAdapter) Sockets(ctx context.Context, port uint16) (map[uint64]*protocol.DescribeConnectionsResponseKernel, error) {
 	sockets, err := k.source.Sockets(ctx, port)
 	if err != nil {
 		return nil, err
@@ -112,8 +113,9 @@ func (k kernelMessages) Sockets(ctx context.Context, port uint16) (map[uint64]*p
 	return byCookie, nil
 }
 
-// Established is when the sockets of one port became so, by cookie, as far as the kernel's own programs have seen it.
-func (k kernelMessages) Established(ctx context.Context, port uint16) (map[uint64]time.Time, error) {
+// Established returns the time at which each socket of a port was established, keyed by socket cookie. It omits sockets
+// for which that time was not observed.
+func (k kernelAdapter) Established(ctx context.Context, port uint16) (map[uint64]time.Time, error) {
 	sockets, err := k.source.Sockets(ctx, port)
 	if err != nil {
 		return nil, err
@@ -127,8 +129,8 @@ func (k kernelMessages) Established(ctx context.Context, port uint16) (map[uint6
 	return byCookie, nil
 }
 
-// Source is how the kernel counts.
-func (k kernelMessages) Source(ctx context.Context) (mode, why string) {
+// Source returns the kernel counting mode, and the reason why the counts are not exact, if any.
+func (k kernelAdapter) Source(ctx context.Context) (mode, reason string) {
 	r, err := k.source.Report(ctx)
 	if err != nil {
 		return KernelModeOff, err.Error()

@@ -17,20 +17,20 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// raw is a connection that sends whatever it is told to.
-type raw struct {
+// rawConn is a connection for sending arbitrary requests or bytes to a broker, without a Kafka client.
+type rawConn struct {
 	t    *testing.T
 	conn net.Conn
 }
 
-func dial(t *testing.T, addr netip.AddrPort) *raw {
+func dial(t *testing.T, addr netip.AddrPort) *rawConn {
 	t.Helper()
 	var d net.Dialer
 	conn, err := d.DialContext(t.Context(), "tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &raw{t, conn}
+	r := &rawConn{t, conn}
 	t.Cleanup(r.close)
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
@@ -38,45 +38,45 @@ func dial(t *testing.T, addr netip.AddrPort) *raw {
 	return r
 }
 
-// close hangs up; the broker may have done so before.
-func (r *raw) close() { _ = r.conn.Close() }
+// close closes the connection. It ignores errors, because the broker may have closed it first.
+func (r *rawConn) close() { _ = r.conn.Close() }
 
-// frame sends one request: a header, then body.
-func (r *raw) frame(key, version int16, flexible bool, body []byte) {
+// sendFrame sends one request with the given header fields and body.
+func (r *rawConn) sendFrame(key, version int16, flexible bool, body []byte) {
 	r.t.Helper()
-	r.bytes(framed(key, version, flexible, body))
+	r.sendBytes(encodeFrame(key, version, flexible, body))
 }
 
-// framed is a request as it is sent.
-func framed(key, version int16, flexible bool, body []byte) []byte {
+// encodeFrame returns a request's length prefix, header and body.
+func encodeFrame(key, version int16, flexible bool, body []byte) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
-	b = binary.BigEndian.AppendUint32(b, 7)      // correlation id
-	b = binary.BigEndian.AppendUint16(b, 0xffff) // a null client id
+	b = binary.BigEndian.AppendUint32(b, 7)      // correlation ID
+	b = binary.BigEndian.AppendUint16(b, 0xffff) // null client ID
 	if flexible {
 		b = append(b, 0)
 	}
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b)+len(body))), append(b, body...)...)
 }
 
-func frameOf(req kmsg.Request) []byte {
-	return framed(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
+func encodeRequest(req kmsg.Request) []byte {
+	return encodeFrame(req.Key(), req.GetVersion(), req.IsFlexible(), req.AppendTo(nil))
 }
 
-func (r *raw) bytes(b []byte) {
+func (r *rawConn) sendBytes(b []byte) {
 	r.t.Helper()
 	if _, err := r.conn.Write(b); err != nil {
 		r.t.Fatalf("write: %v", err)
 	}
 }
 
-func (r *raw) request(req kmsg.Request) {
+func (r *rawConn) send(req kmsg.Request) {
 	r.t.Helper()
-	r.bytes(frameOf(req))
+	r.sendBytes(encodeRequest(req))
 }
 
-// answer reads one response's body; [io.EOF] means that the broker closed instead.
-func (r *raw) answer(flexible bool) ([]byte, error) {
+// readResponse reads one response and returns its body. [io.EOF] means that the broker closed the connection instead.
+func (r *rawConn) readResponse(flexible bool) ([]byte, error) {
 	r.t.Helper()
 	var size [4]byte
 	if _, err := io.ReadFull(r.conn, size[:]); err != nil {
@@ -95,18 +95,18 @@ func (r *raw) answer(flexible bool) ([]byte, error) {
 	return b, nil
 }
 
-// ask sends req and decodes the response.
-func ask[P kmsg.Response](r *raw, req kmsg.Request) P {
+// roundTrip sends req and decodes the response.
+func roundTrip[P kmsg.Response](r *rawConn, req kmsg.Request) P {
 	r.t.Helper()
-	r.request(req)
-	return answerTo[P](r, req)
+	r.send(req)
+	return decodeResponse[P](r, req)
 }
 
-// answerTo decodes the next response, which is that to req.
-func answerTo[P kmsg.Response](r *raw, req kmsg.Request) P {
+// decodeResponse reads the next response and decodes it as the response to req.
+func decodeResponse[P kmsg.Response](r *rawConn, req kmsg.Request) P {
 	r.t.Helper()
 	resp := req.ResponseKind().(P)
-	b, err := r.answer(resp.IsFlexible() && req.Key() != 18)
+	b, err := r.readResponse(resp.IsFlexible() && req.Key() != 18)
 	if err != nil {
 		r.t.Fatalf("answer to %s v%d: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
@@ -116,12 +116,12 @@ func answerTo[P kmsg.Response](r *raw, req kmsg.Request) P {
 	return resp
 }
 
-// closed fails unless the broker closes without a byte.
-func (r *raw) closed(what string) {
+// wantClosedWithoutResponse fails the test unless the broker closes the connection without a response.
+func (r *rawConn) wantClosedWithoutResponse(description string) {
 	r.t.Helper()
-	b, err := r.answer(false)
+	b, err := r.readResponse(false)
 	if !errors.Is(err, io.EOF) && !isReset(err) {
-		r.t.Errorf("%s: got %x, %v, want the connection closed unanswered", what, b, err)
+		r.t.Errorf("%s: got %x, %v, want the connection closed unanswered", description, b, err)
 	}
 }
 
@@ -136,66 +136,66 @@ func versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	return req
 }
 
-func TestRequestsThatKafkaDoesNotAnswerCloseTheConnection(t *testing.T) {
+func TestInvalidRequestsCloseTheConnectionAsInKafka(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	addr := b.Addr("PLAINTEXT")
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version = 12
 	whole := metadata.AppendTo(nil)
-	for what, send := range map[string]func(*raw){
-		"a version too high":         func(r *raw) { r.frame(3, 99, false, nil) },
-		"a version too low":          func(r *raw) { r.frame(0, 2, false, nil) },
-		"a negative version":         func(r *raw) { r.frame(3, -1, false, nil) },
-		"an unknown key":             func(r *raw) { r.frame(9999, 0, false, nil) },
-		"a negative key":             func(r *raw) { r.frame(-1, 0, false, nil) },
-		"an API of controllers":      func(r *raw) { r.frame(52, 0, true, nil) },
-		"another's message at 93":    func(r *raw) { r.frame(93, 1, true, nil) },
-		"a header of three bytes":    func(r *raw) { r.bytes([]byte{0, 0, 0, 3, 0, 3, 0}) },
-		"an empty frame":             func(r *raw) { r.bytes([]byte{0, 0, 0, 0}) },
-		"a negative size":            func(r *raw) { r.bytes([]byte{0xff, 0xff, 0xff, 0xff}) },
-		"an oversize frame":          func(r *raw) { r.bytes([]byte{0x7f, 0xff, 0xff, 0xff}) },
-		"a body that ends early":     func(r *raw) { r.frame(3, 12, true, whole[:len(whole)-1]) },
-		"an array that is not there": func(r *raw) { r.frame(3, 1, false, []byte{0x7f, 0xff, 0xff, 0xff}) },
-		"a client id that is not there": func(r *raw) {
-			r.bytes([]byte{0, 0, 0, 12, 0, 3, 0, 1, 0, 0, 0, 7, 0x7f, 0xff, 'a', 'b'})
+	for what, send := range map[string]func(*rawConn){
+		"a version too high":         func(r *rawConn) { r.sendFrame(3, 99, false, nil) },
+		"a version too low":          func(r *rawConn) { r.sendFrame(0, 2, false, nil) },
+		"a negative version":         func(r *rawConn) { r.sendFrame(3, -1, false, nil) },
+		"an unknown key":             func(r *rawConn) { r.sendFrame(9999, 0, false, nil) },
+		"a negative key":             func(r *rawConn) { r.sendFrame(-1, 0, false, nil) },
+		"an API of controllers":      func(r *rawConn) { r.sendFrame(52, 0, true, nil) },
+		"another's message at 93":    func(r *rawConn) { r.sendFrame(93, 1, true, nil) },
+		"a header of three bytes":    func(r *rawConn) { r.sendBytes([]byte{0, 0, 0, 3, 0, 3, 0}) },
+		"an empty frame":             func(r *rawConn) { r.sendBytes([]byte{0, 0, 0, 0}) },
+		"a negative size":            func(r *rawConn) { r.sendBytes([]byte{0xff, 0xff, 0xff, 0xff}) },
+		"an oversize frame":          func(r *rawConn) { r.sendBytes([]byte{0x7f, 0xff, 0xff, 0xff}) },
+		"a body that ends early":     func(r *rawConn) { r.sendFrame(3, 12, true, whole[:len(whole)-1]) },
+		"an array that is not there": func(r *rawConn) { r.sendFrame(3, 1, false, []byte{0x7f, 0xff, 0xff, 0xff}) },
+		"a client id that is not there": func(r *rawConn) {
+			r.sendBytes([]byte{0, 0, 0, 12, 0, 3, 0, 1, 0, 0, 0, 7, 0x7f, 0xff, 'a', 'b'})
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			t.Parallel()
 			r := dial(t, addr)
 			send(r)
-			r.closed(what)
+			r.wantClosedWithoutResponse(what)
 		})
 	}
 }
 
-func TestApiVersionsAnswersVersionsThatNobodyKnows(t *testing.T) {
+func TestApiVersionsRespondsToUnknownVersions(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
 	for _, version := range []int16{6, 99, -1, -32768, 32767} {
-		r.frame(18, version, version >= 3, nil)
-		body, err := r.answer(false)
+		r.sendFrame(18, version, version >= 3, nil)
+		body, err := r.readResponse(false)
 		if err != nil {
 			t.Fatalf("ApiVersions v%d: %v", version, err)
 		}
-		// error 35, one range: key 18, versions 0 to 5.
+		// UNSUPPORTED_VERSION (35) with one entry: key 18, versions 0 to 5.
 		if want := []byte{0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5}; !bytes.Equal(body, want) {
 			t.Errorf("ApiVersions v%d = %v, want %v", version, body, want)
 		}
 	}
-	if resp := ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3)); resp.ErrorCode != 0 {
+	if resp := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3)); resp.ErrorCode != 0 {
 		t.Errorf("ApiVersions v3 afterwards = error %d, want none", resp.ErrorCode)
 	}
 }
 
-func TestApiVersionsTellsEveryVersionWhatItCanCarry(t *testing.T) {
+func TestApiVersionsListsKeysAndTheFeaturesThatEachVersionAllows(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
 	for version := range int16(6) {
-		resp := ask[*kmsg.ApiVersionsResponse](r, versionsRequest(version))
+		resp := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(version))
 		if resp.ErrorCode != 0 || !slices.IsSortedFunc(resp.ApiKeys, func(a, b kmsg.ApiVersionsResponseApiKey) int { return int(a.ApiKey) - int(b.ApiKey) }) {
 			t.Fatalf("ApiVersions v%d = error %d, or unsorted", version, resp.ErrorCode)
 		}
@@ -224,7 +224,7 @@ func TestApiVersionsTellsEveryVersionWhatItCanCarry(t *testing.T) {
 	}
 }
 
-func TestApiVersionsChecksWhatTheClientSaysOfItself(t *testing.T) {
+func TestApiVersionsValidatesClientIdentification(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.ClusterID = "Zm9vYmFyYmF6cXV4MTIzNA"
@@ -248,7 +248,7 @@ func TestApiVersionsChecksWhatTheClientSaysOfItself(t *testing.T) {
 	} {
 		req := versionsRequest(5)
 		c.change(req)
-		if resp := ask[*kmsg.ApiVersionsResponse](r, req); resp.ErrorCode != c.want {
+		if resp := roundTrip[*kmsg.ApiVersionsResponse](r, req); resp.ErrorCode != c.want {
 			t.Errorf("%s: error %d, want %d", what, resp.ErrorCode, c.want)
 		}
 	}
@@ -258,8 +258,8 @@ func TestBytesAfterABodyAreIgnored(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
-	r.frame(3, 1, false, []byte{0xff, 0xff, 0xff, 0xff, 'm', 'o', 'r', 'e'})
-	body, err := r.answer(false)
+	r.sendFrame(3, 1, false, []byte{0xff, 0xff, 0xff, 0xff, 'm', 'o', 'r', 'e'})
+	body, err := r.readResponse(false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -270,18 +270,18 @@ func TestBytesAfterABodyAreIgnored(t *testing.T) {
 	}
 }
 
-func TestSASLRequestsOutOfPlaceAreAnswered(t *testing.T) {
+func TestUnexpectedSASLRequestsGetResponses(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, "PLAIN"
-	if resp := ask[*kmsg.SASLHandshakeResponse](r, handshake); resp.ErrorCode != 34 {
+	if resp := roundTrip[*kmsg.SASLHandshakeResponse](r, handshake); resp.ErrorCode != 34 {
 		t.Errorf("SaslHandshake = error %d, want 34", resp.ErrorCode)
 	}
 	token := kmsg.NewPtrSASLAuthenticateRequest()
 	token.Version = 2
-	resp := ask[*kmsg.SASLAuthenticateResponse](r, token)
+	resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, token)
 	if want := "SaslAuthenticate request received after successful authentication"; resp.ErrorCode != 34 || resp.ErrorMessage == nil || *resp.ErrorMessage != want {
 		t.Errorf("SaslAuthenticate = %+v, want 34 %q", resp, want)
 	}
@@ -296,19 +296,19 @@ func saslConfig() *broker.Config {
 	return cfg
 }
 
-func handshake(mechanism string) *kmsg.SASLHandshakeRequest {
+func saslHandshakeRequest(mechanism string) *kmsg.SASLHandshakeRequest {
 	req := kmsg.NewPtrSASLHandshakeRequest()
 	req.Version, req.Mechanism = 1, mechanism
 	return req
 }
 
-func token(text string) *kmsg.SASLAuthenticateRequest {
+func saslAuthenticateRequest(text string) *kmsg.SASLAuthenticateRequest {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
 	req.Version, req.SASLAuthBytes = 2, []byte(text)
 	return req
 }
 
-func TestASASLListenerWantsAuthenticationFirst(t *testing.T) {
+func TestSASLListenerRequiresAuthenticationFirst(t *testing.T) {
 	t.Parallel()
 	b := start(t, saslConfig())
 	addr := b.Addr("SASL")
@@ -316,71 +316,71 @@ func TestASASLListenerWantsAuthenticationFirst(t *testing.T) {
 	metadata.Version, metadata.Topics = 4, []kmsg.MetadataRequestTopic{{Topic: new("t")}}
 
 	r := dial(t, addr)
-	r.request(metadata)
-	r.closed("Metadata before anything")
+	r.send(metadata)
+	r.wantClosedWithoutResponse("Metadata before anything")
 
 	r = dial(t, addr)
-	r.bytes([]byte{0, 0, 0x10, 0})
-	r.closed("a frame over sasl.server.max.receive.size")
+	r.sendBytes([]byte{0, 0, 0x10, 0})
+	r.wantClosedWithoutResponse("a frame over sasl.server.max.receive.size")
 
 	r = dial(t, addr)
-	if resp := ask[*kmsg.SASLHandshakeResponse](r, handshake("plain")); resp.ErrorCode != 33 || !slices.Equal(resp.SupportedMechanisms, []string{"PLAIN", "SCRAM-SHA-256"}) {
+	if resp := roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("plain")); resp.ErrorCode != 33 || !slices.Equal(resp.SupportedMechanisms, []string{"PLAIN", "SCRAM-SHA-256"}) {
 		t.Errorf("SaslHandshake plain = %+v, want 33 and both mechanisms", resp)
 	}
-	r.closed("after an unsupported mechanism")
+	r.wantClosedWithoutResponse("after an unsupported mechanism")
 
 	r = dial(t, addr)
-	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-	r.request(versionsRequest(3))
-	r.closed("a second ApiVersions")
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	r.send(versionsRequest(3))
+	r.wantClosedWithoutResponse("a second ApiVersions")
 
 	r = dial(t, addr)
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	refused := ask[*kmsg.MetadataResponse](r, metadata)
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	refused := roundTrip[*kmsg.MetadataResponse](r, metadata)
 	if len(refused.Topics) != 1 || refused.Topics[0].ErrorCode != 34 {
 		t.Errorf("Metadata during authentication = %+v, want topic t with 34", refused)
 	}
-	r.closed("after 34")
+	r.wantClosedWithoutResponse("after 34")
 
 	r = dial(t, addr)
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	r.frame(18, 99, true, nil)
-	// error 34, no ranges
-	if body, err := r.answer(false); err != nil || !bytes.Equal(body, []byte{0, 34, 0, 0, 0, 0}) {
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	r.sendFrame(18, 99, true, nil)
+	// ILLEGAL_SASL_STATE (34) without API keys.
+	if body, err := r.readResponse(false); err != nil || !bytes.Equal(body, []byte{0, 34, 0, 0, 0, 0}) {
 		t.Errorf("ApiVersions v99 during authentication = %v, %v, want 34 in the shape of v0", body, err)
 	}
-	r.closed("after ApiVersions v99 during authentication")
+	r.wantClosedWithoutResponse("after ApiVersions v99 during authentication")
 
 	r = dial(t, addr)
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
-	if resp := ask[*kmsg.FindCoordinatorResponse](r, find); resp.ErrorCode != 34 || resp.NodeID != -1 || resp.Port != -1 {
+	if resp := roundTrip[*kmsg.FindCoordinatorResponse](r, find); resp.ErrorCode != 34 || resp.NodeID != -1 || resp.Port != -1 {
 		t.Errorf("FindCoordinator during authentication = %+v, want 34 and no node", resp)
 	}
-	r.closed("after FindCoordinator during authentication")
+	r.wantClosedWithoutResponse("after FindCoordinator during authentication")
 
 	r = dial(t, addr)
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	resp := ask[*kmsg.SASLAuthenticateResponse](r, token("\x00alice\x00wrong"))
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("\x00alice\x00wrong"))
 	if want := "Authentication failed: Invalid username or password"; resp.ErrorCode != 58 || resp.ErrorMessage == nil || *resp.ErrorMessage != want {
 		t.Errorf("SaslAuthenticate = %+v, want 58 %q", resp, want)
 	}
-	r.closed("after a wrong password")
+	r.wantClosedWithoutResponse("after a wrong password")
 
 	r = dial(t, addr)
-	ask[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	if resp := ask[*kmsg.SASLAuthenticateResponse](r, token("\x00alice\x00alice-secret")); resp.ErrorCode != 0 || resp.ErrorMessage == nil || *resp.ErrorMessage != "" {
+	roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(3))
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("\x00alice\x00alice-secret")); resp.ErrorCode != 0 || resp.ErrorMessage == nil || *resp.ErrorMessage != "" {
 		t.Errorf("SaslAuthenticate = %+v, want success with an empty text", resp)
 	}
-	if resp := ask[*kmsg.MetadataResponse](r, metadata); len(resp.Brokers) != 1 {
+	if resp := roundTrip[*kmsg.MetadataResponse](r, metadata); len(resp.Brokers) != 1 {
 		t.Errorf("Metadata = %+v, want one broker", resp)
 	}
-	if resp := ask[*kmsg.SASLAuthenticateResponse](r, token("again")); resp.ErrorCode != 34 {
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("again")); resp.ErrorCode != 34 {
 		t.Errorf("SaslAuthenticate afterwards = error %d, want 34", resp.ErrorCode)
 	}
-	if resp := ask[*kmsg.ApiVersionsResponse](r, versionsRequest(4)); resp.ErrorCode != 0 {
+	if resp := roundTrip[*kmsg.ApiVersionsResponse](r, versionsRequest(4)); resp.ErrorCode != 0 {
 		t.Errorf("ApiVersions afterwards = error %d, want none", resp.ErrorCode)
 	}
 }
@@ -389,22 +389,22 @@ func TestRawTokensAfterSaslHandshakeV0Authenticate(t *testing.T) {
 	t.Parallel()
 	b := start(t, saslConfig())
 	r := dial(t, b.Addr("SASL"))
-	old := handshake("PLAIN")
+	old := saslHandshakeRequest("PLAIN")
 	old.Version = 0
-	ask[*kmsg.SASLHandshakeResponse](r, old)
+	roundTrip[*kmsg.SASLHandshakeResponse](r, old)
 	text := "\x00alice\x00alice-secret"
-	r.bytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...))
+	r.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(text))), text...))
 	var size [4]byte
 	if _, err := io.ReadFull(r.conn, size[:]); err != nil || size != [4]byte{} {
 		t.Fatalf("answer to a raw token = %v, %v, want an empty frame", size, err)
 	}
 	req := kmsg.NewPtrDescribeClusterRequest()
-	if resp := ask[*kmsg.DescribeClusterResponse](r, req); resp.ErrorCode != 0 || len(resp.Brokers) != 1 {
+	if resp := roundTrip[*kmsg.DescribeClusterResponse](r, req); resp.ErrorCode != 0 || len(resp.Brokers) != 1 {
 		t.Errorf("DescribeCluster = %+v, want one broker", resp)
 	}
 }
 
-func TestAProduceThatWantsNoAnswerGetsNoneOrTheConnectionClosed(t *testing.T) {
+func TestAcksZeroGetsNoResponseAndClosesConnectionOnError(t *testing.T) {
 	t.Parallel()
 	cfg := plainConfig()
 	cfg.AutoCreateTopics = false
@@ -415,75 +415,74 @@ func TestAProduceThatWantsNoAnswerGetsNoneOrTheConnectionClosed(t *testing.T) {
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "silent", 1, 1
 	create.Topics = append(create.Topics, topic)
-	if resp := ask[*kmsg.CreateTopicsResponse](r, create); resp.Topics[0].ErrorCode != 0 {
+	if resp := roundTrip[*kmsg.CreateTopicsResponse](r, create); resp.Topics[0].ErrorCode != 0 {
 		t.Fatalf("CreateTopics = %+v", resp)
 	}
-	wantSilence(t, r, "silent", 1)
+	checkAcksZero(t, r, "silent", 1)
 }
 
-// wantSilence produces n batches with acks=0 to a topic of one partition that is empty, wants the answer to what comes after them next, and the
-// connection closed by one that fails.
-func wantSilence(t *testing.T, r *raw, topic string, n int) {
+// checkAcksZero produces n batches with acks=0 to an empty topic with one partition. It checks that they are written
+// without a response, and that a failing Produce with acks=0 closes the connection.
+func checkAcksZero(t *testing.T, r *rawConn, topic string, n int) {
 	t.Helper()
 	produce := kmsg.NewPtrProduceRequest()
 	produce.Version, produce.Acks, produce.TimeoutMillis = 9, 0, 1000
 	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch("one")}}}}
 	for range n {
-		r.request(produce)
+		r.send(produce)
 	}
 	offsets := kmsg.NewPtrListOffsetsRequest()
 	offsets.Version, offsets.ReplicaID = 5, -1
 	end := kmsg.NewListOffsetsRequestTopicPartition()
 	end.Timestamp = -1
 	offsets.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{end}}}
-	if resp := ask[*kmsg.ListOffsetsResponse](r, offsets); resp.Topics[0].Partitions[0].Offset != int64(n) {
+	if resp := roundTrip[*kmsg.ListOffsetsResponse](r, offsets); resp.Topics[0].Partitions[0].Offset != int64(n) {
 		t.Errorf("ListOffsets = %+v, want end offset %d: the answer to what came after the produce", resp, n)
 	}
 	produce.Topics[0].Topic = "no-such-topic"
-	r.request(produce)
-	r.closed("a failed produce with acks=0")
+	r.send(produce)
+	r.wantClosedWithoutResponse("a failed produce with acks=0")
 }
 
-// Each element of a list becomes a struct when it is decoded: a few megabytes of empty names would
-// become a gigabyte.
+// Each element of a list is decoded into a struct, so a few megabytes of empty names would take a gigabyte of memory.
 func TestARequestThatWouldDecodeIntoAGigabyteIsRefused(t *testing.T) {
 	t.Parallel()
 	b := start(t, plainConfig())
 	r := dial(t, b.Addr("PLAINTEXT"))
 	const names = 12 << 20
 	body := append(binary.BigEndian.AppendUint32(nil, names), make([]byte, 2*names)...)
-	r.frame(3, 1, false, body)
-	r.closed("twelve million topic names")
+	r.sendFrame(3, 1, false, body)
+	r.wantClosedWithoutResponse("twelve million topic names")
 }
 
-func TestTokensOfAReauthenticationAreAsShortAsTheFirst(t *testing.T) {
+func TestReauthenticationHasTheSameTokenSizeLimit(t *testing.T) {
 	t.Parallel()
 	cfg := saslConfig()
 	cfg.Listeners[0].MaxReauth = map[string]time.Duration{"PLAIN": time.Hour}
 	b := start(t, cfg)
-	authenticated := func() *raw {
+	authenticated := func() *rawConn {
 		r := dial(t, b.Addr("SASL"))
-		ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-		if resp := ask[*kmsg.SASLAuthenticateResponse](r, token("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
+		roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+		if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
 			t.Fatalf("SaslAuthenticate = error %d", resp.ErrorCode)
 		}
 		return r
 	}
-	long := token("\x00alice\x00" + strings.Repeat("x", 2000))
+	long := saslAuthenticateRequest("\x00alice\x00" + strings.Repeat("x", 2000))
 	r := authenticated()
-	if resp := ask[*kmsg.SASLAuthenticateResponse](r, long); resp.ErrorCode != 34 {
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, long); resp.ErrorCode != 34 {
 		t.Errorf("a long request of an authenticated client = error %d, want 34", resp.ErrorCode)
 	}
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	r.request(long)
-	r.closed("a long token of a re-authentication")
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	r.send(long)
+	r.wantClosedWithoutResponse("a long token of a re-authentication")
 
 	r = authenticated()
-	ask[*kmsg.SASLHandshakeResponse](r, handshake("PLAIN"))
-	if resp := ask[*kmsg.SASLAuthenticateResponse](r, token("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
+	roundTrip[*kmsg.SASLHandshakeResponse](r, saslHandshakeRequest("PLAIN"))
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, saslAuthenticateRequest("\x00alice\x00alice-secret")); resp.ErrorCode != 0 {
 		t.Fatalf("re-authentication = error %d", resp.ErrorCode)
 	}
-	if resp := ask[*kmsg.SASLAuthenticateResponse](r, long); resp.ErrorCode != 34 {
+	if resp := roundTrip[*kmsg.SASLAuthenticateResponse](r, long); resp.ErrorCode != 34 {
 		t.Errorf("a long request of a re-authenticated client = error %d, want 34", resp.ErrorCode)
 	}
 }

@@ -24,8 +24,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// alterationCase is a rule and what Kafka 4.4.0 answered to changes of its configs, one after another. The file was
-// written by a program that sent them to a real one, with the listeners of [alterable].
+// alterationCase is a sequence of broker config changes that tests one rule, with Kafka 4.4.0's responses. The
+// responses were recorded from a real Kafka that had the listeners of [startAlterableBroker].
 type alterationCase struct {
 	Rule    string
 	Changes []struct {
@@ -41,8 +41,9 @@ type alterationCase struct {
 	}
 }
 
-// alterable is a broker as Kafka was configured for the cases, and what stands for its ports and files in them.
-func alterable(t *testing.T) (*broker.Broker, *strings.Replacer) {
+// startAlterableBroker starts a broker with the configuration that Kafka had when the cases were recorded. The replacer
+// substitutes the broker's ports and files for the placeholders in the cases.
+func startAlterableBroker(t *testing.T) (*broker.Broker, *strings.Replacer) {
 	t.Helper()
 	stores := t.TempDir()
 	for name, sans := range map[string][]string{"one": {"localhost"}, "renewed": {"localhost"}, "other": {"localhost"}, "more": {"localhost", "extra"}, "less": nil} {
@@ -50,7 +51,7 @@ func alterable(t *testing.T) (*broker.Broker, *strings.Replacer) {
 		if name == "other" {
 			cn = name
 		}
-		writeStore(t, filepath.Join(stores, name+".pem"), cn, sans)
+		writePEMStores(t, filepath.Join(stores, name+".pem"), cn, sans)
 	}
 	if err := os.WriteFile(filepath.Join(stores, "garbage.pem"), []byte("garbage\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -60,8 +61,8 @@ func alterable(t *testing.T) (*broker.Broker, *strings.Replacer) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = taken.Close() })
-	b := start(t, load(t, alterableProperties(stores, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")))
-	free := freePort(t) // only now: the broker could have been given the same port
+	b := start(t, loadConfig(t, alterableProperties(stores, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")))
+	free := freePort(t) // chosen after the start, so that the broker cannot get the same port
 	port := func(listener string) string { return strconv.Itoa(int(b.Addr(listener).Port())) }
 	return b, strings.NewReplacer(
 		"$PLAINTEXT", port("PLAINTEXT"), "$CONTROLLER", "19311", "$SECURE", port("SECURE"), "$INTERNAL", port("INTERNAL"),
@@ -84,8 +85,9 @@ listener.name.internal.plain.sasl.jaas.config=org.apache.kafka.common.security.p
 `
 }
 
-// writeStore writes a key with its own certificate, and the certificate alone beside it.
-func writeStore(t *testing.T, path, cn string, sans []string) {
+// writePEMStores writes a key with its self-signed certificate to path. It also writes the certificate alone to a file
+// whose name has the prefix "trust-".
+func writePEMStores(t *testing.T, path, cn string, sans []string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -122,16 +124,16 @@ func freePort(t *testing.T) uint16 {
 	return socket.Addr().(*net.TCPAddr).AddrPort().Port()
 }
 
-func operation(op any) kmsg.IncrementalAlterConfigOp {
+func alterConfigOp(op any) kmsg.IncrementalAlterConfigOp {
 	if n, ok := op.(float64); ok {
 		return kmsg.IncrementalAlterConfigOp(n)
 	}
 	return map[any]kmsg.IncrementalAlterConfigOp{"set": 0, "delete": 1, "append": 2, "subtract": 3}[op]
 }
 
-// ours are the rules where brokerlab refuses what Kafka 4.4.0 takes: Kafka puts it to work later, or cannot and only
-// logs that. See docs/differences.md.
-func ours() map[string]string {
+// stricterThanKafka returns the cases that brokerlab refuses and Kafka 4.4.0 accepts, each with a part of brokerlab's
+// error message. Kafka applies these changes later, or fails to and only logs the error. See docs/differences.md.
+func stricterThanKafka() map[string]string {
 	return map[string]string{
 		"ssl.principal.mapping.rules of a listener that cannot be read":  "Invalid rule",
 		"sasl.jaas.config of a listener's mechanism that cannot be read": "JAAS",
@@ -142,7 +144,7 @@ func ours() map[string]string {
 	}
 }
 
-func TestAlterationsOfBrokerConfigsAreAnsweredAsKafkaAnswers(t *testing.T) {
+func TestBrokerConfigChangesGetKafkasResponses(t *testing.T) {
 	t.Parallel()
 	content, err := os.ReadFile("testdata/alter-broker-4.4.0.json")
 	if err != nil {
@@ -158,9 +160,9 @@ func TestAlterationsOfBrokerConfigsAreAnsweredAsKafkaAnswers(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.Rule, func(t *testing.T) {
 			t.Parallel()
-			b, filled := alterable(t)
+			b, filled := startAlterableBroker(t)
 			r := dial(t, b.Addr("PLAINTEXT"))
-			// The properties file says port 0, where Kafka's said which.
+			// This broker's properties have port 0, whereas Kafka's had fixed ports.
 			static := strings.NewReplacer(filled.Replace("127.0.0.1:$PLAINTEXT"), "127.0.0.1:0", filled.Replace("127.0.0.1:$SECURE"), "127.0.0.1:0",
 				filled.Replace("127.0.0.1:$INTERNAL"), "127.0.0.1:0")
 			for i := range c.Changes {
@@ -169,32 +171,33 @@ func TestAlterationsOfBrokerConfigsAreAnsweredAsKafkaAnswers(t *testing.T) {
 				if change.Message != nil {
 					want = filled.Replace(*change.Message)
 				}
-				if own, ok := ours()[c.Rule]; ok {
+				if own, ok := stricterThanKafka()[c.Rule]; ok {
 					want, code = own, 42
 				}
-				before := allDynamic(r)
-				gotCode, got := resend(r, change.Legacy, change.ValidateOnly, change.Resource, func(add func(string, kmsg.IncrementalAlterConfigOp, *string)) {
+				before := formatDynamicConfigs(r)
+				gotCode, got := sendAlteration(r, change.Legacy, change.ValidateOnly, change.Resource, func(add func(string, kmsg.IncrementalAlterConfigOp, *string)) {
 					for _, config := range change.Configs {
 						value := config.Value
 						if value != nil {
 							value = new(filled.Replace(*value))
 						}
-						add(config.Name, operation(config.Op), value)
+						add(config.Name, alterConfigOp(config.Op), value)
 					}
 				})
 				got, want = static.Replace(got), static.Replace(want)
 				same := got == want
-				// Sets have another order in Java; why a store does not load follows Kafka's text; ours are ours.
+				// Allow two differences: brokerlab appends the reason why a store fails to load, and the cases of
+				// stricterThanKafka have brokerlab's own messages.
 				if loaded, ok := strings.CutSuffix(want, " for configuration Invalid dynamic configuration"); ok && strings.Contains(want, "Failed to load PEM") {
 					same = strings.HasPrefix(got, loaded+": ")
 				}
-				if _, own := ours()[c.Rule]; own {
+				if _, own := stricterThanKafka()[c.Rule]; own {
 					same = strings.Contains(got, want)
 				}
 				if gotCode != code || !same {
 					t.Errorf("change %d = %d %q, want %d %q", i, gotCode, got, code, want)
 				}
-				if after := allDynamic(r); (gotCode != 0 || change.ValidateOnly) && after != before {
+				if after := formatDynamicConfigs(r); (gotCode != 0 || change.ValidateOnly) && after != before {
 					t.Errorf("change %d was not made, and yet the configs are %s, want %s", i, after, before)
 				}
 			}
@@ -202,8 +205,9 @@ func TestAlterationsOfBrokerConfigsAreAnsweredAsKafkaAnswers(t *testing.T) {
 	}
 }
 
-// resend alters one broker resource, old style or incremental.
-func resend(r *raw, legacy, validate bool, resource string, configs func(add func(name string, op kmsg.IncrementalAlterConfigOp, value *string))) (int16, string) {
+// sendAlteration alters one broker resource, with AlterConfigs if legacy is set and with IncrementalAlterConfigs
+// otherwise. It returns the error code and message.
+func sendAlteration(r *rawConn, legacy, validate bool, resource string, configs func(add func(name string, op kmsg.IncrementalAlterConfigOp, value *string))) (int16, string) {
 	r.t.Helper()
 	text := func(s *string) string {
 		if s == nil {
@@ -222,7 +226,7 @@ func resend(r *raw, legacy, validate bool, resource string, configs func(add fun
 			one.Configs = append(one.Configs, c)
 		})
 		req.Resources = append(req.Resources, one)
-		out := ask[*kmsg.AlterConfigsResponse](r, req).Resources[0]
+		out := roundTrip[*kmsg.AlterConfigsResponse](r, req).Resources[0]
 		return out.ErrorCode, text(out.ErrorMessage)
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -235,16 +239,16 @@ func resend(r *raw, legacy, validate bool, resource string, configs func(add fun
 		one.Configs = append(one.Configs, c)
 	})
 	req.Resources = append(req.Resources, one)
-	out := ask[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]
+	out := roundTrip[*kmsg.IncrementalAlterConfigsResponse](r, req).Resources[0]
 	return out.ErrorCode, text(out.ErrorMessage)
 }
 
-// allDynamic prints every dynamic config of both levels.
-func allDynamic(r *raw) string {
+// formatDynamicConfigs returns all per-broker and cluster-wide dynamic configs, one per line.
+func formatDynamicConfigs(r *rawConn) string {
 	r.t.Helper()
 	var all []string
 	for _, resource := range []string{"1", ""} {
-		for name, c := range brokerConfig(r, resource) {
+		for name, c := range describeBrokerConfigs(r, resource) {
 			if c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig {
 				value := "hidden"
 				if c.Value != nil {
@@ -262,15 +266,15 @@ func sorted(all []string) []string {
 	return all
 }
 
-// The file holds what Kafka 4.4.0 answered to DescribeConfigs with the properties and alterations below, without
-// log.dirs and min.insync.replicas.
+// The file holds Kafka 4.4.0's DescribeConfigs response for the properties and changes below, without log.dirs and
+// min.insync.replicas.
 func TestAlteredBrokerConfigsAreDescribedAsKafkaDescribesThem(t *testing.T) {
 	t.Parallel()
 	stores := t.TempDir()
 	for _, name := range []string{"one.pem", "renewed.pem"} {
-		writeStore(t, filepath.Join(stores, name), "one", []string{"localhost"})
+		writePEMStores(t, filepath.Join(stores, name), "one", []string{"localhost"})
 	}
-	b := start(t, load(t, alterableProperties(stores, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")+`controller.quorum.voters=1@127.0.0.1:19311
+	b := start(t, loadConfig(t, alterableProperties(stores, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0")+`controller.quorum.voters=1@127.0.0.1:19311
 offsets.topic.replication.factor=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
@@ -302,7 +306,7 @@ listener.name.secure.num.network.threads=5
 	}
 	got := map[string]bool{}
 	for _, resource := range []string{"1", ""} {
-		for name, c := range brokerConfig(r, resource) {
+		for name, c := range describeBrokerConfigs(r, resource) {
 			var line strings.Builder
 			fmt.Fprintf(&line, "[%s] %s=%s src=%d ro=%v sens=%v type=%d syn=", resource, name, text(c.Value), c.Source, c.ReadOnly, c.IsSensitive, c.ConfigType)
 			for _, s := range c.ConfigSynonyms {

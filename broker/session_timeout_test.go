@@ -13,29 +13,30 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// saying is a log whose lines can be waited for.
-type saying struct {
+// searchableLog collects log output, so that a test can wait for a text to appear.
+type searchableLog struct {
 	mu   sync.Mutex
-	said strings.Builder
+	text strings.Builder
 }
 
-func (s *saying) Write(p []byte) (int, error) {
+func (s *searchableLog) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.said.Write(p)
+	return s.text.Write(p)
 }
 
-func (s *saying) has(part string) bool {
+func (s *searchableLog) has(part string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return strings.Contains(s.said.String(), part)
+	return strings.Contains(s.text.String(), part)
 }
 
-func TestASessionThatKafkaMayOutlastIsSaidAtTheStart(t *testing.T) {
+func TestShortSessionTimeoutInFrontOfKafkaCausesAWarning(t *testing.T) {
 	const warning = "is too short for a leader election"
 	for session, warned := range map[string]bool{"9000": true, "30000": false} {
 		t.Run(session, func(t *testing.T) {
-			kafka, err := kfake.NewCluster(kfake.NumBrokers(1)) // does not say that it is an engine of ours
+			// does not identify as a brokerlab engine, so the broker treats it as Kafka
+			kafka, err := kfake.NewCluster(kfake.NumBrokers(1))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -47,7 +48,7 @@ func TestASessionThatKafkaMayOutlastIsSaidAtTheStart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var log saying
+			var log searchableLog
 			b, err := broker.New(cfg, broker.WithLog(slog.New(slog.NewTextHandler(&log, nil))))
 			if err != nil {
 				t.Fatal(err)
@@ -63,7 +64,7 @@ func TestASessionThatKafkaMayOutlastIsSaidAtTheStart(t *testing.T) {
 			}
 			cancel()
 			if err := <-served; err != nil {
-				t.Log(err) // whether it has joined by then does not matter
+				t.Log(err) // it does not matter whether the broker has joined by now
 			}
 		})
 	}

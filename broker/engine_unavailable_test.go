@@ -22,19 +22,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// Who looks after a cluster does so when its engine is gone, too.
-func TestWithoutItsEngineAClusterTellsOfItsBrokers(t *testing.T) {
+// An operator must be able to inspect a cluster while its engine is down.
+func TestBrokersAreDescribedWhileEngineIsDown(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, stop := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	bootstrap, metadata, stop := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	var all [2]*broker.Broker
 	for i := range all {
-		all[i], _ = startStoppable(t, faceOf(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=600000", "initial.broker.registration.timeout.ms=600000"))
+		all[i], _ = startStoppable(t, proxyConfig(t, i+1, bootstrap, metadata, "broker.session.timeout.ms=600000", "initial.broker.registration.timeout.ms=600000"))
 	}
 	r := dial(t, all[0].Addr("PLAINTEXT"))
 	brokers := func() int {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
-		return len(ask[*kmsg.MetadataResponse](r, req).Brokers)
+		return len(roundTrip[*kmsg.MetadataResponse](r, req).Brokers)
 	}
 	testenv.Eventually(t, "both brokers are known", func() bool { return brokers() == len(all) })
 	stop()
@@ -51,32 +51,33 @@ func TestWithoutItsEngineAClusterTellsOfItsBrokers(t *testing.T) {
 	}
 }
 
-// What clients ask of an engine that is gone they are told to ask again: one connection is used all the time, and stays open.
-func TestWithoutItsEngineABrokerTellsClientsToTryAgain(t *testing.T) {
+// While the engine is down, requests get retriable errors. The test uses one connection throughout, which must stay
+// open.
+func TestClientsGetRetriableErrorsWhileEngineIsDown(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, stop := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	bootstrap, metadata, stop := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
 	face := func(node int) *broker.Broker {
-		b, _ := startStoppable(t, faceOf(t, node, bootstrap, metadata, "broker.session.timeout.ms=600000"))
+		b, _ := startStoppable(t, proxyConfig(t, node, bootstrap, metadata, "broker.session.timeout.ms=600000"))
 		return b
 	}
 	other := face(2)
-	if _, err := kadm.NewClient(client(t, other.Addr("PLAINTEXT"))).CreateTopic(limit(t), 6, 1, nil, "t"); err != nil {
+	if _, err := kadm.NewClient(client(t, other.Addr("PLAINTEXT"))).CreateTopic(testContext(t), 6, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	b := face(1)
 	r := dial(t, b.Addr("PLAINTEXT"))
-	before := topicsOf(r, "t").Topics
+	before := fetchMetadata(r, "t").Topics
 	id := before[0].TopicID
 	stop()
 
-	if now := topicsOf(r, "t").Topics; !reflect.DeepEqual(now, before) {
+	if now := fetchMetadata(r, "t").Topics; !reflect.DeepEqual(now, before) {
 		t.Errorf("topics = %+v, want them as they were: %+v", now, before)
 	}
-	for _, key := range []string{"e", "f", "g"} { // one for each node, of which the third has no broker before it
+	for _, key := range []string{"e", "f", "g"} { // one key per node; the third node has no proxy broker
 		places := map[string]bool{}
 		for _, version := range []int16{2, 4} {
 			for _, asked := range []*broker.Broker{b, other} {
-				at := ask[*kmsg.FindCoordinatorResponse](dial(t, asked.Addr("PLAINTEXT")), &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: key, CoordinatorKeys: []string{key}})
+				at := roundTrip[*kmsg.FindCoordinatorResponse](dial(t, asked.Addr("PLAINTEXT")), &kmsg.FindCoordinatorRequest{Version: version, CoordinatorKey: key, CoordinatorKeys: []string{key}})
 				if version >= 4 {
 					at.NodeID, at.Port, at.ErrorCode = at.Coordinators[0].NodeID, at.Coordinators[0].Port, at.Coordinators[0].ErrorCode
 				}
@@ -129,71 +130,71 @@ func TestWithoutItsEngineABrokerTellsClientsToTryAgain(t *testing.T) {
 		{kerr.NotController, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "u", NumPartitions: 1, ReplicationFactor: 1}}}},
 		{kerr.NotController, &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: 1000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new("t")}}}},
 		{kerr.NotController, &kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 9}}}},
-		{kerr.LeaderNotAvailable, metadataOf("not made")},
+		{kerr.LeaderNotAvailable, metadataRequest("not made")},
 	} {
-		resp := ask[kmsg.Response](r, c.req)
-		if got := codesOf(reflect.ValueOf(resp).Elem()); !slices.Equal(got, []int16{c.want.Code}) {
+		resp := roundTrip[kmsg.Response](r, c.req)
+		if got := innermostErrorCodes(reflect.ValueOf(resp).Elem()); !slices.Equal(got, []int16{c.want.Code}) {
 			t.Errorf("%s v%d = %+v, want %s alone", kmsg.NameForKey(c.req.Key()), c.req.GetVersion(), resp, c.want.Message)
 		}
 	}
-	ends(t, r, b, &kmsg.DescribeLogDirsRequest{Version: 4})
-	ends(t, dial(t, b.Addr("PLAINTEXT")), b,
+	wantClosedForUnavailableEngine(t, r, b, &kmsg.DescribeLogDirsRequest{Version: 4})
+	wantClosedForUnavailableEngine(t, dial(t, b.Addr("PLAINTEXT")), b,
 		&kmsg.ProduceRequest{Version: 9, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}})
 }
 
-// Clients that try again a few times only have to outlive a restart of their engine.
-func TestAProduceIsHeldWhileItsEngineIsAway(t *testing.T) {
+// Holding the request lets a client with few retries survive a restart of the engine.
+func TestProduceIsHeldWhileEngineIsDown(t *testing.T) {
 	t.Parallel()
-	bootstrap, metadata, stop := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, metadata, "broker.session.timeout.ms=600000"))
+	bootstrap, metadata, stop := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, metadata, "broker.session.timeout.ms=600000"))
 	stop()
 	const timeout = 600 * time.Millisecond
 	req := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: int32(timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}}
 	// The broker may forward the first request before it notices that the engine has stopped. It then holds only an idempotent batch.
-	for _, records := range [][]byte{numbered("v", 77, 0, 0), nil} {
+	for _, records := range [][]byte{idempotentBatch("v", 77, 0, 0), nil} {
 		req.Topics[0].Partitions[0].Records = records
 		began := time.Now()
-		code := ask[*kmsg.ProduceResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode
+		code := roundTrip[*kmsg.ProduceResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode
 		if held := time.Since(began); code != kerr.RequestTimedOut.Code || held < timeout/2 {
 			t.Errorf("idempotent %t: error %d after %v, want REQUEST_TIMED_OUT after half of %v", records != nil, code, held, timeout)
 		}
 	}
-	// What takes more memory than it has bytes is not held, however long its client would wait.
+	// A request that takes much more memory than its size is not held, regardless of its timeout.
 	many := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 600_000, Topics: make([]kmsg.ProduceRequestTopic, 1001)}
 	for i := range many.Topics {
 		many.Topics[i] = req.Topics[0]
 	}
 	r := dial(t, b.Addr("PLAINTEXT"))
-	if err := r.conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil { // it would be held for 15
+	if err := r.conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil { // a held request would take 15 seconds
 		t.Fatal(err)
 	}
-	if code := ask[*kmsg.ProduceResponse](r, many).Topics[0].Partitions[0].ErrorCode; code != kerr.RequestTimedOut.Code {
+	if code := roundTrip[*kmsg.ProduceResponse](r, many).Topics[0].Partitions[0].ErrorCode; code != kerr.RequestTimedOut.Code {
 		t.Errorf("a request of many parts = error %d, want REQUEST_TIMED_OUT", code)
 	}
 }
 
-// What a connection sends while its engine is away is written in order when that is back, and the client is told of no error.
-func TestWhatIsProducedWhileAnEngineRestartsIsWrittenThen(t *testing.T) {
+// Requests that are sent while the engine is down are written in order when it is back, and the client sees no error.
+func TestRecordsProducedDuringEngineRestartAreWrittenAfterwards(t *testing.T) {
 	t.Parallel()
 	const nodes, n = 3, 5
 	port := freePorts(t, 1+nodes)
-	cfg := broker.EngineConfig{Listen: otherHost + ":" + strconv.Itoa(port), Dir: t.TempDir()}
-	bootstrap, _, stop := engineAt(t, cfg)
-	b, _ := startStoppable(t, faceOf(t, 1, bootstrap, bootstrap, "broker.session.timeout.ms=600000"))
-	if _, err := kadm.NewClient(client(t, b.Addr("PLAINTEXT"))).CreateTopic(limit(t), nodes, 1, nil, "t"); err != nil {
+	cfg := broker.EngineConfig{Listen: restartHost + ":" + strconv.Itoa(port), Dir: t.TempDir()}
+	bootstrap, _, stop := startEngine(t, cfg)
+	b, _ := startStoppable(t, proxyConfig(t, 1, bootstrap, bootstrap, "broker.session.timeout.ms=600000"))
+	if _, err := kadm.NewClient(client(t, b.Addr("PLAINTEXT"))).CreateTopic(testContext(t), nodes, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
 	r := dial(t, b.Addr("PLAINTEXT"))
-	led := slices.IndexFunc(topicsOf(r, "t").Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 1 })
-	partition := topicsOf(r, "t").Topics[0].Partitions[led].Partition
+	led := slices.IndexFunc(fetchMetadata(r, "t").Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 1 })
+	partition := fetchMetadata(r, "t").Topics[0].Partitions[led].Partition
 	send := func(sequence int32) {
-		r.request(&kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{
-			{Partition: partition, Records: numbered("v", 77, 0, sequence)},
+		r.send(&kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{
+			{Partition: partition, Records: idempotentBatch("v", 77, 0, sequence)},
 		}}}})
 	}
 	written := func(sequence int32) {
 		t.Helper()
-		body, err := r.answer(false)
+		body, err := r.readResponse(false)
 		resp := kmsg.ProduceResponse{Version: 8}
 		if err == nil {
 			err = resp.ReadFrom(body)
@@ -209,28 +210,29 @@ func TestWhatIsProducedWhileAnEngineRestartsIsWrittenThen(t *testing.T) {
 	written(0)
 	stop()
 	for sequence := range int32(n) {
-		send(1 + sequence) // without waiting for the answers
+		send(1 + sequence) // does not wait for the responses
 	}
-	engineAt(t, cfg)
+	startEngine(t, cfg)
 	for sequence := range int32(n) {
 		written(1 + sequence)
 	}
 }
 
-// What was under way behind a batch that was given up is given up, too, until that comes again: it would be refused for the gap.
-func TestNothingIsWrittenBeforeWhatWasGivenUp(t *testing.T) {
+// After a batch has timed out, the following batches time out too until it is retried. The engine would otherwise
+// refuse them for the gap in sequence numbers.
+func TestLaterBatchesTimeOutUntilTimedOutBatchIsRetried(t *testing.T) {
 	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(kafka.Close)
-	_, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 0, kafka.ListenAddrs()[0], metadata))
+	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata))
 	r := dial(t, b.Addr("PLAINTEXT"))
 	produce := func(epoch int16, sequence int32) (code int16) {
-		req := &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: numbered("v", 77, epoch, sequence)}}}}}
-		return ask[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode
+		req := &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: idempotentBatch("v", 77, epoch, sequence)}}}}}
+		return roundTrip[*kmsg.ProduceResponse](r, req).Topics[0].Partitions[0].ErrorCode
 	}
 	if code := produce(0, 0); code != 0 {
 		t.Fatalf("Produce = error %d, want 0", code)
@@ -263,15 +265,16 @@ func TestNothingIsWrittenBeforeWhatWasGivenUp(t *testing.T) {
 	testenv.Eventually(t, "the gap is the data plane's to judge", func() bool { return produce(1, 2) == kerr.OutOfOrderSequenceNumber.Code })
 }
 
-// ends fails unless a request ends its connection, for the reason that the engine is gone.
-func ends(t *testing.T, r *raw, b *broker.Broker, req kmsg.Request) {
+// wantClosedForUnavailableEngine checks that req makes the broker close the connection with the reason
+// engine_unavailable.
+func wantClosedForUnavailableEngine(t *testing.T, r *rawConn, b *broker.Broker, req kmsg.Request) {
 	t.Helper()
-	r.request(req)
-	r.closed(fmt.Sprintf("%s v%d", kmsg.NameForKey(req.Key()), req.GetVersion()))
-	port := int32(local(r).Port())
+	r.send(req)
+	r.wantClosedWithoutResponse(fmt.Sprintf("%s v%d", kmsg.NameForKey(req.Key()), req.GetVersion()))
+	port := int32(localAddr(r).Port())
 	listed := protocol.NewPtrDescribeClosedConnectionsRequest()
 	testenv.Eventually(t, "the closed connection is listed", func() bool {
-		ended := ask[*protocol.DescribeClosedConnectionsResponse](dial(t, b.Addr("PLAINTEXT")), listed).Connections
+		ended := roundTrip[*protocol.DescribeClosedConnectionsResponse](dial(t, b.Addr("PLAINTEXT")), listed).Connections
 		for i := range ended {
 			if c := &ended[i]; c.ClientPort == port {
 				if c.Reason != "engine_unavailable" {
@@ -284,8 +287,9 @@ func ends(t *testing.T, r *raw, b *broker.Broker, req kmsg.Request) {
 	})
 }
 
-// A batch that was on its way when Kafka's node went may have been written: then it is told apart from one that never left.
-func TestAProduceWithoutAnAnswerMayHaveBeenWritten(t *testing.T) {
+// A batch that was in flight when the Kafka node failed may have been written. It therefore gets a different error than
+// a batch that was never sent.
+func TestProduceWithLostResponseGetsRequestTimedOut(t *testing.T) {
 	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "t"))
 	if err != nil {
@@ -293,11 +297,11 @@ func TestAProduceWithoutAnAnswerMayHaveBeenWritten(t *testing.T) {
 	}
 	gone := sync.OnceFunc(kafka.Close)
 	t.Cleanup(gone)
-	_, metadata, _ := engineAt(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
-	b, _ := startStoppable(t, faceOf(t, 0, kafka.ListenAddrs()[0], metadata))
+	_, metadata, _ := startEngine(t, broker.EngineConfig{Listen: engineHost + ":0", Metadata: engineHost + ":0"})
+	b, _ := startStoppable(t, proxyConfig(t, 0, kafka.ListenAddrs()[0], metadata))
 	produced := func() int16 {
 		req := &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch("v")}}}}}
-		return ask[*kmsg.ProduceResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode
+		return roundTrip[*kmsg.ProduceResponse](dial(t, b.Addr("PLAINTEXT")), req).Topics[0].Partitions[0].ErrorCode
 	}
 	if code := produced(); code != 0 {
 		t.Fatalf("Produce = error %d, want 0", code)
