@@ -178,7 +178,7 @@ func (s *Server) Config(listener, name string) string {
 	if listener == "" {
 		return s.brokerConfigs().whole().Get(name)
 	}
-	return s.brokerConfigs().whole().Of(listener, name)
+	return s.brokerConfigs().whole().GetForListener(listener, name)
 }
 
 // prepare checks what the broker's configs are to become and takes what that needs. Nothing is changed before

@@ -9,21 +9,21 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// Change is what a broker's whole configuration is and is to become, static values included.
+// Change holds a broker's complete configuration before and after a change, including static values.
 type Change struct {
 	Now, Next Values
-	// InterBroker is the listener (upper case) for other brokers; "" when none need be there.
+	// InterBroker is the name of the inter-broker listener in upper case, or "" if none is required.
 	InterBroker string
 }
 
-// Check judges the change as Kafka's broker does. The error is a [*RefusedError].
+// Check validates the change as Kafka's broker does. Any error is a [*RefusedError].
 func (c Change) Check() error {
 	if maps.Equal(c.Now, c.Next) {
 		return nil
 	}
 	for _, check := range []func() error{
-		c.requirements, c.assignments, c.listenersAreReadable, c.addresses, c.cordoned, c.prefixed, c.reporters, c.cleaner, c.threads,
-		c.localRetention, c.copyLag, c.listenersStay, c.limits, c.remote,
+		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkListeners, c.checkPerIPLimits, c.checkCordonedDirs, c.checkPrefixedValues, c.checkMetricReporters, c.checkCleanerThreads, c.checkThreadCounts,
+		c.checkLocalRetention, c.checkCopyLag, c.checkRunningListeners, c.checkConnectionLimits, c.checkRemoteLogPools,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -32,7 +32,7 @@ func (c Change) Check() error {
 	return nil
 }
 
-// changed tells whether one of the configs has another value.
+// changed reports whether the change alters the value of any of the named configs.
 func (c Change) changed(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return c.Now.Get(name) != c.Next.Get(name) })
 }
@@ -43,63 +43,64 @@ func inapplicable(format string, args ...any) error {
 	return Inapplicable(fmt.Sprintf(format, args...))
 }
 
-// requirements are what Kafka asks of the whole of a configuration (KafkaConfig's validateValues).
-func (c Change) requirements() error {
+// checkLogRequirements checks the requirements on log rolling, retention and cleaner memory from Kafka's
+// KafkaConfig.validateValues.
+func (c Change) checkLogRequirements() error {
 	const hour, threads, buffer = 3_600_000, "log.cleaner.threads", "log.cleaner.dedupe.buffer.size"
-	ms := func(inMillis, inHours string) int64 {
+	millis := func(inMillis, inHours string) int64 {
 		if c.Next[inMillis] != "" {
 			return c.Next.Int(inMillis)
 		}
 		return c.Next.Int(inHours) * hour
 	}
-	n := c.Next.Int(threads)
+	threadCount := c.Next.Int(threads)
 	switch {
-	case c.changed("log.roll.ms") && ms("log.roll.ms", "log.roll.hours") < 1:
+	case c.changed("log.roll.ms") && millis("log.roll.ms", "log.roll.hours") < 1:
 		return refuse("requirement failed: log.roll.ms must be greater than or equal to 1")
-	case c.changed("log.roll.jitter.ms") && ms("log.roll.jitter.ms", "log.roll.jitter.hours") < 0:
+	case c.changed("log.roll.jitter.ms") && millis("log.roll.jitter.ms", "log.roll.jitter.hours") < 0:
 		return refuse("requirement failed: log.roll.jitter.ms must be greater than or equal to 0")
-	case c.changed("log.retention.ms") && c.Next.retention() == 0:
+	case c.changed("log.retention.ms") && c.Next.retentionMillis() == 0:
 		return refuse("requirement failed: log.retention.ms must be unlimited (-1) or, greater than or equal to 1")
 	case !c.changed(threads, buffer):
-	case n == 0:
+	case threadCount == 0:
 		return refuse("/ by zero")
-	case c.Next.Int(buffer)/n <= 1<<20:
+	case c.Next.Int(buffer)/threadCount <= 1<<20:
 		return refuse("requirement failed: log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.")
 	}
 	return nil
 }
 
-// assignments keeps the interval between assignments of each kind of group within its bounds.
-func (c Change) assignments() error {
+// checkAssignmentIntervals checks that a changed assignment interval is within the bounds for its group type.
+func (c Change) checkAssignmentIntervals() error {
 	for _, kind := range []string{"consumer", "share", "streams"} {
 		interval := "group." + kind + ".assignment.interval.ms"
-		least, most := "group."+kind+".min.assignment.interval.ms", "group."+kind+".max.assignment.interval.ms"
-		switch is := c.Next.Int(interval); {
+		minKey, maxKey := "group."+kind+".min.assignment.interval.ms", "group."+kind+".max.assignment.interval.ms"
+		switch newValue := c.Next.Int(interval); {
 		case !c.changed(interval):
-		case is < c.Next.Int(least):
-			return refuse("%s must be greater than or equal to %s", interval, least)
-		case is > c.Next.Int(most):
-			return refuse("%s must be less than or equal to %s", interval, most)
+		case newValue < c.Next.Int(minKey):
+			return refuse("%s must be greater than or equal to %s", interval, minKey)
+		case newValue > c.Next.Int(maxKey):
+			return refuse("%s must be less than or equal to %s", interval, maxKey)
 		}
 	}
 	return nil
 }
 
-// cleaner bounds a step of the number of cleaner threads.
-func (c Change) cleaner() error {
+// checkCleanerThreads checks that the number of log cleaner threads is at most halved or doubled.
+func (c Change) checkCleanerThreads() error {
 	const name = "log.cleaner.threads"
-	was, is := c.Now.Int(name), c.Next.Int(name)
+	oldValue, newValue := c.Now.Int(name), c.Next.Int(name)
 	switch {
-	case was == is:
-	case is < was/2:
-		return inapplicable("Log cleaner threads cannot be reduced to less than half the current value %d", was)
-	case is > was*2:
-		return inapplicable("Log cleaner threads cannot be increased to more than double the current value %d", was)
+	case oldValue == newValue:
+	case newValue < oldValue/2:
+		return inapplicable("Log cleaner threads cannot be reduced to less than half the current value %d", oldValue)
+	case newValue > oldValue*2:
+		return inapplicable("Log cleaner threads cannot be increased to more than double the current value %d", oldValue)
 	}
 	return nil
 }
 
-func (c Change) cordoned() error {
+func (c Change) checkCordonedDirs() error {
 	const name = "cordoned.log.dirs"
 	if !c.changed(name) || c.Next.Get(name) == "*" {
 		return nil
@@ -115,14 +116,14 @@ func (c Change) cordoned() error {
 	return nil
 }
 
-// prefixed checks the values of running listeners that [CheckNames] passes: those of configs that can be altered
-// only with a listener's prefix.
-func (c Change) prefixed() error {
+// checkPrefixedValues validates the new or changed values that have the prefix of a running listener. It covers the
+// configs that can be altered only with such a prefix, whose values [CheckNames] does not check.
+func (c Change) checkPrefixedValues() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Next)) {
-		was, had := c.Now[name]
+		oldValue, wasSet := c.Now[name]
 		known, ok := kafkaconfig.Resolve(name)
 		listener, rest, prefixed := kafkaconfig.SplitListener(name)
-		if !prefixed || had && was == c.Next[name] || !slices.Contains(c.running(), strings.ToUpper(listener)) {
+		if !prefixed || wasSet && oldValue == c.Next[name] || !slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
 			continue
 		}
 		if !ok {
@@ -137,60 +138,60 @@ func (c Change) prefixed() error {
 	return nil
 }
 
-func (c Change) reporters() error {
-	const name, own = "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"
-	if c.changed(name) && slices.ContainsFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(class string) bool { return class != own }) {
+func (c Change) checkMetricReporters() error {
+	const name, jmxReporter = "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"
+	if c.changed(name) && slices.ContainsFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(class string) bool { return class != jmxReporter }) {
 		return inapplicable("Validation of dynamic config update of Set(%s) failed with class %s kafka.server.DynamicMetricsReporters", name, "class")
 	}
 	return nil
 }
 
-// threads bounds a step: no less than half, no more than double.
-func (c Change) threads() error {
+// checkThreadCounts checks that each thread pool is at most halved or doubled.
+func (c Change) checkThreadCounts() error {
 	for _, name := range []string{"num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir", "background.threads"} {
-		if err := step(name, c.Now.Int(name), c.Next.Int(name)); err != nil {
+		if err := checkThreadCountChange(name, c.Now.Int(name), c.Next.Int(name)); err != nil {
 			return err
 		}
 	}
-	for _, listener := range c.staying() {
+	for _, listener := range c.keptListeners() {
 		const name = "num.network.threads"
-		if err := step(name, c.Now.IntOf(listener, name), c.Next.IntOf(listener, name)); err != nil {
+		if err := checkThreadCountChange(name, c.Now.IntOf(listener, name), c.Next.IntOf(listener, name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func step(name string, was, is int64) error {
-	var why string
+func checkThreadCountChange(name string, oldValue, newValue int64) error {
+	var reason string
 	switch {
-	case was == is:
+	case oldValue == newValue:
 		return nil
-	case is <= 0:
-		why = "value should be at least 1"
-	case is < was/2:
-		why = fmt.Sprintf("value should be at least half the current value %d", was)
-	case is > was*2:
-		why = fmt.Sprintf("value should not be greater than double the current value %d", was)
+	case newValue <= 0:
+		reason = "value should be at least 1"
+	case newValue < oldValue/2:
+		reason = fmt.Sprintf("value should be at least half the current value %d", oldValue)
+	case newValue > oldValue*2:
+		reason = fmt.Sprintf("value should not be greater than double the current value %d", oldValue)
 	default:
 		return nil
 	}
-	return inapplicable("Dynamic thread count update validation failed for %s=%d, %s", name, is, why)
+	return inapplicable("Dynamic thread count update validation failed for %s=%d, %s", name, newValue, reason)
 }
 
-// localRetention keeps the tiered store's local part within the whole.
-func (c Change) localRetention() error {
+// checkLocalRetention checks that the local retention of tiered storage does not exceed the total retention.
+func (c Change) checkLocalRetention() error {
 	for _, r := range []struct {
 		local, whole string
 		limit        int64
 	}{
-		{"log.local.retention.ms", "log.retention.ms", c.Next.retention()},
+		{"log.local.retention.ms", "log.retention.ms", c.Next.retentionMillis()},
 		{"log.local.retention.bytes", "log.retention.bytes", c.Next.Int("log.retention.bytes")},
 	} {
-		const same = -2
+		const inherit = -2
 		local := c.Next.Int(r.local)
 		switch {
-		case r.limit == -1 || local == same || c.Now.retention() == c.Next.retention() && !c.changed(r.local, r.whole):
+		case r.limit == -1 || local == inherit || c.Now.retentionMillis() == c.Next.retentionMillis() && !c.changed(r.local, r.whole):
 		case local == -1:
 			return inapplicable("Invalid value -1 for configuration %s: Value must not be -1 as %s value is set as %d.", r.local, r.whole, r.limit)
 		case local > r.limit:
@@ -200,18 +201,18 @@ func (c Change) localRetention() error {
 	return nil
 }
 
-// copyLag keeps how far the tiered store may lag behind within what is kept here.
-func (c Change) copyLag() error {
-	const same = -2
+// checkCopyLag checks that the copy lag of tiered storage does not exceed the local retention.
+func (c Change) checkCopyLag() error {
+	const inherit = -2
 	for _, r := range []struct {
 		lag, local string
 		whole      int64
 	}{
-		{"log.remote.copy.lag.ms", "log.local.retention.ms", c.Next.retention()},
+		{"log.remote.copy.lag.ms", "log.local.retention.ms", c.Next.retentionMillis()},
 		{"log.remote.copy.lag.bytes", "log.local.retention.bytes", c.Next.Int("log.retention.bytes")},
 	} {
 		effective := c.Next.Int(r.local)
-		if effective == same {
+		if effective == inherit {
 			effective = r.whole
 		}
 		if lag := c.Next.Int(r.lag); c.changed(r.lag) && effective >= 0 && lag > effective {
@@ -221,13 +222,13 @@ func (c Change) copyLag() error {
 	return nil
 }
 
-// remote are the pools of tiered storage.
-func (c Change) remote() error {
+// checkRemoteLogPools checks that each thread pool of tiered storage is at most halved or doubled.
+func (c Change) checkRemoteLogPools() error {
 	for _, name := range []string{
 		"remote.log.reader.threads", "remote.log.manager.copier.thread.pool.size",
 		"remote.log.manager.expiration.thread.pool.size", "remote.log.manager.follower.thread.pool.size",
 	} {
-		if err := step(name, c.Now.Int(name), c.Next.Int(name)); err != nil {
+		if err := checkThreadCountChange(name, c.Now.Int(name), c.Next.Int(name)); err != nil {
 			return err
 		}
 	}

@@ -1,11 +1,8 @@
-// Package dynamicconfig holds Kafka's rules about broker configs that are
-// altered while a broker runs: which may be, on which level, with which values,
-// and what a change of several must keep. A refusal has Kafka 4.4's words, down
-// to its slips.
+// Package dynamicconfig implements Kafka's rules for altering broker configs at runtime: which configs may be altered,
+// at which level and to which values, and which constraints hold between them. Error messages match those of Kafka 4.4,
+// including their mistakes.
 //
-// A change is judged in Kafka's order: names and types of what one resource is
-// to hold ([CheckNames]), then the whole configuration that comes of it
-// ([Change.Check]). What only the parts of a broker can know (whether a key
-// store opens, whether a port is free) is theirs to say. Nothing here is stored
-// or put to work.
+// A change is validated in Kafka's order. [CheckNames] checks the names and types of one resource's configs, and
+// [Change.Check] then checks the resulting complete configuration. Checks that need a running broker, such as whether a
+// key store opens or a port is free, are left to the broker. The package neither stores nor applies configs.
 package dynamicconfig

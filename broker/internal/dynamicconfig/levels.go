@@ -11,23 +11,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// Levels holds a broker's configs by where they were set. The maps are read only.
+// Levels holds a broker's configs by the level at which they were set. The maps must not be modified.
 type Levels struct {
 	Static      map[string]string // from the properties file
-	ClusterWide map[string]string // dynamic, the default of all brokers
-	PerBroker   map[string]string // dynamic, of this broker
+	ClusterWide map[string]string // dynamic defaults for all brokers
+	PerBroker   map[string]string // dynamic configs of this broker
 }
 
-// Whole returns every value that was given, dynamic ones over static ones.
+// Whole returns every config that is set, with dynamic values overriding static ones.
 func (l Levels) Whole() Values { return Merge(l.Static, l.ClusterWide, l.PerBroker) }
 
-// level is one of the three with the source that Kafka reports for it.
+// level holds the values of one level and the config source that Kafka reports for it.
 type level struct {
 	values map[string]string
 	source kmsg.ConfigSource
 }
 
-// ordered lists the levels, the strongest first.
+// ordered returns the levels, highest precedence first.
 func (l Levels) ordered() []level {
 	return []level{
 		{l.PerBroker, kmsg.ConfigSourceDynamicBrokerConfig},
@@ -60,12 +60,13 @@ func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
 			add(n, c.Default, kmsg.ConfigSourceDefaultConfig)
 		}
 	}
-	// Kafka begins with the config itself: log.retention.ms above log.retention.hours is none of the latter's.
-	own := slices.IndexFunc(out, func(s Synonym) bool { return s.Name == name })
-	if own < 0 {
+	// Kafka's list starts at the config itself. For example, log.retention.ms is not listed as a synonym of
+	// log.retention.hours.
+	first := slices.IndexFunc(out, func(s Synonym) bool { return s.Name == name })
+	if first < 0 {
 		return nil
 	}
-	return out[own:]
+	return out[first:]
 }
 
 // Inherited returns the value that a broker config passes on to topics or groups, and the level that it comes from. A value given in
@@ -99,7 +100,7 @@ func inMilliseconds(name, value string) string {
 	return strconv.FormatInt(n*unit.Milliseconds(), 10)
 }
 
-// ConfigType is a config's type as DescribeConfigs reports it.
+// ConfigType converts a config's type to the type that DescribeConfigs reports.
 func ConfigType(t kafkaconfig.Type) kmsg.ConfigType {
 	return map[kafkaconfig.Type]kmsg.ConfigType{
 		kafkaconfig.Boolean: kmsg.ConfigTypeBoolean, kafkaconfig.String: kmsg.ConfigTypeString, kafkaconfig.Int: kmsg.ConfigTypeInt,

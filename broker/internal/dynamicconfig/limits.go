@@ -6,51 +6,52 @@ import (
 	"strings"
 )
 
-// The keys of connection limits.
+// Names of the connection limit configs.
 const (
 	MaxConnections = "max.connections"
 	ConnectionRate = "max.connection.creation.rate"
 	MaxPerIP       = "max.connections.per.ip"
 	PerIPOverrides = "max.connections.per.ip.overrides"
-	MaxSSL         = "max.ssl.connections" // KIP-1015; no listener has its own
+	MaxSSL         = "max.ssl.connections" // KIP-1015; cannot be set per listener
 )
 
 // Override is one entry of max.connections.per.ip.overrides.
 type Override struct {
-	Host  string // an address or a name, as written; "" is the loopback
-	Count int    // below 0 is as good as 0
+	Host  string // an IP address or host name, as written; "" means the loopback address
+	Count int    // a negative count has the same effect as 0
 }
 
-// PerIP reads max.connections.per.ip.overrides and tells whether max.connections.per.ip may be what it is beside it. The
-// last entry of an address holds. Names are not looked up. The error is a [*RefusedError].
+// PerIP parses max.connections.per.ip.overrides, and checks that max.connections.per.ip is 0 only if there are
+// overrides. It returns the entries in order, and a later entry for an address overrides an earlier one. Host names are
+// not resolved. Any error is a [*RefusedError].
 func (v Values) PerIP() ([]Override, error) {
-	entries, err := csvMap(PerIPOverrides, v.Get(PerIPOverrides))
+	entries, err := parseCSVMap(PerIPOverrides, v.Get(PerIPOverrides))
 	if err != nil {
 		return nil, err
 	}
 	overrides := make([]Override, 0, len(entries))
-	var strange []string
+	var invalidHosts []string
 	for _, entry := range entries {
 		count, err := strconv.ParseInt(entry[1], 10, 32)
 		if err != nil {
 			return nil, refuse("For input string: %q", entry[1])
 		}
 		if !regexp.MustCompile(`\A[0-9a-zA-Z\-%._:]*\z`).MatchString(entry[0]) {
-			strange = append(strange, entry[0])
+			invalidHosts = append(invalidHosts, entry[0])
 		}
 		overrides = append(overrides, Override{entry[0], int(count)})
 	}
 	if v.Int(MaxPerIP) == 0 && len(overrides) == 0 {
 		return nil, refuse("requirement failed: max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.")
 	}
-	if len(strange) > 0 {
-		return nil, refuse("%s contains invalid addresses : %s", PerIPOverrides, strings.Join(strange, ","))
+	if len(invalidHosts) > 0 {
+		return nil, refuse("%s contains invalid addresses : %s", PerIPOverrides, strings.Join(invalidHosts, ","))
 	}
 	return overrides, nil
 }
 
-// addresses are max.connections.per.ip and its overrides.
-func (c Change) addresses() error {
+// checkPerIPLimits validates max.connections.per.ip and its overrides if either has changed.
+func (c Change) checkPerIPLimits() error {
 	if !c.changed(MaxPerIP, PerIPOverrides) {
 		return nil
 	}
@@ -58,39 +59,39 @@ func (c Change) addresses() error {
 	return err
 }
 
-// csvMap reads key:value entries between commas, the last colon of each counts. As in Kafka, nothing after the last commas is no
-// entry, and nothing before the first one is a wrong one.
-func csvMap(name, text string) (entries [][2]string, err error) {
+// parseCSVMap parses comma-separated key:value entries, splitting each at its last colon. As in Kafka, trailing commas
+// are ignored, and any other empty entry is an error.
+func parseCSVMap(name, text string) (entries [][2]string, err error) {
 	parts := regexp.MustCompile(`\s*,\s*`).Split(strings.TrimSpace(text), -1)
 	for len(parts) > 0 && parts[len(parts)-1] == "" {
 		parts = parts[:len(parts)-1]
 	}
 	for _, entry := range parts {
-		at := strings.LastIndexByte(entry, ':')
-		if at < 0 {
+		colon := strings.LastIndexByte(entry, ':')
+		if colon < 0 {
 			return nil, refuse("Error parsing configuration property '%s': begin 0, end -1, length %d", name, len(entry))
 		}
-		entries = append(entries, [2]string{strings.TrimSpace(entry[:at]), strings.TrimSpace(entry[at+1:])})
+		entries = append(entries, [2]string{strings.TrimSpace(entry[:colon]), strings.TrimSpace(entry[colon+1:])})
 	}
 	return entries, nil
 }
 
-// limits refuses a limit that admits nobody, for each listener that would get it. Kafka looks at both limits of a
-// listener when one has changed.
-func (c Change) limits() error {
-	for _, listener := range c.staying() {
-		own := func(v Values, name string) int64 { return v.IntOf(listener, name) }
-		if own(c.Now, MaxConnections) == own(c.Next, MaxConnections) && own(c.Now, ConnectionRate) == own(c.Next, ConnectionRate) {
+// checkConnectionLimits refuses a connection limit or rate of 0 or less, for each listener that it would apply to. Like
+// Kafka, it checks both values of a listener if either has changed. It also checks max.ssl.connections.
+func (c Change) checkConnectionLimits() error {
+	for _, listener := range c.keptListeners() {
+		listenerValue := func(v Values, name string) int64 { return v.IntOf(listener, name) }
+		if listenerValue(c.Now, MaxConnections) == listenerValue(c.Next, MaxConnections) && listenerValue(c.Now, ConnectionRate) == listenerValue(c.Next, ConnectionRate) {
 			continue
 		}
 		for _, name := range []string{MaxConnections, ConnectionRate} {
-			if is := own(c.Next, name); is <= 0 {
-				return inapplicable("Invalid %s %d", name, is)
+			if newValue := listenerValue(c.Next, name); newValue <= 0 {
+				return inapplicable("Invalid %s %d", name, newValue)
 			}
 		}
 	}
-	if is := c.Next.Int(MaxSSL); c.changed(MaxSSL) && is <= 0 {
-		return inapplicable("Invalid %s %d", MaxSSL, is)
+	if newValue := c.Next.Int(MaxSSL); c.changed(MaxSSL) && newValue <= 0 {
+		return inapplicable("Invalid %s %d", MaxSSL, newValue)
 	}
 	return nil
 }

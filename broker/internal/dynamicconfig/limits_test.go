@@ -7,8 +7,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 )
 
-// Java's split drops what is empty at the end, and keeps what is empty before.
-func TestOverridesMayEndInCommas(t *testing.T) {
+// Java's split drops trailing empty strings, but keeps other empty ones.
+func TestPerIPOverridesAllowTrailingCommas(t *testing.T) {
 	t.Parallel()
 	one := []dynamicconfig.Override{{Host: "127.0.0.1", Count: 5}}
 	for text, want := range map[string][]dynamicconfig.Override{

@@ -12,19 +12,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// Endpoint is one NAME://host:port.
+// Endpoint is one listener entry of the form NAME://host:port.
 type Endpoint struct {
 	Name string // upper case
-	Host string // IPv6 without brackets
-	Port int    // not bounded
+	Host string // an IPv6 address has no brackets
+	Port int    // the range is not checked
 }
 
-// Endpoints reads listeners or advertised.listeners. An entry that cannot be read is the error.
-func Endpoints(texts []string) ([]Endpoint, error) {
-	form := regexp.MustCompile(`\A(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?\d+)\z`)
-	var all []Endpoint
+// ParseEndpoints parses the entries of listeners or advertised.listeners. It returns an error for the first malformed entry.
+func ParseEndpoints(texts []string) ([]Endpoint, error) {
+	pattern := regexp.MustCompile(`\A(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?\d+)\z`)
+	var endpoints []Endpoint
 	for _, text := range texts {
-		m := form.FindStringSubmatch(text)
+		m := pattern.FindStringSubmatch(text)
 		if m == nil {
 			return nil, refuse("Unable to parse %s to a broker endpoint", text)
 		}
@@ -32,13 +32,13 @@ func Endpoints(texts []string) ([]Endpoint, error) {
 		if err != nil {
 			return nil, refuse("Unable to parse %s to a broker endpoint", text)
 		}
-		all = append(all, Endpoint{strings.ToUpper(m[1]), m[2], port})
+		endpoints = append(endpoints, Endpoint{strings.ToUpper(m[1]), m[2], port})
 	}
-	return all, nil
+	return endpoints, nil
 }
 
-// names lists the listeners of a configuration that was checked.
-func (v Values) names(key string) (names []string) {
+// listenerNames returns the upper-case listener names in the config key, which must have been validated.
+func (v Values) listenerNames(key string) (names []string) {
 	for _, text := range kafkaconfig.SplitList(v.Get(key)) {
 		name, _, _ := strings.Cut(text, "://")
 		names = append(names, strings.ToUpper(name))
@@ -46,42 +46,42 @@ func (v Values) names(key string) (names []string) {
 	return names
 }
 
-func (v Values) controllers() (names []string) {
+func (v Values) controllerListeners() (names []string) {
 	for _, name := range kafkaconfig.SplitList(v.Get("controller.listener.names")) {
 		names = append(names, strings.ToUpper(name))
 	}
 	return names
 }
 
-// advertised lists the listeners whose addresses clients are told.
-func (v Values) advertised() []string {
+// advertisedListeners returns the names of the listeners that are advertised to clients.
+func (v Values) advertisedListeners() []string {
 	if v.Get("advertised.listeners") != "" {
-		return v.names("advertised.listeners")
+		return v.listenerNames("advertised.listeners")
 	}
-	return slices.DeleteFunc(v.names("listeners"), func(n string) bool { return slices.Contains(v.controllers(), n) })
+	return slices.DeleteFunc(v.listenerNames("listeners"), func(n string) bool { return slices.Contains(v.controllerListeners(), n) })
 }
 
-// running lists the listeners of now that are no controller's.
-func (c Change) running() []string {
-	return slices.DeleteFunc(c.Now.names("listeners"), func(n string) bool { return slices.Contains(c.Now.controllers(), n) })
+// runningListeners returns the names of the listeners before the change, without controller listeners.
+func (c Change) runningListeners() []string {
+	return slices.DeleteFunc(c.Now.listenerNames("listeners"), func(n string) bool { return slices.Contains(c.Now.controllerListeners(), n) })
 }
 
-// staying lists those of them that are there afterwards.
-func (c Change) staying() []string {
-	next := c.Next.names("listeners")
-	return slices.DeleteFunc(c.running(), func(n string) bool { return !slices.Contains(next, n) })
+// keptListeners returns the running listeners that still exist after the change.
+func (c Change) keptListeners() []string {
+	next := c.Next.listenerNames("listeners")
+	return slices.DeleteFunc(c.runningListeners(), func(n string) bool { return !slices.Contains(next, n) })
 }
 
-// protocols reads listener.security.protocol.map; of a listener that is there twice, the last entry counts.
-func (v Values) protocols() (map[string]string, error) {
+// securityProtocols parses listener.security.protocol.map. If a listener occurs twice, its last entry wins.
+func (v Values) securityProtocols() (map[string]string, error) {
 	const name = "listener.security.protocol.map"
-	entries, err := csvMap(name, v.Get(name))
+	entries, err := parseCSVMap(name, v.Get(name))
 	if err != nil {
 		return nil, err
 	}
 	protocols := map[string]string{}
-	if _, given := v[name]; !given { // controllers without an entry speak PLAINTEXT by default
-		for _, n := range v.controllers() {
+	if _, given := v[name]; !given { // with the default map, controller listeners use PLAINTEXT
+		for _, n := range v.controllerListeners() {
 			protocols[n] = "PLAINTEXT"
 		}
 	}
@@ -95,49 +95,51 @@ func (v Values) protocols() (map[string]string, error) {
 	return protocols, nil
 }
 
-// listenersAreReadable is what Kafka checks of a configuration's listeners, whatever they were before.
-func (c Change) listenersAreReadable() error {
+// checkListeners validates the new listeners and their protocol map if either has changed. These checks do not depend
+// on the previous listeners.
+func (c Change) checkListeners() error {
 	if !c.changed("listeners", "listener.security.protocol.map") {
 		return nil
 	}
 	texts := kafkaconfig.SplitList(c.Next.Get("listeners"))
-	all := "[" + strings.Join(texts, ", ") + "]"
-	wrong := func(format string, args ...any) error {
-		return refuse("Error creating broker listeners from '%s': %s", all, fmt.Sprintf(format, args...))
+	listText := "[" + strings.Join(texts, ", ") + "]"
+	invalid := func(format string, args ...any) error {
+		return refuse("Error creating broker listeners from '%s': %s", listText, fmt.Sprintf(format, args...))
 	}
-	protocols, err := c.Next.protocols()
+	protocols, err := c.Next.securityProtocols()
 	if err != nil {
 		return err
 	}
-	endpoints, err := Endpoints(texts)
+	endpoints, err := ParseEndpoints(texts)
 	if err != nil {
-		return wrong("%s", err)
+		return invalid("%s", err)
 	}
 	for i, e := range endpoints {
 		if protocols[e.Name] == "" {
-			return wrong("No security protocol defined for listener %s", e.Name)
+			return invalid("No security protocol defined for listener %s", e.Name)
 		}
 		if slices.ContainsFunc(endpoints[:i], func(o Endpoint) bool { return o.Name == e.Name }) {
-			return wrong("Each listener must have a different name, listeners: %s", all)
+			return invalid("Each listener must have a different name, listeners: %s", listText)
 		}
 	}
 	for i, e := range endpoints {
-		same := slices.DeleteFunc(slices.Clone(endpoints), func(o Endpoint) bool { return o.Port != e.Port })
-		if e.Port != 0 && len(same) > 1 && (len(same) > 2 || family(same[0].Host)*family(same[1].Host) != 4*6) {
-			return wrong("If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: %s, port: %d", all, endpoints[i].Port)
+		samePort := slices.DeleteFunc(slices.Clone(endpoints), func(o Endpoint) bool { return o.Port != e.Port })
+		if e.Port != 0 && len(samePort) > 1 && (len(samePort) > 2 || ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) != 4*6) {
+			return invalid("If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: %s, port: %d", listText, endpoints[i].Port)
 		}
 	}
-	return c.required()
+	return c.checkRequiredListeners()
 }
 
-// required are the listeners that a broker cannot do without.
-func (c Change) required() error {
-	names, controllers := c.Next.names("listeners"), c.Next.controllers()
+// checkRequiredListeners checks that the controller, advertised and inter-broker listeners exist after the change, and
+// that 0.0.0.0 is not advertised.
+func (c Change) checkRequiredListeners() error {
+	names, controllers := c.Next.listenerNames("listeners"), c.Next.controllerListeners()
 	isController := slices.Contains(kafkaconfig.SplitList(c.Next.Get("process.roles")), "controller")
 	if isController && !slices.ContainsFunc(controllers, func(n string) bool { return slices.Contains(names, n) }) {
 		return refuse("requirement failed: controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role")
 	}
-	advertised := c.Next.advertised()
+	advertised := c.Next.advertisedListeners()
 	if slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
 		return refuse("requirement failed: advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. "+
 			"Found %s. The valid options based on the current configuration are %s", strings.Join(advertised, ","), strings.Join(names, ","))
@@ -147,7 +149,7 @@ func (c Change) required() error {
 			"The valid options based on currently configured listeners are %s", strings.Join(advertised, ","))
 	}
 	if c.Next.Get("advertised.listeners") == "" {
-		endpoints, _ := Endpoints(kafkaconfig.SplitList(c.Next.Get("listeners"))) // read before
+		endpoints, _ := ParseEndpoints(kafkaconfig.SplitList(c.Next.Get("listeners"))) // the caller has validated them
 		for _, e := range endpoints {
 			if e.Host == "0.0.0.0" && !slices.Contains(controllers, e.Name) {
 				return refuse("requirement failed: advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.")
@@ -157,8 +159,8 @@ func (c Change) required() error {
 	return nil
 }
 
-// family is 4 or 6, or 0 for what is no address.
-func family(host string) int {
+// ipFamily returns 4 or 6 for an IP address, and 0 for any other host.
+func ipFamily(host string) int {
 	addr, err := netip.ParseAddr(host)
 	switch {
 	case err != nil:
@@ -169,22 +171,23 @@ func family(host string) int {
 	return 6
 }
 
-// listenersStay holds listeners that run to what they are.
-func (c Change) listenersStay() error {
+// checkRunningListeners checks that no advertised listener is removed, and that each remaining listener keeps its
+// security protocol and its immutable configs.
+func (c Change) checkRunningListeners() error {
 	if !c.touchesListeners() {
 		return nil
 	}
-	names := c.Next.names("listeners")
-	if advertised := c.Now.advertised(); slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
-		return inapplicable("Advertised listeners '%s' must be a subset of listeners '%s'", scalaSet(advertised), scalaSet(names))
+	names := c.Next.listenerNames("listeners")
+	if advertised := c.Now.advertisedListeners(); slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
+		return inapplicable("Advertised listeners '%s' must be a subset of listeners '%s'", formatScalaSet(advertised), formatScalaSet(names))
 	}
-	before, _ := c.Now.protocols() // the start has judged it
-	after, err := c.Next.protocols()
+	before, _ := c.Now.securityProtocols() // validated when it was applied
+	after, err := c.Next.securityProtocols()
 	if err != nil {
 		return err
 	}
-	for _, n := range c.staying() {
-		if !maps.Equal(immutable(c.Now, n), immutable(c.Next, n)) {
+	for _, n := range c.keptListeners() {
+		if !maps.Equal(immutableConfigs(c.Now, n), immutableConfigs(c.Next, n)) {
 			return inapplicable("Configs cannot be updated dynamically for existing listener ListenerName(%s), restart broker or create a new listener for update", n)
 		}
 		if before[n] != after[n] {
@@ -194,39 +197,41 @@ func (c Change) listenersStay() error {
 	return nil
 }
 
-// touchesListeners tells whether a config that Kafka's listeners look at has changed. Those with a listener's prefix
-// are none of them.
+// touchesListeners reports whether a config has changed that makes Kafka validate its listeners again. Configs with a
+// listener prefix do not count.
 func (c Change) touchesListeners() bool {
 	for known := range kafkaconfig.All() {
-		looked := known.Mode == kafkaconfig.PerBroker && known.Name != "cordoned.log.dirs" || onAllBrokers(known.Name)
-		if looked && c.changed(known.Name) {
+		usedByListeners := known.Mode == kafkaconfig.PerBroker && known.Name != "cordoned.log.dirs" || isClusterWideListenerConfig(known.Name)
+		if usedByListeners && c.changed(known.Name) {
 			return true
 		}
 	}
 	return false
 }
 
-// immutable are the configs of one listener that it keeps for its life.
-func immutable(v Values, listener string) map[string]string {
-	own := map[string]string{}
+// immutableConfigs returns the prefixed configs of a listener that cannot change while it runs, keyed by their names
+// without the prefix.
+func immutableConfigs(v Values, listener string) map[string]string {
+	configs := map[string]string{}
 	for name, value := range v {
 		rest, ok := strings.CutPrefix(name, Prefix(listener))
-		if c, known := kafkaconfig.Lookup(rest); ok && (!known || !c.Security) && !onAllBrokers(rest) {
-			own[rest] = value
+		if c, known := kafkaconfig.Lookup(rest); ok && (!known || !c.Security) && !isClusterWideListenerConfig(rest) {
+			configs[rest] = value
 		}
 	}
-	return own
+	return configs
 }
 
-// scalaSet prints listeners as Scala prints a set of them; larger ones than four in no order.
-func scalaSet(names []string) string {
-	const ordered = 4
+// formatScalaSet formats listener names as Scala prints a set. Scala keeps the insertion order only up to four
+// elements, so larger sets are simply sorted here.
+func formatScalaSet(names []string) string {
+	const maxOrderedSize = 4
 	all := make([]string, 0, len(names))
 	for _, n := range names {
 		all = append(all, "ListenerName("+n+")")
 	}
 	kind := "Set"
-	if len(names) > ordered {
+	if len(names) > maxOrderedSize {
 		kind = "HashSet"
 		slices.Sort(all)
 	}

@@ -9,24 +9,24 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// RefusedError is a change that Kafka does not accept; its text is Kafka's.
+// RefusedError is the error for a change that Kafka would refuse. Text is Kafka's message.
 type RefusedError struct {
 	Text string
 }
 
 func (r *RefusedError) Error() string { return r.Text }
 
-// Inapplicable is the refusal of a part of the broker. Kafka wraps it so, a mix-up of a constructor's
-// arguments.
+// Inapplicable returns the error for a change that a component of the broker refuses. The odd wording is Kafka's, which
+// mixes up the arguments of an exception's constructor.
 func Inapplicable(text string) *RefusedError {
 	return &RefusedError{"Invalid value org.apache.kafka.common.config.ConfigException: " + text + " for configuration Invalid dynamic configuration"}
 }
 
-// Values are configs by their full names.
+// Values maps full config names to their values.
 type Values map[string]string
 
-// Merge puts weaker values under stronger ones: static, those of all brokers, those of one. A value takes
-// the place of its synonyms, in whatever unit they are.
+// Merge combines the three levels. Per-broker values override cluster-wide ones, which override static ones. A value
+// also overrides its synonyms at lower levels, whatever their unit.
 func Merge(static, clusterWide, perBroker map[string]string) Values {
 	all := Values(maps.Clone(static))
 	if all == nil {
@@ -34,7 +34,7 @@ func Merge(static, clusterWide, perBroker map[string]string) Values {
 	}
 	for _, stronger := range []map[string]string{clusterWide, perBroker} {
 		for name := range stronger {
-			for _, synonym := range synonyms(name) {
+			for _, synonym := range overriddenSynonyms(name) {
 				delete(all, synonym)
 			}
 		}
@@ -43,8 +43,8 @@ func Merge(static, clusterWide, perBroker map[string]string) Values {
 	return all
 }
 
-// units are names of one config in different units, the strongest first.
-func units() [][]string {
+// unitGroups returns the groups of configs that express one setting in different units, highest precedence first.
+func unitGroups() [][]string {
 	return [][]string{
 		{"log.roll.ms", "log.roll.hours"},
 		{"log.roll.jitter.ms", "log.roll.jitter.hours"},
@@ -52,8 +52,10 @@ func units() [][]string {
 	}
 }
 
-func synonyms(name string) []string {
-	for _, names := range append(units(), []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"}) {
+// overriddenSynonyms returns the configs that a dynamic value of name overrides at lower levels, including name. It
+// returns nil if name has no such synonyms.
+func overriddenSynonyms(name string) []string {
+	for _, names := range append(unitGroups(), []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"}) {
 		if slices.Contains(names, name) && (name != "log.flush.scheduler.interval.ms") {
 			return names
 		}
@@ -61,9 +63,10 @@ func synonyms(name string) []string {
 	return nil
 }
 
-// Synonyms lists the configs that stand in for name, itself first.
+// Synonyms returns name and the configs that can supply its value, highest precedence first. These are the same setting
+// in other units, or the config without its listener prefix.
 func Synonyms(name string) []string {
-	if names := synonyms(name); names != nil {
+	if names := overriddenSynonyms(name); names != nil {
 		return names
 	}
 	if _, rest, ok := kafkaconfig.SplitListener(name); ok {
@@ -80,7 +83,7 @@ func Synonyms(name string) []string {
 	return []string{name}
 }
 
-// Get is a value, or Kafka's default; "" where that is null.
+// Get returns the value of a config, or else Kafka's default. It returns "" if that default is null.
 func (v Values) Get(name string) string {
 	if value, ok := v[name]; ok {
 		return value
@@ -91,30 +94,32 @@ func (v Values) Get(name string) string {
 	return ""
 }
 
-// Of is a value as a listener (upper case) sees it: its own before that of all.
-func (v Values) Of(listener, name string) string {
+// GetForListener returns the value of a config for a listener (upper case). A value with the listener's prefix overrides the one
+// without.
+func (v Values) GetForListener(listener, name string) string {
 	if value, ok := v[Prefix(listener)+name]; ok {
 		return value
 	}
 	return v.Get(name)
 }
 
-// Prefix is what stands before the configs of one listener.
+// Prefix returns the prefix of a listener's configs, such as "listener.name.internal.".
 func Prefix(listener string) string { return "listener.name." + strings.ToLower(listener) + "." }
 
-// Int is a number that was checked before; 0 for what is none.
-func (v Values) Int(name string) int64 { return number(v.Get(name)) }
+// Int returns the value of a validated numeric config, or 0 if it is not a number.
+func (v Values) Int(name string) int64 { return parseInt(v.Get(name)) }
 
-// IntOf is [Values.Of] for a number that was checked before.
-func (v Values) IntOf(listener, name string) int64 { return number(v.Of(listener, name)) }
+// IntOf is [Values.GetForListener] for a validated numeric config.
+func (v Values) IntOf(listener, name string) int64 { return parseInt(v.GetForListener(listener, name)) }
 
-func number(text string) int64 {
-	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // checked before
+func parseInt(text string) int64 {
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // validated earlier
 	return n
 }
 
-// retention is log.retention.ms, by whichever name it is given.
-func (v Values) retention() int64 {
+// retentionMillis returns the log retention in milliseconds, from whichever unit is set. It returns -1 for unlimited
+// retention.
+func (v Values) retentionMillis() int64 {
 	const minute = 60_000
 	var ms int64
 	switch {
@@ -131,19 +136,19 @@ func (v Values) retention() int64 {
 	return ms
 }
 
-// JavaSet prints names as Java prints a hash set of them.
+// JavaSet formats names as Java prints a HashSet of them.
 func JavaSet(names []string) string {
 	const capacity = 16
 	return "[" + strings.Join(JavaOrder(slices.Sorted(slices.Values(names)), capacity), ", ") + "]"
 }
 
-// JavaOrder puts names into the order in which Java goes through a hash table that was made for so many.
+// JavaOrder returns names in the iteration order of a Java hash table with the given initial capacity.
 func JavaOrder(names []string, capacity int) []string {
 	buckets := uint32(1)
 	for int(buckets) < capacity || float64(len(names)) > float64(buckets)*0.75 {
 		buckets *= 2
 	}
-	place := func(name string) uint32 {
+	bucket := func(name string) uint32 {
 		var h uint32
 		for _, c := range name {
 			h = 31*h + uint32(c)
@@ -151,6 +156,6 @@ func JavaOrder(names []string, capacity int) []string {
 		return (h ^ h>>16) & (buckets - 1)
 	}
 	names = slices.Clone(names)
-	slices.SortStableFunc(names, func(a, b string) int { return int(place(a)) - int(place(b)) })
+	slices.SortStableFunc(names, func(a, b string) int { return int(bucket(a)) - int(bucket(b)) })
 	return names
 }

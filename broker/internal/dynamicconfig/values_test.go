@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
 )
 
-func TestTheStrongerLevelWins(t *testing.T) {
+func TestHigherPrecedenceLevelWins(t *testing.T) {
 	t.Parallel()
 	v := dynamicconfig.Merge(
 		map[string]string{"num.io.threads": "4", "max.connections": "40", "listener.name.ext.max.connections": "3", "log.roll.ms": "7"},
@@ -16,16 +16,16 @@ func TestTheStrongerLevelWins(t *testing.T) {
 	for _, c := range []struct{ listener, name, want string }{
 		{"", "num.io.threads", "6"},
 		{"", "max.connections", "50"},
-		{"EXT", "max.connections", "3"}, // a listener's own, at whatever level
+		{"EXT", "max.connections", "3"}, // a listener's own value wins at any level
 		{"OTHER", "max.connections", "50"},
 		{"EXT", "num.network.threads", "3"},
-		{"", "log.roll.ms", ""}, // a stronger level's unit takes its place
+		{"", "log.roll.ms", ""}, // overridden by another unit at a higher level
 		{"", "log.roll.hours", "1"},
 		{"", "nobody.knows", ""},
 	} {
 		got := v.Get(c.name)
 		if c.listener != "" {
-			got = v.Of(c.listener, c.name)
+			got = v.GetForListener(c.listener, c.name)
 		}
 		if got != c.want {
 			t.Errorf("%s of listener %q = %q, want %q", c.name, c.listener, got, c.want)
@@ -33,9 +33,9 @@ func TestTheStrongerLevelWins(t *testing.T) {
 	}
 }
 
-func TestSetsArePrintedAsJavaPrintsThem(t *testing.T) {
+func TestJavaSetMatchesJavaOrder(t *testing.T) {
 	t.Parallel()
-	// Kafka 4.4.0 printed the first and the last; the second is in no other order in Java either.
+	// The first and the last set are from the output of Kafka 4.4.0. The second has only one possible order.
 	for want, names := range map[string][]string{
 		"[node.id, log.dirs]": {"log.dirs", "node.id"}, "[node.id]": {"node.id"},
 		"[max.connections.per.ip.overrides, min.insync.replicas, max.connections, max.connections.per.ip]": {
@@ -48,7 +48,7 @@ func TestSetsArePrintedAsJavaPrintsThem(t *testing.T) {
 	}
 }
 
-func TestWhatARefusalLooksAt(t *testing.T) {
+func TestCheckRefusesInvalidChanges(t *testing.T) {
 	t.Parallel()
 	static := dynamicconfig.Values{"listeners": "PLAINTEXT://:9092,EXT://:9093", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,EXT:SSL,NEW:SSL"}
 	for _, c := range []struct {
@@ -98,7 +98,7 @@ func FuzzCheck(f *testing.F) {
 		if dynamicconfig.CheckNames(next, true, func(string) bool { return false }) != nil {
 			return
 		}
-		// No panic, and an answer for any values that have the right types; no change is never refused.
+		// Check must not panic for any values of the right types, and must accept a change that alters nothing.
 		merged := dynamicconfig.Merge(static, nil, next)
 		_ = dynamicconfig.Change{Now: static, Next: merged}.Check()
 		if err := (dynamicconfig.Change{Now: merged, Next: merged}).Check(); err != nil {
