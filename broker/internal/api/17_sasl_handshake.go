@@ -37,7 +37,7 @@ func (q *call) handshake(req *kmsg.SASLHandshakeRequest) {
 	if r.Close {
 		q.closeWith(r.Reason, r.Delay)
 	}
-	if r.NoAnswer {
+	if r.NoResponse {
 		q.hangUp()
 		return
 	}

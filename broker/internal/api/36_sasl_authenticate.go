@@ -89,13 +89,13 @@ func (q *call) settle(r sasl.TokenResult) bool {
 		q.conn.SetAuthenticated(true)
 		q.server.metrics.authenticated(q.conn.Listener().Name, r.Reauthenticated)
 	}
-	if r.Code != 0 || r.NoAnswer {
+	if r.Code != 0 || r.NoResponse {
 		q.countRefusal()
 		q.server.o.Log.Info("failed authentication", slog.String("connection", q.conn.ID()), slog.String("listener", q.conn.Listener().Name),
 			slog.String("host", network.JavaAddr(q.conn.Remote().Addr())), slog.String("message", protocol.Truncate(r.Message)),
 			slog.String("error", protocol.Truncate(fmt.Sprint(r.Err))))
 	}
-	if r.NoAnswer {
+	if r.NoResponse {
 		q.hangUp()
 		return false
 	}

@@ -1,13 +1,10 @@
-// Package sasl decides who a client is.
+// Package sasl authenticates clients.
 //
-// A [Server] knows a broker's mechanisms and users. A [Session] is the
-// authentication of one connection: it is asked about each request before the
-// request is decoded ([Session.Admit]), is handed the handshakes and tokens,
-// and says what to answer, when to close and who authenticated. It does no
-// I/O and reads no clock: bytes and times come in, values go out, so that every
-// sentence of Kafka's protocol is a row of a table test.
+// A [Server] holds a broker's SASL mechanisms and users. A [Session] authenticates one connection. The caller passes
+// each request to [Session.Admit] before decoding it, and passes handshakes and tokens to the session. The session
+// returns the response, whether to close the connection, and the authenticated principal. It does no I/O and reads no
+// clock, so table tests can cover every rule of Kafka's protocol.
 //
-// A [Mapper] turns the subject of a client's certificate into a principal name
-// by ssl.principal.mapping.rules, and [JAAS] reads the login modules that Kafka
-// configures users with.
+// A [Mapper] converts the subject of a client certificate to a principal name with ssl.principal.mapping.rules. [JAAS]
+// and [JAASFile] parse the login modules in which Kafka's users are configured.
 package sasl

@@ -22,7 +22,7 @@ func readGolden(t *testing.T, name string, into any) {
 	}
 }
 
-func TestJAASReadsAsKafkasClassDoes(t *testing.T) {
+func TestJAASMatchesKafkasParser(t *testing.T) {
 	t.Parallel()
 	var cases []struct {
 		Text    string
@@ -32,7 +32,7 @@ func TestJAASReadsAsKafkasClassDoes(t *testing.T) {
 	readGolden(t, "jaas.json", &cases)
 	for _, c := range cases {
 		if c.Error != nil && strings.Contains(*c.Error, "\uffff") {
-			continue // Java reads a backslash at the very end as a character that is none
+			continue // Java reads a backslash at the end of the text as the noncharacter U+FFFF
 		}
 		got, err := sasl.JAAS(c.Text)
 		switch {

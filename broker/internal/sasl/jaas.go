@@ -9,18 +9,18 @@ import (
 
 // LoginModule is one entry of a JAAS configuration.
 type LoginModule struct {
-	Class   string // fully qualified, as written
-	Flag    string // lower case: required, requisite, sufficient, optional
+	Class   string // fully qualified class name, as written
+	Flag    string // required, requisite, sufficient or optional, in lower case
 	Options map[string]string
 }
 
-// The login modules of the mechanisms that are served.
+// The login modules of the supported mechanisms.
 const (
 	PlainLoginModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
 	ScramLoginModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
-// ModuleOf returns the login module of a mechanism that is served.
+// ModuleOf returns the login module of a supported mechanism.
 func ModuleOf(mechanism string) string {
 	if mechanism == Plain {
 		return PlainLoginModule
@@ -28,8 +28,8 @@ func ModuleOf(mechanism string) string {
 	return ScramLoginModule
 }
 
-// PlainUsers lists the users that PlainLoginModule entries define by options
-// user_<name>="<password>".
+// PlainUsers returns the passwords by user name from the user_<name>="<password>" options of PlainLoginModule entries.
+// The first entry for a user wins.
 func PlainUsers(modules []LoginModule) map[string]string {
 	users := map[string]string{}
 	for _, m := range modules {
@@ -47,9 +47,8 @@ func PlainUsers(modules []LoginModule) map[string]string {
 	return users
 }
 
-// JAAS reads the value of a sasl.jaas.config property as Kafka does, texts of
-// errors included: login modules, each a class, a control flag, options and a
-// semicolon.
+// JAAS parses the value of a sasl.jaas.config property as Kafka does, with Kafka's error messages. The value is a
+// sequence of login modules, each with a class, a control flag, options and a closing semicolon.
 func JAAS(text string) ([]LoginModule, error) {
 	t := &tokenizer{in: []rune(text)}
 	var modules []LoginModule
@@ -66,8 +65,8 @@ func JAAS(text string) ([]LoginModule, error) {
 	return modules, nil
 }
 
-// WithoutSecrets hides what a JAAS error quotes, unless it is an option's name:
-// a quotation mark in the wrong place makes words of a password.
+// WithoutSecrets redacts the quoted parts of a JAAS error message, except for known option names. A misplaced quotation
+// mark can make the parser quote parts of a password.
 func WithoutSecrets(text string) string {
 	return regexp.MustCompile(`'[^']*'`).ReplaceAllStringFunc(text, func(quoted string) string {
 		if name := strings.Trim(quoted, "'"); strings.HasPrefix(name, "user_") || name == "username" || name == "password" {
@@ -118,24 +117,23 @@ func parseModule(t *tokenizer) (LoginModule, error) {
 	return m, nil
 }
 
-// Kinds of tokens beside a character that stands for itself.
+// Token kinds. Any other kind is a character: the quote of a string, or a single-character token.
 const (
 	tokenEOF    rune = -1
 	tokenNumber rune = -2
 	tokenWord   rune = -3
 )
 
-// tokenizer splits text as the java.io.StreamTokenizer that Kafka sets up for
-// JAAS: words of letters, digits, and . - _ $; numbers, which have no text;
-// strings in double or single quotes that end at their line's end at the
-// latest; comments from // and /* and, by default, from a lone slash.
+// tokenizer splits text like the java.io.StreamTokenizer that Kafka configures for JAAS. Words consist of letters,
+// digits and . - _ $. Numbers have no text. Strings are in double or single quotes, and end at the end of the line at
+// the latest. Comments start with // or /* or, as is Java's default, with a single slash.
 type tokenizer struct {
-	in      []rune
-	pos     int
-	kind    rune
-	text    string
-	hasText bool // of words and strings
-	star    bool // * is a letter, as in a JAAS file
+	in           []rune
+	pos          int
+	kind         rune
+	text         string
+	hasText      bool // true for words and strings
+	starIsLetter bool // * is part of words, as in a JAAS file
 }
 
 func (t *tokenizer) peek(ahead int) rune {
@@ -146,7 +144,7 @@ func (t *tokenizer) peek(ahead int) rune {
 }
 
 func (t *tokenizer) isWordStart(r rune) bool {
-	return t.star && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' || r == '_' || r == '$'
+	return t.starIsLetter && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' || r == '_' || r == '$'
 }
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
@@ -155,13 +153,13 @@ func isNumeral(r rune) bool { return isDigit(r) || r == '.' || r == '-' }
 
 func (t *tokenizer) next() {
 	t.text, t.hasText = "", false
-	t.skip()
+	t.skipSpaceAndComments()
 	r := t.peek(0)
 	switch {
 	case r == tokenEOF:
 		t.kind = tokenEOF
 	case isNumeral(r):
-		t.number()
+		t.scanNumber()
 	case t.isWordStart(r):
 		start := t.pos
 		for t.isWordStart(t.peek(0)) || isNumeral(t.peek(0)) {
@@ -169,15 +167,15 @@ func (t *tokenizer) next() {
 		}
 		t.kind, t.text, t.hasText = tokenWord, string(t.in[start:t.pos]), true
 	case r == '"' || r == '\'':
-		t.quoted(r)
+		t.scanString(r)
 	default:
 		t.kind = r
 		t.pos++
 	}
 }
 
-// skip passes white space and comments.
-func (t *tokenizer) skip() {
+// skipSpaceAndComments advances to the start of the next token.
+func (t *tokenizer) skipSpaceAndComments() {
 	for {
 		switch r := t.peek(0); {
 		case r >= 0 && r <= ' ':
@@ -189,7 +187,7 @@ func (t *tokenizer) skip() {
 			}
 			t.pos = min(t.pos+2, len(t.in))
 		case r == '/':
-			t.pos += 2 // also when the second ends the line, as in Java
+			t.pos += 2 // as in Java, the second character is skipped even if it ends the line
 			for t.peek(0) != tokenEOF && t.peek(0) != '\n' && t.peek(0) != '\r' {
 				t.pos++
 			}
@@ -199,7 +197,7 @@ func (t *tokenizer) skip() {
 	}
 }
 
-func (t *tokenizer) number() {
+func (t *tokenizer) scanNumber() {
 	t.kind = tokenNumber
 	if t.peek(0) == '-' {
 		t.pos++
@@ -219,7 +217,7 @@ func (t *tokenizer) number() {
 	}
 }
 
-func (t *tokenizer) quoted(quote rune) {
+func (t *tokenizer) scanString(quote rune) {
 	var text strings.Builder
 	t.pos++
 	for {
@@ -232,7 +230,7 @@ func (t *tokenizer) quoted(quote rune) {
 			break
 		}
 		if r == '\\' {
-			r = t.escaped()
+			r = t.scanEscape()
 		}
 		if r != tokenEOF {
 			text.WriteRune(r)
@@ -241,19 +239,19 @@ func (t *tokenizer) quoted(quote rune) {
 	t.kind, t.text, t.hasText = quote, text.String(), true
 }
 
-// escaped reads what a backslash in a string stands for.
-func (t *tokenizer) escaped() rune {
+// scanEscape reads the escape sequence after a backslash in a string and returns its character.
+func (t *tokenizer) scanEscape() rune {
 	r := t.peek(0)
 	if r == tokenEOF {
 		return r
 	}
 	t.pos++
 	if r >= '0' && r <= '7' {
-		value, most := r-'0', 1
+		value, digitsLeft := r-'0', 1
 		if r <= '3' {
-			most = 2
+			digitsLeft = 2
 		}
-		for ; most > 0 && t.peek(0) >= '0' && t.peek(0) <= '7'; most-- {
+		for ; digitsLeft > 0 && t.peek(0) >= '0' && t.peek(0) <= '7'; digitsLeft-- {
 			value = value<<3 + t.peek(0) - '0'
 			t.pos++
 		}

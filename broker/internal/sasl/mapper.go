@@ -2,7 +2,8 @@ package sasl
 
 import "github.com/brokerlab/brokerlab/internal/principal"
 
-// Mapper is a listener's ssl.principal.mapping.rules in the type that the broker's exported configuration has.
+// Mapper holds a listener's parsed ssl.principal.mapping.rules. It is the type that the broker's exported configuration
+// uses for them.
 type Mapper struct{ *principal.Rules }
 
 // ParseRules is [principal.ParseRules] for a [Mapper].

@@ -10,7 +10,7 @@ import (
 	"github.com/xdg-go/scram"
 )
 
-// Names of the mechanisms that are served.
+// Names of the supported mechanisms.
 const (
 	Plain       = "PLAIN"
 	ScramSHA256 = "SCRAM-SHA-256"
@@ -20,38 +20,37 @@ const (
 // MinIterations is the fewest iterations that a SCRAM credential may have.
 const MinIterations = 4096
 
-// Supported lists the mechanisms that are served.
+// Supported returns the names of the supported mechanisms.
 func Supported() []string { return []string{Plain, ScramSHA256, ScramSHA512} }
 
-// exchange is one run of a mechanism. It lives until the client is known.
+// exchange is the server side of one authentication attempt with one mechanism.
 type exchange interface {
-	// step takes the client's message and gives the answer; done when user is
-	// authenticated by it. A refusal whose text the client may read is a
-	// *deniedError; any other error is told to the client in general words.
-	step(message []byte) (answer []byte, user string, done bool, err error)
+	// step processes a client message and returns the response. done is true once user is authenticated. The client
+	// receives the text of a *deniedError, and a generic message for any other error.
+	step(message []byte) (reply []byte, user string, done bool, err error)
 }
 
-// deniedError is a refusal in Kafka's words for the client.
+// deniedError is an authentication failure whose message, which is Kafka's, is sent to the client.
 type deniedError struct{ text string }
 
 func (e *deniedError) Error() string { return e.text }
 
 func denied(format string, args ...any) error { return &deniedError{fmt.Sprintf(format, args...)} }
 
-// differentID is the refusal of PLAIN and SCRAM alike.
-const differentID = "Authentication failed: Client requested an authorization id that is different from username"
+// authorizationIDMismatch is the message for an authorization ID other than the user name, in both PLAIN and SCRAM.
+const authorizationIDMismatch = "Authentication failed: Client requested an authorization id that is different from username"
 
-// plainExchange is RFC 4616 as Kafka reads it: authorization id, user and
-// password between NULs.
+// plainExchange implements PLAIN (RFC 4616) as Kafka does. The message holds the authorization ID, the user and the
+// password, separated by NUL bytes.
 type plainExchange struct{ users map[string]string }
 
-func (x plainExchange) step(message []byte) (answer []byte, user string, done bool, err error) {
+func (e plainExchange) step(message []byte) (reply []byte, user string, done bool, err error) {
 	tokens := strings.SplitN(strings.ToValidUTF8(string(message), "\ufffd"), "\x00", 5)
 	if n := min(len(tokens), 4); n != 3 {
 		return nil, "", false, denied("Invalid SASL/PLAIN response: expected 3 tokens, got %d", n)
 	}
 	id, user, password := tokens[0], tokens[1], tokens[2]
-	want, known := x.users[user]
+	want, known := e.users[user]
 	switch {
 	case user == "":
 		return nil, "", false, denied("Authentication failed: username not specified")
@@ -60,13 +59,13 @@ func (x plainExchange) step(message []byte) (answer []byte, user string, done bo
 	case subtle.ConstantTimeCompare([]byte(password), []byte(want)) != 1 || !known:
 		return nil, "", false, denied("Authentication failed: Invalid username or password")
 	case id != "" && id != user:
-		return nil, "", false, denied(differentID)
+		return nil, "", false, denied(authorizationIDMismatch)
 	}
 	return []byte{}, user, true, nil
 }
 
-// The forms that Kafka accepts of a SCRAM client's messages; they are narrower
-// than RFC 5802: no channel binding and no user name beyond ASCII.
+// Patterns for the SCRAM client messages that Kafka accepts. They are stricter than RFC 5802: there is no channel
+// binding, and user names must be ASCII.
 const (
 	scramName      = `((?:[\x01-\x2b\x2d-\x3c\x3e-\x7f]|=2C|=3D)+)`
 	scramExtension = `((?:,[A-Za-z]+=[\x01-\x2b\x2d-\x7f]+)*)`
@@ -75,7 +74,7 @@ const (
 	scramFinal     = `\Ac=` + scramBase64 + `,r=[\x21-\x2b\x2d-\x7e]+` + scramExtension + `,p=` + scramBase64 + `\z`
 )
 
-// scramMechanism makes the exchanges of one SCRAM mechanism.
+// scramMechanism holds the server and the message patterns that all exchanges of one SCRAM mechanism share.
 type scramMechanism struct {
 	server                 *scram.Server
 	first, final, reserved *regexp.Regexp
@@ -115,28 +114,28 @@ var (
 	errFinished    = errors.New("the exchange has ended")
 )
 
-// scramExchange is RFC 5802, with Kafka's checks around the library's.
+// scramExchange implements SCRAM (RFC 5802) with the scram library, and adds Kafka's checks.
 type scramExchange struct {
 	mechanism    *scramMechanism
 	conversation *scram.ServerConversation
 }
 
-func (x *scramExchange) step(message []byte) (answer []byte, user string, done bool, err error) {
+func (e *scramExchange) step(message []byte) (reply []byte, user string, done bool, err error) {
 	text := string(message)
-	if x.conversation != nil {
-		if x.conversation.Done() {
+	if e.conversation != nil {
+		if e.conversation.Done() {
 			return nil, "", false, errFinished
 		}
-		if !x.mechanism.final.MatchString(text) {
+		if !e.mechanism.final.MatchString(text) {
 			return nil, "", false, errFormat
 		}
-		response, stepErr := x.conversation.Step(text)
+		response, stepErr := e.conversation.Step(text)
 		if stepErr != nil {
 			return nil, "", false, stepErr
 		}
-		return []byte(response), x.conversation.Username(), x.conversation.Valid(), nil
+		return []byte(response), e.conversation.Username(), e.conversation.Valid(), nil
 	}
-	parts := x.mechanism.first.FindStringSubmatch(text)
+	parts := e.mechanism.first.FindStringSubmatch(text)
 	if parts == nil {
 		return nil, "", false, errFormat
 	}
@@ -145,14 +144,14 @@ func (x *scramExchange) step(message []byte) (answer []byte, user string, done b
 			return nil, "", false, errTokens
 		}
 	}
-	x.conversation = x.mechanism.server.NewConversation()
-	// What RFC 5802 reserves for extensions that must be understood is nothing to Kafka, and no part of what is proved.
-	response, err := x.conversation.Step(x.mechanism.reserved.ReplaceAllString(text, "$1"))
+	e.conversation = e.mechanism.server.NewConversation()
+	// Kafka ignores the m= attribute, which RFC 5802 reserves for mandatory extensions, and leaves it out of the proof.
+	response, err := e.conversation.Step(e.mechanism.reserved.ReplaceAllString(text, "$1"))
 	if err != nil {
 		return nil, "", false, err
 	}
-	if parts[1] != "" && parts[1] != x.conversation.Username() {
-		return nil, "", false, denied(differentID)
+	if parts[1] != "" && parts[1] != e.conversation.Username() {
+		return nil, "", false, denied(authorizationIDMismatch)
 	}
 	return []byte(response), "", false, nil
 }

@@ -15,125 +15,124 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Principal is who a session authenticated. Its type is User for every
-// mechanism that is served.
+// Principal identifies an authenticated client. Its type is User for every supported mechanism.
 type Principal struct {
 	Type, Name string
 	Mechanism  string
 }
 
-// Action is what a connection does with a request that has arrived.
+// Action specifies how the caller must handle a request.
 type Action uint8
 
-// What [Session.Admit] may say.
+// The actions that [Session.Admit] can return.
 const (
-	// Serve passes the request on: the session is authenticated.
+	// Serve means that the session is authenticated and the request is handled normally.
 	Serve Action = iota
-	// Authenticate hands an ApiVersions, SaslHandshake or SaslAuthenticate to
+	// Authenticate means that the request is an ApiVersions, SaslHandshake or SaslAuthenticate for
 	// [Session.APIVersions], [Session.Handshake] or [Session.Token].
 	Authenticate
-	// RefuseState answers 34 in the shape of the request's own API, with
-	// Verdict.Message where it has a place for one (a Produce with acks=0
-	// gets no answer), then closes or keeps the connection as the Verdict says.
+	// RefuseState means that the request fails with ILLEGAL_SASL_STATE, and with Verdict.Message if its response has a
+	// message field. A Produce with acks=0 gets no response. Verdict.Close specifies whether the connection is then
+	// closed.
 	RefuseState
-	// CloseSilently closes without an answer.
+	// CloseSilently means that the connection is closed without a response.
 	CloseSilently
 )
 
-// Reason says why a session ends a connection.
+// Reason is the cause for which a session closes its connection.
 type Reason uint8
 
-// Why a session ends a connection.
+// The reasons for closing a connection.
 const (
 	NoReason             Reason = iota
-	Malformed                   // something else than the protocol allows
-	AuthenticationFailed        // counted as a failed authentication, or re-authentication
+	Malformed                   // the client violated the protocol
+	AuthenticationFailed        // counted as a failed authentication or re-authentication
 	SessionExpired              // counted in expired-connections-killed-count
 )
 
-// Codes of Kafka's errors that a session answers.
+// The Kafka error codes that a session returns.
 const (
 	codeUnsupportedMechanism int16 = 33
 	codeIllegalState         int16 = 34
 	codeAuthenticationFailed int16 = 58
 )
 
-// Verdict is the answer of [Session.Admit].
+// Verdict is the result of [Session.Admit].
 type Verdict struct {
 	Action  Action
-	Message string // of RefuseState
-	Close   bool   // close after the answer, or at once when CloseSilently
-	Delay   bool   // hold answer and close for connection.failed.authentication.delay.ms
-	Reason  Reason // why it closes
+	Message string // the error message for RefuseState
+	Close   bool   // close the connection, after the response if there is one
+	Delay   bool   // delay the response and the close by connection.failed.authentication.delay.ms
+	Reason  Reason // the reason for the close
 }
 
-// HandshakeResult answers a SaslHandshake.
+// HandshakeResult is the result of a SaslHandshake. Close, Delay and Reason are as in [Verdict].
 type HandshakeResult struct {
 	Code       int16
-	Mechanisms []string // those enabled on the listener, whatever the code; shared, not to be changed
-	NoAnswer   bool     // close without any answer
+	Mechanisms []string // enabled on the listener, also after UNSUPPORTED_SASL_MECHANISM; shared, do not modify
+	NoResponse bool     // close without a response
 	Close      bool
 	Delay      bool
 	Reason     Reason
 }
 
-// TokenResult answers a SaslAuthenticate or a raw token.
+// TokenResult is the result of a SaslAuthenticate or a raw token. Close, Delay and Reason are as in [Verdict].
 type TokenResult struct {
-	// Token is the server's message, empty and not nil when the mechanism has
-	// nothing to say.
+	// Token is the server's message. It is empty but not nil if the mechanism succeeds without one.
 	Token []byte
 	Code  int16
-	// Message is "" on success, as Kafka answers.
+	// Message is the error message for the client. As in Kafka, it is "" on success.
 	Message string
-	// LifetimeMs is told to the client from v1 on; the session expires anyway.
+	// LifetimeMs is the session lifetime, or 0 for no limit. Only SaslAuthenticate v1 and later can report it, but the
+	// session expires with any version.
 	LifetimeMs int64
 	// Principal is set when authentication is complete.
 	Principal *Principal
-	// Reauthenticated tells that it was a re-authentication that completed.
+	// Reauthenticated is true if the completed authentication was a re-authentication.
 	Reauthenticated bool
-	NoAnswer        bool // close without any answer
+	NoResponse      bool // close without a response
 	Close           bool
 	Delay           bool
 	Reason          Reason
-	// Err is why it failed, for the log. It may say more than the client learns.
+	// Err is the cause of a failure, for the log. It may reveal more than Message does.
 	Err error
 }
 
-// Options is what a [Server] authenticates by.
+// Options holds the mechanisms, users and session lifetimes of a [Server].
 type Options struct {
-	// Mechanisms lists what each listener (upper-case name) offers; it is told in the order in which Kafka tells it.
+	// Mechanisms holds the enabled mechanisms by upper-case listener name. Clients receive them in Kafka's order.
 	Mechanisms map[string][]string
-	// Plain holds the users of PLAIN of each listener and their passwords.
+	// Plain holds the PLAIN passwords, by listener and then by user.
 	Plain map[string]map[string]string
-	// Scram finds a credential. It must not block and is called from many
-	// goroutines. Nil: no user has one.
+	// Scram looks up a SCRAM credential. It must not block and is called concurrently. If it is nil, no user has a
+	// credential.
 	Scram func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool)
-	// MaxReauth is connections.max.reauth.ms of a listener and mechanism; 0 is
-	// no limit. Nil: no limit anywhere.
+	// MaxReauth returns connections.max.reauth.ms for a listener and mechanism, or 0 for no limit. If it is nil,
+	// sessions never expire.
 	MaxReauth func(listener, mechanism string) time.Duration
 }
 
-// Server makes sessions. It is safe for concurrent use.
+// Server creates sessions and holds their shared settings. It is safe for concurrent use.
 type Server struct {
 	options atomic.Pointer[Options]
 	scrams  map[string]*scramMechanism
 }
 
-// NewServer makes a server that authenticates by o. Mechanisms that are not
-// [Supported] are not offered.
-func NewServer(o Options) *Server {
+// NewServer creates a server with the given options. Mechanisms that are not [Supported] are not offered.
+func NewServer(opts Options) *Server {
 	s := &Server{scrams: map[string]*scramMechanism{}}
 	for name, hash := range map[string]scram.HashGeneratorFcn{ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512} {
-		if m, err := newScram(hash, name, o.Scram); err == nil { // the library's signature; it has no reason to fail
+		// the library returns an error value, but has no reason to fail
+		if m, err := newScram(hash, name, opts.Scram); err == nil {
 			s.scrams[name] = m
 		}
 	}
-	s.Update(o.Mechanisms, o.Plain, o.MaxReauth)
+	s.Update(opts.Mechanisms, opts.Plain, opts.MaxReauth)
 	return s
 }
 
-// Update replaces what listeners offer, who the users of PLAIN are and how long sessions live. An exchange that has
-// begun ends as it began; the next, also of a session that authenticates again, goes by these.
+// Update replaces the enabled mechanisms, the PLAIN users and the session lifetimes. An exchange in progress keeps the
+// old settings. Every later exchange, including a re-authentication, uses the new ones.
 func (s *Server) Update(mechanisms map[string][]string, plain map[string]map[string]string, maxReauth func(listener, mechanism string) time.Duration) {
 	next := Options{Plain: plain, MaxReauth: maxReauth, Mechanisms: make(map[string][]string, len(mechanisms))}
 	for listener, offered := range mechanisms {
@@ -142,93 +141,89 @@ func (s *Server) Update(mechanisms map[string][]string, plain map[string]map[str
 				next.Mechanisms[listener] = append(next.Mechanisms[listener], m)
 			}
 		}
-		const capacity = 16 // of a Java set
+		const capacity = 16 // the default capacity of a Java HashSet
 		next.Mechanisms[listener] = dynamicconfig.JavaOrder(next.Mechanisms[listener], capacity)
 	}
 	s.options.Store(&next)
 }
 
-// Session is a new connection's authentication on a SASL listener.
+// Session creates the session for a new connection on a SASL listener.
 func (s *Server) Session(listener string) *Session { return &Session{server: s, listener: listener} }
 
-func (s *Server) exchange(o *Options, listener, mechanism string) exchange {
+func (s *Server) newExchange(opts *Options, listener, mechanism string) exchange {
 	if mechanism == Plain {
-		return plainExchange{users: o.Plain[listener]}
+		return plainExchange{users: opts.Plain[listener]}
 	}
 	return &scramExchange{mechanism: s.scrams[mechanism]}
 }
 
-// state is where a session stands.
+// state is the stage of authentication that a session has reached.
 type state uint8
 
 const (
-	stateInitial      state = iota // ApiVersions or SaslHandshake
-	stateVersioned                 // ApiVersions succeeded: SaslHandshake only
-	stateAuthenticate              // tokens
+	stateInitial          state = iota // expects ApiVersions or SaslHandshake
+	stateAfterAPIVersions              // ApiVersions has succeeded; expects SaslHandshake
+	stateAuthenticate                  // expects tokens
 	stateComplete
-	stateRehandshake  // Admit let a SaslHandshake through that begins a re-authentication
-	stateBadMechanism // a re-authentication by another mechanism: what comes next ends it
+	stateReauthHandshake // Admit has accepted a SaslHandshake that starts a re-authentication
+	stateBadMechanism    // re-authentication with a different mechanism; the next request closes the connection
 	stateFailed
 )
 
-// Session is the authentication of one connection. It is owned by the goroutine
-// that reads the connection's requests.
+// Session authenticates one connection. It is not safe for concurrent use.
 //
-// The life of one: [Session.Admit] is asked about each frame (unless
-// [Session.Raw] says that the frame is a bare token); what it hands over goes
-// to the methods for the three requests of authentication; when a TokenResult
-// has a Principal, Admit serves what comes, until the session expires.
+// The caller passes each frame to [Session.Admit], unless [Session.Raw] reports that the frame is a bare token.
+// Requests with the action Authenticate then go to [Session.APIVersions], [Session.Handshake] or [Session.Token]. Once
+// a TokenResult has a Principal, Admit returns Serve until the session expires.
 type Session struct {
 	server   *Server
 	listener string
 	state    state
-	raw      bool // tokens come without headers: SaslHandshake was v0
+	raw      bool // tokens have no request header, because SaslHandshake was v0
 
-	mechanism string        // of the exchange under way, or by which user authenticated
-	exchange  exchange      // nil unless in stateAuthenticate
-	lifetime  time.Duration // what the exchange under way leads to; 0: for ever
-	user      string        // authenticated, also while it re-authenticates
-	expires   time.Time
-	began     time.Time // start of the latest re-authentication
-	failure   *protocol.ConnectionFailure
+	mechanism       string        // of the current exchange, or else of the last one
+	exchange        exchange      // used only in stateAuthenticate
+	lifetime        time.Duration // of the session that the current exchange will establish; 0 means no limit
+	user            string        // the authenticated user; kept during re-authentication
+	expires         time.Time
+	lastReauthStart time.Time // zero before the first re-authentication
+	failure         *protocol.ConnectionFailure
 }
 
-// API keys of the requests that authentication is made of.
+// API keys of the requests that are part of authentication.
 const (
 	keyHandshake    int16 = 17
-	keyVersions     int16 = 18
+	keyAPIVersions  int16 = 18
 	keyAuthenticate int16 = 36
 )
 
-// minReauthInterval is how far apart re-authentications may start.
+// minReauthInterval is the minimum time between the starts of two re-authentications.
 const minReauthInterval = time.Second
 
-// Raw tells whether the next frame is a token without a header, as after a
-// SaslHandshake v0: then it goes to [Session.Token] whole and is answered raw.
-func (x *Session) Raw() bool { return x.raw && x.state == stateAuthenticate }
+// Raw reports whether the next frame is a token without a request header, as after SaslHandshake v0. The whole frame
+// then goes to [Session.Token], and the response has no header either.
+func (s *Session) Raw() bool { return s.raw && s.state == stateAuthenticate }
 
-// Authenticated tells whether requests are served. It is false during a
-// re-authentication.
-func (x *Session) Authenticated() bool { return x.state == stateComplete }
+// Authenticated reports whether authentication is complete. It is false during a re-authentication.
+func (s *Session) Authenticated() bool { return s.state == stateComplete }
 
-func (x *Session) reauthenticating() bool { return x.user != "" && x.state != stateComplete }
+func (s *Session) reauthenticating() bool { return s.user != "" && s.state != stateComplete }
 
-// Admit says what to do with a request before it is decoded. served tells
-// whether the broker serves that version of that key. What cannot be decoded
-// afterwards is the caller's to close; only an ApiVersions of an unknown version
-// is still handed over, for it has an answer.
-func (x *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
-	silently := Verdict{Action: CloseSilently, Close: true, Reason: Malformed}
-	if !served && key != keyVersions {
-		x.exchange, x.state = nil, stateFailed
-		return silently
+// Admit decides how to handle a request before it is decoded. served is true if the broker supports the request's API
+// and version. An unsupported request closes the connection, except for ApiVersions, which has a response for
+// unsupported versions. The caller must close the connection if decoding fails later.
+func (s *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
+	closeMalformed := Verdict{Action: CloseSilently, Close: true, Reason: Malformed}
+	if !served && key != keyAPIVersions {
+		s.exchange, s.state = nil, stateFailed
+		return closeMalformed
 	}
-	switch x.state {
+	switch s.state {
 	case stateInitial:
-		if key == keyVersions || key == keyHandshake {
+		if key == keyAPIVersions || key == keyHandshake {
 			return Verdict{Action: Authenticate}
 		}
-	case stateVersioned:
+	case stateAfterAPIVersions:
 		if key == keyHandshake {
 			return Verdict{Action: Authenticate}
 		}
@@ -236,33 +231,33 @@ func (x *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
 		if key == keyAuthenticate {
 			return Verdict{Action: Authenticate}
 		}
-		x.state = stateFailed
-		x.exchange = nil
-		x.explain(protocol.CauseSASLError, x.mechanism+": unexpected "+requestName(key)+" request during authentication", "")
+		s.state = stateFailed
+		s.exchange = nil
+		s.recordFailure(protocol.CauseSASLError, s.mechanism+": unexpected "+requestName(key)+" request during authentication", "")
 		return Verdict{
 			Action: RefuseState, Message: "Unexpected Kafka request of type " + requestName(key) + " during SASL authentication.",
 			Close: true, Delay: true, Reason: AuthenticationFailed,
 		}
 	case stateBadMechanism:
-		x.explain(protocol.CauseSASLError, "re-authentication with another mechanism than "+x.mechanism, "")
-		x.state = stateFailed
+		s.recordFailure(protocol.CauseSASLError, "re-authentication with another mechanism than "+s.mechanism, "")
+		s.state = stateFailed
 		return Verdict{Action: CloseSilently, Close: true, Delay: true, Reason: AuthenticationFailed}
 	case stateComplete:
-		return x.admitAuthenticated(key, now)
-	case stateRehandshake, stateFailed:
+		return s.admitAuthenticated(key, now)
+	case stateReauthHandshake, stateFailed:
 	}
-	if key != keyVersions && (x.state == stateInitial || x.state == stateVersioned) {
-		x.explain(protocol.CauseNoSASLHandshake, requestName(key)+" request before authentication: check the client's security.protocol", "")
+	if key != keyAPIVersions && (s.state == stateInitial || s.state == stateAfterAPIVersions) {
+		s.recordFailure(protocol.CauseNoSASLHandshake, requestName(key)+" request before authentication: check the client's security.protocol", "")
 	}
-	x.exchange, x.state = nil, stateFailed
-	return silently
+	s.exchange, s.state = nil, stateFailed
+	return closeMalformed
 }
 
-// Valid tells whether the client has authenticated and its session lasts. Unlike
-// [Session.Admit] it changes nothing.
-func (x *Session) Valid(now time.Time) bool { return x.state == stateComplete && !x.expired(now) }
+// Valid reports whether the client is authenticated and its session has not expired. Unlike [Session.Admit], it does
+// not change the session.
+func (s *Session) Valid(now time.Time) bool { return s.state == stateComplete && !s.expired(now) }
 
-// requestName is the name of a request in Kafka's texts.
+// requestName returns an API's name as it appears in Kafka's error messages, such as SASL_HANDSHAKE.
 func requestName(key int16) string {
 	name := strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
 		"PartitionAssignments", "PartitionReassignments").Replace(kmsg.NameForKey(key))
@@ -276,14 +271,14 @@ func requestName(key int16) string {
 	return strings.ToUpper(b.String())
 }
 
-func (x *Session) admitAuthenticated(key int16, now time.Time) Verdict {
-	if key == keyHandshake && !x.expires.IsZero() && (x.began.IsZero() || now.Sub(x.began) >= minReauthInterval) {
-		x.began = now
-		x.state = stateRehandshake
+func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
+	if key == keyHandshake && !s.expires.IsZero() && (s.lastReauthStart.IsZero() || now.Sub(s.lastReauthStart) >= minReauthInterval) {
+		s.lastReauthStart = now
+		s.state = stateReauthHandshake
 		return Verdict{Action: Authenticate}
 	}
-	if x.expired(now) {
-		x.state = stateFailed
+	if s.expired(now) {
+		s.state = stateFailed
 		return Verdict{Action: CloseSilently, Close: true, Reason: SessionExpired}
 	}
 	switch key {
@@ -295,94 +290,94 @@ func (x *Session) admitAuthenticated(key int16, now time.Time) Verdict {
 	return Verdict{Action: Serve}
 }
 
-func (x *Session) expired(now time.Time) bool { return !x.expires.IsZero() && now.After(x.expires) }
+func (s *Session) expired(now time.Time) bool { return !s.expires.IsZero() && now.After(s.expires) }
 
-// APIVersions notes that an ApiVersions which Admit handed over was answered
-// with code. Only a successful one changes the state.
-func (x *Session) APIVersions(code int16) {
-	if code == 0 && x.state == stateInitial {
-		x.state = stateVersioned
+// APIVersions records the error code of the response to an admitted ApiVersions request. Only a successful response
+// changes the state.
+func (s *Session) APIVersions(code int16) {
+	if code == 0 && s.state == stateInitial {
+		s.state = stateAfterAPIVersions
 	}
 }
 
-// Handshake answers a SaslHandshake that Admit handed over.
-func (x *Session) Handshake(version int16, mechanism string, _ time.Time) HandshakeResult {
-	options := x.server.options.Load()
-	mechanisms := options.Mechanisms[x.listener]
-	again := x.state == stateRehandshake
-	if x.state != stateInitial && x.state != stateVersioned && !again {
-		x.state = stateFailed
-		return HandshakeResult{Code: codeIllegalState, NoAnswer: true, Close: true, Reason: Malformed}
+// Handshake processes an admitted SaslHandshake.
+func (s *Session) Handshake(version int16, mechanism string, _ time.Time) HandshakeResult {
+	options := s.server.options.Load()
+	mechanisms := options.Mechanisms[s.listener]
+	reauthenticating := s.state == stateReauthHandshake
+	if s.state != stateInitial && s.state != stateAfterAPIVersions && !reauthenticating {
+		s.state = stateFailed
+		return HandshakeResult{Code: codeIllegalState, NoResponse: true, Close: true, Reason: Malformed}
 	}
 	if !slices.Contains(mechanisms, mechanism) {
-		x.state = stateFailed
-		x.explain(protocol.CauseUnsupportedMechanism, fmt.Sprintf("the client requested %.40q; enabled: %s", mechanism, strings.Join(mechanisms, ", ")), "")
+		s.state = stateFailed
+		s.recordFailure(protocol.CauseUnsupportedMechanism, fmt.Sprintf("the client requested %.40q; enabled: %s", mechanism, strings.Join(mechanisms, ", ")), "")
 		return HandshakeResult{
 			Code: codeUnsupportedMechanism, Mechanisms: mechanisms,
-			NoAnswer: again, Close: true, Delay: !again, Reason: AuthenticationFailed,
+			NoResponse: reauthenticating, Close: true, Delay: !reauthenticating, Reason: AuthenticationFailed,
 		}
 	}
-	x.raw = version == 0
-	if again && mechanism != x.mechanism {
-		x.state = stateBadMechanism
+	s.raw = version == 0
+	if reauthenticating && mechanism != s.mechanism {
+		s.state = stateBadMechanism
 		return HandshakeResult{Mechanisms: mechanisms}
 	}
-	x.mechanism = mechanism
-	x.exchange = x.server.exchange(options, x.listener, mechanism)
-	x.lifetime = 0
+	s.mechanism = mechanism
+	s.exchange = s.server.newExchange(options, s.listener, mechanism)
+	s.lifetime = 0
 	if options.MaxReauth != nil {
-		x.lifetime = options.MaxReauth(x.listener, mechanism)
+		s.lifetime = options.MaxReauth(s.listener, mechanism)
 	}
-	x.state = stateAuthenticate
+	s.state = stateAuthenticate
 	return HandshakeResult{Mechanisms: mechanisms}
 }
 
-// Token answers a SaslAuthenticate of that version that Admit handed over, or a
-// raw token (version -1). A raw token that fails has no answer.
-func (x *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
-	if x.state != stateAuthenticate {
-		x.state = stateFailed
-		return TokenResult{Code: codeIllegalState, NoAnswer: true, Close: true, Reason: Malformed}
+// Token processes an admitted SaslAuthenticate or a raw token. A raw token that fails gets no response. The first
+// argument, the request version or -1 for a raw token, is not used.
+func (s *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
+	if s.state != stateAuthenticate {
+		s.state = stateFailed
+		return TokenResult{Code: codeIllegalState, NoResponse: true, Close: true, Reason: Malformed}
 	}
-	answer, user, done, err := x.exchange.step(token)
-	again := x.reauthenticating()
+	reply, user, done, err := s.exchange.step(token)
+	reauthenticating := s.reauthenticating()
 	if err != nil {
-		x.explainToken(token, err)
-		return x.fail(err, again)
+		s.recordTokenFailure(token, err)
+		return s.fail(err, reauthenticating)
 	}
-	if done && again && user != x.user {
-		x.explain(protocol.CauseSASLError, x.mechanism+": re-authentication as another user", user)
-		return x.fail(denied("Cannot change principals during re-authentication from User.%s: User.%s", x.user, user), again)
+	if done && reauthenticating && user != s.user {
+		s.recordFailure(protocol.CauseSASLError, s.mechanism+": re-authentication as another user", user)
+		return s.fail(denied("Cannot change principals during re-authentication from User.%s: User.%s", s.user, user), reauthenticating)
 	}
-	r := TokenResult{Token: answer}
+	r := TokenResult{Token: reply}
 	if !done {
 		return r
 	}
 	user = strings.Clone(user) // a PLAIN user name shares its memory with the password
-	x.user, x.exchange, x.state = user, nil, stateComplete
-	x.expires = time.Time{}
-	if x.lifetime > 0 {
-		r.LifetimeMs = x.lifetime.Milliseconds()
-		x.expires = now.Add(x.lifetime)
+	s.user, s.exchange, s.state = user, nil, stateComplete
+	s.expires = time.Time{}
+	if s.lifetime > 0 {
+		r.LifetimeMs = s.lifetime.Milliseconds()
+		s.expires = now.Add(s.lifetime)
 	}
-	r.Principal = &Principal{Type: "User", Name: user, Mechanism: x.mechanism}
-	r.Reauthenticated = again
+	r.Principal = &Principal{Type: "User", Name: user, Mechanism: s.mechanism}
+	r.Reauthenticated = reauthenticating
 	return r
 }
 
-func (x *Session) fail(err error, again bool) TokenResult {
-	x.exchange, x.state = nil, stateFailed
-	r := TokenResult{Code: codeAuthenticationFailed, NoAnswer: x.raw, Close: true, Delay: true, Reason: AuthenticationFailed, Err: err}
-	if told, ok := errors.AsType[*deniedError](err); ok {
-		r.Message = told.text
+func (s *Session) fail(err error, reauthenticating bool) TokenResult {
+	s.exchange, s.state = nil, stateFailed
+	r := TokenResult{Code: codeAuthenticationFailed, NoResponse: s.raw, Close: true, Delay: true, Reason: AuthenticationFailed, Err: err}
+	if denial, ok := errors.AsType[*deniedError](err); ok {
+		r.Message = denial.text
 		return r
 	}
-	// What SCRAM itself refuses closes a client of raw tokens at once.
-	r.Delay = !x.raw
-	during := "authentication"
-	if again {
-		during = "re-authentication"
+	// With raw tokens, a failure in SCRAM itself closes the connection without the delay.
+	r.Delay = !s.raw
+	phase := "authentication"
+	if reauthenticating {
+		phase = "re-authentication"
 	}
-	r.Message = "Authentication failed during " + during + " due to invalid credentials with SASL mechanism " + x.mechanism
+	r.Message = "Authentication failed during " + phase + " due to invalid credentials with SASL mechanism " + s.mechanism
 	return r
 }

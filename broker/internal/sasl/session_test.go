@@ -17,17 +17,17 @@ import (
 )
 
 const (
-	metadata        int16 = 3
-	saslHandshake   int16 = 17
-	apiVersions     int16 = 18
-	saslAuthenicate int16 = 36
-	listener              = "EXTERNAL"
-	invalidScram          = "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256"
+	metadata         int16 = 3
+	saslHandshake    int16 = 17
+	apiVersions      int16 = 18
+	saslAuthenticate int16 = 36
+	listener               = "EXTERNAL"
+	invalidScram           = "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256"
 )
 
 type credentialKey struct{ mechanism, user string }
 
-// credentials are derived once: that takes thousands of hashes each.
+// credentials derives the test credentials only once, because each takes thousands of hashes.
 var credentials = sync.OnceValues(func() (map[credentialKey]scram.StoredCredentials, error) {
 	stored := map[credentialKey]scram.StoredCredentials{}
 	for _, m := range []string{sasl.ScramSHA256, sasl.ScramSHA512} {
@@ -36,7 +36,7 @@ var credentials = sync.OnceValues(func() (map[credentialKey]scram.StoredCredenti
 			if user == "weak" {
 				iterations--
 			}
-			c, err := credential(m, password, iterations)
+			c, err := deriveCredential(m, password, iterations)
 			if err != nil {
 				return nil, err
 			}
@@ -46,8 +46,8 @@ var credentials = sync.OnceValues(func() (map[credentialKey]scram.StoredCredenti
 	return stored, nil
 })
 
-// credential derives what a broker stores of a password.
-func credential(mechanism, password string, iterations int) (scram.StoredCredentials, error) {
+// deriveCredential returns the SCRAM credential that a broker stores for a password.
+func deriveCredential(mechanism, password string, iterations int) (scram.StoredCredentials, error) {
 	generator := scram.HashGeneratorFcn(sha256.New)
 	if mechanism == sasl.ScramSHA512 {
 		generator = sha512.New
@@ -59,8 +59,8 @@ func credential(mechanism, password string, iterations int) (scram.StoredCredent
 	return client.GetStoredCredentialsWithError(scram.KeyFactors{Salt: "salt of " + mechanism, Iters: iterations})
 }
 
-// client makes a SCRAM client's messages.
-func client(t *testing.T, mechanism, user, password, authz string) *scram.ClientConversation {
+// newScramClient starts the client side of a SCRAM exchange.
+func newScramClient(t *testing.T, mechanism, user, password, authz string) *scram.ClientConversation {
 	t.Helper()
 	generator := scram.HashGeneratorFcn(sha256.New)
 	if mechanism == sasl.ScramSHA512 {
@@ -73,7 +73,8 @@ func client(t *testing.T, mechanism, user, password, authz string) *scram.Client
 	return c.NewConversation()
 }
 
-// newServer knows alice and bob by every mechanism; weak has too few iterations.
+// newServer returns a server that knows alice and bob with every mechanism. The SCRAM credential of the user weak has
+// too few iterations.
 func newServer(t *testing.T, maxReauth time.Duration) *sasl.Server {
 	t.Helper()
 	stored, err := credentials()
@@ -100,19 +101,19 @@ func start() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC) }
 
 func plain(user, password string) []byte { return []byte("\x00" + user + "\x00" + password) }
 
-// login authenticates a fresh or re-authenticating session by PLAIN.
-func login(t *testing.T, x *sasl.Session, user, password string, now time.Time) sasl.TokenResult {
+// login authenticates or re-authenticates a session with PLAIN.
+func login(t *testing.T, session *sasl.Session, user, password string, now time.Time) sasl.TokenResult {
 	t.Helper()
-	if v := x.Admit(saslHandshake, 1, true, now); v.Action != sasl.Authenticate {
+	if v := session.Admit(saslHandshake, 1, true, now); v.Action != sasl.Authenticate {
 		t.Fatalf("Admit(SaslHandshake) = %+v, want Authenticate", v)
 	}
-	if h := x.Handshake(1, sasl.Plain, now); h.Code != 0 || h.Close {
+	if h := session.Handshake(1, sasl.Plain, now); h.Code != 0 || h.Close {
 		t.Fatalf("Handshake = %+v, want success", h)
 	}
-	if v := x.Admit(saslAuthenicate, 2, true, now); v.Action != sasl.Authenticate {
+	if v := session.Admit(saslAuthenticate, 2, true, now); v.Action != sasl.Authenticate {
 		t.Fatalf("Admit(SaslAuthenticate) = %+v, want Authenticate", v)
 	}
-	return x.Token(2, plain(user, password), now)
+	return session.Token(2, plain(user, password), now)
 }
 
 func wantVerdict(t *testing.T, what string, got, want sasl.Verdict) {
@@ -123,23 +124,23 @@ func wantVerdict(t *testing.T, what string, got, want sasl.Verdict) {
 }
 
 var (
-	handOver    = sasl.Verdict{Action: sasl.Authenticate}
-	closeAtOnce = sasl.Verdict{Action: sasl.CloseSilently, Close: true, Reason: sasl.Malformed}
+	authenticateVerdict = sasl.Verdict{Action: sasl.Authenticate}
+	closeVerdict        = sasl.Verdict{Action: sasl.CloseSilently, Close: true, Reason: sasl.Malformed}
 )
 
 func TestTheFirstRequestIsApiVersionsOrSaslHandshake(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, 0)
-	wantVerdict(t, "ApiVersions first", s.Session(listener).Admit(apiVersions, 3, true, start()), handOver)
-	wantVerdict(t, "SaslHandshake first", s.Session(listener).Admit(saslHandshake, 1, true, start()), handOver)
-	wantVerdict(t, "ApiVersions of an unknown version", s.Session(listener).Admit(apiVersions, 99, false, start()), handOver)
-	wantVerdict(t, "Metadata first", s.Session(listener).Admit(metadata, 12, true, start()), closeAtOnce)
-	wantVerdict(t, "SaslAuthenticate first", s.Session(listener).Admit(saslAuthenicate, 2, true, start()), closeAtOnce)
-	wantVerdict(t, "SaslHandshake of an unknown version", s.Session(listener).Admit(saslHandshake, 7, false, start()), closeAtOnce)
-	wantVerdict(t, "an unknown key", s.Session(listener).Admit(999, 0, false, start()), closeAtOnce)
+	wantVerdict(t, "ApiVersions first", s.Session(listener).Admit(apiVersions, 3, true, start()), authenticateVerdict)
+	wantVerdict(t, "SaslHandshake first", s.Session(listener).Admit(saslHandshake, 1, true, start()), authenticateVerdict)
+	wantVerdict(t, "ApiVersions of an unknown version", s.Session(listener).Admit(apiVersions, 99, false, start()), authenticateVerdict)
+	wantVerdict(t, "Metadata first", s.Session(listener).Admit(metadata, 12, true, start()), closeVerdict)
+	wantVerdict(t, "SaslAuthenticate first", s.Session(listener).Admit(saslAuthenticate, 2, true, start()), closeVerdict)
+	wantVerdict(t, "SaslHandshake of an unknown version", s.Session(listener).Admit(saslHandshake, 7, false, start()), closeVerdict)
+	wantVerdict(t, "an unknown key", s.Session(listener).Admit(999, 0, false, start()), closeVerdict)
 }
 
-func TestAfterOneSuccessfulApiVersionsOnlySaslHandshakeIsTaken(t *testing.T) {
+func TestOnlySaslHandshakeIsAdmittedAfterSuccessfulApiVersions(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		what     string
@@ -147,38 +148,38 @@ func TestAfterOneSuccessfulApiVersionsOnlySaslHandshakeIsTaken(t *testing.T) {
 		version  int16
 		served   bool
 		want     sasl.Verdict
-		outcomes []int16 // codes of the ApiVersions before
+		outcomes []int16 // error codes of the preceding ApiVersions responses
 	}{
-		{"SaslHandshake", saslHandshake, 1, true, handOver, []int16{0}},
-		{"a second ApiVersions", apiVersions, 3, true, closeAtOnce, []int16{0}},
-		{"a second ApiVersions of an unknown version", apiVersions, 99, false, closeAtOnce, []int16{0}},
-		{"Metadata", metadata, 1, true, closeAtOnce, []int16{0}},
-		{"ApiVersions after 35", apiVersions, 3, true, handOver, []int16{35}},
-		{"ApiVersions after 42, 42 and 35", apiVersions, 3, true, handOver, []int16{42, 42, 35}},
-		{"ApiVersions after 35 and success", apiVersions, 3, true, closeAtOnce, []int16{35, 0}},
+		{"SaslHandshake", saslHandshake, 1, true, authenticateVerdict, []int16{0}},
+		{"a second ApiVersions", apiVersions, 3, true, closeVerdict, []int16{0}},
+		{"a second ApiVersions of an unknown version", apiVersions, 99, false, closeVerdict, []int16{0}},
+		{"Metadata", metadata, 1, true, closeVerdict, []int16{0}},
+		{"ApiVersions after 35", apiVersions, 3, true, authenticateVerdict, []int16{35}},
+		{"ApiVersions after 42, 42 and 35", apiVersions, 3, true, authenticateVerdict, []int16{42, 42, 35}},
+		{"ApiVersions after 35 and success", apiVersions, 3, true, closeVerdict, []int16{35, 0}},
 	} {
 		x := newServer(t, 0).Session(listener)
 		for _, code := range c.outcomes {
-			wantVerdict(t, c.what+" (before)", x.Admit(apiVersions, 3, true, start()), handOver)
+			wantVerdict(t, c.what+" (before)", x.Admit(apiVersions, 3, true, start()), authenticateVerdict)
 			x.APIVersions(code)
 		}
 		wantVerdict(t, c.what, x.Admit(c.key, c.version, c.served, start()), c.want)
 	}
 }
 
-func TestAnUnsupportedMechanismIsAnswered33WithTheListThenClosed(t *testing.T) {
+func TestUnsupportedMechanismReturnsEnabledMechanismsAndCloses(t *testing.T) {
 	t.Parallel()
 	for _, mechanism := range []string{"plain", "GSSAPI", "OAUTHBEARER", "", "SCRAM-SHA-1"} {
 		x := newServer(t, 0).Session("INTERNAL")
 		x.Admit(saslHandshake, 1, true, start())
 		h := x.Handshake(1, mechanism, start())
-		if h.Code != 33 || !h.Close || !h.Delay || h.NoAnswer || h.Reason != sasl.AuthenticationFailed || !slices.Equal(h.Mechanisms, []string{sasl.Plain}) {
+		if h.Code != 33 || !h.Close || !h.Delay || h.NoResponse || h.Reason != sasl.AuthenticationFailed || !slices.Equal(h.Mechanisms, []string{sasl.Plain}) {
 			t.Errorf("Handshake(%q) = %+v, want 33 with [PLAIN], delayed close", mechanism, h)
 		}
 	}
 }
 
-func TestAfterTheHandshakeAnythingElseIsAnswered34ThenClosed(t *testing.T) {
+func TestOtherRequestAfterHandshakeGetsIllegalSaslStateAndCloses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		key    int16
@@ -198,15 +199,15 @@ func TestAfterTheHandshakeAnythingElseIsAnswered34ThenClosed(t *testing.T) {
 		wantVerdict(t, c.text, x.Admit(c.key, 1, c.served, start()), sasl.Verdict{
 			Action: sasl.RefuseState, Message: c.text, Close: true, Delay: true, Reason: sasl.AuthenticationFailed,
 		})
-		wantVerdict(t, "after a refusal", x.Admit(saslAuthenicate, 1, true, start()), closeAtOnce)
+		wantVerdict(t, "after a refusal", x.Admit(saslAuthenticate, 1, true, start()), closeVerdict)
 	}
 	x := newServer(t, 0).Session(listener)
 	x.Admit(saslHandshake, 1, true, start())
 	x.Handshake(1, sasl.Plain, start())
-	wantVerdict(t, "SaslAuthenticate of an unknown version", x.Admit(saslAuthenicate, 9, false, start()), closeAtOnce)
+	wantVerdict(t, "SaslAuthenticate of an unknown version", x.Admit(saslAuthenticate, 9, false, start()), closeVerdict)
 }
 
-func TestPlainFailuresAreToldInKafkasWords(t *testing.T) {
+func TestPlainFailuresHaveKafkasMessages(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ token, want string }{
 		{"\x00alice\x00wrong", "Authentication failed: Invalid username or password"},
@@ -225,9 +226,9 @@ func TestPlainFailuresAreToldInKafkasWords(t *testing.T) {
 		x := newServer(t, 0).Session(listener)
 		x.Admit(saslHandshake, 1, true, start())
 		x.Handshake(1, sasl.Plain, start())
-		x.Admit(saslAuthenicate, 1, true, start())
+		x.Admit(saslAuthenticate, 1, true, start())
 		r := x.Token(1, []byte(c.token), start())
-		if r.Code != 58 || r.Message != c.want || !r.Close || !r.Delay || r.NoAnswer || r.Reason != sasl.AuthenticationFailed || r.Principal != nil {
+		if r.Code != 58 || r.Message != c.want || !r.Close || !r.Delay || r.NoResponse || r.Reason != sasl.AuthenticationFailed || r.Principal != nil {
 			t.Errorf("Token(%q) = %+v, want 58 %q", c.token, r, c.want)
 		}
 		if x.Authenticated() {
@@ -251,11 +252,11 @@ func TestPlainAuthenticates(t *testing.T) {
 	}
 }
 
-func TestAfterAuthenticationSaslRequestsAreAnswered34AndTheConnectionKept(t *testing.T) {
+func TestSaslRequestAfterAuthenticationGetsIllegalSaslStateWithoutClose(t *testing.T) {
 	t.Parallel()
 	x := newServer(t, 0).Session(listener)
 	login(t, x, "alice", "alice-secret", start())
-	v := x.Admit(saslAuthenicate, 1, true, start())
+	v := x.Admit(saslAuthenticate, 1, true, start())
 	wantVerdict(t, "SaslAuthenticate", v, sasl.Verdict{Action: sasl.RefuseState, Message: "SaslAuthenticate request received after successful authentication"})
 	v = x.Admit(saslHandshake, 1, true, start())
 	if v.Action != sasl.RefuseState || v.Close {
@@ -275,7 +276,7 @@ func TestScramAuthenticates(t *testing.T) {
 		x := newServer(t, time.Hour).Session(listener)
 		x.Admit(saslHandshake, 1, true, start())
 		x.Handshake(1, c.mechanism, start())
-		conversation := client(t, c.mechanism, c.user, c.password, c.authz)
+		conversation := newScramClient(t, c.mechanism, c.user, c.password, c.authz)
 		message, err := conversation.Step("")
 		if err != nil {
 			t.Fatal(err)
@@ -297,13 +298,13 @@ func TestScramAuthenticates(t *testing.T) {
 	}
 }
 
-// Kafka takes an attribute that RFC 5802 reserves for extensions, and proves nothing of it.
-func TestScramPassesOverAReservedExtension(t *testing.T) {
+// Kafka accepts the attribute that RFC 5802 reserves for extensions, and leaves it out of the proof.
+func TestScramIgnoresReservedExtension(t *testing.T) {
 	t.Parallel()
 	x := newServer(t, 0).Session(listener)
 	x.Admit(saslHandshake, 1, true, start())
 	x.Handshake(1, sasl.ScramSHA256, start())
-	conversation := client(t, sasl.ScramSHA256, "alice", "alice-secret", "")
+	conversation := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
 	message, err := conversation.Step("")
 	if err != nil {
 		t.Fatal(err)
@@ -320,8 +321,8 @@ func TestScramPassesOverAReservedExtension(t *testing.T) {
 	}
 }
 
-// The order is that of a Java set, as Kafka 4.4.0 answers.
-func TestMechanismsAreToldInKafkasOrder(t *testing.T) {
+// Kafka 4.4.0 lists the mechanisms in the order of a Java HashSet.
+func TestMechanismsAreListedInKafkasOrder(t *testing.T) {
 	t.Parallel()
 	x := newServer(t, 0).Session(listener)
 	x.Admit(saslHandshake, 1, true, start())
@@ -330,14 +331,14 @@ func TestMechanismsAreToldInKafkasOrder(t *testing.T) {
 	}
 }
 
-func TestScramTellsAnUnknownUserFirstAndAWrongPasswordSecond(t *testing.T) {
+func TestScramFailsUnknownUserAtFirstMessageAndWrongPasswordAtSecond(t *testing.T) {
 	t.Parallel()
 	first := func(t *testing.T, user, authz string) (*sasl.Session, *scram.ClientConversation, sasl.TokenResult) {
 		t.Helper()
 		x := newServer(t, 0).Session(listener)
 		x.Admit(saslHandshake, 1, true, start())
 		x.Handshake(1, sasl.ScramSHA256, start())
-		conversation := client(t, sasl.ScramSHA256, user, "wrong", authz)
+		conversation := newScramClient(t, sasl.ScramSHA256, user, "wrong", authz)
 		message, err := conversation.Step("")
 		if err != nil {
 			t.Fatal(err)
@@ -371,7 +372,7 @@ func TestScramTellsAnUnknownUserFirstAndAWrongPasswordSecond(t *testing.T) {
 	failed(t, "wrong password", x.Token(1, []byte(message), start()), invalidScram)
 }
 
-func TestScramRefusesMessagesOfAnotherForm(t *testing.T) {
+func TestScramRefusesMalformedMessages(t *testing.T) {
 	t.Parallel()
 	for _, message := range []string{
 		"", "n", "n,,", "n,,n=alice", "n,,n=,r=abc", "n,,n=alice,r=", "y,,n=alice,r=abc", "p=tls-unique,,n=alice,r=abc", "n,,n=al=ice,r=abc", "n,,n=älice,r=abc",
@@ -420,15 +421,15 @@ func TestVersion0OfTheHandshakeIsFollowedByRawTokens(t *testing.T) {
 		t.Errorf("the session does not end at %v: clients that are not told the lifetime expire too", end)
 	}
 	r = raw(sasl.Plain).Token(-1, plain("alice", "wrong"), start())
-	if !r.NoAnswer || !r.Close || !r.Delay || r.Reason != sasl.AuthenticationFailed {
+	if !r.NoResponse || !r.Close || !r.Delay || r.Reason != sasl.AuthenticationFailed {
 		t.Errorf("wrong password: Token = %+v, want a delayed close without answer", r)
 	}
 	r = raw(sasl.Plain).Token(-1, nil, start())
-	if !r.NoAnswer || !r.Close {
+	if !r.NoResponse || !r.Close {
 		t.Errorf("empty token: Token = %+v, want close without answer", r)
 	}
 	r = raw(sasl.ScramSHA256).Token(-1, []byte("n,,n=nobody,r=abc"), start())
-	if !r.NoAnswer || !r.Close || r.Delay {
+	if !r.NoResponse || !r.Close || r.Delay {
 		t.Errorf("unknown SCRAM user: Token = %+v, want a close at once", r)
 	}
 }
@@ -443,7 +444,7 @@ func TestSessionsExpire(t *testing.T) {
 	wantVerdict(t, "at the last moment", x.Admit(metadata, 1, true, start().Add(lifetime)), sasl.Verdict{Action: sasl.Serve})
 	late := start().Add(lifetime + time.Millisecond)
 	expired := sasl.Verdict{Action: sasl.CloseSilently, Close: true, Reason: sasl.SessionExpired}
-	for _, key := range []int16{metadata, apiVersions, saslAuthenicate} {
+	for _, key := range []int16{metadata, apiVersions, saslAuthenticate} {
 		y := newServer(t, lifetime).Session(listener)
 		login(t, y, "alice", "alice-secret", start())
 		wantVerdict(t, fmt.Sprintf("key %d after expiry", key), y.Admit(key, 1, true, late), expired)
@@ -454,8 +455,8 @@ func TestSessionsExpire(t *testing.T) {
 	wantVerdict(t, "after re-authentication", x.Admit(metadata, 1, true, late.Add(time.Hour)), sasl.Verdict{Action: sasl.Serve})
 }
 
-// A mechanism that is taken away in the middle of an exchange leaves that its lifetime.
-func TestAnExchangeEndsAsItBegan(t *testing.T) {
+// An exchange keeps its mechanism and its lifetime even if the mechanism is disabled meanwhile.
+func TestUpdateDoesNotAffectExchangeInProgress(t *testing.T) {
 	s := newServer(t, 10*time.Second)
 	x := s.Session(listener)
 	if h := x.Handshake(1, sasl.Plain, start()); h.Code != 0 {
@@ -484,7 +485,7 @@ func TestReauthenticationsStartASecondApart(t *testing.T) {
 	if r := login(t, x, "alice", "alice-secret", start().Add(time.Second)); !r.Reauthenticated {
 		t.Errorf("re-authentication a second later = %+v, want success", r)
 	}
-	// Too early and too late at once: the session has expired in less than a second.
+	// The session expires before the minimum interval between re-authentications has passed.
 	y := newServer(t, 500*time.Millisecond).Session(listener)
 	login(t, y, "alice", "alice-secret", start())
 	login(t, y, "alice", "alice-secret", start())
@@ -513,11 +514,11 @@ func TestReauthenticationKeepsPrincipalAndMechanism(t *testing.T) {
 	if h := x.Handshake(1, sasl.ScramSHA256, start()); h.Code != 0 || h.Close {
 		t.Errorf("another mechanism: Handshake = %+v, want 0", h)
 	}
-	wantVerdict(t, "what follows", x.Admit(saslAuthenicate, 1, true, start()), sasl.Verdict{Action: sasl.CloseSilently, Close: true, Delay: true, Reason: sasl.AuthenticationFailed})
+	wantVerdict(t, "what follows", x.Admit(saslAuthenticate, 1, true, start()), sasl.Verdict{Action: sasl.CloseSilently, Close: true, Delay: true, Reason: sasl.AuthenticationFailed})
 
 	x = fresh()
 	x.Admit(saslHandshake, 1, true, start())
-	if h := x.Handshake(1, "GSSAPI", start()); !h.NoAnswer || !h.Close || h.Delay {
+	if h := x.Handshake(1, "GSSAPI", start()); !h.NoResponse || !h.Close || h.Delay {
 		t.Errorf("a mechanism not enabled: Handshake = %+v, want a close at once without 33", h)
 	}
 
@@ -540,9 +541,9 @@ func TestReauthenticationKeepsPrincipalAndMechanism(t *testing.T) {
 	}
 }
 
-func scramLogin(t *testing.T, x *sasl.Session) {
+func scramLogin(t *testing.T, session *sasl.Session) {
 	t.Helper()
-	c := client(t, sasl.ScramSHA256, "alice", "alice-secret", "")
+	c := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
 	message := ""
 	var r sasl.TokenResult
 	for range 2 {
@@ -550,7 +551,7 @@ func scramLogin(t *testing.T, x *sasl.Session) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r = x.Token(1, []byte(next), start())
+		r = session.Token(1, []byte(next), start())
 		message = string(r.Token)
 	}
 	if r.Principal == nil {
@@ -571,7 +572,7 @@ func TestUsersOfAPlainLoginModule(t *testing.T) {
 	}
 }
 
-// Whatever bytes arrive, in whatever order, nobody is authenticated without the secret.
+// No sequence of bytes or requests authenticates a client that lacks the secret.
 func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 	f.Add(uint8(0), []byte("\x00alice\x00wrong"), []byte("x"))
 	f.Add(uint8(1), []byte("n,,n=alice,r=abc"), []byte("c=biws,r=abc,p="+base64.StdEncoding.EncodeToString(make([]byte, 32))))
@@ -600,7 +601,7 @@ func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 	})
 }
 
-// A text that is read has modules with a known flag; none makes the reader fail otherwise.
+// JAAS never panics, and any text that it accepts has modules with a class and a known flag.
 func FuzzJAAS(f *testing.F) {
 	f.Add(`org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b\"\101" /* c */ x='y';`)
 	f.Add("a required b=c;//\nd optional;")

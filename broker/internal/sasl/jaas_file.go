@@ -42,7 +42,8 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 		if !given {
 			return nil
 		}
-		f.Path, _ = f.expand(strings.TrimPrefix(strings.TrimPrefix(named, "="), "file:")) // a missing property leaves a missing file
+		// an unset property results in a path that does not exist
+		f.Path, _ = f.expand(strings.TrimPrefix(strings.TrimPrefix(named, "="), "file:"))
 	}
 	content, err := javaprops.ReadFile(f.Path)
 	if f.err = err; err == nil {
@@ -61,7 +62,7 @@ func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 	}
 	for _, name := range names {
 		if modules := f.sections[name]; len(modules) > 0 {
-			return f.expanded(name, modules)
+			return f.expandOptions(name, modules)
 		}
 		if _, marked := f.sections["\ufeff"+name]; marked {
 			return nil, fmt.Errorf("%s: Java reads the byte order mark as part of the name %s; save the file without the mark", f.Path, name)
@@ -71,7 +72,7 @@ func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 		strings.Join(slices.Sorted(maps.Keys(f.sections)), ", "))
 }
 
-func (f *JAASFile) expanded(section string, modules []LoginModule) ([]LoginModule, error) {
+func (f *JAASFile) expandOptions(section string, modules []LoginModule) ([]LoginModule, error) {
 	modules = slices.Clone(modules)
 	for i, m := range modules {
 		modules[i].Options = map[string]string{}
@@ -89,7 +90,8 @@ func (f *JAASFile) expanded(section string, modules []LoginModule) ([]LoginModul
 
 var systemProperty = regexp.MustCompile(`\$\{\{.*?(\}\}|\z)|\$\{[^}]*\}`)
 
-// expand replaces each ${name} by a system property. ${{…}} is text.
+// expand replaces each ${name} with a system property, and leaves ${{…}} unchanged. ok is false if a property is not
+// set.
 func (f *JAASFile) expand(text string) (expanded string, ok bool) {
 	ok = true
 	expanded = systemProperty.ReplaceAllStringFunc(text, func(reference string) string {
@@ -108,12 +110,12 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 	if strings.ContainsRune(text, 0) {
 		return nil, &javaprops.SyntaxError{File: path, Reason: "the file is in UTF-16 or binary, and Java reads UTF-8; save it as UTF-8 without a byte order mark"}
 	}
-	t := &tokenizer{in: []rune(text), star: true}
+	t := &tokenizer{in: []rune(text), starIsLetter: true}
 	sections := map[string][]LoginModule{}
 	for t.next(); t.kind != tokenEOF; t.next() {
 		name := t.text
 		modules, err := parseSection(t)
-		if _, twice := sections[name]; twice && err == nil {
+		if _, duplicate := sections[name]; duplicate && err == nil {
 			err = fmt.Errorf("the section %s is given twice", name)
 		}
 		if err != nil {
