@@ -18,76 +18,77 @@ import (
 // Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL changes.
 // The session ID is always 0, so clients send full requests. A response holds at most 8 MiB, less when many are in flight,
 // and one batch while clients leave much data unread. A lagging consumer with a quota gets up to 64 MiB.
-func fetch() through[*kmsg.FetchRequest, *kmsg.FetchResponse] {
-	return through[*kmsg.FetchRequest, *kmsg.FetchResponse]{
-		topics: []string{"Topics.Topic", "Topics.TopicID", "ForgottenTopics.Topic", "ForgottenTopics.TopicID"},
-		permit: func(q *call, req *kmsg.FetchRequest) bool {
-			q.noteRules()
-			req.MaxBytes = min(req.MaxBytes, q.server.o.FetchMaxBytes)
+func fetch() forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse] {
+	return forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse]{
+		topicFields: []string{"Topics.Topic", "Topics.TopicID", "ForgottenTopics.Topic", "ForgottenTopics.TopicID"},
+		authorize: func(c *call, req *kmsg.FetchRequest) bool {
+			c.recordACLChanges()
+			req.MaxBytes = min(req.MaxBytes, c.server.opts.FetchMaxBytes)
 			req.MinBytes = min(req.MinBytes, req.MaxBytes)
 			if req.ReplicaID < 0 && req.ReplicaState.ID < 0 {
-				q.capFetch(req, &req.MaxBytes, &req.MinBytes)
-				return q.permit(req, right{acl.Read, acl.Topic, "Topics"})
+				c.capFetch(req, &req.MaxBytes, &req.MinBytes)
+				return c.authorize(req, permission{acl.Read, acl.Topic, "Topics"})
 			}
-			if !q.may(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
-				q.refused = append(q.refused, refusedParts(req, kerr.TopicAuthorizationFailed.Code, ""))
-				q.answer(emptyResponse(req))
+			if !c.isAuthorized(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+				c.partialErrors = append(c.partialErrors, partialErrorResponse(req, kerr.TopicAuthorizationFailed.Code, ""))
+				c.respond(emptyResponse(req))
 				return false
 			}
 			return true
 		},
 		send: (*call).sendFetch,
-		after: func(q *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
+		after: func(c *call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 			resp.SessionID = 0
-			q.withdraw(resp)
-			if q.countsPartialBatches() {
-				q.partial = partialBatchBytes(req, resp)
+			c.reauthorizeFetch(resp)
+			if c.countsPartialBatches() {
+				c.partialBytes = partialBatchBytes(req, resp)
 			}
-			q.size = shorten(resp, unsentMost-q.server.o.Unsent())
-			leaders := q.hints(req.Version >= 16)
+			c.sizeHint = trimFetchResponse(resp, maxUnsentBytes-c.server.opts.Unsent())
+			hints := c.newLeaderHints(req.Version >= 16)
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					p := &resp.Topics[i].Partitions[j]
-					leaders.leader(&p.CurrentLeader.LeaderID, &p.CurrentLeader.LeaderEpoch)
-					if p.PreferredReadReplica >= 0 && !leaders.faces.leads(p.PreferredReadReplica) {
+					hints.addOrClear(&p.CurrentLeader.LeaderID, &p.CurrentLeader.LeaderEpoch)
+					if p.PreferredReadReplica >= 0 && !hints.brokers.isReachable(p.PreferredReadReplica) {
 						p.PreferredReadReplica = noNode
 					}
 				}
 			}
-			resp.Brokers = endpoints[kmsg.FetchResponseBroker](leaders)
+			resp.Brokers = hintedEndpoints[kmsg.FetchResponseBroker](hints)
 		},
 	}
 }
 
-// noteRules remembers what the rules were when a request was let through that may wait.
-func (q *call) noteRules() {
-	if a := q.server.o.Authorizer; a != nil {
-		q.aclChanges = a.Index.Changes()
+// aclChanges is the ACL change counter from when a fetch was authorized.
+func (c *call) recordACLChanges() {
+	if authorizer := c.server.opts.Authorizer; authorizer != nil {
+		c.aclChanges = authorizer.Index.Changes()
 	}
 }
 
-// rulesChanged tells whether what was allowed then may not be any more.
-func (q *call) rulesChanged() bool {
-	a := q.server.o.Authorizer
-	return a != nil && a.Index.Changes() != q.aclChanges
+// aclsChanged reports whether the ACLs have changed since [call.recordACLChanges].
+func (c *call) aclsChanged() bool {
+	authorizer := c.server.opts.Authorizer
+	return authorizer != nil && authorizer.Index.Changes() != c.aclChanges
 }
 
-// withdraw takes out of an answer what its reader was let read when the request came, and is not any more.
-func (q *call) withdraw(resp *kmsg.FetchResponse) {
-	if !q.rulesChanged() {
+// reauthorizeFetch checks the topics of a Fetch response again if the ACLs have changed while the request waited. It
+// replaces the partitions of a topic that the client may no longer read with errors.
+func (c *call) reauthorizeFetch(resp *kmsg.FetchResponse) {
+	if !c.aclsChanged() {
 		return
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		name := t.Topic
 		if name == "" {
-			name, _ = q.server.o.Engine.TopicName(t.TopicID)
+			name, _ = c.server.opts.Engine.TopicName(t.TopicID)
 		}
 		code := kerr.TopicAuthorizationFailed.Code
 		switch {
 		case name == "":
-			code = kerr.UnknownTopicID.Code // gone meanwhile, and with it what could be asked for
-		case q.may(acl.Read, acl.Topic, name):
+			code = kerr.UnknownTopicID.Code // the topic was deleted meanwhile, so there is no name to authorize
+		case c.isAuthorized(acl.Read, acl.Topic, name):
 			continue
 		}
 		for j := range t.Partitions {
@@ -100,30 +101,31 @@ func (q *call) withdraw(resp *kmsg.FetchResponse) {
 	}
 }
 
-// shorten takes records out of an answer that is larger than there is room for: many were on their way
-// when there still was. The first batch stays. It returns about how large the answer is then.
-func shorten(resp *kmsg.FetchResponse, room int64) (size int) {
-	const perPartition = 100
+// trimFetchResponse removes the records that exceed budget bytes from resp, but always keeps the first batch. A
+// response can exceed the budget because many fetches may be started while memory is still available. It returns the
+// approximate size of the trimmed response.
+func trimFetchResponse(resp *kmsg.FetchResponse, budget int64) (size int) {
+	const partitionOverhead = 100
 	first := true
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
-			room -= int64(len(p.RecordBatches))
+			budget -= int64(len(p.RecordBatches))
 			switch {
-			case len(p.RecordBatches) == 0 || room >= 0:
+			case len(p.RecordBatches) == 0 || budget >= 0:
 			case first:
 				p.RecordBatches = firstBatch(p.RecordBatches)
 			default:
 				p.RecordBatches = []byte{}
 			}
 			first = first && len(p.RecordBatches) == 0
-			size += perPartition + len(p.RecordBatches)
+			size += partitionOverhead + len(p.RecordBatches)
 		}
 	}
 	return size
 }
 
-// firstBatch is a copy of the first of some batches: a part would keep the memory of all.
+// firstBatch returns a copy of the first record batch. A subslice would keep the memory of all batches alive.
 func firstBatch(batches []byte) []byte {
 	if len(batches) < batch.HeaderSize {
 		return batches

@@ -11,6 +11,6 @@ import (
 // Versions: 1-11.
 // Needs: DESCRIBE on each TOPIC.
 // Differs from Kafka: nothing known.
-func listOffsets() through[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse] {
-	return through[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse]{rights: []right{{acl.Describe, acl.Topic, "Topics"}}, topics: []string{"Topics.Topic"}}
+func listOffsets() forwardHooks[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse] {
+	return forwardHooks[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse]{permissions: []permission{{acl.Describe, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"}}
 }

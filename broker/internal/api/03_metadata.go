@@ -19,70 +19,72 @@ import (
 // Differs from Kafka: an auto-created topic is already in the first response, where Kafka returns
 // UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only after a client requests them, and stay
 // empty.
-func describeMetadata(q *call, req *kmsg.MetadataRequest) {
+func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 	version := req.Version
-	if err := resolveTopics(req); err != nil {
+	if err := normalizeMetadataTopics(req); err != nil {
 		for i := range req.Topics {
-			complete(&req.Topics[i].Topic)
+			replaceNullWithEmpty(&req.Topics[i].Topic)
 		}
-		q.refuse(req, err, "")
+		c.respondError(req, err, "")
 		return
 	}
-	if version > 0 && req.Topics != nil && len(req.Topics) == 0 { // brokers alone, who are known here, whether the data plane answers or not
+	// The request is for brokers only. This broker knows them even if the engine is unavailable.
+	if version > 0 && req.Topics != nil && len(req.Topics) == 0 {
 		resp := kmsg.NewPtrMetadataResponse()
 		resp.Version = version
-		q.completeMetadata(req, resp)
+		c.respondMetadata(req, resp)
 		return
 	}
-	ask := *req
-	ask.AllowAutoTopicCreation = false // the data plane keeps such a topic only until a crash
+	engineReq := *req
+	engineReq.AllowAutoTopicCreation = false // the engine would lose an auto-created topic in a crash
 	if version < 4 {
-		ask.Version = 4 // the first that can say so
+		engineReq.Version = 4 // the first version with AllowAutoTopicCreation
 		if version == 0 && len(req.Topics) == 0 {
-			ask.Topics = nil // all topics, as later versions spell it
+			engineReq.Topics = nil // later versions request all topics with null
 		}
 	}
-	create := q.server.o.AutoCreateTopics && (req.AllowAutoTopicCreation || version < 4)
-	q.ask(&ask, func(answer kmsg.Response) {
-		resp := answer.(*kmsg.MetadataResponse)
-		q.hideTopics(req, resp, create)
-		missing := q.missingTopics(resp)
-		if !create || len(missing) == 0 {
-			q.completeMetadata(req, resp)
+	autoCreate := c.server.opts.AutoCreateTopics && (req.AllowAutoTopicCreation || version < 4)
+	c.sendToEngine(&engineReq, func(engineResp kmsg.Response) {
+		resp := engineResp.(*kmsg.MetadataResponse)
+		c.authorizeMetadataTopics(req, resp, autoCreate)
+		missing := c.missingTopics(resp)
+		if !autoCreate || len(missing) == 0 {
+			c.respondMetadata(req, resp)
 			return
 		}
-		q.then(func() {
-			q.aside(func() {
-				q.createMissing(missing)
-				q.ask(&ask, func(answer kmsg.Response) {
-					resp := answer.(*kmsg.MetadataResponse)
-					q.hideTopics(req, resp, create)
-					q.completeMetadata(req, resp)
+		c.continueOnWorker(func() {
+			c.continueInGoroutine(func() {
+				c.autoCreateTopics(missing)
+				c.sendToEngine(&engineReq, func(engineResp kmsg.Response) {
+					resp := engineResp.(*kmsg.MetadataResponse)
+					c.authorizeMetadataTopics(req, resp, autoCreate)
+					c.respondMetadata(req, resp)
 				})
 			})
 		})
 	})
 }
 
-// resolveTopics leaves the names out of a request that has ids, as Kafka does, or says what is wrong with its topics.
-func resolveTopics(req *kmsg.MetadataRequest) *kerr.Error {
-	const carriesIDs, idsFrom = 10, 12
-	var none [16]byte
+// normalizeMetadataTopics validates the topics of a Metadata request. If the request has any topic ID, it removes all
+// topic names, as Kafka does.
+func normalizeMetadataTopics(req *kmsg.MetadataRequest) *kerr.Error {
+	const firstVersionWithIDField, firstVersionWithIDs = 10, 12
+	var zeroID [16]byte
 	ids, nameless := 0, 0
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if t.TopicID != none {
+		if t.TopicID != zeroID {
 			ids++
 		} else if t.Topic == nil {
 			nameless++
 		}
-		if t.Topic == nil && req.Version >= carriesIDs && req.Version < idsFrom || t.TopicID != none && req.Version < idsFrom {
+		if t.Topic == nil && req.Version >= firstVersionWithIDField && req.Version < firstVersionWithIDs || t.TopicID != zeroID && req.Version < firstVersionWithIDs {
 			return kerr.InvalidRequest
 		}
 	}
 	switch {
 	case ids > 0:
-		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID == none })
+		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID == zeroID })
 		for i := range req.Topics {
 			req.Topics[i].Topic = nil
 		}
@@ -92,23 +94,24 @@ func resolveTopics(req *kmsg.MetadataRequest) *kerr.Error {
 	return nil
 }
 
-// hideTopics leaves out of an answer, or refuses in it, what its reader may not describe. It comes before anything is said of
-// whether a topic exists.
-func (q *call) hideTopics(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, create bool) {
-	if q.server.o.Authorizer == nil {
+// authorizeMetadataTopics handles the topics in resp that the client may not describe. They are omitted if the client
+// requested all topics. Otherwise they get TOPIC_AUTHORIZATION_FAILED, whether or not they exist. With autoCreate, a
+// missing topic that the client may not create gets the same error.
+func (c *call) authorizeMetadataTopics(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, autoCreate bool) {
+	if c.server.opts.Authorizer == nil {
 		return
 	}
-	all := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
+	allTopics := req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 	byID := slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.Topic == nil })
-	seen := resp.Topics[:0]
+	visible := resp.Topics[:0]
 	for _, t := range resp.Topics {
 		switch {
-		case t.Topic == nil: // an id that does not exist
-		case all:
-			if !q.mayQuietly(acl.Describe, acl.Topic, *t.Topic) {
+		case t.Topic == nil: // an unknown topic ID
+		case allTopics:
+			if !c.isAuthorizedQuietly(acl.Describe, acl.Topic, *t.Topic) {
 				continue
 			}
-		case !q.may(acl.Describe, acl.Topic, *t.Topic):
+		case !c.isAuthorized(acl.Describe, acl.Topic, *t.Topic):
 			refused := kmsg.NewMetadataResponseTopic()
 			refused.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			if byID {
@@ -117,28 +120,29 @@ func (q *call) hideTopics(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse
 				refused.Topic = t.Topic
 			}
 			t = refused
-		case create && (t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code):
-			if !q.mayQuietly(acl.Create, acl.Cluster, acl.ClusterName) && !q.may(acl.Create, acl.Topic, *t.Topic) {
+		case autoCreate && (t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code):
+			if !c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) && !c.isAuthorized(acl.Create, acl.Topic, *t.Topic) {
 				t.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			}
 		}
-		seen = append(seen, t)
+		visible = append(visible, t)
 	}
-	resp.Topics = seen
+	resp.Topics = visible
 }
 
-// completeMetadata is what the front door knows better than the data plane: brokers and rights.
-func (q *call) completeMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	const listenerNotFoundFrom = 6
-	o, known := &q.server.o, q.faces()
+// respondMetadata completes resp and sends it. It fills in the parts that the engine does not know: the advertised
+// brokers, which leaders and replicas are reachable, and the authorized operations.
+func (c *call) respondMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+	const firstVersionWithListenerNotFound = 6
+	opts, brokers := &c.server.opts, c.brokerView()
 	resp.Brokers = []kmsg.MetadataResponseBroker{}
-	for _, one := range known.live() {
+	for _, live := range brokers.live() {
 		broker := kmsg.NewMetadataResponseBroker()
-		broker.NodeID, broker.Host, broker.Port, broker.Rack = one.id, one.at.Host, one.at.Port, one.rack
+		broker.NodeID, broker.Host, broker.Port, broker.Rack = live.id, live.endpoint.Host, live.endpoint.Port, live.rack
 		resp.Brokers = append(resp.Brokers, broker)
 	}
-	resp.ClusterID, resp.ControllerID = &o.ClusterID, known.controller()
-	resp.AuthorizedOperations = q.clusterOperations(req.IncludeClusterAuthorizedOperations)
+	resp.ClusterID, resp.ControllerID = &opts.ClusterID, brokers.controller()
+	resp.AuthorizedOperations = c.authorizedClusterOperations(req.IncludeClusterAuthorizedOperations)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code && kafkaconfig.CheckTopicName(*t.Topic) != "" {
@@ -146,64 +150,65 @@ func (q *call) completeMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRe
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			p.Leader, p.ErrorCode = known.leader(p.Leader, p.ErrorCode, req.Version >= listenerNotFoundFrom)
-			p.OfflineReplicas = known.offline(p.Replicas, p.OfflineReplicas)
+			p.Leader, p.ErrorCode = brokers.advertisedLeader(p.Leader, p.ErrorCode, req.Version >= firstVersionWithListenerNotFound)
+			p.OfflineReplicas = brokers.offlineReplicas(p.Replicas, p.OfflineReplicas)
 		}
-		t.AuthorizedOperations = notAsked
+		t.AuthorizedOperations = operationsOmitted
 		if t.Topic != nil && (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
-			t.AuthorizedOperations = q.operations(req.IncludeTopicAuthorizedOperations, acl.Topic, *t.Topic)
+			t.AuthorizedOperations = c.authorizedOperations(req.IncludeTopicAuthorizedOperations, acl.Topic, *t.Topic)
 		}
 	}
-	q.answer(resp)
+	c.respond(resp)
 }
 
-// missingTopics lists the names that were asked for, do not exist and could. Apache Kafka creates its internal topics itself, by
-// its own configs, when a coordinator is first needed.
-func (q *call) missingTopics(resp *kmsg.MetadataResponse) []string {
+// missingTopics returns the requested topics that do not exist and may be auto-created. In front of Apache Kafka, it
+// omits internal topics: Kafka creates them itself, with its own configs, when a coordinator is first needed.
+func (c *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 	var missing []string
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.Internal(*t.Topic) && q.server.o.Engine.Kafka() {
+		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.Internal(*t.Topic) && c.server.opts.Engine.Kafka() {
 			continue
 		}
-		if kafkaconfig.CheckTopicName(*t.Topic) == "" && !q.server.hidden(*t.Topic) {
+		if kafkaconfig.CheckTopicName(*t.Topic) == "" && !c.server.isHidden(*t.Topic) {
 			missing = append(missing, *t.Topic)
 		}
 	}
 	return missing
 }
 
-// createMissing creates topics as auto.create.topics.enable asks for. One that fails stays missing
-// in the answer; the log says why.
-func (q *call) createMissing(names []string) {
-	o := &q.server.o
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Version = 7
-	create.TimeoutMillis = 30_000
+// autoCreateTopics creates topics for auto.create.topics.enable and blocks until the engine responds. If a creation
+// fails, the error is logged and the topic stays missing in the Metadata response.
+func (c *call) autoCreateTopics(names []string) {
+	opts := &c.server.opts
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version = 7
+	req.TimeoutMillis = 30_000
 	for _, name := range names {
-		create.Topics = append(create.Topics, q.server.autoCreated(name))
+		req.Topics = append(req.Topics, c.server.autoCreatedTopic(name))
 	}
-	answer, err := o.Engine.Request(q.server.ctx, create)
+	resp, err := opts.Engine.Request(c.server.ctx, req)
 	if err != nil {
-		o.Log.Warn("auto-creation of topics failed", slog.Any("topics", names), slog.Any("error", err))
+		opts.Log.Warn("auto-creation of topics failed", slog.Any("topics", names), slog.Any("error", err))
 		return
 	}
-	for _, t := range answer.(*kmsg.CreateTopicsResponse).Topics {
+	for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
 		switch err := kerr.ErrorForCode(t.ErrorCode); t.ErrorCode {
 		case 0:
-			o.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)), slog.String("connection", q.conn.ID()))
+			opts.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)), slog.String("connection", c.conn.ID()))
 			if engine.Internal(t.Topic) {
-				o.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics", slog.String("topic", t.Topic))
+				opts.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics", slog.String("topic", t.Topic))
 			}
 		case kerr.TopicAlreadyExists.Code:
 		default:
-			o.Log.Warn("auto-creation of topic failed", slog.String("topic", t.Topic), slog.Any("error", err))
+			opts.Log.Warn("auto-creation of topic failed", slog.String("topic", t.Topic), slog.Any("error", err))
 		}
 	}
 }
 
-// then goes on with a call on a goroutine that may wait: the data plane's own must not.
-func (q *call) then(next func()) {
-	q.do = func(*call) { next() }
-	q.server.pool.submit(q)
+// continueOnWorker queues next to run on a worker. Engine callbacks use it for work that may block, because the
+// engine's goroutines must not block.
+func (c *call) continueOnWorker(next func()) {
+	c.step = func(*call) { next() }
+	c.server.pool.submit(c)
 }

@@ -11,6 +11,6 @@ import (
 // Versions: 2-10.
 // Needs: READ on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
-func offsetCommit() through[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse] {
-	return through[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse]{rights: []right{{acl.Read, acl.Group, "Group"}, {acl.Read, acl.Topic, "Topics"}}, topics: []string{"Topics.Topic", "Topics.TopicID"}}
+func offsetCommit() forwardHooks[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse] {
+	return forwardHooks[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse]{permissions: []permission{{acl.Read, acl.Group, "Group"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic", "Topics.TopicID"}}
 }

@@ -15,114 +15,117 @@ import (
 // Versions: 1-10.
 // Needs: DESCRIBE on GROUP, then DESCRIBE on each TOPIC.
 // Differs from Kafka: nothing known.
-func offsetFetch() through[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchResponse] {
-	return through[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchResponse]{
-		topics: []string{"Topics.Topic", "Groups.Topics.Topic", "Groups.Topics.TopicID"},
-		permit: func(q *call, req *kmsg.OffsetFetchRequest) bool {
-			if req.Version < offsetFetchGroups {
-				return q.permit(req, right{acl.Describe, acl.Group, "Group"}, right{acl.Describe, acl.Topic, "Topics"})
+func offsetFetch() forwardHooks[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchResponse] {
+	return forwardHooks[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchResponse]{
+		topicFields: []string{"Topics.Topic", "Groups.Topics.Topic", "Groups.Topics.TopicID"},
+		authorize: func(c *call, req *kmsg.OffsetFetchRequest) bool {
+			if req.Version < firstBatchedOffsetFetchVersion {
+				return c.authorize(req, permission{acl.Describe, acl.Group, "Group"}, permission{acl.Describe, acl.Topic, "Topics"})
 			}
-			// The data plane answers a group that is named twice once, as it is named first.
+			// The engine responds only to the first entry of a duplicate group, so the others are removed.
 			seen := map[string]bool{}
 			req.Groups = slices.DeleteFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool {
-				again := seen[g.Group]
+				duplicate := seen[g.Group]
 				seen[g.Group] = true
-				return again
+				return duplicate
 			})
-			if !q.permit(req, right{acl.Describe, acl.Group, "Groups"}) {
+			if !c.authorize(req, permission{acl.Describe, acl.Group, "Groups"}) {
 				return false
 			}
 			for i := range req.Groups {
-				q.permitGroup(&req.Groups[i])
+				c.authorizeGroupTopics(&req.Groups[i])
 			}
 			return true
 		},
-		after: func(q *call, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
-			q.completeOffsets(resp)
-			if q.server.o.Authorizer == nil {
+		after: func(c *call, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
+			c.normalizeOffsets(resp)
+			if c.server.opts.Authorizer == nil {
 				return
 			}
-			if req.Version < offsetFetchGroups && req.Topics == nil {
+			if req.Version < firstBatchedOffsetFetchVersion && req.Topics == nil {
 				resp.Topics = slices.DeleteFunc(resp.Topics, func(t kmsg.OffsetFetchResponseTopic) bool {
-					return !q.mayQuietly(acl.Describe, acl.Topic, t.Topic)
+					return !c.isAuthorizedQuietly(acl.Describe, acl.Topic, t.Topic)
 				})
 			}
-			all := map[string]bool{} // groups whose every topic was asked for
+			wantsAllTopics := map[string]bool{} // true for a group whose entry requests all topics
 			for _, g := range req.Groups {
-				all[g.Group] = g.Topics == nil
+				wantsAllTopics[g.Group] = g.Topics == nil
 			}
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
-				if all[g.Group] {
-					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return q.withholds(&t) })
+				if wantsAllTopics[g.Group] {
+					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return c.shouldOmitOffsets(&t) })
 				}
-				g.Topics = append(g.Topics, q.refusedOffsets[g.Group]...)
+				g.Topics = append(g.Topics, c.deniedOffsets[g.Group]...)
 			}
 		},
 	}
 }
 
-// withholds tells whether a topic is left out of all that a group has, because the reader may not describe it or nothing is known to
-// ask for.
-func (q *call) withholds(t *kmsg.OffsetFetchResponseGroupTopic) bool {
-	name, known := q.nameOf(reflect.ValueOf(*t), acl.Topic)
+// shouldOmitOffsets reports whether a topic must be omitted from the response to a request for all of a group's topics.
+// That is the case if the client may not describe the topic, or if a remote engine returned a topic ID whose name is
+// unknown and so cannot be authorized.
+func (c *call) shouldOmitOffsets(t *kmsg.OffsetFetchResponseGroupTopic) bool {
+	name, known := c.resourceName(reflect.ValueOf(*t), acl.Topic)
 	if !known {
-		return q.server.o.Engine.Remote()
+		return c.server.opts.Engine.Remote()
 	}
-	return !q.mayQuietly(acl.Describe, acl.Topic, name)
+	return !c.isAuthorizedQuietly(acl.Describe, acl.Topic, name)
 }
 
-// completeOffsets has no metadata that are null, and says of ids that there is no such topic.
-func (q *call) completeOffsets(resp *kmsg.OffsetFetchResponse) {
+// normalizeOffsets replaces null offset metadata with empty strings, and sets UNKNOWN_TOPIC_ID on the partitions of
+// unknown topic IDs.
+func (c *call) normalizeOffsets(resp *kmsg.OffsetFetchResponse) {
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
-			complete(&resp.Topics[i].Partitions[j].Metadata)
+			replaceNullWithEmpty(&resp.Topics[i].Partitions[j].Metadata)
 		}
 	}
 	for i := range resp.Groups {
 		for j := range resp.Groups[i].Topics {
-			q.completeOffsetsOf(&resp.Groups[i].Topics[j])
+			c.normalizeTopicOffsets(&resp.Groups[i].Topics[j])
 		}
 	}
 }
 
-func (q *call) completeOffsetsOf(t *kmsg.OffsetFetchResponseGroupTopic) {
-	const idsFrom = 10
+func (c *call) normalizeTopicOffsets(t *kmsg.OffsetFetchResponseGroupTopic) {
+	const firstVersionWithIDs = 10
 	known := true
-	if q.header.Version >= idsFrom {
-		_, known = q.server.o.Engine.TopicName(t.TopicID)
+	if c.header.Version >= firstVersionWithIDs {
+		_, known = c.server.opts.Engine.TopicName(t.TopicID)
 	}
 	for i := range t.Partitions {
-		complete(&t.Partitions[i].Metadata)
+		replaceNullWithEmpty(&t.Partitions[i].Metadata)
 		if !known {
 			t.Partitions[i].ErrorCode = kerr.UnknownTopicID.Code
 		}
 	}
 }
 
-// complete makes a text that is null an empty one.
-func complete(text **string) {
+// replaceNullWithEmpty sets a nullable string field to "" if it is null.
+func replaceNullWithEmpty(text **string) {
 	if *text == nil {
 		*text = new(string)
 	}
 }
 
-// offsetFetchGroups is the version from which a request names several groups.
-const offsetFetchGroups = 8
+// firstBatchedOffsetFetchVersion is the first OffsetFetch version in which a request can name several groups.
+const firstBatchedOffsetFetchVersion = 8
 
-// permitGroup takes the topics out of one group of the request that its sender may not describe.
-func (q *call) permitGroup(g *kmsg.OffsetFetchRequestGroup) {
+// authorizeGroupTopics removes the topics that the client may not describe from one group of an OffsetFetch request. It
+// saves their error results in c.deniedOffsets.
+func (c *call) authorizeGroupTopics(g *kmsg.OffsetFetchRequestGroup) {
 	if g.Topics == nil {
 		return
 	}
-	kept := make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(g.Topics)) // not nil: that would be all
+	kept := make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(g.Topics)) // not nil, which would request all topics
 	for _, t := range g.Topics {
-		name, named := q.nameOf(reflect.ValueOf(t), acl.Topic)
+		name, named := c.resourceName(reflect.ValueOf(t), acl.Topic)
 		code := kerr.TopicAuthorizationFailed.Code
 		switch {
-		case !named && q.server.o.Engine.Remote() && q.server.o.Authorizer != nil:
+		case !named && c.server.opts.Engine.Remote() && c.server.opts.Authorizer != nil:
 			code = kerr.UnknownTopicID.Code
-		case !named, q.decide(acl.Describe, acl.Topic, name, max(len(t.Partitions), 1), true):
+		case !named, c.checkPermission(acl.Describe, acl.Topic, name, max(len(t.Partitions), 1), true):
 			kept = append(kept, t)
 			continue
 		}
@@ -134,10 +137,10 @@ func (q *call) permitGroup(g *kmsg.OffsetFetchRequestGroup) {
 			p.Metadata = new(string)
 			refused.Partitions = append(refused.Partitions, p)
 		}
-		if q.refusedOffsets == nil {
-			q.refusedOffsets = map[string][]kmsg.OffsetFetchResponseGroupTopic{}
+		if c.deniedOffsets == nil {
+			c.deniedOffsets = map[string][]kmsg.OffsetFetchResponseGroupTopic{}
 		}
-		q.refusedOffsets[g.Group] = append(q.refusedOffsets[g.Group], refused)
+		c.deniedOffsets[g.Group] = append(c.deniedOffsets[g.Group], refused)
 	}
 	g.Topics = kept
 }

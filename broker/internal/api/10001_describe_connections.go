@@ -13,14 +13,14 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Page sizes of DescribeConnections.
+// Page sizes of DescribeConnections, in connections.
 const (
-	usualPage   = 1_000
-	longestPage = 10_000
+	defaultPageSize = 1_000
+	maxPageSize     = 10_000
 )
 
-// usualDescribedRow is the size of most rows of a page, in bytes.
-const usualDescribedRow = 320
+// typicalDescribedRowSize is the encoded size of a typical row of a DescribeConnections response, in bytes.
+const typicalDescribedRowSize = 320
 
 // describeConnections returns details of open connections, one page at a time.
 //
@@ -29,106 +29,107 @@ const usualDescribedRow = 320
 // Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, or
 // a cursor that is invalid or predates a restart. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
-func describeConnections(ctx context.Context, q *call, req *protocol.DescribeConnectionsRequest) (*protocol.DescribeConnectionsResponse, error) {
+func describeConnections(ctx context.Context, c *call, req *protocol.DescribeConnectionsRequest) (*protocol.DescribeConnectionsResponse, error) {
 	resp := protocol.NewPtrDescribeConnectionsResponse()
-	resp.NodeID = q.server.o.NodeID
+	resp.NodeID = c.server.opts.NodeID
 	refuse := func(message string) (*protocol.DescribeConnectionsResponse, error) {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &message
 		return resp, nil
 	}
-	f, why := describedFilter(filter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
-	if why != "" {
-		return refuse(why)
+	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
+	if errMsg != "" {
+		return refuse(errMsg)
 	}
-	var from uint64
+	var firstSlot uint64
 	if req.Cursor != nil {
 		cursor, err := protocol.ParseCursor(req.Cursor)
 		if err != nil {
 			return refuse(err.Error())
 		}
-		if cursor.Incarnation != q.server.incarnation {
+		if cursor.Incarnation != c.server.incarnation {
 			return refuse("the broker has restarted since the first page: start again")
 		}
-		from = cursor.Slot
+		firstSlot = cursor.Slot
 	}
 	size := int(req.PageSize)
 	if size <= 0 {
-		size = usualPage
+		size = defaultPageSize
 	}
-	size = min(size, longestPage)
+	size = min(size, maxPageSize)
 	var page []*network.Conn
-	for c := range q.server.o.Connections() {
-		if !f.passes(c) {
+	for conn := range c.server.opts.Connections() {
+		if !f.matches(conn) {
 			continue
 		}
 		resp.Total++
-		slot := uint64(c.Slot())
-		if slot < from {
+		slot := uint64(conn.Slot())
+		if slot < firstSlot {
 			continue
 		}
 		if len(page) == size {
 			if resp.NextCursor == nil {
-				resp.NextCursor = protocol.Cursor{Incarnation: q.server.incarnation, Slot: slot}.AppendTo(nil)
+				resp.NextCursor = protocol.Cursor{Incarnation: c.server.incarnation, Slot: slot}.AppendTo(nil)
 			}
 			continue
 		}
-		page = append(page, c)
+		page = append(page, conn)
 	}
 	now := time.Now()
 	resp.Connections = make([]protocol.DescribeConnectionsResponseConnection, len(page))
-	for i, c := range page {
-		resp.Connections[i] = described(c, now)
+	for i, conn := range page {
+		resp.Connections[i] = describedConnectionRow(conn, now)
 	}
-	q.size = len(page) * usualDescribedRow
-	q.describeSockets(ctx, req, resp)
-	q.audit("DescribeConnections", len(resp.Connections))
+	c.sizeHint = len(page) * typicalDescribedRowSize
+	c.addKernelSockets(ctx, req, resp)
+	c.logListing("DescribeConnections", len(resp.Connections))
 	return resp, nil
 }
 
-// describedFilter adds to f the filters of a request that are read before they are compared, or says what is wrong with them.
-func describedFilter(f filter, where, listener, securityProtocol *string) (_ filter, why string) {
-	f.listener, f.protocol = upper(listener), upper(securityProtocol)
-	if where == nil {
+// parseFilter returns f with the address, listener and security protocol filters of a request added. If the address
+// filter is neither an IP address nor a CIDR range, it returns an error message.
+func parseFilter(f connFilter, addressText, listener, securityProtocol *string) (_ connFilter, errMsg string) {
+	f.listener, f.protocol = upperOrNil(listener), upperOrNil(securityProtocol)
+	if addressText == nil {
 		return f, ""
 	}
-	only, ok := address(*where)
+	addressRange, ok := parseAddress(*addressText)
 	if !ok {
-		prefix, err := netip.ParsePrefix(*where)
+		prefix, err := netip.ParsePrefix(*addressText)
 		if err != nil {
-			return filter{}, "invalid address filter (expected an IP address or a CIDR range): " + *where
+			return connFilter{}, "invalid address filter (expected an IP address or a CIDR range): " + *addressText
 		}
-		only = prefix.Masked()
+		addressRange = prefix.Masked()
 	}
-	f.address = &only
+	f.address = &addressRange
 	return f, ""
 }
 
-func described(c *network.Conn, now time.Time) protocol.DescribeConnectionsResponseConnection {
+func describedConnectionRow(conn *network.Conn, now time.Time) protocol.DescribeConnectionsResponseConnection {
 	row := protocol.DescribeConnectionsResponseConnection{
-		ConnectionID:     c.ID(),
-		ClientAddress:    network.JavaAddr(c.Remote().Addr()),
-		ClientPort:       int32(c.Remote().Port()),
-		LocalAddress:     network.JavaAddr(c.Local().Addr()),
-		LocalPort:        int32(c.Local().Port()),
-		ListenerName:     c.Listener().Name,
-		SecurityProtocol: c.Listener().Protocol.String(),
-		State:            stateOf(c),
-		ConnectedSince:   c.Since().UnixMilli(),
-		LastActive:       c.LastActive().UnixMilli(),
-		IdleMillis:       max(now.Sub(c.LastActive()).Milliseconds(), 0),
-		BytesIn:          c.BytesIn(),
-		BytesOut:         c.BytesOut(),
-		SocketCookie:     c.Cookie(),
+		ConnectionID:     conn.ID(),
+		ClientAddress:    network.JavaAddr(conn.Remote().Addr()),
+		ClientPort:       int32(conn.Remote().Port()),
+		LocalAddress:     network.JavaAddr(conn.Local().Addr()),
+		LocalPort:        int32(conn.Local().Port()),
+		ListenerName:     conn.Listener().Name,
+		SecurityProtocol: conn.Listener().Protocol.String(),
+		State:            connectionState(conn),
+		ConnectedSince:   conn.Since().UnixMilli(),
+		LastActive:       conn.LastActive().UnixMilli(),
+		IdleMillis:       max(now.Sub(conn.LastActive()).Milliseconds(), 0),
+		BytesIn:          conn.BytesIn(),
+		BytesOut:         conn.BytesOut(),
+		SocketCookie:     conn.Cookie(),
 	}
-	row.Principal, row.PrincipalType = who(c)
-	id := c.Identity()
+	row.Principal, row.PrincipalType = connectionPrincipal(conn)
+	id := conn.Identity()
 	if id != nil {
 		row.SoftwareName, row.SoftwareVersion = id.Software, id.SoftwareVersion
 		row.ClientID = nonEmpty(id.ClientID)
 	}
-	if info := c.TLS(); info != nil {
+	if info := conn.TLS(); info != nil {
 		row.TLS = &protocol.DescribeConnectionsResponseTLS{
-			ProtocolVersion: tlsVersion(info.Version), CipherSuite: tls.CipherSuiteName(info.CipherSuite),
+			ProtocolVersion: tlsVersionName(info.Version), CipherSuite: tls.CipherSuiteName(info.CipherSuite),
 			ServerName: info.ServerName, PeerSubject: info.Subject, PeerSerial: info.Serial,
 		}
 		if !info.NotAfter.IsZero() {
@@ -141,8 +142,8 @@ func described(c *network.Conn, now time.Time) protocol.DescribeConnectionsRespo
 	return row
 }
 
-// tlsVersion is Java's name of a TLS version.
-func tlsVersion(v uint16) string {
+// tlsVersionName returns Java's name for a TLS version.
+func tlsVersionName(v uint16) string {
 	switch v {
 	case tls.VersionTLS12:
 		return "TLSv1.2"
@@ -152,49 +153,51 @@ func tlsVersion(v uint16) string {
 	return tls.VersionName(v)
 }
 
-func stateOf(c *network.Conn) string {
-	ss, ok := c.State().(*session)
-	id := c.Identity()
+// connectionState returns the state that responses report for an open connection.
+func connectionState(conn *network.Conn) string {
+	sess, ok := conn.State().(*session)
+	id := conn.Identity()
 	switch {
 	case !ok:
 		return protocol.StateHandshaking
-	case ss.closing.Load():
+	case sess.closing.Load():
 		return protocol.StateClosing
-	case ss.sasl == nil:
+	case sess.sasl == nil:
 		return protocol.StateOpen
 	case id == nil || id.Type == "":
 		return protocol.StateAuthenticating
-	case ss.reauthenticating.Load():
+	case sess.reauthenticating.Load():
 		return protocol.StateReauthenticating
 	}
 	return protocol.StateOpen
 }
 
-// describeSockets adds what the kernel knows of the sockets of a page.
-func (q *call) describeSockets(ctx context.Context, req *protocol.DescribeConnectionsRequest, resp *protocol.DescribeConnectionsResponse) {
+// addKernelSockets adds the kernel's socket details to the connections in resp. If it cannot, resp.KernelWhy gives the
+// reason.
+func (c *call) addKernelSockets(ctx context.Context, req *protocol.DescribeConnectionsRequest, resp *protocol.DescribeConnectionsResponse) {
 	resp.KernelSource = kernelOff
 	switch {
-	case q.server.o.Kernel == nil:
+	case c.server.opts.Kernel == nil:
 		resp.KernelWhy = "kernel accounting is off"
 		return
 	case !req.Kernel:
 		resp.KernelWhy = "not asked for"
 		return
 	}
-	resp.KernelSource, resp.KernelWhy = q.server.o.Kernel.Source(ctx)
-	known := map[uint64]*protocol.DescribeConnectionsResponseKernel{}
-	ports := map[int32]bool{}
+	resp.KernelSource, resp.KernelWhy = c.server.opts.Kernel.Source(ctx)
+	socketsByCookie := map[uint64]*protocol.DescribeConnectionsResponseKernel{}
+	queriedPorts := map[int32]bool{}
 	for i := range resp.Connections {
-		c := &resp.Connections[i]
-		if !ports[c.LocalPort] {
-			ports[c.LocalPort] = true
-			sockets, err := q.server.o.Kernel.Sockets(ctx, uint16(c.LocalPort))
+		row := &resp.Connections[i]
+		if !queriedPorts[row.LocalPort] {
+			queriedPorts[row.LocalPort] = true
+			sockets, err := c.server.opts.Kernel.Sockets(ctx, uint16(row.LocalPort))
 			if err != nil {
 				resp.KernelWhy = err.Error()
 				return
 			}
-			maps.Copy(known, sockets)
+			maps.Copy(socketsByCookie, sockets)
 		}
-		c.Kernel = known[c.SocketCookie]
+		row.Kernel = socketsByCookie[row.SocketCookie]
 	}
 }

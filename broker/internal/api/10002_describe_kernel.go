@@ -13,16 +13,17 @@ import (
 
 const kernelOff = "off"
 
-// Kernel is what the kernel counted of this broker's sockets, in the shape of its messages.
+// Kernel provides the kernel's counts of this broker's sockets, as protocol messages.
 type Kernel interface {
-	// Report fills everything but the broker's own side.
+	// Report returns a DescribeKernel response without the broker's own counts.
 	Report(ctx context.Context) (*protocol.DescribeKernelResponse, error)
-	// Sockets lists one port's sockets by cookie.
+	// Sockets returns the sockets of one port, keyed by socket cookie.
 	Sockets(ctx context.Context, port uint16) (map[uint64]*protocol.DescribeConnectionsResponseKernel, error)
-	// Established is when one port's sockets became so, by cookie, as far as the kernel's own programs have seen it.
+	// Established returns the time at which each socket of one port was established, keyed by socket cookie. It omits
+	// sockets for which the eBPF programs have recorded no time.
 	Established(ctx context.Context, port uint16) (map[uint64]time.Time, error)
-	// Source is how the kernel counts, and what keeps that from being exact.
-	Source(ctx context.Context) (mode, why string)
+	// Source returns the mode of kernel accounting and, if the counts are not exact, the reason.
+	Source(ctx context.Context) (mode, errMsg string)
 }
 
 // describeKernel returns the kernel's connection counts and the broker's own.
@@ -32,11 +33,11 @@ type Kernel interface {
 // Errors: CLUSTER_AUTHORIZATION_FAILED; UNKNOWN_SERVER_ERROR if the kernel's counts cannot be read. ErrorMessage gives the
 // cause, and the broker's own counts are still returned.
 // Differs from Kafka: Kafka has no such API.
-func describeKernel(ctx context.Context, q *call, req *protocol.DescribeKernelRequest) (*protocol.DescribeKernelResponse, error) {
+func describeKernel(ctx context.Context, c *call, req *protocol.DescribeKernelRequest) (*protocol.DescribeKernelResponse, error) {
 	resp := protocol.NewPtrDescribeKernelResponse()
 	resp.Mode, resp.Exactness, resp.Why = kernelOff, "unavailable", "kernel accounting is off"
-	if q.server.o.Kernel != nil {
-		report, err := q.server.o.Kernel.Report(ctx)
+	if c.server.opts.Kernel != nil {
+		report, err := c.server.opts.Kernel.Report(ctx)
 		if err != nil {
 			message := err.Error()
 			resp.ErrorCode, resp.ErrorMessage = kerr.UnknownServerError.Code, &message
@@ -45,10 +46,10 @@ func describeKernel(ctx context.Context, q *call, req *protocol.DescribeKernelRe
 			resp = report
 		}
 	}
-	resp.NodeID = q.server.o.NodeID
-	q.server.ownCounts(resp)
-	if want := upper(req.ListenerFilter); want != nil {
-		resp.Ports = slices.DeleteFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool { return p.ListenerName != *want })
+	resp.NodeID = c.server.opts.NodeID
+	c.server.addBrokerCounts(resp)
+	if listener := upperOrNil(req.ListenerFilter); listener != nil {
+		resp.Ports = slices.DeleteFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool { return p.ListenerName != *listener })
 	}
 	if !req.Sources {
 		for i := range resp.Ports {
@@ -58,13 +59,13 @@ func describeKernel(ctx context.Context, q *call, req *protocol.DescribeKernelRe
 	return resp, nil
 }
 
-// ownCounts puts the broker's own count of each listener beside the kernel's. A listener that the
-// kernel does not count is there with the broker's numbers alone.
-func (s *Server) ownCounts(resp *protocol.DescribeKernelResponse) {
-	counts := s.o.Counts()
-	for c := range counts {
-		n := &counts[c]
-		port, address := int32(n.Bound.Port()), network.JavaAddr(n.Bound.Addr().Unmap().WithZone(""))
+// addBrokerCounts adds the broker's own counts for each listener to the kernel's counts in resp. A listener that the
+// kernel does not count gets an entry with only the broker's counts.
+func (s *Server) addBrokerCounts(resp *protocol.DescribeKernelResponse) {
+	counts := s.opts.Counts()
+	for index := range counts {
+		count := &counts[index]
+		port, address := int32(count.Bound.Port()), network.JavaAddr(count.Bound.Addr().Unmap().WithZone(""))
 		i := slices.IndexFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool {
 			return p.Port == port && (p.Address == "" || p.Address == address)
 		})
@@ -73,11 +74,11 @@ func (s *Server) ownCounts(resp *protocol.DescribeKernelResponse) {
 			i = len(resp.Ports) - 1
 		}
 		p := &resp.Ports[i]
-		p.ListenerName, p.Address = n.Listener.Name, address
+		p.ListenerName, p.Address = count.Listener.Name, address
 		p.Broker = &protocol.DescribeKernelResponseBroker{
-			Listed: n.Established, Handshaking: n.Handshaking, Held: n.Held + n.Throttled, Queued: n.Queued, Accepted: n.Accepted,
+			Listed: count.Established, Handshaking: count.Handshaking, Held: count.Held + count.Throttled, Queued: count.Queued, Accepted: count.Accepted,
 		}
-		for _, closed := range n.Closed {
+		for _, closed := range count.Closed {
 			p.Broker.Closed += closed
 		}
 	}

@@ -21,57 +21,57 @@ import (
 // unknown reason or a negative sequence number. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeClosedConnections(
-	_ context.Context, q *call, req *protocol.DescribeClosedConnectionsRequest,
+	_ context.Context, c *call, req *protocol.DescribeClosedConnectionsRequest,
 ) (*protocol.DescribeClosedConnectionsResponse, error) {
 	resp := protocol.NewPtrDescribeClosedConnectionsResponse()
-	resp.NodeID = q.server.o.NodeID
-	f, why := describedFilter(filter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
-	only := ""
-	if req.ReasonFilter != nil && why == "" {
-		only = strings.ToLower(*req.ReasonFilter)
-		if !slices.ContainsFunc(network.Reasons(), func(r network.Reason) bool { return r.String() == only }) {
-			why = "unknown close reason in the filter: " + *req.ReasonFilter
+	resp.NodeID = c.server.opts.NodeID
+	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
+	closeReason := ""
+	if req.ReasonFilter != nil && errMsg == "" {
+		closeReason = strings.ToLower(*req.ReasonFilter)
+		if !slices.ContainsFunc(network.Reasons(), func(r network.Reason) bool { return r.String() == closeReason }) {
+			errMsg = "unknown close reason in the filter: " + *req.ReasonFilter
 		}
 	}
 	if req.AfterSequence < 0 {
-		why = "the sequence number must not be negative"
+		errMsg = "the sequence number must not be negative"
 	}
-	if why != "" {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why
+	if errMsg != "" {
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &errMsg
 		return resp, nil
 	}
-	all, latest, complete := q.server.o.Closed(uint64(req.AfterSequence))
-	resp.Incarnation, resp.Sequence, resp.Capacity, resp.Time = q.server.incarnation, int64(latest), network.ClosedKept, time.Now().UnixMilli()
-	if !complete.IsZero() {
-		resp.CompleteSince = complete.UnixMilli()
+	closed, latest, completeSince := c.server.opts.Closed(uint64(req.AfterSequence))
+	resp.Incarnation, resp.Sequence, resp.Capacity, resp.Time = c.server.incarnation, int64(latest), network.ClosedKept, time.Now().UnixMilli()
+	if !completeSince.IsZero() {
+		resp.CompleteSince = completeSince.UnixMilli()
 	}
-	for i := range all {
-		if c := &all[i]; f.passesClosed(c) && (only == "" || c.Reason.String() == only) {
-			resp.Connections = append(resp.Connections, closedRow(c))
+	for i := range closed {
+		if conn := &closed[i]; f.matchesClosed(conn) && (closeReason == "" || conn.Reason.String() == closeReason) {
+			resp.Connections = append(resp.Connections, closedConnectionRow(conn))
 		}
 	}
-	q.audit("DescribeClosedConnections", len(resp.Connections))
+	c.logListing("DescribeClosedConnections", len(resp.Connections))
 	return resp, nil
 }
 
-func closedRow(c *network.Closed) protocol.DescribeClosedConnectionsResponseConnection {
+func closedConnectionRow(conn *network.Closed) protocol.DescribeClosedConnectionsResponseConnection {
 	row := protocol.DescribeClosedConnectionsResponseConnection{
-		Sequence:         int64(c.Sequence),
-		ConnectionID:     c.ID(),
-		ClientAddress:    network.JavaAddr(c.Remote.Addr()),
-		ClientPort:       int32(c.Remote.Port()),
-		ListenerName:     c.Listener.Name,
-		SecurityProtocol: c.Listener.Protocol.String(),
-		SoftwareName:     c.Software,
-		SoftwareVersion:  c.SoftwareVersion,
-		ClientID:         nonEmpty(c.ClientID),
-		ConnectedSince:   c.Since.UnixMilli(),
-		ClosedAt:         c.At.UnixMilli(),
-		Reason:           c.Reason.String(),
-		BytesIn:          c.BytesIn,
-		BytesOut:         c.BytesOut,
-		Failure:          c.Failure,
+		Sequence:         int64(conn.Sequence),
+		ConnectionID:     conn.ID(),
+		ClientAddress:    network.JavaAddr(conn.Remote.Addr()),
+		ClientPort:       int32(conn.Remote.Port()),
+		ListenerName:     conn.Listener.Name,
+		SecurityProtocol: conn.Listener.Protocol.String(),
+		SoftwareName:     conn.Software,
+		SoftwareVersion:  conn.SoftwareVersion,
+		ClientID:         nonEmpty(conn.ClientID),
+		ConnectedSince:   conn.Since.UnixMilli(),
+		ClosedAt:         conn.At.UnixMilli(),
+		Reason:           conn.Reason.String(),
+		BytesIn:          conn.BytesIn,
+		BytesOut:         conn.BytesOut,
+		Failure:          conn.Failure,
 	}
-	row.Principal, row.PrincipalType = whoWas(c)
+	row.Principal, row.PrincipalType = closedConnectionPrincipal(conn)
 	return row
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// Limits is what is asked of the limits on connections; *quota.Connections is it.
+// Limits provides the connection limits and their usage. *quota.Connections implements it.
 type Limits interface {
 	State() quota.State
 	Forecast(listener string, addr netip.Addr) (quota.Forecast, error)
@@ -28,13 +28,13 @@ type Limits interface {
 	EachIPRate(f func(addr netip.Addr, perSecond float64) bool)
 }
 
-// How many client addresses DescribeLimits tells of.
+// The default and the maximum number of client addresses in a DescribeLimits response.
 const (
-	usualAddresses = 10
-	mostAddresses  = 1_000
+	defaultAddressRows = 10
+	maxAddressRows     = 1_000
 )
 
-// Configs of limits, beside those that quota.Limit names.
+// perIPOverrides is the name of a limit config for which there is no quota.Limit.
 const perIPOverrides = "max.connections.per.ip.overrides"
 
 // describeLimits returns each connection limit with its source, usage and waiting connections, and what would happen to
@@ -45,73 +45,74 @@ const perIPOverrides = "max.connections.per.ip.overrides"
 // Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, or
 // a negative number of addresses. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
-func describeLimits(ctx context.Context, q *call, req *protocol.DescribeLimitsRequest) (*protocol.DescribeLimitsResponse, error) {
+func describeLimits(ctx context.Context, c *call, req *protocol.DescribeLimitsRequest) (*protocol.DescribeLimitsResponse, error) {
 	resp := protocol.NewPtrDescribeLimitsResponse()
-	resp.NodeID, resp.Time = q.server.o.NodeID, time.Now().UnixMilli()
-	f, why := describedFilter(filter{}, req.AddressFilter, req.ListenerFilter, nil)
+	resp.NodeID, resp.Time = c.server.opts.NodeID, time.Now().UnixMilli()
+	f, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AddressLimit < 0 {
-		why = "the number of addresses must not be negative"
+		errMsg = "the number of addresses must not be negative"
 	}
-	if why != "" {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why
+	if errMsg != "" {
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &errMsg
 		return resp, nil
 	}
-	if q.server.o.Limits == nil { // nobody counts, so there are none
+	if c.server.opts.Limits == nil { // the broker has no connection limits
 		return resp, nil
 	}
-	d := limitsDescriber{server: q.server, state: q.server.o.Limits.State(), configs: q.server.brokerConfigs()}
-	d.addresses(resp, &f, int(req.AddressLimit))
-	resp.Limits = d.limits(f.listener)
-	resp.Listeners = d.listeners(ctx, f.listener)
-	resp.ClientQuotas = q.server.describeQuotas(&f)
-	q.audit("DescribeLimits", len(resp.Addresses))
+	d := limitsDescriber{server: c.server, state: c.server.opts.Limits.State(), configs: c.server.brokerConfigs()}
+	d.addAddressRows(resp, &f, int(req.AddressLimit))
+	resp.Limits = d.limitRows(f.listener)
+	resp.Listeners = d.listenerRows(ctx, f.listener)
+	resp.ClientQuotas = c.server.describeQuotas(&f)
+	c.logListing("DescribeLimits", len(resp.Addresses))
 	return resp, nil
 }
 
-// limitsDescriber describes one moment's limits.
+// limitsDescriber builds a DescribeLimits response from one snapshot of the limits and the configs.
 type limitsDescriber struct {
-	server  *Server
-	state   quota.State
-	configs *brokerConfigs
-	busiest int     // connections of the address that has the most
-	fastest float64 // connections a second of the address that connects most often
+	server           *Server
+	state            quota.State
+	configs          *brokerConfigs
+	maxIPConnections int     // highest connection count of any address without an override
+	maxIPRate        float64 // highest rate of any address without its own quota, in connections per second
 }
 
-// limits lists the limits of the broker, of each listener and of addresses.
-func (d *limitsDescriber) limits(only *string) []protocol.DescribeLimitsResponseLimit {
-	c := &d.state.Config
-	all := []protocol.DescribeLimitsResponseLimit{
-		d.limit(quota.MaxConnections, "", c.MaxConnections, float64(d.state.Connections)),
-		d.limit(quota.MaxSSLConnections, "", c.MaxSSLConnections, float64(d.state.SSL)),
-		d.limit(quota.ConnectionRate, "", c.CreationRate, d.state.CreationRate),
+// limitRows returns the broker-wide limits, the limits of each listener that matches listenerFilter, and the per-IP
+// limits. [limitsDescriber.addAddressRows] must run first, because it computes the usage of the per-IP limits.
+func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeLimitsResponseLimit {
+	config := &d.state.Config
+	rows := []protocol.DescribeLimitsResponseLimit{
+		d.limitRow(quota.MaxConnections, "", config.MaxConnections, float64(d.state.Connections)),
+		d.limitRow(quota.MaxSSLConnections, "", config.MaxSSLConnections, float64(d.state.SSL)),
+		d.limitRow(quota.ConnectionRate, "", config.CreationRate, d.state.CreationRate),
 	}
 	for i := range d.state.Listeners {
 		l := &d.state.Listeners[i]
-		if only != nil && l.Name != *only {
+		if listenerFilter != nil && l.Name != *listenerFilter {
 			continue
 		}
-		own, ok := c.Listeners[l.Name]
+		listenerConfig, ok := config.Listeners[l.Name]
 		if !ok {
-			own = quota.ListenerConfig{MaxConnections: quota.Unlimited, CreationRate: quota.Unlimited}
+			listenerConfig = quota.ListenerConfig{MaxConnections: quota.Unlimited, CreationRate: quota.Unlimited}
 		}
-		all = append(all, d.limit(quota.ListenerMaxConnections, l.Name, own.MaxConnections, float64(l.Connections)),
-			d.limit(quota.ListenerConnectionRate, l.Name, own.CreationRate, l.CreationRate))
+		rows = append(rows, d.limitRow(quota.ListenerMaxConnections, l.Name, listenerConfig.MaxConnections, float64(l.Connections)),
+			d.limitRow(quota.ListenerConnectionRate, l.Name, listenerConfig.CreationRate, l.CreationRate))
 	}
-	rate := d.limit(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.fastest)
+	rate := d.limitRow(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.maxIPRate)
 	rate.Source, rate.SetBy = quotaSource(d.state.IPDefaultRate != quota.Unlimited)
-	return append(all, d.limit(quota.MaxConnectionsPerIP, "", c.MaxPerIP, float64(d.busiest)), rate)
+	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "", config.MaxPerIP, float64(d.maxIPConnections)), rate)
 }
 
-func (d *limitsDescriber) limit(l quota.Limit, listener string, value int, inUse float64) protocol.DescribeLimitsResponseLimit {
+func (d *limitsDescriber) limitRow(l quota.Limit, listener string, value int, inUse float64) protocol.DescribeLimitsResponseLimit {
 	row := protocol.DescribeLimitsResponseLimit{
-		Name: l.String(), ListenerName: listener, Unit: unitOf(l), Scope: scopeOf(l), Value: int64(value),
+		Name: l.String(), ListenerName: listener, Unit: limitUnit(l), Scope: limitScope(l), Value: int64(value),
 		InUse: inUse, CountedBy: protocol.CountedByBroker, Exactness: protocol.ExactnessExact,
 	}
-	row.Source, row.SetBy = d.configs.setBy(listener, l.String())
+	row.Source, row.SetBy = d.configs.valueSource(listener, l.String())
 	return row
 }
 
-func unitOf(l quota.Limit) string {
+func limitUnit(l quota.Limit) string {
 	switch l {
 	case quota.ConnectionRate, quota.ListenerConnectionRate, quota.IPConnectionRate:
 		return "connections/s"
@@ -120,7 +121,7 @@ func unitOf(l quota.Limit) string {
 	}
 }
 
-func scopeOf(l quota.Limit) string {
+func limitScope(l quota.Limit) string {
 	switch l {
 	case quota.None:
 		return ""
@@ -133,7 +134,7 @@ func scopeOf(l quota.Limit) string {
 	}
 }
 
-// limitName is the name of a limit in a message; "" for none.
+// limitName returns the name that responses use for a limit, or "" for quota.None.
 func limitName(l quota.Limit) string {
 	if l == quota.None {
 		return ""
@@ -141,32 +142,34 @@ func limitName(l quota.Limit) string {
 	return l.String()
 }
 
-// setBy tells where a config's value is from, as listener (upper case) sees it when that is not "": its own at any level, before
-// that of all.
-func (b *brokerConfigs) setBy(listener, name string) (source, config string) {
-	var from []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
+// valueSource returns the level that a config's value comes from, and the name of the config that sets it. If listener
+// (upper case) is not "", a config with that listener's prefix at any level takes precedence over the config without a
+// prefix.
+func (b *brokerConfigs) valueSource(listener, name string) (source, config string) {
+	var synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 	if listener != "" {
-		from = b.levels().Synonyms(dynamicconfig.Prefix(listener)+name, false)
+		synonyms = b.levels().Synonyms(dynamicconfig.Prefix(listener)+name, false)
 	}
-	if len(from) == 0 {
-		from = b.levels().Synonyms(name, false)
+	if len(synonyms) == 0 {
+		synonyms = b.levels().Synonyms(name, false)
 	}
-	if len(from) == 0 {
+	if len(synonyms) == 0 {
 		return protocol.SourceDefault, ""
 	}
-	switch from[0].Source {
+	switch synonyms[0].Source {
 	case kmsg.ConfigSourceDynamicBrokerConfig:
-		return protocol.SourceDynamicBroker, from[0].Name
+		return protocol.SourceDynamicBroker, synonyms[0].Name
 	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
-		return protocol.SourceDynamicDefault, from[0].Name
+		return protocol.SourceDynamicDefault, synonyms[0].Name
 	case kmsg.ConfigSourceStaticBrokerConfig:
-		return protocol.SourceStatic, from[0].Name
+		return protocol.SourceStatic, synonyms[0].Name
 	default:
 		return protocol.SourceDefault, ""
 	}
 }
 
-// quotaSource is setBy for what client quotas set.
+// quotaSource is like [brokerConfigs.valueSource] for the per-IP connection rate, which is a client quota. set is true
+// if such a quota exists.
 func quotaSource(set bool) (source, config string) {
 	if set {
 		return protocol.SourceClientQuota, quota.IPConnectionRate.String()
@@ -174,44 +177,46 @@ func quotaSource(set bool) (source, config string) {
 	return protocol.SourceDefault, ""
 }
 
-func (d *limitsDescriber) listeners(ctx context.Context, only *string) []protocol.DescribeLimitsResponseListener {
-	var all []protocol.DescribeLimitsResponseListener
-	kernel := sync.OnceValue(func() map[string]*protocol.DescribeKernelResponsePort { return d.kernelPorts(ctx) }) // lists every socket
-	counts := d.server.o.Counts()
+func (d *limitsDescriber) listenerRows(ctx context.Context, listenerFilter *string) []protocol.DescribeLimitsResponseListener {
+	var rows []protocol.DescribeLimitsResponseListener
+	// at most once, because it lists every socket
+	kernel := sync.OnceValue(func() map[string]*protocol.DescribeKernelResponsePort { return d.kernelPorts(ctx) })
+	counts := d.server.opts.Counts()
 	for i := range d.state.Listeners {
 		l := &d.state.Listeners[i]
-		if only != nil && l.Name != *only {
+		if listenerFilter != nil && l.Name != *listenerFilter {
 			continue
 		}
 		row := protocol.DescribeLimitsResponseListener{
 			ListenerName: l.Name, TLS: l.TLS, Protected: l.Protected, Connections: int64(l.Connections),
 			Blocked: l.Blocked.Mean, BlockedOneMinute: l.Blocked.OneMinute, BlockedFiveMinutes: l.Blocked.FiveMinute, BlockedFifteenMinutes: l.Blocked.FifteenMinute,
-			Next: d.next(l),
+			Next: d.forecastNext(l),
 		}
-		if w := l.Waiting; w != nil {
+		if waiter := l.Waiting; waiter != nil {
 			row.Held = &protocol.DescribeLimitsResponseHeld{
-				Address: network.JavaAddr(w.Addr), Since: w.Since.UnixMilli(), WaitsFor: limitName(w.Limit), Scope: scopeOf(w.Limit),
-				DelayMillis: w.Delay.Milliseconds(),
+				Address: network.JavaAddr(waiter.Addr), Since: waiter.Since.UnixMilli(), WaitsFor: limitName(waiter.Limit), Scope: limitScope(waiter.Limit),
+				DelayMillis: waiter.Delay.Milliseconds(),
 			}
 		}
-		if at := slices.IndexFunc(counts, func(n network.ListenerCounts) bool { return n.Listener.Name == l.Name }); at >= 0 {
-			n := &counts[at]
-			row.SecurityProtocol, row.Port = n.Listener.Protocol.String(), int32(n.Bound.Port())
-			row.Throttled, row.Queued = n.Throttled, n.Queued
+		if index := slices.IndexFunc(counts, func(count network.ListenerCounts) bool { return count.Listener.Name == l.Name }); index >= 0 {
+			count := &counts[index]
+			row.SecurityProtocol, row.Port = count.Listener.Protocol.String(), int32(count.Bound.Port())
+			row.Throttled, row.Queued = count.Throttled, count.Queued
 			row.AcceptQueue = d.acceptQueue(l.Name, kernel()[l.Name])
 		}
-		all = append(all, row)
+		rows = append(rows, row)
 	}
-	return all
+	return rows
 }
 
-// kernelPorts is the kernel's report by listener, for what only it counts; empty where nobody counts.
+// kernelPorts returns the ports of the kernel's report, keyed by listener name. The map is empty if kernel accounting
+// is off or the report fails.
 func (d *limitsDescriber) kernelPorts(ctx context.Context) map[string]*protocol.DescribeKernelResponsePort {
 	ports := map[string]*protocol.DescribeKernelResponsePort{}
-	if d.server.o.Kernel == nil {
+	if d.server.opts.Kernel == nil {
 		return ports
 	}
-	report, err := d.server.o.Kernel.Report(ctx)
+	report, err := d.server.opts.Kernel.Report(ctx)
 	if err != nil {
 		return ports
 	}
@@ -221,65 +226,66 @@ func (d *limitsDescriber) kernelPorts(ctx context.Context) map[string]*protocol.
 	return ports
 }
 
-// acceptQueue is the kernel's own count of who waits to be accepted, read from the listening socket, which needs no privilege.
-// counted is nil where the kernel's accounting is off: only that counts overflows.
-func (d *limitsDescriber) acceptQueue(listener string, counted *protocol.DescribeKernelResponsePort) protocol.DescribeLimitsResponseQueue {
+// acceptQueue describes a listener's accept queue. It reads the length from the listening socket, which needs no
+// privileges, and falls back to kernelPort. Only kernel accounting counts overflows; kernelPort is nil if it is off.
+func (d *limitsDescriber) acceptQueue(listener string, kernelPort *protocol.DescribeKernelResponsePort) protocol.DescribeLimitsResponseQueue {
 	row := protocol.DescribeLimitsResponseQueue{Overflows: -1, CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessExact}
-	queue, err := d.server.o.AcceptQueue(listener)
+	queue, err := d.server.opts.AcceptQueue(listener)
 	row.Length, row.Backlog = queue.Length, queue.Backlog
-	if counted != nil {
-		row.Overflows = counted.Overflows
+	if kernelPort != nil {
+		row.Overflows = kernelPort.Overflows
 	}
 	if row.Overflows > 0 {
 		row.Why = "only its count of overflows is an upper bound"
 	}
 	switch {
 	case err == nil:
-	case counted != nil:
-		row.Length, row.Backlog = counted.AcceptQueue, counted.Backlog
+	case kernelPort != nil:
+		row.Length, row.Backlog = kernelPort.AcceptQueue, kernelPort.Backlog
 	default:
 		row.Exactness, row.Why = protocol.ExactnessUnknown, err.Error()
 	}
 	return row
 }
 
-// next is what happens to a connection of an address that has none.
-func (d *limitsDescriber) next(l *quota.ListenerState) protocol.DescribeLimitsResponseNext {
-	f, err := d.server.o.Limits.Forecast(l.Name, netip.Addr{})
-	if err != nil { // the listener went meanwhile
+// forecastNext predicts what would happen to the next connection to a listener, from an address that has no connections
+// yet.
+func (d *limitsDescriber) forecastNext(l *quota.ListenerState) protocol.DescribeLimitsResponseNext {
+	forecast, err := d.server.opts.Limits.Forecast(l.Name, netip.Addr{})
+	if err != nil { // the listener was removed meanwhile
 		return protocol.DescribeLimitsResponseNext{Outcome: protocol.NextClosedAtOnce}
 	}
-	if w := l.Waiting; w != nil { // who comes now is after who waits
-		if left := w.Delay - time.Since(w.Since); left > 0 {
-			f.Delay += left
-			if f.Rate == quota.None {
-				f.Rate = w.Limit
+	if waiter := l.Waiting; waiter != nil { // a new connection queues behind the waiting one
+		if remaining := waiter.Delay - time.Since(waiter.Since); remaining > 0 {
+			forecast.Delay += remaining
+			if forecast.Rate == quota.None {
+				forecast.Rate = waiter.Limit
 			}
-		} else if f.Slot == quota.None {
-			f.Slot = w.Limit
+		} else if forecast.Slot == quota.None {
+			forecast.Slot = waiter.Limit
 		}
 	}
 	switch {
-	case f.Slot != quota.None:
+	case forecast.Slot != quota.None:
 		return protocol.DescribeLimitsResponseNext{
-			Outcome: protocol.NextWaitsForSlot, Limit: f.Slot.String(), Scope: scopeOf(f.Slot), Millis: f.Delay.Milliseconds(),
+			Outcome: protocol.NextWaitsForSlot, Limit: forecast.Slot.String(), Scope: limitScope(forecast.Slot), Millis: forecast.Delay.Milliseconds(),
 		}
-	case f.Delay > 0:
+	case forecast.Delay > 0:
 		return protocol.DescribeLimitsResponseNext{
-			Outcome: protocol.NextWaitsForRate, Limit: f.Rate.String(), Scope: scopeOf(f.Rate), Millis: f.Delay.Milliseconds(),
+			Outcome: protocol.NextWaitsForRate, Limit: forecast.Rate.String(), Scope: limitScope(forecast.Rate), Millis: forecast.Delay.Milliseconds(),
 		}
 	}
-	return nextOfAddress(f)
+	return perIPOutcome(forecast)
 }
 
-// nextOfAddress is the part of the outcome that is about the address.
-func nextOfAddress(f quota.Forecast) protocol.DescribeLimitsResponseNext {
+// perIPOutcome returns the outcome for the next connection, considering only the per-IP limits of the forecast.
+func perIPOutcome(forecast quota.Forecast) protocol.DescribeLimitsResponseNext {
 	switch {
-	case f.IPDelay > 0:
+	case forecast.IPDelay > 0:
 		return protocol.DescribeLimitsResponseNext{
-			Outcome: protocol.NextHeldThenShut, Limit: quota.IPConnectionRate.String(), Scope: protocol.ScopeAddress, Millis: f.IPDelay.Milliseconds(),
+			Outcome: protocol.NextHeldThenShut, Limit: quota.IPConnectionRate.String(), Scope: protocol.ScopeAddress, Millis: forecast.IPDelay.Milliseconds(),
 		}
-	case f.TooMany:
+	case forecast.TooMany:
 		return protocol.DescribeLimitsResponseNext{
 			Outcome: protocol.NextClosedAtOnce, Limit: quota.MaxConnectionsPerIP.String(), Scope: protocol.ScopeAddress,
 		}
@@ -287,70 +293,71 @@ func nextOfAddress(f quota.Forecast) protocol.DescribeLimitsResponseNext {
 	return protocol.DescribeLimitsResponseNext{Outcome: protocol.NextAdmitted}
 }
 
-// addresses lists those that pass f and have connections, have connected under a quota of late, or have a limit of their own: the
-// busiest first.
-func (d *limitsDescriber) addresses(resp *protocol.DescribeLimitsResponse, f *filter, most int) {
-	if most == 0 {
-		most = usualAddresses
+// addAddressRows adds up to limit client addresses that match f to resp, the busiest first. It includes addresses that
+// have connections, have recently connected under a rate quota, or have their own limit. It also sets
+// d.maxIPConnections and d.maxIPRate.
+func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, f *connFilter, limit int) {
+	if limit == 0 {
+		limit = defaultAddressRows
 	}
 	type row struct {
 		addr        netip.Addr
 		connections int
 		perSecond   float64
 	}
-	all := map[netip.Addr]*row{}
-	of := func(addr netip.Addr) *row {
-		if all[addr] == nil {
-			all[addr] = &row{addr: addr}
+	byAddress := map[netip.Addr]*row{}
+	rowFor := func(addr netip.Addr) *row {
+		if byAddress[addr] == nil {
+			byAddress[addr] = &row{addr: addr}
 		}
-		return all[addr]
+		return byAddress[addr]
 	}
-	d.server.o.Limits.EachIP(func(addr netip.Addr, connections int) bool {
-		if _, own := d.state.Config.PerIP[addr]; !own {
-			d.busiest = max(d.busiest, connections)
+	d.server.opts.Limits.EachIP(func(addr netip.Addr, connections int) bool {
+		if _, hasOverride := d.state.Config.PerIP[addr]; !hasOverride {
+			d.maxIPConnections = max(d.maxIPConnections, connections)
 		}
-		of(addr).connections = connections
+		rowFor(addr).connections = connections
 		return true
 	})
-	d.server.o.Limits.EachIPRate(func(addr netip.Addr, perSecond float64) bool {
-		if _, own := d.state.IPRates[addr]; !own {
-			d.fastest = max(d.fastest, perSecond)
+	d.server.opts.Limits.EachIPRate(func(addr netip.Addr, perSecond float64) bool {
+		if _, hasOverride := d.state.IPRates[addr]; !hasOverride {
+			d.maxIPRate = max(d.maxIPRate, perSecond)
 		}
-		of(addr).perSecond = perSecond
+		rowFor(addr).perSecond = perSecond
 		return true
 	})
 	for addr := range d.state.Config.PerIP {
-		of(addr)
+		rowFor(addr)
 	}
 	for addr := range d.state.IPRates {
-		of(addr)
+		rowFor(addr)
 	}
-	rows := slices.DeleteFunc(slices.Collect(maps.Values(all)), func(r *row) bool { return f.address != nil && !f.address.Contains(r.addr) })
+	rows := slices.DeleteFunc(slices.Collect(maps.Values(byAddress)), func(r *row) bool { return f.address != nil && !f.address.Contains(r.addr) })
 	slices.SortFunc(rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(b.connections, a.connections), cmp.Compare(b.perSecond, a.perSecond), a.addr.Compare(b.addr))
 	})
 	resp.AddressCount = int32(min(len(rows), math.MaxInt32))
-	for _, r := range rows[:min(len(rows), most, mostAddresses)] {
-		resp.Addresses = append(resp.Addresses, d.address(r.addr))
+	for _, r := range rows[:min(len(rows), limit, maxAddressRows)] {
+		resp.Addresses = append(resp.Addresses, d.addressRow(r.addr))
 	}
 }
 
-func (d *limitsDescriber) address(addr netip.Addr) protocol.DescribeLimitsResponseAddress {
-	s := d.server.o.Limits.IP(addr)
+func (d *limitsDescriber) addressRow(addr netip.Addr) protocol.DescribeLimitsResponseAddress {
+	state := d.server.opts.Limits.IP(addr)
 	row := protocol.DescribeLimitsResponseAddress{
-		Address: network.JavaAddr(addr), Connections: int64(s.Connections), Max: int64(s.Max),
-		Rate: int64(s.Rate), RateOwn: s.RateOverride, InUseRate: s.CreationRate,
+		Address: network.JavaAddr(addr), Connections: int64(state.Connections), Max: int64(state.Max),
+		Rate: int64(state.Rate), RateOwn: state.RateOverride, InUseRate: state.CreationRate,
 		Next: protocol.DescribeLimitsResponseNext{Outcome: protocol.NextAdmitted},
 	}
 	limit := quota.MaxConnectionsPerIP.String()
-	if s.Override {
+	if state.Override {
 		limit = perIPOverrides
 	}
-	row.MaxSource, row.MaxSetBy = d.configs.setBy("", limit)
-	row.RateSource, _ = quotaSource(s.RateOverride || s.Rate != quota.Unlimited)
-	if len(d.state.Listeners) > 0 { // the address's own limits are the same on all
-		if f, err := d.server.o.Limits.Forecast(d.state.Listeners[0].Name, addr); err == nil {
-			row.Next = nextOfAddress(f)
+	row.MaxSource, row.MaxSetBy = d.configs.valueSource("", limit)
+	row.RateSource, _ = quotaSource(state.RateOverride || state.Rate != quota.Unlimited)
+	if len(d.state.Listeners) > 0 { // per-IP limits are the same on every listener
+		if forecast, err := d.server.opts.Limits.Forecast(d.state.Listeners[0].Name, addr); err == nil {
+			row.Next = perIPOutcome(forecast)
 		}
 	}
 	return row

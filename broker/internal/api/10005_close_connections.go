@@ -14,9 +14,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// closingPatience is how long an answer waits for connections that were told to close. Their loops take a moment, unless one of
-// them has much to do.
-const closingPatience = time.Second
+// closeTimeout is how long CloseConnections waits for the connections to close. A network loop closes them almost
+// immediately unless it is busy.
+const closeTimeout = time.Second
 
 // closeConnections closes the connections that match the filters and frees their slots.
 //
@@ -25,54 +25,56 @@ const closingPatience = time.Second
 // Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, a
 // negative number of connections, or a request with no filter, no ID and All unset. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
-func closeConnections(ctx context.Context, q *call, req *protocol.CloseConnectionsRequest) (*protocol.CloseConnectionsResponse, error) {
+func closeConnections(ctx context.Context, c *call, req *protocol.CloseConnectionsRequest) (*protocol.CloseConnectionsResponse, error) {
 	resp := protocol.NewPtrCloseConnectionsResponse()
-	resp.NodeID = q.server.o.NodeID
-	f, why := describedFilter(filter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
+	resp.NodeID = c.server.opts.NodeID
+	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	switch {
 	case req.Most < 0:
-		why = "the number of connections must not be negative"
-	case f == filter{} && len(req.ConnectionIDs) == 0 && !req.All && why == "":
-		why = "no filter or connection ID: set All to close every connection"
+		errMsg = "the number of connections must not be negative"
+	case f == connFilter{} && len(req.ConnectionIDs) == 0 && !req.All && errMsg == "":
+		errMsg = "no filter or connection ID: set All to close every connection"
 	}
-	if why != "" {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why
+	if errMsg != "" {
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &errMsg
 		return resp, nil
 	}
-	chosen := q.choose(req, resp, &f)
+	selected := c.selectConnections(req, resp, &f)
 	now := time.Now()
-	for _, c := range chosen {
-		resp.Connections = append(resp.Connections, closing(c, now))
+	for _, conn := range selected {
+		resp.Connections = append(resp.Connections, closingConnectionRow(conn, now))
 	}
 	if !req.ValidateOnly {
-		q.close(ctx, req, resp, chosen)
+		c.closeSelected(ctx, req, resp, selected)
 	}
 	resp.Time = time.Now().UnixMilli()
 	return resp, nil
 }
 
-// choose finds the connections that are meant, and tells resp of them and of those that are not there.
-func (q *call) choose(req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, f *filter) []*network.Conn {
+// selectConnections returns the connections that req selects, and sets Matched, NotFound and Spared in resp. The
+// caller's own connection is selected only if req names its ID. If more than req.Most connections match, it returns
+// those that have been idle the longest.
+func (c *call) selectConnections(req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, f *connFilter) []*network.Conn {
 	missing := make(map[string]bool, len(req.ConnectionIDs))
 	for _, id := range req.ConnectionIDs {
 		missing[id] = true
 	}
-	var chosen []*network.Conn
-	for c := range q.server.o.Connections() {
-		if !f.passes(c) {
+	var selected []*network.Conn
+	for conn := range c.server.opts.Connections() {
+		if !f.matches(conn) {
 			continue
 		}
 		if len(req.ConnectionIDs) > 0 {
-			id := c.ID()
+			id := conn.ID()
 			if !missing[id] {
 				continue
 			}
 			delete(missing, id)
-		} else if c == q.conn {
+		} else if conn == c.conn {
 			resp.Spared = true
 			continue
 		}
-		chosen = append(chosen, c)
+		selected = append(selected, conn)
 	}
 	for _, id := range req.ConnectionIDs {
 		if missing[id] {
@@ -80,56 +82,59 @@ func (q *call) choose(req *protocol.CloseConnectionsRequest, resp *protocol.Clos
 			resp.NotFound = append(resp.NotFound, id)
 		}
 	}
-	resp.Matched = int64(len(chosen))
-	if most := int(req.Most); most > 0 && len(chosen) > most {
-		active := make(map[*network.Conn]time.Time, len(chosen)) // they move while they are sorted
-		for _, c := range chosen {
-			active[c] = c.LastActive()
+	resp.Matched = int64(len(selected))
+	if limit := int(req.Most); limit > 0 && len(selected) > limit {
+		// a snapshot, because the times change during the sort
+		lastActive := make(map[*network.Conn]time.Time, len(selected))
+		for _, conn := range selected {
+			lastActive[conn] = conn.LastActive()
 		}
-		slices.SortFunc(chosen, func(a, b *network.Conn) int {
-			return cmp.Or(active[a].Compare(active[b]), cmp.Compare(a.Slot(), b.Slot()))
+		slices.SortFunc(selected, func(a, b *network.Conn) int {
+			return cmp.Or(lastActive[a].Compare(lastActive[b]), cmp.Compare(a.Slot(), b.Slot()))
 		})
-		chosen = chosen[:most]
+		selected = selected[:limit]
 	}
-	return chosen
+	return selected
 }
 
-func closing(c *network.Conn, now time.Time) protocol.CloseConnectionsResponseConnection {
-	listed := new(listedRow).set(c)
+func closingConnectionRow(conn *network.Conn, now time.Time) protocol.CloseConnectionsResponseConnection {
+	listed := new(rowBuffer).fill(conn)
 	row := protocol.CloseConnectionsResponseConnection{
 		ConnectionID: listed.ConnectionID, Principal: listed.Principal, PrincipalType: listed.PrincipalType,
 		ClientAddress: listed.ClientAddress, ClientPort: listed.ClientPort, ListenerName: listed.ListenerName, SecurityProtocol: listed.SecurityProtocol,
 		SoftwareName: listed.SoftwareName, SoftwareVersion: listed.SoftwareVersion, ConnectedSince: listed.ConnectedSince,
-		IdleMillis: max(now.Sub(c.LastActive()).Milliseconds(), 0),
+		IdleMillis: max(now.Sub(conn.LastActive()).Milliseconds(), 0),
 	}
-	if id := c.Identity(); id != nil {
+	if id := conn.Identity(); id != nil {
 		row.ClientID = nonEmpty(id.ClientID)
 	}
 	return row
 }
 
-// close ends the chosen connections and waits until they have. The one that asks ends after the answer.
-func (q *call) close(ctx context.Context, req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, chosen []*network.Conn) {
-	who := principal(q.conn.Identity()) + " from " + network.JavaAddr(q.conn.Remote().Addr())
-	pending := make(map[*network.Conn]bool, len(chosen))
-	for i, c := range chosen {
-		q.server.closedFor.add(resp.Connections[i].ConnectionID, who)
-		if c == q.conn {
-			q.closing, q.closeAfter = true, network.ReasonKilled
-			q.session.closing.Store(true)
+// closeSelected closes the selected connections and waits up to closeTimeout for them to end. The caller's own
+// connection is closed after the response. resp.Pending counts the connections that are still open.
+func (c *call) closeSelected(ctx context.Context, req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, selected []*network.Conn) {
+	requester := formatPrincipal(c.conn.Identity()) + " from " + network.JavaAddr(c.conn.Remote().Addr())
+	pending := make(map[*network.Conn]bool, len(selected))
+	for i, conn := range selected {
+		c.server.closeRequesters.add(resp.Connections[i].ConnectionID, requester)
+		if conn == c.conn {
+			c.closing, c.closeReason = true, network.ReasonKilled
+			c.session.closing.Store(true)
 			resp.Pending++
 			continue
 		}
-		pending[c] = true
-		c.Close(network.ReasonKilled)
+		pending[conn] = true
+		conn.Close(network.ReasonKilled)
 	}
-	q.logClosing(req, resp)
-	resp.Pending += int64(q.server.awaitEnd(ctx, pending))
+	c.logClosedConnections(req, resp)
+	resp.Pending += int64(c.server.waitUntilClosed(ctx, pending))
 }
 
-// awaitEnd waits until connections are not open any more, and returns how many still are.
-func (s *Server) awaitEnd(ctx context.Context, pending map[*network.Conn]bool) int {
-	deadline := time.NewTimer(closingPatience)
+// waitUntilClosed polls until the pending connections are closed, closeTimeout passes or ctx ends. It returns the
+// number that are still open.
+func (s *Server) waitUntilClosed(ctx context.Context, pending map[*network.Conn]bool) int {
+	deadline := time.NewTimer(closeTimeout)
 	defer deadline.Stop()
 	for pause := time.Millisecond; len(pending) > 0; pause *= 2 {
 		select {
@@ -140,9 +145,9 @@ func (s *Server) awaitEnd(ctx context.Context, pending map[*network.Conn]bool) i
 		case <-time.After(pause):
 		}
 		open := make(map[*network.Conn]bool, len(pending))
-		for c := range s.o.Connections() {
-			if pending[c] {
-				open[c] = true
+		for conn := range s.opts.Connections() {
+			if pending[conn] {
+				open[conn] = true
 			}
 		}
 		pending = open
@@ -150,16 +155,16 @@ func (s *Server) awaitEnd(ctx context.Context, pending map[*network.Conn]bool) i
 	return 0
 }
 
-// logClosing notes who has closed the connections of others.
-func (q *call) logClosing(req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse) {
-	const most = 20
-	ids := make([]string, 0, most)
-	for i := range resp.Connections[:min(len(resp.Connections), most)] {
+// logClosedConnections logs which client closed connections, with its filters and the first connection IDs.
+func (c *call) logClosedConnections(req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse) {
+	const maxLoggedIDs = 20
+	ids := make([]string, 0, maxLoggedIDs)
+	for i := range resp.Connections[:min(len(resp.Connections), maxLoggedIDs)] {
 		ids = append(ids, resp.Connections[i].ConnectionID)
 	}
 	attrs := []slog.Attr{
-		slog.String("principal", principal(q.conn.Identity())), slog.String("host", network.JavaAddr(q.conn.Remote().Addr())),
-		slog.String("request", q.row.name), slog.Int("closed", len(resp.Connections)), slog.Int64("matched", resp.Matched),
+		slog.String("principal", formatPrincipal(c.conn.Identity())), slog.String("host", network.JavaAddr(c.conn.Remote().Addr())),
+		slog.String("request", c.api.name), slog.Int("closed", len(resp.Connections)), slog.Int64("matched", resp.Matched),
 	}
 	for name, text := range map[string]*string{
 		"principal_filter": req.PrincipalFilter, "address_filter": req.AddressFilter, "listener_filter": req.ListenerFilter,
@@ -174,43 +179,43 @@ func (q *call) logClosing(req *protocol.CloseConnectionsRequest, resp *protocol.
 	}
 	slices.SortStableFunc(attrs[5:], func(a, b slog.Attr) int { return cmp.Compare(a.Key, b.Key) })
 	attrs = append(attrs, slog.Any("connections", ids))
-	if len(resp.Connections) > most {
-		attrs = append(attrs, slog.Int("not_named", len(resp.Connections)-most))
+	if len(resp.Connections) > maxLoggedIDs {
+		attrs = append(attrs, slog.Int("not_named", len(resp.Connections)-maxLoggedIDs))
 	}
-	q.server.o.Log.LogAttrs(q.server.ctx, slog.LevelWarn, "closed connections on request", attrs...)
+	c.server.opts.Log.LogAttrs(c.server.ctx, slog.LevelWarn, "closed connections on request", attrs...)
 }
 
-// closers remembers for whom connections were closed, as long as the network remembers the connections. The zero value is empty.
-// Safe for concurrent use.
-type closers struct {
-	mu   sync.Mutex        // guards what follows
-	who  map[string]string // by connection id
-	ids  []string          // in the order in which they were added; a ring once it is full
-	next int
+// closeRequesters records which client requested the close of each connection. It keeps as many entries as the network
+// layer keeps closed connections. The zero value is empty. It is safe for concurrent use.
+type closeRequesters struct {
+	mu             sync.Mutex        // guards the fields below
+	byConnectionID map[string]string // the requester's principal and address
+	ids            []string          // in insertion order; a ring buffer once it is full
+	next           int
 }
 
-func (c *closers) add(id, who string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.who == nil {
-		c.who = map[string]string{}
+func (r *closeRequesters) add(id, requester string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byConnectionID == nil {
+		r.byConnectionID = map[string]string{}
 	}
-	if _, twice := c.who[id]; twice {
-		return // the first to ask
+	if _, duplicate := r.byConnectionID[id]; duplicate {
+		return // keep the first requester
 	}
-	c.who[id] = who
-	if len(c.ids) < network.ClosedKept {
-		c.ids = append(c.ids, id)
+	r.byConnectionID[id] = requester
+	if len(r.ids) < network.ClosedKept {
+		r.ids = append(r.ids, id)
 		return
 	}
-	delete(c.who, c.ids[c.next])
-	c.ids[c.next] = id
-	c.next = (c.next + 1) % len(c.ids)
+	delete(r.byConnectionID, r.ids[r.next])
+	r.ids[r.next] = id
+	r.next = (r.next + 1) % len(r.ids)
 }
 
-// of is for whom a connection was closed; "" when that is not known.
-func (c *closers) of(id string) string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.who[id]
+// lookup returns the client that requested the close of a connection, or "" if it is unknown.
+func (r *closeRequesters) lookup(id string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.byConnectionID[id]
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// How many connections DescribeConnectionTimeline tells of.
+// The default and the maximum number of connections in a DescribeConnectionTimeline response.
 const (
-	usualTimelines = 10
-	mostTimelines  = 1_000
+	defaultTimelineRows = 10
+	maxTimelineRows     = 1_000
 )
 
 // describeConnectionTimeline returns the events of open, recently closed and refused connections, starting at the end of
@@ -28,146 +28,148 @@ const (
 // invalid port or a negative number of connections. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeConnectionTimeline(
-	ctx context.Context, q *call, req *protocol.DescribeConnectionTimelineRequest,
+	ctx context.Context, c *call, req *protocol.DescribeConnectionTimelineRequest,
 ) (*protocol.DescribeConnectionTimelineResponse, error) {
 	resp := protocol.NewPtrDescribeConnectionTimelineResponse()
-	resp.NodeID = q.server.o.NodeID
-	f, why := describedFilter(filter{}, req.AddressFilter, req.ListenerFilter, nil)
-	const ports = 1 << 16
+	resp.NodeID = c.server.opts.NodeID
+	f, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
+	const portCount = 1 << 16
 	switch {
-	case req.ClientPort < 0 || req.ClientPort >= ports:
-		why = "invalid port (allowed: 1 to 65535, or 0 for any)"
+	case req.ClientPort < 0 || req.ClientPort >= portCount:
+		errMsg = "invalid port (allowed: 1 to 65535, or 0 for any)"
 	case req.Most < 0:
-		why = "the number of connections must not be negative"
+		errMsg = "the number of connections must not be negative"
 	}
-	if why != "" {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &why
+	if errMsg != "" {
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &errMsg
 		return resp, nil
 	}
 	now := time.Now()
-	lives, complete := q.server.lives(req, &f)
-	if !complete.IsZero() {
-		resp.CompleteSince = complete.UnixMilli()
+	timelines, completeSince := c.server.findTimelines(req, &f)
+	if !completeSince.IsZero() {
+		resp.CompleteSince = completeSince.UnixMilli()
 	}
-	resp.Time, resp.Matched = now.UnixMicro(), int64(len(lives))
-	most := int(req.Most)
-	if most == 0 {
-		most = usualTimelines
+	resp.Time, resp.Matched = now.UnixMicro(), int64(len(timelines))
+	limit := int(req.Most)
+	if limit == 0 {
+		limit = defaultTimelineRows
 	}
-	lives = lives[max(len(lives)-min(most, mostTimelines), 0):]
-	resp.KernelWhy = q.server.askKernel(ctx, lives)
-	for i := range lives {
-		resp.Connections = append(resp.Connections, q.server.lifeOf(&lives[i], now))
+	timelines = timelines[max(len(timelines)-min(limit, maxTimelineRows), 0):]
+	resp.KernelWhy = c.server.refineEstablishedTimes(ctx, timelines)
+	for i := range timelines {
+		resp.Connections = append(resp.Connections, c.server.timelineRow(&timelines[i], now))
 	}
-	q.audit("DescribeConnectionTimeline", len(resp.Connections))
+	c.logListing("DescribeConnectionTimeline", len(resp.Connections))
 	return resp, nil
 }
 
-// life is a connection that is open or has ended: one of both is nil.
-type life struct {
+// connTimeline holds an open or closed connection and the times of its stages. Exactly one of open and closed is set.
+type connTimeline struct {
 	open   *network.Conn
-	ended  *network.Closed
+	closed *network.Closed
 	stages network.Timeline
-	exact  bool // stages.Established is of the kernel's own programs
+	exact  bool // stages.Established comes from the eBPF programs
 }
 
-// askKernel puts the kernel's own time of the establishment of open connections in the place of what it said at their accept, which
-// is rounded. It returns why it could not.
-func (s *Server) askKernel(ctx context.Context, lives []life) (why string) {
-	if s.o.Kernel == nil {
+// refineEstablishedTimes replaces the establishment time of each open connection with the exact time from the eBPF
+// programs. The time that was read at accept is rounded. It returns the reason if some time could not be replaced.
+func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTimeline) (reason string) {
+	if s.opts.Kernel == nil {
 		return "kernel accounting is off"
 	}
-	ports := map[uint16]map[uint64]time.Time{}
-	for i := range lives {
-		c := lives[i].open
-		if c == nil {
-			why = "the kernel keeps no data on closed connections"
+	timesByPort := map[uint16]map[uint64]time.Time{}
+	for i := range timelines {
+		conn := timelines[i].open
+		if conn == nil {
+			reason = "the kernel keeps no data on closed connections"
 			continue
 		}
-		port := c.Local().Port()
-		if ports[port] == nil {
-			known, err := s.o.Kernel.Established(ctx, port)
+		port := conn.Local().Port()
+		if timesByPort[port] == nil {
+			known, err := s.opts.Kernel.Established(ctx, port)
 			if err != nil {
 				return err.Error()
 			}
-			ports[port] = known
+			timesByPort[port] = known
 		}
-		if at, known := ports[port][c.Cookie()]; known {
-			lives[i].stages.Established, lives[i].exact = at, true
+		if established, known := timesByPort[port][conn.Cookie()]; known {
+			timelines[i].stages.Established, timelines[i].exact = established, true
 		} else {
-			_, why = s.o.Kernel.Source(ctx)
+			_, reason = s.opts.Kernel.Source(ctx)
 		}
 	}
-	return why
+	return reason
 }
 
-// lives finds the connections that match, in the order in which they were accepted.
-func (s *Server) lives(req *protocol.DescribeConnectionTimelineRequest, f *filter) (all []life, complete time.Time) {
-	open := map[string]int{} // by id: where in all
-	for c := range s.o.Connections() {
-		if !f.passesAt(c.Remote().Addr(), c.Listener()) || req.ClientPort != 0 && int32(c.Remote().Port()) != req.ClientPort {
+// findTimelines returns the open and recently closed connections that match req and f, in the order in which they were
+// accepted. completeSince comes from [Options.Closed].
+func (s *Server) findTimelines(req *protocol.DescribeConnectionTimelineRequest, f *connFilter) (timelines []connTimeline, completeSince time.Time) {
+	indexByID := map[string]int{} // connection ID to index in timelines
+	for conn := range s.opts.Connections() {
+		if !f.matchesAddressAndListener(conn.Remote().Addr(), conn.Listener()) || req.ClientPort != 0 && int32(conn.Remote().Port()) != req.ClientPort {
 			continue
 		}
-		id := c.ID()
+		id := conn.ID()
 		if req.ConnectionID != nil && id != *req.ConnectionID {
 			continue
 		}
-		open[id] = len(all)
-		all = append(all, life{open: c, stages: c.Timeline()})
+		indexByID[id] = len(timelines)
+		timelines = append(timelines, connTimeline{open: conn, stages: conn.Timeline()})
 	}
-	closed, _, complete := s.o.Closed(0)
+	closed, _, completeSince := s.opts.Closed(0)
 	for i := range closed {
-		c := &closed[i]
-		if !f.passesAt(c.Remote.Addr(), c.Listener) || req.ClientPort != 0 && int32(c.Remote.Port()) != req.ClientPort {
+		conn := &closed[i]
+		if !f.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) || req.ClientPort != 0 && int32(conn.Remote.Port()) != req.ClientPort {
 			continue
 		}
-		if req.ConnectionID != nil && c.ID() != *req.ConnectionID {
+		if req.ConnectionID != nil && conn.ID() != *req.ConnectionID {
 			continue
 		}
-		ended := life{ended: c, stages: c.Timeline()}
-		if at, both := open[c.ID()]; both { // it ended after it was listed
-			all[at] = ended
+		ended := connTimeline{closed: conn, stages: conn.Timeline()}
+		// it closed after the open connections were listed
+		if index, listedAsOpen := indexByID[conn.ID()]; listedAsOpen {
+			timelines[index] = ended
 			continue
 		}
-		all = append(all, ended)
+		timelines = append(timelines, ended)
 	}
-	slices.SortStableFunc(all, func(a, b life) int { return a.stages.Accepted.Compare(b.stages.Accepted) })
-	return all, complete
+	slices.SortStableFunc(timelines, func(a, b connTimeline) int { return a.stages.Accepted.Compare(b.stages.Accepted) })
+	return timelines, completeSince
 }
 
-// lifeOf is one connection's row.
-func (s *Server) lifeOf(l *life, now time.Time) protocol.DescribeConnectionTimelineResponseConnection {
+// timelineRow builds the response row of one connection.
+func (s *Server) timelineRow(timeline *connTimeline, now time.Time) protocol.DescribeConnectionTimelineResponseConnection {
 	var row protocol.DescribeConnectionTimelineResponseConnection
-	if c := l.open; c != nil {
+	if conn := timeline.open; conn != nil {
 		row = protocol.DescribeConnectionTimelineResponseConnection{
-			ConnectionID: c.ID(), ClientAddress: network.JavaAddr(c.Remote().Addr()), ClientPort: int32(c.Remote().Port()),
-			ListenerName: c.Listener().Name, SecurityProtocol: c.Listener().Protocol.String(), State: stateOf(c),
+			ConnectionID: conn.ID(), ClientAddress: network.JavaAddr(conn.Remote().Addr()), ClientPort: int32(conn.Remote().Port()),
+			ListenerName: conn.Listener().Name, SecurityProtocol: conn.Listener().Protocol.String(), State: connectionState(conn),
 		}
-		row.Principal, _ = who(c)
-		if id := c.Identity(); id != nil {
+		row.Principal, _ = connectionPrincipal(conn)
+		if id := conn.Identity(); id != nil {
 			row.SoftwareName, row.SoftwareVersion, row.ClientID = id.Software, id.SoftwareVersion, nonEmpty(id.ClientID)
 		}
 	} else {
-		c := l.ended
+		conn := timeline.closed
 		row = protocol.DescribeConnectionTimelineResponseConnection{
-			ConnectionID: c.ID(), ClientAddress: network.JavaAddr(c.Remote.Addr()), ClientPort: int32(c.Remote.Port()),
-			ListenerName: c.Listener.Name, SecurityProtocol: c.Listener.Protocol.String(),
-			SoftwareName: c.Software, SoftwareVersion: c.SoftwareVersion, ClientID: nonEmpty(c.ClientID),
-			State: protocol.StateClosed, Reason: c.Reason.String(), ClosedBy: closedBy(c.Reason), Failure: c.Failure,
+			ConnectionID: conn.ID(), ClientAddress: network.JavaAddr(conn.Remote.Addr()), ClientPort: int32(conn.Remote.Port()),
+			ListenerName: conn.Listener.Name, SecurityProtocol: conn.Listener.Protocol.String(),
+			SoftwareName: conn.Software, SoftwareVersion: conn.SoftwareVersion, ClientID: nonEmpty(conn.ClientID),
+			State: protocol.StateClosed, Reason: conn.Reason.String(), ClosedBy: closedBy(conn.Reason), Failure: conn.Failure,
 		}
-		row.Principal, _ = whoWas(c)
-		if c.Refused {
+		row.Principal, _ = closedConnectionPrincipal(conn)
+		if conn.Refused {
 			row.State = protocol.StateRefused
 		}
-		if c.Reason == network.ReasonKilled {
-			row.ClosedFor = s.closedFor.of(row.ConnectionID)
+		if conn.Reason == network.ReasonKilled {
+			row.ClosedFor = s.closeRequesters.lookup(row.ConnectionID)
 		}
 	}
-	row.Events = events(l, now)
+	row.Events = timelineEvents(timeline, now)
 	return row
 }
 
-// closedBy is whose doing the end of a connection was.
+// closedBy returns the party that closed a connection: the client, an operator or the broker.
 func closedBy(r network.Reason) string {
 	switch r {
 	case network.ReasonClientClosed, network.ReasonClientReset:
@@ -179,8 +181,8 @@ func closedBy(r network.Reason) string {
 	}
 }
 
-// causeOf is the limit that a connection was closed for.
-func causeOf(r network.Reason) quota.Limit {
+// limitForCloseReason returns the limit that caused a close with reason r, or quota.None.
+func limitForCloseReason(r network.Reason) quota.Limit {
 	switch r {
 	case network.ReasonEvictedConnections:
 		return quota.MaxConnections
@@ -195,69 +197,69 @@ func causeOf(r network.Reason) quota.Limit {
 	}
 }
 
-// events lists what happened to a connection, in order of time.
-func events(l *life, now time.Time) []protocol.DescribeConnectionTimelineResponseEvent {
-	var all []protocol.DescribeConnectionTimelineResponseEvent
-	add := func(name string, at time.Time, e protocol.DescribeConnectionTimelineResponseEvent) {
-		if at.IsZero() {
+// timelineEvents returns the events of a connection, sorted by time.
+func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeConnectionTimelineResponseEvent {
+	var result []protocol.DescribeConnectionTimelineResponseEvent
+	add := func(name string, when time.Time, e protocol.DescribeConnectionTimelineResponseEvent) {
+		if when.IsZero() {
 			return
 		}
-		e.Name, e.At = name, at.UnixMicro()
+		e.Name, e.At = name, when.UnixMicro()
 		e.CountedBy = cmp.Or(e.CountedBy, protocol.CountedByBroker)
 		e.Exactness = cmp.Or(e.Exactness, protocol.ExactnessExact)
-		all = append(all, e)
+		result = append(result, e)
 	}
-	var none protocol.DescribeConnectionTimelineResponseEvent
-	st, w := &l.stages, l.stages.Waited
+	var noDetails protocol.DescribeConnectionTimelineResponseEvent
+	stages, wait := &timeline.stages, timeline.stages.Waited
 	established := protocol.DescribeConnectionTimelineResponseEvent{CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessRounded}
-	if l.exact {
+	if timeline.exact {
 		established.Exactness = protocol.ExactnessExact
 	}
-	if st.Established.After(st.Accepted) { // two clocks
-		st.Established = st.Accepted
+	if stages.Established.After(stages.Accepted) { // the times come from different clocks
+		stages.Established = stages.Accepted
 	}
-	add(protocol.EventEstablished, st.Established, established)
-	add(protocol.EventAccepted, st.Accepted, none)
-	if w.Rate > 0 {
-		waited := protocol.DescribeConnectionTimelineResponseEvent{Micros: w.Rate.Microseconds(), Limit: quota.ConnectionRate.String()}
-		if w.Slot == 0 { // else the limit that is known is the one that held it last
-			waited.Limit, waited.Scope = limitName(w.Limit), scopeOf(w.Limit)
+	add(protocol.EventEstablished, stages.Established, established)
+	add(protocol.EventAccepted, stages.Accepted, noDetails)
+	if wait.Rate > 0 {
+		waited := protocol.DescribeConnectionTimelineResponseEvent{Micros: wait.Rate.Microseconds(), Limit: quota.ConnectionRate.String()}
+		if wait.Slot == 0 { // after a wait for a slot, wait.Limit is the slot's limit and not the rate's
+			waited.Limit, waited.Scope = limitName(wait.Limit), limitScope(wait.Limit)
 		}
-		add(protocol.EventWaitedRate, st.Accepted.Add(w.Rate), waited)
+		add(protocol.EventWaitedRate, stages.Accepted.Add(wait.Rate), waited)
 	}
-	if w.Slot > 0 {
-		add(protocol.EventWaitedSlot, st.Accepted.Add(w.Rate+w.Slot), protocol.DescribeConnectionTimelineResponseEvent{
-			Micros: w.Slot.Microseconds(), Limit: limitName(w.Limit), Scope: scopeOf(w.Limit),
+	if wait.Slot > 0 {
+		add(protocol.EventWaitedSlot, stages.Accepted.Add(wait.Rate+wait.Slot), protocol.DescribeConnectionTimelineResponseEvent{
+			Micros: wait.Slot.Microseconds(), Limit: limitName(wait.Limit), Scope: limitScope(wait.Limit),
 		})
 	}
-	add(protocol.EventAdmitted, st.Admitted, none)
-	add(protocol.EventRegistered, st.Registered, none)
-	add(protocol.EventHandshake, st.HandshakeDone, none)
-	add(protocol.EventAuthenticated, st.Authenticated, none)
-	add(protocol.EventFirstRequest, st.FirstRequest, none)
+	add(protocol.EventAdmitted, stages.Admitted, noDetails)
+	add(protocol.EventRegistered, stages.Registered, noDetails)
+	add(protocol.EventHandshake, stages.HandshakeDone, noDetails)
+	add(protocol.EventAuthenticated, stages.Authenticated, noDetails)
+	add(protocol.EventFirstRequest, stages.FirstRequest, noDetails)
 	last := protocol.DescribeConnectionTimelineResponseEvent{}
 	until := now
-	if l.ended != nil {
-		until = l.ended.At
+	if timeline.closed != nil {
+		until = timeline.closed.At
 	}
-	if idle := until.Sub(st.LastActive); idle > 0 {
+	if idle := until.Sub(stages.LastActive); idle > 0 {
 		last.Micros = idle.Microseconds()
 	}
-	add(protocol.EventLastActive, st.LastActive, last)
-	if l.ended != nil {
-		add(protocol.EventClosed, st.Closed, end(l))
+	add(protocol.EventLastActive, stages.LastActive, last)
+	if timeline.closed != nil {
+		add(protocol.EventClosed, stages.Closed, closeEvent(timeline))
 	}
-	slices.SortStableFunc(all, func(a, b protocol.DescribeConnectionTimelineResponseEvent) int { return cmp.Compare(a.At, b.At) })
-	return all
+	slices.SortStableFunc(result, func(a, b protocol.DescribeConnectionTimelineResponseEvent) int { return cmp.Compare(a.At, b.At) })
+	return result
 }
 
-// end is what is known of a connection's end beside its time.
-func end(l *life) protocol.DescribeConnectionTimelineResponseEvent {
-	cause := causeOf(l.ended.Reason)
-	e := protocol.DescribeConnectionTimelineResponseEvent{Limit: limitName(cause), Scope: scopeOf(cause), Detail: l.ended.Reason.String()}
-	if cause == quota.IPConnectionRate { // it was held that long
-		w := l.stages.Waited
-		e.Micros = l.stages.Closed.Sub(l.stages.Accepted.Add(w.Rate + w.Slot)).Microseconds()
+// closeEvent returns the details of a connection's close event. The caller sets its name and time.
+func closeEvent(timeline *connTimeline) protocol.DescribeConnectionTimelineResponseEvent {
+	cause := limitForCloseReason(timeline.closed.Reason)
+	e := protocol.DescribeConnectionTimelineResponseEvent{Limit: limitName(cause), Scope: limitScope(cause), Detail: timeline.closed.Reason.String()}
+	if cause == quota.IPConnectionRate { // report how long the connection was held before the close
+		wait := timeline.stages.Waited
+		e.Micros = timeline.stages.Closed.Sub(timeline.stages.Accepted.Add(wait.Rate + wait.Slot)).Microseconds()
 	}
 	return e
 }

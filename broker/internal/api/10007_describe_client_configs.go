@@ -12,12 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// How many clients DescribeClientConfigs tells of in one answer; each configuration with its entries may have
-// client.config.max.bytes.
+// The default and the maximum number of clients in a DescribeClientConfigs response. The maximum is lower with entries,
+// because each configuration can be as large as client.config.max.bytes.
 const (
-	usualClientConfigs       = 500
-	mostClientConfigs        = 5_000
-	mostClientConfigsEntries = 500
+	defaultClientRows        = 500
+	maxClientRows            = 5_000
+	maxClientRowsWithEntries = 500
 )
 
 // describeClientConfigs returns the pushed client configurations that the policy has stored.
@@ -29,67 +29,67 @@ const (
 // fails to list them. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeClientConfigs(
-	ctx context.Context, q *call, req *protocol.DescribeClientConfigsRequest,
+	ctx context.Context, c *call, req *protocol.DescribeClientConfigsRequest,
 ) (*protocol.DescribeClientConfigsResponse, error) {
 	resp := protocol.NewPtrDescribeClientConfigsResponse()
-	resp.NodeID, resp.Time = q.server.o.NodeID, time.Now().UnixMilli()
-	fail := func(code int16, why string) (*protocol.DescribeClientConfigsResponse, error) {
-		resp.ErrorCode, resp.ErrorMessage = code, &why
+	resp.NodeID, resp.Time = c.server.opts.NodeID, time.Now().UnixMilli()
+	fail := func(code int16, errMsg string) (*protocol.DescribeClientConfigsResponse, error) {
+		resp.ErrorCode, resp.ErrorMessage = code, &errMsg
 		return resp, nil
 	}
-	keeper, ok := q.server.o.ConfigPolicy.(configpush.Lister)
+	lister, ok := c.server.opts.ConfigPolicy.(configpush.Lister)
 	if !ok {
 		return fail(kerr.UnsupportedVersion.Code, "this broker does not store pushed configurations: set client.config.policy.class.name=store")
 	}
-	where, why := describedFilter(filter{}, req.AddressFilter, req.ListenerFilter, nil)
+	connFilter, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AfterID < 0 || req.Most < 0 {
-		why = "the client ID to start after and the number of clients must not be negative"
+		errMsg = "the client ID to start after and the number of clients must not be negative"
 	}
-	if why != "" {
-		return fail(kerr.InvalidRequest.Code, why)
+	if errMsg != "" {
+		return fail(kerr.InvalidRequest.Code, errMsg)
 	}
-	most, bound := int(req.Most), mostClientConfigs
+	limit, maxLimit := int(req.Most), maxClientRows
 	if req.WithEntries {
-		bound = mostClientConfigsEntries
+		maxLimit = maxClientRowsWithEntries
 	}
-	if most == 0 {
-		most = usualClientConfigs
+	if limit == 0 {
+		limit = defaultClientRows
 	}
 	f := configpush.Filter{
-		After: req.AfterID, Most: min(most, bound) + 1, Ambiguous: req.AmbiguousOnly, Entries: req.WithEntries,
-		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: where.listener, Software: req.SoftwareFilter,
+		After: req.AfterID, Most: min(limit, maxLimit) + 1, Ambiguous: req.AmbiguousOnly, Entries: req.WithEntries,
+		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: connFilter.listener, Software: req.SoftwareFilter,
 	}
-	if where.address != nil {
-		f.Address = *where.address
+	if connFilter.address != nil {
+		f.Address = *connFilter.address
 	}
-	clients, err := keeper.List(ctx, f)
+	clients, err := lister.List(ctx, f)
 	if err != nil {
 		return fail(kerr.UnknownServerError.Code, fmt.Sprintf("the policy cannot list its configurations: %v", err))
 	}
-	if len(clients) == f.Most { // one more than a page: there is another page
+	if len(clients) == f.Most { // the extra client shows that there is another page
 		clients = clients[:len(clients)-1]
 		resp.NextID = clients[len(clients)-1].ID
 	}
 	for i := range clients {
-		resp.Clients = append(resp.Clients, pushedBy(&clients[i]))
+		resp.Clients = append(resp.Clients, clientConfigsRow(&clients[i]))
 	}
-	q.audit("DescribeClientConfigs", len(resp.Clients))
+	c.logListing("DescribeClientConfigs", len(resp.Clients))
 	return resp, nil
 }
 
-func pushedBy(c *configpush.Client) protocol.DescribeClientConfigsResponseClient {
+func clientConfigsRow(client *configpush.Client) protocol.DescribeClientConfigsResponseClient {
 	row := protocol.DescribeClientConfigsResponseClient{
-		ID: c.ID, Principal: c.Principal, ClientAddress: network.JavaAddr(c.Address), ClientID: c.ClientID,
-		ListenerName: c.Listener, SecurityProtocol: c.Protocol, SoftwareName: c.Software, SoftwareVersion: c.SoftwareVersion,
-		Connections: int32(c.Open), More: int32(c.More),
+		ID: client.ID, Principal: client.Principal, ClientAddress: network.JavaAddr(client.Address), ClientID: client.ClientID,
+		ListenerName: client.Listener, SecurityProtocol: client.Protocol, SoftwareName: client.Software, SoftwareVersion: client.SoftwareVersion,
+		Connections: int32(client.Open), More: int32(client.More),
 	}
-	for i := range c.Configurations {
-		k := &c.Configurations[i]
+	for i := range client.Configurations {
+		stored := &client.Configurations[i]
 		configuration := protocol.DescribeClientConfigsResponseConfiguration{
-			Bytes: int32(k.Bytes), FirstPushed: k.First.UnixMilli(), LastPushed: k.Last.UnixMilli(), Pushes: k.Pushes,
-			ConnectionID: k.ConnectionID, Open: k.Open,
+			Bytes: int32(stored.Bytes), FirstPushed: stored.First.UnixMilli(), LastPushed: stored.Last.UnixMilli(), Pushes: stored.Pushes,
+			ConnectionID: stored.ConnectionID, Open: stored.Open,
 		}
-		for _, e := range k.Entries {
+		for _, e := range stored.Entries {
 			configuration.Entries = append(configuration.Entries, protocol.DescribeClientConfigsResponseEntry{
 				Key: e.Key, Value: e.Value, Type: e.Type, Default: e.Default, Redacted: e.Redacted,
 			})

@@ -16,11 +16,11 @@ import (
 // Needs: DESCRIBE on CLUSTER.
 // Errors: CLUSTER_AUTHORIZATION_FAILED.
 // Differs from Kafka: Kafka has no such API.
-func describeClusterMetadata(_ context.Context, q *call, req *protocol.DescribeMetadataRequest) (*protocol.DescribeMetadataResponse, error) {
-	o := &q.server.o
-	image, status := o.Metadata.Image(), o.Metadata.Status()
+func describeClusterMetadata(_ context.Context, c *call, req *protocol.DescribeMetadataRequest) (*protocol.DescribeMetadataResponse, error) {
+	opts := &c.server.opts
+	image, status := opts.Metadata.Image(), opts.Metadata.Status()
 	resp := protocol.NewPtrDescribeMetadataResponse()
-	resp.NodeID, resp.ClusterID, resp.Time = o.NodeID, o.ClusterID, time.Now().UnixMilli()
+	resp.NodeID, resp.ClusterID, resp.Time = opts.NodeID, opts.ClusterID, time.Now().UnixMilli()
 	resp.Offset, resp.End = image.Offset(), max(status.End, image.Offset())
 	resp.Connected, resp.Fenced = status.Connected, status.Fenced
 	if !status.Since.IsZero() {
@@ -45,18 +45,18 @@ func describeClusterMetadata(_ context.Context, q *call, req *protocol.DescribeM
 	}
 	if !resp.Shared {
 		resp.Connected, resp.Since = true, resp.Time
-		resp.Brokers = append(resp.Brokers, q.alone())
+		resp.Brokers = append(resp.Brokers, c.standaloneBrokerRow())
 	}
 	return resp, nil
 }
 
-// alone is the broker itself, where none registers.
-func (q *call) alone() protocol.DescribeMetadataResponseBroker {
-	row := protocol.DescribeMetadataResponseBroker{NodeID: q.server.o.NodeID, Epoch: noNode, Rack: q.rack(), MinLevel: feature.Minimum, MaxLevel: feature.Latest}
-	if most := q.server.o.SupportedLevel; most != 0 {
-		row.MaxLevel = most
+// standaloneBrokerRow describes this broker when its metadata log is private and so has no broker registrations.
+func (c *call) standaloneBrokerRow() protocol.DescribeMetadataResponseBroker {
+	row := protocol.DescribeMetadataResponseBroker{NodeID: c.server.opts.NodeID, Epoch: noNode, Rack: c.rack(), MinLevel: feature.Minimum, MaxLevel: feature.Latest}
+	if supported := c.server.opts.SupportedLevel; supported != 0 {
+		row.MaxLevel = supported
 	}
-	listeners := *q.server.listeners.Load()
+	listeners := *c.server.listeners.Load()
 	for _, name := range slices.Sorted(maps.Keys(listeners)) {
 		l := listeners[name]
 		row.Listeners = append(row.Listeners, protocol.DescribeMetadataResponseListener{

@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Kinds of coordinators.
+// Coordinator types of FindCoordinator.
 const (
 	coordinatorGroup       = 0
 	coordinatorTransaction = 1
@@ -19,60 +19,61 @@ const (
 // Versions: 0-6.
 // Needs: DESCRIBE on GROUP or TRANSACTIONAL_ID; CLUSTER_ACTION on CLUSTER for a share group's key.
 // Differs from Kafka: nothing known.
-func findCoordinator() through[*kmsg.FindCoordinatorRequest, *kmsg.FindCoordinatorResponse] {
-	const sharesFrom = 6
-	return through[*kmsg.FindCoordinatorRequest, *kmsg.FindCoordinatorResponse]{
-		permit: func(q *call, req *kmsg.FindCoordinatorRequest) bool {
-			need := right{acl.Describe, acl.Group, ""}
+func findCoordinator() forwardHooks[*kmsg.FindCoordinatorRequest, *kmsg.FindCoordinatorResponse] {
+	const firstVersionWithShareGroups = 6
+	return forwardHooks[*kmsg.FindCoordinatorRequest, *kmsg.FindCoordinatorResponse]{
+		authorize: func(c *call, req *kmsg.FindCoordinatorRequest) bool {
+			required := permission{acl.Describe, acl.Group, ""}
 			switch req.CoordinatorType {
 			case coordinatorGroup:
 			case coordinatorTransaction:
-				need.kind = acl.TransactionalID
+				required.resourceType = acl.TransactionalID
 			case coordinatorShare:
-				if req.Version >= sharesFrom {
-					return q.permit(req, cluster(acl.ClusterAction))
+				if req.Version >= firstVersionWithShareGroups {
+					return c.authorize(req, clusterPermission(acl.ClusterAction))
 				}
-				q.refuse(req, kerr.InvalidRequest, map[bool]string{true: malformed}[req.Version < coordinatorListFrom])
+				c.respondError(req, kerr.InvalidRequest, map[bool]string{true: malformedRequestMessage}[req.Version < firstBatchedFindCoordinatorVersion])
 				return false
-			default: // whoever asks
-				q.refuse(req, kerr.InvalidRequest, malformed)
+			default: // refused before authorization
+				c.respondError(req, kerr.InvalidRequest, malformedRequestMessage)
 				return false
 			}
-			if need.field = "CoordinatorKeys"; req.Version < coordinatorListFrom {
-				need.field = "CoordinatorKey"
+			if required.field = "CoordinatorKeys"; req.Version < firstBatchedFindCoordinatorVersion {
+				required.field = "CoordinatorKey"
 			}
-			return q.permit(req, need)
+			return c.authorize(req, required)
 		},
-		after: func(q *call, _ *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) {
-			q.placeCoordinators(resp)
+		after: func(c *call, _ *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) {
+			c.setCoordinatorAddresses(resp)
 		},
 	}
 }
 
-// coordinatorListFrom is the version from which several coordinators are asked for at once.
-const coordinatorListFrom = 4
+// firstBatchedFindCoordinatorVersion is the first FindCoordinator version in which a request can have several keys.
+const firstBatchedFindCoordinatorVersion = 4
 
-// placeCoordinators gives the coordinators in an answer their addresses.
-func (q *call) placeCoordinators(resp *kmsg.FindCoordinatorResponse) {
-	known := q.faces()
-	if q.header.Version < coordinatorListFrom {
-		known.place(&resp.ErrorCode, &resp.ErrorMessage, &resp.NodeID, &resp.Host, &resp.Port)
+// setCoordinatorAddresses fills in the advertised address of each coordinator in resp.
+func (c *call) setCoordinatorAddresses(resp *kmsg.FindCoordinatorResponse) {
+	brokers := c.brokerView()
+	if c.header.Version < firstBatchedFindCoordinatorVersion {
+		brokers.setCoordinatorAddress(&resp.ErrorCode, &resp.ErrorMessage, &resp.NodeID, &resp.Host, &resp.Port)
 		if resp.ErrorCode == 0 {
 			resp.ErrorMessage = nonEmpty("NONE")
 		}
 	}
 	for i := range resp.Coordinators {
-		c := &resp.Coordinators[i]
-		known.place(&c.ErrorCode, &c.ErrorMessage, &c.NodeID, &c.Host, &c.Port)
-		if c.ErrorMessage == nil {
-			c.ErrorMessage = new(string)
+		coordinator := &resp.Coordinators[i]
+		brokers.setCoordinatorAddress(&coordinator.ErrorCode, &coordinator.ErrorMessage, &coordinator.NodeID, &coordinator.Host, &coordinator.Port)
+		if coordinator.ErrorMessage == nil {
+			coordinator.ErrorMessage = new(string)
 		}
 	}
 }
 
-// place fills in where a coordinator is: at one of the faces, or nowhere.
-func (f faces) place(code *int16, message **string, node *int32, host *string, port *int32) {
-	at, ok := f.of(*node)
+// setCoordinatorAddress sets host and port to the advertised address of the coordinator node. If the client cannot
+// reach that node, it sets COORDINATOR_NOT_AVAILABLE. After any error, the node and the address are cleared.
+func (v brokerView) setCoordinatorAddress(code *int16, message **string, node *int32, host *string, port *int32) {
+	broker, ok := v.findLive(*node)
 	if *code == 0 && !ok {
 		*code, *message = kerr.CoordinatorNotAvailable.Code, nonEmpty(kerr.CoordinatorNotAvailable.Description)
 	}
@@ -80,5 +81,5 @@ func (f faces) place(code *int16, message **string, node *int32, host *string, p
 		*node, *host, *port = noNode, "", noNode
 		return
 	}
-	*node, *host, *port = at.id, at.at.Host, at.at.Port
+	*node, *host, *port = broker.id, broker.endpoint.Host, broker.endpoint.Port
 }

@@ -11,11 +11,11 @@ import (
 // Versions: 0-9.
 // Needs: READ on GROUP.
 // Differs from Kafka: nothing known.
-func joinGroup() through[*kmsg.JoinGroupRequest, *kmsg.JoinGroupResponse] {
-	return through[*kmsg.JoinGroupRequest, *kmsg.JoinGroupResponse]{
-		rights: []right{{acl.Read, acl.Group, "Group"}},
-		after: func(q *call, req *kmsg.JoinGroupRequest, resp *kmsg.JoinGroupResponse) {
-			q.noteMember(resp.ErrorCode, req.Group, resp.MemberID)
+func joinGroup() forwardHooks[*kmsg.JoinGroupRequest, *kmsg.JoinGroupResponse] {
+	return forwardHooks[*kmsg.JoinGroupRequest, *kmsg.JoinGroupResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "Group"}},
+		after: func(c *call, req *kmsg.JoinGroupRequest, resp *kmsg.JoinGroupResponse) {
+			c.recordMemberHost(resp.ErrorCode, req.Group, resp.MemberID)
 		},
 	}
 }

@@ -11,11 +11,11 @@ import (
 // Versions: 0-4.
 // Needs: READ on GROUP.
 // Differs from Kafka: nothing known.
-func heartbeat() through[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse] {
-	return through[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse]{
-		rights: []right{{acl.Read, acl.Group, "Group"}},
-		after: func(q *call, req *kmsg.HeartbeatRequest, resp *kmsg.HeartbeatResponse) {
-			q.noteMember(resp.ErrorCode, req.Group, req.MemberID)
+func heartbeat() forwardHooks[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse] {
+	return forwardHooks[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "Group"}},
+		after: func(c *call, req *kmsg.HeartbeatRequest, resp *kmsg.HeartbeatResponse) {
+			c.recordMemberHost(resp.ErrorCode, req.Group, req.MemberID)
 		},
 	}
 }

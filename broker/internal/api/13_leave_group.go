@@ -11,6 +11,6 @@ import (
 // Versions: 0-5.
 // Needs: READ on GROUP.
 // Differs from Kafka: nothing known.
-func leaveGroup() through[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse] {
-	return through[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse]{rights: []right{{acl.Read, acl.Group, "Group"}}}
+func leaveGroup() forwardHooks[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse] {
+	return forwardHooks[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse]{permissions: []permission{{acl.Read, acl.Group, "Group"}}}
 }

@@ -11,6 +11,6 @@ import (
 // Versions: 0-5.
 // Needs: READ on GROUP.
 // Differs from Kafka: nothing known.
-func syncGroup() through[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse] {
-	return through[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse]{rights: []right{{acl.Read, acl.Group, "Group"}}}
+func syncGroup() forwardHooks[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse] {
+	return forwardHooks[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse]{permissions: []permission{{acl.Read, acl.Group, "Group"}}}
 }

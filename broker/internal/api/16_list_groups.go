@@ -13,14 +13,14 @@ import (
 // Versions: 0-5.
 // Needs: DESCRIBE on CLUSTER for all, else DESCRIBE on each GROUP.
 // Differs from Kafka: nothing known.
-func listGroups() through[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse] {
-	return through[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse]{
-		after: func(q *call, _ *kmsg.ListGroupsRequest, resp *kmsg.ListGroupsResponse) {
-			if q.server.o.Authorizer == nil || q.mayQuietly(acl.Describe, acl.Cluster, acl.ClusterName) {
+func listGroups() forwardHooks[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse] {
+	return forwardHooks[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse]{
+		after: func(c *call, _ *kmsg.ListGroupsRequest, resp *kmsg.ListGroupsResponse) {
+			if c.server.opts.Authorizer == nil || c.isAuthorizedQuietly(acl.Describe, acl.Cluster, acl.ClusterName) {
 				return
 			}
 			resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool {
-				return !q.mayQuietly(acl.Describe, acl.Group, g.Group)
+				return !c.isAuthorizedQuietly(acl.Describe, acl.Group, g.Group)
 			})
 		},
 	}

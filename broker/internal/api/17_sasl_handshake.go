@@ -17,9 +17,9 @@ import (
 // Needs: nothing.
 // Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence request
 // reaches this handler.
-func saslHandshake(_ context.Context, q *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
-	if !q.conn.Listener().Protocol.SASL() {
-		q.conn.Explain(&protocol.ConnectionFailure{
+func saslHandshake(_ context.Context, c *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
+	if !c.conn.Listener().Protocol.SASL() {
+		c.conn.Explain(&protocol.ConnectionFailure{
 			Cause: protocol.CauseUnexpectedSASL, Detail: "this listener has no SASL: check the client's security.protocol",
 		})
 	}
@@ -28,24 +28,24 @@ func saslHandshake(_ context.Context, q *call, _ *kmsg.SASLHandshakeRequest) (*k
 	return resp, nil
 }
 
-// handshake is a SaslHandshake that the session has let through.
-func (q *call) handshake(req *kmsg.SASLHandshakeRequest) {
-	r := q.session.sasl.Handshake(req.Version, req.Mechanism, time.Now())
-	if r.Reason == sasl.AuthenticationFailed {
-		q.countRefusal()
+// handleSASLHandshake passes a SaslHandshake that the SASL session has admitted to that session, and sends the result.
+func (c *call) handleSASLHandshake(req *kmsg.SASLHandshakeRequest) {
+	result := c.session.sasl.Handshake(req.Version, req.Mechanism, time.Now())
+	if result.Reason == sasl.AuthenticationFailed {
+		c.recordAuthFailure()
 	}
-	if r.Close {
-		q.closeWith(r.Reason, r.Delay)
+	if result.Close {
+		c.closeAfterResponse(result.Reason, result.Delay)
 	}
-	if r.NoResponse {
-		q.hangUp()
+	if result.NoResponse {
+		c.closeWithoutResponse()
 		return
 	}
-	if r.Code == 0 {
-		q.session.reauthenticating.Store(q.conn.Identity().Type != "")
-		q.conn.SetAuthenticated(false) // tokens of a re-authentication are as short as the first ones
+	if result.Code == 0 {
+		c.session.reauthenticating.Store(c.conn.Identity().Type != "")
+		c.conn.SetAuthenticated(false) // re-authentication has the same frame size limit as the first authentication
 	}
 	resp := kmsg.NewPtrSASLHandshakeResponse()
-	resp.ErrorCode, resp.SupportedMechanisms = r.Code, r.Mechanisms
-	q.answer(resp)
+	resp.ErrorCode, resp.SupportedMechanisms = result.Code, result.Mechanisms
+	c.respond(resp)
 }

@@ -18,78 +18,80 @@ const keyAPIVersions = 18
 // Versions: 0-5.
 // Needs: nothing, not even authentication.
 // Differs from Kafka: it also lists brokerlab's own APIs (brokerlab.apis.enable). From v3, a tagged field identifies it as brokerlab.
-func apiVersions(q *call, req *kmsg.ApiVersionsRequest) {
+func apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	identity.Mark(resp)
 	switch {
-	case req.Version >= 3 && (!softwareName(req.ClientSoftwareName) || !softwareName(req.ClientSoftwareVersion)):
+	case req.Version >= 3 && (!isValidSoftwareName(req.ClientSoftwareName) || !isValidSoftwareName(req.ClientSoftwareVersion)):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 	case req.Version >= 5 && (req.ClusterID == nil) != (req.NodeID == -1):
 		resp.ErrorCode = kerr.InvalidRequest.Code
-	case q.authenticated() && req.Version >= 5 && req.ClusterID != nil &&
-		(*req.ClusterID != q.server.o.ClusterID || req.NodeID != q.server.o.NodeID):
+	case c.isAuthenticated() && req.Version >= 5 && req.ClusterID != nil &&
+		(*req.ClusterID != c.server.opts.ClusterID || req.NodeID != c.server.opts.NodeID):
 		resp.ErrorCode = kerr.RebootstrapRequired.Code
 	default:
-		q.noteSoftware(req)
-		resp.ApiKeys = q.server.offer.Load().ranges
-		q.server.features(req.Version, resp)
+		c.recordSoftware(req)
+		resp.ApiKeys = c.server.apis.Load().ranges
+		c.server.addFeatures(req.Version, resp)
 	}
-	if q.session.sasl != nil {
-		q.session.sasl.APIVersions(resp.ErrorCode)
+	if c.session.sasl != nil {
+		c.session.sasl.APIVersions(resp.ErrorCode)
 	}
-	q.answer(resp)
+	c.respond(resp)
 }
 
-// authenticated tells whether requests of this connection are served already.
-func (q *call) authenticated() bool {
-	return q.session.sasl == nil || q.session.sasl.Authenticated()
+// isAuthenticated reports whether the connection has completed SASL authentication or needs none.
+func (c *call) isAuthenticated() bool {
+	return c.session.sasl == nil || c.session.sasl.Authenticated()
 }
 
-// unsupportedAPIVersions is the answer to a version that nobody here knows.
-func (q *call) unsupportedAPIVersions() {
-	if q.session.sasl != nil {
-		q.session.sasl.APIVersions(kerr.UnsupportedVersion.Code)
+// respondUnsupportedAPIVersions responds to an ApiVersions request of an unsupported version. The response has version
+// 0 and lists the supported range.
+func (c *call) respondUnsupportedAPIVersions() {
+	if c.session.sasl != nil {
+		c.session.sasl.APIVersions(kerr.UnsupportedVersion.Code)
 	}
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: keyAPIVersions, MinVersion: q.row.min, MaxVersion: q.row.max}}
-	q.header.Version = 0
-	q.answer(resp)
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: keyAPIVersions, MinVersion: c.api.minVersion, MaxVersion: c.api.maxVersion}}
+	c.header.Version = 0
+	c.respond(resp)
 }
 
-// noteSoftware keeps the client's name of itself, which older versions do not have.
-func (q *call) noteSoftware(req *kmsg.ApiVersionsRequest) {
-	id := q.conn.Identity()
+// recordSoftware stores the client's software name and version in the connection's identity. Requests before version 3
+// do not have them.
+func (c *call) recordSoftware(req *kmsg.ApiVersionsRequest) {
+	id := c.conn.Identity()
 	if req.Version < 3 || id == nil {
 		return
 	}
 	next := *id
 	next.Software, next.SoftwareVersion = intern(req.ClientSoftwareName), intern(req.ClientSoftwareVersion)
 	if next != *id {
-		q.conn.SetIdentity(&next)
+		c.conn.SetIdentity(&next)
 	}
 }
 
-// features fills what the broker supports and what the cluster has finalized. Versions before 4
-// cannot carry a lowest level of 0, so such features are left out there.
-func (s *Server) features(version int16, resp *kmsg.ApiVersionsResponse) {
+// addFeatures adds the broker's supported features and the cluster's finalized features to resp. Versions before 4
+// cannot carry a minimum level of 0, so such supported features are omitted there.
+func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	if version < 3 {
 		return
 	}
-	for _, f := range s.supported() {
+	for _, f := range s.supportedFeatures() {
 		if version < 4 && f.Min == 0 {
 			continue
 		}
-		sf := kmsg.NewApiVersionsResponseSupportedFeature()
-		sf.Name, sf.MinVersion, sf.MaxVersion = f.Name, f.Min, f.Max
-		resp.SupportedFeatures = append(resp.SupportedFeatures, sf)
+		supported := kmsg.NewApiVersionsResponseSupportedFeature()
+		supported.Name, supported.MinVersion, supported.MaxVersion = f.Name, f.Min, f.Max
+		resp.SupportedFeatures = append(resp.SupportedFeatures, supported)
 	}
-	image := s.o.Metadata.Image()
+	image := s.opts.Metadata.Image()
 	resp.FinalizedFeaturesEpoch = image.FeatureEpoch()
 	for name, level := range sortedFeatures(image) {
-		ff := kmsg.NewApiVersionsResponseFinalizedFeature()
-		ff.Name, ff.MinVersionLevel, ff.MaxVersionLevel = name, level, level
-		resp.FinalizedFeatures = append(resp.FinalizedFeatures, ff)
+		finalized := kmsg.NewApiVersionsResponseFinalizedFeature()
+		finalized.Name, finalized.MinVersionLevel, finalized.MaxVersionLevel = name, level, level
+		resp.FinalizedFeatures = append(resp.FinalizedFeatures, finalized)
 	}
 }
 
@@ -109,17 +111,18 @@ func sortedFeatures(image *metadata.Image) func(func(string, int16) bool) {
 	}
 }
 
-// rangesOf is the ApiVersions answer's list, in order of key. Produce is said to begin at 0, as Kafka
-// says: librdkafka does not compress otherwise. A request below what is served closes its connection.
-func rangesOf(rows map[int16]*row) []kmsg.ApiVersionsResponseApiKey {
-	ranges := make([]kmsg.ApiVersionsResponseApiKey, 0, len(rows))
-	for _, r := range rows {
-		if r.hidden {
+// advertisedVersions returns the version ranges for ApiVersions responses, sorted by API key. As in Kafka, Produce is
+// advertised from version 0, because librdkafka does not compress otherwise. A Produce request below the supported
+// minimum still closes its connection.
+func advertisedVersions(apis map[int16]*apiEntry) []kmsg.ApiVersionsResponseApiKey {
+	ranges := make([]kmsg.ApiVersionsResponseApiKey, 0, len(apis))
+	for _, entry := range apis {
+		if entry.unadvertised {
 			continue
 		}
 		k := kmsg.NewApiVersionsResponseApiKey()
-		k.ApiKey, k.MinVersion, k.MaxVersion = r.key, r.min, r.max
-		if r.key == keyProduce {
+		k.ApiKey, k.MinVersion, k.MaxVersion = entry.key, entry.minVersion, entry.maxVersion
+		if entry.key == keyProduce {
 			k.MinVersion = 0
 		}
 		ranges = append(ranges, k)
@@ -128,9 +131,9 @@ func rangesOf(rows map[int16]*row) []kmsg.ApiVersionsResponseApiKey {
 	return ranges
 }
 
-// softwareName tells whether KIP-511 allows a software name or version: letters and digits, between
-// them also dots and dashes.
-func softwareName(s string) bool {
+// isValidSoftwareName reports whether KIP-511 allows s as a software name or version. It must consist of letters,
+// digits, dots and dashes, and must begin and end with a letter or digit.
+func isValidSoftwareName(s string) bool {
 	alphanumeric := func(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' }
 	for i := range len(s) {
 		if !alphanumeric(s[i]) && (s[i] != '.' && s[i] != '-' || i == 0 || i == len(s)-1) {

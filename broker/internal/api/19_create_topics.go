@@ -17,31 +17,31 @@ import (
 // Needs: CREATE on CLUSTER for all, else CREATE on each TOPIC.
 // Differs from Kafka: a standalone broker refuses a replication factor above 1. The names of brokerlab's internal topics
 // are refused as invalid.
-func createTopics() through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse] {
-	return through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse]{
-		topics: []string{"Topics.Topic"},
-		permit: func(q *call, req *kmsg.CreateTopicsRequest) bool {
-			if !q.uniqueTopics(req) {
+func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse] {
+	return forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse]{
+		topicFields: []string{"Topics.Topic"},
+		authorize: func(c *call, req *kmsg.CreateTopicsRequest) bool {
+			if !c.rejectDuplicateAndReservedTopics(req) {
 				return false
 			}
-			return q.mayQuietly(acl.Create, acl.Cluster, acl.ClusterName) || q.permit(req, right{acl.Create, acl.Topic, "Topics"})
+			return c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) || c.authorize(req, permission{acl.Create, acl.Topic, "Topics"})
 		},
-		before: func(q *call, req *kmsg.CreateTopicsRequest) {
-			if q.server.sharedEngine() {
-				q.server.applyTopicDefaults(req)
+		before: func(c *call, req *kmsg.CreateTopicsRequest) {
+			if c.server.hasSharedEngine() {
+				c.server.applyTopicDefaults(req)
 			}
 		},
-		after: func(q *call, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
-			const configsFrom = 5
+		after: func(c *call, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
+			const firstVersionWithConfigs = 5
 			for i := range resp.Topics {
 				t := &resp.Topics[i]
-				if t.ErrorCode == 0 && t.TopicID == [16]byte{} { // of one that was only validated: nobody will know it again
+				if t.ErrorCode == 0 && t.TopicID == [16]byte{} { // a topic that was only validated gets a throwaway ID
 					_, _ = rand.Read(t.TopicID[:]) // never fails
 				}
-				if t.ErrorCode == 0 && req.Version >= configsFrom && !q.mayQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
+				if t.ErrorCode == 0 && req.Version >= firstVersionWithConfigs && !c.isAuthorizedQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
 					t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = kerr.TopicAuthorizationFailed.Code, -1, -1, nil
 				}
-				if t.Configs == nil { // Java's admin client does not take null
+				if t.Configs == nil { // Java's admin client does not accept null
 					t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 				}
 			}
@@ -49,41 +49,42 @@ func createTopics() through[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRespons
 	}
 }
 
-// uniqueTopics takes the names out of a request that it has twice, that of Kafka's log and those that are hidden, and tells whether
-// any is left. Kafka refuses them whoever asks.
-func (q *call) uniqueTopics(req *kmsg.CreateTopicsRequest) bool {
+// rejectDuplicateAndReservedTopics removes duplicate names, __cluster_metadata and hidden topics from req and records
+// an error for each. As in Kafka, this happens before authorization. If it removes every topic, it sends the response
+// and returns false.
+func (c *call) rejectDuplicateAndReservedTopics(req *kmsg.CreateTopicsRequest) bool {
 	count := map[string]int{}
 	for i := range req.Topics {
 		count[req.Topics[i].Topic]++
 	}
 	refused := kmsg.NewPtrCreateTopicsResponse()
-	asked := len(req.Topics)
+	requested := len(req.Topics)
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
-		why, code := "", kerr.InvalidRequest.Code
+		errMsg, code := "", kerr.InvalidRequest.Code
 		switch {
-		case count[t.Topic] == 0: // and was answered
+		case count[t.Topic] == 0: // a duplicate whose error is already recorded
 			return true
 		case count[t.Topic] > 1:
-			why = "Duplicate topic name."
+			errMsg = "Duplicate topic name."
 		case t.Topic == engine.ClusterMetadata:
-			why = "Creation of internal topic " + engine.ClusterMetadata + " is prohibited."
-		case q.server.hidden(t.Topic):
-			why, code = "Creation of internal topic "+t.Topic+" is prohibited.", kerr.InvalidTopicException.Code
+			errMsg = "Creation of internal topic " + engine.ClusterMetadata + " is prohibited."
+		case c.server.isHidden(t.Topic):
+			errMsg, code = "Creation of internal topic "+t.Topic+" is prohibited.", kerr.InvalidTopicException.Code
 		default:
 			return false
 		}
 		r := kmsg.NewCreateTopicsResponseTopic()
-		r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, code, &why
+		r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, code, &errMsg
 		r.NumPartitions, r.ReplicationFactor, r.Configs = -1, -1, []kmsg.CreateTopicsResponseTopicConfig{}
 		refused.Topics = append(refused.Topics, r)
 		count[t.Topic] = 0
 		return true
 	})
 	if len(refused.Topics) > 0 {
-		q.refused = append(q.refused, refused)
+		c.partialErrors = append(c.partialErrors, refused)
 	}
-	if asked > 0 && len(req.Topics) == 0 {
-		q.answer(emptyResponse(req))
+	if requested > 0 && len(req.Topics) == 0 {
+		c.respond(emptyResponse(req))
 		return false
 	}
 	return true

@@ -14,32 +14,32 @@ import (
 // Versions: 1-6.
 // Needs: DELETE on CLUSTER for all, else DELETE on each TOPIC, and DESCRIBE on one that is given by name.
 // Differs from Kafka: nothing known.
-func deleteTopics() through[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse] {
-	return through[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse]{
-		topics: []string{"TopicNames", "Topics.Topic", "Topics.TopicID"},
-		permit: func(q *call, req *kmsg.DeleteTopicsRequest) bool {
-			asked := len(req.TopicNames) + len(req.Topics)
+func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse] {
+	return forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsResponse]{
+		topicFields: []string{"TopicNames", "Topics.Topic", "Topics.TopicID"},
+		authorize: func(c *call, req *kmsg.DeleteTopicsRequest) bool {
+			requested := len(req.TopicNames) + len(req.Topics)
 			refused := kmsg.NewPtrDeleteTopicsResponse()
 			refuse := func(t kmsg.DeleteTopicsResponseTopic) { refused.Topics = append(refused.Topics, t) }
-			deletesAny := q.mayQuietly(acl.Delete, acl.Cluster, acl.ClusterName)
-			keep := func(name string, id [16]byte) bool { return !deletesAny && q.keepTopic(name, id, refuse) }
-			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool { return keep(name, [16]byte{}) })
+			mayDeleteAll := c.isAuthorizedQuietly(acl.Delete, acl.Cluster, acl.ClusterName)
+			denied := func(name string, id [16]byte) bool { return !mayDeleteAll && c.denyTopicDeletion(name, id, refuse) }
+			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool { return denied(name, [16]byte{}) })
 			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
 				if t.Topic != nil {
-					return keep(*t.Topic, [16]byte{})
+					return denied(*t.Topic, [16]byte{})
 				}
-				name, known := q.server.o.Engine.TopicName(t.TopicID)
-				if !known && q.server.o.Engine.Remote() {
-					refuse(unhosted(t.TopicID))
+				name, known := c.server.opts.Engine.TopicName(t.TopicID)
+				if !known && c.server.opts.Engine.Remote() {
+					refuse(unknownTopicIDResult(t.TopicID))
 					return true
 				}
-				return known && keep(name, t.TopicID)
+				return known && denied(name, t.TopicID)
 			})
 			if len(refused.Topics) > 0 {
-				q.refused = append(q.refused, refused)
+				c.partialErrors = append(c.partialErrors, refused)
 			}
-			if asked > 0 && len(req.TopicNames)+len(req.Topics) == 0 {
-				q.answer(emptyResponse(req))
+			if requested > 0 && len(req.TopicNames)+len(req.Topics) == 0 {
+				c.respond(emptyResponse(req))
 				return false
 			}
 			return true
@@ -47,28 +47,29 @@ func deleteTopics() through[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRespons
 	}
 }
 
-// unhosted is what the deletion of a topic is answered that nobody has.
-func unhosted(id [16]byte) kmsg.DeleteTopicsResponseTopic {
+// unknownTopicIDResult returns the DeleteTopics result for a topic ID that does not exist.
+func unknownTopicIDResult(id [16]byte) kmsg.DeleteTopicsResponseTopic {
 	t := kmsg.NewDeleteTopicsResponseTopic()
 	t.TopicID, t.ErrorCode, t.ErrorMessage = id, kerr.UnknownTopicID.Code, new("This server does not host this topic ID.")
 	return t
 }
 
-// keepTopic refuses the deletion of a topic whose sender may not delete it; id is how it was named, if not by name. Who may
-// describe a topic is told that it is not there.
-func (q *call) keepTopic(name string, id [16]byte, refuse func(kmsg.DeleteTopicsResponseTopic)) bool {
+// denyTopicDeletion reports whether the client is denied the deletion of a topic, and if so passes the error result to
+// refuse. id is zero if the request identifies the topic by name. A missing topic is not denied to a client that may
+// describe it.
+func (c *call) denyTopicDeletion(name string, id [16]byte, refuse func(kmsg.DeleteTopicsResponseTopic)) bool {
 	byID := id != [16]byte{}
-	describes := q.may(acl.Describe, acl.Topic, name)
-	if q.may(acl.Delete, acl.Topic, name) && (byID || describes) {
+	mayDescribe := c.isAuthorized(acl.Describe, acl.Topic, name)
+	if c.isAuthorized(acl.Delete, acl.Topic, name) && (byID || mayDescribe) {
 		return false
 	}
-	_, exists := q.server.o.Engine.TopicID(name)
-	if !exists && describes {
-		return false // and is told so
+	_, exists := c.server.opts.Engine.TopicID(name)
+	if !exists && mayDescribe {
+		return false // the engine reports that the topic does not exist
 	}
 	t := kmsg.NewDeleteTopicsResponseTopic()
-	t.TopicID, t.ErrorCode, t.ErrorMessage = id, kerr.TopicAuthorizationFailed.Code, new(denialText(acl.Topic))
-	if !byID || describes {
+	t.TopicID, t.ErrorCode, t.ErrorMessage = id, kerr.TopicAuthorizationFailed.Code, new(authorizationMessage(acl.Topic))
+	if !byID || mayDescribe {
 		t.Topic = &name
 	}
 	refuse(t)

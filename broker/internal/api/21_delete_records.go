@@ -15,10 +15,10 @@ import (
 // Versions: 0-2.
 // Needs: DELETE on each TOPIC.
 // Differs from Kafka: nothing known.
-func deleteRecords() through[*kmsg.DeleteRecordsRequest, *kmsg.DeleteRecordsResponse] {
-	return through[*kmsg.DeleteRecordsRequest, *kmsg.DeleteRecordsResponse]{
-		rights: []right{{acl.Delete, acl.Topic, "Topics"}}, topics: []string{"Topics.Topic"},
-		permit: (*call).withoutInternal,
+func deleteRecords() forwardHooks[*kmsg.DeleteRecordsRequest, *kmsg.DeleteRecordsResponse] {
+	return forwardHooks[*kmsg.DeleteRecordsRequest, *kmsg.DeleteRecordsResponse]{
+		permissions: []permission{{acl.Delete, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"},
+		authorize: (*call).rejectInternalTopics,
 		after: func(_ *call, _ *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) {
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
@@ -31,30 +31,31 @@ func deleteRecords() through[*kmsg.DeleteRecordsRequest, *kmsg.DeleteRecordsResp
 	}
 }
 
-// withoutInternal refuses the internal topics of a request, and reports whether any other topic is left.
-func (q *call) withoutInternal(req *kmsg.DeleteRecordsRequest) bool {
+// rejectInternalTopics removes the internal topics from req and records an error for each. If it removes every topic,
+// it sends the response and returns false.
+func (c *call) rejectInternalTopics(req *kmsg.DeleteRecordsRequest) bool {
 	refused := kmsg.NewPtrDeleteRecordsResponse()
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteRecordsRequestTopic) bool {
 		if !engine.Internal(t.Topic) {
 			return false
 		}
-		no := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+		rejected := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			code := kerr.InvalidTopicException.Code
-			if p.Partition < 0 || int(p.Partition) >= q.server.o.Engine.Partitions(t.Topic) {
+			if p.Partition < 0 || int(p.Partition) >= c.server.opts.Engine.Partitions(t.Topic) {
 				code = kerr.UnknownTopicOrPartition.Code
 			}
-			no.Partitions = append(no.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: code})
+			rejected.Partitions = append(rejected.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: code})
 		}
-		refused.Topics = append(refused.Topics, no)
+		refused.Topics = append(refused.Topics, rejected)
 		return true
 	})
 	if len(refused.Topics) == 0 {
 		return true
 	}
-	q.refused = append(q.refused, refused)
+	c.partialErrors = append(c.partialErrors, refused)
 	if len(req.Topics) == 0 {
-		q.answer(emptyResponse(req))
+		c.respond(emptyResponse(req))
 	}
 	return len(req.Topics) > 0
 }

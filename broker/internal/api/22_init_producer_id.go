@@ -11,17 +11,17 @@ import (
 // Versions: 0-5.
 // Needs: WRITE on TRANSACTIONAL_ID; without one, IDEMPOTENT_WRITE on CLUSTER or WRITE on any TOPIC.
 // Differs from Kafka: nothing known.
-func initProducerID() through[*kmsg.InitProducerIDRequest, *kmsg.InitProducerIDResponse] {
-	return through[*kmsg.InitProducerIDRequest, *kmsg.InitProducerIDResponse]{
-		permit: func(q *call, req *kmsg.InitProducerIDRequest) bool {
+func initProducerID() forwardHooks[*kmsg.InitProducerIDRequest, *kmsg.InitProducerIDResponse] {
+	return forwardHooks[*kmsg.InitProducerIDRequest, *kmsg.InitProducerIDResponse]{
+		authorize: func(c *call, req *kmsg.InitProducerIDRequest) bool {
 			if req.TransactionalID != nil {
-				return q.permit(req, right{acl.Write, acl.TransactionalID, "TransactionalID"})
+				return c.authorize(req, permission{acl.Write, acl.TransactionalID, "TransactionalID"})
 			}
-			if q.mayQuietly(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) ||
-				q.server.o.Authorizer.AuthorizeByType(q.sender(), q.conn.Remote().Addr(), acl.Write, acl.Topic) {
+			if c.isAuthorizedQuietly(acl.IdempotentWrite, acl.Cluster, acl.ClusterName) ||
+				c.server.opts.Authorizer.AuthorizeByType(c.principal(), c.conn.Remote().Addr(), acl.Write, acl.Topic) {
 				return true
 			}
-			q.refuseFor(req, acl.Cluster)
+			c.respondUnauthorized(req, acl.Cluster)
 			return false
 		},
 	}

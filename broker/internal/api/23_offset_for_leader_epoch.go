@@ -11,11 +11,11 @@ import (
 // Versions: 2-4.
 // Needs: CLUSTER_ACTION on CLUSTER for all, else DESCRIBE on each TOPIC.
 // Differs from Kafka: nothing known.
-func offsetForLeaderEpoch() through[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse] {
-	return through[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse]{
-		topics: []string{"Topics.Topic"},
-		permit: func(q *call, req *kmsg.OffsetForLeaderEpochRequest) bool {
-			return q.mayQuietly(acl.ClusterAction, acl.Cluster, acl.ClusterName) || q.permit(req, right{acl.Describe, acl.Topic, "Topics"})
+func offsetForLeaderEpoch() forwardHooks[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse] {
+	return forwardHooks[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse]{
+		topicFields: []string{"Topics.Topic"},
+		authorize: func(c *call, req *kmsg.OffsetForLeaderEpochRequest) bool {
+			return c.isAuthorizedQuietly(acl.ClusterAction, acl.Cluster, acl.ClusterName) || c.authorize(req, permission{acl.Describe, acl.Topic, "Topics"})
 		},
 	}
 }

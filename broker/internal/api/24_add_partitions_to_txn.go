@@ -12,17 +12,17 @@ import (
 // Versions: 0-3.
 // Needs: WRITE on TRANSACTIONAL_ID, then WRITE on each TOPIC.
 // Differs from Kafka: versions 4 and 5, which only brokers send, are not served.
-func addPartitionsToTxn() through[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse] {
-	return through[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse]{
-		topics: []string{"Topics.Topic", "Transactions.Topics.Topic"},
-		permit: func(q *call, req *kmsg.AddPartitionsToTxnRequest) bool {
-			if !q.permit(req, right{acl.Write, acl.TransactionalID, "TransactionalID"}, right{acl.Write, acl.Topic, "Topics"}) {
+func addPartitionsToTxn() forwardHooks[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse] {
+	return forwardHooks[*kmsg.AddPartitionsToTxnRequest, *kmsg.AddPartitionsToTxnResponse]{
+		topicFields: []string{"Topics.Topic", "Transactions.Topics.Topic"},
+		authorize: func(c *call, req *kmsg.AddPartitionsToTxnRequest) bool {
+			if !c.authorize(req, permission{acl.Write, acl.TransactionalID, "TransactionalID"}, permission{acl.Write, acl.Topic, "Topics"}) {
 				return false
 			}
-			if len(q.refused) == 0 {
+			if len(c.partialErrors) == 0 {
 				return true
 			}
-			q.answer(errorResponse(req, kerr.OperationNotAttempted.Code, "")) // all or none
+			c.respond(errorResponse(req, kerr.OperationNotAttempted.Code, "")) // the partitions are added all or none
 			return false
 		},
 	}

@@ -11,6 +11,6 @@ import (
 // Versions: 0-4.
 // Needs: WRITE on TRANSACTIONAL_ID, then READ on GROUP.
 // Differs from Kafka: nothing known.
-func addOffsetsToTxn() through[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse] {
-	return through[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse]{rights: []right{{acl.Write, acl.TransactionalID, "TransactionalID"}, {acl.Read, acl.Group, "Group"}}}
+func addOffsetsToTxn() forwardHooks[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse] {
+	return forwardHooks[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse]{permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}, {acl.Read, acl.Group, "Group"}}}
 }

@@ -11,6 +11,6 @@ import (
 // Versions: 0-5.
 // Needs: WRITE on TRANSACTIONAL_ID.
 // Differs from Kafka: nothing known.
-func endTxn() through[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse] {
-	return through[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse]{rights: []right{{acl.Write, acl.TransactionalID, "TransactionalID"}}}
+func endTxn() forwardHooks[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse] {
+	return forwardHooks[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse]{permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}}}
 }

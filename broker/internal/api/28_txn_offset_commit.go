@@ -11,6 +11,6 @@ import (
 // Versions: 0-6.
 // Needs: WRITE on TRANSACTIONAL_ID, READ on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
-func txnOffsetCommit() through[*kmsg.TxnOffsetCommitRequest, *kmsg.TxnOffsetCommitResponse] {
-	return through[*kmsg.TxnOffsetCommitRequest, *kmsg.TxnOffsetCommitResponse]{rights: []right{{acl.Write, acl.TransactionalID, "TransactionalID"}, {acl.Read, acl.Group, "Group"}, {acl.Read, acl.Topic, "Topics"}}, topics: []string{"Topics.Topic", "Topics.TopicID"}}
+func txnOffsetCommit() forwardHooks[*kmsg.TxnOffsetCommitRequest, *kmsg.TxnOffsetCommitResponse] {
+	return forwardHooks[*kmsg.TxnOffsetCommitRequest, *kmsg.TxnOffsetCommitResponse]{permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}, {acl.Read, acl.Group, "Group"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic", "Topics.TopicID"}}
 }

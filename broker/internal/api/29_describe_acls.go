@@ -15,9 +15,9 @@ import (
 // Versions: 1-3.
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
-func describeACLs(_ context.Context, q *call, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
+func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	if q.server.o.Authorizer == nil {
+	if c.server.opts.Authorizer == nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, nonEmpty("No Authorizer is configured on the broker")
 		return resp, nil
 	}
@@ -25,15 +25,15 @@ func describeACLs(_ context.Context, q *call, req *kmsg.DescribeACLsRequest) (*k
 		Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Kind: acl.PatternType(req.ResourcePatternType),
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
 	}
-	if hasUnknown(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation), int8(req.PermissionType)) {
-		return nil, errUnreadable
+	if hasUnknownCode(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation), int8(req.PermissionType)) {
+		return nil, errUnknownACLCode
 	}
-	if !q.may(acl.Describe, acl.Cluster, acl.ClusterName) {
-		return nil, errNotOfCluster()
+	if !c.isAuthorized(acl.Describe, acl.Cluster, acl.ClusterName) {
+		return nil, clusterAuthorizationError()
 	}
 	resp.ErrorMessage = new(string)
 	resources := map[acl.Pattern]int{}
-	for _, b := range q.server.o.Authorizer.Index.Select(f) {
+	for _, b := range c.server.opts.Authorizer.Index.Select(f) {
 		i, ok := resources[b.Pattern]
 		if !ok {
 			i = len(resp.Resources)
@@ -49,11 +49,12 @@ func describeACLs(_ context.Context, q *call, req *kmsg.DescribeACLsRequest) (*k
 	return resp, nil
 }
 
-// errUnreadable is a request with a code 0, which Java cannot read: its connection is closed.
-var errUnreadable = &unreadableError{}
+// errUnknownACLCode is the error for an ACL request with the code 0 (UNKNOWN) in a field. Kafka cannot parse such a
+// request, so the connection is closed.
+var errUnknownACLCode = &unknownACLCodeError{}
 
-type unreadableError struct{}
+type unknownACLCodeError struct{}
 
-func (*unreadableError) Error() string { return "an ACL field has the code 0 (UNKNOWN)" }
+func (*unknownACLCodeError) Error() string { return "an ACL field has the code 0 (UNKNOWN)" }
 
-func hasUnknown(codes ...int8) bool { return slices.Contains(codes, 0) }
+func hasUnknownCode(codes ...int8) bool { return slices.Contains(codes, 0) }

@@ -14,60 +14,60 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// noAuthorizer is what a change of ACLs is answered where nothing would obey it.
-const noAuthorizer = "No Authorizer is configured."
+// noAuthorizerMessage is the error message for a change of ACLs on a broker without an authorizer.
+const noAuthorizerMessage = "No Authorizer is configured."
 
-// mostACLs is how many ACLs one request may add or remove (QuorumController.MAX_RECORDS_PER_USER_OP).
-const mostACLs = 10_000
+// maxACLsPerRequest is how many ACLs one request may add or remove (Kafka's QuorumController.MAX_RECORDS_PER_USER_OP).
+const maxACLsPerRequest = 10_000
 
-// mostText is how long a text in a message may be: before flexible versions its length has 16 bits.
-const mostText = math.MaxInt16
+// maxMessageLength is the maximum length of an error message. Before flexible versions, a string's length has 16 bits.
+const maxMessageLength = math.MaxInt16
 
 // createACLs creates ACLs. A refused entry does not affect the others.
 //
 // Versions: 1-3.
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: ANY and MATCH are refused per entry, where Kafka fails the whole request with UNKNOWN_SERVER_ERROR.
-func createACLs(ctx context.Context, q *call, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
-	if q.server.o.Authorizer == nil {
-		return createResults(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
-			r.ErrorCode, r.ErrorMessage = kerr.SecurityDisabled.Code, nonEmpty(noAuthorizer)
+func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
+	if c.server.opts.Authorizer == nil {
+		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
+			r.ErrorCode, r.ErrorMessage = kerr.SecurityDisabled.Code, nonEmpty(noAuthorizerMessage)
 		}), nil
 	}
-	rules := make([]acl.Binding, len(req.Creations))
+	bindings := make([]acl.Binding, len(req.Creations))
 	for i := range req.Creations {
-		c := &req.Creations[i]
-		if hasUnknown(int8(c.ResourceType), int8(c.ResourcePatternType), int8(c.Operation), int8(c.PermissionType)) {
-			return nil, errUnreadable
+		creation := &req.Creations[i]
+		if hasUnknownCode(int8(creation.ResourceType), int8(creation.ResourcePatternType), int8(creation.Operation), int8(creation.PermissionType)) {
+			return nil, errUnknownACLCode
 		}
-		rules[i] = acl.Binding{
-			Pattern:   acl.Pattern{Type: acl.ResourceType(c.ResourceType), Name: c.ResourceName, Kind: acl.PatternType(c.ResourcePatternType)},
-			Principal: c.Principal, Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
+		bindings[i] = acl.Binding{
+			Pattern:   acl.Pattern{Type: acl.ResourceType(creation.ResourceType), Name: creation.ResourceName, Kind: acl.PatternType(creation.ResourcePatternType)},
+			Principal: creation.Principal, Host: creation.Host, Operation: acl.Operation(creation.Operation), Permission: acl.Permission(creation.PermissionType),
 		}
 	}
-	if !q.may(acl.Alter, acl.Cluster, acl.ClusterName) {
-		return nil, errNotOfCluster()
+	if !c.isAuthorized(acl.Alter, acl.Cluster, acl.ClusterName) {
+		return nil, clusterAuthorizationError()
 	}
-	refused := make([]*acl.Refusal, len(rules))
+	refused := make([]*acl.Refusal, len(bindings))
 	added := 0
-	err := q.server.o.Metadata.Update(ctx, func(image *metadata.Image) ([]metadata.Record, error) {
+	err := c.server.opts.Metadata.Update(ctx, func(image *metadata.Image) ([]metadata.Record, error) {
 		var records []metadata.Record
-		fresh := map[acl.Binding]bool{}
+		seen := map[acl.Binding]bool{}
 		level := image.Feature(feature.MetadataVersion)
-		for i, rule := range rules {
-			if refused[i] = acl.Validate(rule, level); refused[i] != nil || fresh[rule] || q.server.o.Authorizer.Index.Has(rule) {
+		for i, binding := range bindings {
+			if refused[i] = acl.Validate(binding, level); refused[i] != nil || seen[binding] || c.server.opts.Authorizer.Index.Has(binding) {
 				continue
 			}
-			fresh[rule] = true
-			records = append(records, metadata.AddACL{Binding: rule})
+			seen[binding] = true
+			records = append(records, metadata.AddACL{Binding: binding})
 		}
-		if added = len(records); added > mostACLs {
+		if added = len(records); added > maxACLsPerRequest {
 			return nil, kerr.PolicyViolation
 		}
 		return records, nil
 	})
-	if err == kerr.PolicyViolation { //nolint:errorlint // it comes from above
-		return createResults(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
+	if err == kerr.PolicyViolation { //nolint:errorlint // the callback above returns it unwrapped
+		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
 			r.ErrorCode, r.ErrorMessage = kerr.PolicyViolation.Code, nonEmpty("Unable to perform excessively large batch operation.")
 		}), nil
 	}
@@ -75,23 +75,24 @@ func createACLs(ctx context.Context, q *call, req *kmsg.CreateACLsRequest) (*kms
 		return nil, err
 	}
 	if added > 0 {
-		q.server.o.Log.Info("created ACLs", slog.Int("acls", added), slog.String("principal", q.sender()))
+		c.server.opts.Log.Info("created ACLs", slog.Int("acls", added), slog.String("principal", c.principal()))
 	}
-	if slices.ContainsFunc(refused, untellable) {
-		return createResults(req, func(r *kmsg.CreateACLsResponseResult, _ int) { r.ErrorCode = kerr.UnknownServerError.Code }), nil
+	if slices.ContainsFunc(refused, hasOversizedMessage) {
+		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) { r.ErrorCode = kerr.UnknownServerError.Code }), nil
 	}
-	return createResults(req, func(r *kmsg.CreateACLsResponseResult, i int) {
+	return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, i int) {
 		r.ErrorMessage = new(string)
-		if why := refused[i]; why != nil {
-			r.ErrorCode, r.ErrorMessage = why.Code, &why.Message
+		if cause := refused[i]; cause != nil {
+			r.ErrorCode, r.ErrorMessage = cause.Code, &cause.Message
 		}
 	}), nil
 }
 
-// untellable is a refusal whose text is too long for a message: Kafka's broker cannot read its controller's answer then.
-func untellable(r *acl.Refusal) bool { return r != nil && len(r.Message) > mostText }
+// hasOversizedMessage reports whether r has an error message that is too long to encode. In that case a Kafka broker
+// cannot read its controller's response, and the whole request fails.
+func hasOversizedMessage(r *acl.Refusal) bool { return r != nil && len(r.Message) > maxMessageLength }
 
-func createResults(req *kmsg.CreateACLsRequest, fill func(r *kmsg.CreateACLsResponseResult, i int)) *kmsg.CreateACLsResponse {
+func newCreateACLsResponse(req *kmsg.CreateACLsRequest, fill func(r *kmsg.CreateACLsResponseResult, i int)) *kmsg.CreateACLsResponse {
 	resp := kmsg.NewPtrCreateACLsResponse()
 	for i := range req.Creations {
 		r := kmsg.NewCreateACLsResponseResult()

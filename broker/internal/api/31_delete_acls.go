@@ -16,9 +16,9 @@ import (
 // Versions: 1-3.
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: nothing known.
-func deleteACLs(ctx context.Context, q *call, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
+func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
 	results := make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
-	answer := func() *kmsg.DeleteACLsResponse {
+	newResponse := func() *kmsg.DeleteACLsResponse {
 		resp := kmsg.NewPtrDeleteACLsResponse()
 		resp.Results = results
 		return resp
@@ -28,51 +28,52 @@ func deleteACLs(ctx context.Context, q *call, req *kmsg.DeleteACLsRequest) (*kms
 			results[i] = kmsg.NewDeleteACLsResponseResult()
 			results[i].ErrorCode, results[i].ErrorMessage = err.Code, &message
 		}
-		return answer(), nil
+		return newResponse(), nil
 	}
-	if q.server.o.Authorizer == nil {
-		return refuseAll(kerr.SecurityDisabled, noAuthorizer)
+	if c.server.opts.Authorizer == nil {
+		return refuseAll(kerr.SecurityDisabled, noAuthorizerMessage)
 	}
 	for i := range req.Filters {
 		f := &req.Filters[i]
-		if hasUnknown(int8(f.ResourceType), int8(f.ResourcePatternType), int8(f.Operation), int8(f.PermissionType)) {
-			return nil, errUnreadable
+		if hasUnknownCode(int8(f.ResourceType), int8(f.ResourcePatternType), int8(f.Operation), int8(f.PermissionType)) {
+			return nil, errUnknownACLCode
 		}
 	}
-	if !q.may(acl.Alter, acl.Cluster, acl.ClusterName) {
-		return nil, errNotOfCluster()
+	if !c.isAuthorized(acl.Alter, acl.Cluster, acl.ClusterName) {
+		return nil, clusterAuthorizationError()
 	}
-	gone := map[acl.Binding]bool{}
-	err := q.server.o.Metadata.Update(ctx, func(*metadata.Image) ([]metadata.Record, error) {
-		clear(gone)
+	deleted := map[acl.Binding]bool{}
+	err := c.server.opts.Metadata.Update(ctx, func(*metadata.Image) ([]metadata.Record, error) {
+		clear(deleted)
 		var records []metadata.Record
 		for i := range req.Filters {
-			results[i] = q.selected(&req.Filters[i], func(rule acl.Binding) {
-				if !gone[rule] {
-					gone[rule] = true
-					records = append(records, metadata.RemoveACL{Binding: rule})
+			results[i] = c.matchDeleteFilter(&req.Filters[i], func(binding acl.Binding) {
+				if !deleted[binding] {
+					deleted[binding] = true
+					records = append(records, metadata.RemoveACL{Binding: binding})
 				}
 			})
 		}
-		if len(records) > mostACLs {
+		if len(records) > maxACLsPerRequest {
 			return nil, kerr.PolicyViolation
 		}
 		return records, nil
 	})
-	if err == kerr.PolicyViolation { //nolint:errorlint // it comes from above
+	if err == kerr.PolicyViolation { //nolint:errorlint // the callback above returns it unwrapped
 		return refuseAll(kerr.InvalidRequest, "Cannot remove more than 10000 acls in a single delete operation.")
 	}
 	if err != nil {
 		return nil, err
 	}
-	if len(gone) > 0 {
-		q.server.o.Log.Info("deleted ACLs", slog.Int("acls", len(gone)), slog.String("principal", q.sender()))
+	if len(deleted) > 0 {
+		c.server.opts.Log.Info("deleted ACLs", slog.Int("acls", len(deleted)), slog.String("principal", c.principal()))
 	}
-	return answer(), nil
+	return newResponse(), nil
 }
 
-// selected is one filter's result, with the rules that it selects; remove is called for each.
-func (q *call) selected(f *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding)) kmsg.DeleteACLsResponseResult {
+// matchDeleteFilter returns the result for one DeleteAcls filter, which lists the matching ACLs. It calls remove for
+// each of them.
+func (c *call) matchDeleteFilter(f *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding)) kmsg.DeleteACLsResponseResult {
 	r := kmsg.NewDeleteACLsResponseResult()
 	filter := acl.Filter{
 		Type: acl.ResourceType(f.ResourceType), Name: f.ResourceName, Kind: acl.PatternType(f.ResourcePatternType),
@@ -87,7 +88,7 @@ func (q *call) selected(f *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding
 		r.ErrorCode, r.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown entryFilter.")
 		return r
 	}
-	for _, b := range q.server.o.Authorizer.Index.Select(filter) {
+	for _, b := range c.server.opts.Authorizer.Index.Select(filter) {
 		m := kmsg.NewDeleteACLsResponseResultMatchingACL()
 		m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
 		m.Principal, m.Host, m.Operation, m.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)

@@ -14,79 +14,79 @@ import (
 // Versions: 1-4.
 // Needs: DESCRIBE_CONFIGS on CLUSTER (brokers, loggers, client metrics), on each TOPIC, on each GROUP.
 // Differs from Kafka: there are no broker loggers to describe.
-func describeConfigs(q *call, req *kmsg.DescribeConfigsRequest) {
+func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	resp.Resources = make([]kmsg.DescribeConfigsResponseResource, len(req.Resources))
-	ask := *req
-	ask.Resources = nil
-	if slices.ContainsFunc(req.Resources, func(r kmsg.DescribeConfigsRequestResource) bool { return !describable(r.ResourceType) }) {
-		q.refuse(req, kerr.InvalidRequest, malformed)
+	engineReq := *req
+	engineReq.Resources = nil
+	if slices.ContainsFunc(req.Resources, func(resource kmsg.DescribeConfigsRequestResource) bool { return !hasConfigs(resource.ResourceType) }) {
+		c.respondError(req, kerr.InvalidRequest, malformedRequestMessage)
 		return
 	}
-	var places []int // in the answer, of the resources that the data plane describes
+	var indexes []int // positions in resp of the resources that the engine describes
 	for i := range req.Resources {
-		r := &req.Resources[i]
-		// Nothing tells whether a resource is there before it is authorized.
-		if kind, name := protectedBy(r.ResourceType, r.ResourceName); !q.may(acl.DescribeConfigs, kind, name) {
+		resource := &req.Resources[i]
+		// Authorize first, so that the response does not reveal whether the resource exists.
+		if kind, name := aclResourceForConfigs(resource.ResourceType, resource.ResourceName); !c.isAuthorized(acl.DescribeConfigs, kind, name) {
 			out := &resp.Resources[i]
 			*out = kmsg.NewDescribeConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode = r.ResourceType, r.ResourceName, denial(kind).Code
-			out.ErrorMessage = new(denialText(kind))
+			out.ResourceType, out.ResourceName, out.ErrorCode = resource.ResourceType, resource.ResourceName, authorizationError(kind).Code
+			out.ErrorMessage = new(authorizationMessage(kind))
 			continue
 		}
-		switch r.ResourceType {
+		switch resource.ResourceType {
 		case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig:
-			if q.server.hiddenConfig(r.ResourceType, r.ResourceName) {
+			if c.server.isHiddenResource(resource.ResourceType, resource.ResourceName) {
 				out := &resp.Resources[i]
 				*out = kmsg.NewDescribeConfigsResponseResource()
-				out.ResourceType, out.ResourceName, out.ErrorCode = r.ResourceType, r.ResourceName, kerr.UnknownTopicOrPartition.Code
+				out.ResourceType, out.ResourceName, out.ErrorCode = resource.ResourceType, resource.ResourceName, kerr.UnknownTopicOrPartition.Code
 				out.ErrorMessage = new(kerr.UnknownTopicOrPartition.Description)
 				continue
 			}
-			if r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ResourceName == "" {
+			if resource.ResourceType == kmsg.ConfigResourceTypeGroupConfig && resource.ResourceName == "" {
 				out := &resp.Resources[i]
 				*out = kmsg.NewDescribeConfigsResponseResource()
-				out.ResourceType, out.ErrorCode, out.ErrorMessage = r.ResourceType, kerr.InvalidRequest.Code, new("Group name must not be empty")
+				out.ResourceType, out.ErrorCode, out.ErrorMessage = resource.ResourceType, kerr.InvalidRequest.Code, new("Group name must not be empty")
 				continue
 			}
-			ask.Resources = append(ask.Resources, *r)
-			places = append(places, i)
+			engineReq.Resources = append(engineReq.Resources, *resource)
+			indexes = append(indexes, i)
 		default:
-			resp.Resources[i] = q.describeResource(req, r)
+			resp.Resources[i] = c.describeLocalResource(req, resource)
 		}
 	}
-	if len(places) == 0 {
-		answerDescribed(q, resp)
+	if len(indexes) == 0 {
+		respondDescribeConfigs(c, resp)
 		return
 	}
-	q.ask(&ask, func(answer kmsg.Response) {
-		described := answer.(*kmsg.DescribeConfigsResponse).Resources
-		for i, place := range places {
+	c.sendToEngine(&engineReq, func(engineResp kmsg.Response) {
+		described := engineResp.(*kmsg.DescribeConfigsResponse).Resources
+		for i, index := range indexes {
 			if i >= len(described) {
 				break
 			}
-			resp.Resources[place] = described[i]
+			resp.Resources[index] = described[i]
 		}
-		answerDescribed(q, resp)
+		respondDescribeConfigs(c, resp)
 	})
 }
 
-// answerDescribed has no messages that are null.
-func answerDescribed(q *call, resp *kmsg.DescribeConfigsResponse) {
+// respondDescribeConfigs replaces null error messages with empty strings and sends resp.
+func respondDescribeConfigs(c *call, resp *kmsg.DescribeConfigsResponse) {
 	for i := range resp.Resources {
 		if r := &resp.Resources[i]; r.ErrorMessage == nil {
 			r.ErrorMessage = new(string)
 		}
 	}
-	q.answer(resp)
+	c.respond(resp)
 }
 
-// malformed is what Kafka says of a whole request when a resource of it is of a type that cannot be described.
-const malformed = "This most likely occurs because of a request being malformed by the client library or the message was sent to an " +
+// malformedRequestMessage is Kafka's default message for INVALID_REQUEST.
+const malformedRequestMessage = "This most likely occurs because of a request being malformed by the client library or the message was sent to an " +
 	"incompatible broker. See the broker logs for more details."
 
-// describable tells whether resources of a type have configs.
-func describable(kind kmsg.ConfigResourceType) bool {
+// hasConfigs reports whether DescribeConfigs supports a resource type.
+func hasConfigs(kind kmsg.ConfigResourceType) bool {
 	switch kind {
 	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics,
 		kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
@@ -96,22 +96,24 @@ func describable(kind kmsg.ConfigResourceType) bool {
 	}
 }
 
-// completeSynonyms puts the value in force before those it hides, as Kafka lists them.
-func completeSynonyms(c *kmsg.DescribeConfigsResponseResourceConfig, asked bool) {
-	if !asked {
-		c.ConfigSynonyms = nil
+// completeSynonyms makes the effective value the first synonym of config, as Kafka does. It removes all synonyms if the
+// client has not requested them.
+func completeSynonyms(config *kmsg.DescribeConfigsResponseResourceConfig, requested bool) {
+	if !requested {
+		config.ConfigSynonyms = nil
 		return
 	}
-	if len(c.ConfigSynonyms) > 0 && c.ConfigSynonyms[0].Source == c.Source {
+	if len(config.ConfigSynonyms) > 0 && config.ConfigSynonyms[0].Source == config.Source {
 		return
 	}
-	own := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-	own.Name, own.Value, own.Source = c.Name, c.Value, c.Source
-	c.ConfigSynonyms = append([]kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{own}, c.ConfigSynonyms...)
+	effective := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
+	effective.Name, effective.Value, effective.Source = config.Name, config.Value, config.Source
+	config.ConfigSynonyms = append([]kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{effective}, config.ConfigSynonyms...)
 }
 
-// describeResource describes what the front door answers for: brokers, their loggers, and subscriptions to clients' metrics.
-func (q *call) describeResource(req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {
+// describeLocalResource describes a resource that is not the engine's: a broker, a broker's loggers or a client metrics
+// subscription.
+func (c *call) describeLocalResource(req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {
 	out := kmsg.NewDescribeConfigsResponseResource()
 	out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 	refuse := func(message string) kmsg.DescribeConfigsResponseResource {
@@ -121,19 +123,19 @@ func (q *call) describeResource(req *kmsg.DescribeConfigsRequest, r *kmsg.Descri
 	switch r.ResourceType {
 	case kmsg.ConfigResourceTypeBroker:
 		if r.ResourceName != "" {
-			if why := q.refuseNode("Broker", r.ResourceName, "Unexpected broker id, expected %d or empty string, but received %s"); why != "" {
-				return refuse(why)
+			if errMsg := c.validateNodeID("Broker", r.ResourceName, "Unexpected broker id, expected %d or empty string, but received %s"); errMsg != "" {
+				return refuse(errMsg)
 			}
 		}
-		out.Configs = q.server.brokerConfigs().describe(r, req.IncludeSynonyms, req.IncludeDocumentation)
+		out.Configs = c.server.brokerConfigs().describe(r, req.IncludeSynonyms, req.IncludeDocumentation)
 	case kmsg.ConfigResourceTypeClientMetrics:
-		q.server.describeSubscription(&out, r, req.IncludeSynonyms, req.IncludeDocumentation)
+		c.server.describeSubscription(&out, r, req.IncludeSynonyms, req.IncludeDocumentation)
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		if r.ResourceName == "" {
 			return refuse("Broker id must not be empty")
 		}
-		if why := q.refuseNode("Broker", r.ResourceName, "Unexpected broker id, expected %d but received %s"); why != "" {
-			return refuse(why)
+		if errMsg := c.validateNodeID("Broker", r.ResourceName, "Unexpected broker id, expected %d but received %s"); errMsg != "" {
+			return refuse(errMsg)
 		}
 	default:
 		return refuse("Unsupported resource type: " + r.ResourceType.String())

@@ -11,22 +11,22 @@ import (
 // Needs: ALTER_CONFIGS on CLUSTER (brokers), on each TOPIC, on each GROUP.
 // Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
 // immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused.
-func alterConfigs(q *call, req *kmsg.AlterConfigsRequest) {
-	a := alteration{call: q, validateOnly: req.ValidateOnly, replace: true}
+func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
+	a := alterRequest{call: c, validateOnly: req.ValidateOnly, replace: true}
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		c := changed{kind: r.ResourceType, name: r.ResourceName}
+		change := resourceChange{kind: r.ResourceType, name: r.ResourceName}
 		for _, config := range r.Configs {
-			c.configs = append(c.configs, changedConfig{name: config.Name, op: kmsg.IncrementalAlterConfigOpSet, value: config.Value})
+			change.configs = append(change.configs, configChange{name: config.Name, op: kmsg.IncrementalAlterConfigOpSet, value: config.Value})
 		}
-		a.resources = append(a.resources, c)
+		a.resources = append(a.resources, change)
 	}
-	a.run(func(places []int) kmsg.Request {
-		ask := *req
-		ask.Resources = at(req.Resources, places)
-		return &ask
-	}, func(answer kmsg.Response, i int) (int16, *string) {
-		results := answer.(*kmsg.AlterConfigsResponse).Resources
+	a.run(func(indexes []int) kmsg.Request {
+		engineReq := *req
+		engineReq.Resources = pickByIndex(req.Resources, indexes)
+		return &engineReq
+	}, func(engineResp kmsg.Response, i int) (int16, *string) {
+		results := engineResp.(*kmsg.AlterConfigsResponse).Resources
 		if i >= len(results) {
 			return kerr.UnknownServerError.Code, nil
 		}

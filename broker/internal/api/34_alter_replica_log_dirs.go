@@ -14,29 +14,29 @@ import (
 // Versions: 1-2.
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: nothing known.
-func alterReplicaLogDirs(q *call, req *kmsg.AlterReplicaLogDirsRequest) {
+func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 	type partition struct {
 		topic string
 		index int32
 	}
-	allowed := q.may(acl.Alter, acl.Cluster, acl.ClusterName)
-	codes := map[partition]int16{} // the last directory that a partition is to move to counts
+	allowed := c.isAuthorized(acl.Alter, acl.Cluster, acl.ClusterName)
+	codes := map[partition]int16{} // if a partition is named for several directories, the last one counts
 	var order []partition
-	dir := q.server.o.Engine.LogDir()
+	dir := c.server.opts.Engine.LogDir()
 	for _, d := range req.Dirs {
-		there := filepath.IsAbs(d.Dir) && filepath.Clean(d.Dir) == filepath.Clean(dir)
+		isLogDir := filepath.IsAbs(d.Dir) && filepath.Clean(d.Dir) == filepath.Clean(dir)
 		for _, t := range d.Topics {
 			for _, index := range t.Partitions {
 				p := partition{t.Topic, index}
-				if _, again := codes[p]; !again {
+				if _, duplicate := codes[p]; !duplicate {
 					order = append(order, p)
 				}
 				switch {
 				case !allowed:
 					codes[p] = kerr.ClusterAuthorizationFailed.Code
-				case !there:
+				case !isLogDir:
 					codes[p] = kerr.LogDirNotFound.Code
-				case index < 0 || int(index) >= q.server.o.Engine.Partitions(t.Topic):
+				case index < 0 || int(index) >= c.server.opts.Engine.Partitions(t.Topic):
 					codes[p] = kerr.UnknownTopicOrPartition.Code
 				default:
 					codes[p] = 0
@@ -55,9 +55,9 @@ func alterReplicaLogDirs(q *call, req *kmsg.AlterReplicaLogDirsRequest) {
 			t.Topic = p.topic
 			resp.Topics = append(resp.Topics, t)
 		}
-		one := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-		one.Partition, one.ErrorCode = p.index, codes[p]
-		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, one)
+		result := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
+		result.Partition, result.ErrorCode = p.index, codes[p]
+		resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, result)
 	}
-	q.answer(resp)
+	c.respond(resp)
 }

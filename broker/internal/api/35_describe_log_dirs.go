@@ -11,6 +11,6 @@ import (
 // Versions: 1-5.
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
-func describeLogDirs() through[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse] {
-	return through[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse]{rights: []right{cluster(acl.Describe)}, topics: []string{"Topics.Topic"}}
+func describeLogDirs() forwardHooks[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse] {
+	return forwardHooks[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse]{permissions: []permission{clusterPermission(acl.Describe)}, topicFields: []string{"Topics.Topic"}}
 }

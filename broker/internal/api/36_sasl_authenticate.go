@@ -28,90 +28,93 @@ func saslAuthenticate(_ context.Context, _ *call, _ *kmsg.SASLAuthenticateReques
 	return resp, nil
 }
 
-// authenticate decodes what the session has let through and passes it on.
-func (q *call) authenticate() {
-	q.noteClientID()
-	if q.header.Key == keyAPIVersions && !q.row.serves(q.header.Version) {
-		q.unsupportedAPIVersions()
+// dispatchAuthentication decodes and handles a request that the SASL session has admitted as part of authentication:
+// ApiVersions, SaslHandshake or SaslAuthenticate.
+func (c *call) dispatchAuthentication() {
+	c.recordClientID()
+	if c.header.Key == keyAPIVersions && !c.api.supportsVersion(c.header.Version) {
+		c.respondUnsupportedAPIVersions()
 		return
 	}
-	req, err := q.decode()
+	req, err := c.decode()
 	if err != nil {
-		q.drop(network.ReasonMalformedRequest, err)
+		c.closeConnection(network.ReasonMalformedRequest, err)
 		return
 	}
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
-		apiVersions(q, req)
+		apiVersions(c, req)
 	case *kmsg.SASLHandshakeRequest:
-		q.handshake(req)
+		c.handleSASLHandshake(req)
 	case *kmsg.SASLAuthenticateRequest:
-		r := q.session.sasl.Token(req.Version, req.SASLAuthBytes, time.Now())
-		if q.settle(r) {
+		result := c.session.sasl.Token(req.Version, req.SASLAuthBytes, time.Now())
+		if c.applyTokenResult(result) {
 			resp := kmsg.NewPtrSASLAuthenticateResponse()
-			resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = r.Code, r.Token, r.LifetimeMs
-			resp.ErrorMessage = nonEmpty(r.Message)
-			if r.Code == 0 {
-				resp.ErrorMessage = &r.Message // Kafka answers an empty text
+			resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = result.Code, result.Token, result.LifetimeMs
+			resp.ErrorMessage = nonEmpty(result.Message)
+			if result.Code == 0 {
+				resp.ErrorMessage = &result.Message // on success Kafka sends an empty message, not null
 			}
-			q.answer(resp)
+			c.respond(resp)
 		}
 	default:
-		q.drop(network.ReasonMalformedRequest, fmt.Errorf("%s during authentication", q.row.name))
+		c.closeConnection(network.ReasonMalformedRequest, fmt.Errorf("%s during authentication", c.api.name))
 	}
 }
 
-// rawToken is a token without a request around it, as clients send after a SaslHandshake v0. A
-// failure cannot be told but by closing.
-func (q *call) rawToken() {
-	r := q.session.sasl.Token(-1, q.body, time.Now())
-	if !q.settle(r) {
+// handleRawToken handles a SASL token without a request header, as clients send after SaslHandshake v0. This format has
+// no error field, so a failure closes the connection.
+func (c *call) handleRawToken() {
+	result := c.session.sasl.Token(-1, c.body, time.Now())
+	if !c.applyTokenResult(result) {
 		return
 	}
-	if r.Code != 0 {
-		q.hangUp()
+	if result.Code != 0 {
+		c.closeWithoutResponse()
 		return
 	}
-	q.send(append(binary.BigEndian.AppendUint32(nil, uint32(len(r.Token))), r.Token...))
+	c.send(append(binary.BigEndian.AppendUint32(nil, uint32(len(result.Token))), result.Token...))
 }
 
-// settle does what a token has led to. False: there is nothing to answer any more.
-func (q *call) settle(r sasl.TokenResult) bool {
-	if r.Close {
-		q.closeWith(r.Reason, r.Delay)
+// applyTokenResult updates the connection's identity, the metrics and the log with the result of a SASL token. It
+// returns false if it has closed the connection and no response must be sent.
+func (c *call) applyTokenResult(result sasl.TokenResult) bool {
+	if result.Close {
+		c.closeAfterResponse(result.Reason, result.Delay)
 	}
-	if r.Principal != nil {
-		id := *q.conn.Identity()
-		id.Type, id.Name, id.Mechanism = r.Principal.Type, intern(r.Principal.Name), intern(r.Principal.Mechanism)
+	if result.Principal != nil {
+		id := *c.conn.Identity()
+		id.Type, id.Name, id.Mechanism = result.Principal.Type, intern(result.Principal.Name), intern(result.Principal.Mechanism)
 		id.AuthenticatedAt = time.Now()
-		q.conn.SetIdentity(&id)
-		q.session.reauthenticating.Store(false)
-		q.conn.SetAuthenticated(true)
-		q.server.metrics.authenticated(q.conn.Listener().Name, r.Reauthenticated)
+		c.conn.SetIdentity(&id)
+		c.session.reauthenticating.Store(false)
+		c.conn.SetAuthenticated(true)
+		c.server.metrics.recordAuthSuccess(c.conn.Listener().Name, result.Reauthenticated)
 	}
-	if r.Code != 0 || r.NoResponse {
-		q.countRefusal()
-		q.server.o.Log.Info("failed authentication", slog.String("connection", q.conn.ID()), slog.String("listener", q.conn.Listener().Name),
-			slog.String("host", network.JavaAddr(q.conn.Remote().Addr())), slog.String("message", protocol.Truncate(r.Message)),
-			slog.String("error", protocol.Truncate(fmt.Sprint(r.Err))))
+	if result.Code != 0 || result.NoResponse {
+		c.recordAuthFailure()
+		c.server.opts.Log.Info("failed authentication", slog.String("connection", c.conn.ID()), slog.String("listener", c.conn.Listener().Name),
+			slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("message", protocol.Truncate(result.Message)),
+			slog.String("error", protocol.Truncate(fmt.Sprint(result.Err))))
 	}
-	if r.NoResponse {
-		q.hangUp()
+	if result.NoResponse {
+		c.closeWithoutResponse()
 		return false
 	}
 	return true
 }
 
-// countRefusal counts an authentication that has failed, and records why.
-func (q *call) countRefusal() {
-	q.conn.Explain(q.session.sasl.Failure())
-	q.server.metrics.refusedAuthentication(q.conn.Listener().Name, q.conn.Identity().Type != "")
+// recordAuthFailure counts a failed authentication and records its cause on the connection.
+func (c *call) recordAuthFailure() {
+	c.conn.Explain(c.session.sasl.Failure())
+	c.server.metrics.recordAuthFailure(c.conn.Listener().Name, c.conn.Identity().Type != "")
 }
 
-// hangUp closes the connection without an answer, after the delay if there is one.
-func (q *call) hangUp() {
-	if !q.closing {
-		q.closing, q.closeAfter = true, network.ReasonAuthenticationFailed
+// closeWithoutResponse closes the connection after c.closeDelay and sends no response. If no close reason is set yet,
+// it uses a failed authentication.
+func (c *call) closeWithoutResponse() {
+	if !c.closing {
+		c.closing, c.closeReason = true, network.ReasonAuthenticationFailed
 	}
-	q.conn.ReplyThenClose(nil, q.delay, q.closeAfter)
+	c.conn.ReplyThenClose(nil, c.closeDelay, c.closeReason)
 }

@@ -14,17 +14,18 @@ import (
 // Versions: 0-3.
 // Needs: ALTER on each TOPIC.
 // Differs from Kafka: nothing known.
-func createPartitions() through[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse] {
-	return through[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse]{
-		topics: []string{"Topics.Topic"},
-		permit: func(q *call, req *kmsg.CreatePartitionsRequest) bool {
-			return q.uniqueGrowth(req) && q.permit(req, right{acl.Alter, acl.Topic, "Topics"})
+func createPartitions() forwardHooks[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse] {
+	return forwardHooks[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse]{
+		topicFields: []string{"Topics.Topic"},
+		authorize: func(c *call, req *kmsg.CreatePartitionsRequest) bool {
+			return c.rejectDuplicateTopics(req) && c.authorize(req, permission{acl.Alter, acl.Topic, "Topics"})
 		},
 	}
 }
 
-// uniqueGrowth takes the topics out of a request that it names twice, and tells whether any is left. Kafka refuses them whoever asks.
-func (q *call) uniqueGrowth(req *kmsg.CreatePartitionsRequest) bool {
+// rejectDuplicateTopics removes the topics that req names more than once and records one error for each. As in Kafka,
+// this happens before authorization. If it removes every topic, it sends the response and returns false.
+func (c *call) rejectDuplicateTopics(req *kmsg.CreatePartitionsRequest) bool {
 	count := map[string]int{}
 	for i := range req.Topics {
 		count[req.Topics[i].Topic]++
@@ -36,14 +37,14 @@ func (q *call) uniqueGrowth(req *kmsg.CreatePartitionsRequest) bool {
 			r := kmsg.NewCreatePartitionsResponseTopic()
 			r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, kerr.InvalidRequest.Code, nonEmpty("Duplicate topic name.")
 			refused.Topics = append(refused.Topics, r)
-			count[t.Topic] = 0 // and is answered
+			count[t.Topic] = 0 // report each duplicate only once
 		}
 		return n != 1
 	})
 	if len(refused.Topics) > 0 {
-		q.refused = append(q.refused, refused)
+		c.partialErrors = append(c.partialErrors, refused)
 		if len(req.Topics) == 0 {
-			q.answer(emptyResponse(req))
+			c.respond(emptyResponse(req))
 			return false
 		}
 	}

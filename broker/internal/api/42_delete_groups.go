@@ -11,6 +11,6 @@ import (
 // Versions: 0-2.
 // Needs: DELETE on each GROUP.
 // Differs from Kafka: nothing known.
-func deleteGroups() through[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse] {
-	return through[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse]{rights: []right{{acl.Delete, acl.Group, "Groups"}}}
+func deleteGroups() forwardHooks[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse] {
+	return forwardHooks[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse]{permissions: []permission{{acl.Delete, acl.Group, "Groups"}}}
 }

@@ -16,55 +16,56 @@ import (
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: brokerlab engine has no failover. An election for a partition whose broker is down fails with
 // PREFERRED_LEADER_NOT_AVAILABLE or ELIGIBLE_LEADERS_NOT_AVAILABLE.
-func electLeaders() through[*kmsg.ElectLeadersRequest, *kmsg.ElectLeadersResponse] {
-	return through[*kmsg.ElectLeadersRequest, *kmsg.ElectLeadersResponse]{
-		rights: []right{cluster(acl.Alter)}, topics: []string{"Topics.Topic"},
-		send: func(q *call, req *kmsg.ElectLeadersRequest, then func(kmsg.Response)) {
-			if !q.server.sharedEngine() {
-				q.ask(req, then)
+func electLeaders() forwardHooks[*kmsg.ElectLeadersRequest, *kmsg.ElectLeadersResponse] {
+	return forwardHooks[*kmsg.ElectLeadersRequest, *kmsg.ElectLeadersResponse]{
+		permissions: []permission{clusterPermission(acl.Alter)}, topicFields: []string{"Topics.Topic"},
+		send: func(c *call, req *kmsg.ElectLeadersRequest, onResponse func(kmsg.Response)) {
+			if !c.server.hasSharedEngine() {
+				c.sendToEngine(req, onResponse)
 				return
 			}
-			q.ask(req, func(resp kmsg.Response) { q.checkLeaders(req, resp.(*kmsg.ElectLeadersResponse), then) })
+			c.sendToEngine(req, func(resp kmsg.Response) { c.checkLeaders(req, resp.(*kmsg.ElectLeadersResponse), onResponse) })
 		},
 	}
 }
 
-// checkLeaders asks the engine for all leaders and passes resp to then, corrected by [call.failLeaderless].
-func (q *call) checkLeaders(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, then func(kmsg.Response)) {
-	client := q.engineClient()
+// checkLeaders requests all partition leaders from the engine, corrects resp with [call.failLeaderless] and passes it
+// to onResponse.
+func (c *call) checkLeaders(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, onResponse func(kmsg.Response)) {
+	client := c.engineClient()
 	if client == nil {
-		return // the connection is gone
+		return // the connection is closed
 	}
-	topics := kmsg.NewPtrMetadataRequest()
-	topics.Version = 9
-	client.Do(topics, func(metadata kmsg.Response, err error) {
-		defer q.survive()
+	metadataReq := kmsg.NewPtrMetadataRequest()
+	metadataReq.Version = 9
+	client.Do(metadataReq, func(metadata kmsg.Response, err error) {
+		defer c.recoverPanic()
 		if err != nil {
-			q.fail(req, err)
+			c.handleError(req, err)
 			return
 		}
-		q.failLeaderless(resp, metadata.(*kmsg.MetadataResponse), req.ElectionType, req.Topics == nil)
-		then(resp)
+		c.failLeaderless(resp, metadata.(*kmsg.MetadataResponse), req.ElectionType, req.Topics == nil)
+		onResponse(resp)
 	})
 }
 
-// failLeaderless fails the election of each partition whose leader has no live broker, which the engine does not know. If all
-// partitions were asked for, it adds them to resp.
-func (q *call) failLeaderless(resp *kmsg.ElectLeadersResponse, metadata *kmsg.MetadataResponse, election int8, all bool) {
+// failLeaderless sets an error in resp for each partition whose leader has no live broker, because the engine does not
+// know which brokers are down. If the request was for all partitions, it adds those partitions to resp.
+func (c *call) failLeaderless(resp *kmsg.ElectLeadersResponse, metadata *kmsg.MetadataResponse, election int8, allPartitions bool) {
 	const preferred = 0
 	code := kerr.EligibleLeadersNotAvailable.Code
 	if election == preferred {
 		code = kerr.PreferredLeaderNotAvailable.Code
 	}
-	known := q.faces()
+	brokers := c.brokerView()
 	for i := range metadata.Topics {
 		t := &metadata.Topics[i]
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			if known.leads(p.Leader) || slices.Contains(known.elsewhere, p.Leader) {
+			if brokers.isReachable(p.Leader) || slices.Contains(brokers.withoutListener, p.Leader) {
 				continue
 			}
-			if result := electionOf(resp, *t.Topic, p.Partition, all); result != nil {
+			if result := findElectionResult(resp, *t.Topic, p.Partition, allPartitions); result != nil {
 				result.ErrorCode = code
 				result.ErrorMessage = new(fmt.Sprintf("Broker %d is down, and brokerlab engine has no other copy of the partition.", p.Leader))
 			}
@@ -72,8 +73,9 @@ func (q *call) failLeaderless(resp *kmsg.ElectLeadersResponse, metadata *kmsg.Me
 	}
 }
 
-// electionOf finds a partition's result in resp. A missing one is added if add is set, and nil otherwise.
-func electionOf(resp *kmsg.ElectLeadersResponse, topic string, partition int32, add bool) *kmsg.ElectLeadersResponseTopicPartition {
+// findElectionResult returns a partition's result in resp, or nil if there is none. If add is set, it appends a new
+// result and returns that instead.
+func findElectionResult(resp *kmsg.ElectLeadersResponse, topic string, partition int32, add bool) *kmsg.ElectLeadersResponseTopicPartition {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.ElectLeadersResponseTopic) bool { return t.Topic == topic })
 	if i < 0 {
 		if !add {

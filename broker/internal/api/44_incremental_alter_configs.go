@@ -16,25 +16,25 @@ import (
 // Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
 // immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused. There are no broker
 // loggers to alter. Client metrics subscriptions are stored, but clients are never asked for metrics.
-func incrementalAlterConfigs(q *call, req *kmsg.IncrementalAlterConfigsRequest) {
-	a := alteration{call: q, validateOnly: req.ValidateOnly}
+func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) {
+	a := alterRequest{call: c, validateOnly: req.ValidateOnly}
 	for i := range req.Resources {
 		r := &req.Resources[i]
-		c := changed{kind: r.ResourceType, name: r.ResourceName}
+		change := resourceChange{kind: r.ResourceType, name: r.ResourceName}
 		for _, config := range r.Configs {
-			c.configs = append(c.configs, changedConfig{name: config.Name, op: config.Op, value: config.Value})
+			change.configs = append(change.configs, configChange{name: config.Name, op: config.Op, value: config.Value})
 		}
-		a.resources = append(a.resources, c)
+		a.resources = append(a.resources, change)
 	}
-	a.run(func(places []int) kmsg.Request {
-		ask := *req
-		ask.Resources = at(req.Resources, places)
-		for i := range ask.Resources {
-			q.wholeLists(&ask.Resources[i])
+	a.run(func(indexes []int) kmsg.Request {
+		engineReq := *req
+		engineReq.Resources = pickByIndex(req.Resources, indexes)
+		for i := range engineReq.Resources {
+			c.resolveListOperations(&engineReq.Resources[i])
 		}
-		return &ask
-	}, func(answer kmsg.Response, i int) (int16, *string) {
-		results := answer.(*kmsg.IncrementalAlterConfigsResponse).Resources
+		return &engineReq
+	}, func(engineResp kmsg.Response, i int) (int16, *string) {
+		results := engineResp.(*kmsg.IncrementalAlterConfigsResponse).Resources
 		if i >= len(results) {
 			return kerr.UnknownServerError.Code, nil
 		}
@@ -50,34 +50,36 @@ func incrementalAlterConfigs(q *call, req *kmsg.IncrementalAlterConfigsRequest) 
 	})
 }
 
-// wholeLists makes a whole list of what is added to, or taken off, a list of a topic: as Kafka's controller, it begins with what the
-// topic has itself, or with the default of topics, whatever the broker's is, and has each entry once.
-func (q *call) wholeLists(r *kmsg.IncrementalAlterConfigsRequestResource) {
+// resolveListOperations rewrites each APPEND or SUBTRACT on a topic's list config as a SET of the resulting list. Like
+// Kafka's controller, it starts from the topic's override or else the topic default, ignores the broker's value, and
+// does not append an entry that is already present.
+func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResource) {
 	if r.ResourceType != kmsg.ConfigResourceTypeTopic {
 		return
 	}
-	var own map[string]string
-	r.Configs = slices.Clone(r.Configs) // the request is the caller's
+	var overrides map[string]string
+	r.Configs = slices.Clone(r.Configs) // do not modify the original request
 	for i := range r.Configs {
-		c := &r.Configs[i]
-		if c.Op != kmsg.IncrementalAlterConfigOpAppend && c.Op != kmsg.IncrementalAlterConfigOpSubtract || c.Value == nil {
+		config := &r.Configs[i]
+		if config.Op != kmsg.IncrementalAlterConfigOpAppend && config.Op != kmsg.IncrementalAlterConfigOpSubtract || config.Value == nil {
 			continue
 		}
-		list, ok := topicListDefault(c.Name)
+		list, ok := topicListDefault(config.Name)
 		if !ok {
 			continue
 		}
-		if own == nil {
-			own = q.ownConfigs(r.ResourceName)
+		if overrides == nil {
+			overrides = c.fetchTopicOverrides(r.ResourceName)
 		}
-		if set, has := own[c.Name]; has {
-			list = set
+		if override, has := overrides[config.Name]; has {
+			list = override
 		}
-		c.Value, c.Op = new(withEntries(list, c.Op, *c.Value)), kmsg.IncrementalAlterConfigOpSet
+		config.Value, config.Op = new(applyListOperation(list, config.Op, *config.Value)), kmsg.IncrementalAlterConfigOpSet
 	}
 }
 
-// topicListDefault is what a list of topics is where none is set; ok is false for what is no list.
+// topicListDefault returns the default value of a topic config of type list. ok is false for any other config and for a
+// list without a default.
 func topicListDefault(name string) (value string, ok bool) {
 	for _, row := range kafkaconfig.Topic() {
 		if row.Name == name && row.Type == kafkaconfig.List && row.Default != nil {
@@ -87,39 +89,41 @@ func topicListDefault(name string) (value string, ok bool) {
 	return "", false
 }
 
-// ownConfigs are the configs that a topic has itself. It waits for the data plane.
-func (q *call) ownConfigs(topic string) map[string]string {
-	own := map[string]string{}
+// fetchTopicOverrides returns the configs that are set on the topic itself, or an empty map if the request fails. It
+// blocks until the engine responds.
+func (c *call) fetchTopicOverrides(topic string) map[string]string {
+	overrides := map[string]string{}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Version = 4
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeTopic, topic
 	req.Resources = append(req.Resources, resource)
-	answer, err := q.server.o.Engine.Request(q.ctx, req)
+	resp, err := c.server.opts.Engine.Request(c.ctx, req)
 	if err != nil {
-		return own
+		return overrides
 	}
-	for _, r := range answer.(*kmsg.DescribeConfigsResponse).Resources {
-		for _, c := range r.Configs {
-			if c.Source == kmsg.ConfigSourceDynamicTopicConfig && c.Value != nil {
-				own[c.Name] = *c.Value
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		for _, config := range r.Configs {
+			if config.Source == kmsg.ConfigSourceDynamicTopicConfig && config.Value != nil {
+				overrides[config.Name] = *config.Value
 			}
 		}
 	}
-	return own
+	return overrides
 }
 
-// replaceGroup gives a group these configs and no others. The data plane has no older API for groups: what is not named is deleted. It
-// waits for the data plane.
-func (q *call) replaceGroup(r *changed, validateOnly bool) {
+// replaceGroupConfigs replaces all configs of a group and stores the result in r. The engine does not support
+// AlterConfigs for groups, so it sends an IncrementalAlterConfigs that deletes every config that r does not name. It
+// blocks until the engine responds.
+func (c *call) replaceGroupConfigs(r *resourceChange, validateOnly bool) {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.ValidateOnly = 1, validateOnly
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = r.kind, r.name
 	named := map[string]bool{}
-	for _, c := range r.configs {
-		named[c.name] = true
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: c.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: c.value})
+	for _, config := range r.configs {
+		named[config.name] = true
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: config.value})
 	}
 	for _, row := range kafkaconfig.Group() {
 		if !named[row.Name] {
@@ -127,12 +131,12 @@ func (q *call) replaceGroup(r *changed, validateOnly bool) {
 		}
 	}
 	req.Resources = append(req.Resources, resource)
-	answer, err := q.server.o.Engine.Request(q.ctx, req)
+	resp, err := c.server.opts.Engine.Request(c.ctx, req)
 	if err != nil {
-		r.refuse(kerr.UnknownServerError, "%s", kerr.UnknownServerError.Description)
+		r.setError(kerr.UnknownServerError, "%s", kerr.UnknownServerError.Description)
 		return
 	}
-	for _, result := range answer.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+	for _, result := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 		r.code, r.message = result.ErrorCode, result.ErrorMessage
 	}
 }

@@ -12,6 +12,6 @@ import (
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: brokerlab engine keeps one copy of each partition. A reassignment completes at once, and one that changes the
 // first replica is refused with INVALID_REPLICA_ASSIGNMENT.
-func alterPartitionReassignments() through[*kmsg.AlterPartitionAssignmentsRequest, *kmsg.AlterPartitionAssignmentsResponse] {
-	return through[*kmsg.AlterPartitionAssignmentsRequest, *kmsg.AlterPartitionAssignmentsResponse]{rights: []right{cluster(acl.Alter)}, topics: []string{"Topics.Topic"}}
+func alterPartitionReassignments() forwardHooks[*kmsg.AlterPartitionAssignmentsRequest, *kmsg.AlterPartitionAssignmentsResponse] {
+	return forwardHooks[*kmsg.AlterPartitionAssignmentsRequest, *kmsg.AlterPartitionAssignmentsResponse]{permissions: []permission{clusterPermission(acl.Alter)}, topicFields: []string{"Topics.Topic"}}
 }

@@ -11,6 +11,6 @@ import (
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
-func listPartitionReassignments() through[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse] {
-	return through[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse]{rights: []right{cluster(acl.Describe)}, topics: []string{"Topics.Topic"}}
+func listPartitionReassignments() forwardHooks[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse] {
+	return forwardHooks[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse]{permissions: []permission{clusterPermission(acl.Describe)}, topicFields: []string{"Topics.Topic"}}
 }

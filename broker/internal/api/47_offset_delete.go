@@ -14,20 +14,21 @@ import (
 // Versions: 0.
 // Needs: DELETE on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
-func offsetDelete() through[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteResponse] {
-	return through[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteResponse]{
-		rights: []right{{acl.Delete, acl.Group, "Group"}}, topics: []string{"Topics.Topic"},
-		permit: func(q *call, req *kmsg.OffsetDeleteRequest) bool {
-			// The group is asked about even where no topic is left: that it is not there is all that is told then.
-			topics := right{acl.Read, acl.Topic, "Topics"}
-			if parted := q.part(req, topics, reflect.ValueOf(req).Elem().FieldByName(topics.field)); parted != nil {
-				q.refused = append(q.refused, refusedParts(parted, kerr.TopicAuthorizationFailed.Code, ""))
+func offsetDelete() forwardHooks[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteResponse] {
+	return forwardHooks[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteResponse]{
+		permissions: []permission{{acl.Delete, acl.Group, "Group"}}, topicFields: []string{"Topics.Topic"},
+		authorize: func(c *call, req *kmsg.OffsetDeleteRequest) bool {
+			// The request goes to the engine even if no topic is left. If the group has an error, such as not existing,
+			// the response has only that error.
+			topics := permission{acl.Read, acl.Topic, "Topics"}
+			if removed := c.removeUnauthorized(req, topics, reflect.ValueOf(req).Elem().FieldByName(topics.field)); removed != nil {
+				c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.TopicAuthorizationFailed.Code, ""))
 			}
 			return true
 		},
-		after: func(q *call, _ *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse) {
+		after: func(c *call, _ *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse) {
 			if resp.ErrorCode != 0 {
-				q.refused = nil
+				c.partialErrors = nil
 			}
 		},
 	}

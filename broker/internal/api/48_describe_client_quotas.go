@@ -18,21 +18,21 @@ import (
 // Versions: 0-1.
 // Needs: DESCRIBE_CONFIGS on CLUSTER.
 // Differs from Kafka: an IP entity matches any notation of its address, and a host name that resolves to it.
-func describeClientQuotas(ctx context.Context, q *call, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
+func describeClientQuotas(ctx context.Context, c *call, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
-	if refused, why := refuseQuotaFilter(req.Components); refused != nil {
-		resp.ErrorCode, resp.ErrorMessage = refused.Code, &why
-		return resp, nil //nolint:nilerr // it is in the answer
+	if refused, errMsg := validateQuotaFilter(req.Components); refused != nil {
+		resp.ErrorCode, resp.ErrorMessage = refused.Code, &errMsg
+		return resp, nil //nolint:nilerr // the error is in the response
 	}
-	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null is for an error
+	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null would indicate an error
 	resp.ErrorMessage = new(string)
 	f := quotaFilter{components: req.Components, strict: req.Strict, names: make([]string, len(req.Components))}
-	for i, c := range req.Components {
-		if c.MatchType == kmsg.QuotasMatchTypeExact {
-			f.names[i] = keptName(ctx, metadata.EntityType(c.EntityType), *c.Match)
+	for i, component := range req.Components {
+		if component.MatchType == kmsg.QuotasMatchTypeExact {
+			f.names[i] = normalizeEntityName(ctx, metadata.EntityType(component.EntityType), *component.Match)
 		}
 	}
-	for _, quota := range q.server.o.Metadata.Image().Quotas() {
+	for _, quota := range c.server.opts.Metadata.Image().Quotas() {
 		if !f.matches(quota.Entity) {
 			continue
 		}
@@ -52,26 +52,26 @@ func describeClientQuotas(ctx context.Context, q *call, req *kmsg.DescribeClient
 	return resp, nil
 }
 
-// refuseQuotaFilter says in Kafka's words what is wrong with a filter (ClientQuotasImage.java).
-func refuseQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (refused *kerr.Error, why string) {
+// validateQuotaFilter returns Kafka's error and message for an invalid filter (ClientQuotasImage.java), or nil.
+func validateQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (refused *kerr.Error, errMsg string) {
 	seen := map[metadata.EntityType]bool{}
-	for _, c := range components {
-		kind := metadata.EntityType(c.EntityType)
+	for _, component := range components {
+		kind := metadata.EntityType(component.EntityType)
 		switch {
 		case kind == "":
 			return kerr.InvalidRequest, "Invalid empty entity type."
 		case seen[kind]:
-			return kerr.InvalidRequest, "Entity type " + c.EntityType + " cannot appear more than once in the filter."
+			return kerr.InvalidRequest, "Entity type " + component.EntityType + " cannot appear more than once in the filter."
 		case kind != metadata.EntityUser && kind != metadata.EntityClientID && kind != metadata.EntityIP:
-			return kerr.UnsupportedVersion, "Unsupported entity type " + c.EntityType
-		case c.MatchType == kmsg.QuotasMatchTypeExact && c.Match == nil:
+			return kerr.UnsupportedVersion, "Unsupported entity type " + component.EntityType
+		case component.MatchType == kmsg.QuotasMatchTypeExact && component.Match == nil:
 			return kerr.InvalidRequest, "Request specified MATCH_TYPE_EXACT, but set match string to null."
-		case c.MatchType == kmsg.QuotasMatchTypeDefault && c.Match != nil:
+		case component.MatchType == kmsg.QuotasMatchTypeDefault && component.Match != nil:
 			return kerr.InvalidRequest, "Request specified MATCH_TYPE_DEFAULT, but also specified a match string."
-		case c.MatchType == kmsg.QuotasMatchTypeAny && c.Match != nil:
+		case component.MatchType == kmsg.QuotasMatchTypeAny && component.Match != nil:
 			return kerr.InvalidRequest, "Request specified MATCH_TYPE_SPECIFIED, but also specified a match string."
-		case c.MatchType > kmsg.QuotasMatchTypeAny || c.MatchType < kmsg.QuotasMatchTypeExact:
-			return kerr.InvalidRequest, "Unknown match type " + strconv.Itoa(int(c.MatchType))
+		case component.MatchType > kmsg.QuotasMatchTypeAny || component.MatchType < kmsg.QuotasMatchTypeExact:
+			return kerr.InvalidRequest, "Unknown match type " + strconv.Itoa(int(component.MatchType))
 		}
 		seen[kind] = true
 	}
@@ -81,37 +81,38 @@ func refuseQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (
 	return nil, ""
 }
 
-// keptName is a name as entities have it.
-func keptName(ctx context.Context, kind metadata.EntityType, name string) string {
+// normalizeEntityName returns name in the form in which quota entities are stored. It resolves the name of an IP entity
+// to a canonical address.
+func normalizeEntityName(ctx context.Context, kind metadata.EntityType, name string) string {
 	if kind != metadata.EntityIP || name == "" {
 		return name
 	}
 	addr, err := inetaddress.Resolve(ctx, name)
 	if err != nil {
-		return name // nobody's
+		return name // matches no entity
 	}
 	return addr.String()
 }
 
-// quotaFilter is a filter that was checked.
+// quotaFilter is a validated DescribeClientQuotas filter.
 type quotaFilter struct {
 	components []kmsg.DescribeClientQuotasRequestComponent
-	names      []string // of exact components, as entities have them
-	strict     bool     // no part beside those named
+	names      []string // for each component with an exact match, its normalized name
+	strict     bool     // an entity must have no parts other than the components
 }
 
-// matches tells whether every component of the filter is met.
+// matches reports whether entity satisfies every component of the filter.
 func (f *quotaFilter) matches(entity metadata.Entity) bool {
 	if f.strict && len(entity) != len(f.components) {
 		return false
 	}
-	for i, c := range f.components {
-		at := slices.IndexFunc(entity, func(p metadata.EntityPart) bool { return string(p.Type) == c.EntityType })
-		if at < 0 {
+	for i, component := range f.components {
+		index := slices.IndexFunc(entity, func(p metadata.EntityPart) bool { return string(p.Type) == component.EntityType })
+		if index < 0 {
 			return false
 		}
-		name := entity[at].Name
-		if c.MatchType == kmsg.QuotasMatchTypeExact && (name == nil || *name != f.names[i]) || c.MatchType == kmsg.QuotasMatchTypeDefault && name != nil {
+		name := entity[index].Name
+		if component.MatchType == kmsg.QuotasMatchTypeExact && (name == nil || *name != f.names[i]) || component.MatchType == kmsg.QuotasMatchTypeDefault && name != nil {
 			return false
 		}
 	}

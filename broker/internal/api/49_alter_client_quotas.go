@@ -23,89 +23,92 @@ import (
 // Needs: ALTER_CONFIGS on CLUSTER.
 // Differs from Kafka: request_percentage and controller_mutation_rate are stored and described, but not enforced. IP
 // addresses are normalized and host names are resolved, so two notations of an address are one entity.
-func alterClientQuotas(ctx context.Context, q *call, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
-	const patience = 10 * time.Second
+func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
+	const lookupTimeout = 10 * time.Second
 	a := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
-	lookups, cancel := context.WithTimeout(ctx, patience) // of all names together: what takes longer is no host
+	// The timeout covers all host names together. A name that is not resolved in time is invalid.
+	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	for i := range req.Entries {
-		a.add(lookups, q.server.o.Log, &req.Entries[i])
+		a.add(lookupCtx, c.server.opts.Log, &req.Entries[i])
 	}
 	cancel()
 	if !req.ValidateOnly {
-		if err := q.server.o.Metadata.Update(ctx, a.records); err != nil {
+		if err := c.server.opts.Metadata.Update(ctx, a.buildRecords); err != nil {
 			return nil, err
 		}
 	}
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
-	for _, o := range a.order {
+	for _, outcome := range a.order {
 		r := kmsg.NewAlterClientQuotasResponseEntry()
-		for _, part := range o.written {
+		for _, part := range outcome.requested {
 			p := kmsg.NewAlterClientQuotasResponseEntryEntity()
 			p.Type, p.Name = string(part.Type), part.Name
 			r.Entity = append(r.Entity, p)
 		}
-		if o.refusal != "" {
-			r.ErrorCode, r.ErrorMessage = kerr.InvalidRequest.Code, &o.refusal
+		if outcome.errMsg != "" {
+			r.ErrorCode, r.ErrorMessage = kerr.InvalidRequest.Code, &outcome.errMsg
 		}
 		resp.Entries = append(resp.Entries, r)
 	}
 	if !req.ValidateOnly {
-		q.logQuotas(&a)
+		c.logQuotas(&a)
 	}
 	return resp, nil
 }
 
-// quotaAlteration is what the entries of a request come to, by entity.
+// quotaAlteration collects the entries of an AlterClientQuotas request by entity.
 type quotaAlteration struct {
-	outcomes map[string]*quotaOutcome // by the entity's identity
+	outcomes map[string]*quotaOutcome // keyed by Entity.Identity
 	order    []*quotaOutcome
 }
 
-// quotaOutcome is what is to become of one entity.
+// quotaOutcome holds the changes and the result for one entity.
 type quotaOutcome struct {
-	written quotaEntity     // as the request has it
-	entity  metadata.Entity // as it is kept
-	values  map[string]*float64
-	refusal string // the answer, also when a former entry of the same entity stands
+	requested quotaEntity     // as written in the request
+	entity    metadata.Entity // normalized, as it is stored
+	values    map[string]*float64
+	errMsg    string // the error for the response; after a duplicate entry, values is still applied
 }
 
-// add judges one entry. Of entries of the same entity the first stands, and their answer is that there are several; a key
-// twice is answered likewise, and nothing of that entry stands (ClientQuotaControlManager.java).
+// add validates one entry and records its outcome, following Kafka's ClientQuotaControlManager.java. If several entries
+// have the same entity, the first is applied, but the entity is reported as a duplicate. An entry with a duplicate key
+// gets the same error and is not applied.
 func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg.AlterClientQuotasRequestEntry) {
-	o := &quotaOutcome{written: writtenEntity(entry.Entity), values: map[string]*float64{}}
+	outcome := &quotaOutcome{requested: parseQuotaEntity(entry.Entity), values: map[string]*float64{}}
 	var refusal string
-	o.entity, refusal = o.written.kept(ctx, log)
-	identity := o.entity.Identity()
-	former, again := a.outcomes[identity]
-	if !again {
-		a.outcomes[identity], a.order = o, append(a.order, o)
+	outcome.entity, refusal = outcome.requested.normalize(ctx, log)
+	identity := outcome.entity.Identity()
+	earlier, duplicateEntity := a.outcomes[identity]
+	if !duplicateEntity {
+		a.outcomes[identity], a.order = outcome, append(a.order, outcome)
 	}
-	values, keys, twice := quotaValues(entry.Ops)
+	values, keys, duplicateKey := quotaValues(entry.Ops)
 	switch {
-	case again:
-		former.refusal = "Ignoring duplicate entity " + former.written.String()
-	case twice:
-		o.refusal = "Ignoring duplicate entity " + o.written.String()
+	case duplicateEntity:
+		earlier.errMsg = "Ignoring duplicate entity " + earlier.requested.String()
+	case duplicateKey:
+		outcome.errMsg = "Ignoring duplicate entity " + outcome.requested.String()
 	case refusal != "":
-		o.refusal = refusal
+		outcome.errMsg = refusal
 	default:
 		for _, key := range dynamicconfig.JavaOrder(keys, len(entry.Ops)) {
 			if values[key] == nil {
 				continue
 			}
-			if o.refusal = refuseQuota(quotaKeys(o.entity), key, *values[key]); o.refusal != "" {
+			if outcome.errMsg = validateQuotaValue(quotaKeys(outcome.entity), key, *values[key]); outcome.errMsg != "" {
 				return
 			}
 		}
-		o.values = values
+		outcome.values = values
 	}
 }
 
-// quotaValues are the values to set by key, nil for those to remove; twice tells that a key is there again.
-func quotaValues(ops []kmsg.AlterClientQuotasRequestEntryOp) (values map[string]*float64, keys []string, twice bool) {
+// quotaValues returns the values to set by key, with nil for a key to remove, and the keys in request order. duplicate
+// reports whether a key occurs more than once.
+func quotaValues(ops []kmsg.AlterClientQuotasRequestEntryOp) (values map[string]*float64, keys []string, duplicate bool) {
 	values = map[string]*float64{}
 	for _, op := range ops {
-		if _, there := values[op.Key]; there {
+		if _, found := values[op.Key]; found {
 			return nil, nil, true
 		}
 		values[op.Key], keys = nil, append(keys, op.Key)
@@ -116,40 +119,41 @@ func quotaValues(ops []kmsg.AlterClientQuotasRequestEntryOp) (values map[string]
 	return values, keys, false
 }
 
-// records are what is to change in an image, in as many as Kafka takes at once.
-func (a *quotaAlteration) records(image *metadata.Image) (records []metadata.Record, err error) {
-	for _, o := range a.order {
-		now := image.Quota(o.entity)
-		for _, key := range slices.Sorted(maps.Keys(o.values)) {
-			was, set := now[key]
-			value := o.values[key]
-			if value == nil && set || value != nil && (!set || was != *value) {
-				records = append(records, metadata.SetQuota{Entity: o.entity, Name: key, Value: value})
+// buildRecords returns the metadata records for the quotas that differ from image. Like Kafka, it refuses more than
+// 10,000 records.
+func (a *quotaAlteration) buildRecords(image *metadata.Image) (records []metadata.Record, err error) {
+	for _, outcome := range a.order {
+		current := image.Quota(outcome.entity)
+		for _, key := range slices.Sorted(maps.Keys(outcome.values)) {
+			oldValue, set := current[key]
+			value := outcome.values[key]
+			if value == nil && set || value != nil && (!set || oldValue != *value) {
+				records = append(records, metadata.SetQuota{Entity: outcome.entity, Name: key, Value: value})
 			}
 		}
 	}
-	const most = 10_000
-	if len(records) > most {
+	const maxRecords = 10_000
+	if len(records) > maxRecords {
 		return nil, &engine.RefusedError{Key: kmsg.AlterClientQuotas.Int16(), Code: kerr.PolicyViolation.Code, Why: "Request parameters do not satisfy the configured policy."}
 	}
 	return records, nil
 }
 
-func (q *call) logQuotas(a *quotaAlteration) {
-	for _, o := range a.order {
-		if len(o.values) == 0 {
+func (c *call) logQuotas(a *quotaAlteration) {
+	for _, outcome := range a.order {
+		if len(outcome.values) == 0 {
 			continue
 		}
 		for _, name := range []string{"request_percentage", "controller_mutation_rate"} {
-			if o.values[name] != nil {
-				q.server.o.Log.Warn("the quota is stored, but not enforced", slog.String("quota", name), slog.String("entity", o.entity.String()))
+			if outcome.values[name] != nil {
+				c.server.opts.Log.Warn("the quota is stored, but not enforced", slog.String("quota", name), slog.String("entity", outcome.entity.String()))
 			}
 		}
-		q.server.o.Log.Info("altered client quota", slog.String("entity", o.entity.String()), slog.String("principal", principal(q.conn.Identity())))
+		c.server.opts.Log.Info("altered client quota", slog.String("entity", outcome.entity.String()), slog.String("principal", formatPrincipal(c.conn.Identity())))
 	}
 }
 
-// quotaKeys are the quotas that an entity can have, with the types of their values.
+// quotaKeys returns the quotas that an entity can have, each with the type of its value.
 func quotaKeys(entity metadata.Entity) map[string]string {
 	if entity[0].Type == metadata.EntityIP {
 		return map[string]string{metadata.ConnectionCreationRate: "INT"}
@@ -159,12 +163,12 @@ func quotaKeys(entity metadata.Entity) map[string]string {
 	}
 }
 
-// refuseQuota says in Kafka's words what is wrong with a value. A whole number may be off by a millionth, but only
-// upwards: so 1e-7 is one, and is obeyed as 0.
-func refuseQuota(keys map[string]string, key string, value float64) string {
+// validateQuotaValue returns Kafka's error message for an invalid quota, or "". An integer quota may exceed a whole
+// number by up to 1e-6, so 1e-7 is valid and is enforced as 0.
+func validateQuotaValue(keys map[string]string, key string, value float64) string {
 	const tolerance = 1e-6
 	kind, known := keys[key]
-	most := map[string]float64{"INT": math.MaxInt32, "LONG": math.MaxInt64}[kind]
+	maxValue := map[string]float64{"INT": math.MaxInt32, "LONG": math.MaxInt64}[kind]
 	switch {
 	case !known:
 		return "Invalid configuration key " + key
@@ -174,7 +178,7 @@ func refuseQuota(keys map[string]string, key string, value float64) string {
 		return "Quota " + key + " must be greater than 0"
 	case kind == "DOUBLE":
 		return ""
-	case value > most:
+	case value > maxValue:
 		return "Proposed value for " + key + " is too large for " + map[string]string{"INT": "an INT.", "LONG": "a LONG."}[kind]
 	case math.Mod(value, 1) > tolerance:
 		return key + " cannot be a fractional value."

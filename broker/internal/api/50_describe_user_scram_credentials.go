@@ -9,14 +9,14 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// Kafka's numbers of the SCRAM mechanisms.
+// The numbers of the SCRAM mechanisms in Kafka's protocol.
 const (
 	scramSHA256 = 1
 	scramSHA512 = 2
 )
 
-// scramMechanism is the name of a number; "" for one that Kafka does not have.
-func scramMechanism(number int8) string {
+// scramMechanismName returns the name for a mechanism number, or "" if the number is unknown.
+func scramMechanismName(number int8) string {
 	switch number {
 	case scramSHA256:
 		return metadata.ScramSHA256
@@ -31,37 +31,37 @@ func scramMechanism(number int8) string {
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
-func describeUserSCRAMCredentials(_ context.Context, q *call, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
+func describeUserSCRAMCredentials(_ context.Context, c *call, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string)
-	image := q.server.o.Metadata.Image()
-	asked := map[string]int{}
+	image := c.server.opts.Metadata.Image()
+	timesRequested := map[string]int{}
 	users := make([]string, 0, len(req.Users))
 	for _, u := range req.Users {
-		if asked[u.Name] == 0 {
+		if timesRequested[u.Name] == 0 {
 			users = append(users, u.Name)
 		}
-		asked[u.Name]++
+		timesRequested[u.Name]++
 	}
 	if len(req.Users) == 0 {
 		users = image.Users()
 	}
 	for _, user := range users {
 		r := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-		r.User, r.ErrorMessage = user, new(string) // no problem is no text, not null
+		r.User, r.ErrorMessage = user, new(string) // on success the message is empty, not null
 		credentials := image.UserScram(user)
 		switch {
-		case asked[user] > 1:
+		case timesRequested[user] > 1:
 			r.ErrorCode = kerr.DuplicateResource.Code
 			r.ErrorMessage = nonEmpty("Cannot describe SCRAM credentials for the same user twice in a single request: " + user)
 		case len(credentials) == 0:
 			r.ErrorCode = kerr.ResourceNotFound.Code
 			r.ErrorMessage = nonEmpty("Attempt to describe a user credential that does not exist: " + user)
 		default:
-			for _, c := range credentials {
+			for _, credential := range credentials {
 				info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-				info.Iterations, info.Mechanism = c.Iterations, scramSHA256
-				if c.Mechanism == metadata.ScramSHA512 {
+				info.Iterations, info.Mechanism = credential.Iterations, scramSHA256
+				if credential.Mechanism == metadata.ScramSHA512 {
 					info.Mechanism = scramSHA512
 				}
 				r.CredentialInfos = append(r.CredentialInfos, info)

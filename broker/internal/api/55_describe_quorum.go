@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// metadataTopic is the name Kafka's tools ask for the metadata log by.
+// metadataTopic is the topic name under which Kafka's tools request the metadata log.
 const metadataTopic = "__cluster_metadata"
 
 // describeQuorum lists the brokers that follow the metadata log.
@@ -20,28 +20,28 @@ const metadataTopic = "__cluster_metadata"
 // Differs from Kafka: there is no Raft quorum, and offsets are those of brokerlab's metadata log. A broker with a private
 // log is its only voter. With a shared log, the voter is the live broker with the lowest ID, and the others are observers.
 // The voter is reported at the offset that the responding broker has read. Other observers' offsets are -1 (unknown).
-func describeQuorum(_ context.Context, q *call, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
+func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	for _, t := range req.Topics {
 		topic := kmsg.NewDescribeQuorumResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
-			topic.Partitions = append(topic.Partitions, q.quorum(t.Topic, p.Partition))
+			topic.Partitions = append(topic.Partitions, c.describeQuorumPartition(t.Topic, p.Partition))
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	for _, one := range q.faces().live() {
+	for _, broker := range c.brokerView().live() {
 		listener := kmsg.NewDescribeQuorumResponseNodeListener()
-		listener.Name, listener.Host, listener.Port = q.conn.Listener().Name, one.at.Host, uint16(one.at.Port)
+		listener.Name, listener.Host, listener.Port = c.conn.Listener().Name, broker.endpoint.Host, uint16(broker.endpoint.Port)
 		node := kmsg.NewDescribeQuorumResponseNode()
-		node.NodeID = one.id
+		node.NodeID = broker.id
 		node.Listeners = append(node.Listeners, listener)
 		resp.Nodes = append(resp.Nodes, node)
 	}
 	return resp, nil
 }
 
-func (q *call) quorum(topic string, partition int32) kmsg.DescribeQuorumResponseTopicPartition {
+func (c *call) describeQuorumPartition(topic string, partition int32) kmsg.DescribeQuorumResponseTopicPartition {
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	p.Partition = partition
 	if topic != metadataTopic || partition != 0 {
@@ -50,10 +50,10 @@ func (q *call) quorum(topic string, partition int32) kmsg.DescribeQuorumResponse
 		p.LeaderID, p.LeaderEpoch, p.HighWatermark = -1, -1, -1
 		return p
 	}
-	image := q.server.o.Metadata.Image()
+	image := c.server.opts.Metadata.Image()
 	p.LeaderID, p.LeaderEpoch, p.HighWatermark = noNode, 1, image.Offset()
-	for _, node := range followers(image, q.server.o.NodeID) {
-		state := q.follower(node, image.Offset())
+	for _, node := range liveBrokerIDs(image, c.server.opts.NodeID) {
+		state := c.replicaState(node, image.Offset())
 		if p.LeaderID == noNode {
 			p.LeaderID, state.LogEndOffset = node, image.Offset() // the log reaches at least this far
 			p.CurrentVoters = append(p.CurrentVoters, state)
@@ -64,11 +64,12 @@ func (q *call) quorum(topic string, partition int32) kmsg.DescribeQuorumResponse
 	return p
 }
 
-// followers are the live brokers that follow the metadata log, by id; a broker alone is the only one.
-func followers(image *metadata.Image, alone int32) []int32 {
+// liveBrokerIDs returns the IDs of the registered brokers that are not fenced, in ascending order. If there are no
+// registrations, it returns only ownID.
+func liveBrokerIDs(image *metadata.Image, ownID int32) []int32 {
 	registered := image.Brokers()
 	if len(registered) == 0 {
-		return []int32{alone}
+		return []int32{ownID}
 	}
 	var live []int32
 	for i := range registered {
@@ -79,11 +80,12 @@ func followers(image *metadata.Image, alone int32) []int32 {
 	return live
 }
 
-// follower is how far a broker is; offset is how far this one is.
-func (q *call) follower(node int32, offset int64) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
+// replicaState returns the DescribeQuorum state of a node. Only this broker's position is known, which is offset. Other
+// nodes get -1.
+func (c *call) replicaState(node int32, offset int64) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 	state.ReplicaID, state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = node, -1, -1, -1
-	if node == q.server.o.NodeID {
+	if node == c.server.opts.NodeID {
 		now := time.Now().UnixMilli()
 		state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = offset, now, now
 	}

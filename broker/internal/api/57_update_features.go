@@ -29,16 +29,16 @@ const (
 // Differs from Kafka: only metadata.version has an effect. Other features are stored and reported, but do not change the
 // engine. Only live brokers must support the new level, where Kafka also checks fenced ones. A returning broker that does
 // not support it is rejected.
-func updateFeatures(ctx context.Context, q *call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
-	admit := func(image *metadata.Image) ([]metadata.Record, error) {
+	buildRecords := func(image *metadata.Image) ([]metadata.Record, error) {
 		var records []metadata.Record
-		for _, u := range inOrder(req.FeatureUpdates) {
+		for _, u := range inControllerOrder(req.FeatureUpdates) {
 			kind := u.UpgradeType
 			if req.Version == 0 {
 				kind = upgrade
 			}
-			if err := q.server.admitFeature(image, u.Feature, u.MaxVersionLevel, kind); err != nil {
+			if err := c.server.validateFeatureUpdate(image, u.Feature, u.MaxVersionLevel, kind); err != nil {
 				return nil, err
 			}
 			if image.Feature(u.Feature) != u.MaxVersionLevel {
@@ -49,9 +49,9 @@ func updateFeatures(ctx context.Context, q *call, req *kmsg.UpdateFeaturesReques
 	}
 	var err error
 	if req.ValidateOnly {
-		_, err = admit(q.server.o.Metadata.Image())
+		_, err = buildRecords(c.server.opts.Metadata.Image())
 	} else {
-		err = q.server.o.Metadata.Update(ctx, admit)
+		err = c.server.opts.Metadata.Update(ctx, buildRecords)
 	}
 	var refused *featureError
 	switch {
@@ -62,17 +62,17 @@ func updateFeatures(ctx context.Context, q *call, req *kmsg.UpdateFeaturesReques
 	case err != nil:
 		return nil, err
 	}
-	for _, u := range inOrder(req.FeatureUpdates) {
-		resp.Results = append(resp.Results, updated(req, u.Feature)...)
+	for _, u := range inControllerOrder(req.FeatureUpdates) {
+		resp.Results = append(resp.Results, featureResults(req, u.Feature)...)
 		if !req.ValidateOnly {
-			q.server.o.Log.Info("updated feature", slog.String("feature", u.Feature), slog.Int("level", int(u.MaxVersionLevel)), slog.String("principal", principal(q.conn.Identity())))
+			c.server.opts.Log.Info("updated feature", slog.String("feature", u.Feature), slog.Int("level", int(u.MaxVersionLevel)), slog.String("principal", formatPrincipal(c.conn.Identity())))
 		}
 	}
 	return resp, nil
 }
 
-// updated is what is answered of a feature: as often as the request has it.
-func updated(req *kmsg.UpdateFeaturesRequest, name string) (results []kmsg.UpdateFeaturesResponseResult) {
+// featureResults returns a successful result for each occurrence of a feature in req.
+func featureResults(req *kmsg.UpdateFeaturesRequest, name string) (results []kmsg.UpdateFeaturesResponseResult) {
 	for i := range req.FeatureUpdates {
 		if req.FeatureUpdates[i].Feature == name {
 			r := kmsg.NewUpdateFeaturesResponseResult()
@@ -83,14 +83,14 @@ func updated(req *kmsg.UpdateFeaturesRequest, name string) (results []kmsg.Updat
 	return results
 }
 
-// inOrder are the updates in the order in which Kafka's controller, which has them in a hash table, goes through them; of a feature
-// that comes twice the last.
-func inOrder(updates []kmsg.UpdateFeaturesRequestFeatureUpdate) []kmsg.UpdateFeaturesRequestFeatureUpdate {
+// inControllerOrder returns the updates in the order in which Kafka's controller iterates over its hash map of them. If
+// a feature occurs more than once, only its last update is kept.
+func inControllerOrder(updates []kmsg.UpdateFeaturesRequestFeatureUpdate) []kmsg.UpdateFeaturesRequestFeatureUpdate {
 	const capacity = 16
 	last := make(map[string]kmsg.UpdateFeaturesRequestFeatureUpdate, len(updates))
 	var names []string
 	for _, u := range updates {
-		if _, again := last[u.Feature]; !again {
+		if _, duplicate := last[u.Feature]; !duplicate {
 			names = append(names, u.Feature)
 		}
 		last[u.Feature] = u
@@ -102,24 +102,24 @@ func inOrder(updates []kmsg.UpdateFeaturesRequestFeatureUpdate) []kmsg.UpdateFea
 	return out
 }
 
-// featureError is a refused change of a feature, in Kafka's words.
+// featureError is a refused feature update, with Kafka's message.
 type featureError struct {
-	feature string
-	level   int16
-	why     string
-	whole   string
+	feature     string
+	level       int16
+	reason      string
+	fullMessage string
 }
 
 func (e *featureError) Error() string {
-	if e.whole != "" {
-		return e.whole
+	if e.fullMessage != "" {
+		return e.fullMessage
 	}
-	return fmt.Sprintf("Invalid update version %d for feature %s. %s", e.level, e.feature, e.why)
+	return fmt.Sprintf("Invalid update version %d for feature %s. %s", e.level, e.feature, e.reason)
 }
 
-// unsupported says which of the live brokers does not support a level of a feature; "" where all do. They differ in
-// metadata.version alone.
-func unsupported(image *metadata.Image, name string, level int16) string {
+// checkBrokerSupport returns an error message if a live broker does not support a feature level, and "" otherwise.
+// Brokers can differ only in their range of metadata.version.
+func checkBrokerSupport(image *metadata.Image, name string, level int16) string {
 	if name != feature.MetadataVersion {
 		return ""
 	}
@@ -132,19 +132,19 @@ func unsupported(image *metadata.Image, name string, level int16) string {
 	return ""
 }
 
-// admitFeature checks one change in Kafka's order.
-func (s *Server) admitFeature(image *metadata.Image, name string, level int16, kind int8) error {
+// validateFeatureUpdate checks one feature update, with the checks in Kafka's order.
+func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level int16, kind int8) error {
 	refuse := func(format string, args ...any) error {
-		return &featureError{feature: name, level: level, why: fmt.Sprintf(format, args...)}
+		return &featureError{feature: name, level: level, reason: fmt.Sprintf(format, args...)}
 	}
-	now := image.Feature(name)
-	supported := s.supported()
-	at := slices.IndexFunc(supported, func(f feature.Feature) bool { return f.Name == name })
+	current := image.Feature(name)
+	supported := s.supportedFeatures()
+	index := slices.IndexFunc(supported, func(f feature.Feature) bool { return f.Name == name })
 	var known feature.Feature
-	if at >= 0 {
-		known = supported[at]
+	if index >= 0 {
+		known = supported[index]
 	}
-	switch ok := at >= 0; {
+	switch ok := index >= 0; {
 	case kind != upgrade && kind != safeDowngrade && kind != unsafeDowngrade:
 		return refuse("The controller does not support the given upgrade type.")
 	case level < 0:
@@ -152,27 +152,27 @@ func (s *Server) admitFeature(image *metadata.Image, name string, level int16, k
 	case !ok && level == 0:
 		return refuse("Feature %s not found.", name)
 	case !ok:
-		return refuse("Local controller %d does not support this feature.", s.o.NodeID)
+		return refuse("Local controller %d does not support this feature.", s.opts.NodeID)
 	case level != 0 && level < known.Min || level > known.Max || level == 0 && name == feature.MetadataVersion:
-		return refuse("Local controller %d only supports versions %d-%d", s.o.NodeID, known.Min, known.Max)
+		return refuse("Local controller %d only supports versions %d-%d", s.opts.NodeID, known.Min, known.Max)
 	}
-	if why := unsupported(image, name, level); why != "" {
-		return refuse("%s", why)
+	if errMsg := checkBrokerSupport(image, name, level); errMsg != "" {
+		return refuse("%s", errMsg)
 	}
 	switch {
-	case level < now && kind == upgrade:
+	case level < current && kind == upgrade:
 		return refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
-	case level > now && kind != upgrade:
+	case level > current && kind != upgrade:
 		return refuse("Can't downgrade to a newer version.")
-	case name != feature.MetadataVersion || level >= now:
+	case name != feature.MetadataVersion || level >= current:
 		return nil
 	}
-	if feature.Lossy(now, level) {
-		why := "Refusing to perform the requested downgrade because it might delete metadata information."
+	if feature.Lossy(current, level) {
+		errMsg := "Refusing to perform the requested downgrade because it might delete metadata information."
 		if kind == unsafeDowngrade {
-			why = "Unsafe metadata downgrade is not supported in this version."
+			errMsg = "Unsafe metadata downgrade is not supported in this version."
 		}
-		return &featureError{whole: fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s", now, level, why)}
+		return &featureError{fullMessage: fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s", current, level, errMsg)}
 	}
 	return nil
 }

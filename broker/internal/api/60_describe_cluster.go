@@ -19,7 +19,7 @@ const (
 // Versions: 0-2.
 // Needs: nothing; DESCRIBE on CLUSTER for the authorized operations.
 // Differs from Kafka: nothing known.
-func describeCluster(_ context.Context, q *call, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+func describeCluster(_ context.Context, c *call, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	kind := int8(endpointBrokers)
 	if req.Version >= 1 {
@@ -37,16 +37,16 @@ func describeCluster(_ context.Context, q *call, req *kmsg.DescribeClusterReques
 		resp.ErrorMessage = nonEmpty(fmt.Sprintf("Unsupported endpoint type %d", kind))
 		return resp, nil
 	}
-	known := q.faces()
-	for _, one := range known.all {
-		if one.fenced && !req.IncludeFencedBrokers {
+	brokers := c.brokerView()
+	for _, broker := range brokers.all {
+		if broker.fenced && !req.IncludeFencedBrokers {
 			continue
 		}
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = one.id, one.at.Host, one.at.Port, one.rack, one.fenced
+		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = broker.id, broker.endpoint.Host, broker.endpoint.Port, broker.rack, broker.fenced
 		resp.Brokers = append(resp.Brokers, b)
 	}
-	resp.ClusterID, resp.ControllerID = q.server.o.ClusterID, known.controller()
-	resp.ClusterAuthorizedOperations = q.clusterOperations(req.IncludeClusterAuthorizedOperations)
+	resp.ClusterID, resp.ControllerID = c.server.opts.ClusterID, brokers.controller()
+	resp.ClusterAuthorizedOperations = c.authorizedClusterOperations(req.IncludeClusterAuthorizedOperations)
 	return resp, nil
 }

@@ -15,16 +15,16 @@ import (
 // Versions: 0.
 // Needs: READ on each TOPIC.
 // Differs from Kafka: only producers with an open transaction are listed, except in proxy mode.
-func describeProducers() through[*kmsg.DescribeProducersRequest, *kmsg.DescribeProducersResponse] {
-	return through[*kmsg.DescribeProducersRequest, *kmsg.DescribeProducersResponse]{
-		topics: []string{"Topics.Topic"},
-		permit: func(q *call, req *kmsg.DescribeProducersRequest) bool {
-			return q.validTopics(req) && q.permit(req, right{acl.Read, acl.Topic, "Topics"})
+func describeProducers() forwardHooks[*kmsg.DescribeProducersRequest, *kmsg.DescribeProducersResponse] {
+	return forwardHooks[*kmsg.DescribeProducersRequest, *kmsg.DescribeProducersResponse]{
+		topicFields: []string{"Topics.Topic"},
+		authorize: func(c *call, req *kmsg.DescribeProducersRequest) bool {
+			return c.rejectInvalidTopicNames(req) && c.authorize(req, permission{acl.Read, acl.Topic, "Topics"})
 		},
-		after: func(q *call, _ *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) {
+		after: func(c *call, _ *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) {
 			for i := range resp.Topics {
 				t := &resp.Topics[i]
-				if _, exists := q.server.o.Engine.TopicID(t.Topic); exists {
+				if _, exists := c.server.opts.Engine.TopicID(t.Topic); exists {
 					continue
 				}
 				for j := range t.Partitions {
@@ -37,28 +37,29 @@ func describeProducers() through[*kmsg.DescribeProducersRequest, *kmsg.DescribeP
 	}
 }
 
-// validTopics refuses names that no topic has, whoever asks, and tells whether any other is left.
-func (q *call) validTopics(req *kmsg.DescribeProducersRequest) bool {
+// rejectInvalidTopicNames removes the topics with illegal names from req and records an error for each, before
+// authorization. If it removes every topic, it sends the response and returns false.
+func (c *call) rejectInvalidTopicNames(req *kmsg.DescribeProducersRequest) bool {
 	refused := kmsg.NewPtrDescribeProducersResponse()
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeProducersRequestTopic) bool {
-		why := kafkaconfig.CheckTopicName(t.Topic)
-		if why == "" {
+		errMsg := kafkaconfig.CheckTopicName(t.Topic)
+		if errMsg == "" {
 			return false
 		}
-		no := kmsg.NewDescribeProducersResponseTopic()
-		no.Topic = t.Topic
+		rejected := kmsg.NewDescribeProducersResponseTopic()
+		rejected.Topic = t.Topic
 		for _, partition := range t.Partitions {
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
-			p.Partition, p.ErrorCode, p.ErrorMessage = partition, kerr.InvalidTopicException.Code, &why
-			no.Partitions = append(no.Partitions, p)
+			p.Partition, p.ErrorCode, p.ErrorMessage = partition, kerr.InvalidTopicException.Code, &errMsg
+			rejected.Partitions = append(rejected.Partitions, p)
 		}
-		refused.Topics = append(refused.Topics, no)
+		refused.Topics = append(refused.Topics, rejected)
 		return true
 	})
 	if len(refused.Topics) > 0 {
-		q.refused = append(q.refused, refused)
+		c.partialErrors = append(c.partialErrors, refused)
 		if len(req.Topics) == 0 {
-			q.answer(emptyResponse(req))
+			c.respond(emptyResponse(req))
 			return false
 		}
 	}

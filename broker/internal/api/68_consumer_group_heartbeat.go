@@ -13,19 +13,19 @@ import (
 // Differs from Kafka: a regular expression is resolved immediately with the member's own permissions, and again on the
 // next heartbeat after topics or ACLs change. Kafka resolves it in the background for the whole group. With a remote
 // engine, such a member must rejoin (FENCED_MEMBER_EPOCH) after its broker restarts or changes.
-func consumerGroupHeartbeat() through[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse] {
-	return through[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse]{
-		rights: []right{{acl.Read, acl.Group, "Group"}}, topics: []string{"SubscribedTopicNames", "Topics.TopicID"},
-		permit: func(q *call, req *kmsg.ConsumerGroupHeartbeatRequest) bool {
-			if !q.recall(req) || !q.permitSubscription(req, req.SubscribedTopicNames) {
+func consumerGroupHeartbeat() forwardHooks[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse] {
+	return forwardHooks[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "Group"}}, topicFields: []string{"SubscribedTopicNames", "Topics.TopicID"},
+		authorize: func(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) bool {
+			if !c.lookUpUnknownMember(req) || !c.authorizeSubscription(req, req.SubscribedTopicNames) {
 				return false
 			}
-			q.expand(req)
+			c.expandRegex(req)
 			return true
 		},
-		after: func(q *call, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) {
-			q.settleSubscription(req, resp)
-			q.noteMember(resp.ErrorCode, req.Group, orElse(resp.MemberID, req.MemberID))
+		after: func(c *call, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) {
+			c.commitSubscription(req, resp)
+			c.recordMemberHost(resp.ErrorCode, req.Group, valueOr(resp.MemberID, req.MemberID))
 		},
 	}
 }

@@ -14,27 +14,28 @@ import (
 // Versions: 0-1.
 // Needs: DESCRIBE on each GROUP, DESCRIBE on each TOPIC that a member is assigned.
 // Differs from Kafka: with a remote engine, a member's host is empty until this broker has had a request from it.
-func consumerGroupDescribe() through[*kmsg.ConsumerGroupDescribeRequest, *kmsg.ConsumerGroupDescribeResponse] {
-	return through[*kmsg.ConsumerGroupDescribeRequest, *kmsg.ConsumerGroupDescribeResponse]{
-		rights: []right{{acl.Describe, acl.Group, "Groups"}},
-		after: func(q *call, req *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse) {
+func consumerGroupDescribe() forwardHooks[*kmsg.ConsumerGroupDescribeRequest, *kmsg.ConsumerGroupDescribeResponse] {
+	return forwardHooks[*kmsg.ConsumerGroupDescribeRequest, *kmsg.ConsumerGroupDescribeResponse]{
+		permissions: []permission{{acl.Describe, acl.Group, "Groups"}},
+		after: func(c *call, req *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse) {
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
 				if g.Group == "" && g.ErrorCode == kerr.GroupIDNotFound.Code {
 					g.ErrorCode = kerr.InvalidGroupID.Code
 				}
-				if g.ErrorCode == 0 && !q.describesAll(assignedTopics(g)) {
-					*g = kmsg.ConsumerGroupDescribeResponseGroup{Group: g.Group, ErrorCode: kerr.TopicAuthorizationFailed.Code, ErrorMessage: new(undescribed)}
+				if g.ErrorCode == 0 && !c.mayDescribeAll(assignedTopics(g)) {
+					*g = kmsg.ConsumerGroupDescribeResponseGroup{Group: g.Group, ErrorCode: kerr.TopicAuthorizationFailed.Code, ErrorMessage: new(groupTopicsDeniedMessage)}
 				}
-				placeMembers(q, g.Group, g.Members, consumerMember)
-				g.AuthorizedOperations = q.operations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.Group)
+				setMemberHosts(c, g.Group, g.Members, consumerMemberFields)
+				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.Group)
 			}
 		},
 	}
 }
 
-// undescribed is what Kafka says of a group whose members have topics that its reader may not describe.
-const undescribed = "The group has described topic(s) that the client is not authorized to describe."
+// groupTopicsDeniedMessage is Kafka's message for a group whose members are assigned topics that the client may not
+// describe.
+const groupTopicsDeniedMessage = "The group has described topic(s) that the client is not authorized to describe."
 
 func assignedTopics(g *kmsg.ConsumerGroupDescribeResponseGroup) iter.Seq[string] {
 	return func(yield func(string) bool) {

@@ -14,15 +14,15 @@ import (
 // Versions: 0-1.
 // Needs: DESCRIBE_CONFIGS on CLUSTER.
 // Differs from Kafka: nothing known.
-func listConfigResources() through[*kmsg.ListConfigResourcesRequest, *kmsg.ListConfigResourcesResponse] {
-	return through[*kmsg.ListConfigResourcesRequest, *kmsg.ListConfigResourcesResponse]{
-		rights: []right{cluster(acl.DescribeConfigs)},
-		after: func(q *call, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) {
+func listConfigResources() forwardHooks[*kmsg.ListConfigResourcesRequest, *kmsg.ListConfigResourcesResponse] {
+	return forwardHooks[*kmsg.ListConfigResourcesRequest, *kmsg.ListConfigResourcesResponse]{
+		permissions: []permission{clusterPermission(acl.DescribeConfigs)},
+		after: func(c *call, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) {
 			const kind = int8(metadata.ResourceClientMetrics)
 			if resp.ErrorCode != 0 || req.Version > 0 && len(req.ResourceTypes) > 0 && !slices.Contains(req.ResourceTypes, kind) {
 				return
 			}
-			for _, subscription := range q.server.o.Metadata.Image().Resources(metadata.ResourceClientMetrics) {
+			for _, subscription := range c.server.opts.Metadata.Image().Resources(metadata.ResourceClientMetrics) {
 				r := kmsg.NewListConfigResourcesResponseConfigResource()
 				r.Name, r.Type = subscription.Name, kind
 				resp.ConfigResources = append(resp.ConfigResources, r)

@@ -14,63 +14,66 @@ import (
 // Versions: 0.
 // Needs: DESCRIBE on each TOPIC; a request for all topics omits those without it.
 // Differs from Kafka: nothing known.
-func describeTopicPartitions() through[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse] {
-	return through[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse]{
-		topics: []string{"Topics.Topic"},
-		permit: func(q *call, req *kmsg.DescribeTopicPartitionsRequest) bool {
-			return q.server.o.Authorizer == nil && !q.server.o.Engine.Remote() || q.permitPage(req)
+func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse] {
+	return forwardHooks[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse]{
+		topicFields: []string{"Topics.Topic"},
+		authorize: func(c *call, req *kmsg.DescribeTopicPartitionsRequest) bool {
+			return c.server.opts.Authorizer == nil && !c.server.opts.Engine.Remote() || c.authorizeTopicPage(req)
 		},
-		after: func(q *call, _ *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) {
-			known := q.faces()
+		after: func(c *call, _ *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) {
+			brokers := c.brokerView()
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					p := &resp.Topics[i].Partitions[j]
-					p.LeaderID, _ = known.leader(p.LeaderID, p.ErrorCode, false) // no error, as in Kafka
-					p.OfflineReplicas = known.offline(p.Replicas, p.OfflineReplicas)
+					// the partition gets no error, as in Kafka
+					p.LeaderID, _ = brokers.advertisedLeader(p.LeaderID, p.ErrorCode, false)
+					p.OfflineReplicas = brokers.offlineReplicas(p.Replicas, p.OfflineReplicas)
 				}
 				if t := &resp.Topics[i]; t.Topic != nil && (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
-					t.AuthorizedOperations = q.operations(true, acl.Topic, *t.Topic)
+					t.AuthorizedOperations = c.authorizedOperations(true, acl.Topic, *t.Topic)
 				}
 			}
 		},
 	}
 }
 
-// longestTopicPage is how many partitions one page has at most (max.request.partition.size.limit).
-const longestTopicPage = 2000
+// maxPartitionsPerPage is the maximum number of partitions in one response (max.request.partition.size.limit).
+const maxPartitionsPerPage = 2000
 
-// permitPage makes a request name the topics from its cursor on that its sender may describe: the data plane makes pages of what
-// it is asked for, and the cursor to the next would tell of the others.
-func (q *call) permitPage(req *kmsg.DescribeTopicPartitionsRequest) bool {
+// authorizeTopicPage rewrites req so that it names only the topics, from its cursor on, that the client may describe.
+// Filtering the response would not be enough, because the engine's cursor to the next page could reveal another topic.
+// It returns false if it has sent the response.
+func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	var names []string
 	for _, t := range req.Topics {
 		names = append(names, t.Topic)
 	}
-	all := len(names) == 0
-	if all {
-		names = q.server.o.Engine.TopicNames()
+	allTopics := len(names) == 0
+	if allTopics {
+		names = c.server.opts.Engine.TopicNames()
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
-	if c := req.Cursor; c != nil {
-		if _, there := slices.BinarySearch(names, c.Topic); !all && c.Topic != "" && !there {
-			q.refuse(req, kerr.InvalidRequest, "")
+	if cursor := req.Cursor; cursor != nil {
+		if _, found := slices.BinarySearch(names, cursor.Topic); !allTopics && cursor.Topic != "" && !found {
+			c.respondError(req, kerr.InvalidRequest, "")
 			return false
 		}
-		from, _ := slices.BinarySearch(names, c.Topic)
+		from, _ := slices.BinarySearch(names, cursor.Topic)
 		names = names[from:]
 	}
-	room := int(min(max(req.ResponsePartitionLimit, 1), longestTopicPage)) + 1 // one more, so that there is a next page
+	// one extra topic, so that the engine returns a cursor
+	maxTopics := int(min(max(req.ResponsePartitionLimit, 1), maxPartitionsPerPage)) + 1
 	refused := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	req.Topics = nil
 	for _, name := range names {
 		switch {
-		case all && len(req.Topics) == room:
-		case all && !q.mayQuietly(acl.Describe, acl.Topic, name):
-		case !all && !q.may(acl.Describe, acl.Topic, name):
-			no := kmsg.NewDescribeTopicPartitionsResponseTopic()
-			no.Topic, no.ErrorCode = &name, kerr.TopicAuthorizationFailed.Code
-			refused.Topics = append(refused.Topics, no)
+		case allTopics && len(req.Topics) == maxTopics:
+		case allTopics && !c.isAuthorizedQuietly(acl.Describe, acl.Topic, name):
+		case !allTopics && !c.isAuthorized(acl.Describe, acl.Topic, name):
+			rejected := kmsg.NewDescribeTopicPartitionsResponseTopic()
+			rejected.Topic, rejected.ErrorCode = &name, kerr.TopicAuthorizationFailed.Code
+			refused.Topics = append(refused.Topics, rejected)
 		default:
 			t := kmsg.NewDescribeTopicPartitionsRequestTopic()
 			t.Topic = name
@@ -78,13 +81,13 @@ func (q *call) permitPage(req *kmsg.DescribeTopicPartitionsRequest) bool {
 		}
 	}
 	if len(refused.Topics) > 0 {
-		q.refused = append(q.refused, refused)
+		c.partialErrors = append(c.partialErrors, refused)
 	}
 	if len(req.Topics) == 0 {
-		q.answer(emptyResponse(req))
+		c.respond(emptyResponse(req))
 		return false
 	}
-	if c := req.Cursor; c != nil && c.Topic != req.Topics[0].Topic {
+	if cursor := req.Cursor; cursor != nil && cursor.Topic != req.Topics[0].Topic {
 		req.Cursor = nil
 	}
 	return true

@@ -11,14 +11,14 @@ import (
 // Versions: 1.
 // Needs: READ on GROUP, DESCRIBE on each subscribed TOPIC.
 // Differs from Kafka: nothing known.
-func shareGroupHeartbeat() through[*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatResponse] {
-	return through[*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatResponse]{
-		rights: []right{{acl.Read, acl.Group, "GroupID"}}, topics: []string{"SubscribedTopicNames"},
-		permit: func(q *call, req *kmsg.ShareGroupHeartbeatRequest) bool {
-			return q.permitSubscription(req, req.SubscribedTopicNames)
+func shareGroupHeartbeat() forwardHooks[*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatResponse] {
+	return forwardHooks[*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "GroupID"}}, topicFields: []string{"SubscribedTopicNames"},
+		authorize: func(c *call, req *kmsg.ShareGroupHeartbeatRequest) bool {
+			return c.authorizeSubscription(req, req.SubscribedTopicNames)
 		},
-		after: func(q *call, req *kmsg.ShareGroupHeartbeatRequest, resp *kmsg.ShareGroupHeartbeatResponse) {
-			q.noteMember(resp.ErrorCode, req.GroupID, orElse(resp.MemberID, req.MemberID))
+		after: func(c *call, req *kmsg.ShareGroupHeartbeatRequest, resp *kmsg.ShareGroupHeartbeatResponse) {
+			c.recordMemberHost(resp.ErrorCode, req.GroupID, valueOr(resp.MemberID, req.MemberID))
 		},
 	}
 }

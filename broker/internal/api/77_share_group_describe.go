@@ -14,26 +14,26 @@ import (
 // Versions: 1.
 // Needs: DESCRIBE on each GROUP, DESCRIBE on each TOPIC that a member is assigned.
 // Differs from Kafka: with a remote engine, a member's host is empty until this broker has had a request from it.
-func shareGroupDescribe() through[*kmsg.ShareGroupDescribeRequest, *kmsg.ShareGroupDescribeResponse] {
-	return through[*kmsg.ShareGroupDescribeRequest, *kmsg.ShareGroupDescribeResponse]{
-		rights: []right{{acl.Describe, acl.Group, "GroupIDs"}},
-		after: func(q *call, req *kmsg.ShareGroupDescribeRequest, resp *kmsg.ShareGroupDescribeResponse) {
+func shareGroupDescribe() forwardHooks[*kmsg.ShareGroupDescribeRequest, *kmsg.ShareGroupDescribeResponse] {
+	return forwardHooks[*kmsg.ShareGroupDescribeRequest, *kmsg.ShareGroupDescribeResponse]{
+		permissions: []permission{{acl.Describe, acl.Group, "GroupIDs"}},
+		after: func(c *call, req *kmsg.ShareGroupDescribeRequest, resp *kmsg.ShareGroupDescribeResponse) {
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
 				if g.GroupID == "" && g.ErrorCode == kerr.GroupIDNotFound.Code {
 					g.ErrorCode = kerr.InvalidGroupID.Code
 				}
-				if g.ErrorCode == 0 && !q.describesAll(sharedTopics(g)) {
-					*g = kmsg.ShareGroupDescribeResponseGroup{GroupID: g.GroupID, ErrorCode: kerr.TopicAuthorizationFailed.Code, ErrorMessage: new(undescribed)}
+				if g.ErrorCode == 0 && !c.mayDescribeAll(assignedShareTopics(g)) {
+					*g = kmsg.ShareGroupDescribeResponseGroup{GroupID: g.GroupID, ErrorCode: kerr.TopicAuthorizationFailed.Code, ErrorMessage: new(groupTopicsDeniedMessage)}
 				}
-				placeMembers(q, g.GroupID, g.Members, shareMember)
-				g.AuthorizedOperations = q.operations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.GroupID)
+				setMemberHosts(c, g.GroupID, g.Members, shareMemberFields)
+				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.GroupID)
 			}
 		},
 	}
 }
 
-func sharedTopics(g *kmsg.ShareGroupDescribeResponseGroup) iter.Seq[string] {
+func assignedShareTopics(g *kmsg.ShareGroupDescribeResponseGroup) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for i := range g.Members {
 			for _, t := range g.Members[i].Assignment.TopicPartitions {

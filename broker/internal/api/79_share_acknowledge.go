@@ -12,40 +12,40 @@ import (
 // Versions: 1-2.
 // Needs: READ on GROUP, then READ on each TOPIC.
 // Differs from Kafka: a share session is tied to one connection.
-func shareAcknowledge() through[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareAcknowledgeResponse] {
-	return through[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareAcknowledgeResponse]{
-		rights: []right{{acl.Read, acl.Group, "GroupID"}},
-		topics: []string{"Topics.TopicID"},
-		permit: func(q *call, req *kmsg.ShareAcknowledgeRequest) bool {
+func shareAcknowledge() forwardHooks[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareAcknowledgeResponse] {
+	return forwardHooks[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareAcknowledgeResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "GroupID"}},
+		topicFields: []string{"Topics.TopicID"},
+		authorize: func(c *call, req *kmsg.ShareAcknowledgeRequest) bool {
 			switch {
 			case req.GroupID == nil:
-				q.refuse(req, kerr.InvalidRequest, "")
+				c.respondError(req, kerr.InvalidRequest, "")
 				return false
-			case q.server.o.Authorizer == nil:
+			case c.server.opts.Authorizer == nil:
 				return true
-			case req.ShareSessionEpoch != 0 && q.session.shares[shareKey(req.GroupID, req.MemberID)] == nil:
-				q.refuse(req, kerr.ShareSessionNotFound, "")
+			case req.ShareSessionEpoch != 0 && c.session.shareSessions[shareSessionKey(req.GroupID, req.MemberID)] == nil:
+				c.respondError(req, kerr.ShareSessionNotFound, "")
 				return false
 			}
-			q.partShares(req)
+			c.removeUnreadableTopics(req)
 			return true
 		},
-		after: func(q *call, req *kmsg.ShareAcknowledgeRequest, resp *kmsg.ShareAcknowledgeResponse) {
+		after: func(c *call, req *kmsg.ShareAcknowledgeRequest, resp *kmsg.ShareAcknowledgeResponse) {
 			if resp.ErrorCode != 0 {
-				q.refused = nil
+				c.partialErrors = nil
 			}
 			if req.ShareSessionEpoch == finalShareEpoch {
-				q.keepShares(shareKey(req.GroupID, req.MemberID), finalShareEpoch, nil)
+				c.storeShareSession(shareSessionKey(req.GroupID, req.MemberID), finalShareEpoch, nil)
 			}
-			leaders := q.hints(true)
+			hints := c.newLeaderHints(true)
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
-					if p := &resp.Topics[i].Partitions[j]; elsewhere(p.ErrorCode) {
-						leaders.leader(&p.CurrentLeader.LeaderID, &p.CurrentLeader.LeaderEpoch)
+					if p := &resp.Topics[i].Partitions[j]; hasLeaderHint(p.ErrorCode) {
+						hints.addOrClear(&p.CurrentLeader.LeaderID, &p.CurrentLeader.LeaderEpoch)
 					}
 				}
 			}
-			resp.NodeEndpoints = endpoints[kmsg.ShareAcknowledgeResponseNodeEndpoint](leaders)
+			resp.NodeEndpoints = hintedEndpoints[kmsg.ShareAcknowledgeResponseNodeEndpoint](hints)
 		},
 	}
 }

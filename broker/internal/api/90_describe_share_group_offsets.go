@@ -12,11 +12,11 @@ import (
 // Versions: 0-1.
 // Needs: DESCRIBE on GROUP, then DESCRIBE on each TOPIC; a request for all topics omits those without it.
 // Differs from Kafka: nothing known.
-func describeShareGroupOffsets() through[*kmsg.DescribeShareGroupOffsetsRequest, *kmsg.DescribeShareGroupOffsetsResponse] {
-	return through[*kmsg.DescribeShareGroupOffsetsRequest, *kmsg.DescribeShareGroupOffsetsResponse]{
-		topics: []string{"Groups.Topics.Topic"},
-		rights: []right{{acl.Describe, acl.Group, "Groups"}},
-		after: func(q *call, req *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse) {
+func describeShareGroupOffsets() forwardHooks[*kmsg.DescribeShareGroupOffsetsRequest, *kmsg.DescribeShareGroupOffsetsResponse] {
+	return forwardHooks[*kmsg.DescribeShareGroupOffsetsRequest, *kmsg.DescribeShareGroupOffsetsResponse]{
+		topicFields: []string{"Groups.Topics.Topic"},
+		permissions: []permission{{acl.Describe, acl.Group, "Groups"}},
+		after: func(c *call, req *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse) {
 			type groupTopic struct{ group, topic string }
 			named := map[groupTopic]bool{}
 			for _, g := range req.Groups {
@@ -29,7 +29,7 @@ func describeShareGroupOffsets() through[*kmsg.DescribeShareGroupOffsetsRequest,
 				kept := g.Topics[:0]
 				for _, t := range g.Topics {
 					switch {
-					case q.may(acl.Describe, acl.Topic, t.Topic):
+					case c.isAuthorized(acl.Describe, acl.Topic, t.Topic):
 						kept = append(kept, t)
 					case named[groupTopic{g.GroupID, t.Topic}]:
 						kept = append(kept, deniedShareOffsets(t))
@@ -49,7 +49,7 @@ func deniedShareOffsets(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) kmsg
 		denied.Partition = t.Partitions[i].Partition
 		denied.StartOffset = -1
 		denied.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		denied.ErrorMessage = new(denialText(acl.Topic))
+		denied.ErrorMessage = new(authorizationMessage(acl.Topic))
 		t.Partitions[i] = denied
 	}
 	return t

@@ -11,6 +11,6 @@ import (
 // Versions: 0.
 // Needs: READ on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
-func alterShareGroupOffsets() through[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse] {
-	return through[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse]{rights: []right{{acl.Read, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}}, topics: []string{"Topics.Topic"}}
+func alterShareGroupOffsets() forwardHooks[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse] {
+	return forwardHooks[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse]{permissions: []permission{{acl.Read, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"}}
 }

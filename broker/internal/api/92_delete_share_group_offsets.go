@@ -11,6 +11,6 @@ import (
 // Versions: 0.
 // Needs: DELETE on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
-func deleteShareGroupOffsets() through[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse] {
-	return through[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse]{rights: []right{{acl.Delete, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}}, topics: []string{"Topics.Topic"}}
+func deleteShareGroupOffsets() forwardHooks[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse] {
+	return forwardHooks[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse]{permissions: []permission{{acl.Delete, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"}}
 }

@@ -11,11 +11,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// usualRow is a size that few rows of a listing exceed, in bytes.
-const usualRow = 256
+// typicalListedRowSize is a size that few rows of a ListClientConnections response exceed, in bytes.
+const typicalListedRowSize = 256
 
-// manyRows is how long a listing is worth a warning: nothing bounds a response of version 0.
-const manyRows = 50_000
+// largeListingRows is the number of rows above which a listing is logged as a warning. ListClientConnections v0 has no
+// limit on its response.
+const largeListingRows = 50_000
 
 // listClientConnections lists this broker's open connections (KIP-1329), including the caller's.
 //
@@ -24,76 +25,77 @@ const manyRows = 50_000
 // Errors: CLUSTER_AUTHORIZATION_FAILED. An invalid address filter matches nothing.
 // Differs from Kafka: Kafka has no such API. Where the KIP is silent: addresses match in any notation, listener names
 // ignore case, the software fields are empty until the client sends them, and ConnectedSince is always set.
-func listClientConnections(_ context.Context, q *call, req *protocol.ListClientConnectionsRequest) (*listing, error) {
-	f := filter{principal: req.PrincipalFilter, listener: upper(req.ListenerFilter)}
+func listClientConnections(_ context.Context, c *call, req *protocol.ListClientConnectionsRequest) (*listingResponse, error) {
+	f := connFilter{principal: req.PrincipalFilter, listener: upperOrNil(req.ListenerFilter)}
 	if req.ClientAddressFilter != nil {
-		only, ok := address(*req.ClientAddressFilter)
-		f.address, f.nowhere = &only, !ok
+		addressRange, ok := parseAddress(*req.ClientAddressFilter)
+		f.address, f.invalidAddress = &addressRange, !ok
 	}
-	resp := &listing{ListClientConnectionsResponse: protocol.NewPtrListClientConnectionsResponse()}
-	for c := range q.server.o.Connections() {
-		if f.passes(c) {
-			resp.connections = append(resp.connections, c)
+	resp := &listingResponse{ListClientConnectionsResponse: protocol.NewPtrListClientConnectionsResponse()}
+	for conn := range c.server.opts.Connections() {
+		if f.matches(conn) {
+			resp.connections = append(resp.connections, conn)
 		}
 	}
-	q.size = len(resp.connections) * usualRow
-	q.audit("ListClientConnections", len(resp.connections))
+	c.sizeHint = len(resp.connections) * typicalListedRowSize
+	c.logListing("ListClientConnections", len(resp.connections))
 	return resp, nil
 }
 
-// listing is a response whose rows are made while it is written: 100,000 of them exist once, as bytes.
-type listing struct {
+// listingResponse is a ListClientConnections response that builds each row while it is encoded. A large listing is then
+// in memory only once, as bytes.
+type listingResponse struct {
 	*protocol.ListClientConnectionsResponse
 	connections []*network.Conn
 }
 
-// AppendTo writes the response's body.
-func (l *listing) AppendTo(dst []byte) []byte {
+// AppendTo appends the encoded response body to dst.
+func (l *listingResponse) AppendTo(dst []byte) []byte {
 	return l.AppendRows(dst, len(l.connections), func(yield func(*protocol.ListClientConnectionsResponseConnection) bool) {
-		var r listedRow
-		for _, c := range l.connections {
-			if !yield(r.set(c)) {
+		var r rowBuffer
+		for _, conn := range l.connections {
+			if !yield(r.fill(conn)) {
 				return
 			}
 		}
 	})
 }
 
-// listedRow is the memory that all rows of a listing use in turn, so that none allocates.
-type listedRow struct {
+// rowBuffer is reused for every row of a listing, to avoid an allocation per row.
+type rowBuffer struct {
 	row  protocol.ListClientConnectionsResponseConnection
 	text []byte // the bytes of row's ConnectionID, ClientAddress and Principal
 }
 
-// set returns the row of c. The row and its strings are valid only until the next call.
-func (r *listedRow) set(c *network.Conn) *protocol.ListClientConnectionsResponseConnection {
-	id := c.Identity()
-	kind, name := principalParts(c, id)
-	text := c.AppendID(r.text[:0])
-	addressAt := len(text)
-	text = acl.AppendHostText(text, c.Remote().Addr())
-	principalAt := len(text)
+// fill returns the row for conn. The row and its strings are valid only until the next call.
+func (r *rowBuffer) fill(conn *network.Conn) *protocol.ListClientConnectionsResponseConnection {
+	id := conn.Identity()
+	kind, name := principalParts(conn, id)
+	text := conn.AppendID(r.text[:0])
+	addressOffset := len(text)
+	text = acl.AppendHostText(text, conn.Remote().Addr())
+	principalOffset := len(text)
 	if kind != "" {
 		text = append(append(append(text, kind...), ':'), name...)
 	}
 	r.text = text
 
 	row, all := &r.row, kbin.UnsafeString(text)
-	row.ConnectionID, row.ClientAddress, row.Principal = all[:addressAt], all[addressAt:principalAt], all[principalAt:]
+	row.ConnectionID, row.ClientAddress, row.Principal = all[:addressOffset], all[addressOffset:principalOffset], all[principalOffset:]
 	row.PrincipalType = kind
-	row.ClientPort = int32(c.Remote().Port())
-	row.ListenerName, row.SecurityProtocol = c.Listener().Name, c.Listener().Protocol.String()
+	row.ClientPort = int32(conn.Remote().Port())
+	row.ListenerName, row.SecurityProtocol = conn.Listener().Name, conn.Listener().Protocol.String()
 	row.SoftwareName, row.SoftwareVersion = id.Software, id.SoftwareVersion
-	row.ConnectedSince = c.Since().UnixMilli()
+	row.ConnectedSince = conn.Since().UnixMilli()
 	return row
 }
 
-// audit notes who looked at the connections of others.
-func (q *call) audit(api string, rows int) {
+// logListing logs which client has listed connections, and how many rows it received.
+func (c *call) logListing(api string, rows int) {
 	level := slog.LevelInfo
-	if rows > manyRows {
+	if rows > largeListingRows {
 		level = slog.LevelWarn
 	}
-	q.server.o.Log.Log(q.server.ctx, level, "listed connections", slog.String("principal", principal(q.conn.Identity())),
-		slog.String("host", network.JavaAddr(q.conn.Remote().Addr())), slog.String("request", api), slog.Int("rows", rows))
+	c.server.opts.Log.Log(c.server.ctx, level, "listed connections", slog.String("principal", formatPrincipal(c.conn.Identity())),
+		slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("request", api), slog.Int("rows", rows))
 }

@@ -22,36 +22,36 @@ import (
 // Differs from Kafka: Kafka has no such API yet. Where the KIP is silent: the size is measured before redaction, types are
 // stored as sent, likely secrets are redacted before the policy sees them, an empty push is valid, and a connection that
 // pushes too often is refused for a while.
-func pushConfig(q *call, req *protocol.PushConfigRequest) {
-	p := q.server.pushes
-	if p == nil {
-		q.refuse(req, kerr.UnsupportedVersion, "This broker has no client config policy (client.config.policy.class.name).")
+func pushConfig(c *call, req *protocol.PushConfigRequest) {
+	processor := c.server.pushes
+	if processor == nil {
+		c.respondError(req, kerr.UnsupportedVersion, "This broker has no client config policy (client.config.policy.class.name).")
 		return
 	}
 	entries := make([]configpush.Entry, len(req.Configs))
 	for i := range req.Configs {
-		c := &req.Configs[i]
-		entries[i] = configpush.Entry{Key: c.Key, Value: c.Value, Type: c.Type, Default: c.IsDefault}
+		config := &req.Configs[i]
+		entries[i] = configpush.Entry{Key: config.Key, Value: config.Value, Type: config.Type, Default: config.IsDefault}
 	}
-	size, most := configpush.Size(entries), int(p.maxBytes.Load())
-	p.metrics.bytes.Add(float64(size))
-	if size > most {
-		p.refused(q, entries, size, most)
-		q.answer(errorResponse(req, protocol.CodeConfigTooLarge, fmt.Sprintf(
-			"The client configuration has %d bytes of keys and values, which is more than client.config.max.bytes, %d.", size, most)))
+	size, limit := configpush.Size(entries), int(processor.maxBytes.Load())
+	processor.metrics.bytes.Add(float64(size))
+	if size > limit {
+		processor.recordTooLarge(c, entries, size, limit)
+		c.respond(errorResponse(req, protocol.CodeConfigTooLarge, fmt.Sprintf(
+			"The client configuration has %d bytes of keys and values, which is more than client.config.max.bytes, %d.", size, limit)))
 		return
 	}
-	if why := strangeKey(entries); why != "" {
-		p.metrics.result(pushInvalid)
-		q.refuse(req, kerr.InvalidRequest, why)
+	if errMsg := validatePushKeys(entries); errMsg != "" {
+		processor.metrics.countResult(pushInvalid)
+		c.respondError(req, kerr.InvalidRequest, errMsg)
 		return
 	}
 	configpush.Redact(entries)
-	p.submit(q, req, &configpush.Push{Context: q.pushContext(), Entries: entries, Bytes: size, Received: q.received})
+	processor.submit(c, req, &configpush.Push{Context: c.pushContext(), Entries: entries, Bytes: size, Received: c.received})
 }
 
-// strangeKey says what is wrong with the keys of a push.
-func strangeKey(entries []configpush.Entry) string {
+// validatePushKeys returns an error message if a pushed key is empty or a duplicate, and "" otherwise.
+func validatePushKeys(entries []configpush.Entry) string {
 	seen := make(map[string]bool, len(entries))
 	for i := range entries {
 		key := entries[i].Key
@@ -59,30 +59,30 @@ func strangeKey(entries []configpush.Entry) string {
 		case key == "":
 			return fmt.Sprintf("The key of configuration %d is empty.", i+1)
 		case seen[key]:
-			const most = 200
-			return "The client configuration has a duplicate key: " + configpush.Printable(key[:min(len(key), most)])
+			const maxQuotedBytes = 200
+			return "The client configuration has a duplicate key: " + configpush.Printable(key[:min(len(key), maxQuotedBytes)])
 		}
 		seen[key] = true
 	}
 	return ""
 }
 
-// pushContext is what the broker knows of who pushes.
-func (q *call) pushContext() configpush.Context {
-	c := contextOf(q.conn)
-	c.CorrelationID, c.Version = q.header.CorrelationID, q.header.Version
-	return c
+// pushContext describes the connection and the request of a push for the policy.
+func (c *call) pushContext() configpush.Context {
+	info := connectionContext(c.conn)
+	info.CorrelationID, info.Version = c.header.CorrelationID, c.header.Version
+	return info
 }
 
-// contextOf is what the broker knows of a connection.
-func contextOf(conn *network.Conn) configpush.Context {
-	c := configpush.Context{
+// connectionContext describes a connection and its client for the policy.
+func connectionContext(conn *network.Conn) configpush.Context {
+	info := configpush.Context{
 		Listener: conn.Listener().Name, Protocol: conn.Listener().Protocol.String(), Address: conn.Remote().Addr(),
 		ConnectionID: conn.ID(), Connected: conn.Since(),
 	}
-	c.Principal, _ = who(conn)
+	info.Principal, _ = connectionPrincipal(conn)
 	if id := conn.Identity(); id != nil {
-		c.ClientID, c.Software, c.SoftwareVersion = id.ClientID, id.Software, id.SoftwareVersion
+		info.ClientID, info.Software, info.SoftwareVersion = id.ClientID, id.Software, id.SoftwareVersion
 	}
-	return c
+	return info
 }

@@ -10,130 +10,139 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// face is a broker as clients are told of it: the broker of brokerlab that stands before the data plane's of the same id.
-type face struct {
-	id     int32
-	at     Endpoint
-	rack   *string // nil without one
-	fenced bool
+// advertisedBroker is a broker as it is advertised to clients. It is the brokerlab broker in front of the engine node
+// with the same ID.
+type advertisedBroker struct {
+	id       int32
+	endpoint Endpoint
+	rack     *string // nil if the broker has no rack
+	fenced   bool
 }
 
-// faces are all that a client may be told of brokers, by the name of the listener that its request came through. A client
-// never learns another address: one of the data plane's is none for it.
-type faces struct {
-	all       []face // that have the listener, by id, fenced ones too
-	elsewhere []int32
+// brokerView holds the brokers as seen from the listener that a request arrived on. Responses contain only these
+// addresses, never those of the engine.
+type brokerView struct {
+	all []advertisedBroker // brokers that have the listener, including fenced ones, sorted by ID
+	// withoutListener holds the IDs of the live brokers that do not have the listener.
+	withoutListener []int32
 }
 
-// faces are those for whoever reads the answer to a call. A broker that shares its metadata with nobody is its only one.
-func (q *call) faces() faces {
-	o := &q.server.o
-	registered := o.Metadata.Image().Brokers()
+// brokerView returns the brokers as seen from the listener of this call. A broker with a private metadata log sees only
+// itself.
+func (c *call) brokerView() brokerView {
+	opts := &c.server.opts
+	registered := opts.Metadata.Image().Brokers()
 	if len(registered) == 0 {
-		return faces{all: []face{{id: o.NodeID, at: q.endpoint(), rack: q.rack()}}}
+		return brokerView{all: []advertisedBroker{{id: opts.NodeID, endpoint: c.advertisedEndpoint(), rack: c.rack()}}}
 	}
-	var known faces
-	listener := q.conn.Listener().Name
+	var brokers brokerView
+	listener := c.conn.Listener().Name
 	for i := range registered {
 		b := &registered[i]
-		at := slices.IndexFunc(b.Listeners, func(l metadata.BrokerListener) bool { return l.Name == listener })
-		if at < 0 {
+		index := slices.IndexFunc(b.Listeners, func(l metadata.BrokerListener) bool { return l.Name == listener })
+		if index < 0 {
 			if !b.Fenced {
-				known.elsewhere = append(known.elsewhere, b.ID)
+				brokers.withoutListener = append(brokers.withoutListener, b.ID)
 			}
 			continue
 		}
-		l := &b.Listeners[at]
-		known.all = append(known.all, face{id: b.ID, at: Endpoint{Host: l.Host, Port: l.Port}, rack: nonEmpty(b.Rack), fenced: b.Fenced})
+		l := &b.Listeners[index]
+		brokers.all = append(brokers.all, advertisedBroker{id: b.ID, endpoint: Endpoint{Host: l.Host, Port: l.Port}, rack: nonEmpty(b.Rack), fenced: b.Fenced})
 	}
-	return known
+	return brokers
 }
 
-// live are the faces that clients are led to.
-func (f faces) live() []face {
-	return slices.DeleteFunc(slices.Clone(f.all), func(one face) bool { return one.fenced })
+// live returns the brokers that are not fenced.
+func (v brokerView) live() []advertisedBroker {
+	return slices.DeleteFunc(slices.Clone(v.all), func(broker advertisedBroker) bool { return broker.fenced })
 }
 
-// of is the live face of a node.
-func (f faces) of(node int32) (face, bool) {
-	at := slices.IndexFunc(f.all, func(one face) bool { return one.id == node && !one.fenced })
-	if at < 0 {
-		return face{}, false
+// findLive returns the broker with the given node ID, if it has the listener and is not fenced.
+func (v brokerView) findLive(node int32) (advertisedBroker, bool) {
+	index := slices.IndexFunc(v.all, func(broker advertisedBroker) bool { return broker.id == node && !broker.fenced })
+	if index < 0 {
+		return advertisedBroker{}, false
 	}
-	return f.all[at], true
+	return v.all[index], true
 }
 
-// leads tells whether a node has an address for the client.
-func (f faces) leads(node int32) bool {
-	_, ok := f.of(node)
+// isReachable reports whether a node is live and has an address on the client's listener.
+func (v brokerView) isReachable(node int32) bool {
+	_, ok := v.findLive(node)
 	return ok
 }
 
-// controller is the node that clients are told is the controller: as in Kafka any live one, since each serves what
-// controllers do; -1 where there is none.
-func (f faces) controller() int32 {
-	live := f.live()
+// controller returns the node ID to advertise as the controller, or -1 if no broker is live. As in Kafka, it is a
+// random live broker, because every broker accepts requests for the controller.
+func (v brokerView) controller() int32 {
+	live := v.live()
 	if len(live) == 0 {
 		return noNode
 	}
-	return live[rand.IntN(len(live))].id //nolint:gosec // any will do
+	return live[rand.IntN(len(live))].id //nolint:gosec // the choice needs no secure randomness
 }
 
-// noNode is the node where there is none.
+// noNode is the node ID that means "no node".
 const noNode = -1
 
-// leader is what a partition's leader is to be told as, and with which error, which is code where it has an address.
-// telling is whether the version of the answer can say that only the listener is missing.
-func (f faces) leader(node int32, code int16, telling bool) (leader int32, told int16) {
+// advertisedLeader returns the leader and the error code to report for a partition. If the leader is reachable or
+// absent, node and code are returned unchanged. Otherwise it returns no leader, with LISTENER_NOT_FOUND if only the
+// listener is missing and the response version supports that error, or else with LEADER_NOT_AVAILABLE.
+func (v brokerView) advertisedLeader(node int32, code int16, supportsListenerNotFound bool) (leader int32, errorCode int16) {
 	switch {
-	case node < 0 || f.leads(node):
+	case node < 0 || v.isReachable(node):
 		return node, code
-	case telling && slices.Contains(f.elsewhere, node):
+	case supportsListenerNotFound && slices.Contains(v.withoutListener, node):
 		return noNode, kerr.ListenerNotFound.Code
 	default:
 		return noNode, kerr.LeaderNotAvailable.Code
 	}
 }
 
-// offline adds to the replicas that are offline those that have no address.
-func (f faces) offline(replicas, offline []int32) []int32 {
+// offlineReplicas returns offline with the replicas added that the client cannot reach.
+func (v brokerView) offlineReplicas(replicas, offline []int32) []int32 {
 	for _, node := range replicas {
-		if !f.leads(node) && !slices.Contains(offline, node) {
+		if !v.isReachable(node) && !slices.Contains(offline, node) {
 			offline = append(offline, node)
 		}
 	}
 	return offline
 }
 
-// hints collects the addresses that an answer gives beside the leaders it names.
-type hints struct {
-	faces   faces
-	telling bool
-	named   []int32
+// leaderHints collects the current leaders that a response names, so that the response can include their addresses
+// (KIP-951).
+type leaderHints struct {
+	brokers   brokerView
+	supported bool
+	nodes     []int32
 }
 
-// hints begins to collect those of the answer to a call; telling is whether the answer's version has them (KIP-951). The engine gives
-// them in every version, and Java takes an answer of an older one with them for garbage.
-func (q *call) hints(telling bool) *hints { return &hints{faces: q.faces(), telling: telling} }
+// newLeaderHints returns an empty collection for the response to this call. supported is true if the response version
+// has leader hints. The engine sets hints in every version, but the Java client cannot parse them in older ones.
+func (c *call) newLeaderHints(supported bool) *leaderHints {
+	return &leaderHints{brokers: c.brokerView(), supported: supported}
+}
 
-// elsewhere tells of errors that come with a leader in answers to members of share groups; without one of them it says nothing.
-func elsewhere(code int16) bool {
+// hasLeaderHint reports whether a ShareFetch or ShareAcknowledge response names the current leader with this error
+// code. With other codes, the leader field has no meaning.
+func hasLeaderHint(code int16) bool {
 	return code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
 }
 
-// leader keeps the hint that a node leads a partition, or takes it away where the node has no address or the version no hints.
-func (h *hints) leader(node, epoch *int32) {
+// addOrClear records the leader that a partition's hint names. It clears the hint instead if the client cannot reach
+// that node or the response version has no hints.
+func (h *leaderHints) addOrClear(node, epoch *int32) {
 	switch {
 	case *node < 0:
-	case !h.telling || !h.faces.leads(*node):
+	case !h.supported || !h.brokers.isReachable(*node):
 		*node, *epoch = noNode, noNode
-	case !slices.Contains(h.named, *node):
-		h.named = append(h.named, *node)
+	case !slices.Contains(h.nodes, *node):
+		h.nodes = append(h.nodes, *node)
 	}
 }
 
-// endpoint is what answers of all kinds say of a node.
-type endpoint interface {
+// nodeEndpoint matches the structs in which the various responses give a node's address.
+type nodeEndpoint interface {
 	~struct {
 		NodeID      int32
 		Host        string
@@ -143,14 +152,14 @@ type endpoint interface {
 	}
 }
 
-// endpoints are the addresses of the nodes that were named.
-func endpoints[T endpoint](h *hints) []T {
-	slices.Sort(h.named)
-	var all []T
-	for _, node := range h.named {
-		if one, ok := h.faces.of(node); ok {
-			all = append(all, T{NodeID: one.id, Host: one.at.Host, Port: one.at.Port, Rack: one.rack})
+// hintedEndpoints returns the addresses of the leaders that h has collected, sorted by node ID.
+func hintedEndpoints[T nodeEndpoint](h *leaderHints) []T {
+	slices.Sort(h.nodes)
+	var result []T
+	for _, node := range h.nodes {
+		if broker, ok := h.brokers.findLive(node); ok {
+			result = append(result, T{NodeID: broker.id, Host: broker.endpoint.Host, Port: broker.endpoint.Port, Rack: broker.rack})
 		}
 	}
-	return all
+	return result
 }

@@ -14,57 +14,61 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 )
 
-// levelTrace is Kafka's level for denials that only filter a response or pick a branch, and for lists of authorized operations.
+// levelTrace is Kafka's TRACE level. The authorizer log uses it for the denials of [call.isAuthorizedQuietly] and for
+// the checks behind authorized-operations fields.
 const levelTrace = slog.LevelDebug - 4
 
-// right is what a request needs of its sender: to do op to what one of its fields names.
-type right struct {
-	op    acl.Operation
-	kind  acl.ResourceType
-	field string // the field of the request, one name or a list of elements with names; "" is the cluster
+// permission is an ACL operation that a request needs on the resources that one of its fields names.
+type permission struct {
+	op           acl.Operation
+	resourceType acl.ResourceType
+	field        string // the request field, with one name or a list of named elements; "" means the cluster
 }
 
-// cluster is a right that a whole request needs.
-func cluster(op acl.Operation) right { return right{op: op, kind: acl.Cluster} }
+// clusterPermission returns the permission for op on the cluster, which applies to the whole request.
+func clusterPermission(op acl.Operation) permission {
+	return permission{op: op, resourceType: acl.Cluster}
+}
 
-// permit asks for a request's rights. Where one is for the whole request and missing, the request is refused and ok is false.
-// Elements of a list that may not be used are taken out of req; what they are answered goes into the answer by itself. Where none
-// is left the request is answered, too.
-func (q *call) permit(req kmsg.Request, rights ...right) (ok bool) {
-	if q.server.o.Authorizer == nil {
+// authorize checks the permissions of a request in order. If a permission on the cluster or on a single resource is
+// denied, it refuses the whole request. It removes denied elements of a list from req and records their errors in
+// c.partialErrors. It returns false if it has sent the response, which it also does when every element of a list was
+// denied.
+func (c *call) authorize(req kmsg.Request, permissions ...permission) (ok bool) {
+	if c.server.opts.Authorizer == nil {
 		return true
 	}
-	for _, r := range rights {
-		if r.field == "" {
-			if !q.may(r.op, r.kind, acl.ClusterName) {
-				q.refuseFor(req, r.kind)
+	for _, required := range permissions {
+		if required.field == "" {
+			if !c.isAuthorized(required.op, required.resourceType, acl.ClusterName) {
+				c.respondUnauthorized(req, required.resourceType)
 				return false
 			}
 			continue
 		}
-		field := reflect.ValueOf(req).Elem().FieldByName(r.field)
+		field := reflect.ValueOf(req).Elem().FieldByName(required.field)
 		if field.Kind() != reflect.Slice {
-			name, named := q.nameOf(field, r.kind)
-			if named && !q.may(r.op, r.kind, name) {
-				q.refuseFor(req, r.kind)
+			name, named := c.resourceName(field, required.resourceType)
+			if named && !c.isAuthorized(required.op, required.resourceType, name) {
+				c.respondUnauthorized(req, required.resourceType)
 				return false
 			}
 			continue
 		}
-		parted := q.part(req, r, field)
-		if parted == nil {
+		removed := c.removeUnauthorized(req, required, field)
+		if removed == nil {
 			continue
 		}
-		q.refused = append(q.refused, refusedParts(parted, denial(r.kind).Code, q.partText(r.kind)))
+		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, authorizationError(required.resourceType).Code, c.partialDenialMessage(required.resourceType)))
 		if field.Len() == 0 {
-			q.answer(emptyResponse(req))
+			c.respond(emptyResponse(req))
 			return false
 		}
 	}
 	return true
 }
 
-// emptyResponse is an answer of a request's kind without an error and without elements.
+// emptyResponse returns a response of req's API with no error and no elements.
 func emptyResponse(req kmsg.Request) kmsg.Response {
 	resp := req.ResponseKind()
 	if d, ok := resp.(interface{ Default() }); ok {
@@ -73,25 +77,27 @@ func emptyResponse(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// part takes the elements out of a list of req that its sender may not use. It returns a request with only those, or nil.
-func (q *call) part(req kmsg.Request, r right, field reflect.Value) kmsg.Request {
-	return q.takeOut(req, r, field, func(name string, named bool, element reflect.Value) bool {
-		return named && !q.decide(r.op, r.kind, name, references(element), true)
+// removeUnauthorized removes the elements for which the client lacks the required permission from field, a list in req.
+// It returns a copy of req with only the removed elements, or nil if there are none.
+func (c *call) removeUnauthorized(req kmsg.Request, required permission, field reflect.Value) kmsg.Request {
+	return c.removeElements(req, required, field, func(name string, named bool, element reflect.Value) bool {
+		return named && !c.checkPermission(required.op, required.resourceType, name, referenceCount(element), true)
 	})
 }
 
-// takeOut takes the elements out of a list of req that are not for its sender; named is false of what names nothing, or a topic by an
-// id that is not known. It returns a request with only those, or nil.
-func (q *call) takeOut(req kmsg.Request, r right, field reflect.Value, not func(name string, named bool, element reflect.Value) bool) kmsg.Request {
-	var out []reflect.Value
+// removeElements removes the elements for which shouldRemove returns true from field, a list in req. named is false for
+// an element without a resource name or with an unknown topic ID. It returns a copy of req with only the removed
+// elements, or nil if there are none.
+func (c *call) removeElements(req kmsg.Request, required permission, field reflect.Value, shouldRemove func(name string, named bool, element reflect.Value) bool) kmsg.Request {
+	var removedElements []reflect.Value
 	kept := 0
 	for i := range field.Len() {
 		element := field.Index(i)
-		name, named := q.nameOf(element, r.kind)
-		if not(name, named, element) {
+		name, named := c.resourceName(element, required.resourceType)
+		if shouldRemove(name, named, element) {
 			copied := reflect.New(element.Type()).Elem()
 			copied.Set(element)
-			out = append(out, copied)
+			removedElements = append(removedElements, copied)
 			continue
 		}
 		if kept < i {
@@ -99,18 +105,19 @@ func (q *call) takeOut(req kmsg.Request, r right, field reflect.Value, not func(
 		}
 		kept++
 	}
-	if len(out) == 0 {
+	if len(removedElements) == 0 {
 		return nil
 	}
-	parted := reflect.New(reflect.TypeOf(req).Elem())
-	parted.Elem().Set(reflect.ValueOf(req).Elem())
-	parted.Elem().FieldByName(r.field).Set(reflect.Append(reflect.MakeSlice(field.Type(), 0, len(out)), out...))
+	removed := reflect.New(reflect.TypeOf(req).Elem())
+	removed.Elem().Set(reflect.ValueOf(req).Elem())
+	removed.Elem().FieldByName(required.field).Set(reflect.Append(reflect.MakeSlice(field.Type(), 0, len(removedElements)), removedElements...))
 	field.SetLen(kept)
-	return parted.Interface().(kmsg.Request)
+	return removed.Interface().(kmsg.Request)
 }
 
-// references is how often an element uses its resource: once for each partition.
-func references(element reflect.Value) int {
+// referenceCount returns an element's resourceRefCount for the authorizer log. That is its number of partitions, or 1
+// if it has none.
+func referenceCount(element reflect.Value) int {
 	if element.Kind() == reflect.Struct {
 		if partitions := element.FieldByName("Partitions"); partitions.IsValid() && partitions.Kind() == reflect.Slice {
 			return max(partitions.Len(), 1)
@@ -119,9 +126,9 @@ func references(element reflect.Value) int {
 	return 1
 }
 
-// nameOf reads the name of the resource that a field or an element is about. What names nothing, or a topic by an id that does not
-// exist, needs no right: it has an answer of its own.
-func (q *call) nameOf(v reflect.Value, kind acl.ResourceType) (name string, ok bool) {
+// resourceName returns the name of the resource that a request field or list element refers to. ok is false if it has
+// no name or has an unknown topic ID. Such an element needs no permission, because it fails with another error.
+func (c *call) resourceName(v reflect.Value, kind acl.ResourceType) (name string, ok bool) {
 	switch v.Kind() {
 	case reflect.String:
 		return v.String(), true
@@ -129,14 +136,14 @@ func (q *call) nameOf(v reflect.Value, kind acl.ResourceType) (name string, ok b
 		if v.IsNil() {
 			return "", false
 		}
-		return q.nameOf(v.Elem(), kind)
+		return c.resourceName(v.Elem(), kind)
 	case reflect.Struct:
-		if id := v.FieldByName("TopicID"); kind == acl.Topic && id.IsValid() && q.topicsByID() {
-			return q.server.o.Engine.TopicName(id.Interface().([16]byte)) //nolint:forcetypeassert // all of kmsg's are
+		if id := v.FieldByName("TopicID"); kind == acl.Topic && id.IsValid() && c.usesTopicIDs() {
+			return c.server.opts.Engine.TopicName(id.Interface().([16]byte)) //nolint:forcetypeassert // every TopicID in kmsg has this type
 		}
-		for _, field := range namingFields(kind) {
+		for _, field := range resourceNameFields(kind) {
 			if f := v.FieldByName(field); f.IsValid() {
-				return q.nameOf(f, kind) // an empty name is one, too
+				return c.resourceName(f, kind) // an empty name is also a name
 			}
 		}
 	default:
@@ -144,15 +151,15 @@ func (q *call) nameOf(v reflect.Value, kind acl.ResourceType) (name string, ok b
 	return "", false
 }
 
-// topicsByID tells whether requests of this API and version name topics by their ids.
-func (q *call) topicsByID() bool {
-	switch kmsg.Key(q.header.Key) {
+// usesTopicIDs reports whether this API and version identify topics by ID instead of by name.
+func (c *call) usesTopicIDs() bool {
+	switch kmsg.Key(c.header.Key) {
 	case kmsg.Produce, kmsg.Fetch:
-		return q.header.Version >= 13
+		return c.header.Version >= 13
 	case kmsg.OffsetCommit, kmsg.OffsetFetch:
-		return q.header.Version >= 10
+		return c.header.Version >= 10
 	case kmsg.TxnOffsetCommit:
-		return q.header.Version >= 6
+		return c.header.Version >= 6
 	case kmsg.ShareFetch, kmsg.ShareAcknowledge:
 		return true
 	default:
@@ -160,8 +167,8 @@ func (q *call) topicsByID() bool {
 	}
 }
 
-// namingFields are the fields of a list's elements that name a resource.
-func namingFields(kind acl.ResourceType) []string {
+// resourceNameFields returns the struct fields that can hold the name of a resource of this type.
+func resourceNameFields(kind acl.ResourceType) []string {
 	switch kind {
 	case acl.Topic:
 		return []string{"Topic"}
@@ -174,10 +181,10 @@ func namingFields(kind acl.ResourceType) []string {
 	}
 }
 
-// merge adds to an answer what its refused parts are answered: each list of one goes behind that of the other.
-func merge(resp kmsg.Response, refused []kmsg.Response) kmsg.Response {
+// mergePartialErrors appends the lists of each response in partialErrors to the same lists of resp, and returns resp.
+func mergePartialErrors(resp kmsg.Response, partialErrors []kmsg.Response) kmsg.Response {
 	into := reflect.ValueOf(resp).Elem()
-	for _, r := range refused {
+	for _, r := range partialErrors {
 		from := reflect.ValueOf(r).Elem()
 		for i := range from.NumField() {
 			f := from.Field(i)
@@ -189,8 +196,8 @@ func merge(resp kmsg.Response, refused []kmsg.Response) kmsg.Response {
 	return resp
 }
 
-// denial is the error that tells of a missing right to a resource of a type.
-func denial(kind acl.ResourceType) *kerr.Error {
+// authorizationError returns the error for a denied operation on a resource of this type.
+func authorizationError(kind acl.ResourceType) *kerr.Error {
 	switch kind {
 	case acl.Topic:
 		return kerr.TopicAuthorizationFailed
@@ -205,8 +212,8 @@ func denial(kind acl.ResourceType) *kerr.Error {
 	}
 }
 
-// denialText is what Kafka says of a whole request that is refused, where its answer has room for it.
-func denialText(kind acl.ResourceType) string {
+// authorizationMessage returns Kafka's error message for a denied operation on a resource of this type.
+func authorizationMessage(kind acl.ResourceType) string {
 	switch kind {
 	case acl.Topic:
 		return "Topic authorization failed."
@@ -219,102 +226,108 @@ func denialText(kind acl.ResourceType) string {
 	}
 }
 
-func (q *call) refuseFor(req kmsg.Request, kind acl.ResourceType) {
-	text := denialText(kind)
+// respondUnauthorized fails the whole request with the authorization error for a resource type.
+func (c *call) respondUnauthorized(req kmsg.Request, kind acl.ResourceType) {
+	text := authorizationMessage(kind)
 	switch req.(type) {
 	case *kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest,
 		*kmsg.ShareFetchRequest, *kmsg.ShareAcknowledgeRequest:
-		text = "" // Kafka leaves it out
+		text = "" // Kafka sends no message for these APIs
 	}
-	q.refuse(req, denial(kind), text)
+	c.respondError(req, authorizationError(kind), text)
 }
 
-// partText is what Kafka says of a part of a request that is refused.
-func (q *call) partText(kind acl.ResourceType) string {
+// partialDenialMessage returns Kafka's error message for a denied element of this request, or "" if Kafka sends none.
+func (c *call) partialDenialMessage(kind acl.ResourceType) string {
 	if kind == acl.Group {
 		return ""
 	}
-	switch kmsg.Key(q.row.key) {
+	switch kmsg.Key(c.api.key) {
 	case kmsg.CreateTopics:
 		return "Authorization failed."
 	case kmsg.DescribeProducers, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
-		return denialText(kind)
+		return authorizationMessage(kind)
 	default:
 		return ""
 	}
 }
 
-// errNotOfCluster is a right to the cluster that the sender of a request about ACLs does not have.
-func errNotOfCluster() error {
-	return &engine.RefusedError{Code: kerr.ClusterAuthorizationFailed.Code, Why: denialText(acl.Cluster)}
+// clusterAuthorizationError returns the error for an ACL request whose client lacks the permission on the cluster.
+func clusterAuthorizationError() error {
+	return &engine.RefusedError{Code: kerr.ClusterAuthorizationFailed.Code, Why: authorizationMessage(acl.Cluster)}
 }
 
-// may asks whether the sender may do op to a resource that the request is about.
-func (q *call) may(op acl.Operation, kind acl.ResourceType, name string) bool {
-	return q.decide(op, kind, name, 1, true)
+// isAuthorized reports whether the client may perform op on a resource that the request names. A denial is logged at
+// INFO.
+func (c *call) isAuthorized(op acl.Operation, kind acl.ResourceType, name string) bool {
+	return c.checkPermission(op, kind, name, 1, true)
 }
 
-// mayQuietly asks what only filters an answer, or picks one of several rights that would do.
-func (q *call) mayQuietly(op acl.Operation, kind acl.ResourceType, name string) bool {
-	return q.decide(op, kind, name, 1, false)
+// isAuthorizedQuietly is like [call.isAuthorized], but logs a denial only at TRACE. It is for checks that filter a
+// response, and for a permission that has an alternative.
+func (c *call) isAuthorizedQuietly(op acl.Operation, kind acl.ResourceType, name string) bool {
+	return c.checkPermission(op, kind, name, 1, false)
 }
 
-// decide asks the authorizer, and logs and counts what it says. Without an authorizer everybody may do everything. loud is whether the
-// request asks for the resource; references are how often.
-func (q *call) decide(op acl.Operation, kind acl.ResourceType, name string, references int, loud bool) bool {
-	a := q.server.o.Authorizer
-	if a == nil {
+// checkPermission calls the authorizer, and logs and counts its decision. Without an authorizer, everything is allowed.
+// explicit is true if the request explicitly needs the resource, which raises the log level. refCount is the
+// resourceRefCount for the log.
+func (c *call) checkPermission(op acl.Operation, kind acl.ResourceType, name string, refCount int, explicit bool) bool {
+	authorizer := c.server.opts.Authorizer
+	if authorizer == nil {
 		return true
 	}
-	query := acl.Query{Principal: q.sender(), Client: q.conn.Remote().Addr(), Operation: op, Type: kind, Name: name}
-	allowed := a.Authorize(query)
-	q.server.authorizations.decided(allowed)
+	query := acl.Query{Principal: c.principal(), Client: c.conn.Remote().Addr(), Operation: op, Type: kind, Name: name}
+	allowed := authorizer.Authorize(query)
+	c.server.authorizerMetrics.record(allowed)
 	level := slog.LevelInfo
 	switch {
-	case allowed && (loud || references > 0):
+	case allowed && (explicit || refCount > 0):
 		level = slog.LevelDebug
-	case !loud:
+	case !explicit:
 		level = levelTrace
 	}
-	if log := q.server.o.AuthorizerLog; log.Enabled(q.server.ctx, level) {
-		//nolint:sloglint // the whole line is Kafka's, and looked for as it is
-		log.Log(q.server.ctx, level, decisionLine(query, a.Reason(query), allowed, q.row.name, references))
+	if log := c.server.opts.AuthorizerLog; log.Enabled(c.server.ctx, level) {
+		//nolint:sloglint // the line has Kafka's exact format, because users search for it
+		log.Log(c.server.ctx, level, formatAuditLine(query, authorizer.Reason(query), allowed, c.api.name, refCount))
 	}
 	return allowed
 }
 
-// sender is the caller's principal, Type:name.
-func (q *call) sender() string {
-	if q.who == "" {
-		q.who = principal(q.conn.Identity())
+// principal returns the client's principal as Type:name.
+func (c *call) principal() string {
+	if c.cachedPrincipal == "" {
+		c.cachedPrincipal = formatPrincipal(c.conn.Identity())
 	}
-	return q.who
+	return c.cachedPrincipal
 }
 
-// operations is the field that says what the sender may do to a resource: bit n is the operation of code n.
-func (q *call) operations(asked bool, kind acl.ResourceType, name string) int32 {
-	if !asked {
-		return notAsked
+// authorizedOperations returns the bit field of the operations that the client may perform on a resource. Bit n stands
+// for the operation with code n. It returns operationsOmitted if the client has not requested the field.
+func (c *call) authorizedOperations(requested bool, kind acl.ResourceType, name string) int32 {
+	if !requested {
+		return operationsOmitted
 	}
 	var bits int32
 	for _, op := range acl.Operations(kind) {
-		if q.decide(op, kind, name, 0, false) {
+		if c.checkPermission(op, kind, name, 0, false) {
 			bits |= 1 << op
 		}
 	}
 	return bits
 }
 
-// clusterOperations is the same for the cluster: nothing to whom may not describe it.
-func (q *call) clusterOperations(asked bool) int32 {
-	if asked && !q.mayQuietly(acl.Describe, acl.Cluster, acl.ClusterName) {
+// authorizedClusterOperations is [call.authorizedOperations] for the cluster. A client that may not describe the
+// cluster gets no operations.
+func (c *call) authorizedClusterOperations(requested bool) int32 {
+	if requested && !c.isAuthorizedQuietly(acl.Describe, acl.Cluster, acl.ClusterName) {
 		return 0
 	}
-	return q.operations(asked, acl.Cluster, acl.ClusterName)
+	return c.authorizedOperations(requested, acl.Cluster, acl.ClusterName)
 }
 
-// decisionLine is a line of Kafka's authorizer log (StandardAuthorizerData.buildAuditMessage).
-func decisionLine(query acl.Query, reason acl.Reason, allowed bool, request string, references int) string {
+// formatAuditLine formats a line of Kafka's authorizer log (StandardAuthorizerData.buildAuditMessage).
+func formatAuditLine(query acl.Query, reason acl.Reason, allowed bool, request string, refCount int) string {
 	verdict := "Denied"
 	if allowed {
 		verdict = "Allowed"
@@ -329,20 +342,20 @@ func decisionLine(query acl.Query, reason acl.Reason, allowed bool, request stri
 	b.WriteString(" from host = ")
 	b.WriteString(acl.HostText(query.Client))
 	b.WriteString(" on resource = ")
-	b.WriteString(resourceWord(query.Type))
+	b.WriteString(resourceTypeName(query.Type))
 	b.WriteString(":LITERAL:")
 	b.WriteString(query.Name)
 	b.WriteString(" for request = ")
 	b.WriteString(request)
 	b.WriteString(" with resourceRefCount = ")
-	b.WriteString(strconv.Itoa(references))
+	b.WriteString(strconv.Itoa(refCount))
 	b.WriteString(" based on rule ")
 	b.WriteString(reason.String())
 	return b.String()
 }
 
-// resourceWord is a type as Kafka's authorizer log writes it (SecurityUtils.resourceTypeName).
-func resourceWord(t acl.ResourceType) string {
+// resourceTypeName returns the name of a resource type in Kafka's authorizer log (SecurityUtils.resourceTypeName).
+func resourceTypeName(t acl.ResourceType) string {
 	switch t {
 	case acl.Topic:
 		return "Topic"
@@ -361,24 +374,25 @@ func resourceWord(t acl.ResourceType) string {
 	}
 }
 
-// permitSubscription refuses a member of a group that subscribes to a topic by name that it may not describe.
-func (q *call) permitSubscription(req kmsg.Request, topics []string) bool {
+// authorizeSubscription checks that the client may describe every topic that it subscribes to by name. If not, it
+// refuses the request and returns false.
+func (c *call) authorizeSubscription(req kmsg.Request, topics []string) bool {
 	for _, topic := range topics {
-		if !q.may(acl.Describe, acl.Topic, topic) {
-			q.refuseFor(req, acl.Topic)
+		if !c.isAuthorized(acl.Describe, acl.Topic, topic) {
+			c.respondUnauthorized(req, acl.Topic)
 			return false
 		}
 	}
 	return true
 }
 
-// describesAll tells whether the sender may describe each of some topics.
-func (q *call) describesAll(topics iter.Seq[string]) bool {
-	if q.server.o.Authorizer == nil {
+// mayDescribeAll reports whether the client may describe all of the topics.
+func (c *call) mayDescribeAll(topics iter.Seq[string]) bool {
+	if c.server.opts.Authorizer == nil {
 		return true
 	}
 	for topic := range topics {
-		if !q.mayQuietly(acl.Describe, acl.Topic, topic) {
+		if !c.isAuthorizedQuietly(acl.Describe, acl.Topic, topic) {
 			return false
 		}
 	}

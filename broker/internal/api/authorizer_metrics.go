@@ -9,17 +9,17 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// authorizerMetrics count what the authorizer decides, under Kafka's names (group "plugins") and as totals.
+// authorizerMetrics counts authorization decisions, both as totals and under Kafka's metric names (group "plugins").
 type authorizerMetrics struct {
-	total             *prometheus.CounterVec
-	allowed, denied   prometheus.Counter
-	allowedRate       perMinute
-	deniedRate        perMinute
-	acls              prometheus.GaugeFunc
-	requests, yes, no prometheus.GaugeFunc
+	total                                    *prometheus.CounterVec
+	allowed, denied                          prometheus.Counter
+	allowedRate                              minuteCounter
+	deniedRate                               minuteCounter
+	aclsGauge                                prometheus.GaugeFunc
+	requestsGauge, allowedGauge, deniedGauge prometheus.GaugeFunc
 }
 
-func newAuthorizerMetrics(a *acl.Authorizer) *authorizerMetrics {
+func newAuthorizerMetrics(authorizer *acl.Authorizer) *authorizerMetrics {
 	m := &authorizerMetrics{total: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "brokerlab_authorizations_total", Help: "Authorization decisions, by result: allowed or denied.",
 	}, []string{"result"})}
@@ -30,20 +30,20 @@ func newAuthorizerMetrics(a *acl.Authorizer) *authorizerMetrics {
 			ConstLabels: prometheus.Labels{"config": "authorizer.class.name", "class": "StandardAuthorizer", "role": "broker"},
 		}, value)
 	}
-	m.acls = gauge("acls_total_count", "Number of ACLs.", func() float64 { return float64(a.Index.Len()) })
-	m.yes = gauge("authorization_allowed_rate_per_minute", "Authorizations allowed in the last minute.", m.allowedRate.value)
-	m.no = gauge("authorization_denied_rate_per_minute", "Authorizations denied in the last minute.", m.deniedRate.value)
-	m.requests = gauge("authorization_request_rate_per_minute", "Authorization requests in the last minute.", func() float64 {
+	m.aclsGauge = gauge("acls_total_count", "Number of ACLs.", func() float64 { return float64(authorizer.Index.Len()) })
+	m.allowedGauge = gauge("authorization_allowed_rate_per_minute", "Authorizations allowed in the last minute.", m.allowedRate.value)
+	m.deniedGauge = gauge("authorization_denied_rate_per_minute", "Authorizations denied in the last minute.", m.deniedRate.value)
+	m.requestsGauge = gauge("authorization_request_rate_per_minute", "Authorization requests in the last minute.", func() float64 {
 		return m.allowedRate.value() + m.deniedRate.value()
 	})
 	return m
 }
 
 func (m *authorizerMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.total, m.acls, m.requests, m.yes, m.no}
+	return []prometheus.Collector{m.total, m.aclsGauge, m.requestsGauge, m.allowedGauge, m.deniedGauge}
 }
 
-func (m *authorizerMetrics) decided(allowed bool) {
+func (m *authorizerMetrics) record(allowed bool) {
 	if allowed {
 		m.allowed.Inc()
 		m.allowedRate.add()
@@ -53,31 +53,31 @@ func (m *authorizerMetrics) decided(allowed bool) {
 	m.deniedRate.add()
 }
 
-// perMinute counts what happened in the last minute, second by second. Safe for concurrent use.
-type perMinute struct {
+// minuteCounter counts the events of the last minute in one-second buckets. It is safe for concurrent use.
+type minuteCounter struct {
 	mu      sync.Mutex
 	seconds [60]struct{ second, count int64 }
 }
 
-func (p *perMinute) add() {
+func (m *minuteCounter) add() {
 	now := time.Now().Unix()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := &p.seconds[now%int64(len(p.seconds))]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := &m.seconds[now%int64(len(m.seconds))]
 	if s.second != now {
 		s.second, s.count = now, 0
 	}
 	s.count++
 }
 
-func (p *perMinute) value() float64 {
+func (m *minuteCounter) value() float64 {
 	now := time.Now().Unix()
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	var sum int64
-	for i := range p.seconds {
-		s := &p.seconds[i]
-		if now-s.second < int64(len(p.seconds)) {
+	for i := range m.seconds {
+		s := &m.seconds[i]
+		if now-s.second < int64(len(m.seconds)) {
 			sum += s.count
 		}
 	}

@@ -19,177 +19,186 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// A decoded request takes up to thirty times the bytes it arrived in: each element of a list is a
-// struct. Large ones are decoded one at a time, and none but a Produce, whose bytes are records, may
-// be larger than largestBody.
+// A decoded request can take thirty times its wire size, because each list element becomes a struct. Requests above
+// largeBodySize are therefore decoded one at a time, and those above maxBodySize are refused. Produce is exempt,
+// because its bytes are records.
 const (
-	keyProduce  = 0
-	lentFrom    = 64 << 10 // answers from this size on are written into memory that is used again
-	largeBody   = 1 << 20
-	largestBody = 16 << 20
+	keyProduce         = 0
+	minPooledFrameSize = 64 << 10 // responses of at least this size are encoded into pooled buffers
+	largeBodySize      = 1 << 20
+	maxBodySize        = 16 << 20
 )
 
-// call is one request on its way to its answer. Exactly one of its ending methods ([call.answer],
-// [call.refuse], [call.drop]) is called, on whatever goroutine has the answer; body is the
-// network's memory and is not touched after that.
+// call holds the state of one request until its response is sent. It ends with exactly one response or close, such as
+// [call.respond], [call.respondError] or [call.closeConnection], on whichever goroutine has the result. body belongs to
+// the network layer and must not be used after that.
 type call struct {
-	server   *Server
-	conn     *network.Conn
-	session  *session
-	row      *row
-	header   wire.Header
-	body     []byte
-	length   int // of the request, with its header
-	received time.Time
-	do       func(*call)
+	server      *Server
+	conn        *network.Conn
+	session     *session
+	api         *apiEntry
+	header      wire.Header
+	body        []byte
+	requestSize int // in bytes, including the header
+	received    time.Time
+	// step is the function that a worker runs next for this call.
+	step func(*call)
 
-	number uint64 // among the requests of its connection, see [turns]
-	ahead  bool   // it was begun before its turn
+	sequence     uint64 // position among the connection's requests, see [requestOrder]
+	startedEarly bool   // a pipelined Produce that was started before its turn
 
-	closing    bool           // the answer is the connection's last
-	closeAfter network.Reason // why, when closing
-	delay      time.Duration  // how long the answer and the close are held, when closing
+	closing     bool           // close the connection after the response
+	closeReason network.Reason // used if closing is set
+	closeDelay  time.Duration  // how long to delay the response and the close, if closing is set
 
-	ctx context.Context //nolint:containedctx // ends what its handler waits for: that of the server, or sooner, see [waiting]
+	ctx context.Context //nolint:containedctx // bounds the handler's waits; the server's context, or a shorter one from [blocking]
 
-	again    func() // makes the request once more; set when the data plane could not be reached
-	answered func() // what is to be done when the data plane has answered, or will not; safe to call twice; may be nil
-	altering bool   // broker configs are half applied, so a panic is fatal
+	retry           func() // sends the request again; set when a request to the engine has failed
+	onEngineDone    func() // runs when the engine has responded or never will; safe to call twice; may be nil
+	applyingConfigs bool   // broker configs are half applied, so a panic is fatal
 
-	who     string          // the sender's principal, once it was needed
-	refused []kmsg.Response // what parts of the request are answered that its sender has no right to
+	cachedPrincipal string          // set by the first use of [call.principal]
+	partialErrors   []kmsg.Response // error results for elements that were removed from the request
 
-	refusedOffsets map[string][]kmsg.OffsetFetchResponseGroupTopic // by group
-	aclChanges     uint64                                          // changes of ACLs before a Fetch was let through
-	subscribed     *subscription                                   // what a heartbeat of a consumer group makes of its member's
-	recalled       bool                                            // the heartbeat's member was looked up
-	nextShares     *shareSession                                   // what a ShareFetch makes of its session
+	deniedOffsets map[string][]kmsg.OffsetFetchResponseGroupTopic // OffsetFetch error results, by group
+	// the ACL change counter when a fetch was authorized
+	aclChanges       uint64
+	nextSubscription *regexSubscription // stored if the ConsumerGroupHeartbeat succeeds
+	// memberLookedUp is true once [call.lookUpUnknownMember] has queried the engine.
+	memberLookedUp   bool
+	nextShareSession *shareSession // stored if the ShareFetch succeeds
 
-	relayed []byte // the answer to a Fetch that is sent on while it arrives
+	relayedFrame []byte // the Fetch response that is being streamed to the client
 
-	throttle time.Duration // from this broker's quotas
-	fetch    kmsg.Request  // the request, if its response counts against consumer_byte_rate
-	burst    int           // the most that one window of that quota allows; 0 without a quota
-	partial  int           // bytes that count although they are not sent, see [partialBatchBytes]
-	share    int32         // of a Fetch in the memory for responses, see [call.sendFetch]
+	throttle        time.Duration // throttle time from this broker's quotas
+	meteredFetch    kmsg.Request  // the request, if its response counts against consumer_byte_rate
+	quotaBurst      int           // the bytes that one window of that quota allows; 0 without a quota
+	partialBytes    int           // bytes that count although they are not sent, see [partialBatchBytes]
+	fetchShareBytes int32         // this Fetch's share of fetchBudget, see [call.sendFetch]
 
-	silent bool // the client wants no answer
-	size   int  // about how many bytes the answer will have; 0 where it is small
+	noResponse bool // the client expects no response (acks=0)
+	sizeHint   int  // approximate size of the response in bytes; 0 for a small one
 }
 
-// work runs on a worker. A fault in a handler costs its connection, not the broker.
-func (q *call) work() {
-	defer q.survive()
-	q.do(q)
+// run executes the call's next step. A panic in a handler closes the connection instead of stopping the broker.
+func (c *call) run() {
+	defer c.recoverPanic()
+	c.step(c)
 }
 
-// survive is deferred wherever a call's code runs on a goroutine of somebody else.
-func (q *call) survive() {
+// recoverPanic reports a panic and closes the connection. The panic is fatal to the broker only while configs are being
+// applied. Every goroutine and engine callback that runs code of a call must defer it.
+func (c *call) recoverPanic() {
 	if p := recover(); p != nil {
-		_ = q.server.o.Panics.Report(p, q.altering, slog.String("connection", q.conn.ID()), slog.Int("key", int(q.header.Key)),
-			slog.Int("version", int(q.header.Version)))
-		if q.answered != nil {
-			q.answered()
+		_ = c.server.opts.Panics.Report(p, c.applyingConfigs, slog.String("connection", c.conn.ID()), slog.Int("key", int(c.header.Key)),
+			slog.Int("version", int(c.header.Version)))
+		if c.onEngineDone != nil {
+			c.onEngineDone()
 		}
-		q.conn.Close(network.ReasonInternalError)
+		c.conn.Close(network.ReasonInternalError)
 	}
 }
 
-// serve decodes the request and runs its row.
-func (q *call) serve() {
-	q.noteClientID()
-	if q.header.Key == keyAPIVersions && !q.row.serves(q.header.Version) {
-		q.unsupportedAPIVersions()
+// dispatch decodes the request, resolves its topic IDs, checks the API's permissions and runs its handler.
+func (c *call) dispatch() {
+	c.recordClientID()
+	if c.header.Key == keyAPIVersions && !c.api.supportsVersion(c.header.Version) {
+		c.respondUnsupportedAPIVersions()
 		return
 	}
-	if q.row.key != keyProduce && len(q.body) > largeBody {
-		if len(q.body) > largestBody {
-			q.drop(network.ReasonOversizeFrame, fmt.Errorf("%s of %d bytes", q.row.name, len(q.body)))
+	if c.api.key != keyProduce && len(c.body) > largeBodySize {
+		if len(c.body) > maxBodySize {
+			c.closeConnection(network.ReasonOversizeFrame, fmt.Errorf("%s of %d bytes", c.api.name, len(c.body)))
 			return
 		}
-		q.server.large.Lock()
-		defer q.server.large.Unlock()
+		c.server.largeRequestMu.Lock()
+		defer c.server.largeRequestMu.Unlock()
 	}
-	req, err := q.decode()
+	req, err := c.decode()
 	if err != nil {
-		q.drop(network.ReasonMalformedRequest, err)
+		c.closeConnection(network.ReasonMalformedRequest, err)
 		return
 	}
-	q.acquaint(req, func() {
-		if q.permit(req, q.row.rights...) {
-			q.row.run(q, req)
+	c.resolveTopicIDs(req, func() {
+		if c.authorize(req, c.api.permissions...) {
+			c.api.handle(c, req)
 		}
 	})
 }
 
-// errRefusedSilently is why a connection ends whose client wants no answer and has no right to what it asked for.
-var errRefusedSilently = errors.New("a request with acks=0 was refused")
+// errAcksZeroRefused is the cause for closing a connection whose Produce with acks=0 was refused in whole or in part.
+// There is no response that could carry the error.
+var errAcksZeroRefused = errors.New("a request with acks=0 was refused")
 
-// answer sends what was served, with what parts of the request were refused.
-func (q *call) answer(served kmsg.Response) {
-	if q.ahead && q.putOff(func() { q.answer(served) }) {
+// respond adds c.partialErrors to the response, applies the quotas, records the metrics and sends it. A call that was
+// started early waits for its turn first.
+func (c *call) respond(served kmsg.Response) {
+	if c.startedEarly && c.deferUntilTurn(func() { c.respond(served) }) {
 		return
 	}
-	resp := merge(served, q.refused)
-	resp.SetVersion(q.header.Version)
-	q.noteThrottle(resp)
-	frame, lent := q.encode(resp)
-	if q.fetch != nil && !q.reserveFetch(frame) {
-		q.emptyFetch(resp)
-		q.noteThrottle(resp)
-		if lent {
-			q.server.frames.Put(frame)
+	resp := mergePartialErrors(served, c.partialErrors)
+	resp.SetVersion(c.header.Version)
+	c.setThrottleTime(resp)
+	frame, pooled := c.encode(resp)
+	if c.meteredFetch != nil && !c.reserveFetch(frame) {
+		c.emptyFetch(resp)
+		c.setThrottleTime(resp)
+		if pooled {
+			c.server.frames.Put(frame)
 		}
-		q.size = 0
-		frame, lent = q.encode(resp)
+		c.sizeHint = 0
+		frame, pooled = c.encode(resp)
 	}
-	q.server.metrics.answered(q.row, q.header.Version, resp, time.Since(q.received))
-	q.mute(resp)
+	c.server.metrics.recordResponse(c.api, c.header.Version, resp, time.Since(c.received))
+	c.mute(resp)
 	switch {
-	case q.silent && len(q.refused) > 0:
-		q.drop(network.ReasonAcksZeroFailed, errRefusedSilently)
-	case q.silent:
-		q.conn.NoReply()
-	case lent:
-		q.replyFrom(frame)
+	case c.noResponse && len(c.partialErrors) > 0:
+		c.closeConnection(network.ReasonAcksZeroFailed, errAcksZeroRefused)
+	case c.noResponse:
+		c.conn.NoReply()
+	case pooled:
+		c.sendPooled(frame)
 	default:
-		q.send(frame)
+		c.send(frame)
 	}
 }
 
-// encode returns the frame of resp, or nil if the client wants none. A lent frame goes back to Server.frames.
-func (q *call) encode(resp kmsg.Response) (frame []byte, lent bool) {
-	switch lent = q.size >= lentFrom && !q.closing; {
-	case q.silent:
+// encode returns the frame for resp, or nil if the client expects no response. A pooled frame must be returned to
+// Server.frames.
+func (c *call) encode(resp kmsg.Response) (frame []byte, pooled bool) {
+	switch pooled = c.sizeHint >= minPooledFrameSize && !c.closing; {
+	case c.noResponse:
 		return nil, false
-	case lent:
-		frame = q.server.frames.Get(q.size)
+	case pooled:
+		frame = c.server.frames.Get(c.sizeHint)
 	default:
-		frame = make([]byte, 0, max(q.size, 128))
+		frame = make([]byte, 0, max(c.sizeHint, 128))
 	}
-	return wire.AppendResponse(frame, q.header.CorrelationID, resp.IsFlexible() && q.header.Key != keyAPIVersions, resp), lent
+	return wire.AppendResponse(frame, c.header.CorrelationID, resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), pooled
 }
 
-// replyFrom is a function of its own so that only lent frames pay for the closure.
-func (q *call) replyFrom(frame []byte) {
-	q.conn.ReplyFrom(frame, func() { q.server.frames.Put(frame) })
+// sendPooled sends a pooled frame and then returns it to the pool. It is a separate function so that other responses do
+// not allocate the closure.
+func (c *call) sendPooled(frame []byte) {
+	c.conn.ReplyFrom(frame, func() { c.server.frames.Put(frame) })
 }
 
-func (q *call) send(frame []byte) {
-	if q.closing {
-		q.conn.ReplyThenClose(frame, q.delay, q.closeAfter)
+func (c *call) send(frame []byte) {
+	if c.closing {
+		c.conn.ReplyThenClose(frame, c.closeDelay, c.closeReason)
 		return
 	}
-	q.conn.Reply(frame)
+	c.conn.Reply(frame)
 }
 
-// refuse answers req with one error, in the shape of its own API.
-func (q *call) refuse(req kmsg.Request, err *kerr.Error, message string) {
-	q.answer(errorResponse(req, err.Code, message))
+// respondError sends a response in which all of req fails with err.
+func (c *call) respondError(req kmsg.Request, err *kerr.Error, message string) {
+	c.respond(errorResponse(req, err.Code, message))
 }
 
-// fail answers req after an error that its handler did not expect.
-func (q *call) fail(req kmsg.Request, err error) {
+// handleError ends the call after an error from a handler or the engine. Depending on err, it sends an error response
+// or closes the connection. An unexpected error is logged and becomes UNKNOWN_SERVER_ERROR.
+func (c *call) handleError(req kmsg.Request, err error) {
 	var (
 		known          *kerr.Error
 		refused        *engine.RefusedError
@@ -197,134 +206,136 @@ func (q *call) fail(req kmsg.Request, err error) {
 	)
 	switch {
 	case errors.Is(err, panics.ErrRecovered):
-		q.drop(network.ReasonInternalError, err)
+		c.closeConnection(network.ReasonInternalError, err)
 		return
 	case errors.Is(err, link.ErrClosed):
-		q.drop(network.ReasonShutdown, err)
+		c.closeConnection(network.ReasonShutdown, err)
 		return
 	case errors.Is(err, link.ErrUnavailable):
-		q.away(req, err)
+		c.handleUnavailable(req, err)
 		return
-	case err == errUnreadable: //nolint:errorlint // handlers return it as it is
-		q.drop(network.ReasonMalformedRequest, err)
+	case err == errUnknownACLCode: //nolint:errorlint // handlers return it unwrapped
+		c.closeConnection(network.ReasonMalformedRequest, err)
 		return
 	case errors.As(err, &unacknowledged):
-		q.drop(network.ReasonAcksZeroFailed, err)
+		c.closeConnection(network.ReasonAcksZeroFailed, err)
 		return
 	case errors.As(err, &refused):
-		q.server.o.Log.Debug("request refused", slog.String("connection", q.conn.ID()), slog.Any("error", err))
-		q.answer(errorResponse(req, refused.Code, refused.Why))
+		c.server.opts.Log.Debug("request refused", slog.String("connection", c.conn.ID()), slog.Any("error", err))
+		c.respond(errorResponse(req, refused.Code, refused.Why))
 		return
 	case errors.As(err, &known):
-		q.refuse(req, known, "")
+		c.respondError(req, known, "")
 		return
 	case errors.Is(err, context.DeadlineExceeded):
-		q.server.o.Log.Warn("timed out waiting for the metadata log", slog.String("connection", q.conn.ID()), slog.String("api", q.row.name))
-		q.refuse(req, kerr.RequestTimedOut, kerr.RequestTimedOut.Description)
+		c.server.opts.Log.Warn("timed out waiting for the metadata log", slog.String("connection", c.conn.ID()), slog.String("api", c.api.name))
+		c.respondError(req, kerr.RequestTimedOut, kerr.RequestTimedOut.Description)
 		return
 	}
-	q.server.o.Log.Error("request failed", slog.String("connection", q.conn.ID()), slog.String("api", q.row.name),
-		slog.Int("version", int(q.header.Version)), slog.Any("error", err))
-	q.refuse(req, kerr.UnknownServerError, "")
+	c.server.opts.Log.Error("request failed", slog.String("connection", c.conn.ID()), slog.String("api", c.api.name),
+		slog.Int("version", int(c.header.Version)), slog.Any("error", err))
+	c.respondError(req, kerr.UnknownServerError, "")
 }
 
-// drop closes the connection without an answer.
-func (q *call) drop(reason network.Reason, err error) {
-	if q.ahead && q.putOff(func() { q.drop(reason, err) }) {
+// closeConnection closes the connection without a response. A call that was started early waits for its turn first.
+func (c *call) closeConnection(reason network.Reason, err error) {
+	if c.startedEarly && c.deferUntilTurn(func() { c.closeConnection(reason, err) }) {
 		return
 	}
-	q.server.o.Log.Debug("closing connection", slog.String("connection", q.conn.ID()), slog.String("reason", reason.String()), slog.Any("error", err))
-	if q.closing {
-		q.conn.ReplyThenClose(nil, q.delay, q.closeAfter)
+	c.server.opts.Log.Debug("closing connection", slog.String("connection", c.conn.ID()), slog.String("reason", reason.String()), slog.Any("error", err))
+	if c.closing {
+		c.conn.ReplyThenClose(nil, c.closeDelay, c.closeReason)
 		return
 	}
-	q.conn.Close(reason)
+	c.conn.Close(reason)
 }
 
-// noteClientID keeps the client id that the connection used last.
-func (q *call) noteClientID() {
-	id := q.conn.Identity()
-	if q.header.ClientID == nil || id == nil || id.ClientID == *q.header.ClientID {
+// recordClientID stores the request's client ID in the connection's identity.
+func (c *call) recordClientID() {
+	id := c.conn.Identity()
+	if c.header.ClientID == nil || id == nil || id.ClientID == *c.header.ClientID {
 		return
 	}
 	next := *id
-	next.ClientID = intern(*q.header.ClientID)
-	q.conn.SetIdentity(&next)
+	next.ClientID = intern(*c.header.ClientID)
+	c.conn.SetIdentity(&next)
 }
 
-// admit asks the SASL session about a request that is not decoded yet. False: it was answered or
-// closed.
-func (q *call) admit(served bool) bool {
-	v := q.session.sasl.Admit(q.header.Key, q.header.Version, served, q.received)
-	if v.Reason == sasl.AuthenticationFailed {
-		q.countRefusal()
+// admitSASL lets the SASL session decide on a request before it is decoded, and sets c.step unless the request is to be
+// served normally. served is true if the API and version are supported. It returns false if it has closed the
+// connection.
+func (c *call) admitSASL(served bool) bool {
+	verdict := c.session.sasl.Admit(c.header.Key, c.header.Version, served, c.received)
+	if verdict.Reason == sasl.AuthenticationFailed {
+		c.recordAuthFailure()
 	}
-	switch v.Action {
+	switch verdict.Action {
 	case sasl.Serve:
 		if !served {
-			q.server.unsupported(q.conn, q.header)
+			c.server.closeUnsupported(c.conn, c.header)
 			return false
 		}
 	case sasl.Authenticate:
-		q.do = (*call).authenticate
+		c.step = (*call).dispatchAuthentication
 	case sasl.RefuseState:
-		message := v.Message
-		if v.Close {
-			q.closeWith(v.Reason, v.Delay)
+		message := verdict.Message
+		if verdict.Close {
+			c.closeAfterResponse(verdict.Reason, verdict.Delay)
 		}
-		q.do = func(q *call) { q.refuseState(message) }
+		c.step = func(c *call) { c.respondIllegalSASLState(message) }
 	case sasl.CloseSilently:
-		q.conn.Explain(q.session.sasl.Failure())
-		q.server.o.Log.Debug("closing connection during SASL authentication", slog.String("connection", q.conn.ID()),
-			slog.Int("key", int(q.header.Key)), slog.Int("version", int(q.header.Version)))
-		if v.Delay {
-			q.conn.ReplyThenClose(nil, q.server.o.FailedAuthDelay, reasonOf(v.Reason))
+		c.conn.Explain(c.session.sasl.Failure())
+		c.server.opts.Log.Debug("closing connection during SASL authentication", slog.String("connection", c.conn.ID()),
+			slog.Int("key", int(c.header.Key)), slog.Int("version", int(c.header.Version)))
+		if verdict.Delay {
+			c.conn.ReplyThenClose(nil, c.server.opts.FailedAuthDelay, toCloseReason(verdict.Reason))
 		} else {
-			q.conn.Close(reasonOf(v.Reason))
+			c.conn.Close(toCloseReason(verdict.Reason))
 		}
 		return false
 	}
 	return true
 }
 
-// closeWith makes the answer the connection's last.
-func (q *call) closeWith(reason sasl.Reason, delay bool) {
-	q.closing, q.closeAfter = true, reasonOf(reason)
-	q.session.closing.Store(true)
+// closeAfterResponse marks the connection to be closed after the response. If delay is set, both are delayed by
+// connection.failed.authentication.delay.ms.
+func (c *call) closeAfterResponse(reason sasl.Reason, delay bool) {
+	c.closing, c.closeReason = true, toCloseReason(reason)
+	c.session.closing.Store(true)
 	if delay {
-		q.delay = q.server.o.FailedAuthDelay
+		c.closeDelay = c.server.opts.FailedAuthDelay
 	}
 }
 
-// refuseState answers 34 in the request's own shape; a Produce that wants no answer gets none.
-func (q *call) refuseState(message string) {
-	if q.header.Key == keyAPIVersions && !q.row.serves(q.header.Version) {
-		q.header.Version = 0
+// respondIllegalSASLState fails the request with ILLEGAL_SASL_STATE. A Produce with acks=0 gets no response.
+func (c *call) respondIllegalSASLState(message string) {
+	if c.header.Key == keyAPIVersions && !c.api.supportsVersion(c.header.Version) {
+		c.header.Version = 0
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.ErrorCode = kerr.IllegalSaslState.Code
-		q.answer(resp)
+		c.respond(resp)
 		return
 	}
-	req, err := q.decode()
+	req, err := c.decode()
 	if err != nil {
-		q.drop(network.ReasonMalformedRequest, err)
+		c.closeConnection(network.ReasonMalformedRequest, err)
 		return
 	}
 	if p, ok := req.(*kmsg.ProduceRequest); ok && p.Acks == 0 {
-		if q.closing {
-			q.conn.ReplyThenClose(nil, q.delay, q.closeAfter)
+		if c.closing {
+			c.conn.ReplyThenClose(nil, c.closeDelay, c.closeReason)
 		} else {
-			q.conn.NoReply()
+			c.conn.NoReply()
 		}
 		return
 	}
-	if q.header.Key == kmsg.FindCoordinator.Int16() { // whose answers have the text of their code
+	if c.header.Key == kmsg.FindCoordinator.Int16() { // Kafka sends the error's default message here
 		message = kerr.IllegalSaslState.Description
 	}
-	q.refuse(req, kerr.IllegalSaslState, message)
+	c.respondError(req, kerr.IllegalSaslState, message)
 }
 
-func reasonOf(r sasl.Reason) network.Reason {
+func toCloseReason(r sasl.Reason) network.Reason {
 	switch r {
 	case sasl.AuthenticationFailed:
 		return network.ReasonAuthenticationFailed
@@ -335,7 +346,7 @@ func reasonOf(r sasl.Reason) network.Reason {
 	return network.ReasonMalformedRequest
 }
 
-// intern makes equal strings share their bytes: thousands of connections have the same few names.
+// intern returns a shared copy of s. Thousands of connections have the same few names.
 func intern(s string) string {
 	if s == "" {
 		return ""

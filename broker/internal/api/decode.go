@@ -10,57 +10,58 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// longestString is how many bytes a string may have, however its length is written: what the messages that Java generates read. A
-// group or a rule with a longer name could not be told of any more in the versions that write lengths in 16 bits.
-const longestString = math.MaxInt16
+// maxStringLength is the maximum length of a string in bytes. Kafka's generated message classes enforce it in flexible
+// versions too. A group or an ACL with a longer name could not be returned in versions with 16-bit lengths.
+const maxStringLength = math.MaxInt16
 
 var (
 	errLongString = errors.New("a string has more than 32767 bytes")
 	errNullArray  = errors.New("a non-nullable array is null")
 )
 
-// looksSmall is up to how many bytes a request is held to what Java's messages refuse and kmsg reads as empty.
-const looksSmall = 8 << 10
+// maxNullCheckSize is the size of the largest request body that is checked with [hasNullArray].
+const maxNullCheckSize = 8 << 10
 
-// decode reads the call's request.
-func (q *call) decode() (kmsg.Request, error) {
-	req := q.row.decode()
-	req.SetVersion(q.header.Version)
-	err := req.ReadFrom(q.body)
-	if err == nil && len(q.body) > longestString && hasLongString(reflect.ValueOf(req)) {
+// decode decodes the request body. It also rejects oversized strings and null arrays, which Kafka refuses but kmsg
+// accepts.
+func (c *call) decode() (kmsg.Request, error) {
+	req := c.api.newRequest()
+	req.SetVersion(c.header.Version)
+	err := req.ReadFrom(c.body)
+	if err == nil && len(c.body) > maxStringLength && hasLongString(reflect.ValueOf(req)) {
 		err = errLongString
 	}
-	if err == nil && len(q.body) <= looksSmall && hasNullArray(req, q.body) {
+	if err == nil && len(c.body) <= maxNullCheckSize && hasNullArray(req, c.body) {
 		err = errNullArray
 	}
 	if err != nil {
-		return nil, fmt.Errorf("decode %s v%d: %w", q.row.name, q.header.Version, err)
+		return nil, fmt.Errorf("decode %s v%d: %w", c.api.name, c.header.Version, err)
 	}
 	return req, nil
 }
 
-// hasNullArray tells whether a request has a null in place of an array that may not be one, which kmsg reads as an empty array. That
-// shows where the request, written anew, is first another: nothing else writes these bytes for those.
+// hasNullArray reports whether body has a null in place of a non-nullable array, which kmsg decodes as an empty array.
+// It encodes req again and checks whether the first difference from body is a null that became an empty array.
 func hasNullArray(req kmsg.Request, body []byte) bool {
-	anew := req.AppendTo(nil)
-	at := 0
-	for at < min(len(anew), len(body)) && anew[at] == body[at] {
-		at++
+	reencoded := req.AppendTo(nil)
+	offset := 0
+	for offset < min(len(reencoded), len(body)) && reencoded[offset] == body[offset] {
+		offset++
 	}
 	if req.IsFlexible() {
-		return at < min(len(anew), len(body)) && body[at] == 0 && anew[at] == 1
+		return offset < min(len(reencoded), len(body)) && body[offset] == 0 && reencoded[offset] == 1
 	}
-	return bytes.HasPrefix(body[at:], []byte{0xff, 0xff, 0xff, 0xff}) && bytes.HasPrefix(anew[at:], make([]byte, 4))
+	return bytes.HasPrefix(body[offset:], []byte{0xff, 0xff, 0xff, 0xff}) && bytes.HasPrefix(reencoded[offset:], make([]byte, 4))
 }
 
 func hasLongString(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.String:
-		return v.Len() > longestString
+		return v.Len() > maxStringLength
 	case reflect.Pointer:
 		return !v.IsNil() && hasLongString(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() { //nolint:modernize // Fields would allocate a description of each
+		for i := range v.NumField() { //nolint:modernize // Fields would allocate a StructField for each field
 			if hasLongString(v.Field(i)) {
 				return true
 			}
@@ -73,7 +74,7 @@ func hasLongString(v reflect.Value) bool {
 					return true
 				}
 			}
-		default: // numbers and bytes
+		default: // numbers and bytes contain no strings
 		}
 	default:
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Java's messages refuse a null where an array has to be; kmsg reads it as an empty one.
-func TestANullArrayIsSeenWhereNoneMayBe(t *testing.T) {
+// Kafka's message classes refuse null for a non-nullable array, but kmsg decodes it as an empty array.
+func TestHasNullArrayDetectsNullInNonNullableArray(t *testing.T) {
 	t.Parallel()
 	null4 := []byte{0xff, 0xff, 0xff, 0xff}
 	none4 := []byte{0, 0, 0, 0}

@@ -11,15 +11,16 @@ import (
 	"github.com/brokerlab/brokerlab/broker/quota"
 )
 
-// mostQuotaRows bounds each list of client quotas in a DescribeLimits response.
-const mostQuotaRows = 1_000
+// maxQuotaRows bounds each list of client quotas in a DescribeLimits response.
+const maxQuotaRows = 1_000
 
-// describeQuotas returns the client quotas with their use, and the throttled clients of one listener or of all.
-func (s *Server) describeQuotas(f *filter) *protocol.DescribeLimitsResponseClientQuotas {
+// describeQuotas returns the client quotas with their usage, and the throttled clients that match the listener and
+// address of f.
+func (s *Server) describeQuotas(f *connFilter) *protocol.DescribeLimitsResponseClientQuotas {
 	quotas, throttled := s.quotaRows(), s.throttledRows(f)
 	return &protocol.DescribeLimitsResponseClientQuotas{
-		QuotaCount: int32(len(quotas)), Quotas: quotas[:min(len(quotas), mostQuotaRows)],
-		ThrottledCount: int32(len(throttled)), Throttled: throttled[:min(len(throttled), mostQuotaRows)],
+		QuotaCount: int32(len(quotas)), Quotas: quotas[:min(len(quotas), maxQuotaRows)],
+		ThrottledCount: int32(len(throttled)), Throttled: throttled[:min(len(throttled), maxQuotaRows)],
 	}
 }
 
@@ -30,15 +31,15 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 		entity quota.ClientEntity
 	}
 	var rows []protocol.DescribeLimitsResponseQuota
-	at := map[key]int{}
-	enforced := s.o.Quotas.enforced()
-	for _, stored := range s.o.Metadata.Image().Quotas() {
+	rowIndex := map[key]int{}
+	enforced := s.opts.Quotas.enforced()
+	for _, stored := range s.opts.Metadata.Image().Quotas() {
 		e := clientEntity(stored.Entity)
 		if e == (quota.ClientEntity{}) {
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(stored.Values)) {
-			at[key{name, e}] = len(rows)
+			rowIndex[key{name, e}] = len(rows)
 			rows = append(rows, protocol.DescribeLimitsResponseQuota{
 				Name: name, Value: stored.Values[name], Enforced: enforced[name] != nil,
 				User: ShortName(e.User.Value), DefaultUser: e.User.Default, ClientID: ShortName(e.ClientID.Value), DefaultClientID: e.ClientID.Default,
@@ -47,7 +48,7 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 	}
 	for name, rates := range enforced {
 		for _, u := range rates.Usage() {
-			if i, listed := at[key{name, u.Entity}]; listed && u.PerSecond > 0 {
+			if i, listed := rowIndex[key{name, u.Entity}]; listed && u.PerSecond > 0 {
 				addUsage(&rows[i], &u)
 			}
 		}
@@ -66,23 +67,24 @@ func addUsage(row *protocol.DescribeLimitsResponseQuota, u *quota.Usage) {
 	}
 }
 
-// throttledRows counts the muted connections that pass f by user, client ID and cause, the longest wait first.
-func (s *Server) throttledRows(f *filter) []protocol.DescribeLimitsResponseThrottled {
+// throttledRows counts the muted connections that match the listener and address of f, grouped by user, client ID and
+// cause. The longest remaining wait comes first.
+func (s *Server) throttledRows(f *connFilter) []protocol.DescribeLimitsResponseThrottled {
 	type key struct{ user, clientID, cause string }
 	var rows []protocol.DescribeLimitsResponseThrottled
-	at := map[key]int{}
-	for c := range s.o.Connections() {
-		mute, muted := c.Muted()
-		if !muted || f.listener != nil && c.Listener().Name != *f.listener || f.address != nil && !f.address.Contains(c.Remote().Addr()) {
+	rowIndex := map[key]int{}
+	for conn := range s.opts.Connections() {
+		mute, muted := conn.Muted()
+		if !muted || f.listener != nil && conn.Listener().Name != *f.listener || f.address != nil && !f.address.Contains(conn.Remote().Addr()) {
 			continue
 		}
-		id := c.Identity()
+		id := conn.Identity()
 		k := key{id.Name, id.ClientID, mute.Cause}
-		if _, listed := at[k]; !listed {
-			at[k] = len(rows)
+		if _, listed := rowIndex[k]; !listed {
+			rowIndex[k] = len(rows)
 			rows = append(rows, protocol.DescribeLimitsResponseThrottled{User: ShortName(k.user), ClientID: ShortName(k.clientID), Cause: k.cause})
 		}
-		row := &rows[at[k]]
+		row := &rows[rowIndex[k]]
 		row.Connections++
 		row.RemainingMillis = max(row.RemainingMillis, time.Until(mute.Until).Milliseconds())
 	}
@@ -94,9 +96,9 @@ func (s *Server) throttledRows(f *filter) []protocol.DescribeLimitsResponseThrot
 
 // ShortName returns a user name or client ID as valid UTF-8. A name of more than 256 bytes is cut and ends in "…".
 func ShortName(name string) string {
-	const most = 256
-	if len(name) <= most {
+	const maxBytes = 256
+	if len(name) <= maxBytes {
 		return strings.ToValidUTF8(name, "\uFFFD")
 	}
-	return strings.ToValidUTF8(name[:most], "") + "…"
+	return strings.ToValidUTF8(name[:maxBytes], "") + "…"
 }

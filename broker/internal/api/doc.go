@@ -1,12 +1,12 @@
-// Package api answers Kafka's requests.
+// Package api handles Kafka requests.
 //
-// A frame arrives from the network, on a loop that must not wait. Its header is parsed and its
-// version checked once, here; on SASL listeners the session says whether it may be served. Then one
-// of num.io.threads workers decodes it and runs the row of the [table] that its key names: either a
-// handler, a plain function from request to response, or the data plane, which answers later by a
-// continuation that holds no worker. Answers that name the broker are completed with the address
-// that belongs to the listener through which the request came.
+// A network loop passes each frame to the [Server], which parses the header and checks the version. On a SASL listener,
+// the SASL session also decides whether the request may be served. One of the num.io.threads workers then decodes the
+// request, authorizes it and runs its entry in [apiTable]. The entry either calls a local handler or forwards the
+// request to the engine, which responds through a callback and occupies no worker meanwhile. Responses that name
+// brokers get the advertised addresses of the listener that the request arrived on.
 //
-// A file NN_name.go is one Kafka API: its contract is the comment it opens with, and its row is in
-// table.go. What a client sends that Kafka would not answer closes the connection, with a reason.
+// Each file NN_name.go implements the API with key NN, and table.go registers it. The doc comment of its handler lists
+// the versions, the permissions and the differences from Kafka, and is the source of docs/requests.md. A request that
+// Kafka would not respond to closes the connection, with a close reason.
 package api

@@ -9,86 +9,91 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// Kafka sends records from its files. Here they are in memory, more than once while they are on their way, so a Fetch gets a
-// share of a budget, and always at least one batch.
+// Kafka sends records straight from its files. brokerlab holds them in memory, in several copies while they are in
+// transit. Each Fetch therefore gets a share of a memory budget, and always at least one batch.
 //
-// The rate that a quota yields depends on the size of each response. A lagging consumer with a quota therefore gets a full
-// response, as large as Kafka's. Full responses are read one at a time and never wait for records.
+// The rate that a quota yields depends on the size of each response. A lagging consumer with a quota therefore gets a
+// full response, as large as Kafka's. Full responses are read one at a time and never wait for records.
 const (
-	// unsentMost is how much responses may hold that clients have not read, before a Fetch gets only one batch.
-	unsentMost = 128 << 20
-	// fetchesMost is shared by all Fetches in progress.
-	fetchesMost = 128 << 20
-	// fetchLeast and fetchMost bound the share of one Fetch.
-	fetchLeast, fetchMost = 64 << 10, 8 << 20
-	// fullFetchesMost is how many Fetches may queue for a full response. Others get their share.
-	fullFetchesMost = 16
-	// fullFetchWait is how long one waits there, so that a stalled upstream connection does not stall the others.
+	// maxUnsentBytes limits the response bytes that clients have not read yet. Above it, a Fetch gets only one batch.
+	maxUnsentBytes = 128 << 20
+	// fetchBudget is the number of bytes that all Fetches in progress share.
+	fetchBudget = 128 << 20
+	// minFetchShare and maxFetchShare bound the share of one Fetch.
+	minFetchShare, maxFetchShare = 64 << 10, 8 << 20
+	// maxFullFetches is how many Fetches may queue for a full response. Any others get their normal share.
+	maxFullFetches = 16
+	// fullFetchWait is how long a Fetch waits in that queue, so that one stalled upstream connection does not stall the
+	// other Fetches.
 	fullFetchWait = time.Second
 )
 
-// sendFetch sizes a Fetch and passes it to the engine.
-func (q *call) sendFetch(req *kmsg.FetchRequest, then func(kmsg.Response)) {
-	s := q.server
-	q.share = int32(min(max(fetchesMost/(s.fetches.Load()+1), fetchLeast), fetchMost))
-	shared := func() { q.fetchShare(req, then) }
-	if q.burst == 0 || q.session.caughtUp || requestedBytes(req) <= int64(q.share) {
-		shared()
+// sendFetch limits the size of a Fetch and sends it to the engine. A lagging consumer with a quota queues for a full
+// response. If that response has too few records, the Fetch is repeated with its normal share and may then wait for
+// more.
+func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
+	s := c.server
+	c.fetchShareBytes = int32(min(max(fetchBudget/(s.fetches.Load()+1), minFetchShare), maxFetchShare))
+	sendWithShare := func() { c.sendFetchWithShare(req, onResponse) }
+	if c.quotaBurst == 0 || c.session.caughtUp || requestedBytes(req) <= int64(c.fetchShareBytes) {
+		sendWithShare()
 		return
 	}
-	if s.fullFetches.Add(1) > fullFetchesMost {
+	if s.fullFetches.Add(1) > maxFullFetches {
 		s.fullFetches.Add(-1)
-		shared()
+		sendWithShare()
 		return
 	}
-	q.aside(func() {
+	c.continueInGoroutine(func() {
 		select {
 		case s.fullFetch <- struct{}{}:
 		case <-time.After(fullFetchWait):
 			s.fullFetches.Add(-1)
-			shared()
+			sendWithShare()
 			return
 		}
-		q.answered = sync.OnceFunc(func() {
+		c.onEngineDone = sync.OnceFunc(func() {
 			<-s.fullFetch
 			s.fullFetches.Add(-1)
 		})
 		wait := req.MaxWaitMillis
-		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes, int32(min(max(unsentMost-s.o.Unsent(), 1), link.MaxFetchBytes)))
-		q.ask(req, func(resp kmsg.Response) {
-			if wait <= 0 || throttleOf(resp) > 0 || recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, q.share)) {
-				then(resp)
+		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes, int32(min(max(maxUnsentBytes-s.opts.Unsent(), 1), link.MaxFetchBytes)))
+		c.sendToEngine(req, func(resp kmsg.Response) {
+			if wait <= 0 || throttleTime(resp) > 0 || recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
+				onResponse(resp)
 				return
 			}
-			req.MaxWaitMillis, q.session.caughtUp = wait, true
-			q.then(shared)
+			req.MaxWaitMillis, c.session.caughtUp = wait, true
+			c.continueOnWorker(sendWithShare)
 		})
 	})
 }
 
-// fetchShare passes on a Fetch with its share. Shares that were given while there were fewer Fetches are too large now, so a consumer
-// that may lag also reserves its bytes. One that has caught up does not: it would hold them while it waits for records.
-func (q *call) fetchShare(req *kmsg.FetchRequest, then func(kmsg.Response)) {
-	s, reserved := q.server, int64(0)
-	q.share = int32(max(min(requestedBytes(req), int64(q.share)), 1)) // a response that fills it shows a consumer that lags
-	if !q.session.caughtUp {
-		q.share = int32(min(int64(q.share), max(fetchesMost-s.fetchReserved.Load(), fetchLeast)))
-		reserved = int64(q.share)
+// sendFetchWithShare sends a Fetch to the engine, limited to its share of the budget. Shares that were assigned while
+// there were fewer Fetches are too large now, so a consumer that may be lagging also reserves its bytes. A consumer
+// that has caught up does not, because it would hold them while it waits for records.
+func (c *call) sendFetchWithShare(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
+	s, reserved := c.server, int64(0)
+	// A response that fills the share indicates a lagging consumer.
+	c.fetchShareBytes = int32(max(min(requestedBytes(req), int64(c.fetchShareBytes)), 1))
+	if !c.session.caughtUp {
+		c.fetchShareBytes = int32(min(int64(c.fetchShareBytes), max(fetchBudget-s.fetchReserved.Load(), minFetchShare)))
+		reserved = int64(c.fetchShareBytes)
 	}
 	s.fetches.Add(1)
 	s.fetchReserved.Add(reserved)
-	q.answered = sync.OnceFunc(func() {
+	c.onEngineDone = sync.OnceFunc(func() {
 		s.fetches.Add(-1)
 		s.fetchReserved.Add(-reserved)
 	})
-	req.MaxBytes = min(req.MaxBytes, q.share)
-	if s.o.Unsent() >= unsentMost {
+	req.MaxBytes = min(req.MaxBytes, c.fetchShareBytes)
+	if s.opts.Unsent() >= maxUnsentBytes {
 		req.MaxBytes = 1
 	}
-	q.ask(req, then)
+	c.sendToEngine(req, onResponse)
 }
 
-// requestedBytes returns the most that the size limits of req allow.
+// requestedBytes returns the number of bytes that the size limits of req allow.
 func requestedBytes(req *kmsg.FetchRequest) (n int64) {
 	for _, t := range req.Topics {
 		for i := range t.Partitions {

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func batches(sizes ...int) (all []byte) {
+func makeBatches(sizes ...int) (all []byte) {
 	for _, size := range sizes {
 		b := make([]byte, size)
 		binary.BigEndian.PutUint32(b[8:], uint32(size-12))
@@ -16,7 +16,7 @@ func batches(sizes ...int) (all []byte) {
 	return all
 }
 
-func TestAFetchThatThereIsNoRoomForGetsItsFirstBatch(t *testing.T) {
+func TestTrimmedFetchResponseKeepsFirstBatch(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		room int64
@@ -30,10 +30,10 @@ func TestAFetchThatThereIsNoRoomForGetsItsFirstBatch(t *testing.T) {
 	} {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Topics = []kmsg.FetchResponseTopic{
-			{Partitions: []kmsg.FetchResponseTopicPartition{{}, {RecordBatches: batches(100, 200)}}},
-			{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: batches(200)}}},
+			{Partitions: []kmsg.FetchResponseTopicPartition{{}, {RecordBatches: makeBatches(100, 200)}}},
+			{Partitions: []kmsg.FetchResponseTopicPartition{{RecordBatches: makeBatches(200)}}},
 		}
-		shorten(resp, c.room)
+		trimFetchResponse(resp, c.room)
 		got := [3]int{
 			len(resp.Topics[0].Partitions[0].RecordBatches), len(resp.Topics[0].Partitions[1].RecordBatches),
 			len(resp.Topics[1].Partitions[0].RecordBatches),
@@ -42,7 +42,7 @@ func TestAFetchThatThereIsNoRoomForGetsItsFirstBatch(t *testing.T) {
 			t.Errorf("with room for %d bytes: records of %v bytes, want %v", c.room, got, c.want)
 		}
 	}
-	for _, short := range [][]byte{nil, {1}, make([]byte, 11), batches(100)[:50]} {
+	for _, short := range [][]byte{nil, {1}, make([]byte, 11), makeBatches(100)[:50]} {
 		if got := firstBatch(short); len(got) > len(short) {
 			t.Errorf("first batch of %d bytes has %d", len(short), len(got))
 		}

@@ -14,28 +14,28 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// metrics counts requests and what they were answered. Safe for concurrent use.
+// metrics counts requests, the error codes of their responses, and SASL authentications. It is safe for concurrent use.
 type metrics struct {
-	requests *prometheus.CounterVec
-	errors   *prometheus.CounterVec
-	seconds  *prometheus.CounterVec
-	timed    *prometheus.CounterVec
-	codes    sync.Map // reflect.Type → codeFields
-	sasl     sync.Map // a listener's name → *authentications
+	requests         *prometheus.CounterVec
+	errors           *prometheus.CounterVec
+	totalMillis      *prometheus.CounterVec
+	totalTimeCount   *prometheus.CounterVec
+	codeFieldsByType sync.Map // reflect.Type → *codeFields
+	sasl             sync.Map // listener name → *authCounters
 }
 
-// authentications are those of a listener.
-type authentications struct{ succeeded, again, failed, failedAgain atomic.Uint64 }
+// authCounters counts the SASL authentications of one listener.
+type authCounters struct{ succeeded, reauthSucceeded, failed, reauthFailed atomic.Uint64 }
 
-// Authentications counts the SASL authentications of a listener since the broker was made: those that succeeded and those that failed.
-// Those that were not their connection's first, Again, are not among the others.
+// Authentications holds the SASL authentication counts of a listener since the broker was created. Succeeded and Failed
+// count the first authentication of a connection. The other two fields count re-authentications.
 type Authentications struct{ Succeeded, Failed, Again, FailedAgain uint64 }
 
-// Authentications counts those of the listener of a name. All are 0 where nobody has tried.
+// Authentications returns the counts for the named listener. They are all 0 if no client has tried to authenticate.
 func (s *Server) Authentications(listener string) Authentications {
-	if known, ok := s.metrics.sasl.Load(listener); ok {
-		a := known.(*authentications)
-		return Authentications{Succeeded: a.succeeded.Load(), Failed: a.failed.Load(), Again: a.again.Load(), FailedAgain: a.failedAgain.Load()}
+	if value, ok := s.metrics.sasl.Load(listener); ok {
+		a := value.(*authCounters)
+		return Authentications{Succeeded: a.succeeded.Load(), Failed: a.failed.Load(), Again: a.reauthSucceeded.Load(), FailedAgain: a.reauthFailed.Load()}
 	}
 	return Authentications{}
 }
@@ -45,22 +45,22 @@ func newMetrics() *metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
 	return &metrics{
-		requests: counter("kafka_network_requestmetrics_requestspersec_count", "Completed requests, by API and version.", "request", "version"),
-		errors:   counter("kafka_network_requestmetrics_errorspersec_count", "Error codes in responses, by API; NONE counts successes.", "request", "error"),
-		seconds:  counter("kafka_network_requestmetrics_totaltimems_sum", "Total milliseconds from request arrival to response.", "request"),
-		timed:    counter("kafka_network_requestmetrics_totaltimems_count", "Completed requests, by API.", "request"),
+		requests:       counter("kafka_network_requestmetrics_requestspersec_count", "Completed requests, by API and version.", "request", "version"),
+		errors:         counter("kafka_network_requestmetrics_errorspersec_count", "Error codes in responses, by API; NONE counts successes.", "request", "error"),
+		totalMillis:    counter("kafka_network_requestmetrics_totaltimems_sum", "Total milliseconds from request arrival to response.", "request"),
+		totalTimeCount: counter("kafka_network_requestmetrics_totaltimems_count", "Completed requests, by API.", "request"),
 	}
 }
 
-// Collectors are the request metrics, for a registry.
+// Collectors returns the server's Prometheus collectors, for requests, panics, authorization and config pushes.
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
-	all := []prometheus.Collector{m.requests, m.errors, m.seconds, m.timed, prometheus.NewCounterFunc(
+	all := []prometheus.Collector{m.requests, m.errors, m.totalMillis, m.totalTimeCount, prometheus.NewCounterFunc(
 		prometheus.CounterOpts{Name: "brokerlab_panics_total", Help: "Panics that closed a connection or stopped the broker."},
-		func() float64 { return float64(s.o.Panics.Count()) },
+		func() float64 { return float64(s.opts.Panics.Count()) },
 	)}
-	if s.authorizations != nil {
-		all = append(all, s.authorizations.collectors()...)
+	if s.authorizerMetrics != nil {
+		all = append(all, s.authorizerMetrics.collectors()...)
 	}
 	if s.pushes != nil {
 		all = append(all, s.pushes.metrics.collectors()...)
@@ -68,44 +68,44 @@ func (s *Server) Collectors() []prometheus.Collector {
 	return all
 }
 
-// Load tells how many requests wait for a worker, how many have one, and how many workers there are.
+// Load returns the number of queued requests, of busy workers and of configured workers.
 func (s *Server) Load() (waiting, busy, workers int) { return s.pool.load() }
 
-func (m *metrics) authenticated(listener string, again bool) {
-	if again {
-		m.saslOf(listener).again.Add(1)
+func (m *metrics) recordAuthSuccess(listener string, reauthentication bool) {
+	if reauthentication {
+		m.listenerCounters(listener).reauthSucceeded.Add(1)
 		return
 	}
-	m.saslOf(listener).succeeded.Add(1)
+	m.listenerCounters(listener).succeeded.Add(1)
 }
 
-func (m *metrics) refusedAuthentication(listener string, again bool) {
-	if again {
-		m.saslOf(listener).failedAgain.Add(1)
+func (m *metrics) recordAuthFailure(listener string, reauthentication bool) {
+	if reauthentication {
+		m.listenerCounters(listener).reauthFailed.Add(1)
 		return
 	}
-	m.saslOf(listener).failed.Add(1)
+	m.listenerCounters(listener).failed.Add(1)
 }
 
-func (m *metrics) saslOf(listener string) *authentications {
-	known, _ := m.sasl.LoadOrStore(listener, new(authentications))
-	return known.(*authentications)
+func (m *metrics) listenerCounters(listener string) *authCounters {
+	value, _ := m.sasl.LoadOrStore(listener, new(authCounters))
+	return value.(*authCounters)
 }
 
-func (m *metrics) answered(r *row, version int16, resp kmsg.Response, took time.Duration) {
-	m.requests.WithLabelValues(r.name, strconv.Itoa(int(version))).Inc()
-	m.seconds.WithLabelValues(r.name).Add(float64(took) / float64(time.Millisecond))
-	m.timed.WithLabelValues(r.name).Inc()
+func (m *metrics) recordResponse(entry *apiEntry, version int16, resp kmsg.Response, elapsed time.Duration) {
+	m.requests.WithLabelValues(entry.name, strconv.Itoa(int(version))).Inc()
+	m.totalMillis.WithLabelValues(entry.name).Add(float64(elapsed) / float64(time.Millisecond))
+	m.totalTimeCount.WithLabelValues(entry.name).Inc()
 	v := reflect.ValueOf(resp).Elem()
-	fields := m.fields(v.Type())
+	fields := m.cachedCodeFields(v.Type())
 	if fields == nil {
-		m.errors.WithLabelValues(r.name, "NONE").Inc()
+		m.errors.WithLabelValues(entry.name, "NONE").Inc()
 		return
 	}
 	counts := map[int16]int{}
 	fields.count(v, counts)
 	for code, n := range counts {
-		m.errors.WithLabelValues(r.name, errorName(code)).Add(float64(n))
+		m.errors.WithLabelValues(entry.name, errorName(code)).Add(float64(n))
 	}
 }
 
@@ -122,14 +122,14 @@ func errorName(code int16) string {
 	return strconv.Itoa(int(code))
 }
 
-// codeFields are the places of a response type where it has error codes.
+// codeFields holds the indexes of the fields in a response struct that contain error codes.
 type codeFields struct {
-	own   []int               // int16 fields named ErrorCode
-	lists map[int]*codeFields // slices of structs that have some
+	direct []int               // int16 fields named ErrorCode
+	lists  map[int]*codeFields // slices of structs that contain error codes
 }
 
 func (f *codeFields) count(v reflect.Value, counts map[int16]int) {
-	for _, i := range f.own {
+	for _, i := range f.direct {
 		counts[int16(v.Field(i).Int())]++
 	}
 	for i, inner := range f.lists {
@@ -140,30 +140,30 @@ func (f *codeFields) count(v reflect.Value, counts map[int16]int) {
 	}
 }
 
-func (m *metrics) fields(t reflect.Type) *codeFields {
-	if known, ok := m.codes.Load(t); ok {
-		return known.(*codeFields)
+func (m *metrics) cachedCodeFields(t reflect.Type) *codeFields {
+	if cached, ok := m.codeFieldsByType.Load(t); ok {
+		return cached.(*codeFields)
 	}
-	f := findCodes(t)
-	m.codes.Store(t, f)
+	f := findCodeFields(t)
+	m.codeFieldsByType.Store(t, f)
 	return f
 }
 
-// findCodes is nil for a type without error codes.
-func findCodes(t reflect.Type) *codeFields {
+// findCodeFields locates the error codes in the struct type t. It returns nil if there are none.
+func findCodeFields(t reflect.Type) *codeFields {
 	f := &codeFields{lists: map[int]*codeFields{}}
 	for i := range t.NumField() {
 		field := t.Field(i)
 		switch {
 		case field.Name == "ErrorCode" && field.Type.Kind() == reflect.Int16:
-			f.own = append(f.own, i)
+			f.direct = append(f.direct, i)
 		case field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct:
-			if inner := findCodes(field.Type.Elem()); inner != nil {
+			if inner := findCodeFields(field.Type.Elem()); inner != nil {
 				f.lists[i] = inner
 			}
 		}
 	}
-	if len(f.own) == 0 && len(f.lists) == 0 {
+	if len(f.direct) == 0 && len(f.lists) == 0 {
 		return nil
 	}
 	return f

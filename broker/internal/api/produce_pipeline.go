@@ -9,132 +9,139 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// Producers send a request before the last one is answered, so that Kafka finds it in its socket. A front door that waited for each
-// answer would leave Kafka idle for a round trip. So a Produce behind one that Kafka has is begun ahead of its turn. It is decoded and
-// authorized by the same code as any other, and sent over the same link. All else waits for its turn, which comes when the network hands
-// its frame over: its answer, its refusal, and any other way to the data plane.
+// Producers pipeline their requests, so Kafka normally finds the next one in its socket. A proxy that waited for each
+// response would leave Kafka idle for a round trip. So once a Produce has been sent to Kafka, the next Produce is
+// started early. It is decoded and authorized like any other request, and sent over the same pooled connection.
+// Everything else waits for the request's turn, which begins when the network layer passes its frame to [Server.Frame].
+// That includes its response, a refusal, and any other way of sending it to the engine.
 
-// turns orders the requests of a connection, which are numbered from 1. Guarded by session.mu.
-type turns struct {
-	now  uint64 // the request whose turn it is
-	sent uint64 // the last Produce that another may follow
+// requestOrder tracks the order of a connection's requests, which are numbered from 1. It is guarded by session.mu.
+type requestOrder struct {
+	current  uint64 // the request whose turn it is
+	lastSent uint64 // the last Produce that was sent and that another may follow
 
-	next   *call  // the Produce after now, once all of it has arrived
-	resume func() // how next goes on in its turn; nil while it does not wait for that
+	next   *call  // the Produce after current, once its whole frame has arrived
+	resume func() // continues next when its turn comes; nil unless next is waiting for that
 }
 
-// Ahead looks at the request behind the one that awaits its answer. An engine of ours gets one at a time: see [call.hold].
-func (s *Server) Ahead(c *network.Conn, frame []byte) {
-	defer s.survive(c)
-	header, body, err := wire.ParseHeader(frame, s.flexible)
-	row := s.offer.Load().rows[keyProduce]
-	if err != nil || header.Key != keyProduce || row == nil || !row.serves(header.Version) || !s.o.Engine.Kafka() {
+// Ahead receives the frame behind the request that awaits its response, and starts it early if it is a Produce for
+// Apache Kafka. brokerlab's engine gets one request at a time: see [call.holdProduce].
+func (s *Server) Ahead(conn *network.Conn, frame []byte) {
+	defer s.recoverPanic(conn)
+	header, body, err := wire.ParseHeader(frame, s.isFlexible)
+	entry := s.apis.Load().byKey[keyProduce]
+	if err != nil || header.Key != keyProduce || entry == nil || !entry.supportsVersion(header.Version) || !s.opts.Engine.Kafka() {
 		return
 	}
-	q := s.newCall(c)
-	q.row, q.header, q.body, q.length, q.do = row, header, body, len(frame), (*call).serve
-	ss := q.session
-	ss.mu.Lock()
-	q.number, ss.turns.next = ss.turns.now+1, q
-	ready := ss.beginNext()
-	ss.mu.Unlock()
+	c := s.newCall(conn)
+	c.api, c.header, c.body, c.requestSize, c.step = entry, header, body, len(frame), (*call).dispatch
+	sess := c.session
+	sess.mu.Lock()
+	c.sequence, sess.order.next = sess.order.current+1, c
+	ready := sess.startNextEarly()
+	sess.mu.Unlock()
 	if ready != nil {
 		s.pool.admit(ready)
 	}
 }
 
-// beginNext returns the next request, once, when it may be begun ahead of its turn. ss.mu is held.
-func (ss *session) beginNext() *call {
-	next := ss.turns.next
-	if next == nil || next.ahead || ss.turns.sent != ss.turns.now || ss.sasl != nil && !ss.sasl.Valid(time.Now()) {
+// startNextEarly marks the next Produce as started and returns it, if it may start before its turn. It returns nil
+// otherwise, and for a call that it has already returned. The caller must hold sess.mu.
+func (sess *session) startNextEarly() *call {
+	next := sess.order.next
+	if next == nil || next.startedEarly || sess.order.lastSent != sess.order.current || sess.sasl != nil && !sess.sasl.Valid(time.Now()) {
 		return nil
 	}
-	next.ahead = true
+	next.startedEarly = true
 	return next
 }
 
-// nextTurn gives the next request its turn and returns its number. One that was begun goes on by itself.
-func (ss *session) nextTurn() (number uint64, begun bool) {
-	ss.mu.Lock()
-	was := ss.turns
-	ss.turns = turns{now: was.now + 1, sent: was.sent}
-	ss.mu.Unlock()
-	if was.resume != nil {
-		was.next.then(was.resume)
+// advanceTurn gives the next request its turn and returns its sequence number. If that request was started early, it
+// resumes any deferred step, and the caller must not handle the frame again.
+func (sess *session) advanceTurn() (sequence uint64, startedEarly bool) {
+	sess.mu.Lock()
+	previous := sess.order
+	sess.order = requestOrder{current: previous.current + 1, lastSent: previous.lastSent}
+	sess.mu.Unlock()
+	if previous.resume != nil {
+		previous.next.continueOnWorker(previous.resume)
 	}
-	return was.now + 1, was.next != nil && was.next.ahead
+	return previous.current + 1, previous.next != nil && previous.next.startedEarly
 }
 
-// putOff has a worker run resume in the turn of q. False: that has come, and the caller goes on.
-func (q *call) putOff(resume func()) bool {
-	ss := q.session
-	ss.mu.Lock()
-	defer ss.mu.Unlock()
-	if q.number <= ss.turns.now {
+// deferUntilTurn arranges for a worker to run resume when it is c's turn. It returns false if the turn has already
+// come, and the caller then continues itself.
+func (c *call) deferUntilTurn(resume func()) bool {
+	sess := c.session
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if c.sequence <= sess.order.current {
 		return false
 	}
-	ss.turns.resume = resume
+	sess.order.resume = resume
 	return true
 }
 
-// inTurn runs next now, or in the turn of q.
-func (q *call) inTurn(next func()) {
-	if !q.putOff(next) {
+// runInTurn runs next immediately if it is c's turn, and otherwise when the turn comes.
+func (c *call) runInTurn(next func()) {
+	if !c.deferUntilTurn(next) {
 		next()
 	}
 }
 
-// sendProduce is [call.ask] for a Produce, which may follow the one before it and be followed. Nothing follows one with acks=0, whose
-// failure ends the connection, nor one near a gap.
-func (q *call) sendProduce(req *kmsg.ProduceRequest, then func(kmsg.Response)) {
-	answered := req.Acks != 0
-	if q.ahead && answered {
-		if !q.hide(req) {
+// sendProduce is [call.sendToEngine] for a Produce, with pipelining. Nothing is pipelined behind a request with acks=0,
+// whose failure closes the connection, or while the connection has sequence gaps.
+func (c *call) sendProduce(req *kmsg.ProduceRequest, onResponse func(kmsg.Response)) {
+	wantsResponse := req.Acks != 0
+	if c.startedEarly && wantsResponse {
+		if !c.removeHiddenTopics(req) {
 			return
 		}
-		if q.follow(req, then) {
-			q.lead()
+		if c.sendPipelined(req, onResponse) {
+			c.allowNextProduce()
 			return
 		}
 	}
-	q.inTurn(func() {
-		if answered && q.behindGap(req) {
+	c.runInTurn(func() {
+		if wantsResponse && c.failIfBehindGap(req) {
 			return
 		}
-		leads := answered && q.session.gaps == nil
-		q.ask(req, then)
-		if leads {
-			q.lead()
+		mayBeFollowed := wantsResponse && c.session.gaps == nil
+		c.sendToEngine(req, onResponse)
+		if mayBeFollowed {
+			c.allowNextProduce()
 		}
 	})
 }
 
-// follow sends req behind the Produce that is in flight. False: there is none any more, and nothing was sent.
-func (q *call) follow(req *kmsg.ProduceRequest, then func(kmsg.Response)) bool {
-	client := q.engineClient()
+// sendPipelined sends req behind the Produce that is in flight. It returns false if it has sent nothing, for example
+// because that Produce has completed.
+func (c *call) sendPipelined(req *kmsg.ProduceRequest, onResponse func(kmsg.Response)) bool {
+	client := c.engineClient()
 	return client != nil && client.Follow(req, func(resp kmsg.Response, err error) {
-		defer q.survive()
-		q.inTurn(func() {
+		defer c.recoverPanic()
+		c.runInTurn(func() {
 			if err != nil {
-				q.fail(req, err)
+				c.handleError(req, err)
 				return
 			}
-			then(resp)
+			onResponse(resp)
 		})
 	})
 }
 
-// lead lets the next Produce follow q, which may have been answered meanwhile. Nothing follows a throttled request.
-func (q *call) lead() {
-	if q.throttle > 0 {
+// allowNextProduce lets the next Produce be pipelined behind c, which may already have its response. Nothing is
+// pipelined behind a throttled request.
+func (c *call) allowNextProduce() {
+	if c.throttle > 0 {
 		return
 	}
-	ss := q.session
-	ss.mu.Lock()
-	ss.turns.sent = max(ss.turns.sent, q.number)
-	ready := ss.beginNext()
-	ss.mu.Unlock()
+	sess := c.session
+	sess.mu.Lock()
+	sess.order.lastSent = max(sess.order.lastSent, c.sequence)
+	ready := sess.startNextEarly()
+	sess.mu.Unlock()
 	if ready != nil {
-		q.server.pool.submit(ready) // in the place that q had
+		c.server.pool.submit(ready) // takes c's place in the queue, so it need not wait for admission
 	}
 }

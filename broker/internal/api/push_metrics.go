@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// pushResult is what became of a push.
+// pushResult is the outcome of a push, as used in the metric label.
 type pushResult string
 
 const (
@@ -21,7 +21,7 @@ const (
 	pushPanic    pushResult = "policy_panic"
 )
 
-// pushMetrics count pushed configurations. There is no label that clients choose. Safe for concurrent use.
+// pushMetrics counts pushed configurations. No label value comes from a client. It is safe for concurrent use.
 type pushMetrics struct {
 	results *prometheus.CounterVec
 	bytes   prometheus.Counter
@@ -66,17 +66,17 @@ func (m *pushMetrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.results, m.bytes, m.calls, m.millis, m.queue, m.average, m.longest}
 }
 
-func (m *pushMetrics) result(r pushResult) { m.results.WithLabelValues(string(r)).Inc() }
+func (m *pushMetrics) countResult(r pushResult) { m.results.WithLabelValues(string(r)).Inc() }
 
-// took counts the time that the policy took for n pushes at once.
-func (m *pushMetrics) took(d time.Duration, n int) {
+// recordPolicyTime records the duration of one policy call that processed n pushes.
+func (m *pushMetrics) recordPolicyTime(d time.Duration, n int) {
 	ms := float64(d) / float64(time.Millisecond)
 	m.calls.Add(float64(n))
 	m.millis.Add(ms)
 	m.recent.add(time.Now(), ms, n)
 }
 
-// recentTimes are the times of the last minute, second by second. Safe for concurrent use.
+// recentTimes holds the policy durations of the last minute in one-second buckets. It is safe for concurrent use.
 type recentTimes struct {
 	mu      sync.Mutex
 	seconds [60]struct {
@@ -97,7 +97,8 @@ func (r *recentTimes) add(now time.Time, ms float64, n int) {
 	s.longest = max(s.longest, ms)
 }
 
-// read is 0 and 0 when there were none.
+// read returns the average time per push and the longest call of the last minute, in milliseconds. Both are 0 if there
+// were no pushes.
 func (r *recentTimes) read(now time.Time) (average, longest float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -26,21 +26,20 @@ import (
 	principals "github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// Endpoint is an address as clients are told it.
+// Endpoint is an address that is advertised to clients.
 type Endpoint struct {
 	Host string
 	Port int32
 }
 
-// Listener is what the front door knows of a listener beyond its sockets.
+// Listener holds the settings of a listener that request handling needs.
 type Listener struct {
 	Advertised Endpoint
-	Protocol   string       // by Kafka's name
-	Principals *sasl.Mapper // of client certificates; nil without TLS
+	Protocol   string       // the security protocol, as Kafka names it
+	Principals *sasl.Mapper // maps client certificates to principals; nil without TLS
 }
 
-// Options is what a [Server] answers with. Everything is set before the first connection and not
-// changed after it.
+// Options holds the settings and dependencies of a [Server]. They are set before the first connection and never change.
 type Options struct {
 	NodeID    int32
 	ClusterID string
@@ -48,320 +47,324 @@ type Options struct {
 
 	Engine   *engine.Engine
 	Metadata *metadata.Store
-	SASL     *sasl.Server // of the listeners that have it
-	// Connections walks the broker's connections, those in a TLS handshake too.
+	SASL     *sasl.Server // authenticates the clients of SASL listeners
+	// Connections iterates over the broker's connections, including those in a TLS handshake.
 	Connections func() iter.Seq[*network.Conn]
 	Counts      func() []network.ListenerCounts
-	// AcceptQueue is who waits in the kernel to be accepted by a listener.
+	// AcceptQueue returns the length and the backlog of a listener's accept queue in the kernel.
 	AcceptQueue func(listener string) (network.AcceptQueue, error)
-	// Limits are asked for what they are and how far they are used; nil: there are none.
+	// Limits provides the connection limits and their usage. It is nil if there are no limits.
 	Limits Limits
 	// Quotas throttle clients that produce or fetch too fast.
 	Quotas ClientQuotas
-	// Closed copies what is remembered of the connections that ended after that of a sequence number.
+	// Closed returns a copy of the recently closed connections whose sequence numbers are above after, and the latest
+	// sequence number. The history is complete since the time complete, which is zero if no entry has been dropped yet.
 	Closed func(after uint64) (all []network.Closed, latest uint64, complete time.Time)
-	// Unsent is how many bytes of answers clients have not taken yet.
+	// Unsent returns the bytes of memory that are held by responses which clients have not read yet.
 	Unsent func() int64
-	Kernel Kernel // nil: the kernel counts nothing
-	// Authorizer decides who may do what; nil: everybody may do everything.
+	Kernel Kernel // nil if kernel accounting is off
+	// Authorizer checks requests against the ACLs. If it is nil, everything is allowed.
 	Authorizer *acl.Authorizer
-	// AuthorizerLog gets a line for each decision, as Kafka's kafka.authorizer.logger.
+	// AuthorizerLog receives a line for each decision, like Kafka's kafka.authorizer.logger.
 	AuthorizerLog *slog.Logger
 	Log           *slog.Logger
-	// Panics gets what panics; nil lets a panic end the process.
+	// Panics receives recovered panics. If it is nil, a panic ends the process.
 	Panics *panics.Handler
 
-	// ConfigPolicy is given the configurations that clients push; nil: PushConfig is not advertised, and refused. The
-	// server does not close it.
+	// ConfigPolicy receives the configurations that clients push. If it is nil, PushConfig is not advertised and is
+	// refused. The server does not close it.
 	ConfigPolicy        configpush.Policy
-	ConfigPolicyTimeout time.Duration // client.config.policy.timeout.ms; 0: the default
+	ConfigPolicyTimeout time.Duration // client.config.policy.timeout.ms; 0 selects the default
 
-	// Hidden tells of topics that clients see nothing of; nil hides none.
+	// Hidden reports whether a topic is hidden from clients. If it is nil, no topic is hidden.
 	Hidden func(topic string) bool
-	// SupportedLevel is the highest metadata.version that this broker works with; 0: all that it knows.
+	// SupportedLevel is the highest metadata.version that this broker supports. 0 selects the latest.
 	SupportedLevel int16
 
 	Workers          int           // num.io.threads
-	Queued           int           // queued.max.requests; 0: any number
+	Queued           int           // queued.max.requests; 0 means unlimited
 	FetchMaxBytes    int32         // fetch.max.bytes
 	FailedAuthDelay  time.Duration // connection.failed.authentication.delay.ms
 	AutoCreateTopics bool
 	NumPartitions    int32
-	Replication      int16 // replicas of a topic that is created because it was asked for; -1: the data plane's default
+	Replication      int16 // default replication factor of new topics; -1 selects the engine's default
 	OwnAPIs          bool  // brokerlab.apis.enable
 	Keys             protocol.Keys
 	Properties       Properties
 }
 
-// Server is the network's handler. Safe for concurrent use.
+// Server handles the requests of a broker's connections. It implements network.Handler and is safe for concurrent use.
 type Server struct {
-	o Options
-	// listeners are what the front door knows of them, by upper-case name; the map is never changed.
+	opts Options
+	// listeners holds the listeners by upper-case name. The map is replaced as a whole and never modified.
 	listeners atomic.Pointer[map[string]Listener]
-	static    map[string]string // Properties.Static, and what Kafka makes of it
-	offer     atomic.Pointer[offer]
-	pool      *pool
+	static    map[string]string // Properties.Static, plus broker.id as Kafka derives it
+	apis      atomic.Pointer[apiSet]
+	pool      *workerPool
 	metrics   *metrics
-	// authorizations is nil without an authorizer.
-	authorizations *authorizerMetrics
-	ctx            context.Context
-	cancel         context.CancelFunc
-	following      sync.WaitGroup
+	// authorizerMetrics is nil without an authorizer.
+	authorizerMetrics *authorizerMetrics
+	ctx               context.Context
+	cancel            context.CancelFunc
+	configFollower    sync.WaitGroup
 
-	closedFor closers // for whom connections were closed on request
+	closeRequesters closeRequesters // the clients that closed connections with CloseConnections
 
-	fetches atomic.Int64 // that the data plane is to answer
-	held    atomic.Int64 // bytes of requests that wait for it to come back
-	frames  wire.Buffers // of large answers
+	fetches          atomic.Int64 // Fetches that are in progress with a share of fetchBudget
+	heldProduceBytes atomic.Int64 // size of the Produce requests that wait for an unavailable engine
+	frames           wire.Buffers // pooled buffers for large responses
 
-	fetchReserved atomic.Int64  // bytes, see [call.fetchShare]
-	fullFetch     chan struct{} // full while the engine reads a full response, see [call.sendFetch]
-	fullFetches   atomic.Int32  // that hold it or wait for it
+	fetchReserved atomic.Int64  // reserved bytes of fetchBudget, see [call.sendFetchWithShare]
+	fullFetch     chan struct{} // semaphore, held while the engine reads a full response, see [call.sendFetch]
+	fullFetches   atomic.Int32  // Fetches that hold fullFetch or wait for it
 
-	subscriptions subscriptions
-	members       members
+	subscriptions regexSubscriptions
+	memberHosts   memberHosts
 
-	pushes *pushes // nil without a policy for them
+	pushes *pushProcessor // nil without a client config policy
 
-	incarnation int64          // names this run of the broker: positions in its listings mean nothing to the next
-	altering    sync.Mutex     // held while broker configs are altered
-	inForce     *brokerConfigs // as they were put to work last; guarded by altering
-	unsent      bool           // the engine lacks the dynamic configs in force; guarded by altering
-	changed     chan struct{}  // full when the metadata may have others
-	large       sync.Mutex     // held while a large request is decoded and passed on
+	incarnation        int64          // identifies this run of the broker, because cursors are invalid after a restart
+	configMu           sync.Mutex     // held while broker configs or client metrics subscriptions are altered
+	appliedConfigs     *brokerConfigs // the configs that were applied last; guarded by configMu
+	engineConfigsStale bool           // the engine has not received the current dynamic configs; guarded by configMu
+	metadataChanged    chan struct{}  // signals that the metadata may have new configs
+	largeRequestMu     sync.Mutex     // held while a large request is decoded and dispatched
 }
 
 var _ network.Handler = (*Server)(nil)
 
-// New makes a server; Close ends its workers.
-func New(ctx context.Context, o Options) *Server {
-	s := &Server{o: o, metrics: newMetrics(), incarnation: time.Now().UnixNano(), changed: make(chan struct{}, 1)}
+// New creates a server and starts its workers. [Server.Close] stops them.
+func New(ctx context.Context, opts Options) *Server {
+	s := &Server{opts: opts, metrics: newMetrics(), incarnation: time.Now().UnixNano(), metadataChanged: make(chan struct{}, 1)}
 	s.fullFetch = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	s.Renew()
-	if o.Authorizer != nil {
-		s.authorizations = newAuthorizerMetrics(o.Authorizer)
+	if opts.Authorizer != nil {
+		s.authorizerMetrics = newAuthorizerMetrics(opts.Authorizer)
 	}
-	s.pool = newPool(max(o.Workers, 1), o.Queued)
-	s.pushes = newPushes(s.ctx, &o) //nolint:contextcheck // Close ends it, as all that the server does
+	s.pool = newWorkerPool(max(opts.Workers, 1), opts.Queued)
+	s.pushes = newPushProcessor(s.ctx, &opts) //nolint:contextcheck // Close cancels s.ctx, which stops all of the server's work
 	s.listeners.Store(&map[string]Listener{})
-	s.static = maps.Clone(o.Properties.Static)
+	s.static = maps.Clone(opts.Properties.Static)
 	if id, given := s.static["node.id"]; given {
-		s.static["broker.id"] = id // the old name has the same value
+		s.static["broker.id"] = id // broker.id is the old name of node.id
 	}
 	return s
 }
 
-// offer is what is served at a time. It is not changed.
-type offer struct {
-	rows   map[int16]*row
-	ranges []kmsg.ApiVersionsResponseApiKey // what ApiVersions answers, in order of key
+// apiSet holds the APIs that are currently served. It is immutable.
+type apiSet struct {
+	byKey  map[int16]*apiEntry
+	ranges []kmsg.ApiVersionsResponseApiKey // for ApiVersions responses, sorted by API key
 }
 
-// Renew makes what is served what the data plane has now.
+// Renew rebuilds the set of served APIs from the versions that the engine currently supports.
 func (s *Server) Renew() {
-	rows := serveable(table(s.o), s.o.Engine.Versions())
-	s.offer.Store(&offer{rows: rows, ranges: rangesOf(rows)})
+	apis := supportedAPIs(apiTable(s.opts), s.opts.Engine.Versions())
+	s.apis.Store(&apiSet{byKey: apis, ranges: advertisedVersions(apis)})
 }
 
-// Start puts the dynamic configs to work that were stored earlier, and follows those of other brokers from then on. It is called
-// once, before anybody is served.
+// Start applies the stored dynamic configs, and starts to follow changes that are made through other brokers. It must
+// be called once, before any request is served.
 func (s *Server) Start() {
-	s.altering.Lock()
-	defer s.altering.Unlock()
-	s.applyStored()
-	s.following.Go(s.follow)
+	s.configMu.Lock()
+	defer s.configMu.Unlock()
+	s.applyStoredConfigs()
+	s.configFollower.Go(s.followConfigs)
 }
 
-// SetListeners replaces what is known of listeners; the map is not changed after it.
+// SetListeners replaces the listeners. The caller must not modify the map afterwards.
 func (s *Server) SetListeners(listeners map[string]Listener) { s.listeners.Store(&listeners) }
 
-// Close waits until no request is being worked on, except by the policy: see [Server.WaitForPolicy]. The network is shut down
-// before it, so that none arrives any more.
+// Close waits for the requests in progress, except those in the client config policy: see [Server.WaitForPolicy]. The
+// network layer must be shut down first, so that no more requests arrive.
 func (s *Server) Close() {
 	s.cancel()
-	s.following.Wait()
+	s.configFollower.Wait()
 	s.pool.close()
 	if s.pushes != nil {
 		s.pushes.stop()
 	}
 }
 
-// ClusterID is the id that clients are told.
-func (s *Server) ClusterID() string { return s.o.ClusterID }
+// ClusterID returns the cluster ID that is reported to clients.
+func (s *Server) ClusterID() string { return s.opts.ClusterID }
 
-// session is a connection's state of this package. The loop and the worker of the connection's one
-// request take turns with it; only Closed may come at any time, hence mu.
+// session holds this package's state for one connection. The network loop and the worker of the connection's current
+// request use it in turn. mu guards the fields that [Server.Closed] and pipelined requests can access at any time.
 type session struct {
-	sasl       *sasl.Session // nil on listeners without SASL
-	unmappable string        // the certificate's subject, where no mapping rule fits it
-	// shares are the share sessions of this connection, by shareKey.
-	shares map[string]*shareSession
-	gaps   *gaps // nil where there are none; touched by the request in flight alone
-	// caughtUp: the last Fetch response was far from its size limit. Touched by the request in flight alone.
+	sasl              *sasl.Session // nil on listeners without SASL
+	unmappableSubject string        // the certificate's subject, if no mapping rule matches it
+	// shareSessions holds the connection's share sessions, keyed by shareSessionKey.
+	shareSessions map[string]*shareSession
+	gaps          *sequenceGaps // nil if there are none; used only by the request in flight
+	// caughtUp is true if the last Fetch response was far below its size limit. Only the request in flight uses it.
 	caughtUp bool
 
-	reauthenticating atomic.Bool // between a second SaslHandshake and its end
-	closing          atomic.Bool // the last answer is on its way or held back
+	reauthenticating atomic.Bool // true from a later SaslHandshake until that authentication succeeds
+	closing          atomic.Bool // the last response is being sent or delayed
 
-	nextPush time.Time // until when a connection has used up its pushes of a configuration, see mayPush
-	tooLarge int       // pushes that were refused for their size
+	nextPush        time.Time // state of the rate limit on config pushes, see allowPush
+	oversizedPushes int       // number of pushes that were refused as too large
 
 	mu     sync.Mutex
-	engine *engine.Client // made by the first request that needs it; guarded by mu
+	engine *engine.Client // created by the first request that needs it; guarded by mu
 	closed bool           // guarded by mu
-	turns  turns          // guarded by mu
+	order  requestOrder   // guarded by mu
 }
 
-// Open gives a connection its principal, or the means to earn one.
-func (s *Server) Open(c *network.Conn, state *tls.ConnectionState) {
-	defer s.survive(c)
-	l := c.Listener()
-	ss := &session{}
+// Open creates the session of a new connection. On a SASL listener, it starts a SASL session. Otherwise it sets the
+// principal from the client certificate, or to ANONYMOUS.
+func (s *Server) Open(conn *network.Conn, state *tls.ConnectionState) {
+	defer s.recoverPanic(conn)
+	l := conn.Listener()
+	sess := &session{}
 	id := &network.Identity{Type: userType, Name: anonymous}
 	switch {
 	case l.Protocol.SASL():
-		ss.sasl = s.o.SASL.Session(l.Name)
+		sess.sasl = s.opts.SASL.Session(l.Name)
 		id = &network.Identity{}
 	case state != nil && len(state.PeerCertificates) > 0:
 		dn := keystore.DistinguishedName(state.PeerCertificates[0])
 		name, err := s.principalName(l.Name, dn)
 		if err != nil {
-			ss.unmappable, name = dn, ""
+			sess.unmappableSubject, name = dn, ""
 			id.Type = ""
 		}
 		id.Name = intern(name)
 	}
-	c.SetState(ss)
-	c.SetIdentity(id)
-	c.SetAuthenticated(ss.sasl == nil)
+	conn.SetState(sess)
+	conn.SetIdentity(id)
+	conn.SetAuthenticated(sess.sasl == nil)
 }
 
-// principalName is the name of the client that has presented a certificate on an SSL listener.
+// principalName maps the subject of a client certificate to a principal name, by the rules of an SSL listener.
 func (s *Server) principalName(listener, dn string) (string, error) {
-	// A client presents a certificate only where one is asked for.
+	// The client has presented a certificate, so the listener must have requested one.
 	l := principals.Listener{Name: listener, Protocol: "SSL", ClientAuth: principals.ClientAuthRequested}
 	if mapper := (*s.listeners.Load())[listener].Principals; mapper != nil {
 		l.Rules = mapper.Rules
 	}
-	who, err := l.Principal(principals.Credential{Subject: dn, EmptySubject: dn == ""})
-	return strings.TrimPrefix(who, userType+":"), err
+	full, err := l.Principal(principals.Credential{Subject: dn, EmptySubject: dn == ""})
+	return strings.TrimPrefix(full, userType+":"), err
 }
 
-// Closed gives back what the connection held in the data plane.
-func (*Server) Closed(c *network.Conn, _ network.Reason) {
-	ss, ok := c.State().(*session)
+// Closed releases the engine resources of a closed connection.
+func (*Server) Closed(conn *network.Conn, _ network.Reason) {
+	sess, ok := conn.State().(*session)
 	if !ok {
 		return
 	}
-	ss.mu.Lock()
-	client := ss.engine
-	ss.closed, ss.engine = true, nil
-	ss.mu.Unlock()
+	sess.mu.Lock()
+	client := sess.engine
+	sess.closed, sess.engine = true, nil
+	sess.mu.Unlock()
 	if client != nil {
 		client.Close()
 	}
 }
 
-// Frame admits one request and hands it to the workers. What is refused here costs no more than its
-// header.
-func (s *Server) Frame(c *network.Conn, frame []byte) {
-	defer s.survive(c)
-	ss := c.State().(*session)
-	if ss.unmappable != "" {
-		s.o.Log.Warn("failed to map name based on SSL principal mapping rules", slog.String("connection", c.ID()), slog.String("dn", ss.unmappable))
-		c.Close(network.ReasonPrincipalNotMappable)
+// Frame parses a request's header, checks its version and the SASL state, and queues it for a worker. A request that is
+// refused here is never decoded. Frame blocks while the queue is full.
+func (s *Server) Frame(conn *network.Conn, frame []byte) {
+	defer s.recoverPanic(conn)
+	sess := conn.State().(*session)
+	if sess.unmappableSubject != "" {
+		s.opts.Log.Warn("failed to map name based on SSL principal mapping rules", slog.String("connection", conn.ID()), slog.String("dn", sess.unmappableSubject))
+		conn.Close(network.ReasonPrincipalNotMappable)
 		return
 	}
-	number, begun := ss.nextTurn()
-	if begun {
+	sequence, startedEarly := sess.advanceTurn()
+	if startedEarly {
 		return
 	}
-	q := s.newCall(c)
-	q.number = number
-	if ss.sasl != nil && ss.sasl.Raw() {
-		q.body, q.do = frame, (*call).rawToken
-		s.pool.admit(q)
+	c := s.newCall(conn)
+	c.sequence = sequence
+	if sess.sasl != nil && sess.sasl.Raw() {
+		c.body, c.step = frame, (*call).handleRawToken
+		s.pool.admit(c)
 		return
 	}
-	header, body, err := wire.ParseHeader(frame, s.flexible)
+	header, body, err := wire.ParseHeader(frame, s.isFlexible)
 	if err != nil {
-		s.malformed(c, err)
+		s.closeMalformed(conn, err)
 		return
 	}
-	q.header, q.body, q.length = header, body, len(frame)
-	q.row = s.offer.Load().rows[header.Key]
-	served := q.row != nil && q.row.min <= header.Version && header.Version <= q.row.max
-	if ss.sasl != nil {
-		if !q.admit(served || header.Key == keyAPIVersions) {
+	c.header, c.body, c.requestSize = header, body, len(frame)
+	c.api = s.apis.Load().byKey[header.Key]
+	served := c.api != nil && c.api.minVersion <= header.Version && header.Version <= c.api.maxVersion
+	if sess.sasl != nil {
+		if !c.admitSASL(served || header.Key == keyAPIVersions) {
 			return
 		}
 	} else if !served && header.Key != keyAPIVersions {
-		s.unsupported(c, header)
+		s.closeUnsupported(conn, header)
 		return
 	}
-	if q.do == nil {
-		q.do = (*call).serve
+	if c.step == nil {
+		c.step = (*call).dispatch
 	}
-	s.pool.admit(q)
+	s.pool.admit(c)
 }
 
-// survive is deferred where a network loop calls the server for one connection.
-func (s *Server) survive(c *network.Conn) {
+// recoverPanic reports a panic and closes the connection. [Server.Open], [Server.Frame] and [Server.Ahead] defer it to
+// protect the network loop.
+func (s *Server) recoverPanic(conn *network.Conn) {
 	if p := recover(); p != nil {
-		_ = s.o.Panics.Report(p, false, slog.String("connection", c.ID()))
-		c.Close(network.ReasonInternalError)
+		_ = s.opts.Panics.Report(p, false, slog.String("connection", conn.ID()))
+		conn.Close(network.ReasonInternalError)
 	}
 }
 
-// newCall is a request that has just arrived over c.
-func (s *Server) newCall(c *network.Conn) *call {
-	return &call{server: s, conn: c, session: c.State().(*session), received: time.Now(), ctx: s.ctx}
+// newCall creates the call for a request that has just arrived on conn.
+func (s *Server) newCall(conn *network.Conn) *call {
+	return &call{server: s, conn: conn, session: conn.State().(*session), received: time.Now(), ctx: s.ctx}
 }
 
-// malformed closes a connection that sent something which is no request.
-func (s *Server) malformed(c *network.Conn, err error) {
-	s.o.Log.Debug("closing connection after a malformed request", slog.String("connection", c.ID()), slog.Any("error", err))
-	c.Close(network.ReasonMalformedRequest)
+// closeMalformed closes a connection whose request header cannot be parsed.
+func (s *Server) closeMalformed(conn *network.Conn, err error) {
+	s.opts.Log.Debug("closing connection after a malformed request", slog.String("connection", conn.ID()), slog.Any("error", err))
+	conn.Close(network.ReasonMalformedRequest)
 }
 
-// unsupported closes a connection that sent an unknown key or a version that is not served, at once
-// and unanswered, as Kafka does.
-func (s *Server) unsupported(c *network.Conn, h wire.Header) {
-	s.o.Log.Debug("closing connection after an unsupported request", slog.String("connection", c.ID()),
+// closeUnsupported closes a connection that sent an unknown API key or an unsupported version. As in Kafka, there is no
+// response.
+func (s *Server) closeUnsupported(conn *network.Conn, h wire.Header) {
+	s.opts.Log.Debug("closing connection after an unsupported request", slog.String("connection", conn.ID()),
 		slog.Int("key", int(h.Key)), slog.Int("version", int(h.Version)))
-	c.Close(network.ReasonMalformedRequest)
+	conn.Close(network.ReasonMalformedRequest)
 }
 
-// flexible tells whether a request has header v2. A version beyond those served is still parsed by
-// the newest header, so that it can be refused by name.
-func (s *Server) flexible(key, version int16) bool {
-	r := s.offer.Load().rows[key]
-	return r != nil && version >= r.flexible
+// isFlexible reports whether a request has header v2. A version above the supported range is parsed with the newest
+// header, so that it can be refused as unsupported instead of as malformed.
+func (s *Server) isFlexible(key, version int16) bool {
+	entry := s.apis.Load().byKey[key]
+	return entry != nil && version >= entry.firstFlexibleVersion
 }
 
-// engineClient is the connection's door to the data plane; nil when the connection is closed.
-func (q *call) engineClient() *engine.Client {
-	ss := q.session
-	ss.mu.Lock()
-	defer ss.mu.Unlock()
-	if ss.closed {
+// engineClient returns the connection's engine client, which it creates on first use, with the client ID of this
+// request. It returns nil if the connection is closed.
+func (c *call) engineClient() *engine.Client {
+	sess := c.session
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if sess.closed {
 		return nil
 	}
 	id := ""
-	if q.header.ClientID != nil {
-		id = *q.header.ClientID
+	if c.header.ClientID != nil {
+		id = *c.header.ClientID
 	}
-	if ss.engine == nil {
-		ss.engine = q.server.o.Engine.Client(q.conn.Remote(), id)
+	if sess.engine == nil {
+		sess.engine = c.server.opts.Engine.Client(c.conn.Remote(), id)
 	} else {
-		ss.engine.SetClientID(id)
+		sess.engine.SetClientID(id)
 	}
-	return ss.engine
+	return sess.engine
 }
 
-// principal is the caller as Kafka prints it, for log lines.
-func principal(id *network.Identity) string {
+// formatPrincipal returns the principal of id as Type:name, or "" if it has none.
+func formatPrincipal(id *network.Identity) string {
 	if id == nil || id.Type == "" {
 		return ""
 	}

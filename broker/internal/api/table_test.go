@@ -19,16 +19,16 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-func allRows() []row { return table(Options{Keys: protocol.DefaultKeys(), OwnAPIs: true}) }
+func allAPIs() []apiEntry { return apiTable(Options{Keys: protocol.DefaultKeys(), OwnAPIs: true}) }
 
-// contract is what a handler file says of its API.
+// contract holds the versions and the headings from the doc comment of an API handler.
 type contract struct {
 	versions string
 	headings []string
 }
 
-// contracts reads the NN_name.go files of this package, by key.
-func contracts(t *testing.T) map[int16]contract {
+// readContracts returns the contract of each NN_name.go file in this package, keyed by API key.
+func readContracts(t *testing.T) map[int16]contract {
 	t.Helper()
 	files, err := filepath.Glob("[0-9]*_*.go")
 	if err != nil {
@@ -53,7 +53,7 @@ func contracts(t *testing.T) map[int16]contract {
 			if !ok || !strings.Contains(f.Doc.Text(), "\nVersions: ") {
 				continue
 			}
-			if _, twice := found[int16(key)]; twice {
+			if _, duplicate := found[int16(key)]; duplicate {
 				t.Errorf("%s has two contracts", file)
 			}
 			c := contract{}
@@ -74,26 +74,26 @@ func contracts(t *testing.T) map[int16]contract {
 	return found
 }
 
-func TestEveryRowHasItsFileAndEveryFileItsRow(t *testing.T) {
+func TestAPITableMatchesHandlerFiles(t *testing.T) {
 	t.Parallel()
-	files := contracts(t)
-	for _, r := range allRows() {
-		c, ok := files[r.key]
+	files := readContracts(t)
+	for _, entry := range allAPIs() {
+		c, ok := files[entry.key]
 		if !ok {
-			t.Errorf("%s has no file %02d_name.go", r.name, r.key)
+			t.Errorf("%s has no file %02d_name.go", entry.name, entry.key)
 			continue
 		}
-		delete(files, r.key)
-		want := fmt.Sprintf("%d-%d", r.min, r.max)
-		if r.min == r.max {
-			want = strconv.Itoa(int(r.min))
+		delete(files, entry.key)
+		want := fmt.Sprintf("%d-%d", entry.minVersion, entry.maxVersion)
+		if entry.minVersion == entry.maxVersion {
+			want = strconv.Itoa(int(entry.minVersion))
 		}
 		if c.versions != want {
-			t.Errorf("the file of %s says versions %q, its row %q", r.name, c.versions, want)
+			t.Errorf("the file of %s says versions %q, its row %q", entry.name, c.versions, want)
 		}
 		for _, heading := range []string{"Versions", "Needs", "Differs from Kafka"} {
 			if !slices.Contains(c.headings, heading) {
-				t.Errorf("the contract of %s lacks %q", r.name, heading)
+				t.Errorf("the contract of %s lacks %q", entry.name, heading)
 			}
 		}
 	}
@@ -102,10 +102,10 @@ func TestEveryRowHasItsFileAndEveryFileItsRow(t *testing.T) {
 	}
 }
 
-func TestRowsAreInOrderOfTheirKeys(t *testing.T) {
+func TestAPITableIsSortedByKey(t *testing.T) {
 	t.Parallel()
-	rows := allRows()
-	if !slices.IsSortedFunc(rows, func(a, b row) int { return int(a.key) - int(b.key) }) {
+	rows := allAPIs()
+	if !slices.IsSortedFunc(rows, func(a, b apiEntry) int { return int(a.key) - int(b.key) }) {
 		t.Error("rows are not sorted")
 	}
 	for i := 1; i < len(rows); i++ {
@@ -115,31 +115,32 @@ func TestRowsAreInOrderOfTheirKeys(t *testing.T) {
 	}
 }
 
-func TestNoRowGoesBeyondWhatItsMessageCanDecode(t *testing.T) {
+func TestAPIVersionsAreWithinDecodableRange(t *testing.T) {
 	t.Parallel()
-	for _, r := range allRows() {
-		if req := r.decode(); r.max > req.MaxVersion() || r.min > r.max || r.min < 0 {
-			t.Errorf("%s: versions %d-%d, want within 0-%d", r.name, r.min, r.max, req.MaxVersion())
+	for _, entry := range allAPIs() {
+		if req := entry.newRequest(); entry.maxVersion > req.MaxVersion() || entry.minVersion > entry.maxVersion || entry.minVersion < 0 {
+			t.Errorf("%s: versions %d-%d, want within 0-%d", entry.name, entry.minVersion, entry.maxVersion, req.MaxVersion())
 		}
 	}
 }
 
-// A topic that a request names and its row does not declare could neither be refused nor hidden.
+// Every request field that names a topic must be listed in topicFields, so that none is overlooked in authorization.
 func TestEveryFieldThatNamesATopicIsDeclared(t *testing.T) {
 	t.Parallel()
-	for _, r := range allRows() {
-		if r.key == kmsg.DescribeQuorum.Int16() {
-			continue // asks for the metadata log alone, which is no topic
+	for _, entry := range allAPIs() {
+		if entry.key == kmsg.DescribeQuorum.Int16() {
+			continue // its only topic is the metadata log, which is not a real topic
 		}
-		got, want := slices.Sorted(slices.Values(r.topics)), topicPaths(reflect.TypeOf(r.decode()).Elem(), "")
+		got, want := slices.Sorted(slices.Values(entry.topicFields)), topicPaths(reflect.TypeOf(entry.newRequest()).Elem(), "")
 		slices.Sort(want)
 		if !slices.Equal(got, want) {
-			t.Errorf("%s declares topics %v, its request has %v", r.name, got, want)
+			t.Errorf("%s declares topics %v, its request has %v", entry.name, got, want)
 		}
 	}
 }
 
-// topicPaths finds the fields of a request that name a topic. A cursor's is where a listing goes on.
+// topicPaths returns the paths of the fields in a request type that name a topic. It skips cursors, which only mark
+// where a listing continues.
 func topicPaths(t reflect.Type, prefix string) []string {
 	var paths []string
 	for f := range t.Fields() {
@@ -154,14 +155,14 @@ func topicPaths(t reflect.Type, prefix string) []string {
 	return paths
 }
 
-func TestWhatTheDataPlaneLacksIsNotServed(t *testing.T) {
+func TestVersionsThatEngineLacksAreNotServed(t *testing.T) {
 	t.Parallel()
-	served := serveable(allRows(), map[int16]engine.VersionRange{
+	served := supportedAPIs(allAPIs(), map[int16]engine.VersionRange{
 		kmsg.Produce.Int16(): {Min: 0, Max: 9},
 		kmsg.Fetch.Int16():   {Min: 0, Max: 3},
 	})
-	if r := served[kmsg.Produce.Int16()]; r == nil || r.min != 3 || r.max != 9 {
-		t.Errorf("Produce = %+v, want versions 3-9", r)
+	if entry := served[kmsg.Produce.Int16()]; entry == nil || entry.minVersion != 3 || entry.maxVersion != 9 {
+		t.Errorf("Produce = %+v, want versions 3-9", entry)
 	}
 	for _, key := range []kmsg.Key{kmsg.Fetch, kmsg.JoinGroup} {
 		if served[key.Int16()] != nil {
@@ -173,60 +174,60 @@ func TestWhatTheDataPlaneLacksIsNotServed(t *testing.T) {
 	}
 }
 
-func TestSoftwareNamesAreThoseOfKIP511(t *testing.T) {
+func TestSoftwareNameValidationFollowsKIP511(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{
 		"": false, "a": true, "A1": true, "apache-kafka-java": true, "1.2.3": true, "-a": false, "a-": false, ".": false, "a b": false,
 		"a_b": false, "é": false, "a..b--c": true, "a\n": false,
 	} {
-		if got := softwareName(name); got != want {
+		if got := isValidSoftwareName(name); got != want {
 			t.Errorf("softwareName(%q) = %v, want %v", name, got, want)
 		}
 	}
 }
 
-func TestAnErrorResponseSpeaksOfEachPartOfItsRequest(t *testing.T) {
+func TestErrorResponseCoversEachPartOfRequest(t *testing.T) {
 	t.Parallel()
 	produce := kmsg.NewPtrProduceRequest()
 	produce.Version = 9
 	produce.Topics = []kmsg.ProduceRequestTopic{{Topic: "a", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: 3}, {Partition: 4}}}}
-	answer := errorResponse(produce, 34, "no").(*kmsg.ProduceResponse)
-	if len(answer.Topics) != 1 || answer.Topics[0].Topic != "a" || len(answer.Topics[0].Partitions) != 2 {
-		t.Fatalf("errorResponse(Produce) = %+v, want its topic and two partitions", answer)
+	engineResp := errorResponse(produce, 34, "no").(*kmsg.ProduceResponse)
+	if len(engineResp.Topics) != 1 || engineResp.Topics[0].Topic != "a" || len(engineResp.Topics[0].Partitions) != 2 {
+		t.Fatalf("errorResponse(Produce) = %+v, want its topic and two partitions", engineResp)
 	}
-	if p := answer.Topics[0].Partitions[1]; p.Partition != 4 || p.ErrorCode != 34 || p.ErrorMessage == nil || *p.ErrorMessage != "no" {
+	if p := engineResp.Topics[0].Partitions[1]; p.Partition != 4 || p.ErrorCode != 34 || p.ErrorMessage == nil || *p.ErrorMessage != "no" {
 		t.Errorf("partition = %+v, want 4 with error 34", p)
 	}
 
 	groups := kmsg.NewPtrDescribeGroupsRequest()
 	groups.Groups = []string{"g", "h"}
-	if answer := errorResponse(groups, 34, "").(*kmsg.DescribeGroupsResponse); len(answer.Groups) != 2 || answer.Groups[1].Group != "h" || answer.Groups[1].ErrorCode != 34 {
-		t.Errorf("errorResponse(DescribeGroups) = %+v, want both groups with error 34", answer)
+	if engineResp := errorResponse(groups, 34, "").(*kmsg.DescribeGroupsResponse); len(engineResp.Groups) != 2 || engineResp.Groups[1].Group != "h" || engineResp.Groups[1].ErrorCode != 34 {
+		t.Errorf("errorResponse(DescribeGroups) = %+v, want both groups with error 34", engineResp)
 	}
 
-	if answer := errorResponse(kmsg.NewPtrListGroupsRequest(), 34, "").(*kmsg.ListGroupsResponse); answer.ErrorCode != 34 {
-		t.Errorf("errorResponse(ListGroups) = %+v, want error 34", answer)
+	if engineResp := errorResponse(kmsg.NewPtrListGroupsRequest(), 34, "").(*kmsg.ListGroupsResponse); engineResp.ErrorCode != 34 {
+		t.Errorf("errorResponse(ListGroups) = %+v, want error 34", engineResp)
 	}
 
 	acls := kmsg.NewPtrCreateACLsRequest()
 	acls.Creations = make([]kmsg.CreateACLsRequestCreation, 3)
-	if answer := errorResponse(acls, 34, "").(*kmsg.CreateACLsResponse); len(answer.Results) != 3 || answer.Results[2].ErrorCode != 34 {
-		t.Errorf("errorResponse(CreateACLs) = %+v, want three results with error 34", answer)
+	if engineResp := errorResponse(acls, 34, "").(*kmsg.CreateACLsResponse); len(engineResp.Results) != 3 || engineResp.Results[2].ErrorCode != 34 {
+		t.Errorf("errorResponse(CreateACLs) = %+v, want three results with error 34", engineResp)
 	}
 }
 
-// Whatever is refused in whatever API: the answer can be written and read.
+// The error response of every API and version can be encoded and decoded.
 func TestEveryAPIHasAnErrorResponse(t *testing.T) {
 	t.Parallel()
-	for _, r := range allRows() {
-		for version := r.min; version <= r.max; version++ {
-			req := r.decode()
+	for _, entry := range allAPIs() {
+		for version := entry.minVersion; version <= entry.maxVersion; version++ {
+			req := entry.newRequest()
 			req.SetVersion(version)
 			resp := errorResponse(req, 34, "no")
 			read := req.ResponseKind()
 			read.SetVersion(version)
 			if err := read.ReadFrom(resp.AppendTo(nil)); err != nil {
-				t.Errorf("%s v%d: %v", r.name, version, err)
+				t.Errorf("%s v%d: %v", entry.name, version, err)
 			}
 		}
 	}

@@ -12,37 +12,37 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// A client over its quota gets its response at once, with the throttle time, and its connection is muted for that long
-// (KIP-219). As in Kafka, this holds for every request version, also those from before KIP-219.
+// A client that exceeds its quota gets its response immediately, with the throttle time, and its connection is muted
+// for that long (KIP-219). As in Kafka, this applies to every request version, including those from before KIP-219.
 
-// client returns the names by which quotas know the sender.
-func (q *call) client() (user, clientID string) {
-	if q.header.ClientID != nil {
-		clientID = *q.header.ClientID
+// quotaIdentity returns the user name and client ID that select the client's quotas.
+func (c *call) quotaIdentity() (user, clientID string) {
+	if c.header.ClientID != nil {
+		clientID = *c.header.ClientID
 	}
-	return q.conn.Identity().Name, clientID
+	return c.conn.Identity().Name, clientID
 }
 
 // recordProduce counts a Produce against producer_byte_rate. It counts on arrival, so that a client cannot avoid the
 // quota by closing before the response, or by a request with acks=0 that partly fails.
-func (q *call) recordProduce() {
-	user, clientID := q.client()
-	q.throttle = q.server.o.Quotas.Produce.Record(user, clientID, q.length)
+func (c *call) recordProduce() {
+	user, clientID := c.quotaIdentity()
+	c.throttle = c.server.opts.Quotas.Produce.Record(user, clientID, c.requestSize)
 }
 
 // capFetch makes the response to req count against consumer_byte_rate. It lowers the request's sizes to what one quota
 // window allows, because a larger response would be throttled forever.
-func (q *call) capFetch(req kmsg.Request, maxBytes, minBytes *int32) {
-	q.fetch = req
-	if burst, limited := q.server.o.Quotas.Fetch.Burst(q.client()); limited {
-		q.burst = int(min(max(burst, 1), math.MaxInt32))
-		*maxBytes = min(*maxBytes, int32(q.burst))
+func (c *call) capFetch(req kmsg.Request, maxBytes, minBytes *int32) {
+	c.meteredFetch = req
+	if burst, limited := c.server.opts.Quotas.Fetch.Burst(c.quotaIdentity()); limited {
+		c.quotaBurst = int(min(max(burst, 1), math.MaxInt32))
+		*maxBytes = min(*maxBytes, int32(c.quotaBurst))
 		*minBytes = min(*minBytes, *maxBytes)
 	}
 }
 
 // countsPartialBatches reports whether [partialBatchBytes] applies. An upstream Kafka sends its partial batches itself.
-func (q *call) countsPartialBatches() bool { return q.burst > 0 && !q.server.o.Engine.Kafka() }
+func (c *call) countsPartialBatches() bool { return c.quotaBurst > 0 && !c.server.opts.Engine.Kafka() }
 
 // partialBatchBytes returns how much larger Kafka's response to req would be. The engine stops at a whole batch. Kafka fills
 // the size limits with the start of the next one, which the client discards but the quota counts.
@@ -58,20 +58,20 @@ func partialBatchBytes(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) int {
 		}
 		return partition{topic: topic, index: index}
 	}
-	sent, cut := 0, map[partition]int{}
+	sent, sentByPartition := 0, map[partition]int{}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			sent += len(p.RecordBatches)
 			if stopsEarly(p, req.IsolationLevel) {
-				cut[key(t.Topic, t.TopicID, p.Partition)] = len(p.RecordBatches)
+				sentByPartition[key(t.Topic, t.TopicID, p.Partition)] = len(p.RecordBatches)
 			}
 		}
 	}
 	partial := 0
 	for _, t := range req.Topics {
 		for i := range t.Partitions {
-			if size, ok := cut[key(t.Topic, t.TopicID, t.Partitions[i].Partition)]; ok {
+			if size, ok := sentByPartition[key(t.Topic, t.TopicID, t.Partitions[i].Partition)]; ok {
 				partial += max(int(t.Partitions[i].PartitionMaxBytes)-size, 0)
 			}
 		}
@@ -93,34 +93,35 @@ func stopsEarly(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
 	return end < readable
 }
 
-// reserveFetch counts the response to a fetch and reports whether it may be sent. A refusal is final.
-func (q *call) reserveFetch(frame []byte) bool {
-	if q.throttle == 0 {
-		q.session.caughtUp = len(frame) < int(q.share/2)
+// reserveFetch counts a fetch response against the quota and reports whether it may be sent. After one refusal, it
+// returns false for the rest of the call.
+func (c *call) reserveFetch(frame []byte) bool {
+	if c.throttle == 0 {
+		c.session.caughtUp = len(frame) < int(c.fetchShareBytes/2)
 		size := len(frame) - link.SizePrefix // Kafka counts the body and four bytes
-		if q.fetch.IsFlexible() {
+		if c.meteredFetch.IsFlexible() {
 			size-- // the header's tagged fields
 		}
-		size = max(size, min(size+q.partial, q.burst)) // unsent bytes must not make a response too large for any window
-		user, clientID := q.client()
-		q.throttle = q.server.o.Quotas.Fetch.Reserve(user, clientID, size)
+		size = max(size, min(size+c.partialBytes, c.quotaBurst)) // unsent bytes must not make a response too large for any window
+		user, clientID := c.quotaIdentity()
+		c.throttle = c.server.opts.Quotas.Fetch.Reserve(user, clientID, size)
 	}
-	return q.throttle == 0
+	return c.throttle == 0
 }
 
 // emptyFetch removes the partitions from the response to a throttled client. The results of a ShareFetch's
 // acknowledgements stay. The records that it acquired stay locked until their locks expire, as in Kafka.
-func (q *call) emptyFetch(resp kmsg.Response) {
+func (c *call) emptyFetch(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.FetchResponse:
 		r.ErrorCode, r.Topics = 0, nil
 	case *kmsg.ShareFetchResponse:
-		r.Topics = acknowledgedOnly(q.fetch.(*kmsg.ShareFetchRequest), r.Topics)
+		r.Topics = acknowledgedOnly(c.meteredFetch.(*kmsg.ShareFetchRequest), r.Topics)
 		r.NodeEndpoints = nil
 	}
 }
 
-// acknowledgedOnly reduces topics to the results of the acknowledgements in req.
+// acknowledgedOnly reduces topics to the results of the acknowledgements in req, and to any acknowledgement errors.
 func acknowledgedOnly(req *kmsg.ShareFetchRequest, topics []kmsg.ShareFetchResponseTopic) []kmsg.ShareFetchResponseTopic {
 	type partition struct {
 		topic [16]byte
@@ -138,9 +139,9 @@ func acknowledgedOnly(req *kmsg.ShareFetchRequest, topics []kmsg.ShareFetchRespo
 		t := &topics[i]
 		var kept []kmsg.ShareFetchResponseTopicPartition
 		for j := range t.Partitions {
-			if was := &t.Partitions[j]; was.AcknowledgeErrorCode != 0 || acknowledged[partition{t.TopicID, was.Partition}] {
-				p := refusedSharePartition(was.Partition, 0)
-				p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = was.AcknowledgeErrorCode, was.AcknowledgeErrorMessage
+			if original := &t.Partitions[j]; original.AcknowledgeErrorCode != 0 || acknowledged[partition{t.TopicID, original.Partition}] {
+				p := emptySharePartition(original.Partition, 0)
+				p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = original.AcknowledgeErrorCode, original.AcknowledgeErrorMessage
 				kept = append(kept, p)
 			}
 		}
@@ -149,28 +150,28 @@ func acknowledgedOnly(req *kmsg.ShareFetchRequest, topics []kmsg.ShareFetchRespo
 	return slices.DeleteFunc(topics, func(t kmsg.ShareFetchResponseTopic) bool { return len(t.Partitions) == 0 })
 }
 
-// noteThrottle puts this broker's throttle time into resp, unless an upstream Kafka has set a larger one.
-func (q *call) noteThrottle(resp kmsg.Response) {
-	if r, ok := resp.(kmsg.SetThrottleResponse); ok && q.throttle > throttleOf(resp) {
-		r.SetThrottle(int32(q.throttle.Milliseconds()))
+// setThrottleTime puts this broker's throttle time into resp, unless an upstream Kafka has set a larger one.
+func (c *call) setThrottleTime(resp kmsg.Response) {
+	if r, ok := resp.(kmsg.SetThrottleResponse); ok && c.throttle > throttleTime(resp) {
+		r.SetThrottle(int32(c.throttle.Milliseconds()))
 	}
 }
 
 // mute holds back the connection's next request for the throttle time in resp. That includes the time of an upstream
 // Kafka, which mutes only a pooled connection that the client's next request might not use.
-func (q *call) mute(resp kmsg.Response) {
-	switch wait := throttleOf(resp); {
+func (c *call) mute(resp kmsg.Response) {
+	switch wait := throttleTime(resp); {
 	case wait <= 0:
-	case wait > q.throttle:
-		q.conn.Mute(wait, protocol.ThrottledByUpstream)
-	case q.row.key == keyProduce:
-		q.conn.Mute(wait, protocol.ProducerByteRate)
+	case wait > c.throttle:
+		c.conn.Mute(wait, protocol.ThrottledByUpstream)
+	case c.api.key == keyProduce:
+		c.conn.Mute(wait, protocol.ProducerByteRate)
 	default:
-		q.conn.Mute(wait, protocol.ConsumerByteRate)
+		c.conn.Mute(wait, protocol.ConsumerByteRate)
 	}
 }
 
-func throttleOf(resp kmsg.Response) time.Duration {
+func throttleTime(resp kmsg.Response) time.Duration {
 	r, ok := resp.(kmsg.ThrottleResponse)
 	if !ok {
 		return 0

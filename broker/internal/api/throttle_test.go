@@ -18,12 +18,12 @@ func TestPartialBatchBytesFillTheLimitsOnlyWhereMoreCanBeRead(t *testing.T) {
 		records                []byte // of each of two partitions; they end at offset 1
 		want                   int
 	}{
-		"partition limit":     {1000, 150, 0, 2, 1, batches(100), 100},
-		"response limit":      {230, 150, 0, 2, 1, batches(100), 30},
-		"end of the log":      {1000, 150, 0, 1, 1, batches(100), 0},
-		"open transaction":    {1000, 150, 1, 2, 1, batches(100), 0},
-		"batch over a limit":  {1000, 50, 0, 2, 2, batches(100), 0},
-		"batches over both":   {50, 50, 0, 2, 2, batches(100), 0},
+		"partition limit":     {1000, 150, 0, 2, 1, makeBatches(100), 100},
+		"response limit":      {230, 150, 0, 2, 1, makeBatches(100), 30},
+		"end of the log":      {1000, 150, 0, 1, 1, makeBatches(100), 0},
+		"open transaction":    {1000, 150, 1, 2, 1, makeBatches(100), 0},
+		"batch over a limit":  {1000, 50, 0, 2, 2, makeBatches(100), 0},
+		"batches over both":   {50, 50, 0, 2, 2, makeBatches(100), 0},
 		"no room for a batch": {1000, 150, 0, 2, 2, nil, 0},
 	} {
 		for _, version := range []int16{12, 13} {
@@ -59,22 +59,22 @@ func TestQuotasAllocateNothingForAnUnthrottledRequest(t *testing.T) {
 		quotas := NewClientQuotas(quota.Window{})
 		quotas.Produce.SetLimits(limits)
 		quotas.Fetch.SetLimits(limits)
-		q := &call{server: &Server{o: Options{Quotas: quotas}}, session: &session{}, conn: new(network.Conn), length: 1000}
-		q.conn.SetIdentity(&network.Identity{Name: "alice"})
-		q.header.ClientID = new("app")
+		c := &call{server: &Server{opts: Options{Quotas: quotas}}, session: &session{}, conn: new(network.Conn), requestSize: 1000}
+		c.conn.SetIdentity(&network.Identity{Name: "alice"})
+		c.header.ClientID = new("app")
 		req, frame := kmsg.NewPtrFetchRequest(), make([]byte, 1000)
 		responses := []kmsg.Response{kmsg.NewPtrProduceResponse(), kmsg.NewPtrFetchResponse()}
 		allocations := testing.AllocsPerRun(1000, func() {
-			q.recordProduce()
-			q.capFetch(req, &req.MaxBytes, &req.MinBytes)
-			q.reserveFetch(frame)
+			c.recordProduce()
+			c.capFetch(req, &req.MaxBytes, &req.MinBytes)
+			c.reserveFetch(frame)
 			for _, resp := range responses {
-				q.noteThrottle(resp)
-				q.mute(resp)
+				c.setThrottleTime(resp)
+				c.mute(resp)
 			}
 		})
-		if allocations != 0 || q.throttle != 0 {
-			t.Errorf("%s: %v allocations and throttle time %v, want none", name, allocations, q.throttle)
+		if allocations != 0 || c.throttle != 0 {
+			t.Errorf("%s: %v allocations and throttle time %v, want none", name, allocations, c.throttle)
 		}
 	}
 }

@@ -12,95 +12,99 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
-// Rules are about names, and many requests name a topic by its id. Of a topic that was made through another broker this one
-// hears when it next looks at the data plane, which knows it already: a request that comes before that must not pass because
-// nothing is known to ask for. So its ids are asked for first, and what is a stranger after that is no topic for anybody.
+// ACLs refer to topic names, but many requests identify a topic by ID. If a topic was created through another broker,
+// this broker learns its name only at its next metadata request to the engine. A request that arrives before then must
+// not bypass authorization just because there is no name to check. Unknown IDs are therefore looked up first, and an ID
+// that is still unknown is treated as nonexistent for every client.
 
-// mostStrangers is how many ids of one request are asked for.
-const mostStrangers = 1000
+// maxUnknownTopicIDs is the maximum number of topic IDs that are looked up for one request.
+const maxUnknownTopicIDs = 1000
 
-// acquaint has next run once the names are known of the topics that a request gives by their ids: at once, or on another worker.
-func (q *call) acquaint(req kmsg.Request, next func()) {
-	strangers := q.strangers(req)
-	if len(strangers) == 0 {
+// resolveTopicIDs looks up the unknown topic IDs of req in the engine, and then runs next on a worker. If there are
+// none, it calls next directly.
+func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
+	unknownIDs := c.unknownTopicIDs(req)
+	if len(unknownIDs) == 0 {
 		next()
 		return
 	}
-	if q.putOff(func() { q.acquaint(req, next) }) {
+	if c.deferUntilTurn(func() { c.resolveTopicIDs(req, next) }) {
 		return
 	}
-	ask := kmsg.NewPtrMetadataRequest()
-	ask.Version = 12 // the first that takes ids
-	for _, id := range strangers {
+	engineReq := kmsg.NewPtrMetadataRequest()
+	engineReq.Version = 12 // the first version that supports topic IDs
+	for _, id := range unknownIDs {
 		t := kmsg.NewMetadataRequestTopic()
 		t.TopicID = id
-		ask.Topics = append(ask.Topics, t)
+		engineReq.Topics = append(engineReq.Topics, t)
 	}
-	client := q.engineClient()
+	client := c.engineClient()
 	if client == nil {
-		return // the connection is gone
+		return // the connection is closed
 	}
-	client.Do(ask, func(_ kmsg.Response, err error) { // the data plane's door has learnt from the answer
-		defer q.survive()
+	client.Do(engineReq, func(_ kmsg.Response, err error) { // package engine has cached the names from the response
+		defer c.recoverPanic()
 		if errors.Is(err, panics.ErrRecovered) || errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrClosed) {
-			q.again = func() { q.acquaint(req, next) }
-			q.fail(req, err)
+			c.retry = func() { c.resolveTopicIDs(req, next) }
+			c.handleError(req, err)
 			return
 		}
-		q.then(next)
+		c.continueOnWorker(next)
 	})
 }
 
-// strangers are the ids of topics in a request that nothing is known of.
-func (q *call) strangers(req kmsg.Request) (ids [][16]byte) {
-	if !q.server.o.Engine.Remote() {
-		return nil // a data plane in this process makes no topic that is not known at once
+// unknownTopicIDs returns up to maxUnknownTopicIDs topic IDs in req whose names are unknown.
+func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
+	if !c.server.opts.Engine.Remote() {
+		return nil // all topics of an embedded engine are known immediately
 	}
-	note := func(id [16]byte) {
-		if _, known := q.server.o.Engine.TopicName(id); !known && id != [16]byte{} && len(ids) < mostStrangers {
+	addIfUnknown := func(id [16]byte) {
+		if _, known := c.server.opts.Engine.TopicName(id); !known && id != [16]byte{} && len(ids) < maxUnknownTopicIDs {
 			ids = append(ids, id)
 		}
 	}
 	switch r := req.(type) {
 	case *kmsg.ProduceRequest:
 		for i := range r.Topics {
-			note(r.Topics[i].TopicID)
+			addIfUnknown(r.Topics[i].TopicID)
 		}
 	case *kmsg.FetchRequest:
 		for i := range r.Topics {
-			note(r.Topics[i].TopicID)
+			addIfUnknown(r.Topics[i].TopicID)
 		}
-	case *kmsg.MetadataRequest, *kmsg.ConsumerGroupHeartbeatRequest: // rights are asked for by the names in the answer, or there are none
+	// these are authorized by name, not by the IDs in the request
+	case *kmsg.MetadataRequest, *kmsg.ConsumerGroupHeartbeatRequest:
 	default:
-		eachTopicID(reflect.ValueOf(req).Elem(), note)
+		forEachTopicID(reflect.ValueOf(req).Elem(), addIfUnknown)
 	}
 	return ids
 }
 
-// eachTopicID calls note for each TopicID of a message, at all depths.
-func eachTopicID(v reflect.Value, note func([16]byte)) {
+// forEachTopicID calls visit for each TopicID field of a message, at any depth.
+func forEachTopicID(v reflect.Value, visit func([16]byte)) {
 	for i := range v.NumField() {
 		switch f := v.Field(i); {
 		case f.Type() == reflect.TypeFor[[16]byte]() && v.Type().Field(i).Name == "TopicID":
 			id, _ := reflect.TypeAssert[[16]byte](f)
-			note(id)
+			visit(id)
 		case f.Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct:
 			for j := range f.Len() {
-				eachTopicID(f.Index(j), note)
+				forEachTopicID(f.Index(j), visit)
 			}
 		}
 	}
 }
 
-// partStrangers takes the topics out of a request whose ids are those of no topic, and answers them so.
-func (q *call) partStrangers(req kmsg.Request) (field reflect.Value) {
+// removeUnknownTopicIDs removes the topics with unknown IDs from a request for a remote engine, and records
+// UNKNOWN_TOPIC_ID for them. It returns the request's Topics field.
+func (c *call) removeUnknownTopicIDs(req kmsg.Request) (field reflect.Value) {
 	field = reflect.ValueOf(req).Elem().FieldByName("Topics")
-	if !q.server.o.Engine.Remote() {
-		return field // it knows all that there is, and says so itself
+	if !c.server.opts.Engine.Remote() {
+		return field // an embedded engine reports unknown IDs itself
 	}
-	parted := q.takeOut(req, right{kind: acl.Topic, field: "Topics"}, field, func(_ string, known bool, _ reflect.Value) bool { return !known })
-	if parted != nil {
-		q.refused = append(q.refused, refusedParts(parted, kerr.UnknownTopicID.Code, ""))
+	removed := c.removeElements(req, permission{resourceType: acl.Topic, field: "Topics"}, field, func(_ string, known bool, _ reflect.Value) bool { return !known })
+	if removed != nil {
+		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.UnknownTopicID.Code, ""))
 	}
 	return field
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// quotaEntity is an entity as a request has it, in the order in which Kafka goes through its parts. Of two parts of one
-// type only the last is there.
+// quotaEntity is a client quota entity as written in a request, with its parts in Kafka's iteration order. If several
+// parts have the same type, only the last is kept.
 type quotaEntity metadata.Entity
 
-func writtenEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) quotaEntity {
+func parseQuotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) quotaEntity {
 	byType := map[string]*string{}
 	var types []string
 	for _, p := range parts {
-		if _, again := byType[p.Type]; !again {
+		if _, duplicate := byType[p.Type]; !duplicate {
 			types = append(types, p.Type)
 		}
 		byType[p.Type] = p.Name
@@ -33,7 +33,7 @@ func writtenEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) quotaEntity
 	return e
 }
 
-// String is ClientQuotaEntity.toString.
+// String formats the entity like Kafka's ClientQuotaEntity.toString.
 func (e quotaEntity) String() string {
 	parts := make([]string, 0, len(e))
 	for _, p := range e {
@@ -46,9 +46,9 @@ func (e quotaEntity) String() string {
 	return "ClientQuotaEntity(entries={" + strings.Join(parts, ", ") + "})"
 }
 
-// kept is the entity as it is stored: with an address in one spelling. refusal says in Kafka's words why there is no such
-// entity; what is kept then only tells it from others.
-func (e quotaEntity) kept(ctx context.Context, log *slog.Logger) (entity metadata.Entity, refusal string) {
+// normalize returns the entity as it is stored, with an IP name resolved to a canonical address. If the entity is
+// invalid, refusal is Kafka's error message, and the returned entity serves only to detect duplicates.
+func (e quotaEntity) normalize(ctx context.Context, log *slog.Logger) (entity metadata.Entity, refusal string) {
 	entity = slices.Clone(metadata.Entity(e))
 	if len(e) == 0 {
 		return entity, "Invalid empty client quota entity"
@@ -61,22 +61,22 @@ func (e quotaEntity) kept(ctx context.Context, log *slog.Logger) (entity metadat
 			return entity, "Empty " + string(p.Type) + " not supported"
 		}
 	}
-	at := slices.IndexFunc(e, func(p metadata.EntityPart) bool { return p.Type == metadata.EntityIP })
+	index := slices.IndexFunc(e, func(p metadata.EntityPart) bool { return p.Type == metadata.EntityIP })
 	switch {
-	case at < 0:
+	case index < 0:
 		return entity, ""
 	case len(e) > 1:
 		return entity, "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId" //nolint:misspell // Kafka's text
-	case e[at].Name == nil:
+	case e[index].Name == nil:
 		return entity, ""
 	}
-	addr, others, err := inetaddress.ResolveAll(ctx, *e[at].Name)
+	addr, others, err := inetaddress.ResolveAll(ctx, *e[index].Name)
 	if err != nil {
-		return entity, *e[at].Name + " is not a valid IP or resolvable host."
+		return entity, *e[index].Name + " is not a valid IP or resolvable host."
 	}
 	if len(others) > 0 {
-		log.WarnContext(ctx, "IP quota", slog.String("warning", inetaddress.LeftOut(*e[at].Name, addr, others)))
+		log.WarnContext(ctx, "IP quota", slog.String("warning", inetaddress.LeftOut(*e[index].Name, addr, others)))
 	}
-	entity[at].Name = new(addr.String())
+	entity[index].Name = new(addr.String())
 	return entity, ""
 }

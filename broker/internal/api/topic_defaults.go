@@ -9,11 +9,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine"
 )
 
-// sharedEngine reports whether the engine is brokerlab engine, not the embedded one or Apache Kafka.
-func (s *Server) sharedEngine() bool { return s.o.Engine.Remote() && !s.o.Engine.Kafka() }
+// hasSharedEngine reports whether the engine is a separate brokerlab engine process, not the embedded engine or Apache
+// Kafka.
+func (s *Server) hasSharedEngine() bool { return s.opts.Engine.Remote() && !s.opts.Engine.Kafka() }
 
-// applyTopicDefaults puts this broker's num.partitions and default.replication.factor where a request asks for the default, because
-// brokerlab engine does not have them.
+// applyTopicDefaults replaces each -1 (default) in req with this broker's num.partitions or default.replication.factor,
+// because brokerlab engine does not have these configs.
 func (s *Server) applyTopicDefaults(req *kmsg.CreateTopicsRequest) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -21,21 +22,21 @@ func (s *Server) applyTopicDefaults(req *kmsg.CreateTopicsRequest) {
 			continue
 		}
 		if t.NumPartitions == -1 {
-			t.NumPartitions = max(s.o.NumPartitions, 1)
+			t.NumPartitions = max(s.opts.NumPartitions, 1)
 		}
 		if t.ReplicationFactor == -1 {
-			t.ReplicationFactor = cmp.Or(s.o.Replication, 1)
+			t.ReplicationFactor = cmp.Or(s.opts.Replication, 1)
 		}
 	}
 }
 
-// autoCreated returns the topic that auto.create.topics.enable creates. An internal topic gets the partitions and configs that Kafka
-// gives it, and the default replication factor.
-func (s *Server) autoCreated(name string) kmsg.CreateTopicsRequestTopic {
+// autoCreatedTopic returns the CreateTopics entry for a topic that auto.create.topics.enable creates. An internal topic
+// gets the partitions and configs that Kafka gives it, and the default replication factor.
+func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, max(s.o.NumPartitions, 1), cmp.Or(s.o.Replication, 1)
+	t.Topic, t.NumPartitions, t.ReplicationFactor = name, max(s.opts.NumPartitions, 1), cmp.Or(s.opts.Replication, 1)
 	var (
-		prefix  string // of the broker configs about it
+		prefix  string // of the broker configs for this internal topic
 		configs map[string]string
 	)
 	switch name {
@@ -55,7 +56,7 @@ func (s *Server) autoCreated(name string) kmsg.CreateTopicsRequestTopic {
 	default:
 		return t
 	}
-	all := s.brokerConfigs().whole()
+	all := s.brokerConfigs().allValues()
 	t.NumPartitions = int32(all.Int(prefix + "num.partitions"))
 	configs["segment.bytes"] = strconv.FormatInt(all.Int(prefix+"segment.bytes"), 10)
 	for config, value := range configs {

@@ -9,17 +9,17 @@ import (
 	"testing/synctest"
 )
 
-// working is a call that does f.
-func working(f func()) *call { return &call{do: func(*call) { f() }} }
+// newTestCall returns a call that runs f.
+func newTestCall(f func()) *call { return &call{step: func(*call) { f() }} }
 
-func TestThePoolWorksOnNoMoreCallsThanItHasWorkers(t *testing.T) {
+func TestPoolConcurrencyIsLimitedToWorkerCount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(3, 0)
+		p := newWorkerPool(3, 0)
 		var now atomic.Int64
 		gate := make(chan struct{})
-		for range 200 { // more than the queue begins with
-			p.submit(working(func() {
+		for range 200 { // more than the queue's initial capacity
+			p.submit(newTestCall(func() {
 				now.Add(1)
 				<-gate
 				now.Add(-1)
@@ -53,15 +53,15 @@ func TestThePoolWorksOnNoMoreCallsThanItHasWorkers(t *testing.T) {
 	})
 }
 
-func TestNoMoreCallsAreAdmittedThanMayWait(t *testing.T) {
+func TestPoolAdmitBlocksWhileQueueIsFull(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := newPool(1, 3)
+		p := newWorkerPool(1, 3)
 		gate := make(chan struct{})
 		var admitted, done atomic.Int64
 		for range 10 {
 			go func() {
-				p.admit(working(func() {
+				p.admit(newTestCall(func() {
 					<-gate
 					done.Add(1)
 				}))
@@ -77,7 +77,7 @@ func TestNoMoreCallsAreAdmittedThanMayWait(t *testing.T) {
 				gate <- struct{}{}
 			}
 		}
-		p.submit(working(func() { done.Add(1) })) // which was admitted before
+		p.submit(newTestCall(func() { done.Add(1) })) // submit does not block on a full queue
 		close(gate)
 		p.close()
 		if done.Load() != 11 {
@@ -86,14 +86,14 @@ func TestNoMoreCallsAreAdmittedThanMayWait(t *testing.T) {
 	})
 }
 
-func TestAPoolThatIsClosedHoldsUpNobody(t *testing.T) {
+func TestClosingPoolUnblocksAdmit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(*testing.T) {
-		p := newPool(1, 1)
+		p := newWorkerPool(1, 1)
 		gate := make(chan struct{})
 		var waits sync.WaitGroup
 		for range 10 {
-			waits.Go(func() { p.admit(working(func() { <-gate })) })
+			waits.Go(func() { p.admit(newTestCall(func() { <-gate })) })
 		}
 		synctest.Wait()
 		go p.close()
@@ -103,28 +103,28 @@ func TestAPoolThatIsClosedHoldsUpNobody(t *testing.T) {
 	})
 }
 
-func TestOneWorkerTakesCallsInTheirOrder(t *testing.T) {
+func TestSingleWorkerRunsCallsInOrder(t *testing.T) {
 	t.Parallel()
-	p := newPool(1, 0)
+	p := newWorkerPool(1, 0)
 	var got []int
 	gate := make(chan struct{})
-	p.submit(working(func() { <-gate }))
+	p.submit(newTestCall(func() { <-gate }))
 	want := make([]int, 0, 500)
 	for i := range 500 {
 		want = append(want, i)
-		p.submit(working(func() { got = append(got, i) }))
+		p.submit(newTestCall(func() { got = append(got, i) }))
 	}
 	close(gate)
 	p.close()
 	if !slices.Equal(got, want) {
 		t.Errorf("order = %v", got)
 	}
-	p.submit(working(func() { t.Error("a closed pool works") }))
+	p.submit(newTestCall(func() { t.Error("a closed pool works") }))
 }
 
-func TestCallsFromManyGoroutinesAreAllDone(t *testing.T) {
+func TestPoolRunsAllConcurrentlySubmittedCalls(t *testing.T) {
 	t.Parallel()
-	p := newPool(4, 0)
+	p := newWorkerPool(4, 0)
 	var done atomic.Int64
 	var senders sync.WaitGroup
 	for range 8 {
@@ -133,7 +133,7 @@ func TestCallsFromManyGoroutinesAreAllDone(t *testing.T) {
 				if i%100 == 0 {
 					p.resize(1 + i/100)
 				}
-				p.submit(working(func() { done.Add(1) }))
+				p.submit(newTestCall(func() { done.Add(1) }))
 			}
 		})
 	}
@@ -144,19 +144,19 @@ func TestCallsFromManyGoroutinesAreAllDone(t *testing.T) {
 	}
 }
 
-func TestWhatHasAGoroutineOfItsOwnIsBounded(t *testing.T) {
-	p := newPool(1, 0)
+func TestDetachedCallsAreBoundedByBytes(t *testing.T) {
+	p := newWorkerPool(1, 0)
 	defer p.close()
 	hold, ended := make(chan struct{}), make(chan struct{})
-	if !p.apart(working(func() { <-hold; close(ended) }), mostApart) {
+	if !p.runDetached(newTestCall(func() { <-hold; close(ended) }), maxDetachedBytes) {
 		t.Fatal("the first one is refused")
 	}
-	if p.apart(working(func() { t.Error("it ran though it was refused") }), 1) {
+	if p.runDetached(newTestCall(func() { t.Error("it ran though it was refused") }), 1) {
 		t.Error("there is no end to what runs beside the workers")
 	}
 	close(hold)
 	<-ended
-	for !p.apart(working(func() {}), 1) { // the room is given back a moment later
+	for !p.runDetached(newTestCall(func() {}), 1) { // the bytes are released shortly after the call ends
 		runtime.Gosched()
 	}
 }

@@ -14,7 +14,7 @@ func NewClientQuotas(w quota.Window) ClientQuotas {
 	return ClientQuotas{Produce: quota.NewByteRates(w), Fetch: quota.NewByteRates(w)}
 }
 
-// enforced returns the rates by quota name.
+// enforced returns the enforced quotas, keyed by quota name.
 func (c ClientQuotas) enforced() map[string]*quota.ByteRates {
 	return map[string]*quota.ByteRates{protocol.ProducerByteRate: c.Produce, protocol.ConsumerByteRate: c.Fetch}
 }
@@ -24,16 +24,16 @@ func (c ClientQuotas) Apply(image *metadata.Image) {
 	stored := image.Quotas()
 	for name, rates := range c.enforced() {
 		limits := map[quota.ClientEntity]float64{}
-		for _, q := range stored {
-			if limit, set := q.Values[name]; set {
-				limits[clientEntity(q.Entity)] = limit
+		for _, entry := range stored {
+			if limit, set := entry.Values[name]; set {
+				limits[clientEntity(entry.Entity)] = limit
 			}
 		}
 		rates.SetLimits(limits)
 	}
 }
 
-// clientEntity returns the user and client ID of e; the zero value for an IP address.
+// clientEntity returns the user and client ID of e, or the zero value for an IP entity.
 func clientEntity(e metadata.Entity) (entity quota.ClientEntity) {
 	for _, part := range e {
 		name := quota.Name{Default: true}

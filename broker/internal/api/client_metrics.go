@@ -19,11 +19,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// clientMetricsSource is where a subscription's own value comes from, by Kafka's number (DYNAMIC_CLIENT_METRICS_CONFIG).
+// clientMetricsSource is Kafka's config source DYNAMIC_CLIENT_METRICS_CONFIG, for a value that is set on a
+// subscription.
 const clientMetricsSource kmsg.ConfigSource = 7
 
-// clientMetricsConfigs are the configs of a subscription to clients' metrics (KIP-714). They are kept and described;
-// clients are not asked for metrics.
+// clientMetricsConfigs returns the config definitions of a client metrics subscription (KIP-714). Subscriptions are
+// stored and described, but clients are never asked for metrics.
 func clientMetricsConfigs() []kafkaconfig.Config {
 	return []kafkaconfig.Config{
 		{Name: "interval.ms", Type: kafkaconfig.Int, Default: new("300000"), Doc: "Metrics push interval in milliseconds"},
@@ -36,58 +37,59 @@ func subscriptionResource(name string) metadata.Resource {
 	return metadata.Resource{Type: metadata.ResourceClientMetrics, Name: name}
 }
 
-// alterSubscription checks and stores a change of one subscription.
-func (a *alteration) alterSubscription(r *changed) {
+// alterSubscription validates and stores a change to one client metrics subscription. It sets any error in r.
+func (a *alterRequest) alterSubscription(r *resourceChange) {
 	s := a.call.server
-	s.altering.Lock()
-	defer s.altering.Unlock()
-	err := s.o.Metadata.CatchUp(a.call.ctx)
-	old := s.o.Metadata.Image().Configs(subscriptionResource(r.name))
+	s.configMu.Lock()
+	defer s.configMu.Unlock()
+	err := s.opts.Metadata.CatchUp(a.call.ctx)
+	old := s.opts.Metadata.Image().Configs(subscriptionResource(r.name))
 	var after map[string]string
 	if err == nil {
-		after, err = subscribed(r, old, a.replace)
+		after, err = applySubscriptionChange(r, old, a.replace)
 	}
 	if err == nil && !a.validateOnly {
-		err = s.o.Metadata.Append(a.call.ctx, difference(subscriptionResource(r.name), old, after)...)
+		err = s.opts.Metadata.Append(a.call.ctx, diffConfigs(subscriptionResource(r.name), old, after)...)
 	}
 	var refused *configError
 	switch {
 	case errors.As(err, &refused):
-		r.refuse(refused.err, "%s", refused.message)
+		r.setError(refused.err, "%s", refused.message)
 	case err != nil:
-		s.o.Log.Error("altering a client metrics subscription failed", slog.Any("error", err))
-		r.fail(err)
+		s.opts.Log.Error("altering a client metrics subscription failed", slog.Any("error", err))
+		r.setStoreError(err)
 	case !a.validateOnly:
-		s.o.Log.Info("altered client metrics", slog.String("subscription", r.name), slog.String("principal", principal(a.call.conn.Identity())))
+		s.opts.Log.Info("altered client metrics", slog.String("subscription", r.name), slog.String("principal", formatPrincipal(a.call.conn.Identity())))
 	}
 }
 
-// subscribed is what a subscription will hold after a change, if Kafka would take it.
-func subscribed(r *changed, old map[string]string, replace bool) (map[string]string, error) {
+// applySubscriptionChange returns the configs of a client metrics subscription after a change, and an error if Kafka
+// would refuse it.
+func applySubscriptionChange(r *resourceChange, old map[string]string, replace bool) (map[string]string, error) {
 	after := map[string]string{}
 	if !replace {
 		maps.Copy(after, old)
 	}
-	for _, c := range r.configs {
-		switch c.op {
+	for _, config := range r.configs {
+		switch config.op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			after[c.name] = *c.value
+			after[config.name] = *config.value
 		case kmsg.IncrementalAlterConfigOpDelete:
-			delete(after, c.name)
+			delete(after, config.name)
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
 			verb := "APPEND"
-			if c.op == kmsg.IncrementalAlterConfigOpSubtract {
+			if config.op == kmsg.IncrementalAlterConfigOpSubtract {
 				verb = "SUBTRACT"
 			}
-			return nil, &configError{kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, c.name)}
+			return nil, &configError{kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, config.name)}
 		default:
-			return nil, invalidRequest("Unknown operations type %d", int8(c.op))
+			return nil, invalidRequest("Unknown operations type %d", int8(config.op))
 		}
 	}
 	return after, checkSubscription(r.name, after)
 }
 
-// checkSubscription judges a subscription as ClientMetricsConfigs.java does.
+// checkSubscription validates a client metrics subscription as Kafka's ClientMetricsConfigs.java does.
 func checkSubscription(name string, configs map[string]string) error {
 	if name == "" {
 		return invalidRequest("Subscription name can't be empty")
@@ -103,15 +105,16 @@ func checkSubscription(name string, configs map[string]string) error {
 		if !set {
 			continue
 		}
-		// Of lists the controller has taken out what comes again.
+		// Kafka's controller has removed duplicate list entries by this point.
 		if err := (kafkaconfig.ResourceConfig{Name: known[i].Name, Type: known[i].Type, Unique: true}).Check(value); err != nil {
 			return &configError{kerr.InvalidConfig, err.Error()}
 		}
 	}
-	const shortest, longest = 100, 3_600_000
+	const minInterval, maxInterval = 100, 3_600_000
 	if value, set := configs["interval.ms"]; set {
-		if ms, err := strconv.Atoi(strings.TrimSpace(value)); err != nil || ms < shortest || ms > longest { // checked to be a number
-			return invalidRequest("Invalid value %d for interval.ms, interval must be between %d and %d (1 hour)", ms, shortest, longest)
+		// The loop above has checked that the value is a number.
+		if ms, err := strconv.Atoi(strings.TrimSpace(value)); err != nil || ms < minInterval || ms > maxInterval {
+			return invalidRequest("Invalid value %d for interval.ms, interval must be between %d and %d (1 hour)", ms, minInterval, maxInterval)
 		}
 	}
 	for _, pattern := range kafkaconfig.SplitList(configs["match"]) {
@@ -122,10 +125,11 @@ func checkSubscription(name string, configs map[string]string) error {
 	return nil
 }
 
-// isClientPattern tells whether a text is a selector of clients and a regular expression, with an equals sign between.
+// isClientPattern reports whether text has the form selector=regex, with a known client selector and a valid regular
+// expression.
 func isClientPattern(text string) bool {
 	parts := strings.Split(text, "=")
-	for len(parts) > 0 && parts[len(parts)-1] == "" { // Java drops them
+	for len(parts) > 0 && parts[len(parts)-1] == "" { // Java's split drops trailing empty strings
 		parts = parts[:len(parts)-1]
 	}
 	if len(parts) != 2 {
@@ -137,20 +141,22 @@ func isClientPattern(text string) bool {
 	return slices.Contains(selectors, strings.TrimSpace(parts[0])) && isJavaPattern(strings.TrimSpace(parts[1]))
 }
 
-// isJavaPattern tells whether Java would compile a regular expression. What Go lacks passes: nobody is matched by it here.
+// isJavaPattern reports whether Java would probably compile a regular expression. Java syntax that Go lacks, such as
+// lookahead and possessive quantifiers, is accepted, because the pattern is never used for matching.
 func isJavaPattern(text string) bool {
 	_, err := regexp.Compile(text)
 	invalid, ok := errors.AsType[*syntax.Error](err)
 	return !ok || invalid.Code == syntax.ErrInvalidPerlOp || invalid.Code == syntax.ErrInvalidRepeatOp && strings.HasSuffix(invalid.Expr, "+")
 }
 
-// describeSubscription describes a subscription, whether it is there or not.
+// describeSubscription adds the configs of a client metrics subscription to out. A subscription that does not exist is
+// described with the defaults.
 func (s *Server) describeSubscription(out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool) {
 	if r.ResourceName == "" {
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, new("Client metrics subscription name must not be empty")
 		return
 	}
-	own := s.o.Metadata.Image().Configs(subscriptionResource(r.ResourceName))
+	overrides := s.opts.Metadata.Image().Configs(subscriptionResource(r.ResourceName))
 	all := clientMetricsConfigs()
 	for i := range all {
 		known := &all[i]
@@ -159,8 +165,8 @@ func (s *Server) describeSubscription(out *kmsg.DescribeConfigsResponseResource,
 		}
 		c := kmsg.NewDescribeConfigsResponseResourceConfig()
 		c.Name, c.ConfigType, c.Value, c.Source, c.IsDefault = known.Name, dynamicconfig.ConfigType(known.Type), known.Default, kmsg.ConfigSourceDefaultConfig, true
-		if value, set := own[known.Name]; set {
-			c.Value, c.Source, c.IsDefault = new(canonicalSubscription(*known, value)), clientMetricsSource, false
+		if value, set := overrides[known.Name]; set {
+			c.Value, c.Source, c.IsDefault = new(canonicalSubscriptionValue(*known, value)), clientMetricsSource, false
 			completeSynonyms(&c, synonyms)
 		}
 		if documentation {
@@ -170,8 +176,9 @@ func (s *Server) describeSubscription(out *kmsg.DescribeConfigsResponseResource,
 	}
 }
 
-// canonicalSubscription is what Kafka has read of a value: of entries that are there twice the first.
-func canonicalSubscription(c kafkaconfig.Config, value string) string {
+// canonicalSubscriptionValue returns a value as Kafka describes it after parsing. A list keeps only the first of any
+// duplicate entries.
+func canonicalSubscriptionValue(c kafkaconfig.Config, value string) string {
 	if c.Type != kafkaconfig.List {
 		return c.Canonical(value)
 	}

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+)
+
+// Only this broker knows the regular expression that a group member subscribes with, because a remote engine has the
+// list of matching topics in its place. The expression is lost when the broker restarts or the group moves here from
+// another coordinator. The member sends it only once, so it would keep those topics forever, despite later changes of
+// topics or ACLs. The broker therefore looks up any unknown member that is not joining, and makes it rejoin if it
+// subscribes by a regular expression.
+
+// lookUpUnknownMember returns true if the heartbeat can proceed now. For an unknown member, it returns false and
+// describes the group asynchronously. It then fences a member that subscribes by a regular expression, and otherwise
+// handles the heartbeat again.
+func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
+	s := c.server
+	skipLookup := req.MemberEpoch <= 0 || req.SubscribedTopicRegex != nil
+	if c.memberLookedUp || skipLookup || !s.opts.Engine.Remote() || s.memberHosts.host(req.Group, req.MemberID) != "" {
+		return true
+	}
+	c.memberLookedUp = true
+	client := c.engineClient()
+	if client == nil {
+		return false // the connection is closed
+	}
+	engineReq := kmsg.NewPtrConsumerGroupDescribeRequest()
+	engineReq.Version, engineReq.Groups = 1, []string{req.Group}
+	client.Do(engineReq, func(resp kmsg.Response, err error) {
+		defer c.recoverPanic()
+		switch {
+		case errors.Is(err, link.ErrUnavailable), errors.Is(err, link.ErrClosed):
+			c.handleError(req, err)
+		case err == nil && subscribesByRegex(resp, req.MemberID):
+			c.respondError(req, kerr.FencedMemberEpoch, "")
+		default:
+			c.continueOnWorker(func() { c.api.handle(c, req) })
+		}
+	})
+	return false
+}
+
+// subscribesByRegex reports whether a member of the described group subscribes by a regular expression. Kafka returns
+// the expression. With brokerlab's engine, such a member is recognized by having no subscribed topic names.
+func subscribesByRegex(described kmsg.Response, member string) bool {
+	resp, _ := described.(*kmsg.ConsumerGroupDescribeResponse)
+	for i := range resp.Groups {
+		for j := range resp.Groups[i].Members {
+			if m := &resp.Groups[i].Members[j]; m.MemberID == member {
+				return m.SubscribedTopicRegex != nil && *m.SubscribedTopicRegex != "" || len(m.SubscribedTopics) == 0
+			}
+		}
+	}
+	return false
+}

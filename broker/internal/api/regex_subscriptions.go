@@ -1,0 +1,158 @@
+package api
+
+import (
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// regexSubscriptions tracks the members of consumer groups that subscribe by a regular expression. Kafka's coordinator
+// assigns only the matching topics that a member may describe, but the engine knows neither the ACLs nor the hidden
+// topics. The broker therefore replaces the expression with one that lists exactly the allowed topics, and sends a new
+// one when topics or ACLs change. It is safe for concurrent use.
+type regexSubscriptions struct {
+	mu             sync.Mutex
+	members        map[string]*regexSubscription // keyed by memberKey
+	sizeAfterSweep int                           // number of entries after expired ones were last removed
+}
+
+// regexSubscription holds the subscription of one member.
+type regexSubscription struct {
+	pattern   *regexp.Regexp  // the member's expression, anchored to match whole names
+	sentRegex string          // the expression that the engine has
+	inputs    expansionInputs // the inputs from which sentRegex was computed
+	lastSeen  time.Time
+
+	// The member's last rebalance timeout and owned partitions. The member sends them only when they change, but the
+	// engine needs them with every new subscription.
+	rebalanceTimeoutMillis int32
+	owned                  []kmsg.ConsumerGroupHeartbeatRequestTopic
+}
+
+// expansionInputs holds the values that determine which topics a member's expression expands to.
+type expansionInputs struct {
+	topicChanges, aclChanges uint64
+	principal                string
+	address                  netip.Addr
+}
+
+const (
+	// memberExpiry is how long a member is remembered after its last heartbeat.
+	memberExpiry = 10 * time.Minute
+	// matchNothing is a regular expression that matches no topic name.
+	matchNothing = `[^\x00-\x{10FFFF}]`
+)
+
+func memberKey(req *kmsg.ConsumerGroupHeartbeatRequest) string {
+	return req.Group + "\x00" + req.MemberID
+}
+
+// find returns a member's subscription, or nil if it has none.
+func (s *regexSubscriptions) find(key string) *regexSubscription {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.members[key]
+}
+
+// store replaces a member's subscription, or deletes it if m is nil. It removes expired entries whenever the map has
+// doubled in size.
+func (s *regexSubscriptions) store(key string, m *regexSubscription) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if m == nil {
+		delete(s.members, key)
+		return
+	}
+	if s.members == nil {
+		s.members = map[string]*regexSubscription{}
+	}
+	s.members[key] = m
+	const minSweepSize = 1000
+	if len(s.members) > 2*max(s.sizeAfterSweep, minSweepSize) {
+		maps.DeleteFunc(s.members, func(_ string, m *regexSubscription) bool { return time.Since(m.lastSeen) > memberExpiry })
+		s.sizeAfterSweep = len(s.members)
+	}
+}
+
+// expandRegex replaces a member's regular expression in req with one that lists the matching topics that the member may
+// describe. It also adds that expression to a later heartbeat if the list has changed. The new state is kept in
+// c.nextSubscription until the engine accepts it.
+func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
+	authorizer := c.server.opts.Authorizer
+	if authorizer == nil && !c.server.opts.Engine.Remote() {
+		return // there are no ACLs and no hidden topics
+	}
+	if req.MemberEpoch < 0 {
+		return // the member is leaving
+	}
+	previous := c.server.subscriptions.find(memberKey(req))
+	next := regexSubscription{lastSeen: time.Now()}
+	regex := req.SubscribedTopicRegex
+	switch {
+	case regex != nil && *regex == "", regex == nil && previous == nil:
+		return
+	case regex != nil:
+		pattern, err := regexp.Compile("^(?:" + *regex + ")$")
+		if err != nil {
+			return // the engine's request validation reports the error
+		}
+		next.pattern = pattern
+	default:
+		next.pattern, next.sentRegex, next.inputs = previous.pattern, previous.sentRegex, previous.inputs
+	}
+	next.rebalanceTimeoutMillis, next.owned = req.RebalanceTimeoutMillis, req.Topics
+	if previous != nil && next.rebalanceTimeoutMillis == -1 {
+		next.rebalanceTimeoutMillis = previous.rebalanceTimeoutMillis
+	}
+	if previous != nil && next.owned == nil {
+		next.owned = previous.owned
+	}
+	inputs := expansionInputs{topicChanges: c.server.opts.Engine.TopicChanges(), principal: c.principal(), address: c.conn.Remote().Addr()}
+	if authorizer != nil {
+		inputs.aclChanges = authorizer.Index.Changes()
+	}
+	if regex != nil || inputs != next.inputs {
+		next.inputs = inputs
+		topics := c.authorizedTopicsRegex(next.pattern)
+		if regex != nil || topics != next.sentRegex {
+			req.SubscribedTopicRegex, req.RebalanceTimeoutMillis, req.Topics = &topics, next.rebalanceTimeoutMillis, next.owned
+		}
+		next.sentRegex = topics
+	}
+	c.nextSubscription = &next
+}
+
+// authorizedTopicsRegex returns a regular expression that lists the topics that match pattern and that the client may
+// describe.
+func (c *call) authorizedTopicsRegex(pattern *regexp.Regexp) string {
+	names := slices.DeleteFunc(c.server.opts.Engine.TopicNames(), func(name string) bool {
+		return !pattern.MatchString(name) || !c.isAuthorizedQuietly(acl.Describe, acl.Topic, name)
+	})
+	if len(names) == 0 {
+		return matchNothing
+	}
+	slices.Sort(names)
+	for i := range names {
+		names[i] = regexp.QuoteMeta(names[i])
+	}
+	return strings.Join(names, "|")
+}
+
+// commitSubscription stores the member's new subscription if the engine has accepted the heartbeat. It deletes the
+// subscription of a member that is leaving or has no regular expression.
+func (c *call) commitSubscription(req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) {
+	switch {
+	case c.server.opts.Authorizer == nil && !c.server.opts.Engine.Remote():
+	case resp.ErrorCode == 0 || req.MemberEpoch < 0:
+		c.server.subscriptions.store(memberKey(req), c.nextSubscription)
+	default: // after an error, the subscription is unchanged or the member rejoins
+	}
+}
