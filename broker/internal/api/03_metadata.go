@@ -78,7 +78,8 @@ func normalizeMetadataTopics(req *kmsg.MetadataRequest) *kerr.Error {
 		} else if t.Topic == nil {
 			nameless++
 		}
-		if t.Topic == nil && req.Version >= firstVersionWithIDField && req.Version < firstVersionWithIDs || t.TopicID != zeroID && req.Version < firstVersionWithIDs {
+		byID := t.TopicID != zeroID || t.Topic == nil && req.Version >= firstVersionWithIDField
+		if byID && req.Version < firstVersionWithIDs {
 			return kerr.InvalidRequest
 		}
 	}

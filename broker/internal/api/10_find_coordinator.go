@@ -32,13 +32,18 @@ func findCoordinator() forwardHooks[*kmsg.FindCoordinatorRequest, *kmsg.FindCoor
 				if req.Version >= firstVersionWithShareGroups {
 					return c.authorize(req, clusterPermission(acl.ClusterAction))
 				}
-				c.respondError(req, kerr.InvalidRequest, map[bool]string{true: malformedRequestMessage}[req.Version < firstBatchedFindCoordinatorVersion])
+				message := ""
+				if req.Version < firstBatchedFindCoordinatorVersion {
+					message = malformedRequestMessage
+				}
+				c.respondError(req, kerr.InvalidRequest, message)
 				return false
 			default: // refused before authorization
 				c.respondError(req, kerr.InvalidRequest, malformedRequestMessage)
 				return false
 			}
-			if required.field = "CoordinatorKeys"; req.Version < firstBatchedFindCoordinatorVersion {
+			required.field = "CoordinatorKeys"
+			if req.Version < firstBatchedFindCoordinatorVersion {
 				required.field = "CoordinatorKey"
 			}
 			return c.authorize(req, required)

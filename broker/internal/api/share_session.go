@@ -88,7 +88,15 @@ func (c *call) authorizeShareSession(req *kmsg.ShareFetchRequest) bool {
 	refused := kmsg.NewPtrShareFetchResponse()
 	for id, partitions := range next.partitions {
 		name, known := c.server.opts.Engine.TopicName(id)
-		allowed := authorized[id] || !known && !c.server.opts.Engine.Remote() || known && !requested[id] && c.checkPermission(acl.Read, acl.Topic, name, len(partitions), true)
+		var allowed bool
+		switch {
+		case authorized[id]:
+			allowed = true
+		case !known: // an embedded engine reports unknown IDs itself
+			allowed = !c.server.opts.Engine.Remote()
+		case !requested[id]: // added by an earlier request, so it has not been checked above
+			allowed = c.checkPermission(acl.Read, acl.Topic, name, len(partitions), true)
+		}
 		_, withheld := next.withheld[id]
 		switch {
 		case !allowed:
