@@ -6,21 +6,23 @@ import (
 	"time"
 )
 
-// Activity is what happened in a period to the clients that had come up.
+// Activity counts what happened during one period to the clients that had completed their connection setup.
 type Activity struct {
-	Responses int           `json:"responses"`        // to the requests of a behaviour
-	Errors    map[int16]int `json:"errors,omitempty"` // of Responses, those with each error code
-	Stalled   int           `json:"stalled"`          // clients that ended because a request timed out
-	Dropped   int           `json:"dropped"`          // clients that ended for any other reason than their own close
-	// Missed is how many requests were not sent, because clients fell behind their schedule. A delay counts as its part of [Group.Every].
+	Responses int           `json:"responses"`        // responses to the periodic requests of a [Behaviour]
+	Errors    map[int16]int `json:"errors,omitempty"` // the number of those responses that had each error code
+	Stalled   int           `json:"stalled"`          // clients that were disconnected because a request timed out
+	Dropped   int           `json:"dropped"`          // clients that lost their connection for any other reason
+	// Missed is the number of requests that were not sent because clients fell behind their schedule. Each delay counts
+	// as its length divided by [Group.Every].
 	Missed float64 `json:"missed"`
 
-	// Unanswered is how many active clients that are up have had no response to a request sent in the current round.
+	// Unanswered is the number of clients that are up and send periodic requests, but have had no response to a request
+	// sent in the current round. [Workers.Activity] starts a new round.
 	Unanswered int      `json:"unanswered"`
-	Progress   Progress `json:"progress"` // at the end of the period
+	Progress   Progress `json:"progress"` // the fleet's progress at the end of the period
 }
 
-// Extend adds the period that followed a's.
+// Extend adds the events of the following period to a, and takes Unanswered and Progress from that period.
 func (a *Activity) Extend(later *Activity) {
 	a.addEvents(later)
 	a.Unanswered = later.Unanswered
@@ -52,14 +54,14 @@ type activityLog struct {
 	period Activity
 }
 
-func (l *activityLog) note(change func(*Activity)) {
+func (l *activityLog) update(change func(*Activity)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change(&l.period)
 }
 
-func (l *activityLog) responded(code int16) {
-	l.note(func(a *Activity) {
+func (l *activityLog) countResponse(code int16) {
+	l.update(func(a *Activity) {
 		a.Responses++
 		if code != 0 {
 			a.addErrors(code, 1)
@@ -67,38 +69,41 @@ func (l *activityLog) responded(code int16) {
 	})
 }
 
-func (l *activityLog) fellBehind(by, every time.Duration) {
-	l.note(func(a *Activity) { a.Missed += float64(by) / float64(every) })
+// countMissed counts the requests that a client skipped by being delay behind its schedule.
+func (l *activityLog) countMissed(delay, interval time.Duration) {
+	l.update(func(a *Activity) { a.Missed += float64(delay) / float64(interval) })
 }
 
-// failed counts the end of a client, if it had come up.
-func (l *activityLog) failed(r *Record) {
+// countFailure counts a failed client as stalled or dropped, unless it failed during its connection setup.
+func (l *activityLog) countFailure(r *Record) {
 	switch {
 	case r.Ready == 0:
 	case r.Outcome == TimedOut:
-		l.note(func(a *Activity) { a.Stalled++ })
+		l.update(func(a *Activity) { a.Stalled++ })
 	default:
-		l.note(func(a *Activity) { a.Dropped++ })
+		l.update(func(a *Activity) { a.Dropped++ })
 	}
 }
 
-// takeActivity ends the current period, and with newRound also the current round.
+// takeActivity returns the activity of the current period and starts a new period. With newRound it also starts a new
+// round.
 func (f *Fleet) takeActivity(newRound bool) *Activity {
 	if newRound {
 		f.activity.round.Add(1)
 	}
 	round := f.activity.round.Load()
-	// In this order, a client that counts as answered or as failed has its events in this period.
+	// Read the clients' states before taking the period, so that the period includes the events of every client that
+	// counts as answered or failed.
 	unanswered := 0
-	for _, c := range f.all() {
-		active := c.group.behaviour().repeats() && c.record().Outcome == Up
+	for _, c := range f.allClients() {
+		active := c.group.behaviour().isPeriodic() && c.record().Outcome == Up
 		if active && c.answeredRound.Load() < round {
 			unanswered++
 		}
 	}
 	progress := f.Progress()
 	var taken Activity
-	f.activity.note(func(a *Activity) {
+	f.activity.update(func(a *Activity) {
 		taken = *a
 		*a = Activity{}
 	})
@@ -107,13 +112,13 @@ func (f *Fleet) takeActivity(newRound bool) *Activity {
 	return &taken
 }
 
-// Activity returns what happened in all workers since the last call. With newRound, all active clients count as unanswered until
-// they get a response to a later request.
+// Activity returns the activity of all workers since the last call. With newRound it starts a new round: every client
+// that sends periodic requests counts as unanswered until it gets a response to a later request.
 func (w *Workers) Activity(newRound bool) (*Activity, error) {
-	answers, err := w.each(func(int) command { return command{Op: "activity", NewRound: newRound} })
+	responses, err := w.broadcast(func(int) command { return command{Op: "activity", NewRound: newRound} })
 	sum := &Activity{}
-	for i := range answers {
-		if a := answers[i].Activity; a != nil {
+	for i := range responses {
+		if a := responses[i].Activity; a != nil {
 			sum.addEvents(a)
 			sum.Unanswered += a.Unanswered
 			sum.Progress.add(a.Progress)

@@ -9,185 +9,199 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
-// application is a member with several connections. Its state machine runs on the member's goroutine and never waits for the
-// network: each attempt and each request has a goroutine of its own, which posts the result to the inbox.
+// application models an application that uses a client library. It is a member with several connections. Its state
+// machine runs on the member's goroutine and never waits for the network: each connection attempt and each request has
+// its own goroutine, which posts the result to the inbox.
 //
-// An application bootstraps at its route's targets, and then uses only the addresses that Metadata and FindCoordinator return.
+// An application bootstraps at its route's targets, and then uses only the addresses that Metadata and FindCoordinator
+// return.
 type application struct {
 	*member
 	library *library
 	health  *health.App
 
-	now, alarm time.Time     // of this pass of the state machine; the earliest time at which it has more to do
-	missing    bool          // in this pass, it needed a connection that it does not have
-	late       time.Duration // of this pass, after its alarm
-	unsure     string        // why, in this pass, the library may have an error that the model has not
+	// now is the start of this pass of the state machine, and nextWakeup is when it must run again.
+	now, nextWakeup time.Time
+	lacksConnection bool          // this pass needed a connection that is not available
+	wakeupDelay     time.Duration // how long after its scheduled wakeup this pass began
+	// uncertainty is set during a pass to the reason why the real library may report an error that the model does not.
+	uncertainty string
 
-	bootstrapped  bool      // it has had metadata at some time
-	known         bool      // it uses the brokers of its metadata, not the bootstrap servers
-	reachedBroker bool      // it has connected to one of those brokers
-	unreachable   bool      // its latest failure was in a TCP handshake
-	hasLost       bool      // an attempt or a connection has failed at some time
-	searchDue     time.Time // of its next attempt to connect to any broker
+	bootstrapped         bool      // metadata has been received at least once
+	knowsBrokers         bool      // the brokers from the metadata are in use, not the bootstrap servers
+	reachedBroker        bool      // a connection to one of those brokers has been set up
+	unreachable          bool      // the latest failure was an unknown address or a failed TCP handshake
+	hadConnectionFailure bool      // a connection attempt or a connection has failed at least once
+	nextSearch           time.Time // the earliest time for the next attempt to connect to any broker
 
-	metadata    job
-	producerID  job
-	lookup      job // of the coordinator
-	offsets     job // the group's committed offsets
-	commit      job
-	coordinator *peer
-	partitions  []partition
+	metadata          job
+	producerID        job
+	coordinatorLookup job // FindCoordinator
+	offsetFetch       job // OffsetFetch, for the group's committed offsets
+	commit            job
+	coordinator       *peer
+	partitions        []partition
 
-	round time.Time // when the next record or commit is due
-	// uncommitted is the latest round whose commit has neither ended nor been counted as an error; zero: none.
-	uncommitted time.Time
+	// nextRound is when the next round begins. A round is one record, or one commit and a fetch of each partition.
+	nextRound time.Time
+	// uncommittedRound is the start of the latest round whose commit has neither completed nor been counted as an
+	// error. It is zero if there is none.
+	uncommittedRound time.Time
 	backlog
 
-	// Guarded by the population's lock. Only the state machine changes peers, so it reads them without the lock.
+	// The population's lock guards the following fields. Only the state machine changes peers, so it reads them without
+	// the lock.
 	peers []*peer
 	inbox []func()
-	// hidesLogins is set while a failed login would not reach the application. A Java producer reports one only while it waits for
-	// metadata or a producer ID, and it keeps its metadata as long as one broker is connected.
-	hidesLogins bool
+	// hidesLoginFailures is set while the library would not report a failed login to the application. A Java producer
+	// reports it only while it waits for metadata or a producer ID, and it keeps its metadata as long as one broker is
+	// connected.
+	hidesLoginFailures bool
 }
 
-// job is a request that an application has to send.
+// job tracks a request that an application has to send: when it is due, whether it is in flight, and its retries.
 type job struct {
-	due     time.Time // since when it is wanted; zero: it is not
-	running bool
-	retry   time.Time // it is not sent earlier
-	tries   int       // since its last success
-	code    int16     // of its latest response
-	sent    time.Time // of that request, if it failed
+	due       time.Time // when the request became or becomes due; zero if none is needed
+	inFlight  bool
+	notBefore time.Time // the request is not sent before this time
+	failures  int       // error responses since the last success
+	code      int16     // the error code of the latest response
+	sentAt    time.Time // when the latest request was sent, if it failed
 }
 
-// refusal returns the error of the job's latest response if the library does not retry it, and otherwise 0.
-func (t *job) refusal() int16 {
-	if retriable(t.code) {
+// nonRetriableCode returns the error code of the job's latest response if the library does not retry that error, and
+// otherwise 0.
+func (j *job) nonRetriableCode() int16 {
+	if isRetriable(j.code) {
 		return 0
 	}
-	return t.code
+	return j.code
 }
 
-// partition is a partition of the application's topic, and its Produce or Fetch.
+// partition holds the state of one partition of the application's topic. Its job is the partition's next Produce or
+// Fetch.
 type partition struct {
 	job
 	cursor
 	leader  *peer
-	records []time.Time // that a producer has queued, by when they were due
+	records []time.Time // the due times of the records that a producer has queued
 }
 
-// want makes the job due, unless it already is.
-func (t *job) want(since time.Time) {
-	if t.due.IsZero() {
-		t.due = since
+// schedule makes the job due at the given time, unless it already has a due time.
+func (j *job) schedule(due time.Time) {
+	if j.due.IsZero() {
+		j.due = due
 	}
 }
 
-// newApplication makes m an application. The caller holds the population's lock.
-func newApplication(m *member) {
+// attachApplication turns m into an application, with one peer for each bootstrap server. The caller holds the
+// population's lock.
+func attachApplication(m *member) {
 	a := &application{member: m, library: m.cohort.library, health: m.cohort.health.Add(m.index)}
-	a.nextTo = m.index
+	a.nextPartition = m.index
 	m.app = a
 	for i := range m.route.targets {
 		p := a.newPeer(int32(-1 - i))
-		p.next, p.listed = m.route.targets[(m.index+i)%len(m.route.targets)], true
+		p.nextTarget, p.eligible = m.route.targets[(m.index+i)%len(m.route.targets)], true
 		a.peers = append(a.peers, p)
 	}
 }
 
-// begin opens the first connections, and plans the first requests.
-func (a *application) begin(ctx context.Context) {
-	for _, p := range a.peers[:min(a.library.bootstraps, len(a.peers))] {
+// start opens the first connections and schedules the first requests.
+func (a *application) start(ctx context.Context) {
+	for _, p := range a.peers[:min(a.library.bootstrapConnections, len(a.peers))] {
 		a.connect(ctx, p)
 	}
-	a.round = a.now.Add(time.Duration(float64(a.cohort.Every) * fraction(a.index)))
-	a.health.Start(a.instant(a.now), a.instant(a.round))
-	a.metadata.want(a.now)
+	a.nextRound = a.now.Add(time.Duration(float64(a.cohort.Every) * spreadFraction(a.index)))
+	a.health.Start(a.instant(a.now), a.instant(a.nextRound))
+	a.metadata.schedule(a.now)
 	if a.library.idempotent {
-		a.producerID.want(a.now)
+		a.producerID.schedule(a.now)
 	}
-	if a.library.consumer { // a consumer polls from its start
-		a.lookup.want(a.now)
-		a.offsets.want(a.now)
-		a.commit.want(a.now)
+	if a.library.consumer { // a consumer polls as soon as it starts
+		a.coordinatorLookup.schedule(a.now)
+		a.offsetFetch.schedule(a.now)
+		a.commit.schedule(a.now)
 	}
 }
 
-// advance is one pass of the state machine. It returns false once the application has ended with ctx.
+// advance runs one pass of the state machine. It returns false once ctx is done and all connections are closed.
 func (a *application) advance(ctx context.Context) bool {
 	var inbox []func()
 	a.update(func(*Tally) { inbox, a.inbox = a.inbox, nil })
 	a.now = time.Now()
-	a.late = 0
-	if !a.alarm.IsZero() {
-		a.late = a.now.Sub(a.alarm)
+	a.wakeupDelay = 0
+	if !a.nextWakeup.IsZero() {
+		a.wakeupDelay = a.now.Sub(a.nextWakeup)
 	}
-	a.alarm = time.Time{}
-	a.missing = false
-	a.unsure = ""
+	a.nextWakeup = time.Time{}
+	a.lacksConnection = false
+	a.uncertainty = ""
 	for _, handle := range inbox {
 		handle()
 	}
 	switch {
 	case ctx.Err() != nil:
-		return a.end()
-	case a.round.IsZero() && !a.reached(a.due):
+		return a.closeConnections()
+	case a.nextRound.IsZero() && !a.isDue(a.due):
 	default:
-		if a.round.IsZero() {
-			a.begin(ctx)
+		if a.nextRound.IsZero() {
+			a.start(ctx)
 		}
-		a.reap()
+		a.reapConnections()
 		if a.library.consumer {
 			a.poll()
 		} else {
 			a.sendRecords()
 		}
-		a.askCluster(ctx)
-		a.askCoordinator(ctx)
-		a.askLeaders(ctx)
+		a.sendLookups(ctx)
+		a.sendCoordinatorRequest(ctx)
+		a.sendLeaderRequests(ctx)
 		a.update(a.publish)
 	}
-	a.timer.Reset(time.Until(a.alarm))
+	a.timer.Reset(time.Until(a.nextWakeup))
 	return true
 }
 
-// reached reports whether t has come. If not, the state machine runs again then.
-func (a *application) reached(t time.Time) bool {
-	if t.After(a.now) && (a.alarm.IsZero() || t.Before(a.alarm)) {
-		a.alarm = t
+// isDue reports whether t has been reached. If not, it makes sure that the state machine runs again by then.
+func (a *application) isDue(t time.Time) bool {
+	if t.After(a.now) && (a.nextWakeup.IsZero() || t.Before(a.nextWakeup)) {
+		a.nextWakeup = t
 	}
 	return !t.After(a.now)
 }
 
-// ready reports whether a job is to be sent now.
-func (a *application) ready(t *job) bool {
-	return !t.due.IsZero() && !t.running && a.reached(t.due) && a.reached(t.retry)
+// shouldSend reports whether a job is due, not in flight and past its retry backoff.
+func (a *application) shouldSend(j *job) bool {
+	return !j.due.IsZero() && !j.inFlight && a.isDue(j.due) && a.isDue(j.notBefore)
 }
 
-// post hands the result of an attempt or a request to the state machine.
+// post queues a function that handles the result of a connection attempt or a request, and wakes the state machine to
+// run it.
 func (a *application) post(handle func()) {
 	a.update(func(*Tally) { a.inbox = append(a.inbox, handle) })
 	a.wake()
 }
 
+// instant converts t to the time scale of package health.
 func (a *application) instant(t time.Time) health.Instant { return a.population.instant(t) }
 
-// settle ends a request of a job. An error keeps the job due.
-func (a *application) settle(t *job, sent time.Time, code int16) {
+// completeJob records the error code of a job's response. Success resets the job. After an error the job stays due, and
+// is retried after a backoff.
+func (a *application) completeJob(j *job, sent time.Time, code int16) {
 	if code == 0 {
-		if t.code != 0 {
-			a.cohort.health.Retract(errorName(t.code))
+		if j.code != 0 {
+			a.cohort.health.Retract(errorName(j.code))
 		}
-		*t = job{}
+		*j = job{}
 		return
 	}
-	t.running = false
-	t.code = code
-	t.sent = sent
-	t.retry = a.now.Add(a.backoff.grown(retryBackoff, retryBackoffMax, t.tries))
-	t.tries++
-	if retriable(code) {
+	j.inFlight = false
+	j.code = code
+	j.sentAt = sent
+	j.notBefore = a.now.Add(a.backoff.exponential(retryBackoff, retryBackoffMax, j.failures))
+	j.failures++
+	if isRetriable(code) {
 		a.warn(errorName(code))
 	}
 }
@@ -195,10 +209,11 @@ func (a *application) settle(t *job, sent time.Time, code int16) {
 // warn reports an error that the library retries.
 func (a *application) warn(text string) { a.cohort.health.Warn(a.instant(time.Now()), text) }
 
-// count counts an operation that has ended for the application.
-func (a *application) count(began time.Time, code int16) {
+// countResult counts an operation whose result the application sees, as a success, an authorization error or another
+// error.
+func (a *application) countResult(began time.Time, code int16) {
 	outcome := health.OK
-	if isDenial(code) {
+	if isAuthorizationError(code) {
 		outcome = health.Denied
 	} else if code != 0 {
 		outcome = health.Error
@@ -206,12 +221,12 @@ func (a *application) count(began time.Time, code int16) {
 	a.cohort.health.Ended(a.instant(a.now), a.instant(began), outcome, errorName(code))
 }
 
-// countError counts an operation that the library has given up.
-func (a *application) countError(began time.Time, text string) {
+// countGivenUp counts an error for an operation that the library has given up on.
+func (a *application) countGivenUp(began time.Time, text string) {
 	a.cohort.health.Ended(a.instant(a.now), a.instant(began), health.GaveUp, text)
 }
 
-// errorName returns the name of an error code; "" for 0.
+// errorName returns the name of a Kafka error code, or "" for 0.
 func errorName(code int16) string {
 	if code == 0 {
 		return ""
@@ -219,16 +234,17 @@ func errorName(code int16) string {
 	return kerr.TypedErrorForCode(code).Message
 }
 
-// end closes the connections. It returns true while a goroutine still holds one, whose result will wake the state machine.
-func (a *application) end() (busy bool) {
-	var how How
-	a.update(func(*Tally) { how = a.cohort.how })
+// closeConnections closes the idle connections and interrupts the busy ones. It reports whether any is still busy; the
+// goroutine that uses it will wake the state machine.
+func (a *application) closeConnections() (busy bool) {
+	var closeMode How
+	a.update(func(*Tally) { closeMode = a.cohort.closeMode })
 	for _, p := range a.peers {
 		if p.busy {
-			p.held.sock.interrupt()
+			p.conn.sock.interrupt()
 			busy = true
-		} else if p.held != nil {
-			p.close(how)
+		} else if p.conn != nil {
+			p.close(closeMode)
 		}
 	}
 	return busy

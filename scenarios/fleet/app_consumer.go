@@ -11,36 +11,38 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
-// What only a consumer does: its schedule, its coordinator, and the errors that its application sees.
+// This file holds the consumer's part of an application: its poll schedule, its coordinator, and the errors that it
+// reports.
 
-// Why a library may have more errors than its model.
+// The reasons why a real library may report more errors than its model.
 const (
-	ownPace        = "its library repeats a lasting error at its own pace"
-	mayFailCommits = "its library may report an error while the coordinator is not available"
+	reasonRepeatsErrors  = "its library repeats a lasting error at its own pace"
+	reasonMayFailCommits = "its library may report an error while the coordinator is not available"
 )
 
-// throttledConsumer is why a model cannot follow a consumer that meets a quota.
-const throttledConsumer = "the progress of a throttled consumer depends on the size of its fetches, which the model does not follow"
+// reasonThrottledConsumer explains why the model cannot predict a consumer that a quota throttles.
+const reasonThrottledConsumer = "the progress of a throttled consumer depends on the size of its fetches, which the model does not follow"
 
-// poll makes a commit and a fetch of each partition due, once in each round.
+// poll schedules a commit and a fetch of each partition, once per round.
 func (a *application) poll() {
-	for ; a.reached(a.round); a.round = a.round.Add(a.cohort.Every) {
-		a.commit.want(a.round)
-		a.uncommitted = a.round
+	for ; a.isDue(a.nextRound); a.nextRound = a.nextRound.Add(a.cohort.Every) {
+		a.commit.schedule(a.nextRound)
+		a.uncommittedRound = a.nextRound
 		for i := range a.partitions {
-			a.partitions[i].want(a.round)
+			a.partitions[i].schedule(a.nextRound)
 		}
 		if a.cannotReachCoordinator() {
 			a.failCommit()
 		}
 	}
 	waitsForCoordinator := !a.library.failsCommits && a.coordinator == nil && !a.commit.due.IsZero()
-	if waitsForCoordinator && a.reached(a.commit.due.Add(a.library.commitWait)) {
-		a.unsure = mayFailCommits
+	if waitsForCoordinator && a.isDue(a.commit.due.Add(a.library.commitWait)) {
+		a.uncertainty = reasonMayFailCommits
 	}
 }
 
-// cannotReachCoordinator reports whether the coordinator is in its backoff, or is unknown with no broker to ask for it.
+// cannotReachCoordinator reports whether the connection to the coordinator is in its reconnect backoff, or the
+// coordinator is unknown and no broker is connected to look it up.
 func (a *application) cannotReachCoordinator() bool {
 	if p := a.coordinator; p != nil {
 		return p.down && p.due.After(a.now)
@@ -48,23 +50,25 @@ func (a *application) cannotReachCoordinator() bool {
 	return !a.hasBroker()
 }
 
-// endRound ends a commit or fetch. If a round has begun since it was sent, the next one is due at once.
-func (a *application) endRound(t *job, sent time.Time) {
-	t.due = time.Time{}
-	if latest := a.round.Add(-a.cohort.Every); latest.After(sent) {
-		t.want(latest)
+// finishRound clears the due time of a commit or fetch. If a new round has begun since the request was sent, the next
+// request is due immediately.
+func (a *application) finishRound(j *job, sent time.Time) {
+	j.due = time.Time{}
+	if latest := a.nextRound.Add(-a.cohort.Every); latest.After(sent) {
+		j.schedule(latest)
 	}
 }
 
-// fetched reports the end of a partition's Fetch, or the failure of its ListOffsets.
-func (a *application) fetched(part *partition, sent time.Time, r *reply) {
-	a.endRound(&part.job, sent)
+// handleFetchResult records the result of a partition's Fetch, or the failure of its ListOffsets, and schedules the
+// next fetch.
+func (a *application) handleFetchResult(part *partition, sent time.Time, r *responseSummary) {
+	a.finishRound(&part.job, sent)
 	a.health.Fetched(a.instant(a.now), a.instant(sent), int(part.partition), r.code == 0)
-	if isDenial(r.code) && a.library.deniedBackoff > 0 {
-		part.retry = a.now.Add(a.library.deniedBackoff)
+	if isAuthorizationError(r.code) && a.library.deniedBackoff > 0 {
+		part.notBefore = a.now.Add(a.library.deniedBackoff)
 	}
-	if r.behind {
-		part.want(a.now)
+	if r.hasMore {
+		part.schedule(a.now)
 	}
 	if r.lookup {
 		a.failPoll(sent, r.code)
@@ -72,26 +76,27 @@ func (a *application) fetched(part *partition, sent time.Time, r *reply) {
 }
 
 // countFetch counts a Fetch response.
-func (a *application) countFetch(sent time.Time, r *reply) {
+func (a *application) countFetch(sent time.Time, r *responseSummary) {
 	a.cohort.health.Records(a.instant(a.now), a.instant(sent), r.records)
-	if retriable(r.code) {
+	if isRetriable(r.code) {
 		return
 	}
-	a.count(sent, r.code)
+	a.countResult(sent, r.code)
 	if r.code != 0 {
-		a.unsure = ownPace
+		a.uncertainty = reasonRepeatsErrors
 	}
 }
 
-// failPoll reports an error of a lookup, which the library's poll returns.
+// failPoll records a failed lookup, such as Metadata or OffsetFetch, as an error that the library's poll returns.
 func (a *application) failPoll(sent time.Time, code int16) {
 	a.health.PollFailed(a.instant(a.now), a.instant(sent))
-	a.count(sent, code)
-	a.unsure = ownPace
+	a.countResult(sent, code)
+	a.uncertainty = reasonRepeatsErrors
 }
 
-// loseAsConsumer reacts to a failed attempt or a lost connection.
-func (a *application) loseAsConsumer(p *peer) {
+// handleConsumerDisconnect updates a consumer's commit, coordinator and fetches after a failed attempt or a lost
+// connection to p.
+func (a *application) handleConsumerDisconnect(p *peer) {
 	if p == a.coordinator || a.coordinator == nil {
 		a.failCommit()
 	}
@@ -99,92 +104,98 @@ func (a *application) loseAsConsumer(p *peer) {
 		a.forgetCoordinator()
 	}
 	for i := range a.partitions {
-		if part := &a.partitions[i]; part.leader == p { // a real consumer always has a fetch under way
-			part.want(a.now)
+		if part := &a.partitions[i]; part.leader == p { // a real consumer always has a fetch in flight
+			part.schedule(a.now)
 			a.health.FetchDue(i, a.instant(a.now))
 		}
 	}
 }
 
-// failCommit counts the error of a library that does not retry the commit of a round. Without offsets it does not commit.
+// failCommit counts the pending commit as an error if the library fails commits while the coordinator is unavailable.
+// It does nothing before the committed offsets have been fetched, because the consumer does not commit until then.
 func (a *application) failCommit() {
-	if !a.library.failsCommits || !a.offsets.due.IsZero() {
+	if !a.library.failsCommits || !a.offsetFetch.due.IsZero() {
 		return
 	}
-	if !a.uncommitted.IsZero() {
-		a.countError(a.uncommitted, "a commit failed, because the coordinator is not available")
-		a.uncommitted = time.Time{}
+	if !a.uncommittedRound.IsZero() {
+		a.countGivenUp(a.uncommittedRound, "a commit failed, because the coordinator is not available")
+		a.uncommittedRound = time.Time{}
 	}
-	a.unsure = mayFailCommits
+	a.uncertainty = reasonMayFailCommits
 }
 
+// forgetCoordinator drops the coordinator, and schedules a new lookup and a commit.
 func (a *application) forgetCoordinator() {
 	a.coordinator = nil
-	a.lookup.want(a.now)
-	a.commit.want(a.now)
+	a.coordinatorLookup.schedule(a.now)
+	a.commit.schedule(a.now)
 }
 
-func (a *application) findCoordinator() kmsg.Request {
+func (a *application) findCoordinatorRequest() kmsg.Request {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version, req.CoordinatorKey = 3, a.cohort.App.GroupID
 	return req
 }
 
-func (a *application) foundCoordinator(r kmsg.Response) (code int16) {
-	resp := as[*kmsg.FindCoordinatorResponse](r)
+// handleFindCoordinator takes the coordinator from a FindCoordinator response, and returns the response's error code.
+func (a *application) handleFindCoordinator(r kmsg.Response) (code int16) {
+	resp := responseAs[*kmsg.FindCoordinatorResponse](r)
 	if resp.ErrorCode == 0 {
-		a.coordinator = a.peerAt(coordinatorNode, resp.Host, resp.Port)
+		a.coordinator = a.updatePeer(coordinatorNode, resp.Host, resp.Port)
 		a.health.Route(a.instant(a.now), health.Coordinator, a.coordinator.name())
-	} else if retriable(resp.ErrorCode) {
-		a.unsure = mayFailCommits
+	} else if isRetriable(resp.ErrorCode) {
+		a.uncertainty = reasonMayFailCommits
 	}
 	return resp.ErrorCode
 }
 
-// askCoordinator reads a consumer's committed offsets once, and then commits.
-func (a *application) askCoordinator(ctx context.Context) {
-	t, build := &a.commit, a.commitRequest
-	if !a.offsets.due.IsZero() {
-		t, build = &a.offsets, a.offsetsRequest
+// sendCoordinatorRequest sends the request that is due to a consumer's coordinator: OffsetFetch until it has succeeded
+// once, and OffsetCommit after that.
+func (a *application) sendCoordinatorRequest(ctx context.Context) {
+	j, build := &a.commit, a.commitRequest
+	if !a.offsetFetch.due.IsZero() {
+		j, build = &a.offsetFetch, a.offsetFetchRequest
 	}
 	if a.library.consumer && a.coordinator == nil {
-		a.missing = a.missing || a.lookup.refusal() == 0
+		a.lacksConnection = a.lacksConnection || a.coordinatorLookup.nonRetriableCode() == 0
 		return
 	}
-	if !a.ready(t) || !a.usable(ctx, a.coordinator) {
+	if !a.shouldSend(j) || !a.ensureReady(ctx, a.coordinator) {
 		return
 	}
 	req := build()
 	if req == nil {
 		return
 	}
-	a.send(ctx, a.coordinator, req, []*job{t}, func(resp kmsg.Response, sent time.Time) reply {
-		code := a.readOffsets(resp)
-		a.settle(t, sent, code)
-		if retriable(code) {
-			a.unsure = mayFailCommits
+	a.send(ctx, a.coordinator, req, []*job{j}, func(resp kmsg.Response, sent time.Time) responseSummary {
+		code := a.handleCoordinatorResponse(resp)
+		a.completeJob(j, sent, code)
+		if isRetriable(code) {
+			a.uncertainty = reasonMayFailCommits
 		}
-		isFinal := t == &a.commit && code == kerr.CoordinatorLoadInProgress.Code // both libraries give it to the application
+		// Both libraries report this error to the application.
+		isFinal := j == &a.commit && code == kerr.CoordinatorLoadInProgress.Code
 		switch {
-		case retriable(code) && !isFinal:
+		case isRetriable(code) && !isFinal:
 			a.failCommit()
 			if code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code {
 				a.forgetCoordinator()
 			}
-		case t == &a.commit: // a failed commit is not repeated
-			a.endRound(t, sent)
-			a.uncommitted = t.due
+		case j == &a.commit: // a failed commit is not retried
+			a.finishRound(j, sent)
+			a.uncommittedRound = j.due
 			a.health.Committed(a.instant(a.now), a.instant(sent), code == 0)
-			a.count(sent, code)
+			a.countResult(sent, code)
 		case code != 0:
 			a.failPoll(sent, code)
 		}
-		return reply{code: code, lookup: t != &a.commit}
+		return responseSummary{code: code, lookup: j != &a.commit}
 	})
 }
 
-// offsetsRequest returns nil while the partitions are not known.
-func (a *application) offsetsRequest() kmsg.Request {
+// offsetFetchRequest builds an OffsetFetch request for all partitions. It returns nil while the partitions are not
+// known.
+func (a *application) offsetFetchRequest() kmsg.Request {
 	if len(a.partitions) == 0 {
 		return nil
 	}
@@ -197,11 +208,12 @@ func (a *application) offsetsRequest() kmsg.Request {
 	return req
 }
 
-// commitRequest commits as a consumer does that is no member of its group. It returns nil while no partition has a position.
+// commitRequest builds the OffsetCommit request of a consumer that has not joined its group. It returns nil while no
+// partition has a position.
 func (a *application) commitRequest() kmsg.Request {
 	topic := kmsg.OffsetCommitRequestTopic{Topic: a.cohort.Topic}
 	for i := range a.partitions {
-		if part := &a.partitions[i]; !part.lost {
+		if part := &a.partitions[i]; !part.needsOffset {
 			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: part.partition, Offset: part.offset, LeaderEpoch: -1})
 		}
 	}
@@ -213,8 +225,9 @@ func (a *application) commitRequest() kmsg.Request {
 	return req
 }
 
-// readOffsets returns the first error of a coordinator's response, and takes the committed offsets that it has.
-func (a *application) readOffsets(resp kmsg.Response) (code int16) {
+// handleCoordinatorResponse returns the first error code of an OffsetCommit or OffsetFetch response. It also seeks to
+// the offsets of an OffsetFetch response.
+func (a *application) handleCoordinatorResponse(resp kmsg.Response) (code int16) {
 	switch resp := resp.(type) {
 	case *kmsg.OffsetCommitResponse:
 		for _, topic := range resp.Topics {
@@ -230,13 +243,13 @@ func (a *application) readOffsets(resp kmsg.Response) (code int16) {
 	return code
 }
 
-// seek moves to the committed offsets.
+// seek moves the partitions' positions to the committed offsets, and returns the response's first error code.
 func (a *application) seek(resp *kmsg.OffsetFetchResponse) (code int16) {
 	code = resp.ErrorCode
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			if code = cmp.Or(code, p.ErrorCode); code == 0 && p.Offset >= 0 && int(uint32(p.Partition)) < len(a.partitions) {
-				a.partitions[p.Partition].offset, a.partitions[p.Partition].lost = p.Offset, false
+				a.partitions[p.Partition].offset, a.partitions[p.Partition].needsOffset = p.Offset, false
 			}
 		}
 	}

@@ -9,21 +9,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// coordinatorNode is the node ID of the peer that is the group's coordinator. Both libraries give it a connection of its own.
+// coordinatorNode is the node ID of the peer that stands for the group's coordinator. Both libraries use a separate
+// connection for the coordinator.
 const coordinatorNode = math.MaxInt32
 
-// peer is one of an application's connections, over all its attempts. It is a member that never runs: the application's state
-// machine owns its fields, and it counts in the group's tally as any member's connection does.
+// peer is an application's connection to one broker, across all reconnects. It embeds a member so that it is counted in
+// the group's tally like any other connection. That member never runs: the application's state machine owns its fields.
 type peer struct {
 	member
-	node    int32 // negative for a bootstrap server
-	listed  bool  // the application may use it for any request
-	busy    bool  // an attempt or a request is under way
-	up      bool  // held is set up
-	down    bool  // its latest attempt or connection failed
-	retired bool  // held is to be closed
-	paced   int   // how many more requests are as small as a throttled library's
-	used    time.Time
+	node          int32 // the broker's node ID; negative for a bootstrap server
+	eligible      bool  // the application may send it requests that any broker can serve
+	busy          bool  // a connection attempt or a request is in progress
+	up            bool  // conn has completed its setup
+	down          bool  // the latest attempt or connection failed
+	retired       bool  // conn is marked for closing
+	pacedRequests int   // the number of further requests that are kept as small as those of a throttled library
+	lastUsed      time.Time
 }
 
 func (a *application) newPeer(node int32) *peer {
@@ -32,226 +33,234 @@ func (a *application) newPeer(node int32) *peer {
 	return p
 }
 
-// peerAt returns the peer of a node, which from now on is at the address that a response has given.
-func (a *application) peerAt(node int32, host string, port int32) *peer {
+// updatePeer returns the peer of a node, and creates it if necessary. It sets the peer's target to the advertised host
+// and port, and retires its connection if the target has changed.
+func (a *application) updatePeer(node int32, host string, port int32) *peer {
 	i := slices.IndexFunc(a.peers, func(p *peer) bool { return p.node == node })
 	if i < 0 {
 		i = len(a.peers)
 		a.update(func(*Tally) { a.peers = append(a.peers, a.newPeer(node)) })
 	}
 	p := a.peers[i]
-	if target := p.resolve(host, uint16(port), a.route.targets[0].Address.Addr()); target != p.next {
-		p.next = target
+	if target := p.resolve(host, uint16(port), a.route.targets[0].Address.Addr()); target != p.nextTarget {
+		p.nextTarget = target
 		p.retire()
 	}
 	return p
 }
 
-// name returns the peer's host name, or its address if a broker advertises that.
+// name returns the peer's host name, or its address if it has no name.
 func (p *peer) name() string {
-	if p.next.Name != "" {
-		return p.next.Name
+	if p.nextTarget.Name != "" {
+		return p.nextTarget.Name
 	}
-	return p.next.Address.String()
+	return p.nextTarget.Address.String()
 }
 
-// retire has the peer's connection closed.
+// retire marks the peer's connection for closing, and wakes the state machine to close it.
 func (p *peer) retire() {
-	if p.held != nil {
+	if p.conn != nil {
 		p.retired = true
-		p.held.sock.interrupt()
+		p.conn.sock.interrupt()
 		p.wake()
 	}
 }
 
-// close ends the connection, if the broker has not, and counts its end.
-func (p *peer) close(how How) Record {
-	r := p.closeClient(p.held, how)
-	p.held, p.up, p.retired = nil, false, false
+// close closes the connection unless it has already ended, counts it in the tally and returns its record.
+func (p *peer) close(closeMode How) Record {
+	r := p.closeClient(p.conn, closeMode)
+	p.conn, p.up, p.retired = nil, false, false
 	return r
 }
 
-// reap closes the connections that are retired or idle, and notices those that have ended.
-func (a *application) reap() {
+// reapConnections closes the connections that are retired or idle, and handles those that have failed.
+func (a *application) reapConnections() {
 	for _, p := range a.peers {
-		if p.held == nil || p.busy {
+		if p.conn == nil || p.busy {
 			continue
 		}
-		idle := a.library.idle > 0 && a.reached(p.used.Add(a.library.idle))
-		if !p.retired && !idle && p.held.record().Outcome == Up {
+		idle := a.library.maxIdle > 0 && a.isDue(p.lastUsed.Add(a.library.maxIdle))
+		if !p.retired && !idle && p.conn.record().Outcome == Up {
 			continue
 		}
 		wasUp, retired := p.up, p.retired
 		if r := p.close(FIN); r.Outcome != ClosedByClient && !retired {
 			a.unreachable = r.Phase == Connecting
-			a.lose(p, p.backoff.next(&r, wasUp))
+			a.handleDisconnect(p, p.backoff.nextAttempt(&r, wasUp))
 			if r.failedLogin() {
-				a.failLogin()
+				a.handleLoginFailure()
 			}
-		} else if idle && a.library.reconnect.FromAttempt { // its backoff grows with each attempt, also with those that succeed
-			p.due = p.backoff.next(&r, wasUp)
+		} else if idle && a.library.reconnect.FromAttempt { // this library's backoff grows with every attempt, even a successful one
+			p.due = p.backoff.nextAttempt(&r, wasUp)
 		}
 	}
 }
 
-// lose reacts to a failed attempt or a lost connection. The peer is not tried again before retry.
-func (a *application) lose(p *peer, retry time.Time) {
-	p.down, p.due = true, retry
-	a.hasLost = true
-	a.refresh()
+// handleDisconnect marks p as down after a failed attempt or a lost connection, and requests new metadata. The peer is
+// not tried again before retryAt.
+func (a *application) handleDisconnect(p *peer, retryAt time.Time) {
+	p.down, p.due = true, retryAt
+	a.hadConnectionFailure = true
+	a.refreshMetadata()
 	if a.library.consumer {
-		a.loseAsConsumer(p)
+		a.handleConsumerDisconnect(p)
 	}
 }
 
-// refresh makes the metadata due.
-func (a *application) refresh() {
+// refreshMetadata makes the Metadata request due now.
+func (a *application) refreshMetadata() {
 	if a.metadata.due.IsZero() || a.metadata.due.After(a.now) {
 		a.metadata.due = a.now
 	}
 }
 
-// usable reports whether a request can be sent to the peer now. If it has no connection, it gets one as soon as its backoff allows.
-func (a *application) usable(ctx context.Context, p *peer) bool {
-	if p.held == nil && a.reached(p.due) {
+// ensureReady reports whether a request can be sent to the peer now. If the peer has no connection, it starts one as
+// soon as the backoff allows.
+func (a *application) ensureReady(ctx context.Context, p *peer) bool {
+	if p.conn == nil && a.isDue(p.due) {
 		a.connect(ctx, p)
 	}
-	a.missing = a.missing || !p.up && (p.down || !a.admitted)
-	return p.up && !p.busy && !p.retired && a.reached(p.due) // which is now the end of a throttle time
+	a.lacksConnection = a.lacksConnection || !p.up && (p.down || !a.admitted)
+	return p.up && !p.busy && !p.retired && a.isDue(p.due) // while the peer is up, due is the end of its throttle time
 }
 
+// connect starts a connection attempt to p in the background.
 func (a *application) connect(ctx context.Context, p *peer) {
-	p.used = a.now
-	if !p.next.Address.IsValid() {
+	p.lastUsed = a.now
+	if !p.nextTarget.Address.IsValid() {
 		a.unreachable = true
-		a.lose(p, p.unresolved(p.next))
-		a.reached(p.due)
+		a.handleDisconnect(p, p.countUnresolved(p.nextTarget))
+		a.isDue(p.due)
 		return
 	}
-	c, err := p.newClient(ctx, p.next)
+	c, err := p.newClient(ctx, p.nextTarget)
 	if err != nil {
 		return // the fleet is closed
 	}
-	p.held, p.busy = c, true
+	p.conn, p.busy = c, true
 	go func() {
 		up := p.open(ctx, c)
 		a.post(func() {
 			a.releaseSlot()
-			if p.busy, p.used = false, a.now; up {
-				a.established(p)
+			if p.busy, p.lastUsed = false, a.now; up {
+				a.handleConnected(p)
 			}
 		})
 	}()
 }
 
-// established reacts to a connection that has been set up.
-func (a *application) established(p *peer) {
+// handleConnected updates the application after p's connection has been set up.
+func (a *application) handleConnected(p *peer) {
 	p.up, p.down = true, false
-	if !p.listed || !a.library.restarts {
+	if !p.eligible || !a.library.resetsOnRebootstrap {
 		return
 	}
-	for _, other := range a.peers { // they get another chance
+	for _, other := range a.peers { // the other brokers get another chance
 		other.down = false
 	}
-	if a.reachedBroker = a.known; a.bootstrapped && !a.known {
-		a.metadata.retry = a.now.Add(a.library.scan)
+	if a.reachedBroker = a.knowsBrokers; a.bootstrapped && !a.knowsBrokers {
+		a.metadata.notBefore = a.now.Add(a.library.scanInterval)
 	}
 }
 
-// send sends a request for jobs, which stay due if the connection ends first. handle settles them, and says how to count the response.
-func (a *application) send(ctx context.Context, p *peer, req kmsg.Request, jobs []*job, handle func(kmsg.Response, time.Time) reply) {
-	c, sent := p.held, time.Now()
+// send sends req to p in the background, on behalf of jobs. When the response arrives, the state machine calls handle,
+// which completes the jobs and returns the summary to count. If the connection ends first, the jobs stay due.
+func (a *application) send(ctx context.Context, p *peer, req kmsg.Request, jobs []*job, handle func(kmsg.Response, time.Time) responseSummary) {
+	c, sent := p.conn, time.Now()
 	for _, t := range jobs {
-		t.running = true
+		t.inFlight = true
 	}
 	p.busy = true
-	p.update(func(*Tally) { p.sent = sent })
+	p.update(func(*Tally) { p.sentAt = sent })
 	go func() {
 		var resp kmsg.Response
 		up := c.exchange(ctx, func() kmsg.Request { return req }, func(got kmsg.Response) int16 {
 			resp = got
 			return 0
 		})
-		c.poke() // an end may have come with the response
+		c.handleEvent() // the broker's close may have arrived with the response
 		a.post(func() {
-			p.busy, p.used = false, a.now
+			p.busy, p.lastUsed = false, a.now
 			for _, t := range jobs {
-				t.running = false
+				t.inFlight = false
 			}
 			if !up {
 				return
 			}
 			r := handle(resp, sent)
-			r.throttle = throttleOf(resp)
+			r.throttle = throttleTime(resp)
 			p.due = a.now.Add(r.throttle)
-			p.pace(r.throttle > 0)
-			a.update(func(t *Tally) { a.responded(t, p, &r) })
+			p.updatePacing(r.throttle > 0)
+			a.update(func(t *Tally) { a.countPeerResponse(t, p, &r) })
 		})
 	}()
 }
 
 // hasBroker reports whether the application has a connection that it may use for any request.
 func (a *application) hasBroker() bool {
-	return slices.ContainsFunc(a.peers, func(p *peer) bool { return p.listed && p.up })
+	return slices.ContainsFunc(a.peers, func(p *peer) bool { return p.eligible && p.up })
 }
 
 // anyBroker returns a connection for a request that every broker can serve, or nil if the application has to wait for one.
 func (a *application) anyBroker(ctx context.Context) *peer {
-	open := false
+	anyOpen := false
 	for _, p := range a.peers {
-		if p.listed && p.up && a.usable(ctx, p) {
+		if p.eligible && p.up && a.ensureReady(ctx, p) {
 			return p
 		}
-		open = open || p.listed && p.held != nil
+		anyOpen = anyOpen || p.eligible && p.conn != nil
 	}
-	if open {
+	if anyOpen {
 		return nil
 	}
-	a.missing = true
-	reachable := func(p *peer) bool { return p.listed && (!p.down || !a.library.restarts) && !p.due.After(a.now) }
+	a.lacksConnection = true
+	reachable := func(p *peer) bool {
+		return p.eligible && (!p.down || !a.library.resetsOnRebootstrap) && !p.due.After(a.now)
+	}
 	if a.library.rebootstraps && !slices.ContainsFunc(a.peers, reachable) {
 		a.rebootstrap()
 	}
-	if p := a.leastRecent(); p != nil && a.reached(a.searchDue) {
-		if a.searchDue = a.now.Add(a.library.search); a.unreachable {
-			a.searchDue = a.now.Add(max(a.library.search, a.library.slowSearch))
+	if p := a.nextPeerToTry(); p != nil && a.isDue(a.nextSearch) {
+		if a.nextSearch = a.now.Add(a.library.searchInterval); a.unreachable {
+			a.nextSearch = a.now.Add(max(a.library.searchInterval, a.library.slowSearchInterval))
 		}
-		if a.usable(ctx, p) { // Java's bootstrap connection may still be open
+		if a.ensureReady(ctx, p) { // Java's bootstrap connection may still be open
 			return p
 		}
 	}
 	return nil
 }
 
-// leastRecent returns the listed peer to try next: an open one, or else that with the oldest attempt among those not in their backoff.
-func (a *application) leastRecent() (best *peer) {
+// nextPeerToTry returns an eligible peer that has a connection, or else the least recently used one that is not in its
+// backoff. It returns nil if there is none.
+func (a *application) nextPeerToTry() (best *peer) {
 	for i := range a.peers {
-		switch p := a.peers[(i+a.index)%len(a.peers)]; { // applications start with different brokers
-		case !p.listed:
-		case p.held != nil:
+		switch p := a.peers[(i+a.index)%len(a.peers)]; { // different applications start with different brokers
+		case !p.eligible:
+		case p.conn != nil:
 			return p
-		case a.reached(p.due) && (best == nil || p.used.Before(best.used)):
+		case a.isDue(p.due) && (best == nil || p.lastUsed.Before(best.lastUsed)):
 			best = p
 		}
 	}
 	return best
 }
 
-// rebootstrap returns to the bootstrap servers.
+// rebootstrap stops using the brokers from the metadata, and returns to the bootstrap servers.
 func (a *application) rebootstrap() {
-	if a.known && !a.reachedBroker && a.unreachable {
-		a.searchDue = a.now.Add(a.library.scan)
+	if a.knowsBrokers && !a.reachedBroker && a.unreachable {
+		a.nextSearch = a.now.Add(a.library.scanInterval)
 	}
-	a.known = false
-	a.refresh()
+	a.knowsBrokers = false
+	a.refreshMetadata()
 	for _, p := range a.peers {
-		p.listed = p.node < 0
-		if a.library.restarts {
+		p.eligible = p.node < 0
+		if a.library.resetsOnRebootstrap {
 			p.retire()
 			p.down, p.due, p.backoff.attempts = false, time.Time{}, 0
 		}
 	}
-	if a.library.restarts && a.coordinator != nil {
+	if a.library.resetsOnRebootstrap && a.coordinator != nil {
 		a.forgetCoordinator()
 	}
 	for i := range a.partitions {

@@ -6,16 +6,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
-// backlog is a producer's records that have not ended. Those that have a partition are in its queue.
+// backlog tracks a producer's records that are neither acknowledged nor failed. Records that have a partition are in
+// that partition's queue.
 type backlog struct {
-	unsent  []time.Time // by when they were due: the library has no metadata or no room for them
-	queued  int         // in all partitions
-	nextTo  int         // the partition of the next record
-	blocked bool        // the application waits in its call of send
-	broken  bool        // the library will never get a producer ID
+	unsent           []time.Time // the due times of the records for which the library has no metadata or no room yet
+	queued           int         // the number of records in the queues of all partitions
+	nextPartition    int         // the partition of the next record; wraps around
+	blocked          bool        // the application is blocked in its send call
+	gaveUpProducerID bool        // the library will never get a producer ID
 }
 
-// sendRecords gives the library the records that are due, and fails those that have waited too long.
+// sendRecords passes the records that are due to the library, and fails those that have waited too long.
 func (a *application) sendRecords() {
 	a.expireRecords()
 	for {
@@ -24,152 +25,159 @@ func (a *application) sendRecords() {
 			a.blocked = true
 			return
 		}
-		if late := a.now.Sub(a.round); a.blocked && late > 0 { // the application skips the rounds that it has missed
-			a.round = a.round.Add(late.Truncate(a.cohort.Every))
+		if late := a.now.Sub(a.nextRound); a.blocked && late > 0 { // the application skips the rounds that it has missed
+			a.nextRound = a.nextRound.Add(late.Truncate(a.cohort.Every))
 		}
 		a.blocked = false
-		if !a.reached(a.round) {
+		if !a.isDue(a.nextRound) {
 			return
 		}
-		a.unsent = append(a.unsent, a.round)
-		a.round = a.round.Add(a.cohort.Every)
+		a.unsent = append(a.unsent, a.nextRound)
+		a.nextRound = a.nextRound.Add(a.cohort.Every)
 	}
 }
 
-// queueRecords gives each unsent record a partition or an error, until one has to wait.
+// queueRecords assigns each unsent record to a partition or fails it. It stops at the first record that has to wait.
 func (a *application) queueRecords() {
 	for ; len(a.unsent) > 0; a.unsent = a.unsent[1:] {
 		due := a.unsent[0]
-		refused := a.refusedLookup()
+		failed := a.failedLookup()
 		full := a.queued >= a.library.capacity(a.cohort.RecordSize)
-		hasMetadata := len(a.partitions) > 0 && (a.known || !a.library.blocks)
+		hasMetadata := len(a.partitions) > 0 && (a.knowsBrokers || !a.library.blocks)
 		switch {
-		case refused != nil:
+		case failed != nil:
 			a.failUnsent(due)
-			a.count(refused.sent, refused.code)
+			a.countResult(failed.sentAt, failed.code)
 		case hasMetadata && !full:
-			a.queue(due)
+			a.enqueue(due)
 		case full && !a.library.blocks:
 			a.failUnsent(due)
-			a.countError(due, "the producer's queue is full")
-		case a.reached(due.Add(a.library.unsentTimeout())):
+			a.countGivenUp(due, "the producer's queue is full")
+		case a.isDue(due.Add(a.library.unsentTimeout())):
 			a.failUnsent(due)
-			a.countError(due, "a record timed out while it waited for metadata or for room in the producer's buffer")
+			a.countGivenUp(due, "a record timed out while it waited for metadata or for room in the producer's buffer")
 		default:
-			a.doubtTimeout(due, a.library.unsentTimeout())
+			a.noteNearTimeout(due, a.library.unsentTimeout())
 			return
 		}
 	}
 }
 
-// refusedLookup returns the request whose error the library gives to each new record, or nil.
-func (a *application) refusedLookup() *job {
-	for _, t := range []*job{&a.metadata, &a.producerID} {
-		if t.refusal() != 0 {
-			return t
+// failedLookup returns the Metadata or InitProducerId job if it has failed with a non-retriable error, or nil. The
+// library fails each new record with that error.
+func (a *application) failedLookup() *job {
+	for _, j := range []*job{&a.metadata, &a.producerID} {
+		if j.nonRetriableCode() != 0 {
+			return j
 		}
 	}
 	return nil
 }
 
-func (a *application) queue(due time.Time) {
-	part := &a.partitions[a.nextTo%len(a.partitions)]
-	a.nextTo++
+// enqueue adds a record to the next partition's queue, and schedules its Produce request and its expiry.
+func (a *application) enqueue(due time.Time) {
+	part := &a.partitions[a.nextPartition%len(a.partitions)]
+	a.nextPartition++
 	a.queued++
 	part.records = append(part.records, due)
-	part.want(due)
+	part.schedule(due)
 	a.health.Sent(int(part.partition), a.instant(due))
-	a.reached(due.Add(a.library.delivery))
-	a.doubtTimeout(due, a.library.delivery)
+	a.isDue(due.Add(a.library.deliveryTimeout))
+	a.noteNearTimeout(due, a.library.deliveryTimeout)
 }
 
-// failUnsent reports the loss of a record that has no partition.
+// failUnsent reports the failure of a record that has no partition yet.
 func (a *application) failUnsent(due time.Time) {
 	at := a.instant(due)
 	a.health.Sent(0, at)
 	a.health.Produced(a.instant(a.now), health.Result{Through: at, Began: at})
 }
 
-// expireRecords fails the records that have reached the delivery timeout, also if their request is under way.
+// expireRecords fails the records that have reached the delivery timeout, even if their request is in flight.
 func (a *application) expireRecords() {
 	for i := range a.partitions {
 		part := &a.partitions[i]
-		for len(part.records) > 0 && a.reached(part.records[0].Add(a.library.delivery)) {
+		for len(part.records) > 0 && a.isDue(part.records[0].Add(a.library.deliveryTimeout)) {
 			due := part.records[0]
-			part.batch = max(part.batch-1, 0)
-			a.endRecords(part, 1, due, false)
-			a.countError(due, "a record expired at the delivery timeout")
-			a.unsure = mayExpire
+			part.batchRecords = max(part.batchRecords-1, 0)
+			a.completeRecords(part, 1, due, false)
+			a.countGivenUp(due, "a record expired at the delivery timeout")
+			a.uncertainty = reasonMayExpire
 		}
 		if len(part.records) > 0 {
-			a.doubtTimeout(part.records[0], a.library.delivery)
+			a.noteNearTimeout(part.records[0], a.library.deliveryTimeout)
 		}
 	}
 }
 
-const mayExpire = "its library may give up records that come this close to their timeout"
+const reasonMayExpire = "its library may give up records that come this close to their timeout"
 
-// doubtTimeout notes that a record waits so long that it would time out in a library whose retry comes a backoff later.
-func (a *application) doubtTimeout(due time.Time, timeout time.Duration) {
-	const stalled = 250 * time.Millisecond
-	near := max(timeout-a.library.reconnect.Max-retryBackoffMax, stalled)
-	if !a.hasLost { // there is no backoff, but the next retransmission can take as long as all before it
-		near = max(near, timeout/3)
+// noteNearTimeout marks the error count as uncertain if a record has waited almost until its timeout. The real library
+// might retry one backoff later than the model, and the record would then expire.
+func (a *application) noteNearTimeout(due time.Time, timeout time.Duration) {
+	const minWait = 250 * time.Millisecond
+	threshold := max(timeout-a.library.reconnect.Max-retryBackoffMax, minWait)
+	// No backoff applies, but the next TCP retransmission can take as long as all earlier ones together.
+	if !a.hadConnectionFailure {
+		threshold = max(threshold, timeout/3)
 	}
-	if a.reached(due.Add(near)) {
-		a.unsure = mayExpire
+	if a.isDue(due.Add(threshold)) {
+		a.uncertainty = reasonMayExpire
 	}
 }
 
-// batchSize returns the most records of one partition in a request for several. A model has one request in flight, so it sends large
-// ones. Under a quota that would get its backlog through in a burst, which the many small requests of a library cannot.
+// batchSize returns the maximum number of records per partition in a request for that many partitions. The model has
+// only one request in flight, so it normally sends large ones. After throttling it sends small ones, as a real library
+// does: a large request would get the whole backlog past the quota in one burst.
 func (p *peer) batchSize(partitions int) int {
 	const requestBytes, pacedBytes, recordOverhead = 1_000_000, 16 << 10, 16
 	if p.isPipelined() {
 		return min(1+int(linger/p.cohort.Every), max(pacedBytes/(p.cohort.RecordSize+recordOverhead), 1))
 	}
 	bytes := requestBytes / partitions
-	if p.paced > 0 {
+	if p.pacedRequests > 0 {
 		bytes = min(bytes, pacedBytes)
 	}
 	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
 }
 
-// isPipelined reports whether the peer's backlog stands for requests that the library has sent already. librdkafka does not wait for
-// a throttle time. It sends each partition's records after their linger, and the broker then reads those requests one by one.
+// isPipelined reports whether the peer's backlog represents requests that the real library would have sent already.
+// librdkafka does not wait for a throttle time. It sends each partition's records after linger.ms, and the broker then
+// reads those requests one by one.
 func (p *peer) isPipelined() bool {
 	l := p.app.library
-	return p.paced > 0 && !l.consumer && !l.blocks && !l.idempotent
+	return p.pacedRequests > 0 && !l.consumer && !l.blocks && !l.idempotent
 }
 
-// pace notes whether a response had a throttle time.
-func (p *peer) pace(throttled bool) {
+// updatePacing keeps the next ten requests small after a throttled response, and counts them down otherwise.
+func (p *peer) updatePacing(throttled bool) {
 	const requests = 10
-	p.paced = max(p.paced-1, 0)
+	p.pacedRequests = max(p.pacedRequests-1, 0)
 	if throttled {
-		p.paced = requests
+		p.pacedRequests = requests
 	}
 }
 
-// produced ends the records of a partition's Produce request.
-func (a *application) produced(part *partition, sent time.Time, code int16) {
-	part.job = job{} // an error ends these records, and does not hold back later ones
-	for _, due := range a.endRecords(part, part.batch, sent, code == 0) {
-		a.count(due, code)
+// handleProduceResult completes the records of a partition's Produce request with the response's error code.
+func (a *application) handleProduceResult(part *partition, sent time.Time, code int16) {
+	part.job = job{} // an error fails these records, and does not delay later ones
+	for _, due := range a.completeRecords(part, part.batchRecords, sent, code == 0) {
+		a.countResult(due, code)
 		if code == 0 {
 			a.cohort.health.Records(a.instant(a.now), a.instant(due), 1)
 		}
 	}
 }
 
-// endRecords removes the first n records of a partition, and returns them.
-func (a *application) endRecords(part *partition, n int, began time.Time, ok bool) []time.Time {
+// completeRecords removes the first n records from a partition's queue, reports their result and returns their due
+// times.
+func (a *application) completeRecords(part *partition, n int, began time.Time, ok bool) []time.Time {
 	ended := part.records[:n]
 	part.records = part.records[n:]
 	a.queued -= n
 	part.due = time.Time{}
 	if len(part.records) > 0 {
-		part.want(part.records[0])
+		part.schedule(part.records[0])
 	}
 	if n > 0 {
 		a.health.Produced(a.instant(a.now), health.Result{
@@ -179,9 +187,10 @@ func (a *application) endRecords(part *partition, n int, began time.Time, ok boo
 	return ended
 }
 
-// failLogin reacts to a TLS or SASL error.
-func (a *application) failLogin() {
+// handleLoginFailure handles a TLS or SASL error. A library with needsFirstLogin gives up on the producer ID that it is
+// waiting for.
+func (a *application) handleLoginFailure() {
 	if a.library.needsFirstLogin && !a.producerID.due.IsZero() {
-		a.broken = true
+		a.gaveUpProducerID = true
 	}
 }

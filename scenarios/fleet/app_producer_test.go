@@ -16,7 +16,7 @@ import (
 func TestAProducerThatFallsBehindStopsWorkingThoughItsRequestsSucceed(t *testing.T) {
 	t.Parallel()
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 1, "librdkafka-producer")
+	cluster, c := newClusterAndCohort(t, 1, "librdkafka-producer")
 	c.Count, c.RecordSize = 1, 600_000 // one record for each request
 	c.Every = 100 * time.Millisecond
 	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
@@ -24,15 +24,15 @@ func TestAProducerThatFallsBehindStopsWorkingThoughItsRequestsSucceed(t *testing
 		cluster.SleepControl(func() { time.Sleep(5 * c.Every) }) //nolint:forbidigo // the broker is slow
 		return nil, nil, false
 	})
-	_, tally := populate(t, c)
-	g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountRecords, 3), HaveField("Working", 0), HaveField("Undecided", 0)))
+	_, tally := startCohort(t, c)
+	g.Eventually(tally, time.Minute).Should(And(haveCountAtLeast(fleet.CountRecords, 3), HaveField("Working", 0), HaveField("Undecided", 0)))
 	g.Expect(tally()).To(HaveField("Counts", Not(HaveKey(fleet.CountErrors))))
 }
 
 func TestRecordsExpireAndTheirDelayLastsUntilALaterOneSucceeds(t *testing.T) {
 	t.Parallel()
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 1, "librdkafka-producer")
+	cluster, c := newClusterAndCohort(t, 1, "librdkafka-producer")
 	c.App.Properties = map[string]string{"message.timeout.ms": "200"}
 	var recovered atomic.Bool
 	cluster.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -41,8 +41,8 @@ func TestRecordsExpireAndTheirDelayLastsUntilALaterOneSucceeds(t *testing.T) {
 		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: "t", Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.NotEnoughReplicas.Code}}}}
 		return resp, nil, !recovered.Load()
 	})
-	_, tally := populate(t, c)
-	g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountErrors, 100), HaveField("Working", 0)))
+	_, tally := startCohort(t, c)
+	g.Eventually(tally, time.Minute).Should(And(haveCountAtLeast(fleet.CountErrors, 100), HaveField("Working", 0)))
 	recovered.Store(true)
 	g.Eventually(tally, time.Minute).Should(HaveField("Working", 2))
 	total, _ := tally()
@@ -52,13 +52,13 @@ func TestRecordsExpireAndTheirDelayLastsUntilALaterOneSucceeds(t *testing.T) {
 func TestAJavaProducerWithoutMetadataBlocksAndSkipsRecords(t *testing.T) {
 	t.Parallel()
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 1, "java-producer")
+	cluster, c := newClusterAndCohort(t, 1, "java-producer")
 	cluster.Close()
 	c.Count = 1
 	c.App.Properties = map[string]string{"max.block.ms": "500"}
 	began := time.Now()
-	_, tally := populate(t, c)
-	g.Eventually(tally, time.Minute).Should(counted(fleet.CountErrors, 2))
+	_, tally := startCohort(t, c)
+	g.Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountErrors, 2))
 	total, _ := tally()
 	g.Expect(total.Counts[fleet.CountErrors]).To(BeNumerically("<=", time.Since(began)/(400*time.Millisecond)), "one error for each wait")
 	g.Expect(len(total.Pending[fleet.DelayLatency])).To(BeNumerically(">", 40), "the skipped records are late")

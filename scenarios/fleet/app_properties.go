@@ -12,9 +12,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition"
 )
 
-// A model accepts the values that its library accepts. A test in package realapp gives the libraries each limit of this file.
+// A model accepts the same property values as its library. A test in package realapp checks each limit in this file
+// against the real libraries.
 
-// never stands for a timeout that is turned off.
+// never is the value of a timeout that is disabled.
 const never = 10_000 * time.Hour
 
 // library returns the application's library with its properties applied.
@@ -44,26 +45,26 @@ func (a *App) library() (*library, error) {
 	return &l, l.applyLibrdkafkaRules(a.Properties)
 }
 
-// applyJavaRules applies what Java derives from several properties.
+// applyJavaRules applies the Java client's rules that involve several properties.
 func (l *library) applyJavaRules(given map[string]string) error {
 	if given["reconnect.backoff.ms"] != "" && given["reconnect.backoff.max.ms"] == "" {
 		l.reconnect.Max = l.reconnect.Backoff // the backoff then does not grow
 	}
 	l.reconnect.Backoff = min(l.reconnect.Backoff, l.reconnect.Max)
 	l.reconnect.Setup = min(l.reconnect.Setup, l.reconnect.SetupMax)
-	least := min(l.reconnect.Request+linger, math.MaxInt32*time.Millisecond)
-	if l.delivery < least && given["delivery.timeout.ms"] != "" {
+	minDelivery := min(l.reconnect.Request+linger, math.MaxInt32*time.Millisecond)
+	if l.deliveryTimeout < minDelivery && given["delivery.timeout.ms"] != "" {
 		return condition.KeyErrorf("delivery.timeout.ms", "invalid delivery.timeout.ms %d: want at least linger.ms + request.timeout.ms, which is %d",
-			l.delivery.Milliseconds(), least.Milliseconds())
+			l.deliveryTimeout.Milliseconds(), minDelivery.Milliseconds())
 	}
-	l.delivery = max(l.delivery, least)
-	if l.idle > 0 { // a connection is also idle while it waits for a response
-		l.reconnect.Request = min(l.reconnect.Request, l.idle)
+	l.deliveryTimeout = max(l.deliveryTimeout, minDelivery)
+	if l.maxIdle > 0 { // a connection is also idle while it waits for a response
+		l.reconnect.Request = min(l.reconnect.Request, l.maxIdle)
 	}
 	return nil
 }
 
-// applyLibrdkafkaRules applies what librdkafka derives from several properties.
+// applyLibrdkafkaRules applies librdkafka's rules that involve several properties.
 func (l *library) applyLibrdkafkaRules(given map[string]string) error {
 	if l.reconnect.Max < l.reconnect.Backoff {
 		key := "reconnect.backoff.ms"
@@ -73,66 +74,67 @@ func (l *library) applyLibrdkafkaRules(given map[string]string) error {
 		return condition.KeyErrorf(key, "reconnect.backoff.ms is %d and reconnect.backoff.max.ms is %d: librdkafka does not start "+
 			"unless the maximum is at least the backoff", l.reconnect.Backoff.Milliseconds(), l.reconnect.Max.Milliseconds())
 	}
-	l.search = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
+	l.searchInterval = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
 	return nil
 }
 
 // property is a client config that a model implements.
 type property interface {
-	// set returns what the library wants if it rejects the value, and otherwise "".
+	// set applies the value and returns "". If the library rejects the value, set returns a description of the valid
+	// values.
 	set(value string) (want string)
-	// isModelled reports whether the model can follow the library with the value that was set.
+	// isModelled reports whether the model can predict the library with the value that was set.
 	isModelled() bool
 }
 
-// millis is a property in milliseconds.
-type millis struct {
-	to          *time.Duration
-	least, most int64
-	offBelow    int64         // a smaller value turns the timeout off
-	modelled    time.Duration // below it, the library's own speed or its fetch wait decides whether it works
+// millisProperty is a property whose value is a duration in milliseconds.
+type millisProperty struct {
+	field              *time.Duration
+	minValue, maxValue int64
+	disabledBelow      int64         // a value below this disables the timeout
+	minModelled        time.Duration // below this value, the library's own speed or its fetch wait decides whether it works
 }
 
-func (m millis) set(value string) string {
+func (m millisProperty) set(value string) string {
 	n, err := strconv.ParseInt(value, 10, 64)
-	if err != nil || n < m.least || n > m.most {
-		return m.want()
+	if err != nil || n < m.minValue || n > m.maxValue {
+		return m.validValues()
 	}
-	*m.to = time.Duration(min(max(n, 0), never.Milliseconds())) * time.Millisecond
-	if n < m.offBelow {
-		*m.to = never
+	*m.field = time.Duration(min(max(n, 0), never.Milliseconds())) * time.Millisecond
+	if n < m.disabledBelow {
+		*m.field = never
 	}
 	return ""
 }
 
-func (m millis) want() string {
+func (m millisProperty) validValues() string {
 	switch {
-	case m.least == math.MinInt64:
+	case m.minValue == math.MinInt64:
 		return "milliseconds"
-	case m.most == math.MaxInt64:
-		return fmt.Sprintf("milliseconds, at least %d", m.least)
+	case m.maxValue == math.MaxInt64:
+		return fmt.Sprintf("milliseconds, at least %d", m.minValue)
 	}
-	return fmt.Sprintf("milliseconds, from %d to %d", m.least, m.most)
+	return fmt.Sprintf("milliseconds, from %d to %d", m.minValue, m.maxValue)
 }
 
-func (m millis) isModelled() bool { return *m.to >= m.modelled }
+func (m millisProperty) isModelled() bool { return *m.field >= m.minModelled }
 
-// choice is a property with two meanings. The first word of each is the usual one.
-type choice struct {
-	to      *bool
-	yes, no []string
+// boolProperty is a property that is on or off. The first spelling in each list is the usual one.
+type boolProperty struct {
+	field                   *bool
+	trueValues, falseValues []string
 }
 
-func (c choice) set(value string) string {
+func (b boolProperty) set(value string) string {
 	value = strings.ToLower(value)
-	*c.to = slices.Contains(c.yes, value)
-	if *c.to || slices.Contains(c.no, value) {
+	*b.field = slices.Contains(b.trueValues, value)
+	if *b.field || slices.Contains(b.falseValues, value) {
 		return ""
 	}
-	return c.yes[0] + " or " + c.no[0]
+	return b.trueValues[0] + " or " + b.falseValues[0]
 }
 
-func (choice) isModelled() bool { return true }
+func (boolProperty) isModelled() bool { return true }
 
 // properties returns the configs that the model implements.
 func (l *library) properties() map[string]property {
@@ -140,7 +142,7 @@ func (l *library) properties() map[string]property {
 	if l.software == javaSoftware {
 		all = l.javaProperties()
 	}
-	all["metadata.recovery.strategy"] = choice{&l.rebootstraps, []string{"rebootstrap"}, []string{"none"}}
+	all["metadata.recovery.strategy"] = boolProperty{&l.rebootstraps, []string{"rebootstrap"}, []string{"none"}}
 	if l.consumer {
 		for _, key := range []string{"enable.idempotence", "delivery.timeout.ms", "message.timeout.ms", "max.block.ms"} {
 			delete(all, key)
@@ -149,7 +151,7 @@ func (l *library) properties() map[string]property {
 	return all
 }
 
-// shortestTimeout returns the least timeout under which the model follows the library.
+// shortestTimeout returns the shortest timeout with which the model still predicts the library.
 func (l *library) shortestTimeout() time.Duration {
 	if l.consumer {
 		return 600 * time.Millisecond // an empty fetch takes 500 ms
@@ -158,33 +160,33 @@ func (l *library) shortestTimeout() time.Duration {
 }
 
 func (l *library) javaProperties() map[string]property {
-	const anyLong, mostLong, mostInt = math.MinInt64, math.MaxInt64, math.MaxInt32
-	const jvmStart = 5 * time.Second // which its first connection can take
+	const minLong, maxLong, maxInt = math.MinInt64, math.MaxInt64, math.MaxInt32
+	const jvmStart = 5 * time.Second // the first connection of a new JVM can take this long
 	shortest := l.shortestTimeout()
 	return map[string]property{
-		"reconnect.backoff.ms":               millis{to: &l.reconnect.Backoff, most: mostLong},
-		"reconnect.backoff.max.ms":           millis{to: &l.reconnect.Max, most: mostLong},
-		"socket.connection.setup.timeout.ms": millis{to: &l.reconnect.Setup, least: anyLong, most: mostLong, offBelow: anyLong, modelled: shortest},
-		"connections.max.idle.ms":            millis{to: &l.idle, least: anyLong, most: mostLong, modelled: shortest},
-		"request.timeout.ms":                 millis{to: &l.reconnect.Request, most: mostInt, modelled: shortest},
-		"metadata.max.age.ms":                millis{to: &l.metadataAge, most: mostLong},
-		"delivery.timeout.ms":                millis{to: &l.delivery, most: mostInt, modelled: time.Second},
-		"max.block.ms":                       millis{to: &l.maxBlock, most: mostLong, modelled: jvmStart},
-		"enable.idempotence":                 choice{&l.idempotent, []string{"true"}, []string{"false"}},
+		"reconnect.backoff.ms":               millisProperty{field: &l.reconnect.Backoff, maxValue: maxLong},
+		"reconnect.backoff.max.ms":           millisProperty{field: &l.reconnect.Max, maxValue: maxLong},
+		"socket.connection.setup.timeout.ms": millisProperty{field: &l.reconnect.Setup, minValue: minLong, maxValue: maxLong, disabledBelow: minLong, minModelled: shortest},
+		"connections.max.idle.ms":            millisProperty{field: &l.maxIdle, minValue: minLong, maxValue: maxLong, minModelled: shortest},
+		"request.timeout.ms":                 millisProperty{field: &l.reconnect.Request, maxValue: maxInt, minModelled: shortest},
+		"metadata.max.age.ms":                millisProperty{field: &l.metadataMaxAge, maxValue: maxLong},
+		"delivery.timeout.ms":                millisProperty{field: &l.deliveryTimeout, maxValue: maxInt, minModelled: time.Second},
+		"max.block.ms":                       millisProperty{field: &l.maxBlock, maxValue: maxLong, minModelled: jvmStart},
+		"enable.idempotence":                 boolProperty{&l.idempotent, []string{"true"}, []string{"false"}},
 	}
 }
 
 func (l *library) librdkafkaProperties() map[string]property {
-	const hour, mostInt = 3_600_000, math.MaxInt32
+	const hour, maxInt = 3_600_000, math.MaxInt32
 	shortest := l.shortestTimeout()
 	return map[string]property{
-		"reconnect.backoff.ms":               millis{to: &l.reconnect.Backoff, most: hour},
-		"reconnect.backoff.max.ms":           millis{to: &l.reconnect.Max, most: hour},
-		"socket.connection.setup.timeout.ms": millis{to: &l.reconnect.Setup, least: 1000, most: mostInt},
-		"connections.max.idle.ms":            millis{to: &l.idle, most: mostInt, offBelow: 1, modelled: shortest},
-		"socket.timeout.ms":                  millis{to: &l.reconnect.Request, least: 10, most: 300_000, modelled: shortest},
-		"topic.metadata.refresh.interval.ms": millis{to: &l.metadataAge, least: -1, most: hour, offBelow: 1, modelled: shortest},
-		"message.timeout.ms":                 millis{to: &l.delivery, most: mostInt, offBelow: 1, modelled: shortest},
-		"enable.idempotence":                 choice{&l.idempotent, []string{"true", "t", "1"}, []string{"false", "f", "0"}},
+		"reconnect.backoff.ms":               millisProperty{field: &l.reconnect.Backoff, maxValue: hour},
+		"reconnect.backoff.max.ms":           millisProperty{field: &l.reconnect.Max, maxValue: hour},
+		"socket.connection.setup.timeout.ms": millisProperty{field: &l.reconnect.Setup, minValue: 1000, maxValue: maxInt},
+		"connections.max.idle.ms":            millisProperty{field: &l.maxIdle, maxValue: maxInt, disabledBelow: 1, minModelled: shortest},
+		"socket.timeout.ms":                  millisProperty{field: &l.reconnect.Request, minValue: 10, maxValue: 300_000, minModelled: shortest},
+		"topic.metadata.refresh.interval.ms": millisProperty{field: &l.metadataMaxAge, minValue: -1, maxValue: hour, disabledBelow: 1, minModelled: shortest},
+		"message.timeout.ms":                 millisProperty{field: &l.deliveryTimeout, maxValue: maxInt, disabledBelow: 1, minModelled: shortest},
+		"enable.idempotence":                 boolProperty{&l.idempotent, []string{"true", "t", "1"}, []string{"false", "f", "0"}},
 	}
 }

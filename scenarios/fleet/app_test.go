@@ -15,8 +15,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// onCluster returns a cluster whose topic has one partition on each broker, and a cohort that bootstraps at its first broker.
-func onCluster(t *testing.T, brokers int, app string) (*kfake.Cluster, *fleet.Cohort) {
+// newClusterAndCohort returns a cluster whose topic has one partition on each broker, and a cohort that bootstraps at
+// its first broker.
+func newClusterAndCohort(t *testing.T, brokers int, app string) (*kfake.Cluster, *fleet.Cohort) {
 	t.Helper()
 	g := NewWithT(t)
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(brokers), kfake.SeedTopics(int32(brokers), "t"))
@@ -40,8 +41,8 @@ func TestApplicationsKeepTheConnectionsOfTheirLibrary(t *testing.T) {
 	for app, each := range map[string]int{"java-producer": 4, "java-consumer": 5, "librdkafka-producer": 3, "librdkafka-consumer": 4} {
 		t.Run(app, func(t *testing.T) {
 			g := NewWithT(t)
-			_, c := onCluster(t, 3, app)
-			p, tally := populate(t, c)
+			_, c := newClusterAndCohort(t, 3, app)
+			p, tally := startCohort(t, c)
 			g.Eventually(tally, time.Minute).Should(And(HaveField("Working", 2), HaveField("Connected", 2), HaveField("Open", 2*each)))
 			g.Expect(p.Connections()).To(HaveLen(2 * each))
 			most, _ := c.App.Connections(2, 3)
@@ -54,9 +55,9 @@ func TestApplicationsKeepTheConnectionsOfTheirLibrary(t *testing.T) {
 
 func TestAnApplicationFollowsItsLeaderAndAConsumerReadsEachRecordOnce(t *testing.T) {
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 2, "java-producer")
-	p, produced := populate(t, c)
-	g.Eventually(produced, time.Minute).Should(counted(fleet.CountRecords, 4))
+	cluster, c := newClusterAndCohort(t, 2, "java-producer")
+	p, produced := startCohort(t, c)
+	g.Eventually(produced, time.Minute).Should(haveCountAtLeast(fleet.CountRecords, 4))
 	g.Expect(cluster.MoveTopicPartition("t", 0, 1)).To(Succeed())
 	before := cluster.PartitionInfo("t", 0).HighWatermark
 	g.Eventually(func() int64 { return cluster.PartitionInfo("t", 0).HighWatermark }, time.Minute).Should(BeNumerically(">", before+4))
@@ -64,16 +65,16 @@ func TestAnApplicationFollowsItsLeaderAndAConsumerReadsEachRecordOnce(t *testing
 	g.Expect(produced()).To(HaveField("Counts", Not(HaveKey(fleet.CountErrors))), "the library retries NOT_LEADER_OR_FOLLOWER")
 
 	c.App, c.Count = &fleet.App{Name: "librdkafka-consumer", GroupID: "g"}, 1
-	_, consumed := populate(t, c)
-	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountResponses, 20)) // a record that was under way has arrived by now
+	_, consumed := startCohort(t, c)
+	g.Eventually(consumed, time.Minute).Should(haveCountAtLeast(fleet.CountResponses, 20)) // a record that was under way has arrived by now
 	written := int(cluster.PartitionInfo("t", 0).HighWatermark + cluster.PartitionInfo("t", 1).HighWatermark)
-	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountRecords, written))
+	g.Eventually(consumed, time.Minute).Should(haveCountAtLeast(fleet.CountRecords, written))
 	g.Consistently(consumed).Should(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, written)))
 }
 
 func TestAConsumerWorksOnlyWhileItMayCommit(t *testing.T) {
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 1, "java-consumer")
+	cluster, c := newClusterAndCohort(t, 1, "java-consumer")
 	var allowed atomic.Bool
 	cluster.ControlKey(kmsg.OffsetCommit.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
@@ -83,18 +84,18 @@ func TestAConsumerWorksOnlyWhileItMayCommit(t *testing.T) {
 		}}
 		return resp, nil, !allowed.Load()
 	})
-	_, tally := populate(t, c)
+	_, tally := startCohort(t, c)
 	g.Eventually(tally, time.Minute).Should(And(
-		counted(fleet.CountDenied, 2), HaveField("Working", 0), HaveField("Undecided", 0), HaveField("LastError", "GROUP_AUTHORIZATION_FAILED")))
+		haveCountAtLeast(fleet.CountDenied, 2), HaveField("Working", 0), HaveField("Undecided", 0), HaveField("LastError", "GROUP_AUTHORIZATION_FAILED")))
 	allowed.Store(true)
 	g.Eventually(tally, time.Minute).Should(HaveField("Working", 2))
 }
 
 func TestOnlyLaterRequestsShowThatAnApplicationWorks(t *testing.T) {
 	g := NewWithT(t)
-	_, c := onCluster(t, 1, "java-producer")
+	_, c := newClusterAndCohort(t, 1, "java-producer")
 	c.Count, c.Every = 1, time.Hour
-	p, tally := populate(t, c)
+	p, tally := startCohort(t, c)
 	g.Eventually(tally, time.Minute).Should(HaveField("Working", 1))
 	p.ForgetWork()
 	g.Expect(tally()).To(And(HaveField("Working", 0), HaveField("Undecided", 1)))
@@ -106,19 +107,19 @@ func TestAnApplicationThatCannotReachOneLeaderDoesNotWork(t *testing.T) {
 		t.Run(app, func(t *testing.T) {
 			t.Parallel()
 			g := NewWithT(t)
-			cluster, c := onCluster(t, 2, app)
+			cluster, c := newClusterAndCohort(t, 2, app)
 			unreachable := cluster.ListenAddrs()[1-cluster.CoordinatorFor("g")]
 			c.Resolve = func(host string, port uint16) (fleet.Target, bool) {
 				address := netip.AddrPortFrom(netip.MustParseAddr(host), port)
 				return fleet.Target{Address: address}, address.String() != unreachable
 			}
-			_, tally := populate(t, c)
+			_, tally := startCohort(t, c)
 			g.Eventually(func() (*fleet.Tally, error) {
 				now, err := tally()
 				g.Expect(now.Working).To(BeZero(), "at no time does one work")
 				return now, err
 			}, time.Minute).Should(And(
-				counted(fleet.CountResponses, 4), counted(fleet.CountRefused, 1), HaveField("Working", 0), HaveField("Undecided", 0),
+				haveCountAtLeast(fleet.CountResponses, 4), haveCountAtLeast(fleet.CountRefused, 1), HaveField("Working", 0), HaveField("Undecided", 0),
 				HaveField("LastError", ContainSubstring(unreachable))))
 		})
 	}
@@ -127,14 +128,14 @@ func TestAnApplicationThatCannotReachOneLeaderDoesNotWork(t *testing.T) {
 func TestLibrdkafkaEscapesItsBackoffByBootstrappingAgain(t *testing.T) {
 	t.Parallel()
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 1, "librdkafka-consumer")
+	cluster, c := newClusterAndCohort(t, 1, "librdkafka-consumer")
 	cluster.Close()
 	c.Count = 1
-	_, storm := populate(t, c)
+	_, storm := startCohort(t, c)
 	c.App = &fleet.App{Name: c.App.Name, Properties: map[string]string{"metadata.recovery.strategy": "none"}}
-	_, patient := populate(t, c)
-	g.Eventually(storm, time.Minute).Should(counted(fleet.CountAttempts, 30))
-	g.Expect(patient()).To(And(counted(fleet.CountAttempts, 1), Not(counted(fleet.CountAttempts, 15))))
+	_, patient := startCohort(t, c)
+	g.Eventually(storm, time.Minute).Should(haveCountAtLeast(fleet.CountAttempts, 30))
+	g.Expect(patient()).To(And(haveCountAtLeast(fleet.CountAttempts, 1), Not(haveCountAtLeast(fleet.CountAttempts, 15))))
 }
 
 func TestAModelRefusesPropertiesThatItWouldIgnore(t *testing.T) {
@@ -153,7 +154,7 @@ func TestAModelRefusesPropertiesThatItWouldIgnore(t *testing.T) {
 
 func TestAProducerFollowsTheAdvertisedAddressOfASingleBrokerUnlessItIsPinned(t *testing.T) {
 	g := NewWithT(t)
-	_, c := onCluster(t, 1, "")
+	_, c := newClusterAndCohort(t, 1, "")
 	closed, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(closed.Close()).To(Succeed())
@@ -161,18 +162,18 @@ func TestAProducerFollowsTheAdvertisedAddressOfASingleBrokerUnlessItIsPinned(t *
 		return fleet.Target{Address: netip.MustParseAddrPort(closed.Addr().String())}, true
 	}
 	c.Reconnect = fleet.Preset("java")
-	_, tally := populate(t, c)
-	g.Eventually(tally, time.Minute).Should(counted(fleet.CountRefused, 4))
+	_, tally := startCohort(t, c)
+	g.Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountRefused, 4))
 	g.Expect(tally()).To(And(HaveField("Connected", 0), HaveField("Counts", Not(HaveKey(fleet.CountRecords)))))
 
 	c.Pinned = true
-	_, tally = populate(t, c)
-	g.Eventually(tally, time.Minute).Should(counted(fleet.CountRecords, 4))
+	_, tally = startCohort(t, c)
+	g.Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountRecords, 4))
 }
 
 func TestAReconnectKeepsTheScheduleOfRequests(t *testing.T) {
 	g := NewWithT(t)
-	cluster, c := onCluster(t, 1, "")
+	cluster, c := newClusterAndCohort(t, 1, "")
 	c.Count, c.Every, c.Reconnect = 1, time.Hour, fleet.Reconnect{Backoff: time.Millisecond, Max: time.Millisecond}
 	f, err := fleet.New(0)
 	g.Expect(err).NotTo(HaveOccurred())
@@ -185,17 +186,17 @@ func TestAReconnectKeepsTheScheduleOfRequests(t *testing.T) {
 		total.Extend(later["c"])
 		return total, err
 	}
-	g.Eventually(tally, time.Minute).Should(counted(fleet.CountRecords, 1))
+	g.Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountRecords, 1))
 	for attempts := 2; attempts <= 4; attempts++ {
 		g.Expect(f.CloseWhere(nil, fleet.RST)).To(Equal(1))
-		g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountAttempts, attempts), HaveField("Connected", 1)))
+		g.Eventually(tally, time.Minute).Should(And(haveCountAtLeast(fleet.CountAttempts, attempts), HaveField("Connected", 1)))
 	}
 	g.Expect(cluster.PartitionInfo("t", 0).HighWatermark).To(BeEquivalentTo(1))
 }
 
 func TestACommitFailsWhileTheCoordinatorLoads(t *testing.T) {
 	t.Parallel()
-	cluster, c := onCluster(t, 1, "librdkafka-consumer")
+	cluster, c := newClusterAndCohort(t, 1, "librdkafka-consumer")
 	cluster.ControlKey(kmsg.OffsetCommit.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 		resp.Topics = []kmsg.OffsetCommitResponseTopic{{
@@ -203,17 +204,17 @@ func TestACommitFailsWhileTheCoordinatorLoads(t *testing.T) {
 		}}
 		return resp, nil, true
 	})
-	_, tally := populate(t, c)
-	NewWithT(t).Eventually(tally, time.Minute).Should(And(counted(fleet.CountErrors, 1), HaveField("Working", 2)))
+	_, tally := startCohort(t, c)
+	NewWithT(t).Eventually(tally, time.Minute).Should(And(haveCountAtLeast(fleet.CountErrors, 1), HaveField("Working", 2)))
 }
 
 func TestJavaClosesAConnectionThatIsIdleWhileItWaitsForAResponse(t *testing.T) {
 	t.Parallel()
-	cluster, c := onCluster(t, 1, "java-consumer")
+	cluster, c := newClusterAndCohort(t, 1, "java-consumer")
 	c.App.Properties = map[string]string{"connections.max.idle.ms": "700", "request.timeout.ms": "3600000"}
 	cluster.ControlKey(kmsg.OffsetCommit.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		return nil, nil, true // no response
 	})
-	_, tally := populate(t, c)
-	NewWithT(t).Eventually(tally, time.Minute).Should(counted(fleet.CountErrors, 1))
+	_, tally := startCohort(t, c)
+	NewWithT(t).Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountErrors, 1))
 }

@@ -11,63 +11,65 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Churn is a coming and going of clients.
+// Churn describes a load of clients that keep connecting and disconnecting.
 type Churn struct {
-	// Plan says who comes; the counts of its groups are their shares, and Rate is how many come a second.
+	// Plan describes the clients. The counts of its groups give their proportions, and Rate is the number of new
+	// clients per second.
 	Plan
-	// Hold is the mean time for which a client stays, once it is up; each stays between none and twice of it.
+	// Hold is the mean time for which a client stays connected once it is up. Each client's time is drawn uniformly
+	// between 0 and twice Hold.
 	Hold time.Duration
-	// How are the ways in which clients leave, drawn evenly; empty: FIN.
+	// How lists the ways in which clients close. Each client picks one at random. Empty means FIN.
 	How []How
-	// Seed makes the draws repeatable.
+	// Seed makes the random choices repeatable.
 	Seed uint64
 }
 
-// Churn opens and closes clients until ctx ends; then it returns, with nil, when none is opening any more. Clients that are up
-// then stay until their time is over or the fleet is closed.
+// Churn opens and closes clients until ctx is done. It then waits for the clients that are still connecting, and
+// returns nil. Clients that are up stay until their hold time is over or the fleet is closed.
 func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 	if churn.Rate <= 0 {
 		return errors.New("a churn needs a rate")
 	}
-	if err := errors.Join(churn.Validate(), check(&churn.Plan)); err != nil {
+	if err := errors.Join(churn.Validate(), checkResources(&churn.Plan)); err != nil {
 		return err
 	}
-	groups, err := makeReady(&churn.Plan)
+	groups, err := prepareGroups(&churn.Plan)
 	if err != nil {
 		return err
 	}
 	if len(churn.How) == 0 {
 		churn.How = []How{FIN}
 	}
-	turn := interleave(groups)
-	if len(turn) == 0 {
+	sequence := interleave(groups)
+	if len(sequence) == 0 {
 		return errors.New("a churn needs clients")
 	}
-	draw := rand.New(rand.NewPCG(churn.Seed, 1)) //nolint:gosec // repeatable on purpose
-	limit := rate.NewLimiter(rate.Limit(churn.Rate), 1)
+	random := rand.New(rand.NewPCG(churn.Seed, 1)) //nolint:gosec // repeatable on purpose
+	limiter := rate.NewLimiter(rate.Limit(churn.Rate), 1)
 	slots := make(chan struct{}, churn.parallel())
 	var opening sync.WaitGroup
 	defer opening.Wait()
 	for i := 0; ; i++ {
-		if limit.Wait(ctx) != nil {
-			return nil // the end of ctx is the end of the churn
+		if limiter.Wait(ctx) != nil {
+			return nil // ctx is the normal way to end the churn
 		}
 		select {
 		case slots <- struct{}{}:
 		case <-ctx.Done():
 			return nil
 		}
-		next := turn[i%len(turn)]
+		next := sequence[i%len(sequence)]
 		c, err := f.newClient(next.group, i)
 		if err != nil {
 			return fmt.Errorf("churn: %w", err)
 		}
-		stay, how := time.Duration(draw.Float64()*2*float64(churn.Hold)), churn.How[draw.IntN(len(churn.How))]
+		holdTime, closeMode := time.Duration(random.Float64()*2*float64(churn.Hold)), churn.How[random.IntN(len(churn.How))]
 		opening.Go(func() {
 			defer func() { <-slots }()
-			f.launch(f.life, c)
-			f.agenda.add(time.Now().Add(stay), func() {
-				_, _ = c.close(how) // the record says how it ended
+			f.launch(f.ctx, c)
+			f.scheduler.add(time.Now().Add(holdTime), func() {
+				_, _ = c.close(closeMode) // the client's record has the outcome
 			})
 		})
 	}

@@ -16,37 +16,39 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
 )
 
-// client is one connection. It has one owner at a time, whoever put something into sem: the goroutine that opens it, a request, the
-// epoll loop that reads what came unasked, or who closes it. rec alone is guarded by mu.
+// client is one connection. It has one owner at a time, the goroutine that holds sem. The owner may be opening the
+// connection, sending a request, reading unsolicited data for the epoll loop, or closing the connection. mu guards only
+// rec.
 type client struct {
 	fleet *Fleet
-	group *group
+	group *preparedGroup
 	id    int32
 	index int
 
-	sem         chan struct{}
-	sock        sock
-	tls         *tls.Conn
-	correlation int32
-	over        bool // the socket is closed
-	// lifetime is how long the broker said that the latest authentication holds, from proved on or a little later, and renew when to
-	// authenticate again; zero: never.
-	lifetime time.Duration
-	proved   time.Time
-	renew    time.Time
+	sem           chan struct{}
+	sock          sock
+	tls           *tls.Conn
+	correlationID int32
+	closed        bool // the socket is closed, or not yet open
+	// sessionLifetime is the SASL session lifetime that the broker returned for the latest authentication. The session
+	// began at authSentAt or slightly later. reauthAt is when to re-authenticate; zero means never.
+	sessionLifetime time.Duration
+	authSentAt      time.Time
+	reauthAt        time.Time
 
-	timeout time.Duration // of each step
+	timeout time.Duration // limits each step: connect, TLS handshake, SASL or a request
 	cursor  *cursor
-	// Only a population's clients have these.
-	setupBy time.Time // replaces timeout until the client is up
-	ended   func()    // called when the socket is closed; it must not block
+	// Only the clients of a [Population] have these two fields.
+	setupDeadline time.Time // the deadline of the whole setup; replaces timeout until the client is up
+	onClose       func()    // called after the socket is closed; must not block
 
-	answeredRound atomic.Int64 // the fleet's round in which the latest answered request was sent
+	answeredRound atomic.Int64 // the [Activity] round in which the latest answered request was sent
 
 	mu  sync.Mutex
 	rec Record
 }
 
+// stream returns the TLS connection if there is one, and otherwise the socket.
 func (c *client) stream() io.ReadWriter {
 	if c.tls != nil {
 		return c.tls
@@ -60,12 +62,13 @@ func (c *client) record() Record {
 	return c.rec
 }
 
-func (c *client) note(change func(*Record)) {
+func (c *client) updateRecord(change func(*Record)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.rec)
 }
 
+// acquire waits until the caller owns the client, or ctx is done.
 func (c *client) acquire(ctx context.Context) error {
 	select {
 	case c.sem <- struct{}{}:
@@ -84,7 +87,8 @@ func (c *client) tryAcquire() bool {
 	}
 }
 
-// release gives the client back, and looks after what came in meanwhile: edge-triggered events are not repeated.
+// release gives up ownership of the client. It then handles any socket event that arrived in the meantime, because
+// epoll does not repeat edge-triggered events.
 func (c *client) release() {
 	for {
 		<-c.sem
@@ -95,8 +99,9 @@ func (c *client) release() {
 	}
 }
 
-// poke is called by the epoll loop.
-func (c *client) poke() {
+// handleEvent handles a possible event on the socket. It wakes the client's owner, or drains the socket if there is no
+// owner. It does not block.
+func (c *client) handleEvent() {
 	c.sock.wake()
 	if c.tryAcquire() {
 		c.drain()
@@ -104,16 +109,17 @@ func (c *client) poke() {
 	}
 }
 
-// drain reads what the broker sent unasked, which is how its FIN, reset or alert is noticed. Called by the owner.
+// drain reads and discards unsolicited data, which is how the broker's FIN, RST or TLS alert is detected. The caller
+// owns the client.
 func (c *client) drain() {
 	select {
 	case <-c.sock.ready:
 	default:
 	}
-	if c.over {
+	if c.closed {
 		return
 	}
-	c.sock.block = false
+	c.sock.blocking = false
 	var scratch [512]byte
 	for {
 		if _, err := c.stream().Read(scratch[:]); err != nil {
@@ -127,66 +133,70 @@ func (c *client) drain() {
 	}
 }
 
-// open takes the client as far as its behaviour goes. The caller owns it.
+// open connects the client and performs the setup that its behaviour requires. The result is in the client's record.
+// The caller owns the client.
 func (c *client) open(ctx context.Context) {
 	if c.group.Protocol.TLS() {
 		tlsstate.GrowStack(0)
 	}
 	err := c.connect()
 	if err == nil {
-		err = c.greet(ctx)
+		err = c.setUp(ctx)
 	}
 	if err != nil {
 		c.fail(err)
 		return
 	}
-	c.note(func(r *Record) {
+	c.updateRecord(func(r *Record) {
 		r.Ready, r.Outcome, r.Phase = time.Since(r.Started), Up, Held
 	})
 	c.fleet.up.Add(1)
-	c.fleet.observe(ReadyLatency, c.record().Ready)
-	c.sock.wake() // whatever came with the last answer
+	c.fleet.recordLatency(ReadyLatency, c.record().Ready)
+	c.sock.wake() // makes release read whatever arrived with the last response
 }
 
-func (c *client) step() {
-	c.sock.block = true
-	if c.sock.deadline = c.setupBy; c.setupBy.IsZero() {
+// beginStep makes reads and writes wait for the socket, and sets the deadline for the next step.
+func (c *client) beginStep() {
+	c.sock.blocking = true
+	if c.sock.deadline = c.setupDeadline; c.setupDeadline.IsZero() {
 		c.sock.deadline = time.Now().Add(c.timeout)
 	}
 }
 
+// connect creates the socket, registers it with the epoll loop and completes the TCP handshake.
 func (c *client) connect() error {
-	c.step()
-	c.note(func(r *Record) { r.Started, r.Phase = time.Now(), Connecting })
-	fd, err := c.group.source.Socket(family(c.group.Target.Addr()))
+	c.beginStep()
+	c.updateRecord(func(r *Record) { r.Started, r.Phase = time.Now(), Connecting })
+	fd, err := c.group.source.Socket(addressFamily(c.group.Target.Addr()))
 	if err != nil {
 		return err
 	}
 	c.sock.fd = fd
-	c.over = false
+	c.closed = false
 	err = c.sock.connect(c.group.source.Addr(c.group.FirstAddress+c.index), c.group.Target, func() error {
-		return c.fleet.poll.add(fd, c.id)
+		return c.fleet.poller.add(fd, c.id)
 	})
 	local := c.sock.local()
-	c.note(func(r *Record) {
+	c.updateRecord(func(r *Record) {
 		r.Local = local
 		if err == nil {
 			r.Connect = time.Since(r.Started)
 		}
 	})
 	if err == nil {
-		c.fleet.observe(ConnectLatency, c.record().Connect)
+		c.fleet.recordLatency(ConnectLatency, c.record().Connect)
 	}
 	return err
 }
 
-// greet is all that a client says before it rests.
-func (c *client) greet(ctx context.Context) error {
+// setUp performs the steps that follow the TCP handshake. Depending on the group, they are TLS, ApiVersions, SASL and
+// PushConfig.
+func (c *client) setUp(ctx context.Context) error {
 	switch c.group.behaviour() {
 	case Silent:
 		return nil
 	case HalfHello:
-		return c.send(c.group.flight[:len(c.group.flight)/2], 0)
+		return c.send(c.group.clientHello[:len(c.group.clientHello)/2], 0)
 	case Raw:
 		return c.send(c.group.Payload, c.group.Segment)
 	case Idle, Metadata, Produce, Consume, HalfSASL:
@@ -199,12 +209,12 @@ func (c *client) greet(ctx context.Context) error {
 	var versions *kmsg.ApiVersionsResponse
 	if c.group.HelloVersion >= 0 {
 		var err error
-		if versions, err = c.hello(cmp.Or(c.group.HelloVersion, 3)); err != nil {
+		if versions, err = c.sendAPIVersions(cmp.Or(c.group.HelloVersion, 3)); err != nil {
 			return err
 		}
 	}
 	if c.group.Protocol.SASL() || c.group.SkipSASL {
-		if err := c.sasl(); err != nil {
+		if err := c.login(); err != nil {
 			return err
 		}
 	}
@@ -215,50 +225,54 @@ func (c *client) greet(ctx context.Context) error {
 }
 
 func (c *client) handshake(ctx context.Context) error {
-	c.enter(Handshaking)
+	c.enterPhase(Handshaking)
 	c.tls = tls.Client(&c.sock, c.group.currentTLS())
 	if err := c.tls.HandshakeContext(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	c.note(func(r *Record) { r.TLS = time.Since(r.Started) })
+	c.updateRecord(func(r *Record) { r.TLS = time.Since(r.Started) })
 	r := c.record()
-	c.fleet.observe(TLSLatency, r.TLS-r.Connect)
-	c.fleet.sessions.count(new(c.tls.ConnectionState()))
+	c.fleet.recordLatency(TLSLatency, r.TLS-r.Connect)
+	c.fleet.sessions.countHandshake(new(c.tls.ConnectionState()))
 	return nil
 }
 
-func (c *client) sasl() error {
-	c.enter(Authenticating)
+// login performs the first SASL authentication. With [Group.SkipSASL] it sends Metadata instead, and a [HalfSASL]
+// client stops after SaslHandshake.
+func (c *client) login() error {
+	c.enterPhase(Authenticating)
 	if c.group.SkipSASL {
 		_, err := c.roundTrip(metadataRequest(""))
 		return err
 	}
-	if err := c.chooseMechanism(); err != nil {
+	if err := c.sendSASLHandshake(); err != nil {
 		return err
 	}
-	c.answered(func(*Record) {})
+	c.recordResponse(func(*Record) {})
 	if c.group.behaviour() == HalfSASL {
 		return nil
 	}
-	begin := time.Now()
+	start := time.Now()
 	if err := c.authenticate(); err != nil {
 		return err
 	}
-	c.planRenewal()
-	c.note(func(r *Record) { r.SASL = time.Since(r.Started) })
-	c.fleet.observe(SASLLatency, time.Since(begin))
+	c.chooseReauthTime()
+	c.updateRecord(func(r *Record) { r.SASL = time.Since(r.Started) })
+	c.fleet.recordLatency(SASLLatency, time.Since(start))
 	return nil
 }
 
-func (c *client) enter(p Phase) {
-	c.step()
-	c.note(func(r *Record) { r.Phase = p })
+// enterPhase begins a step, and records that the client is in phase p.
+func (c *client) enterPhase(p Phase) {
+	c.beginStep()
+	c.updateRecord(func(r *Record) { r.Phase = p })
 }
 
-// answered notes an answer, and the time of the first one.
-func (c *client) answered(change func(*Record)) {
+// recordResponse counts a response in the client's record, notes the time of the first response, and applies change to
+// the record.
+func (c *client) recordResponse(change func(*Record)) {
 	first := time.Duration(0)
-	c.note(func(r *Record) {
+	c.updateRecord(func(r *Record) {
 		r.Requests++
 		if r.First == 0 {
 			r.First = time.Since(r.Started)
@@ -267,11 +281,12 @@ func (c *client) answered(change func(*Record)) {
 		change(r)
 	})
 	if first > 0 {
-		c.fleet.observe(FirstLatency, first)
+		c.fleet.recordLatency(FirstLatency, first)
 	}
 }
 
-// send writes b in pieces of segment bytes; TCP_NODELAY makes a segment of each.
+// send writes b in pieces of segment bytes, or all in one write if segment is 0. With TCP_NODELAY, each piece is a TCP
+// segment.
 func (c *client) send(b []byte, segment int) error {
 	if segment <= 0 {
 		segment = len(b)
@@ -286,38 +301,39 @@ func (c *client) send(b []byte, segment int) error {
 	return nil
 }
 
-// work sends one request of the client's behaviour and tells whether the client is still up.
-func (c *client) work(ctx context.Context) (got reply, up bool) {
-	up = c.exchange(ctx, c.request, func(resp kmsg.Response) int16 {
-		got = c.digest(resp)
-		return got.code
+// sendNextRequest sends the next request of the client's behaviour. It returns a summary of the response, and whether
+// the client is still up.
+func (c *client) sendNextRequest(ctx context.Context) (summary responseSummary, up bool) {
+	up = c.exchange(ctx, c.nextRequest, func(resp kmsg.Response) int16 {
+		summary = c.handleResponse(resp)
+		return summary.code
 	})
-	return got, up
+	return summary, up
 }
 
-// exchange sends a request and tells whether the client is still up. Both functions run while it owns the client. read returns the
-// response's error code.
-func (c *client) exchange(ctx context.Context, request func() kmsg.Request, read func(kmsg.Response) int16) bool {
+// exchange acquires the client, sends one request and reports whether the client is still up. It calls build for the
+// request and handle for the response, both while it owns the client. handle returns the response's error code.
+func (c *client) exchange(ctx context.Context, build func() kmsg.Request, handle func(kmsg.Response) int16) bool {
 	if c.acquire(ctx) != nil {
 		return false
 	}
 	defer c.release()
-	if !c.renewed() {
+	if !c.reauthenticateIfDue() {
 		return false
 	}
-	c.step()
-	begin := time.Now()
-	resp, err := c.roundTrip(request())
+	c.beginStep()
+	start := time.Now()
+	resp, err := c.roundTrip(build())
 	if errors.Is(err, errAbandoned) {
-		return false // whoever interrupted it waits to close it
+		return false // the goroutine that interrupted the client is waiting to close it
 	}
 	if err != nil {
 		c.fail(err)
 		return false
 	}
-	c.fleet.observe(RequestLatency, time.Since(begin))
-	code := read(resp)
-	c.answered(func(r *Record) {
+	c.fleet.recordLatency(RequestLatency, time.Since(start))
+	code := handle(resp)
+	c.recordResponse(func(r *Record) {
 		if code != 0 {
 			r.Failures++
 		}
@@ -325,44 +341,45 @@ func (c *client) exchange(ctx context.Context, request func() kmsg.Request, read
 	return true
 }
 
-// fail ends the client because of err, which says why. The caller owns it.
+// fail records err as the client's outcome and closes its socket. The caller owns the client.
 func (c *client) fail(err error) {
-	c.note(func(r *Record) {
+	c.updateRecord(func(r *Record) {
 		r.Outcome = classify(err, r.Phase)
 		r.Error, r.Ended = err.Error(), time.Now()
 	})
 	if r := c.record(); r.Outcome != Abandoned {
-		c.fleet.activity.failed(&r)
+		c.fleet.activity.countFailure(&r)
 		c.fleet.failed.Add(1)
 	}
-	c.shut()
+	c.closeSocket()
 }
 
-// end closes the client in the way how. The caller owns it.
-func (c *client) end(how How) error {
-	if c.over {
+// closeOwned closes the connection in the given way, unless it is closed already. The caller owns the client.
+func (c *client) closeOwned(closeMode How) error {
+	if c.closed {
 		return nil
 	}
-	// Noted before the first packet of the end: the broker must never know earlier than the record says.
-	c.note(func(r *Record) {
-		r.Outcome, r.How, r.Ended = ClosedByClient, how, time.Now()
+	// Record the close before sending any packet, so that the broker never sees it earlier than the recorded time.
+	c.updateRecord(func(r *Record) {
+		r.Outcome, r.How, r.Ended = ClosedByClient, closeMode, time.Now()
 	})
-	err := how.prepare(&c.sock)
-	if how == FIN {
-		c.sayGoodbye()
+	err := closeMode.prepare(&c.sock)
+	if closeMode == FIN {
+		c.prepareCleanClose()
 	}
-	c.shut()
+	c.closeSocket()
 	if err != nil {
-		return fmt.Errorf("close client %d by %s: %w", c.id, how, err)
+		return fmt.Errorf("close client %d by %s: %w", c.id, closeMode, err)
 	}
 	return nil
 }
 
-// sayGoodbye sends close_notify and reads what is left: a socket closed with bytes unread would send a reset.
-func (c *client) sayGoodbye() {
-	c.sock.block = false
+// prepareCleanClose sends close_notify on a TLS connection, and reads any remaining bytes. Closing a socket with unread
+// bytes would send an RST.
+func (c *client) prepareCleanClose() {
+	c.sock.blocking = false
 	if c.tls != nil && c.tls.ConnectionState().HandshakeComplete {
-		_ = c.tls.CloseWrite() // the FIN follows anyway
+		_ = c.tls.CloseWrite() // the FIN follows even if this fails
 	}
 	var scratch [512]byte
 	for {
@@ -372,18 +389,20 @@ func (c *client) sayGoodbye() {
 	}
 }
 
-func (c *client) shut() {
-	if c.over {
+// closeSocket removes the socket from the epoll loop and closes it, unless it is closed already. The caller owns the
+// client.
+func (c *client) closeSocket() {
+	if c.closed {
 		return
 	}
-	c.over = true
+	c.closed = true
 	if p := c.record().Phase; p == Held || p == Reauthenticating {
 		c.fleet.up.Add(-1)
 	}
-	c.fleet.poll.remove(c.sock.fd)
+	c.fleet.poller.remove(c.sock.fd)
 	closeFD(c.sock.fd)
 	c.tls = nil
-	if c.ended != nil {
-		c.ended()
+	if c.onClose != nil {
+		c.onClose()
 	}
 }

@@ -6,19 +6,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How is the way in which a client ends its connection.
+// How is the way in which a client closes its connection: [FIN], [RST] or [Vanish].
 type How string
 
 const (
-	// FIN closes as a well-behaved client does; a TLS client sends close_notify first.
+	// FIN closes the connection cleanly. A TLS client sends close_notify first.
 	FIN How = "fin"
 	// RST resets the connection.
 	RST How = "rst"
-	// Vanish ends the client's side without a packet, as a pulled cable does. It needs CAP_NET_ADMIN.
+	// Vanish closes the client's socket without sending a FIN or an RST, as if its cable were pulled. It needs
+	// CAP_NET_ADMIN.
 	Vanish How = "vanish"
 )
 
-// prepare sets up s so that the close that follows is of this kind. If it returns an error the close is a FIN.
+// prepare sets the socket options that make the following close behave as h specifies. If it returns an error, the
+// close sends a FIN.
 func (h How) prepare(s *sock) error {
 	switch h {
 	case RST:
@@ -26,7 +28,8 @@ func (h How) prepare(s *sock) error {
 			return fmt.Errorf("set SO_LINGER: %w", err)
 		}
 	case Vanish:
-		// Send a delayed ACK first. Otherwise the broker retransmits its last response, and this machine answers with a reset.
+		// Send any delayed ACK first. Otherwise the broker retransmits its last response, and this machine replies with
+		// an RST.
 		if err := unix.SetsockoptInt(s.fd, unix.IPPROTO_TCP, unix.TCP_QUICKACK, 1); err != nil {
 			return fmt.Errorf("set TCP_QUICKACK: %w", err)
 		}

@@ -1,19 +1,22 @@
-// Package fleet is thousands of Kafka clients in one process, cheap enough that the clients never are what a scenario
-// measures: no goroutine and no buffer is held by a client that waits.
+// Package fleet runs thousands of lightweight Kafka clients in one process. An idle client holds no goroutine and no
+// buffer, so that a scenario measures the broker and not its clients.
 //
-// The life of a client: a socket is made by its group's [Source] (in the network namespace of a subnet, say), bound to
-// its source address and connected; then, as its [Group] says, TLS, ApiVersions with the software's name and version,
-// SASL, a push of its configuration and a behaviour. While it waits, one epoll loop watches all sockets, so that what the
-// broker does to a client (a FIN, a reset, a TLS alert) is recorded when it happens. A client whose SASL session will end authenticates
-// again before (KIP-368), between two requests: the agenda that its requests are on holds the time. [Fleet.CloseWhere] ends clients in a
-// chosen way [How]: with a FIN, with a reset, or by vanishing without a packet.
+// A client gets its socket from its group's [Source], for example in the network namespace of a subnet. It binds to its
+// source address and connects. Depending on its [Group], it then performs a TLS handshake, sends ApiVersions with its
+// software name and version, authenticates with SASL, pushes its configuration, and follows a [Behaviour]. A client
+// that has completed this setup and is still connected is "up".
 //
-// What each client saw is its [Record]: addresses, times of connect, TLS, SASL and first response, and how it ended. A
-// failure of a client is never an error of the fleet. An error is what stops the fleet itself, above all a [ShortageError]: too few
-// file descriptors, ports or memory on the client's side, checked before the first socket is made.
+// One epoll loop watches all sockets, so a FIN, RST or TLS alert from the broker is recorded when it arrives. A client
+// whose SASL session will expire re-authenticates in time (KIP-368), between two requests. [Fleet.CloseWhere] closes
+// clients in a chosen way ([How]): with a FIN, with an RST, or silently.
 //
-// A fleet speaks just enough of the protocol by itself (kmsg for the messages, crypto/tls and xdg-go/scram for the
-// rest). It never retries, reconnects or reads metadata on its own, since each connection is one that a spec counts. Clients that do
-// are a [Population], which scenario files use. A population's clients may also be models of applications ([App]), each with several
-// connections.
+// Each client has a [Record] with its addresses, the times of its connect, TLS handshake, SASL exchange and first
+// response, and its outcome. A client's failure is never returned as an error of the fleet. An error means that the
+// fleet itself cannot go on. The most common one is a [ShortageError]: too few file descriptors, ports or memory on the
+// client side, which is checked before the first socket is created.
+//
+// A fleet implements only as much of the protocol as it needs, with kmsg for the messages, crypto/tls and xdg-go/scram.
+// It never retries, reconnects or reads metadata on its own, because specs count every connection. The clients of a
+// [Population], which scenario files use, do all that. They can also simulate applications ([App]), each with several
+// connections. [Workers] spreads a fleet over several processes.
 package fleet

@@ -24,32 +24,32 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams/tlsstate"
 )
 
-// Latency names what a histogram of [Fleet.Latencies] measures.
+// Latency names a measured duration, such as a histogram of [Fleet.Latencies].
 type Latency string
 
-// The histograms, in microseconds.
+// The latencies that a fleet measures. Its histograms hold them in microseconds.
 const (
-	ConnectLatency Latency = "connect"        // socket() to established
-	TLSLatency     Latency = "tls handshake"  // established to handshake done
-	SASLLatency    Latency = "sasl exchange"  // first token to authenticated
-	ReauthLatency  Latency = "sasl reauth"    // a re-authentication, from its SaslHandshake on
-	PushLatency    Latency = "config push"    // PushConfig and its answer
-	FirstLatency   Latency = "first response" // socket() to the first answer
-	ReadyLatency   Latency = "ready"          // socket() to as far as the behaviour goes
-	RequestLatency Latency = "request"        // a Metadata, Produce or Fetch of a held client
+	ConnectLatency Latency = "connect"        // from socket() until TCP is established
+	TLSLatency     Latency = "tls handshake"  // from TCP established until the TLS handshake is done
+	SASLLatency    Latency = "sasl exchange"  // from the first SaslAuthenticate until authenticated
+	ReauthLatency  Latency = "sasl reauth"    // a re-authentication, including its SaslHandshake
+	PushLatency    Latency = "config push"    // the round trip of PushConfig
+	FirstLatency   Latency = "first response" // from socket() until the first response
+	ReadyLatency   Latency = "ready"          // from socket() until the client is up
+	RequestLatency Latency = "request"        // the round trip of a request after the setup
 )
 
-// Fleet is a number of clients. Its methods are safe for concurrent use; the zero Fleet is of no use, see [Open].
+// Fleet is a set of clients in this process. Its methods are safe for concurrent use. Create one with [Open] or [New].
 type Fleet struct {
-	timeout time.Duration
-	poll    *poller
-	stop    context.CancelFunc
-	life    context.Context //nolint:containedctx // the fleet's own: background work ends with Close
-	done    sync.WaitGroup
+	timeout    time.Duration
+	poller     *poller
+	cancel     context.CancelFunc
+	ctx        context.Context //nolint:containedctx // background work runs until Close cancels this context
+	goroutines sync.WaitGroup
 
 	tlsFields tlsstate.Fields
 
-	mu      sync.RWMutex // guards clients, closed
+	mu      sync.RWMutex // guards clients and closed
 	clients []*client
 	closed  bool
 
@@ -57,30 +57,31 @@ type Fleet struct {
 		sync.Mutex
 		by map[Latency]*hdrhistogram.Histogram
 	}
-	sessions sessions
-	agenda   agenda
-	activity activityLog
-	up       atomic.Int64
-	failed   atomic.Int64
+	sessions  tlsSessions
+	scheduler scheduler
+	activity  activityLog
+	up        atomic.Int64
+	failed    atomic.Int64
 }
 
-// group is a Group made ready.
-type group struct {
+// preparedGroup is a [Group] with the state that its clients share, such as the TLS configuration and the SCRAM client.
+type preparedGroup struct {
 	Group
-	source Source
-	config *tls.Config
-	trust  *trust
-	scram  *scram.Client
-	acks   string // of its cohort
-	flight []byte // a ClientHello
-	format *kmsg.RequestFormatter
+	source      Source
+	config      *tls.Config
+	verifier    *chainVerifier
+	scram       *scram.Client
+	acks        string // the Acks of the group's cohort, if it has one
+	clientHello []byte // the ClientHello of which HalfHello clients send half
+	formatter   *kmsg.RequestFormatter
 
-	renewed *atomic.Pointer[group] // set by [Population.Renew], and shared by all copies of the group
+	// The current credentials after [Population.Renew]; shared by all copies of the group.
+	renewed *atomic.Pointer[preparedGroup]
 }
 
-// Open checks that this side can hold plan's clients, opens them all and returns when each is up or failed. Its error
-// says why the fleet could not start, or that ctx ended before all were opened; what a client met is in its [Record].
-// The fleet is to be closed in either case unless it is nil.
+// Open checks that this machine has the resources for the plan's clients, opens them all, and returns when each is up
+// or has failed. An error means that the fleet could not start, or that ctx was done before all clients were started.
+// The failure of a single client is only in its [Record]. The caller must close a non-nil fleet, even after an error.
 func Open(ctx context.Context, plan Plan) (*Fleet, error) {
 	f, err := New(plan.timeout())
 	if err != nil {
@@ -92,46 +93,47 @@ func Open(ctx context.Context, plan Plan) (*Fleet, error) {
 	return f, nil
 }
 
-// New returns a fleet without clients. timeout bounds each step of a client; 0: 30 s.
+// New returns a fleet without clients. timeout limits each step of a client; 0 means 30 s.
 func New(timeout time.Duration) (*Fleet, error) {
 	plan := Plan{Timeout: timeout}
 	f := &Fleet{timeout: plan.timeout()}
-	f.life, f.stop = context.WithCancel(context.Background())
+	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.latencies.by = map[Latency]*hdrhistogram.Histogram{}
-	f.tlsFields, _ = tlsstate.Find() // without them clients only use more memory
-	f.agenda.kick = make(chan struct{}, 1)
-	poll, err := newPoller(f.event)
+	f.tlsFields, _ = tlsstate.Find() // if the buffers of crypto/tls are not found, clients just use more memory
+	f.scheduler.wakeup = make(chan struct{}, 1)
+	poll, err := newPoller(f.handleEvent)
 	if err != nil {
-		f.stop()
+		f.cancel()
 		return nil, err
 	}
-	f.poll = poll
-	f.done.Go(f.runAgenda)
+	f.poller = poll
+	f.goroutines.Go(f.runScheduler)
 	return f, nil
 }
 
-// Add opens the clients of plan beside those that are there, as [Open] does.
+// Add opens the plan's clients in addition to the existing ones, as [Open] does. They use the fleet's timeout, not the
+// plan's.
 func (f *Fleet) Add(ctx context.Context, plan Plan) error {
-	if err := errors.Join(plan.Validate(), check(&plan)); err != nil {
+	if err := errors.Join(plan.Validate(), checkResources(&plan)); err != nil {
 		return err
 	}
-	groups, err := makeReady(&plan)
+	groups, err := prepareGroups(&plan)
 	if err != nil {
 		return err
 	}
 	for _, g := range groups {
 		g.config.ClientSessionCache = f.sessions.cache(&g.Group)
 	}
-	failed := f.failed.Load()
-	limit := rate.NewLimiter(rate.Inf, 1)
+	failedBefore := f.failed.Load()
+	limiter := rate.NewLimiter(rate.Inf, 1)
 	if plan.Rate > 0 {
-		limit = rate.NewLimiter(rate.Limit(plan.Rate), 1)
+		limiter = rate.NewLimiter(rate.Limit(plan.Rate), 1)
 	}
 	slots := make(chan struct{}, plan.parallel())
 	var opening sync.WaitGroup
 	defer opening.Wait()
 	for _, next := range interleave(groups) {
-		if err := limit.Wait(ctx); err != nil {
+		if err := limiter.Wait(ctx); err != nil {
 			return fmt.Errorf("open the fleet: %w", err)
 		}
 		select {
@@ -139,7 +141,7 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 		case <-ctx.Done():
 			return fmt.Errorf("open the fleet: %w", ctx.Err())
 		}
-		if plan.StopAtFailure && f.failed.Load() > failed {
+		if plan.StopAtFailure && f.failed.Load() > failedBefore {
 			return nil
 		}
 		c, err := f.newClient(next.group, next.index)
@@ -154,81 +156,87 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 	return nil
 }
 
-// launch opens c, which the caller owns, and puts its requests on the agenda.
+// launch opens c and schedules its re-authentication, keep-alives and periodic requests. The caller owns c, and launch
+// releases it.
 func (f *Fleet) launch(ctx context.Context, c *client) {
-	cancel := context.AfterFunc(ctx, c.sock.interrupt)
+	stopInterrupt := context.AfterFunc(ctx, c.sock.interrupt)
 	c.open(ctx)
-	if !cancel() && ctx.Err() != nil {
-		c.sock.interrupted.Store(false) // it came too late: the client is up
+	if !stopInterrupt() && ctx.Err() != nil {
+		// ctx ended too late to stop the setup. Clear the interrupt, so that a client that is up keeps working.
+		c.sock.interrupted.Store(false)
 	}
-	up, renew := !c.over, c.renew
+	up, reauthAt := !c.closed, c.reauthAt
 	c.release()
-	if up && !renew.IsZero() {
-		f.agenda.add(renew, func() { f.reauthenticate(c) })
+	if up && !reauthAt.IsZero() {
+		f.scheduler.add(reauthAt, func() { f.reauthenticate(c) })
 	}
 	if up && c.group.needsKeepAlive() {
 		f.keepAlive(c)
 	}
-	if up && c.group.behaviour().repeats() {
-		// Spread the first requests over the interval by a stride that no group size shares.
-		first := time.Duration(float64(c.group.Every) * fraction(c.index))
-		f.agenda.add(time.Now().Add(first), func() { f.repeat(c, time.Now()) })
+	if up && c.group.behaviour().isPeriodic() {
+		// Spread the clients' first requests evenly over the interval, whatever the size of the group.
+		first := time.Duration(float64(c.group.Every) * spreadFraction(c.index))
+		f.scheduler.add(time.Now().Add(first), func() { f.sendPeriodic(c, time.Now()) })
 	}
 }
 
-// fraction spreads consecutive numbers evenly over [0, 1).
-func fraction(i int) float64 {
+// spreadFraction maps consecutive numbers to values that are spread evenly over [0, 1).
+func spreadFraction(i int) float64 {
 	const golden = 0.6180339887498949
 	x := float64(i) * golden
 	return x - float64(int(x))
 }
 
-func (f *Fleet) repeat(c *client, due time.Time) {
+// sendPeriodic sends the request of c that was scheduled for due, and schedules the next one.
+func (f *Fleet) sendPeriodic(c *client, due time.Time) {
 	round := f.activity.round.Load()
-	got, up := c.work(f.life)
+	summary, up := c.sendNextRequest(f.ctx)
 	if !up {
 		return
 	}
-	f.activity.responded(got.code)
+	f.activity.countResponse(summary.code)
 	next := due.Add(c.group.Every)
 	if now := time.Now(); next.Before(now) {
-		f.activity.fellBehind(now.Sub(next), c.group.Every)
+		f.activity.countMissed(now.Sub(next), c.group.Every)
 		next = now
 	}
 	c.answeredRound.Store(round)
-	f.agenda.add(next, func() { f.repeat(c, next) })
+	f.scheduler.add(next, func() { f.sendPeriodic(c, next) })
 }
 
-type slot struct {
-	group *group
+// plannedClient identifies a client that is to be opened, by its group and its index in that group.
+type plannedClient struct {
+	group *preparedGroup
 	index int
 }
 
-// interleave mixes the groups, in proportion, so that no listener's clients come last.
-func interleave(groups []*group) []slot {
+// interleave returns the order in which to open the clients. It mixes the groups in proportion to their sizes, so that
+// no listener gets all its clients last.
+func interleave(groups []*preparedGroup) []plannedClient {
 	total := 0
 	for _, g := range groups {
 		total += g.Count
 	}
-	slots := make([]slot, 0, total)
-	given := make([]int, len(groups))
+	sequence := make([]plannedClient, 0, total)
+	added := make([]int, len(groups))
 	for k := 1; k <= total; k++ {
-		best, behind := -1, 0.0
+		best, maxDeficit := -1, 0.0
 		for i, g := range groups {
-			if d := float64(g.Count)*float64(k)/float64(total) - float64(given[i]); given[i] < g.Count && (best < 0 || d > behind) {
-				best, behind = i, d
+			if deficit := float64(g.Count)*float64(k)/float64(total) - float64(added[i]); added[i] < g.Count && (best < 0 || deficit > maxDeficit) {
+				best, maxDeficit = i, deficit
 			}
 		}
-		slots = append(slots, slot{groups[best], given[best]})
-		given[best]++
+		sequence = append(sequence, plannedClient{groups[best], added[best]})
+		added[best]++
 	}
-	return slots
+	return sequence
 }
 
-func makeReady(plan *Plan) ([]*group, error) {
-	groups := make([]*group, 0, len(plan.Groups))
+// prepareGroups applies the defaults to the plan's groups, and builds the state that each group's clients share.
+func prepareGroups(plan *Plan) ([]*preparedGroup, error) {
+	groups := make([]*preparedGroup, 0, len(plan.Groups))
 	for i := range plan.Groups {
-		g := &group{Group: plan.Groups[i], source: plan.Groups[i].Source, renewed: new(atomic.Pointer[group])}
+		g := &preparedGroup{Group: plan.Groups[i], source: plan.Groups[i].Source, renewed: new(atomic.Pointer[preparedGroup])}
 		if g.source == nil {
 			g.source = Loopback(netip.Prefix{})
 		}
@@ -239,18 +247,18 @@ func makeReady(plan *Plan) ([]*group, error) {
 		if g.ClientID != "" {
 			opts = append(opts, kmsg.FormatterClientID(g.ClientID))
 		}
-		g.format = kmsg.NewRequestFormatter(opts...)
+		g.formatter = kmsg.NewRequestFormatter(opts...)
 		var err error
-		if g.config, err = tlsConfig(&g.Group); err != nil {
+		if g.config, err = newTLSConfig(&g.Group); err != nil {
 			return nil, fmt.Errorf("group %q: %w", g.Name, err)
 		}
-		g.trust = &trust{roots: g.config.RootCAs}
+		g.verifier = &chainVerifier{roots: g.config.RootCAs}
 		g.config = g.tlsFor(g.config.ServerName)
-		if g.scram, err = scramClient(&g.Group); err != nil {
+		if g.scram, err = newSCRAMClient(&g.Group); err != nil {
 			return nil, err
 		}
 		if g.behaviour() == HalfHello {
-			if g.flight, err = ClientHello(g.config); err != nil {
+			if g.clientHello, err = ClientHello(g.config); err != nil {
 				return nil, fmt.Errorf("group %q: create a ClientHello: %w", g.Name, err)
 			}
 		}
@@ -259,15 +267,15 @@ func makeReady(plan *Plan) ([]*group, error) {
 	return groups, nil
 }
 
-func tlsConfig(g *Group) (*tls.Config, error) {
-	c := &tls.Config{
+func newTLSConfig(g *Group) (*tls.Config, error) {
+	config := &tls.Config{
 		MinVersion:       max(g.TLS.MinVersion, tls.VersionTLS12),
 		MaxVersion:       g.TLS.MaxVersion,
 		ServerName:       g.TLS.ServerName,
 		CurvePreferences: g.TLS.KeyExchanges(),
 	}
-	if c.ServerName == "" {
-		c.ServerName = g.Target.Addr().String()
+	if config.ServerName == "" {
+		config.ServerName = g.Target.Addr().String()
 	}
 	switch {
 	case g.TLS.Pin != "":
@@ -275,18 +283,18 @@ func tlsConfig(g *Group) (*tls.Config, error) {
 		if block == nil {
 			return nil, errors.New("no certificate in the pinned PEM")
 		}
-		c.InsecureSkipVerify = true // of chain and name: the certificate itself is compared
-		c.VerifyConnection = func(s tls.ConnectionState) error {
+		config.InsecureSkipVerify = true // skips the chain and name checks; the certificate itself is compared below
+		config.VerifyConnection = func(s tls.ConnectionState) error {
 			if !bytes.Equal(s.PeerCertificates[0].Raw, block.Bytes) {
 				return errors.New("the broker presents a different certificate than before")
 			}
 			return nil
 		}
 	case g.TLS.CA == "":
-		c.InsecureSkipVerify = true
+		config.InsecureSkipVerify = true
 	default:
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM([]byte(g.TLS.CA)) {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM([]byte(g.TLS.CA)) {
 			return nil, errors.New("no certificate in the trusted CA's PEM")
 		}
 	}
@@ -295,21 +303,22 @@ func tlsConfig(g *Group) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("load the client certificate: %w", err)
 		}
-		c.Certificates = []tls.Certificate{pair}
+		config.Certificates = []tls.Certificate{pair}
 	}
-	return c, nil
+	return config, nil
 }
 
-// errClosed is returned for what comes after Close.
+// errClosed is returned when a client is added after Close.
 var errClosed = errors.New("the fleet is closed")
 
 // newClient registers a client that the caller owns.
-func (f *Fleet) newClient(g *group, index int) (*client, error) {
-	return f.placeClient(g, index, -1)
+func (f *Fleet) newClient(g *preparedGroup, index int) (*client, error) {
+	return f.registerClient(g, index, -1)
 }
 
-// placeClient is newClient in the place of the ended client id, or in a new place if id is negative.
-func (f *Fleet) placeClient(g *group, index int, id int32) (*client, error) {
+// registerClient registers a client that the caller owns. It replaces the closed client with that id, or gets a new ID
+// if id is negative.
+func (f *Fleet) registerClient(g *preparedGroup, index int, id int32) (*client, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
@@ -318,7 +327,7 @@ func (f *Fleet) placeClient(g *group, index int, id int32) (*client, error) {
 	if id < 0 {
 		id, f.clients = int32(len(f.clients)), append(f.clients, nil)
 	}
-	c := &client{fleet: f, group: g, id: id, index: index, sem: make(chan struct{}, 1), over: true, timeout: f.timeout, cursor: &cursor{located: true}}
+	c := &client{fleet: f, group: g, id: id, index: index, sem: make(chan struct{}, 1), closed: true, timeout: f.timeout, cursor: &cursor{leaderKnown: true}}
 	c.sock.ready = make(chan struct{}, 1)
 	c.sem <- struct{}{}
 	c.rec = Record{
@@ -330,23 +339,23 @@ func (f *Fleet) placeClient(g *group, index int, id int32) (*client, error) {
 	return c, nil
 }
 
-// event runs on the epoll loop.
-func (f *Fleet) event(id int32) {
+// handleEvent passes a socket event to its client. It runs on the epoll loop.
+func (f *Fleet) handleEvent(id int32) {
 	f.mu.RLock()
 	c := f.clients[id]
 	f.mu.RUnlock()
-	c.poke()
+	c.handleEvent()
 }
 
-func (f *Fleet) all() []*client {
+func (f *Fleet) allClients() []*client {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return slices.Clone(f.clients)
 }
 
-// Records returns what each client saw so far, in the order in which they were begun.
+// Records returns the current record of each client, in the order in which the clients were started.
 func (f *Fleet) Records() []Record {
-	clients := f.all()
+	clients := f.allClients()
 	records := make([]Record, len(clients))
 	for i, c := range clients {
 		records[i] = c.record()
@@ -354,22 +363,22 @@ func (f *Fleet) Records() []Record {
 	return records
 }
 
-// Up returns the records of clients that are up.
+// Up returns the records of the clients that are up.
 func (f *Fleet) Up() []Record {
 	return slices.DeleteFunc(f.Records(), func(r Record) bool { return r.Outcome != Up })
 }
 
-// UpCount is how many clients are up, without a look at each.
+// UpCount returns the number of clients that are up. Unlike [Fleet.Up], it only reads a counter.
 func (f *Fleet) UpCount() int { return int(f.up.Load()) }
 
-// Progress is how far a fleet is, without a look at each client.
+// Progress counts the clients of a fleet that have been started, that are up and that have failed.
 type Progress struct {
 	Begun  int `json:"begun"`
-	Up     int `json:"up"`     // now
-	Failed int `json:"failed"` // ended neither by the fleet nor because it was stopped
+	Up     int `json:"up"`     // currently up
+	Failed int `json:"failed"` // ended with an outcome other than [ClosedByClient] and [Abandoned]
 }
 
-// Progress tells how far the fleet is.
+// Progress returns the fleet's current progress, without reading each client's record.
 func (f *Fleet) Progress() Progress {
 	f.mu.RLock()
 	begun := len(f.clients)
@@ -377,21 +386,21 @@ func (f *Fleet) Progress() Progress {
 	return Progress{Begun: begun, Up: f.UpCount(), Failed: int(f.failed.Load())}
 }
 
-// Stats is a fleet in numbers.
+// Stats summarizes the records of a fleet.
 type Stats struct {
-	Begun     int             `json:"begun"`     // clients
-	Connected int             `json:"connected"` // of them, those whose TCP connection was established
-	Up        int             `json:"up"`        // now
+	Begun     int             `json:"begun"`     // clients that were started
+	Connected int             `json:"connected"` // clients whose TCP connection was established
+	Up        int             `json:"up"`        // clients that are currently up
 	Requests  int64           `json:"requests"`
 	Failures  int64           `json:"failures"`
 	Reauths   int64           `json:"reauthentications,omitempty"`
 	Outcomes  map[Outcome]int `json:"outcomes"`
 }
 
-// Stats counts the records.
+// Stats summarizes the records of all clients.
 func (f *Fleet) Stats() Stats { return Count(f.Records()) }
 
-// Count counts records.
+// Count summarizes the given records.
 func Count(records []Record) Stats {
 	s := Stats{Begun: len(records), Outcomes: map[Outcome]int{}}
 	for i := range records {
@@ -410,7 +419,7 @@ func Count(records []Record) Stats {
 	return s
 }
 
-// FirstError is the error of the first client that is neither up nor closed by the fleet, or nil.
+// FirstError returns the error of the first client that has one (see [Record.Err]), or nil.
 func (f *Fleet) FirstError() error {
 	records := f.Records()
 	for i := range records {
@@ -433,7 +442,7 @@ func (f *Fleet) Latencies() map[Latency]*hdrhistogram.Histogram {
 	return out
 }
 
-// TakeLatencies is [Fleet.Latencies], and the fleet begins anew.
+// TakeLatencies returns the histograms, in microseconds, and starts new, empty ones.
 func (f *Fleet) TakeLatencies() map[Latency]*hdrhistogram.Histogram {
 	f.latencies.Lock()
 	defer f.latencies.Unlock()
@@ -442,7 +451,8 @@ func (f *Fleet) TakeLatencies() map[Latency]*hdrhistogram.Histogram {
 	return taken
 }
 
-func (f *Fleet) observe(name Latency, d time.Duration) {
+// recordLatency adds d to the named histogram.
+func (f *Fleet) recordLatency(name Latency, d time.Duration) {
 	f.latencies.Lock()
 	defer f.latencies.Unlock()
 	h := f.latencies.by[name]
@@ -450,16 +460,16 @@ func (f *Fleet) observe(name Latency, d time.Duration) {
 		h = NewHistogram()
 		f.latencies.by[name] = h
 	}
-	_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // it is in range
+	_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // cannot fail, because the value is capped
 }
 
-// NewHistogram is a histogram of microseconds up to five minutes, with three significant digits.
+// NewHistogram returns an empty histogram for microseconds up to five minutes, with three significant digits.
 func NewHistogram() *hdrhistogram.Histogram {
 	return hdrhistogram.New(1, (5 * time.Minute).Microseconds(), 3)
 }
 
-// Call sends one request over client id's connection and returns its answer, while that client is up. For specs that
-// ask what a single connection may do.
+// Call sends one request over the connection of the client with that id, and returns the response. The client must be
+// up. Specs use it to check what a single connection is allowed to do.
 func (f *Fleet) Call(ctx context.Context, id int, req kmsg.Request) (kmsg.Response, error) {
 	f.mu.RLock()
 	var c *client
@@ -474,13 +484,13 @@ func (f *Fleet) Call(ctx context.Context, id int, req kmsg.Request) (kmsg.Respon
 		return nil, err
 	}
 	defer c.release()
-	if c.over {
+	if c.closed {
 		r := c.record()
 		return nil, fmt.Errorf("client %d is not connected: %w", id, &ClientError{r.Outcome, r.Phase, r.Error})
 	}
-	c.step()
+	c.beginStep()
 	resp, err := c.roundTrip(req)
-	c.sock.wake() // an end may have come with the answer
+	c.sock.wake() // the broker's close may have arrived with the response
 	if err != nil && !errors.Is(err, errAbandoned) {
 		c.fail(err)
 		return nil, &ClientError{classify(err, Held), Held, err.Error()}
@@ -488,17 +498,17 @@ func (f *Fleet) Call(ctx context.Context, id int, req kmsg.Request) (kmsg.Respon
 	return resp, err
 }
 
-// CloseWhere closes the clients that are up and whose records match (nil: all of them) in the way how, and returns how many
-// they were. An error means that some of them ended by a FIN instead.
-func (f *Fleet) CloseWhere(match func(Record) bool, how How) (int, error) {
+// CloseWhere closes, in the given way, the clients that are up and whose records match. A nil match selects all of
+// them. It returns the number of clients closed. An error means that some of them were closed with a FIN instead.
+func (f *Fleet) CloseWhere(match func(Record) bool, closeMode How) (int, error) {
 	n := 0
 	var errs []error
-	for _, c := range f.all() {
+	for _, c := range f.allClients() {
 		if r := c.record(); r.Outcome != Up || match != nil && !match(r) {
 			continue
 		}
-		ok, err := c.close(how)
-		if ok {
+		wasOpen, err := c.close(closeMode)
+		if wasOpen {
 			n++
 		}
 		errs = append(errs, err)
@@ -506,19 +516,20 @@ func (f *Fleet) CloseWhere(match func(Record) bool, how How) (int, error) {
 	return n, errors.Join(errs...)
 }
 
-// close interrupts what the client does and ends it. ok tells whether it was still up.
-func (c *client) close(how How) (ok bool, err error) {
+// close interrupts the client's current operation, waits to own the client, and closes its connection. wasOpen reports
+// whether the connection was still open.
+func (c *client) close(closeMode How) (wasOpen bool, err error) {
 	c.sock.interrupt()
 	c.sem <- struct{}{}
 	defer c.release()
-	if c.over {
+	if c.closed {
 		return false, nil
 	}
-	return true, c.end(how)
+	return true, c.closeOwned(closeMode)
 }
 
-// Close ends all clients that are left with a reset, stops everything that the fleet runs and returns when it is gone.
-// Records and histograms stay readable.
+// Close resets all remaining connections, stops the fleet's goroutines and waits for them. Records and histograms stay
+// readable.
 func (f *Fleet) Close() error {
 	f.mu.Lock()
 	if f.closed {
@@ -527,25 +538,25 @@ func (f *Fleet) Close() error {
 	}
 	f.closed = true
 	f.mu.Unlock()
-	f.stop()
+	f.cancel()
 	var errs []error
-	for _, c := range f.all() {
+	for _, c := range f.allClients() {
 		_, err := c.close(RST)
 		errs = append(errs, err)
 	}
-	f.done.Wait()
-	return errors.Join(append(errs, f.poll.stop())...)
+	f.goroutines.Wait()
+	return errors.Join(append(errs, f.poller.stop())...)
 }
 
 func closeFD(fd int) {
-	_ = unix.Close(fd) // nothing is left to be done about it
+	_ = unix.Close(fd) // an error from close cannot be handled
 }
 
-// agenda is what a fleet will do, by time.
-type agenda struct {
-	mu   sync.Mutex
-	todo tasks
-	kick chan struct{}
+// scheduler holds a fleet's future tasks, ordered by due time.
+type scheduler struct {
+	mu     sync.Mutex
+	tasks  taskHeap
+	wakeup chan struct{}
 }
 
 type task struct {
@@ -553,65 +564,66 @@ type task struct {
 	run func()
 }
 
-// tasks is a heap.
-type tasks []task //nolint:recvcheck // heap's interface
+// taskHeap is a min-heap of tasks by due time.
+type taskHeap []task //nolint:recvcheck // heap.Interface needs both kinds of receiver
 
-func (t tasks) Len() int           { return len(t) }
-func (t tasks) Less(i, j int) bool { return t[i].due.Before(t[j].due) }
-func (t tasks) Swap(i, j int)      { t[i], t[j] = t[j], t[i] }
+func (h taskHeap) Len() int           { return len(h) }
+func (h taskHeap) Less(i, j int) bool { return h[i].due.Before(h[j].due) }
+func (h taskHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
 
-// Push is heap's.
-func (t *tasks) Push(x any) { *t = append(*t, x.(task)) } //nolint:forcetypeassert // heap's interface
+// Push implements [heap.Interface].
+func (h *taskHeap) Push(x any) { *h = append(*h, x.(task)) } //nolint:forcetypeassert // the heap holds only tasks
 
-// Pop is heap's.
-func (t *tasks) Pop() any {
-	old := *t
+// Pop implements [heap.Interface].
+func (h *taskHeap) Pop() any {
+	old := *h
 	last := old[len(old)-1]
 	old[len(old)-1] = task{}
-	*t = old[:len(old)-1]
+	*h = old[:len(old)-1]
 	return last
 }
 
-func (a *agenda) add(due time.Time, run func()) {
-	a.mu.Lock()
-	heap.Push(&a.todo, task{due, run})
-	first := a.todo[0].due.Equal(due)
-	a.mu.Unlock()
+// add schedules run for the due time, and wakes the scheduler's loop if that is now the earliest task.
+func (s *scheduler) add(due time.Time, run func()) {
+	s.mu.Lock()
+	heap.Push(&s.tasks, task{due, run})
+	first := s.tasks[0].due.Equal(due)
+	s.mu.Unlock()
 	if first {
 		select {
-		case a.kick <- struct{}{}:
+		case s.wakeup <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// next pops a task that is due, or tells how long to wait.
-func (a *agenda) next(now time.Time) (run func(), wait time.Duration) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if len(a.todo) == 0 {
+// next removes and returns a task that is due. If none is due, it returns how long to wait.
+func (s *scheduler) next(now time.Time) (run func(), wait time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.tasks) == 0 {
 		return nil, time.Hour
 	}
-	if d := a.todo[0].due.Sub(now); d > 0 {
+	if d := s.tasks[0].due.Sub(now); d > 0 {
 		return nil, d
 	}
-	return heap.Pop(&a.todo).(task).run, 0 //nolint:forcetypeassert // heap's interface
+	return heap.Pop(&s.tasks).(task).run, 0 //nolint:forcetypeassert // the heap holds only tasks
 }
 
-// runAgenda runs tasks on goroutines of their own, a bounded number at a time: beyond it the fleet falls behind its
-// schedule rather than pile up goroutines.
-func (f *Fleet) runAgenda() {
-	const atOnce = 256
-	slots := make(chan struct{}, atOnce)
+// runScheduler runs each due task on its own goroutine, until the fleet is closed. The number of running tasks is
+// limited: an overloaded fleet falls behind its schedule instead of piling up goroutines.
+func (f *Fleet) runScheduler() {
+	const maxRunning = 256
+	slots := make(chan struct{}, maxRunning)
 	for {
-		run, wait := f.agenda.next(time.Now())
+		run, wait := f.scheduler.next(time.Now())
 		if run == nil {
 			timer := time.NewTimer(wait)
 			select {
 			case <-timer.C:
-			case <-f.agenda.kick:
+			case <-f.scheduler.wakeup:
 				timer.Stop()
-			case <-f.life.Done():
+			case <-f.ctx.Done():
 				timer.Stop()
 				return
 			}
@@ -619,10 +631,10 @@ func (f *Fleet) runAgenda() {
 		}
 		select {
 		case slots <- struct{}{}:
-		case <-f.life.Done():
+		case <-f.ctx.Done():
 			return
 		}
-		f.done.Go(func() {
+		f.goroutines.Go(func() {
 			defer func() { <-slots }()
 			run()
 		})

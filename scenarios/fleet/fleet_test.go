@@ -46,8 +46,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// authority is a CA and what it signed.
-type authority struct {
+// testPKI holds a CA, and the server and client certificates that it has signed.
+type testPKI struct {
 	ca           string
 	server       tls.Certificate
 	clientCert   string
@@ -55,7 +55,7 @@ type authority struct {
 	serverConfig *tls.Config
 }
 
-func newAuthority(t *testing.T) authority {
+func newTestPKI(t *testing.T) testPKI {
 	t.Helper()
 	g := NewWithT(t)
 	sign := func(template, parent *x509.Certificate, key, parentKey *ecdsa.PrivateKey) (string, string, []byte) {
@@ -91,14 +91,14 @@ func newAuthority(t *testing.T) authority {
 	clientPEM, clientKeyPEM, _ := sign(valid("client"), parent, clientKey, caKey)
 	pool := x509.NewCertPool()
 	pool.AddCert(parent)
-	return authority{
+	return testPKI{
 		ca: caPEM, server: pair, clientCert: clientPEM, clientKey: clientKeyPEM,
 		serverConfig: &tls.Config{Certificates: []tls.Certificate{pair}, ClientCAs: pool},
 	}
 }
 
-// kafka starts an engine on loopback and returns its address.
-func kafka(t *testing.T, opts ...kfake.Opt) netip.AddrPort {
+// startKafka starts a kfake broker with the topic "t" on loopback, and returns its address.
+func startKafka(t *testing.T, opts ...kfake.Opt) netip.AddrPort {
 	t.Helper()
 	c, err := kfake.NewCluster(append([]kfake.Opt{kfake.NumBrokers(1), kfake.SeedTopics(1, "t")}, opts...)...)
 	if err != nil {
@@ -108,7 +108,7 @@ func kafka(t *testing.T, opts ...kfake.Opt) netip.AddrPort {
 	return netip.MustParseAddrPort(c.ListenAddrs()[0])
 }
 
-func open(t *testing.T, plan fleet.Plan) *fleet.Fleet {
+func openFleet(t *testing.T, plan fleet.Plan) *fleet.Fleet {
 	t.Helper()
 	f, err := fleet.Open(t.Context(), plan)
 	if f != nil {
@@ -124,8 +124,8 @@ func open(t *testing.T, plan fleet.Plan) *fleet.Fleet {
 	return f
 }
 
-func TestAClientOfEachProtocolAndMechanismComesUp(t *testing.T) {
-	pki := newAuthority(t)
+func TestClientsConnectWithEachProtocolAndMechanism(t *testing.T) {
+	pki := newTestPKI(t)
 	mutual := pki.serverConfig.Clone()
 	mutual.ClientAuth = tls.RequireAndVerifyClientCert
 	trust := fleet.TLS{CA: pki.ca}
@@ -148,10 +148,10 @@ func TestAClientOfEachProtocolAndMechanismComesUp(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			g := NewWithT(t)
 			group := test.group
-			group.Name, group.Count, group.Target = test.name, 20, kafka(t, test.opts...)
+			group.Name, group.Count, group.Target = test.name, 20, startKafka(t, test.opts...)
 			group.Software, group.SoftwareVersion, group.ClientID = "fleet-test", "1.0", "c"
 			group.Source = fleet.Loopback(netip.MustParsePrefix("127.3.0.0/24"))
-			f := open(t, fleet.Plan{Groups: []fleet.Group{group}})
+			f := openFleet(t, fleet.Plan{Groups: []fleet.Group{group}})
 			g.Expect(f.FirstError()).NotTo(HaveOccurred())
 			g.Expect(f.Stats()).To(HaveField("Up", 20))
 			for _, r := range f.Records() {
@@ -166,7 +166,7 @@ func TestAClientOfEachProtocolAndMechanismComesUp(t *testing.T) {
 				g.Expect(r.TLS != 0).To(Equal(group.Protocol.TLS()))   //nolint:ginkgolinter // both ways are expected
 				g.Expect(r.SASL != 0).To(Equal(group.Protocol.SASL())) //nolint:ginkgolinter // both ways are expected
 			}
-			// A held connection still works: one request over it.
+			// An idle connection can still carry a request.
 			req := kmsg.NewPtrMetadataRequest()
 			req.Version = 12
 			resp, err := f.Call(t.Context(), 3, req)
@@ -177,18 +177,18 @@ func TestAClientOfEachProtocolAndMechanismComesUp(t *testing.T) {
 	}
 }
 
-func TestWrongCredentialsAndUntrustedCertificatesAreToldApart(t *testing.T) {
+func TestWrongCredentialsAndUntrustedCertificatesAreDistinguished(t *testing.T) {
 	g := NewWithT(t)
-	pki, other := newAuthority(t), newAuthority(t)
+	pki, other := newTestPKI(t), newTestPKI(t)
 	mutual := pki.serverConfig.Clone()
 	mutual.ClientAuth = tls.RequireAndVerifyClientCert
-	sasl := kafka(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"), kfake.Superuser("SCRAM-SHA-256", "bob", "b"))
-	f := open(t, fleet.Plan{Groups: []fleet.Group{
+	sasl := startKafka(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"), kfake.Superuser("SCRAM-SHA-256", "bob", "b"))
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{
 		{Name: "password", Count: 2, Target: sasl, Protocol: fleet.SASLPlaintext, Username: "alice", Password: "wrong"},
 		{Name: "scram", Count: 2, Target: sasl, Protocol: fleet.SASLPlaintext, Username: "bob", Password: "wrong", Mechanism: fleet.ScramSHA256},
-		{Name: "trust", Count: 2, Target: kafka(t, kfake.TLS(pki.serverConfig)), Protocol: fleet.SSL, TLS: fleet.TLS{CA: other.ca}},
-		{Name: "no certificate", Count: 2, Target: kafka(t, kfake.TLS(mutual)), Protocol: fleet.SSL, TLS: fleet.TLS{CA: pki.ca}},
-		{Name: "plaintext to tls", Count: 2, Target: kafka(t, kfake.TLS(pki.serverConfig)), Protocol: fleet.Plaintext},
+		{Name: "trust", Count: 2, Target: startKafka(t, kfake.TLS(pki.serverConfig)), Protocol: fleet.SSL, TLS: fleet.TLS{CA: other.ca}},
+		{Name: "no certificate", Count: 2, Target: startKafka(t, kfake.TLS(mutual)), Protocol: fleet.SSL, TLS: fleet.TLS{CA: pki.ca}},
+		{Name: "plaintext to tls", Count: 2, Target: startKafka(t, kfake.TLS(pki.serverConfig)), Protocol: fleet.Plaintext},
 	}})
 	want := map[string]fleet.Outcome{
 		"trust": fleet.TLSFailed, "no certificate": fleet.TLSFailed,
@@ -198,7 +198,8 @@ func TestWrongCredentialsAndUntrustedCertificatesAreToldApart(t *testing.T) {
 			g.Expect(r.Outcome).To(Equal(outcome), "%s: %+v", r.Group, r)
 		}
 		if r.Group == "password" || r.Group == "scram" {
-			g.Expect(r.Phase).To(Equal(fleet.Authenticating)) // the engine closes; a broker answers first
+			// kfake closes the connection, whereas a real broker responds first.
+			g.Expect(r.Phase).To(Equal(fleet.Authenticating))
 		}
 		g.Expect(r.Err()).To(HaveOccurred(), r.Group)
 		g.Expect(r.Connect).To(BeNumerically(">", 0), r.Group)
@@ -206,15 +207,15 @@ func TestWrongCredentialsAndUntrustedCertificatesAreToldApart(t *testing.T) {
 	g.Expect(f.FirstError()).To(MatchError(ContainSubstring("client 0 of group")))
 }
 
-func TestAPinnedCertificateIsTheOnlyOneThatIsTaken(t *testing.T) {
+func TestOnlyThePinnedCertificateIsAccepted(t *testing.T) {
 	g := NewWithT(t)
-	pki, other := newAuthority(t), newAuthority(t)
-	target := kafka(t, kfake.TLS(pki.serverConfig))
-	pin := func(a authority) fleet.TLS {
+	pki, other := newTestPKI(t), newTestPKI(t)
+	target := startKafka(t, kfake.TLS(pki.serverConfig))
+	pin := func(a testPKI) fleet.TLS {
 		block := &pem.Block{Type: "CERTIFICATE", Bytes: a.server.Certificate[0]}
 		return fleet.TLS{Pin: string(pem.EncodeToMemory(block)), ServerName: "not.its.name"}
 	}
-	f := open(t, fleet.Plan{Groups: []fleet.Group{
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{
 		{Name: "its own", Count: 2, Target: target, Protocol: fleet.SSL, TLS: pin(pki)},
 		{Name: "another", Count: 2, Target: target, Protocol: fleet.SSL, TLS: pin(other)},
 	}})
@@ -228,8 +229,8 @@ func TestAPinnedCertificateIsTheOnlyOneThatIsTaken(t *testing.T) {
 	g.Expect(none.Close()).To(Succeed())
 }
 
-// accept serves each connection with serve and closes the listener at the end.
-func accept(t *testing.T, serve func(*net.TCPConn)) netip.AddrPort {
+// startServer listens on loopback until the test ends, and calls serve for each connection in turn.
+func startServer(t *testing.T, serve func(*net.TCPConn)) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -253,7 +254,7 @@ func accept(t *testing.T, serve func(*net.TCPConn)) netip.AddrPort {
 	return netip.MustParseAddrPort(l.Addr().String())
 }
 
-func TestHowTheBrokerEndsAClientIsRecorded(t *testing.T) {
+func TestABrokersFINOrRSTIsRecorded(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		linger int
@@ -262,8 +263,8 @@ func TestHowTheBrokerEndsAClientIsRecorded(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			g := NewWithT(t)
 			held := make(chan *net.TCPConn, 10)
-			target := accept(t, func(c *net.TCPConn) { held <- c })
-			f := open(t, fleet.Plan{Groups: []fleet.Group{{Count: 10, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Silent}}})
+			target := startServer(t, func(c *net.TCPConn) { held <- c })
+			f := openFleet(t, fleet.Plan{Groups: []fleet.Group{{Count: 10, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Silent}}})
 			g.Expect(f.Stats()).To(HaveField("Up", 10))
 			for range 10 {
 				c := <-held
@@ -279,26 +280,26 @@ func TestHowTheBrokerEndsAClientIsRecorded(t *testing.T) {
 	}
 }
 
-func TestAClientLeavesInTheChosenWay(t *testing.T) {
-	for _, how := range []fleet.How{fleet.FIN, fleet.RST, fleet.Vanish} {
-		t.Run(string(how), func(t *testing.T) {
-			if how == fleet.Vanish && os.Geteuid() != 0 {
+func TestAClientClosesInTheChosenWay(t *testing.T) {
+	for _, closeMode := range []fleet.How{fleet.FIN, fleet.RST, fleet.Vanish} {
+		t.Run(string(closeMode), func(t *testing.T) {
+			if closeMode == fleet.Vanish && os.Geteuid() != 0 {
 				t.Skip("TCP_REPAIR needs CAP_NET_ADMIN")
 			}
 			g := NewWithT(t)
 			held := make(chan *net.TCPConn, 1)
-			target := accept(t, func(c *net.TCPConn) { held <- c })
-			f := open(t, fleet.Plan{Groups: []fleet.Group{{Count: 1, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Silent}}})
+			target := startServer(t, func(c *net.TCPConn) { held <- c })
+			f := openFleet(t, fleet.Plan{Groups: []fleet.Group{{Count: 1, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Silent}}})
 			c := <-held
 			defer func() { _ = c.Close() }()
-			g.Expect(f.CloseWhere(nil, how)).To(Equal(1))
-			g.Expect(f.Records()[0]).To(And(HaveField("Outcome", fleet.ClosedByClient), HaveField("How", how)))
+			g.Expect(f.CloseWhere(nil, closeMode)).To(Equal(1))
+			g.Expect(f.Records()[0]).To(And(HaveField("Outcome", fleet.ClosedByClient), HaveField("How", closeMode)))
 			read := make(chan error, 1)
 			go func() {
 				_, err := c.Read(make([]byte, 1))
 				read <- err
 			}()
-			switch how {
+			switch closeMode {
 			case fleet.FIN:
 				g.Eventually(read, time.Minute).Should(Receive(MatchError(io.EOF)))
 			case fleet.RST:
@@ -312,10 +313,10 @@ func TestAClientLeavesInTheChosenWay(t *testing.T) {
 	}
 }
 
-func TestHalfOpenClientsSayWhatTheyShouldAndNoMore(t *testing.T) {
+func TestPartialSetupBehavioursSendOnlyTheExpectedBytes(t *testing.T) {
 	g := NewWithT(t)
 	heard := make(chan []byte, 10)
-	target := accept(t, func(c *net.TCPConn) {
+	target := startServer(t, func(c *net.TCPConn) {
 		defer func() { _ = c.Close() }()
 		_ = c.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
 		b, _ := io.ReadAll(c)
@@ -333,22 +334,22 @@ func TestHalfOpenClientsSayWhatTheyShouldAndNoMore(t *testing.T) {
 	} {
 		group := test.group
 		group.Count, group.Target, group.Protocol = 1, target, fleet.SSL
-		f := open(t, fleet.Plan{Groups: []fleet.Group{group}})
+		f := openFleet(t, fleet.Plan{Groups: []fleet.Group{group}})
 		g.Expect(f.Records()[0].Outcome).To(Equal(fleet.Up))
 		var b []byte
 		g.Eventually(heard, time.Minute).Should(Receive(&b))
 		g.Expect(test.want(b)).To(BeTrue(), "%s said %x", group.Behaviour, b)
 	}
 
-	sasl := kafka(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"))
-	f := open(t, fleet.Plan{Groups: []fleet.Group{{Count: 3, Target: sasl, Protocol: fleet.SASLPlaintext, Behaviour: fleet.HalfSASL}}})
+	sasl := startKafka(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"))
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{{Count: 3, Target: sasl, Protocol: fleet.SASLPlaintext, Behaviour: fleet.HalfSASL}}})
 	g.Expect(f.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("SASL", BeZero()), HaveField("Requests", int64(2)))))
 }
 
-func TestBehavioursRepeatUntilTheClientLeaves(t *testing.T) {
+func TestPeriodicRequestsRepeatUntilTheClientIsClosed(t *testing.T) {
 	g := NewWithT(t)
-	target := kafka(t)
-	f := open(t, fleet.Plan{Groups: []fleet.Group{
+	target := startKafka(t)
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{
 		{Name: "metadata", Count: 5, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Metadata, Every: 10 * time.Millisecond},
 		{Name: "produce", Count: 5, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Produce, Topic: "t", Every: 10 * time.Millisecond},
 		{Name: "lost", Count: 1, Target: target, Protocol: fleet.Plaintext, Behaviour: fleet.Produce, Topic: "no-such-topic", Every: 10 * time.Millisecond},
@@ -370,24 +371,25 @@ func TestARefusedClientIsNotAShortage(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 	target := netip.MustParseAddrPort(l.Addr().String())
 	g.Expect(l.Close()).To(Succeed())
-	f := open(t, fleet.Plan{Groups: []fleet.Group{{Count: 1, Target: target, Protocol: fleet.Plaintext}}})
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{{Count: 1, Target: target, Protocol: fleet.Plaintext}}})
 	g.Expect(f.FirstError()).To(MatchError(ContainSubstring("refused (connect)")))
 }
 
-// scarce is a source that has run out of something.
-type scarce struct {
-	err  error
-	port int
+// limitedSource is a source whose Socket fails with err, if that is set, and whose ephemeral ports range from 1 to
+// lastPort.
+type limitedSource struct {
+	err      error
+	lastPort int
 }
 
-func (s scarce) Socket(family int) (int, error) {
+func (s limitedSource) Socket(family int) (int, error) {
 	if s.err != nil {
 		return -1, s.err
 	}
 	return fleet.Socket(family)
 }
-func (scarce) Addr(int) netip.Addr            { return netip.MustParseAddr("127.0.0.1") }
-func (s scarce) PortRange() (int, int, error) { return 1, s.port, nil }
+func (limitedSource) Addr(int) netip.Addr            { return netip.MustParseAddr("127.0.0.1") }
+func (s limitedSource) PortRange() (int, int, error) { return 1, s.lastPort, nil }
 
 func TestShortagesAreFoundBeforeTheFirstSocket(t *testing.T) {
 	g := NewWithT(t)
@@ -403,22 +405,22 @@ func TestShortagesAreFoundBeforeTheFirstSocket(t *testing.T) {
 	many.Count = 1 << 30
 	g.Expect(short(many)).To(MatchError(And(ContainSubstring("file descriptors"), ContainSubstring("bytes of memory"), ContainSubstring("ports from"))))
 	ports := one
-	ports.Count, ports.Source = 11, scarce{port: 10}
+	ports.Count, ports.Source = 11, limitedSource{lastPort: 10}
 	err := short(ports)
 	shortage, ok := errors.AsType[*fleet.ShortageError](err)
 	g.Expect(ok).To(BeTrue(), "%v", err)
 	g.Expect(shortage).To(And(HaveField("Need", int64(11)), HaveField("Have", int64(10))))
 }
 
-func TestRunningOutWhileOpeningIsTheClientsShortage(t *testing.T) {
+func TestRunningOutOfPortsWhileOpeningIsRecordedAsAShortage(t *testing.T) {
 	g := NewWithT(t)
 	group := fleet.Group{Count: 1, Target: netip.MustParseAddrPort("127.0.0.1:1"), Protocol: fleet.Plaintext}
-	group.Source = scarce{err: os.NewSyscallError("socket", errAddrNotAvail), port: 10}
-	f := open(t, fleet.Plan{Groups: []fleet.Group{group}})
+	group.Source = limitedSource{err: os.NewSyscallError("socket", errAddrNotAvail), lastPort: 10}
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{group}})
 	g.Expect(f.Records()[0].Outcome).To(Equal(fleet.Shortage))
 }
 
-func TestAPlanTellsAllThatIsWrongWithIt(t *testing.T) {
+func TestValidateReportsAllErrorsOfAPlan(t *testing.T) {
 	g := NewWithT(t)
 	plan := fleet.Plan{Rate: -1, Groups: []fleet.Group{
 		{Name: "a", Count: -1, Protocol: "TLS"},
@@ -430,9 +432,9 @@ func TestAPlanTellsAllThatIsWrongWithIt(t *testing.T) {
 	}
 }
 
-func TestACancelledOpeningEndsSoonAndLeavesNothing(t *testing.T) {
+func TestCancellingOpenAbandonsTheConnectingClients(t *testing.T) {
 	g := NewWithT(t)
-	// Nobody accepts: the backlog of 1 fills up and the other clients stay in SYN_SENT.
+	// The listener never accepts, so the clients wait for a response and the rest of the plan is never started.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	g.Expect(err).NotTo(HaveOccurred())
 	defer func() { _ = l.Close() }()
@@ -445,9 +447,9 @@ func TestACancelledOpeningEndsSoonAndLeavesNothing(t *testing.T) {
 	g.Expect(f.Close()).To(Succeed())
 }
 
-func TestAChurnComesAndGoesAndEveryConnectionIsRecorded(t *testing.T) {
+func TestChurnOpensClosesAndRecordsEveryConnection(t *testing.T) {
 	g := NewWithT(t)
-	target := kafka(t)
+	target := startKafka(t)
 	f, err := fleet.New(0)
 	g.Expect(err).NotTo(HaveOccurred())
 	defer func() { _ = f.Close() }()
@@ -468,9 +470,9 @@ func TestAChurnComesAndGoesAndEveryConnectionIsRecorded(t *testing.T) {
 	g.Expect(ways).To(And(HaveKey(fleet.FIN), HaveKey(fleet.RST), HaveLen(2)))
 }
 
-func TestAFleetInWorkersIsOneFleet(t *testing.T) {
+func TestWorkersMergeTheirRecordsAndLatencies(t *testing.T) {
 	g := NewWithT(t)
-	target := kafka(t)
+	target := startKafka(t)
 	plan := func(prefix string) fleet.Plan {
 		return fleet.Plan{Groups: []fleet.Group{{
 			Name: prefix, Count: 10, Target: target, Protocol: fleet.Plaintext,
@@ -495,7 +497,7 @@ func TestAFleetInWorkersIsOneFleet(t *testing.T) {
 	g.Expect(w.Close()).To(Succeed())
 }
 
-func TestAddressesOfAPrefixAreCountedInside(t *testing.T) {
+func TestNthStaysInsideThePrefix(t *testing.T) {
 	for _, test := range []struct {
 		prefix string
 		i      int
@@ -517,16 +519,16 @@ func TestAddressesOfAPrefixAreCountedInside(t *testing.T) {
 	}
 }
 
-// TestThousandsOfTLSClientsFitInOneProcess holds the fleet to what it is for: no goroutine per client.
+// Idle clients must not hold a goroutine each: that is the purpose of a fleet.
 func TestThousandsOfTLSClientsHoldNoGoroutines(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	g := NewWithT(t)
-	pki := newAuthority(t)
-	target := kafka(t, kfake.TLS(pki.serverConfig))
+	pki := newTestPKI(t)
+	target := startKafka(t, kfake.TLS(pki.serverConfig))
 	before := fleetGoroutines(t)
-	f := open(t, fleet.Plan{Groups: []fleet.Group{{
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{{
 		Count: 2000, Target: target, Protocol: fleet.SSL, Source: fleet.Loopback(netip.MustParsePrefix("127.4.0.0/24")),
 	}}})
 	g.Expect(f.FirstError()).NotTo(HaveOccurred())
@@ -538,7 +540,7 @@ func fleetGoroutines(t *testing.T) int {
 	t.Helper()
 	b := make([]byte, 64<<20)
 	n := 0
-	for stack := range strings.SplitSeq(string(b[:stackOf(b)]), "\n\n") {
+	for stack := range strings.SplitSeq(string(b[:dumpStacks(b)]), "\n\n") {
 		if strings.Contains(stack, "scenarios/fleet.") {
 			n++
 		}
@@ -552,9 +554,9 @@ func TestNthOfAnInvalidPrefixLeavesItToTheKernel(t *testing.T) {
 	}
 }
 
-func TestWorkersTakeMoreClientsAndStopWhenToldTo(t *testing.T) {
+func TestWorkersAddClientsAndStopOnRequest(t *testing.T) {
 	g := NewWithT(t)
-	target, silent := kafka(t), deaf(t)
+	target, silent := startKafka(t), silentListener(t)
 	group := func(target netip.AddrPort, count int) fleet.Plan {
 		return fleet.Plan{Groups: []fleet.Group{{
 			Name: "more", Count: count, Target: target, Protocol: fleet.Plaintext,
@@ -574,14 +576,14 @@ func TestWorkersTakeMoreClientsAndStopWhenToldTo(t *testing.T) {
 	g.Expect(err).NotTo(HaveOccurred())
 	g.Expect(latencies[fleet.FirstLatency].TotalCount()).To(Equal(int64(20)))
 
-	// Nobody answers these: without a stop they would wait for a minute.
-	var told fleet.Progress
+	// The silent listener never responds. Without a stop, its clients would wait for a minute.
+	var lastProgress fleet.Progress
 	g.Expect(w.Add(t.Context(), []fleet.Plan{group(target, 1), group(silent, 3)}, func(p fleet.Progress) bool {
-		told = p
+		lastProgress = p
 		return p.Up < 21
 	})).To(Succeed())
-	g.Expect(told.Up).To(Equal(21))
-	g.Expect(told.Failed).To(BeZero())
+	g.Expect(lastProgress.Up).To(Equal(21))
+	g.Expect(lastProgress.Failed).To(BeZero())
 	g.Expect(w.Failures(0)).To(BeEmpty())
 	latencies, err = w.Latencies()
 	g.Expect(err).NotTo(HaveOccurred())
@@ -595,8 +597,9 @@ func TestWorkersTakeMoreClientsAndStopWhenToldTo(t *testing.T) {
 	g.Expect(w.Close()).To(Succeed())
 }
 
-// deaf is a listener that accepts in the kernel and never answers.
-func deaf(t *testing.T) netip.AddrPort {
+// silentListener returns the address of a listener whose connections the kernel establishes, but which never accepts
+// them or responds.
+func silentListener(t *testing.T) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -8,5 +8,5 @@ import (
 
 const errAddrNotAvail = unix.EADDRNOTAVAIL
 
-// stackOf fills b with the stacks of all goroutines.
-func stackOf(b []byte) int { return runtime.Stack(b, true) }
+// dumpStacks fills b with the stacks of all goroutines, and returns the number of bytes written.
+func dumpStacks(b []byte) int { return runtime.Stack(b, true) }

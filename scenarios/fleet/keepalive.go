@@ -10,37 +10,38 @@ import (
 // needsKeepAlive reports whether the group's clients can send requests, and would otherwise be silent for longer than KeepAlive.
 func (g *Group) needsKeepAlive() bool {
 	b := g.behaviour()
-	busy := b.repeats() && g.Every <= g.KeepAlive
-	return g.KeepAlive > 0 && b.authenticates() && !busy
+	busy := b.isPeriodic() && g.Every <= g.KeepAlive
+	return g.KeepAlive > 0 && b.completesSetup() && !busy
 }
 
-// keepAlive has c send ApiVersions after each [Group.KeepAlive], until it ends.
+// keepAlive schedules an ApiVersions request for c after each [Group.KeepAlive], until its connection ends.
 func (f *Fleet) keepAlive(c *client) {
-	f.agenda.add(time.Now().Add(c.group.KeepAlive), func() {
+	f.scheduler.add(time.Now().Add(c.group.KeepAlive), func() {
 		if c.ping() {
 			f.keepAlive(c)
 		}
 	})
 }
 
-// ping sends ApiVersions and reports whether the client is still up. The request is in no count and no histogram.
+// ping sends ApiVersions and reports whether the client is still up. The request is not added to any count or
+// histogram.
 func (c *client) ping() bool {
-	if c.acquire(c.fleet.life) != nil {
+	if c.acquire(c.fleet.ctx) != nil {
 		return false
 	}
 	defer c.release()
-	if !c.renewed() {
+	if !c.reauthenticateIfDue() {
 		return false
 	}
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 3
 	req.ClientSoftwareName = c.group.Software
 	req.ClientSoftwareVersion = c.group.SoftwareVersion
-	c.step()
+	c.beginStep()
 	_, err := c.roundTrip(req)
 	if err != nil && !errors.Is(err, errAbandoned) {
 		c.fail(err)
 	}
-	c.sock.wake() // the broker's FIN may have come with the response
+	c.sock.wake() // the broker's FIN may have arrived with the response
 	return err == nil
 }

@@ -12,14 +12,14 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-func TestAClientWithALifetimeComesBackAndIsNotDropped(t *testing.T) {
+func TestAClientWithALifetimeReconnectsAndIsNotDropped(t *testing.T) {
 	for _, b := range []fleet.Behaviour{fleet.Idle, fleet.Produce} {
 		g := NewWithT(t)
-		_, tally := populate(t, &fleet.Cohort{
+		_, tally := startCohort(t, &fleet.Cohort{
 			Group:   fleet.Group{Count: 1, Behaviour: b, Topic: "t", Every: time.Hour},
-			Targets: []fleet.Target{{Address: kafka(t)}}, Lifetime: 5 * time.Millisecond,
+			Targets: []fleet.Target{{Address: startKafka(t)}}, Lifetime: 5 * time.Millisecond,
 		})
-		g.Eventually(tally, time.Minute).Should(counted(fleet.CountOpened, 5))
+		g.Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountOpened, 5))
 		g.Expect(tally()).To(And(HaveField("LastError", ""), HaveField("GaveUp", 0), HaveField("Counts", Not(HaveKey(fleet.CountDropped)))))
 	}
 }
@@ -36,14 +36,14 @@ func TestProducersSendTheirAcksAndCountOnlyAcknowledgedRecords(t *testing.T) {
 			}
 			return nil, nil, false
 		})
-		p, tally := populate(t, &fleet.Cohort{
+		p, tally := startCohort(t, &fleet.Cohort{
 			Group:   fleet.Group{Count: 1, Behaviour: fleet.Produce, Topic: "t", Every: time.Millisecond},
 			Targets: []fleet.Target{{Address: netip.MustParseAddrPort(cluster.ListenAddrs()[0])}}, Acks: acks,
 		})
 		written := func() int64 { return cluster.PartitionInfo("t", 0).HighWatermark }
 		g.Eventually(written, time.Minute).Should(BeNumerically(">=", 3))
 		if want != 0 {
-			g.Expect(tally()).To(counted(fleet.CountRecords, 2))
+			g.Expect(tally()).To(haveCountAtLeast(fleet.CountRecords, 2))
 			continue
 		}
 		p.Disturb("c")
@@ -53,7 +53,7 @@ func TestProducersSendTheirAcksAndCountOnlyAcknowledgedRecords(t *testing.T) {
 }
 
 func TestAClientWithoutSASLIsNotUpAtASASLListener(t *testing.T) {
-	target := kafka(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"))
-	f := open(t, fleet.Plan{Groups: []fleet.Group{{Count: 1, Target: target, Protocol: fleet.Plaintext, SkipSASL: true}}})
+	target := startKafka(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "alice", "a"))
+	f := openFleet(t, fleet.Plan{Groups: []fleet.Group{{Count: 1, Target: target, Protocol: fleet.Plaintext, SkipSASL: true}}})
 	NewWithT(t).Expect(f.Records()).To(ConsistOf(And(HaveField("Outcome", fleet.ClosedByBroker), HaveField("Phase", fleet.Authenticating))))
 }

@@ -11,71 +11,76 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// member is one client of a population, over all its connections. It has a goroutine only while it has something to do, and never
-// more than one: see [member.wake]. That goroutine owns the fields from id to timer, and is the only one that sends requests.
+// member is one client of a [Population], across all its reconnects. It has a goroutine only while it has work to do,
+// and never more than one: see [member.wake]. That goroutine owns the fields from id to timer, and is the only one that
+// sends requests.
 type member struct {
 	population *Population
-	cohort     *cohort
+	cohort     *cohortState
 	route      *route
 	index      int
-	app        *application // that the member is, or is a connection of; nil for a client with one connection
-	wakes      atomic.Int32 // calls of wake since the member last rested
-	probe      atomic.Bool  // a probe is to be sent
+	// The application that this member is, or is a connection of; nil for a client with one connection.
+	app            *application
+	wakes          atomic.Int32 // calls of wake since the member was last idle
+	probeRequested atomic.Bool  // a probe request is to be sent: see [Population.Doubt]
 
-	id        int32 // its place in the fleet, which each connection takes over; -1 before the first
-	backoff   backoff
-	cursor    cursor
-	held      *client       // the connection, once it is set up
-	next      Target        // of the next attempt
-	byAddress Target        // the latest that a broker has advertised without a name
-	turn      int           // the position in the cohort's targets
-	slot      chan struct{} // it holds one place in this during its first attempt, if the cohort has Parallel
-	hops      int           // consecutive moves to a leader
-	due       time.Time     // of the next request if held is set, or else of the next attempt
-	planned   time.Time     // of the next request, between two connections; zero before the first
-	expires   time.Time     // when held has reached the cohort's Lifetime
-	timer     *time.Timer
+	id            int32 // its index in Fleet.clients, which each new connection reuses; -1 before the first
+	backoff       backoff
+	cursor        cursor
+	conn          *client       // the connection, once it is set up; a peer sets it when the attempt starts
+	nextTarget    Target        // the target of the next attempt
+	literalTarget Target        // the latest target, if a broker advertised it as an IP address and not by name
+	targetIndex   int           // the position in the route's targets; wraps around
+	slots         chan struct{} // the semaphore of [Cohort.Parallel], while the member holds a slot for its first attempt
+	leaderHops    int           // consecutive reconnects to follow a partition leader
+	due           time.Time     // when the next request is due if conn is set, or else the next attempt
+	savedDue      time.Time     // keeps the next request's due time across a reconnect; zero before the first connection
+	expiresAt     time.Time     // when conn reaches the cohort's Lifetime
+	timer         *time.Timer
 
-	// Guarded by the population's lock.
-	state     memberState
-	since     time.Time // from when it is waiting
-	client    *client   // nil between connections
-	target    Target
-	doubted   time.Time // zero: the connection is not in doubt
-	sent      time.Time // of the request that is under way
-	disturbed time.Time // zero: the connection has worked since its network path last changed
-	sampled   Phase     // the latest step of the connection whose latency is in the tally
-	counted   bool      // the connection has counted as connected
-	throttled bool      // the latest response on the connection had a throttle time
-	admitted  bool      // it has been connected, and has not lost a connection since
+	// The population's lock guards the following fields.
+	state        memberState
+	waitingSince time.Time // when the member began, or will begin, to wait for a connection
+	client       *client   // the current attempt or connection; nil between connections
+	target       Target
+	doubtedAt    time.Time // when [Population.Doubt] marked the connection; zero if it is not in doubt
+	sentAt       time.Time // when the request in flight was sent; zero if there is none
+	disturbedAt  time.Time // when [Population.Disturb] was called; zero if a later request has had a response
+	sampledPhase Phase     // the connection's latest phase whose latency has been added to the tally
+	counted      bool      // the current connection has been counted as connected
+	throttled    bool      // the latest response on the connection had a throttle time
+	admitted     bool      // the member has been connected, and has not lost a connection since
 }
 
+// memberState is a member's state in the tally: waiting for a connection, connected, or stopped for good.
 type memberState int
 
 const (
 	waiting memberState = iota
 	connected
-	gone
+	stopped
 )
 
-// update changes the member and its group's tally under the population's lock.
+// update calls change with the group's tally, while it holds the population's lock.
 func (m *member) update(change func(*Tally)) {
 	m.population.mu.Lock()
 	defer m.population.mu.Unlock()
 	change(m.cohort.tally)
 }
 
-// wake has the member look for something to do. It never blocks, and anyone may call it at any time.
+// wake starts the member's goroutine, or makes the running one check for work again. It never blocks, and any goroutine
+// may call it at any time.
 func (m *member) wake() {
 	if m.app != nil {
 		m = m.app.member
 	}
 	if m.wakes.Add(1) == 1 {
-		go m.run(m.cohort.life)
+		go m.run(m.cohort.ctx)
 	}
 }
 
-// run returns when the member rests or has ended. An ended member keeps its count of wakes, so it never runs again.
+// run is the member's goroutine. It returns when the member is idle or has stopped. A stopped member keeps a nonzero
+// count of wakes, so it never runs again.
 func (m *member) run(ctx context.Context) {
 	for seen := m.wakes.Load(); m.advance(ctx); seen = m.wakes.Load() {
 		if m.wakes.CompareAndSwap(seen, 0) {
@@ -83,74 +88,75 @@ func (m *member) run(ctx context.Context) {
 		}
 	}
 	m.timer.Stop()
-	m.update(m.leave)
+	m.update(m.markStopped)
 	m.cohort.running.Done()
 }
 
-// advance does all that is due. It returns false if the member has ended: with ctx, or because its group does not reconnect.
+// advance does all the work that is due. It returns false if the member has stopped, because ctx is done or because its
+// group does not reconnect.
 func (m *member) advance(ctx context.Context) bool {
 	if m.app != nil {
 		return m.app.advance(ctx)
 	}
 	for alive := true; alive; {
-		switch c := m.held; {
+		switch c := m.conn; {
 		case c != nil && (ctx.Err() != nil || c.record().Outcome != Up):
-			alive = m.finish(c, nil, c.group.behaviour().authenticates())
+			alive = m.disconnect(c, nil, c.group.behaviour().completesSetup())
 		case ctx.Err() != nil:
 			alive = false
-		case m.lifeLeft() <= 0:
-			m.hops = 0 // it comes back at once
-			alive = m.finish(c, &m.next, true)
-		case c != nil && m.probe.Swap(false):
+		case m.remainingLifetime() <= 0:
+			m.leaderHops = 0 // reconnect without a delay
+			alive = m.disconnect(c, &m.nextTarget, true)
+		case c != nil && m.probeRequested.Swap(false):
 			m.sendProbe(ctx, c)
-		case c != nil && !c.group.behaviour().repeats():
+		case c != nil && !c.group.behaviour().isPeriodic():
 			if m.cohort.Lifetime > 0 {
-				m.timer.Reset(m.lifeLeft())
+				m.timer.Reset(m.remainingLifetime())
 			}
 			return true
 		case time.Until(m.due) > 0:
-			m.timer.Reset(min(time.Until(m.due), m.lifeLeft()))
+			m.timer.Reset(min(time.Until(m.due), m.remainingLifetime()))
 			return true
 		case c == nil:
 			alive = m.attempt(ctx)
 		default:
-			alive = m.repeat(ctx, c)
+			alive = m.sendPeriodic(ctx, c)
 		}
 	}
 	return false
 }
 
-// lifeLeft returns the time until the member closes its connection because of the cohort's Lifetime.
-func (m *member) lifeLeft() time.Duration {
-	if m.held == nil || m.cohort.Lifetime <= 0 {
+// remainingLifetime returns the time until the member closes its connection because of the cohort's Lifetime.
+func (m *member) remainingLifetime() time.Duration {
+	if m.conn == nil || m.cohort.Lifetime <= 0 {
 		return math.MaxInt64
 	}
-	return time.Until(m.expires)
+	return time.Until(m.expiresAt)
 }
 
-// newClient begins an attempt. The caller owns the client.
+// newClient registers the client for a new connection attempt, and counts the attempt. The caller owns the client.
 func (m *member) newClient(ctx context.Context, target Target) (*client, error) {
-	target = m.located(target)
-	c, err := m.population.fleet.placeClient(m.route.groupAt(target), m.index, m.id)
+	target = m.applyMove(target)
+	c, err := m.population.fleet.registerClient(m.route.groupFor(target), m.index, m.id)
 	if err != nil {
 		return nil, err
 	}
-	m.id, m.cursor.located = c.id, false
-	c.cursor, c.ended = &m.cursor, m.wake
+	m.id, m.cursor.leaderKnown = c.id, false
+	c.cursor, c.onClose = &m.cursor, m.wake
 	c.timeout = cmp.Or(m.cohort.Reconnect.Request, c.timeout)
-	c.setupBy = time.Now().Add(cmp.Or(m.backoff.setup(), m.population.fleet.timeout))
+	c.setupDeadline = time.Now().Add(cmp.Or(m.backoff.setupTimeout(), m.population.fleet.timeout))
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
-		m.client, m.target, m.doubted, m.sampled, m.counted = c, target, time.Time{}, "", false
-		m.disturbed = time.Time{}
+		m.client, m.target, m.doubtedAt, m.sampledPhase, m.counted = c, target, time.Time{}, "", false
+		m.disturbedAt = time.Time{}
 	})
-	if ctx.Err() != nil || m.located(target) != target {
-		c.sock.interrupt() // member.interrupt or a move may have come before m.client was set
+	if ctx.Err() != nil || m.applyMove(target) != target {
+		c.sock.interrupt() // member.interrupt or Population.Move may have run before m.client was set
 	}
 	return c, nil
 }
 
-// interrupt makes the member notice that its cohort's life has ended, even while it waits for the broker.
+// interrupt makes the member notice that its cohort has been stopped, even while it waits for the broker.
 func (m *member) interrupt() {
 	m.update(func(*Tally) {
 		if m.client != nil {
@@ -160,63 +166,65 @@ func (m *member) interrupt() {
 	m.wake()
 }
 
-// attempt sets up a connection. Like repeat and finish, it reports whether the member goes on.
+// attempt makes one connection attempt. It reports whether the member keeps running.
 func (m *member) attempt(ctx context.Context) bool {
-	if !m.next.Address.IsValid() {
-		return m.retry(m.unresolved(m.next), false)
+	if !m.nextTarget.Address.IsValid() {
+		return m.scheduleReconnect(m.countUnresolved(m.nextTarget), false)
 	}
-	c, err := m.newClient(ctx, m.next)
+	c, err := m.newClient(ctx, m.nextTarget)
 	if err != nil {
 		return false // the fleet is closed
 	}
 	up := m.open(ctx, c)
 	m.releaseSlot()
 	if !up {
-		return m.finish(c, nil, false)
+		return m.disconnect(c, nil, false)
 	}
 	b := c.group.behaviour()
 	if b.followsLeader() {
 		if leader, _, ok := m.request(ctx, c); leader != nil || !ok {
-			return m.finish(c, leader, false)
+			return m.disconnect(c, leader, false)
 		}
 	}
-	if b.authenticates() {
+	if b.completesSetup() {
 		m.update(m.admit)
 	}
-	m.held, m.due, m.expires = c, m.resume(), time.Now().Add(m.cohort.Lifetime)
+	m.conn, m.due, m.expiresAt = c, m.firstRequestTime(), time.Now().Add(m.cohort.Lifetime)
 	return true
 }
 
 // open sets up the connection of a new client, releases the client, and reports whether it is up.
 func (m *member) open(ctx context.Context, c *client) bool {
 	c.open(ctx)
-	c.setupBy = time.Time{}
-	up, renew := !c.over, c.renew
+	c.setupDeadline = time.Time{}
+	up, reauthAt := !c.closed, c.reauthAt
 	c.release()
 	if !up {
 		return false
 	}
-	if !renew.IsZero() {
-		c.fleet.agenda.add(renew, func() { c.fleet.reauthenticate(c) })
+	if !reauthAt.IsZero() {
+		c.fleet.scheduler.add(reauthAt, func() { c.fleet.reauthenticate(c) })
 	}
-	m.update(func(t *Tally) { m.opened(t, new(c.record())) })
+	m.update(func(t *Tally) { m.countOpened(t, new(c.record())) })
 	return true
 }
 
-// resume returns when the first request on a new connection is due. A reconnect keeps the schedule, and makes up for one request at most.
-func (m *member) resume() time.Time {
+// firstRequestTime returns when the first request on a new connection is due. A reconnect keeps the schedule, and
+// catches up on at most one missed request.
+func (m *member) firstRequestTime() time.Time {
 	every := m.cohort.Every
-	switch late := time.Since(m.planned); {
-	case m.planned.IsZero():
-		return time.Now().Add(time.Duration(float64(every) * fraction(m.index)))
+	switch late := time.Since(m.savedDue); {
+	case m.savedDue.IsZero():
+		return time.Now().Add(time.Duration(float64(every) * spreadFraction(m.index)))
 	case late > 0:
-		return m.planned.Add(late.Truncate(every))
+		return m.savedDue.Add(late.Truncate(every))
 	}
-	return m.planned
+	return m.savedDue
 }
 
-// unresolved counts a refused attempt at a target without an address, although it sends no packet. It returns when to try again.
-func (m *member) unresolved(target Target) time.Time {
+// countUnresolved counts a refused attempt for a target that has no address, although no packet is sent. It returns
+// when to try again.
+func (m *member) countUnresolved(target Target) time.Time {
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
 		t.Counts[CountRefused]++
@@ -226,14 +234,14 @@ func (m *member) unresolved(target Target) time.Time {
 		}
 	})
 	now := time.Now()
-	return m.backoff.next(&Record{Started: now, Ended: now, Outcome: Unreachable}, false)
+	return m.backoff.nextAttempt(&Record{Started: now, Ended: now, Outcome: Unreachable}, false)
 }
 
-// repeat sends the request that is due, and plans the next.
-func (m *member) repeat(ctx context.Context, c *client) bool {
+// sendPeriodic sends the request that is due, and schedules the next one. It reports whether the member keeps running.
+func (m *member) sendPeriodic(ctx context.Context, c *client) bool {
 	leader, throttle, up := m.request(ctx, c)
 	if leader != nil || !up {
-		return m.finish(c, leader, true)
+		return m.disconnect(c, leader, true)
 	}
 	if m.due = m.due.Add(c.group.Every); time.Until(m.due) < throttle {
 		m.due = time.Now().Add(throttle)
@@ -241,48 +249,53 @@ func (m *member) repeat(ctx context.Context, c *client) bool {
 	return true
 }
 
-// finish closes a connection unless it has ended, and plans the next attempt. leader is set if the client chooses to leave for it.
-func (m *member) finish(c *client, leader *Target, wasConnected bool) bool {
-	if m.held != nil {
-		m.held, m.planned = nil, m.due
+// disconnect closes a connection unless it has already ended, and schedules the next attempt. target is set if the
+// client leaves on purpose, for a partition leader or after its Lifetime, and is then where it reconnects. disconnect
+// reports whether the member keeps running.
+func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
+	if m.conn != nil {
+		m.conn, m.savedDue = nil, m.due
 	}
-	how := FIN
-	if leader == nil {
-		m.update(func(*Tally) { how = m.cohort.how })
+	closeMode := FIN
+	if target == nil {
+		m.update(func(*Tally) { closeMode = m.cohort.closeMode })
 	}
-	r := m.closeClient(c, how)
-	if leader == nil {
-		return m.retry(m.backoff.next(&r, wasConnected), wasConnected)
+	r := m.closeClient(c, closeMode)
+	if target == nil {
+		return m.scheduleReconnect(m.backoff.nextAttempt(&r, wasConnected), wasConnected)
 	}
-	m.next, m.due = *leader, time.Now().Add(time.Duration(min(m.hops, 1))*retryBackoff) // it waits while brokers disagree about the leader
-	m.hops++
+	// Back off while brokers disagree about the leader.
+	m.nextTarget, m.due = *target, time.Now().Add(time.Duration(min(m.leaderHops, 1))*retryBackoff)
+	m.leaderHops++
 	return true
 }
 
-// closeClient closes a connection unless it has ended, and counts its end.
-func (m *member) closeClient(c *client, how How) Record {
-	_, err := c.close(how)
+// closeClient closes a connection unless it has already ended, counts it in the tally and returns its record.
+func (m *member) closeClient(c *client, closeMode How) Record {
+	_, err := c.close(closeMode)
 	r := c.record()
 	m.update(func(t *Tally) {
 		m.population.err = cmp.Or(m.population.err, err)
-		m.ended(t, &r)
+		m.countClosed(t, &r)
 	})
 	return r
 }
 
-// retry plans the next attempt, at the next target if the last one failed. It returns false if the group does not reconnect.
-func (m *member) retry(due time.Time, wasConnected bool) bool {
+// scheduleReconnect schedules the next attempt, at the next target if the last attempt failed. It returns false if the
+// group does not reconnect.
+func (m *member) scheduleReconnect(due time.Time, wasConnected bool) bool {
 	if !wasConnected {
-		m.turn++
-		m.byAddress = Target{}
-		m.next = m.route.targets[m.turn%len(m.route.targets)]
+		m.targetIndex++
+		m.literalTarget = Target{}
+		m.nextTarget = m.route.targets[m.targetIndex%len(m.route.targets)]
 	}
-	m.due, m.hops = due, 0
+	m.due, m.leaderHops = due, 0
 	return m.cohort.Reconnect.Backoff != 0
 }
 
+// sendProbe sends ApiVersions on a connection that is in doubt. A response clears the doubt.
 func (m *member) sendProbe(ctx context.Context, c *client) {
-	if !c.group.behaviour().authenticates() {
+	if !c.group.behaviour().completesSetup() {
 		return
 	}
 	sent := time.Now()
@@ -291,21 +304,22 @@ func (m *member) sendProbe(ctx context.Context, c *client) {
 	}
 }
 
-// request sends the behaviour's next request. leader is set if the response names another broker as the partition's leader.
+// request sends the behaviour's next request. It returns a leader if the response shows that the client should move to
+// another broker for its partition.
 func (m *member) request(ctx context.Context, c *client) (leader *Target, throttle time.Duration, up bool) {
 	sent := time.Now()
-	m.update(func(*Tally) { m.sent = sent })
-	r, up := c.work(ctx)
+	m.update(func(*Tally) { m.sentAt = sent })
+	r, up := c.sendNextRequest(ctx)
 	if !up {
 		return nil, 0, false
 	}
-	m.update(func(t *Tally) { m.responded(t, &r) })
-	c.poke() // an end may have come with the response
-	if r.leader == nil || !m.cohort.followsLeaders() || r.alone && m.cohort.Pinned {
+	m.update(func(t *Tally) { m.countResponse(t, &r) })
+	c.handleEvent() // the broker's close may have arrived with the response
+	if r.leader == nil || !m.cohort.followsLeaders() || r.singleBroker && m.cohort.Pinned {
 		return nil, r.throttle, true
 	}
 	target := m.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
-	if m.located(target).Address == c.group.Target {
+	if m.applyMove(target).Address == c.group.Target {
 		return nil, r.throttle, true
 	}
 	return &target, 0, true

@@ -11,21 +11,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The methods in this file turn what happens to a member into its group's tally. Their callers hold the population's lock.
+// The methods in this file record a member's events in its group's tally. Their callers hold the population's lock.
 
-// sample adds the connect and handshake times of the connection that are known and not yet added.
-func (m *member) sample(t *Tally, r *Record) {
-	if m.sampled == "" && r.Connect > 0 {
-		t.Finished[ConnectLatency], m.sampled = append(t.Finished[ConnectLatency], r.Connect), Connecting
+// addSetupLatencies adds the connection's connect and TLS handshake times to the tally, if they are known and have not
+// been added yet.
+func (m *member) addSetupLatencies(t *Tally, r *Record) {
+	if m.sampledPhase == "" && r.Connect > 0 {
+		t.Finished[ConnectLatency], m.sampledPhase = append(t.Finished[ConnectLatency], r.Connect), Connecting
 	}
-	if m.sampled == Connecting && r.TLS > 0 {
-		t.Finished[TLSLatency], m.sampled = append(t.Finished[TLSLatency], r.TLS-r.Connect), Handshaking
+	if m.sampledPhase == Connecting && r.TLS > 0 {
+		t.Finished[TLSLatency], m.sampledPhase = append(t.Finished[TLSLatency], r.TLS-r.Connect), Handshaking
 	}
 }
 
-// opened counts a connection whose setup is complete, and the response to its pushed configs.
-func (m *member) opened(t *Tally, r *Record) {
-	m.sample(t, r)
+// countOpened counts a connection whose setup is complete, and the response to its PushConfig if it sent one.
+func (m *member) countOpened(t *Tally, r *Record) {
+	m.addSetupLatencies(t, r)
 	t.Counts[CountOpened]++
 	if r.Pushed > 0 {
 		t.Counts[CountResponses]++
@@ -40,56 +41,59 @@ func (m *member) opened(t *Tally, r *Record) {
 	}
 }
 
-// addUnfinished adds the time so far of the connect, handshake or request that is under way.
-func (m *member) addUnfinished(to map[Latency][]time.Duration, r *Record, now time.Time) {
+// addUnfinished adds the time that the connect, TLS handshake or request in progress has taken so far to latencies.
+func (m *member) addUnfinished(latencies map[Latency][]time.Duration, r *Record, now time.Time) {
 	switch {
 	case r.Connect == 0:
-		to[ConnectLatency] = append(to[ConnectLatency], now.Sub(r.Started))
+		latencies[ConnectLatency] = append(latencies[ConnectLatency], now.Sub(r.Started))
 	case r.Phase == Handshaking && r.TLS == 0:
-		to[TLSLatency] = append(to[TLSLatency], now.Sub(r.Started)-r.Connect)
-	case !m.sent.IsZero():
-		to[RequestLatency] = append(to[RequestLatency], max(min(now.Sub(m.sent), now.Sub(m.population.since)), 0))
+		latencies[TLSLatency] = append(latencies[TLSLatency], now.Sub(r.Started)-r.Connect)
+	case !m.sentAt.IsZero():
+		latencies[RequestLatency] = append(latencies[RequestLatency], max(min(now.Sub(m.sentAt), now.Sub(m.population.countFrom)), 0))
 	}
 }
 
-// admit counts the member as connected. A connection in doubt must first respond to a probe.
+// admit marks the member as connected, and records how long it waited. If the connection is in doubt, admit requests a
+// probe instead.
 func (m *member) admit(t *Tally) {
-	if !m.doubted.IsZero() {
+	if !m.doubtedAt.IsZero() {
 		m.requestProbe()
 		return
 	}
 	if !m.counted {
-		t.Finished[AdmissionLatency] = append(t.Finished[AdmissionLatency], time.Since(m.since))
+		t.Finished[AdmissionLatency] = append(t.Finished[AdmissionLatency], time.Since(m.waitingSince))
 	}
 	m.state, m.counted, m.admitted = connected, true, true
 }
 
 func (m *member) requestProbe() {
-	m.probe.Store(true)
+	m.probeRequested.Store(true)
 	m.wake()
 }
 
-// confirm ends the doubt about a connection that has responded to a later request.
+// confirm clears the doubt about a connection if a request that was sent after the doubt began has had a response.
 func (m *member) confirm(t *Tally, sent time.Time) {
-	if !m.doubted.IsZero() && sent.After(m.doubted) {
-		m.doubted = time.Time{}
+	if !m.doubtedAt.IsZero() && sent.After(m.doubtedAt) {
+		m.doubtedAt = time.Time{}
 		m.admit(t)
 	}
 }
 
-func (m *member) responded(t *Tally, r *reply) {
-	sent := m.sent
-	m.sent, m.throttled = time.Time{}, r.throttle > 0
-	if r.none {
+// countResponse counts the response to the member's request in flight. It leaves out successful lookups, and requests
+// that were sent before [Population.ForgetResponses].
+func (m *member) countResponse(t *Tally, r *responseSummary) {
+	sent := m.sentAt
+	m.sentAt, m.throttled = time.Time{}, r.throttle > 0
+	if r.noResponse {
 		return
 	}
-	if sent.After(m.disturbed) {
-		m.disturbed = time.Time{}
+	if sent.After(m.disturbedAt) {
+		m.disturbedAt = time.Time{}
 	}
 	if m.counted {
 		m.confirm(t, sent)
 	}
-	if sent.Before(m.population.since) || r.lookup && r.code == 0 {
+	if sent.Before(m.population.countFrom) || r.lookup && r.code == 0 {
 		return
 	}
 	t.Finished[RequestLatency] = append(t.Finished[RequestLatency], time.Since(sent))
@@ -97,7 +101,7 @@ func (m *member) responded(t *Tally, r *reply) {
 		t.Counts[CountThrottled]++
 	}
 	if m.app != nil {
-		return // it counts what the application sees
+		return // an application counts only the results that its library would report
 	}
 	t.Counts[CountResponses]++
 	t.Health.NoteResponse(sent)
@@ -106,12 +110,13 @@ func (m *member) responded(t *Tally, r *reply) {
 		t.Counts[CountErrors]++
 		t.LastError = kerr.TypedErrorForCode(r.code).Message
 	}
-	if isDenial(r.code) {
+	if isAuthorizationError(r.code) {
 		t.Counts[CountDenied]++
 	}
 }
 
-func isDenial(code int16) bool {
+// isAuthorizationError reports whether code is a topic, group or cluster authorization failure.
+func isAuthorizationError(code int16) bool {
 	return code == kerr.TopicAuthorizationFailed.Code || code == kerr.GroupAuthorizationFailed.Code || code == kerr.ClusterAuthorizationFailed.Code
 }
 
@@ -120,23 +125,24 @@ func (r *Record) failedLogin() bool {
 	return r.Outcome == TLSFailed || r.Outcome == SASLFailed || r.Outcome == ReauthFailed
 }
 
-// ended counts the end of the member's connection.
-func (m *member) ended(t *Tally, r *Record) {
-	m.sample(t, r)
+// countClosed counts the end of the member's connection, and updates the member's state. Unless the client closed it on
+// purpose, it also sets the tally's LastError.
+func (m *member) countClosed(t *Tally, r *Record) {
+	m.addSetupLatencies(t, r)
 	if r.Outcome == TimedOut {
 		t.Counts[CountTimeouts]++
 		m.addUnfinished(t.GivenUp, r, r.Ended)
 	}
 	onPurpose := r.Outcome == ClosedByClient || r.Outcome == Abandoned
-	m.admitted = onPurpose && m.state == connected // a client that loses its connection is due for admission again
+	m.admitted = onPurpose && m.state == connected // a client that loses its connection waits for admission again
 	if m.state == connected {
-		m.state, m.since = waiting, r.Ended
+		m.state, m.waitingSince = waiting, r.Ended
 	}
-	m.client, m.sent, m.throttled = nil, time.Time{}, false
+	m.client, m.sentAt, m.throttled = nil, time.Time{}, false
 	switch {
 	case onPurpose:
 		return
-	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // no socket could be set up
+	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // the socket could not be set up
 		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s", r.Group, r.Error))
 	case r.failedLogin():
 		t.Counts[CountFailed]++
@@ -145,12 +151,12 @@ func (m *member) ended(t *Tally, r *Record) {
 	default:
 		t.Counts[CountDropped]++
 	}
-	during := map[Phase]string{
+	phaseNames := map[Phase]string{
 		Connecting: "the TCP handshake", Handshaking: "the TLS handshake", Greeting: "ApiVersions", Authenticating: "SASL",
 		Pushing: "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
-	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, during[r.Phase], r.Error)
-	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return m.located(to).Address == r.Remote }) {
+	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error)
+	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return m.applyMove(to).Address == r.Remote }) {
 		host := cmp.Or(m.target.Name, r.Remote.Addr().String())
 		t.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
 	}
@@ -159,12 +165,13 @@ func (m *member) ended(t *Tally, r *Record) {
 	}
 }
 
-// leave ends the member. If it was still to be admitted, at first or again, its wait stays in the tally.
-func (m *member) leave(t *Tally) {
-	if wait := time.Since(m.since); wait > 0 && !m.admitted && m.cohort.behaviour().authenticates() {
+// markStopped marks the member as stopped. If it was still waiting to be admitted, for the first time or again, the
+// wait is added to the tally's GivenUp.
+func (m *member) markStopped(t *Tally) {
+	if wait := time.Since(m.waitingSince); wait > 0 && !m.admitted && m.cohort.behaviour().completesSetup() {
 		t.GivenUp[AdmissionLatency] = append(t.GivenUp[AdmissionLatency], wait)
 	}
-	m.state = gone
+	m.state = stopped
 	if m.app != nil {
 		m.app.health.Stop(m.population.instant(time.Now()))
 	}
@@ -173,19 +180,19 @@ func (m *member) leave(t *Tally) {
 // addState adds the member to the gauges of t.
 func (m *member) addState(t *Tally, now time.Time) {
 	switch {
-	case m.state == gone:
+	case m.state == stopped:
 		t.GaveUp++
 	case m.state == connected:
 		t.Connected++
-		if !m.disturbed.IsZero() {
+		if !m.disturbedAt.IsZero() {
 			t.Unconfirmed++
 		}
-	case m.since.After(now):
+	case m.waitingSince.After(now):
 		t.NotDue++
 	default:
 		t.Waiting++
-		if m.cohort.behaviour().authenticates() {
-			t.Pending[AdmissionLatency] = append(t.Pending[AdmissionLatency], now.Sub(m.since))
+		if m.cohort.behaviour().completesSetup() {
+			t.Pending[AdmissionLatency] = append(t.Pending[AdmissionLatency], now.Sub(m.waitingSince))
 		}
 	}
 }
@@ -195,18 +202,18 @@ func (m *member) addConnection(t *Tally, now time.Time) {
 	if m.client == nil {
 		return
 	}
-	if !m.doubted.IsZero() {
+	if !m.doubtedAt.IsZero() {
 		t.Doubted++
 	}
 	if m.throttled {
 		t.Throttled++
 	}
-	if m.state == connected && m.sent.IsZero() {
+	if m.state == connected && m.sentAt.IsZero() {
 		t.Open++
-		return // nothing is under way
+		return // nothing is in progress
 	}
 	r := m.client.record()
-	m.sample(t, &r)
+	m.addSetupLatencies(t, &r)
 	if !r.Ended.IsZero() {
 		return
 	}

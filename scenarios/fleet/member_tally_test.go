@@ -13,9 +13,9 @@ import (
 func TestAClientThatLosesItsConnectionForGoodHasAnUnfinishedAdmission(t *testing.T) {
 	g := NewWithT(t)
 	accepted := make(chan *net.TCPConn, 3)
-	p, tally := populate(t, &fleet.Cohort{
+	p, tally := startCohort(t, &fleet.Cohort{
 		Group:   fleet.Group{Count: 3, HelloVersion: -1},
-		Targets: []fleet.Target{{Address: accept(t, func(c *net.TCPConn) { accepted <- c })}},
+		Targets: []fleet.Target{{Address: startServer(t, func(c *net.TCPConn) { accepted <- c })}},
 	})
 	g.Eventually(tally, time.Minute).Should(HaveField("Connected", 3))
 	g.Expect((<-accepted).Close()).To(Succeed())

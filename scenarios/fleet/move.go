@@ -2,13 +2,14 @@ package fleet
 
 import "net/netip"
 
-// Move gives a host other addresses in the groups that run. Each later attempt to connect to it by name uses them: the clients do not
-// cache names. Open connections stay, and attempts that have none yet end.
+// Move changes the addresses of a host for all running groups, as a DNS change does. Every later attempt to connect to
+// the host by name uses the new addresses, because the clients do not cache names. Established connections stay open,
+// and attempts that are still in the TCP handshake are aborted.
 func (p *Population) Move(host Host) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.cohorts {
-		c.moved.Store(host.Name, host.Addresses)
+		c.movedHosts.Store(host.Name, host.Addresses)
 		for m := range c.connections() {
 			if m.client != nil && m.target.Name == host.Name && m.client.record().Connect == 0 {
 				m.client.sock.interrupt()
@@ -17,10 +18,10 @@ func (p *Population) Move(host Host) {
 	}
 }
 
-// located returns a target at the address that its name has now.
-func (m *member) located(target Target) Target {
-	moved, ok := m.cohort.moved.Load(target.Name)
-	if !ok || target == m.byAddress {
+// applyMove returns the target with its host's current address, if [Population.Move] has changed that.
+func (m *member) applyMove(target Target) Target {
+	moved, ok := m.cohort.movedHosts.Load(target.Name)
+	if !ok || target == m.literalTarget {
 		return target
 	}
 	addresses, _ := moved.([]netip.Addr)
@@ -32,12 +33,13 @@ func (m *member) located(target Target) Target {
 	return target
 }
 
-// resolve finds a broker by what it advertises, and remembers if that is an address, which no move changes.
+// resolve returns the target for a broker's advertised host and port. If the host is an IP address, resolve remembers
+// the target, so that [Population.Move] does not affect it.
 func (m *member) resolve(host string, port uint16, current netip.Addr) Target {
 	target := m.cohort.resolve(host, port, current)
-	m.byAddress = Target{}
+	m.literalTarget = Target{}
 	if _, err := netip.ParseAddr(host); err == nil {
-		m.byAddress = target
+		m.literalTarget = target
 	}
 	return target
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Protocol is a listener's security protocol, by Kafka's name.
+// Protocol is a listener's security protocol, as Kafka names it.
 type Protocol string
 
 // The four security protocols.
@@ -19,35 +19,37 @@ const (
 	SASLSSL       Protocol = "SASL_SSL"
 )
 
-// TLS tells whether clients of p begin with a TLS handshake.
+// TLS reports whether clients of p begin with a TLS handshake.
 func (p Protocol) TLS() bool { return p == SSL || p == SASLSSL }
 
-// SASL tells whether clients of p authenticate by SASL.
+// SASL reports whether clients of p authenticate with SASL.
 func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
 
 func (p Protocol) valid() bool {
 	return p == Plaintext || p == SSL || p == SASLPlaintext || p == SASLSSL
 }
 
-// Behaviour is what a client does with its connection.
+// Behaviour selects what a client does with its connection.
 type Behaviour string
 
 const (
-	// Idle sends ApiVersions, authenticates where the protocol asks for it, and then waits.
+	// Idle sends ApiVersions, authenticates if the protocol requires it, and then waits.
 	Idle Behaviour = "idle"
-	// Metadata is Idle, with a Metadata request every [Group.Every].
+	// Metadata connects like Idle, and then sends a Metadata request every [Group.Every].
 	Metadata Behaviour = "metadata"
-	// Produce is Idle, with one record to [Group.Topic] every [Group.Every].
+	// Produce connects like Idle, and then sends one record to [Group.Topic] every [Group.Every].
 	Produce Behaviour = "produce"
-	// Consume is Idle, with a Fetch from [Group.Topic] every [Group.Every]. It starts at the earliest offset and joins no group.
+	// Consume connects like Idle, and then fetches from [Group.Topic] every [Group.Every]. It starts at the earliest
+	// offset and joins no consumer group.
 	Consume Behaviour = "consume"
-	// Silent connects and says nothing at all, not even a ClientHello.
+	// Silent connects and sends nothing, not even a ClientHello.
 	Silent Behaviour = "silent"
 	// HalfHello sends the first half of a ClientHello, whatever the protocol, and waits.
 	HalfHello Behaviour = "half-hello"
-	// HalfSASL goes as far as the SASL mechanism (after TLS, if any) and waits with its credentials unsaid.
+	// HalfSASL stops after SaslHandshake, and waits without sending its credentials.
 	HalfSASL Behaviour = "half-sasl"
-	// Raw sends [Group.Payload] as it is, in segments of [Group.Segment] bytes, and waits. No TLS, no Kafka.
+	// Raw sends [Group.Payload] unchanged, in segments of [Group.Segment] bytes, and waits. It uses neither TLS nor the
+	// Kafka protocol.
 	Raw Behaviour = "raw"
 )
 
@@ -59,131 +61,142 @@ func (b Behaviour) valid() bool {
 	return false
 }
 
-// followsLeader reports whether b uses a partition.
+// followsLeader reports whether b produces or consumes, and so needs a partition's leader.
 func (b Behaviour) followsLeader() bool { return b == Produce || b == Consume }
 
-// repeats reports whether b sends a request every [Group.Every].
-func (b Behaviour) repeats() bool { return b == Metadata || b.followsLeader() }
+// isPeriodic reports whether b sends a request every [Group.Every].
+func (b Behaviour) isPeriodic() bool { return b == Metadata || b.followsLeader() }
 
-// authenticates reports whether b completes the setup of its connection.
-func (b Behaviour) authenticates() bool { return b == Idle || b.repeats() }
+// completesSetup reports whether b completes the setup of its connection, including authentication, so that it can send
+// requests.
+func (b Behaviour) completesSetup() bool { return b == Idle || b.isPeriodic() }
 
-// SASL mechanisms that clients can use.
+// The SASL mechanisms that clients can use.
 const (
 	Plain       = "PLAIN"
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
-	// OAuthBearer presents a new unsecured token for [Group.Username] at each authentication. Only Apache Kafka takes it.
+	// OAuthBearer presents a new unsecured token for [Group.Username] at each authentication. Only Apache Kafka accepts
+	// it.
 	OAuthBearer = "OAUTHBEARER"
 )
 
-// What clients call themselves if their group does not say.
+// The software name and version that clients send if their group sets neither.
 const (
 	DefaultSoftware        = "brokerlab-fleet"
 	DefaultSoftwareVersion = "1.0"
 )
 
-// TLS is what a group's clients present and trust. All text is PEM.
+// TLS holds the TLS settings of a group's clients. Certificates and keys are in PEM format.
 type TLS struct {
-	// CA is what the broker's certificate must lead to. Empty: any certificate is taken, which is also the cheapest.
+	// CA holds the root certificates against which the broker's certificate is verified. If it is empty, any
+	// certificate is accepted, which is also the cheapest.
 	CA string `json:"ca,omitempty"`
-	// Pin, instead of CA, is the certificate that the broker must present, byte by byte: for thousands of clients of a broker whose
-	// certificate was verified once.
+	// Pin is the exact certificate that the broker must present. It replaces CA. Use it for thousands of clients of a
+	// broker whose certificate has been verified once.
 	Pin string `json:"pin,omitempty"`
-	// Certificate (with its chain) and Key are the client's own, for mutual TLS. Both or neither.
+	// Certificate and Key are the client's certificate chain and private key, for mutual TLS. Set both or neither.
 	Certificate string `json:"certificate,omitempty"`
 	Key         string `json:"key,omitempty"`
-	// ServerName is verified and sent as SNI; empty: the target's address.
+	// ServerName is the name that is verified and sent as SNI. It defaults to the target's address.
 	ServerName string `json:"serverName,omitempty"`
-	// MinVersion and MaxVersion bound the version, as crypto/tls counts them; 0: TLS 1.2 and 1.3.
+	// MinVersion and MaxVersion limit the protocol version, with the constants of crypto/tls. They default to TLS 1.2
+	// and TLS 1.3.
 	MinVersion uint16 `json:"minVersion,omitempty"`
 	MaxVersion uint16 `json:"maxVersion,omitempty"`
-	// KeyExchange is the only group that clients offer; 0: X25519 and secp256r1.
+	// KeyExchange is the only key exchange group that clients offer. With 0 they offer X25519 and secp256r1.
 	KeyExchange tls.CurveID `json:"keyExchange,omitempty"`
 	// Resume lets clients resume the session of an earlier client of the fleet that had the same target and certificate.
 	Resume bool `json:"resume,omitempty"`
 }
 
-// Group is a number of clients of one kind.
+// Group describes a number of clients that share their settings.
 type Group struct {
-	// Name is repeated in each record.
+	// Name is copied to each client's [Record].
 	Name string `json:"name"`
 	// Count is the number of connections.
 	Count int `json:"count"`
 	// Target is the listener that the clients connect to.
 	Target netip.AddrPort `json:"target"`
-	// Protocol decides on TLS and SASL.
+	// Protocol selects whether the clients use TLS and SASL.
 	Protocol Protocol `json:"protocol"`
-	// Source makes the sockets and names their addresses; nil: this machine's own, unbound.
+	// Source creates the sockets and chooses their source addresses. If it is nil, the clients use unbound sockets in
+	// this process's network namespace.
 	Source Source `json:"-"`
-	// From describes Source to a worker process, which makes its own of it.
+	// From describes Source to a worker process, which creates its own Source from it.
 	From *SourceSpec `json:"from,omitempty"`
 	// FirstAddress is the index in Source of the first client's address, so that a later group continues where an earlier one ended.
 	FirstAddress int `json:"firstAddress,omitempty"`
 
-	// Username, Password and Mechanism are SASL credentials; Mechanism empty: PLAIN.
+	// Username, Password and Mechanism are the SASL credentials. Mechanism defaults to PLAIN.
 	Username  string `json:"username,omitempty"`
 	Password  string `json:"password,omitempty"`
 	Mechanism string `json:"mechanism,omitempty"`
-	// TokenLifetime is how long each OAUTHBEARER token is valid; 0: one hour.
+	// TokenLifetime is how long each OAUTHBEARER token is valid. It defaults to one hour.
 	TokenLifetime time.Duration `json:"tokenLifetime,omitempty"`
-	// SkipSASL sends Metadata where SaslHandshake belongs, as a client does that does not know that its listener has SASL.
+	// SkipSASL sends Metadata in place of SaslHandshake, like a client that does not know that its listener requires
+	// SASL.
 	SkipSASL bool `json:"skipSasl,omitempty"`
-	// NoReauth lets SASL sessions end (connections.max.reauth.ms), as clients do that know nothing of KIP-368. All others authenticate
-	// again in time, without being told to.
+	// NoReauth lets SASL sessions expire (connections.max.reauth.ms), like clients that do not implement KIP-368.
+	// Without it, clients re-authenticate in time on their own.
 	NoReauth bool `json:"noReauth,omitempty"`
-	// TLS is used by the protocols that have it.
+	// TLS is used with the protocols SSL and SASL_SSL.
 	TLS TLS `json:"tls,omitzero"`
 
-	// ClientID is sent in every request header; empty: null.
+	// ClientID is sent in every request header. An empty one is sent as null.
 	ClientID string `json:"clientId,omitempty"`
-	// Software and SoftwareVersion are sent by ApiVersions v3, as they are; both empty: [DefaultSoftware] and
-	// [DefaultSoftwareVersion]. (To send an empty name, send none by HelloVersion and then [Fleet.Call].)
+	// Software and SoftwareVersion are sent unchanged in ApiVersions v3 and later. If both are empty, [DefaultSoftware]
+	// and [DefaultSoftwareVersion] are sent. To send both empty, set HelloVersion to -1 and send the request with
+	// [Fleet.Call].
 	Software        string `json:"software,omitempty"`
 	SoftwareVersion string `json:"softwareVersion,omitempty"`
-	// HelloVersion is the version of ApiVersions: 0 means 3, and -1 that none is sent.
+	// HelloVersion is the version of the client's ApiVersions request. 0 means version 3, and -1 means that the request
+	// is not sent.
 	HelloVersion int16 `json:"helloVersion,omitempty"`
 
-	// Principal is what the broker should take the clients for. The fleet only repeats it in the records.
+	// Principal is the principal that the broker is expected to give the clients. The fleet only copies it to the
+	// records.
 	Principal string `json:"principal,omitempty"`
-	// Listener is the name of the target listener. The fleet only repeats it in the records.
+	// Listener is the name of the target listener. The fleet only copies it to the records.
 	Listener string `json:"listener,omitempty"`
 
-	// Behaviour of each client; empty: Idle.
+	// Behaviour is what each client does. It defaults to Idle.
 	Behaviour Behaviour `json:"behaviour,omitempty"`
-	// Every is the time between two requests of a Metadata, Produce or Consume client. The clients of a group are spread over it.
+	// Every is the time between two requests of a Metadata, Produce or Consume client. The requests of a group's
+	// clients are spread over this interval.
 	Every time.Duration `json:"every,omitempty"`
 	// KeepAlive is the time between the ApiVersions requests with which an otherwise idle client avoids the broker's
-	// connections.max.idle.ms; 0: it sends none. Behaviours that do not complete their setup, and a [Population], ignore it.
+	// connections.max.idle.ms. With 0, none are sent. It is ignored by behaviours that do not complete their setup, and
+	// by a [Population].
 	KeepAlive time.Duration `json:"keepAlive,omitempty"`
-	// Topic is what Metadata clients request (empty: brokers only), and where Produce and Consume clients write and read: at partition
-	// 0, or in a [Population] spread over all partitions.
+	// Topic is the topic that Metadata clients request; if it is empty, they request only the brokers. Produce and
+	// Consume clients use its partition 0, or are spread over all its partitions in a [Population].
 	Topic string `json:"topic,omitempty"`
-	// RecordSize is the size in bytes of the value that Produce clients send; 0: a few bytes.
+	// RecordSize is the size in bytes of the value that Produce clients send. With 0, they send a few bytes.
 	RecordSize int `json:"recordSize,omitempty"`
-	// Push is what each client pushes of its configuration (KIP-1324) as soon as it is authenticated, whether the broker lists the
-	// API or not; none: it pushes nothing. The client fails if the broker is not brokerlab's. To learn that, it first sends
-	// ApiVersions v3 if HelloVersion is lower.
+	// Push lists the configs that each client pushes (KIP-1324) as soon as it is authenticated, even if the broker does
+	// not advertise the API. If it is empty, nothing is pushed. The client fails if the broker is not a brokerlab
+	// broker. To find that out, it first sends ApiVersions v3 if HelloVersion selects a lower version or none.
 	Push []Config `json:"push,omitempty"`
-	// Payload and Segment are for Raw clients; Segment 0: one write.
+	// Payload is what Raw clients send, in writes of Segment bytes. If Segment is 0, they send it in one write.
 	Payload []byte `json:"payload,omitempty"`
 	Segment int    `json:"segment,omitempty"`
 }
 
-// Plan is a whole fleet.
+// Plan describes the clients that a fleet opens, and how fast it opens them.
 type Plan struct {
 	Groups []Group `json:"groups"`
-	// Rate is how many connections are begun a second; 0 is a storm, as fast as the machine can.
+	// Rate is the number of connections started per second. 0 means as fast as the machine can.
 	Rate float64 `json:"rate,omitempty"`
-	// Parallel bounds the clients that are between socket() and their first rest; 0: 256.
+	// Parallel limits the number of clients that are setting up their connection at the same time. It defaults to 256.
 	Parallel int `json:"parallel,omitempty"`
-	// Timeout bounds each step of a client (connect, TLS, each request); 0: 30 s.
+	// Timeout limits each step of a client: the connect, the TLS handshake and each request. It defaults to 30 s.
 	Timeout time.Duration `json:"timeout,omitempty"`
 	// StopAtFailure starts no more clients once one has failed. Those that are connecting continue until they are up or fail.
 	StopAtFailure bool `json:"stopAtFailure,omitempty"`
 }
 
-// Validate returns all that is wrong with the plan, joined.
+// Validate returns all errors in the plan, joined.
 func (p *Plan) Validate() error {
 	var errs []error
 	if p.Rate < 0 || p.Parallel < 0 || p.Timeout < 0 {
@@ -236,7 +249,7 @@ func (g *Group) validateBehaviour() error {
 	switch {
 	case !b.valid():
 		return fmt.Errorf("unknown behaviour %q: want idle, metadata, produce, consume, silent, half-hello, half-sasl or raw", b)
-	case b.repeats() && g.Every <= 0:
+	case b.isPeriodic() && g.Every <= 0:
 		return fmt.Errorf("behaviour %s needs a time between requests", b)
 	case b.followsLeader() && g.Topic == "":
 		return fmt.Errorf("behaviour %s needs a topic", b)
@@ -248,7 +261,7 @@ func (g *Group) validateBehaviour() error {
 	return nil
 }
 
-// Connections is the number of connections the plan opens.
+// Connections returns the number of connections that the plan opens.
 func (p *Plan) Connections() int {
 	n := 0
 	for i := range p.Groups {

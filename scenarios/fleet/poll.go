@@ -12,25 +12,25 @@ import (
 	"github.com/brokerlab/brokerlab/internal/nonblock"
 )
 
-// poller is the one epoll loop of a fleet. It holds ids, not pointers or file descriptors, so that an event of a closed
-// socket can at worst wake a client for nothing.
+// poller is a fleet's single epoll loop. Its events carry client IDs, not pointers or file descriptors, so a late event
+// from a closed socket can at worst wake a client needlessly.
 type poller struct {
 	epoll nonblock.Epoll
 	done  sync.WaitGroup
 }
 
-// newPoller starts the loop; event is called on its goroutine and must not block.
-func newPoller(event func(id int32)) (*poller, error) {
+// newPoller starts the loop. onEvent is called on the loop's goroutine and must not block.
+func newPoller(onEvent func(id int32)) (*poller, error) {
 	epoll, err := nonblock.NewEpoll()
 	if err != nil {
 		return nil, err
 	}
 	p := &poller{epoll: epoll}
-	p.done.Go(func() { deliver(epoll.Raw, event) })
+	p.done.Go(func() { deliverEvents(epoll.Raw, onEvent) })
 	return p, nil
 }
 
-// add registers fd once and for all: edge-triggered, both ways.
+// add registers fd for edge-triggered read and write events, for the rest of its life.
 func (p *poller) add(fd int, id int32) error {
 	e := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET, Fd: id}
 	if err := unix.EpollCtl(p.epoll.FD, unix.EPOLL_CTL_ADD, fd, &e); err != nil {
@@ -39,26 +39,27 @@ func (p *poller) add(fd int, id int32) error {
 	return nil
 }
 
-// remove takes fd out before it is closed: while another thread waits in epoll, close alone does not end a socket at once.
+// remove unregisters fd, and must be called before fd is closed. While another thread waits in epoll, close alone may
+// not end the socket immediately.
 func (p *poller) remove(fd int) {
-	_ = unix.EpollCtl(p.epoll.FD, unix.EPOLL_CTL_DEL, fd, nil) // it may never have been added
+	_ = unix.EpollCtl(p.epoll.FD, unix.EPOLL_CTL_DEL, fd, nil) // fd may never have been added
 }
 
-// deliver calls event for each event of an epoll instance, until its read deadline passes.
-func deliver(raw syscall.RawConn, event func(id int32)) {
+// deliverEvents calls onEvent for each event of an epoll instance, until its read deadline passes.
+func deliverEvents(raw syscall.RawConn, onEvent func(id int32)) {
 	events, n := make([]unix.EpollEvent, 512), 0
-	look := func(fd uintptr) bool {
-		n, _ = nonblock.Look(int(fd), events) // -1 after EINTR
+	poll := func(fd uintptr) bool {
+		n, _ = nonblock.Look(int(fd), events) // n is -1 after EINTR
 		return n != 0
 	}
-	for raw.Read(look) == nil {
+	for raw.Read(poll) == nil {
 		for i := range max(n, 0) {
-			event(events[i].Fd)
+			onEvent(events[i].Fd)
 		}
 	}
 }
 
-// stop ends the loop and returns when it is gone.
+// stop ends the loop, waits for it and closes the epoll instance.
 func (p *poller) stop() error {
 	err := p.epoll.File.SetReadDeadline(time.Unix(1, 0))
 	p.done.Wait()

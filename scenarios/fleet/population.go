@@ -19,18 +19,21 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition/health"
 )
 
-// Cohort is a group of a [Population].
+// Cohort describes one group of clients in a [Population]: a [Group], plus where its clients connect and how they
+// reconnect.
 type Cohort struct {
 	// Group describes the clients. Its Target is not used.
 	Group
 	// Targets are the listeners to connect to. Clients are spread evenly over them, and try the next one after a failed attempt.
 	Targets []Target
-	// Resolve finds a partition's leader by its advertised address. If it is nil, Hosts does. Without either, clients stay at their target.
+	// Resolve maps the advertised host and port of a partition's leader to a target. If it is nil, Hosts is used.
+	// Without either, clients stay at their target.
 	Resolve func(host string, port uint16) (Target, bool) `json:"-"`
-	// Rate is how many clients per second make their first attempt; 0: all at once.
+	// Rate is the number of clients per second that make their first attempt. With 0, all start immediately.
 	Rate      float64
 	Reconnect Reconnect
-	// Parallel is the most clients that are in their first attempt at one time, but at least one per worker process; 0: no limit.
+	// Parallel limits the number of clients that are in their first attempt at the same time. Each worker process
+	// allows at least one. 0 means no limit.
 	Parallel int
 	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
 	Origins []Origin
@@ -39,54 +42,56 @@ type Cohort struct {
 	Pinned bool
 	// App, unless nil, makes each client an application with several connections. The cohort then needs Hosts or Resolve.
 	App *App
-	// Lifetime is how long a client without App keeps a connection. It then closes it and connects again, whatever Reconnect says; 0: no limit.
+	// Lifetime is how long a client without App keeps a connection. It then closes it and connects again, regardless of
+	// Reconnect. 0 means no limit.
 	Lifetime time.Duration
-	// Acks is 0, 1 or all for clients without App; empty: 1. With 0 a Produce counts neither as a response nor as records.
+	// Acks is "0", "1" or "all" for clients without App, and defaults to "1". With "0", a Produce request is counted
+	// neither as a response nor as records.
 	Acks string
 
-	share share
+	assignment assignment
 }
 
-// Target is a listener, and the name that its certificate must have.
+// Target is a listener's address, and the host name that its certificate must have.
 type Target struct {
 	Name    string
 	Address netip.AddrPort
 }
 
-// Population is groups of clients that behave like applications: they reconnect, and follow the leader of their partition. It
-// counts what they see by group. Unlike other clients of a fleet, any number of them may be busy at once, so none waits for another's
-// turn. Safe for concurrent use.
+// Population runs groups of clients that behave like applications: they reconnect, and follow the leader of their
+// partition. It counts their events in one [Tally] per group. Unlike a fleet's other clients, any number of them may be
+// busy at the same time, so none waits for another. It is safe for concurrent use.
 type Population struct {
 	fleet *Fleet
 	seed  int64
-	began time.Time // before all of its instants
+	epoch time.Time // the epoch of the population's [health.Instant] values, earlier than any of them
 
-	mu      sync.Mutex // guards what follows, and the shared fields of cohorts and members
-	cohorts map[string]*cohort
-	since   time.Time // responses to requests from before are not counted
-	cpu     health.CPUWatch
-	err     error
+	mu        sync.Mutex // guards the following fields, and the shared fields of cohorts and members
+	cohorts   map[string]*cohortState
+	countFrom time.Time // responses to requests that were sent before this time are not counted
+	cpu       health.CPUWatch
+	err       error
 }
 
-// cohort is a Cohort that has been connected.
-type cohort struct {
+// cohortState holds the state of a [Cohort] that has been started.
+type cohortState struct {
 	Cohort
-	ready   *group
-	library *library        // of App
-	health  *health.Group   // of App
-	life    context.Context //nolint:containedctx // its members have no goroutine to hold it
-	stop    context.CancelFunc
-	running sync.WaitGroup
-	moved   sync.Map // the addresses of hosts, by name: see [Population.Move]
+	prepared   *preparedGroup
+	library    *library        // nil without App
+	health     *health.Group   // nil without App
+	ctx        context.Context //nolint:containedctx // idle members have no goroutine that could hold the context
+	cancel     context.CancelFunc
+	running    sync.WaitGroup
+	movedHosts sync.Map // the new addresses of moved hosts, by name: see [Population.Move]
 
-	members []*member // nil once it is disconnected
-	how     How
-	tally   *Tally
+	members   []*member // nil after [Population.Disconnect]
+	closeMode How
+	tally     *Tally
 }
 
 // connections yields the members that may have a connection: the clients, or the peers of the applications. The caller holds the
 // population's lock.
-func (c *cohort) connections() iter.Seq[*member] {
+func (c *cohortState) connections() iter.Seq[*member] {
 	return func(yield func(*member) bool) {
 		for _, m := range c.members {
 			if m.app == nil && !yield(m) {
@@ -99,14 +104,17 @@ func (c *cohort) connections() iter.Seq[*member] {
 	}
 }
 
-// NewPopulation returns a population without clients, which ends with the fleet. The seed decides all jitter.
+// NewPopulation returns a population without clients. It stops when the fleet is closed. The seed determines all
+// jitter.
 func NewPopulation(f *Fleet, seed int64) *Population {
-	return &Population{fleet: f, seed: seed, began: time.Now().Add(-time.Second), cohorts: map[string]*cohort{}}
+	return &Population{fleet: f, seed: seed, epoch: time.Now().Add(-time.Second), cohorts: map[string]*cohortState{}}
 }
 
-func (p *Population) instant(t time.Time) health.Instant { return t.Sub(p.began) }
+// instant converts t to the time scale of package health.
+func (p *Population) instant(t time.Time) health.Instant { return t.Sub(p.epoch) }
 
-// Connect starts the clients of groups that are not running, and returns at once.
+// Connect starts the clients of the cohorts, and returns without waiting for them. It fails if one of the groups is
+// already running.
 func (p *Population) Connect(cohorts ...Cohort) error {
 	var plan Plan
 	cohorts, models := slices.Clone(cohorts), make([]*library, len(cohorts))
@@ -116,13 +124,13 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 			return fmt.Errorf("group %q: %w", cohorts[i].Name, err)
 		}
 		g := cohorts[i].Group
-		g.Target, g.Count = cohorts[i].firstTarget(), cohorts[i].share.part(g.Count)
+		g.Target, g.Count = cohorts[i].firstTarget(), cohorts[i].assignment.count(g.Count)
 		plan.Groups = append(plan.Groups, g)
 	}
 	if err := errors.Join(plan.Validate(), CheckCapacity(plan.Connections())); err != nil {
 		return err
 	}
-	groups, err := makeReady(&plan)
+	groups, err := prepareGroups(&plan)
 	if err != nil {
 		return err
 	}
@@ -130,7 +138,7 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 	defer p.mu.Unlock()
 	now := time.Now()
 	for i, g := range groups {
-		c := &cohort{Cohort: cohorts[i], ready: g, library: models[i], how: RST, tally: NewTally()}
+		c := &cohortState{Cohort: cohorts[i], prepared: g, library: models[i], closeMode: RST, tally: NewTally()}
 		if earlier := p.cohorts[g.Name]; earlier != nil {
 			if earlier.members != nil {
 				return fmt.Errorf("group %q is already running", g.Name)
@@ -144,33 +152,35 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 	return nil
 }
 
-func (p *Population) start(c *cohort, now time.Time) {
-	c.life, c.stop = context.WithCancel(p.fleet.life)
-	name := fnv.New64a()
-	_, _ = name.Write([]byte(c.Name)) // a hash never fails
-	members, routes := make([]*member, c.share.part(c.Count)), c.routes()
+// start creates and launches the cohort's members. The caller holds the population's lock.
+func (p *Population) start(c *cohortState, now time.Time) {
+	c.ctx, c.cancel = context.WithCancel(p.fleet.ctx)
+	nameHash := fnv.New64a()
+	_, _ = nameHash.Write([]byte(c.Name)) // writing to a hash never fails
+	members, routes := make([]*member, c.assignment.count(c.Count)), c.routes()
 	c.members = members
 	if c.library != nil {
-		c.health = health.NewGroup(health.Spec{Epoch: p.began, Consumer: c.library.consumer, Every: c.Every, Patience: condition.Overdue})
+		c.health = health.NewGroup(health.Spec{Epoch: p.epoch, Consumer: c.library.consumer, Every: c.Every, Patience: condition.Overdue})
 	}
 	c.running.Add(len(members))
 	for k := range members {
-		i := c.share.number(k)
+		i := c.assignment.clientNumber(k)
 		r := &routes[i*len(routes)/c.Count]
-		m := &member{population: p, cohort: c, route: r, index: i, id: -1, since: now, state: waiting, turn: i, next: r.targets[i%len(r.targets)]}
+		m := &member{population: p, cohort: c, route: r, index: i, id: -1, waitingSince: now, state: waiting, targetIndex: i, nextTarget: r.targets[i%len(r.targets)]}
 		if c.Rate > 0 {
-			m.since = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
+			m.waitingSince = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
 		}
-		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), name.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
-		members[k], m.due = m, m.since
+		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), nameHash.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
+		members[k], m.due = m, m.waitingSince
 		if c.library != nil {
-			newApplication(m)
+			attachApplication(m)
 		}
-		m.timer = time.AfterFunc(math.MaxInt64, m.wake) // it must be assigned before it fires
+		// Population.launch sets the real time later, so that the timer cannot fire before it is assigned.
+		m.timer = time.AfterFunc(math.MaxInt64, m.wake)
 	}
 	p.launch(c)
-	p.fleet.done.Go(func() {
-		<-c.life.Done()
+	p.fleet.goroutines.Go(func() {
+		<-c.ctx.Done()
 		for _, m := range members {
 			m.interrupt()
 		}
@@ -178,17 +188,17 @@ func (p *Population) start(c *cohort, now time.Time) {
 	})
 }
 
-// Disconnect ends the clients of a group, and returns when their sockets are closed.
-func (p *Population) Disconnect(name string, how How) error {
+// Disconnect stops the clients of a group, and returns when their sockets are closed.
+func (p *Population) Disconnect(name string, closeMode How) error {
 	p.mu.Lock()
 	c := p.cohorts[name]
 	if c == nil || c.members == nil {
 		p.mu.Unlock()
 		return fmt.Errorf("group %q is not running", name)
 	}
-	c.how = how
+	c.closeMode = closeMode
 	p.mu.Unlock()
-	c.stop()
+	c.cancel()
 	c.running.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -200,8 +210,9 @@ func (p *Population) Disconnect(name string, how How) error {
 	return p.err
 }
 
-// Doubt stops counting the current connections to matching targets as connected, because their broker has ended and their clients
-// may not have noticed yet. With probe, each sends a request: a response shows that it leads to another broker, and ends the doubt.
+// Doubt marks the current connections to matching targets as possibly dead ("in doubt"), so that they no longer count
+// as connected. Call it when their broker has stopped, which the clients may not have noticed yet. With probe, each
+// connection sends a request. A response shows that the connection leads to another broker, and clears the doubt.
 func (p *Population) Doubt(match func(Target) bool, probe bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -214,8 +225,8 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 			if m.client == nil || !match(m.target) {
 				continue
 			}
-			if m.doubted = now; m.state == connected {
-				m.state, m.since = waiting, now
+			if m.doubtedAt = now; m.state == connected {
+				m.state, m.waitingSince = waiting, now
 			}
 			if probe {
 				m.requestProbe()
@@ -229,28 +240,30 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 func (p *Population) Disturb(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c := p.cohorts[name]; c != nil && c.behaviour().repeats() {
+	if c := p.cohorts[name]; c != nil && c.behaviour().isPeriodic() {
 		now := time.Now()
 		for _, m := range c.members {
-			m.disturbed = now
+			m.disturbedAt = now
 		}
 	}
 }
 
-// ForgetResponses discards the responses since the last [Population.Take], and those to requests that are under way.
+// ForgetResponses discards the responses counted since the last [Population.Take], and those to requests that are now
+// in flight.
 func (p *Population) ForgetResponses() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.since = time.Now()
+	p.countFrom = time.Now()
 	for _, c := range p.cohorts {
 		c.tally.ForgetResponses()
 		if c.health != nil {
-			c.health.ForgetResponses(p.instant(p.since))
+			c.health.ForgetResponses(p.instant(p.countFrom))
 		}
 	}
 }
 
-// ForgetWork makes each application show again that it works: only a produce or fetch that begins later counts in [Tally.Working].
+// ForgetWork resets the evidence that the applications work. Only a produce or fetch that begins later counts towards
+// [Tally.Working].
 func (p *Population) ForgetWork() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -261,8 +274,9 @@ func (p *Population) ForgetWork() {
 	}
 }
 
-// Take returns, for each group that has been connected, the events since the last call and the current state. An error means that
-// this side has failed, for example for lack of file descriptors, so the tallies say nothing about the broker.
+// Take returns a tally for each group that has been started, with the events since the last call and the current state.
+// An error means that the client side has failed, for example for lack of file descriptors, so the tallies are no
+// evidence about the broker.
 func (p *Population) Take() (map[string]*Tally, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -272,7 +286,7 @@ func (p *Population) Take() (map[string]*Tally, error) {
 	for name, c := range p.cohorts {
 		t := c.tally
 		all[name], c.tally = t, NewTally()
-		t.Started, t.Requests = true, c.behaviour().repeats()
+		t.Started, t.Requests = true, c.behaviour().isPeriodic()
 		for _, m := range c.members {
 			m.addState(t, now)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// populate starts a cohort, and returns its population and a function that gives the cohort's tally so far.
-func populate(t *testing.T, c *fleet.Cohort) (*fleet.Population, func() (*fleet.Tally, error)) {
+// startCohort starts a cohort, and returns its population and a function that returns the cohort's cumulative tally.
+func startCohort(t *testing.T, c *fleet.Cohort) (*fleet.Population, func() (*fleet.Tally, error)) {
 	t.Helper()
 	g := NewWithT(t)
 	f, err := fleet.New(0)
@@ -31,8 +31,8 @@ func populate(t *testing.T, c *fleet.Cohort) (*fleet.Population, func() (*fleet.
 	}
 }
 
-func counted(name fleet.Counter, least int) OmegaMatcher {
-	return HaveField("Counts", HaveKeyWithValue(name, BeNumerically(">=", least)))
+func haveCountAtLeast(name fleet.Counter, minimum int) OmegaMatcher {
+	return HaveField("Counts", HaveKeyWithValue(name, BeNumerically(">=", minimum)))
 }
 
 func TestProducersFollowTheLeaderAndConsumersReadEachRecordOnce(t *testing.T) {
@@ -48,16 +48,16 @@ func TestProducersFollowTheLeaderAndConsumersReadEachRecordOnce(t *testing.T) {
 			return fleet.Target{Address: netip.AddrPortFrom(netip.MustParseAddr(host), port)}, true
 		},
 	}
-	p, produced := populate(t, &c)
-	g.Eventually(produced, time.Minute).Should(counted(fleet.CountRecords, 3))
+	p, produced := startCohort(t, &c)
+	g.Eventually(produced, time.Minute).Should(haveCountAtLeast(fleet.CountRecords, 3))
 	g.Expect(cluster.MoveTopicPartition("t", 0, 0)).To(Succeed())
-	g.Eventually(produced, time.Minute).Should(And(counted(fleet.CountAttempts, 3), HaveField("Connected", 1)))
+	g.Eventually(produced, time.Minute).Should(And(haveCountAtLeast(fleet.CountAttempts, 3), HaveField("Connected", 1)))
 	g.Expect(p.Disconnect("c", fleet.FIN)).To(Succeed())
 	g.Expect(produced()).To(HaveField("Counts", And(HaveKeyWithValue(fleet.CountErrors, 1), Not(HaveKey(fleet.CountDropped)))))
 
 	c.Behaviour = fleet.Consume
-	_, consumed := populate(t, &c)
-	g.Eventually(consumed, time.Minute).Should(counted(fleet.CountResponses, 10))
+	_, consumed := startCohort(t, &c)
+	g.Eventually(consumed, time.Minute).Should(haveCountAtLeast(fleet.CountResponses, 10))
 	g.Expect(consumed()).To(HaveField("Counts", HaveKeyWithValue(fleet.CountRecords, int(cluster.PartitionInfo("t", 0).HighWatermark))))
 	g.Expect(cluster.PartitionInfo("t", 0).NumBytes).To(BeNumerically(">", 3000))
 }
@@ -70,11 +70,11 @@ func TestAClientStaysThrottledWhenItsResponseIsForgotten(t *testing.T) {
 	cluster.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		return &kmsg.ProduceResponse{Version: req.GetVersion(), ThrottleMillis: 3_600_000}, nil, true
 	})
-	p, tally := populate(t, &fleet.Cohort{
+	p, tally := startCohort(t, &fleet.Cohort{
 		Group:   fleet.Group{Count: 1, Behaviour: fleet.Produce, Topic: "t", Every: time.Millisecond},
 		Targets: []fleet.Target{{Address: netip.MustParseAddrPort(cluster.ListenAddrs()[0])}},
 	})
-	g.Eventually(tally, time.Minute).Should(counted(fleet.CountThrottled, 1))
+	g.Eventually(tally, time.Minute).Should(haveCountAtLeast(fleet.CountThrottled, 1))
 	p.ForgetResponses()
 	g.Expect(tally()).To(And(HaveField("Throttled", 1), HaveField("Requests", true)))
 	g.Expect(p.Disconnect("c", fleet.FIN)).To(Succeed())
@@ -84,9 +84,9 @@ func TestAClientStaysThrottledWhenItsResponseIsForgotten(t *testing.T) {
 func TestAClientTriesTheNextTargetAndItsAdmissionIncludesTheRetry(t *testing.T) {
 	g := NewWithT(t)
 	const backoff = 100 * time.Millisecond
-	_, tally := populate(t, &fleet.Cohort{
+	_, tally := startCohort(t, &fleet.Cohort{
 		Group:     fleet.Group{Count: 1},
-		Targets:   []fleet.Target{{Address: accept(t, func(c *net.TCPConn) { _ = c.Close() })}, {Address: kafka(t)}},
+		Targets:   []fleet.Target{{Address: startServer(t, func(c *net.TCPConn) { _ = c.Close() })}, {Address: startKafka(t)}},
 		Reconnect: fleet.Reconnect{Backoff: backoff, Max: backoff},
 	})
 	g.Eventually(tally, time.Minute).Should(HaveField("Connected", 1))
@@ -98,7 +98,7 @@ func TestAClientTriesTheNextTargetAndItsAdmissionIncludesTheRetry(t *testing.T) 
 
 func TestADoubtedConnectionCountsAgainOnlyAfterAResponse(t *testing.T) {
 	g := NewWithT(t)
-	p, tally := populate(t, &fleet.Cohort{Group: fleet.Group{Count: 2}, Targets: []fleet.Target{{Address: kafka(t)}}})
+	p, tally := startCohort(t, &fleet.Cohort{Group: fleet.Group{Count: 2}, Targets: []fleet.Target{{Address: startKafka(t)}}})
 	g.Eventually(tally, time.Minute).Should(HaveField("Connected", 2))
 	p.Doubt(func(fleet.Target) bool { return true }, false)
 	g.Expect(tally()).To(And(HaveField("Connected", 0), HaveField("Waiting", 2)))
@@ -106,23 +106,23 @@ func TestADoubtedConnectionCountsAgainOnlyAfterAResponse(t *testing.T) {
 	g.Eventually(tally, time.Minute).Should(And(HaveField("Connected", 2), HaveField("Finished", HaveKeyWithValue(fleet.AdmissionLatency, HaveLen(2)))))
 }
 
-func TestAClientThatTimesOutKeepsItsWait(t *testing.T) {
-	_, tally := populate(t, &fleet.Cohort{
-		Group: fleet.Group{Count: 1}, Targets: []fleet.Target{{Address: deaf(t)}}, Reconnect: fleet.Reconnect{Setup: 50 * time.Millisecond},
+func TestTheWaitOfAClientThatTimesOutIsRecordedAsGivenUp(t *testing.T) {
+	_, tally := startCohort(t, &fleet.Cohort{
+		Group: fleet.Group{Count: 1}, Targets: []fleet.Target{{Address: silentListener(t)}}, Reconnect: fleet.Reconnect{Setup: 50 * time.Millisecond},
 	})
 	NewWithT(t).Eventually(tally, time.Minute).Should(And(
-		counted(fleet.CountTimeouts, 1), counted(fleet.CountRefused, 1), HaveField("GivenUp", HaveKeyWithValue(fleet.AdmissionLatency, HaveLen(1))),
+		haveCountAtLeast(fleet.CountTimeouts, 1), haveCountAtLeast(fleet.CountRefused, 1), HaveField("GivenUp", HaveKeyWithValue(fleet.AdmissionLatency, HaveLen(1))),
 	))
 }
 
-func TestIdleClientsOfAPopulationHoldNoGoroutinesAndReturnWhenTheBrokerClosesThem(t *testing.T) {
+func TestIdleClientsOfAPopulationHoldNoGoroutinesAndReconnectWhenTheBrokerClosesThem(t *testing.T) {
 	g := NewWithT(t)
 	const clients = 100
 	accepted := make(chan *net.TCPConn, 2*clients)
 	before := fleetGoroutines(t)
-	_, tally := populate(t, &fleet.Cohort{
+	_, tally := startCohort(t, &fleet.Cohort{
 		Group:     fleet.Group{Count: clients, HelloVersion: -1},
-		Targets:   []fleet.Target{{Address: accept(t, func(c *net.TCPConn) { accepted <- c })}},
+		Targets:   []fleet.Target{{Address: startServer(t, func(c *net.TCPConn) { accepted <- c })}},
 		Reconnect: fleet.Reconnect{Backoff: time.Millisecond, Max: time.Millisecond},
 	})
 	g.Eventually(tally, time.Minute).Should(HaveField("Connected", clients))
@@ -131,27 +131,27 @@ func TestIdleClientsOfAPopulationHoldNoGoroutinesAndReturnWhenTheBrokerClosesThe
 	for range clients {
 		g.Expect((<-accepted).Close()).To(Succeed())
 	}
-	g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountAttempts, 2*clients), HaveField("Connected", clients)))
+	g.Eventually(tally, time.Minute).Should(And(haveCountAtLeast(fleet.CountAttempts, 2*clients), HaveField("Connected", clients)))
 }
 
 func TestDisconnectEndsClientsThatWaitForTheBrokerOrForTheirTurn(t *testing.T) {
 	g := NewWithT(t)
-	p, tally := populate(t, &fleet.Cohort{
-		Group: fleet.Group{Count: 3}, Targets: []fleet.Target{{Address: deaf(t)}}, Rate: 0.001, Reconnect: fleet.Reconnect{Setup: time.Hour},
+	p, tally := startCohort(t, &fleet.Cohort{
+		Group: fleet.Group{Count: 3}, Targets: []fleet.Target{{Address: silentListener(t)}}, Rate: 0.001, Reconnect: fleet.Reconnect{Setup: time.Hour},
 	})
-	g.Eventually(tally, time.Minute).Should(And(counted(fleet.CountAttempts, 1), HaveField("NotDue", 2)))
+	g.Eventually(tally, time.Minute).Should(And(haveCountAtLeast(fleet.CountAttempts, 1), HaveField("NotDue", 2)))
 	g.Expect(p.Disconnect("c", fleet.FIN)).To(Succeed())
 	g.Expect(tally()).To(HaveField("Counts", Equal(map[fleet.Counter]int{fleet.CountAttempts: 1})))
 }
 
-type exhausted struct{ fleet.Source }
+type noDescriptorsSource struct{ fleet.Source }
 
-func (exhausted) Socket(int) (int, error) { return -1, unix.EMFILE }
+func (noDescriptorsSource) Socket(int) (int, error) { return -1, unix.EMFILE }
 
 func TestAPopulationWithoutFileDescriptorsReportsAnErrorAndNoRefusal(t *testing.T) {
 	g := NewWithT(t)
-	_, tally := populate(t, &fleet.Cohort{
-		Group: fleet.Group{Count: 1, Source: exhausted{fleet.Loopback(netip.Prefix{})}}, Targets: []fleet.Target{{Address: deaf(t)}},
+	_, tally := startCohort(t, &fleet.Cohort{
+		Group: fleet.Group{Count: 1, Source: noDescriptorsSource{fleet.Loopback(netip.Prefix{})}}, Targets: []fleet.Target{{Address: silentListener(t)}},
 	})
 	g.Eventually(func() error {
 		total, err := tally()

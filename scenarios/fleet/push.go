@@ -11,18 +11,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// Number in a value of [Group.Push] stands for the client's number within its group.
+// Number is a placeholder in the values of [Group.Push]. It is replaced with the client's index in its group.
 const Number = "{i}"
 
-// Config is one configuration that clients push. Nothing is checked or left out: a broker is to cope with anything.
+// Config is one config entry that clients push. It is sent without validation or filtering, because a broker must cope
+// with any input.
 type Config struct {
 	Key     string `json:"key"`
-	Value   string `json:"value"` // with [Number], each client has its own
+	Value   string `json:"value"` // use [Number] to give each client its own value
 	Type    int8   `json:"type,omitempty"`
 	Default bool   `json:"default,omitempty"`
 }
 
-// PushRequest is the PushConfig of client number i.
+// PushRequest builds the PushConfig request of the client with index i.
 func PushRequest(configs []Config, i int) *protocol.PushConfigRequest {
 	req := protocol.NewPtrPushConfigRequest()
 	number := strconv.Itoa(i)
@@ -34,29 +35,29 @@ func PushRequest(configs []Config, i int) *protocol.PushConfigRequest {
 	return req
 }
 
-// push tells the broker what the client is configured with, before it says anything else. A refusal is only noted.
-// versions is the response to the client's ApiVersions, or nil if it has sent none.
+// push sends the group's configs in a PushConfig request. An error code in the response is recorded, and does not fail
+// the client. versions is the response to the client's ApiVersions request, or nil if it has sent none.
 func (c *client) push(versions *kmsg.ApiVersionsResponse) error {
 	if versions == nil || versions.Version < identity.MinVersion {
 		var err error
-		if versions, err = c.hello(identity.MinVersion); err != nil {
+		if versions, err = c.sendAPIVersions(identity.MinVersion); err != nil {
 			return err
 		}
 	}
-	c.enter(Pushing)
+	c.enterPhase(Pushing)
 	if !identity.IsBrokerlab(versions) {
-		return &badAnswerError{"the broker is not brokerlab's, so PushConfig is not sent"}
+		return &badResponseError{"the broker is not brokerlab's, so PushConfig is not sent"}
 	}
-	begin := time.Now()
+	start := time.Now()
 	resp, err := c.roundTrip(PushRequest(c.group.Push, c.index))
 	if err != nil {
 		return err
 	}
-	took := time.Since(begin)
-	c.answered(func(r *Record) {
-		r.Push = resp.(*protocol.PushConfigResponse).ErrorCode //nolint:forcetypeassert // roundTrip made it
+	took := time.Since(start)
+	c.recordResponse(func(r *Record) {
+		r.Push = resp.(*protocol.PushConfigResponse).ErrorCode //nolint:forcetypeassert // roundTrip returns the request's response type
 		r.Pushed = time.Since(r.Started)
 	})
-	c.fleet.observe(PushLatency, took)
+	c.fleet.recordLatency(PushLatency, took)
 	return nil
 }

@@ -19,30 +19,30 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// kept is a policy that keeps the values of one key.
-type kept struct {
+// lingerPolicy is a config push policy that counts the pushed values of linger.ms.
+type lingerPolicy struct {
 	mu     sync.Mutex
 	values map[string]int
 }
 
-func (*kept) Configure(map[string]string) error   { return nil }
-func (*kept) Reconfigure(map[string]string) error { return nil }
-func (*kept) Close() error                        { return nil }
+func (*lingerPolicy) Configure(map[string]string) error   { return nil }
+func (*lingerPolicy) Reconfigure(map[string]string) error { return nil }
+func (*lingerPolicy) Close() error                        { return nil }
 
-func (k *kept) Process(_ context.Context, p *configpush.Push) error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (l *lingerPolicy) Process(_ context.Context, p *configpush.Push) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for _, e := range p.Entries {
 		if e.Key == "linger.ms" {
-			k.values[fmt.Sprint(e.Value, " ", e.Type, " ", e.Default)]++
+			l.values[fmt.Sprint(e.Value, " ", e.Type, " ", e.Default)]++
 		}
 	}
 	return nil
 }
 
-func TestClientsOfOneGroupPushConfigurationsOfTheirOwn(t *testing.T) {
+func TestEachClientOfAGroupPushesItsOwnConfigs(t *testing.T) {
 	g := NewWithT(t)
-	policy := &kept{values: map[string]int{}}
+	policy := &lingerPolicy{values: map[string]int{}}
 	name := fmt.Sprintf("%s.%d", t.Name(), time.Now().UnixNano()) // the test may run again in this process
 	configpush.Register(name, func() configpush.Policy { return policy })
 	b := admintest.Real(t, []string{

@@ -6,63 +6,65 @@ import (
 	"time"
 )
 
-// The part of a session's lifetime after which a client authenticates again, drawn anew each time: Java's numbers. It keeps clients that
-// connected together from coming back together.
+// A client re-authenticates after a random 85 % to 95 % of its session's lifetime, as the Java client does. The jitter
+// keeps clients that connected together from re-authenticating together.
 const (
-	reauthFrom   = 0.85
-	reauthSpread = 0.10
+	reauthMinFraction = 0.85
+	reauthJitter      = 0.10
 )
 
-// planRenewal draws when to authenticate again, after authenticate. The caller owns the client.
-func (c *client) planRenewal() {
-	c.renew = time.Time{}
-	if c.lifetime > 0 && !c.group.NoReauth {
-		part := reauthFrom + reauthSpread*rand.Float64() //nolint:gosec // no secret
-		c.renew = c.proved.Add(time.Duration(part * float64(c.lifetime)))
+// chooseReauthTime sets reauthAt after a successful authentication. The caller owns the client.
+func (c *client) chooseReauthTime() {
+	c.reauthAt = time.Time{}
+	if c.sessionLifetime > 0 && !c.group.NoReauth {
+		fraction := reauthMinFraction + reauthJitter*rand.Float64() //nolint:gosec // jitter needs no secure random numbers
+		c.reauthAt = c.authSentAt.Add(time.Duration(fraction * float64(c.sessionLifetime)))
 	}
 }
 
-// renewed authenticates again if it is time to, and tells whether the client is still up. A busy client asks it before each request, too:
-// a fleet that is behind its schedule would else use a session that has ended. The caller owns the client.
-func (c *client) renewed() bool {
-	if c.over {
+// reauthenticateIfDue re-authenticates if it is time to, and reports whether the client is still up. It is also called
+// before each periodic request, because a fleet that is behind its schedule would otherwise use an expired session. The
+// caller owns the client.
+func (c *client) reauthenticateIfDue() bool {
+	if c.closed {
 		return false
 	}
-	if c.renew.IsZero() || time.Now().Before(c.renew) {
+	if c.reauthAt.IsZero() || time.Now().Before(c.reauthAt) {
 		return true
 	}
-	c.enter(Reauthenticating)
-	begin := time.Now()
-	err := c.chooseMechanism()
+	c.enterPhase(Reauthenticating)
+	start := time.Now()
+	err := c.sendSASLHandshake()
 	if err == nil {
 		err = c.authenticate()
 	}
 	if errors.Is(err, errAbandoned) {
-		return false // whoever interrupted it waits to close it
+		return false // the goroutine that interrupted the client is waiting to close it
 	}
 	if err != nil {
 		c.fail(err)
 		return false
 	}
-	c.planRenewal()
-	c.note(func(r *Record) {
+	c.chooseReauthTime()
+	c.updateRecord(func(r *Record) {
 		r.Phase = Held
 		r.Reauths++
 	})
-	c.fleet.observe(ReauthLatency, time.Since(begin))
-	c.sock.wake() // an end may have come with the answer
+	c.fleet.recordLatency(ReauthLatency, time.Since(start))
+	c.sock.wake() // the broker's close may have arrived with the response
 	return true
 }
 
-// reauthenticate is what the agenda has for a client whose session will end: one entry, whoever renews the session.
+// reauthenticate is the scheduled task of a client whose SASL session expires. It re-authenticates unless a request has
+// done so already, and then schedules itself again. Each client has only one such task.
 func (f *Fleet) reauthenticate(c *client) {
-	if c.acquire(f.life) != nil {
+	if c.acquire(f.ctx) != nil {
 		return
 	}
-	up := c.renewed()
-	next := c.renew
+	up := c.reauthenticateIfDue()
+	next := c.reauthAt
 	c.release()
 	if up && !next.IsZero() {
-		f.agenda.add(next, func() { f.reauthenticate(c) })
+		f.scheduler.add(next, func() { f.reauthenticate(c) })
 	}
 }

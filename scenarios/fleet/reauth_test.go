@@ -22,16 +22,17 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// plainUser is a sasl.jaas.config of PLAIN with one user.
-func plainUser(name, password string) string {
+// plainJAASConfig returns a sasl.jaas.config for PLAIN with one user.
+func plainJAASConfig(name, password string) string {
 	return fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required user_%s=%q;", name, password)
 }
 
-// expiring is a broker of ours whose SASL sessions end after lifetime, and a client that may alter it.
-func expiring(t *testing.T, lifetime time.Duration) (*broker.Broker, *kadm.Client) {
+// startBrokerWithReauth starts a brokerlab broker whose SASL sessions expire after lifetime, and returns it with an
+// admin client.
+func startBrokerWithReauth(t *testing.T, lifetime time.Duration) (*broker.Broker, *kadm.Client) {
 	t.Helper()
 	g := NewWithT(t)
-	pki := newAuthority(t)
+	pki := newTestPKI(t)
 	key, err := x509.MarshalPKCS8PrivateKey(pki.server.PrivateKey)
 	g.Expect(err).NotTo(HaveOccurred())
 	store := filepath.Join(t.TempDir(), "server.pem")
@@ -42,8 +43,8 @@ func expiring(t *testing.T, lifetime time.Duration) (*broker.Broker, *kadm.Clien
 		"listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0", "log.dirs=" + t.TempDir(),
 		"metrics.listener=127.0.0.1:0", "ssl.keystore.type=PEM", "ssl.keystore.location=" + store,
 		fmt.Sprint("connections.max.reauth.ms=", lifetime.Milliseconds()), "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
-		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainUser("alice", "a"),
-		"listener.name.sasl_ssl.plain.sasl.jaas.config=" + plainUser("alice", "a"),
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config=" + plainJAASConfig("alice", "a"),
+		"listener.name.sasl_ssl.plain.sasl.jaas.config=" + plainJAASConfig("alice", "a"),
 	})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr("PLAINTEXT").String()))
 	g.Expect(err).NotTo(HaveOccurred())
@@ -51,8 +52,8 @@ func expiring(t *testing.T, lifetime time.Duration) (*broker.Broker, *kadm.Clien
 	return b, kadm.NewClient(cl)
 }
 
-// series are the values of the metrics of b that are named so, by listener.
-func series(t *testing.T, b *broker.Broker, name string) map[string]int64 {
+// metricByListener returns the positive values of b's metric with that name, by listener.
+func metricByListener(t *testing.T, b *broker.Broker, name string) map[string]int64 {
 	t.Helper()
 	g := NewWithT(t)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+b.MetricsAddr().String()+"/metrics", http.NoBody)
@@ -74,18 +75,19 @@ func series(t *testing.T, b *broker.Broker, name string) map[string]int64 {
 	return values
 }
 
-func TestClientsAuthenticateAgainWhileTheyAreUp(t *testing.T) {
-	const lifetime, lifetimes = 3 * time.Second, 2 // a request that takes 150 ms of it may come too late
+func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
+	// The margin is at least 150 ms; a slower request may arrive after the session has expired.
+	const lifetime, lifetimes = 3 * time.Second, 2
 	g := NewWithT(t)
-	b, adm := expiring(t, lifetime)
+	b, adm := startBrokerWithReauth(t, lifetime)
 	scram := func(password string, m kadm.ScramMechanism, users ...string) {
 		var all []kadm.UpsertSCRAM
 		for _, user := range users {
 			all = append(all, kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: 4096, Password: password})
 		}
-		answers, err := adm.AlterUserSCRAMs(t.Context(), nil, all)
+		responses, err := adm.AlterUserSCRAMs(t.Context(), nil, all)
 		g.Expect(err).NotTo(HaveOccurred())
-		g.Expect(answers.Error()).NotTo(HaveOccurred())
+		g.Expect(responses.Error()).NotTo(HaveOccurred())
 	}
 	scram("s", kadm.ScramSha256, "bob", "dave")
 	scram("s", kadm.ScramSha512, "carol")
@@ -98,14 +100,14 @@ func TestClientsAuthenticateAgainWhileTheyAreUp(t *testing.T) {
 			Mechanism: mechanism, Username: user, Password: password, Topic: "t", Every: 200 * time.Millisecond,
 		}
 	}
-	busy := func(how fleet.Behaviour, g fleet.Group) fleet.Group {
-		g.Behaviour = how
+	busy := func(closeMode fleet.Behaviour, g fleet.Group) fleet.Group {
+		g.Behaviour = closeMode
 		return g
 	}
 	old := busy(fleet.Metadata, group("old", 5, fleet.SASLPlaintext, fleet.ScramSHA256, "dave", "s"))
 	old.NoReauth = true
 	began := time.Now()
-	f := open(t, fleet.Plan{Rate: 400, Groups: []fleet.Group{
+	f := openFleet(t, fleet.Plan{Rate: 400, Groups: []fleet.Group{
 		group("plain, idle", 100, fleet.SASLPlaintext, fleet.Plain, "alice", "a"),
 		group("scram 256, idle", 100, fleet.SASLSSL, fleet.ScramSHA256, "bob", "s"),
 		group("scram 512, idle", 50, fleet.SASLSSL, fleet.ScramSHA512, "carol", "s"),
@@ -142,12 +144,12 @@ func TestClientsAuthenticateAgainWhileTheyAreUp(t *testing.T) {
 		}
 	}
 	g.Eventually(func(g Gomega) {
-		g.Expect(series(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(again()))
+		g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(again()))
 	}, time.Minute, 10*time.Millisecond).Should(Succeed())
 	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeNumerically(">=", lifetimes*290))
 
-	// With another password each finds out in time, and nobody else.
-	alter(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainUser("alice", "other"))
+	// After a password change, exactly the clients of those users fail their next re-authentication.
+	alterBrokerConfig(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
 	scram("other", kadm.ScramSha256, "bob")
 	g.Eventually(f.UpCount, time.Minute, 10*time.Millisecond).Should(Equal(90))
 	for _, r := range f.Records() {
@@ -157,13 +159,13 @@ func TestClientsAuthenticateAgainWhileTheyAreUp(t *testing.T) {
 		}
 	}
 	g.Expect(f.Stats().Outcomes).To(And(HaveKeyWithValue(fleet.ReauthFailed, 200), HaveKeyWithValue(fleet.Up, 90)))
-	g.Expect(series(t, b, "kafka_server_socket_server_metrics_failed_reauthentication_total")).To(Equal(map[string]int64{"SASL_PLAINTEXT": 100, "SASL_SSL": 100}))
+	g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_failed_reauthentication_total")).To(Equal(map[string]int64{"SASL_PLAINTEXT": 100, "SASL_SSL": 100}))
 }
 
-func alter(t *testing.T, adm *kadm.Client, key, value string) {
+func alterBrokerConfig(t *testing.T, adm *kadm.Client, key, value string) {
 	t.Helper()
-	answers, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
-	if err != nil || answers[0].Err != nil {
-		t.Fatalf("alter %s = %+v, %v", key, answers, err)
+	responses, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &value}}, 1)
+	if err != nil || responses[0].Err != nil {
+		t.Fatalf("alter %s = %+v, %v", key, responses, err)
 	}
 }

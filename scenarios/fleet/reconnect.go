@@ -6,20 +6,22 @@ import (
 	"time"
 )
 
-// Reconnect is when the clients of a [Population] give up on a connection, and when they try again. The zero value never tries again.
+// Reconnect holds the timeouts and the reconnect backoff of a [Population]'s clients. With the zero value, they never
+// reconnect.
 type Reconnect struct {
 	// Backoff is the first wait. It doubles with each attempt until the client is connected. No wait exceeds Max.
 	Backoff, Max time.Duration
 	// JitterDown and JitterUp are the fractions by which a wait may be shorter and longer.
 	JitterDown, JitterUp float64
-	// FromAttempt counts each wait from the start of the last attempt instead of its end. The wait then returns to Backoff only
-	// after Max has passed without an attempt.
+	// FromAttempt measures each wait from the start of the last attempt instead of its end. The wait is then reset to
+	// Backoff only after Max has passed without an attempt.
 	FromAttempt bool
 
-	// Setup bounds an attempt, from socket() until the client is authenticated; 0: the fleet's timeout. If SetupMax is set, it doubles
-	// up to that with each consecutive timeout, and has the jitter of the backoff.
+	// Setup limits an attempt, from socket() until the client is authenticated. 0 means the fleet's timeout. If
+	// SetupMax is set, the limit doubles up to SetupMax with each consecutive timeout, and has the same jitter as the
+	// backoff.
 	Setup, SetupMax time.Duration
-	// Request bounds the wait for a response; 0: the fleet's timeout.
+	// Request limits the wait for a response. 0 means the fleet's timeout.
 	Request time.Duration
 }
 
@@ -45,39 +47,40 @@ func Preset(library string) Reconnect {
 	return Reconnect{}
 }
 
-// backoff is the state of one client's [Reconnect].
+// backoff holds one client's state under a [Reconnect] policy.
 type backoff struct {
 	*Reconnect
 	random   *rand.Rand
-	attempts int // since the wait was last reset
+	attempts int // attempts since the wait was last reset
 	timeouts int // consecutive attempts that timed out
 }
 
-// grown is first, doubled n times, with jitter, and at most limit.
-func (b *backoff) grown(first, limit time.Duration, n int) time.Duration {
-	d := min(math.Ldexp(float64(first), n), float64(limit))
+// exponential returns initial doubled n times, with jitter, and capped at limit.
+func (b *backoff) exponential(initial, limit time.Duration, n int) time.Duration {
+	d := min(math.Ldexp(float64(initial), n), float64(limit))
 	d *= 1 - b.JitterDown + b.random.Float64()*(b.JitterDown+b.JitterUp)
 	return min(time.Duration(d), limit)
 }
 
-// setup returns how long the next attempt may take.
-func (b *backoff) setup() time.Duration {
+// setupTimeout returns how long the next attempt may take.
+func (b *backoff) setupTimeout() time.Duration {
 	if b.SetupMax == 0 {
 		return b.Setup
 	}
-	return b.grown(b.Setup, b.SetupMax, b.timeouts)
+	return b.exponential(b.Setup, b.SetupMax, b.timeouts)
 }
 
-// next returns when to try again after the connection of r has ended. connected says whether the client had been connected.
-func (b *backoff) next(r *Record, connected bool) time.Time {
+// nextAttempt returns when to try again after the connection of r has ended, and advances the backoff. wasConnected is
+// true if the connection had been set up.
+func (b *backoff) nextAttempt(r *Record, wasConnected bool) time.Time {
 	b.timeouts++
-	if connected || r.Outcome != TimedOut {
+	if wasConnected || r.Outcome != TimedOut {
 		b.timeouts = 0
 	}
-	if connected && !b.FromAttempt {
+	if wasConnected && !b.FromAttempt {
 		b.attempts = 0
 	}
-	wait := b.grown(b.Backoff, b.Max, b.attempts)
+	wait := b.exponential(b.Backoff, b.Max, b.attempts)
 	b.attempts++
 	if !b.FromAttempt {
 		return r.Ended.Add(wait)

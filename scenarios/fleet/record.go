@@ -12,44 +12,49 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Outcome is how a client stands, or how it ended, from its own point of view.
+// Outcome is a client's current state, or the way in which its connection ended, as the client sees it.
 type Outcome string
 
 const (
-	// Opening is between socket() and its first rest.
+	// Opening means that the client is still setting up its connection.
 	Opening Outcome = "opening"
-	// Up is connected, and as far as its behaviour goes.
+	// Up means that the client is connected, and has completed the setup that its behaviour requires.
 	Up Outcome = "up"
-	// ClosedByClient was ended by the fleet, see [Record.How].
+	// ClosedByClient means that the fleet closed the connection. See [Record.How].
 	ClosedByClient Outcome = "closed by client"
-	// ClosedByBroker got the broker's FIN, or TLS's close_notify.
+	// ClosedByBroker means that the client received a FIN or a TLS close_notify.
 	ClosedByBroker Outcome = "closed by broker"
-	// Reset got the broker's RST.
+	// Reset means that the client received an RST.
 	Reset Outcome = "reset by broker"
-	// Refused got a RST as the answer to its SYN.
+	// Refused means that the client's SYN was answered with an RST.
 	Refused Outcome = "refused"
-	// TimedOut got no answer within the plan's timeout.
+	// TimedOut means that a step did not complete within the timeout.
 	TimedOut Outcome = "timed out"
-	// Unreachable had no route, or got an ICMP error.
+	// Unreachable means that there was no route, or that the client received an ICMP error.
 	Unreachable Outcome = "unreachable"
-	// TLSFailed got an alert, or a certificate that it does not trust.
+	// TLSFailed means that the client received a TLS alert, or that the handshake failed, for example on an untrusted
+	// certificate.
 	TLSFailed Outcome = "tls failed"
-	// SASLFailed was told by the broker that its credentials are wrong.
+	// SASLFailed means that the broker rejected the SASL mechanism or the credentials with an error code.
 	SASLFailed Outcome = "authentication failed"
-	// ReauthFailed was up and did not get through a re-authentication, whether the broker refused it, ended the connection or did not answer.
+	// ReauthFailed means that the client was up and then failed to re-authenticate: the broker rejected it, closed the
+	// connection or did not respond.
 	ReauthFailed Outcome = "re-authentication failed"
-	// BadAnswer got something that is not the answer.
+	// BadAnswer means that the client received an invalid or unexpected response, or had an error that fits no other
+	// outcome.
 	BadAnswer Outcome = "bad answer"
-	// Shortage ran out of ports, file descriptors or memory on its own side. It says nothing about the broker.
+	// Shortage means that the client side ran out of ports, file descriptors or memory. It is no evidence about the
+	// broker.
 	Shortage Outcome = "client shortage"
-	// Abandoned was still opening when the fleet was stopped.
+	// Abandoned means that the client was interrupted during its setup, for example because the fleet was stopped.
 	Abandoned Outcome = "abandoned"
 )
 
-// Phase is the step in which a client is, or was when it ended.
+// Phase is the step that a client is in, or was in when its connection ended.
 type Phase string
 
-// The phases in their order. From Held a client comes to Reauthenticating, and back.
+// The phases, in order. Greeting is the ApiVersions exchange, and Held is normal operation after the setup. A client
+// goes from Held to Reauthenticating and back.
 const (
 	Connecting     Phase = "connect"
 	Handshaking    Phase = "tls"
@@ -61,19 +66,20 @@ const (
 	Reauthenticating Phase = "reauth"
 )
 
-// Record is what one client saw. Times are since [Record.Started]; 0 means that the step was not reached.
+// Record describes one client's connection and its outcome. Durations are measured from [Record.Started]; 0 means that
+// the step was not completed.
 type Record struct {
 	ID        int    `json:"id"`
 	Group     string `json:"group"`
-	Index     int    `json:"index"` // within the group
+	Index     int    `json:"index"` // the client's index in its group
 	Principal string `json:"principal,omitempty"`
 	Listener  string `json:"listener,omitempty"`
-	// Worker is the number, from 1, of the client's process in [Workers.Records]; 0 elsewhere.
+	// Worker is the number of the client's worker process, starting at 1. Only [Workers.Records] sets it.
 	Worker int `json:"-"`
 
 	Protocol Protocol `json:"protocol"`
 	ClientID string   `json:"clientId,omitempty"`
-	// Software and SoftwareVersion are what the broker took from ApiVersions, empty while it took nothing.
+	// Software and SoftwareVersion are the values that the broker accepted in ApiVersions. They are empty until it has.
 	Software        string `json:"software,omitempty"`
 	SoftwareVersion string `json:"softwareVersion,omitempty"`
 
@@ -82,31 +88,31 @@ type Record struct {
 
 	Started time.Time     `json:"started"`
 	Connect time.Duration `json:"connect"`          // TCP established
-	TLS     time.Duration `json:"tls,omitempty"`    // handshake done
+	TLS     time.Duration `json:"tls,omitempty"`    // TLS handshake done
 	First   time.Duration `json:"first,omitempty"`  // first response of any kind
 	SASL    time.Duration `json:"sasl,omitempty"`   // authenticated
-	Pushed  time.Duration `json:"pushed,omitempty"` // configuration pushed, and answered
-	Ready   time.Duration `json:"ready,omitempty"`  // as far as the behaviour goes
+	Pushed  time.Duration `json:"pushed,omitempty"` // response to PushConfig received
+	Ready   time.Duration `json:"ready,omitempty"`  // setup complete: the client is up
 
-	// Hello is the error code in the answer to ApiVersions; the connection may be up all the same.
+	// Hello is the error code of the ApiVersions response. The client may be up despite an error.
 	Hello int16 `json:"hello,omitempty"`
 
-	// Push is the error code in the answer to a pushed configuration; the connection is up all the same.
+	// Push is the error code of the PushConfig response. The client stays up despite an error.
 	Push int16 `json:"push,omitempty"`
 
 	Outcome Outcome   `json:"outcome"`
 	Phase   Phase     `json:"phase"`
 	Ended   time.Time `json:"ended,omitzero"`
-	How     How       `json:"how,omitempty"`   // of ClosedByClient
-	Error   string    `json:"error,omitempty"` // the detail behind Outcome
+	How     How       `json:"how,omitempty"`   // set if Outcome is ClosedByClient
+	Error   string    `json:"error,omitempty"` // the text of the error that caused Outcome
 
-	Requests int64 `json:"requests"` // answered
-	Failures int64 `json:"failures"` // answered with an error code
-	// Reauths is how often the client has authenticated again. The requests for it are not among Requests.
+	Requests int64 `json:"requests"` // requests that completed
+	Failures int64 `json:"failures"` // requests after the setup whose response had an error code
+	// Reauths is the number of times that the client has re-authenticated. Those requests are not counted in Requests.
 	Reauths int64 `json:"reauthentications,omitempty"`
 }
 
-// Err is nil for a client that is up or that the fleet closed, and a [*ClientError] for every other.
+// Err returns nil if the client is opening, is up or was closed by the fleet. Otherwise it returns a [*ClientError].
 func (r *Record) Err() error {
 	switch r.Outcome {
 	case Opening, Up, ClosedByClient:
@@ -116,7 +122,7 @@ func (r *Record) Err() error {
 	}
 }
 
-// ClientError is why a client is not connected.
+// ClientError describes why a client is not connected.
 type ClientError struct {
 	Outcome Outcome
 	Phase   Phase
@@ -131,7 +137,7 @@ func (e *ClientError) Error() string {
 	return s
 }
 
-// saslError is a refusal that the broker put into words.
+// saslError is an error response to SaslHandshake or SaslAuthenticate.
 type saslError struct {
 	code    int16
 	message string
@@ -141,15 +147,15 @@ func (e *saslError) Error() string {
 	return fmt.Sprintf("error code %d: %s", e.code, e.message)
 }
 
-// badAnswerError is an answer that is none.
-type badAnswerError struct{ text string }
+// badResponseError reports a malformed or unexpected response.
+type badResponseError struct{ text string }
 
-func (e *badAnswerError) Error() string { return e.text }
+func (e *badResponseError) Error() string { return e.text }
 
-// errAbandoned wakes a client that waits when its fleet is stopped or closes it.
+// errAbandoned is returned by a socket wait that was interrupted, for example to close the client or to stop the fleet.
 var errAbandoned = errors.New("the fleet was stopped")
 
-// classify names err as an outcome, for a client in phase.
+// classify returns the outcome for a client that got err in the given phase.
 func classify(err error, phase Phase) Outcome {
 	if errors.Is(err, errAbandoned) {
 		return Abandoned
@@ -160,11 +166,11 @@ func classify(err error, phase Phase) Outcome {
 	if _, ok := errors.AsType[*saslError](err); ok {
 		return SASLFailed
 	}
-	if _, ok := errors.AsType[*badAnswerError](err); ok {
+	if _, ok := errors.AsType[*badResponseError](err); ok {
 		return BadAnswer
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
-		return TLSFailed // crypto/tls's way to say that the peer sent an alert
+		return TLSFailed // this is how crypto/tls reports an alert from the peer
 	}
 	if errno, ok := errors.AsType[unix.Errno](err); ok {
 		return classifyErrno(errno)

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestWhatEndsAClientInAReauthenticationIsAReasonOfItsOwn(t *testing.T) {
+func TestErrorsDuringReauthenticationAreClassifiedAsReauthFailed(t *testing.T) {
 	for _, err := range []error{
-		&saslError{58, "wrong password"}, &badAnswerError{"no proof"}, io.EOF, os.ErrDeadlineExceeded, os.NewSyscallError("read", unix.ECONNRESET),
+		&saslError{58, "wrong password"}, &badResponseError{"no proof"}, io.EOF, os.ErrDeadlineExceeded, os.NewSyscallError("read", unix.ECONNRESET),
 	} {
 		if got := classify(err, Reauthenticating); got != ReauthFailed {
 			t.Errorf("classify(%v, %s) = %s, want %s", err, Reauthenticating, got, ReauthFailed)

@@ -18,11 +18,11 @@ import (
 
 func TestResumedSessionsDoNotHideARenewedCertificateOrTrustInAWorker(t *testing.T) {
 	g := NewWithT(t)
-	pki, other := newAuthority(t), newAuthority(t)
+	pki, other := newTestPKI(t), newTestPKI(t)
 	config := pki.serverConfig.Clone()
 	config.ClientAuth, config.ClientCAs = tls.RequireAnyClientCert, nil
 	var resumedWith atomic.Value
-	target := accept(t, func(c *net.TCPConn) {
+	target := startServer(t, func(c *net.TCPConn) {
 		server := tls.Server(c, config)
 		if server.HandshakeContext(t.Context()) == nil && server.ConnectionState().DidResume {
 			resumedWith.Store(string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.ConnectionState().PeerCertificates[0].Raw})))

@@ -12,45 +12,50 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
-// cursor is the partition that a client produces to or consumes from.
+// cursor holds the partition that a client produces to or consumes from, and a consumer's position in it.
 type cursor struct {
-	partition int32
-	located   bool // no Metadata request is needed before the next Produce or Fetch
-	offset    int64
-	lost      bool // offset is out of range, or not known yet
-	batch     int  // the records of the next Produce; 0: one
+	partition    int32
+	leaderKnown  bool // no Metadata request is needed before the next Produce or Fetch
+	offset       int64
+	needsOffset  bool // offset is out of range or not known yet
+	batchRecords int  // the number of records in the next Produce; 0 means one
 }
 
-// reply is what a response to a behaviour's request says.
-type reply struct {
-	code     int16 // the first error code
-	throttle time.Duration
-	records  int
-	none     bool // the request has no response
-	behind   bool // the partition has more records than the response
-	lookup   bool // the request only prepared a Produce or Fetch
-	// leader is the partition's leader, if the request asked for it. alone is set if the cluster has no other broker.
-	leader *kmsg.MetadataResponseBroker
-	alone  bool
+// responseSummary holds the parts of a response that the clients count or act on.
+type responseSummary struct {
+	code       int16 // the first error code
+	throttle   time.Duration
+	records    int
+	noResponse bool // the request was a Produce with acks=0
+	hasMore    bool // the partition has more records than the response contained
+	lookup     bool // the request only prepared a Produce or Fetch
+	// leader is the partition's leader, if the request looked it up. singleBroker is set if the cluster has only one
+	// broker.
+	leader       *kmsg.MetadataResponseBroker
+	singleBroker bool
 }
 
-// unanswered reports whether a request or response is a Produce that the broker does not respond to.
-func (g *group) unanswered(key int16) bool { return g.acks == "0" && key == kmsg.Produce.Int16() }
+// expectsNoResponse reports whether key is the API key of Produce and the group uses acks=0, so that the broker sends
+// no response.
+func (g *preparedGroup) expectsNoResponse(key int16) bool {
+	return g.acks == "0" && key == kmsg.Produce.Int16()
+}
 
-// request returns what the client's behaviour sends next.
-func (c *client) request() kmsg.Request {
+// nextRequest builds the next request of the client's behaviour. That is Metadata or ListOffsets if the leader or the
+// offset must be looked up first.
+func (c *client) nextRequest() kmsg.Request {
 	switch b := c.group.behaviour(); {
-	case !b.followsLeader() || !c.cursor.located:
+	case !b.followsLeader() || !c.cursor.leaderKnown:
 		return metadataRequest(c.group.Topic)
 	case b == Produce:
 		return c.produceRequest(cmp.Or(c.group.acks, "1"), c.cursor)
-	case c.cursor.lost:
-		return earliestRequest(c.group.Topic, c.cursor)
+	case c.cursor.needsOffset:
+		return earliestOffsetsRequest(c.group.Topic, c.cursor)
 	}
 	return fetchRequest(c.group.Topic, c.cursor)
 }
 
-// metadataRequest requests the brokers, and the topic unless it is "".
+// metadataRequest builds a request for the brokers, and for the topic unless it is "".
 func metadataRequest(topic string) kmsg.Request {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
@@ -60,8 +65,8 @@ func metadataRequest(topic string) kmsg.Request {
 	return req
 }
 
-// earliestRequest requests the earliest offsets.
-func earliestRequest(topic string, cursors ...*cursor) kmsg.Request {
+// earliestOffsetsRequest builds a ListOffsets request for the earliest offsets of the cursors' partitions.
+func earliestOffsetsRequest(topic string, cursors ...*cursor) kmsg.Request {
 	const earliest = -2
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.Topics = 6, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
@@ -73,7 +78,7 @@ func earliestRequest(topic string, cursors ...*cursor) kmsg.Request {
 	return req
 }
 
-// fetchRequest does not wait for records, and has no session.
+// fetchRequest builds a Fetch from the cursors' positions. It does not wait for records, and uses no fetch session.
 func fetchRequest(topic string, cursors ...*cursor) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.Topics = 12, 50<<20, []kmsg.FetchRequestTopic{{Topic: topic}}
@@ -85,6 +90,7 @@ func fetchRequest(topic string, cursors ...*cursor) kmsg.Request {
 	return req
 }
 
+// produceRequest builds a Produce request with one batch for each cursor's partition.
 func (c *client) produceRequest(acks string, cursors ...*cursor) kmsg.Request {
 	value := fmt.Appendf(nil, "%s-%d", c.group.Name, c.index)
 	if size := c.group.RecordSize; size > 0 {
@@ -93,32 +99,32 @@ func (c *client) produceRequest(acks string, cursors ...*cursor) kmsg.Request {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 9, map[string]int16{"0": 0, "1": 1, "all": -1}[acks], int32(c.timeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: c.group.Topic}}
-	for _, at := range cursors {
-		records := record.Batch(slices.Repeat([][]byte{value}, max(at.batch, 1))...)
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: at.partition, Records: records})
+	for _, cur := range cursors {
+		records := record.Batch(slices.Repeat([][]byte{value}, max(cur.batchRecords, 1))...)
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: cur.partition, Records: records})
 	}
 	return req
 }
 
-// digest reads the response to [client.request], and moves the cursor.
-func (c *client) digest(resp kmsg.Response) reply {
-	if c.group.unanswered(resp.Key()) {
-		return reply{none: true}
+// handleResponse summarizes the response to [client.nextRequest], and updates the cursor.
+func (c *client) handleResponse(resp kmsg.Response) responseSummary {
+	if c.group.expectsNoResponse(resp.Key()) {
+		return responseSummary{noResponse: true}
 	}
-	var r reply
+	var r responseSummary
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
-		r = c.locate(metadata)
+		r = c.locateLeader(metadata)
 	} else {
-		r = c.cursor.read(resp)
+		r = c.cursor.handleResponse(resp)
 	}
-	r.throttle = throttleOf(resp)
-	if c.ended != nil && retriable(r.code) { // only a population's clients look for the leader
-		c.cursor.located = false
+	r.throttle = throttleTime(resp)
+	if c.onClose != nil && isRetriable(r.code) { // only a population's clients look up the leader
+		c.cursor.leaderKnown = false
 	}
 	return r
 }
 
-func throttleOf(resp kmsg.Response) time.Duration {
+func throttleTime(resp kmsg.Response) time.Duration {
 	var millis int32
 	if t, ok := resp.(kmsg.ThrottleResponse); ok {
 		millis, _ = t.Throttle()
@@ -126,11 +132,12 @@ func throttleOf(resp kmsg.Response) time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-func retriable(code int16) bool { return kerr.IsRetriable(kerr.ErrorForCode(code)) }
+func isRetriable(code int16) bool { return kerr.IsRetriable(kerr.ErrorForCode(code)) }
 
-// locate chooses the client's partition, so that a group is spread evenly, and finds its leader.
-func (c *client) locate(resp *kmsg.MetadataResponse) reply {
-	r := reply{lookup: c.group.behaviour().followsLeader(), alone: len(resp.Brokers) == 1}
+// locateLeader summarizes a Metadata response. For a producer or consumer it also chooses the partition by the client's
+// index, so that a group is spread evenly, and finds that partition's leader.
+func (c *client) locateLeader(resp *kmsg.MetadataResponse) responseSummary {
+	r := responseSummary{lookup: c.group.behaviour().followsLeader(), singleBroker: len(resp.Brokers) == 1}
 	var partitions []kmsg.MetadataResponseTopicPartition
 	if len(resp.Topics) > 0 {
 		r.code, partitions = resp.Topics[0].ErrorCode, resp.Topics[0].Partitions
@@ -139,30 +146,31 @@ func (c *client) locate(resp *kmsg.MetadataResponse) reply {
 		return r
 	}
 	c.cursor.partition = int32(c.index % max(len(partitions), 1))
-	at := slices.IndexFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+	leaderIndex := slices.IndexFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool {
 		return slices.ContainsFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Partition == c.cursor.partition && p.Leader == b.NodeID
 		})
 	})
-	if c.cursor.located = at >= 0; at < 0 {
+	if c.cursor.leaderKnown = leaderIndex >= 0; leaderIndex < 0 {
 		r.code = kerr.LeaderNotAvailable.Code
 	} else {
-		r.leader = &resp.Brokers[at]
+		r.leader = &resp.Brokers[leaderIndex]
 	}
 	return r
 }
 
-// read takes the cursor's part of a Produce, ListOffsets or Fetch response, and moves the cursor.
-func (c *cursor) read(resp kmsg.Response) reply {
+// handleResponse summarizes the result of the cursor's partition in a Produce, ListOffsets or Fetch response, and
+// updates the cursor.
+func (c *cursor) handleResponse(resp kmsg.Response) responseSummary {
 	switch resp := resp.(type) {
 	case *kmsg.ProduceResponse:
-		return c.produced(resp)
+		return c.produceResult(resp)
 	case *kmsg.ListOffsetsResponse:
 		for _, topic := range resp.Topics {
 			for i := range topic.Partitions {
 				if p := &topic.Partitions[i]; p.Partition == c.partition {
-					c.offset, c.lost = p.Offset, p.ErrorCode != 0
-					return reply{code: p.ErrorCode, lookup: true}
+					c.offset, c.needsOffset = p.Offset, p.ErrorCode != 0
+					return responseSummary{code: p.ErrorCode, lookup: true}
 				}
 			}
 		}
@@ -174,36 +182,37 @@ func (c *cursor) read(resp kmsg.Response) reply {
 				}
 			}
 		}
-		return reply{code: resp.ErrorCode} // as in a throttled response
+		return responseSummary{code: resp.ErrorCode} // the partition is missing, as in a throttled response
 	}
-	return reply{code: kerr.UnknownServerError.Code}
+	return responseSummary{code: kerr.UnknownServerError.Code}
 }
 
-func (c *cursor) produced(resp *kmsg.ProduceResponse) reply {
+// produceResult summarizes the result of the cursor's partition in a Produce response.
+func (c *cursor) produceResult(resp *kmsg.ProduceResponse) responseSummary {
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			switch p := &topic.Partitions[i]; {
 			case p.Partition != c.partition:
 			case p.ErrorCode == 0:
-				return reply{records: max(c.batch, 1)}
+				return responseSummary{records: max(c.batchRecords, 1)}
 			default:
-				return reply{code: p.ErrorCode}
+				return responseSummary{code: p.ErrorCode}
 			}
 		}
 	}
-	return reply{code: kerr.UnknownServerError.Code}
+	return responseSummary{code: kerr.UnknownServerError.Code}
 }
 
-// advance moves the cursor past the whole batches of a response.
-func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) reply {
-	r := reply{code: p.ErrorCode}
-	c.lost = p.ErrorCode == kerr.OffsetOutOfRange.Code
-	const beforeLength = 12 // the first offset and the length itself
+// advance moves the cursor past the complete batches of a fetched partition, and counts their records.
+func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) responseSummary {
+	r := responseSummary{code: p.ErrorCode}
+	c.needsOffset = p.ErrorCode == kerr.OffsetOutOfRange.Code
+	const batchPrefixSize = 12 // the base offset and the length field, which a batch's length does not include
 	var batch kmsg.RecordBatch
-	for rest := p.RecordBatches; batch.ReadFrom(rest) == nil && batch.Length > 0; rest = rest[min(beforeLength+int(batch.Length), len(rest)):] {
+	for rest := p.RecordBatches; batch.ReadFrom(rest) == nil && batch.Length > 0; rest = rest[min(batchPrefixSize+int(batch.Length), len(rest)):] {
 		c.offset = batch.FirstOffset + int64(batch.LastOffsetDelta) + 1
 		r.records += int(batch.NumRecords)
 	}
-	r.behind = r.records > 0 && c.offset < p.HighWatermark
+	r.hasMore = r.records > 0 && c.offset < p.HighWatermark
 	return r
 }

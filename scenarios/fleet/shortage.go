@@ -10,14 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ShortageError says that the client's side cannot hold the fleet. It is found before the first socket is made.
+// ShortageError reports that the client side lacks a resource for the fleet. It is detected before the first socket is
+// created.
 type ShortageError struct {
-	What       string // what is short
+	What       string // the resource that is lacking
 	Need, Have int64
 	Hint       string
 }
 
-// ShortageText begins the text of every [ShortageError], by which it is known where only its text came from a worker.
+// ShortageText is the prefix of every [ShortageError] message. It identifies the error when only its text arrives from
+// a worker.
 const ShortageText = "the clients need "
 
 func (e *ShortageError) Error() string {
@@ -25,15 +27,16 @@ func (e *ShortageError) Error() string {
 }
 
 const (
-	// spareFDs is left to the rest of the process.
+	// spareFDs is the number of file descriptors that are reserved for the rest of the process.
 	spareFDs = 200
-	// clientBytes is what a client may cost in this process and, together with its server's end, in the kernel: an idle
-	// TLS client needs about 6 KB and a pair of sockets about 8 KB, the rest is room for bursts.
+	// clientBytes is the memory budget of one client, in this process and in the kernel, including the server's socket.
+	// An idle TLS client needs about 6 KB and a pair of sockets about 8 KB. The rest is room for bursts.
 	clientBytes = 24 << 10
 )
 
-// check compares what plan needs with what is there. It joins all shortages.
-func check(plan *Plan) error {
+// checkResources checks that there are enough file descriptors, memory and ports for the plan. It returns all
+// shortages, joined.
+func checkResources(plan *Plan) error {
 	return errors.Join(CheckCapacity(plan.Connections()), checkPorts(plan))
 }
 
@@ -54,8 +57,8 @@ func checkFDs(n int) error {
 	return nil
 }
 
-// FreeDescriptors is how many more file descriptors the process may open, less what is left to the rest of it. The soft limit
-// is the hard one already: Go raises it when a program starts.
+// FreeDescriptors returns how many more file descriptors the process may open, minus a reserve for its other work. It
+// uses the soft limit, which Go raises to the hard limit when a program starts.
 func FreeDescriptors() (int64, error) {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
@@ -88,7 +91,8 @@ func CheckMemory(n int) error {
 	return nil
 }
 
-// checkPorts counts connections by source address and target: each pair has one range of ephemeral ports.
+// checkPorts checks that there are enough ephemeral ports for the plan. Each pair of source address and target can use
+// the whole port range.
 func checkPorts(plan *Plan) error {
 	type pair struct {
 		addr   netip.Addr
@@ -118,6 +122,8 @@ func checkPorts(plan *Plan) error {
 	return nil
 }
 
+// portRange returns the ephemeral port range of a source, or that of the calling thread if the source is not a
+// [PortRanger].
 func portRange(s Source) (first, last int, err error) {
 	if r, ok := s.(PortRanger); ok {
 		return r.PortRange()

@@ -15,20 +15,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/nonblock"
 )
 
-// sock is a socket as a [net.Conn] for crypto/tls. It blocks by waiting for the fleet's epoll loop, so that it costs
-// no goroutine between two calls. It belongs to whoever holds its client; only interrupt may be called by others.
+// sock wraps a non-blocking socket as a [net.Conn] for crypto/tls. It blocks by waiting for the fleet's epoll loop, so
+// it needs no goroutine between calls. Only the client's owner may use it, except for wake and interrupt.
 type sock struct {
 	fd          int
-	ready       chan struct{} // of capacity 1: something happened at the socket
+	ready       chan struct{} // signals an event on the socket; has capacity 1
 	deadline    time.Time
-	block       bool // whether Read and Write wait, or return errWouldBlock
+	blocking    bool // if false, Read and Write return errWouldBlock instead of waiting
 	interrupted atomic.Bool
-	sent        bool // something was written
+	sent        bool // at least one byte has been written
 }
 
 var _ net.Conn = (*sock)(nil)
 
-// errWouldBlock is temporary in the sense of [net.Error], which keeps crypto/tls from ending the connection for it.
+// errWouldBlock is a temporary [net.Error], so crypto/tls does not treat it as fatal for the connection.
 var errWouldBlock error = wouldBlockError{}
 
 type wouldBlockError struct{}
@@ -37,7 +37,7 @@ func (wouldBlockError) Error() string   { return "the operation would block" }
 func (wouldBlockError) Timeout() bool   { return true }
 func (wouldBlockError) Temporary() bool { return true }
 
-// wake tells a waiting owner, or the next one that waits, to look again.
+// wake makes the current or the next call of wait return, so that the owner checks the socket again.
 func (s *sock) wake() {
 	select {
 	case s.ready <- struct{}{}:
@@ -45,22 +45,23 @@ func (s *sock) wake() {
 	}
 }
 
-// interrupt makes a waiting owner give up.
+// interrupt makes the current and all later calls of wait fail with errAbandoned.
 func (s *sock) interrupt() {
 	s.interrupted.Store(true)
 	s.wake()
 }
 
-// wait returns when the socket may be ready. Spurious returns happen.
+// wait blocks until the socket may be ready, the deadline passes or the socket is interrupted. It can return nil
+// although the socket is not ready.
 func (s *sock) wait() error {
 	if s.interrupted.Load() {
 		return errAbandoned
 	}
-	left := time.Until(s.deadline)
-	if left <= 0 {
+	remaining := time.Until(s.deadline)
+	if remaining <= 0 {
 		return os.ErrDeadlineExceeded
 	}
-	timer := time.NewTimer(left)
+	timer := time.NewTimer(remaining)
 	defer timer.Stop()
 	select {
 	case <-s.ready:
@@ -87,7 +88,7 @@ func (s *sock) Read(b []byte) (int, error) {
 		case errors.Is(err, unix.EINTR):
 		case !errors.Is(err, unix.EAGAIN):
 			return 0, os.NewSyscallError("read", err)
-		case !s.block:
+		case !s.blocking:
 			return 0, errWouldBlock
 		default:
 			if err := s.wait(); err != nil {
@@ -98,34 +99,36 @@ func (s *sock) Read(b []byte) (int, error) {
 }
 
 func (s *sock) Write(b []byte) (int, error) {
-	done := 0
-	for done < len(b) {
-		n, err := nonblock.Send(s.fd, b[done:])
+	written := 0
+	for written < len(b) {
+		n, err := nonblock.Send(s.fd, b[written:])
 		switch {
 		case err == nil:
-			done += n
+			written += n
 			s.sent = true
 		case errors.Is(err, unix.EINTR):
 		case !errors.Is(err, unix.EAGAIN):
-			return done, os.NewSyscallError("write", err)
-		case !s.block:
-			return done, errWouldBlock
+			return written, os.NewSyscallError("write", err)
+		case !s.blocking:
+			return written, errWouldBlock
 		default:
 			if err := s.wait(); err != nil {
-				return done, err
+				return written, err
 			}
 		}
 	}
-	return done, nil
+	return written, nil
 }
 
-// connect binds to source (unless it is invalid) and connects. registered is called once the kernel has begun, to watch the socket.
-func (s *sock) connect(source netip.Addr, target netip.AddrPort, registered func() error) error {
+// connect binds to source, if that is valid, connects to target and waits for the TCP handshake. It calls register once
+// the handshake has started, to add the socket to the epoll loop.
+func (s *sock) connect(source netip.Addr, target netip.AddrPort, register func() error) error {
 	if err := nonblock.Enable(s.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY); err != nil {
 		return os.NewSyscallError("setsockopt TCP_NODELAY", err)
 	}
 	if source.IsValid() {
-		// Without this option bind itself looks for a port that is free towards every target, slowly, and runs out early.
+		// Without this option, bind searches for a port that is free towards every target. That is slow, and runs out
+		// of ports early.
 		if err := nonblock.Enable(s.fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT); err != nil {
 			return os.NewSyscallError("setsockopt IP_BIND_ADDRESS_NO_PORT", err)
 		}
@@ -140,14 +143,14 @@ func (s *sock) connect(source netip.Addr, target netip.AddrPort, registered func
 	if err != nil && !errors.Is(err, unix.EINPROGRESS) && !errors.Is(err, unix.EALREADY) {
 		return os.NewSyscallError("connect", err)
 	}
-	if err := registered(); err != nil {
+	if err := register(); err != nil {
 		return err
 	}
-	return s.connected()
+	return s.waitConnected()
 }
 
-// connected waits for the answer to the SYN.
-func (s *sock) connected() error {
+// waitConnected waits until the TCP handshake has completed or failed.
+func (s *sock) waitConnected() error {
 	for {
 		code, err := nonblock.Option[int32](s.fd, unix.SOL_SOCKET, unix.SO_ERROR)
 		if err != nil {
@@ -169,7 +172,7 @@ func (s *sock) connected() error {
 	}
 }
 
-// local is the socket's own address, valid once it is connecting.
+// local returns the socket's local address, which is valid once the connect has started.
 func (s *sock) local() netip.AddrPort {
 	sa, err := unix.Getsockname(s.fd)
 	if err != nil {
@@ -184,30 +187,31 @@ func (s *sock) local() netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-func family(a netip.Addr) int {
+func addressFamily(a netip.Addr) int {
 	if a.Is4() {
 		return unix.AF_INET
 	}
 	return unix.AF_INET6
 }
 
-// Close is only there for [net.Conn]: a client ends by [How], not by crypto/tls.
+// Close implements [net.Conn] and does nothing. The client closes its socket itself, in the way that [How] selects.
 func (*sock) Close() error { return nil }
 
-// LocalAddr and RemoteAddr are only there for [net.Conn].
+// LocalAddr implements [net.Conn].
 func (s *sock) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(s.local()) }
 
-// RemoteAddr is not used by crypto/tls.
+// RemoteAddr implements [net.Conn] and returns nil. crypto/tls uses it only without a ServerName, and clients always
+// set one.
 func (*sock) RemoteAddr() net.Addr { return nil }
 
-// SetDeadline bounds all waiting from now on.
+// SetDeadline sets the deadline for all later reads and writes.
 func (s *sock) SetDeadline(t time.Time) error {
 	s.deadline = t
 	return nil
 }
 
-// SetReadDeadline is SetDeadline.
+// SetReadDeadline calls SetDeadline: reads and writes share one deadline.
 func (s *sock) SetReadDeadline(t time.Time) error { return s.SetDeadline(t) }
 
-// SetWriteDeadline is SetDeadline.
+// SetWriteDeadline calls SetDeadline: reads and writes share one deadline.
 func (s *sock) SetWriteDeadline(t time.Time) error { return s.SetDeadline(t) }

@@ -7,33 +7,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Source is where a group's clients come from: it makes their sockets and names their addresses. Both methods are called from many
-// goroutines at once.
+// Source creates the sockets of a group's clients and chooses their source addresses. Both methods are called from many
+// goroutines concurrently.
 type Source interface {
-	// Socket makes a non-blocking, close-on-exec TCP socket of family (unix.AF_INET or unix.AF_INET6). The fleet
-	// closes it. Where it is made decides in which network namespace it lives.
+	// Socket creates a non-blocking, close-on-exec TCP socket of the family unix.AF_INET or unix.AF_INET6. The socket
+	// belongs to the network namespace in which it is created. The fleet closes it.
 	Socket(family int) (fd int, err error)
-	// Addr is the source address of the i-th client of a group; it may repeat. An invalid address leaves the choice to
-	// the kernel.
+	// Addr returns the source address of the i-th client of a group. Addresses may repeat. An invalid address leaves
+	// the choice to the kernel.
 	Addr(i int) netip.Addr
 }
 
-// PortRanger is implemented by sources that know the ephemeral ports of their network namespace. Without it those of
-// the calling thread's are assumed.
+// PortRanger is implemented by sources that know the ephemeral port range of their network namespace. For other
+// sources, the range of the calling thread's namespace is assumed.
 type PortRanger interface {
 	PortRange() (first, last int, err error)
 }
 
 // SourceSpec describes a source to a worker process.
 type SourceSpec struct {
-	// Namespace is the path of a network namespace; empty: the process's own.
+	// Namespace is the path of a network namespace. If it is empty, the worker uses its own.
 	Namespace string `json:"namespace,omitempty"`
-	// Prefix holds the source addresses; invalid: left to the kernel.
+	// Prefix is the CIDR range of the source addresses. If it is invalid, the kernel chooses them.
 	Prefix netip.Prefix `json:"prefix,omitzero"`
 }
 
-// Loopback is a source in the process's own namespace: prefix is a part of 127.0.0.0/8, or ::1/128. The zero prefix
-// leaves the address to the kernel.
+// Loopback returns a source in the process's own network namespace. prefix is a part of 127.0.0.0/8, or ::1/128. The
+// zero prefix leaves the address to the kernel.
 func Loopback(prefix netip.Prefix) Source { return loopback{prefix} }
 
 type loopback struct{ prefix netip.Prefix }
@@ -42,7 +42,7 @@ func (loopback) Socket(family int) (int, error) { return Socket(family) }
 
 func (l loopback) Addr(i int) netip.Addr { return Nth(l.prefix, i) }
 
-// Socket makes a socket as a [Source] must, in the calling thread's network namespace.
+// Socket creates a socket as [Source] requires, in the calling thread's network namespace.
 func Socket(family int) (int, error) {
 	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.IPPROTO_TCP)
 	if err != nil {
@@ -51,7 +51,7 @@ func Socket(family int) (int, error) {
 	return fd, nil
 }
 
-// Addresses is how many different addresses [Nth] gives for prefix; 1 for an invalid prefix.
+// Addresses returns the number of different addresses that [Nth] returns for prefix, or 1 for an invalid prefix.
 func Addresses(prefix netip.Prefix) int {
 	if !prefix.IsValid() {
 		return 1
@@ -60,6 +60,7 @@ func Addresses(prefix netip.Prefix) int {
 	return n
 }
 
+// clientAddresses returns the number of addresses of prefix that clients use, and the offset of the first one.
 func clientAddresses(prefix netip.Prefix) (n, first int) {
 	n = 1 << min(prefix.Addr().BitLen()-prefix.Bits(), 20)
 	if n > 2 {
@@ -68,8 +69,9 @@ func clientAddresses(prefix netip.Prefix) (n, first int) {
 	return n, 0
 }
 
-// Nth is the i-th client address of prefix, counted from its second address and wrapping before its last (so that .0
-// and .255 of a /24 stay unused); a prefix of one or two addresses uses all of them. At most 2^20 different ones.
+// Nth returns the i-th client address of prefix, wrapping around at the end. It skips the first and the last address,
+// such as .0 and .255 of a /24, unless the prefix has only one or two. It uses at most 2^20 different addresses, and
+// returns an invalid address for an invalid prefix.
 func Nth(prefix netip.Prefix, i int) netip.Addr {
 	if !prefix.IsValid() {
 		return netip.Addr{}

@@ -10,20 +10,21 @@ import (
 // Counter names a kind of event that the clients of a [Population] count.
 type Counter string
 
-// The counters. A connection that the client did not close on purpose ends as exactly one of refused, dropped and failed.
+// The counters. Every connection that the client did not close on purpose counts as exactly one of refused, dropped and
+// failed.
 const (
-	CountAttempts Counter = "attempts" // connections begun
-	CountRefused  Counter = "refused"  // ended before a first response
-	CountDropped  Counter = "dropped"  // ended after it
-	CountFailed   Counter = "failed"   // ended by a TLS or SASL error
-	CountOpened   Counter = "opened"   // set up, with TLS and SASL
-	CountTimeouts Counter = "timeouts" // of refused and dropped, those that the client gave up on
+	CountAttempts Counter = "attempts" // connection attempts started
+	CountRefused  Counter = "refused"  // connections that ended before their first response
+	CountDropped  Counter = "dropped"  // connections that ended after their first response
+	CountFailed   Counter = "failed"   // connections that ended with a TLS or SASL error
+	CountOpened   Counter = "opened"   // connections that completed their setup, including TLS and SASL
+	CountTimeouts Counter = "timeouts" // refused or dropped connections on which the client timed out
 
-	CountResponses Counter = "responses" // to the requests of a behaviour
-	CountErrors    Counter = "errors"    // of responses, those with an error code
-	CountDenied    Counter = "denied"    // of errors, the authorization errors
-	CountThrottled Counter = "throttled" // of responses, those with a throttle time
-	CountRecords   Counter = "records"   // acknowledged or fetched
+	CountResponses Counter = "responses" // responses to PushConfig and to the requests of a behaviour
+	CountErrors    Counter = "errors"    // responses with an error code
+	CountDenied    Counter = "denied"    // responses with an authorization error
+	CountThrottled Counter = "throttled" // responses with a throttle time
+	CountRecords   Counter = "records"   // records acknowledged or fetched
 
 	CountRebalances Counter = "rebalances" // the assignments that consumers of a real library have received
 )
@@ -34,37 +35,41 @@ const AdmissionLatency Latency = "admission"
 // DelayLatency runs from when an application's record or commit was due until it succeeded.
 const DelayLatency Latency = "delay"
 
-// Tally is what a group of a [Population] saw in a period, and its state at the end of it. Create one with [NewTally].
+// Tally holds the events of one group of a [Population] during a period, and the group's state at the end of that
+// period. Create one with [NewTally].
 type Tally struct {
-	Started   bool // the group has been connected at some time
-	Connected int  // authenticated, got a response, and still open
-	Waiting   int  // due, and not connected yet or again
-	NotDue    int  // held back by the group's rate
-	Doubted   int  // of Waiting, those with an open connection that [Population.Doubt] has put in doubt
-	GaveUp    int  // lost or never got their connection, and do not reconnect
-	// Unconfirmed is how many of Connected send requests and have had no response to one since [Population.Disturb].
+	Started   bool // the group has been started at some time
+	Connected int  // clients that have authenticated, have had a response and are still connected
+	Waiting   int  // clients that are due to connect or reconnect, and are not connected
+	NotDue    int  // clients that the group's Rate or Parallel still holds back
+	Doubted   int  // waiting clients with an open connection that [Population.Doubt] has marked
+	GaveUp    int  // clients that lost or never got their connection, and do not reconnect
+	// Unconfirmed is the number of connected clients that send requests and have had no response to one since
+	// [Population.Disturb].
 	Unconfirmed int
-	// Throttled is how many clients had a throttle time in their latest response, which may be from an earlier period.
+	// Throttled is the number of connections whose latest response had a throttle time. That response may be from an
+	// earlier period.
 	Throttled int
-	// Requests is true if the clients' behaviour is to send requests.
+	// Requests is true if the clients' behaviour sends periodic requests.
 	Requests bool
-	// Open is the clients' open TCP connections, whether or not a broker has accepted them.
+	// Open is the number of open TCP connections, whether or not a broker has accepted them.
 	Open int
-	// Opening is the attempts that are under way: they have neither got their connection set up nor ended.
+	// Opening is the number of connection attempts in progress: they have neither completed their setup nor failed.
 	Opening int
-	// Working is the applications whose latest request to each leader since [Population.ForgetWork] succeeded, with none overdue.
-	// Undecided is those that have neither a result since then nor anything overdue, and those that are not due.
+	// Working is the number of applications whose latest request to each leader since [Population.ForgetWork]
+	// succeeded, with none overdue. Undecided is the number that have neither a result since then nor anything overdue,
+	// plus those that are not due yet.
 	Working, Undecided int
 	// Health explains Working, and the errors and delays of applications. Its fields may change in any release.
 	Health health.Details
-	// Pending are the waits so far of what is under way.
+	// Pending holds how long each operation that is still in progress has taken so far.
 	Pending map[Latency][]time.Duration
 
 	Counts   map[Counter]int
 	Finished map[Latency][]time.Duration
-	// GivenUp are the waits of what never finished.
+	// GivenUp holds how long the clients waited for operations that never finished.
 	GivenUp map[Latency][]time.Duration
-	// LastError is why the latest connection ended, or the latest error code.
+	// LastError describes the latest connection failure or error code.
 	LastError string
 }
 
@@ -76,7 +81,7 @@ func NewTally() *Tally {
 	}
 }
 
-// Extend adds the period that followed t's: events are added, and the state is replaced.
+// Extend merges the tally of the following period into t: its events are added, and its state replaces that of t.
 func (t *Tally) Extend(later *Tally) {
 	t.Started, t.GaveUp, t.Unconfirmed, t.Pending = later.Started, later.GaveUp, later.Unconfirmed, maps.Clone(later.Pending)
 	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
@@ -106,7 +111,7 @@ func (t *Tally) Add(other *Tally) {
 	t.addEvents(other)
 }
 
-// AddHealth adds what applications have reported. It is for brokerlab's own runner.
+// AddHealth adds the health report of a group's applications to t. It is meant for brokerlab's own runner.
 func (t *Tally) AddHealth(r *health.Report) {
 	other := NewTally()
 	other.Working = r.Working
@@ -140,7 +145,7 @@ func appendSamples(to, from map[Latency][]time.Duration) {
 	}
 }
 
-// ForgetResponses removes what responses have added to t.
+// ForgetResponses removes the counts and latencies that came from responses.
 func (t *Tally) ForgetResponses() {
 	for _, name := range []Counter{CountResponses, CountErrors, CountDenied, CountThrottled, CountRecords} {
 		delete(t.Counts, name)

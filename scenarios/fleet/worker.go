@@ -15,28 +15,33 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// A process holds less than 20,000 sockets on many machines, so a larger fleet is split over worker processes. A worker reads one
-// command a line as JSON, the plan first, and answers each with one line. It ends, with its clients, when its input does.
+// Many machines limit a process to fewer than 20,000 sockets, so a larger fleet is split over worker processes. A
+// worker reads JSON commands, one per line, and writes one final response line for each, except for "stop". It closes
+// its clients and exits when its input ends.
 
+// command is a message from [Workers] to a worker process. Op selects the operation, and the other fields are its
+// arguments.
 type command struct {
 	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity, status
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
-	// Churn and how long it lasts.
+	// Churn is the churn to run, and Lasting is its duration.
 	Churn   *Churn        `json:"churn,omitempty"`
 	Lasting time.Duration `json:"lasting,omitempty"`
-	// Count bounds how many clients are closed or told of; 0: all.
+	// Count limits the number of clients that are closed, or of failures that are returned. 0 means all.
 	Count int `json:"count,omitempty"`
 	// Call is the request to send.
-	Call *call `json:"call,omitempty"`
+	Call *groupRequest `json:"call,omitempty"`
 	// Population is the method to call.
 	Population *populationCall `json:"population,omitempty"`
 	// NewRound is the argument of [Workers.Activity].
 	NewRound bool `json:"newRound,omitempty"`
 }
 
-type answer struct {
-	// Progress comes with Interim a few times while clients are opened, and once more with the answer to that.
+// workerResponse is a worker's response to a command. The fields that are set depend on the command.
+type workerResponse struct {
+	// Progress is sent periodically, with Interim set, while clients are being opened. It is also in the final response
+	// to "open" and "close".
 	Progress  *Progress                          `json:"progress,omitempty"`
 	Interim   bool                               `json:"interim,omitempty"`
 	Error     string                             `json:"error,omitempty"`
@@ -46,111 +51,114 @@ type answer struct {
 	Latencies map[Latency]*hdrhistogram.Snapshot `json:"latencies,omitempty"`
 
 	Handshakes []Handshakes `json:"handshakes,omitempty"`
-	Response   *rawMessage  `json:"response,omitempty"` // nil: the worker has no client to send the request
+	Response   *rawMessage  `json:"response,omitempty"` // nil if the worker has no client that could send the request
 
 	Activity *Activity `json:"activity,omitempty"`
 	Status   *Status   `json:"status,omitempty"`
-	Elapsed  *elapsed  `json:"elapsed,omitempty"` // in every final answer from the first status on
+	// Set in every final response, starting with the first "status" command.
+	Elapsed *commandTimes `json:"elapsed,omitempty"`
 
 	Tallies     map[string]*Tally `json:"tallies,omitempty"`
 	Connections []Connection      `json:"connections,omitempty"`
 }
 
-// progressEvery is how often a worker tells how far it is.
-const progressEvery = 200 * time.Millisecond
+// progressInterval is how often a worker reports its progress while it opens clients.
+const progressInterval = 200 * time.Millisecond
 
-// Serve is the whole of a worker process: it obeys the commands of in until its end. resolve makes a source from its
-// description.
+// Serve is the main loop of a worker process. It executes the commands that it reads from in, and writes the responses
+// to out, until the input ends. resolve creates a source from its description.
 func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(SourceSpec) (Source, error)) error {
-	s := &server{resolve: resolve, answers: json.NewEncoder(out)}
+	s := &workerServer{resolve: resolve, encoder: json.NewEncoder(out)}
 	defer func() {
 		if s.fleet != nil {
-			_ = s.fleet.Close() // the process ends
+			_ = s.fleet.Close() // no command is left to report an error to
 		}
 	}()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	orders := make(chan order)
-	go listen(ctx, json.NewDecoder(in), orders)
-	for o := range orders {
-		if o.err != nil {
-			return fmt.Errorf("read a command: %w", o.err)
+	commands := make(chan receivedCommand)
+	go readCommands(ctx, json.NewDecoder(in), commands)
+	for cmd := range commands {
+		if cmd.err != nil {
+			return fmt.Errorf("read a command: %w", cmd.err)
 		}
-		if o.Op == opStatus && s.watchdog == nil {
+		if cmd.Op == opStatus && s.watchdog == nil {
 			s.watchdog = startWatchdog(ctx)
 		}
 		began := time.Now()
-		var a answer
-		if err := s.obey(&o, &a); err != nil { //nolint:contextcheck // an order has its own
-			a.Error = err.Error()
+		var resp workerResponse
+		if err := s.execute(&cmd, &resp); err != nil { //nolint:contextcheck // each command has its own context
+			resp.Error = err.Error()
 		}
 		if s.watchdog != nil {
-			s.watchdog.stamp(&a, began)
+			s.watchdog.stamp(&resp, began)
 		}
-		if err := s.answers.Encode(&a); err != nil {
+		if err := s.encoder.Encode(&resp); err != nil {
 			return fmt.Errorf("respond to a command: %w", err)
 		}
 	}
 	return nil
 }
 
-// server is a worker process from the inside.
-type server struct {
-	fleet   *Fleet // nil until the first plan
+// workerServer holds the state of a worker process.
+type workerServer struct {
+	fleet   *Fleet // nil until the first plan or cohort arrives
 	resolve func(SourceSpec) (Source, error)
-	answers *json.Encoder
+	encoder *json.Encoder
 
-	population *Population // nil until its first group is connected
-	watchdog   *watchdog   // nil until the first status
+	population *Population // nil until the first cohort arrives
+	watchdog   *watchdog   // nil until the first "status" command
 }
 
-// order is a command and the context in which it is obeyed, or why there is none.
-type order struct {
+// receivedCommand is a command with the context in which it runs, or the error from reading it.
+type receivedCommand struct {
 	command
 
-	ctx context.Context //nolint:containedctx // a command's own: stop ends it
+	ctx context.Context //nolint:containedctx // the context of this one command, which "stop" cancels
 	err error
 }
 
-// listen reads commands while others are obeyed, because stop ends the one before it. It closes orders at the end of the input.
-func listen(ctx context.Context, lines *json.Decoder, orders chan<- order) {
-	defer close(orders)
+// readCommands decodes commands and sends them to the channel, which it closes when the input ends. It keeps reading
+// while a command runs, so that "stop" can cancel that command.
+func readCommands(ctx context.Context, decoder *json.Decoder, commands chan<- receivedCommand) {
+	defer close(commands)
 	stop := func() {}
-	defer func() { stop() }() //nolint:gocritic // the last one, not this one
+	defer func() { stop() }() //nolint:gocritic // calls the latest value of stop, not the initial one
 	for {
-		var o order
-		o.err = lines.Decode(&o.command)
-		if errors.Is(o.err, io.EOF) {
+		var cmd receivedCommand
+		cmd.err = decoder.Decode(&cmd.command)
+		if errors.Is(cmd.err, io.EOF) {
 			return
 		}
-		if o.Op == "stop" {
+		if cmd.Op == "stop" {
 			stop()
 			continue
 		}
-		stop() // of the command before, which has been answered
-		orderCtx, cancel := context.WithCancel(ctx)
-		o.ctx, stop = orderCtx, cancel
+		stop() // releases the context of the previous command, which has finished
+		cmdCtx, cancel := context.WithCancel(ctx)
+		cmd.ctx, stop = cmdCtx, cancel
 		select {
-		case orders <- o:
+		case commands <- cmd:
 		case <-ctx.Done():
 			return
 		}
-		if o.err != nil {
+		if cmd.err != nil {
 			return
 		}
 	}
 }
 
-func (s *server) obey(cmd *order, a *answer) (err error) {
+// execute runs one command and fills in its response.
+func (s *workerServer) execute(cmd *receivedCommand, resp *workerResponse) (err error) {
 	if cmd.Op == opStatus {
-		a.Status, err = s.watchdog.status()
+		resp.Status, err = s.watchdog.status()
 		return err
 	}
 	if cmd.Op == "open" {
-		return s.open(cmd.ctx, cmd.Plan, a)
+		return s.open(cmd.ctx, cmd.Plan, resp)
 	}
 	if cmd.Op == opPopulation {
-		return s.callPopulation(cmd.Population, a)
+		return s.callPopulation(cmd.Population, resp)
 	}
 	if s.fleet == nil {
 		return errors.New("no plan was opened")
@@ -159,24 +167,24 @@ func (s *server) obey(cmd *order, a *answer) (err error) {
 	case "churn":
 		err = s.churn(cmd)
 	case "stats":
-		a.Stats = new(s.fleet.Stats())
+		resp.Stats = new(s.fleet.Stats())
 	case "activity":
-		a.Activity = s.fleet.takeActivity(cmd.NewRound)
+		resp.Activity = s.fleet.takeActivity(cmd.NewRound)
 	case "records":
-		a.Records = s.fleet.Records()
+		resp.Records = s.fleet.Records()
 	case "failures":
-		a.Records = failures(s.fleet, cmd.Count)
+		resp.Records = firstFailures(s.fleet, cmd.Count)
 	case "close":
-		a.Count, err = s.fleet.CloseWhere(first(cmd.Count), cmd.How)
-		a.Progress = new(s.fleet.Progress())
+		resp.Count, err = s.fleet.CloseWhere(matchFirst(cmd.Count), cmd.How)
+		resp.Progress = new(s.fleet.Progress())
 	case "handshakes":
-		a.Handshakes = s.fleet.TakeHandshakes()
+		resp.Handshakes = s.fleet.TakeHandshakes()
 	case "call":
-		a.Response, err = s.call(cmd)
+		resp.Response, err = s.call(cmd)
 	case "latencies":
-		a.Latencies = map[Latency]*hdrhistogram.Snapshot{}
+		resp.Latencies = map[Latency]*hdrhistogram.Snapshot{}
 		for name, h := range s.fleet.TakeLatencies() {
-			a.Latencies[name] = h.Export()
+			resp.Latencies[name] = h.Export()
 		}
 	default:
 		err = fmt.Errorf("unknown command %q", cmd.Op)
@@ -184,15 +192,15 @@ func (s *server) obey(cmd *order, a *answer) (err error) {
 	return err
 }
 
-// open opens plan's clients and tells of it meanwhile. That it was stopped is no error.
-func (s *server) open(ctx context.Context, plan *Plan, a *answer) error {
+// open opens the plan's clients, and sends progress reports meanwhile. Being stopped is not an error.
+func (s *workerServer) open(ctx context.Context, plan *Plan, resp *workerResponse) error {
 	if plan == nil {
 		return errors.New("no plan to open")
 	}
-	if err := s.find(plan); err != nil {
+	if err := s.resolveSources(plan); err != nil {
 		return err
 	}
-	if s.fleet == nil { // the first plan's timeout is that of all
+	if s.fleet == nil { // the first plan's timeout also applies to all later plans
 		f, err := New(plan.Timeout)
 		if err != nil {
 			return err
@@ -201,25 +209,26 @@ func (s *server) open(ctx context.Context, plan *Plan, a *answer) error {
 	}
 	opened := make(chan error, 1)
 	go func() { opened <- s.fleet.Add(ctx, *plan) }()
-	tick := time.NewTicker(progressEvery)
+	tick := time.NewTicker(progressInterval)
 	defer tick.Stop()
-	var told error
+	var reportErr error
 	for {
 		select {
 		case err := <-opened:
 			if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 				err = nil
 			}
-			a.Progress = new(s.fleet.Progress())
-			return errors.Join(err, told)
+			resp.Progress = new(s.fleet.Progress())
+			return errors.Join(err, reportErr)
 		case <-tick.C:
-			told = s.answers.Encode(&answer{Progress: new(s.fleet.Progress()), Interim: true})
+			reportErr = s.encoder.Encode(&workerResponse{Progress: new(s.fleet.Progress()), Interim: true})
 		}
 	}
 }
 
-// failures are the records of the first n clients that failed, n 0: of all of them.
-func failures(f *Fleet, n int) []Record {
+// firstFailures returns the records of the first n clients that failed, or of all if n is 0. Abandoned clients are left
+// out.
+func firstFailures(f *Fleet, n int) []Record {
 	var failed []Record
 	records := f.Records()
 	for i := range records {
@@ -234,8 +243,9 @@ func failures(f *Fleet, n int) []Record {
 	return failed
 }
 
-// first matches the first n records that it is asked about; n 0: all.
-func first(n int) func(Record) bool {
+// matchFirst returns a filter that matches the first n records passed to it. If n is 0 it returns nil, which matches
+// all.
+func matchFirst(n int) func(Record) bool {
 	if n == 0 {
 		return nil
 	}
@@ -245,34 +255,35 @@ func first(n int) func(Record) bool {
 	}
 }
 
-// Workers is a fleet in several processes. Its methods may not be called at the same time. A worker that ends before it is told to is
-// a [*LostError] of each method from then on; what the others say is returned beside it.
+// Workers controls a fleet that is spread over several worker processes. It is not safe for concurrent use. If a worker
+// exits unexpectedly, every later command returns a [*LostError], together with the results of the other workers.
 type Workers struct {
 	workers []*worker
 }
 
-// Pipe is a way to a process that runs [Serve].
+// Pipe is the connection to a worker process that runs [Serve].
 type Pipe struct {
-	Name string                      // of the worker, in errors
-	In   io.WriteCloser              // takes its commands; its end is that of the worker
-	Out  io.Reader                   // gives its answers
-	Wait func(context.Context) error // returns when the worker has ended
-	PID  int                         // of a process of this machine; else 0
+	Name string                      // the worker's name in errors
+	In   io.WriteCloser              // carries commands to the worker, which exits when it is closed
+	Out  io.Reader                   // carries the worker's responses
+	Wait func(context.Context) error // waits until the worker has exited
+	PID  int                         // the process ID if the worker runs on this machine, or else 0
 }
 
-// NewWorkers is a fleet in the processes at the far ends of pipes, which have no clients yet.
+// NewWorkers returns a controller for the worker processes behind pipes, which must have no clients yet.
 func NewWorkers(pipes ...Pipe) *Workers {
 	w := &Workers{}
 	for _, p := range pipes {
-		w.workers = append(w.workers, &worker{Pipe: p, lines: json.NewEncoder(p.In), answer: json.NewDecoder(bufio.NewReader(p.Out))})
+		w.workers = append(w.workers, &worker{Pipe: p, encoder: json.NewEncoder(p.In), decoder: json.NewDecoder(bufio.NewReader(p.Out))})
 	}
 	return w
 }
 
-// LostError is a worker that has ended in the middle, or cannot be reached any more: its share of the clients is not known of.
+// LostError reports a worker that has exited unexpectedly or can no longer be reached. The state of its clients is
+// unknown.
 type LostError struct {
 	Worker  string
-	Clients int // that it was to open
+	Clients int // the number of clients that the worker was to open
 	Err     error
 }
 
@@ -282,43 +293,45 @@ func (e *LostError) Error() string {
 
 func (e *LostError) Unwrap() error { return e.Err }
 
+// worker is the controlling process's handle for one worker process.
 type worker struct {
 	Pipe
 
-	answer  *json.Decoder
-	clients int        // that it was to open
-	lost    *LostError // nil while it can be asked
+	decoder *json.Decoder
+	clients int        // the number of clients that the worker was to open
+	lost    *LostError // nil while the worker is reachable
 
-	progress Progress // as it last reported
+	progress Progress // the latest progress that the worker reported
 	clock    workerClock
 
-	mu    sync.Mutex // guards lines
-	lines *json.Encoder
+	mu      sync.Mutex // guards encoder
+	encoder *json.Encoder
 }
 
-func (w *worker) send(c *command) error {
+func (w *worker) send(cmd *command) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.lines.Encode(c)
+	return w.encoder.Encode(cmd)
 }
 
-// converse sends a command and reads its answer; heard is told of progress until then.
-func (w *worker) converse(c *command, a *answer, heard func(Progress)) error {
+// roundTrip sends a command and reads its final response into resp. It calls onProgress for each progress report. An
+// I/O error marks the worker as lost.
+func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(Progress)) error {
 	if w.lost != nil {
 		return w.lost
 	}
-	if c.Plan != nil {
-		w.clients += c.Plan.Connections()
+	if cmd.Plan != nil {
+		w.clients += cmd.Plan.Connections()
 	}
 	sent := time.Now()
-	err := w.send(c)
+	err := w.send(cmd)
 	for err == nil {
-		*a = answer{}
-		if err = w.answer.Decode(a); err == nil && a.Progress != nil {
-			w.progress = *a.Progress
-			heard(*a.Progress)
+		*resp = workerResponse{}
+		if err = w.decoder.Decode(resp); err == nil && resp.Progress != nil {
+			w.progress = *resp.Progress
+			onProgress(*resp.Progress)
 		}
-		if err == nil && !a.Interim {
+		if err == nil && !resp.Interim {
 			break
 		}
 	}
@@ -326,20 +339,21 @@ func (w *worker) converse(c *command, a *answer, heard func(Progress)) error {
 		w.lost = &LostError{w.Name, w.clients, err}
 		return w.lost
 	}
-	w.clock.convert(c, a, sent, time.Now())
-	if a.Error != "" {
-		return fmt.Errorf("%s: %s: %s", w.Name, c.Op, a.Error)
+	w.clock.convert(cmd, resp, sent, time.Now())
+	if resp.Error != "" {
+		return fmt.Errorf("%s: %s: %s", w.Name, cmd.Op, resp.Error)
 	}
 	return nil
 }
 
-// StartWorkers starts n processes without clients with start, which returns a command that will end up in [Serve].
-func StartWorkers(ctx context.Context, n int, start func(context.Context) *exec.Cmd) (*Workers, error) {
+// StartWorkers starts n worker processes without clients. newCommand returns the command for one process, which must
+// run [Serve] on its standard input and output.
+func StartWorkers(ctx context.Context, n int, newCommand func(context.Context) *exec.Cmd) (*Workers, error) {
 	var pipes []Pipe
 	for i := range n {
-		p, err := startWorker(start(ctx))
+		p, err := startWorker(newCommand(ctx))
 		if err != nil {
-			return nil, errors.Join(err, NewWorkers(pipes...).Close()) //nolint:contextcheck // it bounds itself
+			return nil, errors.Join(err, NewWorkers(pipes...).Close()) //nolint:contextcheck // Close has its own timeout
 		}
 		p.Name = fmt.Sprintf("fleet worker %d", i)
 		pipes = append(pipes, p)
@@ -349,13 +363,13 @@ func StartWorkers(ctx context.Context, n int, start func(context.Context) *exec.
 
 // OpenWorkers starts one process for each plan, as [StartWorkers] does, and opens the plans at the same time. Sources are
 // described by [Group.From].
-func OpenWorkers(ctx context.Context, plans []Plan, start func(context.Context) *exec.Cmd) (*Workers, error) {
-	w, err := StartWorkers(ctx, len(plans), start)
+func OpenWorkers(ctx context.Context, plans []Plan, newCommand func(context.Context) *exec.Cmd) (*Workers, error) {
+	w, err := StartWorkers(ctx, len(plans), newCommand)
 	if err != nil {
 		return nil, err
 	}
 	if err := w.Add(ctx, plans, nil); err != nil {
-		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // it bounds itself
+		return nil, errors.Join(err, w.Close()) //nolint:contextcheck // Close has its own timeout
 	}
 	return w, nil
 }
@@ -370,7 +384,7 @@ func startWorker(cmd *exec.Cmd) (Pipe, error) {
 		return Pipe{}, fmt.Errorf("start a fleet worker: %w", err)
 	}
 	if cmd.SysProcAttr == nil {
-		// Ctrl-C signals the whole foreground process group. A worker must outlive it, and ends when its input does.
+		// Ctrl-C signals the whole foreground process group. A worker must survive that, and exit when its input ends.
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	}
 	if err := cmd.Start(); err != nil {
@@ -379,38 +393,40 @@ func startWorker(cmd *exec.Cmd) (Pipe, error) {
 	return Pipe{In: in, Out: out, Wait: func(context.Context) error { return cmd.Wait() }, PID: cmd.Process.Pid}, nil
 }
 
-// Add opens plans[i] in worker i, beside the clients that it has, and returns when all are up, failed or stopped. watch, unless nil,
-// is told a few times a second how far all are together; the first false stops the opening in all workers, as the end of ctx does,
-// and clients that had not come up are abandoned.
+// Add opens plans[i] in worker i, in addition to the clients that it has, and returns when all are up, have failed or
+// were stopped. If watch is not nil, it is called a few times a second with the total progress. When it returns false
+// or ctx is done, all workers stop opening, and the clients that are not up yet are abandoned.
 func (w *Workers) Add(ctx context.Context, plans []Plan, watch func(Progress) bool) error {
 	if len(plans) != len(w.workers) {
 		return fmt.Errorf("%d plans for %d fleet workers", len(plans), len(w.workers))
 	}
-	state := &adding{workers: w.workers, watch: watch, each: make([]Progress, len(plans))}
-	for i, one := range w.workers {
-		state.each[i] = one.progress // or the sum would fall until all have reported
+	state := &addOperation{workers: w.workers, watch: watch, progress: make([]Progress, len(plans))}
+	for i, worker := range w.workers {
+		state.progress[i] = worker.progress // otherwise the total would drop until every worker has reported
 	}
 	defer context.AfterFunc(ctx, state.stop)()
-	_, err := w.ask(func(i int) command { return command{Op: "open", Plan: &plans[i]} }, state.heard)
+	_, err := w.broadcastWithProgress(func(i int) command { return command{Op: "open", Plan: &plans[i]} }, state.onProgress)
 	return errors.Join(err, ctx.Err())
 }
 
-// adding is an [Workers.Add] under way.
-type adding struct {
+// addOperation holds the state of a running [Workers.Add].
+type addOperation struct {
 	workers []*worker
 	watch   func(Progress) bool
 
-	mu      sync.Mutex // guards the rest, and calls of watch
-	each    []Progress
-	stopped bool
+	mu       sync.Mutex // guards the following fields, and serializes the calls of watch
+	progress []Progress
+	stopped  bool
 }
 
-func (a *adding) heard(i int, p Progress) {
+// onProgress stores the progress of worker i, and passes the total to watch. It stops all workers if watch returns
+// false.
+func (a *addOperation) onProgress(i int, p Progress) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.each[i] = p
+	a.progress[i] = p
 	sum := Progress{}
-	for _, p := range a.each {
+	for _, p := range a.progress {
 		sum.add(p)
 	}
 	if a.watch != nil && !a.watch(sum) {
@@ -418,92 +434,94 @@ func (a *adding) heard(i int, p Progress) {
 	}
 }
 
-func (a *adding) stop() {
+func (a *addOperation) stop() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.stopLocked()
 }
 
-func (a *adding) stopLocked() {
+func (a *addOperation) stopLocked() {
 	if a.stopped {
 		return
 	}
 	a.stopped = true
-	for _, one := range a.workers {
-		_ = one.send(&command{Op: "stop"}) // one that is gone has stopped
+	for _, worker := range a.workers {
+		_ = worker.send(&command{Op: "stop"}) // the send fails only if the worker is gone
 	}
 }
 
-// PIDs are the process ids of the workers.
+// PIDs returns the process IDs of the workers.
 func (w *Workers) PIDs() []int {
 	var all []int
-	for _, one := range w.workers {
-		all = append(all, one.PID)
+	for _, worker := range w.workers {
+		all = append(all, worker.PID)
 	}
 	return all
 }
 
-// each sends a command to every worker at once and collects the answers.
-func (w *Workers) each(cmd func(i int) command) ([]answer, error) {
-	return w.ask(cmd, func(int, Progress) {})
+// broadcast sends build(i) to each worker i concurrently, and returns their responses in the same order.
+func (w *Workers) broadcast(build func(i int) command) ([]workerResponse, error) {
+	return w.broadcastWithProgress(build, func(int, Progress) {})
 }
 
-// ask is each; heard is told of progress, for several workers at once.
-func (w *Workers) ask(cmd func(i int) command, heard func(i int, p Progress)) ([]answer, error) {
-	answers, errs := make([]answer, len(w.workers)), make([]error, len(w.workers))
-	var all sync.WaitGroup
-	for i, one := range w.workers {
-		all.Go(func() {
-			c := cmd(i)
-			errs[i] = one.converse(&c, &answers[i], func(p Progress) { heard(i, p) })
+// broadcastWithProgress is like broadcast, and also calls onProgress for each progress report. The calls for different
+// workers may be concurrent.
+func (w *Workers) broadcastWithProgress(build func(i int) command, onProgress func(i int, p Progress)) ([]workerResponse, error) {
+	responses, errs := make([]workerResponse, len(w.workers)), make([]error, len(w.workers))
+	var wg sync.WaitGroup
+	for i, worker := range w.workers {
+		wg.Go(func() {
+			c := build(i)
+			errs[i] = worker.roundTrip(&c, &responses[i], func(p Progress) { onProgress(i, p) })
 		})
 	}
-	all.Wait()
-	return answers, errors.Join(errs...)
+	wg.Wait()
+	return responses, errors.Join(errs...)
 }
 
-// Records returns the records of all workers; their ids are only unique within a worker.
+// Records returns the records of all workers. Their IDs are unique only within a worker.
 func (w *Workers) Records() ([]Record, error) {
-	answers, err := w.each(func(int) command { return command{Op: "records"} })
+	responses, err := w.broadcast(func(int) command { return command{Op: "records"} })
 	var records []Record
-	for i := range answers {
-		for k := range answers[i].Records {
-			answers[i].Records[k].Worker = i + 1
+	for i := range responses {
+		for k := range responses[i].Records {
+			responses[i].Records[k].Worker = i + 1
 		}
-		records = append(records, answers[i].Records...)
+		records = append(records, responses[i].Records...)
 	}
 	return records, err
 }
 
-// Failures returns the records of clients that failed, of each worker the first atMost; 0: all.
+// Failures returns the records of the clients that failed: the first atMost of each worker, or all if atMost is 0.
 func (w *Workers) Failures(atMost int) ([]Record, error) {
-	answers, err := w.each(func(int) command { return command{Op: "failures", Count: atMost} })
+	responses, err := w.broadcast(func(int) command { return command{Op: "failures", Count: atMost} })
 	var records []Record
-	for i := range answers {
-		records = append(records, answers[i].Records...)
+	for i := range responses {
+		records = append(records, responses[i].Records...)
 	}
 	return records, err
 }
 
-// CloseAll closes all clients in the way how and returns how many were up.
-func (w *Workers) CloseAll(how How) (int, error) { return w.CloseSome(0, how) }
+// CloseAll closes all clients that are up in the given way, and returns their number.
+func (w *Workers) CloseAll(closeMode How) (int, error) { return w.CloseSome(0, closeMode) }
 
-// CloseSome is CloseAll for the first n clients of each worker that are up; 0: all.
-func (w *Workers) CloseSome(n int, how How) (int, error) {
-	answers, err := w.each(func(int) command { return command{Op: "close", How: how, Count: n} })
+// CloseSome closes the first n clients that are up in each worker, or all if n is 0. It returns the total number
+// closed.
+func (w *Workers) CloseSome(n int, closeMode How) (int, error) {
+	responses, err := w.broadcast(func(int) command { return command{Op: "close", How: closeMode, Count: n} })
 	closed := 0
-	for i := range answers {
-		closed += answers[i].Count
+	for i := range responses {
+		closed += responses[i].Count
 	}
 	return closed, err
 }
 
-// Latencies takes and merges the workers' histograms: what they measured since the last time.
+// Latencies returns the workers' merged histograms of the time since the last call.
 func (w *Workers) Latencies() (map[Latency]*hdrhistogram.Histogram, error) {
-	answers, err := w.each(func(int) command { return command{Op: "latencies"} })
+	responses, err := w.broadcast(func(int) command { return command{Op: "latencies"} })
 	all := map[Latency]*hdrhistogram.Histogram{}
-	for i := range answers {
-		for name, s := range answers[i].Latencies {
+	for i := range responses {
+		for name, s := range responses[i].Latencies {
 			if all[name] == nil {
 				all[name] = NewHistogram()
 			}
@@ -513,42 +531,42 @@ func (w *Workers) Latencies() (map[Latency]*hdrhistogram.Histogram, error) {
 	return all, err
 }
 
-// Stats counts the records of each worker where they are: those of pipes[i] are at i. What a lost worker's would be is zero.
+// Stats returns the statistics of each worker, in the order of their pipes. A lost worker's entry is zero.
 func (w *Workers) Stats() ([]Stats, error) {
-	answers, err := w.each(func(int) command { return command{Op: "stats"} })
-	all := make([]Stats, len(answers))
-	for i := range answers {
-		if s := answers[i].Stats; s != nil {
+	responses, err := w.broadcast(func(int) command { return command{Op: "stats"} })
+	all := make([]Stats, len(responses))
+	for i := range responses {
+		if s := responses[i].Stats; s != nil {
 			all[i] = *s
 		}
 	}
 	return all, err
 }
 
-// Lost are the workers that have ended in the middle, by their number.
+// Lost returns the errors of the lost workers, keyed by the index of their pipe.
 func (w *Workers) Lost() map[int]*LostError {
 	all := map[int]*LostError{}
-	for i, one := range w.workers {
-		if one.lost != nil {
-			all[i] = one.lost
+	for i, worker := range w.workers {
+		if worker.lost != nil {
+			all[i] = worker.lost
 		}
 	}
 	return all
 }
 
-// closeWithin bounds how long a worker may take to end.
-const closeWithin = time.Minute
+// closeTimeout limits how long Close waits for the workers to exit.
+const closeTimeout = time.Minute
 
-// Close ends the workers and waits for them.
+// Close closes the workers' input and waits for them to exit.
 func (w *Workers) Close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	var errs []error
-	for _, one := range w.workers {
-		errs = append(errs, one.In.Close())
+	for _, worker := range w.workers {
+		errs = append(errs, worker.In.Close())
 	}
-	for _, one := range w.workers {
-		errs = append(errs, one.Wait(ctx))
+	for _, worker := range w.workers {
+		errs = append(errs, worker.Wait(ctx))
 	}
 	w.workers = nil
 	return errors.Join(errs...)

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// call is a request for a worker to send over one of the connections of a group.
-type call struct {
+// groupRequest is a Kafka request that a worker is to send over one of a group's connections.
+type groupRequest struct {
 	Group   string     `json:"group"`
 	Request rawMessage `json:"request"`
 }
@@ -21,7 +21,7 @@ type rawMessage struct {
 	Version  int16         `json:"version"`
 	Flexible bool          `json:"flexible"`
 	Body     []byte        `json:"body"`
-	Took     time.Duration `json:"took,omitempty"` // of a response: the time since its request was sent
+	Took     time.Duration `json:"took,omitempty"` // in a response, the round-trip time
 }
 
 // Key implements [kmsg.Request] and [kmsg.Response], as do the methods below.
@@ -43,12 +43,12 @@ func (m *rawMessage) ResponseKind() kmsg.Response {
 	return &rawMessage{APIKey: m.APIKey, Version: m.Version, Flexible: m.Flexible && m.APIKey != kmsg.ApiVersions.Int16()}
 }
 
-// call sends a request over the newest connection of its group. The response is nil if none is up.
-func (s *server) call(cmd *order) (*rawMessage, error) {
+// call sends a request over the group's newest connection that is up. It returns a nil response if there is none.
+func (s *workerServer) call(cmd *receivedCommand) (*rawMessage, error) {
 	if cmd.Call == nil {
 		return nil, errors.New("no request to send")
 	}
-	for _, c := range slices.Backward(s.fleet.all()) {
+	for _, c := range slices.Backward(s.fleet.allClients()) {
 		if c.group.Name != cmd.Call.Group || c.record().Outcome != Up {
 			continue
 		}
@@ -57,32 +57,32 @@ func (s *server) call(cmd *order) (*rawMessage, error) {
 		if err != nil {
 			return nil, err
 		}
-		raw := resp.(*rawMessage) //nolint:forcetypeassert // ResponseKind made it
+		raw := resp.(*rawMessage) //nolint:forcetypeassert // ResponseKind returns a rawMessage
 		raw.Took = time.Since(start)
 		return raw, nil
 	}
 	return nil, nil //nolint:nilnil // another worker may have a connection
 }
 
-// Call sends req, in the version that it has set, over a connection of the named group that is up. It returns the response and the
-// time that the client waited for it. It opens no connection, so it also works at a broker that admits no more.
+// Call sends req, in the version that is set in it, over a connection of the named group that is up. It returns the
+// response and the round-trip time. It opens no connection, so it also works with a broker that admits no new ones.
 func (w *Workers) Call(group string, req kmsg.Request) (kmsg.Response, time.Duration, error) {
-	cmd := command{Op: "call", Call: &call{
+	cmd := command{Op: "call", Call: &groupRequest{
 		Group: group, Request: rawMessage{APIKey: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible(), Body: req.AppendTo(nil)},
 	}}
-	for _, one := range w.workers {
-		var a answer
-		if err := one.converse(&cmd, &a, func(Progress) {}); err != nil {
+	for _, worker := range w.workers {
+		var result workerResponse
+		if err := worker.roundTrip(&cmd, &result, func(Progress) {}); err != nil {
 			return nil, 0, err
 		}
-		if a.Response == nil {
+		if result.Response == nil {
 			continue
 		}
 		resp := req.ResponseKind()
-		if err := resp.ReadFrom(a.Response.Body); err != nil {
+		if err := resp.ReadFrom(result.Response.Body); err != nil {
 			return nil, 0, fmt.Errorf("decode the response to API key %d: %w", req.Key(), err)
 		}
-		return resp, a.Response.Took, nil
+		return resp, result.Response.Took, nil
 	}
 	return nil, 0, fmt.Errorf("no client of %s is connected", group)
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-func TestACallGoesOverAConnectionOfWhicheverWorkerHasOne(t *testing.T) {
+func TestCallUsesAnyWorkerThatHasAConnection(t *testing.T) {
 	g := NewWithT(t)
 	group := fleet.Group{
-		Name: "b", Count: 1, Target: kafka(t), Protocol: fleet.Plaintext, FirstAddress: 4,
+		Name: "b", Count: 1, Target: startKafka(t), Protocol: fleet.Plaintext, FirstAddress: 4,
 		From: &fleet.SourceSpec{Prefix: netip.MustParsePrefix("127.1.0.0/24")},
 	}
 	w, err := fleet.OpenWorkers(t.Context(), []fleet.Plan{{}, {Groups: []fleet.Group{group}}}, func(ctx context.Context) *exec.Cmd {

@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// Churn lets clients come and go in all workers, as [Fleet.Churn] does, churns[i] in worker i, and returns when it has lasted so long
-// and none is opening any more.
-func (w *Workers) Churn(churns []Churn, lasting time.Duration) error {
+// Churn runs churns[i] in worker i for the given duration, as [Fleet.Churn] does. It returns when the time is over and
+// no client is still connecting.
+func (w *Workers) Churn(churns []Churn, duration time.Duration) error {
 	if len(churns) != len(w.workers) {
 		return fmt.Errorf("%d churns for %d fleet workers", len(churns), len(w.workers))
 	}
-	_, err := w.each(func(i int) command { return command{Op: "churn", Churn: &churns[i], Lasting: lasting} })
+	_, err := w.broadcast(func(i int) command { return command{Op: "churn", Churn: &churns[i], Lasting: duration} })
 	return err
 }
 
-// churn obeys a command of [Workers.Churn].
-func (s *server) churn(cmd *order) error {
+// churn executes the command that [Workers.Churn] sends.
+func (s *workerServer) churn(cmd *receivedCommand) error {
 	if cmd.Churn == nil {
 		return errors.New("no churn to begin")
 	}
-	if err := s.find(&cmd.Churn.Plan); err != nil {
+	if err := s.resolveSources(&cmd.Churn.Plan); err != nil {
 		return err
 	}
 	ctx, stop := context.WithTimeout(cmd.ctx, cmd.Lasting)
@@ -30,8 +30,8 @@ func (s *server) churn(cmd *order) error {
 	return s.fleet.Churn(ctx, *cmd.Churn)
 }
 
-// find makes the sources of a plan's groups from their descriptions.
-func (s *server) find(plan *Plan) error {
+// resolveSources creates the sources of a plan's groups from their descriptions.
+func (s *workerServer) resolveSources(plan *Plan) error {
 	for i := range plan.Groups {
 		g := &plan.Groups[i]
 		if g.From == nil {

@@ -5,19 +5,19 @@ import (
 	"time"
 )
 
-// A worker that has been asked for its status no longer sends its wall clock, which may differ from the coordinator's, or jump. It
-// sends the time that has elapsed since then, and the coordinator works out when that was by its own clock.
+// A worker's wall clock may differ from that of the controlling process, or jump. After its first "status" command, a
+// worker therefore sends times relative to that command, and the controlling process converts them to its own clock.
 
-// elapsed is when a worker began and ended a command.
-type elapsed struct {
+// commandTimes holds when a worker began and finished a command, relative to the start of its clock.
+type commandTimes struct {
 	From time.Duration `json:"from"`
 	To   time.Duration `json:"to"`
 }
 
-// wireZero stands for the start of a worker's clock in its records.
-func wireZero() time.Time { return time.Unix(0, 0) }
+// wireEpoch returns the time that represents the start of a worker's clock in the records that it sends.
+func wireEpoch() time.Time { return time.Unix(0, 0) }
 
-// rebase moves the times of r, so that from becomes to.
+// rebase shifts the times of r by the difference between to and from.
 func (r *Record) rebase(from, to time.Time) {
 	r.Started = to.Add(r.Started.Sub(from))
 	if !r.Ended.IsZero() {
@@ -25,32 +25,34 @@ func (r *Record) rebase(from, to time.Time) {
 	}
 }
 
-// stamp converts the response to a command that began at a time.
-func (w *watchdog) stamp(a *answer, began time.Time) {
-	a.Elapsed = &elapsed{From: began.Sub(w.started), To: time.Since(w.started)}
-	for i := range a.Records {
-		a.Records[i].rebase(w.started, wireZero())
+// stamp adds the command's start and end times to a response, and makes the times of its records relative to the start
+// of the worker's clock.
+func (w *watchdog) stamp(resp *workerResponse, began time.Time) {
+	resp.Elapsed = &commandTimes{From: began.Sub(w.started), To: time.Since(w.started)}
+	for i := range resp.Records {
+		resp.Records[i].rebase(w.started, wireEpoch())
 	}
 }
 
 // workerClock converts a worker's times to those of this process.
 type workerClock struct {
-	earliest, latest time.Time // between them the worker's clock started
-	openings         []opening
+	earliest, latest time.Time // the worker's clock started between these two times
+	openedPlans      []openedPlan
 }
 
-// opening is one plan that a worker has opened. Its records keep the conversion of that moment, so they stay between from and to.
-type opening struct {
-	zero     time.Time // the start of the worker's clock
+// openedPlan holds the times of one plan that a worker has opened. The plan's records are always converted with the
+// epoch that was estimated then, so that their start times stay between from and to.
+type openedPlan struct {
+	epoch    time.Time // the estimated start of the worker's clock
 	from, to time.Time
-	begun    int // the worker's clients until then; their IDs are below it
+	begun    int // the number of clients that the worker had started by then; their IDs are lower
 }
 
-// observe narrows the start of the worker's clock: the worker began a command after it was sent, and ended it before the response
-// was received.
-func (c *workerClock) observe(sent, received time.Time, e *elapsed) {
-	earliest := sent.Add(-e.From)
-	latest := received.Add(-e.To)
+// narrow tightens the bounds on the start of the worker's clock. The worker began a command after it was sent, and
+// finished it before the response was received. If the new bounds contradict the old ones, they replace them.
+func (c *workerClock) narrow(sent, received time.Time, times *commandTimes) {
+	earliest := sent.Add(-times.From)
+	latest := received.Add(-times.To)
 	drifted := earliest.After(c.latest) || latest.Before(c.earliest) // also true the first time
 	if drifted || earliest.After(c.earliest) {
 		c.earliest = earliest
@@ -60,33 +62,36 @@ func (c *workerClock) observe(sent, received time.Time, e *elapsed) {
 	}
 }
 
-func (c *workerClock) zero() time.Time { return c.earliest.Add(c.latest.Sub(c.earliest) / 2) }
+// epoch returns the best estimate of when the worker's clock started.
+func (c *workerClock) epoch() time.Time { return c.earliest.Add(c.latest.Sub(c.earliest) / 2) }
 
-// convert learns from the response to a command, and converts its records.
-func (c *workerClock) convert(cmd *command, a *answer, sent, received time.Time) {
-	if a.Elapsed == nil {
+// convert updates the estimate from the response to a command, and converts the response's records to this process's
+// clock.
+func (c *workerClock) convert(cmd *command, resp *workerResponse, sent, received time.Time) {
+	if resp.Elapsed == nil {
 		return
 	}
-	c.observe(sent, received, a.Elapsed)
-	zero := c.zero()
-	if cmd.Plan != nil && a.Progress != nil {
-		c.openings = append(c.openings, opening{zero, zero.Add(a.Elapsed.From), zero.Add(a.Elapsed.To), a.Progress.Begun})
+	c.narrow(sent, received, resp.Elapsed)
+	epoch := c.epoch()
+	if cmd.Plan != nil && resp.Progress != nil {
+		c.openedPlans = append(c.openedPlans, openedPlan{epoch, epoch.Add(resp.Elapsed.From), epoch.Add(resp.Elapsed.To), resp.Progress.Begun})
 	}
-	for i := range a.Records {
-		r := &a.Records[i]
-		if k := slices.IndexFunc(c.openings, func(o opening) bool { return r.ID < o.begun }); k >= 0 {
-			r.rebase(wireZero(), c.openings[k].zero)
+	for i := range resp.Records {
+		r := &resp.Records[i]
+		if k := slices.IndexFunc(c.openedPlans, func(o openedPlan) bool { return r.ID < o.begun }); k >= 0 {
+			r.rebase(wireEpoch(), c.openedPlans[k].epoch)
 		} else {
-			r.rebase(wireZero(), zero)
+			r.rebase(wireEpoch(), epoch)
 		}
 	}
 }
 
-// Opened returns when the first worker began and the last one ended the plans that were added since a time. That leaves out the
-// travel of commands and responses. Both are zero without such a plan, and unless [Workers.Status] was called before.
+// Opened returns when the first worker began and the last worker finished opening the plans that were added after
+// since. This excludes the network delay of commands and responses. Both times are zero if there is no such plan, or if
+// [Workers.Status] was not called before it.
 func (w *Workers) Opened(since time.Time) (from, to time.Time) {
-	for _, one := range w.workers {
-		for _, o := range one.clock.openings {
+	for _, worker := range w.workers {
+		for _, o := range worker.clock.openedPlans {
 			if o.from.Before(since) {
 				continue
 			}

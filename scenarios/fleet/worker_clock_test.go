@@ -20,14 +20,14 @@ func TestRecordsStayWithinTheirCommandWhenAWorkersClockDrifts(t *testing.T) {
 			back := travel()
 			from := onWorker + there
 			received := now.Add(there + time.Second + back)
-			opened := answer{Elapsed: &elapsed{from, from + time.Second}, Progress: &Progress{Begun: id + 1}}
+			opened := workerResponse{Elapsed: &commandTimes{from, from + time.Second}, Progress: &Progress{Begun: id + 1}}
 			clock.convert(&command{Plan: &Plan{}}, &opened, now, received)
-			records = append(records, Record{ID: id, Started: wireZero().Add(from), Ended: wireZero().Add(from + time.Second)})
+			records = append(records, Record{ID: id, Started: wireEpoch().Add(from), Ended: wireEpoch().Add(from + time.Second)})
 			windows = append(windows, [2]time.Time{now, received})
 			onWorker += received.Sub(now) + time.Minute + drift
 			now = received.Add(time.Minute)
 		}
-		clock.convert(&command{}, &answer{Elapsed: &elapsed{onWorker, onWorker}, Records: records}, now, now)
+		clock.convert(&command{}, &workerResponse{Elapsed: &commandTimes{onWorker, onWorker}, Records: records}, now, now)
 		for id := range records {
 			if r := &records[id]; r.Started.Before(windows[id][0]) || r.Ended.After(windows[id][1]) {
 				t.Fatalf("with a drift of %v, client %d ran from %v to %v, want within %v", drift, id, r.Started, r.Ended, windows[id])

@@ -7,34 +7,35 @@ import (
 	"slices"
 )
 
-// WorkerPopulation is a [Population] in worker processes, and its methods are those of a Population. Each worker runs every n-th
-// client of each cohort. A method without an error result leaves a lost worker to the next [WorkerPopulation.Take].
-// Not safe for concurrent use.
+// WorkerPopulation runs a [Population] in worker processes, and has the same methods. With n workers, each runs every
+// n-th client of each cohort. If a method has no error result, the next [WorkerPopulation.Take] returns its error. It
+// is not safe for concurrent use.
 type WorkerPopulation struct {
-	workers *Workers
-	seed    int64
-	next    int             // the worker that gets the next cohort's first client
-	names   map[string]bool // of all targets and hosts
-	err     error           // of a method that could not return it
+	workers    *Workers
+	seed       int64
+	nextWorker int             // the worker that gets the next cohort's first client
+	names      map[string]bool // the names of all targets and hosts
+	err        error           // the first error of a method that has no error result
 }
 
-// NewWorkerPopulation returns a population without clients, which ends with the workers. The seed decides all jitter.
+// NewWorkerPopulation returns a population without clients. It stops when the workers exit. The seed determines all
+// jitter.
 func NewWorkerPopulation(w *Workers, seed int64) *WorkerPopulation {
 	return &WorkerPopulation{workers: w, seed: seed, names: map[string]bool{}}
 }
 
-// populationCall is a call of a method of a worker's population.
+// populationCall names a method of a worker's population, and holds its arguments.
 type populationCall struct {
-	Method  string   `json:"method"`
-	Seed    int64    `json:"seed,omitempty"`
-	Cohorts []Cohort `json:"cohorts,omitempty"`
-	Shares  []share  `json:"shares,omitempty"` // one for each cohort
-	Group   string   `json:"group,omitempty"`
-	How     How      `json:"how,omitempty"`
-	Targets []string `json:"targets,omitempty"`
-	Probe   bool     `json:"probe,omitempty"`
-	Host    Host     `json:"host,omitzero"`
-	Renewed Group    `json:"renewed,omitzero"`
+	Method  string       `json:"method"`
+	Seed    int64        `json:"seed,omitempty"`
+	Cohorts []Cohort     `json:"cohorts,omitempty"`
+	Shares  []assignment `json:"shares,omitempty"` // the worker's assignment for each cohort
+	Group   string       `json:"group,omitempty"`
+	How     How          `json:"how,omitempty"`
+	Targets []string     `json:"targets,omitempty"`
+	Probe   bool         `json:"probe,omitempty"`
+	Host    Host         `json:"host,omitzero"`
+	Renewed Group        `json:"renewed,omitzero"`
 }
 
 // The values of populationCall.Method.
@@ -53,31 +54,32 @@ const (
 
 const opPopulation = "population"
 
-func (p *WorkerPopulation) call(c *populationCall) ([]answer, error) {
-	return p.workers.each(func(int) command { return command{Op: opPopulation, Population: c} })
+func (p *WorkerPopulation) call(c *populationCall) ([]workerResponse, error) {
+	return p.workers.broadcast(func(int) command { return command{Op: opPopulation, Population: c} })
 }
 
-// tell is call for a method without results.
-func (p *WorkerPopulation) tell(c *populationCall) {
+// callDeferringError calls a method that has no results, and keeps the first error for Take.
+func (p *WorkerPopulation) callDeferringError(c *populationCall) {
 	if _, err := p.call(c); p.err == nil {
 		p.err = err
 	}
 }
 
-// Connect starts the clients of groups that are not running. Each cohort needs Origins with From, and its Resolve is not used.
+// Connect starts the clients of the cohorts, which must not be running. Each cohort needs Origins with From set. Its
+// Resolve is not used.
 func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 	n := len(p.workers.workers)
-	shares := make([][]share, n)
+	assignments := make([][]assignment, n)
 	for i := range cohorts {
 		c := &cohorts[i]
 		if len(c.Origins) == 0 || slices.ContainsFunc(c.Origins, func(o Origin) bool { return o.From == nil }) {
 			return fmt.Errorf("group %q does not describe its origins to worker processes", c.Name)
 		}
 		for k, w := range p.workers.workers {
-			s := share{First: (k - p.next + n) % n, Of: n}
-			shares[k], w.clients = append(shares[k], s), w.clients+s.part(c.Count)
+			assigned := assignment{First: (k - p.nextWorker + n) % n, Of: n}
+			assignments[k], w.clients = append(assignments[k], assigned), w.clients+assigned.count(c.Count)
 		}
-		p.next = (p.next + c.Count) % n
+		p.nextWorker = (p.nextWorker + c.Count) % n
 		for _, t := range c.Origins[0].Targets {
 			p.names[t.Name] = true
 		}
@@ -85,50 +87,56 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 			p.names[h.Name] = true
 		}
 	}
-	_, err := p.workers.each(func(k int) command {
-		return command{Op: opPopulation, Population: &populationCall{Method: callConnect, Seed: p.seed, Cohorts: cohorts, Shares: shares[k]}}
+	_, err := p.workers.broadcast(func(k int) command {
+		return command{Op: opPopulation, Population: &populationCall{Method: callConnect, Seed: p.seed, Cohorts: cohorts, Shares: assignments[k]}}
 	})
 	return err
 }
 
-// Disconnect is [Population.Disconnect].
-func (p *WorkerPopulation) Disconnect(name string, how How) error {
-	_, err := p.call(&populationCall{Method: callDisconnect, Group: name, How: how})
+// Disconnect calls [Population.Disconnect] in every worker.
+func (p *WorkerPopulation) Disconnect(name string, closeMode How) error {
+	_, err := p.call(&populationCall{Method: callDisconnect, Group: name, How: closeMode})
 	return err
 }
 
-// Renew is [Population.Renew].
+// Renew calls [Population.Renew] in every worker.
 func (p *WorkerPopulation) Renew(g Group) error {
 	_, err := p.call(&populationCall{Method: callRenew, Renewed: g})
 	return err
 }
 
-// Move is [Population.Move].
-func (p *WorkerPopulation) Move(host Host) { p.tell(&populationCall{Method: callMove, Host: host}) }
+// Move calls [Population.Move] in every worker.
+func (p *WorkerPopulation) Move(host Host) {
+	p.callDeferringError(&populationCall{Method: callMove, Host: host})
+}
 
-// Doubt is [Population.Doubt], but match gets only the name of a target.
+// Doubt calls [Population.Doubt] in every worker. The targets that are passed to match have only a name.
 func (p *WorkerPopulation) Doubt(match func(Target) bool, probe bool) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.names)), func(name string) bool { return !match(Target{Name: name}) })
-	p.tell(&populationCall{Method: callDoubt, Targets: names, Probe: probe})
+	p.callDeferringError(&populationCall{Method: callDoubt, Targets: names, Probe: probe})
 }
 
-// Disturb is [Population.Disturb].
+// Disturb calls [Population.Disturb] in every worker.
 func (p *WorkerPopulation) Disturb(name string) {
-	p.tell(&populationCall{Method: callDisturb, Group: name})
+	p.callDeferringError(&populationCall{Method: callDisturb, Group: name})
 }
 
-// ForgetResponses is [Population.ForgetResponses].
-func (p *WorkerPopulation) ForgetResponses() { p.tell(&populationCall{Method: callForget}) }
+// ForgetResponses calls [Population.ForgetResponses] in every worker.
+func (p *WorkerPopulation) ForgetResponses() {
+	p.callDeferringError(&populationCall{Method: callForget})
+}
 
-// ForgetWork is [Population.ForgetWork].
-func (p *WorkerPopulation) ForgetWork() { p.tell(&populationCall{Method: callForgetWork}) }
+// ForgetWork calls [Population.ForgetWork] in every worker.
+func (p *WorkerPopulation) ForgetWork() {
+	p.callDeferringError(&populationCall{Method: callForgetWork})
+}
 
-// Take is [Population.Take], summed over the workers.
+// Take calls [Population.Take] in every worker, and adds up the tallies of each group.
 func (p *WorkerPopulation) Take() (map[string]*Tally, error) {
-	answers, err := p.call(&populationCall{Method: callTake})
+	responses, err := p.call(&populationCall{Method: callTake})
 	all := map[string]*Tally{}
-	for i := range answers {
-		for name, t := range answers[i].Tallies {
+	for i := range responses {
+		for name, t := range responses[i].Tallies {
 			if all[name] == nil {
 				all[name] = NewTally()
 			}
@@ -141,18 +149,18 @@ func (p *WorkerPopulation) Take() (map[string]*Tally, error) {
 	return all, err
 }
 
-// Connections is [Population.Connections] of all workers.
+// Connections returns the [Population.Connections] of all workers.
 func (p *WorkerPopulation) Connections() ([]Connection, error) {
-	answers, err := p.call(&populationCall{Method: callConnections})
+	responses, err := p.call(&populationCall{Method: callConnections})
 	var all []Connection
-	for i := range answers {
-		all = append(all, answers[i].Connections...)
+	for i := range responses {
+		all = append(all, responses[i].Connections...)
 	}
 	return all, err
 }
 
-// callPopulation is the worker's side of a [WorkerPopulation].
-func (s *server) callPopulation(c *populationCall, a *answer) error {
+// callPopulation executes a call from a [WorkerPopulation] in the worker.
+func (s *workerServer) callPopulation(c *populationCall, resp *workerResponse) error {
 	if c == nil {
 		return errors.New("no method to call")
 	}
@@ -161,7 +169,7 @@ func (s *server) callPopulation(c *populationCall, a *answer) error {
 	}
 	p := s.population
 	if p == nil {
-		p = NewPopulation(nil, 0) // no group has been connected
+		p = NewPopulation(nil, 0) // no group has been started yet
 	}
 	var err error
 	switch c.Method {
@@ -180,24 +188,24 @@ func (s *server) callPopulation(c *populationCall, a *answer) error {
 	case callForgetWork:
 		p.ForgetWork()
 	case callTake:
-		a.Tallies, err = p.Take()
+		resp.Tallies, err = p.Take()
 	case callConnections:
-		a.Connections, err = p.Connections()
+		resp.Connections, err = p.Connections()
 	default:
 		err = fmt.Errorf("unknown method %q", c.Method)
 	}
 	return err
 }
 
-// connect starts this worker's share of the cohorts.
-func (s *server) connect(call *populationCall) error {
+// connect starts the clients of the cohorts that are assigned to this worker.
+func (s *workerServer) connect(call *populationCall) error {
 	if len(call.Shares) != len(call.Cohorts) {
 		return fmt.Errorf("%d shares for %d groups", len(call.Shares), len(call.Cohorts))
 	}
 	var err error
 	for i := range call.Cohorts {
 		c := &call.Cohorts[i]
-		c.share = call.Shares[i]
+		c.assignment = call.Shares[i]
 		for k := range c.Origins {
 			o := &c.Origins[k]
 			if o.From == nil {

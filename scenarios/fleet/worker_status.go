@@ -13,29 +13,30 @@ import (
 
 const opStatus = "status"
 
-// Status is what a worker process reports about itself. Its times add up from the first [Workers.Status].
+// Status describes a worker process and its load. Elapsed and Late accumulate from the first [Workers.Status].
 type Status struct {
 	Machine string `json:"machine"` // the kernel's boot ID
 	Network uint32 `json:"network"` // the process's network namespace on that machine
 
 	Elapsed time.Duration `json:"elapsed"`
-	CPU     time.Duration `json:"cpu"`     // of the process
-	Allowed int           `json:"allowed"` // the CPUs that the process may use
-	// Busy is the CPU time of the whole machine, which has so many Processors.
+	CPU     time.Duration `json:"cpu"`     // the CPU time of the process
+	Allowed int           `json:"allowed"` // the number of CPUs that the process may use
+	// Busy is the CPU time of the whole machine, and Processors is its number of CPUs.
 	Busy       time.Duration `json:"busy"`
 	Processors int           `json:"processors"`
-	// Late is for how long the process did not run when it was due. Pause is the longest such time since the previous Status.
+	// Late is the total time for which the process was due to run and did not. Pause is the longest single such delay
+	// since the previous Status.
 	Late  time.Duration `json:"late"`
 	Pause time.Duration `json:"pause"`
 }
 
-// Status returns that of each worker, in the order of their pipes. From the first call on, [Workers.Records] are by this process's
-// clock, whatever the workers' clocks show.
+// Status returns the status of each worker, in the order of their pipes. After the first call, the times in
+// [Workers.Records] are on this process's clock, whatever the workers' clocks show.
 func (w *Workers) Status() ([]Status, error) {
-	answers, err := w.each(func(int) command { return command{Op: opStatus} })
-	all := make([]Status, len(answers))
-	for i := range answers {
-		if s := answers[i].Status; s != nil {
+	responses, err := w.broadcast(func(int) command { return command{Op: opStatus} })
+	all := make([]Status, len(responses))
+	for i := range responses {
+		if s := responses[i].Status; s != nil {
 			all[i] = *s
 		}
 	}
@@ -46,49 +47,51 @@ func (w *Workers) Status() ([]Status, error) {
 type watchdog struct {
 	started time.Time
 
-	mu          sync.Mutex // guards the rest
-	last        time.Time
-	late, pause time.Duration
+	mu                 sync.Mutex // guards the following fields
+	last               time.Time
+	late, longestPause time.Duration
 }
 
-const watchdogEvery = 20 * time.Millisecond
+const watchdogInterval = 20 * time.Millisecond
 
 // startWatchdog returns a watchdog that runs until ctx ends.
 func startWatchdog(ctx context.Context) *watchdog {
 	now := time.Now()
 	w := &watchdog{started: now, last: now}
 	go func() {
-		tick := time.NewTicker(watchdogEvery)
+		tick := time.NewTicker(watchdogInterval)
 		defer tick.Stop()
 		for {
 			select {
 			case <-ctx.Done():
 				return
 			case <-tick.C:
-				w.wake()
+				w.measure()
 			}
 		}
 	}()
 	return w
 }
 
-func (w *watchdog) wake() {
+// measure counts as late the time by which the interval since the last call exceeded watchdogInterval.
+func (w *watchdog) measure() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()
-	late := max(0, now.Sub(w.last)-watchdogEvery)
+	late := max(0, now.Sub(w.last)-watchdogInterval)
 	w.last = now
 	w.late += late
-	w.pause = max(w.pause, late)
+	w.longestPause = max(w.longestPause, late)
 }
 
+// status returns the worker's [Status], and resets the longest pause.
 func (w *watchdog) status() (*Status, error) {
-	w.wake() // a pause may have ended just now
+	w.measure() // a pause may have ended just now
 	s := &Status{Elapsed: time.Since(w.started), Allowed: runtime.GOMAXPROCS(0)}
 	w.mu.Lock()
 	s.Late = w.late
-	s.Pause = w.pause
-	w.pause = 0
+	s.Pause = w.longestPause
+	w.longestPause = 0
 	w.mu.Unlock()
 	self := proc.PID(os.Getpid())
 	var errs [4]error

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// A response header never makes a client read outside of it, and what is left is a part of what was there.
+// skipTags never reads beyond its input, and returns a part of that input.
 func FuzzSkipTagsStaysInsideTheFrame(f *testing.F) {
 	f.Add([]byte{0, 1, 2})
 	f.Add([]byte{1, 0, 2, 9, 9, 7})
@@ -20,18 +20,18 @@ func FuzzSkipTagsStaysInsideTheFrame(f *testing.F) {
 	})
 }
 
-func TestALengthThatNobodySentCostsNoMemory(t *testing.T) {
-	claim := binary.BigEndian.AppendUint32(nil, maxAnswer)
+func TestAFalseResponseLengthCausesNoLargeAllocation(t *testing.T) {
+	claim := binary.BigEndian.AppendUint32(nil, maxResponseSize)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	if _, err := readFrame(bytes.NewReader(claim)); err == nil {
 		t.Error("readFrame of a length alone = nil, want an error")
 	}
 	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; got > maxAnswer/8 {
-		t.Errorf("readFrame of a length alone allocates %d bytes, want much less than %d", got, maxAnswer)
+	if got := after.TotalAlloc - before.TotalAlloc; got > maxResponseSize/8 {
+		t.Errorf("readFrame of a length alone allocates %d bytes, want much less than %d", got, maxResponseSize)
 	}
-	if _, err := readFrame(bytes.NewReader(binary.BigEndian.AppendUint32(nil, maxAnswer+1))); err == nil {
+	if _, err := readFrame(bytes.NewReader(binary.BigEndian.AppendUint32(nil, maxResponseSize+1))); err == nil {
 		t.Error("readFrame of too great a length = nil, want an error")
 	}
 	frame, err := readFrame(bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, 3), 1, 2, 3)))

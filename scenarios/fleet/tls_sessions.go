@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
-// KeyExchanges are the groups that clients offer, in order of preference.
+// KeyExchanges returns the key exchange groups that clients offer, in order of preference.
 func (t *TLS) KeyExchanges() []tls.CurveID {
 	if t.KeyExchange != 0 {
 		return []tls.CurveID{t.KeyExchange}
@@ -17,10 +17,10 @@ func (t *TLS) KeyExchanges() []tls.CurveID {
 	return []tls.CurveID{tls.X25519, tls.CurveP256}
 }
 
-// Negotiated is what a client and a broker agreed on in a TLS handshake.
+// Negotiated holds the parameters that a client and a broker agreed on in a TLS handshake.
 type Negotiated struct {
 	Version     string `json:"version"`     // such as TLS 1.3
-	KeyType     string `json:"keyType"`     // of the broker's certificate, such as rsa-2048
+	KeyType     string `json:"keyType"`     // the key type of the broker's certificate, such as rsa-2048
 	KeyExchange string `json:"keyExchange"` // such as x25519
 	CipherSuite string `json:"cipherSuite"`
 }
@@ -30,10 +30,10 @@ type Handshakes struct {
 	Negotiated
 
 	Count   int `json:"count"`
-	Resumed int `json:"resumed"` // of Count, those that resumed a session
+	Resumed int `json:"resumed"` // how many of them resumed a session
 }
 
-// AddHandshakes adds counts to all, which has one entry for each set of parameters.
+// AddHandshakes merges more into all, which has one entry for each set of parameters, and returns the result.
 func AddHandshakes(all []Handshakes, more ...Handshakes) []Handshakes {
 	for _, h := range more {
 		i := slices.IndexFunc(all, func(known Handshakes) bool { return known.Negotiated == h.Negotiated })
@@ -47,22 +47,23 @@ func AddHandshakes(all []Handshakes, more ...Handshakes) []Handshakes {
 	return all
 }
 
-// sessions holds a fleet's TLS sessions for resumption, and counts its handshakes. Safe for concurrent use.
-type sessions struct {
-	mu         sync.Mutex // guards the rest
+// tlsSessions holds a fleet's TLS sessions for resumption, and counts its handshakes. It is safe for concurrent use.
+type tlsSessions struct {
+	mu         sync.Mutex // guards the following fields
 	caches     map[sessionKey]tls.ClientSessionCache
 	handshakes []Handshakes
 }
 
-// sessionKey separates sessions: a resumed session has the identity of the client that created it, and the broker sends no certificate.
+// sessionKey identifies the clients that may share TLS sessions. It includes the certificate and the CA, because a
+// resumed session keeps the identity of the client that created it, and the broker sends no certificate to verify.
 type sessionKey struct {
 	target      netip.AddrPort
 	certificate string
 	ca          string
 }
 
-// cache is the session cache of g's clients; nil if they do not resume.
-func (s *sessions) cache(g *Group) tls.ClientSessionCache {
+// cache returns the session cache of g's clients, or nil if they do not resume sessions.
+func (s *tlsSessions) cache(g *Group) tls.ClientSessionCache {
 	if !g.TLS.Resume {
 		return nil
 	}
@@ -78,7 +79,7 @@ func (s *sessions) cache(g *Group) tls.ClientSessionCache {
 	return s.caches[key]
 }
 
-func (s *sessions) count(state *tls.ConnectionState) {
+func (s *tlsSessions) countHandshake(state *tls.ConnectionState) {
 	h := Handshakes{Count: 1, Negotiated: Negotiated{
 		Version: tls.VersionName(state.Version), KeyType: tlsparams.KeyTypeOf(state.PeerCertificates[0].PublicKey),
 		KeyExchange: tlsparams.KeyExchangeOf(state.CurveID), CipherSuite: tls.CipherSuiteName(state.CipherSuite),
@@ -100,12 +101,12 @@ func (f *Fleet) TakeHandshakes() []Handshakes {
 	return taken
 }
 
-// Handshakes is [Fleet.TakeHandshakes] of all workers together.
+// Handshakes returns the TLS handshakes that all workers have completed since the last call.
 func (w *Workers) Handshakes() ([]Handshakes, error) {
-	answers, err := w.each(func(int) command { return command{Op: "handshakes"} })
+	responses, err := w.broadcast(func(int) command { return command{Op: "handshakes"} })
 	var all []Handshakes
-	for i := range answers {
-		all = AddHandshakes(all, answers[i].Handshakes...)
+	for i := range responses {
+		all = AddHandshakes(all, responses[i].Handshakes...)
 	}
 	return all, err
 }

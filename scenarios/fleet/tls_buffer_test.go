@@ -11,17 +11,17 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// heldBack keeps what is written to it while hold is set.
-type heldBack struct {
+// bufferingConn writes to hold instead of the connection while hold is set.
+type bufferingConn struct {
 	net.Conn
 	hold *bytes.Buffer
 }
 
-func (h *heldBack) Write(b []byte) (int, error) {
-	if h.hold != nil {
-		return h.hold.Write(b)
+func (c *bufferingConn) Write(b []byte) (int, error) {
+	if c.hold != nil {
+		return c.hold.Write(b)
 	}
-	return h.Conn.Write(b)
+	return c.Conn.Write(b)
 }
 
 func TestAnIdleTLSClientKeepsABufferOnlyForAnUnfinishedRecord(t *testing.T) {
@@ -42,15 +42,15 @@ func TestAnIdleTLSClientKeepsABufferOnlyForAnUnfinishedRecord(t *testing.T) {
 			conn, err := l.Accept()
 			g.Expect(err).NotTo(HaveOccurred())
 			defer conn.Close()
-			wire := &heldBack{Conn: conn}
+			wire := &bufferingConn{Conn: conn}
 			broker := tls.Server(wire, web.TLS)
 			g.Expect(broker.Handshake()).To(Succeed())
 			g.Expect(<-added).To(Succeed())
-			c := f.all()[0]
+			c := f.allClients()[0]
 			buffered := func() int {
 				g.Expect(c.acquire(t.Context())).To(Succeed())
 				defer c.release()
-				g.Expect(c.over).To(BeFalse(), "%+v", c.record())
+				g.Expect(c.closed).To(BeFalse(), "%+v", c.record())
 				return f.tlsFields.Buffered(c.tls)
 			}
 			g.Eventually(buffered, time.Minute).Should(BeZero())

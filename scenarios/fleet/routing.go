@@ -12,7 +12,7 @@ import (
 
 // Origin is one of the networks that the clients of a [Cohort] come from.
 type Origin struct {
-	// Source makes the sockets. From describes it to a worker process.
+	// Source creates the sockets. From describes it to a worker process.
 	Source Source      `json:"-"`
 	From   *SourceSpec `json:"from,omitempty"`
 	// Addresses, if there are any, are used in turn instead of those of Source.
@@ -35,20 +35,20 @@ type Connection struct {
 	Target Target         `json:"target"`
 }
 
-// share selects the clients of a cohort that one process runs: those with the numbers First, First+Of, and so on.
-// The zero value selects all.
-type share struct{ First, Of int }
+// assignment selects the clients of a cohort that one process runs: those with the numbers First, First+Of, First+2*Of
+// and so on. The zero value selects all.
+type assignment struct{ First, Of int }
 
-// part returns how many of the numbers below n belong to s.
-func (s share) part(n int) int {
-	of := max(s.Of, 1)
-	return (n - s.First + of - 1) / of
+// count returns how many of the client numbers below n belong to the assignment.
+func (a assignment) count(n int) int {
+	stride := max(a.Of, 1)
+	return (n - a.First + stride - 1) / stride
 }
 
-// number returns the number in the cohort of the share's i-th client.
-func (s share) number(i int) int { return s.First + i*max(s.Of, 1) }
+// clientNumber returns the number in the cohort of the assignment's i-th client.
+func (a assignment) clientNumber(i int) int { return a.First + i*max(a.Of, 1) }
 
-// listedSource takes its addresses from a list.
+// listedSource is a [Source] that takes its addresses from a list, in turn.
 type listedSource struct {
 	Source
 	addresses []netip.Addr
@@ -56,34 +56,35 @@ type listedSource struct {
 
 func (s listedSource) Addr(i int) netip.Addr { return s.addresses[i%len(s.addresses)] }
 
-// route is where a run of a cohort's clients comes from and goes to.
+// route holds the source and the targets of a consecutive range of a cohort's clients.
 type route struct {
-	group   *group // with the source and first address of an origin
+	group   *preparedGroup // the cohort's group, with the source and first address of one origin
 	targets []Target
-	at      sync.Map // group for each Target that a member has used
+	groups  sync.Map // caches the result of groupFor for each Target
 }
 
-// groupAt returns the group of the route's clients that connect to target.
-func (r *route) groupAt(target Target) *group {
-	known, ok := r.at.Load(target)
+// groupFor returns a copy of the route's group with the address and the TLS server name of target.
+func (r *route) groupFor(target Target) *preparedGroup {
+	known, ok := r.groups.Load(target)
 	if !ok {
 		g := *r.group
 		g.Target, g.config = target.Address, g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String()))
-		known, _ = r.at.LoadOrStore(target, &g)
+		known, _ = r.groups.LoadOrStore(target, &g)
 	}
-	return known.(*group) //nolint:forcetypeassert // nothing else is stored
+	return known.(*preparedGroup) //nolint:forcetypeassert // nothing else is stored
 }
 
 // routes returns one route for each origin. Origins get consecutive clients, which take the targets in turn, so that every origin
 // reaches every target.
-func (c *cohort) routes() []route {
+func (c *cohortState) routes() []route {
 	if len(c.Origins) == 0 {
-		return []route{{group: c.ready, targets: c.Targets}}
+		return []route{{group: c.prepared, targets: c.Targets}}
 	}
 	all := make([]route, len(c.Origins))
 	for i := range c.Origins {
-		o, g := &c.Origins[i], *c.ready
-		first := (i*c.Count + len(all) - 1) / len(all) // the lowest client number that start gives this route
+		o, g := &c.Origins[i], *c.prepared
+		// The lowest client number that Population.start assigns to this route.
+		first := (i*c.Count + len(all) - 1) / len(all)
 		g.source, g.FirstAddress = o.Source, o.FirstAddress-first
 		if len(o.Addresses) > 0 {
 			g.source = listedSource{o.Source, o.Addresses}
@@ -105,11 +106,12 @@ func (c *Cohort) firstTarget() netip.AddrPort {
 	return targets[0].Address
 }
 
-// followsLeaders reports whether the clients can find a broker by its advertised address.
+// followsLeaders reports whether the clients can resolve a broker's advertised address, which they need to follow a
+// leader.
 func (c *Cohort) followsLeaders() bool { return c.Resolve != nil || len(c.Hosts) > 0 }
 
-// resolve finds a broker by its advertised address, for a client in the address family of current. If there is none, the target has only
-// a name.
+// resolve returns the target for a broker's advertised host and port, in the address family of current. If it finds no
+// address, the target has only a name.
 func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
 	unknown := Target{Name: net.JoinHostPort(host, strconv.Itoa(int(port)))}
 	if c.Resolve != nil {
@@ -118,7 +120,7 @@ func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
 		}
 		return unknown
 	}
-	literal, _ := netip.ParseAddr(host) // invalid for a name
+	literal, _ := netip.ParseAddr(host) // invalid if host is a name
 	for _, h := range c.Hosts {
 		for _, a := range h.Addresses {
 			if (a == literal || strings.EqualFold(h.Name, host)) && a.Is6() == current.Is6() {
@@ -132,8 +134,9 @@ func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
 	return unknown
 }
 
-// launch has the cohort's members begin when they are due. The caller holds the population's lock.
-func (p *Population) launch(c *cohort) {
+// launch arranges for the cohort's members to start when they are due, within the limit of [Cohort.Parallel]. The
+// caller holds the population's lock.
+func (p *Population) launch(c *cohortState) {
 	members := c.members
 	if c.Parallel <= 0 {
 		for _, m := range members {
@@ -143,38 +146,39 @@ func (p *Population) launch(c *cohort) {
 	}
 	const never = 100 * 365 * 24 * time.Hour
 	for _, m := range members {
-		m.since = m.since.Add(never) // it is not waiting until it has a slot
+		m.waitingSince = m.waitingSince.Add(never) // a member does not count as waiting until it has a slot
 	}
-	slots := make(chan struct{}, max(c.share.part(c.Parallel), 1))
-	p.fleet.done.Go(func() {
+	slots := make(chan struct{}, max(c.assignment.count(c.Parallel), 1))
+	p.fleet.goroutines.Go(func() {
 		for _, m := range members {
 			select {
 			case <-time.After(time.Until(m.due)):
-			case <-c.life.Done():
+			case <-c.ctx.Done():
 				return
 			}
 			select {
 			case slots <- struct{}{}:
-			case <-c.life.Done():
+			case <-c.ctx.Done():
 				return
 			}
-			m.slot = slots
-			m.update(func(*Tally) { m.since = time.Now() })
+			m.slots = slots
+			m.update(func(*Tally) { m.waitingSince = time.Now() })
 			m.wake()
 		}
 	})
 }
 
-// releaseSlot lets the next client of a cohort with Parallel begin. Only the first call has an effect.
+// releaseSlot frees the member's slot under [Cohort.Parallel], so that the next client can start. Only the first call
+// has an effect.
 func (m *member) releaseSlot() {
-	if m.slot != nil {
-		<-m.slot
-		m.slot = nil
+	if m.slots != nil {
+		<-m.slots
+		m.slots = nil
 	}
 }
 
-// Connections returns the TCP connections that the clients have open, whether or not a broker has accepted them. The error is
-// that of [Population.Take].
+// Connections returns the clients' open TCP connections, whether or not a broker has accepted them. An error has the
+// same meaning as for [Population.Take].
 func (p *Population) Connections() ([]Connection, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

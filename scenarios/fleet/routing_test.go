@@ -16,7 +16,7 @@ func TestParallelStartsAClientOnlyWhenAnotherHasFinishedItsAttempt(t *testing.T)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	g.Expect(err).NotTo(HaveOccurred())
 	t.Cleanup(func() { _ = silent.Close() })
-	p, tally := populate(t, &fleet.Cohort{
+	p, tally := startCohort(t, &fleet.Cohort{
 		Group: fleet.Group{Count: 10}, Parallel: 3, Reconnect: fleet.Reconnect{Setup: time.Hour, Request: time.Hour},
 		Targets: []fleet.Target{{Address: netip.MustParseAddrPort(silent.Addr().String())}},
 	})

@@ -1,0 +1,157 @@
+package fleet
+
+import (
+	"bytes"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/tlsparams"
+)
+
+// maxResponseSize is the largest response length that a client accepts.
+const maxResponseSize = 64 << 20
+
+// SpeaksTLSText is the [Record.Error] of a plaintext client that got a TLS alert as its response.
+const SpeaksTLSText = "this port speaks TLS, and the client sent plaintext"
+
+// roundTrip sends req in the version that is set in it, and reads the response. The caller owns the client and has set
+// a deadline.
+func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
+	c.correlationID++
+	if _, err := c.stream().Write(c.group.formatter.AppendRequest(nil, req, c.correlationID)); err != nil {
+		return nil, err
+	}
+	if c.group.expectsNoResponse(req.Key()) {
+		return req.ResponseKind(), nil
+	}
+	frame, err := readFrame(c.stream())
+	if err != nil {
+		return nil, err
+	}
+	if len(frame) < 4 {
+		return nil, &badResponseError{fmt.Sprintf("a response of only %d bytes", len(frame))}
+	}
+	if got := int32(binary.BigEndian.Uint32(frame)); got != c.correlationID {
+		return nil, &badResponseError{fmt.Sprintf("the response has correlation ID %d, want %d", got, c.correlationID)}
+	}
+	body := frame[4:]
+	resp := req.ResponseKind()
+	if versions, ok := resp.(*kmsg.ApiVersionsResponse); ok {
+		// An ApiVersions response with error code 35, UNSUPPORTED_VERSION, is always encoded as v0.
+		if len(body) >= 2 && binary.BigEndian.Uint16(body) == 35 {
+			versions.SetVersion(0)
+		}
+	} else if resp.IsFlexible() {
+		if body, err = skipTags(body); err != nil {
+			return nil, err
+		}
+	}
+	if err := resp.ReadFrom(body); err != nil {
+		return nil, &badResponseError{fmt.Sprintf("decode the response to API key %d: %v", req.Key(), err)}
+	}
+	return resp, nil
+}
+
+// readFrame reads one length-prefixed response. It recognizes a TLS alert in place of the length.
+func readFrame(r io.Reader) ([]byte, error) {
+	var head [4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint32(head[:])
+	if tlsparams.IsAlert(head[:]) {
+		return nil, &badResponseError{SpeaksTLSText}
+	}
+	if n > maxResponseSize {
+		return nil, &badResponseError{fmt.Sprintf("a response that claims %d bytes", n)}
+	}
+	// Grow the buffer only as bytes arrive, so that a false length cannot cause a large allocation.
+	const initialSize = 64 << 10
+	frame := make([]byte, 0, min(n, initialSize))
+	for uint32(len(frame)) < n {
+		have := len(frame)
+		more := min(int(n)-have, max(initialSize, have))
+		frame = slices.Grow(frame, more)[:have+more]
+		if _, err := io.ReadFull(r, frame[have:]); err != nil {
+			return nil, err
+		}
+	}
+	return frame, nil
+}
+
+// skipTags returns b without the response header's tagged fields at its start.
+func skipTags(b []byte) ([]byte, error) {
+	bad := &badResponseError{"the response header has truncated tagged fields"}
+	count, n := binary.Uvarint(b)
+	if n <= 0 {
+		return nil, bad
+	}
+	b = b[n:]
+	for range count {
+		_, n := binary.Uvarint(b)
+		if n <= 0 {
+			return nil, bad
+		}
+		size, m := binary.Uvarint(b[n:])
+		if m <= 0 || size > uint64(len(b)-n-m) {
+			return nil, bad
+		}
+		b = b[n+m+int(size):]
+	}
+	return b, nil
+}
+
+// sendAPIVersions sends ApiVersions and records its error code. If the broker accepted the software name and version,
+// it records those too.
+func (c *client) sendAPIVersions(version int16) (*kmsg.ApiVersionsResponse, error) {
+	c.enterPhase(Greeting)
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = version
+	req.ClientSoftwareName, req.ClientSoftwareVersion = c.group.Software, c.group.SoftwareVersion
+	resp, err := c.roundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	versions := resp.(*kmsg.ApiVersionsResponse) //nolint:forcetypeassert // roundTrip returns the request's response type
+	c.recordResponse(func(r *Record) {
+		r.Hello = versions.ErrorCode
+		if versions.ErrorCode == 0 && version >= 3 {
+			r.Software, r.SoftwareVersion = c.group.Software, c.group.SoftwareVersion
+		}
+	})
+	return versions, nil
+}
+
+// ClientHello returns the bytes of the ClientHello that crypto/tls would send with config.
+func ClientHello(config *tls.Config) ([]byte, error) {
+	var c captureConn
+	err := tls.Client(&c, config).Handshake() //nolint:noctx // the handshake fails at its first read, and uses no network
+	if errors.Is(err, errCaptured) {
+		return c.written.Bytes(), nil
+	}
+	return nil, err
+}
+
+var errCaptured = errors.New("the ClientHello is captured")
+
+// captureConn is a [net.Conn] that stores the bytes written to it, and fails every read with errCaptured.
+type captureConn struct{ written bytes.Buffer }
+
+var _ net.Conn = (*captureConn)(nil)
+
+func (c *captureConn) Write(b []byte) (int, error)    { return c.written.Write(b) }
+func (*captureConn) Read([]byte) (int, error)         { return 0, errCaptured }
+func (*captureConn) Close() error                     { return nil }
+func (*captureConn) LocalAddr() net.Addr              { return nil }
+func (*captureConn) RemoteAddr() net.Addr             { return nil }
+func (*captureConn) SetDeadline(time.Time) error      { return nil }
+func (*captureConn) SetReadDeadline(time.Time) error  { return nil }
+func (*captureConn) SetWriteDeadline(time.Time) error { return nil }
