@@ -17,104 +17,109 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Coordinator gives out the work of one run. Its methods may not be called at the same time.
+// Coordinator distributes the work of one run to the workers. It is not safe for concurrent use.
 type Coordinator struct {
-	*meeting
+	*topicClient
 
-	run  string          // its member id
-	turn []int32         // the partitions in the order in which they get shares: one of each worker, then another of each
-	life context.Context //nolint:containedctx // of what reads and looks in the background
-	stop context.CancelFunc
-	done sync.WaitGroup
+	runID string // the coordinator's group member ID, which identifies the run
+	// The partitions in the order in which they get assignments: round-robin over the workers.
+	partitionOrder []int32
+	ctx            context.Context //nolint:containedctx // background goroutines run until Close cancels this context
+	cancel         context.CancelFunc
+	goroutines     sync.WaitGroup
 
-	mu     sync.Mutex // guards the rest
-	shares []*given
-	names  map[string]string // of workers, by member id
-	events chan struct{}     // closed and made anew when somebody has taken a share
+	mu          sync.Mutex // guards the following fields
+	assignments []*assignment
+	names       map[string]string // the workers' names, by member ID
+	accepted    chan struct{}     // closed and replaced each time a worker accepts an assignment
 }
 
-// given is a share from the coordinator's side.
-type given struct {
-	number    int // from 1 on
-	partition int32
-	holder    string // member id; "" until somebody has taken it
-	worker    string // the holder's name
-	out       *conduit
-	next      int64
-	over      chan struct{} // closed when its worker has said the end, or is lost
+// assignment is the coordinator's state for one part of the work.
+type assignment struct {
+	number     int // starts at 1
+	partition  int32
+	memberID   string // the member ID of the worker that accepted it; "" until then
+	workerName string // the name of that worker
+	responses  *bufferedPipe
+	nextSeq    int64
+	done       chan struct{} // closed when the worker has finished the assignment or is lost
 }
 
-// Gather waits until it is the coordinator at the topic, and until so many workers are there and every partition is assigned. The
-// run's shares are not offered yet; Close ends it all.
+// Gather returns a [Coordinator] for a new run. It waits until no other coordinator uses the topic, at least the given
+// number of workers have joined, and every partition is assigned to a worker. No work is offered until
+// [Coordinator.Give]. The caller must close the coordinator.
 func Gather(ctx context.Context, o Options, workers int) (*Coordinator, error) {
-	m, err := meet(ctx, o, o.coordinators(), o.reports())
+	tc, err := joinTopic(ctx, o, o.coordinatorGroup(), o.reportsTopic())
 	if err != nil {
 		return nil, fmt.Errorf("join topic %s: %w", o.Topic, err)
 	}
-	c := &Coordinator{meeting: m, names: map[string]string{}, events: make(chan struct{})}
-	c.life, c.stop = context.WithCancel(context.WithoutCancel(ctx))
-	if err := c.gather(ctx, workers); err != nil {
-		c.stop()
-		m.close() //nolint:contextcheck // it bounds itself
+	c := &Coordinator{topicClient: tc, names: map[string]string{}, accepted: make(chan struct{})}
+	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	if err := c.waitUntilReady(ctx, workers); err != nil {
+		c.cancel()
+		tc.close() //nolint:contextcheck // close has its own timeout
 		return nil, err
 	}
-	c.done.Go(c.listen)
-	c.done.Go(c.watch)
+	c.goroutines.Go(c.readReports)
+	c.goroutines.Go(c.monitorGroups)
 	return c, nil
 }
 
-func (c *Coordinator) gather(ctx context.Context, workers int) error {
-	told := ""
-	say := func(text string) error {
-		if text != told {
-			c.say("%s", text)
-			told = text
+// waitUntilReady waits to become the coordinator, and then for the workers. It logs each new reason for waiting once.
+func (c *Coordinator) waitUntilReady(ctx context.Context, workers int) error {
+	lastReason := ""
+	waitReason := func(text string) error {
+		if text != lastReason {
+			c.logf("%s", text)
+			lastReason = text
 		}
 		return errors.New(text)
 	}
-	if err := await(ctx, func() error { return c.lead(ctx, say) }); err != nil {
+	if err := retryUntilSuccess(ctx, func() error { return c.checkElected(ctx, waitReason) }); err != nil {
 		return err
 	}
-	return await(ctx, func() error { return c.muster(ctx, workers, say) })
+	return retryUntilSuccess(ctx, func() error { return c.checkWorkers(ctx, workers, waitReason) })
 }
 
-// lead has no error once this is the coordinator.
-func (c *Coordinator) lead(ctx context.Context, say func(string) error) error {
+// checkElected returns nil if this process is the coordinator, and then sets the run's ID. Otherwise it returns the
+// reason for waiting.
+func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) error) error {
 	if c.owns(0) {
-		c.run = c.id()
+		c.runID = c.memberID()
 		return nil
 	}
-	g, err := c.group(ctx, c.coordinators())
+	g, err := c.describeGroup(ctx, c.coordinatorGroup())
 	if err != nil {
 		return err
 	}
 	for i := range g.Members {
-		if other := &g.Members[i]; other.MemberID != c.id() && len(partitionsOf(other, c.reports())) > 0 {
-			return say(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish", c.Topic, other.ClientID))
+		if other := &g.Members[i]; other.MemberID != c.memberID() && len(assignedPartitions(other, c.reportsTopic())) > 0 {
+			return waitReason(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish", c.Topic, other.ClientID))
 		}
 	}
 	return errors.New("the coordinator group is rebalancing")
 }
 
-// muster has no error once so many workers are there and their group is settled.
-func (c *Coordinator) muster(ctx context.Context, workers int, say func(string) error) error {
-	g, err := c.group(ctx, c.workers())
+// checkWorkers returns nil if enough workers have joined and all partitions are assigned, and then stores the
+// partitions' order and the workers' names. Otherwise it returns the reason for waiting.
+func (c *Coordinator) checkWorkers(ctx context.Context, workers int, waitReason func(string) error) error {
+	g, err := c.describeGroup(ctx, c.workerGroup())
 	if err != nil {
 		return err
 	}
 	if n := len(g.Members); n < workers {
-		return say(fmt.Sprintf("%d of %d workers have joined topic %s; waiting", n, workers, c.Topic))
+		return waitReason(fmt.Sprintf("%d of %d workers have joined topic %s; waiting", n, workers, c.Topic))
 	}
 	if g.State != "Stable" {
 		return errors.New("the worker group is not stable: " + g.State)
 	}
-	var has [][]int32
+	var perWorker [][]int32
 	for i := range g.Members {
-		has = append(has, partitionsOf(&g.Members[i], c.Topic))
+		perWorker = append(perWorker, assignedPartitions(&g.Members[i], c.Topic))
 	}
 	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no owner.
-	if c.turn = inTurn(has); len(c.turn) < c.partitions {
-		return say(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned", len(c.turn), c.partitions))
+	if c.partitionOrder = roundRobin(perWorker); len(c.partitionOrder) < c.partitions {
+		return waitReason(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned", len(c.partitionOrder), c.partitions))
 	}
 	for i := range g.Members {
 		c.names[g.Members[i].MemberID] = g.Members[i].ClientID
@@ -122,11 +127,12 @@ func (c *Coordinator) muster(ctx context.Context, workers int, say func(string) 
 	return nil
 }
 
-// inTurn puts what several have in an order in which each comes once before any comes twice.
-func inTurn(has [][]int32) (all []int32) {
+// roundRobin merges the workers' partition lists: the first partition of each worker, then the second of each, and so
+// on.
+func roundRobin(perWorker [][]int32) (all []int32) {
 	for n, more := 0, true; more; n++ {
 		more = false
-		for _, partitions := range has {
+		for _, partitions := range perWorker {
 			if n < len(partitions) {
 				all, more = append(all, partitions[n]), true
 			}
@@ -135,7 +141,7 @@ func inTurn(has [][]int32) (all []int32) {
 	return all
 }
 
-// Workers are the names of those that were there when the run began, sorted.
+// Workers returns the sorted names of the workers that had joined when the run began.
 func (c *Coordinator) Workers() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,211 +153,221 @@ func (c *Coordinator) Workers() []string {
 	return all
 }
 
-// Shares is how many shares there can be: the partitions of the topic.
-func (c *Coordinator) Shares() int { return len(c.turn) }
+// Shares returns the maximum number of shares, which is the number of the topic's partitions. A share is one
+// assignment: a part of the run's work that one worker performs.
+func (c *Coordinator) Shares() int { return len(c.partitionOrder) }
 
-// offerAgain is how long an offer waits for somebody who takes it: the group may have been about to assign the partition anew.
-const offerAgain = 2 * time.Second
+// offerRetryInterval is how long the coordinator waits before it repeats an offer. An offer can be missed while the
+// worker group moves the partition.
+const offerRetryInterval = 2 * time.Second
 
-// Give gives n shares out, each to a partition, and returns when all are taken, or the error that ctx ended before. The workers behind
-// it are in the order of shares; a worker may have several, about as many as each other. holders are their names.
+// Give offers n assignments ("shares"), each on its own partition, and returns when workers have accepted all of them.
+// It fails if ctx is done first. The returned [fleet.Workers] has one entry for each assignment, and holders has the
+// name of each assignment's worker, in the same order. The assignments are spread about evenly over the workers, so a
+// worker may have several.
 func (c *Coordinator) Give(ctx context.Context, n int) (shares *fleet.Workers, holders []string, err error) {
-	if n > len(c.turn) {
-		return nil, nil, fmt.Errorf("%d assignments requested, but topic %s has %d partitions", n, c.Topic, len(c.turn))
+	if n > len(c.partitionOrder) {
+		return nil, nil, fmt.Errorf("%d assignments requested, but topic %s has %d partitions", n, c.Topic, len(c.partitionOrder))
 	}
 	c.mu.Lock()
-	for i, p := range c.turn[:n] {
-		c.shares = append(c.shares, &given{number: i + 1, partition: p, out: newConduit(), over: make(chan struct{})})
+	for i, p := range c.partitionOrder[:n] {
+		c.assignments = append(c.assignments, &assignment{number: i + 1, partition: p, responses: newBufferedPipe(), done: make(chan struct{})})
 	}
 	c.mu.Unlock()
 	if err := c.offer(ctx); err != nil {
 		return nil, nil, err
 	}
 	var pipes []fleet.Pipe
-	for _, s := range c.shares {
-		in := &pieces{meeting: c.meeting, ctx: c.life, topic: c.Topic, partition: s.partition, from: c.record(data, s)}
+	for _, a := range c.assignments {
+		in := &chunkWriter{topicClient: c.topicClient, ctx: c.ctx, topic: c.Topic, partition: a.partition, template: c.newMessage(kindData, a)}
 		pipes = append(pipes, fleet.Pipe{
-			Name: fmt.Sprintf("assignment %d of %d (worker %s)", s.number, n, s.worker),
-			In:   &commands{in}, Out: s.out, Wait: s.wait,
+			Name: fmt.Sprintf("assignment %d of %d (worker %s)", a.number, n, a.workerName),
+			In:   &commandWriter{in}, Out: a.responses, Wait: a.wait,
 		})
-		holders = append(holders, s.worker)
+		holders = append(holders, a.workerName)
 	}
 	return fleet.NewWorkers(pipes...), holders, nil
 }
 
-func (s *given) wait(ctx context.Context) error {
+// wait waits until the assignment has ended, or ctx is done.
+func (a *assignment) wait(ctx context.Context) error {
 	select {
-	case <-s.over:
+	case <-a.done:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("worker %s did not finish assignment %d: %w", s.worker, s.number, ctx.Err())
+		return fmt.Errorf("worker %s did not finish assignment %d: %w", a.workerName, a.number, ctx.Err())
 	}
 }
 
-func (c *Coordinator) record(k kind, s *given) record {
-	return record{kind: k, run: c.run, share: s.partition, of: int32(len(c.shares)), from: c.run, to: s.holder}
+// newMessage returns a message about an assignment, addressed to its worker if it has one.
+func (c *Coordinator) newMessage(k messageKind, a *assignment) message {
+	return message{kind: k, runID: c.runID, partition: a.partition, total: int32(len(c.assignments)), from: c.runID, to: a.memberID}
 }
 
-// commands is what goes to a worker; its end is the share's.
-type commands struct{ *pieces }
+// commandWriter carries the commands of one assignment to its worker. Closing it ends the assignment.
+type commandWriter struct{ *chunkWriter }
 
-// Close tells the worker that nothing follows.
-func (c *commands) Close() error {
-	end := c.from
-	end.kind = ended
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), session)
+// Close sends the worker an end message.
+func (c *commandWriter) Close() error {
+	end := c.template
+	end.kind = kindEnd
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.ctx), sessionTimeout)
 	defer cancel()
-	return c.send(ctx, end.write(c.topic, c.partition))
+	return c.send(ctx, end.encode(c.topic, c.partition))
 }
 
-// offer offers what nobody has taken yet until all is taken.
+// offer repeats the offers of the assignments that no worker has accepted, until all are accepted.
 func (c *Coordinator) offer(ctx context.Context) error {
 	for {
-		var open []*kgo.Record
-		var names []string
+		var offers []*kgo.Record
+		var numbers []string
 		c.mu.Lock()
-		taken := c.events
-		for _, s := range c.shares {
-			if s.holder == "" {
-				r := c.record(offered, s)
-				r.value = []byte(c.Name)
-				open = append(open, r.write(c.Topic, s.partition))
-				names = append(names, strconv.Itoa(s.number))
+		accepted := c.accepted
+		for _, a := range c.assignments {
+			if a.memberID == "" {
+				msg := c.newMessage(kindOffer, a)
+				msg.value = []byte(c.Name)
+				offers = append(offers, msg.encode(c.Topic, a.partition))
+				numbers = append(numbers, strconv.Itoa(a.number))
 			}
 		}
 		c.mu.Unlock()
-		if len(open) == 0 {
+		if len(offers) == 0 {
 			return nil
 		}
-		if err := c.send(ctx, open...); err != nil {
+		if err := c.send(ctx, offers...); err != nil {
 			return fmt.Errorf("offer assignments: %w", err)
 		}
-		for again := time.After(offerAgain); again != nil && !c.allTaken(); {
+		for retry := time.After(offerRetryInterval); retry != nil && !c.allAccepted(); {
 			select {
-			case <-taken:
+			case <-accepted:
 				c.mu.Lock()
-				taken = c.events
+				accepted = c.accepted
 				c.mu.Unlock()
-			case <-again:
-				again = nil
+			case <-retry:
+				retry = nil
 			case <-ctx.Done():
-				return fmt.Errorf("no worker accepted assignments %s: %w", strings.Join(names, ", "), context.Cause(ctx))
+				return fmt.Errorf("no worker accepted assignments %s: %w", strings.Join(numbers, ", "), context.Cause(ctx))
 			}
 		}
 	}
 }
 
-func (c *Coordinator) allTaken() bool {
+func (c *Coordinator) allAccepted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !slices.ContainsFunc(c.shares, func(s *given) bool { return s.holder == "" })
+	return !slices.ContainsFunc(c.assignments, func(a *assignment) bool { return a.memberID == "" })
 }
 
-// listen reads reports until the coordinator is closed.
-func (c *Coordinator) listen() {
-	met := strangers{say: func(s string) { c.say("%s", s) }}
-	for c.life.Err() == nil {
-		fetches := c.cl.PollFetches(c.life)
+// readReports consumes the reports topic until the coordinator is closed.
+func (c *Coordinator) readReports() {
+	unrecognized := unrecognizedRecords{log: func(line string) { c.logf("%s", line) }}
+	for c.ctx.Err() == nil {
+		fetches := c.client.PollFetches(c.ctx)
 		fetches.EachError(func(topic string, p int32, err error) {
-			if c.life.Err() == nil {
-				c.say("topic %s, partition %d: %v", topic, p, err)
+			if c.ctx.Err() == nil {
+				c.logf("topic %s, partition %d: %v", topic, p, err)
 			}
 		})
-		fetches.EachRecord(func(k *kgo.Record) {
-			r, err := read(k)
+		fetches.EachRecord(func(rec *kgo.Record) {
+			msg, err := decodeMessage(rec)
 			if err != nil {
-				met.met(k, err)
+				unrecognized.add(rec, err)
 				return
 			}
-			if r.run == c.run {
-				c.hear(r)
+			if msg.runID == c.runID {
+				c.handleReport(msg)
 			}
 		})
 	}
 }
 
-func (c *Coordinator) hear(r *record) {
+// handleReport handles one message from a worker. The first worker that accepts an assignment gets it, and other
+// workers' messages about it are ignored.
+func (c *Coordinator) handleReport(msg *message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.shares, func(s *given) bool { return s.partition == r.share })
+	i := slices.IndexFunc(c.assignments, func(a *assignment) bool { return a.partition == msg.partition })
 	if i < 0 {
 		return
 	}
-	s := c.shares[i]
+	a := c.assignments[i]
 	switch {
-	case r.kind == taken && s.holder == "":
-		s.holder, s.worker = r.from, string(r.value)
-		close(c.events)
-		c.events = make(chan struct{})
-	case s.holder != r.from:
-	case r.kind == data && r.seq == s.next:
-		s.next++
-		if _, err := s.out.Write(r.value); err != nil {
-			s.end(err)
+	case msg.kind == kindTake && a.memberID == "":
+		a.memberID, a.workerName = msg.from, string(msg.value)
+		close(c.accepted)
+		c.accepted = make(chan struct{})
+	case a.memberID != msg.from:
+	case msg.kind == kindData && msg.seq == a.nextSeq:
+		a.nextSeq++
+		if _, err := a.responses.Write(msg.value); err != nil {
+			a.finish(err)
 		}
-	case r.kind == data && r.seq > s.next:
-		s.end(fmt.Errorf("record %d of its responses is missing", s.next))
-	case r.kind == ended && len(r.value) > 0:
-		s.end(errors.New(string(r.value)))
-	case r.kind == ended:
-		s.end(io.EOF)
+	case msg.kind == kindData && msg.seq > a.nextSeq:
+		a.finish(fmt.Errorf("record %d of its responses is missing", a.nextSeq))
+	case msg.kind == kindEnd && len(msg.value) > 0:
+		a.finish(errors.New(string(msg.value)))
+	case msg.kind == kindEnd:
+		a.finish(io.EOF)
 	}
 }
 
-// end ends what comes from a share, once; the coordinator's mu is held.
-func (s *given) end(err error) {
+// finish ends the assignment's stream of responses with err. Only the first call has an effect. The caller holds the
+// coordinator's mu.
+func (a *assignment) finish(err error) {
 	select {
-	case <-s.over:
+	case <-a.done:
 	default:
-		s.out.finish(err)
-		close(s.over)
+		a.responses.closeWithError(err)
+		close(a.done)
 	}
 }
 
-// watch looks whether those who have shares are still in the group, and whether this is still the coordinator.
-func (c *Coordinator) watch() {
-	tick := time.NewTicker(look)
+// monitorGroups runs until the coordinator is closed. It fails the assignments of workers that have left their group.
+// It fails all assignments if the cluster stays unreachable, or if this process is no longer the coordinator.
+func (c *Coordinator) monitorGroups() {
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	seen := time.Now()
+	lastContact := time.Now()
 	for {
 		select {
-		case <-c.life.Done():
+		case <-c.ctx.Done():
 			return
 		case <-tick.C:
 		}
-		g, err := c.group(c.life, c.workers())
+		g, err := c.describeGroup(c.ctx, c.workerGroup())
 		switch {
 		case err == nil:
-			seen = time.Now()
-		case time.Since(seen) > session+rebalance:
-			c.endWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), func(*given) bool { return true })
+			lastContact = time.Now()
+		case time.Since(lastContact) > sessionTimeout+rebalanceTimeout:
+			c.finishWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), func(*assignment) bool { return true })
 		default:
 			continue
 		}
-		if !c.owns(0) || c.id() != c.run {
-			c.endWhere(errors.New("another coordinator has taken over"), func(*given) bool { return true })
+		if !c.owns(0) || c.memberID() != c.runID {
+			c.finishWhere(errors.New("another coordinator has taken over"), func(*assignment) bool { return true })
 		}
-		c.endWhere(errors.New("the worker left the group or died"), func(s *given) bool {
-			return err == nil && !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == s.holder })
+		c.finishWhere(errors.New("the worker left the group or died"), func(a *assignment) bool {
+			return err == nil && !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == a.memberID })
 		})
 	}
 }
 
-// endWhere ends the shares that somebody has taken and match.
-func (c *Coordinator) endWhere(err error, match func(*given) bool) {
+// finishWhere calls finish with err on each accepted assignment for which match is true.
+func (c *Coordinator) finishWhere(err error, match func(*assignment) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, s := range c.shares {
-		if s.holder != "" && match(s) {
-			s.end(err)
+	for _, a := range c.assignments {
+		if a.memberID != "" && match(a) {
+			a.finish(err)
 		}
 	}
 }
 
-// Close ends the run: what workers still hold of it they end when they notice, and the next coordinator may begin. Close what
-// [Coordinator.Give] returned first.
+// Close ends the run, so that the next coordinator can begin. Workers drop their remaining assignments when they
+// notice. Close the [fleet.Workers] that [Coordinator.Give] returned first.
 func (c *Coordinator) Close() {
-	c.stop()
-	c.done.Wait()
+	c.cancel()
+	c.goroutines.Wait()
 	c.close()
 }

@@ -25,13 +25,13 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// topic is where all of them meet, each test in a cluster of its own.
+// topic is the topic of all tests. Each test has its own cluster.
 const topic = "fleet"
 
-const workerEnv = "BROKERLAB_TEST_CREW_WORKER" // seeds,topic,name
+const workerEnv = "BROKERLAB_TEST_CREW_WORKER" // its value is SEED,TOPIC,NAME
 
-// patient bounds what is waited for: sessions of groups take ten seconds, and machines may be slow.
-const patient = 3 * time.Minute
+// waitTimeout limits every wait. Group sessions last ten seconds, and machines may be slow.
+const waitTimeout = 3 * time.Minute
 
 func TestMain(m *testing.M) {
 	arguments := strings.Split(os.Getenv(workerEnv), ",")
@@ -48,8 +48,8 @@ func options(seed, topic, name string, say func(string)) crew.Options {
 	return crew.Options{Topic: topic, Client: []kgo.Opt{kgo.SeedBrokers(seed)}, Name: name, Say: say}
 }
 
-// cluster is a cluster for topics, and for clients to connect to.
-func cluster(t *testing.T) netip.AddrPort {
+// startCluster starts a kfake broker, which holds the topics and is also the target of the fleet's clients.
+func startCluster(t *testing.T) netip.AddrPort {
 	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
@@ -59,18 +59,18 @@ func cluster(t *testing.T) netip.AddrPort {
 	return netip.MustParseAddrPort(c.ListenAddrs()[0])
 }
 
-// process is a worker in a process of its own, whose lines can be waited for.
-type process struct {
+// workerProcess is a worker that runs in its own process, and the lines that it has printed.
+type workerProcess struct {
 	cmd *exec.Cmd
 
 	mu    sync.Mutex // guards lines
 	lines []string
 }
 
-func worker(t *testing.T, at netip.AddrPort, name string) *process {
+func startWorker(t *testing.T, addr netip.AddrPort, name string) *workerProcess {
 	t.Helper()
-	p := &process{cmd: exec.CommandContext(t.Context(), os.Args[0])}
-	p.cmd.Env = append(os.Environ(), workerEnv+"="+at.String()+","+topic+","+name)
+	p := &workerProcess{cmd: exec.CommandContext(t.Context(), os.Args[0])}
+	p.cmd.Env = append(os.Environ(), workerEnv+"="+addr.String()+","+topic+","+name)
 	out, in, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -99,17 +99,17 @@ func worker(t *testing.T, at netip.AddrPort, name string) *process {
 	return p
 }
 
-func (p *process) said(part string) bool {
+func (p *workerProcess) hasPrinted(part string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.ContainsFunc(p.lines, func(line string) bool { return strings.Contains(line, part) })
 }
 
-func gather(t *testing.T, at netip.AddrPort, name string, workers int) *crew.Coordinator {
+func gather(t *testing.T, addr netip.AddrPort, name string, workers int) *crew.Coordinator {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patient)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	c, err := crew.Gather(ctx, options(at.String(), topic, name, func(line string) { t.Log(name + ": " + line) }), workers)
+	c, err := crew.Gather(ctx, options(addr.String(), topic, name, func(line string) { t.Log(name + ": " + line) }), workers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func gather(t *testing.T, at netip.AddrPort, name string, workers int) *crew.Coo
 
 func give(t *testing.T, c *crew.Coordinator, n int) (*fleet.Workers, []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patient)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	workers, holders, err := c.Give(ctx, n)
 	if err != nil {
@@ -127,37 +127,37 @@ func give(t *testing.T, c *crew.Coordinator, n int) (*fleet.Workers, []string) {
 	return workers, holders
 }
 
-func idle(target netip.AddrPort, count int) fleet.Plan {
+func idlePlan(target netip.AddrPort, count int) fleet.Plan {
 	return fleet.Plan{Groups: []fleet.Group{{Name: "idle", Count: count, Target: target, Protocol: fleet.Plaintext}}}
 }
 
-func up(stats []fleet.Stats) (n int) {
+func countUp(stats []fleet.Stats) (n int) {
 	for i := range stats {
 		n += stats[i].Up
 	}
 	return n
 }
 
-// Three workers, one killed in the middle: what it had is reported as lost, share by share, and the others go on. One that comes
-// late has no part in this run, and has one in the next; what is not ours in the topics disturbs nobody.
-func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
+// One of four workers is killed during a run. Each of its assignments is reported as lost, and the other workers
+// continue. A worker that joins late takes part only in the next run. Unrecognized records in the topics do no harm.
+func TestTheAssignmentsOfAKilledWorkerAreReportedAsLost(t *testing.T) {
 	testenv.Long(t, "it waits for a timeout")
 	t.Parallel()
-	at := cluster(t)
+	addr := startCluster(t)
 	const clients, shares = 125, crew.Partitions
 	for _, name := range []string{"one", "two", "three"} {
-		worker(t, at, name)
+		startWorker(t, addr, name)
 	}
-	doomed := worker(t, at, "doomed")
-	c := gather(t, at, "first", 4)
-	garbage(t, at)
+	doomed := startWorker(t, addr, "doomed")
+	c := gather(t, addr, "first", 4)
+	produceInvalidRecords(t, addr)
 	workers, holders := give(t, c, shares)
-	if err := workers.Add(t.Context(), crew.Split(idle(at, clients), shares), nil); err != nil {
+	if err := workers.Add(t.Context(), crew.Split(idlePlan(addr, clients), shares), nil); err != nil {
 		t.Fatal(err)
 	}
 	stats, err := workers.Stats()
-	if err != nil || up(stats) != clients {
-		t.Fatalf("Stats() = %d up, %v, want all %d", up(stats), err, clients)
+	if err != nil || countUp(stats) != clients {
+		t.Fatalf("Stats() = %d up, %v, want all %d", countUp(stats), err, clients)
 	}
 	for _, name := range []string{"one", "two", "three", "doomed"} {
 		if n := slices.Index(holders, name); n < 0 {
@@ -169,8 +169,8 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 		t.Errorf("Records() = %d, %v, want %d", len(records), err, clients)
 	}
 
-	late := worker(t, at, "late")
-	testenv.Eventually(t, "the late one waits", func() bool { return late.said("is waiting on topic") })
+	late := startWorker(t, addr, "late")
+	testenv.Eventually(t, "the late one waits", func() bool { return late.hasPrinted("is waiting on topic") })
 	if killed := doomed.cmd.Process.Signal(unix.SIGKILL); killed != nil {
 		t.Fatal(killed)
 	}
@@ -193,8 +193,8 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 			t.Errorf("Stats() = %v, want %v in it, named by share and worker", err, e)
 		}
 	}
-	if gone == 0 || up(stats) != clients-gone {
-		t.Errorf("%d of %d are up, and %d lost", up(stats), clients, gone)
+	if gone == 0 || countUp(stats) != clients-gone {
+		t.Errorf("%d of %d are up, and %d lost", countUp(stats), clients, gone)
 	}
 	if n, _ := workers.CloseAll(fleet.FIN); n != clients-gone {
 		t.Errorf("CloseAll() = %d, want %d", n, clients-gone)
@@ -203,11 +203,11 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 		t.Errorf("Close() = %v", err)
 	}
 	c.Close()
-	if late.said("accepted the assignment") {
+	if late.hasPrinted("accepted the assignment") {
 		t.Error("the late worker has a part in a run that had begun")
 	}
 
-	c = gather(t, at, "second", 4)
+	c = gather(t, addr, "second", 4)
 	defer c.Close()
 	if names := c.Workers(); !slices.Equal(names, []string{"late", "one", "three", "two"}) {
 		t.Errorf("Workers() = %v, want the late one in place of the killed one", names)
@@ -222,10 +222,10 @@ func TestAWorkerThatIsKilledTakesItsShareAlongAndIsNamed(t *testing.T) {
 	}
 }
 
-// garbage writes what is none of ours into both topics.
-func garbage(t *testing.T, at netip.AddrPort) {
+// produceInvalidRecords writes malformed and forged messages to both topics.
+func produceInvalidRecords(t *testing.T, addr netip.AddrPort) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at.String()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr.String()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,28 +245,29 @@ func garbage(t *testing.T, at netip.AddrPort) {
 		header("kind", "end", "run", "nobody", "share", "0", "from", "x", "seq", "0"),
 	} {
 		for _, to := range []string{topic, topic + "-reports"} {
-			r := &kgo.Record{Topic: to, Value: []byte("\x00{garbage"), Headers: headers}
-			if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			msg := &kgo.Record{Topic: to, Value: []byte("\x00{garbage"), Headers: headers}
+			if err := cl.ProduceSync(t.Context(), msg).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 }
 
-// Two coordinators at one topic: the second begins when the first has ended, and the clients of one that vanishes end.
+// With two coordinators on one topic, the second begins when the first has ended. The workers drop the assignments of a
+// coordinator that disappears.
 func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	t.Parallel()
-	at := cluster(t)
+	addr := startCluster(t)
 	const clients = 20
-	one := worker(t, at, "one")
-	first := gather(t, at, "first", 1)
+	one := startWorker(t, addr, "one")
+	first := gather(t, addr, "first", 1)
 	workers, _ := give(t, first, 2)
-	if err := workers.Add(t.Context(), crew.Split(idle(at, clients), 2), nil); err != nil {
+	if err := workers.Add(t.Context(), crew.Split(idlePlan(addr, clients), 2), nil); err != nil {
 		t.Fatal(err)
 	}
 	var mu sync.Mutex
-	var said []string
-	ctx, cancel := context.WithTimeout(t.Context(), patient)
+	var logged []string
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	type gathered struct {
 		c   *crew.Coordinator
@@ -274,27 +275,27 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	}
 	second := make(chan gathered, 1)
 	go func() {
-		c, err := crew.Gather(ctx, options(at.String(), topic, "second", func(line string) {
+		c, err := crew.Gather(ctx, options(addr.String(), topic, "second", func(line string) {
 			mu.Lock()
 			defer mu.Unlock()
-			said = append(said, line)
+			logged = append(logged, line)
 		}), 1)
 		second <- gathered{c, err}
 	}()
 	testenv.Eventually(t, "the second says for whom it waits", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
-		return slices.ContainsFunc(said, func(line string) bool { return strings.Contains(line, "has a coordinator: first") })
+		return slices.ContainsFunc(logged, func(line string) bool { return strings.Contains(line, "has a coordinator: first") })
 	})
 	select {
 	case g := <-second:
 		t.Fatalf("Gather() = %v while another coordinator is there", g.err)
 	default:
 	}
-	if stats, err := workers.Stats(); err != nil || up(stats) != clients {
-		t.Errorf("Stats() of the first = %d up, %v, want %d", up(stats), err, clients)
+	if stats, err := workers.Stats(); err != nil || countUp(stats) != clients {
+		t.Errorf("Stats() of the first = %d up, %v, want %d", countUp(stats), err, clients)
 	}
-	first.Close() // without an end of its shares, as if it had vanished
+	first.Close() // without ending its assignments, as if it had crashed
 	g := <-second
 	if g.err != nil {
 		t.Fatal(g.err)
@@ -304,19 +305,20 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	if !slices.Equal(holders, []string{"one", "one"}) {
 		t.Errorf("holders = %v", holders)
 	}
-	testenv.Eventually(t, "the first's shares are dropped", func() bool { return one.said("dropped the assignment") })
+	testenv.Eventually(t, "the first's shares are dropped", func() bool { return one.hasPrinted("dropped the assignment") })
 	if err := again.Close(); err != nil {
 		t.Errorf("Close() = %v", err)
 	}
 }
 
-// A topic that was made anew, as after a restart of a cluster that keeps nothing, is one in which a worker that waited goes on to wait.
-func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
+// A waiting worker rejoins a topic that was re-created, as happens after the restart of a cluster without persistent
+// storage.
+func TestAWorkerRejoinsARecreatedTopic(t *testing.T) {
 	t.Parallel()
-	at := cluster(t)
-	w := worker(t, at, "steady")
-	testenv.Eventually(t, "it waits", func() bool { return w.said("is waiting on topic") })
-	cl, err := kgo.NewClient(kgo.SeedBrokers(at.String()))
+	addr := startCluster(t)
+	w := startWorker(t, addr, "steady")
+	testenv.Eventually(t, "it waits", func() bool { return w.hasPrinted("is waiting on topic") })
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr.String()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -324,27 +326,27 @@ func TestAWorkerComesBackToATopicThatWasMadeAnew(t *testing.T) {
 	if _, err := kadm.NewClient(cl).DeleteTopics(t.Context(), topic, topic+"-reports"); err != nil {
 		t.Fatal(err)
 	}
-	testenv.Eventually(t, "it says so", func() bool { return w.said("re-created; rejoining") })
-	workers, holders := give(t, gather(t, at, "after", 1), 2)
+	testenv.Eventually(t, "it says so", func() bool { return w.hasPrinted("re-created; rejoining") })
+	workers, holders := give(t, gather(t, addr, "after", 1), 2)
 	defer workers.Close()
-	if err := workers.Add(t.Context(), crew.Split(idle(at, 10), 2), nil); err != nil {
+	if err := workers.Add(t.Context(), crew.Split(idlePlan(addr, 10), 2), nil); err != nil {
 		t.Fatal(err)
 	}
-	if stats, err := workers.Stats(); err != nil || up(stats) != 10 || holders[0] != "steady" {
-		t.Errorf("Stats() = %d up, %v, with %v, want all 10", up(stats), err, holders)
+	if stats, err := workers.Stats(); err != nil || countUp(stats) != 10 || holders[0] != "steady" {
+		t.Errorf("Stats() = %d up, %v, with %v, want all 10", countUp(stats), err, holders)
 	}
 }
 
 func TestARunWaitsForTheSecondRoundOfARebalance(t *testing.T) {
 	t.Parallel()
-	at := cluster(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patient)
+	addr := startCluster(t)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	// This member keeps the group between the rounds until the coordinator has noticed.
 	held, release := context.WithCancel(ctx)
 	defer release()
 	var assigned atomic.Bool
-	slow, err := kgo.NewClient(kgo.SeedBrokers(at.String()), kgo.ConsumerGroup(topic+"-workers"), kgo.ConsumeTopics(topic),
+	slow, err := kgo.NewClient(kgo.SeedBrokers(addr.String()), kgo.ConsumerGroup(topic+"-workers"), kgo.ConsumeTopics(topic),
 		kgo.HeartbeatInterval(100*time.Millisecond), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assigned.Store(true) }),
 		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
@@ -360,8 +362,8 @@ func TestARunWaitsForTheSecondRoundOfARebalance(t *testing.T) {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the first member has all partitions", assigned.Load)
-	worker(t, at, "second")
-	c, err := crew.Gather(ctx, options(at.String(), topic, "coordinator", func(line string) {
+	startWorker(t, addr, "second")
+	c, err := crew.Gather(ctx, options(addr.String(), topic, "coordinator", func(line string) {
 		if strings.Contains(line, "partitions are assigned") {
 			release()
 		}
@@ -378,39 +380,39 @@ func TestARunWaitsForTheSecondRoundOfARebalance(t *testing.T) {
 func TestWaitingForWorkersEndsWithAReason(t *testing.T) {
 	testenv.Long(t, "it waits for a timeout")
 	t.Parallel()
-	at := cluster(t)
+	addr := startCluster(t)
 	ctx, cancel := context.WithTimeoutCause(t.Context(), 15*time.Second, errors.New("waited long enough"))
 	defer cancel()
-	_, err := crew.Gather(ctx, options(at.String(), topic, "alone", nil), 2)
+	_, err := crew.Gather(ctx, options(addr.String(), topic, "alone", nil), 2)
 	if err == nil || !strings.Contains(err.Error(), "waited long enough") || !strings.Contains(err.Error(), "0 of 2 workers") {
 		t.Errorf("Gather() = %v, want why it has waited for what", err)
 	}
 }
 
-func TestWhoWaitsIsToldByName(t *testing.T) {
+func TestWaitingReturnsTheWorkersNames(t *testing.T) {
 	t.Parallel()
-	at := cluster(t)
-	o := options(at.String(), topic, "asker", nil)
+	addr := startCluster(t)
+	o := options(addr.String(), topic, "asker", nil)
 	if names, err := crew.Waiting(t.Context(), o); err != nil || len(names) != 0 {
 		t.Errorf("Waiting() = %v, %v, want nobody where there is no topic", names, err)
 	}
-	worker(t, at, "early")
+	startWorker(t, addr, "early")
 	testenv.Eventually(t, "the worker waits", func() bool {
 		names, err := crew.Waiting(t.Context(), o)
 		return err == nil && slices.Equal(names, []string{"early"})
 	})
 }
 
-func TestAWorkerThatIsInterruptedWhileItComesEndsAsOneThatWaits(t *testing.T) {
+func TestWorkReturnsNilIfCancelledWhileJoining(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := crew.Work(ctx, options(cluster(t).String(), topic, "hasty", nil), nil); err != nil {
+	if err := crew.Work(ctx, options(startCluster(t).String(), topic, "hasty", nil), nil); err != nil {
 		t.Errorf("Work() = %v, want nil", err)
 	}
 }
 
-func TestEverySharesSumIsThePlan(t *testing.T) {
+func TestSplitPlansAddUpToTheOriginal(t *testing.T) {
 	t.Parallel()
 	plan := fleet.Plan{Rate: 100, Groups: []fleet.Group{{Name: "a", Count: 7}, {Name: "b", Count: 3}}}
 	for n := 1; n < 15; n++ {

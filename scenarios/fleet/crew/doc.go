@@ -1,20 +1,24 @@
-// Package crew is a fleet whose workers are anywhere: they and whoever gives them work meet at a topic of a Kafka cluster, which need
-// not be the one that the fleet's clients load. The cluster does the distributing, by what every Kafka cluster has:
+// Package crew runs a fleet on distributed workers, which may be on any machines. The workers (the "crew") and their
+// coordinator communicate through a topic of a Kafka cluster, which need not be the cluster under test. The work is
+// distributed with standard Kafka features:
 //
-//   - A partition of the topic is a share of the work. Workers are a consumer group of the topic: who is assigned the partition takes
-//     the share. That one has died or come late is the group's to notice, by its session timeout.
-//   - The coordinator is the one member of a second consumer group that is assigned the only partition of the topic of reports, so
-//     that there is one at a time; others wait.
-//   - What belongs to whom, and in which order, is decided by the order of records in a partition.
+//   - Each partition of the topic carries one assignment, which the exported names call a "share". The workers form a
+//     consumer group on the topic, and the owner of a partition accepts its assignment. The group notices workers that
+//     join late, and its session timeout detects those that die.
+//   - The coordinator is the member of a second consumer group that owns the only partition of the reports topic. So
+//     there is one coordinator at a time, and others wait.
+//   - The order of the records in a partition decides which worker gets an assignment, and the order of its messages.
 //
-// The life of a run: the coordinator offers each share in its partition, again and again until somebody has taken it. Its worker says
-// so among the reports; the first to say so has it. From then on the partition carries commands to that worker, and the topic of reports
-// its answers: the very lines that a worker process on one machine reads and writes ([fleet.Serve]), cut into pieces. When the
-// coordinator ends, its workers end what they hold and wait for the next.
+// In a run, the coordinator offers each assignment on its partition, and repeats the offer until a worker accepts it on
+// the reports topic. The first worker to accept gets it. The partition then carries commands to that worker, and the
+// reports topic carries its responses. These are the same lines that a local worker process reads and writes
+// ([fleet.Serve]), split into records. When the coordinator ends, its workers close their clients and wait for the next
+// one.
 //
-// A share is given once. A worker that leaves the group in the middle takes its clients with it: its shares end with a
-// [fleet.LostError], and nobody opens them again behind the back of who measures.
+// An assignment is never reassigned. If a worker leaves the group during a run, its clients are lost and its
+// assignments end with a [fleet.LostError]. No other worker opens them again, because that would silently change what
+// is being measured.
 //
-// What else is in the topics is left alone and told of. Who may write into the topic can have workers connect anywhere, and who may read
-// it reads the credentials of the fleet's clients: give it ACLs.
+// Other records in the topics are logged and ignored. Protect the topic with ACLs: anyone who can write to it can make
+// the workers connect anywhere, and anyone who can read it sees the credentials of the fleet's clients.
 package crew

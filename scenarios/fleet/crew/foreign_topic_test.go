@@ -12,7 +12,7 @@ import (
 
 func TestAnApplicationsTopicIsRefused(t *testing.T) {
 	t.Parallel()
-	o := options(cluster(t).String(), "orders", "coordinator", nil)
+	o := options(startCluster(t).String(), "orders", "coordinator", nil)
 	cl, err := kgo.NewClient(o.Client...)
 	if err != nil {
 		t.Fatal(err)

@@ -6,25 +6,25 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Split cuts a plan into n: of each group every share has as many clients as the others, or one more. The rate is shared, too; how
-// many clients may be opening at a time counts for each share.
+// Split divides a plan into n plans. Each group's clients are divided evenly, so that the counts differ by at most one.
+// The rate is divided too. Parallel is not: it applies to each plan.
 func Split(plan fleet.Plan, n int) []fleet.Plan {
-	all := make([]fleet.Plan, n)
-	more := 0 // whose turn it is to have one more, so that the first shares do not get all of them
-	for i := range all {
-		all[i] = plan
-		all[i].Groups = slices.Clone(plan.Groups)
-		all[i].Rate = plan.Rate / float64(n)
+	plans := make([]fleet.Plan, n)
+	nextExtra := 0 // rotates over the plans, so that the first ones do not get all the leftover clients
+	for i := range plans {
+		plans[i] = plan
+		plans[i].Groups = slices.Clone(plan.Groups)
+		plans[i].Rate = plan.Rate / float64(n)
 	}
 	for g := range plan.Groups {
 		count := plan.Groups[g].Count
-		for i := range all {
-			all[i].Groups[g].Count = count / n
+		for i := range plans {
+			plans[i].Groups[g].Count = count / n
 		}
 		for range count % n {
-			all[more%n].Groups[g].Count++
-			more++
+			plans[nextExtra%n].Groups[g].Count++
+			nextExtra++
 		}
 	}
-	return all
+	return plans
 }

@@ -16,54 +16,56 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Work takes shares at the topic and holds their clients, run after run, until ctx ends, which is no error. It is one that the topic cannot
-// be reached at first; later Work says so, and comes back to it. resolve makes a source from its description.
+// Work runs a worker: it accepts assignments on the topic and runs their clients, for one run after another. It returns
+// nil when ctx is done. It returns an error if it cannot join the topic at the start; after a later failure it logs the
+// error and rejoins. resolve creates a source from its description.
 //
-// The clients of a share end when its coordinator says so or leaves its group, and when this worker has been out of touch with the
-// cluster for so long that it counts as lost.
+// An assignment's clients are closed when the coordinator ends the assignment or leaves its group, and when this worker
+// has been cut off from the cluster for so long that it counts as lost.
 func Work(ctx context.Context, o Options, resolve func(fleet.SourceSpec) (fleet.Source, error)) error {
-	for came := false; ; came = true {
-		m, err := meet(ctx, o, o.workers(), o.Topic)
+	for isRejoin := false; ; isRejoin = true {
+		tc, err := joinTopic(ctx, o, o.workerGroup(), o.Topic)
 		switch {
 		case err == nil:
-			err = attend(ctx, m, resolve)
-		case !came && ctx.Err() == nil:
+			err = serveTopic(ctx, tc, resolve)
+		case !isRejoin && ctx.Err() == nil:
 			return fmt.Errorf("join topic %s: %w", o.Topic, err)
 		}
 		if ctx.Err() != nil {
-			o.say("%s is stopping", o.Name)
-			return nil //nolint:nilerr // it was told to end
+			o.logf("%s is stopping", o.Name)
+			return nil //nolint:nilerr // cancelling ctx is the normal way to stop
 		}
-		o.say("topic %s: %v; rejoining", o.Topic, err)
+		o.logf("topic %s: %v; rejoining", o.Topic, err)
 		select {
 		case <-ctx.Done():
-		case <-time.After(look):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// attend works at the topic until ctx ends, or until there is nothing to be heard there any more: the error says why.
-func attend(ctx context.Context, m *meeting, resolve func(fleet.SourceSpec) (fleet.Source, error)) (why error) {
-	defer m.close() //nolint:contextcheck // it bounds itself
-	w := &worker{meeting: m, resolve: resolve, shares: map[held]*share{}, strangers: strangers{say: func(s string) { m.say("%s", s) }}}
-	defer func() { w.dropAll(cmp.Or(why, errEnds).Error()) }()
-	m.say("%s is waiting on topic %s", m.Name, m.Topic)
-	w.touched = time.Now()
-	tick := time.NewTicker(beat)
+// serveTopic handles the topic's messages until ctx is done, and then returns nil. It returns an error if the topic was
+// re-created or the cluster stays unreachable. Either way it drops all assignments and closes tc.
+func serveTopic(ctx context.Context, tc *topicClient, resolve func(fleet.SourceSpec) (fleet.Source, error)) (exitErr error) {
+	defer tc.close() //nolint:contextcheck // close has its own timeout
+	w := &worker{topicClient: tc, resolve: resolve, assignments: map[assignmentKey]*runningAssignment{}, unrecognized: unrecognizedRecords{log: func(line string) { tc.logf("%s", line) }}}
+	defer func() { w.dropAll(cmp.Or(exitErr, errStopping).Error()) }()
+	tc.logf("%s is waiting on topic %s", tc.Name, tc.Topic)
+	w.lastContact = time.Now()
+	tick := time.NewTicker(heartbeatInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		polled, cancel := context.WithTimeout(ctx, beat)
-		fetches := m.cl.PollFetches(polled)
+		pollCtx, cancel := context.WithTimeout(ctx, heartbeatInterval)
+		fetches := tc.client.PollFetches(pollCtx)
 		cancel()
 		fetches.EachError(func(topic string, p int32, err error) {
 			if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
-				m.say("topic %s, partition %d: %v", topic, p, err)
+				tc.logf("topic %s, partition %d: %v", topic, p, err)
 			}
 		})
-		fetches.EachRecord(func(k *kgo.Record) { w.hear(ctx, k) })
+		fetches.EachRecord(func(rec *kgo.Record) { w.handleRecord(ctx, rec) })
 		select {
 		case <-tick.C:
-			if err := w.lookAround(ctx); err != nil {
+			if err := w.checkLiveness(ctx); err != nil {
 				return err
 			}
 		default:
@@ -72,199 +74,205 @@ func attend(ctx context.Context, m *meeting, resolve func(fleet.SourceSpec) (fle
 	return nil
 }
 
-// errEnds is why shares are dropped in the end.
-var errEnds = errors.New("the worker is stopping")
+// errStopping is the reason for dropping the assignments when the worker stops.
+var errStopping = errors.New("the worker is stopping")
 
-// held names a share: of which run, in which partition.
-type held struct {
-	run   string
-	share int32
+// assignmentKey identifies an assignment by its run and its partition.
+type assignmentKey struct {
+	runID     string
+	partition int32
 }
 
-// share is what a worker holds of a run.
-type share struct {
-	in    *conduit
-	as    string // the member id under which it was taken
-	next  int64  // the piece that comes next
-	ended chan struct{}
-	stop  context.CancelFunc
+// runningAssignment is a worker's state for an assignment that it has accepted.
+type runningAssignment struct {
+	commands *bufferedPipe
+	memberID string // the member ID under which the assignment was accepted
+	nextSeq  int64  // the sequence number of the next expected chunk
+	done     chan struct{}
+	cancel   context.CancelFunc
 }
 
-// worker is owned by the goroutine of [Work].
+// worker holds the state of a worker while it is joined to the topic. Only the goroutine of [Work] changes it.
 type worker struct {
-	*meeting
+	*topicClient
 
-	resolve   func(fleet.SourceSpec) (fleet.Source, error)
-	shares    map[held]*share
-	strangers strangers
-	touched   time.Time // when the cluster answered last
-	refused   string    // the run whose offers were last refused, so that it is said once
+	resolve      func(fleet.SourceSpec) (fleet.Source, error)
+	assignments  map[assignmentKey]*runningAssignment
+	unrecognized unrecognizedRecords
+	lastContact  time.Time // when the cluster last responded
+	ignoredRun   string    // the run whose offer was last ignored, so that it is logged only once
 }
 
-// hear obeys one record of the topic.
-func (w *worker) hear(ctx context.Context, k *kgo.Record) {
-	r, err := read(k)
-	if err == nil && r.share != k.Partition {
-		err = fmt.Errorf("it is addressed to partition %d", r.share)
+// handleRecord handles one record of the topic.
+func (w *worker) handleRecord(ctx context.Context, rec *kgo.Record) {
+	msg, err := decodeMessage(rec)
+	if err == nil && msg.partition != rec.Partition {
+		err = fmt.Errorf("it is addressed to partition %d", msg.partition)
 	}
 	if err != nil {
-		w.strangers.met(k, err)
+		w.unrecognized.add(rec, err)
 		return
 	}
-	key := held{r.run, r.share}
-	s := w.shares[key]
+	key := assignmentKey{msg.runID, msg.partition}
+	a := w.assignments[key]
 	switch {
-	case r.kind == offered:
-		w.offer(ctx, r)
-	case s == nil:
-	case r.to != s.as: // somebody else was first
+	case msg.kind == kindOffer:
+		w.handleOffer(ctx, msg)
+	case a == nil:
+	case msg.to != a.memberID: // another worker accepted the assignment first
 		w.drop(key, "another worker has it")
-	case r.kind == ended:
+	case msg.kind == kindEnd:
 		w.drop(key, "")
-	case r.kind == data && r.seq == s.next:
-		s.next++
-		if _, err := s.in.Write(r.value); err != nil {
+	case msg.kind == kindData && msg.seq == a.nextSeq:
+		a.nextSeq++
+		if _, err := a.commands.Write(msg.value); err != nil {
 			w.drop(key, err.Error())
 		}
-	case r.kind == data && r.seq > s.next:
-		w.drop(key, fmt.Sprintf("record %d of its commands is missing", s.next))
+	case msg.kind == kindData && msg.seq > a.nextSeq:
+		w.drop(key, fmt.Sprintf("record %d of its commands is missing", a.nextSeq))
 	}
 }
 
-// offer takes a share that is in a partition of this worker, if it is from the coordinator.
-func (w *worker) offer(ctx context.Context, r *record) {
-	key := held{r.run, r.share}
-	as := w.id()
-	if as == "" || w.shares[key] != nil || !w.owns(r.share) {
+// handleOffer accepts an offered assignment if this worker owns its partition and the sender is the current
+// coordinator. It drops the assignments of other runs, and runs [fleet.Serve] for the new one in the background.
+func (w *worker) handleOffer(ctx context.Context, msg *message) {
+	key := assignmentKey{msg.runID, msg.partition}
+	memberID := w.memberID()
+	if memberID == "" || w.assignments[key] != nil || !w.owns(msg.partition) {
 		return
 	}
-	coordinator, err := w.coordinator(ctx, r.run)
+	coordinator, err := w.verifyCoordinator(ctx, msg.runID)
 	if err != nil {
-		if w.refused != r.run {
-			w.refused = r.run
-			w.say("ignored an offer from %.60q: %v", r.value, err)
+		if w.ignoredRun != msg.runID {
+			w.ignoredRun = msg.runID
+			w.logf("ignored an offer from %.60q: %v", msg.value, err)
 		}
 		return
 	}
-	for other := range w.shares {
-		if other.run != r.run {
+	for other := range w.assignments {
+		if other.runID != msg.runID {
 			w.drop(other, "another run has started")
 		}
 	}
-	in := newConduit()
-	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	s := &share{in: in, as: as, ended: make(chan struct{}), stop: stop}
-	w.shares[key] = s
-	take := record{kind: taken, run: r.run, share: r.share, of: r.of, from: as, value: []byte(w.Name)}
-	if err := w.send(ctx, take.write(w.reports(), 0)); err != nil {
-		w.say("assignment of partition %d: %v", r.share, err)
+	in := newBufferedPipe()
+	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	a := &runningAssignment{commands: in, memberID: memberID, done: make(chan struct{}), cancel: stop}
+	w.assignments[key] = a
+	take := message{kind: kindTake, runID: msg.runID, partition: msg.partition, total: msg.total, from: memberID, value: []byte(w.Name)}
+	if err := w.send(ctx, take.encode(w.reportsTopic(), 0)); err != nil {
+		w.logf("assignment of partition %d: %v", msg.partition, err)
 	}
-	w.say("accepted the assignment of partition %d (one of %d) from %s", r.share, r.of, coordinator)
-	out := &pieces{meeting: w.meeting, topic: w.reports(), from: record{kind: data, run: r.run, share: r.share, of: r.of, from: as}}
+	w.logf("accepted the assignment of partition %d (one of %d) from %s", msg.partition, msg.total, coordinator)
+	out := &chunkWriter{topicClient: w.topicClient, topic: w.reportsTopic(), template: message{kind: kindData, runID: msg.runID, partition: msg.partition, total: msg.total, from: memberID}}
 	go func() {
-		defer close(s.ended)
+		defer close(a.done)
 		defer stop()
-		out.ctx = life
-		end := out.from
-		end.kind = ended
-		if err := fleet.Serve(life, in, out, w.resolve); err != nil && !errors.Is(err, errDropped) {
+		out.ctx = serveCtx
+		end := out.template
+		end.kind = kindEnd
+		if err := fleet.Serve(serveCtx, in, out, w.resolve); err != nil && !errors.Is(err, errDropped) {
 			end.value = []byte(err.Error())
 		}
-		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), session)
+		sendCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sessionTimeout)
 		defer cancel()
-		_ = w.send(bounded, end.write(w.reports(), 0)) // the coordinator sees that this worker has gone
+		// If this fails, the coordinator notices when this worker leaves the group.
+		_ = w.send(sendCtx, end.encode(w.reportsTopic(), 0))
 	}()
 }
 
-// coordinator tells who offers in a run's name: its id must be that of the group's member that has the reports.
-func (w *worker) coordinator(ctx context.Context, run string) (string, error) {
-	g, err := w.group(ctx, w.coordinators())
+// verifyCoordinator returns the name of a run's coordinator. It returns an error unless runID is the ID of the group
+// member that owns the reports partition.
+func (w *worker) verifyCoordinator(ctx context.Context, runID string) (string, error) {
+	g, err := w.describeGroup(ctx, w.coordinatorGroup())
 	if err != nil {
 		return "", err
 	}
 	for i := range g.Members {
 		m := &g.Members[i]
-		if m.MemberID == run && slices.Contains(partitionsOf(m, w.reports()), 0) {
+		if m.MemberID == runID && slices.Contains(assignedPartitions(m, w.reportsTopic()), 0) {
 			return m.ClientID, nil
 		}
 	}
 	return "", errors.New("the sender is not the coordinator")
 }
 
-// errDropped is the end of a share's commands when it is dropped.
+// errDropped ends the command stream of a dropped assignment.
 var errDropped = errors.New("the assignment was dropped")
 
-// drop ends a share and its clients.
-func (w *worker) drop(key held, why string) {
-	s := w.shares[key]
-	delete(w.shares, key)
-	if why == "" {
-		s.in.finish(io.EOF)
-		w.say("finished the assignment of partition %d", key.share)
+// drop ends an assignment, which closes its clients. An empty reason means a normal end, and lets the pending commands
+// be read first.
+func (w *worker) drop(key assignmentKey, reason string) {
+	a := w.assignments[key]
+	delete(w.assignments, key)
+	if reason == "" {
+		a.commands.closeWithError(io.EOF)
+		w.logf("finished the assignment of partition %d", key.partition)
 	} else {
-		s.in.finish(fmt.Errorf("%w: %s", errDropped, why))
-		s.stop()
-		w.say("dropped the assignment of partition %d: %s", key.share, why)
+		a.commands.closeWithError(fmt.Errorf("%w: %s", errDropped, reason))
+		a.cancel()
+		w.logf("dropped the assignment of partition %d: %s", key.partition, reason)
 	}
 }
 
-func (w *worker) dropAll(why string) {
-	var all sync.WaitGroup
-	for key, s := range w.shares {
-		w.drop(key, why)
-		all.Go(func() { <-s.ended })
+// dropAll drops all assignments, and waits until they have ended.
+func (w *worker) dropAll(reason string) {
+	var wg sync.WaitGroup
+	for key, a := range w.assignments {
+		w.drop(key, reason)
+		wg.Go(func() { <-a.done })
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// lookAround drops shares whose coordinator has gone, and those that others must count as lost. An error is the end of this meeting.
-func (w *worker) lookAround(ctx context.Context) error {
+// checkLiveness drops the assignments whose coordinator has left its group, and those that the coordinator counts as
+// lost because this worker's session expired. An error means that the worker has to rejoin the topic.
+func (w *worker) checkLiveness(ctx context.Context) error {
 	var g kadm.DescribedGroup
-	err := w.stands(ctx)
-	if err == nil && len(w.shares) > 0 {
-		g, err = w.group(ctx, w.coordinators())
+	err := w.checkTopicUnchanged(ctx)
+	if err == nil && len(w.assignments) > 0 {
+		g, err = w.describeGroup(ctx, w.coordinatorGroup())
 	}
 	switch {
-	case errors.Is(err, errRemade):
+	case errors.Is(err, errTopicRecreated):
 		return err
-	case err != nil && time.Since(w.touched) > session+rebalance:
+	case err != nil && time.Since(w.lastContact) > sessionTimeout+rebalanceTimeout:
 		return fmt.Errorf("its cluster is unreachable: %w", err)
 	case err != nil:
-		return nil //nolint:nilerr // for a while that happens
+		return nil //nolint:nilerr // a short outage is tolerated
 	}
-	w.touched = time.Now()
-	as := w.id()
-	for key, s := range w.shares {
+	w.lastContact = time.Now()
+	memberID := w.memberID()
+	for key, a := range w.assignments {
 		switch {
-		case !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.run }):
+		case !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.runID }):
 			w.drop(key, "its coordinator is gone")
-		case s.as != as:
+		case a.memberID != memberID:
 			w.drop(key, "this worker's group session expired")
 		}
 	}
 	return nil
 }
 
-// pieces writes a stream as records.
-type pieces struct {
-	*meeting
+// chunkWriter writes a byte stream to a partition, as data messages of at most chunkSize bytes.
+type chunkWriter struct {
+	*topicClient
 
-	ctx       context.Context //nolint:containedctx // of the stream
+	ctx       context.Context //nolint:containedctx // Write has no context parameter
 	topic     string
 	partition int32
-	from      record // what all of its records have in common; its seq is that of the next
+	template  message // the fields that all messages share; its seq is that of the next message
 }
 
-// Write returns when the cluster has b.
-func (p *pieces) Write(b []byte) (int, error) {
-	var all []*kgo.Record
-	for part := range slices.Chunk(b, piece) {
-		r := p.from
-		r.value = slices.Clone(part)
-		p.from.seq++
-		all = append(all, r.write(p.topic, p.partition))
+// Write returns when the cluster has acknowledged all of b.
+func (w *chunkWriter) Write(b []byte) (int, error) {
+	var records []*kgo.Record
+	for chunk := range slices.Chunk(b, chunkSize) {
+		msg := w.template
+		msg.value = slices.Clone(chunk)
+		w.template.seq++
+		records = append(records, msg.encode(w.topic, w.partition))
 	}
-	if err := p.send(p.ctx, all...); err != nil {
+	if err := w.send(w.ctx, records...); err != nil {
 		return 0, err
 	}
 	return len(b), nil

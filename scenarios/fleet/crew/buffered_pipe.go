@@ -1,0 +1,63 @@
+package crew
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+)
+
+// bufferedPipe is an in-memory pipe whose writes never block. It buffers up to maxBuffered unread bytes, and fails
+// beyond that. It is safe for concurrent use.
+type bufferedPipe struct {
+	mu      sync.Mutex // guards the following fields
+	changed *sync.Cond
+	buf     bytes.Buffer
+	err     error // returned by Read once the buffer is empty; nil while the pipe is open
+}
+
+// maxBuffered limits the unread bytes in a pipe. It is enough for the records of several hundred thousand clients.
+const maxBuffered = 256 << 20
+
+var errBufferFull = errors.New("more than 256 MiB of unread data")
+
+func newBufferedPipe() *bufferedPipe {
+	p := &bufferedPipe{}
+	p.changed = sync.NewCond(&p.mu)
+	return p
+}
+
+func (p *bufferedPipe) Write(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err == nil && p.buf.Len()+len(b) > maxBuffered {
+		p.err = errBufferFull
+		p.changed.Broadcast()
+	}
+	if p.err != nil {
+		return 0, p.err
+	}
+	defer p.changed.Broadcast()
+	return p.buf.Write(b)
+}
+
+func (p *bufferedPipe) Read(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.buf.Len() == 0 && p.err == nil {
+		p.changed.Wait()
+	}
+	if p.buf.Len() == 0 {
+		return 0, p.err
+	}
+	return p.buf.Read(b)
+}
+
+// closeWithError closes the pipe. Read returns the error of the first call, after the buffered bytes.
+func (p *bufferedPipe) closeWithError(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err == nil {
+		p.err = err
+		p.changed.Broadcast()
+	}
+}
