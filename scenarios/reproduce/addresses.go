@@ -13,61 +13,65 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// class is a set of addresses that no rule tells apart, and one of them.
-type class struct {
+// addressClass is a set of addresses that all ACL hosts treat alike, represented by one example.
+type addressClass struct {
 	example netip.Addr
-	within  netip.Prefix // the narrowest range that the class is in; the whole family for those in no range
+	within  netip.Prefix // the narrowest CIDR range that contains the class; the whole address family if no range does
 }
 
-// plot is one client network of the lab.
-type plot struct {
+// clientNetwork is one client network of the lab.
+type clientNetwork struct {
 	name   string
 	prefix netip.Prefix
 }
 
-// land is the lab's addresses: an example of each class, networks that have them, and addresses for a node.
-type land struct {
-	classes []class // in the order of their examples
-	plots   []plot
-	nodes   []netip.Addr
-	notes   []string
+// addressPlan holds the lab's addresses: an example of each address class, the client networks that contain the
+// examples, and the broker's addresses.
+type addressPlan struct {
+	classes         []addressClass // sorted by example
+	networks        []clientNetwork
+	brokerAddresses []netip.Addr
+	notes           []string
 
-	example map[netip.Prefix]netip.Addr // of each range: an address that is in no narrower one
-	shared  bool                        // all plots are one subnet
+	examples  map[netip.Prefix]netip.Addr // for each CIDR range, an address that is in no narrower range
+	oneSubnet bool                        // all networks are in one subnet
 }
 
-// maxOwnSubnets is the number of ranges up to which each gets a subnet, and so a namespace, of its own.
+// maxOwnSubnets is the largest number of CIDR ranges for which each gets its own subnet, and so its own network
+// namespace.
 const maxOwnSubnets = 100
 
-// survey divides both families' addresses by the ranges of the hosts.
-func survey(hosts []string) *land {
+// planAddresses divides the IPv4 and IPv6 addresses into classes by the ACL hosts' ranges, and plans the lab's
+// networks.
+func planAddresses(hosts []string) *addressPlan {
 	var ranges []netip.Prefix
 	for _, host := range hosts {
-		if p, _ := rangeOf(host); p.IsValid() {
+		if p, _ := hostRange(host); p.IsValid() {
 			ranges = append(ranges, p)
 		}
 	}
-	l := &land{example: map[netip.Prefix]netip.Addr{}, shared: len(ranges) > maxOwnSubnets}
+	plan := &addressPlan{examples: map[netip.Prefix]netip.Addr{}, oneSubnet: len(ranges) > maxOwnSubnets}
 	for _, p := range ranges {
 		if p.Bits() > 0 {
 			ranges = append(ranges, neighbour(p))
 		}
 	}
 	for _, whole := range []string{"0.0.0.0/0", "::/0"} {
-		root := &span{prefix: netip.MustParsePrefix(whole)}
-		root.nest(ranges)
-		l.divide(root)
+		root := &rangeTree{prefix: netip.MustParsePrefix(whole)}
+		root.build(ranges)
+		plan.planFamily(root)
 	}
-	for _, c := range l.classes {
-		l.example[c.within] = c.example
+	for _, c := range plan.classes {
+		plan.examples[c.within] = c.example
 	}
-	if a, ok := l.example[netip.MustParsePrefix("0.0.0.0/0")]; ok {
-		l.example[netip.Prefix{}] = a
+	if a, ok := plan.examples[netip.MustParsePrefix("0.0.0.0/0")]; ok {
+		plan.examples[netip.Prefix{}] = a
 	}
-	return l
+	return plan
 }
 
-// neighbour returns a single address in the other half of the next wider range. Every range that is wider than p has it.
+// neighbour returns a single address outside p, in the other half of the next wider range. Every wider range that
+// contains p also contains it.
 func neighbour(p netip.Prefix) netip.Prefix {
 	bytes := p.Addr().AsSlice()
 	bytes[(p.Bits()-1)/8] ^= 1 << (7 - (p.Bits()-1)%8)
@@ -78,21 +82,21 @@ func neighbour(p netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(a, a.BitLen())
 }
 
-// within returns the classes inside a range; the zero prefix, like the host *, has all.
-func (l *land) within(p netip.Prefix) []class {
+// within returns the classes inside a CIDR range. The zero prefix stands for the host *, and selects all.
+func (plan *addressPlan) within(p netip.Prefix) []addressClass {
 	if !p.IsValid() {
-		return l.classes
+		return plan.classes
 	}
-	start, _ := slices.BinarySearchFunc(l.classes, p.Addr(), byExample)
-	rest := l.classes[start:]
-	return rest[:len(rest)-len(after(rest, cidr.Last(p)))]
+	start, _ := slices.BinarySearchFunc(plan.classes, p.Addr(), compareExample)
+	rest := plan.classes[start:]
+	return rest[:len(rest)-len(classesAfter(rest, cidr.Last(p)))]
 }
 
-func byExample(c class, a netip.Addr) int { return c.example.Compare(a) }
+func compareExample(c addressClass, a netip.Addr) int { return c.example.Compare(a) }
 
-// after returns those of the sorted classes whose example is above an address.
-func after(classes []class, a netip.Addr) []class {
-	i, found := slices.BinarySearchFunc(classes, a, byExample)
+// classesAfter returns the sorted classes whose example is greater than a.
+func classesAfter(classes []addressClass, a netip.Addr) []addressClass {
+	i, found := slices.BinarySearchFunc(classes, a, compareExample)
 	if found {
 		i++
 	}
@@ -100,29 +104,30 @@ func after(classes []class, a netip.Addr) []class {
 }
 
 // inside returns a client address in a range, or the zero address.
-func (l *land) inside(p netip.Prefix) netip.Addr {
-	if a, ok := l.example[p]; ok {
+func (plan *addressPlan) inside(p netip.Prefix) netip.Addr {
+	if a, ok := plan.examples[p]; ok {
 		return a
 	}
-	if classes := l.within(p); len(classes) > 0 {
+	if classes := plan.within(p); len(classes) > 0 {
 		return classes[0].example
 	}
 	return netip.Addr{}
 }
 
-// outside returns a client address that is not in a range, its neighbour if possible; or the zero address.
-func (l *land) outside(p netip.Prefix) netip.Addr {
+// outside returns a client address that is not in a range, preferably its neighbour. It returns the zero address if
+// there is none.
+func (plan *addressPlan) outside(p netip.Prefix) netip.Addr {
 	if p.Bits() > 0 {
-		if a, ok := l.example[neighbour(p)]; ok {
+		if a, ok := plan.examples[neighbour(p)]; ok {
 			return a
 		}
 	}
 	for bits := p.Bits() - 1; bits >= 0; bits-- {
-		if a, ok := l.example[netip.PrefixFrom(p.Addr(), bits).Masked()]; ok {
+		if a, ok := plan.examples[netip.PrefixFrom(p.Addr(), bits).Masked()]; ok {
 			return a
 		}
 	}
-	for _, c := range []class{l.classes[0], l.classes[len(l.classes)-1]} {
+	for _, c := range []addressClass{plan.classes[0], plan.classes[len(plan.classes)-1]} {
 		if !p.Contains(c.example) {
 			return c.example
 		}
@@ -130,11 +135,11 @@ func (l *land) outside(p netip.Prefix) netip.Addr {
 	return netip.Addr{}
 }
 
-// subnets returns the lab's client networks.
-func (l *land) subnets() []topology.Subnet {
+// subnets returns the client networks as subnets of the lab.
+func (plan *addressPlan) subnets() []topology.Subnet {
 	var all []topology.Subnet
-	for _, p := range l.plots {
-		if len(all) == 0 || !l.shared {
+	for _, p := range plan.networks {
+		if len(all) == 0 || !plan.oneSubnet {
 			all = append(all, topology.Subnet{Name: p.name})
 		}
 		last := &all[len(all)-1]
@@ -143,8 +148,9 @@ func (l *land) subnets() []topology.Subnet {
 	return all
 }
 
-// rangeOf is the addresses that a host is about, or none; note tells of a host that matches nobody.
-func rangeOf(host string) (p netip.Prefix, note string) {
+// hostRange returns the CIDR range that an ACL's host names, or the zero prefix for * and for an invalid host. If the
+// host matches no client, note explains why.
+func hostRange(host string) (p netip.Prefix, note string) {
 	switch {
 	case host == "*":
 		return p, ""
@@ -166,36 +172,37 @@ func rangeOf(host string) (p netip.Prefix, note string) {
 	return netip.PrefixFrom(a.WithZone(""), a.BitLen()), note
 }
 
-// span is a range with the ranges inside it, in order.
-type span struct {
-	prefix netip.Prefix
-	inside []*span
+// rangeTree is a CIDR range with the ranges that are nested in it, sorted by address.
+type rangeTree struct {
+	prefix   netip.Prefix
+	children []*rangeTree
 }
 
-// nest puts the ranges that lie in s below it.
-func (s *span) nest(ranges []netip.Prefix) {
-	var mine []netip.Prefix
+// build arranges the ranges of the same address family into a tree below t, which is the root.
+func (t *rangeTree) build(ranges []netip.Prefix) {
+	var sameFamily []netip.Prefix
 	for _, p := range ranges {
-		if p.Bits() > 0 && p.Addr().BitLen() == s.prefix.Addr().BitLen() {
-			mine = append(mine, p.Masked())
+		if p.Bits() > 0 && p.Addr().BitLen() == t.prefix.Addr().BitLen() {
+			sameFamily = append(sameFamily, p.Masked())
 		}
 	}
-	slices.SortFunc(mine, func(a, b netip.Prefix) int {
+	slices.SortFunc(sameFamily, func(a, b netip.Prefix) int {
 		return cmp.Or(a.Addr().Compare(b.Addr()), cmp.Compare(a.Bits(), b.Bits()))
 	})
-	open := []*span{s}
-	for _, p := range slices.Compact(mine) {
-		for !open[len(open)-1].prefix.Contains(p.Addr()) {
-			open = open[:len(open)-1]
+	stack := []*rangeTree{t}
+	for _, p := range slices.Compact(sameFamily) {
+		for !stack[len(stack)-1].prefix.Contains(p.Addr()) {
+			stack = stack[:len(stack)-1]
 		}
-		one, top := &span{prefix: p}, open[len(open)-1]
-		top.inside = append(top.inside, one)
-		open = append(open, one)
+		child, parent := &rangeTree{prefix: p}, stack[len(stack)-1]
+		parent.children = append(parent.children, child)
+		stack = append(stack, child)
 	}
 }
 
-// reserved are ranges that no client of a lab can have an address of.
-func reserved(v6 bool) []netip.Prefix {
+// reservedRanges returns the ranges in which a lab's clients cannot have addresses, such as loopback, link-local and
+// multicast.
+func reservedRanges(v6 bool) []netip.Prefix {
 	if v6 {
 		return []netip.Prefix{netip.MustParsePrefix("::/96"), netip.MustParsePrefix("::ffff:0:0/96"), netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("ff00::/8")}
 	}
@@ -205,46 +212,48 @@ func reserved(v6 bool) []netip.Prefix {
 	}
 }
 
-// familiar are addresses that nobody has, to stand for elsewhere, and to be a node's.
-func familiar(v6 bool) (elsewhere, node []string) {
+// preferredAddresses returns well-known addresses that are not publicly routed: candidates for a client outside all ACL
+// ranges, and for the broker.
+func preferredAddresses(v6 bool) (elsewhere, node []string) {
 	if v6 {
 		return []string{"2001:db8:ffff::1", "fd00:ffff::1", "2001:2::1"}, []string{"fd00:6c61:62::1", "2001:db8:fffe::1", "2001:2:0:1::1", "fdff::1"}
 	}
 	return []string{"203.0.113.1", "198.51.100.1", "192.0.2.1"}, []string{"198.18.0.1", "198.19.255.1", "192.0.2.254", "100.127.255.1", "10.255.255.254"}
 }
 
-// divide finds networks and examples for all classes of a family.
-func (l *land) divide(root *span) {
+// planFamily finds the classes, the client networks and the broker's address for one address family.
+func (plan *addressPlan) planFamily(root *rangeTree) {
 	v6 := root.prefix.Addr().Is6()
-	if !l.shared {
-		l.settle(root, merge(root))
+	if !plan.oneSubnet {
+		plan.addNetworks(root, singleAddressBlocks(root))
 	}
-	l.examples(root)
-	elsewhere, node := familiar(v6)
-	if a, ok := pick(root, elsewhere, append(l.prefixes(), reserved(v6)...)); ok {
-		l.classes = append(l.classes, class{a, root.prefix})
-		if !l.shared {
-			l.settleElsewhere(root, a)
+	plan.addClasses(root)
+	elsewhere, node := preferredAddresses(v6)
+	if a, ok := pickAddress(root, elsewhere, append(plan.prefixes(), reservedRanges(v6)...)); ok {
+		plan.classes = append(plan.classes, addressClass{a, root.prefix})
+		if !plan.oneSubnet {
+			plan.addElsewhereNetwork(root, a)
 		}
 	}
-	slices.SortFunc(l.classes, func(a, b class) int { return byExample(a, b.example) })
-	taken := append(l.prefixes(), reserved(v6)...)
-	for _, c := range l.classes {
+	slices.SortFunc(plan.classes, func(a, b addressClass) int { return compareExample(a, b.example) })
+	taken := append(plan.prefixes(), reservedRanges(v6)...)
+	for _, c := range plan.classes {
 		taken = append(taken, netip.PrefixFrom(c.example, c.example.BitLen()))
 	}
-	if a, ok := pick(&span{prefix: root.prefix}, node, taken); ok {
-		l.nodes = append(l.nodes, a)
+	if a, ok := pickAddress(&rangeTree{prefix: root.prefix}, node, taken); ok {
+		plan.brokerAddresses = append(plan.brokerAddresses, a)
 	} else {
-		l.notes = append(l.notes, fmt.Sprintf("the ranges leave no %s address for a broker", family(v6)))
+		plan.notes = append(plan.notes, fmt.Sprintf("the ranges leave no %s address for a broker", familyName(v6)))
 	}
-	if l.shared {
-		l.cover(root.prefix, append(l.prefixes(), reserved(v6)...))
+	if plan.oneSubnet {
+		plan.addCoveringNetworks(root.prefix, append(plan.prefixes(), reservedRanges(v6)...))
 	}
 }
 
-// settleElsewhere makes a network around an address that is in no range.
-func (l *land) settleElsewhere(root *span, a netip.Addr) {
-	taken := slices.Concat(l.prefixes(), reserved(a.Is6()), prefixesOf(root.inside))
+// addElsewhereNetwork adds the network "elsewhere" around an address that is in no ACL's range. It is a /24 or /64, or
+// smaller if that would overlap another range.
+func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
+	taken := slices.Concat(plan.prefixes(), reservedRanges(a.Is6()), treePrefixes(root.children))
 	p := netip.PrefixFrom(a, a.BitLen())
 	for bits := a.BitLen(); bits >= blockBits(a.Is6()); bits-- {
 		wider := netip.PrefixFrom(a, bits).Masked()
@@ -253,29 +262,29 @@ func (l *land) settleElsewhere(root *span, a netip.Addr) {
 		}
 		p = wider
 	}
-	l.plots = append(l.plots, plot{map[bool]string{false: "elsewhere", true: "elsewhere6"}[a.Is6()], p})
+	plan.networks = append(plan.networks, clientNetwork{map[bool]string{false: "elsewhere", true: "elsewhere6"}[a.Is6()], p})
 }
 
-// cover makes plots of the widest prefixes in p that have examples and overlap nothing to avoid.
-func (l *land) cover(p netip.Prefix, avoid []netip.Prefix) {
+// addCoveringNetworks adds the widest prefixes within p that contain an example and overlap nothing in avoid.
+func (plan *addressPlan) addCoveringNetworks(p netip.Prefix, avoid []netip.Prefix) {
 	switch {
-	case len(l.within(p)) == 0:
+	case len(plan.within(p)) == 0:
 	case !overlapsAny(p, avoid):
-		l.plots = append(l.plots, plot{"clients", p})
+		plan.networks = append(plan.networks, clientNetwork{"clients", p})
 	case !p.IsSingleIP():
-		l.cover(netip.PrefixFrom(p.Addr(), p.Bits()+1), avoid)
-		l.cover(netip.PrefixFrom(cidr.Last(p), p.Bits()+1).Masked(), avoid)
+		plan.addCoveringNetworks(netip.PrefixFrom(p.Addr(), p.Bits()+1), avoid)
+		plan.addCoveringNetworks(netip.PrefixFrom(cidr.Last(p), p.Bits()+1).Masked(), avoid)
 	}
 }
 
-func family(v6 bool) string {
+func familyName(v6 bool) string {
 	if v6 {
 		return "IPv6"
 	}
 	return "IPv4"
 }
 
-// blockBits is the length of a network that is made for single addresses.
+// blockBits returns the prefix length of a network that is created around single addresses.
 func blockBits(v6 bool) int {
 	if v6 {
 		return 64
@@ -283,17 +292,18 @@ func blockBits(v6 bool) int {
 	return 24
 }
 
-// merge gives each single address outside of all ranges the network around it, if nothing else is in there.
-func merge(root *span) map[netip.Prefix]bool {
+// singleAddressBlocks returns the /24 or /64 around each single address that is outside all ranges. It leaves out
+// blocks that overlap a reserved range or an ACL's wider range.
+func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 	v6 := root.prefix.Addr().Is6()
 	blocks := map[netip.Prefix]bool{}
-	for _, s := range root.inside {
-		if !s.prefix.IsSingleIP() {
+	for _, child := range root.children {
+		if !child.prefix.IsSingleIP() {
 			continue
 		}
-		block := netip.PrefixFrom(s.prefix.Addr(), blockBits(v6)).Masked()
-		free := !overlapsAny(block, reserved(v6))
-		for _, other := range root.inside {
+		block := netip.PrefixFrom(child.prefix.Addr(), blockBits(v6)).Masked()
+		free := !overlapsAny(block, reservedRanges(v6))
+		for _, other := range root.children {
 			free = free && (other.prefix.IsSingleIP() || !other.prefix.Overlaps(block))
 		}
 		if free {
@@ -303,81 +313,85 @@ func merge(root *span) map[netip.Prefix]bool {
 	return blocks
 }
 
-// settle makes networks of the ranges below s: each range that can be one, and else those inside it.
-func (l *land) settle(s *span, blocks map[netip.Prefix]bool) {
-	v6 := s.prefix.Addr().Is6()
+// addNetworks adds a network for each block, and for each child of tree that the blocks do not cover. If a child
+// overlaps a reserved range, its own children are used instead.
+func (plan *addressPlan) addNetworks(tree *rangeTree, blocks map[netip.Prefix]bool) {
+	v6 := tree.prefix.Addr().Is6()
 	for _, block := range slices.SortedFunc(maps.Keys(blocks), func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) }) {
-		l.plots = append(l.plots, plot{nameOf(block, len(l.plots)), block})
+		plan.networks = append(plan.networks, clientNetwork{subnetName(block, len(plan.networks)), block})
 	}
-	for _, one := range s.inside {
+	for _, child := range tree.children {
 		switch {
-		case blocks[netip.PrefixFrom(one.prefix.Addr(), blockBits(v6)).Masked()] && one.prefix.IsSingleIP():
-		case !overlapsAny(one.prefix, reserved(v6)):
-			l.plots = append(l.plots, plot{nameOf(one.prefix, len(l.plots)), one.prefix})
+		case blocks[netip.PrefixFrom(child.prefix.Addr(), blockBits(v6)).Masked()] && child.prefix.IsSingleIP():
+		case !overlapsAny(child.prefix, reservedRanges(v6)):
+			plan.networks = append(plan.networks, clientNetwork{subnetName(child.prefix, len(plan.networks)), child.prefix})
 		default:
-			l.settle(one, nil)
+			plan.addNetworks(child, nil)
 		}
 	}
 }
 
-// examples finds an example for every range below s, and a network where none has it.
-func (l *land) examples(s *span) {
-	for _, one := range s.inside {
-		if a, ok := one.free(reserved(s.prefix.Addr().Is6())); ok {
-			l.classes = append(l.classes, class{a, one.prefix})
-			if !l.shared && !slices.ContainsFunc(l.plots, func(p plot) bool { return p.prefix.Contains(a) }) {
+// addClasses adds a class for every range below tree that has a usable address. If no network contains the example, it
+// gets a network of its own, unless all share one subnet.
+func (plan *addressPlan) addClasses(tree *rangeTree) {
+	for _, child := range tree.children {
+		if a, ok := child.freeAddress(reservedRanges(tree.prefix.Addr().Is6())); ok {
+			plan.classes = append(plan.classes, addressClass{a, child.prefix})
+			if !plan.oneSubnet && !slices.ContainsFunc(plan.networks, func(p clientNetwork) bool { return p.prefix.Contains(a) }) {
 				single := netip.PrefixFrom(a, a.BitLen())
-				l.plots = append(l.plots, plot{nameOf(single, len(l.plots)), single})
+				plan.networks = append(plan.networks, clientNetwork{subnetName(single, len(plan.networks)), single})
 			}
 		}
-		l.examples(one)
+		plan.addClasses(child)
 	}
 }
 
-// free finds an address of s that is in no range inside it and in none of the others. The first one is left alone if that can be.
-func (s *span) free(others []netip.Prefix) (netip.Addr, bool) {
-	avoid := append(prefixesOf(s.inside), others...)
+// freeAddress returns an address of t that is neither in a nested range nor in others. It avoids the range's first
+// address if it can.
+func (t *rangeTree) freeAddress(others []netip.Prefix) (netip.Addr, bool) {
+	avoid := append(treePrefixes(t.children), others...)
 	slices.SortFunc(avoid, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
-	a := s.prefix.Addr()
+	a := t.prefix.Addr()
 	for _, p := range avoid {
 		if p.Contains(a) {
 			a = cidr.Last(p).Next()
 		}
 	}
-	if next := a.Next(); a == s.prefix.Addr() && s.prefix.Bits() < a.BitLen()-1 &&
+	if next := a.Next(); a == t.prefix.Addr() && t.prefix.Bits() < a.BitLen()-1 &&
 		!slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(next) }) {
 		return next, true
 	}
-	return a, s.prefix.Contains(a)
+	return a, t.prefix.Contains(a)
 }
 
-// pick takes the first of the known addresses that is in no range inside s and in none of the others, or else any.
-func pick(s *span, known []string, others []netip.Prefix) (netip.Addr, bool) {
-	avoid := append(prefixesOf(s.inside), others...)
-	for _, text := range known {
+// pickAddress returns the first preferred address that is neither in a nested range of tree nor in others. If there is
+// none, it returns any such address.
+func pickAddress(tree *rangeTree, preferred []string, others []netip.Prefix) (netip.Addr, bool) {
+	avoid := append(treePrefixes(tree.children), others...)
+	for _, text := range preferred {
 		a := netip.MustParseAddr(text)
 		if !slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(a) }) {
 			return a, true
 		}
 	}
-	return s.free(others)
+	return tree.freeAddress(others)
 }
 
-func (l *land) prefixes() []netip.Prefix {
+func (plan *addressPlan) prefixes() []netip.Prefix {
 	var all []netip.Prefix
-	for _, p := range l.plots {
+	for _, p := range plan.networks {
 		all = append(all, p.prefix)
 	}
-	for _, a := range l.nodes {
+	for _, a := range plan.brokerAddresses {
 		all = append(all, netip.PrefixFrom(a, a.BitLen()))
 	}
 	return all
 }
 
-func prefixesOf(spans []*span) []netip.Prefix {
-	all := make([]netip.Prefix, len(spans))
-	for i, s := range spans {
-		all[i] = s.prefix
+func treePrefixes(trees []*rangeTree) []netip.Prefix {
+	all := make([]netip.Prefix, len(trees))
+	for i, tree := range trees {
+		all[i] = tree.prefix
 	}
 	return all
 }
@@ -386,16 +400,16 @@ func overlapsAny(p netip.Prefix, all []netip.Prefix) bool {
 	return slices.ContainsFunc(all, p.Overlaps)
 }
 
-// nameOf makes a subnet's name of its prefix, or of its number where that would be too long.
-func nameOf(p netip.Prefix, number int) string {
-	const longest = 40
+// subnetName derives a subnet's name from its prefix, or from its index if that name would be too long.
+func subnetName(p netip.Prefix, index int) string {
+	const maxLength = 40
 	text := p.String()
 	if p.IsSingleIP() {
 		text = p.Addr().String()
 	}
 	name := "net-" + strings.Trim(strings.NewReplacer(".", "-", ":", "-", "/", "-").Replace(text), "-")
-	if len(name) > longest {
-		return fmt.Sprintf("net-%d", number+1)
+	if len(name) > maxLength {
+		return fmt.Sprintf("net-%d", index+1)
 	}
 	return name
 }

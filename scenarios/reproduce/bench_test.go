@@ -14,27 +14,27 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// company returns n distinct ACLs. For every 5,000 it has 300 principals, 2,000 topics and 40 CIDR ranges.
-func company(n int) []acl.Binding {
+// companyACLs returns n distinct ACLs. For every 5,000 it has 300 principals, 2,000 topics and 40 CIDR ranges.
+func companyACLs(n int) []acl.Binding {
 	random := rand.New(rand.NewPCG(1, 2))
 	principals, topics, ranges := n*3/50, n*2/5, n/125
-	all, seen := []acl.Binding{on(acl.Topic, "*", "User:mirror", acl.Read)}, map[acl.Binding]bool{}
+	all, seen := []acl.Binding{allowOn(acl.Topic, "*", "User:mirror", acl.Read)}, map[acl.Binding]bool{}
 	for i := 0; len(all) < n; i++ {
-		who := random.IntN(principals)
-		b := on(acl.Topic, fmt.Sprintf("team%d.topic%d", i%topics%30, i%topics), fmt.Sprint("User:service", who), acl.Read)
-		if who%4 == 0 {
-			b.Principal = fmt.Sprintf("User:CN=service%d,OU=Apps,O=Example", who)
+		service := random.IntN(principals)
+		b := allowOn(acl.Topic, fmt.Sprintf("team%d.topic%d", i%topics%30, i%topics), fmt.Sprint("User:service", service), acl.Read)
+		if service%4 == 0 {
+			b.Principal = fmt.Sprintf("User:CN=service%d,OU=Apps,O=Example", service)
 		}
-		if r := who % ranges; who%3 != 0 && r%8 == 0 {
+		if r := service % ranges; service%3 != 0 && r%8 == 0 {
 			b.Host = fmt.Sprintf("2001:db8:%x::/64", r)
-		} else if who%3 != 0 {
+		} else if service%3 != 0 {
 			b.Host = fmt.Sprintf("10.%d.%d.0/24", r/256, r%256)
 		}
 		switch {
 		case i%100 == 0:
 			b.Principal, b.Host, b.Permission = "User:mirror", "*", acl.Deny
 		case i%16 == 1:
-			b.Pattern = acl.Pattern{Type: acl.Group, Name: fmt.Sprintf("service%d.", who), Kind: acl.Prefixed}
+			b.Pattern = acl.Pattern{Type: acl.Group, Name: fmt.Sprintf("service%d.", service), Kind: acl.Prefixed}
 		case i < topics:
 			b.Operation = acl.Write
 		}
@@ -50,7 +50,7 @@ func company(n int) []acl.Binding {
 func BenchmarkInitAndCheck(b *testing.B) {
 	for _, n := range []int{5000, 50_000} {
 		b.Run(fmt.Sprint(n, "ACLs"), func(b *testing.B) {
-			acls := company(n)
+			acls := companyACLs(n)
 			var cpu time.Duration
 			var peak int64
 			for b.Loop() {
@@ -59,7 +59,7 @@ func BenchmarkInitAndCheck(b *testing.B) {
 				labCPU, labPeak := labUsage(b, in.lab)
 				third := mustRun(b, binaryPath(b), "lab", "down", in.lab)
 				cpu += labCPU
-				for _, r := range []ran{first, second, third} {
+				for _, r := range []commandResult{first, second, third} {
 					cpu += r.UserTime() + r.SystemTime()
 					peak = max(peak, labPeak+r.SysUsage().(*syscall.Rusage).Maxrss<<10)
 				}

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Bindings converts the ACLs of a lab file.
+// Bindings converts the ACLs of a lab file to [acl.Binding] values.
 func Bindings(acls []topology.ACL) ([]acl.Binding, error) {
 	all, _, err := aclsource.LabEntries(&topology.Lab{ACLs: acls})
 	return aclsource.Bindings(all), err

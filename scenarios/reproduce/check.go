@@ -20,18 +20,18 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Outcome is what came of a cell.
+// Outcome is the result of checking one expected decision.
 type Outcome string
 
-// The outcomes.
+// The outcomes of a check.
 const (
-	Kept     Outcome = "kept"     // seen as expected
-	Mismatch Outcome = "mismatch" // seen otherwise, or the rule that was named does not decide
-	Unproven Outcome = "unproven" // nothing that may be asked shows it
-	Failed   Outcome = "failed"   // it could not be asked
+	Kept     Outcome = "kept"     // passed: the broker decided as expected
+	Mismatch Outcome = "mismatch" // the broker decided otherwise, or the expected ACL is not one that decides
+	Unproven Outcome = "unproven" // no request that may be sent shows the decision
+	Failed   Outcome = "failed"   // an error prevented the check
 )
 
-// Result is one cell: one principal, address, resource and operation.
+// Result is the result of checking one expected decision, for one principal, client address, resource and operation.
 type Result struct {
 	Principal string     `json:"principal"`
 	From      netip.Addr `json:"from"`
@@ -39,22 +39,22 @@ type Result struct {
 	Resource  string     `json:"resource"`
 	Operation string     `json:"operation"`
 	Expected  string     `json:"expected"`       // allow or deny
-	Seen      string     `json:"seen,omitempty"` // allow or deny; "" when it was not seen
-	Rule      string     `json:"rule"`           // what decides by the rules
+	Seen      string     `json:"seen,omitempty"` // allow or deny; "" if no decision was observed
+	Rule      string     `json:"rule"`           // the ACL or setting that decides according to the lab file
 	Outcome   Outcome    `json:"outcome"`
-	Why       string     `json:"why,omitempty"`     // of every outcome but kept
-	Request   string     `json:"request,omitempty"` // what was asked
-	Line      int        `json:"line,omitempty"`    // in the lab file, or in File
-	File      string     `json:"file,omitempty"`    // the path of expect-file, for a decision from there
+	Why       string     `json:"why,omitempty"`     // the explanation of every outcome except Kept
+	Request   string     `json:"request,omitempty"` // the API that was called, or "authorized operations"
+	Line      int        `json:"line,omitempty"`    // the expectation's line in the lab file, or in File
+	File      string     `json:"file,omitempty"`    // the path of expect-file, if the expectation is from there
 
 	Started time.Time     `json:"-"`
 	Took    time.Duration `json:"-"`
 
 	query  acl.Query
-	policy *policy // that Rule comes from
+	policy *policy // the policy that Rule comes from
 }
 
-// String is the cell in one line.
+// String describes the checked operation in one line.
 func (r *Result) String() string {
 	return fmt.Sprintf("%s %s on %s from %s", r.Principal, r.Operation, r.Resource, r.From)
 }
@@ -70,7 +70,8 @@ func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress
 	return book.CheckLab(ctx, lab, progress)
 }
 
-// DecidedBy is Rule for people: an ACL has its place instead of its number, as brokerlab acls lint prints it.
+// DecidedBy returns Rule in a form for people: an ACL has its file and line instead of its number, as brokerlab acls
+// lint prints it.
 func (r *Result) DecidedBy() string {
 	if p := r.policy; p != nil {
 		if b := p.reason(r.query).Deciding; b != nil && p.number[*b] > 0 {
@@ -80,26 +81,26 @@ func (r *Result) DecidedBy() string {
 	return r.Rule
 }
 
-// CheckLab asks every cell of the file in a lab that is up and was given its rules ([Seed]). progress, unless nil, is told how
-// many cells are done, of how many.
+// CheckLab checks every expected decision in a running lab that has been seeded ([Seed]). Unless progress is nil, it is
+// called with the number of decisions checked and their total, possibly from several goroutines.
 func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done, of int)) ([]Result, error) {
 	broker, err := lab.Node(b.Node.Name)
 	if err != nil {
 		return nil, err
 	}
-	p := newLabPlace(lab, broker, b.listeners)
+	target := newLabTarget(lab, broker, b.listeners)
 	release, _, _ := strings.Cut(b.Node.Version, "-")
-	if version, wrong := kafkaversion.ForFiles(release, nil); wrong == nil {
+	if version, errVersion := kafkaversion.ForFiles(release, nil); errVersion == nil {
 		b.observeVersion(version)
 	}
-	return b.check(ctx, p, progress)
+	return b.check(ctx, target, progress)
 }
 
-// Cluster is a cluster that is not a lab, and who asks it.
+// Cluster describes an existing cluster that is not a lab, and the client that checks it.
 type Cluster struct {
 	Servers   []string // host:port
 	Config    *admin.ClientConfig
-	Principal string // whom the cluster takes the client for
+	Principal string // the principal that the cluster gives the client
 }
 
 // CheckCluster opens the file and calls [Book.CheckCluster].
@@ -113,30 +114,32 @@ func CheckCluster(ctx context.Context, c Cluster, file *topology.Lab, progress f
 	return book.CheckCluster(ctx, c, progress)
 }
 
-// CheckCluster asks those cells of the file that are about the client's own principal and an address like this machine's. It
-// asks nothing that changes anything.
+// CheckCluster checks the expected decisions on an existing cluster, and sends no request that changes anything. It can
+// prove only the decisions for the client's own principal, from addresses that the ACLs treat like this machine's. The
+// others are [Unproven].
 func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, of int)) ([]Result, error) {
-	self, err := localAddress(ctx, c.Servers, c.Config.Options)
+	localAddr, err := localAddress(ctx, c.Servers, c.Config.Options)
 	if err != nil {
 		return nil, err
 	}
-	p := &clusterPlace{options: append(slices.Clone(c.Config.Options), kgo.SeedBrokers(c.Servers...)), principal: c.Principal, self: self}
-	for _, one := range b.acls {
-		if one.Principal == c.Principal || one.Principal == acl.Everybody {
-			p.hosts = append(p.hosts, one.Host)
+	target := &clusterTarget{options: append(slices.Clone(c.Config.Options), kgo.SeedBrokers(c.Servers...)), principal: c.Principal, localAddr: localAddr}
+	for _, binding := range b.acls {
+		if binding.Principal == c.Principal || binding.Principal == acl.Everybody {
+			target.hosts = append(target.hosts, binding.Host)
 		}
 	}
-	if err := b.observeCluster(ctx, p, strings.Join(c.Servers, ",")); err != nil {
+	if err := b.observeCluster(ctx, target, strings.Join(c.Servers, ",")); err != nil {
 		return nil, err
 	}
-	return b.check(ctx, p, progress)
+	return b.check(ctx, target, progress)
 }
 
-// parallel is how many seats ask at the same time.
-const parallel = 8
+// parallelClients is the number of clients that send requests at the same time.
+const parallelClients = 8
 
-// check asks all cells, those of one principal and address one after another.
-func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) ([]Result, error) {
+// check checks all expected decisions against a target. The rows of one principal, address and listener share a client,
+// and are checked in sequence.
+func (b *Book) check(ctx context.Context, target checkTarget, progress func(done, of int)) ([]Result, error) {
 	first, total := make([]int, len(b.Rows)), 0 // the index of each row's first result
 	for i := range b.Rows {
 		first[i] = total
@@ -149,21 +152,21 @@ func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) 
 	var done atomic.Int64
 	queue := make(chan []int)
 	var workers sync.WaitGroup
-	for range parallel {
+	for range parallelClients {
 		workers.Go(func() {
 			for rows := range queue {
-				s := sit(p, &b.Rows[rows[0]])
+				client := openClient(target, &b.Rows[rows[0]])
 				for _, i := range rows {
-					b.askRow(ctx, p, s, i, results[first[i]:])
+					b.checkRow(ctx, target, client, i, results[first[i]:])
 					if n := done.Add(int64(len(b.Rows[i].Cells))); progress != nil {
 						progress(int(n), total)
 					}
 				}
-				s.close()
+				client.close()
 			}
 		})
 	}
-	for _, rows := range b.bySeat() {
+	for _, rows := range b.rowsByClient() {
 		if ctx.Err() == nil {
 			queue <- rows
 		}
@@ -176,52 +179,54 @@ func (b *Book) check(ctx context.Context, p place, progress func(done, of int)) 
 	return results, nil
 }
 
-// bySeat gives the rows of each principal, address and listener, in the order of the file.
-func (b *Book) bySeat() [][]int {
+// rowsByClient groups the row indexes by principal, address and listener, in the order of the file.
+func (b *Book) rowsByClient() [][]int {
 	type key struct {
 		principal, listener string
 		from                netip.Addr
 	}
-	number := map[key]int{}
+	index := map[key]int{}
 	var all [][]int
 	for i := range b.Rows {
 		r := &b.Rows[i]
 		k := key{r.Principal, r.Listener, r.From}
-		n, ok := number[k]
+		n, ok := index[k]
 		if !ok {
 			n = len(all)
-			number[k], all = n, append(all, nil)
+			index[k], all = n, append(all, nil)
 		}
 		all[n] = append(all[n], i)
 	}
 	return all
 }
 
-// sit takes a seat, or one at which nothing can be asked.
-func sit(p place, r *Row) *seat {
-	s, err := p.take(r)
+// openClient returns a client for the row. If it cannot be created, openClient returns a client whose requests all fail
+// with that error.
+func openClient(target checkTarget, r *Row) *probeClient {
+	client, err := target.newClient(r)
 	if err != nil {
-		return &seat{err: err}
+		return &probeClient{err: err}
 	}
-	return s
+	return client
 }
 
-// unprovenError says why a cell cannot be proven.
+// unprovenError explains why a decision cannot be proven.
 type unprovenError string
 
 func (e unprovenError) Error() string { return string(e) }
 
-func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Result) {
+// checkRow checks the expected decisions of row i, and writes one result for each to results.
+func (b *Book) checkRow(ctx context.Context, target checkTarget, client *probeClient, i int, results []Result) {
 	row := &b.Rows[i]
 	for k, cell := range row.Cells {
 		q := row.query(cell.Operation)
 		reason := b.reason(q)
 		r := Result{
 			Principal: row.Principal, From: row.From, Listener: row.Listener, Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
-			Expected: verdict(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(),
+			Expected: decisionText(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(),
 			query: q, policy: b.policy,
 		}
-		seen, err := b.ask(ctx, p, s, q, cell.Allow, &r.Request)
+		seen, err := b.observeDecision(ctx, target, client, q, cell.Allow, &r.Request)
 		r.Took = time.Since(r.Started)
 		var unproven unprovenError
 		switch {
@@ -230,69 +235,71 @@ func (b *Book) askRow(ctx context.Context, p place, s *seat, i int, results []Re
 		case err != nil:
 			r.Outcome, r.Why = Failed, err.Error()
 		default:
-			r.Seen = verdict(seen)
-			r.Outcome, r.Why = b.judge(cell, q, seen, reason.Allowed)
+			r.Seen = decisionText(seen)
+			r.Outcome, r.Why = b.compareDecision(cell, q, seen, reason.Allowed)
 		}
 		results[k] = r
 	}
 }
 
-// judge compares what was seen with what is expected, and says whose fault a difference is.
-func (b *Book) judge(cell Expected, q acl.Query, seen, byRules bool) (Outcome, string) {
+// compareDecision compares the observed decision with the expected one. For a mismatch, it explains whether the
+// expectation or the broker disagrees with the ACLs.
+func (b *Book) compareDecision(cell Expected, q acl.Query, seen, aclsAllow bool) (Outcome, string) {
 	switch {
-	case seen != cell.Allow && seen == byRules:
-		return Mismatch, "the ACLs " + verdict(seen) + " it too, so the expectation and the ACLs disagree"
+	case seen != cell.Allow && seen == aclsAllow:
+		return Mismatch, "the ACLs " + decisionText(seen) + " it too, so the expectation and the ACLs disagree"
 	case seen != cell.Allow:
-		return Mismatch, "the ACLs " + verdict(byRules) + " it, but the broker does not"
+		return Mismatch, "the ACLs " + decisionText(aclsAllow) + " it, but the broker does not"
 	case cell.Rule > 0 && !b.decides(cell.Rule, q):
 		return Mismatch, fmt.Sprintf("ACL %d does not decide", cell.Rule)
 	}
 	return Kept, ""
 }
 
-func verdict(allow bool) string {
+func decisionText(allow bool) string {
 	if allow {
 		return "allow"
 	}
 	return "deny"
 }
 
-// ask finds out whether the broker allows an operation: by a request that needs it alone, or by the field in which the broker
-// says what is authorized. how is what was asked.
-func (b *Book) ask(ctx context.Context, p place, s *seat, q acl.Query, expected bool, how *string) (bool, error) {
-	if s.err != nil {
-		return false, s.err
+// observeDecision reports whether the broker allows q. It sends a request that needs only that permission, or reads the
+// broker's authorized operations. It records in requestName which it used, and returns an [unprovenError] if
+// neither shows the decision.
+func (b *Book) observeDecision(ctx context.Context, target checkTarget, client *probeClient, q acl.Query, expected bool, requestName *string) (bool, error) {
+	if client.err != nil {
+		return false, client.err
 	}
-	one, obscured := probeOf(q.Type, q.Name, q.Operation, p.node()), b.obscured(q)
-	bypass := b.bypassedBy(q, obscured)
-	var unsent string // why the request cannot be sent
+	probe, otherPermission := probeFor(q.Type, q.Name, q.Operation, target.brokerID()), b.sufficientPermission(q)
+	bypass := b.bypassReasonGiven(q, otherPermission)
+	var noProbeReason string // why the probe cannot be sent
 	switch {
 	case q.Type == acl.Cluster && q.Operation == acl.Delete:
 		return false, unprovenError("only deleting a topic would show it, and brokers do not report it as an authorized operation")
-	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete: // check deletes no topic
-		unsent = "check has no request for it"
-	case !p.changes() && (!harmless(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
-		unsent = "a request for it could change the cluster"
+	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete: // a check never deletes a topic
+		noProbeReason = "check has no request for it"
+	case !target.allowsChanges() && (!isReadOnly(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
+		noProbeReason = "a request for it could change the cluster"
 	}
-	if bypass != "" && (!expected || unsent != "") {
+	if bypass != "" && (!expected || noProbeReason != "") {
 		return false, unprovenError(bypass)
 	}
-	if unsent != "" || bypass == "" && obscured != "" {
-		bits, told, err := s.authorized(ctx, q.Type, q.Name)
+	if noProbeReason != "" || bypass == "" && otherPermission != "" {
+		bits, reported, err := client.authorizedOperations(ctx, q.Type, q.Name)
 		switch {
 		case err != nil:
 			return false, err
-		case told:
-			*how = "authorized operations"
+		case reported:
+			*requestName = "authorized operations"
 			return bits&(1<<q.Operation) != 0, nil
-		case unsent != "":
-			return false, unprovenError(unsent + ", and the broker returned no authorized operations (it does so only for topics, groups and the cluster, with DESCRIBE)")
+		case noProbeReason != "":
+			return false, unprovenError(noProbeReason + ", and the broker returned no authorized operations (it does so only for topics, groups and the cluster, with DESCRIBE)")
 		}
 	}
-	*how = one.name
-	resp, err := s.ask(ctx, one.request)
+	*requestName = probe.name
+	resp, err := client.request(ctx, probe.request)
 	if err != nil {
-		return false, fmt.Errorf("%s: %w", one.name, err)
+		return false, fmt.Errorf("%s: %w", probe.name, err)
 	}
-	return one.decision(resp)
+	return probe.decision(resp)
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Coverage says how many of a lab file's ACLs a run exercised. An ACL is exercised when a request that it matches was observed
-// with its permission, even if another ACL gives the same decision.
+// Coverage counts how many of a lab file's ACLs a run exercised. An ACL is exercised when a request that it matches was
+// allowed or denied as the ACL specifies, even if another ACL gives the same decision.
 type Coverage struct {
-	ACLs         int   `json:"acls"` // with the omitted ones
+	ACLs         int   `json:"acls"` // the total, including omitted ACLs
 	Exercised    int   `json:"exercised"`
 	NotExercised []Gap `json:"notExercised"`
 }
 
-// String is "N of M ACLs exercised".
+// String returns "N of M ACLs exercised".
 func (c Coverage) String() string { return fmt.Sprintf("%d of %d ACLs exercised", c.Exercised, c.ACLs) }
 
 // GapKind classifies why an ACL is not exercised.
@@ -28,7 +28,7 @@ type GapKind string
 
 // The kinds of gaps.
 const (
-	Unmatchable  GapKind = "unmatchable"  // no request can match the ACL, in the cluster either
+	Unmatchable  GapKind = "unmatchable"  // no request can match the ACL, in the lab or in the cluster
 	Overridden   GapKind = "overridden"   // a DENY or super.users decides every request that it matches
 	Unobservable GapKind = "unobservable" // it may have an effect in the cluster, but a lab cannot show that
 	Untested     GapKind = "untested"     // a request could exercise it, but this run observed none
@@ -36,47 +36,48 @@ const (
 
 // Gap is an ACL that is not exercised, and the reason.
 type Gap struct {
-	Number int     `json:"number,omitempty"` // of the ACL in the lab file, from 1; 0 for an omitted one
+	Number int     `json:"number,omitempty"` // the ACL's number in the lab file, starting at 1; 0 for an omitted ACL
 	ACL    string  `json:"acl"`
 	Kind   GapKind `json:"kind"`
 	Reason string  `json:"reason"`
-	File   string  `json:"file,omitempty"` // that has the ACL
+	File   string  `json:"file,omitempty"` // the file that contains the ACL
 	Line   int     `json:"line,omitempty"`
 
-	text    string // of [aclsource.Text]
-	denials int    // the number of DENY ACLs that override it
-	denying string // the texts of the first of those, one per line; a slice would make Gap not comparable
+	text      string // the ACL as [aclsource.Text] prints it
+	denyCount int    // the number of DENY ACLs that override it
+	denyTexts string // the texts of the first few of those, one per line; a slice would make Gap not comparable
 }
 
-// mostDenials is how many overriding ACLs a reason names.
-const mostDenials = 5
+// maxListedDenials is the largest number of overriding ACLs that a reason lists.
+const maxListedDenials = 5
 
-// Text is the ACL for people: with its place, as brokerlab acls lint prints it.
+// Text returns the ACL in a form for people: with its file and line, as brokerlab acls lint prints it.
 func (g Gap) Text() string {
 	return aclsource.Placed(g.File, g.Line, cmp.Or(g.text, textfmt.Shown(g.ACL)))
 }
 
-// Why is Reason for people: an overriding ACL has its place instead of its number.
+// Why returns Reason in a form for people: an overriding ACL has its file and line instead of its number.
 func (g Gap) Why() string {
-	switch g.denials {
+	switch g.denyCount {
 	case 0:
 		return g.Reason
 	case 1:
-		return "always overridden by " + g.denying
+		return "always overridden by " + g.denyTexts
 	}
-	return "always overridden by one of " + strings.ReplaceAll(g.denying, "\n", "; ") + g.unlisted()
+	return "always overridden by one of " + strings.ReplaceAll(g.denyTexts, "\n", "; ") + g.moreSuffix()
 }
 
-// unlisted counts the overriding ACLs that a reason does not name.
-func (g Gap) unlisted() string {
-	if more := g.denials - mostDenials; more > 0 {
+// moreSuffix returns " and N more" for the overriding ACLs that a reason does not list, or "".
+func (g Gap) moreSuffix() string {
+	if more := g.denyCount - maxListedDenials; more > 0 {
 		return fmt.Sprintf(" and %d more", more)
 	}
 	return ""
 }
 
-// locate gives each ACL of the gaps the place of the first entry with that ACL.
-func locate(gaps []Gap, entries []aclsource.Entry) {
+// addLocations adds a file and line to each gap's ACL and to its overriding ACLs. It takes them from the first entry
+// with the same ACL.
+func addLocations(gaps []Gap, entries []aclsource.Entry) {
 	first := make(map[string]*aclsource.Entry, len(entries))
 	for i := range slices.Backward(entries) {
 		first[aclsource.Text(entries[i].Binding)] = &entries[i]
@@ -86,20 +87,20 @@ func locate(gaps []Gap, entries []aclsource.Entry) {
 		if e := first[g.text]; e != nil {
 			g.File, g.Line = e.File, e.Line
 		}
-		denying := strings.Split(g.denying, "\n")
+		denying := strings.Split(g.denyTexts, "\n")
 		for k, text := range denying {
 			if e := first[text]; e != nil {
 				denying[k] = e.Text()
 			}
 		}
-		g.denying = strings.Join(denying, "\n")
+		g.denyTexts = strings.Join(denying, "\n")
 	}
 }
 
-// Locate gives the gaps the places of their ACLs in the files that the setup was planned from.
-func (s *Setup) Locate(entries []aclsource.Entry) { locate(s.Gaps, entries) }
+// Locate adds to the gaps the file and line of their ACLs. entries are the ACLs that the setup was planned from.
+func (s *Setup) Locate(entries []aclsource.Entry) { addLocations(s.Gaps, entries) }
 
-// Title is the ACL with its number.
+// Title returns the ACL with its number, or marked as omitted.
 func (g Gap) Title() string {
 	if g.Number == 0 {
 		return "omitted: " + g.ACL
@@ -110,59 +111,61 @@ func (g Gap) Title() string {
 func unmatchable(reason string) *Gap  { return &Gap{Kind: Unmatchable, Reason: reason} }
 func unobservable(reason string) *Gap { return &Gap{Kind: Unobservable, Reason: reason} }
 
-// of applies a reason to one ACL.
-func (g Gap) of(number int, b acl.Binding) Gap {
-	g.Number, g.ACL, g.text = number, short(b), aclsource.Text(b)
+// forACL returns a copy of g for the given ACL and its number.
+func (g Gap) forACL(number int, b acl.Binding) Gap {
+	g.Number, g.ACL, g.text = number, aclSummary(b), aclsource.Text(b)
 	return g
 }
 
+// omittedGap returns the gap of an ACL that the lab omits.
 func omittedGap(b acl.Binding) Gap {
 	reason := "has no effect: a CIDR host matches no client before Kafka 4.4"
-	switch _, dead := rangeOf(b.Host); {
-	case dead != "":
-		reason = "has no effect: " + dead
+	switch _, noMatchReason := hostRange(b.Host); {
+	case noMatchReason != "":
+		reason = "has no effect: " + noMatchReason
 	case !b.HasRange() && strings.ContainsAny(b.Principal, "@/"):
 		reason = "has no effect: " + aclexplain.KerberosNamesAreShort
 	case !b.HasRange():
-		return Gap{Kind: Untested, Reason: "the lab file omits it"}.of(0, b)
+		return Gap{Kind: Untested, Reason: "the lab file omits it"}.forACL(0, b)
 	}
-	return unmatchable(reason).of(0, b)
+	return unmatchable(reason).forACL(0, b)
 }
 
 // Coverage counts the ACLs that the results of [Book.CheckLab] or [Book.CheckCluster] exercised, and explains each of the others.
 func (b *Book) Coverage(results []Result) Coverage {
 	exercised, missed := b.exercised(results)
 	c := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}
-	var f *finder
-	for i, one := range b.acls {
-		if gap := b.seen.inactive[one]; gap != nil {
-			c.NotExercised = append(c.NotExercised, gap.of(i+1, one))
+	var f *requestFinder
+	for i, binding := range b.acls {
+		if gap := b.observed.inactive[binding]; gap != nil {
+			c.NotExercised = append(c.NotExercised, gap.forACL(i+1, binding))
 			continue
 		}
-		if exercised[one] {
+		if exercised[binding] {
 			c.Exercised++
 			continue
 		}
 		if f == nil {
-			f = newFinder(b.policy, b.clientListeners())
+			f = newRequestFinder(b.policy, b.clientListeners())
 		}
-		_, gap := f.witness(one)
+		_, gap := f.findRequest(binding)
 		if gap == nil {
 			gap = &Gap{Kind: Untested, Reason: "the lab file expects no decision with its permission that it matches"}
-			if why := missed[one]; why != "" {
+			if why := missed[binding]; why != "" {
 				gap.Reason = why
 			}
 		}
-		c.NotExercised = append(c.NotExercised, gap.of(i+1, one))
+		c.NotExercised = append(c.NotExercised, gap.forACL(i+1, binding))
 	}
-	for _, one := range b.omitted {
-		c.NotExercised = append(c.NotExercised, omittedGap(one))
+	for _, binding := range b.omitted {
+		c.NotExercised = append(c.NotExercised, omittedGap(binding))
 	}
-	locate(c.NotExercised, b.entries)
+	addLocations(c.NotExercised, b.entries)
 	return c
 }
 
-// exercised returns the ACLs that the results exercised, and for others why an expected decision did not.
+// exercised returns the ACLs that the results exercised. missed explains, for ACLs that an expected decision should
+// have exercised, why it did not.
 func (b *Book) exercised(results []Result) (exercised map[acl.Binding]bool, missed map[acl.Binding]string) {
 	exercised, missed = map[acl.Binding]bool{}, map[acl.Binding]string{}
 	if b.authorizer == nil {
@@ -171,15 +174,15 @@ func (b *Book) exercised(results []Result) (exercised map[acl.Binding]bool, miss
 	for i := range results {
 		r := &results[i]
 		matching := b.authorizer.Index.Matching(r.query)
-		if b.isSuper(r.Principal) { // its requests say nothing about ACLs for everyone
-			matching = slices.DeleteFunc(matching, func(one acl.Binding) bool { return one.Principal != r.Principal })
+		if b.isSuperUser(r.Principal) { // a super user's requests do not exercise the ACLs for User:*
+			matching = slices.DeleteFunc(matching, func(binding acl.Binding) bool { return binding.Principal != r.Principal })
 		}
-		for _, one := range matching {
-			switch permission := verdict(one.Permission == acl.Allow); {
-			case permission == r.Seen && r.Seen == verdict(b.authorizer.Authorize(r.query)):
-				exercised[one] = true
+		for _, binding := range matching {
+			switch permission := decisionText(binding.Permission == acl.Allow); {
+			case permission == r.Seen && r.Seen == decisionText(b.authorizer.Authorize(r.query)):
+				exercised[binding] = true
 			case permission == r.Expected && r.Why != "":
-				missed[one] = fmt.Sprintf("its request was not observed with its permission (%s): %s", r.Outcome, r.Why)
+				missed[binding] = fmt.Sprintf("its request was not observed with its permission (%s): %s", r.Outcome, r.Why)
 			}
 		}
 	}

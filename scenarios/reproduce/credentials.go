@@ -20,10 +20,10 @@ type identity struct {
 	listener  string
 }
 
-// identify finds a credential and a listener for a principal: a password where a listener has SASL, and otherwise a
-// certificate that the listener's rules map to the name. A distinguished name is taken for a certificate's if any listener has
-// the protocol SSL. The gap says why there is no credential.
-func identify(listeners []principal.Listener, name string) (identity, *Gap) {
+// findIdentity finds a credential and a listener for a principal. It prefers a password on a SASL listener, and
+// otherwise uses a certificate that the listener's mapping rules map to the name. A distinguished name always gets a
+// certificate if any listener has the protocol SSL. If there is no credential, the gap explains why.
+func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) {
 	kind, user, _ := acl.SplitPrincipal(name)
 	if kind != "User" {
 		return identity{}, unobservable("every client of a lab has a principal of type User; only a custom principal builder or authorizer matches other types")
@@ -49,11 +49,12 @@ func identify(listeners []principal.Listener, name string) (identity, *Gap) {
 			return identity{principal.Credential{Subject: subject}, name, l.Name}, nil
 		}
 	}
-	return identity{}, whyNoIdentity(listeners, user, printed)
+	return identity{}, explainNoIdentity(listeners, user, printed)
 }
 
-// whyNoIdentity explains why no client is user; printed is the name as a certificate subject, if it is one.
-func whyNoIdentity(listeners []principal.Listener, user, printed string) *Gap {
+// explainNoIdentity explains why no client can authenticate as user. If the name is a certificate subject, printed is
+// the form in which Kafka prints it.
+func explainNoIdentity(listeners []principal.Listener, user, printed string) *Gap {
 	certificates := slices.ContainsFunc(listeners, principal.Listener.UsesCertificate)
 	switch {
 	case printed == "" && slices.ContainsFunc(listeners, principal.Listener.SASL):
@@ -85,7 +86,8 @@ func canLogIn(l principal.Listener, user string) bool {
 	return topology.ValidLogin(user) && (ascii || slices.Contains(labMechanisms(l), "PLAIN"))
 }
 
-// labMechanisms returns the mechanisms of the lab's listener. PLAIN replaces those that a lab lacks, as it takes any user name.
+// labMechanisms returns the SASL mechanisms that the lab uses for a listener. PLAIN replaces those that a lab does not
+// support, because it accepts any user name.
 func labMechanisms(l principal.Listener) []string {
 	var all []string
 	for _, m := range l.Mechanisms {
@@ -102,8 +104,8 @@ func labMechanisms(l principal.Listener) []string {
 	return all
 }
 
-// unknownOn returns an authenticated client of a listener whose principal is not taken.
-func unknownOn(l principal.Listener, taken map[string]bool) (identity, bool) {
+// unknownIdentity returns an identity that can authenticate on the listener, with a principal that is not in taken.
+func unknownIdentity(l principal.Listener, taken map[string]bool) (identity, bool) {
 	const tries = 100
 	for i := 1; i <= tries; i++ {
 		word := "stranger"
@@ -126,12 +128,13 @@ func unknownOn(l principal.Listener, taken map[string]bool) (identity, bool) {
 	return identity{}, false
 }
 
-// labUsers returns a user for each credential.
+// labUsers returns the lab's admin user, and a user for each distinct credential.
 func labUsers(identities []identity) []topology.User {
 	users := []topology.User{{Name: adminUser}}
 	taken := map[string]bool{adminUser: true}
 	done := map[principal.Credential]bool{{}: true, {User: adminUser}: true}
-	// Users that are called as they log in come first, so that no invented name is one of theirs.
+	// First add the users whose SASL name is also a valid lab user name, so that no generated name collides with
+	// theirs.
 	for _, id := range identities {
 		if !done[id.Credential] && topology.ValidUserName(id.User) {
 			done[id.Credential], taken[id.User] = true, true
@@ -143,7 +146,7 @@ func labUsers(identities []identity) []topology.User {
 		if done[id.Credential] {
 			continue
 		}
-		base := fileName(id)
+		base := baseUserName(id)
 		name := base
 		for taken[name] {
 			next[base]++
@@ -156,9 +159,10 @@ func labUsers(identities []identity) []topology.User {
 	return users
 }
 
-// fileName derives a valid user name, with room for a number, from the common name or the SASL user name.
-func fileName(id identity) string {
-	const longest = 32
+// baseUserName derives a valid lab user name from the common name or the SASL user name. It leaves room for a numeric
+// suffix.
+func baseUserName(id identity) string {
+	const maxLength = 32
 	text := id.User
 	if id.Subject != "" {
 		text = id.Subject
@@ -168,7 +172,7 @@ func fileName(id identity) string {
 	}
 	words := strings.FieldsFunc(text, func(r rune) bool { return !topology.ValidUserName("x" + string(r)) })
 	name := strings.Join(words, "-")
-	if name = strings.Trim(name[:min(len(name), longest)], "-.@"); name == "" {
+	if name = strings.Trim(name[:min(len(name), maxLength)], "-.@"); name == "" {
 		return "user"
 	}
 	return name

@@ -30,8 +30,8 @@ func oddSubjects() []subject {
 	}
 }
 
-// generated is a random cluster: the server.properties of its one node, and its ACLs.
-type generated struct {
+// generatedCluster is a random cluster: the server.properties of its one node, and its ACLs.
+type generatedCluster struct {
 	*rand.Rand
 
 	lines     []string
@@ -46,18 +46,18 @@ type generatedListener struct {
 	port                      uint16
 }
 
-func oneOf[T any](g *generated, all ...T) T { return all[g.IntN(len(all))] }
+func oneOf[T any](g *generatedCluster, all ...T) T { return all[g.IntN(len(all))] }
 
-func (g *generated) set(key, value string) { g.lines = append(g.lines, key+"="+value) }
+func (g *generatedCluster) set(key, value string) { g.lines = append(g.lines, key+"="+value) }
 
-func (g *generated) maybe(key string, values ...string) {
+func (g *generatedCluster) maybe(key string, values ...string) {
 	if g.IntN(2) == 0 {
 		g.set(key, oneOf(g, values...))
 	}
 }
 
-func generate(seed uint64) (g *generated, properties string) {
-	g = &generated{Rand: rand.New(rand.NewPCG(seed, 22)), subjects: oddSubjects(), names: []string{"etl/worker1@EXAMPLE.COM"}}
+func generate(seed uint64) (g *generatedCluster, properties string) {
+	g = &generatedCluster{Rand: rand.New(rand.NewPCG(seed, 22)), subjects: oddSubjects(), names: []string{"etl/worker1@EXAMPLE.COM"}}
 	g.Shuffle(len(g.subjects), func(i, j int) { g.subjects[i], g.subjects[j] = g.subjects[j], g.subjects[i] })
 	g.subjects = g.subjects[:4]
 	for _, s := range g.subjects {
@@ -76,7 +76,7 @@ func generate(seed uint64) (g *generated, properties string) {
 	return g, strings.ReplaceAll(strings.Join(g.lines, "\n")+"\n", "\n", oneOf(g, "\n", "\r\n"))
 }
 
-func (g *generated) generateListeners() {
+func (g *generatedCluster) generateListeners() {
 	clientAuth := []string{"none", "requested", "required", "required"}
 	rules := []string{
 		"DEFAULT", "RULE:^CN=([^,]+).*$/$1/", "RULE:^CN=([^,]+).*$/$1/L,DEFAULT", "RULE:^CN=(.*?),OU=(.*?),O=.*$/$1@$2/L, DEFAULT",
@@ -121,7 +121,7 @@ func (g *generated) generateListeners() {
 	g.set("listener.security.protocol.map", strings.Join(protocols, ",\\\n  "))
 }
 
-func (g *generated) generateACLs() {
+func (g *generatedCluster) generateACLs() {
 	for len(g.acls) < 40 {
 		b := acl.Binding{
 			Pattern: oneOf(g,
@@ -134,7 +134,7 @@ func (g *generated) generateACLs() {
 				"2001:db8:20::/48", "2001:db8:20:0:0:0:0:17", "2001:db8:20::18"),
 			Permission: oneOf(g, acl.Allow, acl.Allow, acl.Allow, acl.Deny),
 		}
-		b.Operation = oneOf(g, append(operations(b.Type), acl.All, acl.All)...)
+		b.Operation = oneOf(g, append(observableOperations(b.Type), acl.All, acl.All)...)
 		if b.Permission == acl.Deny && b.Principal == acl.Everybody && b.Operation == acl.All {
 			b.Host = "10.20.99.0/24" // a wider one would leave little to compare
 		}

@@ -74,15 +74,15 @@ func differential(t *testing.T, seed uint64, version string) {
 	file := must(topology.Load(in.lab))(t)
 	book := must(Open(file))(t)
 	k := startOriginal(t, home, uniqueLab(t, "kafka-"+name), g, properties, file)
-	k.logins = loginsOf(book.listeners, file.Users)
+	k.logins = findLogins(book.listeners, file.Users)
 	results := must(book.check(t.Context(), k, nil))(t)
-	allKept(t, "Kafka with the original properties", results)
+	requireAllPassed(t, "Kafka with the original properties", results)
 
-	counts, identities := map[string]int{}, newFinder(book.policy, book.clientListeners())
+	counts, identities := map[string]int{}, newRequestFinder(book.policy, book.clientListeners())
 	for _, l := range g.listeners {
-		for _, c := range k.clientsOf(l) {
-			if got := k.compareExplain(in, version, l, c, counts); identities.refused[got] != nil {
-				t.Errorf("%+v is %s on listener %s, but the lab says: %s", c, got, l.name, identities.refused[got].Reason)
+		for _, c := range k.clientsFor(l) {
+			if got := k.compareExplain(in, version, l, c, counts); identities.identityGaps[got] != nil {
+				t.Errorf("%+v is %s on listener %s, but the lab says: %s", c, got, l.name, identities.identityGaps[got].Reason)
 			}
 		}
 	}
@@ -92,10 +92,10 @@ func differential(t *testing.T, seed uint64, version string) {
 	t.Logf("lab: %d decisions, %s; explain: %v", len(results), coverage, counts)
 }
 
-// original is Apache Kafka with a generated configuration. The lab only provides its network.
-type original struct {
+// originalKafka is Apache Kafka with a generated configuration. The lab only provides its network.
+type originalKafka struct {
 	t      *testing.T
-	g      *generated
+	g      *generatedCluster
 	dir    string
 	lab    *netlab.Lab
 	roots  *x509.CertPool
@@ -108,9 +108,9 @@ type original struct {
 // client is a credential: a subject as openssl takes it, a SASL user, both or neither.
 type client struct{ subject, user string }
 
-func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generated, properties string, file *topology.Lab) *original {
+func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generatedCluster, properties string, file *topology.Lab) *originalKafka {
 	t.Helper()
-	k := &original{t: t, g: g, dir: t.TempDir(), roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
+	k := &originalKafka{t: t, g: g, dir: t.TempDir(), roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
 	at := func(name string) string { return filepath.Join(k.dir, name) }
 	mustRun(t, "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", at("key.pem"))
 	mustRun(t, "openssl", "req", "-x509", "-key", at("key.pem"), "-subj", "/CN=ca", "-days", "2", "-out", at("ca.crt"))
@@ -136,12 +136,12 @@ func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generated,
 }
 
 // seed creates the SCRAM users and all ACLs, those with CIDR hosts too, whatever the release.
-func (k *original) seed() {
+func (k *originalKafka) seed() {
 	t := k.t
 	options := must(k.connect(k.g.listeners[len(k.g.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
 	admin := must(kgo.NewClient(append(options, kgo.DisableClientMetrics())...))(t)
 	defer admin.Close()
-	err := await(t.Context(), "its own registration", func() (bool, error) {
+	err := waitUntilApplied(t.Context(), "its own registration", func() (bool, error) {
 		brokers, _ := kadm.NewClient(admin).ListBrokers(t.Context()) // refused until it has started
 		return len(brokers) > 0, nil
 	})
@@ -153,14 +153,14 @@ func (k *original) seed() {
 		err = cmp.Or(err, seedSCRAM(t.Context(), admin, m, users))
 	}
 	p := must(newPolicy(&serverconfig.Config{Authorizer: broker.StandardAuthorizer}, k.g.acls, nil))(t)
-	if err = cmp.Or(err, p.seedRules(t.Context(), admin)); err != nil {
+	if err = cmp.Or(err, p.seedACLs(t.Context(), admin)); err != nil {
 		t.Fatal(err)
 	}
-	must(p.awaitRules(t.Context(), admin))(t)
+	must(p.waitForACLs(t.Context(), admin))(t)
 }
 
-// issue has openssl make a certificate, and so choose the string types of its subject.
-func (k *original) issue(subject string, flags ...string) ([]byte, error) {
+// issue creates a certificate with openssl, so that openssl chooses the string types of its subject.
+func (k *originalKafka) issue(subject string, flags ...string) ([]byte, error) {
 	key := filepath.Join(k.dir, "key.pem")
 	return exec.Command("openssl", append([]string{
 		"req", "-new", "-key", key, "-CA", filepath.Join(k.dir, "ca.crt"), "-CAkey", key, "-days", "2", "-utf8", "-subj", subject,
@@ -168,7 +168,7 @@ func (k *original) issue(subject string, flags ...string) ([]byte, error) {
 	}, flags...)...).Output()
 }
 
-func (k *original) certificate(subject string) (tls.Certificate, error) {
+func (k *originalKafka) certificate(subject string) (tls.Certificate, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if c, ok := k.certificates[subject]; ok {
@@ -183,8 +183,8 @@ func (k *original) certificate(subject string) (tls.Certificate, error) {
 	return k.certificates[subject], err
 }
 
-func (k *original) connect(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
-	dial := subnetOf(k.lab, from).Dialer(from)
+func (k *originalKafka) connect(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
+	dial := findSubnet(k.lab, from).Dialer(from)
 	if strings.HasSuffix(l.protocol, "SSL") {
 		config := &tls.Config{RootCAs: k.roots}
 		if c.subject != "" {
@@ -198,16 +198,16 @@ func (k *original) connect(l generatedListener, c client, from netip.Addr) ([]kg
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(k.lab.Nodes()[0].Addr(from.Is6()), l.port).String()), kgo.Dialer(dial)}
 	if strings.HasPrefix(l.protocol, "SASL") && c.user != "" {
-		options = append(options, kgo.SASL(mechanism(l.mechanism, c.user, "secret")))
+		options = append(options, kgo.SASL(saslMechanism(l.mechanism, c.user, "secret")))
 	}
 	return options, nil
 }
 
-func (*original) changes() bool { return true }
-func (*original) node() int32   { return 1 }
+func (*originalKafka) allowsChanges() bool { return true }
+func (*originalKafka) brokerID() int32     { return 1 }
 
-// take connects with the subject and the user name that the generated lab has for a row.
-func (k *original) take(r *Row) (*seat, error) {
+// newClient connects with the subject and the user name that the generated lab has for a row.
+func (k *originalKafka) newClient(r *Row) (*probeClient, error) {
 	found, err := k.logins.find(r.Principal, r.Listener)
 	if err != nil {
 		return nil, err
@@ -232,22 +232,22 @@ func (k *original) take(r *Row) (*seat, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newSeat(options...)
+	return newProbeClient(options...)
 }
 
 // anyAddress returns a random client address, often one at the edge of an ACL's range.
-func (k *original) anyAddress() netip.Addr {
+func (k *originalKafka) anyAddress() netip.Addr {
 	for {
 		prefix := oneOf(k.g, k.lab.Subnets()...).Prefixes[0]
 		edge := netip.MustParseAddr(oneOf(k.g, "10.20.0.17", "10.20.0.18", "10.20.98.255", "10.20.99.0", "10.20.99.255", "10.20.100.0", "2001:db8:20::17", "2001:db8:20::18"))
-		if a := oneOf(k.g, edge, prefix.Addr().Next()); subnetOf(k.lab, a) != nil {
+		if a := oneOf(k.g, edge, prefix.Addr().Next()); findSubnet(k.lab, a) != nil {
 			return a
 		}
 	}
 }
 
-// clientsOf returns the clients to try on a listener, among them one without credentials, and a super user.
-func (k *original) clientsOf(l generatedListener) []client {
+// clientsFor returns the clients to try on a listener, among them one without credentials, and a super user.
+func (k *originalKafka) clientsFor(l generatedListener) []client {
 	all := []client{{}}
 	switch {
 	case l.name == "INTERNAL" && l.protocol == "SSL":
@@ -266,8 +266,9 @@ func (k *original) clientsOf(l generatedListener) []client {
 	return all
 }
 
-// principalFlag is what a user would give explain for a client: a subject as openssl prints or takes it, or a principal.
-func (k *original) principalFlag(c client) string {
+// principalFlag returns the value that a user would pass to acls explain for a client: a subject as openssl prints or
+// accepts it, or a principal.
+func (k *originalKafka) principalFlag(c client) string {
 	switch {
 	case c.user != "":
 		return "User:" + c.user
@@ -282,20 +283,20 @@ func (k *original) principalFlag(c client) string {
 }
 
 // compareExplain sends random requests of one client to Kafka and to acls explain, and returns the principal that explain names.
-func (k *original) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
-	t, who := k.t, k.principalFlag(c)
+func (k *originalKafka) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
+	t, principalArg := k.t, k.principalFlag(c)
 	var queries []acl.Query
 	rows := [][]string{{"principal", "host", "operation", "resourceType", "resourceName", "listener"}}
 	for _, from := range []netip.Addr{k.anyAddress(), k.anyAddress()} {
 		for range 25 {
 			b := oneOf(k.g, k.g.acls...)
-			q := acl.Query{Client: from, Type: b.Type, Name: b.Name, Operation: oneOf(k.g, operations(b.Type)...)}
+			q := acl.Query{Client: from, Type: b.Type, Name: b.Name, Operation: oneOf(k.g, observableOperations(b.Type)...)}
 			if b.Type != acl.Cluster {
 				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.g, "", "1")
 			}
 			if q.Type != acl.Cluster || q.Operation != acl.Create { // its probe also succeeds with CREATE on all topics
 				queries = append(queries, q)
-				rows = append(rows, []string{who, from.String(), q.Operation.String(), q.Type.String(), q.Name, l.name})
+				rows = append(rows, []string{principalArg, from.String(), q.Operation.String(), q.Type.String(), q.Name, l.name})
 			}
 		}
 	}
@@ -305,40 +306,40 @@ func (k *original) compareExplain(in inputs, version string, l generatedListener
 	}
 	r := run(t, binaryPath(t), "acls", "explain", "--acls", in.acls, "--properties", in.properties, "--kafka-version", version,
 		"--batch", writeTo(t, k.dir, "batch.csv", batch.String()), "--format", "json")
-	var answers []struct {
+	var explanations []struct {
 		Principal string
 		Allowed   bool
 		Notes     []string
 	}
-	if err := json.Unmarshal([]byte(r.stdout), &answers); r.ExitCode() != 2 && (err != nil || len(answers) != len(queries)) {
+	if err := json.Unmarshal([]byte(r.stdout), &explanations); r.ExitCode() != 2 && (err != nil || len(explanations) != len(queries)) {
 		t.Fatalf("explain: exit %d: %s%s", r.ExitCode(), r.stdout, r.stderr)
 	}
-	seats := map[netip.Addr]*seat{}
+	clients := map[netip.Addr]*probeClient{}
 	defer func() {
-		for _, s := range seats {
+		for _, s := range clients {
 			s.close()
 		}
 	}()
 	for i, q := range queries {
-		if seats[q.Client] == nil {
-			seats[q.Client] = must(newSeat(must(k.connect(l, c, q.Client))(t)...))(t)
+		if clients[q.Client] == nil {
+			clients[q.Client] = must(newProbeClient(must(k.connect(l, c, q.Client))(t)...))(t)
 		}
-		one := probeOf(q.Type, q.Name, q.Operation, 1)
-		resp, refused := seats[q.Client].ask(t.Context(), one.request)
+		probe := probeFor(q.Type, q.Name, q.Operation, 1)
+		resp, refused := clients[q.Client].request(t.Context(), probe.request)
 		if refused != nil || r.ExitCode() == 2 {
 			if refused == nil || r.ExitCode() != 2 {
-				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", who, l.name, refused, r.ExitCode(), r.stderr)
+				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", principalArg, l.name, refused, r.ExitCode(), r.stderr)
 			}
 			counts["refused"]++
 			return ""
 		}
-		allowed := must(one.decision(resp))(t)
-		counts[verdict(allowed)]++
-		notes := strings.Join(answers[i].Notes, " ")
-		noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, one.name+" still succeeds")
-		if allowed != (answers[i].Allowed || noted) {
-			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], verdict(allowed), answers[i])
+		allowed := must(probe.decision(resp))(t)
+		counts[decisionText(allowed)]++
+		notes := strings.Join(explanations[i].Notes, " ")
+		noted := strings.Contains(notes, "the request still succeeds") || strings.Contains(notes, probe.name+" still succeeds")
+		if allowed != (explanations[i].Allowed || noted) {
+			t.Errorf("%q: Kafka says %s, explain says %+v", rows[i+1], decisionText(allowed), explanations[i])
 		}
 	}
-	return answers[0].Principal
+	return explanations[0].Principal
 }

@@ -20,13 +20,13 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// ran is a finished command.
-type ran struct {
+// commandResult holds the output and the exit status of a finished command.
+type commandResult struct {
 	stdout, stderr string
 	*os.ProcessState
 }
 
-func run(tb testing.TB, name string, args ...string) ran {
+func run(tb testing.TB, name string, args ...string) commandResult {
 	tb.Helper()
 	var stdout, stderr bytes.Buffer
 	cmd := exec.Command(name, args...)
@@ -34,7 +34,7 @@ func run(tb testing.TB, name string, args ...string) ran {
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		tb.Fatal(err)
 	}
-	return ran{stdout.String(), stderr.String(), cmd.ProcessState}
+	return commandResult{stdout.String(), stderr.String(), cmd.ProcessState}
 }
 
 func binaryPath(tb testing.TB) string {
@@ -46,7 +46,7 @@ func binaryPath(tb testing.TB) string {
 	return path
 }
 
-func mustRun(tb testing.TB, name string, args ...string) ran {
+func mustRun(tb testing.TB, name string, args ...string) commandResult {
 	tb.Helper()
 	r := run(tb, name, args...)
 	if r.ExitCode() != 0 {
@@ -90,7 +90,7 @@ func uniqueLab(tb testing.TB, name string) string {
 type inputs struct{ acls, properties, lab string }
 
 // initLab runs lab init on ACLs, as kafka-acls.sh lists them, and the text of a server.properties.
-func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, flags ...string) (inputs, ran) {
+func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, flags ...string) (inputs, commandResult) {
 	tb.Helper()
 	var listing bytes.Buffer
 	if err := aclfile.Write(&listing, aclfile.KafkaACLs, acls); err != nil {
@@ -101,29 +101,29 @@ func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, 
 	return in, mustRun(tb, binaryPath(tb), append([]string{"lab", "init", "--from-acls", in.acls, "--properties", in.properties, "-o", in.lab}, flags...)...)
 }
 
-// checked is the JSON of brokerlab check.
-type checked struct {
+// checkOutput is the JSON output of brokerlab check.
+type checkOutput struct {
 	Target   string
 	Results  []Result
 	Coverage Coverage
 }
 
 // checkLab runs brokerlab check, and fails unless every decision was proven as expected.
-func checkLab(tb testing.TB, path string, flags ...string) checked {
+func checkLab(tb testing.TB, path string, flags ...string) checkOutput {
 	tb.Helper()
 	r := run(tb, binaryPath(tb), append([]string{"check", path, "--format", "json"}, flags...)...)
-	var doc checked
+	var doc checkOutput
 	if err := json.Unmarshal([]byte(r.stdout), &doc); err != nil {
 		tb.Fatalf("check: exit %d: %s", r.ExitCode(), r.stderr)
 	}
-	allKept(tb, doc.Target, doc.Results)
+	requireAllPassed(tb, doc.Target, doc.Results)
 	if r.ExitCode() != 0 {
 		tb.Errorf("check: exit %d: %s", r.ExitCode(), r.stderr)
 	}
 	return doc
 }
 
-func allKept(tb testing.TB, where string, results []Result) {
+func requireAllPassed(tb testing.TB, where string, results []Result) {
 	tb.Helper()
 	wrong := 0
 	for i := range results {
@@ -145,7 +145,7 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:kafka
 `
 
-// everyOperation has an ALLOW, and a DENY under a wider ALLOW, for each operation on each kind of pattern.
+// everyOperation returns an ALLOW, and a DENY under a wider ALLOW, for each operation on each kind of pattern.
 func everyOperation() []acl.Binding {
 	var all []acl.Binding
 	for _, pattern := range []acl.Pattern{
@@ -157,7 +157,7 @@ func everyOperation() []acl.Binding {
 		{Type: acl.TransactionalID, Name: "tx", Kind: acl.Prefixed},
 		{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal},
 	} {
-		for _, op := range append(operations(pattern.Type), acl.All) {
+		for _, op := range append(observableOperations(pattern.Type), acl.All) {
 			allowed, denied := fmt.Sprint("User:allowed", len(all)), fmt.Sprint("User:CN=denied", len(all))
 			all = append(all,
 				acl.Binding{Pattern: pattern, Principal: allowed, Host: "10.1.0.0/24", Operation: op, Permission: acl.Allow},
@@ -165,11 +165,11 @@ func everyOperation() []acl.Binding {
 				acl.Binding{Pattern: pattern, Principal: denied, Host: "*", Operation: acl.All, Permission: acl.Allow})
 		}
 	}
-	// What kafka-acls.sh --producer --idempotent adds, and CREATE both on a topic and on the cluster.
+	// Add the ACLs of kafka-acls.sh --producer --idempotent, and CREATE both on all topics and on the cluster.
 	for _, op := range []acl.Operation{acl.IdempotentWrite, acl.Create} {
-		all = append(all, on(acl.Cluster, acl.ClusterName, "User:producer", op))
+		all = append(all, allowOn(acl.Cluster, acl.ClusterName, "User:producer", op))
 	}
-	return append(all, on(acl.Topic, "orders", "User:producer", acl.Write), on(acl.Topic, "*", "User:producer", acl.Create))
+	return append(all, allowOn(acl.Topic, "orders", "User:producer", acl.Write), allowOn(acl.Topic, "*", "User:producer", acl.Create))
 }
 
 func exercisesAll(t *testing.T, acls []acl.Binding, properties, target string) {
@@ -198,7 +198,7 @@ func TestLongAProductionDumpIsExercised(t *testing.T) {
 			if target == "kafka" {
 				needKafka(t, kafkahome.Default)
 			}
-			exercisesAll(t, company(5000), productionProperties, target)
+			exercisesAll(t, companyACLs(5000), productionProperties, target)
 		})
 	}
 }
@@ -206,13 +206,13 @@ func TestLongAProductionDumpIsExercised(t *testing.T) {
 func TestKerberosPrincipalsLogInByPassword(t *testing.T) {
 	var acls []acl.Binding
 	for _, name := range []string{"etl/worker1@EXAMPLE.COM", "ann@example.com", strings.Repeat("long-", 20), "Zoë", `a "b\c`, "anonymous", "1:2+3=4"} {
-		acls = append(acls, on(acl.Topic, "orders", "User:"+name, acl.Read))
+		acls = append(acls, allowOn(acl.Topic, "orders", "User:"+name, acl.Read))
 	}
 	exercisesAll(t, acls, "listeners=SASL_SSL://:9093\nsasl.enabled.mechanisms=GSSAPI,OAUTHBEARER\nlistener.name.sasl_ssl.ssl.client.auth=required\nsuper.users=User:Zo\\u00eb2\n", "broker")
 }
 
 func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
-	ranged := on(acl.Topic, "orders", "User:ann", acl.Read)
+	ranged := allowOn(acl.Topic, "orders", "User:ann", acl.Read)
 	ranged.Host = "10.0.0.0/8"
 	in, _ := initLab(t, "omitted", []acl.Binding{ranged}, productionProperties+"allow.everyone.if.no.acl.found=true\ninter.broker.protocol.version=3.7\n")
 	doc := checkLab(t, in.lab)
@@ -231,12 +231,12 @@ func TestOmittedACLsStillCloseTheirResource(t *testing.T) {
 }
 
 func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
-	acls := []acl.Binding{on(acl.Cluster, acl.ClusterName, "User:ops", acl.Create), on(acl.Topic, "pay", "User:ops", acl.Describe), deny(on(acl.Topic, "pay", "User:ops", acl.Create))}
+	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.Create), allowOn(acl.Topic, "pay", "User:ops", acl.Describe), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Create))}
 	in, _ := initLab(t, "bypass", acls, productionProperties)
 	text := string(must(os.ReadFile(in.lab))(t))
 	for expected, want := range map[string]Outcome{"deny": Unproven, "allow": Kept} {
 		writeTo(t, "", in.lab, text+"  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {CREATE: "+expected+"}}\n")
-		var doc checked
+		var doc checkOutput
 		if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
 			t.Fatal(err)
 		}
@@ -251,11 +251,11 @@ func TestADenialThatKafkaBypassesNeverPasses(t *testing.T) {
 }
 
 func TestADenialOfDeleteIsUnprovenBesideAllOnTheCluster(t *testing.T) {
-	acls := []acl.Binding{on(acl.Cluster, acl.ClusterName, "User:ops", acl.All), deny(on(acl.Topic, "pay", "User:ops", acl.Delete))}
+	acls := []acl.Binding{allowOn(acl.Cluster, acl.ClusterName, "User:ops", acl.All), deny(allowOn(acl.Topic, "pay", "User:ops", acl.Delete))}
 	in, _ := initLab(t, "deletion", acls, productionProperties)
 	const row = "  - {principal: 'User:ops', from: 203.0.113.1, resource: 'Topic:pay', operations: {DELETE: deny}}\n"
 	writeTo(t, "", in.lab, string(must(os.ReadFile(in.lab))(t))+row)
-	var doc checked
+	var doc checkOutput
 	if err := json.Unmarshal([]byte(mustRun(t, binaryPath(t), "check", in.lab, "--format", "json").stdout), &doc); err != nil {
 		t.Fatal(err)
 	}

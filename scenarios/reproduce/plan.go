@@ -18,28 +18,30 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Source is what is known of the cluster that is to be reproduced.
+// Source describes the cluster that is to be reproduced.
 type Source struct {
-	Name       string // of the lab
+	Name       string // the name of the lab
 	Rules      []acl.Binding
-	Properties map[string]string // of a broker's server.properties
-	RulesFile  string            // how the lab file calls the file of the rules; "": the rules are written into it
+	Properties map[string]string // a broker's server.properties
+	// RulesFile is the path by which the lab file refers to the ACL file. If it is empty, the lab gets a copy of the ACLs.
+	RulesFile string
 
-	// KafkaVersion is the release that the cluster runs, such as 3.9.1. Without it the properties imply one, or 4.4 is assumed.
+	// KafkaVersion is the release that the cluster runs, such as 3.9.1. If it is empty, it is inferred from the
+	// properties, or 4.4 is assumed.
 	KafkaVersion string
 }
 
-// Setup is a lab that reproduces a cluster's rules.
+// Setup describes a lab that reproduces a cluster's ACLs, which its fields call rules.
 type Setup struct {
 	Name      string
-	Node      string // of the broker
+	Node      string // the name of the broker's node
 	Addresses []netip.Addr
-	Listeners []string // as Kafka writes them
+	Listeners []string // in the format of Kafka's listeners config
 	Config    map[string]string
 	Subnets   []topology.Subnet
 	Users     []topology.User
 	Topics    []topology.Topic // Plan leaves it empty: Kafka checks authorization before it checks that a topic exists
-	Rules     []acl.Binding    // without Omitted
+	Rules     []acl.Binding    // the ACLs that the lab creates, without Omitted
 	RulesFile string
 	Expect    []Row
 	Notes     []string // assumptions, and how the lab differs from the cluster
@@ -47,10 +49,11 @@ type Setup struct {
 	Omitted []acl.Binding // ACLs with a CIDR host or a full Kerberos name that match no client of the cluster
 	Gaps    []Gap         // the ACLs that Expect does not exercise
 
-	Replay *Replay // only from [PlanReplay]
+	Replay *Replay // set only by [PlanReplay]
 }
 
-// Row is what one principal may do to one resource from one address.
+// Row holds the expected decisions for one principal, client address and resource. Cells has one entry for each
+// operation.
 type Row struct {
 	Principal string
 	From      netip.Addr
@@ -64,21 +67,21 @@ func (r *Row) query(op acl.Operation) acl.Query {
 	return acl.Query{Principal: r.Principal, Client: r.From, Operation: op, Type: r.Type, Name: r.Name}
 }
 
-// Expected is what the rules say of one operation.
+// Expected is the decision that is expected for one operation.
 type Expected struct {
 	Operation acl.Operation
 	Allow     bool
-	Rule      int // the number of the rule that decides, from 1; 0: none does
+	Rule      int // the number of the deciding ACL, starting at 1; 0 if none is named
 }
 
-// Limits of a source.
+// The maximum numbers of ACLs and principals in a [Source].
 const (
 	MaxACLs       = 200_000
 	MaxPrincipals = 20_000
 )
 
-// Plan plans the lab for a cluster's ACLs. The same source gives the same setup. The error joins all that is wrong with the
-// source.
+// Plan plans the lab for a cluster's ACLs. The same source always gives the same setup. The error joins the problems of
+// the source.
 func Plan(source Source) (*Setup, error) {
 	version, err := kafkaversion.ForFiles(source.KafkaVersion, &serverconfig.Config{Properties: source.Properties})
 	if err != nil {
@@ -91,7 +94,8 @@ func Plan(source Source) (*Setup, error) {
 	return PlanFor(source, config, version, nil)
 }
 
-// withSourceProblems adds what is wrong with the source's ACLs and super users to err, which may be nil.
+// withSourceProblems joins the problems of the source's ACLs to err, which may be nil. If the result is an error, it
+// also joins the problems of super.users.
 func withSourceProblems(source Source, err error) error {
 	if err = errors.Join(checkACLs(source.Rules), err); err == nil {
 		return nil
@@ -102,14 +106,14 @@ func withSourceProblems(source Source, err error) error {
 	return err
 }
 
-// PlanFor is [Plan] for properties that are already resolved, and a Kafka version that was determined elsewhere, such as by a live
-// cluster. It changes config. The warnings of reading the source become notes.
+// PlanFor is like [Plan], for properties that are already resolved and a Kafka version that was determined elsewhere,
+// such as from a live cluster. It modifies config. The warnings from reading the source become notes.
 func PlanFor(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string) (*Setup, error) {
-	return planWith(source, config, version, warnings, nil)
+	return planWithClients(source, config, version, warnings, nil)
 }
 
-// planWith is [PlanFor] for a lab that also has users for some clients.
-func planWith(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity) (*Setup, error) {
+// planWithClients is like [PlanFor], and also gives the lab a user for each of clients.
+func planWithClients(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity) (*Setup, error) {
 	err := withSourceProblems(source, nil)
 	if err != nil {
 		return nil, err
@@ -120,11 +124,11 @@ func planWith(source Source, config *serverconfig.Config, version kafkaversion.V
 			s.Notes = append(s.Notes, w)
 		}
 	}
-	s.takeACLs(source, config, version)
+	s.splitACLs(source, config, version)
 	if !config.ListenersSet && config.Properties["advertised.listeners"] == "" {
 		s.assumeListeners(config)
 	}
-	err = s.takeConfig(config)
+	err = s.copyAccessConfig(config)
 	if err != nil {
 		return nil, err
 	}
@@ -133,64 +137,66 @@ func planWith(source Source, config *serverconfig.Config, version kafkaversion.V
 	if err != nil {
 		return nil, err
 	}
-	f := newFinder(p, p.listeners)
-	planned, gaps := planProbes(f)
+	f := newRequestFinder(p, p.listeners)
+	planned, gaps := planRequests(f)
 	rows, senders := planned.rows()
 	if len(rows) == 0 {
 		return nil, errors.New("no client can authenticate on any listener: found no certificate subject that ssl.principal.mapping.rules map")
 	}
 	s.Expect, s.Gaps, s.Users = rows, gaps, labUsers(slices.Concat(senders, clients))
-	s.Node, s.Addresses, s.Subnets = nodeName(f), f.land.nodes, f.land.subnets()
-	s.Notes = append(s.Notes, f.land.notes...)
+	s.Node, s.Addresses, s.Subnets = nodeName(f), f.addresses.brokerAddresses, f.addresses.subnets()
+	s.Notes = append(s.Notes, f.addresses.notes...)
 	s.noteClients(f)
 	s.noteVersion(p, version)
 	return s, nil
 }
 
-func (s *Setup) note(format string, args ...any) {
+func (s *Setup) addNote(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// checkACLs returns the first problems of the ACLs.
+// checkACLs validates the ACLs and their number, and returns the first problems that it finds.
 func checkACLs(acls []acl.Binding) error {
-	const listed, anyLevel = 20, 1<<15 - 1
-	const smaller = "reproduce the ACLs of some principals at a time (kafka-acls.sh --list --principal)"
+	const maxListed, anyLevel = 20, 1<<15 - 1
+	const splitHint = "reproduce the ACLs of some principals at a time (kafka-acls.sh --list --principal)"
 	switch {
 	case len(acls) == 0:
 		return errors.New("there are no ACLs to reproduce")
 	case len(acls) > MaxACLs:
-		return fmt.Errorf("there are %d ACLs, and a lab takes at most %d: %s", len(acls), MaxACLs, smaller)
+		return fmt.Errorf("there are %d ACLs, and a lab takes at most %d: %s", len(acls), MaxACLs, splitHint)
 	}
 	var errs []error
 	principals := map[string]bool{}
 	for i, b := range acls {
 		principals[b.Principal] = true
-		anywhere := b
-		anywhere.Host = acl.AnyHost // releases before 4.4 store any host
-		switch refusal := acl.Validate(anywhere, anyLevel); {
-		case len(errs) == listed:
-		case refusal != nil:
-			errs = append(errs, fmt.Errorf("ACL %d is invalid in Kafka: %s", i+1, refusal.Message))
+		withAnyHost := b
+		withAnyHost.Host = acl.AnyHost // releases before 4.4 accept any host
+		switch invalid := acl.Validate(withAnyHost, anyLevel); {
+		case len(errs) == maxListed:
+		case invalid != nil:
+			errs = append(errs, fmt.Errorf("ACL %d is invalid in Kafka: %s", i+1, invalid.Message))
 		case b.Host == "":
 			errs = append(errs, fmt.Errorf("ACL %d has no host", i+1))
 		case b.Principal == "User:"+adminUser:
 			errs = append(errs, fmt.Errorf("ACL %d: the principal %s is the lab's own: rename it in the ACL file", i+1, b.Principal))
 		case slices.ContainsFunc([]string{b.Principal, b.Host, b.Name}, func(s string) bool { return !utf8.ValidString(s) || strings.ContainsRune(s, 0) }):
-			errs = append(errs, fmt.Errorf("ACL %d has a zero byte or invalid UTF-8: %q", i+1, short(b)))
+			errs = append(errs, fmt.Errorf("ACL %d has a zero byte or invalid UTF-8: %q", i+1, aclSummary(b)))
 		}
 	}
 	if len(principals) > MaxPrincipals {
-		errs = append(errs, fmt.Errorf("the ACLs name %d principals, and a lab takes at most %d: %s", len(principals), MaxPrincipals, smaller))
+		errs = append(errs, fmt.Errorf("the ACLs name %d principals, and a lab takes at most %d: %s", len(principals), MaxPrincipals, splitHint))
 	}
 	return errors.Join(errs...)
 }
 
-// takeACLs omits the ACLs that match no client because of a slash in the host or a full Kerberos name. The lab's broker would obey or refuse them.
-func (s *Setup) takeACLs(source Source, config *serverconfig.Config, version kafkaversion.Version) {
+// splitACLs removes duplicates, and divides the source's ACLs into Rules and Omitted. An ACL is omitted if it matches
+// no client of the cluster because its host has a slash or its principal is a full Kerberos name. The lab's broker
+// would apply or reject such an ACL.
+func (s *Setup) splitACLs(source Source, config *serverconfig.Config, version kafkaversion.Version) {
 	seen := make(map[acl.Binding]bool, len(source.Rules))
 	for _, b := range source.Rules {
 		switch {
-		case seen[b]: // a cluster stores it once
+		case seen[b]: // a cluster stores a repeated ACL once
 		case acl.IsCIDR(b.Host) && (!version.CIDR || !b.HasRange()), aclexplain.IsLongKerberosName(config, b.Principal):
 			s.Omitted = append(s.Omitted, b)
 		default:
@@ -199,15 +205,16 @@ func (s *Setup) takeACLs(source Source, config *serverconfig.Config, version kaf
 		seen[b] = true
 	}
 	if repeated := len(source.Rules) - len(seen); repeated > 0 {
-		s.note("repeated ACLs (%d) count once", repeated)
+		s.addNote("repeated ACLs (%d) count once", repeated)
 	}
 	if len(s.Rules) == len(source.Rules) {
 		s.RulesFile = source.RulesFile
 	}
 }
 
-// nodeName returns a name for the broker that is no principal's common name: a Kafka node is a super user of its lab.
-func nodeName(f *finder) string {
+// nodeName returns a name for the broker that is not the common name of any principal, because a Kafka node is a super
+// user of its lab.
+func nodeName(f *requestFinder) string {
 	for name := "broker1"; ; name = "lab-" + name {
 		if _, taken := f.identities["User:CN="+name]; !taken {
 			return name
@@ -215,11 +222,11 @@ func nodeName(f *finder) string {
 	}
 }
 
-// noteClients says where the principals of the lab may surprise, and which the lab cannot test.
-func (s *Setup) noteClients(f *finder) {
-	for _, name := range slices.Sorted(maps.Keys(f.super)) {
-		if gap := f.refused[name]; gap != nil {
-			s.note("the super user %s is not tested: %s", name, gap.Reason)
+// noteClients adds notes about principals that behave unexpectedly, and about those that the lab cannot test.
+func (s *Setup) noteClients(f *requestFinder) {
+	for _, name := range slices.Sorted(maps.Keys(f.superUsers)) {
+		if gap := f.identityGaps[name]; gap != nil {
+			s.addNote("the super user %s is not tested: %s", name, gap.Reason)
 		}
 	}
 	subjects := 0
@@ -229,22 +236,23 @@ func (s *Setup) noteClients(f *finder) {
 		}
 	}
 	if subjects > 0 {
-		s.note("principals that look like certificate subjects (%d) log in as SASL users of those names, because no listener has the "+
+		s.addNote("principals that look like certificate subjects (%d) log in as SASL users of those names, because no listener has the "+
 			"protocol SSL. On SASL_SSL a client certificate never decides the principal", subjects)
 	}
 	for _, l := range f.listeners {
 		switch {
-		case l.AdmitsAnonymous() && f.isSuper(principal.Anonymous):
-			s.note("listener %s admits anonymous clients, and %s is a super user: ACLs do not restrict them", l.Name, principal.Anonymous)
+		case l.AdmitsAnonymous() && f.isSuperUser(principal.Anonymous):
+			s.addNote("listener %s admits anonymous clients, and %s is a super user: ACLs do not restrict them", l.Name, principal.Anonymous)
 		case l.Protocol == "SSL" && !l.UsesCertificate():
-			s.note("listener %s does not ask for client certificates (ssl.client.auth is none): every client on it is %s", l.Name, principal.Anonymous)
-		case !slices.ContainsFunc(f.unknown, func(id identity) bool { return id.listener == l.Name }):
-			s.note("no unknown principal is tested on listener %s: found no certificate subject that its rules map to one", l.Name)
+			s.addNote("listener %s does not ask for client certificates (ssl.client.auth is none): every client on it is %s", l.Name, principal.Anonymous)
+		case !slices.ContainsFunc(f.unknownClients, func(id identity) bool { return id.listener == l.Name }):
+			s.addNote("no unknown principal is tested on listener %s: found no certificate subject that its rules map to one", l.Name)
 		}
 	}
 }
 
-// noteVersion states the Kafka version where CIDR hosts make it matter, and how many decisions the other side of 4.4 changes.
+// noteVersion adds a note about the Kafka version if there are ACLs with CIDR hosts, which only 4.4 and later support.
+// Where it matters, the note counts the expected decisions that would differ with or without that support.
 func (s *Setup) noteVersion(p *policy, version kafkaversion.Version) {
 	all := slices.Concat(s.Rules, s.Omitted)
 	ranges := acl.CountCIDR(all)
@@ -265,12 +273,12 @@ func (s *Setup) noteVersion(p *policy, version kafkaversion.Version) {
 	const list = "brokerlab acls diff --upgrade lists such decisions"
 	switch {
 	case !version.CIDR:
-		s.note("%s: ACLs with CIDR hosts (%d) have no effect and are omitted. An upgrade to 4.4 changes %d of the expected decisions; %s",
+		s.addNote("%s: ACLs with CIDR hosts (%d) have no effect and are omitted. An upgrade to 4.4 changes %d of the expected decisions; %s",
 			version, ranges, changed, list)
 	case version.Known:
-		s.note("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges", version, ranges)
+		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges", version, ranges)
 	default:
-		s.note("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges. Before 4.4 they match no client, which reverses %d of the "+
+		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges. Before 4.4 they match no client, which reverses %d of the "+
 			"expected decisions; %s. Give lab init --kafka-version for an older cluster", version, ranges, changed, list)
 	}
 }

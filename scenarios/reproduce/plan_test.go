@@ -15,8 +15,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// example is the source that examples/acls has.
-func example(t *testing.T) Source {
+// exampleSource returns the source in examples/acls.
+func exampleSource(t *testing.T) Source {
 	t.Helper()
 	rules, err := ReadRules("../../examples/acls/acls.txt")
 	if err != nil {
@@ -29,7 +29,7 @@ func example(t *testing.T) Source {
 	return Source{Name: "reproduced", Rules: rules, Properties: p.Map()}
 }
 
-func planOf(t *testing.T, s Source) *Setup {
+func mustPlan(t *testing.T, s Source) *Setup {
 	t.Helper()
 	setup, err := Plan(s)
 	if err != nil {
@@ -38,7 +38,7 @@ func planOf(t *testing.T, s Source) *Setup {
 	return setup
 }
 
-func parsed(t *testing.T, text []byte) *topology.Lab {
+func mustParse(t *testing.T, text []byte) *topology.Lab {
 	t.Helper()
 	lab, err := topology.Parse("lab.yaml", text)
 	if err != nil {
@@ -47,19 +47,19 @@ func parsed(t *testing.T, text []byte) *topology.Lab {
 	return lab
 }
 
-func TestTheSameSourceGivesTheSameLabFileAndOneThatCanBeUsed(t *testing.T) {
-	first := planOf(t, example(t)).YAML()
+func TestPlanIsDeterministicAndItsLabFileIsValid(t *testing.T) {
+	first := mustPlan(t, exampleSource(t)).YAML()
 	for range 20 {
-		if again := planOf(t, example(t)).YAML(); !bytes.Equal(first, again) {
+		if again := mustPlan(t, exampleSource(t)).YAML(); !bytes.Equal(first, again) {
 			t.Fatalf("a second plan differs:\n%s\n%s", first, again)
 		}
 	}
-	lab := parsed(t, first)
+	lab := mustParse(t, first)
 	book, err := Open(lab)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := len(book.Rules), len(example(t).Rules); got != want {
+	if got, want := len(book.Rules), len(exampleSource(t).Rules); got != want {
 		t.Errorf("rules = %d, want %d", got, want)
 	}
 	if err := book.LogIns(lab.Users); err != nil {
@@ -90,14 +90,14 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 		{"::/1", "8000::/1"},
 		{"bad/path", "example.com", "10.0.0.1-10.0.0.9", "::ffff:10.0.0.5"},
 	} {
-		l := survey(hosts)
-		for i, a := range l.plots {
-			for _, b := range l.plots[:i] {
+		l := planAddresses(hosts)
+		for i, a := range l.networks {
+			for _, b := range l.networks[:i] {
 				if a.prefix.Overlaps(b.prefix) {
 					t.Errorf("%v: subnets %s and %s overlap", hosts, a.prefix, b.prefix)
 				}
 			}
-			for _, node := range l.nodes {
+			for _, node := range l.brokerAddresses {
 				if a.prefix.Contains(node) {
 					t.Errorf("%v: the broker's %s is in subnet %s", hosts, node, a.prefix)
 				}
@@ -116,15 +116,15 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 			return b.String()
 		}
 		for _, c := range l.classes {
-			if !slices.ContainsFunc(l.plots, func(p plot) bool { return p.prefix.Contains(c.example) }) {
+			if !slices.ContainsFunc(l.networks, func(p clientNetwork) bool { return p.prefix.Contains(c.example) }) {
 				t.Errorf("%v: %s is in no subnet", hosts, c.example)
 			}
 			seen[signature(c.example)] = true
 		}
-		// Whatever address a client could have is like one of the examples.
+		// Every address that a client could have is matched by the same hosts as one of the examples.
 		for _, p := range append(slices.Collect(maps.Keys(prefixSet(hosts))), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("2a00::/16")) {
 			for _, a := range []netip.Addr{p.Masked().Addr(), cidr.Last(p.Masked()), p.Masked().Addr().Prev(), cidr.Last(p.Masked()).Next()} {
-				if !a.IsValid() || overlapsAny(netip.PrefixFrom(a, a.BitLen()), reserved(a.Is6())) {
+				if !a.IsValid() || overlapsAny(netip.PrefixFrom(a, a.BitLen()), reservedRanges(a.Is6())) {
 					continue
 				}
 				if !seen[signature(a)] {
@@ -138,14 +138,14 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 func prefixSet(hosts []string) map[netip.Prefix]bool {
 	set := map[netip.Prefix]bool{}
 	for _, h := range hosts {
-		if p, _ := rangeOf(h); p.IsValid() {
+		if p, _ := hostRange(h); p.IsValid() {
 			set[p] = true
 		}
 	}
 	return set
 }
 
-func TestCertificatesAreFoundForWhatMappingRulesMake(t *testing.T) {
+func TestSubjectsAreFoundForMappedPrincipals(t *testing.T) {
 	for _, test := range []struct {
 		rules, name string
 		found       bool
@@ -172,17 +172,17 @@ func TestCertificatesAreFoundForWhatMappingRulesMake(t *testing.T) {
 		if strings.HasSuffix(got, "=") {
 			t.Errorf("SubjectFor(%q) with %s = %q, want no attribute without a value", test.name, test.rules, got)
 		}
-		if _, ok := unknownOn(principal.Listener{Protocol: "SSL", ClientAuth: "required", Rules: rules}, map[string]bool{"User:" + test.name: true}); !ok {
+		if _, ok := unknownIdentity(principal.Listener{Protocol: "SSL", ClientAuth: "required", Rules: rules}, map[string]bool{"User:" + test.name: true}); !ok {
 			t.Errorf("%s: found no unknown principal", test.rules)
 		}
 	}
 }
 
 func TestDeletingAnACLLeavesTheExpectationsOfOthersValid(t *testing.T) {
-	rules := []acl.Binding{rule("User:ann", "*", "a"), rule("User:bob", "*", "b")}
-	before, after, _ := strings.Cut(string(planOf(t, Source{Name: "x", Rules: rules, Properties: example(t).Properties}).YAML()), "\nacls:\n")
+	rules := []acl.Binding{allowRead("User:ann", "*", "a"), allowRead("User:bob", "*", "b")}
+	before, after, _ := strings.Cut(string(mustPlan(t, Source{Name: "x", Rules: rules, Properties: exampleSource(t).Properties}).YAML()), "\nacls:\n")
 	_, after, _ = strings.Cut(after, "\n")
-	book, err := Open(parsed(t, []byte(before+"\nacls:\n"+after)))
+	book, err := Open(mustParse(t, []byte(before+"\nacls:\n"+after)))
 	if err != nil {
 		t.Fatal(err)
 	}

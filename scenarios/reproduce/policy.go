@@ -10,16 +10,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// policy is everything that decides access on one broker. It is not modified once it is in use.
+// policy holds everything that decides access on one broker. It is not modified once it is in use.
 type policy struct {
 	acls        []acl.Binding
-	omitted     []acl.Binding       // match no client, and only count for allow.everyone.if.no.acl.found
-	number      map[acl.Binding]int // in acls, from 1; that of the first of equal ACLs
-	entries     []aclsource.Entry   // acls and omitted with their places; only of a lab file
-	super       map[string]struct{}
+	omitted     []acl.Binding       // ACLs that match no client, and matter only for allow.everyone.if.no.acl.found
+	number      map[acl.Binding]int // each ACL's position in acls, starting at 1; equal ACLs have that of the first
+	entries     []aclsource.Entry   // acls and omitted, with their files and lines; set only for a lab file
+	superUsers  map[string]struct{}
 	listeners   []principal.Listener
-	interBroker string          // the name of one of listeners, or of none
-	authorizer  *acl.Authorizer // nil: the broker has none, and allows everything
+	interBroker string          // the name of the inter-broker listener, which may not be in listeners
+	authorizer  *acl.Authorizer // nil if the broker has no authorizer, and so allows everything
 }
 
 func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*policy, error) {
@@ -27,7 +27,7 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 	if err != nil {
 		return nil, fmt.Errorf("super.users: %w", err)
 	}
-	p := &policy{acls: acls, omitted: omitted, number: make(map[acl.Binding]int, len(acls)), super: super, interBroker: config.InterBroker}
+	p := &policy{acls: acls, omitted: omitted, number: make(map[acl.Binding]int, len(acls)), superUsers: super, interBroker: config.InterBroker}
 	for i, b := range slices.Backward(acls) {
 		p.number[b] = i + 1
 	}
@@ -41,11 +41,11 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 	return p, nil
 }
 
-// omittedHost is the host of the ACL that stands in for omitted ones. No client address is printed like it.
+// omittedHost is the host of the placeholder ACLs that replace omitted ones. It matches no client address.
 const omittedHost = "omitted"
 
-// stored returns the ACLs that the lab's broker stores. With allow.everyone.if.no.acl.found, each omitted ACL has a stand-in that
-// matches no client: without it the resource would be open to everyone.
+// stored returns the ACLs that the lab's broker stores. With allow.everyone.if.no.acl.found, each omitted ACL is
+// replaced by a placeholder that matches no client. Without that, its resource could be open to everyone.
 func (p *policy) stored() []acl.Binding {
 	if p.authorizer == nil || !p.authorizer.AllowEveryone {
 		return p.acls
@@ -58,12 +58,12 @@ func (p *policy) stored() []acl.Binding {
 	return all
 }
 
-func (p *policy) isSuper(name string) bool {
-	_, super := p.super[name]
+func (p *policy) isSuperUser(name string) bool {
+	_, super := p.superUsers[name]
 	return super
 }
 
-// reason returns the decision and what makes it.
+// reason returns the decision on q and its cause.
 func (p *policy) reason(q acl.Query) acl.Reason {
 	if p.authorizer == nil {
 		return acl.Reason{Allowed: true, Rule: acl.DefaultAllow}
@@ -71,19 +71,19 @@ func (p *policy) reason(q acl.Query) acl.Reason {
 	return p.authorizer.Reason(q)
 }
 
-// may reports whether the sender of q may do another operation.
-func (p *policy) may(q acl.Query, op acl.Operation, t acl.ResourceType, name string) bool {
+// allows reports whether the sender of q may perform op on the given resource.
+func (p *policy) allows(q acl.Query, op acl.Operation, t acl.ResourceType, name string) bool {
 	q.Operation, q.Type, q.Name = op, t, name
 	return p.authorizer == nil || p.authorizer.Authorize(q)
 }
 
-// decides reports whether the ACL of this number is one of those that decide q.
+// decides reports whether the ACL with this number is one of those that decide q.
 func (p *policy) decides(number int, q acl.Query) bool {
 	b, r := p.acls[number-1], p.reason(q)
 	return r.Rule == acl.MatchingRule && acl.WhyNot(b, q) == acl.Applies && (b.Permission == acl.Allow) == r.Allowed
 }
 
-// reasonText names what decides, an ACL with its number.
+// reasonText describes the cause of a decision. An ACL is shown with its number.
 func (p *policy) reasonText(r acl.Reason) string {
 	switch {
 	case p.authorizer == nil:
@@ -91,36 +91,40 @@ func (p *policy) reasonText(r acl.Reason) string {
 	case r.Deciding == nil:
 		return r.String()
 	}
-	return fmt.Sprintf("%d: %s", p.number[*r.Deciding], short(*r.Deciding))
+	return fmt.Sprintf("%d: %s", p.number[*r.Deciding], aclSummary(*r.Deciding))
 }
 
-// obscured explains why the request for q succeeds whatever the decision on q is: another permission of its sender is enough.
-// It returns "" if the request shows the decision.
-func (p *policy) obscured(q acl.Query) string {
+// sufficientPermission describes another permission of q's sender that makes the request succeed, whatever the decision
+// on q is. It returns "" if there is none, so that the response shows the decision.
+func (p *policy) sufficientPermission(q acl.Query) string {
 	switch {
 	case p.authorizer == nil:
 		return ""
 	case q.Operation == acl.Delete && p.authorizer.Authorize(q):
 		return "" // the probe is DeleteRecords, for which no other permission is enough
-	case q.Type == acl.Cluster && q.Operation == acl.Create && p.may(q, acl.Create, acl.Topic, probeTopic):
+	case q.Type == acl.Cluster && q.Operation == acl.Create && p.allows(q, acl.Create, acl.Topic, probeTopic):
 		return "CREATE on all topics is enough"
 	}
 	return p.authorizer.Bypass(q)
 }
 
-// bypassed explains why a q that its own ACLs deny succeeds all the same, or returns "". Such a denial must never pass a check.
-func (p *policy) bypassed(q acl.Query) string { return p.bypassedBy(q, p.obscured(q)) }
+// bypassReason explains why the request for q succeeds although the ACLs deny q, or returns "". Such a denial must
+// never pass a check.
+func (p *policy) bypassReason(q acl.Query) string {
+	return p.bypassReasonGiven(q, p.sufficientPermission(q))
+}
 
-// bypassedBy is [policy.bypassed] for a caller that has the result of [policy.obscured].
-func (p *policy) bypassedBy(q acl.Query, obscured string) string {
-	if obscured != "" && !p.may(q, q.Operation, q.Type, q.Name) {
-		return "the denial has no effect: " + obscured
+// bypassReasonGiven is like [policy.bypassReason], for a caller that already has the result of
+// [policy.sufficientPermission].
+func (p *policy) bypassReasonGiven(q acl.Query, otherPermission string) string {
+	if otherPermission != "" && !p.allows(q, q.Operation, q.Type, q.Name) {
+		return "the denial has no effect: " + otherPermission
 	}
 	return ""
 }
 
-// short is an ACL as JSON and JUnit name it. Text for people has [aclsource.Text].
-func short(b acl.Binding) string {
+// aclSummary formats an ACL for the JSON and JUnit reports. Text for people uses [aclsource.Text].
+func aclSummary(b acl.Binding) string {
 	name := resourceText(b.Type, b.Name)
 	if b.Kind == acl.Prefixed {
 		name += "…"

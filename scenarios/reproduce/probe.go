@@ -13,18 +13,18 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
-// A probe is a request that needs one right and nothing else.
+// probe is a request that needs exactly one permission, so that its response shows the decision on that permission.
 type probe struct {
-	name    string // as people know the request
-	request kmsg.Request
-	code    func(kmsg.Response) int16
+	name      string // the API's name, such as Fetch
+	request   kmsg.Request
+	errorCode func(kmsg.Response) int16
 }
 
-// of makes a probe whose code is in an answer of type R.
-func of[R kmsg.Response](name string, request kmsg.Request, code func(R) int16) *probe {
+// newProbe returns a probe that reads its error code from a response of type R.
+func newProbe[R kmsg.Response](name string, request kmsg.Request, code func(R) int16) *probe {
 	return &probe{name, request, func(resp kmsg.Response) int16 {
-		if answer, ok := resp.(R); ok {
-			return code(answer)
+		if typed, ok := resp.(R); ok {
+			return code(typed)
 		}
 		return kerr.UnknownServerError.Code
 	}}
@@ -33,23 +33,23 @@ func of[R kmsg.Response](name string, request kmsg.Request, code func(R) int16) 
 // decision reads the authorizer's decision from a response. Only an error that Kafka returns after authorization counts as
 // allowed: any other, such as a timeout, shows no decision.
 func (p *probe) decision(resp kmsg.Response) (allowed bool, err error) {
-	code := p.code(resp)
+	code := p.errorCode(resp)
 	got := kerr.TypedErrorForCode(code)
 	switch {
 	case slices.Contains([]*kerr.Error{
 		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
 	}, got):
 		return false, nil
-	case code == 0, slices.Contains(afterAuthorization(kmsg.Key(p.request.Key())), got):
+	case code == 0, slices.Contains(errorsAfterAuthorization(kmsg.Key(p.request.Key())), got):
 		return true, nil
 	}
 	return false, fmt.Errorf("%s: the response is %s (%d), which shows no decision", p.name, got.Message, code)
 }
 
-// afterAuthorization returns the errors that a probe gets only if it was authorized.
-func afterAuthorization(key kmsg.Key) []*kerr.Error {
+// errorsAfterAuthorization returns the errors that a probe can get only after it has been authorized.
+func errorsAfterAuthorization(key kmsg.Key) []*kerr.Error {
 	coordinator := []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator}
-	switch key { //nolint:exhaustive // the requests that probes send
+	switch key { //nolint:exhaustive // only the APIs that probes use
 	case kmsg.Produce, kmsg.Fetch, kmsg.DeleteRecords, kmsg.Metadata:
 		return []*kerr.Error{
 			kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.InvalidTopicException,
@@ -75,28 +75,29 @@ func afterAuthorization(key kmsg.Key) []*kerr.Error {
 	return nil
 }
 
-// versions bounds the versions of requests to those that name topics, not ids, and that every Kafka from 2.8 on has.
-func versions() *kversion.Versions {
+// maxVersions caps the request versions, so that requests identify topics by name and not by ID, and work with every
+// Kafka from 2.8 on.
+func maxVersions() *kversion.Versions {
 	v := kversion.Stable()
-	for key, most := range map[kmsg.Key]int16{
+	for key, version := range map[kmsg.Key]int16{
 		kmsg.Produce: 9, kmsg.Fetch: 12, kmsg.Metadata: 9, kmsg.JoinGroup: 7, kmsg.FindCoordinator: 3, kmsg.InitProducerID: 4,
 		kmsg.AddPartitionsToTxn: 5, kmsg.DescribeGroups: 5, kmsg.CreateTopics: 7, kmsg.DescribeCluster: 1,
 	} {
-		v.SetMaxKeyVersion(int16(key), most)
+		v.SetMaxKeyVersion(int16(key), version)
 	}
 	return v
 }
 
-// hasProbe reports whether a request shows the decision on q.
+// hasProbe reports whether there is a request that shows the decision on q.
 func hasProbe(q acl.Query) bool {
-	// Kafka refuses to create its metadata log before it checks ACLs.
-	return slices.Contains(operations(q.Type), q.Operation) && (q.Operation != acl.Create || q.Name != "__cluster_metadata")
+	// Kafka rejects the creation of its metadata topic before it checks ACLs.
+	return slices.Contains(observableOperations(q.Type), q.Operation) && (q.Operation != acl.Create || q.Name != "__cluster_metadata")
 }
 
-// probeOf is the request that shows a decision in a lab, or nil where the operation is shown by no request of its own. It
-// changes nothing but the lab's own resources, and of them as little as can be.
-func probeOf(t acl.ResourceType, name string, op acl.Operation, node int32) *probe {
-	switch t { //nolint:exhaustive // of the others there is no request
+// probeFor returns the probe for an operation on a resource, or nil if no request shows that operation. A probe changes
+// as little as possible, but only those for which [isReadOnly] is true are safe outside a lab.
+func probeFor(t acl.ResourceType, name string, op acl.Operation, node int32) *probe {
+	switch t { //nolint:exhaustive // other resource types have no probe
 	case acl.Topic:
 		return topicProbe(name, op)
 	case acl.Group:
@@ -110,7 +111,7 @@ func probeOf(t acl.ResourceType, name string, op acl.Operation, node int32) *pro
 }
 
 func topicProbe(name string, op acl.Operation) *probe {
-	switch op { //nolint:exhaustive // the operations of a topic
+	switch op { //nolint:exhaustive // only the operations on a topic
 	case acl.Read:
 		req := kmsg.NewPtrFetchRequest()
 		req.ReplicaID, req.MaxBytes, req.SessionEpoch = -1, 1, -1
@@ -118,7 +119,7 @@ func topicProbe(name string, op acl.Operation) *probe {
 		topic.Topic, partition.PartitionMaxBytes, partition.CurrentLeaderEpoch = name, 1, -1
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
-		return of("Fetch", req, func(r *kmsg.FetchResponse) int16 {
+		return newProbe("Fetch", req, func(r *kmsg.FetchResponse) int16 {
 			if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 				return r.Topics[0].Partitions[0].ErrorCode
 			}
@@ -131,22 +132,22 @@ func topicProbe(name string, op acl.Operation) *probe {
 		topic.Topic, partition.Records = name, record.Batch([]byte("brokerlab check"))
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
-		return of("Produce", req, func(r *kmsg.ProduceResponse) int16 {
+		return newProbe("Produce", req, func(r *kmsg.ProduceResponse) int16 {
 			if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 				return r.Topics[0].Partitions[0].ErrorCode
 			}
 			return kerr.UnknownServerError.Code
 		})
 	case acl.Create:
-		return createTopic(name)
+		return createTopicProbe(name)
 	case acl.Delete:
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 10_000
 		topic, partition := kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
-		topic.Topic = name // up to offset 0: none
+		topic.Topic = name // deletes up to offset 0, which is no record
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
-		return of("DeleteRecords", req, func(r *kmsg.DeleteRecordsResponse) int16 {
+		return newProbe("DeleteRecords", req, func(r *kmsg.DeleteRecordsResponse) int16 {
 			if len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 				return r.Topics[0].Partitions[0].ErrorCode
 			}
@@ -158,35 +159,36 @@ func topicProbe(name string, op acl.Operation) *probe {
 		topic := kmsg.NewCreatePartitionsRequestTopic()
 		topic.Topic, topic.Count = name, 2
 		req.Topics = append(req.Topics, topic)
-		return of("CreatePartitions", req, func(r *kmsg.CreatePartitionsResponse) int16 {
+		return newProbe("CreatePartitions", req, func(r *kmsg.CreatePartitionsResponse) int16 {
 			if len(r.Topics) == 1 {
 				return r.Topics[0].ErrorCode
 			}
 			return kerr.UnknownServerError.Code
 		})
 	case acl.Describe:
-		return of("Metadata", metadata(name), func(r *kmsg.MetadataResponse) int16 {
+		return newProbe("Metadata", metadataRequest(name), func(r *kmsg.MetadataResponse) int16 {
 			if len(r.Topics) == 1 {
 				return r.Topics[0].ErrorCode
 			}
 			return kerr.UnknownServerError.Code
 		})
 	case acl.DescribeConfigs:
-		return describeConfigs(kmsg.ConfigResourceTypeTopic, name)
+		return describeConfigsProbe(kmsg.ConfigResourceTypeTopic, name)
 	case acl.AlterConfigs:
-		return alterConfigs(kmsg.ConfigResourceTypeTopic, name, "retention.ms")
+		return alterConfigsProbe(kmsg.ConfigResourceTypeTopic, name, "retention.ms")
 	}
 	return nil
 }
 
-// createTopic asks for a topic that need not come to be: it needs CREATE on the topic, or on the cluster.
-func createTopic(name string) *probe {
+// createTopicProbe validates a CreateTopics request without creating the topic. It needs CREATE on the topic or on the
+// cluster.
+func createTopicProbe(name string) *probe {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = 10_000, true
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
 	req.Topics = append(req.Topics, topic)
-	return of("CreateTopics", req, func(r *kmsg.CreateTopicsResponse) int16 {
+	return newProbe("CreateTopics", req, func(r *kmsg.CreateTopicsResponse) int16 {
 		if len(r.Topics) == 1 {
 			return r.Topics[0].ErrorCode
 		}
@@ -194,8 +196,8 @@ func createTopic(name string) *probe {
 	})
 }
 
-// metadata asks about one topic, and what one may do to it.
-func metadata(name string) *kmsg.MetadataRequest {
+// metadataRequest builds a request for one topic and the client's authorized operations on it.
+func metadataRequest(name string) *kmsg.MetadataRequest {
 	req := kmsg.NewPtrMetadataRequest()
 	req.IncludeTopicAuthorizedOperations = true
 	topic := kmsg.NewMetadataRequestTopic()
@@ -204,12 +206,12 @@ func metadata(name string) *kmsg.MetadataRequest {
 	return req
 }
 
-func describeConfigs(kind kmsg.ConfigResourceType, name string) *probe {
+func describeConfigsProbe(kind kmsg.ConfigResourceType, name string) *probe {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = kind, name
 	req.Resources = append(req.Resources, resource)
-	return of("DescribeConfigs", req, func(r *kmsg.DescribeConfigsResponse) int16 {
+	return newProbe("DescribeConfigs", req, func(r *kmsg.DescribeConfigsResponse) int16 {
 		if len(r.Resources) == 1 {
 			return r.Resources[0].ErrorCode
 		}
@@ -217,7 +219,7 @@ func describeConfigs(kind kmsg.ConfigResourceType, name string) *probe {
 	})
 }
 
-func alterConfigs(kind kmsg.ConfigResourceType, name, key string) *probe {
+func alterConfigsProbe(kind kmsg.ConfigResourceType, name, key string) *probe {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = true
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
@@ -226,7 +228,7 @@ func alterConfigs(kind kmsg.ConfigResourceType, name, key string) *probe {
 	config.Name, config.Op = key, kmsg.IncrementalAlterConfigOpDelete
 	resource.Configs = append(resource.Configs, config)
 	req.Resources = append(req.Resources, resource)
-	return of("IncrementalAlterConfigs", req, func(r *kmsg.IncrementalAlterConfigsResponse) int16 {
+	return newProbe("IncrementalAlterConfigs", req, func(r *kmsg.IncrementalAlterConfigsResponse) int16 {
 		if len(r.Resources) == 1 {
 			return r.Resources[0].ErrorCode
 		}
@@ -235,16 +237,16 @@ func alterConfigs(kind kmsg.ConfigResourceType, name, key string) *probe {
 }
 
 func groupProbe(name string, op acl.Operation) *probe {
-	switch op { //nolint:exhaustive // the operations of a group
-	case acl.Read: // the first of two requests: it makes nobody a member
+	switch op { //nolint:exhaustive // only the operations on a group
+	case acl.Read: // a first JoinGroup only returns a member ID, and does not join the group
 		req := kmsg.NewPtrJoinGroupRequest()
 		req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = name, 10_000, 10_000, "consumer"
 		protocol := kmsg.NewJoinGroupRequestProtocol()
 		protocol.Name = "range"
 		req.Protocols = append(req.Protocols, protocol)
-		return of("JoinGroup", req, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
+		return newProbe("JoinGroup", req, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
 	case acl.Describe:
-		return of("DescribeGroups", describeGroup(name), func(r *kmsg.DescribeGroupsResponse) int16 {
+		return newProbe("DescribeGroups", describeGroupRequest(name), func(r *kmsg.DescribeGroupsResponse) int16 {
 			if len(r.Groups) == 1 {
 				return r.Groups[0].ErrorCode
 			}
@@ -253,24 +255,24 @@ func groupProbe(name string, op acl.Operation) *probe {
 	case acl.Delete:
 		req := kmsg.NewPtrDeleteGroupsRequest()
 		req.Groups = []string{name}
-		return of("DeleteGroups", req, func(r *kmsg.DeleteGroupsResponse) int16 {
+		return newProbe("DeleteGroups", req, func(r *kmsg.DeleteGroupsResponse) int16 {
 			if len(r.Groups) == 1 {
 				return r.Groups[0].ErrorCode
 			}
 			return kerr.UnknownServerError.Code
 		})
 	case acl.DescribeConfigs:
-		return describeConfigs(groupConfigs, name)
+		return describeConfigsProbe(groupConfigResource, name)
 	case acl.AlterConfigs:
-		return alterConfigs(groupConfigs, name, "consumer.session.timeout.ms")
+		return alterConfigsProbe(groupConfigResource, name, "consumer.session.timeout.ms")
 	}
 	return nil
 }
 
-// groupConfigs is the type of a group in requests for configs.
-const groupConfigs kmsg.ConfigResourceType = 32
+// groupConfigResource is the resource type of a group in DescribeConfigs and IncrementalAlterConfigs.
+const groupConfigResource kmsg.ConfigResourceType = 32
 
-func describeGroup(name string) *kmsg.DescribeGroupsRequest {
+func describeGroupRequest(name string) *kmsg.DescribeGroupsRequest {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups, req.IncludeAuthorizedOperations = []string{name}, true
 	return req
@@ -278,16 +280,16 @@ func describeGroup(name string) *kmsg.DescribeGroupsRequest {
 
 func clusterProbe(op acl.Operation, node int32) *probe {
 	broker := strconv.Itoa(int(node))
-	switch op { //nolint:exhaustive // the operations of the cluster
+	switch op { //nolint:exhaustive // only the operations on the cluster
 	case acl.Create:
-		return createTopic(probeTopic)
-	case acl.Alter: // a rule that cannot be created
+		return createTopicProbe(probeTopic)
+	case acl.Alter: // the ACL has no resource name, so it is never created
 		req := kmsg.NewPtrCreateACLsRequest()
-		rule := kmsg.NewCreateACLsRequestCreation()
-		rule.ResourceType, rule.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral
-		rule.Principal, rule.Host, rule.Operation, rule.PermissionType = "User:nobody", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
-		req.Creations = append(req.Creations, rule)
-		return of("CreateAcls", req, func(r *kmsg.CreateACLsResponse) int16 {
+		creation := kmsg.NewCreateACLsRequestCreation()
+		creation.ResourceType, creation.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral
+		creation.Principal, creation.Host, creation.Operation, creation.PermissionType = "User:nobody", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+		req.Creations = append(req.Creations, creation)
+		return newProbe("CreateAcls", req, func(r *kmsg.CreateACLsResponse) int16 {
 			if len(r.Results) == 1 {
 				return r.Results[0].ErrorCode
 			}
@@ -298,38 +300,38 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 		name := probeTopic
 		req.ResourceType, req.ResourcePatternType, req.ResourceName = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, &name
 		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-		return of("DescribeAcls", req, func(r *kmsg.DescribeACLsResponse) int16 { return r.ErrorCode })
-	case acl.ClusterAction: // as another broker fetches, from a topic that nobody has
-		one := topicProbe(probeTopic, acl.Read)
-		if req, ok := one.request.(*kmsg.FetchRequest); ok {
+		return newProbe("DescribeAcls", req, func(r *kmsg.DescribeACLsResponse) int16 { return r.ErrorCode })
+	case acl.ClusterAction: // a follower's Fetch, for a topic that does not exist
+		fetch := topicProbe(probeTopic, acl.Read)
+		if req, ok := fetch.request.(*kmsg.FetchRequest); ok {
 			req.ReplicaID = node + 1
 		}
-		return one
+		return fetch
 	case acl.DescribeConfigs:
-		return describeConfigs(kmsg.ConfigResourceTypeBroker, broker)
+		return describeConfigsProbe(kmsg.ConfigResourceTypeBroker, broker)
 	case acl.AlterConfigs:
-		return alterConfigs(kmsg.ConfigResourceTypeBroker, broker, "log.cleaner.threads")
+		return alterConfigsProbe(kmsg.ConfigResourceTypeBroker, broker, "log.cleaner.threads")
 	case acl.IdempotentWrite:
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch = -1, -1
-		return of("InitProducerId", req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
+		return newProbe("InitProducerId", req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	}
 	return nil
 }
 
-// probeTopic is a topic that nobody has.
+// probeTopic is the name of a topic that is assumed not to exist.
 const probeTopic = "brokerlab-check-of-the-cluster"
 
 func transactionalProbe(name string, op acl.Operation) *probe {
-	switch op { //nolint:exhaustive // the operations of a transactional id
+	switch op { //nolint:exhaustive // only the operations on a transactional ID
 	case acl.Write:
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch, req.TransactionalID, req.TransactionTimeoutMillis = -1, -1, &name, 10_000
-		return of("InitProducerId", req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
+		return newProbe("InitProducerId", req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	case acl.Describe:
 		req := kmsg.NewPtrDescribeTransactionsRequest()
 		req.TransactionalIDs = []string{name}
-		return of("DescribeTransactions", req, func(r *kmsg.DescribeTransactionsResponse) int16 {
+		return newProbe("DescribeTransactions", req, func(r *kmsg.DescribeTransactionsResponse) int16 {
 			if len(r.TransactionStates) == 1 {
 				return r.TransactionStates[0].ErrorCode
 			}
@@ -339,9 +341,9 @@ func transactionalProbe(name string, op acl.Operation) *probe {
 	return nil
 }
 
-// harmless tells whether the probe of an operation changes nothing at all, whoever's cluster it is.
-func harmless(t acl.ResourceType, op acl.Operation) bool {
-	switch t { //nolint:exhaustive // of the others there is no request
+// isReadOnly reports whether the probe of an operation changes nothing, so that it is safe on any cluster.
+func isReadOnly(t acl.ResourceType, op acl.Operation) bool {
+	switch t { //nolint:exhaustive // other resource types have no probe
 	case acl.Topic, acl.Group, acl.Cluster:
 		return op == acl.Describe || op == acl.DescribeConfigs
 	case acl.TransactionalID:

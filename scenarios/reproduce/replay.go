@@ -14,19 +14,20 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// Population is the connections that a scenario replays, and how much of them one machine is to hold.
+// Population holds the snapshot whose connections a scenario replays, and the limits on how much of it runs on one
+// machine.
 type Population struct {
 	Snapshot               *snapshot.Snapshot
-	MaxClients, MaxBrokers int // at least 1
+	MaxClients, MaxBrokers int // each at least 1
 }
 
-// Replay is the part of a [Setup] that makes its file a scenario.
+// Replay is the part of a [Setup] that turns its lab file into a scenario.
 type Replay struct {
-	Clients int    // of all groups
-	Release string // of Apache Kafka that the snapshot's brokers run; "" if it is unknown or a lab cannot run it
+	Clients int    // the number of clients in all groups
+	Release string // the Apache Kafka release of the snapshot's brokers; "" if it is unknown or a lab cannot run it
 
 	brokers []replayBroker // the busiest first
-	engine  []netip.Addr   // with several brokers
+	engine  []netip.Addr   // the addresses of the engine node, which is used if there are several brokers
 	groups  []clientGroup
 }
 
@@ -36,7 +37,7 @@ func (r *Replay) Brokers() int { return len(r.brokers) }
 // Groups returns the number of client groups.
 func (r *Replay) Groups() int { return len(r.groups) }
 
-// replayBroker is a node that stands for a broker of the snapshot.
+// replayBroker is a lab node that represents one broker of the snapshot.
 type replayBroker struct {
 	name      string
 	origin    snapshot.Broker
@@ -44,41 +45,42 @@ type replayBroker struct {
 	clients   int
 }
 
-// replayed is a connection that the scenario replays.
-type replayed struct {
+// replayClient is a connection of the snapshot that the scenario replays.
+type replayClient struct {
 	profile
 
 	address netip.Addr
 }
 
-// profile is what the clients of a group have in common, apart from their subnet.
+// profile holds what the clients of a group have in common, apart from their subnet.
 type profile struct {
 	principal, listener, software string
 	broker                        int // index into the snapshot's brokers
 	v6                            bool
 }
 
-// replayer plans a scenario.
-type replayer struct {
+// replayPlanner holds the state of [PlanReplay].
+type replayPlanner struct {
 	Population
 
-	config  *serverconfig.Config
-	clients []replayed
-	seen    map[string]*seenListener  // by name
-	moved   map[netip.Addr]netip.Addr // the addresses that clients have in place of their own
-	notes   []string
+	config        *serverconfig.Config
+	clients       []replayClient
+	seenListeners map[string]*seenListener  // the snapshot's listeners, by name
+	moved         map[netip.Addr]netip.Addr // maps each client address that a lab cannot use to its replacement
+	notes         []string
 }
 
-func (r *replayer) note(format string, args ...any) {
+func (r *replayPlanner) addNote(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// PlanReplay plans a scenario in which the clients of a snapshot connect and a broker restarts. If the source has ACLs, the lab
-// is also that of [PlanFor]. If config has no listeners, they are those of the snapshot. It changes config.
+// PlanReplay plans a scenario in which the clients of a snapshot connect and a broker restarts. If the source has ACLs,
+// the lab also has everything that [PlanFor] plans. If config has no listeners, those of the snapshot are used.
+// PlanReplay modifies config.
 func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, p Population) (*Setup, error) {
-	r := &replayer{Population: p, config: config, seen: map[string]*seenListener{}}
+	r := &replayPlanner{Population: p, config: config, seenListeners: map[string]*seenListener{}}
 	for _, text := range p.Snapshot.Incomplete {
-		r.note("the snapshot is incomplete: %s", text)
+		r.addNote("the snapshot is incomplete: %s", text)
 	}
 	r.noteCount(p.Snapshot.Queued, "connections that waited in an accept queue (%d) are not in the snapshot")
 	if err := r.selectClients(); err != nil {
@@ -87,58 +89,59 @@ func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion
 	if len(r.clients) == 0 {
 		return nil, errors.New(strings.Join(append([]string{"the snapshot has no client connections to reproduce"}, r.notes...), "\n"))
 	}
-	r.relocate(len(source.Rules) > 0)
-	r.fit()
+	r.remapAddresses(len(source.Rules) > 0)
+	r.reduceToFit()
 	if len(source.Rules) == 0 || !config.ListenersSet && config.Authorizer == "" {
-		config.Authorizer = broker.StandardAuthorizer // nothing to note about it
+		config.Authorizer = broker.StandardAuthorizer // avoids a note about the authorizer
 	}
 	if err := r.adaptListeners(); err != nil {
 		return nil, err
 	}
-	identities := r.identify()
-	s, err := r.lab(source, version, warnings, identities)
+	identities := r.assignIdentities()
+	s, err := r.planLab(source, version, warnings, identities)
 	if err != nil {
 		return nil, err
 	}
-	r.takeLimits(s)
-	s.Replay = &Replay{Clients: len(r.clients), Release: r.release()}
-	r.placeClients(s)
-	if err := r.placeNodes(s); err != nil {
+	r.copyLimits(s)
+	s.Replay = &Replay{Clients: len(r.clients), Release: r.kafkaRelease()}
+	r.assignSubnets(s)
+	if err := r.addNodes(s); err != nil {
 		return nil, err
 	}
-	r.group(s, identities)
-	r.note("each connection is an idle client: requests, client IDs, TLS parameters, latency, dynamic configs and quotas are not reproduced")
+	r.buildGroups(s, identities)
+	r.addNote("each connection is an idle client: requests, client IDs, TLS parameters, latency, dynamic configs and quotas are not reproduced")
 	s.Notes = slices.Concat(r.notes, s.Notes)
 	return s, nil
 }
 
-// release returns the Kafka release of the snapshot, if there is one that a lab can run.
-func (r *replayer) release() string {
+// kafkaRelease returns the Kafka release of the snapshot's brokers. It returns "" unless they all run the same release
+// and a lab can run it.
+func (r *replayPlanner) kafkaRelease() string {
 	all := r.Snapshot.Versions
 	if len(all) == 1 && kafkahome.CheckVersion(all[0]) == nil {
-		if _, err := kafkaversion.ForFiles(all[0], nil); err == nil { // not a vendor's version
+		if _, err := kafkaversion.ForFiles(all[0], nil); err == nil { // excludes vendors' versions
 			return all[0]
 		}
 	}
 	if len(all) > 0 {
-		r.note("the brokers run Kafka %s, but --target kafka runs %s: choose one Apache Kafka release from 3.7.0 on with --target kafka:VERSION",
-			examples(all), kafkahome.Default)
+		r.addNote("the brokers run Kafka %s, but --target kafka runs %s: choose one Apache Kafka release from 3.7.0 on with --target kafka:VERSION",
+			listExamples(all), kafkahome.Default)
 	}
 	return ""
 }
 
-// lab plans the broker and the users, with the ACLs if there are any.
-func (r *replayer) lab(source Source, version kafkaversion.Version, warnings []string, identities map[profile]identity) (*Setup, error) {
+// planLab plans the broker and the users, and the ACLs if there are any.
+func (r *replayPlanner) planLab(source Source, version kafkaversion.Version, warnings []string, identities map[profile]identity) (*Setup, error) {
 	var users []identity
 	for _, c := range r.clients {
 		users = append(users, identities[c.profile])
 	}
 	if len(source.Rules) > 0 {
-		r.note("idle clients need no permissions: brokerlab check tests the ACLs of this file, and brokerlab run does not")
-		return planWith(source, r.config, version, warnings, users)
+		r.addNote("idle clients need no permissions: brokerlab check tests the ACLs of this file, and brokerlab run does not")
+		return planWithClients(source, r.config, version, warnings, users)
 	}
 	s := &Setup{Name: source.Name, Node: "broker1", Users: labUsers(users), Notes: slices.Clone(warnings)}
-	if err := s.takeConfig(r.config); err != nil {
+	if err := s.copyAccessConfig(r.config); err != nil {
 		return nil, err
 	}
 	for _, key := range []string{"authorizer.class.name", "super.users", "allow.everyone.if.no.acl.found"} {
@@ -147,16 +150,16 @@ func (r *replayer) lab(source Source, version kafkaversion.Version, warnings []s
 	return s, nil
 }
 
-// examples joins the first few texts.
-func examples(texts []string) string {
-	const most = 3
+// listExamples joins the first three distinct texts in sorted order, and counts the rest.
+func listExamples(texts []string) string {
+	const maxListed = 3
 	texts = slices.Compact(slices.Sorted(slices.Values(texts)))
 	var parts []string
-	for _, text := range texts[:min(len(texts), most)] {
+	for _, text := range texts[:min(len(texts), maxListed)] {
 		parts = append(parts, fmt.Sprintf("%.100s", text))
 	}
-	if len(texts) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(parts, ", "), len(texts)-most)
+	if len(texts) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(parts, ", "), len(texts)-maxListed)
 	}
 	return strings.Join(parts, ", ")
 }

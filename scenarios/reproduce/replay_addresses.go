@@ -9,8 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// relocate gives each address that a lab cannot have, such as a loopback or link-local one, a free address of its family.
-func (r *replayer) relocate(hasACLs bool) {
+// remapAddresses replaces each client address that a lab cannot use, such as a loopback or link-local one, with a free
+// address of the same family.
+func (r *replayPlanner) remapAddresses(hasACLs bool) {
 	used, moved := map[netip.Addr]bool{}, map[netip.Addr]netip.Addr{}
 	for _, c := range r.clients {
 		used[c.address] = true
@@ -19,12 +20,12 @@ func (r *replayer) relocate(hasACLs bool) {
 	for _, l := range limits {
 		used[l.address] = true
 	}
-	unusable := slices.Concat(reserved(false), reserved(true))
+	unusable := slices.Concat(reservedRanges(false), reservedRanges(true))
 	next := map[bool]netip.Addr{false: netip.MustParseAddr("198.19.0.1"), true: netip.MustParseAddr("fd00:6c61:62:1::1")}
 	var changes []string
 	for i := range r.clients {
 		c := &r.clients[i]
-		if c.address.Zone() == "" && !overlapsAny(single(c.address), unusable) {
+		if c.address.Zone() == "" && !overlapsAny(hostPrefix(c.address), unusable) {
 			continue
 		}
 		if _, done := moved[c.address]; !done {
@@ -41,13 +42,13 @@ func (r *replayer) relocate(hasACLs bool) {
 	if hasACLs {
 		effect = ". ACL hosts are unchanged, so ACLs for the original addresses no longer apply to these clients"
 	}
-	r.noteCount(len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses: %s%s", examples(changes), effect)
+	r.noteCount(len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses: %s%s", listExamples(changes), effect)
 }
 
-func single(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }
+func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }
 
-// block returns the /24 or /64 of an address, or with wide its /16 or /48.
-func block(a netip.Addr, wide bool) netip.Prefix {
+// addressBlock returns the /24 or /64 that contains an address, or with wide its /16 or /48.
+func addressBlock(a netip.Addr, wide bool) netip.Prefix {
 	bits := blockBits(a.Is6())
 	if wide {
 		bits = map[bool]int{false: 16, true: 48}[a.Is6()]
@@ -55,29 +56,29 @@ func block(a netip.Addr, wide bool) netip.Prefix {
 	return netip.PrefixFrom(a, bits).Masked()
 }
 
-// network is the subnets of a lab.
-type network struct {
+// subnetIndex holds a lab's subnets, and finds them by address.
+type subnetIndex struct {
 	subnets []topology.Subnet
-	index   map[netip.Prefix]int // into subnets
+	index   map[netip.Prefix]int // each prefix's index in subnets
 }
 
-func newNetwork(subnets []topology.Subnet) *network {
-	n := &network{index: map[netip.Prefix]int{}}
+func newSubnetIndex(subnets []topology.Subnet) *subnetIndex {
+	n := &subnetIndex{index: map[netip.Prefix]int{}}
 	for _, s := range subnets {
 		n.add(s)
 	}
 	return n
 }
 
-func (n *network) add(s topology.Subnet) {
+func (n *subnetIndex) add(s topology.Subnet) {
 	for _, p := range s.Prefixes {
 		n.index[p] = len(n.subnets)
 	}
 	n.subnets = append(n.subnets, s)
 }
 
-// subnet returns the index of the subnet that has an address, or -1.
-func (n *network) subnet(a netip.Addr) int {
+// find returns the index of the subnet that contains an address, or -1.
+func (n *subnetIndex) find(a netip.Addr) int {
 	for bits := a.BitLen(); bits > 0; bits-- {
 		if i, ok := n.index[netip.PrefixFrom(a, bits).Masked()]; ok {
 			return i
@@ -86,7 +87,7 @@ func (n *network) subnet(a netip.Addr) int {
 	return -1
 }
 
-func (n *network) prefixes() []netip.Prefix {
+func (n *subnetIndex) prefixes() []netip.Prefix {
 	var all []netip.Prefix
 	for _, s := range n.subnets {
 		all = append(all, s.Prefixes...)
@@ -94,30 +95,32 @@ func (n *network) prefixes() []netip.Prefix {
 	return all
 }
 
-// extend returns the subnets with one more for each block of clients outside them. It narrows a block that would overlap one.
-func extend(subnets []topology.Subnet, clients []replayed, wide bool) *network {
-	n := newNetwork(subnets)
-	avoid := slices.Concat(n.prefixes(), reserved(false), reserved(true))
+// extendSubnets returns the subnets plus a new one for each address block that has clients outside them. It narrows a
+// block that would overlap one of the given subnets or a reserved range.
+func extendSubnets(subnets []topology.Subnet, clients []replayClient, wide bool) *subnetIndex {
+	n := newSubnetIndex(subnets)
+	avoid := slices.Concat(n.prefixes(), reservedRanges(false), reservedRanges(true))
 	for _, c := range clients {
-		if n.subnet(c.address) >= 0 {
+		if n.find(c.address) >= 0 {
 			continue
 		}
-		p := block(c.address, wide)
+		p := addressBlock(c.address, wide)
 		for overlapsAny(p, avoid) && !p.IsSingleIP() {
 			p = netip.PrefixFrom(c.address, p.Bits()+1).Masked()
 		}
-		n.add(topology.Subnet{Name: nameOf(p, len(n.subnets)), Prefixes: []netip.Prefix{p}})
+		n.add(topology.Subnet{Name: subnetName(p, len(n.subnets)), Prefixes: []netip.Prefix{p}})
 	}
 	return n
 }
 
-// placeClients gives the lab subnets that have all addresses of the clients. Where those would be many, one subnet has them all.
-func (r *replayer) placeClients(s *Setup) {
-	n := extend(s.Subnets, r.clients, false)
+// assignSubnets adds subnets to the lab until they contain all client addresses. If that takes too many, one subnet
+// gets all the prefixes.
+func (r *replayPlanner) assignSubnets(s *Setup) {
+	n := extendSubnets(s.Subnets, r.clients, false)
 	added := len(n.subnets) - len(s.Subnets)
-	if added > maxOwnSubnets || !fitsFile(r.clients, n.subnet) {
-		r.note("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)", len(n.subnets))
-		prefixes := extend(s.Subnets, r.clients, true).prefixes()
+	if added > maxOwnSubnets || !fitsFile(r.clients, n.find) {
+		r.addNote("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)", len(n.subnets))
+		prefixes := extendSubnets(s.Subnets, r.clients, true).prefixes()
 		slices.SortFunc(prefixes, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 		s.Subnets = []topology.Subnet{{Name: "clients", Prefixes: prefixes}}
 		return
@@ -126,20 +129,20 @@ func (r *replayer) placeClients(s *Setup) {
 	s.Subnets = n.subnets
 }
 
-// placeNodes makes a node for each broker that has clients, with addresses outside all subnets.
-func (r *replayer) placeNodes(s *Setup) error {
-	taken := slices.Concat(newNetwork(s.Subnets).prefixes(), reserved(false), reserved(true))
-	brokers, load := r.busiest(), r.load()
-	addresses := make([][]netip.Addr, len(brokers)+1) // the last are the engine's
+// addNodes adds a node for each broker that has clients, with addresses outside all subnets.
+func (r *replayPlanner) addNodes(s *Setup) error {
+	taken := slices.Concat(newSubnetIndex(s.Subnets).prefixes(), reservedRanges(false), reservedRanges(true))
+	brokers, load := r.brokersByLoad(), r.clientsPerBroker()
+	addresses := make([][]netip.Addr, len(brokers)+1) // the last entry is the engine's
 	for _, pool := range []string{"198.18.0.0/15", "fd00:6c61:62::/48", "100.64.0.0/10", "2001:2::/48", "0.0.0.0/0", "::/0"} {
-		free := &span{prefix: netip.MustParsePrefix(pool)}
-		taken = append(taken, single(free.prefix.Addr()))
+		poolRange := &rangeTree{prefix: netip.MustParsePrefix(pool)}
+		taken = append(taken, hostPrefix(poolRange.prefix.Addr()))
 		for i := range addresses {
-			if slices.ContainsFunc(addresses[i], func(a netip.Addr) bool { return a.Is6() == free.prefix.Addr().Is6() }) {
+			if slices.ContainsFunc(addresses[i], func(a netip.Addr) bool { return a.Is6() == poolRange.prefix.Addr().Is6() }) {
 				continue
 			}
-			if a, ok := free.free(taken); ok {
-				addresses[i], taken = append(addresses[i], a), append(taken, single(a))
+			if a, ok := poolRange.freeAddress(taken); ok {
+				addresses[i], taken = append(addresses[i], a), append(taken, hostPrefix(a))
 			}
 		}
 	}

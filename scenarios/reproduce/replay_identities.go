@@ -10,34 +10,36 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// standIn is the user of clients whose own principal is unknown, or cannot be had in a lab.
-const standIn = "unknown"
+// fallbackUser is the user of clients whose own principal is unknown, or cannot be reproduced in a lab.
+const fallbackUser = "unknown"
 
-// ownSubject ends the subjects that only the added mapping rules match.
-const ownSubject = ",OU=reproduced-by-brokerlab"
+// addedSubjectSuffix ends the certificate subjects that only the added mapping rules match.
+const addedSubjectSuffix = ",OU=reproduced-by-brokerlab"
 
-// ruleSpecial matches what has a meaning in a rule's replacement, or could make a config value look like a placeholder.
+// ruleSpecial matches the characters that are special in a mapping rule's replacement, or that could make a config
+// value look like a placeholder.
 var ruleSpecial = regexp.MustCompile(`[\\/$({%]`)
 
-// issuer makes the credentials of one listener.
-type issuer struct {
+// credentialIssuer creates the credentials for the clients of one listener.
+type credentialIssuer struct {
 	*principal.Listener
 
 	credentials map[string]principal.Credential // by principal
-	added       []string                        // mapping rules, in the order in which they apply
-	unmapped    []string                        // the principals that need them
+	addedRules  []string                        // the added mapping rules, in the order in which they apply
+	unmapped    []string                        // the principals that need the added rules
 }
 
-// identify finds a credential for each profile. It adds mapping rules to a listener whose own cannot give a client its principal.
-func (r *replayer) identify() map[profile]identity {
-	issuers, all := map[string]*issuer{}, map[profile]identity{}
+// assignIdentities finds a credential for each profile. If a listener's mapping rules cannot give a client its
+// principal, it adds rules that can.
+func (r *replayPlanner) assignIdentities() map[profile]identity {
+	issuers, all := map[string]*credentialIssuer{}, map[profile]identity{}
 	var replaced []string
 	unknown := 0
 	for _, c := range r.clients {
 		if issuers[c.listener] == nil {
-			issuers[c.listener] = &issuer{Listener: r.listener(c.listener), credentials: map[string]principal.Credential{}}
+			issuers[c.listener] = &credentialIssuer{Listener: r.listener(c.listener), credentials: map[string]principal.Credential{}}
 		}
-		id := issuers[c.listener].identify(c.principal)
+		id := issuers[c.listener].identityFor(c.principal)
 		switch all[c.profile] = id; c.principal {
 		case "":
 			unknown++
@@ -47,75 +49,78 @@ func (r *replayer) identify() map[profile]identity {
 		}
 	}
 	for _, l := range r.config.Listeners {
-		if x := issuers[l.Name]; x != nil && len(x.added) > 0 {
-			x.Rules, _ = principal.ParseRules(strings.Join(append(x.added, x.Rules.String()), ",")) // each has been parsed
-			r.note("listener %s has extra mapping rules that give certificates these principals: %s", l.Name, examples(x.unmapped))
+		if issuer := issuers[l.Name]; issuer != nil && len(issuer.addedRules) > 0 {
+			// Each rule has been parsed before.
+			issuer.Rules, _ = principal.ParseRules(strings.Join(append(issuer.addedRules, issuer.Rules.String()), ","))
+			r.addNote("listener %s has extra mapping rules that give certificates these principals: %s", l.Name, listExamples(issuer.unmapped))
 		}
 	}
-	const instead = "are anonymous where their listener admits that, and otherwise User:" + standIn
+	const instead = "are anonymous where their listener admits that, and otherwise User:" + fallbackUser
 	r.noteCount(unknown, "connections without a known principal (%d) "+instead+". They may include those of brokers and controllers. "+
 		"connections list --attach shows principals")
-	r.noteCount(len(replaced), "connections whose principal no client of the lab can have on their listener (%d) "+instead+": %s", examples(replaced))
+	r.noteCount(len(replaced), "connections whose principal no client of the lab can have on their listener (%d) "+instead+": %s", listExamples(replaced))
 	return all
 }
 
-// identify returns the identity of a principal, or the one that stands in for it.
-func (x *issuer) identify(name string) identity {
-	for _, name := range []string{name, principal.Anonymous, "User:" + standIn} {
-		c, ok := x.credentials[name]
+// identityFor returns the identity of a principal. If the listener cannot give a client that principal, it falls back
+// to the anonymous client, and then to fallbackUser.
+func (issuer *credentialIssuer) identityFor(name string) identity {
+	for _, name := range []string{name, principal.Anonymous, "User:" + fallbackUser} {
+		c, ok := issuer.credentials[name]
 		if !ok {
-			c, ok = x.issue(name)
+			c, ok = issuer.issue(name)
 		}
 		if ok {
-			x.credentials[name] = c
-			return identity{c, name, x.Name}
+			issuer.credentials[name] = c
+			return identity{c, name, issuer.Name}
 		}
 	}
-	return identity{} // not reached: a listener admits anonymous clients or authenticates a plain name
+	return identity{} // not reached: a listener either admits anonymous clients or can authenticate fallbackUser
 }
 
-func (x *issuer) issue(name string) (c principal.Credential, ok bool) {
+// issue returns a credential that gives a client the principal on this listener, and reports whether there is one.
+func (issuer *credentialIssuer) issue(name string) (c principal.Credential, ok bool) {
 	user, isUser := strings.CutPrefix(name, "User:")
 	switch {
 	case name == principal.Anonymous:
-		return c, x.AdmitsAnonymous()
+		return c, issuer.AdmitsAnonymous()
 	case !isUser || user == "":
 		return c, false
-	case x.SASL():
-		return principal.Credential{User: user}, canLogIn(*x.Listener, user)
-	case !x.UsesCertificate():
+	case issuer.SASL():
+		return principal.Credential{User: user}, canLogIn(*issuer.Listener, user)
+	case !issuer.UsesCertificate():
 		return c, false
 	}
-	if c.Subject = x.Rules.SubjectFor(user); c.Subject == "" {
-		c.Subject = x.addRule(user)
+	if c.Subject = issuer.Rules.SubjectFor(user); c.Subject == "" {
+		c.Subject = issuer.addRule(user)
 	}
 	return c, c.Subject != ""
 }
 
-// addRule adds a mapping rule that yields a name, and returns the subject that it maps; "" if there is none. A name that a
-// subject would have to escape gets a rule of its own.
-func (x *issuer) addRule(user string) string {
+// addRule adds a mapping rule that yields the user name, and returns the certificate subject that the rule maps, or ""
+// if that is impossible. Most names share one rule. A name that would have to be escaped in a subject gets its own.
+func (issuer *credentialIssuer) addRule(user string) string {
 	if strings.ContainsFunc(user, unicode.IsControl) {
 		return ""
 	}
-	numbered := fmt.Sprintf("CN=user-%d%s", len(x.credentials)+1, ownSubject)
+	numbered := fmt.Sprintf("CN=user-%d%s", len(issuer.credentials)+1, addedSubjectSuffix)
 	literal := ruleSpecial.ReplaceAllString(user, `\$0`)
-	for _, try := range []struct{ subject, rule string }{
-		{"CN=" + principal.EscapeDN(user) + ",OU=name" + ownSubject, "RULE:^CN=(.*),OU=name" + ownSubject + "$/$1/"},
+	for _, candidate := range []struct{ subject, rule string }{
+		{"CN=" + principal.EscapeDN(user) + ",OU=name" + addedSubjectSuffix, "RULE:^CN=(.*),OU=name" + addedSubjectSuffix + "$/$1/"},
 		{numbered, "RULE:^" + numbered + "$/" + literal + "/"},
 	} {
-		subject, errSubject := principal.Canonical(try.subject)
-		rules, errRule := principal.ParseRules(try.rule)
+		subject, errSubject := principal.Canonical(candidate.subject)
+		rules, errRule := principal.ParseRules(candidate.rule)
 		if errSubject != nil || errRule != nil {
 			continue
 		}
 		if mapped, err := rules.Map(subject); err != nil || mapped != user {
 			continue
 		}
-		if !slices.Contains(x.added, try.rule) {
-			x.added = append(x.added, try.rule)
+		if !slices.Contains(issuer.addedRules, candidate.rule) {
+			issuer.addedRules = append(issuer.addedRules, candidate.rule)
 		}
-		x.unmapped = append(x.unmapped, "User:"+user)
+		issuer.unmapped = append(issuer.unmapped, "User:"+user)
 		return subject
 	}
 	return ""

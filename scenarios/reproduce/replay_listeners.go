@@ -15,15 +15,16 @@ import (
 
 var listenerName = regexp.MustCompile(`^[A-Z0-9_.-]{1,100}$`)
 
-// adaptListeners gives the config each listener that has clients.
-func (r *replayer) adaptListeners() error {
+// adaptListeners adds each listener that has clients in the snapshot to the config, unless it is there already, and
+// adjusts the listeners to their clients.
+func (r *replayPlanner) adaptListeners() error {
 	given := r.config.ListenersSet
 	if !given {
 		r.config.Listeners, r.config.ListenersSet = nil, true
-		r.note("the listeners are those of the snapshot: give --properties for the broker's own, with its mapping rules, super users and connection limits")
+		r.addNote("the listeners are those of the snapshot: give --properties for the broker's own, with its mapping rules, super users and connection limits")
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.seen)) {
-		seen := r.seen[name]
+	for _, name := range slices.Sorted(maps.Keys(r.seenListeners)) {
+		seen := r.seenListeners[name]
 		switch known := r.listener(name); {
 		case known != nil && seen.protocol != "" && known.Protocol != seen.protocol:
 			return fmt.Errorf("listener %s is %s in the snapshot and %s in the properties: give the properties of one of its brokers", name, seen.protocol, known.Protocol)
@@ -32,32 +33,33 @@ func (r *replayer) adaptListeners() error {
 		case !listenerName.MatchString(name):
 			return fmt.Errorf("invalid listener name %.100q in the snapshot: a lab takes up to 100 letters, digits and _ . -", name)
 		case given:
-			r.note("listener %s is not in the properties: its settings are taken from the snapshot", name)
+			r.addNote("listener %s is not in the properties: its settings are taken from the snapshot", name)
 		}
 		l := principal.Listener{Name: name, Protocol: seen.protocol, Rules: r.config.Rules, Mechanisms: slices.Sorted(slices.Values(seen.mechanisms))}
 		if l.Protocol == "" {
 			l.Protocol = map[bool]string{false: "PLAINTEXT", true: "SSL"}[seen.tls]
-			r.note("the snapshot does not have the protocol of listener %s: %s is assumed", name, l.Protocol)
+			r.addNote("the snapshot does not have the protocol of listener %s: %s is assumed", name, l.Protocol)
 		}
 		l.ClientAuth = r.clientAuth(l)
 		r.config.Listeners = append(r.config.Listeners, serverconfig.Listener{Listener: l, Port: seen.port})
 	}
 	for i := range r.config.Listeners {
-		r.admitAll(&r.config.Listeners[i].Listener)
+		r.adjustListener(&r.config.Listeners[i].Listener)
 	}
 	return nil
 }
 
-// listener returns a listener of the config, or nil.
-func (r *replayer) listener(name string) *principal.Listener {
+// listener returns the config's listener with that name, or nil.
+func (r *replayPlanner) listener(name string) *principal.Listener {
 	if i := slices.IndexFunc(r.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name }); i >= 0 {
 		return &r.config.Listeners[i].Listener
 	}
 	return nil
 }
 
-// clientAuth returns the strictest ssl.client.auth that gives the clients of an SSL listener their principals; "" if any would.
-func (r *replayer) clientAuth(l principal.Listener) string {
+// clientAuth returns the strictest ssl.client.auth that gives the clients of an SSL listener their principals, or "" if
+// any value would.
+func (r *replayPlanner) clientAuth(l principal.Listener) string {
 	anonymous, named := false, false
 	for _, c := range r.clients {
 		if l.Protocol == "SSL" && c.listener == l.Name && c.principal != "" {
@@ -75,27 +77,28 @@ func (r *replayer) clientAuth(l principal.Listener) string {
 	return ""
 }
 
-// admitAll changes a listener that could not have had its clients, and notes a choice among its SASL mechanisms.
-func (r *replayer) admitAll(l *principal.Listener) {
-	has := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
-	if needs := r.clientAuth(*l); needs != "" && has != needs && has != principal.ClientAuthRequested {
-		r.note("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s", l.Name, has, principal.ClientAuthRequested)
+// adjustListener sets ssl.client.auth to "requested" if the listener's own value could not have given its clients their
+// principals. It also notes which SASL mechanism the clients use, if that is not clear.
+func (r *replayPlanner) adjustListener(l *principal.Listener) {
+	current := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
+	if needs := r.clientAuth(*l); needs != "" && current != needs && current != principal.ClientAuthRequested {
+		r.addNote("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s", l.Name, current, principal.ClientAuthRequested)
 		l.ClientAuth = principal.ClientAuthRequested
 	}
-	if !l.SASL() || r.seen[l.Name] == nil {
+	if !l.SASL() || r.seenListeners[l.Name] == nil {
 		return
 	}
 	switch mechanisms := labMechanisms(*l); {
 	case len(l.Mechanisms) == 0:
-		r.note("the SASL mechanism of listener %s is not known (connections list --wide has it): its clients use PLAIN", l.Name)
+		r.addNote("the SASL mechanism of listener %s is not known (connections list --wide has it): its clients use PLAIN", l.Name)
 	case len(mechanisms) > 1 && slices.Contains(mechanisms, "PLAIN"):
-		r.note("listener %s has several SASL mechanisms: all of its clients use PLAIN", l.Name)
+		r.addNote("listener %s has several SASL mechanisms: all of its clients use PLAIN", l.Name)
 	case len(mechanisms) > 1:
-		r.note("listener %s has several SASL mechanisms: all of its clients use %s", l.Name, mechanisms[0])
+		r.addNote("listener %s has several SASL mechanisms: all of its clients use %s", l.Name, mechanisms[0])
 	}
 }
 
-// limitKey matches the configs that decide how many clients get in, and how fast.
+// limitKey matches the configs that limit the number and the rate of connections.
 var limitKey = regexp.MustCompile(`^((listener\.name\.([^.]+)\.)?(max\.connections|max\.connection\.creation\.rate)|max\.connections\.per\.ip|` +
 	`socket\.listen\.backlog\.size|quota\.window\.num|quota\.window\.size\.seconds)$`)
 
@@ -103,14 +106,14 @@ const overridesKey = "max.connections.per.ip.overrides"
 
 // addressLimit is an entry of [overridesKey].
 type addressLimit struct {
-	host, limit string     // as written
-	address     netip.Addr // without a zone, which Kafka ignores here
+	host, limit string     // as written in the config
+	address     netip.Addr // the host without an IPv6 zone, which Kafka ignores here
 }
 
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 
 // addressLimits returns the entries of [overridesKey] that have an address and a number, and counts the others.
-func (r *replayer) addressLimits() (limits []addressLimit, others int) {
+func (r *replayPlanner) addressLimits() (limits []addressLimit, others int) {
 	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], func(r rune) bool { return r == ',' || r == ' ' }) {
 		colon := strings.LastIndexByte(entry, ':')
 		host, limit := entry[:max(colon, 0)], entry[colon+1:]
@@ -123,8 +126,9 @@ func (r *replayer) addressLimits() (limits []addressLimit, others int) {
 	return limits, others
 }
 
-// takeLimits copies the connection limits of the properties.
-func (r *replayer) takeLimits(s *Setup) {
+// copyLimits copies the connection limits from the properties to the lab. A remapped client address gets the override
+// of its original address.
+func (r *replayPlanner) copyLimits(s *Setup) {
 	var unusable []string
 	for key, value := range r.config.Properties {
 		switch m := limitKey.FindStringSubmatch(key); {
@@ -140,7 +144,8 @@ func (r *replayer) takeLimits(s *Setup) {
 	var entries, added []string
 	origins := slices.SortedFunc(maps.Keys(r.moved), netip.Addr.Compare)
 	for _, l := range limits {
-		entries = append(entries, l.host+":"+l.limit) // the broker's own connections may come from there
+		// Keep the original entry: the broker's own connections may come from that address.
+		entries = append(entries, l.host+":"+l.limit)
 		for _, from := range origins {
 			if from.WithZone("") == l.address {
 				added = append(added, r.moved[from].String()+":"+l.limit)
@@ -150,6 +155,6 @@ func (r *replayer) takeLimits(s *Setup) {
 	if len(entries) > 0 {
 		s.Config[overridesKey] = strings.Join(append(entries, added...), ",")
 	}
-	r.noteCount(len(added), "clients with other addresses keep their limits, through new entries (%d) in %s: %s", overridesKey, examples(added))
-	r.noteCount(len(unusable), "connection limits with a host name or a placeholder (%d) are not reproduced: %s", examples(unusable))
+	r.noteCount(len(added), "clients with other addresses keep their limits, through new entries (%d) in %s: %s", overridesKey, listExamples(added))
+	r.noteCount(len(unusable), "connection limits with a host name or a placeholder (%d) are not reproduced: %s", listExamples(unusable))
 }

@@ -19,10 +19,11 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// connection is a client of a broker, whose address is 10.0.0.1 for broker 0. The listener's name is its protocol.
-func connection(broker int, who, from, listener string) snapshot.Connection {
+// connection returns a client's connection to a broker. Broker 0 has the address 10.0.0.1. The listener's name is also
+// its protocol.
+func connection(broker int, principal, from, listener string) snapshot.Connection {
 	return snapshot.Connection{
-		Broker: broker, Principal: who, Listener: listener, Protocol: listener, Software: "apache-kafka-java", SoftwareVersion: "3.9.1",
+		Broker: broker, Principal: principal, Listener: listener, Protocol: listener, Software: "apache-kafka-java", SoftwareVersion: "3.9.1",
 		Client: netip.AddrPortFrom(netip.MustParseAddr(from), 1), Local: netip.MustParseAddrPort(fmt.Sprintf("10.0.0.%d:9092", broker+1)),
 	}
 }
@@ -60,10 +61,10 @@ func (c replayCase) plan(t *testing.T) (*topology.Lab, map[string]int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return lab, populationOf(t, lab)
+	return lab, countClients(t, lab)
 }
 
-func populationOf(t *testing.T, lab *topology.Lab) map[string]int {
+func countClients(t *testing.T, lab *topology.Lab) map[string]int {
 	t.Helper()
 	config, err := serverconfig.FromMap(netlab.BrokerProperties(lab, lab.NodeNamed("broker1")))
 	if err != nil {

@@ -11,22 +11,22 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// groupKey is equal for the clients of a group.
+// groupKey identifies a client group: its clients have the same profile and subnet.
 type groupKey struct {
 	profile
 
 	subnet int
 }
 
-// clientGroup is an entry of the key clients.
+// clientGroup is one entry under "clients" in the lab file.
 type clientGroup struct {
 	name, node, listener, user, software string
 	count                                int
 	addresses                            map[netip.Addr]int
 }
 
-// group makes the client groups, in the order of the clients.
-func (r *replayer) group(s *Setup, identities map[profile]identity) {
+// buildGroups builds the client groups, in the order of the clients.
+func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 	users := map[principal.Credential]string{}
 	for _, u := range s.Users {
 		users[principal.Credential{User: u.SASLName()}] = u.Name
@@ -34,10 +34,10 @@ func (r *replayer) group(s *Setup, identities map[profile]identity) {
 			users[principal.Credential{Subject: u.DN}] = u.Name
 		}
 	}
-	brokers, subnets, index, numbers := r.busiest(), newNetwork(s.Subnets), map[groupKey]int{}, map[string]int{}
+	brokers, subnets, index, numbers := r.brokersByLoad(), newSubnetIndex(s.Subnets), map[groupKey]int{}, map[string]int{}
 	var guessed []string
 	for _, c := range r.clients {
-		key := groupKey{c.profile, subnets.subnet(c.address)}
+		key := groupKey{c.profile, subnets.find(c.address)}
 		if _, known := index[key]; !known {
 			user := users[identities[c.profile].Credential]
 			base := strings.NewReplacer(".", "-", "@", "-").Replace(cmp.Or(user, "anonymous"))
@@ -56,10 +56,10 @@ func (r *replayer) group(s *Setup, identities map[profile]identity) {
 			guessed = append(guessed, c.software)
 		}
 	}
-	r.noteCount(len(guessed), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s", examples(guessed))
+	r.noteCount(len(guessed), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s", listExamples(guessed))
 }
 
-// reconnectPreset returns the preset of a client library, or Java's.
+// reconnectPreset returns the reconnect preset for a client's software. Unknown software gets Java's.
 func reconnectPreset(software string) (preset string, known bool) {
 	switch name, _, _ := strings.Cut(software, "/"); {
 	case strings.Contains(name, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
@@ -82,13 +82,13 @@ func (s *Setup) writeCluster(line printer) {
 	line("  engine: {kind: engine, cluster: main, addresses: [%s]}", quoteAll(s.Replay.engine))
 }
 
-// write writes the keys clients and steps.
+// write writes the sections "clients" and "steps".
 func (r *Replay) write(line printer) {
 	line("\n# One client for each connection. ADDRESS*N is N clients from one address.\nclients:")
 	names := make([]string, len(r.groups))
 	for i := range r.groups {
 		names[i] = quote(r.groups[i].name)
-		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/firstRate))
+		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/initialConnectRate))
 	}
 	minutes, first := 3+r.Clients/2000, r.brokers[0]
 	line(`
@@ -113,10 +113,12 @@ steps:
     assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, first.name, first.clients)
 }
 
-// firstRate is how many clients per second connect in the first step, so that only the restart is a connection storm.
-const firstRate = 500
+// initialConnectRate is the number of clients that connect per second in the first step, so that only the restart
+// causes a connection storm.
+const initialConnectRate = 500
 
-// fields returns the keys of a group whose clients make their first attempts within some seconds.
+// fields returns the group's YAML fields. Its rate spreads the clients' first attempts over the given number of
+// seconds.
 func (g *clientGroup) fields(seconds float64) string {
 	var addresses []string
 	for _, a := range slices.SortedFunc(maps.Keys(g.addresses), netip.Addr.Compare) {

@@ -11,58 +11,59 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// coverageSuite is the suite of a report that has the ACL coverage.
+// coverageSuite is the name of the report's suite for the ACL coverage.
 const coverageSuite = "ACL coverage"
 
-// Report is the results as a run of suites has them: each principal is a suite, each decision a spec; what could not be proven
-// was skipped. [Run.Report] adds the coverage.
+// Report converts results to a test report. Each principal is a suite and each decision a spec, and unproven decisions
+// are skipped specs. [Run.Report] also includes the coverage.
 func Report(title, file string, results []Result, started time.Time) *report.Report {
-	return (&Run{File: file, Results: results, Started: started}).report(title, nil)
+	return (&Run{File: file, Results: results, Started: started}).buildReport(title, nil)
 }
 
-// Report is [Report] with a first suite for the coverage: one spec for the count, and a skipped one for each ACL that was not
-// exercised. If the results come from a check, the HTML is a grid of the decisions instead of a list of specs.
+// Report is like the function [Report], and adds a first suite for the coverage: one spec for the count, and a skipped
+// one for each ACL that was not exercised. If the results come from a check, the HTML shows a grid of the decisions
+// instead of a list of specs.
 func (r *Run) Report(title string) *report.Report {
-	at := types.CodeLocation{FileName: r.File}
-	total := spec(coverageSuite, r.Coverage.String(), at, types.SpecStatePassed, "")
+	location := types.CodeLocation{FileName: r.File}
+	total := newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStatePassed, "")
 	if err := r.Inconclusive(); err != nil {
-		total = spec(coverageSuite, r.Coverage.String(), at, types.SpecStateFailed, "the run is inconclusive: "+err.Error())
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateFailed, "the run is inconclusive: "+err.Error())
 	} else if n := len(r.Coverage.NotExercised); n > 0 || r.Coverage.ACLs == 0 {
-		total = spec(coverageSuite, r.Coverage.String(), at, types.SpecStateSkipped, fmt.Sprintf("not exercised: %d", n))
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateSkipped, fmt.Sprintf("not exercised: %d", n))
 	}
 	total.CapturedGinkgoWriterOutput, total.StartTime = strings.Join(r.Notes, "\n"), r.Started
 	specs := []types.SpecReport{total}
 	for _, g := range r.Coverage.NotExercised {
-		one := spec(coverageSuite, "not exercised: "+g.Title(), at, types.SpecStateSkipped, string(g.Kind)+": "+g.Reason)
-		one.StartTime = r.Started
-		specs = append(specs, one)
+		gapSpec := newSpecReport(coverageSuite, "not exercised: "+g.Title(), location, types.SpecStateSkipped, string(g.Kind)+": "+g.Reason)
+		gapSpec.StartTime = r.Started
+		specs = append(specs, gapSpec)
 	}
-	made := r.report(title, specs)
-	made.Target, made.Notes = r.Target, []string{r.Coverage.String()}
+	rep := r.buildReport(title, specs)
+	rep.Target, rep.Notes = r.Target, []string{r.Coverage.String()}
 	for _, note := range r.Notes {
-		made.Notes = append(made.Notes, report.Clean(note))
+		rep.Notes = append(rep.Notes, report.Clean(note))
 	}
-	made.Specs[0].Figures = []report.Figure{
+	rep.Specs[0].Figures = []report.Figure{
 		{Name: "ACLs exercised", Value: float64(r.Coverage.Exercised)}, {Name: "ACLs", Value: float64(r.Coverage.ACLs)},
 	}
-	made.Page = r.page(made)
-	return made
+	rep.Page = r.page(rep)
+	return rep
 }
 
-// report makes a report of some specs followed by the results.
-func (r *Run) report(title string, first []types.SpecReport) *report.Report {
+// buildReport builds a report with the given specs first, and then one for each result.
+func (r *Run) buildReport(title string, first []types.SpecReport) *report.Report {
 	run := types.Report{SuiteDescription: title, SuitePath: r.File, StartTime: r.Started, EndTime: time.Now()}
 	run.RunTime = run.EndTime.Sub(r.Started)
 	run.SpecReports = append(make([]types.SpecReport, 0, len(first)+len(r.Results)), first...)
 	for i := range r.Results {
-		run.SpecReports = append(run.SpecReports, r.Results[i].spec(r.File))
+		run.SpecReports = append(run.SpecReports, r.Results[i].specReport(r.File))
 	}
 	run.SuiteSucceeded = Tally(r.Results)[Mismatch] == 0 && r.Inconclusive() == nil
 	run.PreRunStats = types.PreRunStats{TotalSpecs: len(run.SpecReports), SpecsThatWillRun: len(run.SpecReports)}
 	return report.New(title, run)
 }
 
-func (r *Result) spec(labFile string) types.SpecReport {
+func (r *Result) specReport(labFile string) types.SpecReport {
 	state, message := types.SpecStatePassed, ""
 	switch r.Outcome {
 	case Kept:
@@ -75,19 +76,19 @@ func (r *Result) spec(labFile string) types.SpecReport {
 		state, message = types.SpecStateFailed, "could not be checked: "+r.Why
 	}
 	text := fmt.Sprintf("%s on %s from %s: %s by %s", r.Operation, r.Resource, r.From, r.Expected, r.Rule)
-	s := spec(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line}, state, message)
+	s := newSpecReport(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line}, state, message)
 	s.StartTime, s.EndTime, s.RunTime = r.Started, r.Started.Add(r.Took), r.Took
 	return s
 }
 
-func spec(suite, text string, at types.CodeLocation, state types.SpecState, message string) types.SpecReport {
+func newSpecReport(suite, text string, location types.CodeLocation, state types.SpecState, message string) types.SpecReport {
 	s := types.SpecReport{
-		ContainerHierarchyTexts: []string{suite}, ContainerHierarchyLabels: [][]string{{suite}}, ContainerHierarchyLocations: []types.CodeLocation{at},
-		LeafNodeType: types.NodeTypeIt, LeafNodeLocation: at, LeafNodeText: text, State: state, NumAttempts: 1, ParallelProcess: 1,
+		ContainerHierarchyTexts: []string{suite}, ContainerHierarchyLabels: [][]string{{suite}}, ContainerHierarchyLocations: []types.CodeLocation{location},
+		LeafNodeType: types.NodeTypeIt, LeafNodeLocation: location, LeafNodeText: text, State: state, NumAttempts: 1, ParallelProcess: 1,
 	}
 	if message != "" {
 		s.Failure = types.Failure{
-			Message: message, Location: at, FailureNodeContext: types.FailureNodeIsLeafNode, FailureNodeType: types.NodeTypeIt, FailureNodeLocation: at,
+			Message: message, Location: location, FailureNodeContext: types.FailureNodeIsLeafNode, FailureNodeType: types.NodeTypeIt, FailureNodeLocation: location,
 		}
 	}
 	return s

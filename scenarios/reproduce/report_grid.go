@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// The results of the grid, in the order of its legend.
+// The kinds of result in the grid, in the order of its legend.
 const (
 	cellMismatch = iota
 	cellFailed
@@ -21,19 +21,19 @@ const (
 	cellUnchecked
 )
 
-// gridRow is a principal and a resource.
+// gridRow identifies a row of the grid: a principal and a resource.
 type gridRow struct {
 	principal string
 	resource  audit.Resource
 }
 
-// grid places each result in the cell of its principal, resource and network.
+// grid builds the report's grid, with each result in the cell of its principal, resource and network.
 func (r *Run) grid(p *policy) (*report.Grid, error) {
 	rows, results := map[string][]audit.Resource{}, map[gridRow][]*Result{}
 	for i := range r.Results {
-		one := &r.Results[i]
-		row := gridRow{one.Principal, audit.Resource{Type: one.query.Type, Name: one.query.Name}}
-		rows[row.principal], results[row] = append(rows[row.principal], row.resource), append(results[row], one)
+		result := &r.Results[i]
+		row := gridRow{result.Principal, audit.Resource{Type: result.query.Type, Name: result.query.Name}}
+		rows[row.principal], results[row] = append(rows[row.principal], row.resource), append(results[row], result)
 	}
 	sheets, err := audit.SheetsOf(&audit.Policy{Rules: p.acls}, rows)
 	if err != nil {
@@ -57,12 +57,12 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 		cells := make([][]report.GridCell, len(s.Resources))
 		for k, resource := range s.Resources {
 			byNetwork := make([][]*Result, len(s.Networks))
-			for _, one := range results[gridRow{s.Principal, resource}] {
-				n := s.NetworkOf(one.From)
-				byNetwork[n] = append(byNetwork[n], one)
+			for _, result := range results[gridRow{s.Principal, resource}] {
+				n := s.NetworkOf(result.From)
+				byNetwork[n] = append(byNetwork[n], result)
 			}
-			for _, same := range byNetwork {
-				cells[k] = append(cells[k], gridCell(resource.Type, same))
+			for _, networkResults := range byNetwork {
+				cells[k] = append(cells[k], gridCell(resource.Type, networkResults))
 			}
 		}
 		g.Cells = append(g.Cells, cells)
@@ -70,6 +70,7 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 	return g, nil
 }
 
+// gridACLs lists the ACLs for the grid, with the reason for each one that was not exercised.
 func (r *Run) gridACLs(p *policy) []report.GridACL {
 	all := make([]report.GridACL, 0, len(p.acls))
 	for i := range p.acls {
@@ -85,24 +86,24 @@ func (r *Run) gridACLs(p *policy) []report.GridACL {
 	return all
 }
 
-// gridCell has the results, and says of every other operation that it was not checked.
+// gridCell builds a cell from its results, and marks every other operation as not checked.
 func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
-	const listed = 2
+	const maxListed = 2
 	var c report.GridCell
 	var addresses []string
-	for _, one := range results {
-		c.Decisions = append(c.Decisions, one.gridDecision())
-		if one.Seen != "" && !slices.Contains(addresses, one.From.String()) {
-			addresses = append(addresses, one.From.String())
+	for _, result := range results {
+		c.Decisions = append(c.Decisions, result.gridDecision())
+		if result.Seen != "" && !slices.Contains(addresses, result.From.String()) {
+			addresses = append(addresses, result.From.String())
 		}
 	}
 	for _, op := range acl.CheckedOperations(t) {
-		if !slices.ContainsFunc(results, func(one *Result) bool { return one.query.Operation == op }) {
+		if !slices.ContainsFunc(results, func(result *Result) bool { return result.query.Operation == op }) {
 			c.Decisions = append(c.Decisions, report.GridDecision{Operation: op, Result: cellUnchecked, Why: "the lab file expects no decision"})
 		}
 	}
 	switch {
-	case len(addresses) > listed:
+	case len(addresses) > maxListed:
 		c.Note = fmt.Sprintf("from %d addresses", len(addresses))
 	case len(addresses) > 0:
 		c.Note = "from " + strings.Join(addresses, ", ")
@@ -110,6 +111,7 @@ func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
 	return c
 }
 
+// gridDecision returns the result as a decision in a grid cell, with its explanation.
 func (r *Result) gridDecision() report.GridDecision {
 	d := report.GridDecision{Operation: r.query.Operation, Why: "the broker has no authorizer"}
 	if r.policy.authorizer != nil {
@@ -122,7 +124,7 @@ func (r *Result) gridDecision() report.GridDecision {
 		d.Result = cellUnproven
 	case r.Outcome != Kept:
 		d.Result = cellFailed
-	case r.Seen == verdict(true):
+	case r.Seen == decisionText(true):
 		d.Result, d.Text = cellAllowed, "allowed"
 	default:
 		d.Result, d.Text = cellDenied, "denied"
@@ -138,7 +140,7 @@ func (r *Result) gridDecision() report.GridDecision {
 	return d
 }
 
-// headline says in a few words how a result differs from its expectation.
+// headline describes in a few words how a result differs from its expectation.
 func (r *Result) headline() string {
 	if r.Seen == r.Expected {
 		return r.Seen + ", but not by the expected ACL"

@@ -10,23 +10,23 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// listedFailures is how many failures the page begins with. The grid has all.
+// listedFailures is the number of failures that are listed at the top of the page. The grid has all of them.
 const listedFailures = 10
 
-// page is the HTML of a report, or nil if the results do not come from a check.
-func (r *Run) page(made *report.Report) *report.Page {
-	if len(r.Results) == 0 || slices.ContainsFunc(r.Results, func(one Result) bool { return one.policy == nil }) {
+// page builds the report's HTML page. It returns nil if the results do not come from a check.
+func (r *Run) page(rep *report.Report) *report.Page {
+	if len(r.Results) == 0 || slices.ContainsFunc(r.Results, func(item Result) bool { return item.policy == nil }) {
 		return nil
 	}
-	lead := fmt.Sprintf("%s UTC · %.1f s", r.Started.UTC().Format(time.DateTime), made.Seconds)
+	lead := fmt.Sprintf("%s UTC · %.1f s", r.Started.UTC().Format(time.DateTime), rep.Seconds)
 	if r.Target != "" {
 		lead += " · on " + r.Target
 	}
-	page := &report.Page{Title: made.Title, Lead: []string{lead}, Verdict: r.verdict()}
+	page := &report.Page{Title: rep.Title, Lead: []string{lead}, Verdict: r.verdict()}
 	if reasons := r.Unproven(); len(reasons) > 0 {
 		section := report.Section{Name: "Unproven decisions"}
-		for _, one := range reasons {
-			section.Text = append(section.Text, report.Clean(fmt.Sprintf("%d of %d: %s", one.Count, len(r.Results), one.Text)))
+		for _, item := range reasons {
+			section.Text = append(section.Text, report.Clean(fmt.Sprintf("%d of %d: %s", item.Count, len(r.Results), item.Text)))
 		}
 		page.Sections = append(page.Sections, section)
 	}
@@ -37,7 +37,7 @@ func (r *Run) page(made *report.Report) *report.Page {
 		decisions.Text = []string{fmt.Sprintf("There is no grid (%v). %s has every decision and the coverage.", err, report.JSONFile)}
 	}
 	page.Sections = append(page.Sections, decisions)
-	if notes := made.Notes[1:]; len(notes) > 0 { // the first is the coverage
+	if notes := rep.Notes[1:]; len(notes) > 0 { // the first note is the coverage
 		page.Sections = append(page.Sections, report.Section{Name: "Notes", Text: notes})
 	}
 	return page
@@ -67,8 +67,8 @@ func (r *Run) verdict() *report.Verdict {
 	return v
 }
 
-// failures describes the first of all failures, beginning with the decisions that are not as expected.
-func (r *Run) failures(all int) []string {
+// failures describes the first few of total failures. Mismatches come before decisions that could not be checked.
+func (r *Run) failures(total int) []string {
 	var texts []string
 	for _, outcome := range []Outcome{Mismatch, Failed} {
 		for i := range r.Results {
@@ -77,7 +77,7 @@ func (r *Run) failures(all int) []string {
 			}
 		}
 	}
-	if more := all - len(texts); more > 0 {
+	if more := total - len(texts); more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more: filter the grid by result", more))
 	}
 	return texts

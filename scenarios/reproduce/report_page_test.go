@@ -13,8 +13,8 @@ import (
 )
 
 func TestEveryResultIsInOneCellAndNothingElseLooksChecked(t *testing.T) {
-	_, book := opened(t, productionProperties, company(500)...)
-	r := &Run{Results: asExpected(book)}
+	_, book := planAndOpen(t, productionProperties, companyACLs(500)...)
+	r := &Run{Results: passingResults(book)}
 	g := r.Report("check").Page.Sections[0].Grid
 	checked := 0
 	for _, rows := range g.Cells {
@@ -41,11 +41,11 @@ func TestEveryResultIsInOneCellAndNothingElseLooksChecked(t *testing.T) {
 }
 
 func TestOnlyACheckWithoutGapsHasAGreenVerdict(t *testing.T) {
-	_, book := opened(t, productionProperties, rule("User:ann", "*", "orders"))
+	_, book := planAndOpen(t, productionProperties, allowRead("User:ann", "*", "orders"))
 	for outcome, want := range map[Outcome]string{
 		Kept: "passed Passed:", Unproven: "skipped Passed with gaps:", Failed: "failed Inconclusive:", Mismatch: "failed Failed:",
 	} {
-		r := &Run{Results: asExpected(book)}
+		r := &Run{Results: passingResults(book)}
 		r.Results[0].Outcome, r.Coverage = outcome, book.Coverage(r.Results)
 		if v := r.Report("check").Page.Verdict; !strings.HasPrefix(string(v.State)+" "+v.Text, want) {
 			t.Errorf("with a result that is %s, the verdict = %+v, want %q", outcome, v, want)
@@ -54,8 +54,8 @@ func TestOnlyACheckWithoutGapsHasAGreenVerdict(t *testing.T) {
 }
 
 func TestThePageOfACheckOpensWithItsFailuresAndShowsWhatWasNotChecked(t *testing.T) {
-	_, book := opened(t, productionProperties, rule("User:ann", "10.1.0.0/16", "orders"), rule("User:bob", "*", "orders"), rule("Group:dev", "*", "a"))
-	r := &Run{File: "x.yaml", Results: asExpected(book)}
+	_, book := planAndOpen(t, productionProperties, allowRead("User:ann", "10.1.0.0/16", "orders"), allowRead("User:bob", "*", "orders"), allowRead("Group:dev", "*", "a"))
+	r := &Run{File: "x.yaml", Results: passingResults(book)}
 	find := func(who string) *Result {
 		reads := func(one Result) bool { return one.Principal == who && one.Operation == "READ" && one.Seen == "allow" }
 		return &r.Results[slices.IndexFunc(r.Results, reads)]

@@ -8,23 +8,24 @@ import (
 	"time"
 )
 
-// Run is one check of a lab file.
+// Run holds the results of one check of a lab file.
 type Run struct {
 	File     string // the path of the lab file
-	Target   string // what was checked, as people call it
+	Target   string // the display name of the lab or cluster that was checked
 	Results  []Result
 	Coverage Coverage
-	Notes    []string // assumptions that the results rest on
+	Notes    []string // assumptions that the results depend on
 	Started  time.Time
 
 	RequireCoverage bool // an ACL that is not exercised makes the run inconclusive
 }
 
-// Inconclusive returns why a run cannot pass even if no decision differs from its expectation; nil if it can.
+// Inconclusive returns the reason why a run cannot pass even if no decision differs from its expectation, or nil if it
+// can pass.
 func (r *Run) Inconclusive() error {
 	switch n := Tally(r.Results); {
 	case n[Failed] > 0:
-		first := slices.IndexFunc(r.Results, func(one Result) bool { return one.Outcome == Failed })
+		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == Failed })
 		return fmt.Errorf("%d of %d decisions could not be checked; the first error: %s", n[Failed], len(r.Results), r.Results[first].Why)
 	case n[Kept]+n[Mismatch] == 0:
 		var reason Reason
@@ -40,7 +41,7 @@ func (r *Run) Inconclusive() error {
 	return nil
 }
 
-// Reason is why decisions are unproven, and how many.
+// Reason is one reason why decisions are unproven, with the number of those decisions.
 type Reason struct {
 	Text  string
 	Count int

@@ -25,7 +25,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Wants tells whether a lab file asks for anything that [Seed] gives.
+// Wants reports whether a lab file needs [Seed], because it has topics, ACLs, expectations or users that may need SCRAM
+// credentials.
 func Wants(lab *topology.Lab) bool {
 	return len(lab.Topics)+len(lab.ACLs) > 0 || lab.ACLFile != "" || len(lab.Expect) > 0 || lab.UserFile != "" ||
 		slices.ContainsFunc(lab.Users, func(u topology.User) bool { return u.Login != "" }) || needsSCRAM(lab)
@@ -38,8 +39,10 @@ func needsSCRAM(lab *topology.Lab) bool {
 	})
 }
 
-// Seed gives every cluster of a lab that is up, at its first broker, the file's topics, SCRAM users where a listener has no PLAIN,
-// and rules. Apache Kafka behind brokers of ours gets them from those. What is there already stays. It works as a super user of the lab, who needs a listener for passwords or certificates.
+// Seed creates the file's topics, ACLs and SCRAM users in a running lab, through the first broker of each cluster.
+// SCRAM users are created only for listeners without PLAIN. An Apache Kafka cluster behind proxy brokers is seeded
+// through those. Existing topics and ACLs stay. Seed connects as a super user of the lab, which needs a listener for
+// passwords or certificates.
 func Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	book, err := Open(file)
 	if err != nil {
@@ -48,7 +51,7 @@ func Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	return book.Seed(ctx, lab, file)
 }
 
-// Seed is the function [Seed] for a file that is open.
+// Seed is like the function [Seed], for a file that has been opened already.
 func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) error {
 	seeded := map[string]bool{}
 	for _, node := range lab.Nodes() {
@@ -63,51 +66,52 @@ func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) er
 	return nil
 }
 
+// seedNode creates the topics, users and ACLs through one broker, and waits until it has applied the ACLs.
 func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node, file *topology.Lab) (err error) {
-	own := b.policy
+	pol := b.policy
 	if node.Name != b.Node.Name {
-		if own, err = policyOf(file, &node.Node, b.acls, b.omitted); err != nil {
+		if pol, err = nodePolicy(file, &node.Node, b.acls, b.omitted); err != nil {
 			return err
 		}
 	}
-	p := newLabPlace(lab, node, own.listeners)
-	client, err := p.administer(own)
+	target := newLabTarget(lab, node, pol.listeners)
+	client, err := target.adminClient(pol)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users), own.seedRules(ctx, client))
-	if err != nil || own.authorizer == nil {
+	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users), pol.seedACLs(ctx, client))
+	if err != nil || pol.authorizer == nil {
 		return err
 	}
-	foreign, err := own.awaitRules(ctx, client)
+	foreign, err := pol.waitForACLs(ctx, client)
 	if foreign > 0 {
-		b.seen.note("the lab was already up, and %s has ACLs that are not in the lab file (%d): the results include their effect. "+
+		b.observed.addNote("the lab was already up, and %s has ACLs that are not in the lab file (%d): the results include their effect. "+
 			"Run brokerlab lab down first to check the file alone", node.Name, foreign)
 	}
 	return err
 }
 
-// administer connects as somebody who may do everything.
-func (p *labPlace) administer(own *policy) (*kgo.Client, error) {
-	from, err := p.anyAddress()
+// adminClient returns a client that logs in as a super user, or as any user if the broker has no authorizer.
+func (t *labTarget) adminClient(pol *policy) (*kgo.Client, error) {
+	from, err := t.anyAddress()
 	if err != nil {
 		return nil, err
 	}
-	super := slices.Sorted(maps.Keys(own.super))
-	if own.authorizer == nil {
+	super := slices.Sorted(maps.Keys(pol.superUsers))
+	if pol.authorizer == nil {
 		super = []string{principal.Anonymous}
-		for _, u := range p.lab.Topology().Users {
+		for _, u := range t.lab.Topology().Users {
 			super = append(super, "User:"+u.SASLName())
 		}
 	}
 	for _, name := range super {
-		for _, l := range own.listeners {
-			found, err := p.logins.find(name, l.Name)
-			if err != nil || l.SASL() && p.mechanismOf(l) != "PLAIN" {
-				continue // SCRAM users come to be only now
+		for _, l := range pol.listeners {
+			found, err := t.logins.find(name, l.Name)
+			if err != nil || l.SASL() && t.mechanismName(l) != "PLAIN" {
+				continue // SCRAM credentials do not exist yet
 			}
-			options, err := p.connect(found, from)
+			options, err := t.clientOptions(found, from)
 			if err != nil {
 				return nil, err
 			}
@@ -118,11 +122,11 @@ func (p *labPlace) administer(own *policy) (*kgo.Client, error) {
 		strings.Join(super, ", "))
 }
 
-// anyAddress is an address from which the broker can be reached.
-func (p *labPlace) anyAddress() (netip.Addr, error) {
-	for _, s := range p.lab.Subnets() {
+// anyAddress returns a client address from which the broker can be reached.
+func (t *labTarget) anyAddress() (netip.Addr, error) {
+	for _, s := range t.lab.Subnets() {
 		for _, prefix := range s.Prefixes {
-			if a := prefix.Addr(); p.broker.Addr(a.Is6()).IsValid() {
+			if a := prefix.Addr(); t.broker.Addr(a.Is6()).IsValid() {
 				if next := a.Next(); prefix.Contains(next) {
 					return next, nil
 				}
@@ -139,11 +143,11 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 30_000
-	const asUsual = -1 // replicas, by the broker's default.replication.factor
+	const defaultReplication = -1 // selects the broker's default.replication.factor
 	for _, t := range topics {
-		one := kmsg.NewCreateTopicsRequestTopic()
-		one.Topic, one.NumPartitions, one.ReplicationFactor = t.Name, int32(t.Partitions), asUsual
-		req.Topics = append(req.Topics, one)
+		topic := kmsg.NewCreateTopicsRequestTopic()
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = t.Name, int32(t.Partitions), defaultReplication
+		req.Topics = append(req.Topics, topic)
 	}
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
@@ -158,7 +162,7 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 	return errors.Join(errs...)
 }
 
-// seedUsers makes SCRAM credentials for every user and mechanism that a listener without PLAIN has.
+// seedUsers creates SCRAM credentials for every user, with each mechanism that a listener without PLAIN uses.
 func seedUsers(ctx context.Context, client *kgo.Client, node *netlab.Node, users []topology.User) error {
 	wanted := map[string]bool{}
 	for _, l := range node.Listeners {
@@ -177,65 +181,67 @@ func seedUsers(ctx context.Context, client *kgo.Client, node *netlab.Node, users
 	return nil
 }
 
-// atOnce is how many users or ACLs one request creates. Kafka's controller takes at most 10,000 records from a request.
-const atOnce = 1000
+// batchSize is the number of users or ACLs that one request creates. Kafka's controller accepts at most 10,000 records
+// from one request.
+const batchSize = 1000
 
 // seedSCRAM creates credentials, and waits until the broker has them.
 func seedSCRAM(ctx context.Context, client *kgo.Client, mechanism string, users []topology.User) error {
-	for some := range slices.Chunk(users, atOnce) {
-		c := labclient.SCRAM{SHA512: mechanism == "SCRAM-SHA-512", Iterations: 4096, Users: some}
+	for batch := range slices.Chunk(users, batchSize) {
+		c := labclient.SCRAM{SHA512: mechanism == "SCRAM-SHA-512", Iterations: 4096, Users: batch}
 		if err := c.Alter(ctx, client); err != nil {
 			return err
 		}
-		if err := await(ctx, "the credentials", func() (bool, error) { return c.Applied(ctx, client) }); err != nil {
+		if err := waitUntilApplied(ctx, "the credentials", func() (bool, error) { return c.Applied(ctx, client) }); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// await polls until the broker has applied a change. Kafka's controller responds before its brokers do that.
-func await(ctx context.Context, what string, applied func() (bool, error)) error {
+// waitUntilApplied polls until the broker has applied a change. Kafka's controller responds before its brokers have
+// done that.
+func waitUntilApplied(ctx context.Context, change string, applied func() (bool, error)) error {
 	const limit = time.Minute
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v", what, limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v", change, limit))
 	defer cancel()
 	return wait.Until(ctx, 100*time.Millisecond, 100*time.Millisecond, applied)
 }
 
-// seedRules creates the rules.
-func (p *policy) seedRules(ctx context.Context, client *kgo.Client) error {
+// seedACLs creates the ACLs that the lab's broker stores.
+func (p *policy) seedACLs(ctx context.Context, client *kgo.Client) error {
 	stored := p.stored()
 	if len(stored) > 0 && p.authorizer == nil {
 		return errors.New("the lab has ACLs but no authorizer: set authorizer.class.name in the broker's config")
 	}
 	var errs []error
 	number := 0
-	for rules := range slices.Chunk(stored, atOnce) {
-		refused, err := admin.ACLs(client).Create(ctx, rules...)
+	for batch := range slices.Chunk(stored, batchSize) {
+		results, err := admin.ACLs(client).Create(ctx, batch...)
 		if err != nil {
 			return fmt.Errorf("create ACLs: %w", err)
 		}
-		for i, err := range refused {
+		for i, err := range results {
 			number++
-			if err != nil && len(errs) < mostProblems {
-				errs = append(errs, fmt.Errorf("ACL %d (%s): %w", number, aclsource.Text(rules[i]), err))
+			if err != nil && len(errs) < maxProblems {
+				errs = append(errs, fmt.Errorf("ACL %d (%s): %w", number, aclsource.Text(batch[i]), err))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// awaitRules waits until the broker has all ACLs, and returns how many others it has.
-func (p *policy) awaitRules(ctx context.Context, client *kgo.Client) (foreign int, err error) {
-	err = await(ctx, "the ACLs", func() (bool, error) {
-		described, failed := admin.New(client).DescribeACLs(ctx)
+// waitForACLs waits until the broker has all of the policy's ACLs, and returns the number of other ACLs that it has.
+func (p *policy) waitForACLs(ctx context.Context, client *kgo.Client) (foreign int, err error) {
+	err = waitUntilApplied(ctx, "the ACLs", func() (bool, error) {
+		described, errDescribe := admin.New(client).DescribeACLs(ctx)
 		foreign = 0
 		for _, b := range described {
 			if !p.authorizer.Index.Has(b) {
 				foreign++
 			}
 		}
-		return len(described)-foreign >= p.authorizer.Index.Len(), failed
+		return len(described)-foreign >= p.authorizer.Index.Len(), errDescribe
 	})
 	return foreign, err
 }
@@ -247,8 +253,9 @@ func deref(text *string) string {
 	return *text
 }
 
-// nodeID is the broker's number.
+// nodeID returns the broker's node.id, or its broker.id.
 func nodeID(node *topology.Node) int32 {
-	id, _ := strconv.ParseInt(cmp.Or(node.Config["node.id"], node.Config["broker.id"]), 10, 32) // the broker has judged it
+	// The broker has validated the value.
+	id, _ := strconv.ParseInt(cmp.Or(node.Config["node.id"], node.Config["broker.id"]), 10, 32)
 	return int32(id)
 }

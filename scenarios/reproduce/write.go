@@ -12,13 +12,14 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// YAML is the lab file with everything in it. That of a large setup is more than package topology reads: see [Setup.Files].
+// YAML returns the whole lab as one file. For a large setup, that exceeds the size that package topology accepts: use
+// [Setup.Files].
 func (s *Setup) YAML() []byte { return s.yaml(nil) }
 
 // printer writes one line of a lab file.
 type printer func(format string, args ...any)
 
-// yaml writes the lab file; side has the names of side files by their keys.
+// yaml returns the lab file. side maps the keys of side files to their names.
 func (s *Setup) yaml(side map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -68,15 +69,15 @@ func (s *Setup) writeUsage(line printer) {
 }
 
 func (s *Setup) writeNotes(line printer) {
-	const most = 50
+	const maxNotes = 50
 	if len(s.Notes) > 0 {
 		line("\nnotes:")
 	}
-	for _, note := range s.Notes[:min(len(s.Notes), most)] {
+	for _, note := range s.Notes[:min(len(s.Notes), maxNotes)] {
 		line("  - %s", quote(note))
 	}
-	if len(s.Notes) > most {
-		line("  - lab init printed %d more notes", len(s.Notes)-most)
+	if len(s.Notes) > maxNotes {
+		line("  - lab init printed %d more notes", len(s.Notes)-maxNotes)
 	}
 }
 
@@ -170,7 +171,7 @@ func (s *Setup) writeExpect(line printer) {
 		r := &s.Expect[i]
 		cells := make([]string, len(r.Cells))
 		for k, c := range r.Cells {
-			cells[k] = c.Operation.String() + ": " + verdict(c.Allow)
+			cells[k] = c.Operation.String() + ": " + decisionText(c.Allow)
 		}
 		line("  - {principal: %s, from: %s, resource: %s, listener: %s, operations: {%s}}", quote(r.Principal), quote(r.From.String()),
 			quote(resourceText(r.Type, r.Name)), quote(r.Listener), strings.Join(cells, ", "))
@@ -187,7 +188,7 @@ func quoteAll[T fmt.Stringer](values []T) string {
 
 var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
 
-// resourceText is a resource as lab files write it.
+// resourceText formats a resource as in a lab file.
 func resourceText(t acl.ResourceType, name string) string {
 	words := map[acl.ResourceType]string{acl.Topic: "Topic", acl.Group: "Group", acl.TransactionalID: "TransactionalId", acl.DelegationToken: "DelegationToken", acl.User: "User"}
 	if t == acl.Cluster {
@@ -196,7 +197,7 @@ func resourceText(t acl.ResourceType, name string) string {
 	return words[t] + ":" + name
 }
 
-// quote writes a text as YAML reads it back, whatever is in it.
+// quote returns text as a YAML scalar, quoted and escaped if necessary, so that any text is read back unchanged.
 func quote(text string) string {
 	special := []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}
 	if plainScalar.MatchString(text) && !slices.Contains(special, strings.ToLower(text)) {

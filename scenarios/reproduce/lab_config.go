@@ -21,10 +21,10 @@ const (
 	adminUser     = "lab-admin"
 )
 
-// assumeListeners completes a configuration without listeners, such as that of a managed cluster, with an authorizer and with
-// listeners that give the principals of the ACLs and the super users.
+// assumeListeners completes a configuration that has no listeners, such as that of a managed cluster. It adds an
+// authorizer, and listeners on which the ACLs' principals and the super users can authenticate.
 func (s *Setup) assumeListeners(config *serverconfig.Config) {
-	super, _ := acl.ParseSuperUsers(config.SuperUsers) // newPolicy reports an error
+	super, _ := acl.ParseSuperUsers(config.SuperUsers) // newPolicy reports any error
 	names := slices.Collect(maps.Keys(super))
 	for _, b := range slices.Concat(s.Rules, s.Omitted) {
 		names = append(names, b.Principal)
@@ -52,20 +52,20 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 		assumed = append(assumed, aclsource.AllowEveryoneKey+"=false (Amazon MSK's default is true)")
 	}
 	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return strings.HasSuffix(note, "so Kafka's defaults are assumed") })
-	s.note("listeners is not set, as for a managed cluster. Assumed: %s. Give the cluster's own settings with lab init --properties or --set",
+	s.addNote("listeners is not set, as for a managed cluster. Assumed: %s. Give the cluster's own settings with lab init --properties or --set",
 		strings.Join(assumed, "; "))
 }
 
-// takeConfig writes the settings that decide access, each listener's as they are in effect. It copies no other property, so no
-// secret reaches the lab file.
-func (s *Setup) takeConfig(config *serverconfig.Config) error {
+// copyAccessConfig copies the settings that decide access to the setup, with each listener's effective values, and adds
+// the lab's admin listener and user. It copies no other property, so no secret reaches the lab file.
+func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	if !config.ListenersSet {
 		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
 		if advertised != "" && (!strings.HasPrefix(advertised, "PLAINTEXT://") || strings.Count(advertised, "://") > 1) {
 			return errors.New("advertised.listeners names listeners, but listeners is not set (a container image may derive it): " +
 				"give it with --set listeners=NAME://:PORT,…")
 		}
-		s.note("listeners is not set: the lab has Kafka's default, one PLAINTEXT listener")
+		s.addNote("listeners is not set: the lab has Kafka's default, one PLAINTEXT listener")
 	}
 	s.Config = map[string]string{
 		"authorizer.class.name": broker.StandardAuthorizer,
@@ -80,7 +80,7 @@ func (s *Setup) takeConfig(config *serverconfig.Config) error {
 		}
 	}
 	if config.Authorizer != broker.StandardAuthorizer && !slices.ContainsFunc(s.Notes, func(n string) bool { return strings.Contains(n, "authorizer.class.name") }) {
-		s.note("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer", cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
+		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer", cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
 	}
 	admin := serverconfig.Listener{Listener: principal.Listener{Name: adminListener, Protocol: "SASL_PLAINTEXT"}, Port: 9999}
 	for slices.ContainsFunc(config.Listeners, func(l serverconfig.Listener) bool { return l.Name == admin.Name }) {
@@ -95,13 +95,15 @@ func (s *Setup) takeConfig(config *serverconfig.Config) error {
 		ports[l.Port] = true
 		s.Listeners = append(s.Listeners, fmt.Sprintf("%s://:%d", l.Name, l.Port))
 		protocols = append(protocols, l.Name+":"+l.Protocol)
-		s.takeListener(l.Listener)
+		s.copyListenerConfig(l.Listener)
 	}
 	s.Config["listener.security.protocol.map"] = strings.Join(protocols, ",")
 	return nil
 }
 
-func (s *Setup) takeListener(l principal.Listener) {
+// copyListenerConfig writes a listener's TLS and SASL settings to the setup's config, and notes the mechanisms that
+// PLAIN replaces.
+func (s *Setup) copyListenerConfig(l principal.Listener) {
 	prefix := serverconfig.Prefix(l.Name)
 	if l.TLS() {
 		s.Config[prefix+"ssl.client.auth"] = cmp.Or(l.ClientAuth, principal.ClientAuthNone)
@@ -117,10 +119,10 @@ func (s *Setup) takeListener(l principal.Listener) {
 	for _, m := range l.Mechanisms {
 		switch {
 		case m == "GSSAPI":
-			s.note("listener %s: Kerberos (GSSAPI) is reproduced with passwords (PLAIN) and the same principals. The lab assumes that "+
+			s.addNote("listener %s: Kerberos (GSSAPI) is reproduced with passwords (PLAIN) and the same principals. The lab assumes that "+
 				"sasl.kerberos.principal.to.local.rules yield the names in the ACLs", l.Name)
 		case !slices.Contains(mechanisms, m):
-			s.note("listener %s: %.40s is reproduced with passwords (PLAIN) and the same principals. The lab assumes that the "+
+			s.addNote("listener %s: %.40s is reproduced with passwords (PLAIN) and the same principals. The lab assumes that the "+
 				"mechanism yields the names in the ACLs", l.Name, m)
 		}
 	}
@@ -129,7 +131,7 @@ func (s *Setup) takeListener(l principal.Listener) {
 // clientListeners returns the listeners without the one that [Plan] adds for the lab's own use.
 func (p *policy) clientListeners() []principal.Listener {
 	for i, l := range slices.Backward(p.listeners) {
-		if p.isSuper("User:"+adminUser) && strings.TrimRight(l.Name, "_") == adminListener {
+		if p.isSuperUser("User:"+adminUser) && strings.TrimRight(l.Name, "_") == adminListener {
 			return slices.Delete(slices.Clone(p.listeners), i, i+1)
 		}
 	}

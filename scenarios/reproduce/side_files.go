@@ -16,11 +16,12 @@ import (
 
 // File is a lab file or one of its side files.
 type File struct {
-	Name    string // without a directory: all files of a lab are in one
+	Name    string // a base name: all files of a lab are in the same directory
 	Content []byte
 }
 
-// The size up to which a lab is one file: half of what package topology reads, which leaves room for edits.
+// The limits up to which a lab is written as one file. The size is half of what package topology accepts, which leaves
+// room for edits.
 const (
 	maxInlineBytes = 256 << 10
 	maxInlineRows  = 2000
@@ -44,7 +45,8 @@ func (s *Setup) Files(name string) ([]File, error) {
 		}
 		files[0].Content = s.yaml(names)
 	}
-	if s.RulesFile != "" { // relative to a directory that only the caller knows
+	// The files cannot be read back: RulesFile is relative to a directory that only the caller knows.
+	if s.RulesFile != "" {
 		return files, nil
 	}
 	if err := readBack(files); err != nil {
@@ -53,7 +55,7 @@ func (s *Setup) Files(name string) ([]File, error) {
 	return files, nil
 }
 
-// sideFile is a file and the key of the lab file that names it.
+// sideFile is a side file, and the key under which the lab file refers to it.
 type sideFile struct {
 	File
 
@@ -76,12 +78,12 @@ func (s *Setup) sideFiles(base string) ([]sideFile, error) {
 		add("acl-file", ".acls", acls(s.Rules))
 	}
 	add("omitted-acl-file", ".omitted", acls(s.Omitted))
-	add("user-file", ".users", s.userLines)
-	add("expect-file", ".expect", s.expectLines)
+	add("user-file", ".users", s.writeUserLines)
+	add("expect-file", ".expect", s.writeExpectLines)
 	return files, errors.Join(errs...)
 }
 
-func (s *Setup) userLines(b *bytes.Buffer) error {
+func (s *Setup) writeUserLines(b *bytes.Buffer) error {
 	type line struct {
 		Name  string `json:"name"`
 		DN    string `json:"dn,omitempty"`
@@ -96,7 +98,7 @@ func (s *Setup) userLines(b *bytes.Buffer) error {
 	return nil
 }
 
-func (s *Setup) expectLines(b *bytes.Buffer) error {
+func (s *Setup) writeExpectLines(b *bytes.Buffer) error {
 	e := json.NewEncoder(b)
 	for i := range s.Expect {
 		r := &s.Expect[i]
@@ -105,7 +107,7 @@ func (s *Setup) expectLines(b *bytes.Buffer) error {
 			Operations: map[string]topology.Text{},
 		}
 		for _, c := range r.Cells {
-			line.Operations[c.Operation.String()] = topology.Text(verdict(c.Allow))
+			line.Operations[c.Operation.String()] = topology.Text(decisionText(c.Allow))
 		}
 		if err := e.Encode(line); err != nil {
 			return err
@@ -114,7 +116,7 @@ func (s *Setup) expectLines(b *bytes.Buffer) error {
 	return nil
 }
 
-// readBack reads the files as check will, from a temporary directory.
+// readBack writes the files to a temporary directory, and loads them as brokerlab check does.
 func readBack(files []File) (err error) {
 	dir, err := os.MkdirTemp("", "brokerlab-init-")
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// Retarget returns the lab with each of its brokers replaced by a product: brokerlab's broker, or a release of Apache Kafka.
-// It refuses a lab in which brokerlab brokers share an engine or are proxies, and a Kafka cluster that would become such brokers.
+// Retarget returns a copy of the lab in which every broker runs the given product: brokerlab's broker, or a release of
+// Apache Kafka. It returns an error if it would have to replace brokerlab brokers that share an engine or are proxies,
+// or to turn a Kafka cluster into brokerlab brokers.
 func Retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
 	changed := *lab
 	changed.Nodes = slices.Clone(lab.Nodes)

@@ -5,7 +5,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
-// ReadRules reads a file of rules in any format of package aclfile, which it detects. It refuses a file that it can read only in part.
+// ReadRules reads a file of ACLs in any format of package aclfile, and detects the format. It returns an error if it
+// can read only a part of the file.
 func ReadRules(path string) ([]acl.Binding, error) {
 	entries, err := aclsource.ReadWhole(path)
 	if err != nil {

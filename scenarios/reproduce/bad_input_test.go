@@ -10,15 +10,15 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func rule(principal, host, name string) acl.Binding {
+func allowRead(principal, host, name string) acl.Binding {
 	return acl.Binding{
 		Pattern:   acl.Pattern{Type: acl.Topic, Name: name, Kind: acl.Literal},
 		Principal: principal, Host: host, Operation: acl.Read, Permission: acl.Allow,
 	}
 }
 
-// reread makes the lab file of rules and reads it again.
-func reread(rules []acl.Binding, properties map[string]string) (*Book, error) {
+// planAndReopen makes the lab file of rules and reads it again.
+func planAndReopen(rules []acl.Binding, properties map[string]string) (*Book, error) {
 	setup, err := Plan(Source{Name: "x", Rules: rules, Properties: properties})
 	if err != nil {
 		return nil, err
@@ -30,16 +30,16 @@ func reread(rules []acl.Binding, properties map[string]string) (*Book, error) {
 	return Open(lab)
 }
 
-func TestWhateverStandsInARuleComesBackFromTheLabFile(t *testing.T) {
+func TestAnyTextInAnACLSurvivesTheLabFile(t *testing.T) {
 	texts := []string{
 		"a: b", `"x"`, "'", "#c", "{x}", "[y]", "- z", "~", "null", "true", "*a", "&a", "!a", "%", "@", "`", "a\tb", "line\nbreak", "\x1b[31m", "\u202eolleh",
 		"é", "日本", "😀", " lead", "trail ", `back\slash`, "\u0085", "\u2028", "\x7f", "0x10", "1e3", "012", "a,b", "a#b", "a #b", "a:", "<<", "=", "|", ">", "?", "\ufeff",
 	}
 	var rules []acl.Binding
 	for _, text := range texts {
-		rules = append(rules, rule("User:"+text, "*", "orders"), rule("User:a", text, "orders"), rule("User:a", "*", text))
+		rules = append(rules, allowRead("User:"+text, "*", "orders"), allowRead("User:a", text, "orders"), allowRead("User:a", "*", text))
 	}
-	book, err := reread(rules, map[string]string{"super.users": "User:" + texts[0], "listeners": "SASL_SSL://:9092,SSL://:9093", "sasl.enabled.mechanisms": "PLAIN"})
+	book, err := planAndReopen(rules, map[string]string{"super.users": "User:" + texts[0], "listeners": "SASL_SSL://:9092,SSL://:9093", "sasl.enabled.mechanisms": "PLAIN"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestWhateverStandsInARuleComesBackFromTheLabFile(t *testing.T) {
 	}
 }
 
-func TestAllThatIsWrongWithASourceIsSaidAtOnce(t *testing.T) {
+func TestPlanReportsAllProblemsOfASource(t *testing.T) {
 	_, err := Plan(Source{Name: "x", Properties: map[string]string{
 		"listeners": "nonsense,CLIENTS://:9092,SSL://:70000,PLAINTEXT://:1,PLAINTEXT://:2", "super.users": "alice", "ssl.principal.mapping.rules": `RULE:^(?=x)$/$1/`,
 	}})
@@ -67,8 +67,8 @@ func TestAllThatIsWrongWithASourceIsSaidAtOnce(t *testing.T) {
 	}
 }
 
-func TestADeadHostIsAskedFromTheAddressThatWasMeant(t *testing.T) {
-	setup := planOf(t, Source{Name: "x", Rules: []acl.Binding{rule("User:alice", "2001:db8::1", "a"), rule("User:alice", "2001:db8::2/128", "a")}, Properties: map[string]string{"listeners": "SASL_SSL://:9092"}})
+func TestAHostThatMatchesNoClientIsCheckedFromTheIntendedAddress(t *testing.T) {
+	setup := mustPlan(t, Source{Name: "x", Rules: []acl.Binding{allowRead("User:alice", "2001:db8::1", "a"), allowRead("User:alice", "2001:db8::2/128", "a")}, Properties: map[string]string{"listeners": "SASL_SSL://:9092"}})
 	got := map[string]bool{}
 	for _, r := range setup.Expect {
 		if r.Principal == "User:alice" && r.Name == "a" {
@@ -76,16 +76,16 @@ func TestADeadHostIsAskedFromTheAddressThatWasMeant(t *testing.T) {
 			got[r.From.String()] = r.Cells[i].Allow
 		}
 	}
-	if dead, asked := got["2001:db8::1"]; !asked || dead {
-		t.Errorf("from 2001:db8::1: asked %v, allowed %v, want asked and denied: %v", asked, dead, got)
+	if noMatchReason, asked := got["2001:db8::1"]; !asked || noMatchReason {
+		t.Errorf("from 2001:db8::1: asked %v, allowed %v, want asked and denied: %v", asked, noMatchReason, got)
 	}
 	if !got["2001:db8::2"] {
 		t.Errorf("from 2001:db8::2: want allowed: %v", got)
 	}
 }
 
-// Any rule and any properties give a lab file that reads back as the same rules with the expectations that they come to, or an
-// error; never a panic.
+// For any ACL and any properties, Plan either returns an error or gives a lab file that reads back with the same ACL
+// and matching expectations. It never panics.
 func FuzzPlan(f *testing.F) {
 	f.Add("User:alice", "10.0.0.0/8", "orders", "SASL_SSL://:9092", "User:admin", "DEFAULT", int8(3), int8(2))
 	f.Add("User:CN=a,OU=b", "::1/128", "*", "SSL://:9092,PLAINTEXT://:0", "", "RULE:^CN=(.*?),.*$/$1/L,DEFAULT", int8(2), int8(3))
@@ -95,7 +95,7 @@ func FuzzPlan(f *testing.F) {
 			Pattern:   acl.Pattern{Type: acl.ResourceType(kind), Name: name, Kind: acl.Literal},
 			Principal: principal, Host: host, Operation: acl.Operation(op), Permission: acl.Allow,
 		}
-		book, err := reread([]acl.Binding{r}, map[string]string{"listeners": listeners, "super.users": super, "ssl.principal.mapping.rules": mapping})
+		book, err := planAndReopen([]acl.Binding{r}, map[string]string{"listeners": listeners, "super.users": super, "ssl.principal.mapping.rules": mapping})
 		if err != nil {
 			return
 		}
@@ -117,7 +117,7 @@ func TestASourceBeyondTheLimitsIsRefusedWithTheLimit(t *testing.T) {
 	for n, want := range map[int]string{MaxPrincipals + 1: "principals, and a lab takes at most 20000", MaxACLs + 1: "ACLs, and a lab takes at most 200000"} {
 		rules := make([]acl.Binding, n)
 		for i := range rules {
-			rules[i] = rule(fmt.Sprint("User:u", i), "*", "orders")
+			rules[i] = allowRead(fmt.Sprint("User:u", i), "*", "orders")
 		}
 		if _, err := Plan(Source{Name: "x", Rules: rules}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%d ACLs: %v, want %q", n, err, want)

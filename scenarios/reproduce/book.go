@@ -15,23 +15,23 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Book is a lab file's rules and expectations in the authorizer's words.
+// Book holds a lab file's ACLs and expected decisions, parsed into the types of package acl. Create one with [Open].
 type Book struct {
 	*policy
 
-	Node  *topology.Node // the broker that is asked
-	Rules []acl.Binding  // the file's own first
-	Rows  []Row          // Line of each in Lines
+	Node  *topology.Node // the broker that is checked
+	Rules []acl.Binding  // the ACLs: first those in the lab file, then those in its acl-file
+	Rows  []Row          // the expected decisions; Lines has the line number of each row
 	Lines []int
 
-	files []string // of each row; "" is the lab file
-	seen  observed
+	files    []string // the file of each row; "" is the lab file
+	observed brokerDifferences
 }
 
-// mostProblems bounds the problems that one error lists.
-const mostProblems = 100
+// maxProblems limits the number of problems that one error lists.
+const maxProblems = 100
 
-// Open reads what a lab file says about access. The error joins all problems.
+// Open reads a lab file's ACLs, access settings and expected decisions. The error joins the problems that it finds.
 func Open(lab *topology.Lab) (*Book, error) {
 	i := slices.IndexFunc(lab.Nodes, func(n topology.Node) bool { return n.Serves() && !lab.Behind(&n) })
 	if i < 0 {
@@ -41,18 +41,18 @@ func Open(lab *topology.Lab) (*Book, error) {
 	rules, omitted, errRules := aclsource.LabEntries(lab)
 	b.Rules = aclsource.Bindings(rules)
 	var errPolicy error
-	b.policy, errPolicy = policyOf(lab, b.Node, b.Rules, aclsource.Bindings(omitted))
+	b.policy, errPolicy = nodePolicy(lab, b.Node, b.Rules, aclsource.Bindings(omitted))
 	if err := errors.Join(errRules, errPolicy); err != nil {
 		return nil, err
 	}
 	b.entries = slices.Concat(rules, omitted)
 	var errs []error
-	for i := 0; i < len(lab.Expect) && len(errs) < mostProblems; i++ {
+	for i := 0; i < len(lab.Expect) && len(errs) < maxProblems; i++ {
 		e := &lab.Expect[i]
-		row, err := rowOf(e, len(b.Rules))
+		row, err := parseRow(e, len(b.Rules))
 		b.Rows, b.Lines, b.files = append(b.Rows, row), append(b.Lines, e.Line), append(b.files, e.File)
 		if err != nil {
-			errs = append(errs, b.at(i, err))
+			errs = append(errs, b.withLocation(i, err))
 		}
 	}
 	if len(errs) > 0 {
@@ -61,16 +61,16 @@ func Open(lab *topology.Lab) (*Book, error) {
 	return b, nil
 }
 
-// at puts the place of a row before an error.
-func (b *Book) at(row int, err error) error {
+// withLocation prefixes err with the file and line of a row.
+func (b *Book) withLocation(row int, err error) error {
 	if b.files[row] != "" {
 		return fmt.Errorf("%s:%d: %w", b.files[row], b.Lines[row], err)
 	}
 	return fmt.Errorf("line %d: %w", b.Lines[row], err)
 }
 
-// policyOf reads the configuration that the lab gives a node, with the lab's defaults.
-func policyOf(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Binding) (*policy, error) {
+// nodePolicy returns the policy of a node, from its configuration with the lab's defaults.
+func nodePolicy(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Binding) (*policy, error) {
 	config, err := serverconfig.FromMap(netlab.BrokerProperties(lab, node))
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", node.Name, err)
@@ -78,15 +78,15 @@ func policyOf(lab *topology.Lab, node *topology.Node, acls, omitted []acl.Bindin
 	return newPolicy(config, acls, omitted)
 }
 
-func rowOf(e *topology.Expectation, acls int) (Row, error) {
+func parseRow(e *topology.Expectation, aclCount int) (Row, error) {
 	t, err := acl.ParseResourceType(e.Resource.Type)
 	errs := []error{err}
 	row := Row{Principal: e.Principal, From: e.From, Type: t, Name: e.Resource.Name, Listener: e.Listener}
 	for _, o := range e.Operations {
 		op, err := acl.ParseOperation(o.Operation)
 		errs = append(errs, err)
-		if o.Rule > acls {
-			errs = append(errs, fmt.Errorf("%s: there is no ACL %d: the last one is %d", op, o.Rule, acls))
+		if o.Rule > aclCount {
+			errs = append(errs, fmt.Errorf("%s: there is no ACL %d: the last one is %d", op, o.Rule, aclCount))
 		}
 		row.Cells = append(row.Cells, Expected{op, o.Allow, o.Rule})
 	}
@@ -96,14 +96,15 @@ func rowOf(e *topology.Expectation, acls int) (Row, error) {
 // login is how a principal connects in a lab.
 type login struct {
 	listener principal.Listener
-	user     *topology.User // nil: without credentials
+	user     *topology.User // nil if the client has no credentials
 }
 
-// logins has a login for each principal and listener name; the listener "" is the first that has one.
+// logins maps a principal and a listener name to a login. The listener name "" selects the first listener on which the
+// principal can log in.
 type logins map[[2]string]login
 
-// loginsOf finds the principal that each user gets on each listener.
-func loginsOf(listeners []principal.Listener, users []topology.User) logins {
+// findLogins works out the principal that each user gets on each listener.
+func findLogins(listeners []principal.Listener, users []topology.User) logins {
 	all := logins{}
 	add := func(l principal.Listener, u *topology.User, c principal.Credential) {
 		name, err := l.Principal(c)
@@ -115,7 +116,8 @@ func loginsOf(listeners []principal.Listener, users []topology.User) logins {
 	}
 	credentials := make([]principal.Credential, len(users))
 	for i := range users {
-		subject, _ := principal.Canonical(cmp.Or(users[i].DN, "CN="+users[i].Name)) // package topology has checked it
+		// Package topology has validated the name.
+		subject, _ := principal.Canonical(cmp.Or(users[i].DN, "CN="+users[i].Name))
 		credentials[i] = principal.Credential{Subject: subject, User: users[i].SASLName()}
 	}
 	for _, l := range listeners {
@@ -138,15 +140,16 @@ func (all logins) find(name, listener string) (login, error) {
 	return l, fmt.Errorf("no user of the lab is %s on any listener", name)
 }
 
-// LogIns returns all that is wrong with who asks in a lab: principals that no user of the file is, each with its line.
+// LogIns checks that the principal of every row can log in as one of the lab's users. The error lists those that
+// cannot, each with its line.
 func (b *Book) LogIns(users []topology.User) error {
-	all := loginsOf(b.listeners, users)
-	said := map[string]bool{}
+	all := findLogins(b.listeners, users)
+	reported := map[string]bool{}
 	var errs []error
-	for i := 0; i < len(b.Rows) && len(errs) < mostProblems; i++ {
-		if _, err := all.find(b.Rows[i].Principal, b.Rows[i].Listener); err != nil && !said[err.Error()] {
-			said[err.Error()] = true
-			errs = append(errs, b.at(i, err))
+	for i := 0; i < len(b.Rows) && len(errs) < maxProblems; i++ {
+		if _, err := all.find(b.Rows[i].Principal, b.Rows[i].Listener); err != nil && !reported[err.Error()] {
+			reported[err.Error()] = true
+			errs = append(errs, b.withLocation(i, err))
 		}
 	}
 	return errors.Join(errs...)

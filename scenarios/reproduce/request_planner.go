@@ -1,0 +1,232 @@
+package reproduce
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/internal/principal"
+)
+
+// requestPlanner collects the requests that a lab checks. Their number grows with the number of ACLs, not with the
+// product of principals, networks and resources.
+type requestPlanner struct {
+	*requestFinder
+
+	planned map[rowKey]uint32 // the operations of each row; bit n is the operation with code n
+	allows  map[allowKey][]acl.Binding
+}
+
+// rowKey identifies a [Row]: a client, its address and a resource.
+type rowKey struct {
+	sender       identity
+	from         netip.Addr
+	resourceType acl.ResourceType
+	name         string
+}
+
+// allowKey selects the ALLOW ACLs of a resource type and a principal. The principal "" selects those of all principals.
+type allowKey struct {
+	resourceType acl.ResourceType
+	principal    string
+}
+
+// planRequests plans the requests for all ACLs. It also returns a gap for each ACL that no request exercises.
+func planRequests(f *requestFinder) (*requestPlanner, []Gap) {
+	p := &requestPlanner{requestFinder: f, planned: map[rowKey]uint32{}, allows: map[allowKey][]acl.Binding{}}
+	for _, b := range slices.SortedStableFunc(slices.Values(f.acls), func(a, b acl.Binding) int { return cmp.Compare(a.Name, b.Name) }) {
+		if b.Permission == acl.Allow {
+			for _, key := range []allowKey{{b.Type, b.Principal}, {b.Type, ""}} {
+				p.allows[key] = append(p.allows[key], b)
+			}
+		}
+	}
+	var gaps []Gap
+	for i, b := range f.acls {
+		r, gap := f.findRequest(b)
+		if gap != nil {
+			gaps = append(gaps, gap.forACL(i+1, b))
+			p.addIntended(b)
+			continue
+		}
+		p.addMatchesAndMisses(b, r)
+		if b.Permission == acl.Deny {
+			p.addConflict(b)
+		}
+	}
+	for _, b := range f.omitted {
+		gaps = append(gaps, omittedGap(b))
+		p.addIntended(b)
+	}
+	p.addBaseline()
+	return p, gaps
+}
+
+// add plans a request. It skips a request that is incomplete, has no probe, or would succeed despite a denial.
+func (p *requestPlanner) add(r request) {
+	if r.Client.IsValid() && r.Name != "" && p.bypassReason(r.Query) == "" && hasProbe(r.Query) {
+		p.planned[rowKey{r.sender, r.Client, r.Type, r.Name}] |= 1 << r.Operation
+	}
+}
+
+// addMatchesAndMisses plans a request that exercises an ACL, once for every operation that the ACL matches. It also
+// plans the nearest misses, which differ in one of operation, address, resource and principal.
+func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
+	all := observableOperations(b.Type)
+	ops := matchedOperations(b, all)
+	if i := slices.IndexFunc(all, func(op acl.Operation) bool { return !slices.Contains(ops, op) }); i >= 0 {
+		ops = append(ops, all[i])
+	}
+	for _, op := range ops {
+		r := match
+		r.Operation = op
+		p.add(r)
+	}
+	if prefix, _ := hostRange(b.Host); prefix.IsValid() {
+		r := match
+		r.Client = p.addresses.outside(prefix)
+		p.add(r)
+	}
+	r := match
+	r.Name = p.patterns.nearMiss(b.Pattern)
+	p.add(r)
+	for i, id := range p.unknownClients {
+		if i == 0 || b.Principal == acl.Everybody {
+			p.add(match.sentBy(id))
+		}
+	}
+}
+
+// addIntended plans the request that an ACL seems to be meant for, although the ACL cannot be exercised. Its result
+// shows what happens instead. Nothing is planned if no client can send it.
+func (p *requestPlanner) addIntended(b acl.Binding) {
+	senders, gap := p.senders(b.Principal)
+	if gap != nil {
+		senders = p.unknownClients
+	}
+	prefix, _ := hostRange(b.Host)
+	names, ops := p.patterns.sampleNames(b.Pattern), matchedOperations(b, observableOperations(b.Type))
+	if len(senders) == 0 || len(names) == 0 || len(ops) == 0 {
+		return
+	}
+	p.add(request{Query: acl.Query{Client: p.addresses.inside(prefix), Operation: ops[0], Type: b.Type, Name: names[0]}}.sentBy(senders[0]))
+}
+
+// addConflict plans a request that both the DENY and an ALLOW match. Only such a request proves the DENY, because it
+// would be allowed otherwise.
+func (p *requestPlanner) addConflict(deny acl.Binding) {
+	keys := []allowKey{{deny.Type, deny.Principal}, {deny.Type, acl.Everybody}}
+	if deny.Principal == acl.Everybody {
+		keys = []allowKey{{deny.Type, ""}}
+	}
+	for _, key := range keys {
+		for _, allow := range overlapping(p.allows[key], deny.Pattern) {
+			if r, ok := p.intersect(deny, allow); ok {
+				p.add(r)
+				return
+			}
+		}
+	}
+}
+
+// overlapping returns a bounded number of ACLs whose pattern may share a resource with p. The list must be sorted by
+// resource name.
+func overlapping(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
+	const maxPerLookup = 200
+	var found []acl.Binding
+	collect := func(start string, belongs func(name string) bool) {
+		i, _ := slices.BinarySearchFunc(sorted, start, func(b acl.Binding, name string) int { return cmp.Compare(b.Name, name) })
+		for end := min(i+maxPerLookup, len(sorted)); i < end && belongs(sorted[i].Name); i++ {
+			found = append(found, sorted[i])
+		}
+	}
+	if p.Kind == acl.Literal && p.Name == acl.AnyName {
+		collect("", func(string) bool { return true })
+		return found
+	}
+	collect(p.Name, func(name string) bool { return name == p.Name || p.Covers(name) })
+	collect(acl.AnyName, func(name string) bool { return name == acl.AnyName })
+	for end := len(p.Name) - 1; end > 0; end-- {
+		collect(p.Name[:end], func(name string) bool { return name == p.Name[:end] })
+	}
+	return found
+}
+
+// intersect returns a request that both ACLs match, if it finds one. It uses the narrower principal, host and pattern.
+func (p *requestPlanner) intersect(deny, allow acl.Binding) (request, bool) {
+	both := deny
+	if deny.Principal == acl.Everybody {
+		both.Principal = allow.Principal
+	}
+	denyRange, _ := hostRange(deny.Host)
+	if allowRange, _ := hostRange(allow.Host); allowRange.Bits() > denyRange.Bits() {
+		both.Host = allow.Host
+	}
+	if allow.Name != acl.AnyName && deny.Covers(allow.Name) && (deny.Kind == acl.Prefixed || deny.Name == acl.AnyName) {
+		both.Pattern = allow.Pattern
+	}
+	ops := matchedOperations(deny, matchedOperations(allow, observableOperations(deny.Type)))
+	if len(ops) == 0 {
+		return request{}, false
+	}
+	both.Operation = ops[0]
+	r, gap := p.findRequest(both)
+	return r, gap == nil && acl.WhyNot(deny, r.Query) == acl.Applies && acl.WhyNot(allow, r.Query) == acl.Applies
+}
+
+// addBaseline plans a few standard requests for the unknown and anonymous clients of each listener, and for the super
+// users. They show what those clients may do without ACLs of their own.
+func (p *requestPlanner) addBaseline() {
+	senders := slices.Clone(p.unknownClients)
+	for name := range p.superUsers {
+		if id, ok := p.identities[name]; ok && name != principal.Anonymous {
+			senders = append(senders, id)
+		}
+	}
+	for _, id := range senders {
+		for _, q := range []acl.Query{
+			{Operation: acl.Read, Type: acl.Topic, Name: p.patterns.unusedName(acl.Topic, "")},
+			{Operation: acl.Write, Type: acl.Topic, Name: p.patterns.unusedName(acl.Topic, "")},
+			{Operation: acl.Read, Type: acl.Group, Name: p.patterns.unusedName(acl.Group, "")},
+			{Operation: acl.Alter, Type: acl.Cluster, Name: acl.ClusterName},
+			{Operation: acl.Describe, Type: acl.Cluster, Name: acl.ClusterName},
+		} {
+			q.Client = p.addresses.inside(netip.Prefix{})
+			p.add(request{Query: q}.sentBy(id))
+		}
+	}
+}
+
+// rows returns the planned requests with their expected decisions, in a fixed order, and the clients that send them.
+func (p *requestPlanner) rows() ([]Row, []identity) {
+	keys := slices.SortedFunc(maps.Keys(p.planned), func(a, b rowKey) int {
+		if c := strings.Compare(a.sender.principal, b.sender.principal); c != 0 {
+			return c
+		}
+		return cmp.Or(cmp.Compare(a.resourceType, b.resourceType), strings.Compare(a.name, b.name), a.from.Compare(b.from), strings.Compare(a.sender.listener, b.sender.listener))
+	})
+	rows := make([]Row, len(keys))
+	var senders []identity
+	seen := map[identity]bool{}
+	for i, k := range keys {
+		rows[i] = Row{Principal: k.sender.principal, From: k.from, Type: k.resourceType, Name: k.name, Listener: k.sender.listener}
+		for _, op := range observableOperations(k.resourceType) {
+			if p.planned[k]&(1<<op) == 0 {
+				continue
+			}
+			reason := p.reason(rows[i].query(op))
+			cell := Expected{Operation: op, Allow: reason.Allowed}
+			if reason.Deciding != nil {
+				cell.Rule = p.number[*reason.Deciding]
+			}
+			rows[i].Cells = append(rows[i].Cells, cell)
+		}
+		if !seen[k.sender] {
+			seen[k.sender], senders = true, append(senders, k.sender)
+		}
+	}
+	return rows, senders
+}
