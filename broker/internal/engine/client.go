@@ -18,7 +18,7 @@ type Client struct {
 	engine *Engine
 	node   int32 // of a data plane that serves several brokers
 	leases *leases
-	from   link.Lessee
+	from   link.Caller
 	lease  lease               // guarded by leases.mu
 	shares map[string]struct{} // open share sessions; touched by the request in flight alone
 }
@@ -51,9 +51,9 @@ func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response,
 		go done(e.finishAcks(req, pass.answer))
 		return
 	}
-	before := e.plane.Unsaved()
+	before := e.plane.WriteFailures()
 	if pass.controller && e.separateController {
-		sendOver(func() (link.Link, error) { return e.plane.Open(true) }, c.from, pass.req, func(resp kmsg.Response, err error) {
+		sendOver(func() (link.Conn, error) { return e.plane.Open(true) }, c.from, pass.req, func(resp kmsg.Response, err error) {
 			defer c.survive(req, pass.req, caller)
 			if err == nil {
 				resp, err = pass.finish(resp)
@@ -118,7 +118,7 @@ func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error
 	}
 	pass, err := c.engine.admit(req)
 	unchanged := err == nil && pass.req == req
-	follows := unchanged && l.Follow(c.from, req, func(resp kmsg.Response, err error) {
+	follows := unchanged && l.SendPipelined(c.from, req, func(resp kmsg.Response, err error) {
 		c.leases.answered(c, err != nil, len(c.shares))
 		done(resp, err)
 	})
@@ -131,7 +131,7 @@ func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error
 // checkKept refuses an answer that a kill would make untrue: something could not be written since before. It may have
 // been another's; on a full disk that is no matter.
 func (e *Engine) checkKept(req kmsg.Request, before uint64) error {
-	if e.rules[req.Key()].kept && e.plane.Unsaved() != before {
+	if e.rules[req.Key()].kept && e.plane.WriteFailures() != before {
 		return refuse(req, kerr.KafkaStorageError, "the write to disk failed")
 	}
 	return nil
@@ -139,10 +139,10 @@ func (e *Engine) checkKept(req kmsg.Request, before uint64) error {
 
 // forward sends what the guard let pass, over the link that the client leases until the last answer. done ends with a call of
 // caller.
-func (c *Client) forward(l link.Link, req kmsg.Request, pass passage, caller, done func(kmsg.Response, error)) {
+func (c *Client) forward(l link.Conn, req kmsg.Request, pass passage, caller, done func(kmsg.Response, error)) {
 	send := l.Send
 	if pass.about != "" && len(c.engine.hosted) > 1 {
-		send = func(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+		send = func(from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) {
 			sendOver(c.engine.coordinator(pass.about), from, req, answer)
 		}
 	}
@@ -239,7 +239,7 @@ func (e *Engine) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		err  error
 	}
 	c := e.Client(netip.AddrPort{}, "")
-	c.from.Passing = false
+	c.from.BorrowsRecords = false
 	got := make(chan outcome, 1)
 	c.Do(req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
 	defer c.Close()

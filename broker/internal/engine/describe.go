@@ -182,7 +182,7 @@ func groupState(s string) string {
 
 func admitDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (passage, error) {
 	out := *req
-	out.Groups = link.Distinct(req.Groups, link.Same)
+	out.Groups = link.Distinct(req.Groups, link.Identity)
 	return passage{req: &out}, nil
 }
 
@@ -190,7 +190,7 @@ func admitDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (passage, e
 // default assignor, and brings the assignment epoch of an empty group up to date.
 func admitConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (passage, error) {
 	out := *req
-	out.Groups = link.Distinct(req.Groups, link.Same)
+	out.Groups = link.Distinct(req.Groups, link.Identity)
 	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range r.Groups {
@@ -220,7 +220,7 @@ func (e *Engine) nameAssigned(topics []kmsg.AssignmentTopicPartition) {
 
 func admitShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (passage, error) {
 	out := *req
-	out.GroupIDs = link.Distinct(req.GroupIDs, link.Same)
+	out.GroupIDs = link.Distinct(req.GroupIDs, link.Identity)
 	return passage{req: &out}, nil
 }
 
@@ -232,7 +232,7 @@ func admitDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffse
 
 func admitFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (passage, error) {
 	out := *req
-	out.CoordinatorKeys = link.Distinct(req.CoordinatorKeys, link.Same)
+	out.CoordinatorKeys = link.Distinct(req.CoordinatorKeys, link.Identity)
 	return passage{req: &out}, nil
 }
 

@@ -67,7 +67,7 @@ type Engine struct {
 	separateController bool
 
 	panics     *panics.Handler
-	plane      link.Plane
+	plane      link.Backend
 	remote     *upstream.Plane // the same as plane, where that is somewhere else
 	leases     leases
 	hosted     map[int32]*leases // those of each node, where there are several
@@ -197,16 +197,16 @@ func (e *Engine) learn(ctx context.Context) error {
 
 // ask makes one unguarded request and waits for its answer.
 func (e *Engine) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return askOver(ctx, func() (link.Link, error) { return e.plane.Open(false) }, req)
+	return askOver(ctx, func() (link.Conn, error) { return e.plane.Open(false) }, req)
 }
 
-func askOver(ctx context.Context, open func() (link.Link, error), req kmsg.Request) (kmsg.Response, error) {
+func askOver(ctx context.Context, open func() (link.Conn, error), req kmsg.Request) (kmsg.Response, error) {
 	type outcome struct {
 		resp kmsg.Response
 		err  error
 	}
 	got := make(chan outcome, 1)
-	sendOver(open, link.Lessee{}, req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
+	sendOver(open, link.Caller{}, req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
 	select {
 	case o := <-got:
 		return o.resp, o.err
@@ -216,7 +216,7 @@ func askOver(ctx context.Context, open func() (link.Link, error), req kmsg.Reque
 }
 
 // sendOver makes one unguarded request over a link of its own.
-func sendOver(open func() (link.Link, error), from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+func sendOver(open func() (link.Conn, error), from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) {
 	l, err := open()
 	if err != nil {
 		go answer(nil, err)
@@ -253,7 +253,7 @@ func (e *Engine) Versions() map[int16]VersionRange { return maps.Clone(*e.versio
 
 // Client returns the engine for one front-door connection from remote, which group members are described with.
 func (e *Engine) Client(remote netip.AddrPort, clientID string) *Client {
-	return &Client{engine: e, leases: &e.leases, from: link.Lessee{Addr: remote, ClientID: clientID, Passing: true}}
+	return &Client{engine: e, leases: &e.leases, from: link.Caller{Addr: remote, ClientID: clientID, BorrowsRecords: true}}
 }
 
 // TopicName resolves a topic id, without blocking. Of a data plane somewhere else it knows what it last saw; who wants to know

@@ -139,7 +139,7 @@ func TestAClientThatAsksAgainKeepsItsLink(t *testing.T) {
 	e.leases.linger = time.Hour
 	c := e.Client(netip.AddrPort{}, "c")
 	defer c.Close()
-	var first link.Link
+	var first link.Conn
 	for i := range 10 {
 		do(t, c, kmsg.NewPtrListGroupsRequest())
 		if i == 0 {
@@ -298,7 +298,7 @@ func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
 		}
 		return do(t, c, req).(*kmsg.ShareFetchResponse).ErrorCode
 	}
-	held := func() link.Link {
+	held := func() link.Conn {
 		e.leases.mu.Lock()
 		defer e.leases.mu.Unlock()
 		return c.lease.link

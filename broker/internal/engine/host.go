@@ -145,18 +145,18 @@ func (e *Engine) host(plane *kfakePlane) {
 	for i, l := range plane.hosted {
 		id := int32(i + 1)
 		e.nodes = append(e.nodes, id)
-		e.hosted[id] = &leases{open: func(bool) (link.Link, error) { return plane.openTo(l) }, linger: linger, maxIdle: maxIdleLinks}
+		e.hosted[id] = &leases{open: func(bool) (link.Conn, error) { return plane.openTo(l) }, linger: linger, maxIdle: maxIdleLinks}
 	}
 }
 
 // coordinator opens links to the node that coordinates a group or a transactional id.
-func (e *Engine) coordinator(id string) func() (link.Link, error) {
+func (e *Engine) coordinator(id string) func() (link.Conn, error) {
 	if len(e.hosted) == 0 {
-		return func() (link.Link, error) { return e.plane.Open(false) }
+		return func() (link.Conn, error) { return e.plane.Open(false) }
 	}
 	plane, _ := e.plane.(*kfakePlane)
 	of := e.hosted[plane.cluster.CoordinatorFor(id)]
-	return func() (link.Link, error) { return of.open(false) }
+	return func() (link.Conn, error) { return of.open(false) }
 }
 
 // Addr is where the nodes are asked for.
@@ -229,7 +229,7 @@ func (h *Host) Close() error {
 func (h *Host) serve(conn net.Conn, node int32) {
 	upstream.NoticeCuts(conn)
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-	client := &Client{engine: h.engine, node: node, leases: h.engine.hosted[node], from: link.Lessee{Addr: remote}}
+	client := &Client{engine: h.engine, node: node, leases: h.engine.hosted[node], from: link.Caller{Addr: remote}}
 	frames, gone, quit := make(chan []byte), make(chan struct{}), make(chan struct{})
 	var reading sync.WaitGroup
 	reading.Go(func() {

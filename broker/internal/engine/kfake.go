@@ -87,7 +87,7 @@ func startKfake(o Options) (*kfakePlane, error) {
 	return p, nil
 }
 
-func (p *kfakePlane) Open(controller bool) (link.Link, error) {
+func (p *kfakePlane) Open(controller bool) (link.Conn, error) {
 	if controller {
 		return p.openTo(p.controller)
 	}
@@ -105,7 +105,7 @@ func (p *kfakePlane) call(f func(*kfake.Cluster) error) error {
 }
 
 // openTo makes a link to one node.
-func (p *kfakePlane) openTo(to *memListener) (link.Link, error) {
+func (p *kfakePlane) openTo(to *memListener) (link.Conn, error) {
 	var l *memLink
 	l = newMemLink(&p.frames, func() { p.forget(l) })
 	p.mu.Lock()
@@ -123,7 +123,7 @@ func (p *kfakePlane) openTo(to *memListener) (link.Link, error) {
 	return l, nil
 }
 
-func (p *kfakePlane) Unsaved() uint64 { return p.log.unsaved.Load() }
+func (p *kfakePlane) WriteFailures() uint64 { return p.log.unsaved.Load() }
 
 func (p *kfakePlane) forget(l *memLink) {
 	p.mu.Lock()

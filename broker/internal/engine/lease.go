@@ -17,7 +17,7 @@ const (
 
 // idleLink is a link that waits for a lessee.
 type idleLink struct {
-	link  link.Link
+	link  link.Conn
 	since time.Time
 }
 
@@ -27,7 +27,7 @@ type idleLink struct {
 // waits for another client. A link whose client vanished in the middle is closed, which cancels what it waited for.
 // Safe for concurrent use; it guards the lease fields of every [Client].
 type leases struct {
-	open    func(controller bool) (link.Link, error)
+	open    func(controller bool) (link.Conn, error)
 	linger  time.Duration
 	maxIdle int           // links that wait for a lessee
 	life    time.Duration // how long one waits at most; 0: for ever
@@ -44,7 +44,7 @@ type leases struct {
 
 // lease is the part of a Client that its leases guard.
 type lease struct {
-	link   link.Link
+	link   link.Conn
 	busy   int  // requests in flight
 	gone   bool // the client vanished
 	pinned int  // share sessions, which are tied to the link
@@ -54,7 +54,7 @@ type lease struct {
 }
 
 // take gives c a link for one request.
-func (p *leases) take(c *Client) (link.Link, error) {
+func (p *leases) take(c *Client) (link.Conn, error) {
 	p.mu.Lock()
 	switch {
 	case p.closed || c.lease.gone:
@@ -103,10 +103,10 @@ func (p *leases) take(c *Client) (link.Link, error) {
 }
 
 // join gives c, for one more request, the link on which it has one in flight; nil where there is none that takes two.
-func (p *leases) join(c *Client) link.Follower {
+func (p *leases) join(c *Client) link.Pipeliner {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l, remote := c.lease.link.(link.Follower)
+	l, remote := c.lease.link.(link.Pipeliner)
 	if !remote || c.lease.busy == 0 {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (p *leases) answered(c *Client, failed bool, pins int) {
 	l := c.lease.link
 	c.lease.busy--
 	c.lease.pinned = pins
-	var discard link.Link
+	var discard link.Conn
 	switch {
 	case l == nil: // closed meanwhile
 	case failed || p.closed || c.lease.gone:
@@ -155,8 +155,8 @@ func (p *leases) drop(c *Client) {
 }
 
 // giveBack makes l wait for another client, or closes it.
-func (p *leases) giveBack(l link.Link) {
-	fit := l.Alive() && !l.Costly()
+func (p *leases) giveBack(l link.Conn) {
+	fit := l.Alive() && !l.ShouldDiscard()
 	p.mu.Lock()
 	keep := fit && !p.closed && len(p.idle) < p.maxIdle
 	if keep {
@@ -220,7 +220,7 @@ func (p *leases) arm(d time.Duration) {
 func (p *leases) sweep() {
 	p.mu.Lock()
 	p.armed = false
-	var free, old []link.Link
+	var free, old []link.Conn
 	for c := p.oldest; c != nil && !p.closed; c = p.oldest {
 		if wait := p.linger - time.Since(c.lease.since); wait > 0 {
 			p.arm(wait)

@@ -49,7 +49,7 @@ type memLink struct {
 }
 
 var (
-	_ link.Link = (*memLink)(nil)
+	_ link.Conn = (*memLink)(nil)
 	_ net.Conn  = (*memLink)(nil)
 )
 
@@ -59,7 +59,7 @@ func newMemLink(frames *sync.Pool, onClosed func()) *memLink {
 	return l
 }
 
-func (l *memLink) Send(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+func (l *memLink) Send(from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) {
 	frame, _ := l.frames.Get().(*[]byte)
 	l.mu.Lock()
 	if l.closed || l.leaving || l.answer != nil {
@@ -88,7 +88,7 @@ func (l *memLink) Alive() bool {
 	return !l.closed && !l.leaving
 }
 
-func (l *memLink) Costly() bool {
+func (l *memLink) ShouldDiscard() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.large

@@ -74,7 +74,7 @@ func (o *outcomes) complete(states []transactionState) {
 
 func admitDescribeTransactions(e *Engine, req *kmsg.DescribeTransactionsRequest) (passage, error) {
 	out := *req
-	out.TransactionalIDs = link.Distinct(req.TransactionalIDs, link.Same)
+	out.TransactionalIDs = link.Distinct(req.TransactionalIDs, link.Identity)
 	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeTransactionsResponse)
 		e.outcomes.complete(r.TransactionStates)

@@ -107,7 +107,7 @@ func (r *rebalances) keepAlive(m memberKey, req kmsg.Request, l *memLink, node *
 		r.mu.Lock()
 		beat := &kmsg.HeartbeatRequest{Version: 4, Group: m.group, MemberID: m.id, Generation: r.generations[m.group].number}
 		r.mu.Unlock()
-		sendOver(func() (link.Link, error) { return node.open(false) }, link.Lessee{}, beat, answered)
+		sendOver(func() (link.Conn, error) { return node.open(false) }, link.Caller{}, beat, answered)
 	})
 	if r.waiting == nil {
 		r.waiting = map[memberKey]*time.Timer{}

@@ -479,7 +479,7 @@ func TestSessionsAreRenewedBeforeTheyEnd(t *testing.T) {
 	if !face.Kafka() {
 		t.Error("Kafka() = false before a cluster that is not ours")
 	}
-	client := face.Client(link.Lessee{}.Addr, "c")
+	client := face.Client(link.Caller{}.Addr, "c")
 	defer client.Close()
 	face.leases.linger = time.Hour // one connection all the time
 	testenv.Eventually(t, "the session was renewed twice", func() bool {

@@ -217,7 +217,7 @@ func (r *retention) read(ctx context.Context, at *datadir.Start, limit, leader i
 	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, -1, limit
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	node := cmp.Or(r.e.hosted[leader], &r.e.leases)
-	resp, err := askOver(ctx, func() (link.Link, error) { return node.open(false) }, req)
+	resp, err := askOver(ctx, func() (link.Conn, error) { return node.open(false) }, req)
 	if err != nil {
 		return nil, err
 	}

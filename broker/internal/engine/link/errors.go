@@ -5,21 +5,21 @@ import (
 	"fmt"
 )
 
-// ErrBusy refuses a second request of a [Client] before the first was answered.
+// ErrBusy is the error of a request that is sent while the same client or connection still has one in flight.
 var ErrBusy = errors.New("a client may have only one request in flight")
 
-// ErrClosed answers requests of a closed [Engine] or [Client].
+// ErrClosed is the error of a request whose engine, client or connection has been closed.
 var ErrClosed = errors.New("engine is closed")
 
-// ErrUnavailable answers requests for a data plane somewhere else that cannot be reached, or that did not answer in
-// time.
+// ErrUnavailable is the error of a request to an upstream cluster that cannot be reached or did not respond in time.
 var ErrUnavailable = errors.New("the engine cannot be reached")
 
-// ErrUnanswered is an [ErrUnavailable] of a request that was sent: whether it was carried out is not known. Without it nothing was.
+// ErrUnanswered accompanies [ErrUnavailable] if the request was sent completely, so the upstream cluster may have
+// processed it. ErrUnavailable alone means that the request was not processed.
 var ErrUnanswered = errors.New("the engine did not respond")
 
-// Unanswered makes err that of a request which was sent.
-func Unanswered(err error) error {
+// MarkUnanswered adds [ErrUnanswered] to an error that wraps [ErrUnavailable]. It returns other errors unchanged.
+func MarkUnanswered(err error) error {
 	if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnanswered) {
 		return err
 	}

@@ -7,16 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// MaxFetchBytes is the most that one Fetch response holds beyond its first batch.
+// MaxFetchBytes is the upper limit for the MaxBytes of a Fetch request. The first batch of a response may exceed it.
 const MaxFetchBytes = 64 << 20
 
 // AppendRequest appends a request with its length prefix and header.
-func AppendRequest(dst []byte, corr int32, clientID string, req kmsg.Request) []byte {
-	begin := len(dst)
+func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Request) []byte {
+	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint16(dst, uint16(req.Key()))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(req.GetVersion()))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(corr))
+	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID))
 	clientID = clientID[:min(len(clientID), 1<<15-1)]
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(clientID)))
 	dst = append(dst, clientID...)
@@ -24,23 +24,24 @@ func AppendRequest(dst []byte, corr int32, clientID string, req kmsg.Request) []
 		dst = append(dst, 0)
 	}
 	dst = req.AppendTo(dst)
-	binary.BigEndian.PutUint32(dst[begin:], uint32(len(dst)-begin-4))
+	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst
 }
 
-// PutCorrelation changes the correlation id of a request that appendRequest has made.
-func PutCorrelation(frame []byte, corr int32) {
-	const at = 4 + 2 + 2
-	binary.BigEndian.PutUint32(frame[at:], uint32(corr))
+// SetCorrelationID overwrites the correlation ID in a frame built by [AppendRequest].
+func SetCorrelationID(frame []byte, correlationID int32) {
+	const offset = 4 + 2 + 2
+	binary.BigEndian.PutUint32(frame[offset:], uint32(correlationID))
 }
 
-// DecodeResponse decodes a response without its length prefix. resp keeps parts of p.
-func DecodeResponse(p []byte, corr int32, resp kmsg.Response) error {
-	const header = 4
-	if len(p) < header || int32(binary.BigEndian.Uint32(p)) != corr {
+// DecodeResponse decodes a frame, given without its length prefix, into resp and checks its correlation ID. resp keeps
+// references into frame.
+func DecodeResponse(frame []byte, correlationID int32, resp kmsg.Response) error {
+	const headerSize = 4
+	if len(frame) < headerSize || int32(binary.BigEndian.Uint32(frame)) != correlationID {
 		return fmt.Errorf("response for API key %d does not match its request", resp.Key())
 	}
-	body := p[header:]
+	body := frame[headerSize:]
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
 		if len(body) == 0 {
 			return fmt.Errorf("response for API key %d is truncated", resp.Key())
@@ -56,8 +57,8 @@ func DecodeResponse(p []byte, corr int32, resp kmsg.Response) error {
 // SizePrefix is the size of the length field that begins a frame.
 const SizePrefix = 4
 
-// FirstProduceByID is the version of Produce that names topics by id.
+// FirstProduceByID is the first version of Produce that identifies topics by ID.
 const FirstProduceByID = 13
 
-// FirstFetchByID is the version of Fetch that names topics by id.
+// FirstFetchByID is the first version of Fetch that identifies topics by ID.
 const FirstFetchByID = 13

@@ -1,7 +1,7 @@
 package link
 
-// Distinct returns s without the elements whose key came before, s itself when there are none. A request that names
-// one thing a million times would be answered a million times.
+// Distinct returns s with only the first element for each key. It returns s itself if there are no duplicates. It keeps
+// a request that repeats one name many times from causing a huge response.
 func Distinct[T any, K comparable](s []T, key func(*T) K) []T {
 	if len(s) < 2 {
 		return s
@@ -25,10 +25,10 @@ func Distinct[T any, K comparable](s []T, key func(*T) K) []T {
 	return out
 }
 
-// Same is the key function of [Distinct] for comparable elements.
-func Same[T any](v *T) T { return *v }
+// Identity returns *v. It is the key function of [Distinct] for comparable elements.
+func Identity[T any](v *T) T { return *v }
 
-// Deref returns a nullable string of a message, and "" for null.
+// Deref returns the value of a nullable string, or "" if it is null.
 func Deref(s *string) string {
 	if s == nil {
 		return ""

@@ -7,64 +7,75 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Plane is a data plane that links can be opened to: kfake in this process, or an engine by address.
-type Plane interface {
-	// Open makes a link, without waiting. controller asks for one whose requests reach the controller.
-	Open(controller bool) (Link, error)
-	// Unsaved counts what could not be written to the disk, records aside: of those the plane tells itself.
-	Unsaved() uint64
-	// Close ends the plane; every open link answers what it has in flight with an error.
+// Backend is the server that processes an engine's requests: kfake in this process, or an upstream cluster.
+type Backend interface {
+	// Open returns a new connection without waiting for the network. With toController, its requests reach the
+	// controller.
+	Open(toController bool) (Conn, error)
+	// WriteFailures returns the number of failed disk writes so far. It does not count writes of record batches,
+	// because the backend reports those failures in its responses.
+	WriteFailures() uint64
+	// Close shuts the backend down. Requests in flight fail with an error.
 	Close() error
 }
 
-// Link carries requests to a data plane, one at a time, as a Kafka connection does.
-// Its methods are called by its lessee alone, but close may be called at any time.
-type Link interface {
-	// Send hands req over and returns at once. answer is called exactly once, on a goroutine of the link that
-	// must not be held up; the link takes the next request from within it already.
-	Send(from Lessee, req kmsg.Request, answer func(kmsg.Response, error))
-	// WhenIdle runs f once the last answer's function has returned: at once, or on the link's goroutine. Until then
-	// the link must not go to another lessee, who would wait for that function too.
+// Conn is a connection to a [Backend]. It carries one request at a time, as a Kafka connection does. Only the client
+// that holds the connection may use it, except that Disconnect may be called at any time.
+type Conn interface {
+	// Send sends req without waiting for the response. callback is called exactly once, on another goroutine, and must
+	// not block. It may send the next request on this connection.
+	Send(caller Caller, req kmsg.Request, callback func(kmsg.Response, error))
+	// WhenIdle calls f as soon as no response callback is running: immediately, or on the callback's goroutine after it
+	// returns. The connection must not go to another client before that, because that client would have to wait for the
+	// callback.
 	WhenIdle(f func())
-	// Alive tells whether the link may be used again.
+	// Alive reports whether the connection can take another request.
 	Alive() bool
-	// Costly tells whether a new one is cheaper than keeping it: it holds much memory, or its next lessee would wait.
-	Costly() bool
-	// Disconnect ends the link and answers a request in flight with [ErrClosed]; a Produce may be let be answered first.
+	// ShouldDiscard reports whether the connection should be closed rather than pooled, because it holds large buffers or its
+	// next request would be delayed.
+	ShouldDiscard() bool
+	// Disconnect closes the connection. A request in flight fails with [ErrClosed], but an implementation may let a
+	// Produce or an EndTxn complete first.
 	Disconnect()
 }
 
-// Lessee is who the data plane should see at the other end of a link.
-type Lessee struct {
+// Caller describes the client on whose behalf a request is sent, and how it wants to receive a Fetch response.
+type Caller struct {
 	Addr     netip.AddrPort
 	ClientID string
-	Passing  bool  // the records of a Fetch answer may be overwritten once its function has returned
-	Relay    Relay // takes the answer to this Fetch while it arrives; nil: nobody does
+	// BorrowsRecords lets the connection reuse the memory of a Fetch response's records after the callback returns.
+	BorrowsRecords bool
+	Relay          Relay // Relay receives the Fetch response while it arrives. It may be nil.
 }
 
-// Follower is a [link] that takes a Produce while another is in flight.
-type Follower interface {
-	// Follow is send behind the request in flight. It returns false if it did not take req, and answer is then not called.
-	Follow(from Lessee, req kmsg.Request, answer func(kmsg.Response, error)) bool
+// Pipeliner is a [Conn] that accepts a Produce request while another one is in flight.
+type Pipeliner interface {
+	// SendPipelined sends req behind the request in flight. If it returns false, req was not sent and callback is not
+	// called.
+	SendPipelined(caller Caller, req kmsg.Request, callback func(kmsg.Response, error)) bool
 }
 
-// Relay sends the answer to a Fetch on while it arrives. Its methods are called one after another on a goroutine of the data plane;
-// where the data plane closes meanwhile, also after the request was answered with an error.
+// Relay streams a Fetch response to a client while the response is still arriving. Its methods are called sequentially
+// on a goroutine of the backend. If the connection is closed in the meantime, they may still be called after the
+// request has failed.
 type Relay interface {
-	// Begin offers an answer that has begun to arrive: frame is the memory that it will fill, its length prefix first. Nothing of it may
-	// be read yet, but the correlation id, at [CorrelationAt], is Begin's to set. sent is to be called once nobody reads the frame any
-	// more. False: the answer is wanted whole.
-	Begin(frame []byte, sent func()) bool
-	// More says that the first n bytes of the frame may be read: of all but the last ones, which may be once the request is answered.
+	// Begin offers a response that has started to arrive. frame is the buffer that the response will fill, starting
+	// with the length prefix. The relay must not read it yet, but may set the correlation ID at [CorrelationAt]. It
+	// must call release when it no longer uses frame. Begin returns false to decline, and the response is then read
+	// whole and passed to the callback.
+	Begin(frame []byte, release func()) bool
+	// More announces that the first n bytes of the frame may be read. n never includes the last byte: the rest of the
+	// frame may be read once the request's callback is called.
 	More(n int)
-	// Splices tells whether Splice may be called, once Begin was.
+	// Splices reports whether the relay supports Splice. It is called after Begin.
 	Splices() bool
-	// Splice sends the next n bytes out of a pipe, for which it waits until then, and returns how many it has sent; no others of the
-	// frame come before the rest of them.
-	Splice(pipe, n int, until time.Time) int
-	// Leads tells whether clients may be led to a node.
+	// Splice sends the next n bytes of the response from a pipe, waiting for the client until deadline at most. It
+	// returns the number of bytes sent. The unsent bytes are copied into the frame, and are the next ones that the
+	// client must get.
+	Splice(pipe, n int, deadline time.Time) int
+	// Leads reports whether clients may be directed to a node, as their preferred read replica.
 	Leads(node int32) bool
 }
 
-// CorrelationAt is where a frame has its correlation id.
+// CorrelationAt is the offset of the correlation ID in a response frame.
 const CorrelationAt = SizePrefix

@@ -38,8 +38,8 @@ type tcpLink struct {
 }
 
 var (
-	_ link.Link     = (*tcpLink)(nil)
-	_ link.Follower = (*tcpLink)(nil)
+	_ link.Conn      = (*tcpLink)(nil)
+	_ link.Pipeliner = (*tcpLink)(nil)
 )
 
 // flight is one request on its way.
@@ -47,7 +47,7 @@ type flight struct {
 	out      outgoing // of plane.frames
 	req      kmsg.Request
 	patience time.Duration
-	from     link.Lessee
+	from     link.Caller
 
 	answer func(kmsg.Response, error) // nil once somebody has taken it; guarded by tcpLink.mu
 	// sent: all of it was written. Until then its maker's memory is in use, and only its own goroutine answers it. Guarded by tcpLink.mu.
@@ -59,14 +59,14 @@ type flight struct {
 // errAlone is why a request cannot follow another.
 var errAlone = errors.New("no request is in flight")
 
-func (l *tcpLink) Send(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) {
+func (l *tcpLink) Send(from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) {
 	if err := l.launch(&flight{from: from, req: req, answer: answer}, false); err != nil {
 		go answer(nil, err)
 	}
 }
 
-// Follow is send behind the request in flight. False: it was not taken, and gets no answer.
-func (l *tcpLink) Follow(from link.Lessee, req kmsg.Request, answer func(kmsg.Response, error)) bool {
+// SendPipelined is send behind the request in flight. False: it was not taken, and gets no answer.
+func (l *tcpLink) SendPipelined(from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) bool {
 	return l.launch(&flight{from: from, req: req, answer: answer}, true) == nil
 }
 
@@ -150,7 +150,7 @@ func (l *tcpLink) receive(f *flight, corr int32) (resp kmsg.Response, used func(
 	asked := 0
 	if fetch, ok := f.req.(*kmsg.FetchRequest); ok {
 		asked = int(min(max(fetch.MaxBytes, 0), link.MaxFetchBytes))
-		if f.from.Passing {
+		if f.from.BorrowsRecords {
 			pool = &l.plane.bodies
 		}
 	}
@@ -212,7 +212,7 @@ func (l *tcpLink) transmit(f, before *flight) (_ int32, err error) {
 		return 0, err
 	}
 	c.corr++
-	link.PutCorrelation(f.out.text, c.corr)
+	link.SetCorrelationID(f.out.text, c.corr)
 	return c.corr, c.write(&f.out)
 }
 
@@ -242,7 +242,7 @@ func (l *tcpLink) fail(f *flight, err error) {
 	err = l.why
 	l.mu.Unlock()
 	if f.sent {
-		err = link.Unanswered(err)
+		err = link.MarkUnanswered(err)
 	}
 	l.deliver(f, nil, err)
 	if ours {
@@ -293,8 +293,8 @@ func (l *tcpLink) Alive() bool {
 	return !l.closed && l.plane.reach.Load() == l.reach
 }
 
-// Costly tells whether Kafka has the next request wait for what the last lessee did.
-func (l *tcpLink) Costly() bool { return l.muted.Load() }
+// ShouldDiscard tells whether Kafka has the next request wait for what the last lessee did.
+func (l *tcpLink) ShouldDiscard() bool { return l.muted.Load() }
 
 func (l *tcpLink) Disconnect() { l.shut(link.ErrClosed) }
 
@@ -319,7 +319,7 @@ func (l *tcpLink) shut(err error) {
 		_ = made.conn.Close()
 	}
 	if answer != nil {
-		go answer(nil, link.Unanswered(err)) // it was sent
+		go answer(nil, link.MarkUnanswered(err)) // it was sent
 	}
 	l.plane.forget(l)
 }

@@ -138,7 +138,7 @@ type Plane struct {
 	again   bool          // look before it is time
 }
 
-var _ link.Plane = (*Plane)(nil)
+var _ link.Backend = (*Plane)(nil)
 
 // Observer is told what the upstream cluster offers and has, before any link can use it.
 type Observer struct {
@@ -213,7 +213,7 @@ func (p *Plane) because() string {
 }
 
 // Open makes a link to our node: Kafka's nodes, and ours, pass on themselves what the controller is to do.
-func (p *Plane) Open(bool) (link.Link, error) {
+func (p *Plane) Open(bool) (link.Conn, error) {
 	r := p.reach.Load()
 	if r == nil {
 		return nil, fmt.Errorf("%w: %s", link.ErrUnavailable, p.because())
@@ -229,8 +229,8 @@ func (p *Plane) Open(bool) (link.Link, error) {
 	return l, nil
 }
 
-// Unsaved returns 0: the upstream cluster reports its own storage errors.
-func (*Plane) Unsaved() uint64 { return 0 }
+// WriteFailures returns 0: the upstream cluster reports its own storage errors.
+func (*Plane) WriteFailures() uint64 { return 0 }
 
 func (p *Plane) forget(l *tcpLink) {
 	p.mu.Lock()
@@ -335,7 +335,7 @@ func (p *Plane) lost(err error) {
 func (p *Plane) find() (*remoteConn, error) {
 	addresses := p.o.Seeds
 	if last := p.last.Load(); last != nil {
-		addresses = link.Distinct(slices.Concat([]string{last.address}, addresses, last.others), link.Same)
+		addresses = link.Distinct(slices.Concat([]string{last.address}, addresses, last.others), link.Identity)
 	}
 	var errs []error
 	for _, address := range addresses {

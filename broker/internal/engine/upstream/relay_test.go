@@ -198,7 +198,7 @@ func relayTo(t *testing.T, random *rand.Rand, frame []byte, version int16, to *t
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = version
-	resp, err := (&tcpLink{plane: plane}).relay(&flight{req: req, from: link.Lessee{Relay: to}}, engineCorrelation, a)
+	resp, err := (&tcpLink{plane: plane}).relay(&flight{req: req, from: link.Caller{Relay: to}}, engineCorrelation, a)
 	if resp != nil && err == nil {
 		to.More(len(a.frame))
 	}
