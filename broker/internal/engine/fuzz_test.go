@@ -283,7 +283,7 @@ func (g *generator) plausible(name string, v reflect.Value) bool {
 		b := batchtest.Make(n, g.producer.id, g.producer.epoch, g.producer.sequence)
 		if g.IntN(2) == 0 {
 			b[batch.AttributesAt+1] |= batch.AttrTransactional
-			b = batchtest.Seal(b)
+			b = batchtest.UpdateCRC(b)
 		}
 		g.producer.sequence += n
 		v.SetBytes(b)
@@ -467,7 +467,7 @@ func (g *generator) bytes() []byte {
 		b := batchtest.Plain(int32(1 + g.IntN(3)))
 		if g.IntN(3) == 0 {
 			b[g.IntN(len(b))] ^= byte(g.Uint32())
-			return batchtest.Seal(b)
+			return batchtest.UpdateCRC(b)
 		}
 		return b
 	}

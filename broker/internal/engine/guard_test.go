@@ -47,7 +47,7 @@ func TestARefusedBatchSpoilsNeitherItsPartitionNorItsRequest(t *testing.T) {
 	bad := batchtest.Plain(3)
 	copy(bad[batch.CountAt:], []byte{0xff, 0xff, 0xff, 0xfe})
 	copy(bad[batch.LastDeltaAt:], []byte{0xff, 0xff, 0xff, 0xfd})
-	req := produce(9, "t", 0, batchtest.Seal(bad))
+	req := produce(9, "t", 0, batchtest.UpdateCRC(bad))
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, produce(9, "t", 1, batchtest.Plain(1)).Topics[0].Partitions...)
 	resp := ask[*kmsg.ProduceResponse](t, e, req)
 	got := map[int32]int16{}

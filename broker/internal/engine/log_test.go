@@ -67,7 +67,7 @@ func stamped(millis int64) []byte {
 	const firstTimestampAt, maxTimestampAt = 27, 35
 	binary.BigEndian.PutUint64(b[firstTimestampAt:], uint64(millis))
 	binary.BigEndian.PutUint64(b[maxTimestampAt:], uint64(millis))
-	return batchtest.Seal(b)
+	return batchtest.UpdateCRC(b)
 }
 
 func (l *testLog) append(partition int32, batches ...[]byte) {
@@ -131,7 +131,7 @@ func (x *testTxn) send(partitions ...int32) {
 		b := batchtest.Make(1, x.by.ID, x.by.Epoch, x.sequences[p])
 		b[batch.AttributesAt+1] |= batch.AttrTransactional
 		x.sequences[p]++
-		x.append(p, batchtest.Seal(b))
+		x.append(p, batchtest.UpdateCRC(b))
 	}
 }
 

@@ -43,7 +43,7 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 	}
 	out.Topics = make([]kmsg.ProduceRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.ProduceResponseTopic
-	budget := int64(batch.MaxInflatedRequest)
+	budget := int64(batch.MaxDecompressedRequest)
 	var ids map[string][16]byte // of the topics that were asked for by id
 	if byID {
 		ids = make(map[string][16]byte, len(req.Topics))
@@ -65,7 +65,7 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 			refused = append(refused, e.refuseInternal(&t, ids[t.Topic]))
 			continue
 		}
-		good, bad := e.batches.Sift(&t, req.Version, &budget, e.policies.compacted(t.Topic))
+		good, bad := e.batches.SplitValid(&t, req.Version, &budget, e.policies.compacted(t.Topic))
 		if len(bad) > 0 {
 			refused = append(refused, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: ids[t.Topic], Partitions: bad})
 		}

@@ -136,10 +136,10 @@ func (w *windows) load(kept []*datadir.Window, id func(topic string) ([16]byte, 
 	defer w.mu.Unlock()
 	for _, window := range kept {
 		topic, there := id(window.Topic)
-		if !there || !window.Seen || window.Count > datadir.WindowSlots || window.At >= datadir.WindowSlots {
+		if !there || !window.Seen || window.Count > datadir.WindowSlots || window.NextSlot >= datadir.WindowSlots {
 			continue
 		}
 		window.Topic = "" // the key has its id
-		w.put(windowKey{window.PID, topic, window.Part}, window)
+		w.put(windowKey{window.PID, topic, window.Partition}, window)
 	}
 }

@@ -241,7 +241,7 @@ func TestATransactionOfTheEpochBeforeIsFenced(t *testing.T) {
 	binary.BigEndian.PutUint16(records[batch.AttributesAt:], batch.AttrTransactional)
 	send := func() answered {
 		t.Helper()
-		p := ask[*kmsg.ProduceResponse](t, e, produce(12, "t", 0, batchtest.Seal(records))).Topics[0].Partitions[0]
+		p := ask[*kmsg.ProduceResponse](t, e, produce(12, "t", 0, batchtest.UpdateCRC(records))).Topics[0].Partitions[0]
 		return answered{p.ErrorCode, p.BaseOffset}
 	}
 	if got := send(); got != (answered{0, 0}) {
@@ -277,7 +277,7 @@ func TestTheWindowsOfProducersAreBounded(t *testing.T) {
 	req.Topics[0].Partitions[0].Records = records
 	const more = 100
 	for pid := range uint64(maxWindows + more) {
-		binary.BigEndian.PutUint64(records[batch.PIDAt:], pid)
+		binary.BigEndian.PutUint64(records[batch.ProducerIDAt:], pid)
 		w.settle(req, resp)
 		if _, there := w.all[windowKey{int64(pid), [16]byte{1}, 0}]; !there {
 			t.Fatalf("the window of producer %d is not there", pid)
@@ -297,7 +297,7 @@ func BenchmarkSettle(b *testing.B) {
 	records := req.Topics[0].Partitions[0].Records
 	for name, next := range map[string]func(uint64){
 		"known": func(i uint64) { binary.BigEndian.PutUint32(records[batch.SequenceAt:], uint32(100*i)&(1<<31-1)) },
-		"new":   func(i uint64) { binary.BigEndian.PutUint64(records[batch.PIDAt:], i) },
+		"new":   func(i uint64) { binary.BigEndian.PutUint64(records[batch.ProducerIDAt:], i) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

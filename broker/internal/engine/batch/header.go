@@ -19,14 +19,14 @@ func End(b []byte) int64 {
 // Attributes returns the attribute bits of a batch.
 func Attributes(b []byte) uint16 { return binary.BigEndian.Uint16(b[AttributesAt:]) }
 
-// Intact reports whether the checksum of a batch matches.
-func Intact(b []byte) bool { return checksum(b) == binary.BigEndian.Uint32(b[CRCAt:]) }
+// HasValidCRC reports whether the checksum of a batch matches.
+func HasValidCRC(b []byte) bool { return checksum(b) == binary.BigEndian.Uint32(b[CRCAt:]) }
 
 func checksum(b []byte) uint32 {
 	return crc32.Checksum(b[AttributesAt:], crc32.MakeTable(crc32.Castagnoli))
 }
 
-// All yields the whole batches of a Fetch response's records.
+// All yields each complete batch in the records of a Fetch response. It stops at a truncated one.
 func All(records []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for len(records) >= HeaderSize {
@@ -40,4 +40,4 @@ func All(records []byte) iter.Seq[[]byte] {
 }
 
 // ProducerID returns the producer ID of a batch, or -1.
-func ProducerID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[PIDAt:])) }
+func ProducerID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[ProducerIDAt:])) }

@@ -8,7 +8,7 @@ import (
 )
 
 // Marker returns the control batch that ends a transaction in a partition.
-func Marker(offset int64, leaderEpoch int32, pid int64, epoch int16, commit bool) []byte {
+func Marker(offset int64, leaderEpoch int32, producerID int64, epoch int16, commit bool) []byte {
 	key := kmsg.ControlRecordKey{Type: kmsg.ControlRecordKeyTypeAbort}
 	if commit {
 		key.Type = kmsg.ControlRecordKeyTypeCommit
@@ -16,19 +16,19 @@ func Marker(offset int64, leaderEpoch int32, pid int64, epoch int16, commit bool
 	record := kmsg.Record{Key: key.AppendTo(nil), Value: new(kmsg.EndTxnMarker).AppendTo(nil)}
 	record.Length = int32(len(record.AppendTo(nil)) - 1) // without the length's own byte
 	now := time.Now().UnixMilli()
-	h := kmsg.RecordBatch{
+	header := kmsg.RecordBatch{
 		FirstOffset: offset, PartitionLeaderEpoch: leaderEpoch, Magic: 2, Attributes: AttrControl | AttrTransactional,
-		FirstTimestamp: now, MaxTimestamp: now, ProducerID: pid, ProducerEpoch: epoch, FirstSequence: -1,
+		FirstTimestamp: now, MaxTimestamp: now, ProducerID: producerID, ProducerEpoch: epoch, FirstSequence: -1,
 		NumRecords: 1, Records: record.AppendTo(nil),
 	}
-	h.Length = int32(HeaderSize - LogOverhead + len(h.Records))
-	b := h.AppendTo(nil)
+	header.Length = int32(HeaderSize - LogOverhead + len(header.Records))
+	b := header.AppendTo(nil)
 	binary.BigEndian.PutUint32(b[CRCAt:], checksum(b))
 	return b
 }
 
-// Commits reports whether a control batch is a commit marker.
-func Commits(control *kmsg.RecordBatch) bool {
+// IsCommitMarker reports whether a control batch is a commit marker.
+func IsCommitMarker(control *kmsg.RecordBatch) bool {
 	var (
 		record kmsg.Record
 		key    kmsg.ControlRecordKey

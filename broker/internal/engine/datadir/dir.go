@@ -30,9 +30,9 @@ const (
 	indexSuffix     = ".idx"
 )
 
-// Dir is a locked data directory. A nil Dir is that of an engine in memory.
+// Dir is a locked data directory. An engine that keeps everything in memory has a nil Dir.
 type Dir struct {
-	// Windows are the last batches of each producer. The caller may take them over.
+	// Windows holds the last batches of each producer in each partition. The caller may take ownership of them.
 	Windows []*Window
 	// Starts are the log start offsets. The caller applies them once kfake has loaded the directory.
 	Starts *Starts
@@ -43,8 +43,9 @@ type Dir struct {
 	lock *flock.Flock
 }
 
-// Open locks a directory that has passed [CheckVersion] and makes it ready for kfake. It changes nothing in one of another
-// cluster. With durable, the journal of transactions survives a power failure.
+// Open locks a directory that has passed [CheckVersion] and prepares it for kfake. If the directory belongs to another
+// cluster, Open fails and changes no data. With durable, the transaction journal is synced, so it survives a power
+// failure.
 func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
@@ -80,18 +81,19 @@ func checkCluster(path, clusterID string) error {
 	return nil
 }
 
-// prepare reads what was saved, and repairs it if the last stop was not clean.
+// prepare reads the saved state, and repairs it if the last shutdown was not clean.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {
 		return err
 	}
-	_, unmarked := os.Stat(d.file(cleanFile))
-	// With its saved configs, kfake would keep properties that were removed from the broker's.
-	if failed := errors.Join(remove(d.file(cleanFile)), remove(d.file(configsFile))); failed != nil {
-		return failed
+	_, statErr := os.Stat(d.file(cleanFile))
+	// kfake's saved configs are removed, or it would keep properties that were since removed from the broker's
+	// configuration.
+	if removeErr := errors.Join(removeIfExists(d.file(cleanFile)), removeIfExists(d.file(configsFile))); removeErr != nil {
+		return removeErr
 	}
-	if unmarked == nil && !slices.ContainsFunc(partitions, (*partition).changed) {
+	if statErr == nil && !slices.ContainsFunc(partitions, (*partition).changedSinceSnapshot) {
 		d.Windows, err = readWindows(d.path)
 		err = errors.Join(err, d.Transactions.forgetCommits(), appendEntries(d.file(groupsFile), nil), appendEntries(d.file(pidsFile), nil))
 	} else {
@@ -119,17 +121,19 @@ func (d *Dir) read(durable bool) (partitions []*partition, err error) {
 	if partitions, err = readPartitions(d.path); err != nil {
 		return nil, err
 	}
-	return partitions, d.keepStarts(partitions)
+	return partitions, d.adoptSnapshotStarts(partitions)
 }
 
-// keepStarts takes over the log start offsets of the snapshots, before those are rewritten.
-func (d *Dir) keepStarts(partitions []*partition) error {
+// adoptSnapshotStarts copies the log start offsets from the snapshots and segments into d.Starts, before the snapshots
+// are rewritten.
+func (d *Dir) adoptSnapshotStarts(partitions []*partition) error {
 	var starts []Start
 	topics := map[[16]byte]bool{}
 	for _, p := range partitions {
 		topics[p.id.Topic] = true
-		// An outdated snapshot may predate a release that reset the offsets: its start would delete newer records.
-		if !p.changed() {
+		// An outdated snapshot may have been written before an earlier release reset the partition's offsets. Its start
+		// offset would then delete newer records.
+		if !p.changedSinceSnapshot() {
 			starts = append(starts, Start{p.id, p.state.LogStartOffset, p.state.Epoch})
 		}
 		if len(p.segments) > 0 {
@@ -158,14 +162,14 @@ func (d *Dir) Release() error {
 	return d.lock.Unlock()
 }
 
-// Disk tells the directory and the size of its disk, -1 when that is not known.
+// Disk returns the directory's path and the total and usable bytes of its file system. Unknown sizes are -1.
 func (d *Dir) Disk() (path string, total, usable int64) {
 	if d == nil {
 		return "memory", -1, -1
 	}
-	var s unix.Statfs_t
-	if err := unix.Statfs(d.path, &s); err != nil {
+	var stat unix.Statfs_t
+	if err := unix.Statfs(d.path, &stat); err != nil {
 		return d.path, -1, -1
 	}
-	return d.path, int64(s.Blocks) * s.Bsize, int64(s.Bavail) * s.Bsize
+	return d.path, int64(stat.Blocks) * stat.Bsize, int64(stat.Bavail) * stat.Bsize
 }

@@ -28,7 +28,8 @@ func ReadJSON(path string, v any) error {
 	return nil
 }
 
-// WriteJSON replaces a JSON file like [WriteFile]. An empty path, that of an engine without a directory, writes nothing.
+// WriteJSON replaces a JSON file as [WriteFile] does. It does nothing if path is empty, as it is for an engine in
+// memory.
 func WriteJSON(path string, v any) error {
 	if path == "" {
 		return nil
@@ -49,16 +50,18 @@ func WriteFile(path string, data []byte) error {
 	return syncDir(dir) // renameio syncs only the file
 }
 
-// Leftover reports whether name is that of a temporary file of [WriteFile], and which file it was to replace.
+// Leftover reports whether name is a temporary file of [WriteFile], and returns the name of the file that it was to
+// replace.
 func Leftover(name string) (target string, ok bool) {
 	stem := strings.TrimRight(name, "0123456789")
 	target, hidden := strings.CutPrefix(stem, ".")
-	const fewestDigits = 12 // renameio appends a random int64; a user's copy has a counter or a date
+	const minDigits = 12 // renameio appends a random int64, which is longer than the counter or date on a user's copy
 	known := slices.Contains([]string{".json", ".log", ".properties"}, filepath.Ext(target))
-	return target, hidden && known && len(name)-len(stem) >= fewestDigits
+	return target, hidden && known && len(name)-len(stem) >= minDigits
 }
 
-// RemoveLeftovers removes the temporary files that kills left in a locked directory. One that stays only takes space.
+// RemoveLeftovers removes the temporary files that killed processes left in a locked directory. It ignores errors,
+// because such a file only wastes space.
 func RemoveLeftovers(dir string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
@@ -68,7 +71,7 @@ func RemoveLeftovers(dir string) {
 	}
 }
 
-// write creates or opens a file with [os.O_TRUNC] or [os.O_APPEND], and writes data.
+// write writes data to a file, which it creates if necessary. mode is [os.O_TRUNC] or [os.O_APPEND].
 func write(path string, mode int, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|mode, 0o600)
 	if err != nil {
@@ -88,8 +91,7 @@ func syncDir(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// remove removes a file that may be missing.
-func remove(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

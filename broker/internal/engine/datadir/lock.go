@@ -10,8 +10,9 @@ import (
 // ErrInUse means that another process holds a directory's lock.
 var ErrInUse = errors.New("in use by another process")
 
-// Lock takes the flock(2) lock of a file, which it creates, or returns [ErrInUse]. The lock ends with the process, or
-// with Unlock. That unlocks before it closes the file, of which a child process has a copy between fork and exec.
+// Lock creates a file if necessary and locks it with flock(2). It returns [ErrInUse] if the lock is held already. The
+// lock lasts until the process exits or calls Unlock. Unlock releases it explicitly before closing the file, because a
+// child process holds a copy of the descriptor between fork and exec.
 func Lock(file string) (*flock.Flock, error) {
 	lock := flock.New(file, flock.SetFlag(os.O_CREATE|os.O_RDWR)) // NFS locks only files that are open for writing
 	switch locked, err := lock.TryLock(); {

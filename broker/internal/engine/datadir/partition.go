@@ -32,7 +32,7 @@ type snapshot struct {
 type abortedTxn struct {
 	ProducerID  int64 `json:"producer_id"`
 	FirstOffset int64 `json:"first_offset"`
-	LastOffset  int64 `json:"last_offset"` // of the marker
+	LastOffset  int64 `json:"last_offset"` // the offset of the abort marker
 }
 
 type segment struct {
@@ -40,14 +40,14 @@ type segment struct {
 	Size int64 `json:"size"`
 }
 
-// partition is the directory of one partition.
+// partition holds the snapshot and the segment list of one partition's directory.
 type partition struct {
 	id       PartitionID
 	topic    string
 	dir      string
-	state    snapshot  // as it was read, until scan replaces it
+	state    snapshot  // the snapshot as read from disk; scan updates it
 	segments []segment // the files that hold batches, in order
-	empty    []segment // the files that hold none
+	empty    []segment // the segment files of size 0
 	scanned  bool
 }
 
@@ -79,7 +79,7 @@ func readPartitions(dir string) ([]*partition, error) {
 
 func (p *partition) read() error {
 	if ReadJSON(filepath.Join(p.dir, snapshotFile), &p.state) != nil {
-		p.state = snapshot{} // the segments have everything but the last leader epoch
+		p.state = snapshot{} // a scan of the segments recovers everything except the latest leader epoch
 	}
 	files, err := os.ReadDir(p.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -95,13 +95,13 @@ func (p *partition) read() error {
 		if err != nil {
 			return err
 		}
-		p.add(segment{base, info.Size()})
+		p.addSegment(segment{base, info.Size()})
 	}
 	slices.SortFunc(p.segments, func(a, b segment) int { return cmp.Compare(a.Base, b.Base) })
 	return nil
 }
 
-func (p *partition) add(s segment) {
+func (p *partition) addSegment(s segment) {
 	if s.Size == 0 {
 		p.empty = append(p.empty, s)
 	} else {
@@ -113,14 +113,15 @@ func (p *partition) file(s segment, suffix string) string {
 	return filepath.Join(p.dir, strconv.FormatInt(s.Base, 10)+suffix)
 }
 
-// changed reports whether batches were written or deleted since the snapshot.
-func (p *partition) changed() bool {
+// changedSinceSnapshot reports whether batches were written or deleted since the snapshot.
+func (p *partition) changedSinceSnapshot() bool {
 	listed := slices.DeleteFunc(slices.Clone(p.state.Segments), func(s segment) bool { return s.Size == 0 })
 	return !slices.Equal(listed, p.segments)
 }
 
-// save leaves a snapshot from which kfake loads the partition. Its log begins at the first segment: kfake miscounts the size of a
-// log that it loads with a later start, so the engine deletes up to start afterwards.
+// save writes the snapshot from which kfake loads the partition, unless it is up to date, and removes obsolete
+// segments. The snapshot's log starts at the first segment, because kfake miscounts the size of a log that it loads
+// with a later start offset. The engine deletes the records before start afterwards.
 func (p *partition) save(start Start, log *slog.Logger) error {
 	obsolete := p.empty
 	if len(p.segments) > 0 && p.state.HighWatermark < start.Offset {
@@ -128,35 +129,36 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 			slog.String("topic", p.topic), slog.Int("partition", int(p.id.Partition)), slog.Int64("offset", start.Offset))
 		obsolete, p.segments = slices.Concat(p.empty, p.segments), nil
 	}
-	for _, s := range obsolete {
-		if err := errors.Join(remove(p.file(s, indexSuffix)), remove(p.file(s, segmentSuffix))); err != nil {
+	for _, next := range obsolete {
+		if err := errors.Join(removeIfExists(p.file(next, indexSuffix)), removeIfExists(p.file(next, segmentSuffix))); err != nil {
 			return err
 		}
 	}
-	s := p.state
-	s.Version, s.Epoch, s.Segments = version, max(s.Epoch, start.Epoch), p.segments
+	next := p.state
+	next.Version, next.Epoch, next.Segments = version, max(next.Epoch, start.Epoch), p.segments
 	switch {
 	case len(p.segments) > 0:
-		if s.LogStartOffset = p.segments[0].Base; !p.scanned && s.LogStartOffset == p.state.LogStartOffset {
+		if next.LogStartOffset = p.segments[0].Base; !p.scanned && next.LogStartOffset == p.state.LogStartOffset {
 			return nil
 		}
 	case start.Offset == 0:
 		return nil
 	default: // without a segment file kfake would begin again at offset 0
-		s.LogStartOffset, s.LastStableOffset, s.HighWatermark = start.Offset, start.Offset, start.Offset
-		s.Segments, s.AbortedTxns = []segment{{Base: start.Offset}}, nil
+		next.LogStartOffset, next.LastStableOffset, next.HighWatermark = start.Offset, start.Offset, start.Offset
+		next.Segments, next.AbortedTxns = []segment{{Base: start.Offset}}, nil
 		if err := os.MkdirAll(p.dir, 0o750); err != nil {
 			return err
 		}
-		if err := write(p.file(s.Segments[0], segmentSuffix), os.O_TRUNC, nil, false); err != nil {
+		if err := write(p.file(next.Segments[0], segmentSuffix), os.O_TRUNC, nil, false); err != nil {
 			return err
 		}
 	}
-	raw, err := json.Marshal(s)
+	raw, err := json.Marshal(next)
 	if err != nil {
 		return err
 	}
-	// Not WriteFile, which syncs: there may be thousands, and after a power failure they are rebuilt.
+	// WriteFile is avoided because it syncs. There may be thousands of snapshots, and they are rebuilt after a power
+	// failure.
 	file := filepath.Join(p.dir, snapshotFile)
 	if err := write(file+".tmp", os.O_TRUNC, raw, false); err != nil {
 		return err

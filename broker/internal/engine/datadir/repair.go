@@ -20,7 +20,8 @@ type pidEntry struct {
 	TxID  string `json:"txid,omitempty"`
 }
 
-// endEntry sets a producer's epoch and the outcome that kfake compares a repeated EndTxn with.
+// endEntry is an "endtx" entry of pids.log. It sets a producer's epoch, and the outcome against which kfake checks a
+// retried EndTxn.
 type endEntry struct {
 	pidEntry
 
@@ -35,14 +36,14 @@ type commitEntry struct {
 	At   int64  `json:"lc"`
 }
 
-// producer is what pids.log, the segments and the journal say about one producer ID.
+// producer collects the state of one producer ID from pids.log, the segments and the journal.
 type producer struct {
 	id         int64
-	logged     pidEntry   // its last entry in pids.log, with the transactional ID of its first
-	batchEpoch int16      // the highest in its batches
-	lastCommit marker     // in any partition
-	open       []*scanner // the partitions in which it has an open transaction
-	pending    *pending
+	logged     pidEntry     // its last entry in pids.log, with the transactional ID of its first
+	batchEpoch int16        // the highest epoch in its batches
+	lastCommit commitMarker // its latest commit marker in any partition
+	open       []*scanner   // the partitions in which it has an open transaction
+	pending    *pendingTxn
 }
 
 // repair rebuilds what kfake saves only at a clean stop, and ends every transaction that was in progress.
@@ -52,16 +53,16 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 		return err
 	}
 	producers := d.loggedProducers(pids)
-	if failed := d.scanAll(partitions, producers, log); failed != nil {
-		return failed
+	if scanErr := d.scanAll(partitions, producers, log); scanErr != nil {
+		return scanErr
 	}
 	var pidEntries, groupEntries []any
 	ordered := slices.SortedFunc(maps.Values(producers), func(a, b *producer) int { return cmp.Compare(a.id, b.id) })
 	for _, p := range ordered {
-		pidEntries = append(pidEntries, p.entries()...)
-		if p.commits() {
+		pidEntries = append(pidEntries, p.missingEntries()...)
+		if p.shouldCommit() {
 			for _, o := range p.pending.Offsets {
-				if o.Topic == "" { // an earlier release journaled TxnOffsetCommit v6 so
+				if o.Topic == "" { // an earlier release journaled TxnOffsetCommit v6 without topic names
 					log.Warn("an offset of an interrupted commit is lost: its journal names no topic", slog.String("group", o.Group),
 						slog.Int("partition", int(o.Partition)), slog.Int64("offset", o.Offset))
 					continue
@@ -70,7 +71,8 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 			}
 		}
 	}
-	// The markers come last, and the journal goes after them: a repair that is killed decides the same way again.
+	// The markers are written after the log entries, and the journal is cleared after the markers. A repair that is
+	// killed therefore makes the same decisions when it runs again.
 	err = errors.Join(appendEntries(d.file(pidsFile), pidEntries), appendEntries(d.file(groupsFile), groupEntries), d.dropSessionTransactions())
 	if err != nil {
 		return err
@@ -80,9 +82,10 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 			return err
 		}
 	}
-	return errors.Join(d.Transactions.clear(), WriteJSON(d.file(windowsFile), keptWindows{version, d.Windows}))
+	return errors.Join(d.Transactions.clear(), WriteJSON(d.file(windowsFile), savedWindows{version, d.Windows}))
 }
 
+// loggedProducers builds the producers from the entries of pids.log, and attaches their transaction journals.
 func (d *Dir) loggedProducers(pids [][]byte) map[int64]*producer {
 	producers := map[int64]*producer{}
 	for _, data := range pids {
@@ -90,14 +93,14 @@ func (d *Dir) loggedProducers(pids [][]byte) map[int64]*producer {
 		if json.Unmarshal(data, &entry) != nil {
 			continue // as kfake does
 		}
-		if before := producers[entry.PID]; before != nil {
-			entry.TxID = before.logged.TxID
+		if previous := producers[entry.PID]; previous != nil {
+			entry.TxID = previous.logged.TxID
 		}
 		producers[entry.PID] = &producer{id: entry.PID, logged: entry}
 	}
 	for _, p := range producers {
-		if j := d.Transactions.pending[pendingFile(p.logged.TxID)]; j != nil && (j.PID == p.id || j.Version == 0) {
-			p.pending = j
+		if journal := d.Transactions.pending[journalFileName(p.logged.TxID)]; journal != nil && (journal.PID == p.id || journal.Version == 0) {
+			p.pending = journal
 		}
 	}
 	return producers
@@ -135,42 +138,45 @@ func (d *Dir) scanAll(partitions []*partition, producers map[int64]*producer, lo
 	return nil
 }
 
-// commits reports whether the kill interrupted a commit that must be completed: kfake had written a marker for it, or it has
-// no records. If kfake had not begun, it might have refused the request.
-func (p *producer) commits() bool {
-	j := p.pending
-	if j == nil || j.CommitAt == 0 || p.batchEpoch > j.Epoch {
+// shouldCommit reports whether the kill interrupted a commit that must be completed. That is so if kfake had written a
+// marker for it, or if the transaction has no records. A commit that kfake had not begun is not completed, because
+// kfake might have rejected the request.
+func (p *producer) shouldCommit() bool {
+	journal := p.pending
+	if journal == nil || journal.CommitAt == 0 || p.batchEpoch > journal.Epoch {
 		return false
 	}
-	begun := p.lastCommit.epoch == j.Epoch && p.lastCommit.millis >= j.CommitAt
-	return begun || len(p.open) == 0 && p.logged.Epoch == j.Epoch
+	begun := p.lastCommit.epoch == journal.Epoch && p.lastCommit.millis >= journal.CommitAt
+	return begun || len(p.open) == 0 && p.logged.Epoch == journal.Epoch
 }
 
-// aborts reports whether the kill interrupted a transaction that cannot go on, because kfake has forgotten it.
-func (p *producer) aborts() bool {
-	j := p.pending
-	return !p.commits() && (len(p.open) > 0 || j != nil && (j.Version == 0 || j.Epoch == p.logged.Epoch))
+// shouldAbort reports whether the kill interrupted a transaction that must be aborted, because kfake has lost its
+// state.
+func (p *producer) shouldAbort() bool {
+	journal := p.pending
+	return !p.shouldCommit() && (len(p.open) > 0 || journal != nil && (journal.Version == 0 || journal.Epoch == p.logged.Epoch))
 }
 
-// epoch is the producer's epoch after the repair. An abort fences it by two: kfake takes a request of the previous epoch for a
-// repeated one (KIP-890).
-func (p *producer) epoch() int16 {
+// epochAfterRepair returns the producer's new epoch. An abort raises it by two to fence the producer, because kfake
+// treats a request with the previous epoch as a retry (KIP-890).
+func (p *producer) epochAfterRepair() int16 {
 	epoch := max(p.logged.Epoch, p.batchEpoch)
-	if p.aborts() {
+	if p.shouldAbort() {
 		return int16(min(int(epoch)+2, math.MaxInt16))
 	}
 	return epoch
 }
 
-// entries returns what pids.log lacks about the producer.
-func (p *producer) entries() []any {
+// missingEntries returns the entries that the repair must append to pids.log for the producer.
+func (p *producer) missingEntries() []any {
 	var out []any
-	if p.logged.Type == "" { // kfake would ignore its windows
+	if p.logged.Type == "" { // without an init entry, kfake would ignore the producer's windows
 		out = append(out, pidEntry{Type: "init", PID: p.id, Epoch: p.batchEpoch})
 	}
-	// After a timeout, kfake would load the outcome of the transaction before, and acknowledge a late commit.
-	if p.commits() || p.aborts() || p.logged.Type == "timeout" {
-		out = append(out, endEntry{pidEntry{Type: "endtx", PID: p.id, Epoch: p.epoch()}, p.commits()})
+	// After a timeout entry, kfake would load the outcome of the previous transaction, and could acknowledge a late
+	// commit.
+	if p.shouldCommit() || p.shouldAbort() || p.logged.Type == "timeout" {
+		out = append(out, endEntry{pidEntry{Type: "endtx", PID: p.id, Epoch: p.epochAfterRepair()}, p.shouldCommit()})
 	}
 	return out
 }
@@ -180,10 +186,10 @@ func (p *producer) endTransaction(log *slog.Logger) error {
 	if len(p.open) == 0 {
 		return nil
 	}
-	log.Info("ending an interrupted transaction", slog.String("transactional_id", p.logged.TxID), slog.Bool("commit", p.commits()),
+	log.Info("ending an interrupted transaction", slog.String("transactional_id", p.logged.TxID), slog.Bool("commit", p.shouldCommit()),
 		slog.Int("partitions", len(p.open)))
 	for _, s := range p.open {
-		if err := s.end(p.id, p.epoch(), p.commits()); err != nil {
+		if err := s.appendMarker(p.id, p.epochAfterRepair(), p.shouldCommit()); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ type Start struct {
 	PartitionID
 
 	Offset int64
-	Epoch  int32 // the leader epoch at that time, which must not go back either when no batch is left
+	Epoch  int32 // the leader epoch when Offset was set, which must not decrease even if no batch is left
 }
 
 // Starts holds the log start offsets above 0. The zero value keeps them in memory only. Safe for concurrent use.
@@ -41,7 +41,7 @@ type savedStart struct {
 	Epoch     int32   `json:"epoch"`
 }
 
-// topicID is written in base64, as kfake does.
+// topicID is a topic ID that is encoded in base64, as in kfake's files.
 type topicID [16]byte
 
 func (t *topicID) MarshalText() ([]byte, error) {
@@ -80,7 +80,8 @@ func (s *Starts) All() map[PartitionID]Start {
 	return nil
 }
 
-// Raise durably records those of starts that are higher than before, and drops the topics that no longer exist.
+// Raise durably records each of starts that is higher than the stored offset, and drops the topics that no longer
+// exist.
 func (s *Starts) Raise(starts []Start, exists func(topic [16]byte) bool) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()

@@ -13,14 +13,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// Transactions journals what kfake keeps in memory until a transaction has ended: the offsets sent with it, and that its commit
-// was requested. It has one file per transactional ID. A nil Transactions journals nothing. Safe for concurrent use.
+// Transactions is a journal of the state that kfake keeps only in memory until a transaction ends: the consumer offsets
+// sent with the transaction, and whether its commit was requested. It has one file per transactional ID. On a nil
+// Transactions, the exported methods do nothing. It is safe for concurrent use.
 type Transactions struct {
 	dir  string
 	sync bool
 
 	mu      sync.Mutex
-	pending map[string]*pending // by file name
+	pending map[string]*pendingTxn // by file name
 }
 
 // Producer identifies a transactional producer.
@@ -30,7 +31,7 @@ type Producer struct {
 	Epoch           int16
 }
 
-// Offset is a consumer offset that was sent with a transaction, as an entry of kfake's groups.log has it.
+// Offset is a consumer offset that was sent with a transaction, in the format of an entry of kfake's groups.log.
 type Offset struct {
 	Group       string  `json:"g"`
 	Topic       string  `json:"t"`
@@ -40,17 +41,18 @@ type Offset struct {
 	Metadata    *string `json:"m,omitempty"`
 }
 
-// pending is the journal of one transaction. Version is 0 if a kill tore the file.
-type pending struct {
-	Version  int      `json:"version"`
-	PID      int64    `json:"pid"`
-	Epoch    int16    `json:"epoch"`
-	Offsets  []Offset `json:"offsets,omitempty"`
-	CommitAt int64    `json:"commit_at,omitempty"` // Unix milliseconds, while an EndTxn that commits is in flight
+// pendingTxn is the journal of one transaction. Version is 0 if a kill left the file incomplete.
+type pendingTxn struct {
+	Version int      `json:"version"`
+	PID     int64    `json:"pid"`
+	Epoch   int16    `json:"epoch"`
+	Offsets []Offset `json:"offsets,omitempty"`
+	// when the commit was requested, in Unix milliseconds; 0 unless that EndTxn is in flight
+	CommitAt int64 `json:"commit_at,omitempty"`
 }
 
-// pendingFile names the file of a transactional ID, which may be any text.
-func pendingFile(transactionalID string) string {
+// journalFileName returns the file name for a transactional ID. The ID is hashed because it may contain any characters.
+func journalFileName(transactionalID string) string {
 	return fmt.Sprintf("%x.json", sha256.Sum256([]byte(transactionalID)))
 }
 
@@ -62,18 +64,19 @@ func readTransactions(dir string, durable bool) (*Transactions, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Transactions{dir: dir, sync: durable, pending: map[string]*pending{}}
+	t := &Transactions{dir: dir, sync: durable, pending: map[string]*pendingTxn{}}
 	for _, f := range files {
-		p := &pending{}
+		p := &pendingTxn{}
 		if ReadJSON(filepath.Join(dir, f.Name()), p) != nil {
-			p = &pending{}
+			p = &pendingTxn{}
 		}
 		t.pending[f.Name()] = p
 	}
 	return t, nil
 }
 
-// forgetCommits drops the commit requests that were in flight at a clean stop: kfake has done each whole or not at all.
+// forgetCommits drops the commit requests that were in flight at a clean stop, because kfake has processed each of them
+// completely or not at all.
 func (t *Transactions) forgetCommits() error {
 	for name, p := range t.pending {
 		if p.CommitAt != 0 {
@@ -87,12 +90,12 @@ func (t *Transactions) forgetCommits() error {
 }
 
 // AddOffsets records offsets that kfake has accepted for a transaction.
-func (t *Transactions) AddOffsets(by Producer, offsets []Offset) error {
+func (t *Transactions) AddOffsets(producer Producer, offsets []Offset) error {
 	type key struct {
 		group, topic string
 		partition    int32
 	}
-	return t.change(by, func(p *pending) {
+	return t.update(producer, func(p *pendingTxn) {
 		newestFirst := slices.Concat(p.Offsets, offsets)
 		slices.Reverse(newestFirst)
 		p.Offsets = link.Distinct(newestFirst, func(o *Offset) key { return key{o.Group, o.Topic, o.Partition} })
@@ -100,13 +103,13 @@ func (t *Transactions) AddOffsets(by Producer, offsets []Offset) error {
 }
 
 // BeginCommit records the decision to commit. It is called before kfake writes the first marker.
-func (t *Transactions) BeginCommit(by Producer) error {
-	return t.change(by, func(p *pending) { p.CommitAt = time.Now().UnixMilli() })
+func (t *Transactions) BeginCommit(producer Producer) error {
+	return t.update(producer, func(p *pendingTxn) { p.CommitAt = time.Now().UnixMilli() })
 }
 
 // Finish records the outcome of an EndTxn request: the transaction has ended, or the request was refused.
-func (t *Transactions) Finish(by Producer, ended bool) error {
-	return t.change(by, func(p *pending) {
+func (t *Transactions) Finish(producer Producer, ended bool) error {
+	return t.update(producer, func(p *pendingTxn) {
 		p.CommitAt = 0
 		if ended {
 			p.Offsets = nil
@@ -114,34 +117,36 @@ func (t *Transactions) Finish(by Producer, ended bool) error {
 	})
 }
 
-// change edits the journal of a producer's transaction. A fenced producer changes nothing.
-func (t *Transactions) change(by Producer, edit func(*pending)) error {
+// update applies edit to the journal of a producer's transaction and saves it. It ignores a producer with an older
+// epoch.
+func (t *Transactions) update(producer Producer, edit func(*pendingTxn)) error {
 	if t == nil {
 		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	name := pendingFile(by.TransactionalID)
+	name := journalFileName(producer.TransactionalID)
 	p := t.pending[name]
 	switch {
-	case p == nil || p.PID != by.ID || p.Epoch < by.Epoch:
-		p = &pending{Version: version, PID: by.ID, Epoch: by.Epoch}
-	case p.Epoch > by.Epoch:
+	case p == nil || p.PID != producer.ID || p.Epoch < producer.Epoch:
+		p = &pendingTxn{Version: version, PID: producer.ID, Epoch: producer.Epoch}
+	case p.Epoch > producer.Epoch:
 		return nil
 	}
 	edit(p)
 	return t.save(name, p)
 }
 
-// save writes a journal in place, or removes it if nothing is pending. A torn file is safe: it aborts the transaction.
-func (t *Transactions) save(name string, p *pending) error {
+// save overwrites a journal file in place, or removes it if nothing is pending. A partly written file is safe, because
+// the repair then aborts the transaction.
+func (t *Transactions) save(name string, p *pendingTxn) error {
 	raw, err := json.Marshal(p)
 	if err != nil {
 		return err
 	}
 	if file := filepath.Join(t.dir, name); len(p.Offsets) == 0 && p.CommitAt == 0 {
 		delete(t.pending, name)
-		err = remove(file)
+		err = removeIfExists(file)
 	} else {
 		t.pending[name] = p
 		err = write(file, os.O_TRUNC, raw, t.sync)
@@ -155,7 +160,7 @@ func (t *Transactions) save(name string, p *pending) error {
 // clear removes all journals.
 func (t *Transactions) clear() error {
 	for name := range t.pending {
-		if err := t.save(name, &pending{}); err != nil {
+		if err := t.save(name, &pendingTxn{}); err != nil {
 			return err
 		}
 	}

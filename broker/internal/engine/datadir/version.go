@@ -23,7 +23,7 @@ func CheckVersion(dir string) error {
 		pattern string
 		check   func(file string) error
 	}{
-		{metaFile, checkJSON}, // first: with another version, the other files may not even parse
+		{metaFile, checkJSON}, // checked first, because with another version the other files may not even parse
 		{"*.json", checkJSON},
 		{transactionsDir + "/*.json", checkJSON},
 		{"partitions/*/" + snapshotFile, checkJSON},
@@ -43,18 +43,20 @@ func CheckVersion(dir string) error {
 	return nil
 }
 
-// checkJSON leaves a file that does not parse to its reader, which knows whether a kill can cause that.
+// checkJSON checks the version field of a JSON file. It accepts a file that does not parse, because only that file's
+// reader knows whether a kill can cause that.
 func checkJSON(file string) error {
-	var marked struct {
+	var header struct {
 		Version *int `json:"version"`
 	}
-	if ReadJSON(file, &marked) == nil && marked.Version != nil && *marked.Version != version {
-		return unknownVersion(file, *marked.Version)
+	if ReadJSON(file, &header) == nil && header.Version != nil && *header.Version != version {
+		return unknownVersion(file, *header.Version)
 	}
 	return nil
 }
 
-// checkIndex looks at the first entry of a segment index. Zeros are what a power failure leaves.
+// checkIndex checks the version in the first entry of a segment index. It accepts 0, because a power failure can leave
+// zeros.
 func checkIndex(file string) error {
 	f, err := os.Open(file)
 	if err != nil {

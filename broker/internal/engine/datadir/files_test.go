@@ -8,7 +8,7 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-func TestOnlyTemporaryFilesOfWriteFileAreRemoved(t *testing.T) {
+func TestRemoveTempFilesRemovesOnlyTheFilesOfWriteFile(t *testing.T) {
 	dir := t.TempDir()
 	pending, err := renameio.NewPendingFile(filepath.Join(dir, topicsFile), renameio.WithTempDir(dir))
 	if err != nil {

@@ -11,12 +11,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
-func TestBatchesAreJudgedAsKafkaDoes(t *testing.T) {
+func TestBatchesAreValidatedAsInKafka(t *testing.T) {
 	t.Parallel()
 	change := func(at int, b ...byte) func([]byte) []byte {
 		return func(batch []byte) []byte {
 			copy(batch[at:], b)
-			return batchtest.Seal(batch)
+			return batchtest.UpdateCRC(batch)
 		}
 	}
 	tests := map[string]struct {
@@ -42,7 +42,7 @@ func TestBatchesAreJudgedAsKafkaDoes(t *testing.T) {
 			return change(LastDeltaAt, 0, 0, 0, 3)(change(CountAt, 0, 0, 0, 4)(b))
 		}, want: kerr.InvalidRecord},
 		"a base offset":                    {change: change(7, 1), want: kerr.InvalidRecord},
-		"a negative sequence":              {change: change(PIDAt, 0, 0, 0, 0, 0, 0, 0, 1), want: kerr.InvalidRecord},
+		"a negative sequence":              {change: change(ProducerIDAt, 0, 0, 0, 0, 0, 0, 0, 1), want: kerr.InvalidRecord},
 		"a transaction without a producer": {change: change(AttributesAt, 0, 0x10), want: kerr.InvalidRecord},
 		"a record with a wrong length":     {change: change(HeaderSize, 0x7e), want: kerr.InvalidRecord},
 	}
@@ -57,9 +57,9 @@ func TestBatchesAreJudgedAsKafkaDoes(t *testing.T) {
 			if version == 0 {
 				version = 9
 			}
-			got := new(Validator).check(b, version, new(int64(MaxInflatedRequest)))
+			got := new(Validator).check(b, version, new(int64(MaxDecompressedRequest)))
 			if got.err != test.want {
-				t.Errorf("check() = %v %q, want %v", got.err, got.why, test.want)
+				t.Errorf("check() = %v %q, want %v", got.err, got.message, test.want)
 			}
 		})
 	}
@@ -69,12 +69,12 @@ func FuzzCheckBatchAcceptsOnlyWhatKmsgReads(f *testing.F) {
 	for n := range int32(4) {
 		f.Add(batchtest.Plain(n + 1))
 	}
-	var judge Validator
+	var validator Validator
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) > HeaderSize {
-			b = batchtest.Seal(b)
+			b = batchtest.UpdateCRC(b)
 		}
-		if judge.check(b, 9, new(int64(MaxInflatedRequest))).err != nil {
+		if validator.check(b, 9, new(int64(MaxDecompressedRequest))).err != nil {
 			return
 		}
 		var batch kmsg.RecordBatch
@@ -97,52 +97,52 @@ func FuzzCheckBatchAcceptsOnlyWhatKmsgReads(f *testing.F) {
 
 func varintLen(v int32) int { return len(binary.AppendVarint(nil, int64(v))) }
 
-func TestCompressedBatchesAreUnpackedToBeJudged(t *testing.T) {
+func TestCompressedBatchesAreDecompressedAndValidated(t *testing.T) {
 	t.Parallel()
 	records := batchtest.Plain(500)[HeaderSize:]
-	var judge Validator
+	var validator Validator
 	for codec := codecGzip; codec <= codecZstd; codec++ {
-		if v := judge.check(batchtest.Pack(t, codec, records, 500), 9, new(int64(MaxInflatedRequest))); v.err != nil {
-			t.Errorf("codec %d: a good batch = %v %q", codec, v.err, v.why)
+		if v := validator.check(batchtest.Compressed(t, codec, records, 500), 9, new(int64(MaxDecompressedRequest))); v.err != nil {
+			t.Errorf("codec %d: a good batch = %v %q", codec, v.err, v.message)
 		}
 		for _, n := range []int32{499, 501, 1 << 30} {
-			if v := judge.check(batchtest.Pack(t, codec, records, n), 9, new(int64(MaxInflatedRequest))); v.err != kerr.InvalidRecord {
+			if v := validator.check(batchtest.Compressed(t, codec, records, n), 9, new(int64(MaxDecompressedRequest))); v.err != kerr.InvalidRecord {
 				t.Errorf("codec %d: %d records said to be 500 = %v, want %v", codec, n, v.err, kerr.InvalidRecord)
 			}
 		}
-		cut := batchtest.Pack(t, codec, records, 500)
+		cut := batchtest.Compressed(t, codec, records, 500)
 		cut = cut[:len(cut)-9]
 		binary.BigEndian.PutUint32(cut[LengthAt:], uint32(len(cut)-LogOverhead))
-		if v := judge.check(batchtest.Seal(cut), 9, new(int64(MaxInflatedRequest))); v.err == nil {
+		if v := validator.check(batchtest.UpdateCRC(cut), 9, new(int64(MaxDecompressedRequest))); v.err == nil {
 			t.Errorf("codec %d: a batch that is cut off was accepted", codec)
 		}
 	}
 }
 
-// Java reads no LZ4 frames whose blocks depend on each other: what a producer writes so, nobody could consume.
-func TestLinkedBlocksOfLZ4AreRefusedAsByKafka(t *testing.T) {
+// Java cannot read LZ4 frames whose blocks depend on each other, so Java consumers could not read such a batch.
+func TestDependentLZ4BlocksAreRejectedAsInKafka(t *testing.T) {
 	t.Parallel()
-	linked := batchtest.Pack(t, codecLz4, batchtest.Plain(500)[HeaderSize:], 500)
+	linked := batchtest.Compressed(t, codecLz4, batchtest.Plain(500)[HeaderSize:], 500)
 	linked[HeaderSize+4] &^= 1 << 5
-	var judge Validator
-	if v := judge.check(batchtest.Seal(linked), 9, new(int64(MaxInflatedRequest))); v.err != kerr.UnknownServerError {
-		t.Errorf("a batch with linked blocks = %v %q, want %v", v.err, v.why, kerr.UnknownServerError)
+	var validator Validator
+	if v := validator.check(batchtest.UpdateCRC(linked), 9, new(int64(MaxDecompressedRequest))); v.err != kerr.UnknownServerError {
+		t.Errorf("a batch with linked blocks = %v %q, want %v", v.err, v.message, kerr.UnknownServerError)
 	}
 }
 
-func TestABatchThatUnpacksToTooMuchIsRefused(t *testing.T) {
+func TestABatchTooLargeAfterDecompressionIsRejected(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
 	r := kmsg.NewRecord()
 	r.Value = make([]byte, size)
 	r.Length = int32(len(r.AppendTo(nil)[1:]))
 	records := r.AppendTo(nil)
-	var judge Validator
+	var validator Validator
 	for codec := codecGzip; codec <= codecZstd; codec++ {
-		b := batchtest.Pack(t, codec, records, 1)
+		b := batchtest.Compressed(t, codec, records, 1)
 		budget := int64(2*size + size/2)
 		for i, want := range []*kerr.Error{nil, nil, kerr.MessageTooLarge, kerr.MessageTooLarge} {
-			if v := judge.check(b, 9, &budget); v.err != want {
+			if v := validator.check(b, 9, &budget); v.err != want {
 				t.Errorf("codec %d: batch %d of %d bytes that unpack to %d = %v, want %v", codec, i, len(b), len(records), v.err, want)
 			}
 		}
@@ -150,17 +150,17 @@ func TestABatchThatUnpacksToTooMuchIsRefused(t *testing.T) {
 }
 
 func TestABatchThatClaimsLogAppendTimeIsRefused(t *testing.T) {
-	b, budget := batchtest.Plain(1), int64(MaxInflatedRequest)
+	b, budget := batchtest.Plain(1), int64(MaxDecompressedRequest)
 	b[AttributesAt+1] |= AttrLogAppendTime
-	if got := new(Validator).check(batchtest.Seal(b), 9, &budget); !errors.Is(got.err, kerr.InvalidTimestamp) {
+	if got := new(Validator).check(batchtest.UpdateCRC(b), 9, &budget); !errors.Is(got.err, kerr.InvalidTimestamp) {
 		t.Errorf("check = %v, want INVALID_TIMESTAMP", got)
 	}
 }
 
-func TestKeysAreSeenInCompressedBatches(t *testing.T) {
+func TestKeysAreCheckedInCompressedBatches(t *testing.T) {
 	for codec := codecGzip; codec <= codecZstd; codec++ {
-		judge := new(Validator)
-		if judge.keyed(batchtest.Pack(t, codec, batchtest.Keyless()[HeaderSize:], 1)) || !judge.keyed(batchtest.Pack(t, codec, batchtest.Plain(2)[HeaderSize:], 2)) {
+		validator := new(Validator)
+		if validator.allRecordsHaveKeys(batchtest.Compressed(t, codec, batchtest.Keyless()[HeaderSize:], 1)) || !validator.allRecordsHaveKeys(batchtest.Compressed(t, codec, batchtest.Plain(2)[HeaderSize:], 2)) {
 			t.Errorf("keys are not seen in a batch packed with codec %d", codec)
 		}
 	}

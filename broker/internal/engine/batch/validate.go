@@ -14,12 +14,12 @@ const (
 	CRCAt         = 17
 	AttributesAt  = 21
 	LastDeltaAt   = 23
-	PIDAt         = 43
+	ProducerIDAt  = 43
 	EpochAt       = 51
 	SequenceAt    = 53
 	CountAt       = 57
 	HeaderSize    = 61
-	LogOverhead   = 12 // the bytes up to and with the length, which it does not count
+	LogOverhead   = 12 // size of the base offset and length fields, which the length does not include
 )
 
 // Bits of the attributes field.
@@ -30,30 +30,30 @@ const (
 	AttrControl       = 0x20
 )
 
-// rejection is why a batch is refused, as Kafka words it. The zero rejection is for a good batch.
+// rejection holds the error code and message with which a batch is rejected. The zero value means that it is valid.
 type rejection struct {
-	err *kerr.Error
-	why string
+	err     *kerr.Error
+	message string
 }
 
-// Validator judges record batches. The zero value is ready; safe for concurrent use.
+// Validator validates record batches. The zero value is ready to use, and it is safe for concurrent use.
 type Validator struct {
-	inflaters inflaters
+	decompressors decompressors
 }
 
-// check judges the records of one partition of a Produce request, as Kafka's ProduceRequest and LogValidator do.
-// budget is how many bytes the request may still become by unpacking.
-func (j *Validator) check(b []byte, version int16, budget *int64) rejection {
-	if v := checkBatchFrame(b); v.err != nil {
-		return v
+// check validates the records of one partition of a Produce request, as Kafka's ProduceRequest and LogValidator do.
+// budget is the number of decompressed bytes that the request has left, and check reduces it.
+func (v *Validator) check(b []byte, version int16, budget *int64) rejection {
+	if rejected := checkBatchFrame(b); rejected.err != nil {
+		return rejected
 	}
 	attributes := Attributes(b)
-	if !Intact(b) {
+	if !HasValidCRC(b) {
 		return rejection{kerr.CorruptMessage, "Record is corrupt: the checksum does not match."}
 	}
 	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
-	last := int32(binary.BigEndian.Uint32(b[LastDeltaAt:]))
-	pid := ProducerID(b)
+	lastOffsetDelta := int32(binary.BigEndian.Uint32(b[LastDeltaAt:]))
+	producerID := ProducerID(b)
 	epoch := int16(binary.BigEndian.Uint16(b[EpochAt:]))
 	sequence := int32(binary.BigEndian.Uint32(b[SequenceAt:]))
 	codec := attributes & AttrCodec
@@ -68,25 +68,25 @@ func (j *Validator) check(b []byte, version int16, budget *int64) rejection {
 		return rejection{kerr.InvalidTimestamp, "Producer should not set timestamp type to LogAppendTime."}
 	case count <= 0:
 		return rejection{kerr.InvalidRecord, "Invalid reported count for record batch."}
-	case int64(last) != int64(count)-1:
+	case int64(lastOffsetDelta) != int64(count)-1:
 		return rejection{kerr.InvalidRecord, "Inconsistent batch offset range."}
 	case binary.BigEndian.Uint64(b) != 0:
 		return rejection{kerr.InvalidRecord, "The base offset of a produced batch should be 0."}
-	case pid >= 0 && (sequence < 0 || epoch < 0):
+	case producerID >= 0 && (sequence < 0 || epoch < 0):
 		return rejection{kerr.InvalidRecord, "Invalid sequence number or epoch in a record batch with a producer id."}
-	case pid < 0 && attributes&AttrTransactional != 0:
+	case producerID < 0 && attributes&AttrTransactional != 0:
 		return rejection{kerr.InvalidRecord, "A transactional record batch has no producer id."}
 	}
 	if codec != codecNone {
-		return j.inflaters.check(b[HeaderSize:], codec, count, budget, checkRecord)
+		return v.decompressors.check(b[HeaderSize:], codec, count, budget, isWellFormedRecord)
 	}
-	if !walkRecords(b[HeaderSize:], count, checkRecord) {
+	if !checkRecords(b[HeaderSize:], count, isWellFormedRecord) {
 		return rejection{kerr.InvalidRecord, "The records do not match the batch that holds them."}
 	}
 	return rejection{}
 }
 
-// checkBatchFrame judges lengths and magic: whether b is one batch.
+// checkBatchFrame checks that b holds exactly one complete batch with magic 2.
 func checkBatchFrame(b []byte) rejection {
 	if len(b) == 0 {
 		return rejection{kerr.InvalidRecord, "Produce requests must have exactly one record batch per partition."}
@@ -107,35 +107,36 @@ func checkBatchFrame(b []byte) rejection {
 	return rejection{}
 }
 
-// recordRule judges one record without its length; offset is which of its batch it is.
-type recordRule func(record []byte, offset int32) bool
+// recordCheck reports whether a record, given without its length field, is valid. offsetDelta is its position in the
+// batch.
+type recordCheck func(record []byte, offsetDelta int32) bool
 
-// keyed tells whether all records of a good batch have keys.
-func (j *Validator) keyed(b []byte) bool {
+// allRecordsHaveKeys reports whether every record of a batch has a key. The batch must have passed check.
+func (v *Validator) allRecordsHaveKeys(b []byte) bool {
 	codec := Attributes(b) & AttrCodec
 	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
 	if codec == codecNone {
-		return walkRecords(b[HeaderSize:], count, hasKey)
+		return checkRecords(b[HeaderSize:], count, hasKey)
 	}
-	budget := int64(MaxInflatedRequest)
-	return j.inflaters.check(b[HeaderSize:], codec, count, &budget, hasKey).err == nil
+	budget := int64(MaxDecompressedRequest)
+	return v.decompressors.check(b[HeaderSize:], codec, count, &budget, hasKey).err == nil
 }
 
 func hasKey(record []byte, _ int32) bool {
-	r := varints{b: record[1:]}
-	r.next() // timestamp delta
-	r.next() // offset delta
-	return r.next() >= 0
+	r := recordReader{buf: record[1:]}
+	r.readVarint() // timestamp delta
+	r.readVarint() // offset delta
+	return r.readVarint() >= 0
 }
 
-// walkRecords tells whether b is count records with the offsets 0, 1, 2 …
-func walkRecords(b []byte, count int32, good recordRule) bool {
+// checkRecords reports whether b holds exactly count records, each of which passes isValid.
+func checkRecords(b []byte, count int32, isValid recordCheck) bool {
 	for i := range count {
 		length, n := binary.Varint(b)
 		if n <= 0 || length < 0 || length > int64(len(b)-n) {
 			return false
 		}
-		if !good(b[n:n+int(length)], i) {
+		if !isValid(b[n:n+int(length)], i) {
 			return false
 		}
 		b = b[n+int(length):]
@@ -143,60 +144,60 @@ func walkRecords(b []byte, count int32, good recordRule) bool {
 	return len(b) == 0
 }
 
-// checkRecord tells whether b is one whole record with this offset delta.
-func checkRecord(b []byte, offset int32) bool {
+// isWellFormedRecord reports whether b is exactly one complete record with the given offset delta.
+func isWellFormedRecord(b []byte, offsetDelta int32) bool {
 	if len(b) == 0 {
 		return false
 	}
-	r := varints{b: b[1:]} // attributes are not used
-	r.next()               // timestamp delta
-	if r.next() != int64(offset) {
+	r := recordReader{buf: b[1:]} // skip the attributes, which are unused
+	r.readVarint()                // timestamp delta
+	if r.readVarint() != int64(offsetDelta) {
 		return false
 	}
-	r.skip(r.next()) // key, null when negative
-	r.skip(r.next()) // value
-	headers := r.next()
-	if headers < 0 || headers > int64(len(r.b)) {
+	r.skip(r.readVarint()) // key, null when negative
+	r.skip(r.readVarint()) // value
+	headers := r.readVarint()
+	if headers < 0 || headers > int64(len(r.buf)) {
 		return false
 	}
 	for range headers {
-		length := r.next()
+		length := r.readVarint()
 		if length < 0 {
 			return false
 		}
 		r.skip(length)
-		r.skip(r.next())
-		if r.bad {
+		r.skip(r.readVarint())
+		if r.failed {
 			return false
 		}
 	}
-	return !r.bad && len(r.b) == 0
+	return !r.failed && len(r.buf) == 0
 }
 
-// varints reads the fields of a record; bad stays set after the first failure.
-type varints struct {
-	b   []byte
-	bad bool
+// recordReader reads the varint-encoded fields of a record. failed stays set after the first error.
+type recordReader struct {
+	buf    []byte
+	failed bool
 }
 
-func (r *varints) next() int64 {
-	v, n := binary.Varint(r.b)
+func (r *recordReader) readVarint() int64 {
+	v, n := binary.Varint(r.buf)
 	if n <= 0 {
-		r.bad = true
-		r.b = nil
+		r.failed = true
+		r.buf = nil
 		return 0
 	}
-	r.b = r.b[n:]
+	r.buf = r.buf[n:]
 	return v
 }
 
-func (r *varints) skip(n int64) {
+func (r *recordReader) skip(n int64) {
 	switch {
 	case n <= 0: // null or empty
-	case n > int64(len(r.b)):
-		r.bad = true
-		r.b = nil
+	case n > int64(len(r.buf)):
+		r.failed = true
+		r.buf = nil
 	default:
-		r.b = r.b[n:]
+		r.buf = r.buf[n:]
 	}
 }

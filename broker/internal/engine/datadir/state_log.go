@@ -1,0 +1,79 @@
+package datadir
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"os"
+)
+
+// An entry of kfake's state logs consists of a length, a checksum and a version, all little-endian, followed by the
+// data. The length and the checksum both cover the version and the data.
+const (
+	entryCRCAt     = 4
+	entryVersionAt = 8
+	entryDataAt    = 10
+)
+
+// readLogEntry returns the data of the entry at offset, and the offset of the next entry. ok is false if the entry is
+// incomplete or corrupt.
+func readLogEntry(raw []byte, offset int) (data []byte, next int, ok bool) {
+	if len(raw)-offset < entryDataAt {
+		return nil, offset, false
+	}
+	b := raw[offset:]
+	size := int64(binary.LittleEndian.Uint32(b)) + entryVersionAt
+	if size < entryDataAt || size > int64(len(b)) {
+		return nil, offset, false
+	}
+	if crc32.Checksum(b[entryVersionAt:size], crc32.MakeTable(crc32.Castagnoli)) != binary.LittleEndian.Uint32(b[entryCRCAt:]) {
+		return nil, offset, false
+	}
+	return b[entryDataAt:size], offset + int(size), true
+}
+
+func appendLogEntry(dst, data []byte) []byte {
+	body := binary.LittleEndian.AppendUint16(nil, version)
+	body = append(body, data...)
+	dst = binary.LittleEndian.AppendUint32(dst, uint32(len(body)))
+	dst = binary.LittleEndian.AppendUint32(dst, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
+	return append(dst, body...)
+}
+
+// readStateLog returns the JSON of each entry of groups.log or pids.log. A missing file counts as empty. intact is the
+// file's content before its first incomplete or corrupt entry, and torn reports whether there is such an entry.
+func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err error) {
+	raw, err := os.ReadFile(file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, false, err
+	}
+	for offset := 0; ; {
+		data, next, ok := readLogEntry(raw, offset)
+		if !ok {
+			return entries, raw[:offset], offset < len(raw), nil
+		}
+		if v := int(binary.LittleEndian.Uint16(raw[offset+entryVersionAt:])); v != version {
+			return nil, nil, false, unknownVersion(file, v)
+		}
+		entries, offset = append(entries, data), next
+	}
+}
+
+// appendEntries appends entries to groups.log or pids.log. It first cuts off a torn end, even if there are no entries:
+// kfake would append after the damage, and could never read those entries back.
+func appendEntries(file string, entries []any) error {
+	_, raw, torn, err := readStateLog(file)
+	if err != nil || !torn && len(entries) == 0 {
+		return err
+	}
+	for _, entry := range entries {
+		data, err := json.Marshal(entry)
+		if err != nil {
+			return err
+		}
+		raw = appendLogEntry(raw, data)
+	}
+	return WriteFile(file, raw)
+}
