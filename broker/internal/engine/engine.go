@@ -68,7 +68,7 @@ type Engine struct {
 
 	panics     *panics.Handler
 	plane      link.Backend
-	remote     *upstream.Plane // the same as plane, where that is somewhere else
+	remote     *upstream.Cluster // the same as plane, where that is somewhere else
 	leases     leases
 	hosted     map[int32]*leases // those of each node, where there are several
 	topics     topics
@@ -265,7 +265,7 @@ func (e *Engine) TopicName(id [16]byte) (string, bool) { return e.topics.name(id
 func (e *Engine) TopicID(name string) ([16]byte, bool) {
 	id, ok := e.topics.id(name)
 	if !ok && e.remote != nil {
-		e.remote.LookForTopic()
+		e.remote.RefreshForUnknownTopic()
 	}
 	return id, ok
 }

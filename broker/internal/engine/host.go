@@ -227,7 +227,7 @@ func (h *Host) Close() error {
 // serve answers one connection's requests one after another. Its reader is one ahead, so that it notices when the other
 // end is gone while a request waits.
 func (h *Host) serve(conn net.Conn, node int32) {
-	upstream.NoticeCuts(conn)
+	upstream.EnableDeadPeerDetection(conn)
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
 	client := &Client{engine: h.engine, node: node, leases: h.engine.hosted[node], from: link.Caller{Addr: remote}}
 	frames, gone, quit := make(chan []byte), make(chan struct{}), make(chan struct{})
@@ -268,7 +268,7 @@ func (h *Host) serve(conn net.Conn, node int32) {
 
 // readFrames reads requests until there are no more, or quit is closed.
 func readFrames(conn net.Conn, frames chan<- []byte, quit <-chan struct{}) {
-	read := bufio.NewReaderSize(conn, upstream.ReadBuffer)
+	read := bufio.NewReaderSize(conn, upstream.ReadBufferSize)
 	for {
 		frame, err := readFrame(read)
 		if err != nil {
@@ -292,7 +292,7 @@ func readFrame(read *bufio.Reader) ([]byte, error) {
 	if size < 0 || size > maxRequest {
 		return nil, fmt.Errorf("invalid request size: %d bytes", size)
 	}
-	frame := make([]byte, min(size, upstream.TrustedLength))
+	frame := make([]byte, min(size, upstream.MaxPreallocation))
 	at := 0
 	for {
 		n, err := io.ReadFull(read, frame[at:])
@@ -393,9 +393,9 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 	}
 	resp.ApiKeys = append(own, resp.ApiKeys...)
 	if version >= namesFeatures {
-		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: upstream.Sign, MinVersion: 1, MaxVersion: 1}}
+		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: 1}}
 		if h.alone {
-			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: upstream.LogSign, MinVersion: 1, MaxVersion: 1})
+			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: upstream.MetadataLogFeature, MinVersion: 1, MaxVersion: 1})
 		}
 	}
 	resp.FinalizedFeaturesEpoch = -1

@@ -54,8 +54,8 @@ func TestAHostTellsNewerClientsHowToAskForItsVersions(t *testing.T) {
 	req := kmsg.NewPtrApiVersionsRequest() // the client asks in the highest version that it knows, which the host does not
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
 	resp, err := req.RequestWith(timeout(t), hostClient(t, h))
-	if err != nil || resp.Version != 4 || len(resp.ApiKeys) < 40 || len(resp.SupportedFeatures) != 1 || resp.SupportedFeatures[0].Name != upstream.Sign {
-		t.Errorf("ApiVersions = %+v, %v, want version 4 with all APIs and the feature %s", resp, err, upstream.Sign)
+	if err != nil || resp.Version != 4 || len(resp.ApiKeys) < 40 || len(resp.SupportedFeatures) != 1 || resp.SupportedFeatures[0].Name != upstream.EngineFeature {
+		t.Errorf("ApiVersions = %+v, %v, want version 4 with all APIs and the feature %s", resp, err, upstream.EngineFeature)
 	}
 }
 

@@ -85,7 +85,7 @@ func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	if err != nil {
 		return nil, err
 	}
-	resp, err := pass.finish(e.remote.Recall(req))
+	resp, err := pass.finish(e.remote.CachedMetadata(req))
 	if err != nil {
 		return nil, err
 	}
@@ -93,10 +93,10 @@ func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	return r, nil
 }
 
-// RecallCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
+// CachedCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
 func (e *Engine) RecallCoordinator(kind int8, key string) int32 {
-	return e.remote.RecallCoordinator(kind, key)
+	return e.remote.CachedCoordinator(kind, key)
 }
 
-// WhenBack calls then on its own goroutine when the upstream node is reachable, or after most.
-func (e *Engine) WhenBack(most time.Duration, then func()) { e.remote.WhenBack(most, then) }
+// WhenAvailable calls then on its own goroutine when the upstream node is reachable, or after most.
+func (e *Engine) WhenBack(most time.Duration, then func()) { e.remote.WhenAvailable(most, then) }

@@ -105,7 +105,7 @@ func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 		t.Fatalf("DeleteTopics(t) = error %d, want 0", got)
 	}
 	testenv.Eventually(t, "the other face sees that it is gone", func() bool {
-		two.remote.LookAgain()
+		two.remote.RequestRefresh()
 		_, ok := two.TopicID("t")
 		return !ok
 	})

@@ -178,7 +178,7 @@ func TestACutLineEndsWhatIsOnItsWay(t *testing.T) {
 	testenv.Eventually(t, "the poll is on its way", func() bool { return face.remote.PendingBytes() > 0 })
 	wire.pull()
 	testenv.Eventually(t, "the face knows", func() bool {
-		face.remote.LookAgain()
+		face.remote.RequestRefresh()
 		return face.Available() != nil
 	})
 	if err := <-polled; !errors.Is(err, link.ErrUnanswered) {
@@ -490,7 +490,7 @@ func TestSessionsAreRenewedBeforeTheyEnd(t *testing.T) {
 		}
 		return handshakes.Load() >= 4 // one of the watcher's, one of this connection
 	})
-	if n := face.remote.OpenLinks(); n != 1 {
+	if n := face.remote.OpenConns(); n != 1 {
 		t.Errorf("%d links, want one all the time", n)
 	}
 
@@ -592,6 +592,6 @@ func TestALinkWhoseClientIsThrottledIsForNobodyElse(t *testing.T) {
 		if dials := dialled.Load() - before; resp.ThrottleMillis != c.wait || dials != c.dials {
 			t.Errorf("request %d was told to wait for %d ms over %d new connections, want %d over %d", i, resp.ThrottleMillis, dials, c.wait, c.dials)
 		}
-		testenv.Eventually(t, "its link is free or closed", func() bool { return face.remote.OpenLinks() == face.leases.idleLinks() })
+		testenv.Eventually(t, "its link is free or closed", func() bool { return face.remote.OpenConns() == face.leases.idleLinks() })
 	}
 }

@@ -12,263 +12,271 @@ import (
 )
 
 const (
-	// relayFrom is the size from which an answer is offered to a [Relay]. What is smaller arrives at once.
-	relayFrom = 64 << 10
-	// relayStep is how much more of it there is to be before somebody is woken up for it.
+	// minRelaySize is the size from which a response is offered to a [link.Relay]. Smaller responses arrive all at once
+	// anyway.
+	minRelaySize = 64 << 10
+	// relayStep is how many new bytes must be ready before the relay is notified again.
 	relayStep = 224 << 10
-	// takenWithin is how long an answer may wait for its client in all, while the far end waits too. Then it is read whole.
-	takenWithin = time.Second
-	// eraser is a tag that no version of Fetch has, which its readers therefore skip (KIP-482).
-	eraser = 0x7f
+	// spliceTimeout is the total time for which a slow client may hold up a spliced response, and with it the upstream
+	// connection. After that, the rest of the response is read into the buffer.
+	spliceTimeout = time.Second
+	// erasedTag replaces the tag of an erased field. No version of Fetch defines it, so clients skip the field
+	// (KIP-482).
+	erasedTag = 0x7f
 )
 
-// Versions of Fetch from which on it has something.
+// The first versions of Fetch whose responses have certain fields.
 const (
-	fetchAborted  = 4
-	fetchStart    = 5
-	fetchSessions = 7
-	fetchReplica  = 11
+	firstFetchWithAborted     = 4
+	firstFetchWithLogStart    = 5
+	firstFetchWithSessions    = 7
+	firstFetchWithReadReplica = 11
 )
 
-var errRelayed = errors.New("malformed Fetch response")
+var errMalformedFetch = errors.New("malformed Fetch response")
 
-// relaying reads the answer to a Fetch while it arrives: all of it but the records, which pass by. What clients must not see is changed
-// in place: the answer keeps its length, which they are told before anybody knows the rest. So the hint that another node leads becomes
-// that there is none, and the addresses beside such hints are erased: clients ask for Metadata then, as they do in versions before 16.
-type relaying struct {
-	*arriving
+// fetchStream parses a Fetch response while it arrives and passes it on to a relay. It parses everything except the
+// records.
+//
+// Fields that clients must not see are overwritten in place. The response has to keep its length, because that is sent
+// to the client before the rest is known. A current-leader hint therefore becomes "no leader", and the node endpoints
+// that go with such hints are erased. Clients then send a Metadata request, as they do before Fetch v16.
+type fetchStream struct {
+	*incomingResponse
 
-	to       link.Relay
-	version  int16
-	flexible bool
-	at       int   // what is before it was read, or passes by
-	told     int   // how much of the frame the relay has, or has sent
-	err      error // after which nothing is read
+	relay     link.Relay
+	version   int16
+	flexible  bool
+	pos       int   // the bytes before pos have been parsed or are being forwarded
+	announced int   // how many bytes of the frame were announced to the relay or spliced
+	err       error // the first error; nothing is read after it
 
-	plain *nonblock.Conn // the connection, where bytes may go through a pipe
-	pipes *pipes
-	pipe  *pipe
-	until time.Time // when the client should have taken what came through it
+	spliceSource   *nonblock.Conn // the upstream socket while splicing is possible, otherwise nil
+	pipes          *pipePool
+	pipe           *pipe
+	spliceDeadline time.Time // when to stop waiting for the client to accept spliced bytes
 }
 
-// relay offers an answer to the relay of its request and reads it. A nil answer without an error was not wanted that way, and nothing of
-// it has changed. What is returned has no records.
-func (l *tcpLink) relay(f *flight, corr int32, a *arriving) (*kmsg.FetchResponse, error) {
-	fetch, ok := f.req.(*kmsg.FetchRequest)
-	to := f.from.Relay
-	if !ok || to == nil || fetch.Version < fetchAborted || a.size < relayFrom || len(a.frame) < a.size {
+// streamFetch offers a Fetch response to the request's relay, and streams it if the relay accepts. It returns the
+// parsed response without records. It returns nil, nil if the response is not streamed, and has then not modified it.
+func (c *pooledConn) streamFetch(request *pendingRequest, correlationID int32, in *incomingResponse) (*kmsg.FetchResponse, error) {
+	fetch, ok := request.req.(*kmsg.FetchRequest)
+	relay := request.caller.Relay
+	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || in.size < minRelaySize || len(in.frame) < in.size {
 		return nil, nil
 	}
-	r := &relaying{arriving: a, to: to, version: fetch.Version, flexible: fetch.IsFlexible(), at: link.CorrelationAt, pipes: &l.plane.pipes}
-	if r.int32() != corr || !to.Begin(a.frame, func() { l.plane.bodies.Put(a.frame) }) {
-		return nil, r.err
+	stream := &fetchStream{incomingResponse: in, relay: relay, version: fetch.Version, flexible: fetch.IsFlexible(), pos: link.CorrelationAt, pipes: &c.cluster.pipes}
+	if stream.readInt32() != correlationID || !relay.Begin(in.frame, func() { c.cluster.responseBuffers.Put(in.frame) }) {
+		return nil, stream.err
 	}
-	if to.Splices() {
-		r.plain, _ = a.conn.conn.(*nonblock.Conn)
+	if relay.Splices() {
+		stream.spliceSource, _ = in.conn.conn.(*nonblock.Conn)
 	}
-	answer := r.answer()
+	resp := stream.readResponse()
 	switch {
-	case r.pipe == nil:
-	case r.err == nil:
-		r.pipes.put(r.pipe)
-	default: // it may hold what is this client's
-		r.pipe.close()
+	case stream.pipe == nil:
+	case stream.err == nil:
+		stream.pipes.put(stream.pipe)
+	default: // the pipe may still hold this client's bytes, so it cannot be reused
+		stream.pipe.close()
 	}
-	if r.err == nil && r.at != a.size {
-		r.err = errRelayed
+	if stream.err == nil && stream.pos != in.size {
+		stream.err = errMalformedFetch
 	}
-	return answer, r.err
+	return resp, stream.err
 }
 
-func (r *relaying) answer() *kmsg.FetchResponse {
-	answer := kmsg.NewPtrFetchResponse()
-	answer.Version = r.version
-	r.tags(nil)
-	answer.ThrottleMillis = r.int32()
-	if r.version >= fetchSessions {
-		answer.ErrorCode = r.int16()
-		r.int32()
-		r.put(0) // see admitFetch
+func (s *fetchStream) readResponse() *kmsg.FetchResponse {
+	resp := kmsg.NewPtrFetchResponse()
+	resp.Version = s.version
+	s.readTags(nil)
+	resp.ThrottleMillis = s.readInt32()
+	if s.version >= firstFetchWithSessions {
+		resp.ErrorCode = s.readInt16()
+		s.readInt32()
+		s.overwriteInt32(0) // the session ID; fetch sessions are disabled, see planFetch in package engine
 	}
-	for range r.count() {
-		if r.err != nil {
+	for range s.readArrayLen() {
+		if s.err != nil {
 			return nil
 		}
-		answer.Topics = append(answer.Topics, r.topic())
+		resp.Topics = append(resp.Topics, s.readTopic())
 	}
-	const addresses = 0
-	r.tags(func(tag uint32, tagAt int, value []byte) {
-		if tag == addresses {
-			r.frame[tagAt] = eraser
+	const nodeEndpointsTag = 0
+	s.readTags(func(tag uint32, tagAt int, value []byte) {
+		if tag == nodeEndpointsTag {
+			s.frame[tagAt] = erasedTag
 			clear(value)
 		}
 	})
-	return answer
+	return resp
 }
 
-func (r *relaying) topic() kmsg.FetchResponseTopic {
-	const id = 16
+func (s *fetchStream) readTopic() kmsg.FetchResponseTopic {
+	const topicIDSize = 16
 	topic := kmsg.NewFetchResponseTopic()
 	switch {
-	case r.version >= link.FirstFetchByID:
-		r.take(id)
-	case r.flexible:
-		r.take(r.length())
+	case s.version >= link.FirstFetchByID:
+		s.readBytes(topicIDSize)
+	case s.flexible:
+		s.readBytes(s.readLength())
 	default:
-		r.take(int(r.int16()))
+		s.readBytes(int(s.readInt16()))
 	}
-	for range r.count() {
-		if r.err != nil {
+	for range s.readArrayLen() {
+		if s.err != nil {
 			break
 		}
-		topic.Partitions = append(topic.Partitions, r.partition())
+		topic.Partitions = append(topic.Partitions, s.readPartition())
 	}
-	r.tags(nil)
+	s.readTags(nil)
 	return topic
 }
 
-func (r *relaying) partition() kmsg.FetchResponseTopicPartition {
+func (s *fetchStream) readPartition() kmsg.FetchResponseTopicPartition {
 	partition := kmsg.NewFetchResponseTopicPartition()
-	partition.Partition = r.int32()
-	partition.ErrorCode = r.int16()
-	const offset, aborted = 8, 2 * 8
-	r.take(2 * offset) // the high watermark and the last stable one
-	if r.version >= fetchStart {
-		r.take(offset)
+	partition.Partition = s.readInt32()
+	partition.ErrorCode = s.readInt16()
+	const offsetSize, abortedTxnSize = 8, 2 * 8
+	s.readBytes(2 * offsetSize) // the high-water mark and the last stable offset
+	if s.version >= firstFetchWithLogStart {
+		s.readBytes(offsetSize)
 	}
-	for range r.count() {
-		if r.err != nil {
+	for range s.readArrayLen() {
+		if s.err != nil {
 			break
 		}
-		r.take(aborted)
-		r.tags(nil)
+		s.readBytes(abortedTxnSize)
+		s.readTags(nil)
 	}
-	if r.version >= fetchReplica {
-		if node := r.int32(); node >= 0 && !r.to.Leads(node) {
-			r.put(-1)
+	if s.version >= firstFetchWithReadReplica {
+		if node := s.readInt32(); node >= 0 && !s.relay.Leads(node) {
+			s.overwriteInt32(-1)
 		}
 	}
-	r.pass(r.length())
-	const leader, leaderSize = 1, 4 + 4
-	r.tags(func(tag uint32, _ int, value []byte) {
+	s.forwardRecords(s.readLength())
+	const currentLeaderTag, currentLeaderSize = 1, 4 + 4
+	s.readTags(func(tag uint32, _ int, value []byte) {
 		switch {
-		case tag != leader:
-		case len(value) < leaderSize:
-			r.err = errRelayed
+		case tag != currentLeaderTag:
+		case len(value) < currentLeaderSize:
+			s.err = errMalformedFetch
 		default:
-			binary.BigEndian.PutUint64(value, 1<<64-1) // -1 and -1
+			binary.BigEndian.PutUint64(value, 1<<64-1) // leader ID -1 and leader epoch -1
 		}
 	})
 	return partition
 }
 
-// pass lets the next n bytes pass by.
-func (r *relaying) pass(n int) {
-	if n > r.size-r.at {
-		r.err = errRelayed
+// forwardRecords forwards the next n bytes without parsing them, through a pipe where possible.
+func (s *fetchStream) forwardRecords(n int) {
+	if n > s.size-s.pos {
+		s.err = errMalformedFetch
 	}
-	if n <= 0 || r.err != nil {
+	if n <= 0 || s.err != nil {
 		return
 	}
-	r.at += n
-	for r.plain != nil && r.passing()-r.have >= spliceFrom && r.err == nil {
-		r.splice()
+	s.pos += n
+	for s.spliceSource != nil && s.spliceEnd()-s.received >= minSpliceSize && s.err == nil {
+		s.splice()
 	}
-	for r.err == nil {
-		r.tell(relayStep)
-		if r.have >= r.at {
+	for s.err == nil {
+		s.announce(relayStep)
+		if s.received >= s.pos {
 			return
 		}
-		r.err = r.more(r.piece())
+		s.err = s.readMore(s.chunkSize())
 	}
 }
 
-// passing is the end of what may pass by unread. The frame's last byte, which in old versions is one of records, does not: with it the
-// client has its answer, and asks anew.
-func (r *relaying) passing() int { return min(r.at, r.size-1) }
+// spliceEnd returns the offset up to which bytes may be spliced. That excludes the frame's last byte, which in old
+// versions belongs to the records: a client that has that byte sends its next request, and the connection must be free
+// by then.
+func (s *fetchStream) spliceEnd() int { return min(s.pos, s.size-1) }
 
-// tell says how much may be read if that is at least so much more than before.
-func (r *relaying) tell(step int) {
-	if ready := min(r.at, r.have); ready-r.told >= step && ready < r.size {
-		r.told = ready
-		r.to.More(ready)
+// announce notifies the relay of the bytes that are ready, if at least minBytes are new. It never announces the whole
+// frame.
+func (s *fetchStream) announce(minBytes int) {
+	if ready := min(s.pos, s.received); ready-s.announced >= minBytes && ready < s.size {
+		s.announced = ready
+		s.relay.More(ready)
 	}
 }
 
-// splice lets some bytes pass by inside the kernel. They have their place in the frame all the same, which they fill when the client does
-// not take them.
-func (r *relaying) splice() {
-	if r.conn.read.Buffered() > 0 {
-		r.err = r.more(r.conn.read.Buffered())
+// splice moves some record bytes from the upstream socket to the client inside the kernel. Their space in the frame
+// stays reserved. Bytes that the client does not accept in time are copied there, and splicing stops.
+func (s *fetchStream) splice() {
+	if s.conn.reader.Buffered() > 0 {
+		s.err = s.readMore(s.conn.reader.Buffered())
 		return
 	}
-	if r.pipe == nil {
-		if r.pipe = r.pipes.get(); r.pipe == nil {
-			r.plain = nil
+	if s.pipe == nil {
+		if s.pipe = s.pipes.get(); s.pipe == nil {
+			s.spliceSource = nil
 			return
 		}
-		r.until = time.Now().Add(takenWithin)
+		s.spliceDeadline = time.Now().Add(spliceTimeout)
 	}
-	r.tell(1)
-	r.conn.wakeAt(min(r.size-r.have, pipeSize))
-	n, err := r.plain.Splice(r.pipe.in, min(r.passing()-r.have, pipeSize))
-	if r.err = err; err != nil {
+	s.announce(1)
+	s.conn.setLowWater(min(s.size-s.received, pipeSize))
+	n, err := s.spliceSource.Splice(s.pipe.writeFD, min(s.spliceEnd()-s.received, pipeSize))
+	if s.err = err; err != nil {
 		return
 	}
-	sent := r.to.Splice(r.pipe.out, n, r.until)
+	sent := s.relay.Splice(s.pipe.readFD, n, s.spliceDeadline)
 	if sent < n {
-		r.plain = nil
-		r.err = r.pipe.read(r.frame[r.have+sent : r.have+n])
+		s.spliceSource = nil
+		s.err = s.pipe.readFull(s.frame[s.received+sent : s.received+n])
 	}
-	r.told += sent
-	r.has(n)
+	s.announced += sent
+	s.advance(n)
 }
 
-// take reads the next n bytes, for which it waits; nil after an error.
-func (r *relaying) take(n int) []byte {
-	if r.err == nil && (n < 0 || n > r.size-r.at) {
-		r.err = errRelayed
+// readBytes returns the next n bytes, and waits for them if necessary. It returns nil after an error.
+func (s *fetchStream) readBytes(n int) []byte {
+	if s.err == nil && (n < 0 || n > s.size-s.pos) {
+		s.err = errMalformedFetch
 	}
-	for r.err == nil && r.have < r.at+n {
-		piece := r.piece()
-		if r.plain != nil {
-			piece = ReadBuffer // the rest need not be read
+	for s.err == nil && s.received < s.pos+n {
+		chunk := s.chunkSize()
+		if s.spliceSource != nil {
+			chunk = ReadBufferSize // read little, so that the records that follow can be spliced
 		}
-		r.err = r.more(piece)
+		s.err = s.readMore(chunk)
 	}
-	if r.err != nil {
+	if s.err != nil {
 		return nil
 	}
-	r.at += n
-	return r.frame[r.at-n : r.at]
+	s.pos += n
+	return s.frame[s.pos-n : s.pos]
 }
 
-// put replaces the 32 bits that were read last.
-func (r *relaying) put(n int32) {
-	if r.err == nil {
-		binary.BigEndian.PutUint32(r.frame[r.at-4:], uint32(n))
+// overwriteInt32 replaces the int32 that was read last.
+func (s *fetchStream) overwriteInt32(n int32) {
+	if s.err == nil {
+		binary.BigEndian.PutUint32(s.frame[s.pos-4:], uint32(n))
 	}
 }
 
-func (r *relaying) int16() int16 {
-	if b := r.take(2); b != nil {
+func (s *fetchStream) readInt16() int16 {
+	if b := s.readBytes(2); b != nil {
 		return int16(binary.BigEndian.Uint16(b))
 	}
 	return 0
 }
 
-func (r *relaying) int32() int32 {
-	if b := r.take(4); b != nil {
+func (s *fetchStream) readInt32() int32 {
+	if b := s.readBytes(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))
 	}
 	return 0
 }
 
-// uvarint reads a number of 32 bits, of which no byte more is read.
-func (r *relaying) uvarint() uint32 {
+// readUvarint reads an unsigned 32-bit varint. It reads byte by byte, so it never consumes anything after the varint.
+func (s *fetchStream) readUvarint() uint32 {
 	var b [binary.MaxVarintLen32]byte
 	for i := range b {
-		next := r.take(1)
+		next := s.readBytes(1)
 		if next == nil {
 			return 0
 		}
@@ -277,38 +285,40 @@ func (r *relaying) uvarint() uint32 {
 			return uint32(n)
 		}
 	}
-	r.err = errRelayed
+	s.err = errMalformedFetch
 	return 0
 }
 
-// length reads that of bytes, or of a list; -1 is of none.
-func (r *relaying) length() int {
-	if r.flexible {
-		return int(r.uvarint()) - 1
+// readLength reads the length of a byte string or an array. It returns -1 for null.
+func (s *fetchStream) readLength() int {
+	if s.flexible {
+		return int(s.readUvarint()) - 1
 	}
-	return int(r.int32())
+	return int(s.readInt32())
 }
 
-// count is how many elements a list has.
-func (r *relaying) count() int { return max(r.length(), 0) }
+// readArrayLen reads the length of an array. It returns 0 for null.
+func (s *fetchStream) readArrayLen() int { return max(s.readLength(), 0) }
 
-// tags reads the tagged fields of a flexible version. each is told where the tag of one is, which has one byte, and its value.
-func (r *relaying) tags(each func(tag uint32, at int, value []byte)) {
-	if !r.flexible {
+// readTags reads the tagged fields of a flexible version. It calls visit, unless that is nil, with each field's tag,
+// the tag's offset in the frame, and its value. A tag below 128 must be encoded in one byte, so that visit can
+// overwrite it.
+func (s *fetchStream) readTags(visit func(tag uint32, tagAt int, value []byte)) {
+	if !s.flexible {
 		return
 	}
-	for range r.uvarint() {
-		at := r.at
-		tag := r.uvarint()
-		if tag < 1<<7 && r.at != at+1 {
-			r.err = errRelayed
+	for range s.readUvarint() {
+		tagAt := s.pos
+		tag := s.readUvarint()
+		if tag < 1<<7 && s.pos != tagAt+1 {
+			s.err = errMalformedFetch
 		}
-		value := r.take(int(r.uvarint()))
-		if r.err != nil {
+		value := s.readBytes(int(s.readUvarint()))
+		if s.err != nil {
 			return
 		}
-		if each != nil {
-			each(tag, at, value)
+		if visit != nil {
+			visit(tag, tagAt, value)
 		}
 	}
 }

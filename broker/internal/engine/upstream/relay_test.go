@@ -19,18 +19,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/nonblock"
 )
 
-// taker is a relay whose client gets what is in got.
-type taker struct {
-	declines bool
-	splices  bool
-	takes    int // out of all pipes; then the client takes no more
-	frame    []byte
-	got      []byte
-	spliced  int
-	early    bool // all has left through pipes
+// fakeRelay is a [link.Relay] that collects in got the bytes that a client would receive.
+type fakeRelay struct {
+	declines     bool
+	splices      bool
+	spliceLimit  int // how many bytes in total the client accepts from pipes
+	frame        []byte
+	got          []byte
+	spliced      int
+	splicedToEnd bool // a splice delivered the frame's last byte
 }
 
-func (c *taker) Begin(frame []byte, _ func()) bool {
+func (c *fakeRelay) Begin(frame []byte, _ func()) bool {
 	if c.declines {
 		return false
 	}
@@ -39,13 +39,13 @@ func (c *taker) Begin(frame []byte, _ func()) bool {
 	return true
 }
 
-func (c *taker) More(n int) { c.got = append(c.got, c.frame[len(c.got):n]...) }
+func (c *fakeRelay) More(n int) { c.got = append(c.got, c.frame[len(c.got):n]...) }
 
-func (c *taker) Splices() bool { return c.splices }
+func (c *fakeRelay) Splices() bool { return c.splices }
 
-func (c *taker) Splice(pipe, n int, _ time.Time) int {
+func (c *fakeRelay) Splice(pipe, n int, _ time.Time) int {
 	sent := 0
-	for take := min(n, c.takes-c.spliced); sent < take; {
+	for take := min(n, c.spliceLimit-c.spliced); sent < take; {
 		b := make([]byte, take-sent)
 		k, err := unix.Read(pipe, b)
 		if err != nil {
@@ -55,25 +55,25 @@ func (c *taker) Splice(pipe, n int, _ time.Time) int {
 		sent += k
 		c.spliced += k
 	}
-	c.early = len(c.got) == len(c.frame)
+	c.splicedToEnd = len(c.got) == len(c.frame)
 	return sent
 }
 
-// Leads tells that clients may be led to node 1 alone.
-func (*taker) Leads(node int32) bool { return node == 1 }
+// Leads allows only node 1.
+func (*fakeRelay) Leads(node int32) bool { return node == 1 }
 
 const (
 	engineCorrelation = 77
 	clientCorrelation = 5
 )
 
-// randomFetchAnswer has records of at least so many bytes.
-func randomFetchAnswer(random *rand.Rand, version int16, records int) *kmsg.FetchResponse {
-	answer := kmsg.NewPtrFetchResponse()
-	answer.Version = version
-	answer.ThrottleMillis = random.Int32N(3)
-	if version >= fetchSessions {
-		answer.SessionID = random.Int32()
+// randomFetchResponse returns a random response with at least the given number of record bytes.
+func randomFetchResponse(random *rand.Rand, version int16, records int) *kmsg.FetchResponse {
+	fetched := kmsg.NewPtrFetchResponse()
+	fetched.Version = version
+	fetched.ThrottleMillis = random.Int32N(3)
+	if version >= firstFetchWithSessions {
+		fetched.SessionID = random.Int32()
 	}
 	tags := func(tags *kmsg.Tags) {
 		if random.IntN(4) == 0 {
@@ -117,23 +117,23 @@ func randomFetchAnswer(random *rand.Rand, version int16, records int) *kmsg.Fetc
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		tags(&topic.UnknownTags)
-		answer.Topics = append(answer.Topics, topic)
+		fetched.Topics = append(fetched.Topics, topic)
 	}
 	for node := range random.Int32N(3) {
-		answer.Brokers = append(answer.Brokers, kmsg.FetchResponseBroker{NodeID: node, Host: engineHost, Port: 9092})
+		fetched.Brokers = append(fetched.Brokers, kmsg.FetchResponseBroker{NodeID: node, Host: engineHost, Port: 9092})
 	}
-	tags(&answer.UnknownTags)
-	return answer
+	tags(&fetched.UnknownTags)
+	return fetched
 }
 
 const engineHost = "an-address-of-the-engine"
 
-// asClientsMayHaveIt is what a client is to be told instead.
-func asClientsMayHaveIt(answer *kmsg.FetchResponse) {
-	answer.SessionID, answer.Brokers = 0, nil
-	for i := range answer.Topics {
-		for j := range answer.Topics[i].Partitions {
-			p := &answer.Topics[i].Partitions[j]
+// redactForClient changes a response into the one that a client should receive.
+func redactForClient(fetched *kmsg.FetchResponse) {
+	fetched.SessionID, fetched.Brokers = 0, nil
+	for i := range fetched.Topics {
+		for j := range fetched.Topics[i].Partitions {
+			p := &fetched.Topics[i].Partitions[j]
 			p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = -1, -1
 			if p.PreferredReadReplica > 1 || p.PreferredReadReplica == 0 {
 				p.PreferredReadReplica = -1
@@ -142,42 +142,42 @@ func asClientsMayHaveIt(answer *kmsg.FetchResponse) {
 	}
 }
 
-// framedAnswer is an answer with its length prefix and header.
-func framedAnswer(corr uint32, answer *kmsg.FetchResponse) []byte {
-	frame := binary.BigEndian.AppendUint32(make([]byte, link.SizePrefix), corr)
-	if answer.IsFlexible() {
+// encodeFetchResponse encodes a response with its length prefix and header.
+func encodeFetchResponse(correlationID uint32, fetched *kmsg.FetchResponse) []byte {
+	frame := binary.BigEndian.AppendUint32(make([]byte, link.SizePrefix), correlationID)
+	if fetched.IsFlexible() {
 		frame = append(frame, 0)
 	}
-	frame = answer.AppendTo(frame)
+	frame = fetched.AppendTo(frame)
 	binary.BigEndian.PutUint32(frame, uint32(len(frame)-link.SizePrefix))
 	return frame
 }
 
-// readAnswer reads what framedAnswer made, with the eraser's tag taken out.
-func readAnswer(tb testing.TB, frame []byte, version int16) *kmsg.FetchResponse {
+// decodeFetchResponse decodes a frame. It checks that the field with erasedTag is zeroed, and removes it.
+func decodeFetchResponse(tb testing.TB, frame []byte, version int16) *kmsg.FetchResponse {
 	tb.Helper()
-	answer := kmsg.NewPtrFetchResponse()
-	answer.Version = version
-	if err := link.DecodeResponse(frame[link.SizePrefix:], int32(binary.BigEndian.Uint32(frame[link.CorrelationAt:])), answer); err != nil {
+	fetched := kmsg.NewPtrFetchResponse()
+	fetched.Version = version
+	if err := link.DecodeResponse(frame[link.SizePrefix:], int32(binary.BigEndian.Uint32(frame[link.CorrelationAt:])), fetched); err != nil {
 		tb.Fatalf("the answer of version %d is none any more: %v", version, err)
 	}
 	var rest kmsg.Tags
-	answer.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag != eraser {
+	fetched.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag != erasedTag {
 			rest.Set(tag, value)
 		} else if bytes.Trim(value, "\x00") != nil {
 			tb.Errorf("an erased field has %q", value)
 		}
 	})
-	answer.UnknownTags = rest
-	return answer
+	fetched.UnknownTags = rest
+	return fetched
 }
 
-// relayTo has frame arrive over a connection, in parts, and relays it.
-func relayTo(t *testing.T, random *rand.Rand, frame []byte, version int16, to *taker) (*kmsg.FetchResponse, error) {
+// relayOverTCP sends frame over a TCP connection in random fragments, and streams it to a relay.
+func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, to *fakeRelay) (*kmsg.FetchResponse, error) {
 	t.Helper()
 	near, far := tcpPair(t)
-	random = rand.New(rand.NewPCG(random.Uint64(), 0)) // of the goroutine
+	random = rand.New(rand.NewPCG(random.Uint64(), 0)) // a separate generator for the goroutine
 	go func() {
 		for left := frame; len(left) > 0; {
 			n := min(1+random.IntN(300_000), len(left))
@@ -185,22 +185,22 @@ func relayTo(t *testing.T, random *rand.Rand, frame []byte, version int16, to *t
 				return
 			}
 			left = left[n:]
-			<-time.After(time.Duration(random.IntN(300)) * time.Microsecond) // so that it comes in parts
+			<-time.After(time.Duration(random.IntN(300)) * time.Microsecond) // so that the frame arrives in fragments
 		}
 		_ = far.CloseWrite()
 	}()
-	plane := &Plane{}
-	defer plane.pipes.close()
-	c := newRemoteConn(near, "")
-	a, err := c.next(&plane.bodies, len(frame))
+	cluster := &Cluster{}
+	defer cluster.pipes.close()
+	c := newWireConn(near, "")
+	in, err := c.beginResponse(&cluster.responseBuffers, len(frame))
 	if err != nil {
 		t.Fatal(err)
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = version
-	resp, err := (&tcpLink{plane: plane}).relay(&flight{req: req, from: link.Caller{Relay: to}}, engineCorrelation, a)
+	resp, err := (&pooledConn{cluster: cluster}).streamFetch(&pendingRequest{req: req, caller: link.Caller{Relay: to}}, engineCorrelation, in)
 	if resp != nil && err == nil {
-		to.More(len(a.frame))
+		to.More(len(in.frame))
 	}
 	if err == nil && c.lowWater != 0 {
 		t.Errorf("the next answer is waited for %d bytes at a time, want none", c.lowWater)
@@ -208,7 +208,7 @@ func relayTo(t *testing.T, random *rand.Rand, frame []byte, version int16, to *t
 	return resp, err
 }
 
-// tcpPair is the two ends of a connection.
+// tcpPair returns both ends of a loopback TCP connection.
 func tcpPair(t *testing.T) (near, far *net.TCPConn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -232,22 +232,22 @@ func tcpPair(t *testing.T) (near, far *net.TCPConn) {
 	return near, far
 }
 
-// However an answer arrives, and whether its client takes it out of pipes, for a while, or not at all: it gets the same bytes, but for
-// what it must not see, and as many of them.
-func TestARelayedAnswerIsTheEnginesButForWhatClientsMustNotSee(t *testing.T) {
-	for _, version := range []int16{fetchAborted, fetchStart, fetchSessions, fetchReplica, 12, link.FirstFetchByID, 16, 18} {
-		for name, to := range map[string]taker{
+// The client gets the same bytes however the response is fragmented, and whether it accepts all, some or none of them
+// from pipes. Only the redacted fields differ from the upstream response, and the length stays the same.
+func TestARelayedResponseDiffersOnlyInRedactedFields(t *testing.T) {
+	for _, version := range []int16{firstFetchWithAborted, firstFetchWithLogStart, firstFetchWithSessions, firstFetchWithReadReplica, 12, link.FirstFetchByID, 16, 18} {
+		for name, to := range map[string]fakeRelay{
 			"copied":                {},
-			"spliced":               {splices: true, takes: 1 << 30},
-			"spliced, then not":     {splices: true, takes: 700_000},
+			"spliced":               {splices: true, spliceLimit: 1 << 30},
+			"spliced, then not":     {splices: true, spliceLimit: 700_000},
 			"of which it took none": {splices: true},
 		} {
 			t.Run(fmt.Sprintf("v%d/%s", version, name), func(t *testing.T) {
 				random := rand.New(rand.NewPCG(uint64(version), 1))
 				for range 2 {
-					client, answer := to, randomFetchAnswer(random, version, 1<<20)
-					frame := framedAnswer(engineCorrelation, answer)
-					told, err := relayTo(t, random, frame, version, &client)
+					client, fetched := to, randomFetchResponse(random, version, 1<<20)
+					frame := encodeFetchResponse(engineCorrelation, fetched)
+					reported, err := relayOverTCP(t, random, frame, version, &client)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -257,20 +257,20 @@ func TestARelayedAnswerIsTheEnginesButForWhatClientsMustNotSee(t *testing.T) {
 					if bytes.Contains(client.got, []byte(engineHost)) {
 						t.Error("the client was told an address of the engine")
 					}
-					want := readAnswer(t, frame, version)
-					asClientsMayHaveIt(want)
-					if got := readAnswer(t, client.got, version); !reflect.DeepEqual(got, want) {
+					want := decodeFetchResponse(t, frame, version)
+					redactForClient(want)
+					if got := decodeFetchResponse(t, client.got, version); !reflect.DeepEqual(got, want) {
 						t.Errorf("the client got\n%.2000v\nwant\n%.2000v", got, want)
 					}
-					wantCodes(t, told, want)
+					wantCodes(t, reported, want)
 				}
 			})
 		}
 	}
 }
 
-// wantCodes looks for the errors of an answer in what is told of it.
-func wantCodes(tb testing.TB, told, want *kmsg.FetchResponse) {
+// wantCodes checks that the reported response has the same error codes as want.
+func wantCodes(tb testing.TB, reported, want *kmsg.FetchResponse) {
 	tb.Helper()
 	codes := func(a *kmsg.FetchResponse) (all []int16) {
 		all = append(all, a.ErrorCode)
@@ -281,26 +281,26 @@ func wantCodes(tb testing.TB, told, want *kmsg.FetchResponse) {
 		}
 		return all
 	}
-	if got, want := codes(told), codes(want); !reflect.DeepEqual(got, want) {
+	if got, want := codes(reported), codes(want); !reflect.DeepEqual(got, want) {
 		tb.Errorf("the errors are told as %v, want %v", got, want)
 	}
 }
 
-func TestWhatIsNotRelayedIsLeftAsItIs(t *testing.T) {
+func TestSmallDeclinedAndMismatchedResponsesAreNotRelayed(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 7))
-	large, small := randomFetchAnswer(random, 16, 1<<20), kmsg.NewPtrFetchResponse()
+	large, small := randomFetchResponse(random, 16, 1<<20), kmsg.NewPtrFetchResponse()
 	small.Version = 16
 	for name, c := range map[string]struct {
 		frame []byte
-		to    taker
+		to    fakeRelay
 	}{
-		"declined":                {framedAnswer(engineCorrelation, large), taker{declines: true}},
-		"small":                   {framedAnswer(engineCorrelation, small), taker{}},
-		"to another request":      {framedAnswer(engineCorrelation+1, large), taker{}},
-		"to another request, too": {framedAnswer(engineCorrelation+1, large), taker{splices: true, takes: 1 << 30}},
+		"declined":                {encodeFetchResponse(engineCorrelation, large), fakeRelay{declines: true}},
+		"small":                   {encodeFetchResponse(engineCorrelation, small), fakeRelay{}},
+		"to another request":      {encodeFetchResponse(engineCorrelation+1, large), fakeRelay{}},
+		"to another request, too": {encodeFetchResponse(engineCorrelation+1, large), fakeRelay{splices: true, spliceLimit: 1 << 30}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			resp, err := relayTo(t, random, c.frame, 16, &c.to)
+			resp, err := relayOverTCP(t, random, c.frame, 16, &c.to)
 			if resp != nil || err != nil || c.to.frame != nil {
 				t.Errorf("relay = %v, %v, and was begun: %t, want nothing", resp, err, c.to.frame != nil)
 			}
@@ -308,10 +308,10 @@ func TestWhatIsNotRelayedIsLeftAsItIs(t *testing.T) {
 	}
 }
 
-// An answer that ends in the middle, or is not one, is an error; its client has got no byte that was not there.
-func TestABrokenAnswerIsAnError(t *testing.T) {
+// A truncated or malformed response is an error, and the client receives no byte that the upstream node did not send.
+func TestAMalformedResponseFailsTheRelay(t *testing.T) {
 	random := rand.New(rand.NewPCG(9, 9))
-	frame := framedAnswer(engineCorrelation, randomFetchAnswer(random, 16, 1<<20))
+	frame := encodeFetchResponse(engineCorrelation, randomFetchResponse(random, 16, 1<<20))
 	longer := append(bytes.Clone(frame), make([]byte, 100)...)
 	binary.BigEndian.PutUint32(longer, uint32(len(longer)-link.SizePrefix))
 	shorter := bytes.Clone(frame[:len(frame)-3])
@@ -321,72 +321,73 @@ func TestABrokenAnswerIsAnError(t *testing.T) {
 		garbage[i] = byte(random.Uint32())
 	}
 	for name, broken := range map[string][]byte{"cut off": frame[:700_000], "too long": longer, "too short": shorter, "garbage": garbage} {
-		for _, to := range []taker{{}, {splices: true, takes: 1 << 30}} {
-			if resp, err := relayTo(t, random, broken, 16, &to); err == nil || len(to.got) > len(broken) {
+		for _, to := range []fakeRelay{{}, {splices: true, spliceLimit: 1 << 30}} {
+			if resp, err := relayOverTCP(t, random, broken, 16, &to); err == nil || len(to.got) > len(broken) {
 				t.Errorf("%s: relay = %v, %v after %d bytes of %d, want an error", name, resp, err, len(to.got), len(broken))
 			}
 		}
 	}
 }
 
-// With the last byte of its answer a client asks anew, over a link that has to be free by then: so it gets that byte only once the
-// request is answered. Before version 12 it is one of records.
-func TestTheLastByteIsNotSentBeforeTheRequestIsAnswered(t *testing.T) {
+// A client sends its next request as soon as it has the last byte of a response, and the pooled connection must be free
+// by then. So that byte is held back until the request completes. Before Fetch v12, it is a byte of the records.
+func TestTheLastByteIsHeldBackUntilTheRequestCompletes(t *testing.T) {
 	random := rand.New(rand.NewPCG(11, 11))
-	for _, version := range []int16{fetchAborted, fetchReplica, 12, 18} {
-		answer := randomFetchAnswer(random, version, 1)
+	for _, version := range []int16{firstFetchWithAborted, firstFetchWithReadReplica, 12, 18} {
+		fetched := randomFetchResponse(random, version, 1)
 		partition := kmsg.NewFetchResponseTopicPartition()
-		partition.AbortedTransactions, partition.RecordBatches = nil, make([]byte, 3*spliceFrom)
+		partition.AbortedTransactions, partition.RecordBatches = nil, make([]byte, 3*minSpliceSize)
 		topic := kmsg.NewFetchResponseTopic()
 		topic.Partitions = append(topic.Partitions, partition)
-		answer.Topics = append(answer.Topics, topic)
-		frame := framedAnswer(engineCorrelation, answer)
+		fetched.Topics = append(fetched.Topics, topic)
+		frame := encodeFetchResponse(engineCorrelation, fetched)
 		for n := range 20 {
-			to := taker{splices: true, takes: 1 << 30}
-			if _, err := relayTo(t, random, frame, version, &to); err != nil {
+			to := fakeRelay{splices: true, spliceLimit: 1 << 30}
+			if _, err := relayOverTCP(t, random, frame, version, &to); err != nil {
 				t.Fatal(err)
 			}
-			if to.early {
+			if to.splicedToEnd {
 				t.Fatalf("version %d: the answer had left when its request was not answered, at attempt %d", version, n+1)
 			}
 		}
 	}
 }
 
-// FuzzRelay reads anything as an answer. What passes for one must be one to kmsg, without what clients must not see.
+// FuzzRelay streams arbitrary bytes as a response. If the relay and kmsg both accept them, the node endpoints must be
+// gone and the error codes must agree.
 func FuzzRelay(f *testing.F) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for version := int16(fetchAborted); version <= 18; version++ {
-		f.Add(version, framedAnswer(engineCorrelation, randomFetchAnswer(random, version, 10))[relayHeader:])
+	for version := int16(firstFetchWithAborted); version <= 18; version++ {
+		f.Add(version, encodeFetchResponse(engineCorrelation, randomFetchResponse(random, version, 10))[relayHeader:])
 	}
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
-		version = fetchAborted + int16(uint16(version)%(18-fetchAborted+1))
+		version = firstFetchWithAborted + int16(uint16(version)%(18-firstFetchWithAborted+1))
 		frame := append(make([]byte, relayHeader), body...)
 		req := kmsg.NewPtrFetchRequest()
 		req.Version = version
-		r := relaying{arriving: &arriving{frame: frame, have: len(frame), size: len(frame)}, to: &taker{frame: frame}, version: version, flexible: req.IsFlexible(), at: relayHeader}
-		told := r.answer()
-		if r.err != nil || r.at != len(frame) {
+		r := fetchStream{incomingResponse: &incomingResponse{frame: frame, received: len(frame), size: len(frame)}, relay: &fakeRelay{frame: frame}, version: version, flexible: req.IsFlexible(), pos: relayHeader}
+		reported := r.readResponse()
+		if r.err != nil || r.pos != len(frame) {
 			return
 		}
 		got := kmsg.NewPtrFetchResponse()
 		got.Version = version
 		if err := link.DecodeResponse(frame[link.SizePrefix:], 0, got); err != nil {
-			return // kmsg also looks at what passes by
+			return // kmsg also validates parts that the relay forwards unparsed
 		}
-		want := readAnswer(t, frame, version)
-		asClientsMayHaveIt(want)
+		want := decodeFetchResponse(t, frame, version)
+		redactForClient(want)
 		if len(got.Brokers) > 0 {
 			t.Errorf("the client was told %v", got.Brokers)
 		}
-		wantCodes(t, told, want)
+		wantCodes(t, reported, want)
 	})
 }
 
 const relayHeader = link.CorrelationAt + 4
 
-func TestAPipeMovesWhatThereIs(t *testing.T) {
-	var all pipes
+func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
+	var all pipePool
 	one := all.get()
 	if one == nil {
 		t.Fatal("the kernel gives no pipe")
@@ -400,7 +401,7 @@ func TestAPipeMovesWhatThereIs(t *testing.T) {
 	var got []byte
 	plain, _ := nonblock.New(near).(*nonblock.Conn)
 	for {
-		n, err := plain.Splice(one.in, pipeSize)
+		n, err := plain.Splice(one.writeFD, pipeSize)
 		if err != nil {
 			if !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Fatal(err)
@@ -408,7 +409,7 @@ func TestAPipeMovesWhatThereIs(t *testing.T) {
 			break
 		}
 		b := make([]byte, n)
-		if err := one.read(b); err != nil {
+		if err := one.readFull(b); err != nil {
 			t.Fatal(err)
 		}
 		got = append(got, b...)
@@ -421,5 +422,5 @@ func TestAPipeMovesWhatThereIs(t *testing.T) {
 		t.Error("an empty pipe was not used again")
 	}
 	all.close()
-	all.put(one) // which closes it: the test's count of open files would tell
+	all.put(one) // this closes the pipe; a leak would show in the count of open descriptors
 }

@@ -16,70 +16,75 @@ import (
 )
 
 const (
-	// carriedAtOnce is how much ciphertext one system call writes at most.
-	carriedAtOnce = 256 << 10
-	// largestRecord is the most that one record of TLS has of a message (RFC 8446, 5.1).
-	largestRecord = 16 << 10
+	// maxTLSWrite is the most ciphertext that one system call writes.
+	maxTLSWrite = 256 << 10
+	// maxTLSRecord is the most plaintext that one TLS record holds (RFC 8446, 5.1).
+	maxTLSRecord = 16 << 10
 )
 
-// carrier is the connection under TLS. crypto/tls makes a system call for each record, and each record wakes whoever reads it; a carrier
-// is told how long a message is, and writes, or waits for, many of its records at once. It has memory only in the middle of a message.
+// tlsTransport is the connection underneath TLS. crypto/tls makes one system call per record, and each record wakes the
+// reader. A tlsTransport knows how much of the current Kafka message remains, so it can write or wait for many records
+// at a time. It holds a buffer only in the middle of a message.
 //
-// Lengths are those of plaintext, which is shorter than its records: so nothing is held back or waited for beyond a message's end.
-type carrier struct {
+// The remaining lengths are set from the size of the plaintext, which is shorter than its records. So the transport
+// never holds back or waits for bytes beyond the end of a message.
+type tlsTransport struct {
 	net.Conn
 
-	pool   *wire.Buffers
-	wakeAt func(n int) // see [remoteConn.wakeAt]
+	pool        *wire.Buffers
+	setLowWater func(n int) // see [wireConn.setLowWater]
 
-	// toRead is what its reader still misses of a message.
-	toRead int
+	// remainingRead is the number of bytes of the current response that its reader has not received yet.
+	remainingRead int
 
-	// toWrite is what is still to come of a message. crypto/tls makes one Write at a time, but also for who reads or closes.
-	toWrite atomic.Int64
-	out     []byte
+	// remainingWrite is the number of bytes of the current request that are still to be written. It is atomic because
+	// crypto/tls, although it serializes its writes, also writes from goroutines that read or close.
+	remainingWrite atomic.Int64
+	buffered       []byte
 }
 
-// Read is called when crypto/tls has no whole record: of what is missing, all but one record is still to arrive.
-func (c *carrier) Read(p []byte) (int, error) {
-	c.wakeAt(min(max(c.toRead-largestRecord, 1), wakeEvery))
-	return c.Conn.Read(p)
+// Read sets SO_RCVLOWAT and reads from the socket. crypto/tls calls it only when it has no complete record buffered, so
+// all of remainingRead except at most one record is still to come from the socket.
+func (t *tlsTransport) Read(p []byte) (int, error) {
+	t.setLowWater(min(max(t.remainingRead-maxTLSRecord, 1), lowWaterThreshold))
+	return t.Conn.Read(p)
 }
 
-// Write holds a record back while another is sure to follow, and there is room for that.
-func (c *carrier) Write(record []byte) (int, error) {
-	left := int(c.toWrite.Add(-int64(len(record))))
-	if c.out == nil {
-		if left <= 0 {
-			return c.Conn.Write(record)
+// Write buffers a record as long as another one is certain to follow and the buffer has room. It then writes them
+// together.
+func (t *tlsTransport) Write(record []byte) (int, error) {
+	remaining := int(t.remainingWrite.Add(-int64(len(record))))
+	if t.buffered == nil {
+		if remaining <= 0 {
+			return t.Conn.Write(record)
 		}
-		c.out = c.pool.Get(min(left+2*largestRecord, carriedAtOnce))
+		t.buffered = t.pool.Get(min(remaining+2*maxTLSRecord, maxTLSWrite))
 	}
-	c.out = append(c.out, record...)
-	if left > 0 && len(c.out) <= carriedAtOnce-2*largestRecord {
+	t.buffered = append(t.buffered, record...)
+	if remaining > 0 && len(t.buffered) <= maxTLSWrite-2*maxTLSRecord {
 		return len(record), nil
 	}
-	_, err := c.Conn.Write(c.out)
-	c.pool.Put(c.out)
-	c.out = nil
+	_, err := t.Conn.Write(t.buffered)
+	t.pool.Put(t.buffered)
+	t.buffered = nil
 	if err != nil {
 		return 0, err
 	}
 	return len(record), nil
 }
 
-// encrypt makes the handshake of a connection on which nothing was said yet.
-func (c *remoteConn) encrypt(ctx context.Context, config *tls.Config, pool *wire.Buffers) error {
-	host, _, _ := net.SplitHostPort(c.host)
-	c.carrier = &carrier{Conn: c.conn, pool: pool, wakeAt: c.wakeAt}
-	conn := tls.Client(c.carrier, tlsparams.ForHost(config, host))
+// startTLS wraps a new connection in TLS and runs the handshake. It adds a configuration hint to common errors.
+func (c *wireConn) startTLS(ctx context.Context, config *tls.Config, pool *wire.Buffers) error {
+	host, _, _ := net.SplitHostPort(c.address)
+	c.transport = &tlsTransport{Conn: c.conn, pool: pool, setLowWater: c.setLowWater}
+	conn := tls.Client(c.transport, tlsparams.ForHost(config, host))
 	c.conn = conn
-	c.read.Reset(conn)
+	c.reader.Reset(conn)
 	err := conn.HandshakeContext(ctx)
-	if _, foreign := errors.AsType[x509.UnknownAuthorityError](err); foreign {
+	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
 		return fmt.Errorf("%w: add its CA to engine.ssl.truststore.location", err)
 	}
-	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+	if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
 		return fmt.Errorf("TLS handshake: %w (engine.security.protocol requires TLS; does that listener use it?)", err)
 	}
 	return err

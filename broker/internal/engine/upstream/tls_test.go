@@ -17,18 +17,18 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-func connectTLS(t *testing.T, config *tls.Config, address string) (*remoteConn, error) {
+func connectTLS(t *testing.T, config *tls.Config, address string) (*wireConn, error) {
 	t.Helper()
-	return (&Plane{o: &Config{TLS: config}, dialling: make(chan struct{}, 1)}).connect(t.Context(), address)
+	return (&Cluster{config: &Config{TLS: config}, dialSlots: make(chan struct{}, 1)}).connect(t.Context(), address)
 }
 
-func TestAnEngineThatSpeaksNoTLSOrIsSignedByAnotherIsToldApart(t *testing.T) {
+func TestTLSErrorsDistinguishAPlaintextListenerFromAnUnknownCA(t *testing.T) {
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = plain.Close() })
-	go func() { // hangs up on what it does not understand
+	go func() { // a server that closes the connection instead of speaking TLS
 		for {
 			c, refused := plain.Accept()
 			if refused != nil {
@@ -51,10 +51,11 @@ func TestAnEngineThatSpeaksNoTLSOrIsSignedByAnotherIsToldApart(t *testing.T) {
 	}
 }
 
-// encryptedEcho is a connection over TLS to somebody who sends each frame back once all of it has come, in writes of so many bytes.
-func encryptedEcho(t *testing.T, version uint16, piece int) *remoteConn {
+// dialTLSEchoServer returns a TLS connection to a server that reads each frame completely and sends it back in writes
+// of chunkSize bytes.
+func dialTLSEchoServer(t *testing.T, version uint16, chunkSize int) *wireConn {
 	t.Helper()
-	web := httptest.NewTLSServer(nil) // for its certificate, which is of 127.0.0.1
+	web := httptest.NewTLSServer(nil) // only for its certificate, which is valid for 127.0.0.1
 	web.Close()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates, MaxVersion: version})
 	if err != nil {
@@ -67,13 +68,13 @@ func encryptedEcho(t *testing.T, version uint16, piece int) *remoteConn {
 			return
 		}
 		defer far.Close()
-		for c := newRemoteConn(far, ""); ; {
-			body, readErr := c.receive()
+		for c := newWireConn(far, ""); ; {
+			body, readErr := c.readResponse()
 			if readErr != nil {
 				return
 			}
-			for part := range slices.Chunk(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), piece) {
-				_, _ = far.Write(part) // an error shows as a missing answer
+			for part := range slices.Chunk(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), chunkSize) {
+				_, _ = far.Write(part) // an error shows up as a missing response
 			}
 		}
 	}()
@@ -90,20 +91,20 @@ func encryptedEcho(t *testing.T, version uint16, piece int) *remoteConn {
 	return c
 }
 
-func TestOverTLSNothingIsHeldBackOrWaitedForBeyondTheEndOfAMessage(t *testing.T) {
+func TestTLSBatchingNeverWaitsBeyondTheEndOfAMessage(t *testing.T) {
 	for version, piece := range map[uint16]int{tls.VersionTLS12: 1000, tls.VersionTLS13: 1 << 20} {
-		c := encryptedEcho(t, version, piece)
-		for _, size := range []int{200, largestRecord, carriedAtOnce - largestRecord, wakeEvery + largestRecord, 3 << 20, 200} {
+		c := dialTLSEchoServer(t, version, piece)
+		for _, size := range []int{200, maxTLSRecord, maxTLSWrite - maxTLSRecord, lowWaterThreshold + maxTLSRecord, 3 << 20, 200} {
 			for off := -150; off <= 50; off += 25 {
 				req := produceOfSize(size + off)
-				req.Version = 8 // which ends with its records
+				req.Version = 8 // in this version, the request ends with its records
 				_, _ = rand.Read(req.Topics[0].Partitions[0].Records)
-				out := newOutgoing(c.carrier.pool, "", req)
+				out := encodeRequest(c.transport.pool, "", req)
 				if err := c.write(&out); err != nil {
 					t.Fatal(err)
 				}
-				got, err := c.receive()
-				if want := bytes.Join(out.pieces(), nil)[link.SizePrefix:]; err != nil || !bytes.Equal(got, want) {
+				got, err := c.readResponse()
+				if want := bytes.Join(out.buffers(), nil)[link.SizePrefix:]; err != nil || !bytes.Equal(got, want) {
 					t.Fatalf("%s: receive = %d bytes, %v, want the %d that were sent", tls.VersionName(version), len(got), err, len(want))
 				}
 			}
@@ -122,11 +123,11 @@ func (c *countedWrites) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func TestRecordsOfTLSAreWrittenManyAtOnce(t *testing.T) {
-	c := encryptedEcho(t, tls.VersionTLS13, 1<<20)
-	writes := &countedWrites{Conn: c.carrier.Conn}
-	c.carrier.Conn = writes
-	out := newOutgoing(c.carrier.pool, "", produceOfSize(64*largestRecord))
+func TestTLSRecordsAreWrittenInBatches(t *testing.T) {
+	c := dialTLSEchoServer(t, tls.VersionTLS13, 1<<20)
+	writes := &countedWrites{Conn: c.transport.Conn}
+	c.transport.Conn = writes
+	out := encodeRequest(c.transport.pool, "", produceOfSize(64*maxTLSRecord))
 	if err := c.write(&out); err != nil || writes.n > 8 {
 		t.Errorf("write of 64 records = %v in %d calls, want at most 8", err, writes.n)
 	}

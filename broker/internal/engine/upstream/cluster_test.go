@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Any client can name an unknown topic, so that must not cause a Metadata request where one is slow.
-func TestUnknownTopicsAreLookedForSeldomInALargeCluster(t *testing.T) {
+// Any client can name an unknown topic, so that must not trigger a refresh if Metadata requests are slow.
+func TestUnknownTopicsRarelyCauseARefreshInALargeCluster(t *testing.T) {
 	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
 	if err != nil {
 		t.Fatal(err)
@@ -22,16 +22,16 @@ func TestUnknownTopicsAreLookedForSeldomInALargeCluster(t *testing.T) {
 	last := func() (looked time.Time, waits bool) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.took = time.Hour
-		return p.looked, p.watcher != nil && !p.again
+		p.refreshDuration = time.Hour
+		return p.lastRefresh, p.idleWatcherConn != nil && !p.refreshRequested
 	}
 	tick := time.Tick(10 * time.Millisecond)
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-tick {
 		before, waits := last()
-		if !waits || time.Since(before) < lookAgainAfter {
+		if !waits || time.Since(before) < minRefreshInterval {
 			continue
 		}
-		p.LookForTopic()
+		p.RefreshForUnknownTopic()
 		if after, waits := last(); waits && after.Equal(before) {
 			return // otherwise the periodic request may have come between
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// What goes out in pieces is what kmsg would have written.
-func TestAProduceInPiecesIsTheSameRequest(t *testing.T) {
-	large, small := bytes.Repeat([]byte("large"), apartFrom), []byte("small")
+// The concatenated buffers must equal kmsg's encoding.
+func TestAZeroCopyProduceEncodesLikeKmsg(t *testing.T) {
+	large, small := bytes.Repeat([]byte("large"), minZeroCopySize), []byte("small")
 	requests := map[string]func(*kmsg.ProduceRequest){
 		"one large":           func(r *kmsg.ProduceRequest) { r.Topics = produceTopics(large) },
 		"one small":           func(r *kmsg.ProduceRequest) { r.Topics = produceTopics(small) },
@@ -38,13 +38,13 @@ func TestAProduceInPiecesIsTheSameRequest(t *testing.T) {
 				fill(req)
 				req.Version = version
 				var pool wire.Buffers
-				o := newOutgoing(&pool, "client", req)
-				got := bytes.Join(o.pieces(), nil)
+				o := encodeRequest(&pool, "client", req)
+				got := bytes.Join(o.buffers(), nil)
 				if want := link.AppendRequest(nil, 0, "client", req); !bytes.Equal(got, want) || o.size != len(want) {
 					t.Errorf("newOutgoing = %d bytes, size %d, want the %d of kmsg:\n%.200q\n%.200q", len(got), o.size, len(want), got, want)
 				}
-				if version >= 3 && len(o.text) > 2000 {
-					t.Errorf("%d bytes are copied, want those of large records left where they are", len(o.text))
+				if version >= 3 && len(o.buf) > 2000 {
+					t.Errorf("%d bytes are copied, want those of large records left where they are", len(o.buf))
 				}
 			})
 		}

@@ -1,0 +1,117 @@
+package upstream
+
+import (
+	"encoding/binary"
+	"net"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
+)
+
+// minZeroCopySize is the size from which a partition's records are sent from the caller's memory instead of being
+// copied.
+const minZeroCopySize = 8 << 10
+
+// encodedRequest is a request in wire format. Large records are not copied into buf, and still belong to the caller.
+type encodedRequest struct {
+	buf      []byte // from a pool; its length prefix includes the external records
+	external []externalRecords
+	size     int
+}
+
+// externalRecords holds records that are to be inserted at an offset of an encodedRequest's buf.
+type externalRecords struct {
+	offset  int
+	records []byte
+}
+
+// encodeRequest encodes a request into a buffer from pool, with correlation ID 0.
+func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encodedRequest {
+	const baseSize, perPartition = 1 << 10, 64
+	produce, ok := req.(*kmsg.ProduceRequest)
+	if !ok || produce.Version < 3 || produce.Version > link.FirstProduceByID {
+		buf := link.AppendRequest(pool.Get(baseSize), 0, clientID, req)
+		return encodedRequest{buf: buf, size: len(buf)}
+	}
+	size := baseSize
+	for i := range produce.Topics {
+		size += perPartition + len(produce.Topics[i].Topic)
+		for j := range produce.Topics[i].Partitions {
+			size += perPartition
+			if n := len(produce.Topics[i].Partitions[j].Records); n < minZeroCopySize {
+				size += n
+			}
+		}
+	}
+	zeroCopy := &zeroCopyProduce{ProduceRequest: produce}
+	encoded := encodedRequest{buf: link.AppendRequest(pool.Get(size), 0, clientID, zeroCopy), external: zeroCopy.external}
+	encoded.size = len(encoded.buf)
+	for _, span := range encoded.external {
+		encoded.size += len(span.records)
+	}
+	binary.BigEndian.PutUint32(encoded.buf, uint32(encoded.size-link.SizePrefix))
+	return encoded
+}
+
+// buffers returns all parts of the request in wire order.
+func (r *encodedRequest) buffers() net.Buffers {
+	buffers := make(net.Buffers, 0, 2*len(r.external)+1)
+	offset := 0
+	for _, span := range r.external {
+		buffers = append(buffers, r.buf[offset:span.offset], span.records)
+		offset = span.offset
+	}
+	return append(buffers, r.buf[offset:])
+}
+
+// zeroCopyProduce is a Produce request whose AppendTo omits large records and notes their positions in external.
+type zeroCopyProduce struct {
+	*kmsg.ProduceRequest
+
+	external []externalRecords
+}
+
+// AppendTo encodes a request of version 3 to 13 as kmsg does, except that it omits the large records.
+func (req *zeroCopyProduce) AppendTo(dst []byte) []byte {
+	flexible := req.IsFlexible()
+	appendString, appendBytes, appendLen := kbin.AppendNullableString, kbin.AppendNullableBytes, kbin.AppendArrayLen
+	if flexible {
+		appendString, appendBytes, appendLen = kbin.AppendCompactNullableString, kbin.AppendCompactNullableBytes, kbin.AppendCompactArrayLen
+	}
+	dst = appendString(dst, req.TransactionID)
+	dst = kbin.AppendInt16(dst, req.Acks)
+	dst = kbin.AppendInt32(dst, req.TimeoutMillis)
+	dst = appendLen(dst, len(req.Topics))
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if req.Version < link.FirstProduceByID {
+			dst = appendString(dst, &t.Topic)
+		} else {
+			dst = append(dst, t.TopicID[:]...)
+		}
+		dst = appendLen(dst, len(t.Partitions))
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			dst = kbin.AppendInt32(dst, p.Partition)
+			if len(p.Records) < minZeroCopySize {
+				dst = appendBytes(dst, p.Records)
+			} else {
+				dst = appendLen(dst, len(p.Records)) // the length of a byte string is encoded like that of an array
+				req.external = append(req.external, externalRecords{offset: len(dst), records: p.Records})
+			}
+			dst = appendTags(dst, &p.UnknownTags, flexible)
+		}
+		dst = appendTags(dst, &t.UnknownTags, flexible)
+	}
+	return appendTags(dst, &req.UnknownTags, flexible)
+}
+
+func appendTags(dst []byte, tags *kmsg.Tags, flexible bool) []byte {
+	if !flexible {
+		return dst
+	}
+	return tags.AppendEach(kbin.AppendUvarint(dst, uint32(tags.Len())))
+}

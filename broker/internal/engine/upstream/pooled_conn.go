@@ -1,0 +1,359 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/wire"
+)
+
+// pooledConn is the [link.Conn] of an upstream cluster. It dials when it gets its first request. Each request has a
+// goroutine until its response is delivered, so an idle connection has none.
+type pooledConn struct {
+	cluster *Cluster
+	view    *clusterView // the cluster's view when the connection was opened
+
+	// wire belongs to the goroutine of the request in flight. A pipelined request writes to it while the previous one
+	// reads.
+	wire *wireConn
+
+	// muted is set if the last response had a throttle time, during which Kafka reads nothing from the connection. It
+	// is set before that response is delivered.
+	muted atomic.Bool
+
+	mu               sync.Mutex
+	last             *pendingRequest // the newest request, until its response is delivered
+	ctx              context.Context // created with the first request, cancelled when the connection closes
+	cancel           context.CancelFunc
+	wireToClose      *wireConn // the same as wire, but guarded by mu for closeWithError
+	closed           bool
+	closeErr         error // the error that requests get once closed is set
+	runningCallbacks int
+	onIdle           func()
+}
+
+var (
+	_ link.Conn      = (*pooledConn)(nil)
+	_ link.Pipeliner = (*pooledConn)(nil)
+)
+
+// pendingRequest is a request that is being sent or is waiting for its response.
+type pendingRequest struct {
+	encoded encodedRequest // its buffer is from Cluster.requestBuffers
+	req     kmsg.Request
+	timeout time.Duration
+	caller  link.Caller
+
+	callback func(kmsg.Response, error) // set to nil by the goroutine that will call it; guarded by pooledConn.mu
+	// sent is set once the whole request is written. Until then the caller's memory is in use, so only the request's
+	// own goroutine may call callback. It is guarded by pooledConn.mu.
+	sent bool
+	// A pipelined request waits for the previous request's writing before it writes, and for its running before it
+	// reads.
+	writing, running sync.WaitGroup
+}
+
+// errNothingInFlight means that a request cannot be pipelined, because the previous one has completed or was not sent.
+var errNothingInFlight = errors.New("no request is in flight")
+
+func (c *pooledConn) Send(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
+	if err := c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, false); err != nil {
+		go callback(nil, err)
+	}
+}
+
+// SendPipelined sends req behind the request in flight. If it returns false, req was not sent and callback is not called.
+func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) bool {
+	return c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, true) == nil
+}
+
+// startRequest encodes a request and starts the goroutine that sends it. It fails if the connection is closed, is in
+// the wrong state for the request, or if too many bytes are pending.
+func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err error) {
+	cluster := c.cluster
+	request.encoded, request.timeout = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req), requestTimeout(request.req)
+	pendingBytes := cluster.pendingBytes.Add(int64(request.encoded.size))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.closed:
+		err = c.closeErr
+	case pipelined && c.last == nil:
+		err = errNothingInFlight
+	case !pipelined && c.last != nil:
+		err = link.ErrBusy
+	case pendingBytes > MaxPendingBytes, pipelined && pendingBytes > maxPipelinedBytes:
+		err = fmt.Errorf("%w: %d MB of requests are waiting for it", link.ErrUnavailable, MaxPendingBytes>>20)
+	}
+	if err != nil {
+		cluster.pendingBytes.Add(-int64(request.encoded.size))
+		cluster.requestBuffers.Put(request.encoded.buf)
+		return err
+	}
+	if c.ctx == nil {
+		c.ctx, c.cancel = context.WithCancel(cluster.ctx)
+	}
+	previous := c.last
+	c.last = request
+	request.writing.Add(1)
+	request.running.Go(func() { c.runRequest(request, previous) })
+	return nil
+}
+
+// runRequest sends a request, reads its response and delivers it. previous is the request that it is pipelined behind,
+// or nil.
+func (c *pooledConn) runRequest(request, previous *pendingRequest) {
+	cluster := c.cluster
+	correlationID, err := c.transmit(request, previous)
+	cluster.requestBuffers.Put(request.encoded.buf)
+	c.mu.Lock()
+	request.sent = err == nil
+	c.mu.Unlock()
+	request.writing.Done()
+	if previous != nil {
+		previous.running.Wait() // wait even after a write error, because the previous response may still be readable
+	}
+	var (
+		resp    kmsg.Response
+		release func()
+	)
+	if err == nil {
+		resp, release, err = c.receive(request, correlationID)
+	}
+	cluster.pendingBytes.Add(-int64(request.encoded.size))
+	if err != nil {
+		c.fail(request, err)
+		return
+	}
+	c.muted.Store(isThrottled(resp))
+	c.deliver(request, resp, nil)
+	if release != nil {
+		release()
+	}
+}
+
+// isThrottled reports whether a response has a throttle time.
+func isThrottled(resp kmsg.Response) bool {
+	t, ok := resp.(kmsg.ThrottleResponse)
+	if !ok {
+		return false
+	}
+	throttleMillis, _ := t.Throttle()
+	return throttleMillis > 0
+}
+
+// receive reads and decodes the response to a request. release, if it is not nil, returns the response's buffer to the
+// pool.
+func (c *pooledConn) receive(request *pendingRequest, correlationID int32) (resp kmsg.Response, release func(), err error) {
+	defer c.cluster.panics.Catch(&err)
+	var pool *wire.Buffers
+	expectedSize := 0
+	if fetch, ok := request.req.(*kmsg.FetchRequest); ok {
+		expectedSize = int(min(max(fetch.MaxBytes, 0), link.MaxFetchBytes))
+		if request.caller.BorrowsRecords {
+			pool = &c.cluster.responseBuffers
+		}
+	}
+	err = c.wire.conn.SetReadDeadline(time.Now().Add(request.timeout))
+	if err != nil {
+		return nil, nil, err
+	}
+	in, err := c.wire.beginResponse(pool, expectedSize)
+	if err != nil {
+		return nil, nil, err
+	}
+	streamed, err := c.streamFetch(request, correlationID, in)
+	if streamed != nil || err != nil {
+		return streamed, nil, err
+	}
+	body, err := in.readAll()
+	if err != nil {
+		return nil, nil, err
+	}
+	if pool != nil {
+		release = func() { pool.Put(in.frame) }
+	}
+	resp = request.req.ResponseKind()
+	return resp, release, link.DecodeResponse(body, correlationID, resp)
+}
+
+// transmit writes a request and returns its correlation ID. It first connects or re-authenticates if necessary.
+func (c *pooledConn) transmit(request, previous *pendingRequest) (_ int32, err error) {
+	defer c.cluster.panics.Catch(&err)
+	var allowedStall time.Duration // how long a healthy Kafka broker may leave the connection unread
+	switch {
+	case previous != nil:
+		previous.writing.Wait()
+		if !previous.sent {
+			return 0, errNothingInFlight
+		}
+		allowedStall = previous.timeout
+	case c.wire == nil:
+		if err := c.connect(); err != nil {
+			return 0, err
+		}
+	case c.muted.Load():
+		allowedStall = request.timeout
+	}
+	wire := c.wire
+	if wire.needsReauthentication() {
+		if previous != nil {
+			previous.running.Wait() // the SASL exchange reads from the connection too
+		}
+		if err := wire.conn.SetDeadline(time.Now().Add(request.timeout)); err != nil {
+			return 0, err
+		}
+		if err := c.cluster.authenticate(c.ctx, wire); err != nil {
+			return 0, err
+		}
+	}
+	wire.setUserTimeout(tcpUserTimeout + allowedStall)
+	if err := wire.conn.SetWriteDeadline(time.Now().Add(request.timeout + allowedStall)); err != nil {
+		return 0, err
+	}
+	wire.correlationID++
+	link.SetCorrelationID(request.encoded.buf, wire.correlationID)
+	return wire.correlationID, wire.write(&request.encoded)
+}
+
+func (c *pooledConn) connect() error {
+	wire, err := c.cluster.connect(c.ctx, c.view.address)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	closed := c.closed
+	c.wire, c.wireToClose = wire, wire
+	c.mu.Unlock()
+	if closed {
+		_ = wire.conn.Close()
+		return link.ErrClosed
+	}
+	return nil
+}
+
+// fail closes the connection after an error, because later responses could not be matched to their requests, and
+// delivers the error. Unless the connection was closed already, it has the watcher check whether the node is still up.
+func (c *pooledConn) fail(request *pendingRequest, err error) {
+	c.mu.Lock()
+	wasOpen := !c.closed
+	c.mu.Unlock()
+	c.closeWithError(fmt.Errorf("%w: %w", link.ErrUnavailable, err))
+	c.mu.Lock()
+	err = c.closeErr
+	c.mu.Unlock()
+	if request.sent {
+		err = link.MarkUnanswered(err)
+	}
+	c.deliver(request, nil, err)
+	if wasOpen {
+		c.cluster.RequestRefresh()
+	}
+}
+
+// deliver calls a request's callback, unless closeWithError has already taken it. It then runs onIdle if no other
+// callback is running.
+func (c *pooledConn) deliver(request *pendingRequest, resp kmsg.Response, err error) {
+	c.mu.Lock()
+	callback := request.callback
+	request.callback = nil
+	if c.last == request {
+		c.last = nil
+	}
+	c.runningCallbacks++
+	c.mu.Unlock()
+	if callback != nil {
+		callback(resp, err)
+	}
+	c.mu.Lock()
+	c.runningCallbacks--
+	var onIdle func()
+	if c.runningCallbacks == 0 {
+		onIdle, c.onIdle = c.onIdle, nil
+	}
+	c.mu.Unlock()
+	if onIdle != nil {
+		onIdle()
+	}
+}
+
+func (c *pooledConn) WhenIdle(f func()) {
+	c.mu.Lock()
+	if c.runningCallbacks > 0 {
+		c.onIdle = f
+		c.mu.Unlock()
+		return
+	}
+	c.mu.Unlock()
+	f()
+}
+
+// Alive reports whether the connection is open and the node has stayed reachable since it was opened. A connection from
+// before an outage or a change of address may be half-open.
+func (c *pooledConn) Alive() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.closed && c.cluster.view.Load() == c.view
+}
+
+// ShouldDiscard reports whether Kafka has muted the connection, which would delay the next client's request.
+func (c *pooledConn) ShouldDiscard() bool { return c.muted.Load() }
+
+func (c *pooledConn) Disconnect() { c.closeWithError(link.ErrClosed) }
+
+// closeWithError closes the connection. A second call does nothing. If the newest request was sent completely, its
+// callback gets err on a new goroutine. Any other request fails in its own goroutine.
+func (c *pooledConn) closeWithError(err error) {
+	c.mu.Lock()
+	if c.closed {
+		c.mu.Unlock()
+		return
+	}
+	c.closed, c.closeErr = true, err
+	var callback func(kmsg.Response, error)
+	if request := c.last; request != nil && request.sent {
+		callback, request.callback = request.callback, nil
+	}
+	wire := c.wireToClose
+	if c.cancel != nil {
+		c.cancel()
+	}
+	c.mu.Unlock()
+	if wire != nil {
+		_ = wire.conn.Close()
+	}
+	if callback != nil {
+		go callback(nil, link.MarkUnanswered(err))
+	}
+	c.cluster.removeConn(c)
+}
+
+// requestTimeout returns how long to wait for a response: the time that the request allows the broker, plus a margin.
+func requestTimeout(req kmsg.Request) time.Duration {
+	const (
+		margin        = 30 * time.Second
+		maxWait       = 10 * time.Minute
+		syncGroupWait = 5 * time.Minute // a member waits for the group leader, which may take as long as the rebalance
+	)
+	var wait time.Duration
+	switch r := req.(type) {
+	case *kmsg.FetchRequest:
+		wait = time.Duration(r.MaxWaitMillis) * time.Millisecond
+	case *kmsg.ShareFetchRequest:
+		wait = time.Duration(r.MaxWaitMillis) * time.Millisecond
+	case *kmsg.JoinGroupRequest:
+		wait = time.Duration(max(r.RebalanceTimeoutMillis, r.SessionTimeoutMillis)) * time.Millisecond
+	case *kmsg.SyncGroupRequest:
+		wait = syncGroupWait
+	case kmsg.TimeoutRequest:
+		wait = time.Duration(r.Timeout()) * time.Millisecond
+	}
+	return margin + min(max(wait, 0), maxWait)
+}
