@@ -15,23 +15,24 @@ import (
 
 const assignmentsFile = "engine.assignments.json"
 
-// assignments keeps the replica lists that clients chose on an engine with several nodes. kfake keeps only a topic's replication
-// factor, and reports the leader and the nodes after it. The first replica leads; the others are nominal, as there is one copy of the
-// records. The zero value is empty and has no file; safe for concurrent use.
-type assignments struct {
+// replicaAssignments stores the replica lists that clients chose on an engine with several nodes. kfake keeps only a
+// topic's replication factor, and reports the leader and the nodes after it as replicas. The first replica is the
+// leader. The others are nominal, because there is only one copy of the records. The zero value is empty and has no
+// file. It is safe for concurrent use.
+type replicaAssignments struct {
 	path string
 
 	mu     sync.RWMutex
 	topics map[string]replicaLists // by topic ID in hexadecimal; a value is replaced, never changed
 }
 
-// replicaLists holds replicas by partition.
+// replicaLists maps a partition to its replicas.
 type replicaLists map[int32][]int32
 
-// chosenLists holds the replica lists of one request by topic name.
-type chosenLists map[string]replicaLists
+// replicaListsByTopic holds the replica lists of one request by topic name.
+type replicaListsByTopic map[string]replicaLists
 
-func (c chosenLists) set(topic string, partition int32, replicas []int32) {
+func (c replicaListsByTopic) set(topic string, partition int32, replicas []int32) {
 	if c[topic] == nil {
 		c[topic] = replicaLists{}
 	}
@@ -53,8 +54,8 @@ func (e *Engine) chosenReplicas(topic [16]byte, partition int32) []int32 {
 	return replicas
 }
 
-// assign saves replica lists, and drops those of deleted topics.
-func (e *Engine) assign(chosen chosenLists) error {
+// saveAssignments saves new replica lists, and drops those of deleted topics. It does nothing on a single node.
+func (e *Engine) saveAssignments(chosen replicaListsByTopic) error {
 	if len(e.nodes) == 1 || len(chosen) == 0 {
 		return nil
 	}
@@ -62,7 +63,7 @@ func (e *Engine) assign(chosen chosenLists) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	next := map[string]replicaLists{}
-	for _, name := range e.topics.all() {
+	for _, name := range e.topics.allNames() {
 		id, _ := e.topics.id(name)
 		key, lists := hex.EncodeToString(id[:]), replicaLists{}
 		maps.Copy(lists, a.topics[key])
@@ -78,7 +79,8 @@ func (e *Engine) assign(chosen chosenLists) error {
 	return nil
 }
 
-// replicationFactor is the number of replicas of a partition that exists. With several nodes it waits for kfake.
+// replicationFactor returns the number of replicas of an existing partition. With several nodes it may block on a call
+// to kfake.
 func (e *Engine) replicationFactor(topic string, partition int32) int {
 	if len(e.nodes) == 1 {
 		return 1
@@ -87,86 +89,87 @@ func (e *Engine) replicationFactor(topic string, partition int32) int {
 	if replicas := e.chosenReplicas(id, partition); replicas != nil {
 		return len(replicas)
 	}
-	plane, _ := e.plane.(*kfakePlane)
-	if info := plane.cluster.TopicInfo(topic); info != nil {
+	backend, _ := e.backend.(*kfakeBackend)
+	if info := backend.cluster.TopicInfo(topic); info != nil {
 		return min(info.NumReplicas, len(e.nodes))
 	}
 	return 1
 }
 
-// checkAssignment judges the replicas that a new topic brings, if it brings any.
-func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) verdict {
+// checkAssignment validates the manual replica assignment of a new topic, if it has one.
+func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 	switch {
 	case len(t.ReplicaAssignment) == 0:
-		return verdict{}
+		return rejection{}
 	case t.ReplicationFactor != -1:
-		return verdict{kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1."}
+		return rejection{kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1."}
 	case t.NumPartitions != -1:
-		return verdict{kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1."}
+		return rejection{kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1."}
 	}
 	seen := map[int32]bool{}
 	for _, a := range t.ReplicaAssignment {
 		if seen[a.Partition] {
-			return verdict{kerr.InvalidReplicaAssignment, fmt.Sprint("Found multiple manual partition assignments for partition ", a.Partition)}
+			return rejection{kerr.InvalidReplicaAssignment, fmt.Sprint("Found multiple manual partition assignments for partition ", a.Partition)}
 		}
-		if v := e.checkReplicas(a.Replicas, len(t.ReplicaAssignment[0].Replicas)); v.err != nil {
-			return v
+		if rejected := e.checkReplicas(a.Replicas, len(t.ReplicaAssignment[0].Replicas)); rejected.err != nil {
+			return rejected
 		}
 		seen[a.Partition] = true
 	}
 	for p := range int32(len(t.ReplicaAssignment)) {
 		if !seen[p] {
-			return verdict{kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence"}
+			return rejection{kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence"}
 		}
 	}
-	return verdict{}
+	return rejection{}
 }
 
-// checkGrowth judges the replicas of the partitions that are added to a topic with now partitions, if the request brings any.
-func (e *Engine) checkGrowth(t *kmsg.CreatePartitionsRequestTopic, now int) verdict {
+// checkAddedPartitions validates the manual replica assignment of a CreatePartitions request, if it has one. current is
+// the topic's partition count before the request.
+func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, current int) rejection {
 	if t.Assignment == nil {
-		return verdict{}
+		return rejection{}
 	}
-	if more := int(t.Count) - now; len(t.Assignment) != more {
-		return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf(
-			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(t.Assignment))}
+	if added := int(t.Count) - current; len(t.Assignment) != added {
+		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf(
+			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(t.Assignment))}
 	}
 	factor := e.replicationFactor(t.Topic, 0)
 	for _, a := range t.Assignment {
-		if v := e.checkReplicas(a.Replicas, factor); v.err != nil {
-			return v
+		if rejected := e.checkReplicas(a.Replicas, factor); rejected.err != nil {
+			return rejected
 		}
 	}
-	return verdict{}
+	return rejection{}
 }
 
-// checkReplicas judges a replica list that must have factor entries.
-func (e *Engine) checkReplicas(replicas []int32, factor int) verdict {
+// checkReplicas validates a replica list, which must have factor distinct nodes that exist.
+func (e *Engine) checkReplicas(replicas []int32, factor int) rejection {
 	if len(replicas) == 0 {
-		return verdict{kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list."}
+		return rejection{kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list."}
 	}
 	for i, r := range replicas {
 		switch {
 		case !slices.Contains(e.nodes, r):
-			return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", r)}
+			return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", r)}
 		case slices.Contains(replicas[:i], r):
-			return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", r)}
+			return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", r)}
 		}
 	}
 	if len(replicas) != factor {
-		return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes a partition with %d replica(s), "+
+		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes a partition with %d replica(s), "+
 			"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor)}
 	}
-	return verdict{}
+	return rejection{}
 }
 
-// assignCreated saves the replicas that a CreateTopics request chose for the topics that it created.
-func (e *Engine) assignCreated(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) error {
+// saveCreatedAssignments saves the replicas that a CreateTopics request chose for the topics that it created.
+func (e *Engine) saveCreatedAssignments(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) error {
 	created := map[string]bool{}
 	for i := range resp.Topics {
 		created[resp.Topics[i].Topic] = resp.Topics[i].ErrorCode == 0 && !req.ValidateOnly
 	}
-	chosen := chosenLists{}
+	chosen := replicaListsByTopic{}
 	for i := range req.Topics {
 		if t := &req.Topics[i]; created[t.Topic] {
 			for _, a := range t.ReplicaAssignment {
@@ -174,88 +177,89 @@ func (e *Engine) assignCreated(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateT
 			}
 		}
 	}
-	return e.assign(chosen)
+	return e.saveAssignments(chosen)
 }
 
-// grown follows the topics that a CreatePartitions request has enlarged, and saves the replicas that it chose.
-func (e *Engine) grown(req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse) error {
-	done := map[string]bool{}
+// recordAddedPartitions updates the topic index after a CreatePartitions request, and saves the replicas that the
+// request chose.
+func (e *Engine) recordAddedPartitions(req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse) error {
+	succeeded := map[string]bool{}
 	for i := range resp.Topics {
-		done[resp.Topics[i].Topic] = resp.Topics[i].ErrorCode == 0 && !req.ValidateOnly
+		succeeded[resp.Topics[i].Topic] = resp.Topics[i].ErrorCode == 0 && !req.ValidateOnly
 	}
-	chosen := chosenLists{}
+	chosen := replicaListsByTopic{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if !done[t.Topic] {
+		if !succeeded[t.Topic] {
 			continue
 		}
-		e.topics.resize(t.Topic, int(t.Count))
+		e.topics.setPartitionCount(t.Topic, int(t.Count))
 		for j, a := range t.Assignment {
 			chosen.set(t.Topic, t.Count-int32(len(t.Assignment)-j), a.Replicas)
 		}
 	}
-	return e.assign(chosen)
+	return e.saveAssignments(chosen)
 }
 
-// admitAlterPartitionAssignments answers reassignments itself, because kfake would acknowledge and forget them. A reassignment that
-// keeps the leader first completes at once. One that moves the leader is refused: kfake does not save the higher leader epoch before a
-// kill, and clients ignore a leader whose epoch went back.
-func admitAlterPartitionAssignments(e *Engine, req *kmsg.AlterPartitionAssignmentsRequest) (passage, error) {
+// planAlterPartitionAssignments handles reassignments without kfake, which would acknowledge and forget them. A
+// reassignment that keeps the leader as the first replica completes immediately. One that moves the leader is rejected:
+// a kill could lose the higher leader epoch, and clients ignore a leader whose epoch has decreased.
+func planAlterPartitionAssignments(e *Engine, req *kmsg.AlterPartitionAssignmentsRequest) (requestPlan, error) {
 	resp, _ := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	mayResize := req.Version == 0 || req.AllowReplicationFactorChange
-	chosen := chosenLists{}
+	chosen := replicaListsByTopic{}
 	for _, t := range req.Topics {
 		topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
-			v := e.checkReassignment(t.Topic, p.Partition, p.Replicas, mayResize)
-			if v.err == nil {
+			rejected := e.checkReassignment(t.Topic, p.Partition, p.Replicas, mayResize)
+			if rejected.err == nil {
 				chosen.set(t.Topic, p.Partition, p.Replicas)
 			}
-			one := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			one.Partition = p.Partition
-			one.ErrorCode, one.ErrorMessage = v.fields()
-			topic.Partitions = append(topic.Partitions, one)
+			partition := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
+			partition.Partition = p.Partition
+			partition.ErrorCode, partition.ErrorMessage = rejected.codeAndMessage()
+			topic.Partitions = append(topic.Partitions, partition)
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	return passage{answer: resp}, e.assign(chosen)
+	return requestPlan{response: resp}, e.saveAssignments(chosen)
 }
 
-// checkReassignment judges the new replicas of one partition. nil cancels a reassignment.
-func (e *Engine) checkReassignment(topic string, partition int32, replicas []int32, mayResize bool) verdict {
-	id, there := e.topics.id(topic)
+// checkReassignment validates the new replicas of one partition. nil replicas are a request to cancel a reassignment.
+func (e *Engine) checkReassignment(topic string, partition int32, replicas []int32, mayResize bool) rejection {
+	id, exists := e.topics.id(topic)
 	switch {
-	case !there:
-		return verdict{kerr.UnknownTopicOrPartition, "Unable to find a topic named " + topic + "."}
+	case !exists:
+		return rejection{kerr.UnknownTopicOrPartition, "Unable to find a topic named " + topic + "."}
 	case !e.hasPartition(topic, partition):
-		return verdict{kerr.UnknownTopicOrPartition, fmt.Sprintf("Unable to find partition %s:%d.", topic, partition)}
+		return rejection{kerr.UnknownTopicOrPartition, fmt.Sprintf("Unable to find partition %s:%d.", topic, partition)}
 	case replicas == nil:
-		return verdict{kerr.NoReassignmentInProgress, ""}
+		return rejection{kerr.NoReassignmentInProgress, ""}
 	}
-	if v := e.checkReplicas(replicas, len(replicas)); v.err != nil {
-		return v
+	if rejected := e.checkReplicas(replicas, len(replicas)); rejected.err != nil {
+		return rejected
 	}
 	if !mayResize {
-		if now := e.replicationFactor(topic, partition); now != len(replicas) {
-			return verdict{kerr.InvalidReplicationFactor, fmt.Sprintf("The replication factor is changed from %d to %d", now, len(replicas))}
+		if current := e.replicationFactor(topic, partition); current != len(replicas) {
+			return rejection{kerr.InvalidReplicationFactor, fmt.Sprintf("The replication factor is changed from %d to %d", current, len(replicas))}
 		}
 	}
-	if leader := e.placed(id, partition); replicas[0] != leader {
-		return verdict{kerr.InvalidReplicaAssignment, fmt.Sprintf(
+	if leader := e.intendedLeader(id, partition); replicas[0] != leader {
+		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf(
 			"brokerlab engine cannot move the leader of %s-%d: the replica list must begin with broker %d.", topic, partition, leader)}
 	}
-	return verdict{}
+	return rejection{}
 }
 
-// fields returns the error code and the message for a response; no message is null.
-func (v verdict) fields() (code int16, message *string) {
-	if v.err != nil {
-		code = v.err.Code
+// codeAndMessage returns the error code and the message for a response. An empty message becomes nil.
+func (r rejection) codeAndMessage() (code int16, message *string) {
+	if r.err != nil {
+		code = r.err.Code
 	}
-	if v.why != "" {
-		message = &v.why
+	if r.message != "" {
+		message = &r.message
 	}
 	return code, message
 }

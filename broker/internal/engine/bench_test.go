@@ -9,7 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
-// The round trip of a request through guard, lease, link and data plane, without a network.
+// BenchmarkDo measures the round trip of a request through validation, the connection pool and kfake, without a
+// network.
 func BenchmarkDo(b *testing.B) {
 	e := openEngine(b, Options{NodeID: 1})
 	createTopic(b, e, "t", 1)
@@ -21,8 +22,8 @@ func BenchmarkDo(b *testing.B) {
 	for name, req := range map[string]kmsg.Request{
 		"heartbeat": beat,
 		"metadata":  metadata,
-		"produce":   produce(11, "t", 0, batch),
-		"fetch":     fetch("t", 0),
+		"produce":   produceRequest(11, "t", 0, batch),
+		"fetch":     fetchRequest("t", 0),
 	} {
 		b.Run(name, func(b *testing.B) {
 			c := e.Client(netip.AddrPort{}, "bench")

@@ -12,76 +12,83 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// Client is the engine as one front-door connection sees it. While no request is in flight it costs nothing but
-// itself. Its methods are safe for concurrent use, but it takes one request at a time, [Client.Follow] aside.
+// Client sends the requests of one client connection to the engine. It holds a pooled connection only while it needs
+// one. Its methods are safe for concurrent use, but it allows only one request in flight, except through
+// [Client.Follow].
 type Client struct {
-	engine *Engine
-	node   int32 // of a data plane that serves several brokers
-	leases *leases
-	from   link.Caller
-	lease  lease               // guarded by leases.mu
-	shares map[string]struct{} // open share sessions; touched by the request in flight alone
+	engine        *Engine
+	node          int32 // on a [Host], the node that the client is connected to
+	pool          *connPool
+	caller        link.Caller
+	lease         lease               // guarded by pool.mu
+	shareSessions map[string]struct{} // the open share sessions; only the request in flight accesses them
 }
 
-// SetClientID changes the client id of the requests that follow. Not to be called while one other than a Produce is in flight.
-func (c *Client) SetClientID(id string) { c.from.ClientID = id }
+// SetClientID sets the client ID for later requests. It must not be called while any request other than a Produce is in
+// flight.
+func (c *Client) SetClientID(id string) { c.caller.ClientID = id }
 
-// Do hands req over and returns at once. done is called exactly once, on another goroutine, and must not block or panic;
-// the next Do may come from within it. req is not changed, but must not be changed before done was called either: the
-// data plane may keep parts of it.
+// Do sends req without waiting for the response. done is called exactly once, on another goroutine, and must not block
+// or panic. It may call Do again. Do does not modify req, and the caller must not modify it until done is called,
+// because the backend may still use its memory. The records of a Fetch response are valid only until done returns.
 //
-// The records of a Fetch answer are the caller's only until done returns. Errors: [*RefusedError] when the guard
-// refused the request, [*AcksError] when a Produce with acks=0 failed, [ErrClosed] after Close, [ErrUnavailable] when a
-// data plane somewhere else could not be reached or did not answer in time; any other means that the data plane gave the request up. After each of these the front
-// door answers in the request's own shape or closes the connection. A Produce with acks=0 that succeeded is answered
-// as one with acks=1 is; nothing of it goes to the client.
+// done gets one of these errors:
+//   - [*RefusedError] if the engine rejected the whole request.
+//   - [*AcksError] if a Produce with acks=0 failed.
+//   - [link.ErrClosed] after Close.
+//   - [link.ErrUnavailable] if the upstream cluster could not be reached or did not respond in time.
+//   - Any other error if the request was abandoned.
+//
+// After an error, the API layer sends an error response or closes the client's connection. A successful Produce with
+// acks=0 gets the same response as one with acks=1, which the caller must not send to the client.
 func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay(req, nil, done) }
 
-// Relay is Do for a Fetch whose answer to may take while it arrives. Where to.Begin did, what done gets has no records, and the whole
-// frame may be read once it gets that; after an error the answer goes no further.
-func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response, error)) {
-	e, caller := c.engine, done
-	defer c.survive(req, nil, caller)
-	pass, err := e.admit(req)
+// Relay is like [Client.Do], but offers a large Fetch response to relay while it arrives. relay may be nil. If
+// relay.Begin accepts, the response that done gets has no records, and from then on the whole frame may be read. If
+// done gets an error, no more of the frame may be sent.
+func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Response, error)) {
+	e, originalDone := c.engine, done
+	defer c.recoverPanic(req, nil, originalDone)
+	plan, err := e.planRequest(req)
 	switch {
 	case err != nil:
 		go done(nil, err)
 		return
-	case pass.answer != nil:
-		go done(e.finishAcks(req, pass.answer))
+	case plan.response != nil:
+		go done(e.checkAcksZero(req, plan.response))
 		return
 	}
-	before := e.plane.WriteFailures()
-	if pass.controller && e.separateController {
-		sendOver(func() (link.Conn, error) { return e.plane.Open(true) }, c.from, pass.req, func(resp kmsg.Response, err error) {
-			defer c.survive(req, pass.req, caller)
+	writeFailures := e.backend.WriteFailures()
+	if plan.toController && e.separateController {
+		sendOnNewConn(func() (link.Conn, error) { return e.backend.Open(true) }, c.caller, plan.req, func(resp kmsg.Response, err error) {
+			defer c.recoverPanic(req, plan.req, originalDone)
 			if err == nil {
-				resp, err = pass.finish(resp)
+				resp, err = plan.applyCorrection(resp)
 			}
 			if err == nil {
-				err = e.checkKept(req, before)
+				err = e.checkPersisted(req, writeFailures)
 			}
 			done(resp, err)
 		})
 		return
 	}
-	l, err := c.leases.take(c)
+	conn, err := c.pool.acquire(c)
 	if err != nil {
 		go done(nil, err)
 		return
 	}
-	if embedded, ok := l.(*memLink); ok {
-		done = e.rebalances.watch(req, embedded, c.leases, done)
+	if embedded, ok := conn.(*memConn); ok {
+		done = e.rebalances.watch(req, embedded, c.pool, done)
 	}
-	if done, err = e.journaled(req, done); err != nil {
-		c.leases.answered(c, false, len(c.shares))
+	if done, err = e.journalTransaction(req, done); err != nil {
+		c.pool.finishRequest(c, false, len(c.shareSessions))
 		go done(nil, err)
 		return
 	}
-	pass.relay = to
-	c.forward(l, req, pass, caller, func(resp kmsg.Response, err error) {
+	plan.relay = relay
+	c.forward(conn, req, plan, originalDone, func(resp kmsg.Response, err error) {
 		if err == nil {
-			err = e.checkKept(req, before)
+			err = e.checkPersisted(req, writeFailures)
 		}
 		if err != nil {
 			resp = nil
@@ -90,95 +97,98 @@ func (c *Client) Relay(req kmsg.Request, to link.Relay, done func(kmsg.Response,
 	})
 }
 
-// survive is deferred wherever the engine works on req. After a panic it closes c and passes the error to done. answered is the
-// request that kfake has just carried out for req, or nil. If that stored something, the journal and the other records that are
-// kept beside kfake's may lack it, so the panic is fatal.
-func (c *Client) survive(req, answered kmsg.Request, done func(kmsg.Response, error)) {
-	p := recover()
-	if p == nil {
+// recoverPanic is deferred wherever the engine works on req. After a panic it passes the error to done and closes c.
+// processed is the request that the backend has just processed for req, or nil. If that request stored data in kfake,
+// the journal and the engine's other state may now be incomplete, so the panic is fatal.
+func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Response, error)) {
+	value := recover()
+	if value == nil {
 		return
 	}
 	e := c.engine
-	stored := e.remote == nil && answered != nil &&
-		(e.rules[answered.Key()].kept || answered.Key() == kmsg.Produce.Int16() || req.Key() == kmsg.DeleteRecords.Int16())
-	err := e.panics.Report(p, stored, slog.String("remote", c.from.Addr.String()), slog.Int("key", int(req.Key())), slog.Int("version", int(req.GetVersion())))
+	stored := e.remote == nil && processed != nil &&
+		(e.rules[processed.Key()].persistent || processed.Key() == kmsg.Produce.Int16() || req.Key() == kmsg.DeleteRecords.Int16())
+	err := e.panics.Report(value, stored, slog.String("remote", c.caller.Addr.String()), slog.Int("key", int(req.Key())), slog.Int("version", int(req.GetVersion())))
 	go func() {
 		done(nil, err)
 		c.Close()
 	}()
 }
 
-// Follow is Do for a Produce while another is in flight: each batch goes behind that one's of its partition, over the same connection to a
-// data plane somewhere else, and is lost if that is. So it overtakes none. False: nothing was sent and done will not be called, as where
-// the other has ended meanwhile; req is then for Do, after the other's answer.
+// Follow sends a Produce request behind the one in flight, on the same upstream connection. It fails if that connection
+// fails, so it can never overtake the earlier request. Follow returns false if it sent nothing, for example because the
+// earlier request has completed. done is then not called, and the caller should use [Client.Do] after the earlier
+// response.
 func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
-	l := c.leases.join(c)
-	if l == nil {
+	conn := c.pool.acquireForPipelining(c)
+	if conn == nil {
 		return false
 	}
-	pass, err := c.engine.admit(req)
-	unchanged := err == nil && pass.req == req
-	follows := unchanged && l.SendPipelined(c.from, req, func(resp kmsg.Response, err error) {
-		c.leases.answered(c, err != nil, len(c.shares))
+	plan, err := c.engine.planRequest(req)
+	unchanged := err == nil && plan.req == req
+	sent := unchanged && conn.SendPipelined(c.caller, req, func(resp kmsg.Response, err error) {
+		c.pool.finishRequest(c, err != nil, len(c.shareSessions))
 		done(resp, err)
 	})
-	if !follows {
-		c.leases.answered(c, false, len(c.shares))
+	if !sent {
+		c.pool.finishRequest(c, false, len(c.shareSessions))
 	}
-	return follows
+	return sent
 }
 
-// checkKept refuses an answer that a kill would make untrue: something could not be written since before. It may have
-// been another's; on a full disk that is no matter.
-func (e *Engine) checkKept(req kmsg.Request, before uint64) error {
-	if e.rules[req.Key()].kept && e.plane.WriteFailures() != before {
+// checkPersisted returns KAFKA_STORAGE_ERROR if req stores data and a disk write has failed since failuresBefore was
+// read. Otherwise the client could get an acknowledgement for data that a kill would lose. The failed write may belong
+// to another request, which makes no difference on a full disk.
+func (e *Engine) checkPersisted(req kmsg.Request, failuresBefore uint64) error {
+	if e.rules[req.Key()].persistent && e.backend.WriteFailures() != failuresBefore {
 		return refuse(req, kerr.KafkaStorageError, "the write to disk failed")
 	}
 	return nil
 }
 
-// forward sends what the guard let pass, over the link that the client leases until the last answer. done ends with a call of
-// caller.
-func (c *Client) forward(l link.Conn, req kmsg.Request, pass passage, caller, done func(kmsg.Response, error)) {
-	send := l.Send
-	if pass.about != "" && len(c.engine.hosted) > 1 {
-		send = func(from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) {
-			sendOver(c.engine.coordinator(pass.about), from, req, answer)
+// forward runs a plan on conn, which the client holds until the plan's last response. done gets the final result and
+// wraps originalDone, which is called directly after a panic.
+func (c *Client) forward(conn link.Conn, req kmsg.Request, plan requestPlan, originalDone, done func(kmsg.Response, error)) {
+	send := conn.Send
+	if plan.transactionalID != "" && len(c.engine.nodePools) > 1 {
+		send = func(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
+			sendOnNewConn(c.engine.coordinatorOpener(plan.transactionalID), caller, req, callback)
 		}
 	}
-	from := c.from
-	from.Relay = pass.relay
-	send(from, pass.req, func(resp kmsg.Response, err error) {
-		defer c.survive(req, pass.req, caller)
-		if err == nil && pass.then != nil {
-			next, nextErr := pass.then(resp)
-			if nextErr == nil && next.answer == nil {
-				c.forward(l, req, next, caller, done)
+	caller := c.caller
+	caller.Relay = plan.relay
+	send(caller, plan.req, func(resp kmsg.Response, err error) {
+		defer c.recoverPanic(req, plan.req, originalDone)
+		if err == nil && plan.next != nil {
+			next, nextErr := plan.next(resp)
+			if nextErr == nil && next.response == nil {
+				c.forward(conn, req, next, originalDone, done)
 				return
 			}
-			resp, err, pass = next.answer, nextErr, passage{}
+			resp, err, plan = next.response, nextErr, requestPlan{}
 		}
 		if err == nil {
-			c.noteShares(pass.req, resp)
+			c.trackShareSessions(plan.req, resp)
 		}
-		c.leases.answered(c, err != nil, len(c.shares))
+		c.pool.finishRequest(c, err != nil, len(c.shareSessions))
 		if err == nil {
-			resp, err = pass.finish(resp)
+			resp, err = plan.applyCorrection(resp)
 		}
 		if err != nil {
 			done(nil, err)
 			return
 		}
-		done(c.engine.finishAcks(req, resp))
+		done(c.engine.checkAcksZero(req, resp))
 	})
 }
 
-// Close says that the client is gone: its link is closed and what is in flight cancelled, with [ErrClosed] to its done; a Produce
-// may be answered first. A second call does nothing.
-func (c *Client) Close() { c.leases.drop(c) }
+// Close is called when the client has disconnected. An idle connection returns to the pool. A connection with a request
+// in flight or an open share session is closed, and the request fails with [link.ErrClosed], although a Produce or an
+// EndTxn may complete first. A second call does nothing.
+func (c *Client) Close() { c.pool.removeClient(c) }
 
-// noteShares follows which share sessions are open on the client's link.
-func (c *Client) noteShares(req kmsg.Request, resp kmsg.Response) {
+// trackShareSessions updates c.shareSessions after a ShareFetch or ShareAcknowledge response.
+func (c *Client) trackShareSessions(req kmsg.Request, resp kmsg.Response) {
 	var (
 		group, member *string
 		epoch         int32
@@ -201,27 +211,28 @@ func (c *Client) noteShares(req kmsg.Request, resp kmsg.Response) {
 	key := *group + "\x00" + *member
 	switch {
 	case code == 0 && epoch == finalEpoch, code == kerr.ShareSessionNotFound.Code:
-		delete(c.shares, key)
+		delete(c.shareSessions, key)
 	case code == 0:
-		if c.shares == nil {
-			c.shares = map[string]struct{}{}
+		if c.shareSessions == nil {
+			c.shareSessions = map[string]struct{}{}
 		}
-		c.shares[key] = struct{}{}
+		c.shareSessions[key] = struct{}{}
 	}
 }
 
-// finishAcks turns a failed partition of a Produce with acks=0 into an error, which is all that its client will notice.
-func (e *Engine) finishAcks(req kmsg.Request, resp kmsg.Response) (kmsg.Response, error) {
+// checkAcksZero returns an [*AcksError] if req is a Produce with acks=0 and a partition failed, because such a client
+// gets no response that could carry the error. Otherwise it returns resp.
+func (e *Engine) checkAcksZero(req kmsg.Request, resp kmsg.Response) (kmsg.Response, error) {
 	produce, ok := req.(*kmsg.ProduceRequest)
 	if !ok || produce.Acks != 0 {
 		return resp, nil
 	}
-	answer, ok := resp.(*kmsg.ProduceResponse)
+	produced, ok := resp.(*kmsg.ProduceResponse)
 	if !ok {
 		return resp, nil
 	}
-	for i := range answer.Topics {
-		t := &answer.Topics[i]
+	for i := range produced.Topics {
+		t := &produced.Topics[i]
 		for j := range t.Partitions {
 			if p := &t.Partitions[j]; p.ErrorCode != 0 {
 				name, _ := e.topics.name(t.TopicID) // a response of v13 has no names
@@ -232,20 +243,20 @@ func (e *Engine) finishAcks(req kmsg.Request, resp kmsg.Response) (kmsg.Response
 	return resp, nil
 }
 
-// Request makes one of the broker's own requests and waits for its answer. When ctx ends the request is cancelled.
+// Request sends one of the broker's own requests and waits for the response. The request is cancelled when ctx ends.
 func (e *Engine) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	type outcome struct {
+	type result struct {
 		resp kmsg.Response
 		err  error
 	}
 	c := e.Client(netip.AddrPort{}, "")
-	c.from.BorrowsRecords = false
-	got := make(chan outcome, 1)
-	c.Do(req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
+	c.caller.BorrowsRecords = false
+	results := make(chan result, 1)
+	c.Do(req, func(resp kmsg.Response, err error) { results <- result{resp, err} })
 	defer c.Close()
 	select {
-	case o := <-got:
-		return o.resp, o.err
+	case r := <-results:
+		return r.resp, r.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
-// Environment of the child process that is killed.
+// Environment variables of the child process that the tests kill.
 const (
 	childDir  = "ENGINE_TEST_DIR"
 	childAddr = "ENGINE_TEST_ADDR"
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// runChild is a broker of sorts: it serves an engine until it is told to stop, or killed.
+// runChild is the main function of the child process. It serves an engine until it gets SIGTERM or is killed.
 func runChild(dir, addr string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
@@ -52,7 +52,7 @@ func runChild(dir, addr string) error {
 	if err != nil {
 		return err
 	}
-	b := serveBridge(e, lis)
+	b := startTestServer(e, lis)
 	if _, err := fmt.Fprintln(os.Stdout, lis.Addr()); err != nil {
 		return err
 	}
@@ -98,9 +98,9 @@ func (c *child) end(t *testing.T, sig syscall.Signal) {
 	}
 }
 
-func TestAcknowledgedRecordsSurviveKillAndTheirProducerGoesOn(t *testing.T) {
+func TestAcknowledgedRecordsSurviveAKillAndTheProducerContinues(t *testing.T) {
 	t.Parallel()
-	dir, ctx := t.TempDir(), timeout(t)
+	dir, ctx := t.TempDir(), testContext(t)
 	c := startChild(t, dir, "127.0.0.1:0")
 	addr := c.addr
 
@@ -134,13 +134,13 @@ func TestAcknowledgedRecordsSurviveKillAndTheirProducerGoesOn(t *testing.T) {
 			})
 		}
 	}
-	// Clean stop first, so that what it saved is out of date at the kill.
+	// The clean stop comes first, so that the state it saved is outdated at the kill.
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGKILL} {
 		produce(500)
 		if err = p.Flush(ctx); err != nil {
 			t.Fatal(err)
 		}
-		produce(500) // some of these are in flight when it ends
+		produce(500) // some of these are in flight when the child exits
 		c.end(t, sig)
 		c = startChild(t, dir, addr)
 	}
@@ -178,7 +178,7 @@ func TestAcknowledgedRecordsSurviveKillAndTheirProducerGoesOn(t *testing.T) {
 
 func TestProducerWindowsAreRebuiltAfterKill(t *testing.T) {
 	t.Parallel()
-	dir, ctx := t.TempDir(), timeout(t)
+	dir, ctx := t.TempDir(), testContext(t)
 	c := startChild(t, dir, "127.0.0.1:0")
 	addr := c.addr
 	p, err := kgo.NewClient(kgo.SeedBrokers(addr))
@@ -200,7 +200,7 @@ func TestProducerWindowsAreRebuiltAfterKill(t *testing.T) {
 	}
 	send := func(sequence int32) (code int16, offset int64) {
 		t.Helper()
-		req := produce(13, "log", 0, batchtest.Make(10, id.ProducerID, id.ProducerEpoch, sequence))
+		req := produceRequest(13, "log", 0, batchtest.Make(10, id.ProducerID, id.ProducerEpoch, sequence))
 		req.Topics[0].TopicID = created.Topics[0].TopicID
 		resp, err := req.RequestWith(ctx, p)
 		if err != nil {
@@ -237,7 +237,7 @@ func TestProducerWindowsAreRebuiltAfterKill(t *testing.T) {
 
 func TestOnlyCommittedTransactionsAreReadAfterKill(t *testing.T) {
 	t.Parallel()
-	dir, ctx := t.TempDir(), timeout(t)
+	dir, ctx := t.TempDir(), testContext(t)
 	c := startChild(t, dir, "127.0.0.1:0")
 	addr := c.addr
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -295,7 +295,7 @@ func TestOnlyCommittedTransactionsAreReadAfterKill(t *testing.T) {
 	c.end(t, syscall.SIGTERM)
 }
 
-func TestAStopThatSavedNothingIsNotClean(t *testing.T) {
+func TestCloseFailsIfTheStateCannotBeSaved(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	e, err := Open(t.Context(), Options{Dir: dir, NodeID: 1, ClusterID: "one"})
@@ -306,7 +306,7 @@ func TestAStopThatSavedNothingIsNotClean(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(dir, nil, 0o600); err != nil { // nothing can be saved there
+	if err := os.WriteFile(dir, nil, 0o600); err != nil { // a file in place of the directory makes saving fail
 		t.Fatal(err)
 	}
 	if err := e.Close(); err == nil {
@@ -314,7 +314,7 @@ func TestAStopThatSavedNothingIsNotClean(t *testing.T) {
 	}
 }
 
-func TestPropertiesThatWereTakenOutAreForgotten(t *testing.T) {
+func TestRemovedPropertiesDoNotSurviveARestart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, configs := range []map[string]string{{"message.max.bytes": "100"}, nil} {
@@ -322,7 +322,7 @@ func TestPropertiesThatWereTakenOutAreForgotten(t *testing.T) {
 		if _, ok := e.TopicID("t"); !ok {
 			createTopic(t, e, "t", 1)
 		}
-		code := ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(10))).Topics[0].Partitions[0].ErrorCode
+		code := mustRequest[*kmsg.ProduceResponse](t, e, produceRequest(9, "t", 0, batchtest.Plain(10))).Topics[0].Partitions[0].ErrorCode
 		if want := map[bool]int16{true: kerr.MessageTooLarge.Code}[configs != nil]; code != want {
 			t.Errorf("with %v a produce = error %d, want %d", configs, code, want)
 		}
@@ -332,7 +332,7 @@ func TestPropertiesThatWereTakenOutAreForgotten(t *testing.T) {
 	}
 }
 
-func TestADataDirectoryServesOneBrokerOfItsCluster(t *testing.T) {
+func TestOpenRejectsALockedDirectoryAndOneOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	o := Options{Dir: dir, NodeID: 1, ClusterID: "one"}

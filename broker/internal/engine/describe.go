@@ -12,12 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// admitMetadata never creates topics (that is CreateTopics' work, by the front door), answers unknown topic ids, of
-// which the data plane would answer only one, and gives partitions in their order.
-func admitMetadata(e *Engine, req *kmsg.MetadataRequest) (passage, error) {
+// planMetadata turns off automatic topic creation, which the API layer does with CreateTopics. It responds to unknown
+// topic IDs itself, because kfake would report only one of them, and it corrects the controller and each topic.
+func planMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 	out := *req
 	out.AllowAutoTopicCreation = false
-	if req.Version == 0 { // where no topic means all, which the data plane knows as null of version 1
+	if req.Version == 0 { // in v0 an empty list means all topics; kfake needs the null list of v1 for that
 		out.Version = 1
 		if len(req.Topics) == 0 {
 			out.Topics = nil
@@ -25,9 +25,9 @@ func admitMetadata(e *Engine, req *kmsg.MetadataRequest) (passage, error) {
 	}
 	var unknown []kmsg.MetadataResponseTopic
 	if out.Topics != nil {
-		out.Topics, unknown = e.knownTopics(out.Topics, req.Version)
+		out.Topics, unknown = e.splitKnownTopics(out.Topics, req.Version)
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.MetadataResponse)
 		r.Version = req.Version
 		r.ControllerID = e.nodeID
@@ -41,7 +41,7 @@ func admitMetadata(e *Engine, req *kmsg.MetadataRequest) (passage, error) {
 
 // correctTopic marks an internal topic, sorts the partitions and fills in the replicas that clients chose.
 func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
-	t.ErrorCode, t.IsInternal = invalidName(t.ErrorCode, t.Topic), Internal(link.Deref(t.Topic))
+	t.ErrorCode, t.IsInternal = correctInvalidNameCode(t.ErrorCode, t.Topic), Internal(link.Deref(t.Topic))
 	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	id, _ := e.topics.id(link.Deref(t.Topic)) // versions before 10 have no ID
 	for i := range t.Partitions {
@@ -52,71 +52,73 @@ func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
 	}
 }
 
-// knownTopics parts what a Metadata request asks for from unknown ids, and from an empty name, which the data plane answers without one.
-func (e *Engine) knownTopics(asked []kmsg.MetadataRequestTopic, version int16) (known []kmsg.MetadataRequestTopic, unknown []kmsg.MetadataResponseTopic) {
+// splitKnownTopics splits the topics of a Metadata request into those to send to kfake and error results for the rest.
+// The rest are unknown IDs, and the empty name, for which kfake would return a null name.
+func (e *Engine) splitKnownTopics(requested []kmsg.MetadataRequestTopic, version int16) (known []kmsg.MetadataRequestTopic, unknown []kmsg.MetadataResponseTopic) {
 	const idsFrom = 10
-	known = make([]kmsg.MetadataRequestTopic, 0, len(asked)) // not nil: that would be all
+	known = make([]kmsg.MetadataRequestTopic, 0, len(requested)) // not nil, which would mean all topics
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.ErrorCode = new(""), kerr.UnknownTopicOrPartition.Code
-	empty := false
-	ids := map[[16]byte]bool{}
-	for _, t := range asked {
+	hasEmptyName := false
+	seenIDs := map[[16]byte]bool{}
+	for _, t := range requested {
 		switch {
 		case version >= idsFrom && t.TopicID != [16]byte{}:
-			if ids[t.TopicID] {
+			if seenIDs[t.TopicID] {
 				continue
 			}
-			ids[t.TopicID] = true
-			if _, there := e.topics.name(t.TopicID); there {
+			seenIDs[t.TopicID] = true
+			if _, exists := e.topics.name(t.TopicID); exists {
 				known = append(known, t)
 				continue
 			}
-			no := kmsg.NewMetadataResponseTopic()
-			no.TopicID, no.ErrorCode = t.TopicID, kerr.UnknownTopicID.Code
-			unknown = append(unknown, no)
+			failure := kmsg.NewMetadataResponseTopic()
+			failure.TopicID, failure.ErrorCode = t.TopicID, kerr.UnknownTopicID.Code
+			unknown = append(unknown, failure)
 		case t.Topic != nil && *t.Topic == "":
-			empty = true
+			hasEmptyName = true
 		default:
 			known = append(known, t)
 		}
 	}
-	if empty {
+	if hasEmptyName {
 		unknown = append(unknown, missing)
 	}
 	return known, unknown
 }
 
-// invalidName is 17 for an unknown topic that no topic could be called.
-func invalidName(code int16, name *string) int16 {
+// correctInvalidNameCode replaces UNKNOWN_TOPIC_OR_PARTITION with INVALID_TOPIC_EXCEPTION if name is not a legal topic
+// name.
+func correctInvalidNameCode(code int16, name *string) int16 {
 	if code == kerr.UnknownTopicOrPartition.Code && name != nil && kafkaconfig.CheckTopicName(*name) != "" {
 		return kerr.InvalidTopicException.Code
 	}
 	return code
 }
 
-// admitDescribeCluster names the controller that clients know.
-func admitDescribeCluster(e *Engine, req *kmsg.DescribeClusterRequest) (passage, error) {
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+// planDescribeCluster reports the engine's node as the controller, because clients may not know kfake's.
+func planDescribeCluster(e *Engine, req *kmsg.DescribeClusterRequest) (requestPlan, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeClusterResponse)
 		r.ControllerID = e.nodeID
 		return r, nil
 	}}, nil
 }
 
-// admitDescribeTopicPartitions gives the eligible leader replicas as empty lists: Java's admin dies of the null ones.
-// The data plane hangs up on a cursor that it does not like.
-func admitDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsRequest) (passage, error) {
+// planDescribeTopicPartitions rejects invalid cursors, on which kfake would close the connection, and corrects each
+// topic.
+func planDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsRequest) (requestPlan, error) {
 	if c := req.Cursor; c != nil {
 		if c.Partition < 0 {
-			return passage{}, refuse(req, kerr.InvalidRequest, "the cursor's partition is negative")
+			return requestPlan{}, refuse(req, kerr.InvalidRequest, "the cursor's partition is negative")
 		}
 		named := len(req.Topics) == 0 || c.Topic == "" || slices.ContainsFunc(req.Topics,
 			func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic })
 		if !named {
-			return passage{}, refuse(req, kerr.InvalidRequest, "the cursor's topic is not among the topics")
+			return requestPlan{}, refuse(req, kerr.InvalidRequest, "the cursor's topic is not among the topics")
 		}
 	}
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeTopicPartitionsResponse)
 		for i := range r.Topics {
 			e.correctDescribedTopic(&r.Topics[i])
@@ -125,9 +127,10 @@ func admitDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsRe
 	}}, nil
 }
 
-// correctDescribedTopic is [Engine.correctTopic] for DescribeTopicPartitions.
+// correctDescribedTopic corrects a topic of a DescribeTopicPartitions response, much like [Engine.correctTopic]. It
+// also replaces null lists of eligible leader replicas with empty ones, because Java's admin client fails on null.
 func (e *Engine) correctDescribedTopic(t *kmsg.DescribeTopicPartitionsResponseTopic) {
-	t.ErrorCode, t.IsInternal = invalidName(t.ErrorCode, t.Topic), t.ErrorCode == 0 && Internal(link.Deref(t.Topic))
+	t.ErrorCode, t.IsInternal = correctInvalidNameCode(t.ErrorCode, t.Topic), t.ErrorCode == 0 && Internal(link.Deref(t.Topic))
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		if replicas := e.chosenReplicas(t.TopicID, p.Partition); replicas != nil {
@@ -142,20 +145,20 @@ func (e *Engine) correctDescribedTopic(t *kmsg.DescribeTopicPartitionsResponseTo
 	}
 }
 
-// admitListGroups writes the filters as the data plane compares them: Java sends "Classic" and "Consumer", and since
-// Kafka 4.0 states are compared without regard to case. It also gives groups of the consumer protocol their protocol type.
-func admitListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (passage, error) {
+// planListGroups spells the filters the way kfake compares them: Java sends "Classic" and "Consumer", and Kafka ignores
+// the case of states since 4.0. It also sets the protocol type of groups that use the consumer protocol.
+func planListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (requestPlan, error) {
 	out := *req
-	out.Version = 5 // the first with group types
+	out.Version = 5 // the first version with group types
 	out.TypesFilter = make([]string, 0, len(req.TypesFilter))
 	for _, t := range req.TypesFilter {
 		out.TypesFilter = append(out.TypesFilter, strings.ToLower(t))
 	}
 	out.StatesFilter = make([]string, 0, len(req.StatesFilter))
 	for _, s := range req.StatesFilter {
-		out.StatesFilter = append(out.StatesFilter, groupState(s))
+		out.StatesFilter = append(out.StatesFilter, canonicalGroupState(s))
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ListGroupsResponse)
 		r.Version = req.Version
 		for i := range r.Groups {
@@ -167,8 +170,8 @@ func admitListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (passage, error) {
 	}}, nil
 }
 
-// groupState spells a group state as the data plane does.
-func groupState(s string) string {
+// canonicalGroupState returns a group state in kfake's capitalization. It returns an unknown state unchanged.
+func canonicalGroupState(s string) string {
 	states := []string{
 		"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead",
 	}
@@ -180,18 +183,18 @@ func groupState(s string) string {
 	return s
 }
 
-func admitDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (passage, error) {
+func planDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, link.Identity)
-	return passage{req: &out}, nil
+	return requestPlan{req: &out}, nil
 }
 
-// admitConsumerGroupDescribe gives assigned topics their names, which the data plane knows by id only. It also names the
+// planConsumerGroupDescribe adds the names of assigned topics, which kfake reports only by ID. It also fills in the
 // default assignor, and brings the assignment epoch of an empty group up to date.
-func admitConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (passage, error) {
+func planConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, link.Identity)
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupDescribeResponse)
 		for i := range r.Groups {
 			if g := &r.Groups[i]; g.ErrorCode == 0 {
@@ -202,15 +205,15 @@ func admitConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeReques
 			}
 			for j := range r.Groups[i].Members {
 				m := &r.Groups[i].Members[j]
-				e.nameAssigned(m.Assignment.TopicPartitions)
-				e.nameAssigned(m.TargetAssignment.TopicPartitions)
+				e.fillTopicNames(m.Assignment.TopicPartitions)
+				e.fillTopicNames(m.TargetAssignment.TopicPartitions)
 			}
 		}
 		return r, nil
 	}}, nil
 }
 
-func (e *Engine) nameAssigned(topics []kmsg.AssignmentTopicPartition) {
+func (e *Engine) fillTopicNames(topics []kmsg.AssignmentTopicPartition) {
 	for i := range topics {
 		if t := &topics[i]; t.Topic == "" {
 			t.Topic, _ = e.topics.name(t.TopicID)
@@ -218,30 +221,30 @@ func (e *Engine) nameAssigned(topics []kmsg.AssignmentTopicPartition) {
 	}
 }
 
-func admitShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (passage, error) {
+func planShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (requestPlan, error) {
 	out := *req
 	out.GroupIDs = link.Distinct(req.GroupIDs, link.Identity)
-	return passage{req: &out}, nil
+	return requestPlan{req: &out}, nil
 }
 
-func admitDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (passage, error) {
+func planDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
-	return passage{req: &out}, nil
+	return requestPlan{req: &out}, nil
 }
 
-func admitFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (passage, error) {
+func planFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (requestPlan, error) {
 	out := *req
 	out.CoordinatorKeys = link.Distinct(req.CoordinatorKeys, link.Identity)
-	return passage{req: &out}, nil
+	return requestPlan{req: &out}, nil
 }
 
-// admitDescribeLogDirs names the directory that the records are in, with the size of its disk.
-func admitDescribeLogDirs(e *Engine, req *kmsg.DescribeLogDirsRequest) (passage, error) {
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+// planDescribeLogDirs reports the engine's data directory and the size of its file system.
+func planDescribeLogDirs(e *Engine, req *kmsg.DescribeLogDirsRequest) (requestPlan, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeLogDirsResponse)
 		path, total, usable := e.dir.Disk()
-		if len(r.Dirs) == 0 { // a directory without partitions is one all the same
+		if len(r.Dirs) == 0 { // the directory is listed even if it has no partitions
 			r.Dirs = append(r.Dirs, kmsg.NewDescribeLogDirsResponseDir())
 		}
 		for i := range r.Dirs {

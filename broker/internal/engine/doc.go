@@ -1,9 +1,12 @@
-// Package engine is the broker's data plane: topics, records, groups and transactions.
+// Package engine stores and serves topics, records, groups and transactions. Its backend is either kfake, franz-go's
+// in-process Kafka implementation, or an upstream cluster.
 //
-// An [Engine] is opened once and gives each client connection a [Client]. A request first passes the guard, which resolves
-// topic IDs, validates record batches, bounds what the request may ask for, and responds itself where kfake would be wrong.
-// The request then leases a link to kfake or to an upstream cluster until its response arrives. The guard corrects that
-// response where kfake differs from Kafka.
+// An [Engine] is opened once and gives each client connection a [Client]. Each request is first validated and turned
+// into a plan: the engine resolves topic IDs, checks record batches, limits the size of the request, and responds
+// itself where kfake would be wrong. The client then holds a pooled connection to the backend until the response
+// arrives, and the plan corrects that response where kfake differs from Kafka. A [Host] serves an engine to other
+// brokers over TCP.
 //
-// Authorization and advertised addresses are the caller's job. Nothing invalid may reach kfake: a panic there ends the broker.
+// Authorization and advertised addresses are the job of the caller, the API layer. No invalid request may reach kfake,
+// because a panic there ends the broker.
 package engine

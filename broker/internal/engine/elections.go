@@ -7,26 +7,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// admitElectLeaders needs no election, because the first replica of every partition leads. kfake would move every leader instead. For
-// a request about all partitions, Kafka leaves out those that need none.
-func admitElectLeaders(e *Engine, req *kmsg.ElectLeadersRequest) (passage, error) {
+// planElectLeaders responds without an election, because the first replica of every partition is always its leader.
+// kfake would move every leader instead. A request for all partitions gets an empty response, because Kafka omits the
+// partitions that need no election.
+func planElectLeaders(e *Engine, req *kmsg.ElectLeadersRequest) (requestPlan, error) {
 	resp, _ := req.ResponseKind().(*kmsg.ElectLeadersResponse)
 	for _, t := range req.Topics {
 		topic := kmsg.NewElectLeadersResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
-			v := verdict{kerr.ElectionNotNeeded, "Leader election not needed for topic partition."}
+			result := rejection{kerr.ElectionNotNeeded, "Leader election not needed for topic partition."}
 			switch {
-			case e.topics.size(t.Topic) == 0:
-				v = verdict{kerr.UnknownTopicOrPartition, "No such topic as " + t.Topic}
+			case e.topics.partitionCount(t.Topic) == 0:
+				result = rejection{kerr.UnknownTopicOrPartition, "No such topic as " + t.Topic}
 			case !e.hasPartition(t.Topic, p):
-				v = verdict{kerr.UnknownTopicOrPartition, fmt.Sprintf("No such partition as %s-%d", t.Topic, p)}
+				result = rejection{kerr.UnknownTopicOrPartition, fmt.Sprintf("No such partition as %s-%d", t.Topic, p)}
 			}
-			one := kmsg.NewElectLeadersResponseTopicPartition()
-			one.Partition, one.ErrorCode, one.ErrorMessage = p, v.err.Code, &v.why
-			topic.Partitions = append(topic.Partitions, one)
+			partition := kmsg.NewElectLeadersResponseTopicPartition()
+			partition.Partition, partition.ErrorCode, partition.ErrorMessage = p, result.err.Code, &result.message
+			topic.Partitions = append(topic.Partitions, partition)
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	return passage{answer: resp}, nil
+	return requestPlan{response: resp}, nil
 }

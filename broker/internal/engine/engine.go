@@ -22,80 +22,81 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/panics"
 )
 
-// Options say how an [Engine] is opened.
+// Options configures an [Engine].
 type Options struct {
-	// Dir holds topics and records; empty keeps everything in memory.
+	// Dir is the data directory. If it is empty, everything is kept in memory.
 	Dir string
-	// NodeID is node.id: the only node that the engine's answers name.
+	// NodeID is the broker's node.id. It is the only node in an embedded engine's responses.
 	NodeID int32
-	// ClusterID is what Metadata and DescribeCluster answer. A Dir that belongs to another cluster is not opened.
+	// ClusterID is returned by Metadata and DescribeCluster. [Open] fails if Dir belongs to another cluster.
 	ClusterID string
-	// SyncWrites makes each batch durable before it is acknowledged (log.flush.interval.messages=1).
-	// Without it an acknowledged record survives the end of the process, not of the machine.
+	// SyncWrites syncs each batch to disk before it is acknowledged (log.flush.interval.messages=1). Without it, an
+	// acknowledged record survives a crash of the process, but not of the machine.
 	SyncWrites bool
 	// DefaultPartitions is num.partitions; 0 means 1.
 	DefaultPartitions int
-	// MaxPartitions bounds the partitions of all topics together: each that has records holds two files open. 0 means
-	// an eighth of the files that this process may open, and any number without Dir.
+	// MaxPartitions limits the total number of partitions, because each one with records holds two file descriptors. 0
+	// means an eighth of the process's descriptor limit, or no limit without Dir.
 	MaxPartitions int
 	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those in [Obeys].
 	BrokerConfigs map[string]string
-	// Dynamic overrides BrokerConfigs from the start, so that retention never runs on a value that was replaced.
+	// Dynamic overrides BrokerConfigs from the start, so that retention never runs with an outdated static value.
 	Dynamic DynamicConfigs
-	// Log gets the engine's own lines; nil drops them.
+	// Log receives the engine's log messages. If it is nil, they are discarded.
 	Log *slog.Logger
-	// Panics gets what panics; nil lets a panic end the process.
+	// Panics handles panics in the engine. If it is nil, a panic ends the process.
 	Panics *panics.Handler
-	// Remote is where the data plane is when it is not in this process; of the others only NodeID, Log and Panics mean anything
-	// then. nil: it is in this process.
+	// Remote selects an upstream cluster as the backend, and nil selects the embedded kfake. With Remote, the only
+	// other options that take effect are NodeID, Log and Panics.
 	Remote *upstream.Config
 
-	// hosted are the addresses of the nodes 1, 2 … of a data plane that serves several brokers, see [Listen].
-	hosted []net.Addr
+	// nodeAddrs holds the advertised addresses of the nodes 1, 2 … of a [Host]. It is set by [Listen].
+	nodeAddrs []net.Addr
 }
 
-// VersionRange is the versions of one API that can be served, both ends included.
+// VersionRange is an inclusive range of versions of one API.
 type VersionRange struct{ Min, Max int16 }
 
-// Engine is an open data plane. Safe for concurrent use.
+// Engine serves requests about topics, records, groups and transactions from its backend. It is safe for concurrent
+// use.
 type Engine struct {
 	nodeID            int32
-	nodes             []int32 // of the data plane in this process
+	nodes             []int32 // the node IDs of an embedded backend
 	defaultPartitions int
-	maxPartitions     int // 0: any number
-	// separateController tells that topics are made over links of their own, see [kfakePlane].
+	maxPartitions     int // 0 means no limit
+	// separateController is set if requests for the controller need a connection of their own. See [kfakeBackend].
 	separateController bool
 
-	panics     *panics.Handler
-	plane      link.Backend
-	remote     *upstream.Cluster // the same as plane, where that is somewhere else
-	leases     leases
-	hosted     map[int32]*leases // those of each node, where there are several
-	topics     topics
-	batches    batch.Validator
-	windows    windows
-	groups     groupConfigs
-	policies   policies
-	configs    brokerConfigs
-	rebalances rebalances
-	rules      map[int16]rule
-	versions   atomic.Pointer[map[int16]VersionRange]
+	panics         *panics.Handler
+	backend        link.Backend
+	remote         *upstream.Cluster // the same as backend if that is an upstream cluster, otherwise nil
+	pool           connPool
+	nodePools      map[int32]*connPool // on a [Host], the pool of each node
+	topics         topicIndex
+	batchValidator batch.Validator
+	windows        producerWindows
+	groupConfigs   groupConfigs
+	policies       cleanupPolicies
+	configs        brokerConfigs
+	rebalances     rebalanceHeartbeats
+	rules          map[int16]apiRule
+	versions       atomic.Pointer[map[int16]VersionRange]
 
-	assignments assignments
-	statics     staticMembers
-	outcomes    outcomes
+	assignments   replicaAssignments
+	staticMembers staticMembers
+	outcomes      txnOutcomes
 
 	dir           *datadir.Dir          // nil without Options.Dir
-	starts        *datadir.Starts       // nil for a remote data plane
+	logStarts     *datadir.Starts       // nil for an upstream cluster
 	journal       *datadir.Transactions // nil without Options.Dir
-	stopRetention func()                // nil until it runs
-	recovered     bool                  // Open succeeded: a stop after that is clean
+	stopRetention func()                // nil until retention has started
+	opened        bool                  // Open succeeded, so Close may mark the directory as clean
 	closeOnce     sync.Once
 	closeErr      error
 }
 
-// Open starts the data plane and recovers what Options.Dir holds. After a kill it reads every segment.
-// A data plane that is somewhere else is waited for until ctx ends.
+// Open starts the engine and recovers the data in Options.Dir. After a kill it reads every segment. With
+// Options.Remote, it waits until the upstream cluster is reachable or ctx ends.
 func Open(ctx context.Context, o Options) (*Engine, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -113,34 +114,34 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		defaultPartitions:  max(o.DefaultPartitions, 1),
 		maxPartitions:      o.MaxPartitions,
 		separateController: o.NodeID != 0,
-		rules:              rules(),
-		policies:           policies{changed: make(chan struct{}, 1)},
-		starts:             &datadir.Starts{},
+		rules:              embeddedRules(),
+		policies:           cleanupPolicies{changed: make(chan struct{}, 1)},
+		logStarts:          &datadir.Starts{},
 	}
 	if o.Dir != "" {
 		dir, err := datadir.Open(o.Dir, o.ClusterID, o.SyncWrites, o.Log)
 		if err != nil {
 			return nil, err
 		}
-		e.dir, e.starts, e.journal = dir, dir.Starts, dir.Transactions
+		e.dir, e.logStarts, e.journal = dir, dir.Starts, dir.Transactions
 		if e.maxPartitions == 0 {
-			e.maxPartitions = partitionsByFiles()
+			e.maxPartitions = defaultMaxPartitions()
 		}
 	}
-	plane, err := startKfake(o)
+	backend, err := startKfake(o)
 	if err != nil {
 		return nil, errors.Join(err, e.dir.Release())
 	}
-	e.plane = plane
-	e.leases.open, e.leases.linger, e.leases.maxIdle = plane.Open, linger, maxIdleLinks
-	if len(o.hosted) > 0 {
-		e.host(plane)
+	e.backend = backend
+	e.pool.open, e.pool.linger, e.pool.maxIdle = backend.Open, lingerTime, maxIdleConns
+	if len(o.nodeAddrs) > 0 {
+		e.openNodePools(backend)
 	}
-	if err = e.openConfigs(ctx, &o); err == nil {
-		err = e.learn(ctx)
+	if err = e.loadConfigs(ctx, &o); err == nil {
+		err = e.loadVersionsAndTopics(ctx)
 	}
-	if err == nil && len(o.hosted) > 0 {
-		err = e.placeAll(o.Dir)
+	if err == nil && len(o.nodeAddrs) > 0 {
+		err = e.placeAllLeaders(o.Dir)
 	}
 	if err == nil && e.dir != nil {
 		err = e.restore(ctx, o)
@@ -148,19 +149,20 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 	if err != nil {
 		return nil, errors.Join(err, e.Close())
 	}
-	e.recovered = true
+	e.opened = true
 	e.stopRetention = e.startRetention(ctx, o.Log)
 	return e, nil
 }
 
-// restore brings back what the data plane does not keep itself.
+// restore reloads the state that the engine keeps beside kfake's: producer windows, log start offsets and group
+// configs.
 func (e *Engine) restore(ctx context.Context, o Options) error {
 	e.windows.load(e.dir.Windows, e.topics.id)
 	e.dir.Windows = nil
-	if err := e.applyStarts(slices.Collect(maps.Values(e.starts.All()))); err != nil {
+	if err := e.applyLogStarts(slices.Collect(maps.Values(e.logStarts.All()))); err != nil {
 		return fmt.Errorf("restore the log start offsets: %w", err)
 	}
-	if err := e.groups.load(o.Dir); err != nil {
+	if err := e.groupConfigs.load(o.Dir); err != nil {
 		return err
 	}
 	if err := e.restoreGroupConfigs(ctx); err != nil {
@@ -169,20 +171,20 @@ func (e *Engine) restore(ctx context.Context, o Options) error {
 	return nil
 }
 
-// learn asks the data plane what it can do and which topics it has.
-func (e *Engine) learn(ctx context.Context) error {
-	offers := kmsg.NewPtrApiVersionsRequest()
-	offers.SetVersion(0)
-	resp, err := e.ask(ctx, offers)
+// loadVersionsAndTopics requests the backend's API versions and topics, and records them.
+func (e *Engine) loadVersionsAndTopics(ctx context.Context) error {
+	versionsReq := kmsg.NewPtrApiVersionsRequest()
+	versionsReq.SetVersion(0)
+	resp, err := e.rawRequest(ctx, versionsReq)
 	if err != nil {
 		return fmt.Errorf("request the engine's API versions: %w", err)
 	}
-	has, _ := resp.(*kmsg.ApiVersionsResponse)
-	e.versions.Store(new(e.offer(has)))
+	versions, _ := resp.(*kmsg.ApiVersionsResponse)
+	e.versions.Store(new(e.supportedVersions(versions)))
 
-	all := kmsg.NewPtrMetadataRequest()
-	all.SetVersion(12)
-	resp, err = e.ask(ctx, all)
+	metadataReq := kmsg.NewPtrMetadataRequest()
+	metadataReq.SetVersion(12)
+	resp, err = e.rawRequest(ctx, metadataReq)
 	if err != nil {
 		return fmt.Errorf("request the engine's topics: %w", err)
 	}
@@ -195,51 +197,52 @@ func (e *Engine) learn(ctx context.Context) error {
 	return nil
 }
 
-// ask makes one unguarded request and waits for its answer.
-func (e *Engine) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	return askOver(ctx, func() (link.Conn, error) { return e.plane.Open(false) }, req)
+// rawRequest sends a request to the backend without validation or correction, and waits for the response.
+func (e *Engine) rawRequest(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	return requestOnNewConn(ctx, func() (link.Conn, error) { return e.backend.Open(false) }, req)
 }
 
-func askOver(ctx context.Context, open func() (link.Conn, error), req kmsg.Request) (kmsg.Response, error) {
-	type outcome struct {
+// requestOnNewConn calls [sendOnNewConn], and waits for the response or for the end of ctx.
+func requestOnNewConn(ctx context.Context, open func() (link.Conn, error), req kmsg.Request) (kmsg.Response, error) {
+	type result struct {
 		resp kmsg.Response
 		err  error
 	}
-	got := make(chan outcome, 1)
-	sendOver(open, link.Caller{}, req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
+	results := make(chan result, 1)
+	sendOnNewConn(open, link.Caller{}, req, func(resp kmsg.Response, err error) { results <- result{resp, err} })
 	select {
-	case o := <-got:
-		return o.resp, o.err
+	case r := <-results:
+		return r.resp, r.err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 }
 
-// sendOver makes one unguarded request over a link of its own.
-func sendOver(open func() (link.Conn, error), from link.Caller, req kmsg.Request, answer func(kmsg.Response, error)) {
-	l, err := open()
+// sendOnNewConn sends a request without validation on a new connection, which it closes after the response.
+func sendOnNewConn(open func() (link.Conn, error), caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
+	conn, err := open()
 	if err != nil {
-		go answer(nil, err)
+		go callback(nil, err)
 		return
 	}
-	l.Send(from, req, func(resp kmsg.Response, err error) {
-		l.Disconnect()
-		answer(resp, err)
+	conn.Send(caller, req, func(resp kmsg.Response, err error) {
+		conn.Disconnect()
+		callback(resp, err)
 	})
 }
 
-// Close answers what is in flight with an error, saves the state and ends every goroutine of the engine.
+// Close fails the requests in flight, saves the state and stops the engine's goroutines.
 func (e *Engine) Close() error {
 	e.closeOnce.Do(func() {
 		if e.stopRetention != nil {
 			e.stopRetention()
 		}
-		e.leases.close()
-		for _, l := range e.hosted {
-			l.close()
+		e.pool.close()
+		for _, pool := range e.nodePools {
+			pool.close()
 		}
-		e.closeErr = e.plane.Close()
-		if e.closeErr == nil && e.recovered && e.panics.Err() == nil { // after a fatal panic, the next start repairs as after a kill
+		e.closeErr = e.backend.Close()
+		if e.closeErr == nil && e.opened && e.panics.Err() == nil { // after a fatal panic, the next start repairs as after a kill
 			e.closeErr = e.dir.MarkClean()
 		}
 		e.closeErr = errors.Join(e.closeErr, e.dir.Release())
@@ -247,21 +250,22 @@ func (e *Engine) Close() error {
 	return e.closeErr
 }
 
-// Versions tells what [Client.Do] can serve; the map is the caller's. A key that is absent is refused. Those of a data
-// plane somewhere else may change: [Remote].Changed is called then.
+// Versions returns a copy of the API versions that [Client.Do] accepts, by API key. Other requests are rejected. The
+// versions of an upstream cluster can change, which [upstream.Config] has a callback for.
 func (e *Engine) Versions() map[int16]VersionRange { return maps.Clone(*e.versions.Load()) }
 
-// Client returns the engine for one front-door connection from remote, which group members are described with.
+// Client returns a [Client] for one client connection. remote is the client's address, which an embedded engine reports
+// as the host of a group member.
 func (e *Engine) Client(remote netip.AddrPort, clientID string) *Client {
-	return &Client{engine: e, leases: &e.leases, from: link.Caller{Addr: remote, ClientID: clientID, BorrowsRecords: true}}
+	return &Client{engine: e, pool: &e.pool, caller: link.Caller{Addr: remote, ClientID: clientID, BorrowsRecords: true}}
 }
 
-// TopicName resolves a topic id, without blocking. Of a data plane somewhere else it knows what it last saw; who wants to know
-// more asks it for the id.
+// TopicName returns the name of a topic ID, without blocking. For an upstream cluster it uses the last known topics. A
+// caller that needs a current result must send a Metadata request for the ID.
 func (e *Engine) TopicName(id [16]byte) (string, bool) { return e.topics.name(id) }
 
-// TopicID resolves a topic name, without blocking. Of a data plane somewhere else it knows what it last saw, and looks again soon
-// when it does not know a name.
+// TopicID returns the ID of a topic, without blocking. For an upstream cluster it uses the last known topics, and
+// requests a refresh if the name is unknown.
 func (e *Engine) TopicID(name string) ([16]byte, bool) {
 	id, ok := e.topics.id(name)
 	if !ok && e.remote != nil {
@@ -270,20 +274,21 @@ func (e *Engine) TopicID(name string) ([16]byte, bool) {
 	return id, ok
 }
 
-// TopicChanges counts how often a topic came or went: as long as it is the same, so are [Engine.TopicNames].
+// TopicChanges returns a counter that grows whenever a topic is added or removed. While it stays the same, so does
+// [Engine.TopicNames].
 func (e *Engine) TopicChanges() uint64 {
 	e.topics.mu.RLock()
 	defer e.topics.mu.RUnlock()
 	return e.topics.changes
 }
 
-// TopicNames lists the topics, in no order.
-func (e *Engine) TopicNames() []string { return e.topics.all() }
+// TopicNames returns the names of all topics, in no particular order.
+func (e *Engine) TopicNames() []string { return e.topics.allNames() }
 
-// Partitions is how many partitions a topic has; 0 where there is none of that name.
-func (e *Engine) Partitions(topic string) int { return e.topics.size(topic) }
+// Partitions returns a topic's partition count, or 0 if the topic is unknown.
+func (e *Engine) Partitions(topic string) int { return e.topics.partitionCount(topic) }
 
-// LogDir is the directory that the records are in, as clients are told it; "" where they are somewhere else.
+// LogDir returns the log directory that is reported to clients, or "" for an upstream cluster.
 func (e *Engine) LogDir() string {
 	if e.remote != nil {
 		return ""
@@ -292,12 +297,12 @@ func (e *Engine) LogDir() string {
 	return path
 }
 
-// partitionsByFiles is how many partitions leave most of the files that this process may open to others.
-func partitionsByFiles() int {
-	const share = 8
+// defaultMaxPartitions derives a partition limit from RLIMIT_NOFILE that leaves most file descriptors for other uses.
+func defaultMaxPartitions() int {
+	const descriptorsPerPartition = 8
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return maxNewPartitions
 	}
-	return int(min(limit.Cur, 1<<30) / share)
+	return int(min(limit.Cur, 1<<30) / descriptorsPerPartition)
 }

@@ -26,8 +26,8 @@ func TestAClientProducesAndConsumesInAGroup(t *testing.T) {
 		t.Run(fmt.Sprintf("node %d", node), func(t *testing.T) {
 			t.Parallel()
 			e := openEngine(t, Options{NodeID: node})
-			b := newBridge(t, e)
-			ctx := timeout(t)
+			b := newTestServer(t, e)
+			ctx := testContext(t)
 			createTopic(t, e, "orders", 3)
 
 			p := b.client(t)
@@ -77,8 +77,8 @@ func TestAClientProducesAndConsumesInAGroup(t *testing.T) {
 func TestTransactionsCommitAndAbort(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
-	b := newBridge(t, e)
-	ctx := timeout(t)
+	b := newTestServer(t, e)
+	ctx := testContext(t)
 	createTopic(t, e, "tx", 1)
 	p := b.client(t, kgo.TransactionalID("writer"), kgo.DefaultProduceTopic("tx"))
 	for _, commit := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
@@ -107,7 +107,7 @@ func TestTransactionsCommitAndAbort(t *testing.T) {
 	}
 }
 
-func TestIdleClientsHoldNoLink(t *testing.T) {
+func TestIdleClientsHoldNoConnection(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	clients := make([]*Client, 200)
@@ -123,69 +123,69 @@ func TestIdleClientsHoldNoLink(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	plane := e.plane.(*kfakePlane)
-	testenv.Eventually(t, "only idle links are left", func() bool { return plane.count() == e.leases.idleLinks() })
-	if n := plane.count(); n > maxIdleLinks {
-		t.Errorf("%d links are kept, want at most %d", n, maxIdleLinks)
+	backend := e.backend.(*kfakeBackend)
+	testenv.Eventually(t, "only idle links are left", func() bool { return backend.connCount() == e.pool.idleCount() })
+	if n := backend.connCount(); n > maxIdleConns {
+		t.Errorf("%d links are kept, want at most %d", n, maxIdleConns)
 	}
 	for _, c := range clients {
 		c.Close()
 	}
 }
 
-func TestAClientThatAsksAgainKeepsItsLink(t *testing.T) {
+func TestAnActiveClientKeepsItsConnection(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
-	e.leases.linger = time.Hour
+	e.pool.linger = time.Hour
 	c := e.Client(netip.AddrPort{}, "c")
 	defer c.Close()
 	var first link.Conn
 	for i := range 10 {
 		do(t, c, kmsg.NewPtrListGroupsRequest())
 		if i == 0 {
-			first = c.lease.link
+			first = c.lease.conn
 		}
-		if c.lease.link != first {
+		if c.lease.conn != first {
 			t.Fatalf("request %d went over another link", i)
 		}
 	}
-	if n := e.plane.(*kfakePlane).count(); n != 1 {
+	if n := e.backend.(*kfakeBackend).connCount(); n != 1 {
 		t.Errorf("%d links are open, want 1", n)
 	}
 }
 
-func TestAVanishedClientCancelsItsLongPoll(t *testing.T) {
+func TestClosingAClientCancelsItsLongPoll(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "empty", 1)
 	c := e.Client(netip.AddrPort{}, "c")
 	got := make(chan error, 1)
-	c.Do(fetch("empty", time.Minute), func(_ kmsg.Response, err error) { got <- err })
-	plane := e.plane.(*kfakePlane)
-	testenv.Eventually(t, "the fetch holds a link", func() bool { return plane.count()-e.leases.idleLinks() == 1 })
+	c.Do(fetchRequest("empty", time.Minute), func(_ kmsg.Response, err error) { got <- err })
+	backend := e.backend.(*kfakeBackend)
+	testenv.Eventually(t, "the fetch holds a link", func() bool { return backend.connCount()-e.pool.idleCount() == 1 })
 	c.Close()
 	select {
 	case err := <-got:
 		if !errors.Is(err, link.ErrClosed) {
 			t.Errorf("done got %v, want %v", err, link.ErrClosed)
 		}
-	case <-timeout(t).Done():
+	case <-testContext(t).Done():
 		t.Fatal("the fetch was not cancelled")
 	}
-	testenv.Eventually(t, "its link is closed", func() bool { return plane.count() == e.leases.idleLinks() })
+	testenv.Eventually(t, "its link is closed", func() bool { return backend.connCount() == e.pool.idleCount() })
 	c.Do(kmsg.NewPtrListGroupsRequest(), func(_ kmsg.Response, err error) { got <- err })
 	if err := <-got; !errors.Is(err, link.ErrClosed) {
 		t.Errorf("Do() after Close = %v, want %v", err, link.ErrClosed)
 	}
 }
 
-func TestALongPollDelaysNobodyElse(t *testing.T) {
+func TestALongPollDoesNotDelayOtherClients(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "empty", 1)
 	for range 100 {
 		c := e.Client(netip.AddrPort{}, "c")
-		c.Do(fetch("empty", time.Hour), func(kmsg.Response, error) {})
+		c.Do(fetchRequest("empty", time.Hour), func(kmsg.Response, error) {})
 		t.Cleanup(c.Close)
 	}
 	c := e.Client(netip.AddrPort{}, "c")
@@ -193,7 +193,7 @@ func TestALongPollDelaysNobodyElse(t *testing.T) {
 	do(t, c, kmsg.NewPtrListGroupsRequest())
 }
 
-func TestACallbackThatBlocksHoldsUpItsOwnClientOnly(t *testing.T) {
+func TestABlockingCallbackDelaysOnlyItsOwnClient(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	release := make(chan struct{})
@@ -207,31 +207,31 @@ func TestACallbackThatBlocksHoldsUpItsOwnClientOnly(t *testing.T) {
 		})
 	}
 	testenv.Eventually(t, "the links of the 50 have lingered", func() bool {
-		e.leases.mu.Lock()
-		defer e.leases.mu.Unlock()
-		return e.leases.oldest == nil
+		e.pool.mu.Lock()
+		defer e.pool.mu.Unlock()
+		return e.pool.oldest == nil
 	})
 	for range 50 {
-		ask[*kmsg.ListGroupsResponse](t, e, kmsg.NewPtrListGroupsRequest())
+		mustRequest[*kmsg.ListGroupsResponse](t, e, kmsg.NewPtrListGroupsRequest())
 	}
 	close(release)
 	blocked.Wait()
 }
 
-func TestALinkThatCarriedMuchIsNotKept(t *testing.T) {
+func TestAConnectionIsNotPooledAfterALargeResponse(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
-	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Make(10_000, -1, -1, -1)))
-	testenv.Eventually(t, "the producer's link is idle", func() bool { return e.leases.idleLinks() == 1 })
-	resp := ask[*kmsg.FetchResponse](t, e, fetch("t", 0))
-	if n := len(resp.Topics[0].Partitions[0].RecordBatches); n < bulkyAnswer {
+	mustRequest[*kmsg.ProduceResponse](t, e, produceRequest(9, "t", 0, batchtest.Make(10_000, -1, -1, -1)))
+	testenv.Eventually(t, "the producer's link is idle", func() bool { return e.pool.idleCount() == 1 })
+	resp := mustRequest[*kmsg.FetchResponse](t, e, fetchRequest("t", 0))
+	if n := len(resp.Topics[0].Partitions[0].RecordBatches); n < largeResponseSize {
 		t.Fatalf("the answer has %d bytes only", n)
 	}
-	testenv.Eventually(t, "the consumer's link is closed", func() bool { return e.plane.(*kfakePlane).count() == 0 })
+	testenv.Eventually(t, "the consumer's link is closed", func() bool { return e.backend.(*kfakeBackend).connCount() == 0 })
 }
 
-func TestAClientMayAskAgainFromItsCallback(t *testing.T) {
+func TestAClientMaySendFromItsCallback(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	c := e.Client(netip.AddrPort{}, "c")
@@ -252,16 +252,16 @@ func TestAClientMayAskAgainFromItsCallback(t *testing.T) {
 		t.Errorf("Do() from a callback = %v", err)
 	}
 	got := make(chan error, 2)
-	c.Do(fetch("missing", 0), func(_ kmsg.Response, err error) { got <- err })
-	c.Do(fetch("missing", 0), func(_ kmsg.Response, err error) { got <- err })
+	c.Do(fetchRequest("missing", 0), func(_ kmsg.Response, err error) { got <- err })
+	c.Do(fetchRequest("missing", 0), func(_ kmsg.Response, err error) { got <- err })
 	first, second := <-got, <-got
 	if !errors.Is(first, link.ErrBusy) && !errors.Is(second, link.ErrBusy) && (first != nil || second != nil) {
 		t.Errorf("two requests at once = %v and %v, want the second answered or refused", first, second)
 	}
 }
 
-// joinShares makes a client a member of a share group that subscribes to the topic shared.
-func joinShares(t *testing.T, c *Client) *kmsg.ShareGroupHeartbeatRequest {
+// joinShareGroup makes a client a member of a share group that subscribes to the topic "shared".
+func joinShareGroup(t *testing.T, c *Client) *kmsg.ShareGroupHeartbeatRequest {
 	t.Helper()
 	beat := kmsg.NewPtrShareGroupHeartbeatRequest()
 	beat.Version = 1
@@ -272,15 +272,15 @@ func joinShares(t *testing.T, c *Client) *kmsg.ShareGroupHeartbeatRequest {
 	return beat
 }
 
-func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
+func TestAnOpenShareSessionKeepsItsConnection(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
-	e.leases.linger = time.Millisecond
+	e.pool.linger = time.Millisecond
 	id := createTopic(t, e, "shared", 1)
 	c := e.Client(netip.AddrPort{}, "c")
 	defer c.Close()
 
-	beat := joinShares(t, c)
+	beat := joinShareGroup(t, c)
 	share := func(epoch int32) int16 {
 		req := kmsg.NewPtrShareFetchRequest()
 		req.Version = 1
@@ -299,18 +299,18 @@ func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
 		return do(t, c, req).(*kmsg.ShareFetchResponse).ErrorCode
 	}
 	held := func() link.Conn {
-		e.leases.mu.Lock()
-		defer e.leases.mu.Unlock()
-		return c.lease.link
+		e.pool.mu.Lock()
+		defer e.pool.mu.Unlock()
+		return c.lease.conn
 	}
 	if code := share(0); code != 0 {
 		t.Fatalf("opening the session = error %d", code)
 	}
 	first := held()
 	testenv.Eventually(t, "other leases have ended", func() bool {
-		e.leases.mu.Lock()
-		defer e.leases.mu.Unlock()
-		return e.leases.oldest == nil
+		e.pool.mu.Lock()
+		defer e.pool.mu.Unlock()
+		return e.pool.oldest == nil
 	})
 	if held() == nil || held() != first {
 		t.Fatal("the link was given away while a share session is open")
@@ -324,14 +324,14 @@ func TestAnOpenShareSessionKeepsItsLink(t *testing.T) {
 	testenv.Eventually(t, "the link is given back after the session", func() bool { return held() == nil })
 }
 
-// Java's share consumer rejects a whole answer for null, and loses what it had.
+// Java's share consumer rejects a whole response if it has null records, and loses the other records in it.
 func TestAPartitionOfAShareFetchHasNoNullRecords(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "shared", 1)
 	c := e.Client(netip.AddrPort{}, "c")
 	defer c.Close()
-	beat := joinShares(t, c)
+	beat := joinShareGroup(t, c)
 	req := kmsg.NewPtrShareFetchRequest()
 	req.Version, req.GroupID, req.MemberID, req.MaxBytes, req.MaxRecords = 1, &beat.GroupID, &beat.MemberID, 1<<20, 100
 	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: [16]byte{1}, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
@@ -341,7 +341,7 @@ func TestAPartitionOfAShareFetchHasNoNullRecords(t *testing.T) {
 	}
 }
 
-func TestClientHostsAreSpelledAsJavaDoes(t *testing.T) {
+func TestClientHostsAreFormattedAsInJava(t *testing.T) {
 	t.Parallel()
 	for addr, want := range map[string]string{
 		"10.0.0.5": "/10.0.0.5", "::ffff:10.0.0.5": "/10.0.0.5", "::1": "/0:0:0:0:0:0:0:1", "fd00:1::a": "/fd00:1:0:0:0:0:0:a",
@@ -360,13 +360,13 @@ func TestMembersAreDescribedWithTheClientsAddress(t *testing.T) {
 	e := openEngine(t, Options{NodeID: 1})
 	c := e.Client(netip.MustParseAddrPort("10.0.0.5:4711"), "sarah")
 	defer c.Close()
-	join := joinGroup("g", "range")
+	join := joinGroupRequest("g", "range")
 	if r := do(t, c, join).(*kmsg.JoinGroupResponse); r.ErrorCode != 0 {
 		t.Fatalf("join = error %d", r.ErrorCode)
 	}
 	describe := kmsg.NewPtrDescribeGroupsRequest()
 	describe.Groups = []string{"g", "g"}
-	resp := ask[*kmsg.DescribeGroupsResponse](t, e, describe)
+	resp := mustRequest[*kmsg.DescribeGroupsResponse](t, e, describe)
 	if len(resp.Groups) != 1 {
 		t.Fatalf("a group named twice was described %d times, want once", len(resp.Groups))
 	}
@@ -376,12 +376,12 @@ func TestMembersAreDescribedWithTheClientsAddress(t *testing.T) {
 	}
 }
 
-func TestAcksZeroTellsItsFailure(t *testing.T) {
+func TestAFailedProduceWithAcksZeroReturnsAcksError(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "there", 1)
 	for topic, want := range map[string]int16{"there": 0, "missing": kerr.UnknownTopicOrPartition.Code} {
-		req := produce(11, topic, 0, batchtest.Plain(1))
+		req := produceRequest(11, topic, 0, batchtest.Plain(1))
 		req.Acks = 0
 		_, err := e.Request(t.Context(), req)
 		var acks *AcksError
@@ -401,18 +401,18 @@ func TestARequestEndsWithItsContext(t *testing.T) {
 	createTopic(t, e, "empty", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := e.Request(ctx, fetch("empty", time.Hour)); !errors.Is(err, context.Canceled) {
+	if _, err := e.Request(ctx, fetchRequest("empty", time.Hour)); !errors.Is(err, context.Canceled) {
 		t.Errorf("Request(cancelled) = %v, want %v", err, context.Canceled)
 	}
 }
 
-func TestCloseAnswersWhatIsInFlight(t *testing.T) {
+func TestCloseFailsRequestsInFlight(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1, Dir: t.TempDir()})
 	createTopic(t, e, "empty", 1)
 	got := make(chan error, 50)
 	for range cap(got) {
-		e.Client(netip.AddrPort{}, "c").Do(fetch("empty", time.Hour), func(_ kmsg.Response, err error) { got <- err })
+		e.Client(netip.AddrPort{}, "c").Do(fetchRequest("empty", time.Hour), func(_ kmsg.Response, err error) { got <- err })
 	}
 	if err := e.Close(); err != nil {
 		t.Fatal(err)
@@ -423,7 +423,7 @@ func TestCloseAnswersWhatIsInFlight(t *testing.T) {
 			if err == nil {
 				t.Error("a fetch in flight was answered without an error")
 			}
-		case <-timeout(t).Done():
+		case <-testContext(t).Done():
 			t.Fatal("a fetch in flight was not answered")
 		}
 	}
@@ -432,7 +432,7 @@ func TestCloseAnswersWhatIsInFlight(t *testing.T) {
 	}
 }
 
-// do makes one request of a client and waits for its answer.
+// do sends one request through a client and waits for the response. It fails the test on an error.
 func do(tb testing.TB, c *Client, req kmsg.Request) kmsg.Response {
 	tb.Helper()
 	resp, err := doErr(tb, c, req)
@@ -453,13 +453,13 @@ func doErr(tb testing.TB, c *Client, req kmsg.Request) (kmsg.Response, error) {
 	select {
 	case o := <-got:
 		return o.resp, o.err
-	case <-timeout(tb).Done():
+	case <-testContext(tb).Done():
 		tb.Fatalf("Do(key %d) was not answered", req.Key())
 		return nil, nil
 	}
 }
 
-func fetch(topic string, wait time.Duration) *kmsg.FetchRequest {
+func fetchRequest(topic string, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = 11
 	req.MaxWaitMillis, req.MinBytes = int32(wait.Milliseconds()), 1
@@ -472,7 +472,7 @@ func fetch(topic string, wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
-func produce(version int16, topic string, partition int32, records []byte) *kmsg.ProduceRequest {
+func produceRequest(version int16, topic string, partition int32, records []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = version, -1, 1000
 	t := kmsg.NewProduceRequestTopic()
@@ -484,15 +484,15 @@ func produce(version int16, topic string, partition int32, records []byte) *kmsg
 	return req
 }
 
-// count tells how many links are open.
-func (p *kfakePlane) count() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.links)
+// connCount returns the number of open connections.
+func (b *kfakeBackend) connCount() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.conns)
 }
 
-// idleLinks counts the links without a lessee.
-func (p *leases) idleLinks() int {
+// idleCount returns the number of idle connections.
+func (p *connPool) idleCount() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.idle)

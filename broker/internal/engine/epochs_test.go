@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
-func TestAnEpochThatNothingFollowedEndsWithTheLog(t *testing.T) {
+func TestAnEpochWithoutLaterRecordsEndsAtTheLogEnd(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	open := func() *Engine {
@@ -20,8 +20,8 @@ func TestAnEpochThatNothingFollowedEndsWithTheLog(t *testing.T) {
 	}
 	e := open()
 	createTopic(t, e, "t", 1)
-	ask[*kmsg.ProduceResponse](t, e, produce(9, "t", 0, batchtest.Plain(3)))
-	for range 3 { // each start is an epoch
+	mustRequest[*kmsg.ProduceResponse](t, e, produceRequest(9, "t", 0, batchtest.Plain(3)))
+	for range 3 { // each start raises the leader epoch
 		if err := e.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -32,13 +32,13 @@ func TestAnEpochThatNothingFollowedEndsWithTheLog(t *testing.T) {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		req.Version, req.ReplicaID = 4, -1
 		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: epoch}}}}
-		p := ask[*kmsg.OffsetForLeaderEpochResponse](t, e, req).Topics[0].Partitions[0]
+		p := mustRequest[*kmsg.OffsetForLeaderEpochResponse](t, e, req).Topics[0].Partitions[0]
 		return p.LeaderEpoch, p.EndOffset
 	}
 	latest := kmsg.NewPtrListOffsetsRequest()
 	latest.Version, latest.ReplicaID = 6, -1
 	latest.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}
-	now := ask[*kmsg.ListOffsetsResponse](t, e, latest).Topics[0].Partitions[0].LeaderEpoch
+	now := mustRequest[*kmsg.ListOffsetsResponse](t, e, latest).Topics[0].Partitions[0].LeaderEpoch
 	if now < 2 {
 		t.Fatalf("the present epoch is %d, want one for each start", now)
 	}

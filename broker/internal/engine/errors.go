@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// RefusedError says that the guard refused a whole request. The front door answers Code in the request's own shape.
+// RefusedError means that the engine rejected a whole request. The API layer returns Code in a response of the
+// request's type.
 type RefusedError struct {
 	Key  int16
 	Code int16 // a Kafka error code
@@ -17,8 +18,8 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("request with key %d refused: %s: %s", e.Key, kerr.TypedErrorForCode(e.Code).Message, e.Why)
 }
 
-// AcksError says that a Produce with acks=0 failed; Kafka closes the connection then. It names the first partition
-// that failed.
+// AcksError means that a Produce with acks=0 failed. It names the first failed partition. Kafka closes the client's
+// connection in that case.
 type AcksError struct {
 	Topic     string
 	Partition int32

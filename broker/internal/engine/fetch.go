@@ -12,72 +12,75 @@ import (
 )
 
 const (
-	// maxWait bounds a long poll. The data plane goes on remembering one whose client vanished.
-	maxWait = 60_000
-	// readCommitted is the isolation level of that name.
+	// maxWaitMillis limits a long poll, because kfake keeps one waiting even after its client has disconnected.
+	maxWaitMillis = 60_000
+	// readCommitted is the value of the isolation level read_committed.
 	readCommitted = 1
 )
 
-// admitFetch ends fetch sessions: an incremental fetch names no topic, so that what its client may read would not be
-// asked again. Clients that are answered session id 0 send full fetches.
-func admitFetch(e *Engine, req *kmsg.FetchRequest) (passage, error) {
+// planFetch limits a Fetch request's wait time and size, and disables fetch sessions. An incremental fetch does not
+// name its topics, so the client's permissions could not be checked again. A client that gets session ID 0 sends full
+// fetches.
+func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 	n := len(req.Topics)
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
 	if n > maxElements {
-		return passage{}, refuse(req, kerr.InvalidRequest, "too many elements")
+		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
 	if req.Version >= 7 && req.SessionEpoch > 0 {
 		resp, _ := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = kerr.FetchSessionIDNotFound.Code
-		return passage{answer: resp}, nil
+		return requestPlan{response: resp}, nil
 	}
 	out := *req
 	out.ReplicaID = -1
 	out.ReplicaState = kmsg.NewFetchRequestReplicaState()
 	out.SessionID, out.SessionEpoch, out.ForgottenTopics = 0, -1, nil
-	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWait)
+	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWaitMillis)
 	out.MaxBytes = min(max(out.MaxBytes, 0), link.MaxFetchBytes)
 	if req.Version < 3 {
 		out.MaxBytes = link.MaxFetchBytes
 	}
 	if e.remote == nil {
-		const withLogStart = 5 // which clampStable needs
-		out.Version = max(req.Version, withLogStart)
-		return passage{req: &out, then: func(resp kmsg.Response) (passage, error) {
+		const logStartFrom = 5 // clampLastStableOffsets needs the log start offset
+		out.Version = max(req.Version, logStartFrom)
+		return requestPlan{req: &out, next: func(resp kmsg.Response) (requestPlan, error) {
 			r, _ := resp.(*kmsg.FetchResponse)
 			r.Version = req.Version
 			return completeFetch(&out, r), nil
 		}}, nil
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.FetchResponse)
 		r.SessionID = 0
 		return r, nil
 	}}, nil
 }
 
-// When a response reaches MaxBytes, kfake stops in the middle of a partition: it omits all later partitions, for which clients
-// discard the response, and that partition's aborted transactions, so that clients deliver aborted records. A second Fetch
-// gets what is missing. It has no MaxBytes, and partition limits that let it read no more than the first did, or one batch.
+// When a response reaches MaxBytes, kfake stops in the middle of a partition. It omits all later partitions, which
+// makes clients discard the response. It also omits that partition's aborted transactions, which makes clients deliver
+// aborted records. A second Fetch gets the missing parts. It has no overall size limit, and its partition limits allow
+// only the bytes that are read again, or else one batch.
 
-// completeFetch returns the passage that completes kfake's response to req.
-func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) passage {
-	answered := 0 // the first partitions of req: kfake works in that order
+// completeFetch returns the plan that completes kfake's response to req.
+func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan {
+	// the number of partitions in resp; these are the first ones of req, because kfake works in that order
+	returned := 0
 	for i := range resp.Topics {
-		answered += len(resp.Topics[i].Partitions)
+		returned += len(resp.Topics[i].Partitions)
 	}
-	again := 0 // how many bytes of the last of them are read again
-	if req.IsolationLevel == readCommitted && answered > 0 {
-		if again = takeBack(resp, &withoutFirst(req, answered-1).Topics[0]); again > 0 {
-			answered--
+	rereadBytes := 0 // how many bytes of the last returned partition must be read again
+	if req.IsolationLevel == readCommitted && returned > 0 {
+		if rereadBytes = removePartitionToReread(resp, &withoutFirstPartitions(req, returned-1).Topics[0]); rereadBytes > 0 {
+			returned--
 		}
 	}
-	rest := withoutFirst(req, answered)
+	rest := withoutFirstPartitions(req, returned)
 	if len(rest.Topics) == 0 || resp.ErrorCode != 0 {
-		clampStable(resp)
-		return passage{answer: resp}
+		clampLastStableOffsets(resp)
+		return requestPlan{response: resp}
 	}
 	rest.MaxWaitMillis, rest.MinBytes, rest.MaxBytes = 0, 0, math.MaxInt32
 	for i := range rest.Topics {
@@ -87,17 +90,18 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) passage {
 			t.Partitions[j].PartitionMaxBytes = 0
 		}
 	}
-	rest.Topics[0].Partitions[0].PartitionMaxBytes = int32(again)
-	return fetchRest(rest, resp, again > 0)
+	rest.Topics[0].Partitions[0].PartitionMaxBytes = int32(rereadBytes)
+	return fetchRest(rest, resp, rereadBytes > 0)
 }
 
-// takeBack removes the last partition of a topic from resp if it must be read again, and returns the size of its records.
-func takeBack(resp *kmsg.FetchResponse, asked *kmsg.FetchRequestTopic) int {
+// removePartitionToReread removes the requested topic's last partition from resp if it may lack aborted transactions.
+// It returns the size of that partition's records, or 0 if it removed nothing.
+func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequestTopic) int {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.FetchResponseTopic) bool {
 		if resp.Version >= link.FirstFetchByID {
-			return t.TopicID == asked.TopicID
+			return t.TopicID == requested.TopicID
 		}
-		return t.Topic == asked.Topic
+		return t.Topic == requested.Topic
 	})
 	if i < 0 {
 		return 0
@@ -112,7 +116,7 @@ func takeBack(resp *kmsg.FetchResponse, asked *kmsg.FetchRequestTopic) int {
 	return size
 }
 
-// mayLackAborted reports whether kfake may have stopped in a partition before it listed aborted transactions that matter.
+// mayLackAborted reports whether kfake may have stopped in this partition before listing its aborted transactions.
 func mayLackAborted(p *kmsg.FetchResponseTopicPartition) bool {
 	transactional, end := false, int64(0)
 	for b := range batch.All(p.RecordBatches) {
@@ -121,31 +125,32 @@ func mayLackAborted(p *kmsg.FetchResponseTopicPartition) bool {
 	return transactional && len(p.AbortedTransactions) == 0 && end < p.LastStableOffset
 }
 
-// fetchRest adds the partitions of rest to resp. Only the first may keep its records.
-func fetchRest(rest *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirst bool) passage {
-	return passage{req: rest, then: func(got kmsg.Response) (passage, error) {
+// fetchRest returns a plan that fetches the partitions of rest and adds them to resp. It drops their records, except
+// for those of the first partition if keepFirst is set.
+func fetchRest(rest *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirst bool) requestPlan {
+	return requestPlan{req: rest, next: func(got kmsg.Response) (requestPlan, error) {
 		r, _ := got.(*kmsg.FetchResponse)
-		answered := 0
+		returned := 0
 		for _, t := range r.Topics {
 			for i := range t.Partitions {
-				answered++
-				if answered > 1 || !keepFirst {
+				returned++
+				if returned > 1 || !keepFirst {
 					t.Partitions[i].RecordBatches, t.Partitions[i].AbortedTransactions = []byte{}, nil
 				}
 			}
 		}
-		mergeFetched(resp, r)
-		// kfake counts the batches that it leaves out too, so thousands of partitions can exceed even this MaxBytes.
-		if next := withoutFirst(rest, answered); answered > 0 && len(next.Topics) > 0 {
+		mergeFetchResponses(resp, r)
+		// kfake also counts the batches that it omits, so thousands of partitions can exceed even this MaxBytes.
+		if next := withoutFirstPartitions(rest, returned); returned > 0 && len(next.Topics) > 0 {
 			return fetchRest(next, resp, false), nil
 		}
-		clampStable(resp)
-		return passage{answer: resp}, nil
+		clampLastStableOffsets(resp)
+		return requestPlan{response: resp}, nil
 	}}
 }
 
-// withoutFirst returns req without its first n partitions.
-func withoutFirst(req *kmsg.FetchRequest, n int) *kmsg.FetchRequest {
+// withoutFirstPartitions returns req without its first n partitions.
+func withoutFirstPartitions(req *kmsg.FetchRequest, n int) *kmsg.FetchRequest {
 	out := *req
 	out.Topics = nil
 	for _, t := range req.Topics {
@@ -158,20 +163,20 @@ func withoutFirst(req *kmsg.FetchRequest, n int) *kmsg.FetchRequest {
 	return &out
 }
 
-// fetchedKey names a topic in a Fetch. Each version has one of the two fields.
-type fetchedKey struct {
+// fetchTopicKey identifies a topic in a Fetch. Each version sets only one of the two fields.
+type fetchTopicKey struct {
 	name string
 	id   [16]byte
 }
 
-// mergeFetched appends the partitions of more to their topics in resp.
-func mergeFetched(resp, more *kmsg.FetchResponse) {
-	at := make(map[fetchedKey]int, len(resp.Topics))
+// mergeFetchResponses appends the partitions of more to their topics in resp.
+func mergeFetchResponses(resp, more *kmsg.FetchResponse) {
+	indexByTopic := make(map[fetchTopicKey]int, len(resp.Topics))
 	for i := range resp.Topics {
-		at[fetchedKey{resp.Topics[i].Topic, resp.Topics[i].TopicID}] = i
+		indexByTopic[fetchTopicKey{resp.Topics[i].Topic, resp.Topics[i].TopicID}] = i
 	}
 	for _, t := range more.Topics {
-		if i, ok := at[fetchedKey{t.Topic, t.TopicID}]; ok {
+		if i, ok := indexByTopic[fetchTopicKey{t.Topic, t.TopicID}]; ok {
 			resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, t.Partitions...)
 		} else {
 			resp.Topics = append(resp.Topics, t)
@@ -182,8 +187,8 @@ func mergeFetched(resp, more *kmsg.FetchResponse) {
 	}
 }
 
-// clampStable corrects last stable offsets as [admitListOffsets] does.
-func clampStable(resp *kmsg.FetchResponse) {
+// clampLastStableOffsets raises each last stable offset to at least the log start offset. See [planListOffsets].
+func clampLastStableOffsets(resp *kmsg.FetchResponse) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]

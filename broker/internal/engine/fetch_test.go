@@ -36,14 +36,14 @@ func TestAFetchAtAnyLimitHasEveryPartitionAndItsAbortedTransactions(t *testing.T
 	}
 }
 
-func TestAFetchIsCompletedThoughKfakeStopsAgain(t *testing.T) {
+func TestAFetchIsCompletedEvenIfKfakeTruncatesItAgain(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{}, 1, "max.message.bytes=50000000")
 	l.append(0, batchtest.Plain(1<<20))
-	req := fetch("t", 0)
+	req := fetchRequest("t", 0)
 	const times = 300 // more than 2 GiB of first batches
 	req.Topics[0].Partitions = slices.Repeat(req.Topics[0].Partitions, times)
-	if got := ask[*kmsg.FetchResponse](t, l.e, req).Topics[0].Partitions; len(got) != times || len(got[1].RecordBatches) != 0 {
+	if got := mustRequest[*kmsg.FetchResponse](t, l.e, req).Topics[0].Partitions; len(got) != times || len(got[1].RecordBatches) != 0 {
 		t.Errorf("%d partitions, want %d with records in the first alone", len(got), times)
 	}
 }
@@ -54,8 +54,8 @@ func TestTheLastStableOffsetIsNotBeforeTheLogStart(t *testing.T) {
 	l.producer().send(0, 0, 0)
 	l.deleteBefore(2)
 	req := &kmsg.ListOffsetsRequest{Version: 6, ReplicaID: -1, IsolationLevel: readCommitted}
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: latest}}}}
-	listed := ask[*kmsg.ListOffsetsResponse](t, l.e, req).Topics[0].Partitions[0].Offset
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: latestOffset}}}}
+	listed := mustRequest[*kmsg.ListOffsetsResponse](t, l.e, req).Topics[0].Partitions[0].Offset
 	if fetched := l.fetchAll(1)[0].LastStableOffset; listed != 2 || fetched != 2 {
 		t.Errorf("last stable offset = %d in ListOffsets and %d in Fetch, want 2", listed, fetched)
 	}

@@ -18,21 +18,21 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
 )
 
-// FuzzNoRequestEndsTheEngine sends requests of every served API and version, valid in form and random in content. The
-// data plane runs in this process, so that a panic in it fails the test; afterwards it must still answer.
+// FuzzNoRequestEndsTheEngine sends well-formed requests with random content, for every supported API and version. kfake
+// runs in this process, so a panic in it fails the test. Afterwards the engine must still respond.
 func FuzzNoRequestEndsTheEngine(f *testing.F) {
 	for seed := range uint64(60) {
 		f.Add(seed, uint8(250))
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, n uint8) {
 		e := openEngine(t, Options{NodeID: int32(seed % 2)})
-		bombard(t, e, seed, n)
-		ask[*kmsg.MetadataResponse](t, e, kmsg.NewPtrMetadataRequest())
+		sendRandomRequests(t, e, seed, n)
+		mustRequest[*kmsg.MetadataResponse](t, e, kmsg.NewPtrMetadataRequest())
 	})
 }
 
-// FuzzAnEngineOpensAgain does the same to an engine that keeps its state, which must open again after a clean stop and
-// from what a kill would leave, with the same topics.
+// FuzzAnEngineOpensAgain sends random requests to an engine with a data directory. The engine must then open again with
+// the same topics, both after a clean stop and from the files that a kill would leave.
 func FuzzAnEngineOpensAgain(f *testing.F) {
 	for seed := range uint64(30) {
 		f.Add(seed, uint8(250))
@@ -40,7 +40,7 @@ func FuzzAnEngineOpensAgain(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64, n uint8) {
 		o := Options{NodeID: int32(seed % 2), ClusterID: "fuzz", Dir: t.TempDir()}
 		e := openEngine(t, o)
-		bombard(t, e, seed, n)
+		sendRandomRequests(t, e, seed, n)
 		want := topicNames(t, e)
 
 		killed := o
@@ -56,7 +56,7 @@ func FuzzAnEngineOpensAgain(f *testing.F) {
 			if got := topicNames(t, e); !slices.Equal(got, want) {
 				t.Errorf("topics in %s = %v, want %v", o.Dir, got, want)
 			}
-			bombard(t, e, seed+1, 50)
+			sendRandomRequests(t, e, seed+1, 50)
 		}
 	})
 }
@@ -66,15 +66,15 @@ func topicNames(tb testing.TB, e *Engine) []string {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
 	var names []string
-	for _, topic := range ask[*kmsg.MetadataResponse](tb, e, req).Topics {
+	for _, topic := range mustRequest[*kmsg.MetadataResponse](tb, e, req).Topics {
 		names = append(names, fmt.Sprintf("%s %x %d", *topic.Topic, topic.TopicID, len(topic.Partitions)))
 	}
 	slices.Sort(names)
 	return names
 }
 
-// bombard sends n random requests from a few clients.
-func bombard(t *testing.T, e *Engine, seed uint64, n uint8) {
+// sendRandomRequests sends n random requests from three clients.
+func sendRandomRequests(t *testing.T, e *Engine, seed uint64, n uint8) {
 	t.Helper()
 	g := newGenerator(e, seed)
 	for i := range 3 {
@@ -104,12 +104,12 @@ func bombard(t *testing.T, e *Engine, seed uint64, n uint8) {
 					req.Key(), req.GetVersion(), resp.Key(), resp.GetVersion())
 			}
 			resp.AppendTo(nil)
-			g.harvest(reflect.ValueOf(resp).Elem())
-			g.learn(req, resp)
+			g.collectValues(reflect.ValueOf(resp).Elem())
+			g.trackState(req, resp)
 		})
 		select {
 		case <-answered:
-		case <-time.After(5 * time.Millisecond): // a long poll: its client leaves
+		case <-time.After(5 * time.Millisecond): // a long poll, so disconnect its client
 			(*c).Close()
 			<-answered
 			*c = e.Client(netip.AddrPort{}, "fuzz")
@@ -120,8 +120,8 @@ func bombard(t *testing.T, e *Engine, seed uint64, n uint8) {
 	}
 }
 
-// generator makes random messages of kmsg's types.
-// What answers name is used again, so that members, producers and sessions live on.
+// generator generates random kmsg requests. It reuses values from responses, so that members, producers and sessions
+// stay valid across requests.
 type generator struct {
 	*rand.Rand
 	keys     []int16
@@ -130,7 +130,7 @@ type generator struct {
 	texts    []string
 	numbers  []int64
 
-	// What a request is about, so that its fields fit one another.
+	// The group, member and producer of the current request, so that its fields are consistent.
 	group    string
 	member   *groupMember
 	members  map[string][]*groupMember
@@ -141,15 +141,15 @@ type generator struct {
 	}
 }
 
-// groupMember is one that was answered, and how far it is.
+// groupMember holds the ID, epoch and share session epoch of a member, as last returned by the engine.
 type groupMember struct {
 	id      string
 	epoch   int32
 	session int32
 }
 
-// about chooses the group and member that a request is about.
-func (g *generator) about(key int16) {
+// chooseMember chooses the group and the member for the next request.
+func (g *generator) chooseMember(key int16) {
 	switch kmsg.Key(key) {
 	case kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe:
 		g.group = "c"
@@ -171,8 +171,8 @@ func (g *generator) about(key int16) {
 	g.member = all[g.IntN(len(all))]
 }
 
-// learn follows members, sessions and producers.
-func (g *generator) learn(req kmsg.Request, resp kmsg.Response) {
+// trackState updates the members, share sessions and producer from a response.
+func (g *generator) trackState(req kmsg.Request, resp kmsg.Response) {
 	find := func(group, id string) *groupMember {
 		for _, m := range g.members[group] {
 			if m.id == id {
@@ -213,11 +213,11 @@ func (g *generator) learn(req kmsg.Request, resp kmsg.Response) {
 	}
 }
 
-// plausible fills fields whose name says what belongs there.
-func (g *generator) plausible(name string, v reflect.Value) bool {
+// fillPlausible sets a field to a plausible value for its name. It returns false if it does not know the name.
+func (g *generator) fillPlausible(name string, v reflect.Value) bool {
 	if v.Kind() == reflect.Pointer && v.Type().Elem().Kind() == reflect.String {
 		v.Set(reflect.New(v.Type().Elem()))
-		if !g.plausible(name, v.Elem()) {
+		if !g.fillPlausible(name, v.Elem()) {
 			v.SetZero()
 			return false
 		}
@@ -299,35 +299,35 @@ func (g *generator) plausible(name string, v reflect.Value) bool {
 	return true
 }
 
-// harvest keeps names and numbers of an answer.
-func (g *generator) harvest(v reflect.Value) {
-	const most = 40
+// collectValues saves strings and numbers from a response, for use in later requests.
+func (g *generator) collectValues(v reflect.Value) {
+	const maxValues = 40
 	switch v.Kind() {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Type().Field(i).IsExported() {
-				g.harvest(v.Field(i))
+				g.collectValues(v.Field(i))
 			}
 		}
 	case reflect.Pointer:
 		if !v.IsNil() {
-			g.harvest(v.Elem())
+			g.collectValues(v.Elem())
 		}
 	case reflect.Slice:
 		if v.Type().Elem().Kind() != reflect.Uint8 {
 			for i := range min(v.Len(), 3) {
-				g.harvest(v.Index(i))
+				g.collectValues(v.Index(i))
 			}
 		}
 	case reflect.String:
 		if s := v.String(); len(s) > 20 && len(s) < 80 && !slices.Contains(g.texts, s) {
 			g.texts = append(g.texts, s)
-			g.texts = g.texts[max(0, len(g.texts)-most):]
+			g.texts = g.texts[max(0, len(g.texts)-maxValues):]
 		}
 	case reflect.Int32, reflect.Int64:
 		if n := v.Int(); n > 1 && !slices.Contains(g.numbers, n) {
 			g.numbers = append(g.numbers, n)
-			g.numbers = g.numbers[max(0, len(g.numbers)-most):]
+			g.numbers = g.numbers[max(0, len(g.numbers)-maxValues):]
 		}
 	default:
 	}
@@ -356,7 +356,7 @@ func (g *generator) request() kmsg.Request {
 	v := g.versions[key]
 	req := kmsg.RequestForKey(key)
 	req.SetVersion(v.Min + int16(g.IntN(int(v.Max-v.Min)+1)))
-	g.about(key)
+	g.chooseMember(key)
 	g.fill(reflect.ValueOf(req).Elem())
 	return req
 }
@@ -374,7 +374,7 @@ func (g *generator) fill(v reflect.Value) {
 			switch name := v.Type().Field(i).Name; name {
 			case "Version", "UnknownTags":
 			default:
-				if g.IntN(10) == 0 || !g.plausible(name, v.Field(i)) {
+				if g.IntN(10) == 0 || !g.fillPlausible(name, v.Field(i)) {
 					g.fill(v.Field(i))
 				}
 			}

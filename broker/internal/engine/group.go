@@ -13,14 +13,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// maxOffsetMetadata is how many characters a committed offset may carry: Kafka's default of offset.metadata.max.bytes.
+// maxOffsetMetadata is the maximum length of a committed offset's metadata, in characters. It is Kafka's default for
+// offset.metadata.max.bytes.
 const maxOffsetMetadata = 4096
 
 const maxSessionConfig = "group.max.session.timeout.ms"
 
-// admitJoinGroup keeps out what makes the data plane count protocols wrongly, which it does not survive: none at all,
-// as Kafka refuses too, and one that is named twice.
-func admitJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (passage, error) {
+// planJoinGroup guards kfake against protocol lists that it would miscount and crash on. It rejects an empty list, as
+// Kafka does, and removes duplicates. Static members are handled by [staticMembers].
+func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 	if req.Group != "" && (req.ProtocolType == "" || len(req.Protocols) == 0) {
 		resp, _ := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
@@ -30,39 +31,40 @@ func admitJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (passage, error) {
 		}
 		resp.Generation = -1
 		resp.MemberID = req.MemberID
-		return passage{answer: resp}, nil
+		return requestPlan{response: resp}, nil
 	}
 	out := *req
 	out.Protocols = link.Distinct(req.Protocols, func(p *kmsg.JoinGroupRequestProtocol) string { return p.Name })
 	if req.InstanceID != nil && len(req.Protocols) > 0 {
-		return e.statics.joinStatic(&out), nil
+		return e.staticMembers.planJoin(&out), nil
 	}
-	return passage{req: &out}, nil
+	return requestPlan{req: &out}, nil
 }
 
-// A member of a group that is not there is told that it is unknown, and joins again. The data plane says that the group
-// is unknown, which Java's consumer does not survive.
+// For a member of a group that does not exist, Kafka returns UNKNOWN_MEMBER_ID, and the member joins again. kfake
+// returns GROUP_ID_NOT_FOUND, which is fatal to Java's consumer. The next three functions correct that.
 
-func admitHeartbeat(_ *Engine, req *kmsg.HeartbeatRequest) (passage, error) {
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+func planHeartbeat(_ *Engine, req *kmsg.HeartbeatRequest) (requestPlan, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.HeartbeatResponse)
-		r.ErrorCode = unknownMember(r.ErrorCode)
+		r.ErrorCode = groupNotFoundToUnknownMember(r.ErrorCode)
 		return r, nil
 	}}, nil
 }
 
-func admitSyncGroup(_ *Engine, req *kmsg.SyncGroupRequest) (passage, error) {
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+func planSyncGroup(_ *Engine, req *kmsg.SyncGroupRequest) (requestPlan, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.SyncGroupResponse)
-		r.ErrorCode = unknownMember(r.ErrorCode)
+		r.ErrorCode = groupNotFoundToUnknownMember(r.ErrorCode)
 		return r, nil
 	}}, nil
 }
 
-// admitLeaveGroup tells each member of the newer form for itself.
-func admitLeaveGroup(_ *Engine, req *kmsg.LeaveGroupRequest) (passage, error) {
+// planLeaveGroup replaces GROUP_ID_NOT_FOUND with UNKNOWN_MEMBER_ID. From version 3, each member gets that error
+// separately.
+func planLeaveGroup(_ *Engine, req *kmsg.LeaveGroupRequest) (requestPlan, error) {
 	const membersFrom = 3
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.LeaveGroupResponse)
 		if r.ErrorCode != kerr.GroupIDNotFound.Code {
 			return r, nil
@@ -73,52 +75,55 @@ func admitLeaveGroup(_ *Engine, req *kmsg.LeaveGroupRequest) (passage, error) {
 		}
 		r.ErrorCode, r.Members = 0, nil
 		for _, m := range req.Members {
-			gone := kmsg.NewLeaveGroupResponseMember()
-			gone.MemberID, gone.InstanceID, gone.ErrorCode = m.MemberID, m.InstanceID, kerr.UnknownMemberID.Code
-			r.Members = append(r.Members, gone)
+			member := kmsg.NewLeaveGroupResponseMember()
+			member.MemberID, member.InstanceID, member.ErrorCode = m.MemberID, m.InstanceID, kerr.UnknownMemberID.Code
+			r.Members = append(r.Members, member)
 		}
 		return r, nil
 	}}, nil
 }
 
-func unknownMember(code int16) int16 {
+func groupNotFoundToUnknownMember(code int16) int16 {
 	if code == kerr.GroupIDNotFound.Code {
 		return kerr.UnknownMemberID.Code
 	}
 	return code
 }
 
-// admitOffsetFetch answers a group that is not there with no offsets, as Kafka does: a consumer that assigns itself its
-// partitions asks before it has ever committed.
-func admitOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (passage, error) {
+// planOffsetFetch returns "no committed offset" instead of an error for a group that does not exist, as Kafka does. A
+// consumer with manually assigned partitions fetches its offsets before it has ever committed.
+func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, error) {
 	const groupsFrom, idsFrom = 8, 10
 	out := *req
 	out.Groups = link.Distinct(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
 		if req.Version < groupsFrom {
-			// An answer of v1 has no place for the group's error.
+			// A v1 response has no field for the group's error, so it just has no topics.
 			if r.ErrorCode == kerr.GroupIDNotFound.Code || r.ErrorCode == 0 && len(r.Topics) == 0 {
-				r.ErrorCode, r.Topics = 0, nothingCommittedBefore(req.Topics)
+				r.ErrorCode, r.Topics = 0, uncommittedOffsetsBeforeV8(req.Topics)
 			}
 			return r, nil
 		}
-		asked := make(map[string][][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups)) // a request may name a group twice
+		// the requested topics, by group
+		requested := make(map[string][][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups))
 		for i := range out.Groups {
-			asked[out.Groups[i].Group] = append(asked[out.Groups[i].Group], out.Groups[i].Topics)
+			requested[out.Groups[i].Group] = append(requested[out.Groups[i].Group], out.Groups[i].Topics)
 		}
 		for i := range r.Groups {
-			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code && len(asked[g.Group]) > 0 {
-				g.ErrorCode, g.Topics = 0, e.nothingCommitted(asked[g.Group][0], req.Version >= idsFrom)
-				asked[g.Group] = asked[g.Group][1:]
+			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code && len(requested[g.Group]) > 0 {
+				g.ErrorCode, g.Topics = 0, e.uncommittedOffsets(requested[g.Group][0], req.Version >= idsFrom)
+				requested[g.Group] = requested[g.Group][1:]
 			}
 		}
 		return r, nil
 	}}, nil
 }
 
-func (e *Engine) nothingCommitted(asked []kmsg.OffsetFetchRequestGroupTopic, byID bool) (topics []kmsg.OffsetFetchResponseGroupTopic) {
-	for _, t := range asked {
+// uncommittedOffsets builds OffsetFetch results with offset -1 for the requested partitions. With byID, an unknown
+// topic ID gets UNKNOWN_TOPIC_ID.
+func (e *Engine) uncommittedOffsets(requested []kmsg.OffsetFetchRequestGroupTopic, byID bool) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+	for _, t := range requested {
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
 		code := int16(0)
@@ -126,112 +131,112 @@ func (e *Engine) nothingCommitted(asked []kmsg.OffsetFetchRequestGroupTopic, byI
 			code = kerr.UnknownTopicID.Code
 		}
 		for _, p := range t.Partitions {
-			one := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			one.Partition, one.Offset, one.LeaderEpoch, one.Metadata, one.ErrorCode = p, -1, -1, new(""), code
-			topic.Partitions = append(topic.Partitions, one)
+			partition := kmsg.NewOffsetFetchResponseGroupTopicPartition()
+			partition.Partition, partition.Offset, partition.LeaderEpoch, partition.Metadata, partition.ErrorCode = p, -1, -1, new(""), code
+			topic.Partitions = append(topic.Partitions, partition)
 		}
 		topics = append(topics, topic)
 	}
 	return topics
 }
 
-// nothingCommittedBefore is the same in the form before version 8.
-func nothingCommittedBefore(asked []kmsg.OffsetFetchRequestTopic) (topics []kmsg.OffsetFetchResponseTopic) {
-	for _, t := range asked {
+// uncommittedOffsetsBeforeV8 is [Engine.uncommittedOffsets] for the single-group format before version 8.
+func uncommittedOffsetsBeforeV8(requested []kmsg.OffsetFetchRequestTopic) (topics []kmsg.OffsetFetchResponseTopic) {
+	for _, t := range requested {
 		topic := kmsg.NewOffsetFetchResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
-			one := kmsg.NewOffsetFetchResponseTopicPartition()
-			one.Partition, one.Offset, one.LeaderEpoch, one.Metadata = p, -1, -1, new("")
-			topic.Partitions = append(topic.Partitions, one)
+			partition := kmsg.NewOffsetFetchResponseTopicPartition()
+			partition.Partition, partition.Offset, partition.LeaderEpoch, partition.Metadata = p, -1, -1, new("")
+			topic.Partitions = append(topic.Partitions, partition)
 		}
 		topics = append(topics, topic)
 	}
 	return topics
 }
 
-func tooLong(metadata *string) bool {
+func isMetadataTooLong(metadata *string) bool {
 	return metadata != nil && utf8.RuneCountInString(*metadata) > maxOffsetMetadata
 }
 
-// admitOffsetCommit refuses offsets with too much metadata, which the data plane would keep; the others pass. A commit of
-// nothing makes no group.
-func admitOffsetCommit(_ *Engine, req *kmsg.OffsetCommitRequest) (passage, error) {
+// planOffsetCommit rejects the offsets whose metadata is too long, which kfake would store, and forwards the others. An
+// empty commit does not reach kfake, so it creates no group.
+func planOffsetCommit(_ *Engine, req *kmsg.OffsetCommitRequest) (requestPlan, error) {
 	if len(req.Topics) == 0 {
-		return passage{answer: req.ResponseKind()}, nil
+		return requestPlan{response: req.ResponseKind()}, nil
 	}
 	out := *req
 	out.Topics = make([]kmsg.OffsetCommitRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.OffsetCommitResponseTopic
 	for _, t := range req.Topics {
-		good := t
-		good.Partitions = make([]kmsg.OffsetCommitRequestTopicPartition, 0, len(t.Partitions))
-		bad := kmsg.NewOffsetCommitResponseTopic()
-		bad.Topic, bad.TopicID = t.Topic, t.TopicID
+		accepted := t
+		accepted.Partitions = make([]kmsg.OffsetCommitRequestTopicPartition, 0, len(t.Partitions))
+		rejected := kmsg.NewOffsetCommitResponseTopic()
+		rejected.Topic, rejected.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
-			if !tooLong(p.Metadata) {
-				good.Partitions = append(good.Partitions, p)
+			if !isMetadataTooLong(p.Metadata) {
+				accepted.Partitions = append(accepted.Partitions, p)
 				continue
 			}
-			one := kmsg.NewOffsetCommitResponseTopicPartition()
-			one.Partition, one.ErrorCode = p.Partition, kerr.OffsetMetadataTooLarge.Code
-			bad.Partitions = append(bad.Partitions, one)
+			partition := kmsg.NewOffsetCommitResponseTopicPartition()
+			partition.Partition, partition.ErrorCode = p.Partition, kerr.OffsetMetadataTooLarge.Code
+			rejected.Partitions = append(rejected.Partitions, partition)
 		}
-		if len(bad.Partitions) == 0 || len(good.Partitions) > 0 {
-			out.Topics = append(out.Topics, good)
+		if len(rejected.Partitions) == 0 || len(accepted.Partitions) > 0 {
+			out.Topics = append(out.Topics, accepted)
 		}
-		if len(bad.Partitions) > 0 {
-			refused = append(refused, bad)
+		if len(rejected.Partitions) > 0 {
+			refused = append(refused, rejected)
 		}
 	}
 	if len(refused) == 0 {
-		return passage{req: req}, nil
+		return requestPlan{req: req}, nil
 	}
 	if len(out.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 		resp.Topics = refused
-		return passage{answer: resp}, nil
+		return requestPlan{response: resp}, nil
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetCommitResponse)
 		r.Topics = append(r.Topics, refused...)
 		return r, nil
 	}}, nil
 }
 
-// admitOffsetDelete tells of partitions that are not there, of which the data plane would say that they are done.
-func admitOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (passage, error) {
+// planOffsetDelete returns UNKNOWN_TOPIC_OR_PARTITION for partitions that do not exist. kfake would report success.
+func planOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (requestPlan, error) {
 	out := *req
 	out.Topics = make([]kmsg.OffsetDeleteRequestTopic, 0, len(req.Topics))
 	var missing []kmsg.OffsetDeleteResponseTopic
 	for _, t := range req.Topics {
-		there := kmsg.OffsetDeleteRequestTopic{Topic: t.Topic}
-		no := kmsg.NewOffsetDeleteResponseTopic()
-		no.Topic = t.Topic
-		size := int32(e.topics.size(t.Topic))
+		existing := kmsg.OffsetDeleteRequestTopic{Topic: t.Topic}
+		unknown := kmsg.NewOffsetDeleteResponseTopic()
+		unknown.Topic = t.Topic
+		size := int32(e.topics.partitionCount(t.Topic))
 		for _, p := range t.Partitions {
 			if p.Partition >= 0 && p.Partition < size {
-				there.Partitions = append(there.Partitions, p)
+				existing.Partitions = append(existing.Partitions, p)
 				continue
 			}
-			one := kmsg.NewOffsetDeleteResponseTopicPartition()
-			one.Partition, one.ErrorCode = p.Partition, kerr.UnknownTopicOrPartition.Code
-			no.Partitions = append(no.Partitions, one)
+			partition := kmsg.NewOffsetDeleteResponseTopicPartition()
+			partition.Partition, partition.ErrorCode = p.Partition, kerr.UnknownTopicOrPartition.Code
+			unknown.Partitions = append(unknown.Partitions, partition)
 		}
-		if len(there.Partitions) > 0 {
-			out.Topics = append(out.Topics, there)
+		if len(existing.Partitions) > 0 {
+			out.Topics = append(out.Topics, existing)
 		}
-		if len(no.Partitions) > 0 {
-			missing = append(missing, no)
+		if len(unknown.Partitions) > 0 {
+			missing = append(missing, unknown)
 		}
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetDeleteResponse)
 		for _, t := range missing {
 			if r.ErrorCode != 0 {
 				break
 			}
-			i := slices.IndexFunc(r.Topics, func(there kmsg.OffsetDeleteResponseTopic) bool { return there.Topic == t.Topic })
+			i := slices.IndexFunc(r.Topics, func(existing kmsg.OffsetDeleteResponseTopic) bool { return existing.Topic == t.Topic })
 			if i < 0 {
 				r.Topics = append(r.Topics, t)
 				continue
@@ -242,14 +247,15 @@ func admitOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (passage, error
 	}}, nil
 }
 
-// admitConsumerGroupHeartbeat checks what the data plane takes on trust, in Kafka's words.
-func admitConsumerGroupHeartbeat(_ *Engine, req *kmsg.ConsumerGroupHeartbeatRequest) (passage, error) {
-	if v := checkMember(req); v != (verdict{}) {
+// planConsumerGroupHeartbeat validates the fields that kfake would accept unchecked, with Kafka's error messages. It
+// also clears the heartbeat interval of an error response.
+func planConsumerGroupHeartbeat(_ *Engine, req *kmsg.ConsumerGroupHeartbeatRequest) (requestPlan, error) {
+	if rejected := checkConsumerGroupHeartbeat(req); rejected != (rejection{}) {
 		resp, _ := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
-		resp.ErrorCode, resp.ErrorMessage = v.err.Code, &v.why
-		return passage{answer: resp}, nil
+		resp.ErrorCode, resp.ErrorMessage = rejected.err.Code, &rejected.message
+		return requestPlan{response: resp}, nil
 	}
-	return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		if r.ErrorCode != 0 {
 			r.HeartbeatIntervalMillis = 0
@@ -258,14 +264,14 @@ func admitConsumerGroupHeartbeat(_ *Engine, req *kmsg.ConsumerGroupHeartbeatRequ
 	}}, nil
 }
 
-func checkMember(req *kmsg.ConsumerGroupHeartbeatRequest) verdict {
+func checkConsumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) rejection {
 	const (
-		joining     = 0
-		leaving     = -1
-		leavingKept = -2 // a static member that comes back
+		joining       = 0
+		leaving       = -1
+		leavingStatic = -2 // a static member that leaves temporarily
 	)
 	empty := func(s *string) bool { return s != nil && *s == "" }
-	invalid := func(why string) verdict { return verdict{kerr.InvalidRequest, why} }
+	invalid := func(message string) rejection { return rejection{kerr.InvalidRequest, message} }
 	switch {
 	case req.MemberID == "" && (req.Version > 0 || req.MemberEpoch != joining):
 		return invalid("MemberId can't be empty.")
@@ -275,9 +281,9 @@ func checkMember(req *kmsg.ConsumerGroupHeartbeatRequest) verdict {
 		return invalid("InstanceId can't be empty.")
 	case empty(req.RackID):
 		return invalid("RackId can't be empty.")
-	case req.MemberEpoch < leavingKept:
+	case req.MemberEpoch < leavingStatic:
 		return invalid("MemberEpoch is invalid.")
-	case req.MemberEpoch == leavingKept && req.InstanceID == nil:
+	case req.MemberEpoch == leavingStatic && req.InstanceID == nil:
 		return invalid("InstanceId can't be null.")
 	case req.MemberEpoch == joining && req.RebalanceTimeoutMillis == -1:
 		return invalid("RebalanceTimeoutMs must be provided in first request.")
@@ -285,10 +291,10 @@ func checkMember(req *kmsg.ConsumerGroupHeartbeatRequest) verdict {
 		return invalid("TopicPartitions must be empty when (re-)joining.")
 	}
 	if r := req.SubscribedTopicRegex; r != nil && *r != "" && req.MemberEpoch > leaving {
-		var bad *syntax.Error
-		if _, err := regexp.Compile(*r); errors.As(err, &bad) {
-			return verdict{kerr.InvalidRegularExpression, "SubscribedTopicRegex `" + *r + "` is not a valid regular expression: " + bad.Code.String() + "."}
+		var syntaxErr *syntax.Error
+		if _, err := regexp.Compile(*r); errors.As(err, &syntaxErr) {
+			return rejection{kerr.InvalidRegularExpression, "SubscribedTopicRegex `" + *r + "` is not a valid regular expression: " + syntaxErr.Code.String() + "."}
 		}
 	}
-	return verdict{}
+	return rejection{}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestAGroupThatIsNotThereHasNoOffsets(t *testing.T) {
+func TestAnUnknownGroupHasNoOffsets(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
@@ -26,7 +26,7 @@ func TestAGroupThatIsNotThereHasNoOffsets(t *testing.T) {
 			group.Group, group.Topics = "none", append(group.Topics, topic)
 			req.Groups = append(req.Groups, group)
 		}
-		resp := ask[*kmsg.OffsetFetchResponse](t, e, req)
+		resp := mustRequest[*kmsg.OffsetFetchResponse](t, e, req)
 		var offsets []int64
 		code := resp.ErrorCode
 		for _, topic := range resp.Topics {
@@ -48,34 +48,34 @@ func TestAGroupThatIsNotThereHasNoOffsets(t *testing.T) {
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = 5, "none"
-	if resp := ask[*kmsg.OffsetFetchResponse](t, e, req); resp.ErrorCode != 0 || len(resp.Topics) != 0 {
+	if resp := mustRequest[*kmsg.OffsetFetchResponse](t, e, req); resp.ErrorCode != 0 || len(resp.Topics) != 0 {
 		t.Errorf("OffsetFetch of all of an unknown group = error %d, %v; want nothing", resp.ErrorCode, resp.Topics)
 	}
 }
 
-func TestAMemberOfAGroupThatIsNotThereIsUnknown(t *testing.T) {
+func TestAMemberOfAnUnknownGroupGetsUnknownMemberID(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	want := kerr.UnknownMemberID.Code
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Version, beat.Group, beat.MemberID, beat.Generation = 4, "none", "m", 1
-	if got := ask[*kmsg.HeartbeatResponse](t, e, beat).ErrorCode; got != want {
+	if got := mustRequest[*kmsg.HeartbeatResponse](t, e, beat).ErrorCode; got != want {
 		t.Errorf("Heartbeat = error %d, want %d", got, want)
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Version, sync.Group, sync.MemberID, sync.Generation = 4, "none", "m", 1
-	if got := ask[*kmsg.SyncGroupResponse](t, e, sync).ErrorCode; got != want {
+	if got := mustRequest[*kmsg.SyncGroupResponse](t, e, sync).ErrorCode; got != want {
 		t.Errorf("SyncGroup = error %d, want %d", got, want)
 	}
 	leave := kmsg.NewPtrLeaveGroupRequest()
 	leave.Version, leave.Group, leave.MemberID = 2, "none", "m"
-	if got := ask[*kmsg.LeaveGroupResponse](t, e, leave).ErrorCode; got != want {
+	if got := mustRequest[*kmsg.LeaveGroupResponse](t, e, leave).ErrorCode; got != want {
 		t.Errorf("LeaveGroup v2 = error %d, want %d", got, want)
 	}
 	member := kmsg.NewLeaveGroupRequestMember()
 	member.MemberID = "m"
 	leave.Version, leave.MemberID, leave.Members = 5, "", append(leave.Members, member)
-	left := ask[*kmsg.LeaveGroupResponse](t, e, leave)
+	left := mustRequest[*kmsg.LeaveGroupResponse](t, e, leave)
 	if left.ErrorCode != 0 || len(left.Members) != 1 || left.Members[0].MemberID != "m" || left.Members[0].ErrorCode != want {
 		t.Errorf("LeaveGroup v5 = %+v, want error %d for the member", left, want)
 	}
@@ -84,14 +84,14 @@ func TestAMemberOfAGroupThatIsNotThereIsUnknown(t *testing.T) {
 func TestAGroupWithoutANameIsRefused(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
-	for _, join := range []*kmsg.JoinGroupRequest{joinGroup(""), joinGroup("", "range")} {
-		if got := ask[*kmsg.JoinGroupResponse](t, e, join).ErrorCode; got != kerr.InvalidGroupID.Code {
+	for _, join := range []*kmsg.JoinGroupRequest{joinGroupRequest(""), joinGroupRequest("", "range")} {
+		if got := mustRequest[*kmsg.JoinGroupResponse](t, e, join).ErrorCode; got != kerr.InvalidGroupID.Code {
 			t.Errorf("joining a group without a name by %d protocols = error %d, want %d", len(join.Protocols), got, kerr.InvalidGroupID.Code)
 		}
 	}
 }
 
-func TestOffsetsWithTooMuchMetadataAreRefusedAlone(t *testing.T) {
+func TestOnlyOffsetsWithTooMuchMetadataAreRefused(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
@@ -106,7 +106,7 @@ func TestOffsetsWithTooMuchMetadataAreRefusedAlone(t *testing.T) {
 	}
 	req.Topics = append(req.Topics, topic)
 	got := map[int32]int16{}
-	for _, topic := range ask[*kmsg.OffsetCommitResponse](t, e, req).Topics {
+	for _, topic := range mustRequest[*kmsg.OffsetCommitResponse](t, e, req).Topics {
 		for _, p := range topic.Partitions {
 			got[p.Partition] = p.ErrorCode
 		}
@@ -125,7 +125,7 @@ func consumerHeartbeat(change func(*kmsg.ConsumerGroupHeartbeatRequest)) *kmsg.C
 	return req
 }
 
-func TestMembersOfConsumerGroupsAreChecked(t *testing.T) {
+func TestConsumerGroupHeartbeatsAreValidated(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
@@ -143,7 +143,7 @@ func TestMembersOfConsumerGroupsAreChecked(t *testing.T) {
 		{"no rebalance timeout", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.RebalanceTimeoutMillis = -1 }, kerr.InvalidRequest},
 		{"bad pattern", func(r *kmsg.ConsumerGroupHeartbeatRequest) { r.SubscribedTopicRegex = &open }, kerr.InvalidRegularExpression},
 	} {
-		resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](t, e, consumerHeartbeat(test.change))
+		resp := mustRequest[*kmsg.ConsumerGroupHeartbeatResponse](t, e, consumerHeartbeat(test.change))
 		if resp.ErrorCode != test.want.Code || resp.ErrorMessage == nil || resp.HeartbeatIntervalMillis != 0 {
 			t.Errorf("%s: error %d, message %v, interval %d; want %d, a message and 0",
 				test.name, resp.ErrorCode, resp.ErrorMessage, resp.HeartbeatIntervalMillis, test.want.Code)
@@ -155,14 +155,14 @@ func TestAssignedTopicsAreDescribedByName(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 1)
-	for range 2 { // the second tells which assignment the member has taken up
-		if resp := ask[*kmsg.ConsumerGroupHeartbeatResponse](t, e, consumerHeartbeat(func(*kmsg.ConsumerGroupHeartbeatRequest) {})); resp.ErrorCode != 0 {
+	for range 2 { // the second heartbeat reports the assignment that the member has accepted
+		if resp := mustRequest[*kmsg.ConsumerGroupHeartbeatResponse](t, e, consumerHeartbeat(func(*kmsg.ConsumerGroupHeartbeatRequest) {})); resp.ErrorCode != 0 {
 			t.Fatalf("joining = error %d", resp.ErrorCode)
 		}
 	}
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Groups = []string{"g"}
-	groups := ask[*kmsg.ConsumerGroupDescribeResponse](t, e, req).Groups
+	groups := mustRequest[*kmsg.ConsumerGroupDescribeResponse](t, e, req).Groups
 	if len(groups) != 1 || len(groups[0].Members) != 1 {
 		t.Fatalf("ConsumerGroupDescribe = %+v, want one member", groups)
 	}

@@ -23,51 +23,56 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/wire"
 )
 
-// maxRequest is the largest request that a [Host] reads: Kafka's default of socket.request.max.bytes.
-const maxRequest = 100 << 20
+// maxRequestSize is the size of the largest request that a [Host] reads. It is Kafka's default for
+// socket.request.max.bytes.
+const maxRequestSize = 100 << 20
 
-// HostOptions say what a [Host] serves.
+// HostOptions configures a [Host].
 type HostOptions struct {
-	// Options of the data plane; NodeID and Remote mean nothing here.
+	// Options configures the engine. NodeID is ignored, and Remote must be nil.
 	Options
-	// Nodes is how many nodes it has, with the ids 1, 2 …
+	// Nodes is the number of nodes. Their IDs are 1, 2 …
 	Nodes int
-	// Listen is host:port, at which it is asked for its nodes. They have the ports after that; with port 0 any. Where
-	// Alone is set the one node is at Listen itself, and says that it is no data plane for brokers but holds their metadata log.
+	// Listen is the bootstrap address, as host:port. The nodes listen on the ports that follow it, or on any free ports
+	// if the port is 0. With Alone, the single node listens on this address itself, and announces that it serves only
+	// the brokers' metadata log.
 	Listen string
 	Alone  bool
-	// Advertised is the host that clients are told; the one of Listen when empty.
+	// Advertised is the host name in the nodes' advertised addresses. It defaults to the host of Listen.
 	Advertised string
-	// Refuse answers a whole request with an error, in the shape of its API; nil: its connection is closed instead.
+	// Refuse builds the error response for a request that was rejected as a whole. If it is nil, the connection is
+	// closed instead.
 	Refuse func(req kmsg.Request, code int16, message string) kmsg.Response
 }
 
-// Host is a data plane that serves several brokers over TCP: each of its nodes is what a broker of that node id is the
-// face of. It is also the guard of the data plane, so that its state, and what it corrects, is in one place, whoever asks.
-// Anybody who reaches its ports may do anything: it knows no principals.
+// Host serves an engine with one or more nodes over TCP, for `brokerlab engine`. Each broker forwards its requests to
+// the node with its own node ID. Requests are validated and corrected here rather than in the brokers, so that the
+// state for that is in one place. A Host has no authentication: anyone who can reach its ports can do anything.
 type Host struct {
-	engine    *Engine
-	log       *slog.Logger
-	refuse    func(kmsg.Request, int16, string) kmsg.Response
-	listeners []net.Listener
-	nodes     []int32 // whose each listener is
-	alone     bool    // it holds a metadata log
-	offers    kmsg.ApiVersionsResponse
+	engine          *Engine
+	log             *slog.Logger
+	refuse          func(kmsg.Request, int16, string) kmsg.Response
+	listeners       []net.Listener
+	listenerNodes   []int32 // the node that each listener serves
+	metadataLogOnly bool
+	versions        kmsg.ApiVersionsResponse
 
-	making sync.RWMutex // held while partitions are made and given to nodes: nobody is told of the leaders before
+	// held while partitions are created and placed, so that no response names their leaders before that
+	placementMu sync.RWMutex
 
-	mu     sync.Mutex
-	conns  map[net.Conn]struct{}
-	closed bool
-	gone   sync.WaitGroup
+	mu       sync.Mutex
+	conns    map[net.Conn]struct{}
+	closed   bool
+	handlers sync.WaitGroup
 }
 
-// Listen binds the ports, and opens the data plane: it recovers what Dir holds. Nobody is served before [Host.Serve].
+// Listen binds the ports, and opens the engine, which recovers the data in Dir. Connections are served only after
+// [Host.Serve].
 func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	h := &Host{log: o.Log, refuse: o.Refuse, alone: o.Alone, conns: map[net.Conn]struct{}{}}
+	h := &Host{log: o.Log, refuse: o.Refuse, metadataLogOnly: o.Alone, conns: map[net.Conn]struct{}{}}
 	err := h.bind(ctx, &o)
 	if err == nil {
 		o.NodeID = int32(o.Nodes)
@@ -76,27 +81,27 @@ func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 	if err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	offers := h.engine.Versions()
-	for _, key := range slices.Sorted(maps.Keys(offers)) {
-		v := offers[key]
-		h.offers.ApiKeys = append(h.offers.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: v.Min, MaxVersion: v.Max})
+	versions := h.engine.Versions()
+	for _, key := range slices.Sorted(maps.Keys(versions)) {
+		v := versions[key]
+		h.versions.ApiKeys = append(h.versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: v.Min, MaxVersion: v.Max})
 	}
 	return h, nil
 }
 
-// bind takes the ports.
+// bind opens the bootstrap listener and one listener per node, and records the advertised addresses in o.
 func (h *Host) bind(ctx context.Context, o *HostOptions) error {
-	host, text, err := net.SplitHostPort(o.Listen)
+	host, portText, err := net.SplitHostPort(o.Listen)
 	if err != nil {
 		return fmt.Errorf("address %q: %w", o.Listen, err)
 	}
-	port, err := strconv.ParseUint(text, 10, 16)
-	const mostNodes = 1000
+	port, err := strconv.ParseUint(portText, 10, 16)
+	const maxNodes = 1000
 	switch {
 	case err != nil:
 		return fmt.Errorf("address %q: %w", o.Listen, err)
-	case o.Nodes < 1 || o.Nodes > mostNodes || o.Alone && o.Nodes != 1:
-		return fmt.Errorf("invalid node count %d (allowed: 1 to %d)", o.Nodes, mostNodes)
+	case o.Nodes < 1 || o.Nodes > maxNodes || o.Alone && o.Nodes != 1:
+		return fmt.Errorf("invalid node count %d (allowed: 1 to %d)", o.Nodes, maxNodes)
 	case port != 0 && int(port)+o.Nodes >= 1<<16:
 		return fmt.Errorf("address %q: the nodes need the next %d ports, which would exceed 65535", o.Listen, o.Nodes)
 	}
@@ -112,62 +117,62 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 		count = 1
 	}
 	for i := range count {
-		at := uint64(0)
+		listenPort := uint64(0)
 		if port != 0 {
-			at = port + uint64(i)
+			listenPort = port + uint64(i)
 		}
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, strconv.FormatUint(at, 10)))
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, strconv.FormatUint(listenPort, 10)))
 		if err != nil {
 			return err
 		}
 		h.listeners = append(h.listeners, l)
-		h.nodes = append(h.nodes, int32(max(i, 1)))
+		h.listenerNodes = append(h.listenerNodes, int32(max(i, 1)))
 		if i > 0 || o.Alone {
 			bound, _ := l.Addr().(*net.TCPAddr)
-			o.hosted = append(o.hosted, nodeAddr(net.JoinHostPort(advertised, strconv.Itoa(bound.Port))))
+			o.nodeAddrs = append(o.nodeAddrs, nodeAddr(net.JoinHostPort(advertised, strconv.Itoa(bound.Port))))
 		}
 	}
 	return nil
 }
 
-// nodeAddr is the address of a node, as clients are told it.
+// nodeAddr is the advertised host:port of a node, as a [net.Addr].
 type nodeAddr string
 
-// Network is "tcp".
+// Network returns "tcp".
 func (nodeAddr) Network() string { return "tcp" }
 
 func (a nodeAddr) String() string { return string(a) }
 
-// host gives each node its leases.
-func (e *Engine) host(plane *kfakePlane) {
-	e.hosted = make(map[int32]*leases, len(plane.hosted))
+// openNodePools sets the node IDs of a [Host]'s engine and creates a connection pool for each node.
+func (e *Engine) openNodePools(backend *kfakeBackend) {
+	e.nodePools = make(map[int32]*connPool, len(backend.nodeListeners))
 	e.nodes = nil
-	for i, l := range plane.hosted {
+	for i, l := range backend.nodeListeners {
 		id := int32(i + 1)
 		e.nodes = append(e.nodes, id)
-		e.hosted[id] = &leases{open: func(bool) (link.Conn, error) { return plane.openTo(l) }, linger: linger, maxIdle: maxIdleLinks}
+		e.nodePools[id] = &connPool{open: func(bool) (link.Conn, error) { return backend.openTo(l) }, linger: lingerTime, maxIdle: maxIdleConns}
 	}
 }
 
-// coordinator opens links to the node that coordinates a group or a transactional id.
-func (e *Engine) coordinator(id string) func() (link.Conn, error) {
-	if len(e.hosted) == 0 {
-		return func() (link.Conn, error) { return e.plane.Open(false) }
+// coordinatorOpener returns a function that opens a connection to the coordinator of a group or transactional ID.
+func (e *Engine) coordinatorOpener(id string) func() (link.Conn, error) {
+	if len(e.nodePools) == 0 {
+		return func() (link.Conn, error) { return e.backend.Open(false) }
 	}
-	plane, _ := e.plane.(*kfakePlane)
-	of := e.hosted[plane.cluster.CoordinatorFor(id)]
-	return func() (link.Conn, error) { return of.open(false) }
+	backend, _ := e.backend.(*kfakeBackend)
+	pool := e.nodePools[backend.cluster.CoordinatorFor(id)]
+	return func() (link.Conn, error) { return pool.open(false) }
 }
 
-// Addr is where the nodes are asked for.
+// Addr returns the bootstrap address.
 func (h *Host) Addr() string { return h.listeners[0].Addr().String() }
 
-// Serve serves whoever connects, until [Host.Close].
+// Serve accepts and serves connections until [Host.Close].
 func (h *Host) Serve() error {
 	var accepting sync.WaitGroup
 	errs := make([]error, len(h.listeners))
 	for i, l := range h.listeners {
-		accepting.Go(func() { errs[i] = h.accept(l, h.nodes[i]) })
+		accepting.Go(func() { errs[i] = h.accept(l, h.listenerNodes[i]) })
 	}
 	accepting.Wait()
 	return errors.Join(errs...)
@@ -188,10 +193,10 @@ func (h *Host) accept(l net.Listener, node int32) error {
 			return conn.Close()
 		}
 		h.conns[conn] = struct{}{}
-		h.gone.Add(1)
+		h.handlers.Add(1)
 		h.mu.Unlock()
 		go func() {
-			defer h.gone.Done()
+			defer h.handlers.Done()
 			h.serve(conn, node)
 			_ = conn.Close()
 			h.mu.Lock()
@@ -201,39 +206,39 @@ func (h *Host) accept(l net.Listener, node int32) error {
 	}
 }
 
-// Close ends every connection and saves the data plane's state.
+// Close closes all listeners and connections, and then the engine, which saves its state.
 func (h *Host) Close() error {
 	var errs []error
 	h.mu.Lock()
-	again := h.closed
+	wasClosed := h.closed
 	h.closed = true
 	for conn := range h.conns {
 		_ = conn.Close()
 	}
 	h.mu.Unlock()
-	if again {
+	if wasClosed {
 		return nil
 	}
 	for _, l := range h.listeners {
 		errs = append(errs, l.Close())
 	}
-	h.gone.Wait()
+	h.handlers.Wait()
 	if h.engine != nil {
 		errs = append(errs, h.engine.Close())
 	}
 	return errors.Join(errs...)
 }
 
-// serve answers one connection's requests one after another. Its reader is one ahead, so that it notices when the other
-// end is gone while a request waits.
+// serve handles the requests of one connection in order. A second goroutine reads ahead, so that a disconnect is
+// noticed while a request is waiting.
 func (h *Host) serve(conn net.Conn, node int32) {
 	upstream.EnableDeadPeerDetection(conn)
 	remote, _ := netip.ParseAddrPort(conn.RemoteAddr().String())
-	client := &Client{engine: h.engine, node: node, leases: h.engine.hosted[node], from: link.Caller{Addr: remote}}
-	frames, gone, quit := make(chan []byte), make(chan struct{}), make(chan struct{})
+	client := &Client{engine: h.engine, node: node, pool: h.engine.nodePools[node], caller: link.Caller{Addr: remote}}
+	frames, disconnected, quit := make(chan []byte), make(chan struct{}), make(chan struct{})
 	var reading sync.WaitGroup
 	reading.Go(func() {
-		defer close(gone)
+		defer close(disconnected)
 		readFrames(conn, frames, quit)
 	})
 	defer func() {
@@ -246,31 +251,31 @@ func (h *Host) serve(conn net.Conn, node int32) {
 	for {
 		select {
 		case frame := <-frames:
-			answer, err := h.answer(client, frame, out[:0], gone)
+			response, err := h.handleRequest(client, frame, out[:0], disconnected)
 			if err != nil {
 				h.log.Debug("closing a connection", slog.String("remote", conn.RemoteAddr().String()), slog.Any("error", err))
 				return
 			}
-			if len(answer) == 0 { // acks=0
+			if len(response) == 0 { // acks=0
 				continue
 			}
-			if _, err := conn.Write(answer); err != nil {
+			if _, err := conn.Write(response); err != nil {
 				return
 			}
-			if out = answer; cap(out) > bulkyAnswer {
+			if out = response; cap(out) > largeResponseSize {
 				out = nil
 			}
-		case <-gone:
+		case <-disconnected:
 			return
 		}
 	}
 }
 
-// readFrames reads requests until there are no more, or quit is closed.
+// readFrames sends each request frame of conn to frames, until a read fails or quit is closed.
 func readFrames(conn net.Conn, frames chan<- []byte, quit <-chan struct{}) {
-	read := bufio.NewReaderSize(conn, upstream.ReadBufferSize)
+	reader := bufio.NewReaderSize(conn, upstream.ReadBufferSize)
 	for {
-		frame, err := readFrame(read)
+		frame, err := readFrame(reader)
 		if err != nil {
 			return
 		}
@@ -282,36 +287,37 @@ func readFrames(conn net.Conn, frames chan<- []byte, quit <-chan struct{}) {
 	}
 }
 
-// readFrame reads one request without its length prefix.
-func readFrame(read *bufio.Reader) ([]byte, error) {
+// readFrame reads one request and returns it without its length prefix. A large buffer grows as the bytes arrive.
+func readFrame(reader *bufio.Reader) ([]byte, error) {
 	var prefix [4]byte
-	if _, err := io.ReadFull(read, prefix[:]); err != nil {
+	if _, err := io.ReadFull(reader, prefix[:]); err != nil {
 		return nil, err
 	}
 	size := int64(int32(binary.BigEndian.Uint32(prefix[:])))
-	if size < 0 || size > maxRequest {
+	if size < 0 || size > maxRequestSize {
 		return nil, fmt.Errorf("invalid request size: %d bytes", size)
 	}
 	frame := make([]byte, min(size, upstream.MaxPreallocation))
-	at := 0
+	received := 0
 	for {
-		n, err := io.ReadFull(read, frame[at:])
+		n, err := io.ReadFull(reader, frame[received:])
 		if err != nil {
 			return nil, err
 		}
-		if at += n; int64(at) == size {
+		if received += n; int64(received) == size {
 			return frame, nil
 		}
-		grown := make([]byte, min(size, 2*int64(at)))
+		grown := make([]byte, min(size, 2*int64(received)))
 		copy(grown, frame)
 		frame = grown
 	}
 }
 
-// answer has a request answered and appends the answer to out; nothing when its client wants none.
-func (h *Host) answer(client *Client, frame, out []byte, gone <-chan struct{}) (_ []byte, err error) {
+// handleRequest decodes a request, runs it on the engine, and appends the encoded response to out. It returns nil for a
+// Produce with acks=0. After an error, the connection must be closed.
+func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-chan struct{}) (_ []byte, err error) {
 	defer h.engine.panics.Catch(&err)
-	header, body, err := wire.ParseHeader(frame, flexible)
+	header, body, err := wire.ParseHeader(frame, isFlexible)
 	if err != nil {
 		return nil, err
 	}
@@ -323,57 +329,58 @@ func (h *Host) answer(client *Client, frame, out []byte, gone <-chan struct{}) (
 	if header.Key == kmsg.ApiVersions.Int16() {
 		return wire.AppendResponse(out, header.CorrelationID, false, h.apiVersions(header.Version)), nil
 	}
-	if offered, ok := (*h.engine.versions.Load())[header.Key]; !ok || header.Version < offered.Min || header.Version > offered.Max {
+	if supported, ok := (*h.engine.versions.Load())[header.Key]; !ok || header.Version < supported.Min || header.Version > supported.Max {
 		return nil, fmt.Errorf("key %d version %d is not served", header.Key, header.Version)
 	}
 	if err := req.ReadFrom(body); err != nil {
 		return nil, fmt.Errorf("decode key %d version %d: %w", header.Key, header.Version, err)
 	}
 	client.SetClientID(link.Deref(header.ClientID))
-	type outcome struct {
+	type result struct {
 		resp kmsg.Response
 		err  error
 	}
-	got := make(chan outcome, 1)
+	results := make(chan result, 1)
 	switch req.(type) {
 	case *kmsg.CreateTopicsRequest, *kmsg.CreatePartitionsRequest:
-		h.making.Lock()
-		defer h.making.Unlock()
+		h.placementMu.Lock()
+		defer h.placementMu.Unlock()
 	case *kmsg.MetadataRequest, *kmsg.DescribeTopicPartitionsRequest:
-		h.making.RLock()
-		defer h.making.RUnlock()
+		h.placementMu.RLock()
+		defer h.placementMu.RUnlock()
 	}
-	client.Do(req, func(resp kmsg.Response, err error) { got <- outcome{resp, err} })
+	client.Do(req, func(resp kmsg.Response, err error) { results <- result{resp, err} })
 	select {
-	case o := <-got:
+	case res := <-results:
 		var refused *RefusedError
-		if errors.As(o.err, &refused) && h.refuse != nil {
-			o.resp, o.err = h.refuse(req, refused.Code, refused.Why), nil
+		if errors.As(res.err, &refused) && h.refuse != nil {
+			res.resp, res.err = h.refuse(req, refused.Code, refused.Why), nil
 		}
-		if o.err != nil {
-			return nil, o.err
+		if res.err != nil {
+			return nil, res.err
 		}
 		if produce, ok := req.(*kmsg.ProduceRequest); ok && produce.Acks == 0 {
 			return nil, nil
 		}
-		h.engine.placeNew(o.resp)
-		h.own(client.node, o.resp)
-		o.resp.SetVersion(header.Version)
-		return wire.AppendResponse(out, header.CorrelationID, o.resp.IsFlexible(), o.resp), nil
-	case <-gone:
+		h.engine.placeNewLeaders(res.resp)
+		h.removeOtherNodesPartitions(client.node, res.resp)
+		res.resp.SetVersion(header.Version)
+		return wire.AppendResponse(out, header.CorrelationID, res.resp.IsFlexible(), res.resp), nil
+	case <-disconnected:
 		return nil, io.EOF
 	}
 }
 
-// own leaves out of an answer what other nodes answer for: kfake's nodes list the directories of all.
-func (h *Host) own(node int32, resp kmsg.Response) {
-	plane, _ := h.engine.plane.(*kfakePlane)
+// removeOtherNodesPartitions removes the partitions that other nodes lead from a DescribeLogDirs response, because each
+// kfake node lists all of them. It ignores other responses.
+func (h *Host) removeOtherNodesPartitions(node int32, resp kmsg.Response) {
+	backend, _ := h.engine.backend.(*kfakeBackend)
 	if r, ok := resp.(*kmsg.DescribeLogDirsResponse); ok {
 		for i := range r.Dirs {
 			for j := range r.Dirs[i].Topics {
 				t := &r.Dirs[i].Topics[j]
 				t.Partitions = slices.DeleteFunc(t.Partitions, func(p kmsg.DescribeLogDirsResponseDirTopicPartition) bool {
-					return plane.cluster.LeaderFor(t.Topic, p.Partition) != node
+					return backend.cluster.LeaderFor(t.Topic, p.Partition) != node
 				})
 			}
 			r.Dirs[i].Topics = slices.DeleteFunc(r.Dirs[i].Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return len(t.Partitions) == 0 })
@@ -381,20 +388,20 @@ func (h *Host) own(node int32, resp kmsg.Response) {
 	}
 }
 
-// apiVersions says what is served, and whose this is.
+// apiVersions builds the ApiVersions response, with the features that identify a brokerlab engine.
 func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
-	const highest, namesFeatures = 4, 3
-	resp := h.offers
+	const maxVersion, featuresFrom = 4, 3
+	resp := h.versions
 	resp.Version = version
-	own := []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.ApiVersions.Int16(), MaxVersion: highest}}
-	if version > highest { // the client is told how to ask again (KIP-511)
-		resp.Version, resp.ErrorCode, resp.ApiKeys = 0, kerr.UnsupportedVersion.Code, own
+	apiVersionsKey := []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.ApiVersions.Int16(), MaxVersion: maxVersion}}
+	if version > maxVersion { // tell the client which versions to retry with (KIP-511)
+		resp.Version, resp.ErrorCode, resp.ApiKeys = 0, kerr.UnsupportedVersion.Code, apiVersionsKey
 		return &resp
 	}
-	resp.ApiKeys = append(own, resp.ApiKeys...)
-	if version >= namesFeatures {
+	resp.ApiKeys = append(apiVersionsKey, resp.ApiKeys...)
+	if version >= featuresFrom {
 		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: 1}}
-		if h.alone {
+		if h.metadataLogOnly {
 			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: upstream.MetadataLogFeature, MinVersion: 1, MaxVersion: 1})
 		}
 	}
@@ -402,8 +409,8 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 	return &resp
 }
 
-// flexible tells whether a request has header v2.
-func flexible(key, version int16) bool {
+// isFlexible reports whether a request uses the flexible header, v2.
+func isFlexible(key, version int16) bool {
 	req := kmsg.RequestForKey(key)
 	if req == nil {
 		return false

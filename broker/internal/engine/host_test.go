@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
-// hostClient talks to the nodes themselves.
+// hostClient returns a client that connects directly to a Host's nodes.
 func hostClient(tb testing.TB, h *Host, opts ...kgo.Opt) *kgo.Client {
 	tb.Helper()
 	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(h.Addr())}, opts...)...)
@@ -24,9 +24,9 @@ func hostClient(tb testing.TB, h *Host, opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-func TestAHostIsAClusterToClients(t *testing.T) {
-	h := hostEngine(t, 3)
-	ctx := timeout(t)
+func TestAHostActsAsAMultiNodeCluster(t *testing.T) {
+	h := startHost(t, 3)
+	ctx := testContext(t)
 	adm := kadm.NewClient(hostClient(t, h))
 	brokers, err := adm.ListBrokers(ctx)
 	if err != nil || !slices.Equal(brokers.NodeIDs(), []int32{1, 2, 3}) {
@@ -49,20 +49,21 @@ func TestAHostIsAClusterToClients(t *testing.T) {
 	}
 }
 
-func TestAHostTellsNewerClientsHowToAskForItsVersions(t *testing.T) {
-	h := hostEngine(t, 1)
-	req := kmsg.NewPtrApiVersionsRequest() // the client asks in the highest version that it knows, which the host does not
+func TestAHostNegotiatesApiVersionsWithNewerClients(t *testing.T) {
+	h := startHost(t, 1)
+	// the client starts with its highest version, which the host does not support
+	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"
-	resp, err := req.RequestWith(timeout(t), hostClient(t, h))
+	resp, err := req.RequestWith(testContext(t), hostClient(t, h))
 	if err != nil || resp.Version != 4 || len(resp.ApiKeys) < 40 || len(resp.SupportedFeatures) != 1 || resp.SupportedFeatures[0].Name != upstream.EngineFeature {
 		t.Errorf("ApiVersions = %+v, %v, want version 4 with all APIs and the feature %s", resp, err, upstream.EngineFeature)
 	}
 }
 
-// The transactions of one client are coordinated by one node, the groups that it commits offsets of by another.
+// A client's transaction coordinator and its group coordinator can be different nodes.
 func TestTransactionsCommitOffsetsOfGroupsOnOtherNodes(t *testing.T) {
-	h := hostEngine(t, 3)
-	ctx := timeout(t)
+	h := startHost(t, 3)
+	ctx := testContext(t)
 	adm := kadm.NewClient(hostClient(t, h))
 	if _, err := adm.CreateTopics(ctx, 3, 1, nil, "in", "out"); err != nil {
 		t.Fatal(err)
@@ -107,17 +108,17 @@ func TestTransactionsCommitOffsetsOfGroupsOnOtherNodes(t *testing.T) {
 	}
 	all := 0
 	for node := range int32(3) {
-		face := openFace(t, node+1, upstream.Config{Seeds: []string{h.Addr()}})
+		proxy := openProxyEngine(t, node+1, upstream.Config{Seeds: []string{h.Addr()}})
 		req := kmsg.NewPtrListTransactionsRequest()
-		all += len(ask[*kmsg.ListTransactionsResponse](t, face, req).TransactionStates)
+		all += len(mustRequest[*kmsg.ListTransactionsResponse](t, proxy, req).TransactionStates)
 	}
 	if all != 4 {
 		t.Errorf("the nodes list %d transactions, want 4", all)
 	}
 }
 
-func TestWhatIsNoRequestEndsItsConnectionOnly(t *testing.T) {
-	h := hostEngine(t, 1)
+func TestAMalformedRequestClosesOnlyItsConnection(t *testing.T) {
+	h := startHost(t, 1)
 	for name, frame := range map[string]string{
 		"2 GB":              "\x7f\xff\xff\xff",
 		"a negative length": "\xff\xff\xff\xff",
@@ -137,12 +138,12 @@ func TestWhatIsNoRequestEndsItsConnectionOnly(t *testing.T) {
 		}
 		_ = conn.Close()
 	}
-	if _, err := kadm.NewClient(hostClient(t, h)).ListBrokers(timeout(t)); err != nil {
+	if _, err := kadm.NewClient(hostClient(t, h)).ListBrokers(testContext(t)); err != nil {
 		t.Errorf("ListBrokers after that = %v", err)
 	}
 }
 
-func TestAHostNeedsAnAddressThatBrokersCanReach(t *testing.T) {
+func TestListenRejectsInvalidAddressesAndNodeCounts(t *testing.T) {
 	for _, o := range []HostOptions{
 		{Nodes: 0, Listen: "127.0.0.1:0"},
 		{Nodes: 2, Listen: "127.0.0.1:0", Alone: true},

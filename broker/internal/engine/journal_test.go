@@ -21,12 +21,12 @@ func TestOffsetsByTopicIDSurviveAKillDuringTheCommit(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{Dir: t.TempDir()})
 	live, deleted := createTopic(t, e, "live", 2), createTopic(t, e, "deleted", 2)
-	ask[*kmsg.DeleteTopicsResponse](t, e, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"deleted"}})
-	began := ask[*kmsg.InitProducerIDResponse](t, e, &kmsg.InitProducerIDRequest{
+	mustRequest[*kmsg.DeleteTopicsResponse](t, e, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"deleted"}})
+	began := mustRequest[*kmsg.InitProducerIDResponse](t, e, &kmsg.InitProducerIDRequest{
 		Version: 5, TransactionalID: new("tx"), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1,
 	})
 	type partitions = []kmsg.TxnOffsetCommitRequestTopicPartition
-	ask[*kmsg.TxnOffsetCommitResponse](t, e, &kmsg.TxnOffsetCommitRequest{
+	mustRequest[*kmsg.TxnOffsetCommitResponse](t, e, &kmsg.TxnOffsetCommitRequest{
 		Version: 6, TransactionalID: "tx", Group: "g", ProducerID: began.ProducerID, ProducerEpoch: began.ProducerEpoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{
 			{TopicID: deleted, Partitions: partitions{{Partition: 0, Offset: 1}, {Partition: 1, Offset: 2}, {Partition: 2, Offset: 3}}},
@@ -43,7 +43,7 @@ func TestOffsetsByTopicIDSurviveAKillDuringTheCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, topic := range ask[*kmsg.OffsetFetchResponse](t, openEngine(t, Options{Dir: killed}), &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}).Topics {
+	for _, topic := range mustRequest[*kmsg.OffsetFetchResponse](t, openEngine(t, Options{Dir: killed}), &kmsg.OffsetFetchRequest{Version: 7, Group: "g"}).Topics {
 		for _, p := range topic.Partitions {
 			got = append(got, fmt.Sprintf("%s-%d at %d", topic.Topic, p.Partition, p.Offset))
 		}
@@ -55,18 +55,18 @@ func TestOffsetsByTopicIDSurviveAKillDuringTheCommit(t *testing.T) {
 
 func TestAPanicIsFatalOnlyAfterSomethingWasStored(t *testing.T) {
 	t.Parallel()
-	before := func(*Engine, kmsg.Request) (passage, error) { panic("before") }
-	after := func(_ *Engine, req kmsg.Request) (passage, error) {
-		return passage{req: req, correct: func(kmsg.Response) (kmsg.Response, error) { panic("after") }}, nil
+	before := func(*Engine, kmsg.Request) (requestPlan, error) { panic("before") }
+	after := func(_ *Engine, req kmsg.Request) (requestPlan, error) {
+		return requestPlan{req: req, correct: func(kmsg.Response) (kmsg.Response, error) { panic("after") }}, nil
 	}
 	for name, c := range map[string]struct {
 		req   kmsg.Request
-		admit func(*Engine, kmsg.Request) (passage, error)
+		admit func(*Engine, kmsg.Request) (requestPlan, error)
 		fatal bool
 	}{
-		"before a write": {produce(9, "t", 0, batchtest.Plain(1)), before, false},
-		"after a read":   {fetch("t", 0), after, false},
-		"after a write":  {produce(9, "t", 0, batchtest.Plain(1)), after, true},
+		"before a write": {produceRequest(9, "t", 0, batchtest.Plain(1)), before, false},
+		"after a read":   {fetchRequest("t", 0), after, false},
+		"after a write":  {produceRequest(9, "t", 0, batchtest.Plain(1)), after, true},
 		"after a commit": {&kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1}, after, true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -75,9 +75,9 @@ func TestAPanicIsFatalOnlyAfterSomethingWasStored(t *testing.T) {
 			e := openEngine(t, o)
 			createTopic(t, e, "t", 1)
 			r := e.rules[c.req.Key()]
-			r.admit = c.admit
+			r.plan = c.admit
 			e.rules[c.req.Key()] = r
-			if _, err := e.Request(timeout(t), c.req); !errors.Is(err, panics.ErrRecovered) || o.Panics.Count() != 1 {
+			if _, err := e.Request(testContext(t), c.req); !errors.Is(err, panics.ErrRecovered) || o.Panics.Count() != 1 {
 				t.Errorf("Request() = %v after %d panics, want the error of one panic", err, o.Panics.Count())
 			}
 			if err := e.Close(); err != nil {

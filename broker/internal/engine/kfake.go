@@ -15,50 +15,51 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// kfakePlane is franz-go's kfake in this process, reached over [memLink].
+// kfakeBackend is the [link.Backend] for franz-go's kfake, which runs in this process and is reached through [memConn].
 //
-// Its nodes count from 0 and its controller stays the node that was there first, so that with another node.id topics
-// are made over a link to node 0, whose listener outlives its node. Where it hosts several nodes, it starts with one
-// more, and the last is its controller.
-type kfakePlane struct {
-	cluster    *kfake.Cluster
-	data       *memListener   // of node.id
-	controller *memListener   // of the node that kfake started with; the same as data when node.id is 0
-	hosted     []*memListener // of the nodes 1, 2 … of [Options].hosted
+// kfake numbers its nodes from 0, and its controller does not change when nodes are added or removed. If node.id is not
+// 0, that node is added and node 0 is removed, but requests for the controller still go to node 0's listener. For a
+// [Host], kfake starts with one extra node, node 0, which is then removed, and the last node is the controller.
+type kfakeBackend struct {
+	cluster      *kfake.Cluster
+	dataListener *memListener // of the node with the engine's node ID
+	// of kfake's controller; the same as dataListener if node.id is 0, and on a [Host]
+	controllerListener *memListener
+	nodeListeners      []*memListener // of the nodes after node 0, which for a [Host] are the nodes 1, 2 …
 
-	log *slogger
+	log *kfakeLogger
 
 	frames sync.Pool
 
-	calls sync.RWMutex // read-locked during a call of cluster, which would block for ever after its Close
+	callMu sync.RWMutex // read-locked during each call to cluster, because a call after its Close would block forever
 
-	mu    sync.Mutex
-	links map[*memLink]struct{}
-	gone  sync.WaitGroup // one for each open link
-	down  bool
+	mu          sync.Mutex
+	conns       map[*memConn]struct{}
+	connsClosed sync.WaitGroup // counts the open connections
+	closed      bool
 }
 
-func startKfake(o Options) (*kfakePlane, error) {
-	p := &kfakePlane{links: map[*memLink]struct{}{}, log: &slogger{log: o.Log}}
-	p.frames.New = func() any { return new([]byte) }
+func startKfake(o Options) (*kfakeBackend, error) {
+	b := &kfakeBackend{conns: map[*memConn]struct{}{}, log: &kfakeLogger{log: o.Log}}
+	b.frames.New = func() any { return new([]byte) }
 
-	var made []*memListener
+	var listeners []*memListener
 	opts := []kfake.Opt{
-		kfake.NumBrokers(1 + len(o.hosted)),
+		kfake.NumBrokers(1 + len(o.nodeAddrs)),
 		kfake.ClusterID(o.ClusterID),
 		kfake.DefaultNumPartitions(max(o.DefaultPartitions, 1)),
 		kfake.ListenFn(func(string, string) (net.Listener, error) {
-			// kfake splits the port off to answer it; the front door answers its own.
-			first := len(made) == 0
+			// kfake needs a host and port for its responses. This placeholder is replaced by the API layer.
+			first := len(listeners) == 0
 			addr := net.Addr(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1})
-			if !first && len(o.hosted) > 0 {
-				addr = o.hosted[len(made)-1]
+			if !first && len(o.nodeAddrs) > 0 {
+				addr = o.nodeAddrs[len(listeners)-1]
 			}
-			l := newMemListener(addr, first && o.NodeID != 0 && len(o.hosted) == 0)
-			made = append(made, l)
+			l := newMemListener(addr, first && o.NodeID != 0 && len(o.nodeAddrs) == 0)
+			listeners = append(listeners, l)
 			return l, nil
 		}),
-		kfake.WithLogger(p.log),
+		kfake.WithLogger(b.log),
 	}
 	if o.Dir != "" {
 		opts = append(opts, kfake.DataDir(o.Dir))
@@ -71,124 +72,125 @@ func startKfake(o Options) (*kfakePlane, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the engine: %w", err)
 	}
-	p.cluster, p.controller = cluster, made[len(made)-1]
+	b.cluster, b.controllerListener = cluster, listeners[len(listeners)-1]
 	if o.NodeID != 0 {
-		if len(o.hosted) == 0 {
+		if len(o.nodeAddrs) == 0 {
 			_, _, err = cluster.AddNode(o.NodeID, 0)
 		}
 		if err == nil {
 			err = cluster.RemoveNode(0)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), p.Close())
+			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), b.Close())
 		}
 	}
-	p.data, p.hosted = made[len(made)-1], made[1:]
-	return p, nil
+	b.dataListener, b.nodeListeners = listeners[len(listeners)-1], listeners[1:]
+	return b, nil
 }
 
-func (p *kfakePlane) Open(controller bool) (link.Conn, error) {
-	if controller {
-		return p.openTo(p.controller)
+func (b *kfakeBackend) Open(toController bool) (link.Conn, error) {
+	if toController {
+		return b.openTo(b.controllerListener)
 	}
-	return p.openTo(p.data)
+	return b.openTo(b.dataListener)
 }
 
-// call runs f, which may call the methods of kfake, unless the plane is closed.
-func (p *kfakePlane) call(f func(*kfake.Cluster) error) error {
-	p.calls.RLock()
-	defer p.calls.RUnlock()
-	if p.down {
+// call runs f, which may call kfake's methods. It returns [link.ErrClosed] if the backend is closed.
+func (b *kfakeBackend) call(f func(*kfake.Cluster) error) error {
+	b.callMu.RLock()
+	defer b.callMu.RUnlock()
+	if b.closed {
 		return link.ErrClosed
 	}
-	return f(p.cluster)
+	return f(b.cluster)
 }
 
-// openTo makes a link to one node.
-func (p *kfakePlane) openTo(to *memListener) (link.Conn, error) {
-	var l *memLink
-	l = newMemLink(&p.frames, func() { p.forget(l) })
-	p.mu.Lock()
-	if p.down {
-		p.mu.Unlock()
+// openTo opens a connection to the node behind a listener.
+func (b *kfakeBackend) openTo(listener *memListener) (link.Conn, error) {
+	var conn *memConn
+	conn = newMemConn(&b.frames, func() { b.removeConn(conn) })
+	b.mu.Lock()
+	if b.closed {
+		b.mu.Unlock()
 		return nil, link.ErrClosed
 	}
-	p.links[l] = struct{}{}
-	p.gone.Add(1)
-	p.mu.Unlock()
-	if err := to.dial(l); err != nil {
-		l.Disconnect()
+	b.conns[conn] = struct{}{}
+	b.connsClosed.Add(1)
+	b.mu.Unlock()
+	if err := listener.dial(conn); err != nil {
+		conn.Disconnect()
 		return nil, err
 	}
-	return l, nil
+	return conn, nil
 }
 
-func (p *kfakePlane) WriteFailures() uint64 { return p.log.unsaved.Load() }
+func (b *kfakeBackend) WriteFailures() uint64 { return b.log.writeFailures.Load() }
 
-func (p *kfakePlane) forget(l *memLink) {
-	p.mu.Lock()
-	delete(p.links, l)
-	p.mu.Unlock()
-	p.gone.Done()
+func (b *kfakeBackend) removeConn(conn *memConn) {
+	b.mu.Lock()
+	delete(b.conns, conn)
+	b.mu.Unlock()
+	b.connsClosed.Done()
 }
 
-func (p *kfakePlane) Close() error {
-	p.calls.Lock()
-	p.mu.Lock()
-	p.down = true
-	p.mu.Unlock()
-	p.calls.Unlock()
-	p.log.last.Store(nil)
-	p.cluster.Close() // writes the state, then drops its ends of the links
-	failed := p.log.last.Load()
-	p.controller.hangUp()
-	if p.data != nil {
-		p.data.hangUp()
+func (b *kfakeBackend) Close() error {
+	b.callMu.Lock()
+	b.mu.Lock()
+	b.closed = true
+	b.mu.Unlock()
+	b.callMu.Unlock()
+	b.log.lastError.Store(nil)
+	b.cluster.Close() // saves the state, then closes its ends of the connections
+	saveErr := b.log.lastError.Load()
+	b.controllerListener.forceClose()
+	if b.dataListener != nil {
+		b.dataListener.forceClose()
 	}
-	for _, l := range p.hosted {
-		l.hangUp()
+	for _, l := range b.nodeListeners {
+		l.forceClose()
 	}
-	p.mu.Lock()
-	left := make([]*memLink, 0, len(p.links))
-	for l := range p.links {
-		left = append(left, l)
+	b.mu.Lock()
+	conns := make([]*memConn, 0, len(b.conns))
+	for l := range b.conns {
+		conns = append(conns, l)
 	}
-	p.mu.Unlock()
-	for _, l := range left {
-		l.shut(link.ErrClosed)
+	b.mu.Unlock()
+	for _, l := range conns {
+		l.closeWithError(link.ErrClosed)
 	}
-	p.gone.Wait()
-	if failed != nil {
-		return fmt.Errorf("save the engine's state: %s", *failed)
+	b.connsClosed.Wait()
+	if saveErr != nil {
+		return fmt.Errorf("save the engine's state: %s", *saveErr)
 	}
 	return nil
 }
 
-// slogger passes kfake's lines on, and keeps the last error: kfake tells only its log that it could not save its state.
-type slogger struct {
-	log     *slog.Logger
-	last    atomic.Pointer[string]
-	unsaved atomic.Uint64
+// kfakeLogger forwards kfake's log messages to slog. It also keeps the last error and counts failed writes, because
+// kfake reports those only in its log.
+type kfakeLogger struct {
+	log           *slog.Logger
+	lastError     atomic.Pointer[string]
+	writeFailures atomic.Uint64
 }
 
-func (s *slogger) Logf(level kfake.LogLevel, format string, args ...any) {
-	var to slog.Level
+func (l *kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
+	var slogLevel slog.Level
 	switch level {
 	case kfake.LogLevelError:
-		to = slog.LevelError
+		slogLevel = slog.LevelError
 		text := fmt.Sprintf(format, args...)
-		s.last.Store(&text)
+		l.lastError.Store(&text)
 	case kfake.LogLevelWarn:
-		to = slog.LevelWarn
-		// It answers all the same, but for records.
+		slogLevel = slog.LevelWarn
+		// kfake still acknowledges the request after a failed write, unless that was a record batch.
 		if strings.HasPrefix(format, "persist ") && !strings.HasPrefix(format, "persist batch") {
-			s.unsaved.Add(1)
+			l.writeFailures.Add(1)
 		}
-	default: // what kfake calls info is a line for each odd request
-		to = slog.LevelDebug
+	default: // kfake logs every unusual request at its info level
+		slogLevel = slog.LevelDebug
 	}
 	ctx := context.Background()
-	if s.log.Enabled(ctx, to) {
-		s.log.LogAttrs(ctx, to, "engine storage", slog.String("text", fmt.Sprintf(format, args...)))
+	if l.log.Enabled(ctx, slogLevel) {
+		l.log.LogAttrs(ctx, slogLevel, "engine storage", slog.String("text", fmt.Sprintf(format, args...)))
 	}
 }

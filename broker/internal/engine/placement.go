@@ -9,58 +9,63 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-// Kafka's controller gives the partitions of a new topic to the brokers in turn (StripedReplicaPlacer), and a broker that comes back
-// leads again what it led. kfake draws lots for each, anew at each start; so its lots are corrected, by the topic's id, which lasts.
-// A partition with [assignments] goes to its first replica instead.
+// Kafka's controller assigns the partitions of a new topic to the brokers in turn (StripedReplicaPlacer), and a
+// restarted broker leads the same partitions again. kfake picks leaders at random, and picks again at every start. The
+// functions in this file move each leader to a node that follows from the topic ID, which is stable. A partition with
+// [replicaAssignments] goes to its first replica instead.
 
-// placeAll does so at a start. Each partition's epoch rises alike, whatever kfake drew: one that had fallen would be that of a leader
-// whom clients do not follow.
-func (e *Engine) placeAll(dir string) error {
+// placeAllLeaders loads the replica assignments and places every leader at startup. It moves a partition even if kfake
+// picked the right node, so that its leader epoch always rises by the same amount. Otherwise the epoch could end up
+// lower than in the previous run, and clients would ignore the leader.
+func (e *Engine) placeAllLeaders(dir string) error {
 	if dir != "" {
 		e.assignments.path = filepath.Join(dir, assignmentsFile)
 		if err := datadir.ReadJSON(e.assignments.path, &e.assignments.topics); err != nil {
 			return fmt.Errorf("read replica assignments: %w", err)
 		}
 	}
-	plane, _ := e.plane.(*kfakePlane)
-	for _, topic := range e.topics.all() {
+	backend, _ := e.backend.(*kfakeBackend)
+	for _, topic := range e.topics.allNames() {
 		id, _ := e.topics.id(topic)
-		for partition := range int32(e.topics.size(topic)) {
-			_ = plane.cluster.MoveTopicPartition(topic, partition, e.placed(id, partition)) // it is there: nobody is served yet
+		for partition := range int32(e.topics.partitionCount(topic)) {
+			// the partition exists, because no client is served yet
+			_ = backend.cluster.MoveTopicPartition(topic, partition, e.intendedLeader(id, partition))
 		}
 	}
 	return nil
 }
 
-// placeNew does so with what a request has made.
-func (e *Engine) placeNew(resp kmsg.Response) {
+// placeNewLeaders places the leaders of the topics in a CreateTopics or CreatePartitions response.
+func (e *Engine) placeNewLeaders(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		for i := range r.Topics {
-			e.place(r.Topics[i].Topic, r.Topics[i].ErrorCode)
+			e.placeTopicLeaders(r.Topics[i].Topic, r.Topics[i].ErrorCode)
 		}
 	case *kmsg.CreatePartitionsResponse:
 		for i := range r.Topics {
-			e.place(r.Topics[i].Topic, r.Topics[i].ErrorCode)
+			e.placeTopicLeaders(r.Topics[i].Topic, r.Topics[i].ErrorCode)
 		}
 	}
 }
 
-func (e *Engine) place(topic string, code int16) {
-	id, there := e.topics.id(topic)
-	if code != 0 || !there {
+// placeTopicLeaders moves each partition of a topic to its intended leader, unless code reports an error.
+func (e *Engine) placeTopicLeaders(topic string, code int16) {
+	id, exists := e.topics.id(topic)
+	if code != 0 || !exists {
 		return
 	}
-	plane, _ := e.plane.(*kfakePlane)
-	for partition := range int32(e.topics.size(topic)) {
-		if to := e.placed(id, partition); plane.cluster.LeaderFor(topic, partition) != to {
-			_ = plane.cluster.MoveTopicPartition(topic, partition, to) // unless it is gone again
+	backend, _ := e.backend.(*kfakeBackend)
+	for partition := range int32(e.topics.partitionCount(topic)) {
+		if leader := e.intendedLeader(id, partition); backend.cluster.LeaderFor(topic, partition) != leader {
+			// fails only if the topic was deleted in the meantime
+			_ = backend.cluster.MoveTopicPartition(topic, partition, leader)
 		}
 	}
 }
 
-// placed is the node that leads a partition.
-func (e *Engine) placed(topic [16]byte, partition int32) int32 {
+// intendedLeader returns the node that should lead a partition.
+func (e *Engine) intendedLeader(topic [16]byte, partition int32) int32 {
 	if replicas := e.chosenReplicas(topic, partition); replicas != nil {
 		return replicas[0]
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestPartitionsAreGivenToTheNodesInTurn(t *testing.T) {
-	h, ctx := hostEngine(t, 3), timeout(t)
+func TestLeadersArePlacedRoundRobin(t *testing.T) {
+	h, ctx := startHost(t, 3), testContext(t)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(h.Addr()))
 	if err != nil {
 		t.Fatal(err)

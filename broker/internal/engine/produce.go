@@ -8,31 +8,32 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// admitProduce lets the good batches of a request pass.
-//
-// Refused batches are answered here, as are topic ids that are not known, of which the data plane does not survive
-// two; it gets names (version 12) only. acks=0 becomes acks=1, so that the client's link tells what became of it.
-func admitProduce(e *Engine, req *kmsg.ProduceRequest) (passage, error) {
+// planProduce limits the size of a Produce request and plans it with [Engine.planBatches]. If the cleanup policy of a
+// topic is not cached, it requests that first.
+func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
 	n := len(req.Topics)
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
 	if n > maxElements {
-		return passage{}, refuse(req, kerr.InvalidRequest, "too many elements")
+		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
-	question, since := e.askPolicies(req)
-	if question == nil {
-		return e.admitBatches(req)
+	describe, generation := e.describeUncachedPolicies(req)
+	if describe == nil {
+		return e.planBatches(req)
 	}
-	return passage{req: question, then: func(resp kmsg.Response) (passage, error) {
+	return requestPlan{req: describe, next: func(resp kmsg.Response) (requestPlan, error) {
 		described, _ := resp.(*kmsg.DescribeConfigsResponse)
-		e.policies.learn(since, described)
-		return e.admitBatches(req)
+		e.policies.store(generation, described)
+		return e.planBatches(req)
 	}}, nil
 }
 
-// admitBatches judges the batches of a request whose topics are known.
-func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
+// planBatches validates the batches of a Produce request and forwards the valid ones.
+//
+// It responds itself for invalid batches, internal topics and unknown topic IDs. kfake would crash on two unknown IDs,
+// so it gets only topic names, in version 12 at most. acks=0 is sent as acks=1, so that the engine learns the result.
+func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 	out := *req
 	if out.Acks == 0 {
 		out.Acks = 1
@@ -44,7 +45,7 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 	out.Topics = make([]kmsg.ProduceRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.ProduceResponseTopic
 	budget := int64(batch.MaxDecompressedRequest)
-	var ids map[string][16]byte // of the topics that were asked for by id
+	var ids map[string][16]byte // by topic name, if the request has topic IDs
 	if byID {
 		ids = make(map[string][16]byte, len(req.Topics))
 	}
@@ -59,33 +60,33 @@ func (e *Engine) admitBatches(req *kmsg.ProduceRequest) (passage, error) {
 			t.Topic = name
 			ids[name] = t.TopicID
 		} else {
-			t.TopicID, _ = e.topics.id(t.Topic) // not sent, but the windows go by it
+			t.TopicID, _ = e.topics.id(t.Topic) // not sent, but producerWindows needs it
 		}
 		if Internal(t.Topic) {
-			refused = append(refused, e.refuseInternal(&t, ids[t.Topic]))
+			refused = append(refused, e.refuseInternalTopic(&t, ids[t.Topic]))
 			continue
 		}
-		good, bad := e.batches.SplitValid(&t, req.Version, &budget, e.policies.compacted(t.Topic))
-		if len(bad) > 0 {
-			refused = append(refused, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: ids[t.Topic], Partitions: bad})
+		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &budget, e.policies.isCompacted(t.Topic))
+		if len(invalid) > 0 {
+			refused = append(refused, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid})
 		}
-		if t.Partitions = good; len(good) > 0 {
+		if t.Partitions = valid; len(valid) > 0 {
 			out.Topics = append(out.Topics, t)
 		}
 	}
 	if len(out.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = refused
-		return passage{answer: resp}, nil
+		return requestPlan{response: resp}, nil
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ProduceResponse)
-		e.windows.settle(&out, r)
+		e.windows.reconcile(&out, r)
 		r.Version = req.Version
 		for i := range r.Topics {
 			r.Topics[i].TopicID = ids[r.Topics[i].Topic]
 		}
-		r.Topics = merge(r.Topics, refused)
+		r.Topics = mergeRefusedPartitions(r.Topics, refused)
 		return r, nil
 	}}, nil
 }
@@ -99,8 +100,8 @@ func refuseTopic(t *kmsg.ProduceRequestTopic, err *kerr.Error) kmsg.ProduceRespo
 	return out
 }
 
-// merge adds the refused partitions to the topics that were answered.
-func merge(topics, refused []kmsg.ProduceResponseTopic) []kmsg.ProduceResponseTopic {
+// mergeRefusedPartitions adds the refused partitions to their topics in kfake's response.
+func mergeRefusedPartitions(topics, refused []kmsg.ProduceResponseTopic) []kmsg.ProduceResponseTopic {
 next:
 	for _, r := range refused {
 		for i := range topics {

@@ -12,113 +12,119 @@ import (
 )
 
 const (
-	// firstBeat spares what is answered at once a heartbeat. It is short, as a session may be about to end.
-	firstBeat = 10 * time.Millisecond
-	// beatEvery is well within the shortest session that Kafka allows by default, of 6 s.
-	beatEvery = time.Second
-	// generationLasts is well beyond the longest, of 30 minutes.
-	generationLasts = time.Hour
+	// firstHeartbeatDelay avoids a heartbeat for requests that complete immediately. It is short, because the member's
+	// session may be about to expire.
+	firstHeartbeatDelay = 10 * time.Millisecond
+	// heartbeatInterval is well below 6 s, the shortest session timeout that Kafka allows by default.
+	heartbeatInterval = time.Second
+	// generationTTL is how long the generation of a silent group is remembered. It is well above 30 minutes, the
+	// longest session timeout that Kafka allows by default.
+	generationTTL = time.Hour
 )
 
-// rebalances keeps the members of classic groups alive while they wait for the answer to JoinGroup or SyncGroup, and send no heartbeats.
-// Kafka counts that as one (ClassicGroupMember.hasSatisfiedHeartbeat). kfake does not: it would drop them for a member that is slow or
-// dead, and never answer. So heartbeats are sent in their name. The zero value is ready; safe for concurrent use.
-type rebalances struct {
+// rebalanceHeartbeats sends heartbeats on behalf of classic group members that are waiting for a JoinGroup or SyncGroup
+// response and send none themselves. Kafka counts such a wait as a heartbeat
+// (ClassicGroupMember.hasSatisfiedHeartbeat), but kfake does not. While another member is slow or dead, kfake would
+// expire the waiting ones and never respond to them. The zero value is ready to use, and it is safe for concurrent use.
+type rebalanceHeartbeats struct {
 	mu          sync.Mutex
-	waiting     map[memberKey]*time.Timer // of each one's newest request
-	generations map[string]generation     // a heartbeat has to name its group's, and JoinGroup does not
-	swept       time.Time
+	waiting     map[memberKey]*time.Timer  // the heartbeat timer of each member's newest request
+	generations map[string]groupGeneration // by group; a Heartbeat needs the generation, which JoinGroup does not carry
+	lastSweep   time.Time
 }
 
 type memberKey struct{ group, id string }
 
-type generation struct {
-	number int32
-	heard  time.Time
+type groupGeneration struct {
+	number   int32
+	lastSeen time.Time
 }
 
-// watch returns what is to get the answer to req in place of done. req is about to go over l, a link of node.
-func (r *rebalances) watch(req kmsg.Request, l *memLink, node *leases, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+// watch is called before req is sent on conn, which belongs to pool. It starts heartbeats for a JoinGroup or SyncGroup
+// request. It returns the callback to use instead of done, which stops the heartbeats and records the group's
+// generation.
+func (r *rebalanceHeartbeats) watch(req kmsg.Request, conn *memConn, pool *connPool, done func(kmsg.Response, error)) func(kmsg.Response, error) {
 	var (
-		group  string
-		number int32
-		over   = func() {}
+		group      string
+		generation int32
+		stop       = func() {}
 	)
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
-		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, l, node)
+		group, stop = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, conn, pool)
 	case *kmsg.SyncGroupRequest:
-		group, over = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, l, node)
+		group, stop = req.Group, r.keepAlive(memberKey{req.Group, req.MemberID}, req, conn, pool)
 	case *kmsg.HeartbeatRequest:
-		group, number = req.Group, req.Generation
+		group, generation = req.Group, req.Generation
 	default:
 		return done
 	}
 	return func(resp kmsg.Response, err error) {
-		over()
+		stop()
 		if joined, ok := resp.(*kmsg.JoinGroupResponse); ok && joined.ErrorCode == 0 {
-			r.hear(group, joined.Generation)
+			r.recordGeneration(group, joined.Generation)
 		}
-		if beat, ok := resp.(*kmsg.HeartbeatResponse); ok && (beat.ErrorCode == 0 || beat.ErrorCode == kerr.RebalanceInProgress.Code) {
-			r.hear(group, number) // a group outlives a restart
+		if heartbeat, ok := resp.(*kmsg.HeartbeatResponse); ok && (heartbeat.ErrorCode == 0 || heartbeat.ErrorCode == kerr.RebalanceInProgress.Code) {
+			r.recordGeneration(group, generation) // after a restart, a group may continue without a JoinGroup
 		}
 		done(resp, err)
 	}
 }
 
-// hear notes the generation of a group, and now and then forgets those of groups that have fallen silent.
-func (r *rebalances) hear(group string, number int32) {
+// recordGeneration stores the generation of a group. At most once per generationTTL, it forgets the groups that were
+// silent for that long.
+func (r *rebalanceHeartbeats) recordGeneration(group string, number int32) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	now := time.Now()
 	if r.generations == nil {
-		r.generations = map[string]generation{}
+		r.generations = map[string]groupGeneration{}
 	}
-	r.generations[group] = generation{number, now}
-	if now.Sub(r.swept) > generationLasts {
-		r.swept = now
-		maps.DeleteFunc(r.generations, func(_ string, g generation) bool { return now.Sub(g.heard) > generationLasts })
+	r.generations[group] = groupGeneration{number, now}
+	if now.Sub(r.lastSweep) > generationTTL {
+		r.lastSweep = now
+		maps.DeleteFunc(r.generations, func(_ string, g groupGeneration) bool { return now.Sub(g.lastSeen) > generationTTL })
 	}
 }
 
-// keepAlive sends the heartbeats of m until over is called, or m asks anew. If m is removed meanwhile, which kfake does not tell it, req
-// is answered so.
-func (r *rebalances) keepAlive(m memberKey, req kmsg.Request, l *memLink, node *leases) (over func()) {
-	if m.id == "" { // its session begins with the answer
+// keepAlive sends heartbeats for member until stop is called or the member sends a newer request. If the member is
+// removed from the group meanwhile, kfake would not respond to req, so keepAlive fails it with UNKNOWN_MEMBER_ID.
+func (r *rebalanceHeartbeats) keepAlive(member memberKey, req kmsg.Request, conn *memConn, pool *connPool) (stop func()) {
+	if member.id == "" { // a new member's session starts only with the response
 		return func() {}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var timer *time.Timer
-	first := true // may overtake the request that makes m a member
-	answered := func(resp kmsg.Response, _ error) {
-		r.mu.Lock() // l is nobody else's before over has returned
+	first := true // the first heartbeat may overtake the request that adds the member
+	onResponse := func(resp kmsg.Response, _ error) {
+		r.mu.Lock() // blocks stop, and conn cannot go to another client before stop has returned
 		defer r.mu.Unlock()
-		switch beat, ok := resp.(*kmsg.HeartbeatResponse); {
-		case !ok || r.waiting[m] != timer:
-		case !first && unknownMember(beat.ErrorCode) == kerr.UnknownMemberID.Code:
-			l.shut(refuse(req, kerr.UnknownMemberID, "the member was removed while it waited"))
+		switch heartbeat, ok := resp.(*kmsg.HeartbeatResponse); {
+		case !ok || r.waiting[member] != timer:
+		case !first && groupNotFoundToUnknownMember(heartbeat.ErrorCode) == kerr.UnknownMemberID.Code:
+			conn.closeWithError(refuse(req, kerr.UnknownMemberID, "the member was removed while it waited"))
 		default:
 			first = false
-			timer.Reset(beatEvery)
+			timer.Reset(heartbeatInterval)
 		}
 	}
-	timer = time.AfterFunc(firstBeat, func() {
+	timer = time.AfterFunc(firstHeartbeatDelay, func() {
 		r.mu.Lock()
-		beat := &kmsg.HeartbeatRequest{Version: 4, Group: m.group, MemberID: m.id, Generation: r.generations[m.group].number}
+		heartbeat := &kmsg.HeartbeatRequest{Version: 4, Group: member.group, MemberID: member.id, Generation: r.generations[member.group].number}
 		r.mu.Unlock()
-		sendOver(func() (link.Conn, error) { return node.open(false) }, link.Caller{}, beat, answered)
+		sendOnNewConn(func() (link.Conn, error) { return pool.open(false) }, link.Caller{}, heartbeat, onResponse)
 	})
 	if r.waiting == nil {
 		r.waiting = map[memberKey]*time.Timer{}
 	}
-	r.waiting[m] = timer
+	r.waiting[member] = timer
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		timer.Stop()
-		if r.waiting[m] == timer {
-			delete(r.waiting, m)
+		if r.waiting[member] == timer {
+			delete(r.waiting, member)
 		}
 	}
 }

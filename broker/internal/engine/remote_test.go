@@ -21,8 +21,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// hostEngine serves a data plane of n nodes on the loopback.
-func hostEngine(tb testing.TB, n int) *Host {
+// startHost starts a Host with n nodes on the loopback interface.
+func startHost(tb testing.TB, n int) *Host {
 	tb.Helper()
 	h, err := Listen(tb.Context(), HostOptions{Options: Options{ClusterID: "test-cluster"}, Nodes: n, Listen: "127.0.0.1:0"})
 	if err != nil {
@@ -41,27 +41,27 @@ func hostEngine(tb testing.TB, n int) *Host {
 	return h
 }
 
-func openFace(tb testing.TB, node int32, r upstream.Config) *Engine {
+func openProxyEngine(tb testing.TB, node int32, r upstream.Config) *Engine {
 	tb.Helper()
 	return openEngine(tb, Options{NodeID: node, Remote: &r})
 }
 
-func TestAFaceReachesItsNodeOnly(t *testing.T) {
-	h := hostEngine(t, 3)
-	face := openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
-	if !face.Remote() || face.Kafka() || face.ClusterID() != "test-cluster" || fmt.Sprint(face.Nodes()) != "[1 2 3]" {
+func TestAProxyLearnsTheUpstreamNodesAndVersions(t *testing.T) {
+	h := startHost(t, 3)
+	proxy := openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
+	if !proxy.Remote() || proxy.Kafka() || proxy.ClusterID() != "test-cluster" || fmt.Sprint(proxy.Nodes()) != "[1 2 3]" {
 		t.Errorf("Remote, Kafka, ClusterID, Nodes = %t, %t, %q, %v, want true, false, test-cluster, [1 2 3]",
-			face.Remote(), face.Kafka(), face.ClusterID(), face.Nodes())
+			proxy.Remote(), proxy.Kafka(), proxy.ClusterID(), proxy.Nodes())
 	}
-	if len(face.Versions()) < 40 {
-		t.Errorf("Versions() has %d APIs, want those of the data plane", len(face.Versions()))
+	if len(proxy.Versions()) < 40 {
+		t.Errorf("Versions() has %d APIs, want those of the data plane", len(proxy.Versions()))
 	}
 }
 
-func TestRecordsPassThroughAFace(t *testing.T) {
-	h := hostEngine(t, 1)
-	face := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
-	b := newBridge(t, face)
+func TestRecordsPassThroughAProxy(t *testing.T) {
+	h := startHost(t, 1)
+	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
+	b := newTestServer(t, proxy)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	client := b.client(t, kgo.ConsumeTopics("t"), kgo.DefaultProduceTopic("t"))
@@ -86,14 +86,14 @@ func TestRecordsPassThroughAFace(t *testing.T) {
 			got++
 		})
 	}
-	if id, ok := face.TopicID("t"); !ok || id == [16]byte{} || face.Partitions("t") != 1 {
-		t.Errorf("TopicID(t) = %v, %t, Partitions = %d, want an id and 1", id, ok, face.Partitions("t"))
+	if id, ok := proxy.TopicID("t"); !ok || id == [16]byte{} || proxy.Partitions("t") != 1 {
+		t.Errorf("TopicID(t) = %v, %t, Partitions = %d, want an id and 1", id, ok, proxy.Partitions("t"))
 	}
 }
 
-func TestATopicMadeElsewhereIsSeen(t *testing.T) {
-	h := hostEngine(t, 2)
-	one, two := openFace(t, 1, upstream.Config{Seeds: []string{h.Addr()}}), openFace(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
+func TestAProxySeesTopicChangesMadeThroughAnother(t *testing.T) {
+	h := startHost(t, 2)
+	one, two := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}}), openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, one, "t", 3)
 	testenv.Eventually(t, "the other face sees the topic", func() bool { _, ok := two.TopicID("t"); return ok })
 	if got := two.Partitions("t"); got != 3 {
@@ -101,7 +101,7 @@ func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 	}
 	gone := kmsg.NewPtrDeleteTopicsRequest()
 	gone.Version, gone.TopicNames = 5, []string{"t"}
-	if got := ask[*kmsg.DeleteTopicsResponse](t, one, gone).Topics[0].ErrorCode; got != 0 {
+	if got := mustRequest[*kmsg.DeleteTopicsResponse](t, one, gone).Topics[0].ErrorCode; got != 0 {
 		t.Fatalf("DeleteTopics(t) = error %d, want 0", got)
 	}
 	testenv.Eventually(t, "the other face sees that it is gone", func() bool {
@@ -111,7 +111,7 @@ func TestATopicMadeElsewhereIsSeen(t *testing.T) {
 	})
 }
 
-func TestWithoutAnEngineOpenSaysWhereItLooked(t *testing.T) {
+func TestOpenFailsIfTheUpstreamClusterIsUnreachable(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := Open(ctx, Options{NodeID: 1, Remote: &upstream.Config{Seeds: []string{"127.0.0.1:1"}}})
@@ -124,32 +124,32 @@ func TestWithoutAnEngineOpenSaysWhereItLooked(t *testing.T) {
 	}
 }
 
-// lines is a log whose lines can be waited for.
-type lines struct {
+// logBuffer collects log output, and is safe to search while it is written.
+type logBuffer struct {
 	mu  sync.Mutex
 	all strings.Builder
 }
 
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.all.Write(p)
 }
 
-func (l *lines) have(part string) bool {
+func (l *logBuffer) contains(part string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Contains(l.all.String(), part)
 }
 
-func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
+func TestOpenLogsWhyItIsWaitingForTheUpstreamCluster(t *testing.T) {
 	t.Parallel()
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = plain.Close() })
-	go func() { // answers as TLS does that is asked in plain text
+	go func() { // respond as a TLS server does to plaintext
 		for {
 			c, refused := plain.Accept()
 			if refused != nil {
@@ -167,7 +167,7 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 	t.Cleanup(func() { _ = log.Close() })
 	for want, seed := range map[string]string{
 		"connection refused":                        "127.0.0.1:1",
-		"no node 7, only [1 2]: node.id must match": hostEngine(t, 2).Addr(),
+		"no node 7, only [1 2]: node.id must match": startHost(t, 2).Addr(),
 		"the server expects TLS":                    plain.Addr().String(),
 		"use it for metadata.bootstrap.servers":     log.Addr(),
 	} {
@@ -175,13 +175,13 @@ func TestWhatKeepsAFaceWaitingIsLogged(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			var said lines
+			var logged logBuffer
 			opened := make(chan error, 1)
 			go func() {
-				_, err := Open(ctx, Options{NodeID: 7, Remote: &upstream.Config{Seeds: []string{seed}}, Log: slog.New(slog.NewTextHandler(&said, nil))})
+				_, err := Open(ctx, Options{NodeID: 7, Remote: &upstream.Config{Seeds: []string{seed}}, Log: slog.New(slog.NewTextHandler(&logged, nil))})
 				opened <- err
 			}()
-			testenv.Eventually(t, "the reason is logged: "+want, func() bool { return said.have("waiting for the engine") && said.have(want) })
+			testenv.Eventually(t, "the reason is logged: "+want, func() bool { return logged.contains("waiting for the engine") && logged.contains(want) })
 			cancel()
 			if err := <-opened; err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("Open = %v, want the reason %q", err, want)

@@ -40,8 +40,8 @@ func TestARecreatedTopicStartsAtZero(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{Dir: t.TempDir()}, 1)
 	l.append(0, batchtest.Plain(5))
-	l.deleteBefore(latest)
-	l.ok(ask[*kmsg.DeleteTopicsResponse](t, l.e, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}).Topics[0].ErrorCode)
+	l.deleteBefore(latestOffset)
+	l.ok(mustRequest[*kmsg.DeleteTopicsResponse](t, l.e, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}).Topics[0].ErrorCode)
 	createTopic(t, l.e, "t", 1)
 	l.append(0, batchtest.Plain(7))
 	l.kill()
@@ -103,12 +103,12 @@ func TestAKillDuringACommitLeavesAllOrNothing(t *testing.T) {
 		x := l.producer()
 		x.send(0, 1, 2)
 		x.sendOffset(5)
-		if err := l.e.journal.BeginCommit(x.by); err != nil {
+		if err := l.e.journal.BeginCommit(x.producerID); err != nil {
 			t.Fatal(err)
 		}
 		var written []func(string)
 		for p := range markers {
-			marker := batch.Marker(1, l.info().Epoch, x.by.ID, x.by.Epoch, true)
+			marker := batch.Marker(1, l.info().Epoch, x.producerID.ID, x.producerID.Epoch, true)
 			written = append(written, damage(t, fmt.Sprintf("partitions/t-%d/0.dat", p), func(raw []byte) []byte { return append(raw, marker...) }))
 		}
 		l.kill(written...)
@@ -160,7 +160,7 @@ func TestACommitOfOffsetsThatAKillLostIsNotAcknowledged(t *testing.T) {
 	}
 }
 
-func TestAnIdleTransactionalProducerGoesOnAfterAKill(t *testing.T) {
+func TestAnIdleTransactionalProducerContinuesAfterAKill(t *testing.T) {
 	t.Parallel()
 	l := newTestLog(t, Options{Dir: t.TempDir()}, 1)
 	x := l.producer()

@@ -20,50 +20,53 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// Retention is done here, because kfake's cleaner deletes records that have not expired. Only a prefix of a log is deleted: whole
-// batches, up to the first that must stay, and none of an open transaction. Compacted topics are not compacted.
+// The engine applies retention itself, because kfake's cleaner deletes records that have not expired. It deletes only a
+// prefix of each log: whole batches, up to the first one that must stay, and none from an open transaction onward. It
+// does not compact topics.
 
 const (
 	checkIntervalConfig = "log.retention.check.interval.ms"
 	backoffConfig       = "log.cleaner.backoff.ms"
-	// retentionRead is how much one Fetch reads once the first batch of a log was found to have expired.
-	retentionRead = 1 << 20
+	// retentionFetchBytes is the size of each Fetch after the first batch of a log was found to have expired.
+	retentionFetchBytes = 1 << 20
 )
 
-// retention is the state of the goroutine that applies retention.
+// retention holds the state of the goroutine that applies retention.
 type retention struct {
-	e       *Engine
-	log     *slog.Logger
-	warned  map[[16]byte]bool                  // the compacted topics that were logged
-	written map[datadir.PartitionID]appendMark // from the last check
+	engine *Engine
+	log    *slog.Logger
+	warned map[[16]byte]bool                  // the compacted topics for which a warning was logged
+	marks  map[datadir.PartitionID]appendMark // from the last check
 }
 
-// appendMark says that all offsets below end were appended before a time. It dates batches whose timestamps cannot be used.
+// appendMark records that all offsets below end were appended by the Unix time millis. It gives an age to batches whose
+// timestamps cannot be used.
 type appendMark struct {
 	end    int64
 	millis int64
 }
 
-// limits are a topic's retention.ms and retention.bytes; a negative one is no limit.
-type limits struct {
+// retentionLimits holds a topic's retention.ms and retention.bytes. A negative value means no limit.
+type retentionLimits struct {
 	millis, bytes int64
 	appendTime    bool // the topic has message.timestamp.type=LogAppendTime, so producers' timestamps do not count
 }
 
-// checkInterval is log.retention.check.interval.ms. If only log.cleaner.backoff.ms is set, that is used, as in earlier releases.
+// checkInterval returns log.retention.check.interval.ms. If only log.cleaner.backoff.ms is set, it returns that, as
+// earlier releases did.
 func checkInterval(values map[string]string) time.Duration {
-	const byDefault, longest = 5 * time.Minute, math.MaxInt64 / int64(time.Millisecond)
+	const defaultInterval, maxMillis = 5 * time.Minute, math.MaxInt64 / int64(time.Millisecond)
 	ms, err := strconv.ParseInt(strings.TrimSpace(cmp.Or(values[checkIntervalConfig], values[backoffConfig])), 10, 64)
 	if err != nil {
-		return byDefault
+		return defaultInterval
 	}
-	return time.Duration(min(max(ms, 1), longest)) * time.Millisecond
+	return time.Duration(min(max(ms, 1), maxMillis)) * time.Millisecond
 }
 
 // startRetention starts the periodic check and returns the function that stops it.
 func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	r := &retention{e: e, log: log}
+	r := &retention{engine: e, log: log}
 	tick := time.NewTicker(checkInterval(e.configs.get().Whole()))
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -73,7 +76,7 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 			select {
 			case <-ctx.Done():
 			case <-e.policies.changed:
-				err = r.warnOfCompaction(ctx)
+				err = r.warnAboutCompactedTopics(ctx)
 			case now := <-tick.C:
 				err = r.check(ctx, now)
 			}
@@ -89,23 +92,23 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 	}
 }
 
-// warnOfCompaction logs each compacted topic once.
-func (r *retention) warnOfCompaction(ctx context.Context) error {
-	topics := r.e.topics.all()
-	if question, since := r.e.policies.question(topics); question != nil {
-		resp, err := r.e.ask(ctx, question)
+// warnAboutCompactedTopics logs once for each compacted topic that the engine does not compact it.
+func (r *retention) warnAboutCompactedTopics(ctx context.Context) error {
+	topics := r.engine.topics.allNames()
+	if describe, generation := r.engine.policies.describeUncached(topics); describe != nil {
+		resp, err := r.engine.rawRequest(ctx, describe)
 		if err != nil {
 			return err
 		}
 		described, _ := resp.(*kmsg.DescribeConfigsResponse)
-		r.e.policies.learn(since, described)
+		r.engine.policies.store(generation, described)
 	}
 	warned := map[[16]byte]bool{}
 	for _, topic := range topics {
-		id, _ := r.e.topics.id(topic)
+		id, _ := r.engine.topics.id(topic)
 		if r.warned[id] {
 			warned[id] = true
-		} else if r.e.policies.compacted(topic) {
+		} else if r.engine.policies.isCompacted(topic) {
 			warned[id] = true
 			r.log.Warn("brokerlab does not compact topics: all records of a key are kept", slog.String("topic", topic))
 		}
@@ -114,15 +117,15 @@ func (r *retention) warnOfCompaction(ctx context.Context) error {
 	return nil
 }
 
-// check deletes what has expired by now in all topics. An error in one topic does not stop the others.
+// check deletes the expired records of all topics. An error in one topic does not stop the others.
 func (r *retention) check(ctx context.Context, now time.Time) error {
 	var (
 		starts []datadir.Start
 		errs   []error
 	)
-	written := map[datadir.PartitionID]appendMark{}
-	for _, topic := range r.e.topics.all() {
-		expired, err := r.checkTopic(ctx, topic, now.UnixMilli(), written)
+	marks := map[datadir.PartitionID]appendMark{}
+	for _, topic := range r.engine.topics.allNames() {
+		expired, err := r.checkTopic(ctx, topic, now.UnixMilli(), marks)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -131,47 +134,50 @@ func (r *retention) check(ctx context.Context, now time.Time) error {
 		}
 		starts = append(starts, expired...)
 	}
-	r.written = written
-	return errors.Join(append(errs, r.e.raiseStarts(starts))...)
+	r.marks = marks
+	return errors.Join(append(errs, r.engine.raiseLogStarts(starts))...)
 }
 
-// checkTopic returns the new log start offsets of a topic, and adds its marks for the next check to written.
-func (r *retention) checkTopic(ctx context.Context, topic string, now int64, written map[datadir.PartitionID]appendMark) ([]datadir.Start, error) {
-	id, _ := r.e.topics.id(topic)
-	l, err := r.limitsOf(ctx, topic)
-	if err != nil || l.millis < 0 && l.bytes < 0 {
+// checkTopic returns the new log start offsets of a topic. It adds each partition's appendMark for the next check to
+// marks.
+func (r *retention) checkTopic(ctx context.Context, topic string, now int64, marks map[datadir.PartitionID]appendMark) ([]datadir.Start, error) {
+	id, _ := r.engine.topics.id(topic)
+	limits, err := r.topicLimits(ctx, topic)
+	if err != nil || limits.millis < 0 && limits.bytes < 0 {
 		return nil, err
 	}
 	var infos []*kfake.PartitionInfo
-	plane, _ := r.e.plane.(*kfakePlane)
-	if err := plane.call(func(c *kfake.Cluster) error { infos = c.PartitionInfos(topic); return nil }); err != nil {
+	backend, _ := r.engine.backend.(*kfakeBackend)
+	if err := backend.call(func(c *kfake.Cluster) error { infos = c.PartitionInfos(topic); return nil }); err != nil {
 		return nil, err
 	}
-	fresh := time.Now().UnixMilli() // after the end offsets were read
+	markTime := time.Now().UnixMilli() // taken after the end offsets were read
 	var starts []datadir.Start
 	for _, info := range infos {
 		start := datadir.Start{PartitionID: datadir.PartitionID{Topic: id, Partition: info.Partition}, Offset: info.LogStartOffset, Epoch: info.Epoch}
-		p := prefix{limits: l, now: now, mark: r.written[start.PartitionID], stable: info.LastStableOffset, size: info.NumBytes}
-		if err := r.advance(ctx, &start, &p, info.Leader); err != nil {
+		scan := retentionScan{retentionLimits: limits, now: now, mark: r.marks[start.PartitionID], lastStable: info.LastStableOffset, size: info.NumBytes}
+		if err := r.advance(ctx, &start, &scan, info.Leader); err != nil {
 			return starts, err
 		}
 		if start.Offset > info.LogStartOffset {
 			starts = append(starts, start)
 		}
-		// A mark is kept until it has expired, so such batches stay for one to two retention periods.
-		if p.mark.end <= start.Offset || p.expired(p.mark.millis) {
-			p.mark = appendMark{info.HighWatermark, fresh}
+		// A mark is kept until it has expired, so batches without usable timestamps stay for one to two retention
+		// periods.
+		if scan.mark.end <= start.Offset || scan.isExpired(scan.mark.millis) {
+			scan.mark = appendMark{info.HighWatermark, markTime}
 		}
-		written[start.PartitionID] = p.mark
+		marks[start.PartitionID] = scan.mark
 	}
 	return starts, nil
 }
 
-// limitsOf returns the limits in force for a topic: none if it is gone, or its cleanup.policy lacks delete.
-func (r *retention) limitsOf(ctx context.Context, topic string) (limits, error) {
+// topicLimits returns a topic's effective retention limits. There are none if the topic is gone, or if its
+// cleanup.policy lacks delete.
+func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLimits, error) {
 	const millis, bytes, timestamps = "retention.ms", "retention.bytes", "message.timestamp.type"
-	none := limits{millis: -1, bytes: -1}
-	resp, err := r.e.Request(ctx, describeTopics([]string{topic}, policyConfig, millis, bytes, timestamps))
+	none := retentionLimits{millis: -1, bytes: -1}
+	resp, err := r.engine.Request(ctx, newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millis, bytes, timestamps))
 	if err != nil {
 		return none, err
 	}
@@ -183,23 +189,23 @@ func (r *retention) limitsOf(ctx context.Context, topic string) (limits, error) 
 	if !strings.Contains(values[policyConfig], "delete") {
 		return none, nil
 	}
-	l := limits{appendTime: values[timestamps] == "LogAppendTime"}
-	if l.millis, err = strconv.ParseInt(values[millis], 10, 64); err != nil {
+	limits := retentionLimits{appendTime: values[timestamps] == "LogAppendTime"}
+	if limits.millis, err = strconv.ParseInt(values[millis], 10, 64); err != nil {
 		return none, err
 	}
-	l.bytes, err = strconv.ParseInt(values[bytes], 10, 64)
-	return l, err
+	limits.bytes, err = strconv.ParseInt(values[bytes], 10, 64)
+	return limits, err
 }
 
-// advance reads a log from start, and moves start behind each batch that p drops.
-func (r *retention) advance(ctx context.Context, start *datadir.Start, p *prefix, leader int32) error {
-	for limit := int32(0); start.Offset < p.stable; limit = retentionRead { // a limit of 0 reads one batch
-		records, err := r.read(ctx, start, limit, leader)
+// advance reads a log from start, and moves start past each batch that scan drops, until it reaches one that must stay.
+func (r *retention) advance(ctx context.Context, start *datadir.Start, scan *retentionScan, leader int32) error {
+	for limit := int32(0); start.Offset < scan.lastStable; limit = retentionFetchBytes { // a limit of 0 reads one batch
+		records, err := r.fetchBatches(ctx, start, limit, leader)
 		if err != nil || len(records) == 0 {
 			return err
 		}
 		for b := range batch.All(records) {
-			end, dropped := p.drop(b)
+			end, dropped := scan.drop(b)
 			if !dropped {
 				return nil
 			}
@@ -209,15 +215,16 @@ func (r *retention) advance(ctx context.Context, start *datadir.Start, p *prefix
 	return nil
 }
 
-// read fetches the batches at an offset. There are none if the topic was deleted, or the records were, in the meantime.
-func (r *retention) read(ctx context.Context, at *datadir.Start, limit, leader int32) ([]byte, error) {
+// fetchBatches fetches the batches at an offset. It returns none if the topic or the records were deleted in the
+// meantime.
+func (r *retention) fetchBatches(ctx context.Context, start *datadir.Start, limit, leader int32) ([]byte, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.Offset, limit
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = start.Partition, start.Offset, limit
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, -1, limit
-	req.Topics = []kmsg.FetchRequestTopic{{TopicID: at.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	node := cmp.Or(r.e.hosted[leader], &r.e.leases)
-	resp, err := askOver(ctx, func() (link.Conn, error) { return node.open(false) }, req)
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: start.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	pool := cmp.Or(r.engine.nodePools[leader], &r.engine.pool)
+	resp, err := requestOnNewConn(ctx, func() (link.Conn, error) { return pool.open(false) }, req)
 	if err != nil {
 		return nil, err
 	}
@@ -225,32 +232,34 @@ func (r *retention) read(ctx context.Context, at *datadir.Start, limit, leader i
 	return fetched.Topics[0].Partitions[0].RecordBatches, nil
 }
 
-// prefix decides, batch by batch from the start of a log, what retention drops.
-type prefix struct {
-	limits
+// retentionScan decides which batches of one partition to delete. It gets them in order, from the start of the log.
+type retentionScan struct {
+	retentionLimits
 
-	now    int64
-	mark   appendMark
-	stable int64 // the last stable offset
-	size   int64 // of the batches not dropped so far
+	now        int64
+	mark       appendMark
+	lastStable int64 // the last stable offset
+	size       int64 // the total size of the batches that were not dropped so far
 }
 
-func (p *prefix) expired(timestamp int64) bool { return p.millis >= 0 && p.now-timestamp > p.millis }
+func (s *retentionScan) isExpired(timestamp int64) bool {
+	return s.millis >= 0 && s.now-timestamp > s.millis
+}
 
-// drop reports whether the next batch goes, and returns the offset after it. As in Kafka, retention.bytes never leaves less
-// than that many bytes.
-func (p *prefix) drop(b []byte) (end int64, dropped bool) {
-	var h kmsg.RecordBatch
-	_ = h.ReadFrom(b) // it is whole
+// drop reports whether the next batch should be deleted, and returns the offset after it. As in Kafka, retention.bytes
+// never shrinks a log below that many bytes.
+func (s *retentionScan) drop(b []byte) (end int64, dropped bool) {
+	var header kmsg.RecordBatch
+	_ = header.ReadFrom(b) // the batch is complete
 	end = batch.End(b)
-	old := p.expired(h.MaxTimestamp)
-	if p.appendTime || h.MaxTimestamp < max(h.FirstTimestamp, 0) { // some producers leave MaxTimestamp unset
-		old = end <= p.mark.end && p.expired(p.mark.millis)
+	old := s.isExpired(header.MaxTimestamp)
+	if s.appendTime || header.MaxTimestamp < max(header.FirstTimestamp, 0) { // some producers leave MaxTimestamp unset
+		old = end <= s.mark.end && s.isExpired(s.mark.millis)
 	}
-	excess := p.bytes >= 0 && p.size-int64(len(b)) >= p.bytes
-	if end > p.stable || !old && !excess {
+	excess := s.bytes >= 0 && s.size-int64(len(b)) >= s.bytes
+	if end > s.lastStable || !old && !excess {
 		return end, false
 	}
-	p.size -= int64(len(b))
+	s.size -= int64(len(b))
 	return end, true
 }

@@ -13,7 +13,7 @@ import (
 
 func (l *testLog) check(r *retention, at time.Time) {
 	l.Helper()
-	r.e = l.e
+	r.engine = l.e
 	if err := r.check(l.Context(), at); err != nil {
 		l.Fatal(err)
 	}
@@ -22,7 +22,7 @@ func (l *testLog) check(r *retention, at time.Time) {
 func TestRetentionDeletesOnlyAnExpiredPrefix(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	old, fresh, undated := stamped(now.Add(-8*24*time.Hour).UnixMilli()), stamped(now.UnixMilli()), stamped(-1)
+	old, fresh, undated := batchWithTimestamp(now.Add(-8*24*time.Hour).UnixMilli()), batchWithTimestamp(now.UnixMilli()), batchWithTimestamp(-1)
 	twoBatches := "retention.bytes=" + strconv.Itoa(2*len(fresh)-1)
 	for name, c := range map[string]struct {
 		configs []string
@@ -54,9 +54,9 @@ func TestRetentionDeletesOnlyAnExpiredPrefix(t *testing.T) {
 func TestBatchesWithoutATimestampExpireByWhenTheyWereAppended(t *testing.T) {
 	t.Parallel()
 	l, r := newTestLog(t, Options{}, 1, "retention.ms=3600000"), &retention{}
-	l.append(0, stamped(-1))
+	l.append(0, batchWithTimestamp(-1))
 	l.check(r, time.Now())
-	l.append(0, stamped(-1))
+	l.append(0, batchWithTimestamp(-1))
 	l.check(r, time.Now().Add(2*time.Hour))
 	l.wantOffsets("two hours after the first check", 1, 2)
 }
@@ -70,18 +70,18 @@ func TestRetentionKeepsAnOpenTransaction(t *testing.T) {
 	l.wantOffsets("with a transaction open from offset 2", 2, 4)
 }
 
-func TestRetentionRunsByItselfAndKfakesCleanerNever(t *testing.T) {
+func TestRetentionRunsPeriodicallyAndKfakesCleanerDoesNot(t *testing.T) {
 	t.Parallel()
-	var logged lines
+	var logged logBuffer
 	o := Options{BrokerConfigs: map[string]string{backoffConfig: "1"}, Log: slog.New(slog.NewTextHandler(&logged, nil))}
 	l := newTestLog(t, o, 1, "cleanup.policy=compact,delete")
 	if err := l.e.SetDynamicConfigs(t.Context(), DynamicConfigs{PerBroker: map[string]string{backoffConfig: "2"}}); err != nil {
 		t.Fatal(err)
 	}
-	fresh := stamped(time.Now().UnixMilli())
-	l.append(0, stamped(1), fresh, fresh, stamped(1), fresh)
+	fresh := batchWithTimestamp(time.Now().UnixMilli())
+	l.append(0, batchWithTimestamp(1), fresh, fresh, batchWithTimestamp(1), fresh)
 	testenv.Eventually(t, "the first batch has expired", func() bool { return l.info().LogStartOffset > 0 })
-	testenv.Eventually(t, "the topic is logged", func() bool { return logged.have("does not compact") })
+	testenv.Eventually(t, "the topic is logged", func() bool { return logged.contains("does not compact") })
 	if i := l.info(); i.LogStartOffset != 1 || i.NumBytes != int64(4*len(fresh)) {
 		t.Errorf("the log starts at %d and has %d bytes, want 1 and four batches of one key", i.LogStartOffset, i.NumBytes)
 	}
@@ -91,10 +91,10 @@ func TestACompactedTopicIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	var logged strings.Builder
 	l := newTestLog(t, Options{}, 1, "cleanup.policy=compact")
-	r := &retention{e: l.e, log: slog.New(slog.NewTextHandler(&logged, nil))}
+	r := &retention{engine: l.e, log: slog.New(slog.NewTextHandler(&logged, nil))}
 	for _, other := range []string{"u", "v"} {
 		createTopic(t, l.e, other, 1)
-		if err := r.warnOfCompaction(t.Context()); err != nil {
+		if err := r.warnAboutCompactedTopics(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -2,84 +2,87 @@ package engine
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// rules lists every API that the data plane serves for clients, with what the guard does about it. An API that is
-// absent never reaches the data plane: those about security, quotas, features and the connection itself are the front
-// door's, telemetry is served by no broker without a receiver for it, DescribeQuorum and replication have no engine.
+// embeddedRules returns the rule for each API that the engine serves from kfake. Other APIs never reach the backend.
+// The API layer handles those for security, quotas, features and the connection itself. Telemetry is not served, as by
+// any broker without a receiver for it. DescribeQuorum and replication do not apply to the engine.
 //
-// What differs from Kafka and is not corrected here:
-//   - Leader epochs count the engine's starts too.
+// These differences from Kafka are not corrected:
+//   - Leader epochs also rise with each start of the engine.
 //   - Compacted topics are not compacted.
-//   - Producer ids are never forgotten once a batch was written with them.
-//   - A producer's epoch holds for all partitions: a new batch of the epoch before is refused. One that is written is known, see [windows].
-func rules() map[int16]rule {
-	return map[int16]rule{
-		int16(kmsg.Produce):     {counted: true, admit: on(admitProduce)},
-		int16(kmsg.Fetch):       {counted: true, admit: on(admitFetch)},
-		int16(kmsg.ListOffsets): {admit: on(admitListOffsets)},
-		int16(kmsg.Metadata):    {admit: on(admitMetadata)},
+//   - A producer ID is never forgotten once a batch was written with it.
+//   - A producer's epoch applies to all partitions, so a new batch with the previous epoch is rejected. A duplicate of
+//     a written batch is recognized: see [producerWindows].
+func embeddedRules() map[int16]apiRule {
+	return map[int16]apiRule{
+		int16(kmsg.Produce):     {countsOwnElements: true, plan: typedPlanner(planProduce)},
+		int16(kmsg.Fetch):       {countsOwnElements: true, plan: typedPlanner(planFetch)},
+		int16(kmsg.ListOffsets): {plan: typedPlanner(planListOffsets)},
+		int16(kmsg.Metadata):    {plan: typedPlanner(planMetadata)},
 
-		int16(kmsg.OffsetCommit):    {kept: true, admit: on(admitOffsetCommit)},
-		int16(kmsg.OffsetFetch):     {admit: on(admitOffsetFetch)},
-		int16(kmsg.FindCoordinator): {admit: on(admitFindCoordinator)},
-		int16(kmsg.JoinGroup):       {admit: on(admitJoinGroup)},
-		int16(kmsg.Heartbeat):       {admit: on(admitHeartbeat)},
-		int16(kmsg.LeaveGroup):      {admit: on(admitLeaveGroup)},
-		int16(kmsg.SyncGroup):       {admit: on(admitSyncGroup)},
-		int16(kmsg.DescribeGroups):  {admit: on(admitDescribeGroups)},
-		int16(kmsg.ListGroups):      {admit: on(admitListGroups)},
-		int16(kmsg.DeleteGroups):    {kept: true},
-		int16(kmsg.OffsetDelete):    {kept: true, admit: on(admitOffsetDelete)},
+		int16(kmsg.OffsetCommit):    {persistent: true, plan: typedPlanner(planOffsetCommit)},
+		int16(kmsg.OffsetFetch):     {plan: typedPlanner(planOffsetFetch)},
+		int16(kmsg.FindCoordinator): {plan: typedPlanner(planFindCoordinator)},
+		int16(kmsg.JoinGroup):       {plan: typedPlanner(planJoinGroup)},
+		int16(kmsg.Heartbeat):       {plan: typedPlanner(planHeartbeat)},
+		int16(kmsg.LeaveGroup):      {plan: typedPlanner(planLeaveGroup)},
+		int16(kmsg.SyncGroup):       {plan: typedPlanner(planSyncGroup)},
+		int16(kmsg.DescribeGroups):  {plan: typedPlanner(planDescribeGroups)},
+		int16(kmsg.ListGroups):      {plan: typedPlanner(planListGroups)},
+		int16(kmsg.DeleteGroups):    {persistent: true},
+		int16(kmsg.OffsetDelete):    {persistent: true, plan: typedPlanner(planOffsetDelete)},
 
-		int16(kmsg.CreateTopics):         {kept: true, admit: on(admitCreateTopics)},
-		int16(kmsg.DeleteTopics):         {kept: true, admit: on(admitDeleteTopics)},
-		int16(kmsg.DeleteRecords):        {admit: on(admitDeleteRecords)},
-		int16(kmsg.CreatePartitions):     {kept: true, admit: on(admitCreatePartitions)},
-		int16(kmsg.OffsetForLeaderEpoch): {admit: on(admitOffsetForLeaderEpoch)},
+		int16(kmsg.CreateTopics):         {persistent: true, plan: typedPlanner(planCreateTopics)},
+		int16(kmsg.DeleteTopics):         {persistent: true, plan: typedPlanner(planDeleteTopics)},
+		int16(kmsg.DeleteRecords):        {plan: typedPlanner(planDeleteRecords)},
+		int16(kmsg.CreatePartitions):     {persistent: true, plan: typedPlanner(planCreatePartitions)},
+		int16(kmsg.OffsetForLeaderEpoch): {plan: typedPlanner(planOffsetForLeaderEpoch)},
 
-		int16(kmsg.InitProducerID):       {kept: true, admit: on(admitInitProducerID)},
-		int16(kmsg.AddPartitionsToTxn):   {kept: true, max: 3, admit: on(admitAddPartitionsToTxn)}, // later versions are for brokers
-		int16(kmsg.AddOffsetsToTxn):      {kept: true, admit: on(admitAddOffsetsToTxn)},
-		int16(kmsg.EndTxn):               {kept: true, admit: on(admitEndTxn)},
-		int16(kmsg.TxnOffsetCommit):      {kept: true, admit: on(admitTxnOffsetCommit)},
+		int16(kmsg.InitProducerID): {persistent: true, plan: typedPlanner(planInitProducerID)},
+		// later versions are sent only by brokers
+		int16(kmsg.AddPartitionsToTxn):   {persistent: true, maxVersion: 3, plan: typedPlanner(planAddPartitionsToTxn)},
+		int16(kmsg.AddOffsetsToTxn):      {persistent: true, plan: typedPlanner(planAddOffsetsToTxn)},
+		int16(kmsg.EndTxn):               {persistent: true, plan: typedPlanner(planEndTxn)},
+		int16(kmsg.TxnOffsetCommit):      {persistent: true, plan: typedPlanner(planTxnOffsetCommit)},
 		int16(kmsg.DescribeProducers):    {},
-		int16(kmsg.DescribeTransactions): {admit: on(admitDescribeTransactions)},
-		int16(kmsg.ListTransactions):     {admit: on(admitListTransactions)},
+		int16(kmsg.DescribeTransactions): {plan: typedPlanner(planDescribeTransactions)},
+		int16(kmsg.ListTransactions):     {plan: typedPlanner(planListTransactions)},
 
-		int16(kmsg.DescribeConfigs):            {admit: on(admitDescribeConfigs)},
-		int16(kmsg.AlterConfigs):               {kept: true, admit: on(admitAlterConfigs)},
-		int16(kmsg.IncrementalAlterConfigs):    {kept: true, admit: on(admitIncrementalAlterConfigs)},
-		int16(kmsg.ListConfigResources):        {admit: on(admitListConfigResources)},
-		int16(kmsg.DescribeLogDirs):            {admit: on(admitDescribeLogDirs)},
-		int16(kmsg.ElectLeaders):               {admit: on(admitElectLeaders)},
-		int16(kmsg.AlterPartitionAssignments):  {admit: on(admitAlterPartitionAssignments)},
+		int16(kmsg.DescribeConfigs):            {plan: typedPlanner(planDescribeConfigs)},
+		int16(kmsg.AlterConfigs):               {persistent: true, plan: typedPlanner(planAlterConfigs)},
+		int16(kmsg.IncrementalAlterConfigs):    {persistent: true, plan: typedPlanner(planIncrementalAlterConfigs)},
+		int16(kmsg.ListConfigResources):        {plan: typedPlanner(planListConfigResources)},
+		int16(kmsg.DescribeLogDirs):            {plan: typedPlanner(planDescribeLogDirs)},
+		int16(kmsg.ElectLeaders):               {plan: typedPlanner(planElectLeaders)},
+		int16(kmsg.AlterPartitionAssignments):  {plan: typedPlanner(planAlterPartitionAssignments)},
 		int16(kmsg.ListPartitionReassignments): {},
-		int16(kmsg.DescribeCluster):            {admit: on(admitDescribeCluster)},
-		int16(kmsg.DescribeTopicPartitions):    {admit: on(admitDescribeTopicPartitions)},
+		int16(kmsg.DescribeCluster):            {plan: typedPlanner(planDescribeCluster)},
+		int16(kmsg.DescribeTopicPartitions):    {plan: typedPlanner(planDescribeTopicPartitions)},
 
-		int16(kmsg.ConsumerGroupHeartbeat):    {admit: on(admitConsumerGroupHeartbeat)},
-		int16(kmsg.ConsumerGroupDescribe):     {admit: on(admitConsumerGroupDescribe)},
+		int16(kmsg.ConsumerGroupHeartbeat):    {plan: typedPlanner(planConsumerGroupHeartbeat)},
+		int16(kmsg.ConsumerGroupDescribe):     {plan: typedPlanner(planConsumerGroupDescribe)},
 		int16(kmsg.ShareGroupHeartbeat):       {},
-		int16(kmsg.ShareGroupDescribe):        {admit: on(admitShareGroupDescribe)},
-		int16(kmsg.ShareFetch):                {admit: on(admitShareFetch)},
-		int16(kmsg.ShareAcknowledge):          {admit: on(admitShareAcknowledge)},
-		int16(kmsg.DescribeShareGroupOffsets): {admit: on(admitDescribeShareGroupOffsets)},
-		int16(kmsg.AlterShareGroupOffsets):    {admit: on(admitAlterShareGroupOffsets)},
+		int16(kmsg.ShareGroupDescribe):        {plan: typedPlanner(planShareGroupDescribe)},
+		int16(kmsg.ShareFetch):                {plan: typedPlanner(planShareFetch)},
+		int16(kmsg.ShareAcknowledge):          {plan: typedPlanner(planShareAcknowledge)},
+		int16(kmsg.DescribeShareGroupOffsets): {plan: typedPlanner(planDescribeShareGroupOffsets)},
+		int16(kmsg.AlterShareGroupOffsets):    {plan: typedPlanner(planAlterShareGroupOffsets)},
 		int16(kmsg.DeleteShareGroupOffsets):   {},
 	}
 }
 
-// offer is what of the data plane's versions clients may use.
-func (e *Engine) offer(has *kmsg.ApiVersionsResponse) map[int16]VersionRange {
+// supportedVersions returns the API versions that clients may use: the backend's, limited to those that kmsg and the
+// engine's rules support.
+func (e *Engine) supportedVersions(backendVersions *kmsg.ApiVersionsResponse) map[int16]VersionRange {
 	out := make(map[int16]VersionRange, len(e.rules))
-	for _, k := range has.ApiKeys {
+	for _, k := range backendVersions.ApiKeys {
 		r, ok := e.rules[k.ApiKey]
 		known := kmsg.RequestForKey(k.ApiKey)
 		if !ok || known == nil {
 			continue
 		}
 		v := VersionRange{Min: k.MinVersion, Max: min(k.MaxVersion, known.MaxVersion())}
-		if r.max != 0 {
-			v.Max = min(v.Max, r.max)
+		if r.maxVersion != 0 {
+			v.Max = min(v.Max, r.maxVersion)
 		}
 		out[k.ApiKey] = v
 	}

@@ -7,28 +7,28 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// maxShareRecords bounds what a share fetch acquires at once.
+// maxShareRecords limits the records that one request may acquire or acknowledge.
 const maxShareRecords = 100_000
 
-// admitShareFetch bounds what one share fetch waits for and takes. Partitions without records have none in the answer, rather than null,
-// which Java rejects.
-func admitShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (passage, error) {
+// planShareFetch limits a ShareFetch request's wait time, size and acknowledgements. In the response it replaces null
+// records, which Java rejects, with empty ones.
+func planShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (requestPlan, error) {
 	out := *req
-	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWait)
+	out.MaxWaitMillis = min(max(out.MaxWaitMillis, 0), maxWaitMillis)
 	out.MaxBytes = min(max(out.MaxBytes, 0), link.MaxFetchBytes)
 	out.MaxRecords = min(out.MaxRecords, maxShareRecords)
-	var span acknowledged
+	var acks ackCounter
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			for _, b := range req.Topics[i].Partitions[j].AcknowledgementBatches {
-				span.add(b.FirstOffset, b.LastOffset)
+				acks.add(b.FirstOffset, b.LastOffset)
 			}
 		}
 	}
-	if span.tooMany() {
-		return passage{}, refuse(req, kerr.InvalidRequest, "too many offsets are acknowledged")
+	if acks.tooMany() {
+		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many offsets are acknowledged")
 	}
-	return passage{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ShareFetchResponse)
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {
@@ -41,41 +41,42 @@ func admitShareFetch(_ *Engine, req *kmsg.ShareFetchRequest) (passage, error) {
 	}}, nil
 }
 
-// admitShareAcknowledge bounds what one request acknowledges.
-func admitShareAcknowledge(_ *Engine, req *kmsg.ShareAcknowledgeRequest) (passage, error) {
-	var span acknowledged
+// planShareAcknowledge limits the number of offsets that one request acknowledges.
+func planShareAcknowledge(_ *Engine, req *kmsg.ShareAcknowledgeRequest) (requestPlan, error) {
+	var acks ackCounter
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			for _, b := range req.Topics[i].Partitions[j].AcknowledgementBatches {
-				span.add(b.FirstOffset, b.LastOffset)
+				acks.add(b.FirstOffset, b.LastOffset)
 			}
 		}
 	}
-	if span.tooMany() {
-		return passage{}, refuse(req, kerr.InvalidRequest, "too many offsets are acknowledged")
+	if acks.tooMany() {
+		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many offsets are acknowledged")
 	}
-	return passage{req: req}, nil
+	return requestPlan{req: req}, nil
 }
 
-// acknowledged counts the offsets of a request's batches. The data plane looks at each, whether it was acquired or not.
-type acknowledged struct{ n uint64 }
+// ackCounter counts the offsets in a request's acknowledgement batches. kfake iterates over all of them, whether they
+// were acquired or not.
+type ackCounter struct{ offsets uint64 }
 
-func (a *acknowledged) add(first, last int64) {
+func (a *ackCounter) add(first, last int64) {
 	if first <= last {
-		a.n += min(uint64(last)-uint64(first), maxShareRecords) + 1
+		a.offsets += min(uint64(last)-uint64(first), maxShareRecords) + 1
 	}
 }
 
-func (a *acknowledged) tooMany() bool { return a.n > maxShareRecords }
+func (a *ackCounter) tooMany() bool { return a.offsets > maxShareRecords }
 
-// admitAlterShareGroupOffsets refuses offsets that no partition has: the data plane counts from there, one by one.
-func admitAlterShareGroupOffsets(_ *Engine, req *kmsg.AlterShareGroupOffsetsRequest) (passage, error) {
+// planAlterShareGroupOffsets rejects negative start offsets, because kfake would iterate over every offset from there.
+func planAlterShareGroupOffsets(_ *Engine, req *kmsg.AlterShareGroupOffsetsRequest) (requestPlan, error) {
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
 			if p.StartOffset < 0 {
-				return passage{}, refuse(req, kerr.InvalidRequest, "a start offset is negative")
+				return requestPlan{}, refuse(req, kerr.InvalidRequest, "a start offset is negative")
 			}
 		}
 	}
-	return passage{req: req}, nil
+	return requestPlan{req: req}, nil
 }

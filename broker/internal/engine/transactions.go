@@ -5,68 +5,70 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// claim is a producer's word that a transactional id is its own.
-type claim struct {
-	id       string
-	producer int64
+// txnOwner is the transactional ID of a request, and the producer ID that claims to own it.
+type txnOwner struct {
+	transactionalID string
+	producerID      int64
 }
 
-// whenOwned goes on to next when the claim is true. The data plane looks at the producer's id alone: whoever knows one
-// could end the transaction of any transactional id, and would be told that one of no transaction was committed.
-func whenOwned(next passage, c claim, refused func(code int16) kmsg.Response) (passage, error) {
-	return withOwned(func(*transactionState) passage { return next }, c, refused)
+// planIfOwner returns a plan that continues with next only if the producer ID owns the transactional ID, and otherwise
+// returns errorResponse. kfake checks only the producer ID. Anyone who knew one could end its transaction under any
+// transactional ID, and a producer without a transaction would get a successful commit.
+func planIfOwner(next requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response) (requestPlan, error) {
+	return planWithTxnState(func(*transactionState) requestPlan { return next }, owner, errorResponse)
 }
 
-// withOwned is [whenOwned] for a passage that depends on the transaction's state.
-func withOwned(next func(*transactionState) passage, c claim, refused func(code int16) kmsg.Response) (passage, error) {
-	if c.id == "" {
-		return passage{answer: refused(kerr.InvalidRequest.Code)}, nil
+// planWithTxnState is like [planIfOwner], but builds the next step from the transaction's current state.
+func planWithTxnState(next func(*transactionState) requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response) (requestPlan, error) {
+	if owner.transactionalID == "" {
+		return requestPlan{response: errorResponse(kerr.InvalidRequest.Code)}, nil
 	}
-	question := kmsg.NewPtrDescribeTransactionsRequest()
-	question.TransactionalIDs = []string{c.id}
-	return passage{req: question, about: c.id, then: func(resp kmsg.Response) (passage, error) {
+	describe := kmsg.NewPtrDescribeTransactionsRequest()
+	describe.TransactionalIDs = []string{owner.transactionalID}
+	return requestPlan{req: describe, transactionalID: owner.transactionalID, next: func(resp kmsg.Response) (requestPlan, error) {
 		states, _ := resp.(*kmsg.DescribeTransactionsResponse)
-		if len(states.TransactionStates) != 1 || states.TransactionStates[0].ErrorCode != 0 || states.TransactionStates[0].ProducerID != c.producer {
-			return passage{answer: refused(kerr.InvalidProducerIDMapping.Code)}, nil
+		if len(states.TransactionStates) != 1 || states.TransactionStates[0].ErrorCode != 0 || states.TransactionStates[0].ProducerID != owner.producerID {
+			return requestPlan{response: errorResponse(kerr.InvalidProducerIDMapping.Code)}, nil
 		}
 		return next(&states.TransactionStates[0]), nil
 	}}, nil
 }
 
-func admitEndTxn(e *Engine, req *kmsg.EndTxnRequest) (passage, error) {
-	end := func(before *transactionState) passage {
-		return passage{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+// planEndTxn checks that the producer owns the transactional ID, and records how the transaction ended.
+func planEndTxn(e *Engine, req *kmsg.EndTxnRequest) (requestPlan, error) {
+	end := func(before *transactionState) requestPlan {
+		return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 			if r, _ := resp.(*kmsg.EndTxnResponse); r.ErrorCode == 0 {
-				e.outcomes.ended(req, r, before)
+				e.outcomes.record(req, r, before)
 			}
 			return resp, nil
 		}}
 	}
-	return withOwned(end, claim{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
+	return planWithTxnState(end, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.EndTxnResponse)
 		resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = code, -1, -1
 		return resp
 	})
 }
 
-func admitAddOffsetsToTxn(_ *Engine, req *kmsg.AddOffsetsToTxnRequest) (passage, error) {
-	return whenOwned(passage{req: req}, claim{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
+func planAddOffsetsToTxn(_ *Engine, req *kmsg.AddOffsetsToTxnRequest) (requestPlan, error) {
+	return planIfOwner(requestPlan{req: req}, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
 		resp.ErrorCode = code
 		return resp
 	})
 }
 
-func admitAddPartitionsToTxn(_ *Engine, req *kmsg.AddPartitionsToTxnRequest) (passage, error) {
-	return whenOwned(passage{req: req}, claim{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
+func planAddPartitionsToTxn(_ *Engine, req *kmsg.AddPartitionsToTxnRequest) (requestPlan, error) {
+	return planIfOwner(requestPlan{req: req}, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 		for _, t := range req.Topics {
 			topic := kmsg.NewAddPartitionsToTxnResponseTopic()
 			topic.Topic = t.Topic
 			for _, p := range t.Partitions {
-				one := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
-				one.Partition, one.ErrorCode = p, code
-				topic.Partitions = append(topic.Partitions, one)
+				partition := kmsg.NewAddPartitionsToTxnResponseTopicPartition()
+				partition.Partition, partition.ErrorCode = p, code
+				topic.Partitions = append(topic.Partitions, partition)
 			}
 			resp.Topics = append(resp.Topics, topic)
 		}
@@ -74,16 +76,18 @@ func admitAddPartitionsToTxn(_ *Engine, req *kmsg.AddPartitionsToTxnRequest) (pa
 	})
 }
 
-func admitTxnOffsetCommit(_ *Engine, req *kmsg.TxnOffsetCommitRequest) (passage, error) {
-	refused := func(code int16) kmsg.Response {
+// planTxnOffsetCommit checks the length of the metadata and that the producer owns the transactional ID. It creates the
+// group before it forwards the request.
+func planTxnOffsetCommit(_ *Engine, req *kmsg.TxnOffsetCommitRequest) (requestPlan, error) {
+	errorResponse := func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 		for _, t := range req.Topics {
 			topic := kmsg.NewTxnOffsetCommitResponseTopic()
 			topic.Topic, topic.TopicID = t.Topic, t.TopicID
 			for _, p := range t.Partitions {
-				one := kmsg.NewTxnOffsetCommitResponseTopicPartition()
-				one.Partition, one.ErrorCode = p.Partition, code
-				topic.Partitions = append(topic.Partitions, one)
+				partition := kmsg.NewTxnOffsetCommitResponseTopicPartition()
+				partition.Partition, partition.ErrorCode = p.Partition, code
+				topic.Partitions = append(topic.Partitions, partition)
 			}
 			resp.Topics = append(resp.Topics, topic)
 		}
@@ -91,16 +95,16 @@ func admitTxnOffsetCommit(_ *Engine, req *kmsg.TxnOffsetCommitRequest) (passage,
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			if tooLong(p.Metadata) {
-				return passage{answer: refused(kerr.OffsetMetadataTooLarge.Code)}, nil
+			if isMetadataTooLong(p.Metadata) {
+				return requestPlan{response: errorResponse(kerr.OffsetMetadataTooLarge.Code)}, nil
 			}
 		}
 	}
-	// The data plane does not tell that offsets are pending before it knows their group, which it makes of a simple
-	// commit, even one of nothing; such a commit does nothing to a group that is there.
-	group := kmsg.NewPtrOffsetCommitRequest()
-	group.Version, group.Group, group.Generation = 8, req.Group, -1
-	return whenOwned(passage{req: group, then: func(kmsg.Response) (passage, error) {
-		return passage{req: req}, nil
-	}}, claim{req.TransactionalID, req.ProducerID}, refused)
+	// kfake reports offsets as pending only if their group exists. An empty OffsetCommit creates the group, and does
+	// not affect an existing one.
+	createGroup := kmsg.NewPtrOffsetCommitRequest()
+	createGroup.Version, createGroup.Group, createGroup.Generation = 8, req.Group, -1
+	return planIfOwner(requestPlan{req: createGroup, next: func(kmsg.Response) (requestPlan, error) {
+		return requestPlan{req: req}, nil
+	}}, txnOwner{req.TransactionalID, req.ProducerID}, errorResponse)
 }

@@ -11,7 +11,7 @@ func initProducer(t *testing.T, e *Engine, id string) (producer int64, epoch int
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, &id, 60_000
-	resp := ask[*kmsg.InitProducerIDResponse](t, e, req)
+	resp := mustRequest[*kmsg.InitProducerIDResponse](t, e, req)
 	if resp.ErrorCode != 0 {
 		t.Fatalf("InitProducerId(%s) = error %d", id, resp.ErrorCode)
 	}
@@ -25,7 +25,7 @@ func TestPendingOffsetsOfANewGroupAreUnstable(t *testing.T) {
 	producer, epoch := initProducer(t, e, "mine")
 	add := kmsg.NewPtrAddOffsetsToTxnRequest()
 	add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch, add.Group = 3, "mine", producer, epoch, "new"
-	if got := ask[*kmsg.AddOffsetsToTxnResponse](t, e, add).ErrorCode; got != 0 {
+	if got := mustRequest[*kmsg.AddOffsetsToTxnResponse](t, e, add).ErrorCode; got != 0 {
 		t.Fatalf("AddOffsetsToTxn = error %d", got)
 	}
 	commit := kmsg.NewPtrTxnOffsetCommitRequest()
@@ -36,14 +36,14 @@ func TestPendingOffsetsOfANewGroupAreUnstable(t *testing.T) {
 	partition.Offset = 7
 	topic.Partitions = append(topic.Partitions, partition)
 	commit.Topics = append(commit.Topics, topic)
-	if got := ask[*kmsg.TxnOffsetCommitResponse](t, e, commit).Topics; len(got) != 1 || got[0].Partitions[0].ErrorCode != 0 {
+	if got := mustRequest[*kmsg.TxnOffsetCommitResponse](t, e, commit).Topics; len(got) != 1 || got[0].Partitions[0].ErrorCode != 0 {
 		t.Fatalf("TxnOffsetCommit = %+v", got)
 	}
 	offset := func() (int64, int16) {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group, req.RequireStable = 7, "new", true
 		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-		resp := ask[*kmsg.OffsetFetchResponse](t, e, req)
+		resp := mustRequest[*kmsg.OffsetFetchResponse](t, e, req)
 		if resp.ErrorCode != 0 || len(resp.Topics) != 1 {
 			t.Fatalf("OffsetFetch = %+v", resp)
 		}
@@ -54,7 +54,7 @@ func TestPendingOffsetsOfANewGroupAreUnstable(t *testing.T) {
 	}
 	end := kmsg.NewPtrEndTxnRequest()
 	end.Version, end.TransactionalID, end.ProducerID, end.ProducerEpoch, end.Commit = 3, "mine", producer, epoch, true
-	if got := ask[*kmsg.EndTxnResponse](t, e, end).ErrorCode; got != 0 {
+	if got := mustRequest[*kmsg.EndTxnResponse](t, e, end).ErrorCode; got != 0 {
 		t.Fatalf("EndTxn = error %d", got)
 	}
 	if at, code := offset(); at != 7 || code != 0 {
@@ -84,18 +84,18 @@ func TestATransactionBelongsToItsTransactionalID(t *testing.T) {
 		topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 		topic.Topic, topic.Partitions = "t", []int32{0}
 		add.Topics = append(add.Topics, topic)
-		added := ask[*kmsg.AddPartitionsToTxnResponse](t, e, add)
+		added := mustRequest[*kmsg.AddPartitionsToTxnResponse](t, e, add)
 		if len(added.Topics) != 1 || len(added.Topics[0].Partitions) != 1 || added.Topics[0].Partitions[0].ErrorCode != test.want {
 			t.Errorf("AddPartitionsToTxn(%q, own id %v) = %+v, want error %d", test.id, test.producer == mine, added.Topics, test.want)
 		}
 		offsets := kmsg.NewPtrAddOffsetsToTxnRequest()
 		offsets.Version, offsets.TransactionalID, offsets.ProducerID, offsets.ProducerEpoch, offsets.Group = 3, test.id, test.producer, epoch, "g"
-		if got := ask[*kmsg.AddOffsetsToTxnResponse](t, e, offsets).ErrorCode; got != test.want {
+		if got := mustRequest[*kmsg.AddOffsetsToTxnResponse](t, e, offsets).ErrorCode; got != test.want {
 			t.Errorf("AddOffsetsToTxn(%q, own id %v) = error %d, want %d", test.id, test.producer == mine, got, test.want)
 		}
 		end := kmsg.NewPtrEndTxnRequest()
 		end.Version, end.TransactionalID, end.ProducerID, end.ProducerEpoch, end.Commit = 3, test.id, test.producer, epoch, true
-		if got := ask[*kmsg.EndTxnResponse](t, e, end).ErrorCode; got != test.want {
+		if got := mustRequest[*kmsg.EndTxnResponse](t, e, end).ErrorCode; got != test.want {
 			t.Errorf("EndTxn(%q, own id %v) = error %d, want %d", test.id, test.producer == mine, got, test.want)
 		}
 	}

@@ -1,0 +1,159 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/dynamicconfig"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+)
+
+// CheckBrokerConfigs validates broker properties for the engine. Each name must be one of [Obeys].
+func CheckBrokerConfigs(values map[string]string) error {
+	validators := brokerConfigValidators()
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		validate, ok := validators[name]
+		if !ok {
+			errs = append(errs, fmt.Errorf("the engine does not support the property %s", name))
+			continue
+		}
+		if message := validate(values[name]); message != "" {
+			errs = append(errs, fmt.Errorf("%s=%s: %s", name, values[name], message))
+		}
+	}
+	if ms, _, _ := (dynamicconfig.Levels{Static: values}).Inherited("log.retention.ms"); ms == "0" && values["log.retention.ms"] == "" {
+		errs = append(errs, errors.New("log.retention.hours and log.retention.minutes must be unlimited (-1) or at least 1, not 0"))
+	}
+	return errors.Join(errs...)
+}
+
+// Obeyed returns the properties whose names are in [Obeys].
+func Obeyed(properties map[string]string) map[string]string {
+	out := map[string]string{}
+	for name := range brokerConfigValidators() {
+		if value, ok := properties[name]; ok {
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// kfakeConfigs flattens the config levels into the broker configs for kfake. kfake's log cleaner loses records, so its
+// backoff is always set to 100 years; a larger value would overflow. retention.go does the cleaner's work.
+func kfakeConfigs(levels dynamicconfig.Levels) map[string]string {
+	const century = 100 * 365 * 24 * time.Hour
+	whole := levels.Whole()
+	values := Obeyed(whole)
+	values[maxSessionConfig] = whole.Get(maxSessionConfig) // kfake's default is lower than Kafka's
+	for name, value := range values {
+		values[name] = strings.TrimSpace(value)
+	}
+	values[backoffConfig] = strconv.FormatInt(century.Milliseconds(), 10)
+	return values
+}
+
+// brokerConfigs holds the broker configs that topics and groups inherit. Safe for concurrent use.
+type brokerConfigs struct {
+	changeMu sync.Mutex // serializes changes, so that kfake and levels agree
+	levels   atomic.Pointer[dynamicconfig.Levels]
+	path     string             // where a [Host] saves the cluster-wide defaults; empty otherwise
+	sent     *map[string]string // the cluster-wide defaults that a remote engine has confirmed
+}
+
+func (b *brokerConfigs) get() dynamicconfig.Levels { return *b.levels.Load() }
+
+// levels returns the broker configs that an engine starts with.
+func (o *Options) levels() dynamicconfig.Levels {
+	return dynamicconfig.Levels{Static: o.BrokerConfigs, ClusterWide: o.Dynamic.ClusterWide, PerBroker: o.Dynamic.PerBroker}
+}
+
+// DynamicConfigs holds the broker configs that were altered at run time.
+type DynamicConfigs struct {
+	ClusterWide, PerBroker map[string]string
+}
+
+// loadConfigs applies the broker configs of o. For a [Host], it first loads the saved cluster-wide defaults.
+func (e *Engine) loadConfigs(ctx context.Context, o *Options) error {
+	levels := o.levels()
+	if len(o.nodeAddrs) > 0 && o.Dir != "" {
+		e.configs.path = filepath.Join(o.Dir, clusterConfigsFile)
+		if err := datadir.ReadJSON(e.configs.path, &levels.ClusterWide); err != nil {
+			return fmt.Errorf("read cluster-wide configs: %w", err)
+		}
+	}
+	return e.applyConfigs(ctx, levels)
+}
+
+// SetDynamicConfigs replaces [Options].Dynamic. log.cleaner.backoff.ms is read once, at [Open]. A remote brokerlab engine gets only
+// the cluster-wide defaults, and Apache Kafka gets nothing.
+func (e *Engine) SetDynamicConfigs(ctx context.Context, d DynamicConfigs) error {
+	e.configs.changeMu.Lock()
+	defer e.configs.changeMu.Unlock()
+	if e.remote != nil {
+		return e.sendClusterConfigs(ctx, d.ClusterWide)
+	}
+	levels := e.configs.get()
+	if maps.Equal(levels.ClusterWide, d.ClusterWide) && maps.Equal(levels.PerBroker, d.PerBroker) {
+		return nil
+	}
+	levels.ClusterWide, levels.PerBroker = d.ClusterWide, d.PerBroker
+	return e.applyConfigs(ctx, levels)
+}
+
+// applyConfigs validates, saves and applies broker configs. They replace all of kfake's broker configs, including any
+// that it saved in an earlier run.
+func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) error {
+	if err := CheckBrokerConfigs(Obeyed(levels.Whole())); err != nil {
+		return err
+	}
+	if err := datadir.WriteJSON(e.configs.path, levels.ClusterWide); err != nil {
+		return fmt.Errorf("save cluster-wide configs: %w", err)
+	}
+	if err := alterConfigsError(e.rawRequest(ctx, newAlterBrokerConfigsRequest(kfakeConfigs(levels)))); err != nil {
+		return fmt.Errorf("alter the engine's broker configs: %w", err)
+	}
+	e.configs.levels.Store(&levels)
+	policy, _, _ := levels.Inherited("log.cleanup.policy")
+	e.policies.setDefault(policy)
+	return nil
+}
+
+// newAlterBrokerConfigsRequest builds the request that replaces the default configs of all brokers.
+func newAlterBrokerConfigsRequest(values map[string]string) *kmsg.AlterConfigsRequest {
+	r := kmsg.NewAlterConfigsRequestResource()
+	r.ResourceType = kmsg.ConfigResourceTypeBroker
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		r.Configs = append(r.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: new(values[name])})
+	}
+	req := kmsg.NewPtrAlterConfigsRequest()
+	req.Version, req.Resources = 1, []kmsg.AlterConfigsRequestResource{r}
+	return req
+}
+
+// alterConfigsError returns err, or else the first error in an AlterConfigs response.
+func alterConfigsError(resp kmsg.Response, err error) error {
+	if err != nil {
+		return err
+	}
+	altered, _ := resp.(*kmsg.AlterConfigsResponse)
+	for i := range altered.Resources {
+		if r := &altered.Resources[i]; r.ErrorCode != 0 {
+			return fmt.Errorf("%s: %w", link.Deref(r.ErrorMessage), kerr.ErrorForCode(r.ErrorCode))
+		}
+	}
+	return nil
+}

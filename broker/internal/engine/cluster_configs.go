@@ -1,0 +1,65 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+)
+
+// The brokers in front of a [Host] keep dynamic configs in their metadata log, which the host does not read. So each broker sends it
+// the cluster-wide defaults at its start and after every change, as an AlterConfigs request for the default broker resource. The host
+// saves them, because it applies retention before any broker has connected.
+
+const clusterConfigsFile = "engine.cluster_configs.json"
+
+// Uses reports whether a broker config matters to the engine, because it acts on it or topics or groups inherit from
+// it.
+func Uses(name string) bool {
+	inherits := func(r kafkaconfig.ResourceConfig) bool { return r.Synonym == name }
+	return brokerConfigValidators()[name] != nil || slices.ContainsFunc(kafkaconfig.Topic(), inherits) || slices.ContainsFunc(kafkaconfig.Group(), inherits)
+}
+
+// sendClusterConfigs sends a remote brokerlab engine the cluster-wide defaults that it uses, unless it has them
+// already. The caller must hold e.configs.changeMu.
+func (e *Engine) sendClusterConfigs(ctx context.Context, all map[string]string) error {
+	values := maps.Clone(all)
+	maps.DeleteFunc(values, func(name, _ string) bool { return !Uses(name) })
+	if e.Kafka() || e.configs.sent != nil && maps.Equal(*e.configs.sent, values) {
+		return nil
+	}
+	e.configs.sent = nil
+	if err := alterConfigsError(e.Request(ctx, newAlterBrokerConfigsRequest(values))); err != nil {
+		return fmt.Errorf("send the cluster-wide configs to the engine: %w", err)
+	}
+	e.configs.sent = &values
+	return nil
+}
+
+// handleClusterConfigs handles the request of [Engine.sendClusterConfigs] on a [Host]. It returns nil for any other
+// AlterConfigs request.
+func (e *Engine) handleClusterConfigs(req *kmsg.AlterConfigsRequest) kmsg.Response {
+	if len(e.nodePools) == 0 || req.ValidateOnly || len(req.Resources) != 1 ||
+		req.Resources[0].ResourceType != kmsg.ConfigResourceTypeBroker || req.Resources[0].ResourceName != "" {
+		return nil
+	}
+	values := map[string]string{}
+	for _, c := range req.Resources[0].Configs {
+		if c.Value != nil && Uses(c.Name) {
+			values[c.Name] = *c.Value
+		}
+	}
+	result := kmsg.NewAlterConfigsResponseResource()
+	result.ResourceType = kmsg.ConfigResourceTypeBroker
+	if err := e.SetDynamicConfigs(context.Background(), DynamicConfigs{ClusterWide: values}); err != nil {
+		result.ErrorCode, result.ErrorMessage = kerr.InvalidConfig.Code, new(err.Error())
+	}
+	resp, _ := req.ResponseKind().(*kmsg.AlterConfigsResponse)
+	resp.Resources = append(resp.Resources, result)
+	return resp
+}

@@ -1,0 +1,166 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
+)
+
+// configValidator checks a value as Kafka's ConfigDef does. It returns an error message, or "" if the value is valid.
+type configValidator func(value string) string
+
+// Obeys returns the sorted names of the broker properties that the engine acts on.
+func Obeys() []string {
+	names := make([]string, 0, len(brokerConfigValidators()))
+	for name := range brokerConfigValidators() {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// brokerConfigValidators returns a validator for each broker property that the engine acts on. kfake creates tickers
+// from some of them, and would panic on a value that is not positive.
+func brokerConfigValidators() map[string]configValidator {
+	const maxInt = math.MaxInt32
+	return map[string]configValidator{
+		"message.max.bytes":                      intBetween(0, maxInt),
+		"log.message.timestamp.type":             oneOf("CreateTime", "LogAppendTime"),
+		"log.retention.bytes":                    intBetween(math.MinInt64, math.MaxInt64),
+		"log.retention.ms":                       intBetween(math.MinInt64, math.MaxInt64),
+		"log.retention.minutes":                  intBetween(math.MinInt32, maxInt),
+		"log.retention.hours":                    intBetween(math.MinInt32, maxInt),
+		"log.cleanup.policy":                     likeTopicConfig(policyConfig),
+		"log.roll.hours":                         intBetween(1, maxInt),
+		"log.segment.bytes":                      intBetween(1<<20, maxInt),
+		"log.roll.ms":                            intBetween(1, math.MaxInt64/1_000_000),
+		checkIntervalConfig:                      intBetween(1, math.MaxInt64),
+		backoffConfig:                            intBetween(0, math.MaxInt64),
+		"compression.type":                       anyValue,
+		"min.insync.replicas":                    intBetween(1, maxInt),
+		"group.min.session.timeout.ms":           intBetween(1, maxInt),
+		"group.max.session.timeout.ms":           intBetween(1, maxInt),
+		"group.max.size":                         intBetween(1, maxInt),
+		"group.consumer.heartbeat.interval.ms":   intBetween(1, maxInt),
+		"group.consumer.session.timeout.ms":      intBetween(1, maxInt),
+		"group.share.heartbeat.interval.ms":      intBetween(1, maxInt),
+		"group.share.session.timeout.ms":         intBetween(1, maxInt),
+		"group.share.delivery.count.limit":       intBetween(2, 25),
+		"group.share.record.lock.duration.ms":    intBetween(1000, maxInt),
+		"group.share.partition.max.record.locks": intBetween(100, 10_000),
+		"group.share.max.share.sessions":         intBetween(1, maxInt),
+		"group.share.max.size":                   intBetween(1, 1000),
+		"offsets.retention.minutes":              intBetween(1, maxInt),
+		"offsets.retention.check.interval.ms":    intBetween(1, maxInt),
+		"transaction.max.timeout.ms":             intBetween(1, maxInt),
+		"transactional.id.expiration.ms":         intBetween(1, maxInt),
+	}
+}
+
+// topicConfigTable and groupConfigTable return Kafka's topic and group config definitions by name. Configs that the
+// engine does not act on are still stored and described.
+//
+//nolint:gochecknoglobals // immutable tables
+var (
+	topicConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig { return configsByName(kafkaconfig.Topic()) })
+	groupConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig { return configsByName(kafkaconfig.Group()) })
+)
+
+func configsByName(rows []kafkaconfig.ResourceConfig) map[string]kafkaconfig.ResourceConfig {
+	m := make(map[string]kafkaconfig.ResourceConfig, len(rows))
+	for _, r := range rows {
+		m[r.Name] = r
+	}
+	return m
+}
+
+func anyValue(string) string { return "" }
+
+// likeTopicConfig accepts the values that a topic config accepts.
+func likeTopicConfig(name string) configValidator {
+	return func(value string) string { return checkTopicConfig(name, &value) }
+}
+
+func intBetween(low, high int64) configValidator {
+	return func(value string) string {
+		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+		switch {
+		case err != nil:
+			if high > math.MaxInt32 {
+				return "Not a number of type LONG"
+			}
+			return "Not a number of type INT"
+		case n < low:
+			return fmt.Sprintf("Value must be at least %d", low)
+		case n > high:
+			return fmt.Sprintf("Value must be no more than %d", high)
+		}
+		return ""
+	}
+}
+
+func oneOf(values ...string) configValidator {
+	return func(value string) string {
+		if slices.Contains(values, value) {
+			return ""
+		}
+		return "String must be one of: " + strings.Join(values, ", ")
+	}
+}
+
+// checkTopicConfig validates a topic config. It returns Kafka's error message, or "" if the config is valid.
+func checkTopicConfig(name string, value *string) string {
+	return checkConfig(topicConfigTable(), "topic", name, value)
+}
+
+func checkConfig(configs map[string]kafkaconfig.ResourceConfig, kind, name string, value *string) string {
+	config, ok := configs[name]
+	if !ok {
+		return fmt.Sprintf("Unknown %s config name: %s", kind, name)
+	}
+	if value == nil {
+		return fmt.Sprintf("Null value not supported for %s configs: %s", kind, name)
+	}
+	if err := config.Check(*value); err != nil {
+		return err.Error()
+	}
+	if name == "remote.storage.enable" && strings.EqualFold(strings.TrimSpace(*value), "true") {
+		return "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
+	}
+	return ""
+}
+
+func checkOptions(o *Options) error {
+	var errs []error
+	if o.NodeID < 0 {
+		errs = append(errs, fmt.Errorf("node id %d is negative", o.NodeID))
+	}
+	if o.MaxPartitions < 0 {
+		errs = append(errs, fmt.Errorf("the partition limit %d is negative", o.MaxPartitions))
+	}
+	if o.DefaultPartitions < 0 || o.DefaultPartitions > maxNewPartitions {
+		errs = append(errs, fmt.Errorf("invalid default partition count %d (allowed: 1 to %d)", o.DefaultPartitions, maxNewPartitions))
+	}
+	errs = append(errs, CheckBrokerConfigs(Obeyed(o.BrokerConfigs)))
+	return errors.Join(errs...)
+}
+
+// interleave merges n results back into request order. refused holds the results of the rejected elements by index, and
+// forwarded holds the backend's results for the others, in order.
+func interleave[T any](n int, refused map[int]T, forwarded []T) []T {
+	out := make([]T, 0, n)
+	for i := range n {
+		if r, ok := refused[i]; ok {
+			out = append(out, r)
+		} else if len(forwarded) > 0 {
+			out, forwarded = append(out, forwarded[0]), forwarded[1:]
+		}
+	}
+	return out
+}

@@ -1,0 +1,150 @@
+package engine
+
+import (
+	"encoding/binary"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+)
+
+// maxWindows limits the number of producer windows, which bounds their memory to about 15 MB.
+const maxWindows = 1 << 16
+
+// producerWindows remembers the last batches that each idempotent producer wrote to each partition, to recognize
+// duplicates.
+//
+// kfake does that too, but it keeps one epoch per producer, whereas Kafka keeps one per producer and partition. After
+// an error, a client may start a new epoch in one partition while it retries a written but unacknowledged batch in
+// another one, with the old epoch. kfake rejects the retry with INVALID_PRODUCER_EPOCH, and the client then writes the
+// batch a second time. Every batch still goes to kfake, which checks the leader, the size and the sequence first. Only
+// that one error is corrected.
+//
+// Transactional batches are not corrected, because that error fences their producer. The zero value is empty, and it is
+// safe for concurrent use.
+type producerWindows struct {
+	mu  sync.Mutex
+	all map[windowKey]*datadir.Window
+}
+
+// windowKey identifies the window of one producer in one partition. It uses the topic ID, so a re-created topic has no
+// windows.
+type windowKey struct {
+	producerID int64
+	topic      [16]byte
+	partition  int32
+}
+
+// reconcile records the batches that resp reports as written, and turns the errors for duplicates into successes. The
+// topics of req have both a name and an ID, and those of resp have only a name.
+func (w *producerWindows) reconcile(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
+	if !hasProducerID(req) || len(req.Topics) != len(resp.Topics) {
+		return // nothing to do, or the request names a topic twice and cannot be matched
+	}
+	var byName map[string]int // each topic's index in resp, whose order may differ; nil for a single topic
+	if len(req.Topics) > 1 {
+		byName = make(map[string]int, len(resp.Topics))
+		for i := range resp.Topics {
+			byName[resp.Topics[i].Topic] = i
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if r := &resp.Topics[byName[t.Topic]]; r.Topic == t.Topic && t.TopicID != [16]byte{} {
+			w.reconcileTopic(t, r.Partitions)
+		}
+	}
+}
+
+// hasProducerID reports whether any batch of req has a producer ID.
+func hasProducerID(req *kmsg.ProduceRequest) bool {
+	for i := range req.Topics {
+		for j := range req.Topics[i].Partitions {
+			if batch.ProducerID(req.Topics[i].Partitions[j].Records) >= 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reconcileTopic reconciles the batches of one topic with their results. The caller must hold w.mu.
+func (w *producerWindows) reconcileTopic(t *kmsg.ProduceRequestTopic, results []kmsg.ProduceResponseTopicPartition) {
+	if len(results) != len(t.Partitions) {
+		return // the request names a partition twice and cannot be matched
+	}
+	for i := range results {
+		result, p := &results[i], &t.Partitions[i]
+		relevant := result.ErrorCode == 0 || result.ErrorCode == kerr.InvalidProducerEpoch.Code
+		if producerID := batch.ProducerID(p.Records); producerID >= 0 && relevant && result.Partition == p.Partition {
+			w.reconcileBatch(windowKey{producerID, t.TopicID, p.Partition}, p.Records, result)
+		}
+	}
+}
+
+// reconcileBatch records a written batch in its window. If kfake rejected the batch's epoch but the window has the
+// batch, it replaces result with a success. The caller must hold w.mu.
+func (w *producerWindows) reconcileBatch(key windowKey, b []byte, result *kmsg.ProduceResponseTopicPartition) {
+	epoch := int16(binary.BigEndian.Uint16(b[batch.EpochAt:]))
+	firstSequence := int32(binary.BigEndian.Uint32(b[batch.SequenceAt:]))
+	count := int32(binary.BigEndian.Uint32(b[batch.CountAt:]))
+	transactional := binary.BigEndian.Uint16(b[batch.AttributesAt:])&batch.AttrTransactional != 0
+	written := result.ErrorCode == 0
+	window := w.all[key]
+	switch {
+	case transactional:
+		if written {
+			delete(w.all, key) // any window is outdated now; recovery also builds windows from transactional batches
+		}
+	case window == nil:
+		if written {
+			window = &datadir.Window{}
+			window.Push(epoch, firstSequence, count, result.BaseOffset)
+			w.put(key, window)
+		}
+	// a response that a newer one has overtaken, or a producer that is fenced in this partition too
+	case epoch < window.Epoch:
+	case written:
+		if _, duplicate := window.Find(epoch, firstSequence, count); !duplicate {
+			window.Push(epoch, firstSequence, count, result.BaseOffset)
+		}
+	default:
+		if offset, duplicate := window.Find(epoch, firstSequence, count); duplicate {
+			*result = kmsg.NewProduceResponseTopicPartition() // the same result that kfake returns for a duplicate
+			result.Partition, result.BaseOffset = key.partition, offset
+		}
+	}
+}
+
+// put adds a window. At maxWindows it first evicts an arbitrary one. The caller must hold w.mu.
+func (w *producerWindows) put(key windowKey, window *datadir.Window) {
+	if w.all == nil {
+		w.all = map[windowKey]*datadir.Window{}
+	}
+	if len(w.all) >= maxWindows {
+		for other := range w.all {
+			delete(w.all, other)
+			break
+		}
+	}
+	w.all[key] = window
+}
+
+// load adds the saved windows that are valid and whose topic exists. It takes ownership of them.
+func (w *producerWindows) load(saved []*datadir.Window, topicID func(topic string) ([16]byte, bool)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, window := range saved {
+		topic, exists := topicID(window.Topic)
+		if !exists || !window.Seen || window.Count > datadir.WindowSlots || window.NextSlot >= datadir.WindowSlots {
+			continue
+		}
+		window.Topic = "" // the key has the topic ID instead
+		w.put(windowKey{window.PID, topic, window.Partition}, window)
+	}
+}

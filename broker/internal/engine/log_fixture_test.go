@@ -1,0 +1,163 @@
+package engine
+
+import (
+	"encoding/binary"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/batch/batchtest"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+)
+
+// testLog drives the topic "t" of an engine with raw requests.
+type testLog struct {
+	*testing.T
+
+	e *Engine
+	o Options
+}
+
+func newTestLog(t *testing.T, o Options, partitions int32, configs ...string) *testLog {
+	t.Helper()
+	o.NodeID = 1
+	l := &testLog{T: t, e: openEngine(t, o), o: o}
+	topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: partitions, ReplicationFactor: 1}
+	for _, c := range configs {
+		name, value, _ := strings.Cut(c, "=")
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+	}
+	l.ok(mustRequest[*kmsg.CreateTopicsResponse](t, l.e, &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{topic}}).Topics[0].ErrorCode)
+	return l
+}
+
+func (l *testLog) ok(code int16) {
+	l.Helper()
+	if code != 0 {
+		l.Fatalf("unexpected error: %v", kerr.ErrorForCode(code))
+	}
+}
+
+// stop restarts the engine after a clean stop.
+func (l *testLog) stop() {
+	l.Helper()
+	if err := l.e.Close(); err != nil {
+		l.Fatal(err)
+	}
+	l.e = openEngine(l.T, l.o)
+}
+
+// kill restarts the engine on a copy of its directory, after each of damage has changed that.
+func (l *testLog) kill(damage ...func(dir string)) {
+	l.Helper()
+	l.o.Dir = copyAsAfterKill(l.T, l.o.Dir)
+	for _, d := range damage {
+		d(l.o.Dir)
+	}
+	l.e = openEngine(l.T, l.o)
+}
+
+// batchWithTimestamp returns a batch of one record with a timestamp.
+func batchWithTimestamp(millis int64) []byte {
+	b := batchtest.Plain(1)
+	const firstTimestampAt, maxTimestampAt = 27, 35
+	binary.BigEndian.PutUint64(b[firstTimestampAt:], uint64(millis))
+	binary.BigEndian.PutUint64(b[maxTimestampAt:], uint64(millis))
+	return batchtest.UpdateCRC(b)
+}
+
+func (l *testLog) append(partition int32, batches ...[]byte) {
+	l.Helper()
+	for _, b := range batches {
+		l.ok(mustRequest[*kmsg.ProduceResponse](l.T, l.e, produceRequest(12, "t", partition, b)).Topics[0].Partitions[0].ErrorCode)
+	}
+}
+
+func (l *testLog) deleteBefore(offset int64) (lowWatermark int64) {
+	l.Helper()
+	topic := kmsg.DeleteRecordsRequestTopic{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}
+	p := mustRequest[*kmsg.DeleteRecordsResponse](l.T, l.e, &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{topic}}).Topics[0].Partitions[0]
+	l.ok(p.ErrorCode)
+	return p.LowWatermark
+}
+
+func (l *testLog) info() *kfake.PartitionInfo {
+	return l.e.backend.(*kfakeBackend).cluster.PartitionInfo("t", 0)
+}
+
+func (l *testLog) wantOffsets(when string, start, end int64) {
+	l.Helper()
+	if i := l.info(); i.LogStartOffset != start || i.HighWatermark != end {
+		l.Fatalf("%s: offsets %d to %d, want %d to %d", when, i.LogStartOffset, i.HighWatermark, start, end)
+	}
+}
+
+// fetchAll reads every partition from offset 0 with isolation level read_committed.
+func (l *testLog) fetchAll(maxBytes int32) []kmsg.FetchResponseTopicPartition {
+	l.Helper()
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MaxBytes, req.IsolationLevel = 12, maxBytes, readCommitted
+	topic := kmsg.FetchRequestTopic{Topic: "t"}
+	for n := range int32(l.e.Partitions("t")) {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.PartitionMaxBytes = n, 1<<20
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	req.Topics = append(req.Topics, topic)
+	return mustRequest[*kmsg.FetchResponse](l.T, l.e, req).Topics[0].Partitions
+}
+
+// testTxn is a transactional producer whose epoch stays the same from one transaction to the next.
+type testTxn struct {
+	*testLog
+
+	producerID datadir.Producer
+	sequences  map[int32]int32
+}
+
+func (l *testLog) producer() *testTxn {
+	l.Helper()
+	id, epoch := initProducer(l.T, l.e, "txn")
+	return &testTxn{l, datadir.Producer{TransactionalID: "txn", ID: id, Epoch: epoch}, map[int32]int32{}}
+}
+
+func (x *testTxn) send(partitions ...int32) {
+	x.Helper()
+	for _, p := range partitions {
+		b := batchtest.Make(1, x.producerID.ID, x.producerID.Epoch, x.sequences[p])
+		b[batch.AttributesAt+1] |= batch.AttrTransactional
+		x.sequences[p]++
+		x.append(p, batchtest.UpdateCRC(b))
+	}
+}
+
+func (x *testTxn) sendOffset(offset int64) {
+	x.Helper()
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = 5, "txn", "g", x.producerID.ID, x.producerID.Epoch
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}}}}
+	x.ok(mustRequest[*kmsg.TxnOffsetCommitResponse](x.T, x.e, req).Topics[0].Partitions[0].ErrorCode)
+}
+
+func (x *testTxn) end(version int16, commit bool) (code int16) {
+	x.Helper()
+	req := &kmsg.EndTxnRequest{Version: version, TransactionalID: "txn", ProducerID: x.producerID.ID, ProducerEpoch: x.producerID.Epoch, Commit: commit}
+	return mustRequest[*kmsg.EndTxnResponse](x.T, x.e, req).ErrorCode
+}
+
+func (l *testLog) commitOffset(offset int64) {
+	l.Helper()
+	req := &kmsg.OffsetCommitRequest{Version: 8, Group: "g", Generation: -1}
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}}}
+	l.ok(mustRequest[*kmsg.OffsetCommitResponse](l.T, l.e, req).Topics[0].Partitions[0].ErrorCode)
+}
+
+func (l *testLog) committedOffset() int64 {
+	l.Helper()
+	req := &kmsg.OffsetFetchRequest{Version: 7, Group: "g", Topics: []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
+	return mustRequest[*kmsg.OffsetFetchResponse](l.T, l.e, req).Topics[0].Partitions[0].Offset
+}

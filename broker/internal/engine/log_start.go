@@ -1,0 +1,122 @@
+package engine
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
+)
+
+// raiseLogStarts deletes the records before each of starts, which must not exceed the end of its log. It saves the
+// offsets first, because after a kill kfake would forget them, and with them the end offset of an emptied log.
+func (e *Engine) raiseLogStarts(starts []datadir.Start) error {
+	exists := func(topic [16]byte) bool {
+		_, ok := e.topics.name(topic)
+		return ok
+	}
+	if err := e.logStarts.Raise(starts, exists); err != nil {
+		return fmt.Errorf("save the log start offsets: %w", err)
+	}
+	return e.applyLogStarts(starts)
+}
+
+// applyLogStarts makes kfake delete the records before each of starts.
+func (e *Engine) applyLogStarts(starts []datadir.Start) error {
+	backend, _ := e.backend.(*kfakeBackend)
+	return backend.call(func(c *kfake.Cluster) error {
+		for _, s := range starts {
+			if topic, ok := e.topics.name(s.Topic); ok {
+				// fails only if the log already starts later, or the topic is gone
+				_ = c.DeleteRecords(topic, s.Partition, s.Offset)
+			}
+		}
+		return nil
+	})
+}
+
+// planDeleteRecords sends ListOffsets for the end offsets, which also checks each partition and its leader. It then
+// deletes the records with [Engine.raiseLogStarts].
+func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, error) {
+	listOffsets := kmsg.NewPtrListOffsetsRequest()
+	listOffsets.Version, listOffsets.ReplicaID = 6, -1
+	deleteBefore, ids := map[topicPartition]int64{}, map[string][16]byte{}
+	for _, t := range req.Topics {
+		ids[t.Topic], _ = e.topics.id(t.Topic)
+		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			if _, duplicate := deleteBefore[topicPartition{t.Topic, p.Partition}]; !duplicate {
+				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: latestOffset})
+			}
+			deleteBefore[topicPartition{t.Topic, p.Partition}] = p.Offset
+		}
+		listOffsets.Topics = append(listOffsets.Topics, topic)
+	}
+	return requestPlan{req: listOffsets, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		listed, _ := resp.(*kmsg.ListOffsetsResponse)
+		out, _ := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
+		var starts []datadir.Start
+		for _, t := range listed.Topics {
+			topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
+			for i := range t.Partitions {
+				end := &t.Partitions[i]
+				id := datadir.PartitionID{Topic: ids[t.Topic], Partition: end.Partition}
+				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, end.Partition}], end)
+				if p.ErrorCode == 0 {
+					starts = append(starts, datadir.Start{PartitionID: id, Offset: p.LowWatermark, Epoch: end.LeaderEpoch})
+				}
+				topic.Partitions = append(topic.Partitions, p)
+			}
+			out.Topics = append(out.Topics, topic)
+		}
+		if err := e.raiseLogStarts(starts); err != nil {
+			return nil, refuse(req, kerr.KafkaStorageError, "the log start offsets could not be saved")
+		}
+		return out, nil
+	}}, nil
+}
+
+// latestOffset means the end of the log, both as a timestamp in ListOffsets and as an offset in DeleteRecords.
+const latestOffset = -1
+
+// deleteRecordsResult computes one partition's result for deleting the records before an offset, without deleting them.
+// end is the partition's ListOffsets result. As in Kafka, an offset below the log start is not an error.
+func (e *Engine) deleteRecordsResult(id datadir.PartitionID, before int64, end *kmsg.ListOffsetsResponseTopicPartition) kmsg.DeleteRecordsResponseTopicPartition {
+	out := kmsg.DeleteRecordsResponseTopicPartition{Partition: id.Partition, LowWatermark: -1, ErrorCode: end.ErrorCode}
+	_, exists := e.topics.name(id.Topic)
+	switch {
+	case out.ErrorCode != 0:
+	case !exists: // the topic was created or deleted after the request arrived
+		out.ErrorCode = kerr.UnknownTopicOrPartition.Code
+	case before == latestOffset:
+		out.LowWatermark = end.Offset
+	case before < 0 || before > end.Offset:
+		out.ErrorCode = kerr.OffsetOutOfRange.Code
+	default:
+		out.LowWatermark = max(before, e.logStarts.All()[id].Offset)
+	}
+	return out
+}
+
+// planListOffsets raises a last stable offset to at least the log start offset. kfake leaves it lower when the first
+// records of an open transaction are deleted.
+func planListOffsets(e *Engine, req *kmsg.ListOffsetsRequest) (requestPlan, error) {
+	if req.IsolationLevel != readCommitted {
+		return requestPlan{req: req}, nil
+	}
+	starts := e.logStarts.All() // read before the request, so that no start exceeds the end offset in the response
+	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		r, _ := resp.(*kmsg.ListOffsetsResponse)
+		for _, t := range r.Topics {
+			topic, _ := e.topics.id(t.Topic)
+			for i := range t.Partitions {
+				if p := &t.Partitions[i]; p.ErrorCode == 0 && p.Offset >= 0 {
+					p.Offset = max(p.Offset, starts[datadir.PartitionID{Topic: topic, Partition: p.Partition}].Offset)
+				}
+			}
+		}
+		return r, nil
+	}}, nil
+}

@@ -1,0 +1,133 @@
+package engine
+
+import (
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+)
+
+func produceOfSize(n int) *kmsg.ProduceRequest {
+	return &kmsg.ProduceRequest{Version: 9, Acks: -1, Topics: produceTopics(make([]byte, n))}
+}
+
+func TestPipeliningNeedsARequestInFlight(t *testing.T) {
+	client := openProxyEngine(t, 1, upstream.Config{Seeds: []string{startHost(t, 1).Addr()}}).Client(netip.AddrPort{}, "")
+	defer client.Close()
+	done := make(chan error, 1)
+	answered := func(_ kmsg.Response, err error) { done <- err }
+	for range 3 {
+		if client.Follow(produceOfSize(10), answered) {
+			t.Fatal("Follow = true with nothing in flight, want false")
+		}
+		client.Do(produceOfSize(10), answered)
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// stallingListener accepts connections that stop reading after one megabyte, until resume is closed.
+type stallingListener struct {
+	net.Listener
+
+	resume chan struct{}
+}
+
+func (l stallingListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return &stallingConn{Conn: conn, resume: l.resume}, err
+}
+
+type stallingConn struct {
+	net.Conn
+
+	resume chan struct{}
+	read   atomic.Int64
+}
+
+func (c *stallingConn) Read(p []byte) (int, error) {
+	if c.read.Load() > 1<<20 {
+		<-c.resume
+	}
+	n, err := c.Conn.Read(p)
+	c.read.Add(int64(n))
+	return n, err
+}
+
+// Kafka does not read from a connection while a Produce waits for a replica. That can take longer than
+// TCP_USER_TIMEOUT.
+func TestAnUnreadPipelinedRequestDoesNotTimeOutTheConnection(t *testing.T) {
+	testenv.Long(t, "it waits for a timeout of the kernel")
+	t.Parallel()
+	resume := make(chan struct{})
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(func(network, address string) (net.Listener, error) {
+		l, err := new(net.ListenConfig).Listen(t.Context(), network, address)
+		return stallingListener{l, resume}, err
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	followed := make(chan struct{})
+	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		<-followed
+		return nil, nil, false
+	})
+	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: cluster.ListenAddrs()})
+	client := proxy.Client(netip.AddrPort{}, "")
+	defer client.Close()
+	done := make(chan error, 2)
+	answered := func(_ kmsg.Response, err error) { done <- err }
+	client.Do(produceOfSize(10), answered)
+	follows := client.Follow(produceOfSize(48<<20), answered) // more than the socket buffers hold
+	close(followed)
+	time.AfterFunc(13*time.Second, func() { close(resume) }) // a cut is noticed after 10 s
+	if !follows {
+		t.Fatal("Follow = false, want true")
+	}
+	for range 2 {
+		if err := <-done; err != nil {
+			t.Errorf("Produce = %v, want an answer", err)
+		}
+	}
+	if n := proxy.remote.PendingBytes(); n != 0 {
+		t.Errorf("%d bytes wait at the end, want 0", n)
+	}
+}
+
+// Kafka processes the requests of one connection in order only if each arrives whole over that connection.
+func TestALargeProduceReachesKafkaAsOneRequest(t *testing.T) {
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cluster.Close()
+	var whole atomic.Int32
+	cluster.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		cluster.KeepControl()
+		if len(req.(*kmsg.ProduceRequest).Topics[0].Partitions) == 2 {
+			whole.Add(1)
+		}
+		return nil, nil, false
+	})
+	client := openProxyEngine(t, 0, upstream.Config{Seeds: cluster.ListenAddrs()}).Client(netip.AddrPort{}, "")
+	defer client.Close()
+	const requests = 20
+	for range requests {
+		req := produceOfSize(300 << 10)
+		second := kmsg.ProduceRequestTopicPartition{Partition: 1, Records: make([]byte, 300<<10)}
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, second)
+		do(t, client, req)
+	}
+	if n := whole.Load(); n != requests {
+		t.Errorf("%d of %d requests arrived with both partitions", n, requests)
+	}
+}

@@ -1,0 +1,125 @@
+package engine
+
+import (
+	"reflect"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+)
+
+const (
+	// maxNewPartitions is the most partitions that one request may create, as in Kafka's ReplicationControlManager.
+	maxNewPartitions = 10_000
+	// maxElements limits the total number of list elements in one request, because all other requests wait while kfake
+	// processes them.
+	maxElements = 100_000
+)
+
+// rejection holds the error and Kafka's message for an invalid element of a request. The zero value means that it is
+// valid.
+type rejection struct {
+	err     *kerr.Error
+	message string
+}
+
+// requestPlan describes how the engine handles a validated request: it either returns response directly, or sends req
+// to the backend and processes the result with next or correct.
+type requestPlan struct {
+	req             kmsg.Request  // the request to send to the backend
+	response        kmsg.Response // if set, the final response; nothing is sent
+	toController    bool          // req must go to the controller
+	transactionalID string        // if set, req goes to this ID's coordinator, which may be another node
+	// next, if set, returns the next step of the plan from the response to req.
+	next func(kmsg.Response) (requestPlan, error)
+	// correct, if set, turns the response to req into the response for the client.
+	correct func(kmsg.Response) (kmsg.Response, error)
+	relay   link.Relay // see [Client.Relay]
+}
+
+func (p *requestPlan) applyCorrection(resp kmsg.Response) (kmsg.Response, error) {
+	if p.correct == nil {
+		return resp, nil
+	}
+	return p.correct(resp)
+}
+
+// apiRule describes how the engine handles one API.
+type apiRule struct {
+	// maxVersion is the highest version that is offered. 0 means the backend's highest.
+	maxVersion int16
+	// persistent is set if a response acknowledges a write to disk. See [Engine.checkPersisted].
+	persistent bool
+	// countsOwnElements is set if plan enforces maxElements itself.
+	countsOwnElements bool
+	// plan validates a request and returns its plan. If it is nil, the request is forwarded unchanged.
+	plan func(*Engine, kmsg.Request) (requestPlan, error)
+}
+
+// typedPlanner adapts a plan function for one request type to the signature that [apiRule] needs.
+func typedPlanner[R kmsg.Request](plan func(*Engine, R) (requestPlan, error)) func(*Engine, kmsg.Request) (requestPlan, error) {
+	return func(e *Engine, req kmsg.Request) (requestPlan, error) {
+		typed, ok := req.(R)
+		if !ok {
+			return requestPlan{}, refuse(req, kerr.InvalidRequest, "the request type does not match its API key")
+		}
+		return plan(e, typed)
+	}
+}
+
+// planRequest validates a request and returns its plan. It is the check that keeps harmful requests from reaching
+// kfake.
+func (e *Engine) planRequest(req kmsg.Request) (requestPlan, error) {
+	key, version := req.Key(), req.GetVersion()
+	supported, ok := (*e.versions.Load())[key]
+	if !ok || version < supported.Min || version > supported.Max {
+		return requestPlan{}, refuse(req, kerr.UnsupportedVersion, "unsupported version")
+	}
+	rule := e.rules[key]
+	if !rule.countsOwnElements && countElements(reflect.ValueOf(req)) > maxElements {
+		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
+	}
+	if e.remote != nil && e.topics.hasHidden() && e.hasHiddenTopicID(req) {
+		return requestPlan{}, refuse(req, kerr.UnknownTopicID, "no such topic id")
+	}
+	if rule.plan == nil {
+		return requestPlan{req: req}, nil
+	}
+	return rule.plan(e, req)
+}
+
+// refuse returns the [*RefusedError] that rejects req as a whole.
+func refuse(req kmsg.Request, code *kerr.Error, reason string) error {
+	return &RefusedError{Key: req.Key(), Code: code.Code, Why: reason}
+}
+
+// countElements counts the list elements of a message at all depths. Above maxElements, the count may be incomplete.
+func countElements(v reflect.Value) int {
+	switch v.Kind() {
+	case reflect.Pointer:
+		if !v.IsNil() && v.Elem().Kind() == reflect.Struct {
+			return countElements(v.Elem())
+		}
+	case reflect.Struct:
+		n := 0
+		for _, field := range v.Fields() {
+			n += countElements(field)
+		}
+		return n
+	case reflect.Slice:
+		n := v.Len()
+		switch v.Type().Elem().Kind() {
+		case reflect.Uint8: // a byte string is not a list
+			return 0
+		case reflect.Struct:
+			for i := 0; i < v.Len() && n <= maxElements; i++ {
+				n += countElements(v.Index(i))
+			}
+		default:
+		}
+		return n
+	default:
+	}
+	return 0
+}

@@ -1,0 +1,105 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+)
+
+// Idle connections to an upstream cluster are limited in number and age, so that idle clients cost it none.
+const (
+	maxIdleUpstreamConns = 128
+	upstreamIdleTimeout  = 30 * time.Second
+)
+
+// openRemote opens an engine whose backend is an upstream cluster. It waits until the cluster is reachable or ctx ends.
+func openRemote(ctx context.Context, o *Options) (*Engine, error) {
+	if len(o.Remote.Seeds) == 0 {
+		return nil, errors.New("a remote engine needs an address")
+	}
+	e := &Engine{nodeID: o.NodeID, panics: o.Panics, rules: remoteRules()}
+	e.topics.hidden = o.Remote.Hidden
+	e.versions.Store(new(map[int16]VersionRange{}))
+	cluster := upstream.Start(ctx, o.NodeID, o.Remote, o.Log, o.Panics, upstream.Observer{
+		Versions: func(versions *kmsg.ApiVersionsResponse) { e.updateVersions(versions, o.Remote.Changed) },
+		Topics:   e.topics.replaceAll,
+	})
+	e.backend, e.remote = cluster, cluster
+	e.pool.open, e.pool.linger, e.pool.maxIdle, e.pool.idleTimeout = cluster.Open, lingerTime, maxIdleUpstreamConns, upstreamIdleTimeout
+	if err := cluster.Await(ctx); err != nil {
+		return nil, errors.Join(err, e.Close())
+	}
+	e.opened = true
+	return e, nil
+}
+
+// updateVersions records the upstream cluster's current API versions. If they differ from earlier ones, it calls
+// onChange on a new goroutine.
+func (e *Engine) updateVersions(versions *kmsg.ApiVersionsResponse, onChange func()) {
+	current := e.supportedVersions(versions)
+	before := *e.versions.Swap(&current)
+	if onChange != nil && len(before) > 0 && !maps.Equal(before, current) {
+		go onChange()
+	}
+}
+
+// Remote reports whether the backend is an upstream cluster. Responses then name all of its nodes, not only NodeID.
+func (e *Engine) Remote() bool { return e.remote != nil }
+
+// Kafka reports whether the backend is Apache Kafka, whose responses are not corrected.
+func (e *Engine) Kafka() bool { return e.remote != nil && e.remote.IsKafka() }
+
+// ClusterID returns the ID of the upstream cluster, and "" for an embedded engine.
+func (e *Engine) ClusterID() string {
+	if e.remote == nil {
+		return ""
+	}
+	return e.remote.ClusterID()
+}
+
+// Nodes returns the last known IDs of the backend's nodes.
+func (e *Engine) Nodes() []int32 {
+	if e.remote == nil {
+		return slices.Clone(e.nodes)
+	}
+	return e.remote.NodeIDs()
+}
+
+// Available returns nil if requests can be made now, and otherwise the reason.
+func (e *Engine) Available() error {
+	if e.remote == nil {
+		return nil
+	}
+	return e.remote.Available()
+}
+
+// Recall responds to a Metadata request from the last known topics while the upstream node is unreachable, as a
+// partitioned Kafka broker does. An unknown topic gets LEADER_NOT_AVAILABLE, so that clients retry.
+func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	plan, err := e.planRequest(req)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := plan.applyCorrection(e.remote.CachedMetadata(req))
+	if err != nil {
+		return nil, err
+	}
+	r, _ := resp.(*kmsg.MetadataResponse)
+	return r, nil
+}
+
+// CachedCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
+func (e *Engine) RecallCoordinator(coordinatorType int8, key string) int32 {
+	return e.remote.CachedCoordinator(coordinatorType, key)
+}
+
+// WhenAvailable calls then on its own goroutine when the upstream node is reachable, or after most.
+func (e *Engine) WhenBack(timeout time.Duration, callback func()) {
+	e.remote.WhenAvailable(timeout, callback)
+}

@@ -1,0 +1,234 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"net"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
+	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
+	"github.com/brokerlab/brokerlab/internal/testenv"
+)
+
+// partialWriteConn writes only half of each buffer and then fails, while halt is set.
+type partialWriteConn struct {
+	net.Conn
+	halt *atomic.Bool
+}
+
+func (h *partialWriteConn) Write(b []byte) (int, error) {
+	if !h.halt.Load() {
+		return h.Conn.Write(b)
+	}
+	n, _ := h.Conn.Write(b[:len(b)/2])
+	return n, net.ErrClosed
+}
+
+// gatedDialer dials until it is closed, which also closes its connections. If only is set, other addresses are not
+// affected.
+type gatedDialer struct {
+	only string
+
+	mu     sync.Mutex
+	closed bool
+	conns  []net.Conn
+}
+
+func (g *gatedDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if g.only != "" && address != g.only {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed {
+		return nil, errors.New("the gate is shut")
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err == nil {
+		g.conns = append(g.conns, conn)
+	}
+	return conn, err
+}
+
+func (g *gatedDialer) close() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
+	for _, c := range g.conns {
+		_ = c.Close()
+	}
+}
+
+func (g *gatedDialer) open() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = false
+}
+
+// A caller that retries a batch must know whether it may have been written already.
+func TestAnIncompletelySentRequestIsNotMarkedUnanswered(t *testing.T) {
+	h := startHost(t, 1)
+	var halt, unreachable atomic.Bool
+	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		if unreachable.Load() {
+			return nil, errors.New("no route")
+		}
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &partialWriteConn{conn, &halt}, nil
+	}})
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version = 1
+	for what, broken := range map[string]*atomic.Bool{"half written": &halt, "without a connection": &unreachable} {
+		broken.Store(true)
+		proxy.pool.mu.Lock()
+		for _, l := range proxy.pool.idle { // force a new connection
+			go l.conn.Disconnect()
+		}
+		proxy.pool.idle = nil
+		proxy.pool.mu.Unlock()
+		if _, err := proxy.Request(testContext(t), req); !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) {
+			t.Errorf("a request %s = %v, want ErrUnavailable and not ErrUnanswered", what, err)
+		}
+		broken.Store(false)
+		testenv.Eventually(t, "the engine is there again", func() bool {
+			_, err := proxy.Request(testContext(t), req)
+			return err == nil
+		})
+	}
+}
+
+func TestMetadataIsServedFromTheCachedTopics(t *testing.T) {
+	h := startHost(t, 2)
+	other := openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
+	id, secret := createTopic(t, other, "t", 6), createTopic(t, other, "__secret", 1)
+	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
+
+	told := mustRequest[*kmsg.MetadataResponse](t, proxy, metadataRequest()).Topics
+	recalled := func(topics ...kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTopic {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Version, req.Topics = 12, topics
+		resp, err := proxy.Recall(req)
+		if err != nil {
+			t.Fatalf("Recall(%+v) = %v", topics, err)
+		}
+		return resp.Topics
+	}
+	named, byID := func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} },
+		func(id [16]byte) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{TopicID: id} }
+	for what, got := range map[string][]kmsg.MetadataResponseTopic{"all": recalled(), "by name": recalled(named("t")), "by id": recalled(byID(id))} {
+		if !reflect.DeepEqual(got, told) {
+			t.Errorf("%s: %+v, want what was told before: %+v", what, got, told)
+		}
+	}
+	for what, c := range map[string]struct {
+		asked kmsg.MetadataRequestTopic
+		code  int16
+	}{
+		"a name that is not known": {named("u"), kerr.LeaderNotAvailable.Code},
+		"an id that is not known":  {byID([16]byte{1}), kerr.LeaderNotAvailable.Code},
+		"a hidden name":            {named("__secret"), kerr.UnknownTopicOrPartition.Code},
+		"a hidden id":              {byID(secret), kerr.UnknownTopicID.Code},
+	} {
+		if got := recalled(c.asked); len(got) != 1 || got[0].ErrorCode != c.code || len(got[0].Partitions) != 0 {
+			t.Errorf("%s: %+v, want error %d", what, got, c.code)
+		}
+	}
+	// Duplicates are removed. Otherwise a request of a few kilobytes could cause a response of gigabytes.
+	if got := recalled(named("t"), named("t"), named("u"), named("t"), named("u")); len(got) != 2 {
+		t.Errorf("two names that are asked for five times have %d answers, want one each", len(got))
+	}
+	if got := recalled(byID(id), byID([16]byte{1}), byID(id)); len(got) != 2 {
+		t.Errorf("two ids that are asked for three times have %d answers, want one each", len(got))
+	}
+	// The response is a copy of the cached data.
+	recalled(named("t"))[0].Partitions[0].Leader = 77
+	if got := recalled(named("t"))[0].Partitions[0].Leader; got == 77 {
+		t.Error("an answer changed what is known")
+	}
+}
+
+// While its Kafka node is down, a proxy broker still gives its clients the current leaders.
+func TestLeadersComeFromOtherNodesWhileTheUpstreamNodeIsDown(t *testing.T) {
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(4, "t"), kfake.SeedTopics(5, "__consumer_offsets"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kafka.Close()
+	dialer := &gatedDialer{only: kafka.ListenAddrs()[0]}
+	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: []string{dialer.only}, Dial: dialer.dial})
+	for partition := range int32(4) {
+		if err = kafka.MoveTopicPartition("t", partition, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	dialer.close()
+	testenv.Eventually(t, "all is led by the other node", func() bool {
+		if proxy.Available() == nil {
+			return false
+		}
+		req := kmsg.NewPtrMetadataRequest()
+		req.Version = 12
+		resp, unknown := proxy.Recall(req)
+		if unknown != nil {
+			t.Fatal(unknown)
+		}
+		led := 0
+		for i := range resp.Topics {
+			for _, p := range resp.Topics[i].Partitions {
+				if *resp.Topics[i].Topic == "t" && p.Leader == 1 {
+					led++
+				}
+			}
+		}
+		return led == 4
+	})
+	for partition := range int32(5) {
+		if err = kafka.MoveTopicPartition("__consumer_offsets", partition, map[bool]int32{true: 1}[partition == 3]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The hash of "d" is 100, that of "g" 103.
+	testenv.Eventually(t, "coordinators are found by their partition", func() bool {
+		return proxy.RecallCoordinator(0, "d") == 0 && proxy.RecallCoordinator(0, "g") == 1
+	})
+}
+
+func TestAWaiterForTheUpstreamNodeIsCalledOnce(t *testing.T) {
+	h := startHost(t, 1)
+	dialer := &gatedDialer{}
+	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: dialer.dial})
+	woken := make(chan string, 10)
+	wait := func(who string, most time.Duration) { proxy.WhenBack(most, func() { woken <- who }) }
+	wait("at once", time.Hour)
+	if got := <-woken; got != "at once" {
+		t.Errorf("woken %s, want who came while the engine was there", got)
+	}
+	dialer.close()
+	testenv.Eventually(t, "the face knows", func() bool { return proxy.Available() != nil })
+	wait("patient", time.Hour)
+	wait("impatient", time.Millisecond)
+	if got := <-woken; got != "impatient" {
+		t.Errorf("woken %s, want the impatient one", got)
+	}
+	dialer.open()
+	if got := <-woken; got != "patient" || proxy.Available() != nil {
+		t.Errorf("woken %s, engine %v, want the patient one once the engine is back", got, proxy.Available())
+	}
+	select {
+	case who := <-woken:
+		t.Errorf("%s was woken twice", who)
+	case <-time.After(50 * time.Millisecond):
+	}
+}

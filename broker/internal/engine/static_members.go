@@ -1,0 +1,87 @@
+package engine
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// maxStaticBytes bounds the memory of [staticMembers].
+const maxStaticBytes = 16 << 20
+
+// staticMembers remembers the protocols with which each static member of a classic group last joined.
+//
+// In Kafka, a static member that restarts does not rebalance a stable group unless the group's protocol changes. kfake
+// also compares the protocols' metadata, which differs after every restart of a real consumer. The engine therefore
+// sends such a member's former metadata. A member that is not remembered causes a rebalance. The zero value is empty,
+// and it is safe for concurrent use.
+type staticMembers struct {
+	mu    sync.Mutex
+	joins map[memberKey][]kmsg.JoinGroupRequestProtocol // by group and instance ID
+	bytes int
+}
+
+// planJoin plans the JoinGroup request of a static member. If the member has restarted with the same protocol names,
+// the plan first describes the group, and sends the former metadata if the group is stable and still has the member.
+func (s *staticMembers) planJoin(req *kmsg.JoinGroupRequest) requestPlan {
+	key := memberKey{req.Group, *req.InstanceID}
+	join := requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+		if r, _ := resp.(*kmsg.JoinGroupResponse); r.ErrorCode == 0 {
+			s.remember(key, req.Protocols)
+		}
+		return resp, nil
+	}}
+	s.mu.Lock()
+	former := s.joins[key]
+	s.mu.Unlock()
+	sameName := func(a, b kmsg.JoinGroupRequestProtocol) bool { return a.Name == b.Name }
+	if req.MemberID != "" || !slices.EqualFunc(former, req.Protocols, sameName) {
+		return join
+	}
+	describe := kmsg.NewPtrDescribeGroupsRequest()
+	describe.Version, describe.Groups = 4, []string{req.Group}
+	return requestPlan{req: describe, next: func(resp kmsg.Response) (requestPlan, error) {
+		described, _ := resp.(*kmsg.DescribeGroupsResponse)
+		isMember := func(m kmsg.DescribeGroupsResponseGroupMember) bool {
+			return m.InstanceID != nil && *m.InstanceID == key.id
+		}
+		if len(described.Groups) != 1 || described.Groups[0].State != "Stable" || !slices.ContainsFunc(described.Groups[0].Members, isMember) {
+			return join, nil // the group will rebalance, so its leader needs the current metadata
+		}
+		out := *req
+		out.Protocols = former
+		return requestPlan{req: &out}, nil
+	}}
+}
+
+// remember stores a copy of a member's protocols. Above maxStaticBytes, it evicts arbitrary members.
+func (s *staticMembers) remember(key memberKey, protocols []kmsg.JoinGroupRequestProtocol) {
+	protocols = slices.Clone(protocols)
+	for i := range protocols {
+		protocols[i].Metadata = slices.Clone(protocols[i].Metadata)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.joins == nil {
+		s.joins = map[memberKey][]kmsg.JoinGroupRequestProtocol{}
+	}
+	s.bytes += joinSize(key, protocols) - joinSize(key, s.joins[key])
+	s.joins[key] = protocols
+	for other, stored := range s.joins {
+		if s.bytes <= maxStaticBytes {
+			break
+		}
+		s.bytes -= joinSize(other, stored)
+		delete(s.joins, other)
+	}
+}
+
+// joinSize estimates the memory of one entry. It returns 0 if there are no protocols.
+func joinSize(key memberKey, protocols []kmsg.JoinGroupRequestProtocol) (bytes int) {
+	const overhead = 128
+	for _, p := range protocols {
+		bytes += overhead + len(key.group) + len(key.id) + len(p.Name) + len(p.Metadata)
+	}
+	return bytes
+}
