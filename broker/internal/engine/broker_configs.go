@@ -76,7 +76,7 @@ type brokerConfigs struct {
 
 func (b *brokerConfigs) get() dynamicconfig.Levels { return *b.levels.Load() }
 
-// levels returns the broker configs that an engine starts with.
+// levels returns the static and dynamic broker configs that an engine starts with.
 func (o *Options) levels() dynamicconfig.Levels {
 	return dynamicconfig.Levels{Static: o.BrokerConfigs, ClusterWide: o.Dynamic.ClusterWide, PerBroker: o.Dynamic.PerBroker}
 }

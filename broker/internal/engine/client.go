@@ -32,7 +32,7 @@ func (c *Client) SetClientID(id string) { c.caller.ClientID = id }
 // or panic. It may call Do again. Do does not modify req, and the caller must not modify it until done is called,
 // because the backend may still use its memory. The records of a Fetch response are valid only until done returns.
 //
-// done gets one of these errors:
+// If the request fails, done gets one of these errors:
 //   - [*RefusedError] if the engine rejected the whole request.
 //   - [*AcksError] if a Produce with acks=0 failed.
 //   - [link.ErrClosed] after Close.

@@ -119,6 +119,8 @@ func checkTopicConfig(name string, value *string) string {
 	return checkConfig(topicConfigTable(), "topic", name, value)
 }
 
+// checkConfig validates one config against the definitions for a resource type, whose name is kind. It returns Kafka's
+// error message, or "" if the config is valid.
 func checkConfig(configs map[string]kafkaconfig.ResourceConfig, kind, name string, value *string) string {
 	config, ok := configs[name]
 	if !ok {

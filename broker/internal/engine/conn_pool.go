@@ -34,10 +34,10 @@ type connPool struct {
 	maxIdle     int           // the most idle connections to keep
 	idleTimeout time.Duration // how long a connection may stay idle; 0 means forever
 
-	mu     sync.Mutex
-	idle   []idleConn // used as a stack, so that surplus connections stay unused
-	oldest *Client
-	// oldest and newest are the ends of the list of lingering clients, ordered by their last response
+	mu   sync.Mutex
+	idle []idleConn // used as a stack, so that surplus connections stay unused
+	// oldest and newest are the ends of the list of lingering clients, which is ordered by their last response.
+	oldest         *Client
 	newest         *Client
 	timer          *time.Timer
 	sweepScheduled bool

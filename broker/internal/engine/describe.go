@@ -183,6 +183,7 @@ func canonicalGroupState(s string) string {
 	return s
 }
 
+// planDescribeGroups removes duplicate groups from the request.
 func planDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, link.Identity)

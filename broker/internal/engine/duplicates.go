@@ -107,8 +107,8 @@ func (w *producerWindows) reconcileBatch(key windowKey, b []byte, result *kmsg.P
 			window.Push(epoch, firstSequence, count, result.BaseOffset)
 			w.put(key, window)
 		}
-	// a response that a newer one has overtaken, or a producer that is fenced in this partition too
 	case epoch < window.Epoch:
+		// A newer response has overtaken this one, or the producer is fenced in this partition too.
 	case written:
 		if _, duplicate := window.Find(epoch, firstSequence, count); !duplicate {
 			window.Push(epoch, firstSequence, count, result.BaseOffset)

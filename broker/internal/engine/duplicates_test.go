@@ -59,7 +59,7 @@ func TestADuplicateIsRecognizedUntilItsPartitionHasANewerEpoch(t *testing.T) {
 	wantBatch(t, e, "t", 1, 1, 0, batchResult{0, 0}) // raise the epoch in another partition
 	wantBatch(t, e, "t", 0, 0, 1, batchResult{0, 1})
 	wantBatch(t, e, "t", 0, 0, 0, batchResult{0, 0})
-	wantBatch(t, e, "t", 0, 1, 0, batchResult{0, 2}) // and here
+	wantBatch(t, e, "t", 0, 1, 0, batchResult{0, 2}) // raise the epoch in this partition too
 	wantBatch(t, e, "t", 0, 0, 1, fenced)
 	wantBatch(t, e, "t", 0, 1, 0, batchResult{0, 2})
 
@@ -135,7 +135,7 @@ func TestARequestThatNamesATopicTwiceUpdatesNoWindow(t *testing.T) {
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
 	twice := produceRequest(9, "t", 0, batchtest.Make(1, testPID, 0, 0))
-	// kfake rejects this batch, but its result cannot be told from the first one's
+	// kfake rejects the second batch, but its result cannot be distinguished from the first one's.
 	twice.Topics = append(twice.Topics, produceRequest(9, "t", 0, batchtest.Make(1, testPID, 0, 5)).Topics...)
 	mustRequest[*kmsg.ProduceResponse](t, e, twice)
 	wantBatch(t, e, "t", 1, 1, 0, batchResult{0, 0})

@@ -20,7 +20,7 @@ const (
 
 // planFetch limits a Fetch request's wait time and size, and disables fetch sessions. An incremental fetch does not
 // name its topics, so the client's permissions could not be checked again. A client that gets session ID 0 sends full
-// fetches.
+// fetches. kfake's response is completed by [completeFetch].
 func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 	n := len(req.Topics)
 	for i := range req.Topics {
@@ -66,7 +66,7 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 
 // completeFetch returns the plan that completes kfake's response to req.
 func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan {
-	// the number of partitions in resp; these are the first ones of req, because kfake works in that order
+	// The partitions in resp are the first ones of req, because kfake works in request order.
 	returned := 0
 	for i := range resp.Topics {
 		returned += len(resp.Topics[i].Partitions)

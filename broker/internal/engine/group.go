@@ -264,6 +264,7 @@ func planConsumerGroupHeartbeat(_ *Engine, req *kmsg.ConsumerGroupHeartbeatReque
 	}}, nil
 }
 
+// checkConsumerGroupHeartbeat validates the fields of a ConsumerGroupHeartbeat request as Kafka does.
 func checkConsumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) rejection {
 	const (
 		joining       = 0

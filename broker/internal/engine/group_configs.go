@@ -67,6 +67,7 @@ func (g *groupConfigs) alter(req *kmsg.IncrementalAlterConfigsRequest, resp *kms
 	return datadir.WriteJSON(g.path, g.values)
 }
 
+// apply applies the changes to one group. The caller must hold g.mu.
 func (g *groupConfigs) apply(r *kmsg.IncrementalAlterConfigsRequestResource) {
 	if g.values == nil {
 		g.values = map[string]map[string]string{}

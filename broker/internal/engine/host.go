@@ -178,6 +178,7 @@ func (h *Host) Serve() error {
 	return errors.Join(errs...)
 }
 
+// accept serves each connection of a listener on its own goroutine, until the listener is closed.
 func (h *Host) accept(l net.Listener, node int32) error {
 	for {
 		conn, err := l.Accept()
@@ -256,7 +257,7 @@ func (h *Host) serve(conn net.Conn, node int32) {
 				h.log.Debug("closing a connection", slog.String("remote", conn.RemoteAddr().String()), slog.Any("error", err))
 				return
 			}
-			if len(response) == 0 { // acks=0
+			if len(response) == 0 { // a Produce with acks=0 has no response
 				continue
 			}
 			if _, err := conn.Write(response); err != nil {

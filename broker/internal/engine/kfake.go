@@ -21,17 +21,19 @@ import (
 // 0, that node is added and node 0 is removed, but requests for the controller still go to node 0's listener. For a
 // [Host], kfake starts with one extra node, node 0, which is then removed, and the last node is the controller.
 type kfakeBackend struct {
-	cluster      *kfake.Cluster
-	dataListener *memListener // of the node with the engine's node ID
-	// of kfake's controller; the same as dataListener if node.id is 0, and on a [Host]
+	cluster *kfake.Cluster
+	// dataListener belongs to the node with the engine's node ID.
+	dataListener *memListener
+	// controllerListener belongs to kfake's controller. It is dataListener if node.id is 0, and on a [Host].
 	controllerListener *memListener
-	nodeListeners      []*memListener // of the nodes after node 0, which for a [Host] are the nodes 1, 2 …
+	// nodeListeners belong to the nodes after node 0, which on a [Host] are the nodes 1, 2 …
+	nodeListeners []*memListener
 
 	log *kfakeLogger
 
 	frames sync.Pool
 
-	callMu sync.RWMutex // read-locked during each call to cluster, because a call after its Close would block forever
+	callMu sync.RWMutex // read-locked by call, because a method of cluster would block forever after its Close
 
 	mu          sync.Mutex
 	conns       map[*memConn]struct{}
@@ -39,6 +41,7 @@ type kfakeBackend struct {
 	closed      bool
 }
 
+// startKfake starts kfake with in-memory listeners, and gives its nodes the IDs that o needs.
 func startKfake(o Options) (*kfakeBackend, error) {
 	b := &kfakeBackend{conns: map[*memConn]struct{}{}, log: &kfakeLogger{log: o.Log}}
 	b.frames.New = func() any { return new([]byte) }
@@ -49,7 +52,8 @@ func startKfake(o Options) (*kfakeBackend, error) {
 		kfake.ClusterID(o.ClusterID),
 		kfake.DefaultNumPartitions(max(o.DefaultPartitions, 1)),
 		kfake.ListenFn(func(string, string) (net.Listener, error) {
-			// kfake needs a host and port for its responses. This placeholder is replaced by the API layer.
+			// kfake needs a host and port for its responses. The nodes of a Host have real addresses. The others
+			// get a placeholder, which the API layer replaces.
 			first := len(listeners) == 0
 			addr := net.Addr(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1})
 			if !first && len(o.nodeAddrs) > 0 {
@@ -133,6 +137,8 @@ func (b *kfakeBackend) removeConn(conn *memConn) {
 	b.connsClosed.Done()
 }
 
+// Close stops kfake, which saves its state, and closes all connections. It fails if kfake logged an error while it
+// stopped.
 func (b *kfakeBackend) Close() error {
 	b.callMu.Lock()
 	b.mu.Lock()
@@ -146,17 +152,17 @@ func (b *kfakeBackend) Close() error {
 	if b.dataListener != nil {
 		b.dataListener.forceClose()
 	}
-	for _, l := range b.nodeListeners {
-		l.forceClose()
+	for _, listener := range b.nodeListeners {
+		listener.forceClose()
 	}
 	b.mu.Lock()
 	conns := make([]*memConn, 0, len(b.conns))
-	for l := range b.conns {
-		conns = append(conns, l)
+	for conn := range b.conns {
+		conns = append(conns, conn)
 	}
 	b.mu.Unlock()
-	for _, l := range conns {
-		l.closeWithError(link.ErrClosed)
+	for _, conn := range conns {
+		conn.closeWithError(link.ErrClosed)
 	}
 	b.connsClosed.Wait()
 	if saveErr != nil {

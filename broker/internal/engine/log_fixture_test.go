@@ -51,7 +51,7 @@ func (l *testLog) stop() {
 	l.e = openEngine(l.T, l.o)
 }
 
-// kill restarts the engine on a copy of its directory, after each of damage has changed that.
+// kill simulates a kill: it copies the data directory, applies each damage function, and opens an engine on the copy.
 func (l *testLog) kill(damage ...func(dir string)) {
 	l.Helper()
 	l.o.Dir = copyAsAfterKill(l.T, l.o.Dir)
@@ -115,8 +115,8 @@ func (l *testLog) fetchAll(maxBytes int32) []kmsg.FetchResponseTopicPartition {
 type testTxn struct {
 	*testLog
 
-	producerID datadir.Producer
-	sequences  map[int32]int32
+	identity  datadir.Producer
+	sequences map[int32]int32
 }
 
 func (l *testLog) producer() *testTxn {
@@ -128,7 +128,7 @@ func (l *testLog) producer() *testTxn {
 func (x *testTxn) send(partitions ...int32) {
 	x.Helper()
 	for _, p := range partitions {
-		b := batchtest.Make(1, x.producerID.ID, x.producerID.Epoch, x.sequences[p])
+		b := batchtest.Make(1, x.identity.ID, x.identity.Epoch, x.sequences[p])
 		b[batch.AttributesAt+1] |= batch.AttrTransactional
 		x.sequences[p]++
 		x.append(p, batchtest.UpdateCRC(b))
@@ -138,14 +138,14 @@ func (x *testTxn) send(partitions ...int32) {
 func (x *testTxn) sendOffset(offset int64) {
 	x.Helper()
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = 5, "txn", "g", x.producerID.ID, x.producerID.Epoch
+	req.Version, req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = 5, "txn", "g", x.identity.ID, x.identity.Epoch
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: offset}}}}
 	x.ok(mustRequest[*kmsg.TxnOffsetCommitResponse](x.T, x.e, req).Topics[0].Partitions[0].ErrorCode)
 }
 
 func (x *testTxn) end(version int16, commit bool) (code int16) {
 	x.Helper()
-	req := &kmsg.EndTxnRequest{Version: version, TransactionalID: "txn", ProducerID: x.producerID.ID, ProducerEpoch: x.producerID.Epoch, Commit: commit}
+	req := &kmsg.EndTxnRequest{Version: version, TransactionalID: "txn", ProducerID: x.identity.ID, ProducerEpoch: x.identity.Epoch, Commit: commit}
 	return mustRequest[*kmsg.EndTxnResponse](x.T, x.e, req).ErrorCode
 }
 

@@ -89,7 +89,7 @@ func TestAnUnreadPipelinedRequestDoesNotTimeOutTheConnection(t *testing.T) {
 	client.Do(produceOfSize(10), answered)
 	follows := client.Follow(produceOfSize(48<<20), answered) // more than the socket buffers hold
 	close(followed)
-	time.AfterFunc(13*time.Second, func() { close(resume) }) // a cut is noticed after 10 s
+	time.AfterFunc(13*time.Second, func() { close(resume) }) // TCP_USER_TIMEOUT is 10 s
 	if !follows {
 		t.Fatal("Follow = false, want true")
 	}

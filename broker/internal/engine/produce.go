@@ -91,6 +91,7 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 	}}, nil
 }
 
+// refuseTopic builds a Produce result with the same error for every partition of a topic.
 func refuseTopic(t *kmsg.ProduceRequestTopic, err *kerr.Error) kmsg.ProduceResponseTopic {
 	out := kmsg.NewProduceResponseTopic()
 	out.Topic, out.TopicID = t.Topic, t.TopicID

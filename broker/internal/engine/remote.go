@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
-// Idle connections to an upstream cluster are limited in number and age, so that idle clients cost it none.
+// Idle connections to an upstream cluster are limited in number and age, so that idle clients do not tie up any.
 const (
 	maxIdleUpstreamConns = 128
 	upstreamIdleTimeout  = 30 * time.Second
@@ -94,12 +94,12 @@ func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	return r, nil
 }
 
-// CachedCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
+// RecallCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
 func (e *Engine) RecallCoordinator(coordinatorType int8, key string) int32 {
 	return e.remote.CachedCoordinator(coordinatorType, key)
 }
 
-// WhenAvailable calls then on its own goroutine when the upstream node is reachable, or after most.
+// WhenBack calls callback on a new goroutine when the upstream node is reachable, or after timeout at the latest.
 func (e *Engine) WhenBack(timeout time.Duration, callback func()) {
 	e.remote.WhenAvailable(timeout, callback)
 }

@@ -343,6 +343,7 @@ func planRemoteElectLeaders(e *Engine, req *kmsg.ElectLeadersRequest) (requestPl
 	}}, nil
 }
 
+// planRemoteListConfigResources removes hidden topics from the response.
 func planRemoteListConfigResources(e *Engine, req *kmsg.ListConfigResourcesRequest) (requestPlan, error) {
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ListConfigResourcesResponse)

@@ -103,12 +103,12 @@ func TestAKillDuringACommitLeavesAllOrNothing(t *testing.T) {
 		x := l.producer()
 		x.send(0, 1, 2)
 		x.sendOffset(5)
-		if err := l.e.journal.BeginCommit(x.producerID); err != nil {
+		if err := l.e.journal.BeginCommit(x.identity); err != nil {
 			t.Fatal(err)
 		}
 		var written []func(string)
 		for p := range markers {
-			marker := batch.Marker(1, l.info().Epoch, x.producerID.ID, x.producerID.Epoch, true)
+			marker := batch.Marker(1, l.info().Epoch, x.identity.ID, x.identity.Epoch, true)
 			written = append(written, damage(t, fmt.Sprintf("partitions/t-%d/0.dat", p), func(raw []byte) []byte { return append(raw, marker...) }))
 		}
 		l.kill(written...)

@@ -36,7 +36,7 @@ type retention struct {
 	engine *Engine
 	log    *slog.Logger
 	warned map[[16]byte]bool                  // the compacted topics for which a warning was logged
-	marks  map[datadir.PartitionID]appendMark // from the last check
+	marks  map[datadir.PartitionID]appendMark // the marks from the previous check
 }
 
 // appendMark records that all offsets below end were appended by the Unix time millis. It gives an age to batches whose

@@ -51,6 +51,7 @@ func planEndTxn(e *Engine, req *kmsg.EndTxnRequest) (requestPlan, error) {
 	})
 }
 
+// planAddOffsetsToTxn checks that the producer owns the transactional ID.
 func planAddOffsetsToTxn(_ *Engine, req *kmsg.AddOffsetsToTxnRequest) (requestPlan, error) {
 	return planIfOwner(requestPlan{req: req}, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
@@ -59,6 +60,7 @@ func planAddOffsetsToTxn(_ *Engine, req *kmsg.AddOffsetsToTxnRequest) (requestPl
 	})
 }
 
+// planAddPartitionsToTxn checks that the producer owns the transactional ID.
 func planAddPartitionsToTxn(_ *Engine, req *kmsg.AddPartitionsToTxnRequest) (requestPlan, error) {
 	return planIfOwner(requestPlan{req: req}, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)

@@ -74,6 +74,7 @@ func (o *txnOutcomes) correctStates(states []transactionState) {
 	}
 }
 
+// planDescribeTransactions removes duplicate IDs from the request, and corrects the states of ended transactions.
 func planDescribeTransactions(e *Engine, req *kmsg.DescribeTransactionsRequest) (requestPlan, error) {
 	out := *req
 	out.TransactionalIDs = link.Distinct(req.TransactionalIDs, link.Identity)

@@ -8,7 +8,7 @@ import (
 
 // The functions in this file take a batch of at least [HeaderSize] bytes.
 
-// Size returns the size of the batch that begins b, as its header gives it.
+// Size returns the total size of the batch at the start of b, according to its header.
 func Size(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[LengthAt:]))) + LogOverhead }
 
 // End returns the offset after the last record of a batch.

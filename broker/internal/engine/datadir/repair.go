@@ -39,7 +39,7 @@ type commitEntry struct {
 // producer collects the state of one producer ID from pids.log, the segments and the journal.
 type producer struct {
 	id         int64
-	logged     pidEntry     // its last entry in pids.log, with the transactional ID of its first
+	logged     pidEntry     // its last entry in pids.log, but with TxID from its first entry
 	batchEpoch int16        // the highest epoch in its batches
 	lastCommit commitMarker // its latest commit marker in any partition
 	open       []*scanner   // the partitions in which it has an open transaction

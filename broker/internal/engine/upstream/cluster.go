@@ -121,7 +121,7 @@ type Cluster struct {
 	view            atomic.Pointer[clusterView] // nil while the node is unreachable
 	lastView        atomic.Pointer[clusterView] // the latest view, kept during an outage; nil until the first connection
 	lastError       atomic.Pointer[string]
-	topics          atomic.Pointer[topicSnapshot] // from the latest Metadata response
+	topics          atomic.Pointer[topicSnapshot] // from the watcher's latest Metadata response
 	pendingBytes    atomic.Int64                  // total size of the requests that have no response yet
 	dialSlots       chan struct{}
 	requestBuffers  wire.Buffers
@@ -508,6 +508,7 @@ func (cl *Cluster) waitForRefresh(c *wireConn, d time.Duration) error {
 	return fmt.Errorf("the engine closed the connection: %w", err)
 }
 
+// requestMetadata requests all nodes and topics on the watcher's connection.
 func (cl *Cluster) requestMetadata(c *wireConn) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version, req.AllowAutoTopicCreation = c.metadataVersion, false

@@ -55,8 +55,8 @@ type pendingRequest struct {
 	// sent is set once the whole request is written. Until then the caller's memory is in use, so only the request's
 	// own goroutine may call callback. It is guarded by pooledConn.mu.
 	sent bool
-	// A pipelined request waits for the previous request's writing before it writes, and for its running before it
-	// reads.
+	// writing is done once the request is written, and running once its goroutine has ended. A request that is
+	// pipelined behind this one waits for writing before it writes, and for running before it reads.
 	writing, running sync.WaitGroup
 }
 
@@ -202,38 +202,39 @@ func (c *pooledConn) transmit(request, previous *pendingRequest) (_ int32, err e
 	case c.muted.Load():
 		allowedStall = request.timeout
 	}
-	wire := c.wire
-	if wire.needsReauthentication() {
+	wc := c.wire
+	if wc.needsReauthentication() {
 		if previous != nil {
 			previous.running.Wait() // the SASL exchange reads from the connection too
 		}
-		if err := wire.conn.SetDeadline(time.Now().Add(request.timeout)); err != nil {
+		if err := wc.conn.SetDeadline(time.Now().Add(request.timeout)); err != nil {
 			return 0, err
 		}
-		if err := c.cluster.authenticate(c.ctx, wire); err != nil {
+		if err := c.cluster.authenticate(c.ctx, wc); err != nil {
 			return 0, err
 		}
 	}
-	wire.setUserTimeout(tcpUserTimeout + allowedStall)
-	if err := wire.conn.SetWriteDeadline(time.Now().Add(request.timeout + allowedStall)); err != nil {
+	wc.setUserTimeout(tcpUserTimeout + allowedStall)
+	if err := wc.conn.SetWriteDeadline(time.Now().Add(request.timeout + allowedStall)); err != nil {
 		return 0, err
 	}
-	wire.correlationID++
-	link.SetCorrelationID(request.encoded.buf, wire.correlationID)
-	return wire.correlationID, wire.write(&request.encoded)
+	wc.correlationID++
+	link.SetCorrelationID(request.encoded.buf, wc.correlationID)
+	return wc.correlationID, wc.write(&request.encoded)
 }
 
+// connect dials the upstream node. It fails if the pooledConn was closed in the meantime.
 func (c *pooledConn) connect() error {
-	wire, err := c.cluster.connect(c.ctx, c.view.address)
+	wc, err := c.cluster.connect(c.ctx, c.view.address)
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	closed := c.closed
-	c.wire, c.wireToClose = wire, wire
+	c.wire, c.wireToClose = wc, wc
 	c.mu.Unlock()
 	if closed {
-		_ = wire.conn.Close()
+		_ = wc.conn.Close()
 		return link.ErrClosed
 	}
 	return nil
@@ -321,13 +322,13 @@ func (c *pooledConn) closeWithError(err error) {
 	if request := c.last; request != nil && request.sent {
 		callback, request.callback = request.callback, nil
 	}
-	wire := c.wireToClose
+	wc := c.wireToClose
 	if c.cancel != nil {
 		c.cancel()
 	}
 	c.mu.Unlock()
-	if wire != nil {
-		_ = wire.conn.Close()
+	if wc != nil {
+		_ = wc.conn.Close()
 	}
 	if callback != nil {
 		go callback(nil, link.MarkUnanswered(err))

@@ -86,6 +86,8 @@ func (c *pooledConn) streamFetch(request *pendingRequest, correlationID int32, i
 	return resp, stream.err
 }
 
+// readResponse parses the response that follows the correlation ID. It clears the session ID and erases the node
+// endpoints.
 func (s *fetchStream) readResponse() *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = s.version
@@ -133,6 +135,8 @@ func (s *fetchStream) readTopic() kmsg.FetchResponseTopic {
 	return topic
 }
 
+// readPartition parses one partition and forwards its records. It clears the current-leader hint, and a preferred read
+// replica that the relay does not allow.
 func (s *fetchStream) readPartition() kmsg.FetchResponseTopicPartition {
 	partition := kmsg.NewFetchResponseTopicPartition()
 	partition.Partition = s.readInt32()
