@@ -133,7 +133,9 @@ func Open(ctx context.Context, o Options) (*Engine, error) {
 		return nil, errors.Join(err, e.dir.Release())
 	}
 	e.backend = backend
-	e.pool.open, e.pool.linger, e.pool.maxIdle = backend.Open, lingerTime, maxIdleConns
+	e.pool.open = backend.Open
+	e.pool.linger = lingerTime
+	e.pool.maxIdle = maxIdleConns
 	if len(o.nodeAddrs) > 0 {
 		e.openNodePools(backend)
 	}

@@ -120,7 +120,8 @@ func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequ
 func mayLackAborted(p *kmsg.FetchResponseTopicPartition) bool {
 	transactional, end := false, int64(0)
 	for b := range batch.All(p.RecordBatches) {
-		transactional, end = transactional || batch.Attributes(b)&batch.AttrTransactional != 0, batch.End(b)
+		transactional = transactional || batch.Attributes(b)&batch.AttrTransactional != 0
+		end = batch.End(b)
 	}
 	return transactional && len(p.AbortedTransactions) == 0 && end < p.LastStableOffset
 }

@@ -31,7 +31,10 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 		Topics:   e.topics.replaceAll,
 	})
 	e.backend, e.remote = cluster, cluster
-	e.pool.open, e.pool.linger, e.pool.maxIdle, e.pool.idleTimeout = cluster.Open, lingerTime, maxIdleUpstreamConns, upstreamIdleTimeout
+	e.pool.open = cluster.Open
+	e.pool.linger = lingerTime
+	e.pool.maxIdle = maxIdleUpstreamConns
+	e.pool.idleTimeout = upstreamIdleTimeout
 	if err := cluster.Await(ctx); err != nil {
 		return nil, errors.Join(err, e.Close())
 	}

@@ -33,7 +33,9 @@ type commitMarker struct {
 // completes the segment's index.
 func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
 	s := &scanner{partition: p, windows: map[int64]*Window{}, open: map[int64]int64{}, commits: map[int64]commitMarker{}}
-	p.scanned, p.state.HighWatermark, p.state.LastStableOffset, p.state.AbortedTxns = true, 0, 0, nil
+	p.scanned = true
+	p.state.HighWatermark, p.state.LastStableOffset = 0, 0
+	p.state.AbortedTxns = nil
 	all := p.segments
 	p.segments = nil
 	for _, seg := range all {

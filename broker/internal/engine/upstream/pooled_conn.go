@@ -78,7 +78,8 @@ func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callbac
 // the wrong state for the request, or if too many bytes are pending.
 func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err error) {
 	cluster := c.cluster
-	request.encoded, request.timeout = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req), requestTimeout(request.req)
+	request.encoded = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req)
+	request.timeout = requestTimeout(request.req)
 	pendingBytes := cluster.pendingBytes.Add(int64(request.encoded.size))
 	c.mu.Lock()
 	defer c.mu.Unlock()
