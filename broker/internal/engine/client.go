@@ -116,7 +116,7 @@ func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Respon
 }
 
 // Follow sends a Produce request behind the one in flight, on the same upstream connection. It fails if that connection
-// fails, so it can never overtake the earlier request. Follow returns false if it sent nothing, for example because the
+// fails, so it can never overtake the earlier request. It returns false if it sent nothing, for example because the
 // earlier request has completed. done is then not called, and the caller should use [Client.Do] after the earlier
 // response.
 func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {

@@ -34,7 +34,7 @@ type HostOptions struct {
 	// Nodes is the number of nodes. Their IDs are 1, 2 …
 	Nodes int
 	// Listen is the bootstrap address, as host:port. The nodes listen on the ports that follow it, or on any free ports
-	// if the port is 0. With Alone, the single node listens on this address itself, and announces that it serves only
+	// if the port is 0. With [HostOptions.Alone], the single node listens on this address itself, and announces that it serves only
 	// the brokers' metadata log.
 	Listen string
 	Alone  bool
