@@ -9,18 +9,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/aclneeds"
 )
 
-// Everybody is the principal of rules that hold for every user. It is one of type User only.
+// Everybody is the wildcard principal: an ACL for it applies to every client. The wildcard exists only with the type
+// User, so "Group:*" is an ordinary principal.
 const Everybody = "User:*"
 
-// Authorizer answers whether a principal may do something, as Kafka's StandardAuthorizer does. Its fields are not changed
-// once it is in use, other than what is in the index.
+// Authorizer decides whether a principal may perform an operation on a resource, as Kafka's StandardAuthorizer does.
+// Once it is in use, its fields must not be changed, but ACLs may still be added to and removed from the index.
 type Authorizer struct {
-	Index         *Index
-	SuperUsers    map[string]struct{} // Type:name; they may do everything from everywhere
-	AllowEveryone bool                // allow.everyone.if.no.acl.found: what no rule at all is about, whoever it is for
+	Index *Index
+	// SuperUsers holds the principals, as Type:name, that may perform every operation from every address.
+	SuperUsers map[string]struct{}
+	// AllowEveryone is allow.everyone.if.no.acl.found. It allows access to a resource that has no ACL for any
+	// principal.
+	AllowEveryone bool
 }
 
-// ParseSuperUsers reads the property super.users: Type:name entries between semicolons. The error has all that are none.
+// ParseSuperUsers parses the property super.users, a list of Type:name entries separated by semicolons. The error lists
+// every malformed entry.
 func ParseSuperUsers(text string) (map[string]struct{}, error) {
 	users := map[string]struct{}{}
 	var errs []error
@@ -37,35 +42,38 @@ func ParseSuperUsers(text string) (map[string]struct{}, error) {
 	return users, errors.Join(errs...)
 }
 
-// Authorize answers one question. It does not allocate.
+// Authorize reports whether the query is allowed. It does not allocate.
 func (a *Authorizer) Authorize(q Query) bool {
-	if a.super(q.Principal) {
+	if a.isSuperUser(q.Principal) {
 		return true
 	}
-	v := a.Index.decide(q)
-	return v.allowed || (!v.covered && a.AllowEveryone)
+	result := a.Index.decide(q)
+	return result.allowed || (!result.covered && a.AllowEveryone)
 }
 
-func (a *Authorizer) super(principal string) bool {
-	_, super := a.SuperUsers[principal]
-	return super
+func (a *Authorizer) isSuperUser(principal string) bool {
+	_, ok := a.SuperUsers[principal]
+	return ok
 }
 
-// hardcode is the topic that Kafka asks about first when it is asked about any topic (Authorizer.authorizeByResourceType).
-const hardcode = "hardcode"
+// probeResourceName is the made-up name that Kafka authorizes first when it checks access to any resource of a type
+// (Authorizer.authorizeByResourceType).
+const probeResourceName = "hardcode"
 
-// AuthorizeByType answers whether a principal may do something to any resource of a type, which is what an idempotent
-// producer needs to be true of WRITE on topics (Authorizer.authorizeByResourceType, as corrected by KAFKA-20816). Only rules
-// of exactly op, or of ALL, count.
+// AuthorizeByType reports whether a principal may perform op on at least one resource of type t. An idempotent producer
+// needs this for WRITE on topics. It follows Kafka's Authorizer.authorizeByResourceType, as corrected by KAFKA-20816:
+// it first authorizes a resource with a made-up name, and then searches the ACLs for exactly op or ALL, without implied
+// operations.
 func (a *Authorizer) AuthorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
-	if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: hardcode}) {
+	if a.Authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: probeResourceName}) {
 		return true
 	}
-	return a.Index.any(principal, client, op, t)
+	return a.Index.allowsAnyResource(principal, client, op, t)
 }
 
-// Bypass names another permission of the principal that makes Kafka serve the request for q whatever the decision on q is. It
-// returns "" if there is none. It assumes KRaft. For DELETE on a topic, that request is DeleteTopics, not DeleteRecords.
+// Bypass describes another permission of the principal that makes Kafka serve the request even if q is denied, such as
+// DELETE on the cluster in place of DELETE on a topic. It returns "" if there is none. It assumes KRaft. For DELETE on
+// a topic, the request is DeleteTopics, not DeleteRecords.
 func (a *Authorizer) Bypass(q Query) string {
 	for _, check := range aclneeds.Overridden() {
 		if check.Permission != aclneeds.Of(q.Operation, q.Type) {
@@ -81,7 +89,8 @@ func (a *Authorizer) Bypass(q Query) string {
 	return ""
 }
 
-// AuthorizedOperations is the bit field of what a principal may do to one resource: bit n is the operation of code n.
+// AuthorizedOperations returns the operations that a principal may perform on one resource, as a bit field in which bit
+// n stands for the operation with code n.
 func (a *Authorizer) AuthorizedOperations(principal string, client netip.Addr, t ResourceType, name string) int32 {
 	var bits int32
 	for _, op := range Operations(t) {

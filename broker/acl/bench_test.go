@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// load is a set of rules and what is asked of it.
-type load struct {
+// workload generates a set of n ACLs, and random queries against it.
+type workload struct {
 	name  string
-	rules func(n int) []Binding
+	acls  func(n int) []Binding
 	query func(r *rand.Rand, n int) Query
 }
 
-func topicRule(name string, kind PatternType, user int, host string, op Operation, p Permission) Binding {
+func topicACL(name string, kind PatternType, user int, host string, op Operation, p Permission) Binding {
 	return Binding{Pattern{Topic, name, kind}, fmt.Sprintf("User:u%d", user), host, op, p}
 }
 
@@ -25,19 +25,19 @@ func address(n int) netip.Addr {
 	return netip.AddrFrom4([4]byte{10, byte(n >> 16), byte(n >> 8), byte(n)})
 }
 
-// loads are the shapes that rules of real clusters have, and one that is as bad as it gets.
-func loads() []load {
+// workloads returns three workloads that resemble the ACLs of real clusters, and one worst case.
+func workloads() []workload {
 	const nested = 25
-	return []load{
+	return []workload{
 		{
-			// Half of what is asked is in no range.
+			// Half of the queries come from an address that is in no range.
 			name: "ranges",
-			rules: func(n int) []Binding {
-				rules := make([]Binding, n)
-				for i := range rules {
-					rules[i] = topicRule("t", Literal, i%97, address(i*2).String()+"/32", Read, Allow)
+			acls: func(n int) []Binding {
+				acls := make([]Binding, n)
+				for i := range acls {
+					acls[i] = topicACL("t", Literal, i%97, address(i*2).String()+"/32", Read, Allow)
 				}
-				return rules
+				return acls
 			},
 			query: func(r *rand.Rand, n int) Query {
 				i := r.IntN(2 * n)
@@ -45,23 +45,24 @@ func loads() []load {
 			},
 		}, {
 			name: "topics",
-			rules: func(n int) []Binding {
-				rules := make([]Binding, n)
-				for i := range rules {
-					rules[i] = topicRule(fmt.Sprintf("topic-%d", i/10), Literal, i%10, AnyHost, Read, Allow)
+			acls: func(n int) []Binding {
+				acls := make([]Binding, n)
+				for i := range acls {
+					acls[i] = topicACL(fmt.Sprintf("topic-%d", i/10), Literal, i%10, AnyHost, Read, Allow)
 				}
-				return rules
+				return acls
 			},
 			query: func(r *rand.Rand, n int) Query {
 				return Query{fmt.Sprintf("User:u%d", r.IntN(20)), address(1), Read, Topic, fmt.Sprintf("topic-%d", r.IntN(n/10))}
 			},
 		}, {
-			// Literal and prefixed names, four prefixes deep, addresses and ranges of both families, a few denials for all.
+			// Literal and prefixed names, with prefixes nested four deep. The hosts are "*" and CIDR ranges of both
+			// families. A few DENY ACLs apply to every principal.
 			name: "mixed",
-			rules: func(n int) []Binding {
+			acls: func(n int) []Binding {
 				r := rand.New(rand.NewPCG(1, 1))
-				rules := make([]Binding, n)
-				for i := range rules {
+				acls := make([]Binding, n)
+				for i := range acls {
 					team := i % 1000
 					host := fmt.Sprintf("10.%d.%d.0/24", team%256, r.IntN(256))
 					switch r.IntN(4) {
@@ -72,16 +73,16 @@ func loads() []load {
 					}
 					switch {
 					case i < 20:
-						rules[i] = Binding{Pattern{Topic, AnyName, Literal}, Everybody, fmt.Sprintf("192.168.%d.0/24", i), All, Deny}
+						acls[i] = Binding{Pattern{Topic, AnyName, Literal}, Everybody, fmt.Sprintf("192.168.%d.0/24", i), All, Deny}
 					case i%5 == 0:
 						name := fmt.Sprintf("team-%03d.app-%d.", team, r.IntN(50))
-						rules[i] = topicRule(name[:r.IntN(4)*(len(name)-8)/3+8], Prefixed, r.IntN(5000), host, Write, Allow)
+						acls[i] = topicACL(name[:r.IntN(4)*(len(name)-8)/3+8], Prefixed, r.IntN(5000), host, Write, Allow)
 					default:
 						name := fmt.Sprintf("team-%03d.app-%d.topic-%d", team, r.IntN(50), r.IntN(20))
-						rules[i] = topicRule(name, Literal, r.IntN(5000), host, Read, Allow)
+						acls[i] = topicACL(name, Literal, r.IntN(5000), host, Read, Allow)
 					}
 				}
-				return rules
+				return acls
 			},
 			query: func(r *rand.Rand, _ int) Query {
 				team := r.IntN(1000)
@@ -90,15 +91,15 @@ func loads() []load {
 				return Query{fmt.Sprintf("User:u%d", r.IntN(5000)), client, Read, Topic, name}
 			},
 		}, {
-			// Prefixes of every length, all for the one who asks, and nothing denies: every one of them is looked at.
+			// The querying principal has prefixes of every length and no DENY, so a decision must check every prefix.
 			name: "nested",
-			rules: func(n int) []Binding {
-				rules := make([]Binding, n)
-				for i := range rules {
+			acls: func(n int) []Binding {
+				acls := make([]Binding, n)
+				for i := range acls {
 					name := fmt.Sprintf("%025d", i/nested%4)[:1+i%nested]
-					rules[i] = topicRule(name, Prefixed, 1, address(i/nested/4%(1<<16)<<8).String()+"/24", Write, Allow)
+					acls[i] = topicACL(name, Prefixed, 1, address(i/nested/4%(1<<16)<<8).String()+"/24", Write, Allow)
 				}
-				return rules
+				return acls
 			},
 			query: func(r *rand.Rand, n int) Query {
 				client := address(r.IntN(max(1, n/nested/4))<<8 + 9)
@@ -110,20 +111,20 @@ func loads() []load {
 
 const million = 1_000_000
 
-// BenchmarkAuthorize decides among a million ACLs: cold over 32,768 requests, hot over 1,000. The ranges also run at the smaller sizes
-// at which scenarios/bench times Kafka's authorizer.
+// BenchmarkAuthorize measures decisions among a million ACLs: cold over 32,768 queries, and hot over 1,000. The
+// workload "ranges" also runs at the smaller sizes at which scenarios/bench times Kafka's authorizer.
 func BenchmarkAuthorize(b *testing.B) {
-	for _, l := range loads() {
+	for _, w := range workloads() {
 		sizes := []int{million}
-		if l.name == "ranges" {
+		if w.name == "ranges" {
 			sizes = []int{100, 10_000, million}
 		}
 		for _, n := range sizes {
 			a := &Authorizer{Index: NewIndex()}
-			a.Index.Add(l.rules(n)...)
-			all := questions(l, n)
+			a.Index.Add(w.acls(n)...)
+			all := randomQueries(w, n)
 			for name, queries := range map[string][]Query{"cold": all, "hot": all[:1000]} {
-				b.Run(fmt.Sprintf("%s/%d/%s", l.name, n, name), func(b *testing.B) {
+				b.Run(fmt.Sprintf("%s/%d/%s", w.name, n, name), func(b *testing.B) {
 					b.ReportAllocs()
 					for i := 0; b.Loop(); i++ {
 						a.Authorize(queries[i%len(queries)])
@@ -134,54 +135,55 @@ func BenchmarkAuthorize(b *testing.B) {
 	}
 }
 
-func questions(l load, n int) []Query {
+func randomQueries(w workload, n int) []Query {
 	r := rand.New(rand.NewPCG(7, 7))
 	queries := make([]Query, 1<<15)
 	for i := range queries {
-		queries[i] = l.query(r, n)
+		queries[i] = w.query(r, n)
 	}
 	return queries
 }
 
-// BenchmarkIndex builds an index of a million rules.
+// BenchmarkIndex builds an index of a million ACLs.
 func BenchmarkIndex(b *testing.B) {
-	for _, l := range loads() {
-		b.Run(l.name, func(b *testing.B) {
-			rules := l.rules(million)
+	for _, w := range workloads() {
+		b.Run(w.name, func(b *testing.B) {
+			acls := w.acls(million)
 			for b.Loop() {
-				before := heap()
+				before := liveHeapBytes()
 				began := time.Now()
 				x := NewIndex()
-				x.Add(rules...)
+				x.Add(acls...)
 				b.ReportMetric(time.Since(began).Seconds(), "s/build")
-				b.ReportMetric(float64(heap()-before)/float64(x.Len()), "B/rule")
+				b.ReportMetric(float64(liveHeapBytes()-before)/float64(x.Len()), "B/rule")
 			}
 		})
 	}
 }
 
-func heap() int64 {
+func liveHeapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
 
-// BenchmarkChange adds a rule to a million ranges on one resource and takes it away; wide is 0.0.0.0/0 and what is next to it.
+// BenchmarkChange adds and removes one ACL on a resource that has a million ranges. The wide case uses very wide
+// ranges, such as 0.0.0.0/0.
 func BenchmarkChange(b *testing.B) {
 	x := NewIndex()
-	rules := make([]Binding, million)
-	for i := range rules {
-		rules[i] = topicRule("t", Literal, 1, address(i*2).String()+"/32", Read, Allow)
+	acls := make([]Binding, million)
+	for i := range acls {
+		acls[i] = topicACL("t", Literal, 1, address(i*2).String()+"/32", Read, Allow)
 	}
-	x.Add(rules...)
+	x.Add(acls...)
 	for name, hosts := range map[string][]string{
 		"wide":   {"0.0.0.0/0", "0.0.0.0/1", "8.0.0.0/6", "10.0.0.0/8", "10.0.0.0/9", "10.4.0.0/16"},
 		"narrow": {"10.0.0.1/32", "10.7.7.0/24", "10.9.8.0/28", "11.0.0.0/8", "2001:db8::/32"},
 	} {
 		change := make([]Binding, len(hosts))
 		for i, h := range hosts {
-			change[i] = topicRule("t", Literal, 1, h, Read, Deny)
+			change[i] = topicACL("t", Literal, 1, h, Read, Deny)
 		}
 		b.Run(name, func(b *testing.B) {
 			var adding, removing, slowest time.Duration

@@ -5,30 +5,31 @@ import (
 	"strings"
 )
 
-// Pattern names the resources that a rule is about.
+// Pattern is a resource pattern. It selects the resources that an ACL applies to.
 type Pattern struct {
 	Type ResourceType
 	Name string
 	Kind PatternType
 }
 
-// Binding is one rule: it allows or denies a principal an operation on resources, from a host. Two rules are the same when
-// they are equal, byte for byte: 10.0.0.0/8 and 10.0.0.5/8 are two.
+// Binding is one ACL, like Kafka's AclBinding. It allows or denies a principal an operation on resources, from a host.
+// Two ACLs are the same only if they are equal byte for byte, so the hosts 10.0.0.0/8 and 10.0.0.5/8 make two different
+// ACLs.
 type Binding struct {
 	Pattern
-	Principal  string // Type:name; "User:*" is everybody
-	Host       string // as it was given: "*", an address as Java prints it, or a CIDR range
+	Principal  string // Type:name; "User:*" matches every principal
+	Host       string // as written: "*", an address as Java prints it, or a CIDR range
 	Operation  Operation
 	Permission Permission
 }
 
-// String is the rule as Kafka's authorizer logs it.
+// String formats the ACL as Kafka's authorizer logs it.
 func (b Binding) String() string {
 	return "StandardAcl[resourceType=" + b.Type.String() + ", resourceName=" + b.Name + ", patternType=" + b.Kind.String() +
 		", principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() + ", permissionType=" + b.Permission.String() + "]"
 }
 
-// Query is one question: may this principal, from this address, do this to the resource of this name?
+// Query is one authorization check: a principal at a client address wants to perform an operation on a named resource.
 type Query struct {
 	Principal string // Type:name
 	Client    netip.Addr
@@ -37,7 +38,7 @@ type Query struct {
 	Name      string
 }
 
-// SplitPrincipal parts Type:name at the first colon.
+// SplitPrincipal splits Type:name at the first colon. ok is false if there is no colon.
 func SplitPrincipal(principal string) (kind, name string, ok bool) {
 	return strings.Cut(principal, ":")
 }

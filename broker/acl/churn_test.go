@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// A change of other rules opens no window, however it moves ranges between tables: what stands denies and allows at every instant.
-func TestWhatStandsHoldsWhileOtherRulesComeAndGo(t *testing.T) {
+// The ACLs that stay in the index must allow and deny at every instant, even while changes to other ACLs move ranges
+// between tables.
+func TestDecisionsAreStableWhileOtherACLsChange(t *testing.T) {
 	t.Parallel()
 	x := NewIndex()
 	rule := func(host string, p Permission) Binding {
@@ -44,7 +45,7 @@ func TestWhatStandsHoldsWhileOtherRulesComeAndGo(t *testing.T) {
 	for range 6000 {
 		host := fmt.Sprintf("10.%d.%d.%d/%d", random.Uint32N(4), random.Uint32N(256), random.Uint32N(256), []int{1, 4, 7, 8, 9, 12, 16, 20, 24, 32}[random.Uint32N(10)])
 		b := rule(host, Allow)
-		if random.Uint32N(3) == 0 { // a denial within what is denied
+		if random.Uint32N(3) == 0 { // a DENY inside the range that is always denied
 			b = rule(fmt.Sprintf("10.1.%d.%d/%d", random.Uint32N(256), random.Uint32N(256), 16+random.Uint32N(17)), Deny)
 		}
 		if random.Uint32N(3) == 0 {

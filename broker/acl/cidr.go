@@ -9,13 +9,17 @@ import (
 	"strings"
 )
 
-// IsCIDR tells whether a host is meant as a range: whatever has a slash.
+// IsCIDR reports whether a host is meant as a CIDR range, that is, whether it contains a slash. The range may be
+// invalid.
 func IsCIDR(host string) bool { return strings.Contains(host, "/") }
 
-// ParseCIDR reads a range as Kafka 4.4 does and masks it: host bits may be set, octets are decimal whatever their leading
-// zeros, an IPv6 side may have brackets and a zone, which count for nothing. An IPv4-mapped range is refused. The error is
-// Kafka's reason, which follows "Invalid CIDR notation '<host>': ". Refused here but not by Kafka are digits that are not
-// ASCII and zones that are names: nothing is ever resolved. (KIP-1276; commons-net SubnetUtils and SubnetUtils6.)
+// ParseCIDR parses a CIDR range as Kafka 4.4 does (KIP-1276; commons-net SubnetUtils and SubnetUtils6), and clears its
+// host bits. IPv4 octets are decimal even with leading zeros. An IPv6 address may have brackets and a zone, which are
+// ignored. An IPv4-mapped range is rejected. The error is the text that Kafka puts after "Invalid CIDR notation
+// '<host>': ".
+//
+// Unlike Kafka, ParseCIDR rejects digits that are not ASCII, and zones that are interface names. It never resolves a
+// name.
 func ParseCIDR(host string) (netip.Prefix, error) {
 	if strings.Contains(host, ":") {
 		return parseCIDR6(host)
@@ -27,30 +31,30 @@ func parseCIDR4(host string) (netip.Prefix, error) {
 	address, length, found := strings.Cut(host, "/")
 	octets := strings.Split(address, ".")
 	wellFormed := found && len(octets) == 4 && isDigits(length, 2)
-	for _, o := range octets {
-		wellFormed = wellFormed && isDigits(o, 3)
+	for _, octet := range octets {
+		wellFormed = wellFormed && isDigits(octet, 3)
 	}
 	if !wellFormed {
 		return netip.Prefix{}, fmt.Errorf("Could not parse [%s]", host) //nolint:staticcheck // ST1005: Kafka's text
 	}
 	var b [4]byte
-	for i, o := range octets {
-		n, err := inRange(o, 255)
+	for i, octet := range octets {
+		n, err := parseAtMost(octet, 255)
 		if err != nil {
 			return netip.Prefix{}, err
 		}
 		b[i] = byte(n)
 	}
-	bits, err := inRange(length, 32)
+	bits, err := parseAtMost(length, 32)
 	if err != nil {
 		return netip.Prefix{}, err
 	}
 	return netip.PrefixFrom(netip.AddrFrom4(b), bits).Masked(), nil
 }
 
-// isDigits tells whether s is one to longest ASCII digits.
-func isDigits(s string, longest int) bool {
-	if s == "" || len(s) > longest {
+// isDigits reports whether s consists of 1 to maxLen ASCII digits.
+func isDigits(s string, maxLen int) bool {
+	if s == "" || len(s) > maxLen {
 		return false
 	}
 	for _, c := range []byte(s) {
@@ -61,10 +65,11 @@ func isDigits(s string, longest int) bool {
 	return true
 }
 
-func inRange(digits string, most int) (int, error) {
+// parseAtMost parses a string of decimal digits. It returns Kafka's error text if the value exceeds maxValue.
+func parseAtMost(digits string, maxValue int) (int, error) {
 	n, err := strconv.Atoi(digits)
-	if err != nil || n > most {
-		return 0, fmt.Errorf("Value [%d] not in range [0,%d]", n, most) //nolint:staticcheck // ST1005: Kafka's text
+	if err != nil || n > maxValue {
+		return 0, fmt.Errorf("Value [%d] not in range [0,%d]", n, maxValue) //nolint:staticcheck // ST1005: Kafka's text
 	}
 	return n, nil
 }
@@ -90,7 +95,8 @@ func parseCIDR6(host string) (netip.Prefix, error) {
 
 var errNotJavaInt = errors.New("not an int")
 
-// parseJavaInt reads what Integer.parseInt reads: at most one sign, then digits, in 32 bits.
+// parseJavaInt parses a number as Java's Integer.parseInt does: an optional sign, then digits, with a value that fits
+// in 32 bits.
 func parseJavaInt(s string) (int, error) {
 	digits := strings.TrimLeft(s, "+-")
 	if len(s)-len(digits) > 1 || !isDigits(digits, len(digits)) {
@@ -100,9 +106,9 @@ func parseJavaInt(s string) (int, error) {
 	return int(n), err
 }
 
-// ParseJavaIPv6 reads a literal as Java's InetAddress.getByName does (IPAddressUtil.textToNumericFormatV6): groups of any
-// number of leading zeros, one "::", a dotted end, brackets around it all, a numeric zone, which an IPv4-mapped address must not
-// have. The zone is dropped.
+// ParseJavaIPv6 parses an IPv6 literal as Java's InetAddress.getByName does (IPAddressUtil.textToNumericFormatV6). It
+// accepts any number of leading zeros in a group, one "::", a trailing dotted IPv4 address, enclosing brackets and a
+// numeric zone. An IPv4-mapped address must not have a zone. The result has no zone.
 func ParseJavaIPv6(s string) (netip.Addr, bool) {
 	if strings.HasPrefix(s, "[") {
 		if len(s) <= 2 || !strings.HasSuffix(s, "]") {
@@ -114,29 +120,29 @@ func ParseJavaIPv6(s string) (netip.Addr, bool) {
 		if _, err := strconv.ParseUint(zone, 10, 31); err != nil {
 			return netip.Addr{}, false
 		}
-		a, ok := parseGroups(address)
+		a, ok := parseBareIPv6(address)
 		return a, ok && !a.Is4In6()
 	}
-	return parseGroups(s)
+	return parseBareIPv6(s)
 }
 
-// parseGroups reads an address that has neither brackets nor a zone.
-func parseGroups(s string) (netip.Addr, bool) {
-	head, tail, gap := strings.Cut(s, "::")
-	front, ok := groups(head, !gap)
+// parseBareIPv6 parses an IPv6 address that has neither brackets nor a zone.
+func parseBareIPv6(s string) (netip.Addr, bool) {
+	head, tail, compressed := strings.Cut(s, "::")
+	front, ok := parseIPv6Groups(head, !compressed)
 	if !ok {
 		return netip.Addr{}, false
 	}
 	var b [16]byte
-	if !gap {
+	if !compressed {
 		if len(front) != len(b) {
 			return netip.Addr{}, false
 		}
 		copy(b[:], front)
 		return netip.AddrFrom16(b), true
 	}
-	back, ok := groups(tail, true)
-	// A gap stands for one group at least.
+	back, ok := parseIPv6Groups(tail, true)
+	// "::" must stand for at least one group.
 	if !ok || len(front)+len(back) > len(b)-2 {
 		return netip.Addr{}, false
 	}
@@ -145,8 +151,9 @@ func parseGroups(s string) (netip.Addr, bool) {
 	return netip.AddrFrom16(b), true
 }
 
-// groups reads what stands on one side of the gap; last says that a dotted end may close it.
-func groups(s string, last bool) ([]byte, bool) {
+// parseIPv6Groups parses the colon-separated groups of a whole address, or of one side of its "::", into bytes. If
+// endsAddress is true, the last group may be a dotted IPv4 address.
+func parseIPv6Groups(s string, endsAddress bool) ([]byte, bool) {
 	if s == "" {
 		return nil, true
 	}
@@ -154,13 +161,13 @@ func groups(s string, last bool) ([]byte, bool) {
 	parts := strings.Split(s, ":")
 	for i, part := range parts {
 		if strings.Contains(part, ".") {
-			quad, ok := dottedEnd(part)
-			if !ok || !last || i != len(parts)-1 {
+			quad, ok := parseDottedQuad(part)
+			if !ok || !endsAddress || i != len(parts)-1 {
 				return nil, false
 			}
 			return append(b, quad...), true
 		}
-		n, ok := group(part)
+		n, ok := parseHexGroup(part)
 		if !ok || len(b) == 16 {
 			return nil, false
 		}
@@ -169,8 +176,8 @@ func groups(s string, last bool) ([]byte, bool) {
 	return b, true
 }
 
-// group reads hexadecimal digits, however many, whose value is at most ffff.
-func group(s string) (uint16, bool) {
+// parseHexGroup parses one group of an IPv6 address: any number of hexadecimal digits with a value of at most ffff.
+func parseHexGroup(s string) (uint16, bool) {
 	significant := strings.TrimLeft(s, "0")
 	if s == "" || len(significant) > 4 {
 		return 0, false
@@ -182,18 +189,19 @@ func group(s string) (uint16, bool) {
 	return uint16(n), err == nil
 }
 
-// dottedEnd reads the IPv4 address that may end an IPv6 one: four decimal octets in at most 15 characters.
-func dottedEnd(s string) ([]byte, bool) {
+// parseDottedQuad parses an IPv4 address in the form that Java accepts at the end of an IPv6 address: four decimal
+// octets in at most 15 characters.
+func parseDottedQuad(s string) ([]byte, bool) {
 	octets := strings.Split(s, ".")
 	if len(s) > 15 || len(octets) != 4 {
 		return nil, false
 	}
 	b := make([]byte, 0, 4)
-	for _, o := range octets {
-		if !isDigits(o, 15) {
+	for _, octet := range octets {
+		if !isDigits(octet, 15) {
 			return nil, false
 		}
-		n, err := inRange(o, 255)
+		n, err := parseAtMost(octet, 255)
 		if err != nil {
 			return nil, false
 		}

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// What Kafka 4.4.0 answered for each of these hosts: the range they stand for, or its reason to refuse them.
-func TestRangesAreReadAsKafkaReadsThem(t *testing.T) {
+// The expected values are Kafka 4.4.0's results for these hosts: the parsed range, or the reason for rejecting it.
+func TestParseCIDRAgreesWithKafka(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]string{
 		"192.168.0.0/24":     "192.168.0.0/24",
@@ -134,13 +134,13 @@ func TestRangesAreReadAsKafkaReadsThem(t *testing.T) {
 		":1::/24":                   "Could not parse [:1::]",
 		"1:/24":                     "Could not parse [1:]",
 	} {
-		if got := verdictOn(ParseCIDR(host)); got != want {
+		if got := describeParseResult(ParseCIDR(host)); got != want {
 			t.Errorf("ParseCIDR(%q) = %s, want %s", host, got, want)
 		}
-		if got := verdictOn(slowCIDR(host)); got != want {
+		if got := describeParseResult(referenceParseCIDR(host)); got != want {
 			t.Errorf("the slow reading of %q = %s, want %s", host, got, want)
 		}
-		refusal := Validate(topicRule("t", Literal, 1, host, Read, Allow), cidrLevel)
+		refusal := Validate(topicACL("t", Literal, 1, host, Read, Allow), minCIDRLevel)
 		switch _, err := netip.ParsePrefix(want); {
 		case err == nil && refusal != nil:
 			t.Errorf("Validate with host %q = %v, want nothing to refuse", host, *refusal)
@@ -150,15 +150,16 @@ func TestRangesAreReadAsKafkaReadsThem(t *testing.T) {
 	}
 }
 
-func verdictOn(p netip.Prefix, err error) string {
+func describeParseResult(p netip.Prefix, err error) string {
 	if err != nil {
 		return err.Error()
 	}
 	return p.String()
 }
 
-// FuzzParseCIDR holds the parser to one that was written from the grammar alone: same range or same reason, and the range is
-// masked, of the family that the colon tells, and contains what the host names.
+// FuzzParseCIDR checks ParseCIDR against a parser that was written from the grammar alone. Both must return the same
+// range or the same error. The range must be masked and be IPv6 exactly if the host has a colon, and the host must
+// match the range's first address.
 func FuzzParseCIDR(f *testing.F) {
 	for _, seed := range []string{
 		"10.0.0.5/8", "010.256.0.0/33", "10.0.0.0/", "2001:db8::5/64", "[fe80::1%1]/+064", "::ffff:1.2.3.4/96", "1:2:3:4:5:6:7::/-0",
@@ -171,9 +172,9 @@ func FuzzParseCIDR(f *testing.F) {
 			return
 		}
 		got, err := ParseCIDR(host)
-		want, slowErr := slowCIDR(host)
-		if verdictOn(got, err) != verdictOn(want, slowErr) {
-			t.Fatalf("ParseCIDR(%q) = %s, want %s", host, verdictOn(got, err), verdictOn(want, slowErr))
+		want, wantErr := referenceParseCIDR(host)
+		if describeParseResult(got, err) != describeParseResult(want, wantErr) {
+			t.Fatalf("ParseCIDR(%q) = %s, want %s", host, describeParseResult(got, err), describeParseResult(want, wantErr))
 		}
 		if err != nil {
 			return
@@ -184,9 +185,9 @@ func FuzzParseCIDR(f *testing.F) {
 	})
 }
 
-// slowCIDR follows the grammar step by step: commons-net's two regular expressions, and an IPv6 address rewritten until a
-// strict reader takes it.
-func slowCIDR(host string) (netip.Prefix, error) {
+// referenceParseCIDR follows the grammar step by step with regular expressions, as commons-net does for IPv4. It
+// rewrites an IPv6 address until Go's strict parser accepts it.
+func referenceParseCIDR(host string) (netip.Prefix, error) {
 	if !strings.Contains(host, ":") {
 		m := regexp.MustCompile(`\A([0-9]{1,3})\.([0-9]{1,3})\.([0-9]{1,3})\.([0-9]{1,3})/([0-9]{1,2})\z`).FindStringSubmatch(host)
 		if m == nil {
@@ -194,7 +195,7 @@ func slowCIDR(host string) (netip.Prefix, error) {
 		}
 		var n [5]int
 		for i, digits := range m[1:] {
-			n[i], _ = strconv.Atoi(digits) // the expression lets digits only pass
+			n[i], _ = strconv.Atoi(digits) // the regular expression matches only digits
 			if most := []int{255, 255, 255, 255, 32}[i]; n[i] > most {
 				return netip.Prefix{}, fmt.Errorf("Value [%d] not in range [0,%d]", n[i], most)
 			}
@@ -222,7 +223,8 @@ func slowCIDR(host string) (netip.Prefix, error) {
 			strict, zoned = m[1], true
 		}
 	}
-	// Each group and octet without what leading zeros it has too many; a dotted end has 15 characters at most.
+	// Strip the leading zeros of each group and octet, unless a trailing IPv4 address exceeds the limit of 15
+	// characters.
 	if dotted := regexp.MustCompile(`[0-9.]*\.[0-9.]*\z`).FindString(strict); len(dotted) <= 15 {
 		strict = regexp.MustCompile(`(\A|[:.])0+([0-9a-fA-F])`).ReplaceAllString(strict, "$1$2")
 	}
@@ -283,7 +285,7 @@ func TestAHostMatchesTheAddressesThatKafkaMatches(t *testing.T) {
 			t.Errorf("Matches(%q, %v) = %v, want %v", c.host, client, got, c.want)
 		}
 		x := NewIndex()
-		x.Add(topicRule("t", Literal, 1, c.host, Read, Allow))
+		x.Add(topicACL("t", Literal, 1, c.host, Read, Allow))
 		q := Query{"User:u1", client, Read, Topic, "t"}
 		if got := (&Authorizer{Index: x}).Authorize(q); got != c.want {
 			t.Errorf("a rule for host %q allows a client at %v: %v, want %v", c.host, client, got, c.want)

@@ -1,5 +1,6 @@
-// Package acl decides who may do what, from where, as Kafka's StandardAuthorizer does, with hosts that may be CIDR ranges (KIP-1276).
+// Package acl evaluates Kafka ACLs as Kafka's StandardAuthorizer does, including hosts that are CIDR ranges (KIP-1276).
 //
-// It is pure: no I/O, no wire format. A [Binding] is one rule. An [Authorizer] is what a broker asks; its [Index] answers in
-// well under a microsecond among a million rules. [Authorizer.Explain] says why, rule by rule.
+// The package does no I/O and knows no wire format. A [Binding] is one ACL, and a [Query] is one authorization check. A
+// broker calls an [Authorizer], whose [Index] decides a query in well under a microsecond among a million ACLs.
+// [Authorizer.Explain] shows why each relevant ACL does or does not apply.
 package acl

@@ -6,10 +6,12 @@ import (
 	"strings"
 )
 
-// Rule is what decided, as Kafka's authorizer logs it.
+// Rule is the kind of rule that decided a query: a default, a super user or a matching ACL. Kafka's authorizer logs it.
 type Rule uint8
 
-// What can decide.
+// The rules that can decide a query. DefaultDeny applies if no ACL matches, and DefaultAllow if
+// allow.everyone.if.no.acl.found allows the query. SuperUser means that the principal is in super.users, and
+// MatchingRule that an ACL matches.
 const (
 	DefaultDeny Rule = iota
 	DefaultAllow
@@ -17,14 +19,14 @@ const (
 	MatchingRule
 )
 
-// Reason is what decided a query.
+// Reason holds the decision on a query and the rule that made it.
 type Reason struct {
 	Allowed  bool
 	Rule     Rule
-	Deciding *Binding // of a MatchingRule
+	Deciding *Binding // the deciding ACL; nil unless Rule is MatchingRule
 }
 
-// String is the rule as Kafka's authorizer logs it.
+// String formats the deciding rule as Kafka's authorizer logs it.
 func (r Reason) String() string {
 	switch r.Rule {
 	case SuperUser:
@@ -38,29 +40,30 @@ func (r Reason) String() string {
 	return "DefaultDeny"
 }
 
-// Mismatch is why a rule has no say in a query; Applies is that it has.
+// Mismatch is the reason why an ACL does not apply to a query. The zero value, Applies, means that it does apply.
 type Mismatch uint8
 
-// Why a rule has no say, in the order in which they are looked at.
+// The reasons why an ACL does not apply. [WhyNot] checks the resource first, then the principal, the host and the
+// operation.
 const (
 	Applies            Mismatch = iota
-	OtherType                   // the rule is about another type of resource
-	OtherResource               // a literal pattern of another name
-	OtherPrefix                 // a prefixed pattern that the name does not begin with
-	OtherPrincipal              // for somebody else
-	PrincipalCase               // for somebody whose name differs in case only
-	OtherFamily                 // a range of IPv4 and a client of IPv6, or the other way round
-	OutsideRange                // a range that the client is not in
-	UnparsableRange             // has a slash but is no range: matches nobody
-	OtherHost                   // another address
-	HostSpelling                // the same address, but not as Java prints it
-	HostName                    // no address at all: names are never resolved
-	OtherOperation              // the operation is another, and not implied
-	DenyImpliesNothing          // a DENY of an operation that, allowed, would imply this one
+	OtherType                   // the ACL is for another resource type
+	OtherResource               // the literal pattern does not match the resource name
+	OtherPrefix                 // the resource name does not start with the prefix
+	OtherPrincipal              // the ACL is for another principal
+	PrincipalCase               // the principals differ only in case
+	OtherFamily                 // the CIDR range is IPv4 and the client IPv6, or the reverse
+	OutsideRange                // the client is outside the CIDR range
+	UnparsableRange             // the host has a slash but is not a valid CIDR range
+	OtherHost                   // the host is another address
+	HostSpelling                // the host is the client's address, but not as Java prints it
+	HostName                    // the host is not an address, and names are never resolved
+	OtherOperation              // the ACL's operation neither is nor implies the queried one
+	DenyImpliesNothing          // the operation would imply the queried one in an ALLOW, but the ACL is a DENY
 	RangeUnsupported            // a CIDR host on Kafka before 4.4: see [WithoutCIDRMatching]
 )
 
-// String says it in a few words.
+// String describes the mismatch in a few words.
 func (m Mismatch) String() string {
 	switch m {
 	case Applies:
@@ -97,32 +100,33 @@ func (m Mismatch) String() string {
 	return "unknown"
 }
 
-// Candidate is a rule that was looked at, and what came of it.
+// Candidate is an ACL that was checked against a query, with the result of that check.
 type Candidate struct {
 	Binding  Binding
 	Mismatch Mismatch
 }
 
-// Explanation is a decision with everything that went into it.
+// Explanation holds a decision and the ACLs that are relevant to it.
 type Explanation struct {
 	Reason
-	// Candidates are the rules about the resource, then near misses: rules for the principal that are about other resources
-	// of the type. They are in the order in which Kafka looks at them.
+	// Candidates lists the ACLs that cover the resource, followed by the near misses: the principal's ACLs for other
+	// resources of the same type. Each of the two parts is in the order in which Kafka checks ACLs.
 	Candidates []Candidate
-	More       int // candidates beyond those that are listed
+	More       int // the number of further candidates that are not listed
 }
 
-// mostCandidates bounds an explanation.
-const mostCandidates = 1000
+// maxCandidates is the maximum number of candidates that an [Explanation] lists.
+const maxCandidates = 1000
 
-// Reason answers a query and names what decided: among several rules the one that Kafka names, which is the first DENY or the
-// last ALLOW in its order (StandardAuthorizerData.findAclRule, StandardAcl.compareTo). It takes microseconds, however many
-// rules there are, and waits for nobody longer than a decision does.
+// Reason decides a query and returns the rule that decided it. If several ACLs match, it returns the one that Kafka
+// logs: the first DENY in Kafka's order, or else the last ALLOW (StandardAuthorizerData.findAclRule,
+// StandardAcl.compareTo). It takes microseconds regardless of the number of ACLs, and blocks no longer than
+// [Authorizer.Authorize] does.
 func (a *Authorizer) Reason(q Query) Reason {
-	if a.super(q.Principal) {
+	if a.isSuperUser(q.Principal) {
 		return Reason{Allowed: true, Rule: SuperUser}
 	}
-	covered, deny, allow := a.Index.deciding(q)
+	covered, deny, allow := a.Index.decidingACLs(q)
 	switch {
 	case deny != nil:
 		return Reason{Rule: MatchingRule, Deciding: deny}
@@ -134,9 +138,10 @@ func (a *Authorizer) Reason(q Query) Reason {
 	return Reason{}
 }
 
-// deciding finds the first DENY and the last ALLOW that apply to a query.
-func (x *Index) deciding(q Query) (covered bool, deny, allow *Binding) {
-	covered = x.applying(q, func(b Binding) {
+// decidingACLs returns the first DENY and the last ALLOW, in Kafka's order, that apply to a query. Either may be nil.
+// covered reports whether the resource has an ACL for any principal.
+func (x *Index) decidingACLs(q Query) (covered bool, deny, allow *Binding) {
+	covered = x.visitMatching(q, func(b Binding) {
 		switch {
 		case b.Permission == Deny:
 			if deny == nil || compareAsKafka(b, *deny) < 0 {
@@ -149,62 +154,63 @@ func (x *Index) deciding(q Query) (covered bool, deny, allow *Binding) {
 	return covered, deny, allow
 }
 
-// Explain answers a query and says why, rule by rule. It may take long where very many rules are about one resource.
+// Explain decides a query and reports for each relevant ACL whether it applies, or why not. It can be slow for a
+// resource with very many ACLs.
 func (a *Authorizer) Explain(q Query) Explanation {
 	e := Explanation{Reason: a.Reason(q)}
-	rules := a.Index.about(q)
-	rules = append(rules, a.Index.nearMisses(q)...)
-	e.More = max(0, len(rules)-mostCandidates)
-	for _, b := range rules[:min(len(rules), mostCandidates)] {
+	bindings := a.Index.resourceACLs(q)
+	bindings = append(bindings, a.Index.nearMisses(q)...)
+	e.More = max(0, len(bindings)-maxCandidates)
+	for _, b := range bindings[:min(len(bindings), maxCandidates)] {
 		e.Candidates = append(e.Candidates, Candidate{b.AsStored(), WhyNot(b, q)})
 	}
 	return e
 }
 
-// about lists the rules about a query's resource, for anybody, in Kafka's order.
-func (x *Index) about(q Query) (rules []Binding) {
+// resourceACLs returns every ACL that covers the query's resource, whatever its principal, in Kafka's order.
+func (x *Index) resourceACLs(q Query) (bindings []Binding) {
 	if q.Type < 0 || int(q.Type) >= len(x.types) {
 		return nil
 	}
-	x.changing.Lock() // decisions go on
-	x.types[q.Type].covering(q.Name, func(p *pattern) bool {
-		for who, g := range p.grants {
-			for r := range g.rules.all() {
-				rules = append(rules, r.binding(p, who))
+	x.writeMu.Lock() // does not block decisions
+	x.types[q.Type].visitCovering(q.Name, func(p *patternACLs) bool {
+		for principal, group := range p.byPrincipal {
+			for key := range group.keys.all() {
+				bindings = append(bindings, key.binding(p, principal))
 			}
 		}
 		return true
 	})
-	x.changing.Unlock()
-	slices.SortFunc(rules, compareAsKafka)
-	return rules
+	x.writeMu.Unlock()
+	slices.SortFunc(bindings, compareAsKafka)
+	return bindings
 }
 
-// nearMisses lists rules for a query's principal about other resources of the type.
+// nearMisses returns the ACLs of the query's principal for other resources of the same type, in Kafka's order.
 func (x *Index) nearMisses(q Query) []Binding {
-	x.changing.Lock()
-	var rules []Binding
-	if own, _ := x.caller(q.Principal); own != nil {
-		for p, g := range own.patterns {
+	x.writeMu.Lock()
+	var bindings []Binding
+	if own, _ := x.lookupPrincipal(q.Principal); own != nil {
+		for p, group := range own.byPattern {
 			if p.Type != q.Type || p.Covers(q.Name) {
 				continue
 			}
-			for r := range g.rules.all() {
-				rules = append(rules, r.binding(p, own))
+			for key := range group.keys.all() {
+				bindings = append(bindings, key.binding(p, own))
 			}
 		}
 	}
-	x.changing.Unlock()
-	slices.SortFunc(rules, compareAsKafka)
-	return rules
+	x.writeMu.Unlock()
+	slices.SortFunc(bindings, compareAsKafka)
+	return bindings
 }
 
-// compareAsKafka orders rules as Kafka looks at them: names backwards, then what the others differ in, and the rules for every
-// name last (StandardAcl.compareTo).
+// compareAsKafka orders ACLs as Kafka checks them. Within a resource type, names are in descending order, with the
+// wildcard name last. The remaining fields break ties (StandardAcl.compareTo).
 func compareAsKafka(a, b Binding) int {
 	return cmp.Or(
 		cmp.Compare(a.Type, b.Type),
-		compareBool(a.isForAnyName(), b.isForAnyName()),
+		compareBool(a.hasWildcardName(), b.hasWildcardName()),
 		strings.Compare(b.Name, a.Name),
 		cmp.Compare(a.Kind, b.Kind),
 		cmp.Compare(a.Operation, b.Operation),
@@ -214,6 +220,7 @@ func compareAsKafka(a, b Binding) int {
 	)
 }
 
+// compareBool orders false before true.
 func compareBool(a, b bool) int {
 	switch {
 	case a == b:
@@ -224,9 +231,10 @@ func compareBool(a, b bool) int {
 	return -1
 }
 
-func (b Binding) isForAnyName() bool { return b.Kind == Literal && b.Name == AnyName }
+func (b Binding) hasWildcardName() bool { return b.Kind == Literal && b.Name == AnyName }
 
-// WhyNot tells why a rule has no say in a query, or that it [Applies]. It looks at the rule alone.
+// WhyNot returns the reason why an ACL does not apply to a query, or [Applies] if it does. It considers no other ACL,
+// so an ALLOW that applies may still be overridden by a DENY.
 func WhyNot(b Binding, q Query) Mismatch {
 	switch {
 	case b.Type != q.Type:
@@ -236,59 +244,60 @@ func WhyNot(b Binding, q Query) Mismatch {
 	case !b.Covers(q.Name):
 		return OtherResource
 	}
-	if m := whyNotPrincipal(b.Principal, q.Principal); m != Applies {
+	if m := principalMismatch(b.Principal, q.Principal); m != Applies {
 		return m
 	}
-	if m := whyNotHost(b.Host, q); m != Applies {
+	if m := hostMismatch(b.Host, q); m != Applies {
 		return m
 	}
-	matching := allowedBy(q.Operation)
+	matching := allowingOperations(q.Operation)
 	if b.Permission == Deny {
-		matching = deniedBy(q.Operation)
+		matching = denyingOperations(q.Operation)
 	}
-	switch own := maskOf(b.Operation); {
-	case matching&own != 0:
+	switch aclOperation := newOperationMask(b.Operation); {
+	case matching&aclOperation != 0:
 		return Applies
-	case allowedBy(q.Operation)&own != 0:
+	case allowingOperations(q.Operation)&aclOperation != 0:
 		return DenyImpliesNothing
 	}
 	return OtherOperation
 }
 
-func whyNotPrincipal(rules, asking string) Mismatch {
+func principalMismatch(aclPrincipal, clientPrincipal string) Mismatch {
 	switch {
-	case asking == Everybody: // see [Index.caller]
+	case clientPrincipal == Everybody: // see [Index.lookupPrincipal]
 		return OtherPrincipal
-	case rules == asking, rules == Everybody:
+	case aclPrincipal == clientPrincipal, aclPrincipal == Everybody:
 		return Applies
-	case strings.EqualFold(rules, asking):
+	case strings.EqualFold(aclPrincipal, clientPrincipal):
 		return PrincipalCase
 	}
 	return OtherPrincipal
 }
 
-func whyNotHost(text string, q Query) Mismatch {
-	if Matches(text, q.Client) {
+// hostMismatch returns the reason why an ACL's host does not match the query's client, or [Applies] if it does.
+func hostMismatch(host string, q Query) Mismatch {
+	if Matches(host, q.Client) {
 		return Applies
 	}
-	if isInert(text) {
+	if isDisabledCIDR(host) {
 		return RangeUnsupported
 	}
-	if IsCIDR(text) {
-		p, err := ParseCIDR(text)
+	if IsCIDR(host) {
+		p, err := ParseCIDR(host)
 		switch {
 		case err != nil:
 			return UnparsableRange
-		case p.Addr().Is4() != plain(q.Client).Is4():
+		case p.Addr().Is4() != normalizeAddr(q.Client).Is4():
 			return OtherFamily
 		}
 		return OutsideRange
 	}
-	a, ok := looseAddr(text)
+	a, ok := parseAddrLeniently(host)
 	switch {
 	case !ok:
 		return HostName
-	case plain(a) == plain(q.Client):
+	case normalizeAddr(a) == normalizeAddr(q.Client):
 		return HostSpelling
 	}
 	return OtherHost

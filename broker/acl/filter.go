@@ -2,36 +2,36 @@ package acl
 
 import "strings"
 
-// Filter selects rules, as DescribeAcls and DeleteAcls do (ResourcePatternFilter, AccessControlEntryFilter). Texts are
-// compared byte for byte: a range finds the rule written that way and no other.
+// Filter selects ACLs as DescribeAcls and DeleteAcls do (ResourcePatternFilter, AccessControlEntryFilter). Strings are
+// compared byte for byte, so a CIDR range selects only the ACLs whose host is spelled the same way.
 type Filter struct {
 	Type       ResourceType // AnyResource selects every type
 	Name       *string      // nil selects every name
-	Kind       PatternType  // AnyPattern selects all; Match selects what would apply to the resource Name
+	Kind       PatternType  // AnyPattern selects every pattern type; Match selects the patterns that cover Name
 	Principal  *string      // nil selects every principal
 	Host       *string      // nil selects every host
-	Operation  Operation    // AnyOperation selects all
-	Permission Permission   // AnyPermission selects both
+	Operation  Operation    // AnyOperation selects every operation
+	Permission Permission   // AnyPermission selects ALLOW and DENY
 }
 
-// AnyFilter selects every rule.
+// AnyFilter returns a filter that selects every ACL.
 func AnyFilter() Filter {
 	return Filter{Type: AnyResource, Kind: AnyPattern, Operation: AnyOperation, Permission: AnyPermission}
 }
 
-// Filter selects every ACL that has exactly this pattern.
+// Filter returns a filter that selects every ACL with exactly this pattern.
 func (p Pattern) Filter() Filter {
 	return Filter{Type: p.Type, Name: &p.Name, Kind: p.Kind, Operation: AnyOperation, Permission: AnyPermission}
 }
 
-// Filter selects this ACL and no other.
+// Filter returns a filter that selects only this ACL.
 func (b Binding) Filter() Filter {
 	f := b.Pattern.Filter()
 	f.Principal, f.Host, f.Operation, f.Permission = &b.Principal, &b.Host, b.Operation, b.Permission
 	return f
 }
 
-// Matches tells whether the filter selects b.
+// Matches reports whether the filter selects b.
 func (f Filter) Matches(b Binding) bool {
 	return f.matchesPattern(b.Pattern) &&
 		(f.Principal == nil || *f.Principal == b.Principal) &&
@@ -56,8 +56,9 @@ func (f Filter) matchesPattern(p Pattern) bool {
 	return *f.Name == p.Name
 }
 
-// Covers tells whether the pattern applies to the resource of a name. The literal "*" does not to names that begin with an
-// asterisk, as groups may: Kafka's authorizer takes it for another literal there (StandardAuthorizerData.checkSection).
+// Covers reports whether the pattern applies to the resource with the given name. The wildcard "*" does not cover
+// longer names that start with an asterisk, as group names may. For those names, Kafka's authorizer treats it as an
+// ordinary literal (StandardAuthorizerData.checkSection).
 func (p Pattern) Covers(name string) bool {
 	if p.Kind == Prefixed {
 		return strings.HasPrefix(name, p.Name)
@@ -65,5 +66,6 @@ func (p Pattern) Covers(name string) bool {
 	return p.Name == name || (p.Name == AnyName && !strings.HasPrefix(name, AnyName))
 }
 
-// AnyName is the literal name that stands for every resource of its type, see [Pattern.Covers].
+// AnyName is the wildcard resource name. A literal pattern with this name covers every resource of its type; see
+// [Pattern.Covers] for the exception.
 const AnyName = "*"

@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// AnyHost is the host of a rule that holds wherever a client connects from.
+// AnyHost is the wildcard host. It matches every client address.
 const AnyHost = "*"
 
-// HostText is an address as Java's InetAddress.getHostAddress prints it, which is what an exact host of a rule is compared
-// with: an IPv6 address in eight groups, lower case, never shortened (0:0:0:0:0:0:0:1), its zone behind a percent sign; an
-// IPv4 address, also a mapped one, dotted. The zero Addr gives "".
+// HostText formats an address as Java's InetAddress.getHostAddress does. The exact host of an ACL is compared with this
+// text. An IPv6 address has eight lowercase groups and is never compressed (0:0:0:0:0:0:0:1); its zone follows a
+// percent sign. An IPv4 or IPv4-mapped address is dotted. The zero Addr gives "".
 func HostText(a netip.Addr) string {
 	var text [64]byte
 	return string(AppendHostText(text[:0], a))
 }
 
-// AppendHostText appends what [HostText] returns.
+// AppendHostText appends the [HostText] of a to dst and returns the extended slice.
 func AppendHostText(dst []byte, a netip.Addr) []byte {
 	if !a.IsValid() {
 		return dst
@@ -42,11 +42,12 @@ func AppendHostText(dst []byte, a netip.Addr) []byte {
 	return dst
 }
 
-// plain is a client's address without what ranges do not look at: unmapped, no zone.
-func plain(client netip.Addr) netip.Addr { return client.Unmap().WithZone("") }
+// normalizeAddr returns a client's address in the form that CIDR ranges are matched against: not IPv4-mapped, and
+// without a zone.
+func normalizeAddr(client netip.Addr) netip.Addr { return client.Unmap().WithZone("") }
 
-// Matches tells whether a rule's host covers a client's address: it is "*", the address as Java prints it, or a range of the
-// same family that contains it. What does not parse covers nothing.
+// Matches reports whether an ACL's host matches a client address. It does if the host is "*", the address as Java
+// prints it, or a CIDR range of the same family that contains the address. An invalid host matches no client.
 func Matches(host string, client netip.Addr) bool {
 	if host == AnyHost || host == HostText(client) {
 		return true
@@ -55,22 +56,24 @@ func Matches(host string, client netip.Addr) bool {
 		return false
 	}
 	p, err := ParseCIDR(host)
-	return err == nil && p.Contains(plain(client))
+	return err == nil && p.Contains(normalizeAddr(client))
 }
 
-// exactAddr is the address whose text a host without a slash is; ok is false where no client's address reads like that.
-func exactAddr(host string) (a netip.Addr, ok bool) {
+// parseExactHost parses a host that is a single address. ok is false unless the host is spelled as [HostText] prints
+// the address, because no other spelling matches a client.
+func parseExactHost(host string) (a netip.Addr, ok bool) {
 	a, err := netip.ParseAddr(host)
 	return a, err == nil && HostText(a) == host
 }
 
-// looseAddr reads an address however it is written: shortened, in capitals, in brackets, mapped, with leading zeros.
-func looseAddr(text string) (netip.Addr, bool) {
+// parseAddrLeniently parses an address even if it is compressed, in upper case, in brackets, IPv4-mapped or has leading
+// zeros.
+func parseAddrLeniently(text string) (netip.Addr, bool) {
 	if strings.Contains(text, ":") {
 		a, ok := ParseJavaIPv6(text)
 		return a, ok
 	}
-	b, ok := dottedEnd(text)
+	b, ok := parseDottedQuad(text)
 	if !ok {
 		return netip.Addr{}, false
 	}

@@ -9,202 +9,213 @@ import (
 	"sync/atomic"
 )
 
-// Index holds rules so that a decision among a million of them takes less than a microsecond. Its methods may be called from
-// any goroutine. A decision waits for the change of one rule at most, never for the rest of a bulk load.
+// Index stores ACLs so that a decision among a million of them takes less than a microsecond. It is safe for concurrent
+// use. A decision waits for at most the change of one ACL, never for a whole bulk load.
 //
-// A rule is found by resource type, pattern, principal and host, in that order. Hosts are kept as sets of allowed and denied
-// operations, so that one look-up of an address answers for all rules that differ in nothing else.
+// ACLs are indexed by resource type, pattern, principal and host, in that order. Each host maps to bit masks of the
+// allowed and denied operations, so one address lookup evaluates all ACLs of a pattern and a principal.
 type Index struct {
-	changing sync.Mutex   // held by whoever changes the index; to hold it is enough to read all of it
-	mu       sync.RWMutex // held, for one rule at a time, while something changes that decisions read
-	count    atomic.Int64
-	changes  atomic.Uint64
+	// writeMu serializes changes. Holding it is also enough to read the whole index. Scans take it instead of mu, so
+	// that they do not block decisions.
+	writeMu sync.Mutex
+	// mu guards the data that decisions read. Writers also hold writeMu, and lock mu for at most one ACL at a time.
+	mu      sync.RWMutex
+	count   atomic.Int64
+	changes atomic.Uint64
 
-	principals map[string]*principal
-	types      [User + 1]resources
+	principals map[string]*principalACLs
+	types      [User + 1]patternTable
 }
 
-// resources are the patterns for one type.
-type resources struct {
-	literal  map[string]*pattern
-	prefixed radix
+// patternTable holds the resource patterns of one resource type, by name.
+type patternTable struct {
+	literal  map[string]*patternACLs
+	prefixed radixNode
 }
 
-// pattern is what is said about the resources of one pattern.
-type pattern struct {
+// patternACLs holds the ACLs of one resource pattern, grouped by principal.
+type patternACLs struct {
 	Pattern
-	grants map[*principal]*grants
+	byPrincipal map[*principalACLs]*aclGroup
 }
 
-// principal is one that rules name, with what they say about it by pattern.
-type principal struct {
-	name     string
-	patterns map[*pattern]*grants
+// principalACLs holds the ACLs of one principal, grouped by resource pattern. It shares the groups with [patternACLs].
+type principalACLs struct {
+	name      string
+	byPattern map[*patternACLs]*aclGroup
 }
 
-// NewIndex returns an index without rules.
-func NewIndex() *Index { return &Index{principals: map[string]*principal{}} }
+// NewIndex returns an empty index.
+func NewIndex() *Index { return &Index{principals: map[string]*principalACLs{}} }
 
-// Changes counts the changes so far: as long as it is the same, so is every decision.
+// Changes returns the number of completed additions and removals of ACLs. Callers compare two values to find out
+// whether decisions may have changed in between.
 func (x *Index) Changes() uint64 { return x.changes.Load() }
 
-// Len is the number of rules.
+// Len returns the number of ACLs.
 func (x *Index) Len() int { return int(x.count.Load()) }
 
-// Add adds rules. One that is there already changes nothing. Rules that [Validate] refuses must not be added, but a host that
-// is no address and no range only matches nothing.
-func (x *Index) Add(rules ...Binding) {
-	x.changing.Lock()
-	defer x.changing.Unlock()
-	for _, b := range rules {
+// Add adds ACLs, and skips those that the index has already. The ACLs must pass [Validate], except for their hosts: a
+// host that is neither an address nor a valid CIDR range is accepted and matches no client.
+func (x *Index) Add(bindings ...Binding) {
+	x.writeMu.Lock()
+	defer x.writeMu.Unlock()
+	for _, b := range bindings {
 		x.add(b)
 	}
 }
 
+// add adds one ACL. The caller holds writeMu.
 func (x *Index) add(b Binding) {
-	g := x.find(b)
-	if g.has(b) {
+	group := x.findGroup(b)
+	if group.has(b) {
 		return
 	}
-	h := readHost(b.Host) // parsed outside the lock
+	h := parseHost(b.Host) // parse before blocking decisions
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if g == nil {
-		g = x.make(b)
+	if group == nil {
+		group = x.createGroup(b)
 	}
-	g.add(b, h)
+	group.add(b, h)
 	x.count.Add(1)
 	x.changes.Add(1)
 }
 
-// Remove takes rules away. One that is not there changes nothing.
-func (x *Index) Remove(rules ...Binding) {
-	x.changing.Lock()
-	defer x.changing.Unlock()
-	for _, b := range rules {
+// Remove removes ACLs, and skips those that the index does not have.
+func (x *Index) Remove(bindings ...Binding) {
+	x.writeMu.Lock()
+	defer x.writeMu.Unlock()
+	for _, b := range bindings {
 		x.remove(b)
 	}
 }
 
+// remove removes one ACL. The caller holds writeMu.
 func (x *Index) remove(b Binding) {
-	g := x.find(b)
-	if !g.has(b) {
+	group := x.findGroup(b)
+	if !group.has(b) {
 		return
 	}
-	h := readHost(b.Host)
+	h := parseHost(b.Host)
 	x.mu.Lock()
-	rest := g.remove(b, h)
-	if g.empty() {
-		x.unlink(b)
+	staleRanges := group.remove(b, h)
+	if group.isEmpty() {
+		x.removeGroup(b)
 	}
 	x.mu.Unlock()
 	x.count.Add(-1)
-	for _, s := range rest {
-		x.settle(s)
+	for _, s := range staleRanges {
+		x.refreshSubranges(s)
 	}
 	x.changes.Add(1)
 }
 
-// settle corrects what narrower ranges carry. There may be very many, so that decisions go on in between.
-func (x *Index) settle(s stale) {
-	for chunk := range slices.Chunk(s.updates(), lockedUpdates) {
+// refreshSubranges updates the masks that subranges inherit, after a removal. There may be very many subranges, so it
+// releases mu between chunks to let decisions run. The caller holds writeMu.
+func (x *Index) refreshSubranges(stale staleRange) {
+	for chunk := range slices.Chunk(stale.updates(), updatesPerLock) {
 		x.mu.Lock()
 		for _, u := range chunk {
-			s.floor.Insert(u.prefix, u.node)
+			stale.layer.Insert(u.prefix, u.node)
 		}
 		x.mu.Unlock()
 	}
 }
 
-// find is where a rule is or would be; nil where nothing is said yet about its principal and pattern.
-func (x *Index) find(b Binding) *grants {
+// findGroup returns the group for b's pattern and principal, whether or not it contains b. It returns nil if there is
+// no such group.
+func (x *Index) findGroup(b Binding) *aclGroup {
 	if b.Type < 0 || int(b.Type) >= len(x.types) {
 		return nil
 	}
-	p := x.types[b.Type].pattern(b.Pattern)
+	p := x.types[b.Type].get(b.Pattern)
 	if p == nil {
 		return nil
 	}
-	return p.grants[x.principals[b.Principal]]
+	return p.byPrincipal[x.principals[b.Principal]]
 }
 
-func (r *resources) pattern(p Pattern) *pattern {
+func (t *patternTable) get(p Pattern) *patternACLs {
 	if p.Kind == Prefixed {
-		return r.prefixed.get(p.Name)
+		return t.prefixed.get(p.Name)
 	}
-	return r.literal[p.Name]
+	return t.literal[p.Name]
 }
 
-func (x *Index) make(b Binding) *grants {
-	r := &x.types[b.Type]
-	p := r.pattern(b.Pattern)
+// createGroup adds an empty group for b's pattern and principal, and adds the pattern and the principal if they are
+// new. The caller holds writeMu and mu.
+func (x *Index) createGroup(b Binding) *aclGroup {
+	table := &x.types[b.Type]
+	p := table.get(b.Pattern)
 	if p == nil {
-		p = &pattern{Pattern: b.Pattern, grants: map[*principal]*grants{}}
+		p = &patternACLs{Pattern: b.Pattern, byPrincipal: map[*principalACLs]*aclGroup{}}
 		if b.Kind == Prefixed {
-			r.prefixed.put(b.Name, p)
+			table.prefixed.put(b.Name, p)
 		} else {
-			if r.literal == nil {
-				r.literal = map[string]*pattern{}
+			if table.literal == nil {
+				table.literal = map[string]*patternACLs{}
 			}
-			r.literal[b.Name] = p
+			table.literal[b.Name] = p
 		}
 	}
-	who := x.principals[b.Principal]
-	if who == nil {
-		who = &principal{name: b.Principal, patterns: map[*pattern]*grants{}}
-		x.principals[b.Principal] = who
+	principal := x.principals[b.Principal]
+	if principal == nil {
+		principal = &principalACLs{name: b.Principal, byPattern: map[*patternACLs]*aclGroup{}}
+		x.principals[b.Principal] = principal
 	}
-	g := &grants{}
-	p.grants[who], who.patterns[p] = g, g
-	return g
+	group := &aclGroup{}
+	p.byPrincipal[principal], principal.byPattern[p] = group, group
+	return group
 }
 
-// unlink forgets a pattern and a principal that no rule is about any more.
-func (x *Index) unlink(b Binding) {
-	r := &x.types[b.Type]
-	p, who := r.pattern(b.Pattern), x.principals[b.Principal]
-	delete(p.grants, who)
-	delete(who.patterns, p)
-	if len(who.patterns) == 0 {
-		delete(x.principals, who.name)
+// removeGroup removes the group for b's pattern and principal. It also removes the pattern and the principal if they
+// have no other group. The caller holds writeMu and mu.
+func (x *Index) removeGroup(b Binding) {
+	table := &x.types[b.Type]
+	p, principal := table.get(b.Pattern), x.principals[b.Principal]
+	delete(p.byPrincipal, principal)
+	delete(principal.byPattern, p)
+	if len(principal.byPattern) == 0 {
+		delete(x.principals, principal.name)
 	}
-	if len(p.grants) > 0 {
+	if len(p.byPrincipal) > 0 {
 		return
 	}
 	if b.Kind == Prefixed {
-		r.prefixed.remove(b.Name)
+		table.prefixed.remove(b.Name)
 	} else {
-		delete(r.literal, b.Name)
+		delete(table.literal, b.Name)
 	}
 }
 
-// Has tells whether a rule is there, byte for byte.
+// Has reports whether the index contains an ACL that equals b byte for byte.
 func (x *Index) Has(b Binding) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return x.find(b).has(b)
+	return x.findGroup(b).has(b)
 }
 
-// All goes over the rules as they were when it began, in no order.
+// All returns an iterator over the ACLs that the index has at the time of the call, in no particular order.
 func (x *Index) All() iter.Seq[Binding] {
 	return slices.Values(x.Select(AnyFilter()))
 }
 
-// Select lists the rules that a filter selects, in no order.
+// Select returns the ACLs that a filter selects, in no particular order.
 func (x *Index) Select(f Filter) []Binding {
-	x.changing.Lock() // decisions go on
-	defer x.changing.Unlock()
+	x.writeMu.Lock() // does not block decisions
+	defer x.writeMu.Unlock()
 	var found []Binding
-	for p := range x.patterns(f) {
+	for p := range x.candidatePatterns(f) {
 		if !f.matchesPattern(p.Pattern) {
 			continue
 		}
-		for who, g := range p.grants {
-			if f.Principal != nil && *f.Principal != who.name {
+		for principal, group := range p.byPrincipal {
+			if f.Principal != nil && *f.Principal != principal.name {
 				continue
 			}
-			for r := range g.rules.all() {
-				if b := r.binding(p, who); f.Matches(b) {
+			for key := range group.keys.all() {
+				if b := key.binding(p, principal); f.Matches(b) {
 					found = append(found, b)
 				}
 			}
@@ -213,122 +224,124 @@ func (x *Index) Select(f Filter) []Binding {
 	return found
 }
 
-// patterns goes over those that a filter may select.
-func (x *Index) patterns(f Filter) iter.Seq[*pattern] {
-	return func(yield func(*pattern) bool) {
+// candidatePatterns returns an iterator over the patterns that a filter may select. The caller must still check each
+// against the filter.
+func (x *Index) candidatePatterns(f Filter) iter.Seq[*patternACLs] {
+	return func(yield func(*patternACLs) bool) {
 		for t := range x.types {
 			if f.Type != AnyResource && f.Type != ResourceType(t) {
 				continue
 			}
-			r := &x.types[t]
+			table := &x.types[t]
 			if f.Kind == Literal && f.Name != nil {
-				if p := r.literal[*f.Name]; p != nil && !yield(p) {
+				if p := table.literal[*f.Name]; p != nil && !yield(p) {
 					return
 				}
-			} else if !r.all(yield) {
+			} else if !table.visitAll(yield) {
 				return
 			}
 		}
 	}
 }
 
-// all goes over every pattern; false says that yield wanted no more.
-func (r *resources) all(yield func(*pattern) bool) bool {
-	for _, p := range r.literal {
+// visitAll calls yield for every pattern. It stops and returns false if yield returns false.
+func (t *patternTable) visitAll(yield func(*patternACLs) bool) bool {
+	for _, p := range t.literal {
 		if !yield(p) {
 			return false
 		}
 	}
-	return r.prefixed.all(yield)
+	return t.prefixed.visitAll(yield)
 }
 
-// verdict is what rules say about a query.
-type verdict struct {
-	covered bool // some rule is about the resource, whoever it is for
+// decision is the result of evaluating the ACLs for a query, without super users and allow.everyone.if.no.acl.found.
+type decision struct {
+	covered bool // the resource has an ACL for some principal
 	allowed bool
 }
 
-// decide answers a query: a DENY that matches beats every ALLOW.
-func (x *Index) decide(q Query) verdict {
-	var v verdict
+// decide evaluates the ACLs for a query. A matching DENY overrides every ALLOW.
+func (x *Index) decide(q Query) decision {
+	var result decision
 	if q.Type < 0 || int(q.Type) >= len(x.types) {
-		return v
+		return result
 	}
-	allows, denies := allowedBy(q.Operation), deniedBy(q.Operation)
+	allows, denies := allowingOperations(q.Operation), denyingOperations(q.Operation)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	own, everybody := x.caller(q.Principal)
-	x.types[q.Type].covering(q.Name, func(p *pattern) bool {
-		v.covered = true
-		m := p.grants[own].at(q.Client).or(p.grants[everybody].at(q.Client))
+	own, wildcard := x.lookupPrincipal(q.Principal)
+	x.types[q.Type].visitCovering(q.Name, func(p *patternACLs) bool {
+		result.covered = true
+		m := p.byPrincipal[own].masksFor(q.Client).union(p.byPrincipal[wildcard].masksFor(q.Client))
 		if m.deny&denies != 0 {
-			v.allowed = false
+			result.allowed = false
 			return false
 		}
-		v.allowed = v.allowed || m.allow&allows != 0
+		result.allowed = result.allowed || m.allow&allows != 0
 		return true
 	})
-	return v
+	return result
 }
 
-// caller finds whose rules hold for a principal: its own and, for a user, everybody's. Kafka fails for a user who is really
-// named "*"; here no rule is that user's.
-func (x *Index) caller(name string) (own, everybody *principal) {
-	everybody = x.principals[Everybody]
+// lookupPrincipal returns the ACLs that apply to a principal: its own, and those of the wildcard User:*. Either may be
+// nil. Kafka fails for a user whose name really is "*"; here, no ACL applies to that user.
+func (x *Index) lookupPrincipal(name string) (own, wildcard *principalACLs) {
+	wildcard = x.principals[Everybody]
 	if name == Everybody {
 		return nil, nil
 	}
-	return x.principals[name], everybody
+	return x.principals[name], wildcard
 }
 
-// covering goes over the patterns that apply to a resource's name.
-func (r *resources) covering(name string, yield func(*pattern) bool) {
-	if p := r.literal[name]; p != nil && !yield(p) {
+// visitCovering calls yield for each pattern that covers a resource name, until yield returns false.
+func (t *patternTable) visitCovering(name string, yield func(*patternACLs) bool) {
+	if p := t.literal[name]; p != nil && !yield(p) {
 		return
 	}
 	if !strings.HasPrefix(name, AnyName) { // see [Pattern.Covers]
-		if p := r.literal[AnyName]; p != nil && !yield(p) {
+		if p := t.literal[AnyName]; p != nil && !yield(p) {
 			return
 		}
 	}
-	r.prefixed.prefixesOf(name, yield)
+	t.prefixed.visitPrefixes(name, yield)
 }
 
-// any tells whether rules of exactly op, or of ALL, let a principal do op to some resource of the type: a literal "*" decides,
-// then any pattern that is allowed and neither denied itself nor under a prefix that is.
-func (x *Index) any(name string, client netip.Addr, op Operation, t ResourceType) bool {
+// allowsAnyResource reports whether the ACLs for exactly op or ALL let a principal perform op on some resource of type
+// t. A matching ACL on the wildcard name "*" decides first. Otherwise, some pattern must be allowed, and be neither
+// denied itself nor under a denied prefix.
+func (x *Index) allowsAnyResource(principal string, client netip.Addr, op Operation, t ResourceType) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	ops := maskOf(op, All)
-	own, everybody := x.caller(name)
-	r := &x.types[t]
-	at := func(p *pattern) masks {
+	ops := newOperationMask(op, All)
+	own, wildcard := x.lookupPrincipal(principal)
+	table := &x.types[t]
+	masksFor := func(p *patternACLs) permissionMasks {
 		if p == nil {
-			return masks{}
+			return permissionMasks{}
 		}
-		return p.grants[own].at(client).or(p.grants[everybody].at(client))
+		return p.byPrincipal[own].masksFor(client).union(p.byPrincipal[wildcard].masksFor(client))
 	}
-	if m := at(r.literal[AnyName]); m.deny&ops != 0 || m.allow&ops != 0 {
+	if m := masksFor(table.literal[AnyName]); m.deny&ops != 0 || m.allow&ops != 0 {
 		return m.deny&ops == 0
 	}
-	for _, who := range []*principal{own, everybody} {
-		if who == nil {
+	for _, acls := range []*principalACLs{own, wildcard} {
+		if acls == nil {
 			continue
 		}
-		for p := range who.patterns {
+		for p := range acls.byPattern {
 			if p.Type != t {
 				continue
 			}
-			m := at(p)
+			m := masksFor(p)
 			if m.allow&ops == 0 || (p.Kind == Literal && m.deny&ops != 0) {
 				continue
 			}
-			free := true
-			r.prefixed.prefixesOf(p.Name, func(above *pattern) bool {
-				free = at(above).deny&ops == 0
-				return free
+			notDenied := true
+			table.prefixed.visitPrefixes(p.Name, func(prefix *patternACLs) bool {
+				notDenied = masksFor(prefix).deny&ops == 0
+				return notDenied
 			})
-			if free {
+			if notDenied {
 				return true
 			}
 		}

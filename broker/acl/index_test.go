@@ -13,46 +13,47 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// world makes rules and queries that meet often: few names, nested prefixes and ranges.
-type world struct{ *rand.Rand }
+// generator creates random ACLs and queries that often match each other. It uses few names, and nested prefixes and
+// ranges.
+type generator struct{ *rand.Rand }
 
-func pick[T any](w world, of ...T) T { return of[w.IntN(len(of))] }
+func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
-func (w world) name() string {
-	return pick(w, "", "a", "b", "ab", "-") + pick(w, "", "a", "b", "ab", "-") + pick(w, "", "a", "-b") + pick(w, "a", "b", "*", "hardcode")
+func (g generator) name() string {
+	return pick(g, "", "a", "b", "ab", "-") + pick(g, "", "a", "b", "ab", "-") + pick(g, "", "a", "-b") + pick(g, "a", "b", "*", "hardcode")
 }
 
-func (w world) principal() string {
-	return pick(w, "User:a", "User:b", "User:A", "Group:a", "User:*", "Group:*", "User:CN=x,O=y")
+func (g generator) principal() string {
+	return pick(g, "User:a", "User:b", "User:A", "Group:a", "User:*", "Group:*", "User:CN=x,O=y")
 }
 
-func (w world) addr() netip.Addr {
-	switch w.IntN(8) {
+func (g generator) addr() netip.Addr {
+	switch g.IntN(8) {
 	case 0, 1, 2:
-		return netip.AddrFrom4([4]byte{10, byte(w.IntN(2)), byte(w.IntN(2)), byte(w.IntN(256))})
+		return netip.AddrFrom4([4]byte{10, byte(g.IntN(2)), byte(g.IntN(2)), byte(g.IntN(256))})
 	case 3:
-		return netip.AddrFrom16(netip.AddrFrom4([4]byte{10, 0, 0, byte(w.IntN(8))}).As16()) // mapped
+		return netip.AddrFrom16(netip.AddrFrom4([4]byte{10, 0, 0, byte(g.IntN(8))}).As16()) // IPv4-mapped
 	case 4:
-		return netip.MustParseAddr(fmt.Sprintf("fe80::%d%%%d", w.IntN(3), w.IntN(3)))
+		return netip.MustParseAddr(fmt.Sprintf("fe80::%d%%%d", g.IntN(3), g.IntN(3)))
 	}
-	return netip.MustParseAddr(fmt.Sprintf("2001:db8:%x::%x", w.IntN(2), w.IntN(64)))
+	return netip.MustParseAddr(fmt.Sprintf("2001:db8:%x::%x", g.IntN(2), g.IntN(64)))
 }
 
-func (w world) host() string {
-	a := w.addr()
-	switch w.IntN(8) {
+func (g generator) host() string {
+	a := g.addr()
+	switch g.IntN(8) {
 	case 0:
 		return "*"
 	case 1:
 		return HostText(a)
 	case 2:
-		return a.String() // often never matches
+		return a.String() // Go's spelling, which often differs from Java's and then matches no client
 	case 3:
-		return pick(w, "badhost", "10.0.0", "localhost", "")
+		return pick(g, "badhost", "10.0.0", "localhost", "")
 	}
 	a = a.Unmap().WithZone("")
-	bits := w.IntN(a.BitLen() + 1)
-	switch w.IntN(4) {
+	bits := g.IntN(a.BitLen() + 1)
+	switch g.IntN(4) {
 	case 0, 1:
 		return netip.PrefixFrom(a, bits).String() // with host bits
 	case 2:
@@ -64,47 +65,47 @@ func (w world) host() string {
 	return netip.PrefixFrom(a, bits).Masked().String()
 }
 
-func (w world) binding() Binding {
+func (g generator) binding() Binding {
 	b := Binding{
-		Pattern:    Pattern{pick(w, Topic, Topic, Group), w.name(), pick(w, Literal, Prefixed)},
-		Principal:  w.principal(),
-		Host:       w.host(),
-		Operation:  pick(w, All, Read, Write, Create, Describe, DescribeConfigs, AlterConfigs, Alter),
-		Permission: pick(w, Allow, Allow, Deny),
+		Pattern:    Pattern{pick(g, Topic, Topic, Group), g.name(), pick(g, Literal, Prefixed)},
+		Principal:  g.principal(),
+		Host:       g.host(),
+		Operation:  pick(g, All, Read, Write, Create, Describe, DescribeConfigs, AlterConfigs, Alter),
+		Permission: pick(g, Allow, Allow, Deny),
 	}
 	return b
 }
 
-func (w world) query() Query {
+func (g generator) query() Query {
 	return Query{
-		Principal: w.principal(), Client: w.addr(), Type: pick(w, Topic, Topic, Group), Name: w.name(),
-		Operation: pick(w, Read, Write, Create, Describe, DescribeConfigs, AlterConfigs),
+		Principal: g.principal(), Client: g.addr(), Type: pick(g, Topic, Topic, Group), Name: g.name(),
+		Operation: pick(g, Read, Write, Create, Describe, DescribeConfigs, AlterConfigs),
 	}
 }
 
-func TestDecisionsAreThoseOfTheReference(t *testing.T) {
+func TestDecisionsMatchTheReferenceAuthorizer(t *testing.T) {
 	t.Parallel()
 	const queries = 1000
 	sets := uint64(100)
 	if testenv.Race {
-		sets = 10 // it is one goroutine's arithmetic, and make unit has it without the detector, too
+		sets = 10 // the test uses one goroutine, and make unit also runs it without the race detector
 	}
 	for seed := range sets {
-		w := world{rand.New(rand.NewPCG(seed, 1))}
-		x, ref := NewIndex(), &reference{rules: map[Binding]struct{}{}, ranges: map[string]netip.Prefix{}, allowEveryone: w.IntN(2) == 0}
-		if w.IntN(3) == 0 {
-			ref.superUsers = map[string]struct{}{w.principal(): {}}
+		g := generator{rand.New(rand.NewPCG(seed, 1))}
+		x, ref := NewIndex(), &referenceAuthorizer{acls: map[Binding]struct{}{}, ranges: map[string]netip.Prefix{}, allowEveryone: g.IntN(2) == 0}
+		if g.IntN(3) == 0 {
+			ref.superUsers = map[string]struct{}{g.principal(): {}}
 		}
 		a := &Authorizer{Index: x, SuperUsers: ref.superUsers, AllowEveryone: ref.allowEveryone}
 		size := []int{1, 5, 40, 400, 3000}[seed%5]
 		for range size {
-			b := w.binding()
+			b := g.binding()
 			x.Add(b)
-			ref.rules[b] = struct{}{}
+			ref.acls[b] = struct{}{}
 		}
 		check := func(stage string) {
 			for n := range queries / 2 {
-				q := w.query()
+				q := g.query()
 				want := ref.authorize(q)
 				if got := a.Authorize(q); got != want {
 					t.Fatalf("seed %d %s: %+v: allowed is %v, reference says %v", seed, stage, q, got, want)
@@ -112,13 +113,13 @@ func TestDecisionsAreThoseOfTheReference(t *testing.T) {
 				if got := a.Reason(q); got.Allowed != want {
 					t.Fatalf("seed %d %s: %+v: reason %v, reference says %v", seed, stage, q, got, want)
 				} else if got.Rule == MatchingRule && n%8 == 0 {
-					if rule := ref.deciding(q); rule != got.Deciding.String() {
+					if rule := ref.decidingACL(q); rule != got.Deciding.String() {
 						t.Fatalf("seed %d %s: %+v: decided by %v, reference says %v", seed, stage, q, got.Deciding, rule)
 					}
 				}
 			}
 			for range 10 {
-				q := w.query()
+				q := g.query()
 				want := ref.authorizeByType(q.Principal, q.Client, q.Operation, q.Type)
 				if _, super := ref.superUsers[q.Principal]; super {
 					want = true
@@ -127,21 +128,21 @@ func TestDecisionsAreThoseOfTheReference(t *testing.T) {
 					t.Fatalf("seed %d %s: by type %+v: %v, reference says %v", seed, stage, q, got, want)
 				}
 			}
-			if x.Len() != len(ref.rules) {
-				t.Fatalf("seed %d %s: %d rules, want %d", seed, stage, x.Len(), len(ref.rules))
+			if x.Len() != len(ref.acls) {
+				t.Fatalf("seed %d %s: %d rules, want %d", seed, stage, x.Len(), len(ref.acls))
 			}
 		}
 		check("after adding")
-		for b := range ref.rules {
-			if w.IntN(2) == 0 {
+		for b := range ref.acls {
+			if g.IntN(2) == 0 {
 				continue
 			}
 			x.Remove(b)
-			delete(ref.rules, b)
+			delete(ref.acls, b)
 		}
 		check("after removing")
 		for b := range x.All() {
-			if _, ok := ref.rules[b]; !ok {
+			if _, ok := ref.acls[b]; !ok {
 				t.Fatalf("seed %d: %v is listed but was removed", seed, b)
 			}
 			x.Remove(b)
@@ -152,7 +153,7 @@ func TestDecisionsAreThoseOfTheReference(t *testing.T) {
 	}
 }
 
-func TestDecisionsGoOnDuringABulkLoad(t *testing.T) {
+func TestDecisionsContinueDuringABulkLoad(t *testing.T) {
 	t.Parallel()
 	x := NewIndex()
 	a := &Authorizer{Index: x}
@@ -175,15 +176,15 @@ func TestDecisionsGoOnDuringABulkLoad(t *testing.T) {
 			}
 		})
 	}
-	w := world{rand.New(rand.NewPCG(1, 2))}
-	var rules []Binding
+	g := generator{rand.New(rand.NewPCG(1, 2))}
+	var acls []Binding
 	for range 5000 {
-		if b := w.binding(); b.Permission == Allow {
-			rules = append(rules, b)
+		if b := g.binding(); b.Permission == Allow {
+			acls = append(acls, b)
 		}
 	}
-	x.Add(rules...)
-	x.Remove(rules...)
+	x.Add(acls...)
+	x.Remove(acls...)
 	close(stop)
 	wg.Wait()
 	if x.Len() != 1 {
@@ -191,9 +192,9 @@ func TestDecisionsGoOnDuringABulkLoad(t *testing.T) {
 	}
 }
 
-func TestTwoSpellingsOfARangeAreTwoRules(t *testing.T) {
+func TestTwoSpellingsOfARangeAreTwoACLs(t *testing.T) {
 	t.Parallel()
-	for _, ranges := range []int{0, 20} { // few hosts and many are kept differently
+	for _, ranges := range []int{0, 20} { // covers both the slice and the layered table of hostTable
 		x := NewIndex()
 		a := &Authorizer{Index: x}
 		rule := func(host string) Binding {
@@ -217,7 +218,7 @@ func TestTwoSpellingsOfARangeAreTwoRules(t *testing.T) {
 	}
 }
 
-func TestAWideRangeOverManyIsAddedAndRemoved(t *testing.T) {
+func TestAWideRangeOverManyNarrowOnesIsAddedAndRemoved(t *testing.T) {
 	t.Parallel()
 	x := NewIndex()
 	a := &Authorizer{Index: x}
@@ -239,7 +240,8 @@ func TestAWideRangeOverManyIsAddedAndRemoved(t *testing.T) {
 	if !a.Authorize(inside) {
 		t.Error("denied although the denials are gone")
 	}
-	// Wide first, narrow below it, wide away: the narrow ones must not keep what they were handed down.
+	// Add the wide ranges first, then their subranges, then remove the wide ranges. The subranges must lose the masks
+	// that they inherited.
 	x = NewIndex()
 	a.Index = x
 	x.Add(wide...)
@@ -254,15 +256,15 @@ func TestAWideRangeOverManyIsAddedAndRemoved(t *testing.T) {
 }
 
 func TestADecisionDoesNotAllocate(t *testing.T) {
-	w := world{rand.New(rand.NewPCG(3, 4))}
+	g := generator{rand.New(rand.NewPCG(3, 4))}
 	x := NewIndex()
 	for range 2000 {
-		x.Add(w.binding())
+		x.Add(g.binding())
 	}
 	a := &Authorizer{Index: x, SuperUsers: map[string]struct{}{"User:root": {}}}
 	queries := make([]Query, 64)
 	for i := range queries {
-		queries[i] = w.query()
+		queries[i] = g.query()
 	}
 	if n := testing.AllocsPerRun(100, func() {
 		for _, q := range queries {
@@ -273,29 +275,29 @@ func TestADecisionDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestADecisionIsFarFasterThanLookingAtEveryRule(t *testing.T) {
+func TestADecisionIsFarFasterThanALinearScan(t *testing.T) {
 	if testenv.Race {
 		t.Skip("it measures, which the race detector is in the way of")
 	}
-	// A tenth of a million, since it is to be quick: the goal is a thousand for a million.
+	// The goal is a speedup of 1,000 with a million ACLs. The test uses a tenth of both, to be quick.
 	const n, ratio = 100_000, 100
-	for _, l := range loads()[:3] {
-		rules := l.rules(n)
+	for _, l := range workloads()[:3] {
+		acls := l.acls(n)
 		a := &Authorizer{Index: NewIndex()}
-		a.Index.Add(rules...)
-		queries := questions(l, n)
+		a.Index.Add(acls...)
+		queries := randomQueries(l, n)
 		began := time.Now()
 		for _, q := range queries {
 			a.Authorize(q)
 		}
 		each := float64(time.Since(began).Nanoseconds()) / float64(len(queries))
-		if linear := scan(rules, queries[:20]); linear < ratio*each {
+		if linear := timeLinearScan(acls, queries[:20]); linear < ratio*each {
 			t.Errorf("%s: %.0f ns a decision, %.0f ns by looking at each of %d rules: not %d times as fast", l.name, each, linear, n, ratio)
 		}
 	}
 }
 
-// To add a rule costs the same whatever its range covers, and so it does where wide ranges came first.
+// The cost of adding and removing an ACL must not grow with the number of ranges that its range contains.
 func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 	if testenv.Race {
 		t.Skip("it measures, which the race detector is in the way of")
@@ -303,46 +305,47 @@ func TestAWideRangeCostsNoMoreThanANarrowOne(t *testing.T) {
 	const n, times = 100_000, 50
 	x := NewIndex()
 	for i := range n {
-		x.Add(topicRule("t", Literal, 1, address(i*2).String()+"/32", Read, Allow))
+		x.Add(topicACL("t", Literal, 1, address(i*2).String()+"/32", Read, Allow))
 	}
 	cost := func(hosts ...string) float64 {
 		began := time.Now()
 		for range times {
 			for _, h := range hosts {
-				x.Add(topicRule("t", Literal, 1, h, Read, Deny))
+				x.Add(topicACL("t", Literal, 1, h, Read, Deny))
 			}
 			for _, h := range slices.Backward(hosts) {
-				x.Remove(topicRule("t", Literal, 1, h, Read, Deny))
+				x.Remove(topicACL("t", Literal, 1, h, Read, Deny))
 			}
 		}
 		return float64(time.Since(began).Nanoseconds()) / float64(times*len(hosts))
 	}
 	narrow := cost("10.0.0.1/32", "10.0.1.1/32", "10.0.2.1/32")
-	// What would be handed down to all of them costs many thousand times as much.
+	// Updating all 100,000 subranges would cost many thousand times as much.
 	if wide := cost("10.0.0.0/9", "10.0.0.0/8", "0.0.0.0/0"); wide > 50*narrow {
 		t.Errorf("%.0f ns to add and remove a wide range, %.0f ns for a narrow one", wide, narrow)
 	}
 }
 
-// scan decides by looking at every rule, whose hosts have been read before, and returns the nanoseconds of one decision.
-func scan(rules []Binding, queries []Query) float64 {
-	hosts := make([]host, len(rules))
-	for i, b := range rules {
-		hosts[i] = readHost(b.Host)
+// timeLinearScan evaluates each query by scanning all ACLs, and returns the nanoseconds per query. Parsing the hosts is
+// not timed.
+func timeLinearScan(acls []Binding, queries []Query) float64 {
+	hosts := make([]parsedHost, len(acls))
+	for i, b := range acls {
+		hosts[i] = parseHost(b.Host)
 	}
 	began := time.Now()
 	for _, q := range queries {
-		allows, denies, client := allowedBy(q.Operation), deniedBy(q.Operation), plain(q.Client)
+		allows, denies, client := allowingOperations(q.Operation), denyingOperations(q.Operation), normalizeAddr(q.Client)
 		denied := false
-		for i := range rules {
-			b := &rules[i]
+		for i := range acls {
+			b := &acls[i]
 			if b.Type != q.Type || !b.Covers(q.Name) || (b.Principal != q.Principal && b.Principal != Everybody) {
 				continue
 			}
 			if hosts[i].kind != anyHost && !hosts[i].prefix.Contains(client) {
 				continue
 			}
-			m := b.Permission.mask(b.Operation)
+			m := b.Permission.masksFor(b.Operation)
 			denied = denied || m.deny&denies != 0 || m.allow&allows == 0
 		}
 		runtime.KeepAlive(denied)

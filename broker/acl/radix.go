@@ -6,20 +6,22 @@ import (
 	"strings"
 )
 
-// radix finds the prefixed patterns that begin a name: a tree whose edges are the bytes in which they differ.
-type radix struct {
+// radixNode is a node of a radix tree that holds prefixed patterns by name. The edges from the root to a node spell the
+// node's name. The tree finds all patterns that are prefixes of a resource name.
+type radixNode struct {
 	edge     string
-	pattern  *pattern // whose name ends here, if any
-	children []*radix // by the first byte of their edges
+	pattern  *patternACLs // the pattern whose name ends at this node, or nil
+	children []*radixNode // sorted by the first byte of their edges
 }
 
-// child finds the child whose edge begins with b, or where it would be.
-func (r *radix) child(b byte) (int, bool) {
-	return slices.BinarySearchFunc(r.children, b, func(c *radix, b byte) int { return cmp.Compare(c.edge[0], b) })
+// findChild returns the index of the child whose edge starts with b, and true. If there is none, it returns the index
+// at which to insert one, and false.
+func (r *radixNode) findChild(b byte) (int, bool) {
+	return slices.BinarySearchFunc(r.children, b, func(c *radixNode, b byte) int { return cmp.Compare(c.edge[0], b) })
 }
 
-// prefixesOf goes over the patterns whose names begin name, shortest first.
-func (r *radix) prefixesOf(name string, yield func(*pattern) bool) {
+// visitPrefixes calls yield for each pattern whose name is a prefix of name, shortest first, until yield returns false.
+func (r *radixNode) visitPrefixes(name string, yield func(*patternACLs) bool) {
 	for {
 		if r.pattern != nil && !yield(r.pattern) {
 			return
@@ -27,7 +29,7 @@ func (r *radix) prefixesOf(name string, yield func(*pattern) bool) {
 		if name == "" {
 			return
 		}
-		i, ok := r.child(name[0])
+		i, ok := r.findChild(name[0])
 		if !ok || !strings.HasPrefix(name, r.children[i].edge) {
 			return
 		}
@@ -36,9 +38,9 @@ func (r *radix) prefixesOf(name string, yield func(*pattern) bool) {
 	}
 }
 
-func (r *radix) get(name string) *pattern {
+func (r *radixNode) get(name string) *patternACLs {
 	for name != "" {
-		i, ok := r.child(name[0])
+		i, ok := r.findChild(name[0])
 		if !ok || !strings.HasPrefix(name, r.children[i].edge) {
 			return nil
 		}
@@ -48,28 +50,28 @@ func (r *radix) get(name string) *pattern {
 	return r.pattern
 }
 
-func (r *radix) put(name string, p *pattern) {
+func (r *radixNode) put(name string, p *patternACLs) {
 	for name != "" {
-		i, ok := r.child(name[0])
+		i, ok := r.findChild(name[0])
 		if !ok {
-			r.children = slices.Insert(r.children, i, &radix{edge: name, pattern: p})
+			r.children = slices.Insert(r.children, i, &radixNode{edge: name, pattern: p})
 			return
 		}
 		c := r.children[i]
-		n := common(c.edge, name)
+		n := commonPrefixLen(c.edge, name)
 		if n < len(c.edge) {
-			// The names part in the middle of the edge: a node goes in between.
-			between := &radix{edge: c.edge[:n], children: []*radix{c}}
+			// The name diverges or ends inside the edge, so split the edge with a new node.
+			split := &radixNode{edge: c.edge[:n], children: []*radixNode{c}}
 			c.edge = c.edge[n:]
-			r.children[i] = between
-			c = between
+			r.children[i] = split
+			c = split
 		}
 		r, name = c, name[n:]
 	}
 	r.pattern = p
 }
 
-func common(a, b string) int {
+func commonPrefixLen(a, b string) int {
 	n := 0
 	for n < len(a) && n < len(b) && a[n] == b[n] {
 		n++
@@ -77,13 +79,13 @@ func common(a, b string) int {
 	return n
 }
 
-// remove takes a pattern's name out, and nodes that are of no use without it.
-func (r *radix) remove(name string) {
+// remove removes the pattern with the given name. It deletes or merges the nodes that are no longer needed.
+func (r *radixNode) remove(name string) {
 	if name == "" {
 		r.pattern = nil
 		return
 	}
-	i, ok := r.child(name[0])
+	i, ok := r.findChild(name[0])
 	if !ok || !strings.HasPrefix(name, r.children[i].edge) {
 		return
 	}
@@ -100,13 +102,13 @@ func (r *radix) remove(name string) {
 	}
 }
 
-// all goes over every pattern; false says that yield wanted no more.
-func (r *radix) all(yield func(*pattern) bool) bool {
+// visitAll calls yield for every pattern in the subtree. It stops and returns false if yield returns false.
+func (r *radixNode) visitAll(yield func(*patternACLs) bool) bool {
 	if r.pattern != nil && !yield(r.pattern) {
 		return false
 	}
 	for _, c := range r.children {
-		if !c.all(yield) {
+		if !c.visitAll(yield) {
 			return false
 		}
 	}

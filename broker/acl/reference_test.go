@@ -6,41 +6,43 @@ import (
 	"strings"
 )
 
-// reference decides by looking at every rule: slow, and written from the specification rather than from the index.
-type reference struct {
-	rules         map[Binding]struct{}
+// referenceAuthorizer decides by scanning all ACLs. It is slow, and was written from the specification rather than from
+// the index.
+type referenceAuthorizer struct {
+	acls          map[Binding]struct{}
 	superUsers    map[string]struct{}
 	allowEveryone bool
-	ranges        map[string]netip.Prefix // what hosts stand for, read before
+	ranges        map[string]netip.Prefix // caches the parsed CIDR hosts
 }
 
-func (r *reference) authorize(q Query) bool {
+func (r *referenceAuthorizer) authorize(q Query) bool {
 	if _, ok := r.superUsers[q.Principal]; ok {
 		return true
 	}
 	var covered, allowed bool
-	for b := range r.rules {
+	for b := range r.acls {
 		if b.Type != q.Type || !covers(b, q.Name) {
 			continue
 		}
 		covered = true
-		if !r.speaksTo(b, q) {
+		if !r.matchesClient(b, q) {
 			continue
 		}
 		switch {
 		case b.Permission == Deny && (b.Operation == All || b.Operation == q.Operation):
 			return false
-		case b.Permission == Allow && slices.Contains(implying(q.Operation), b.Operation):
+		case b.Permission == Allow && slices.Contains(implyingOperations(q.Operation), b.Operation):
 			allowed = true
 		}
 	}
 	return allowed || (!covered && r.allowEveryone)
 }
 
-// deciding is the rule that Kafka names: all of them sorted, the first DENY or else the last ALLOW.
-func (r *reference) deciding(q Query) string {
+// decidingACL returns the ACL that Kafka logs for a query: the first matching DENY in Kafka's order, or else the last
+// matching ALLOW. It returns "" if no ACL matches.
+func (r *referenceAuthorizer) decidingACL(q Query) string {
 	var apply []Binding
-	for b := range r.rules {
+	for b := range r.acls {
 		if WhyNot(b, q) == Applies {
 			apply = append(apply, b)
 		}
@@ -64,7 +66,7 @@ func covers(b Binding, name string) bool {
 	return len(b.Name) <= len(name) && name[:len(b.Name)] == b.Name
 }
 
-func (r *reference) speaksTo(b Binding, q Query) bool {
+func (r *referenceAuthorizer) matchesClient(b Binding, q Query) bool {
 	if q.Principal == "User:*" || (b.Principal != q.Principal && b.Principal != "User:*") {
 		return false
 	}
@@ -76,13 +78,13 @@ func (r *reference) speaksTo(b Binding, q Query) bool {
 	}
 	p, ok := r.ranges[b.Host]
 	if !ok {
-		p, _ = slowCIDR(b.Host) // the zero Prefix contains nothing
+		p, _ = referenceParseCIDR(b.Host) // the zero Prefix contains nothing
 		r.ranges[b.Host] = p
 	}
 	return p.Contains(q.Client.Unmap().WithZone(""))
 }
 
-func implying(o Operation) []Operation {
+func implyingOperations(o Operation) []Operation {
 	switch o {
 	case Describe:
 		return []Operation{All, Describe, Read, Write, Delete, Alter}
@@ -94,14 +96,14 @@ func implying(o Operation) []Operation {
 }
 
 // authorizeByType follows Authorizer.authorizeByResourceType step by step.
-func (r *reference) authorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
+func (r *referenceAuthorizer) authorizeByType(principal string, client netip.Addr, op Operation, t ResourceType) bool {
 	if r.authorize(Query{Principal: principal, Client: client, Operation: op, Type: t, Name: "hardcode"}) {
 		return true
 	}
 	allow, deny := map[Pattern]bool{}, map[Pattern]bool{}
 	anyName := false
-	for b := range r.rules {
-		if b.Type != t || !r.speaksTo(b, Query{Principal: principal, Client: client}) || (b.Operation != op && b.Operation != All) {
+	for b := range r.acls {
+		if b.Type != t || !r.matchesClient(b, Query{Principal: principal, Client: client}) || (b.Operation != op && b.Operation != All) {
 			continue
 		}
 		star := b.Kind == Literal && b.Name == "*"
@@ -120,11 +122,11 @@ func (r *reference) authorizeByType(principal string, client netip.Addr, op Oper
 		return true
 	}
 	for p := range allow {
-		free := p.Kind != Literal || !deny[p]
+		notDenied := p.Kind != Literal || !deny[p]
 		for n := 1; n <= len(p.Name); n++ {
-			free = free && !deny[Pattern{t, p.Name[:n], Prefixed}]
+			notDenied = notDenied && !deny[Pattern{t, p.Name[:n], Prefixed}]
 		}
-		if free {
+		if notDenied {
 			return true
 		}
 	}

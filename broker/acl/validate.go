@@ -2,26 +2,28 @@ package acl
 
 import "strings"
 
-// Kafka's codes of what can be wrong with a rule.
+// The Kafka error codes with which an ACL can be rejected: UNSUPPORTED_VERSION and INVALID_REQUEST.
 const (
 	codeUnsupportedVersion = 35
 	codeInvalidRequest     = 42
 )
 
-// cidrLevel is the level of metadata.version from which rules may be made with ranges: 4.4-IV1.
-const cidrLevel = 32
+// minCIDRLevel is the lowest metadata.version level at which ACLs with CIDR hosts can be created: 4.4-IV1.
+const minCIDRLevel = 32
 
-// Refusal is why a rule may not be created: a Kafka error code and its text.
+// Refusal holds the Kafka error code and message with which the creation of an ACL is rejected.
 type Refusal struct {
 	Code    int16
 	Message string
 }
 
-// Unsupported tells that the rule itself may be right, but the level of metadata.version is too low for it.
+// Unsupported reports whether the ACL was rejected because metadata.version is too low for it. The ACL itself may be
+// valid.
 func (r *Refusal) Unsupported() bool { return r.Code == codeUnsupportedVersion }
 
-// Validate checks a rule that is to be created in a cluster whose metadata.version is at level, in Kafka's order and with its
-// texts (AclApis.handleCreateAcls, AclControlManager.validateNewAcl). It returns nil where there is nothing to refuse.
+// Validate checks whether an ACL can be created in a cluster with the given metadata.version level, and returns nil if
+// it can. The order of the checks and the messages are Kafka's (AclApis.handleCreateAcls,
+// AclControlManager.validateNewAcl).
 func Validate(b Binding, level int16) *Refusal {
 	invalid := func(text string) *Refusal { return &Refusal{codeInvalidRequest, text} }
 	switch {
@@ -43,7 +45,7 @@ func Validate(b Binding, level int16) *Refusal {
 		return invalid("Host pattern cannot be null or empty")
 	case !IsCIDR(b.Host):
 		return nil
-	case level < cidrLevel:
+	case level < minCIDRLevel:
 		return &Refusal{codeUnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher."}
 	}
 	if _, err := ParseCIDR(b.Host); err != nil {
