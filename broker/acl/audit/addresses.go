@@ -9,86 +9,88 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
-// Range is a run of addresses of one family, both ends included.
+// Range is a contiguous range of addresses of one family, including First and Last. It need not be a CIDR range.
 type Range struct {
 	First, Last netip.Addr
 }
 
-// String is the range as people read it: every IPv4 address, a CIDR range, one address, or first-last.
+// String formats the range for people: as a single address, "every IPv4 address", "every IPv6 address", a CIDR range,
+// or first-last.
 func (r Range) String() string {
-	prefix, single := r.prefix()
+	prefix, isPrefix := r.asPrefix()
 	switch {
 	case r.First == r.Last:
 		return acl.HostText(r.First)
-	case single && prefix.Bits() == 0 && r.First.Is4():
+	case isPrefix && prefix.Bits() == 0 && r.First.Is4():
 		return "every IPv4 address"
 	case r.First == netip.IPv6Unspecified() && r.Last == cidr.Last(netip.PrefixFrom(r.First, 0)):
 		return "every IPv6 address"
-	case single:
+	case isPrefix:
 		return prefix.String()
 	}
 	return r.First.String() + "-" + r.Last.String()
 }
 
-// prefix returns the CIDR range that is exactly the range, if there is one.
-func (r Range) prefix() (netip.Prefix, bool) {
+// asPrefix returns the CIDR range that has exactly the addresses of r, and reports whether there is one.
+func (r Range) asPrefix() (netip.Prefix, bool) {
 	first, last := r.First.As16(), r.Last.As16()
-	free := 0
+	hostBits := 0
 	for i := range first {
-		free += bits.OnesCount8(first[i] ^ last[i])
+		hostBits += bits.OnesCount8(first[i] ^ last[i])
 	}
-	p := netip.PrefixFrom(r.First, r.First.BitLen()-free)
-	return p, p.IsValid() && rangeOf(p) == r
+	p := netip.PrefixFrom(r.First, r.First.BitLen()-hostBits)
+	return p, p.IsValid() && prefixToRange(p) == r
 }
 
-// Prefixes is the smallest set of CIDR ranges that is the range.
+// Prefixes returns the smallest set of CIDR ranges that covers exactly the addresses of r, in ascending order.
 func (r Range) Prefixes() []netip.Prefix {
-	var all []netip.Prefix
-	for at := r.First; at.IsValid() && at.Compare(r.Last) <= 0; {
-		length := at.BitLen()
+	var prefixes []netip.Prefix
+	for start := r.First; start.IsValid() && start.Compare(r.Last) <= 0; {
+		length := start.BitLen()
 		for length > 0 {
-			wider := netip.PrefixFrom(at, length-1)
-			if wider.Masked().Addr() != at || cidr.Last(wider).Compare(r.Last) > 0 {
+			wider := netip.PrefixFrom(start, length-1)
+			if wider.Masked().Addr() != start || cidr.Last(wider).Compare(r.Last) > 0 {
 				break
 			}
 			length--
 		}
-		p := netip.PrefixFrom(at, length)
-		all = append(all, p)
-		at = cidr.Last(p).Next()
+		p := netip.PrefixFrom(start, length)
+		prefixes = append(prefixes, p)
+		start = cidr.Last(p).Next()
 	}
-	return all
+	return prefixes
 }
 
-func rangeOf(p netip.Prefix) Range { return Range{p.Masked().Addr(), cidr.Last(p)} }
+func prefixToRange(p netip.Prefix) Range { return Range{p.Masked().Addr(), cidr.Last(p)} }
 
-// union sorts ranges, IPv4 first, and joins those that overlap or touch.
-func union(ranges []Range) []Range {
+// mergeRanges sorts ranges in place, IPv4 first, and returns them with overlapping and adjacent ranges merged.
+func mergeRanges(ranges []Range) []Range {
 	slices.SortFunc(ranges, func(a, b Range) int { return a.First.Compare(b.First) })
-	var all []Range
+	var merged []Range
 	for _, r := range ranges {
-		if n := len(all); n > 0 && all[n-1].First.BitLen() == r.First.BitLen() {
-			if end := all[n-1].Last; r.First.Compare(end) <= 0 || r.First == end.Next() {
+		if n := len(merged); n > 0 && merged[n-1].First.BitLen() == r.First.BitLen() {
+			if end := merged[n-1].Last; r.First.Compare(end) <= 0 || r.First == end.Next() {
 				if r.Last.Compare(end) > 0 {
-					all[n-1].Last = r.Last
+					merged[n-1].Last = r.Last
 				}
 				continue
 			}
 		}
-		all = append(all, r)
+		merged = append(merged, r)
 	}
-	return all
+	return merged
 }
 
-// mappedPrefix is ::ffff:0:0/96.
+// mappedPrefix returns ::ffff:0:0/96, the range of the IPv4-mapped addresses.
 func mappedPrefix() netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom16([16]byte{10: 0xff, 11: 0xff}), 96)
 }
 
-// clients joins ranges as union does, and over the IPv4-mapped addresses, which no client has.
-func clients(ranges []Range) []Range {
-	mapped := rangeOf(mappedPrefix())
-	ranges = union(ranges)
+// mergeClientRanges is like [mergeRanges], but also merges two ranges that only the IPv4-mapped addresses separate,
+// because no client has such an address.
+func mergeClientRanges(ranges []Range) []Range {
+	mapped := prefixToRange(mappedPrefix())
+	ranges = mergeRanges(ranges)
 	for i := 1; i < len(ranges); i++ {
 		if ranges[i-1].Last == mapped.First.Prev() && ranges[i].First == mapped.Last.Next() {
 			ranges[i-1].Last = ranges[i].Last
@@ -98,91 +100,93 @@ func clients(ranges []Range) []Range {
 	return ranges
 }
 
-// hostKind is what a rule's host stands for.
+// hostKind classifies an ACL's host.
 type hostKind uint8
 
 const (
-	nobody   hostKind = iota // it never matches
-	everyone                 // "*"
-	exact                    // one address
-	ranged                   // a CIDR range
+	unmatchableHost hostKind = iota // matches no client
+	anyHost                         // "*"
+	exactHost                       // one address
+	cidrHost                        // a CIDR range
 )
 
-// host is a rule's host, understood.
-type host struct {
+// parsedHost is the parsed form of an ACL's host.
+type parsedHost struct {
 	kind   hostKind
-	addr   netip.Addr   // exact: with its zone
-	prefix netip.Prefix // exact and ranged
+	addr   netip.Addr   // set for an exactHost, including its zone
+	prefix netip.Prefix // set for an exactHost and a cidrHost
 }
 
-func parseHost(text string) host {
+func parseHost(text string) parsedHost {
 	if text == acl.AnyHost {
-		return host{kind: everyone}
+		return parsedHost{kind: anyHost}
 	}
 	if acl.IsCIDR(text) {
 		p, err := acl.ParseCIDR(text)
 		if err != nil {
-			return host{}
+			return parsedHost{}
 		}
-		return host{kind: ranged, prefix: p}
+		return parsedHost{kind: cidrHost, prefix: p}
 	}
 	a, err := netip.ParseAddr(text)
 	if err != nil || acl.HostText(a) != text {
-		return host{}
+		return parsedHost{}
 	}
-	plain := a.WithZone("")
-	return host{kind: exact, addr: a, prefix: netip.PrefixFrom(plain, plain.BitLen())}
+	unzoned := a.WithZone("")
+	return parsedHost{kind: exactHost, addr: a, prefix: netip.PrefixFrom(unzoned, unzoned.BitLen())}
 }
 
-// hasZones tells whether clients of an address carry a zone, which exact hosts have to name and ranges do not look at.
-func hasZones(a netip.Addr) bool {
+// isScoped reports whether a is a link-local or site-local IPv6 address. Clients with such an address may have a zone,
+// which an exact host must include and a CIDR range ignores.
+func isScoped(a netip.Addr) bool {
 	return a.IsLinkLocalUnicast() && a.Is6() || netip.MustParsePrefix("fec0::/10").Contains(a.WithZone(""))
 }
 
-// otherZone is the zone of clients that no rule is about.
-const otherZone = "2147483647"
+// unusedZone is a zone that no ACL is expected to name. It represents the clients in all zones that have no ACL.
+const unusedZone = "2147483647"
 
-// class is a range of addresses within which no host makes a difference, and one client of it.
-type class struct {
+// addressClass is a range of addresses that all match the same hosts, with one client address that represents them.
+type addressClass struct {
 	Range
 
 	client netip.Addr
 }
 
-// classes cuts all addresses of both families where hosts begin and end. Addresses that rules name with a zone are classes of
-// their own. No client has an IPv4-mapped address, so that those are in no class.
-func classes(hosts []host) []class {
+// partitionAddresses splits the IPv4 and IPv6 address spaces into classes at the boundaries of the hosts. An exact host
+// with a scoped address also gets a class for its zone, and one for all other zones. IPv4-mapped addresses are in no
+// class, because no client has one.
+func partitionAddresses(hosts []parsedHost) []addressClass {
 	mapped := mappedPrefix()
 	starts := []netip.Addr{netip.IPv4Unspecified(), netip.IPv6Unspecified(), mapped.Addr(), cidr.Last(mapped).Next()}
-	var zoned []class
+	var zoned []addressClass
 	for _, h := range hosts {
-		if h.kind != exact && h.kind != ranged {
+		if h.kind != exactHost && h.kind != cidrHost {
 			continue
 		}
-		r := rangeOf(h.prefix)
+		r := prefixToRange(h.prefix)
 		starts = append(starts, r.First)
 		if next := r.Last.Next(); next.IsValid() {
 			starts = append(starts, next)
 		}
-		if h.kind == exact && hasZones(h.addr) {
+		if h.kind == exactHost && isScoped(h.addr) {
 			if h.addr.Zone() != "" {
-				zoned = append(zoned, class{r, h.addr})
+				zoned = append(zoned, addressClass{r, h.addr})
 			}
-			zoned = append(zoned, class{r, h.addr.WithZone(otherZone)})
+			zoned = append(zoned, addressClass{r, h.addr.WithZone(unusedZone)})
 		}
 	}
 	slices.SortFunc(starts, netip.Addr.Compare)
 	starts = slices.Compact(starts)
-	all := make([]class, 0, len(starts)+len(zoned))
+	classes := make([]addressClass, 0, len(starts)+len(zoned))
 	for i, first := range starts {
 		last := cidr.Last(netip.PrefixFrom(first, 0))
 		if i+1 < len(starts) && starts[i+1].BitLen() == first.BitLen() {
 			last = starts[i+1].Prev()
 		}
 		if !mapped.Contains(first) {
-			all = append(all, class{Range{first, last}, first})
+			classes = append(classes, addressClass{Range{first, last}, first})
 		}
 	}
-	slices.SortFunc(zoned, func(a, b class) int { return a.client.Compare(b.client) })
-	return append(all, slices.CompactFunc(zoned, func(a, b class) bool { return a.client == b.client })...)
+	slices.SortFunc(zoned, func(a, b addressClass) int { return a.client.Compare(b.client) })
+	return append(classes, slices.CompactFunc(zoned, func(a, b addressClass) bool { return a.client == b.client })...)
 }

@@ -13,71 +13,72 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// world makes rules that meet often: few names, nested prefixes and ranges, hosts written in many ways.
-type world struct{ *rand.Rand }
+// generator creates random ACLs and queries that often match each other. It uses few names, nested prefixes and ranges,
+// and many spellings of hosts.
+type generator struct{ *rand.Rand }
 
-func pick[T any](w world, of ...T) T { return of[w.IntN(len(of))] }
+func pick[T any](g generator, choices ...T) T { return choices[g.IntN(len(choices))] }
 
-func (w world) addr() netip.Addr {
-	switch w.IntN(8) {
+func (g generator) addr() netip.Addr {
+	switch g.IntN(8) {
 	case 0:
-		return netip.MustParseAddr(fmt.Sprintf("fe80::%d%%%d", w.IntN(3), 1+w.IntN(3)))
+		return netip.MustParseAddr(fmt.Sprintf("fe80::%d%%%d", g.IntN(3), 1+g.IntN(3)))
 	case 1:
-		return netip.MustParseAddr(fmt.Sprintf("fe80::%d", w.IntN(3)))
+		return netip.MustParseAddr(fmt.Sprintf("fe80::%d", g.IntN(3)))
 	case 2, 3:
-		return netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", w.IntN(64)))
+		return netip.MustParseAddr(fmt.Sprintf("2001:db8::%x", g.IntN(64)))
 	}
-	return netip.AddrFrom4([4]byte{10, 0, byte(w.IntN(2)), byte(w.IntN(64))})
+	return netip.AddrFrom4([4]byte{10, 0, byte(g.IntN(2)), byte(g.IntN(64))})
 }
 
-func (w world) host() string {
-	a := w.addr()
-	switch w.IntN(10) {
+func (g generator) host() string {
+	a := g.addr()
+	switch g.IntN(10) {
 	case 0:
-		if w.IntN(4) == 0 {
+		if g.IntN(4) == 0 {
 			return "*"
 		}
-		return pick(w, "badhost", "10.0.0.*", "bad/8", "::ffff:10.0.0.0/104", "2001:db8::1")
+		return pick(g, "badhost", "10.0.0.*", "bad/8", "::ffff:10.0.0.0/104", "2001:db8::1")
 	case 1, 2, 3, 4, 5:
 		return acl.HostText(a)
 	}
 	plain := a.WithZone("")
-	return netip.PrefixFrom(plain, max(plain.BitLen()-w.IntN(8), 0)).String()
+	return netip.PrefixFrom(plain, max(plain.BitLen()-g.IntN(8), 0)).String()
 }
 
-func (w world) rule() acl.Binding {
+func (g generator) binding() acl.Binding {
 	return acl.Binding{
-		Pattern:   acl.Pattern{Type: pick(w, acl.Topic, acl.Topic, acl.Group), Name: pick(w, "a", "ab", "abc", "b", "*"), Kind: pick(w, acl.Literal, acl.Prefixed)},
-		Principal: pick(w, "User:a", "User:b", "User:*"), Host: w.host(),
-		Operation: pick(w, acl.All, acl.Read, acl.Write, acl.Describe), Permission: pick(w, acl.Allow, acl.Allow, acl.Deny),
+		Pattern:   acl.Pattern{Type: pick(g, acl.Topic, acl.Topic, acl.Group), Name: pick(g, "a", "ab", "abc", "b", "*"), Kind: pick(g, acl.Literal, acl.Prefixed)},
+		Principal: pick(g, "User:a", "User:b", "User:*"), Host: g.host(),
+		Operation: pick(g, acl.All, acl.Read, acl.Write, acl.Describe), Permission: pick(g, acl.Allow, acl.Allow, acl.Deny),
 	}
 }
 
-func (w world) policy(n int) *Policy {
-	p := &Policy{AllowEveryone: w.IntN(4) == 0}
+func (g generator) policy(n int) *Policy {
+	p := &Policy{AllowEveryone: g.IntN(4) == 0}
 	seen := map[acl.Binding]bool{}
 	for range n {
-		if b := w.rule(); !seen[b] {
+		if b := g.binding(); !seen[b] {
 			seen[b] = true
 			p.Rules = append(p.Rules, b)
 		}
 	}
-	if w.IntN(4) == 0 {
-		p.SuperUsers = map[string]struct{}{pick(w, "User:a", "User:z"): {}}
+	if g.IntN(4) == 0 {
+		p.SuperUsers = map[string]struct{}{pick(g, "User:a", "User:z"): {}}
 	}
 	return p
 }
 
-func (w world) query() acl.Query {
+func (g generator) query() acl.Query {
 	q := acl.Query{
-		Principal: pick(w, "User:a", "User:b", "User:c", "User:z"), Client: w.addr(), Type: pick(w, acl.Topic, acl.Group),
-		Name: pick(w, "a", "ab", "abc", "abd", "b", "bb", "ax", "q"),
+		Principal: pick(g, "User:a", "User:b", "User:c", "User:z"), Client: g.addr(), Type: pick(g, acl.Topic, acl.Group),
+		Name: pick(g, "a", "ab", "abc", "abd", "b", "bb", "ax", "q"),
 	}
-	q.Operation = pick(w, acl.CheckedOperations(q.Type)...)
+	q.Operation = pick(g, acl.CheckedOperations(q.Type)...)
 	return q
 }
 
-func inside(ranges []Range, a netip.Addr) bool { return within(ranges, a.WithZone("")) }
+func containsClient(ranges []Range, a netip.Addr) bool { return rangesContain(ranges, a.WithZone("")) }
 
 func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 	t.Parallel()
@@ -86,16 +87,16 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 		worlds = 4 // it is one goroutine's arithmetic
 	}
 	for seed := range worlds {
-		w := world{rand.New(rand.NewPCG(seed, 2))}
-		a, b := w.policy(1+w.IntN(30)), w.policy(1+w.IntN(30))
-		if seed%3 == 0 { // a planted change
-			b = &Policy{Rules: append(slices.Clone(a.Rules), w.rule()), SuperUsers: a.SuperUsers, AllowEveryone: a.AllowEveryone}
+		g := generator{rand.New(rand.NewPCG(seed, 2))}
+		a, b := g.policy(1+g.IntN(30)), g.policy(1+g.IntN(30))
+		if seed%3 == 0 { // b is a with one more ACL
+			b = &Policy{Rules: append(slices.Clone(a.Rules), g.binding()), SuperUsers: a.SuperUsers, AllowEveryone: a.AllowEveryone}
 		}
 		changes, err := Diff(a, b, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, after, both := a.Authorizer(), b.Authorizer(), newBook(a, b)
+		before, after, both := a.Authorizer(), b.Authorizer(), newPatternIndex(a, b)
 		for _, c := range changes {
 			if c.Resource.Name == AtLeastOne {
 				was, is := before.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic), after.AuthorizeByType(c.Principal, c.Witness, acl.Write, acl.Topic)
@@ -112,25 +113,26 @@ func TestDiffFindsEveryDecisionThatChanges(t *testing.T) {
 			}
 		}
 		for range 1000 {
-			q := w.query()
+			q := g.query()
 			was, is := before.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic), after.AuthorizeByType(q.Principal, q.Client, acl.Write, acl.Topic)
 			if was != is && !slices.ContainsFunc(changes, func(c Change) bool {
-				return c.Resource.Name == AtLeastOne && (c.Principal == q.Principal || c.Principal == SomebodyElse) && inside(c.Ranges, q.Client) && is == (len(c.Allowed) == 1)
+				return c.Resource.Name == AtLeastOne && (c.Principal == q.Principal || c.Principal == SomebodyElse) && containsClient(c.Ranges, q.Client) && is == (len(c.Allowed) == 1)
 			}) {
 				t.Fatalf("seed %d: whether %s may write to a topic from %s changes, which is in none of %d changes\na: %v\nb: %v", seed, q.Principal, q.Client, len(changes), a.Rules, b.Rules)
 			}
 			if before.Authorize(q) == after.Authorize(q) {
 				continue
 			}
-			if !slices.ContainsFunc(changes, func(c Change) bool { return tells(c, q, both) }) {
+			if !slices.ContainsFunc(changes, func(c Change) bool { return changeCoversQuery(c, q, both) }) {
 				t.Fatalf("seed %d: the decision about %+v changes, which is in none of %d changes\na: %v\nb: %v", seed, q, len(changes), a.Rules, b.Rules)
 			}
 		}
 	}
 }
 
-// With allow.everyone.if.no.acl.found a topic that no rule is about may be written to, but is not one that Kafka finds.
-func TestDiffTellsOfIdempotentProducersWhoseTopicsStayTheSame(t *testing.T) {
+// With allow.everyone.if.no.acl.found, a topic without ACLs is writable. But Kafka does not find such a topic when it
+// checks whether an idempotent producer may write to any topic.
+func TestDiffReportsIdempotentProducersEvenIfNoTopicDecisionChanges(t *testing.T) {
 	t.Parallel()
 	rule := func(topic, principal string, permission acl.Permission) acl.Binding {
 		return acl.Binding{
@@ -150,25 +152,25 @@ func TestDiffTellsOfIdempotentProducersWhoseTopicsStayTheSame(t *testing.T) {
 	}
 }
 
-// tells whether a change is about a query.
-func tells(c Change, q acl.Query, b *book) bool {
+// changeCoversQuery reports whether a change includes the decision on q.
+func changeCoversQuery(c Change, q acl.Query, index *patternIndex) bool {
 	ops := append(slices.Clone(c.Allowed), c.Denied...)
-	if c.Resource.Name == AtLeastOne || c.Resource.Type != q.Type || !slices.Contains(ops, q.Operation) || !inside(c.Ranges, q.Client) {
+	if c.Resource.Name == AtLeastOne || c.Resource.Type != q.Type || !slices.Contains(ops, q.Operation) || !containsClient(c.Ranges, q.Client) {
 		return false
 	}
-	who := c.Principal == q.Principal || c.Principal == SomebodyElse
-	name := c.Resource.Name == q.Name
-	if c.Resource.Others != "" && slices.Equal(b.covering(q.Type, q.Name), b.covering(q.Type, c.Resource.Name)) {
-		name = true
+	principalMatches := c.Principal == q.Principal || c.Principal == SomebodyElse
+	nameMatches := c.Resource.Name == q.Name
+	if c.Resource.Others != "" && slices.Equal(index.coveringPatterns(q.Type, q.Name), index.coveringPatterns(q.Type, c.Resource.Name)) {
+		nameMatches = true
 	}
-	return who && name
+	return principalMatches && nameMatches
 }
 
-func TestTheSameRulesAndFoldedOnesDiffInNothing(t *testing.T) {
+func TestDiffIsEmptyForIdenticalAndForFoldedACLs(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
-		w := world{rand.New(rand.NewPCG(seed, 3))}
-		p := w.policy(1 + w.IntN(60))
+		g := generator{rand.New(rand.NewPCG(seed, 3))}
+		p := g.policy(1 + g.IntN(60))
 		folded, proof, err := Fold(p.Rules, nil)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -176,8 +178,8 @@ func TestTheSameRulesAndFoldedOnesDiffInNothing(t *testing.T) {
 		if len(folded) > len(p.Rules) || proof.Groups == 0 || proof.Addresses < 2*proof.Groups {
 			t.Fatalf("seed %d: Fold of %d rules = %d rules, %+v", seed, len(p.Rules), len(folded), proof)
 		}
-		for _, rules := range [][]acl.Binding{p.Rules, folded} {
-			changes, err := Diff(p, &Policy{rules, p.SuperUsers, p.AllowEveryone}, nil)
+		for _, acls := range [][]acl.Binding{p.Rules, folded} {
+			changes, err := Diff(p, &Policy{acls, p.SuperUsers, p.AllowEveryone}, nil)
 			if err != nil || len(changes) > 0 {
 				t.Fatalf("seed %d: Diff = %+v, %v, want none\n%v\n%v", seed, changes, err, p.Rules, folded)
 			}
@@ -188,11 +190,11 @@ func TestTheSameRulesAndFoldedOnesDiffInNothing(t *testing.T) {
 func TestFoldIsUndoneByExpand(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
-		w := world{rand.New(rand.NewPCG(seed, 4))}
+		g := generator{rand.New(rand.NewPCG(seed, 4))}
 		p := &Policy{}
-		for range 1 + w.IntN(60) {
-			b := w.rule()
-			b.Host = acl.HostText(w.addr())
+		for range 1 + g.IntN(60) {
+			b := g.binding()
+			b.Host = acl.HostText(g.addr())
 			p.Rules = append(p.Rules, b)
 		}
 		folded, _, err := Fold(p.Rules, nil)
@@ -221,7 +223,7 @@ func TestFoldIsUndoneByExpand(t *testing.T) {
 	}
 }
 
-func TestExpandRefusesWhatWouldBeTooManyOrDifferent(t *testing.T) {
+func TestExpandRejectsOversizedScopedAndInvalidRanges(t *testing.T) {
 	t.Parallel()
 	rule := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:a", Operation: acl.Read, Permission: acl.Allow}
 	for host, want := range map[string]string{
@@ -241,7 +243,7 @@ func TestExpandRefusesWhatWouldBeTooManyOrDifferent(t *testing.T) {
 	}
 }
 
-func TestFiftyHostsFoldToTheFewestRangesThatAreExactlyThem(t *testing.T) {
+func TestHostsFoldToTheFewestEquivalentRanges(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ hosts, want string }{
 		{"10.0.0.0 10.0.0.1 10.0.0.2 10.0.0.3", "10.0.0.0/30"},
@@ -251,14 +253,14 @@ func TestFiftyHostsFoldToTheFewestRangesThatAreExactlyThem(t *testing.T) {
 		{"10.0.0.5/24 10.0.1.0/24", "10.0.0.0/23"},
 		{"10.0.0.5 10.0.0.0/24", "10.0.0.0/24"},
 		{"2001:db8:0:0:0:0:0:0 2001:db8:0:0:0:0:0:1", "2001:db8::/127"},
-		{"2001:db8::1", "2001:db8::1"}, // matches nobody, and stays
+		{"2001:db8::1", "2001:db8::1"}, // matches no client, and is kept
 		{"fe80:0:0:0:0:0:0:0%1 fe80:0:0:0:0:0:0:1%1", "fe80:0:0:0:0:0:0:0%1 fe80:0:0:0:0:0:0:1%1"},
 		{"fe80:0:0:0:0:0:0:0%1 fe80::/64", "fe80::/64"},
 		{"* 10.0.0.1 10.0.0.0/8", "*"},
 		{"0.0.0.0/1 128.0.0.0/1", "0.0.0.0/0"},
 		{"255.255.255.255 255.255.255.254", "255.255.255.254/31"},
 	} {
-		if got := strings.Join(fold(strings.Fields(test.hosts)), " "); got != test.want {
+		if got := strings.Join(foldHosts(strings.Fields(test.hosts)), " "); got != test.want {
 			t.Errorf("fold(%s) = %s, want %s", test.hosts, got, test.want)
 		}
 	}
@@ -267,30 +269,30 @@ func TestFiftyHostsFoldToTheFewestRangesThatAreExactlyThem(t *testing.T) {
 func TestCellsOfAMatrixAgreeWithTheAuthorizer(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(40) {
-		w := world{rand.New(rand.NewPCG(seed, 5))}
-		p := w.policy(1 + w.IntN(40))
+		g := generator{rand.New(rand.NewPCG(seed, 5))}
+		p := g.policy(1 + g.IntN(40))
 		a := p.Authorizer()
 		for range 20 {
-			q := w.query()
+			q := g.query()
 			cells, err := Matrix(p, Want{Principal: q.Principal, Type: q.Type, Name: q.Name})
 			if err != nil {
 				t.Fatal(err)
 			}
 			if q.Client.Zone() != "" {
-				continue // ranges have no zones; a cell of its own has
+				continue // a Range has no zone, so it cannot identify the cell of a zoned client
 			}
 			var got bool
 			for _, c := range cells {
-				got = got || inside(c.Ranges, q.Client) && c.Witness.Zone() == "" && slices.Contains(c.Allowed, q.Operation)
+				got = got || containsClient(c.Ranges, q.Client) && c.Witness.Zone() == "" && slices.Contains(c.Allowed, q.Operation)
 			}
-			if want := a.Authorize(q); got != want && !hasZones(q.Client) {
+			if want := a.Authorize(q); got != want && !isScoped(q.Client) {
 				t.Fatalf("seed %d: the matrix says %t of %+v, the authorizer %t\n%v\n%+v", seed, got, q, want, p.Rules, cells)
 			}
 		}
 	}
 }
 
-func TestLintSaysWhatToWriteInstead(t *testing.T) {
+func TestLintSuggestsAReplacementHost(t *testing.T) {
 	t.Parallel()
 	for host, want := range map[string]string{
 		"2001:db8::1":            "host-spelling: 2001:db8::1/128 or 2001:db8:0:0:0:0:0:1",
@@ -334,7 +336,7 @@ func TestLintSaysWhatToWriteInstead(t *testing.T) {
 	}
 }
 
-func TestLintFindsRulesWithoutEffect(t *testing.T) {
+func TestLintFindsACLsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	rule := func(text string) acl.Binding {
 		f := strings.Fields(text) // permission principal operation kind name host
@@ -344,9 +346,10 @@ func TestLintFindsRulesWithoutEffect(t *testing.T) {
 		b.Kind, _ = acl.ParsePatternType(f[3])
 		return b
 	}
-	for _, test := range []struct{ rules, want string }{
+	for _, test := range []struct{ acls, want string }{
 		{"allow User:a read literal t 10.0.0.0/24; deny User:a all literal t 10.0.0.0/8", "0 hidden"},
-		{"allow User:a read literal t 10.0.0.0/24; deny User:a read literal t 10.0.0.0/8", "0 cancelled"}, // DESCRIBE is left
+		// the implied DESCRIBE is still allowed
+		{"allow User:a read literal t 10.0.0.0/24; deny User:a read literal t 10.0.0.0/8", "0 cancelled"},
 		{"allow User:a read literal t 10.0.0.0/24; deny User:a read literal t *; deny User:a describe literal t *", "0 hidden"},
 		{"allow User:a read literal t 10.0.0.0/24; deny User:* all prefixed t *", "0 hidden"},
 		{"allow User:a read literal t 10.0.0.0/24; deny User:b all prefixed t *", ""},
@@ -375,28 +378,27 @@ func TestLintFindsRulesWithoutEffect(t *testing.T) {
 		{"allow Group:a read literal t *", "0 principal"},
 		{"allow User:a* read literal t *", "0 principal"},
 	} {
-		var rules []acl.Binding
-		for text := range strings.SplitSeq(test.rules, ";") {
-			rules = append(rules, rule(text))
+		var acls []acl.Binding
+		for text := range strings.SplitSeq(test.acls, ";") {
+			acls = append(acls, rule(text))
 		}
 		var got []string
-		for _, f := range Lint(rules, false, nil) {
+		for _, f := range Lint(acls, false, nil) {
 			got = append(got, fmt.Sprintf("%d %s", f.Rule, f.Code))
 		}
 		if strings.Join(got, "; ") != test.want {
-			t.Errorf("Lint(%s) = %q, want %q", test.rules, got, test.want)
+			t.Errorf("Lint(%s) = %q, want %q", test.acls, got, test.want)
 		}
 	}
 }
 
-// A rule that lint calls without effect can go, and no decision changes.
-func TestWhatLintCallsWithoutEffectHasNone(t *testing.T) {
+func TestRemovingAnACLThatLintFindsRedundantChangesNoDecision(t *testing.T) {
 	t.Parallel()
 	found := 0
 	for seed := range uint64(80) {
-		w := world{rand.New(rand.NewPCG(seed, 6))}
-		p := w.policy(1 + w.IntN(40))
-		p.AllowEveryone = false // there, that a rule exists is an effect
+		g := generator{rand.New(rand.NewPCG(seed, 6))}
+		p := g.policy(1 + g.IntN(40))
+		p.AllowEveryone = false // with AllowEveryone, the mere existence of an ACL has an effect
 		for _, f := range Lint(p.Rules, true, nil) {
 			if f.Code != Hidden && f.Code != NoEffect && f.Code != Duplicate {
 				continue
@@ -414,21 +416,21 @@ func TestWhatLintCallsWithoutEffectHasNone(t *testing.T) {
 	}
 }
 
-func TestAHundredThousandRulesTakeSeconds(t *testing.T) {
+func TestLintFoldAndDiffHandleAHundredThousandACLs(t *testing.T) {
 	if testing.Short() || testenv.Race {
 		t.Skip("100,000 rules take seconds, and with the race detector a minute")
 	}
-	var rules []acl.Binding
+	var acls []acl.Binding
 	for i := range 100_000 {
-		rules = append(rules, acl.Binding{
+		acls = append(acls, acl.Binding{
 			Pattern:   acl.Pattern{Type: acl.Topic, Name: fmt.Sprintf("topic-%d", i/50), Kind: acl.Literal},
 			Principal: fmt.Sprintf("User:u%d", i/100), Host: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255), Operation: acl.Read, Permission: acl.Allow,
 		})
 	}
 	for name, do := range map[string]func() error{
-		"lint": func() error { Lint(rules, true, nil); return nil },
-		"fold": func() error { _, _, err := Fold(rules, nil); return err },
-		"diff": func() error { _, err := Diff(&Policy{}, &Policy{Rules: rules}, nil); return err },
+		"lint": func() error { Lint(acls, true, nil); return nil },
+		"fold": func() error { _, _, err := Fold(acls, nil); return err },
+		"diff": func() error { _, err := Diff(&Policy{}, &Policy{Rules: acls}, nil); return err },
 	} {
 		start := time.Now()
 		if err := do(); err != nil {

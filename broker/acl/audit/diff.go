@@ -10,16 +10,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/aclneeds"
 )
 
-// Change is a group of decisions that are not the same under two policies.
+// Change describes the decisions for one principal and resource that differ between two policies. They differ in the
+// same way for all addresses in Ranges.
 type Change struct {
-	Principal string // [SomebodyElse] for all that no rule about the resource names
+	Principal string // [SomebodyElse] represents all principals without an ACL on the resource
 	Resource  Resource
 	Ranges    []Range
-	Witness   netip.Addr      // one address of the ranges
+	Witness   netip.Addr      // a sample client address from Ranges
 	Allowed   []acl.Operation // denied before, allowed now
 	Denied    []acl.Operation // allowed before, denied now
-	Before    acl.Reason      // of the first of those operations, from the witness; none of [AtLeastOne]
-	After     acl.Reason
+	// Before and After are the reasons for the old and the new decision on the first operation of Allowed, or else of
+	// Denied, from the address Witness. They are zero for an [AtLeastOne] change.
+	Before acl.Reason
+	After  acl.Reason
 }
 
 // ErrTooMany reports that a matrix or a comparison exceeds a limit.
@@ -27,125 +30,133 @@ var ErrTooMany = errors.New("the ACLs exceed the limit of 1,000,000 rows or 50,0
 
 // Limits of a comparison or a matrix, as [ErrTooMany] states them.
 const (
-	mostRows      = 1_000_000
-	mostDecisions = 50_000_000
+	maxRows      = 1_000_000
+	maxDecisions = 50_000_000
 )
 
-// Diff lists the decisions that change from a to b, all of them: a rule that is written anew but decides the same is no change.
-// Those about no topic but [AtLeastOne] come last.
-// tell, if not nil, hears how many of how many resources are done.
-func Diff(a, b *Policy, tell func(done, of int)) ([]Change, error) {
-	d := differ{book: newBook(a, b), a: a, b: b, before: a.Authorizer(), after: b.Authorizer(), touched: touched(a, b)}
-	d.defaults = a.AllowEveryone != b.AllowEveryone
-	d.stricter = a.AllowEveryone || b.AllowEveryone
-	for who := range maps.Keys(a.SuperUsers) {
-		if _, still := b.SuperUsers[who]; !still {
-			d.supers = append(d.supers, who)
+// Diff returns all decisions that change when policy a is replaced by policy b. An ACL that is rewritten but gives the
+// same decisions is not a change. The changes for [AtLeastOne] come last. If progress is not nil, it is called
+// periodically with the number of resources done and their total.
+func Diff(a, b *Policy, progress func(done, total int)) ([]Change, error) {
+	d := differ{patternIndex: newPatternIndex(a, b), oldPolicy: a, newPolicy: b, before: a.Authorizer(), after: b.Authorizer(), changedACLs: findChangedACLs(a, b)}
+	d.allowEveryoneChanged = a.AllowEveryone != b.AllowEveryone
+	d.usesAllowEveryone = a.AllowEveryone || b.AllowEveryone
+	for principal := range maps.Keys(a.SuperUsers) {
+		if _, inB := b.SuperUsers[principal]; !inB {
+			d.changedSuperUsers = append(d.changedSuperUsers, principal)
 		}
 	}
-	for who := range maps.Keys(b.SuperUsers) {
-		if _, before := a.SuperUsers[who]; !before {
-			d.supers = append(d.supers, who)
+	for principal := range maps.Keys(b.SuperUsers) {
+		if _, inA := a.SuperUsers[principal]; !inA {
+			d.changedSuperUsers = append(d.changedSuperUsers, principal)
 		}
 	}
-	resources := d.book.resources()
+	resources := d.patternIndex.representativeResources()
 	for i, r := range resources {
-		if tell != nil && i%progressStep == 0 {
-			tell(i, len(resources))
+		if progress != nil && i%progressStep == 0 {
+			progress(i, len(resources))
 		}
-		patterns := d.book.covering(r.Type, r.Name)
-		for _, who := range d.principals(patterns) {
-			if err := d.compare(r, patterns, who); err != nil {
+		patterns := d.patternIndex.coveringPatterns(r.Type, r.Name)
+		for _, principal := range d.affectedPrincipals(patterns) {
+			if err := d.compare(r, patterns, principal); err != nil {
 				return nil, err
 			}
 		}
 	}
-	if err := d.anyTopic(); err != nil {
+	if err := d.compareAnyTopic(); err != nil {
 		return nil, err
 	}
 	return d.changes, nil
 }
 
-// differ is a comparison under way.
+// differ holds the state of one call of [Diff].
 type differ struct {
-	book          *book
-	a, b          *Policy
-	before, after *acl.Authorizer
-	touched       map[acl.Pattern]map[string]struct{} // whose rules differ, by pattern
-	defaults      bool                                // allow.everyone differs
-	stricter      bool                                // allow.everyone is on: a rule for one may deny all others
-	supers        []string                            // who is a super user in one only
-	work          int
-	changes       []Change
+	patternIndex         *patternIndex
+	oldPolicy, newPolicy *Policy
+	before, after        *acl.Authorizer
+	// changedACLs holds, by pattern, the principals whose ACLs differ between the policies.
+	changedACLs map[acl.Pattern]map[string]struct{}
+	// allowEveryoneChanged is true if allow.everyone.if.no.acl.found differs between the policies.
+	allowEveryoneChanged bool
+	// usesAllowEveryone is true if either policy sets allow.everyone.if.no.acl.found. An ACL for one principal can then
+	// deny all others.
+	usesAllowEveryone bool
+	// changedSuperUsers holds the principals that are super users in only one of the policies.
+	changedSuperUsers []string
+	// evaluations counts the work done so far, which maxDecisions limits.
+	evaluations int
+	changes     []Change
 }
 
-// touched tells where the rules differ.
-func touched(a, b *Policy) map[acl.Pattern]map[string]struct{} {
-	side := make(map[acl.Binding]uint8, len(a.Rules))
-	for _, r := range a.Rules {
-		side[r] |= 1
+// findChangedACLs returns, by pattern, the principals that have an ACL in only one of the two policies.
+func findChangedACLs(a, b *Policy) map[acl.Pattern]map[string]struct{} {
+	sides := make(map[acl.Binding]uint8, len(a.Rules))
+	for _, binding := range a.Rules {
+		sides[binding] |= 1
 	}
-	for _, r := range b.Rules {
-		side[r] |= 2
+	for _, binding := range b.Rules {
+		sides[binding] |= 2
 	}
 	differing := map[acl.Pattern]map[string]struct{}{}
-	for r, s := range side {
-		if s == 3 {
+	for binding, s := range sides {
+		if s == 3 { // in both policies
 			continue
 		}
-		if differing[r.Pattern] == nil {
-			differing[r.Pattern] = map[string]struct{}{}
+		if differing[binding.Pattern] == nil {
+			differing[binding.Pattern] = map[string]struct{}{}
 		}
-		differing[r.Pattern][r.Principal] = struct{}{}
+		differing[binding.Pattern][binding.Principal] = struct{}{}
 	}
 	return differing
 }
 
-// principals lists whose decisions about a resource may differ.
-func (d *differ) principals(patterns []acl.Pattern) []string {
-	if d.defaults {
-		return slices.Compact(slices.Sorted(slices.Values(append(d.book.principals(patterns), d.supers...))))
+// affectedPrincipals returns the sorted principals whose decisions may differ on a resource that the patterns cover.
+func (d *differ) affectedPrincipals(patterns []acl.Pattern) []string {
+	if d.allowEveryoneChanged {
+		return slices.Compact(slices.Sorted(slices.Values(append(d.patternIndex.principals(patterns), d.changedSuperUsers...))))
 	}
 	set := map[string]struct{}{}
-	all := false
+	affectsAll := false
 	for _, p := range patterns {
-		for who := range d.touched[p] {
-			set[who] = struct{}{}
-			all = all || who == acl.Everybody || d.stricter
+		for principal := range d.changedACLs[p] {
+			set[principal] = struct{}{}
+			affectsAll = affectsAll || principal == acl.Everybody || d.usesAllowEveryone
 		}
 	}
-	if all {
-		for _, who := range d.book.principals(patterns) {
-			set[who] = struct{}{}
+	if affectsAll {
+		for _, principal := range d.patternIndex.principals(patterns) {
+			set[principal] = struct{}{}
 		}
 	}
-	for _, who := range d.supers {
-		set[who] = struct{}{}
+	for _, principal := range d.changedSuperUsers {
+		set[principal] = struct{}{}
 	}
 	delete(set, acl.Everybody)
 	return slices.Sorted(maps.Keys(set))
 }
 
-func (d *differ) compare(r Resource, patterns []acl.Pattern, who string) error {
+// compare evaluates a principal's access to r from every address under both policies. It records one change for each
+// distinct combination of gained and lost operations. patterns are the patterns that cover r.
+func (d *differ) compare(r Resource, patterns []acl.Pattern, principal string) error {
 	type key struct{ allowed, denied int32 }
 	var order []key
 	found := map[key]*Change{}
-	all := classes(d.book.hosts(patterns, who))
-	if d.work += len(all); d.work > mostDecisions || len(d.changes) > mostRows {
+	classes := partitionAddresses(d.patternIndex.hosts(patterns, principal))
+	if d.evaluations += len(classes); d.evaluations > maxDecisions || len(d.changes) > maxRows {
 		return ErrTooMany
 	}
-	for _, c := range all {
-		before := allowedBits(d.before, who, c.client, r)
-		after := allowedBits(d.after, who, c.client, r)
+	for _, c := range classes {
+		before := allowedBits(d.before, principal, c.client, r)
+		after := allowedBits(d.after, principal, c.client, r)
 		k := key{after &^ before, before &^ after}
 		if before == after {
 			continue
 		}
 		change := found[k]
 		if change == nil {
-			change = &Change{Principal: who, Resource: r, Witness: c.client, Allowed: operations(r.Type, k.allowed), Denied: operations(r.Type, k.denied)}
+			change = &Change{Principal: principal, Resource: r, Witness: c.client, Allowed: operationsFromBits(r.Type, k.allowed), Denied: operationsFromBits(r.Type, k.denied)}
 			op := append(slices.Clone(change.Allowed), change.Denied...)[0]
-			q := acl.Query{Principal: who, Client: c.client, Operation: op, Type: r.Type, Name: r.Name}
+			q := acl.Query{Principal: principal, Client: c.client, Operation: op, Type: r.Type, Name: r.Name}
 			change.Before, change.After = d.before.Reason(q), d.after.Reason(q)
 			found[k] = change
 			order = append(order, k)
@@ -153,29 +164,30 @@ func (d *differ) compare(r Resource, patterns []acl.Pattern, who string) error {
 		change.Ranges = append(change.Ranges, c.Range)
 	}
 	for _, k := range order {
-		found[k].Ranges = clients(found[k].Ranges)
+		found[k].Ranges = mergeClientRanges(found[k].Ranges)
 		d.changes = append(d.changes, *found[k])
 	}
 	return nil
 }
 
-// allowedBits is the bit field of the checked operations that a client has on a resource.
-func allowedBits(a *acl.Authorizer, who string, client netip.Addr, r Resource) (bits int32) {
+// allowedBits returns the [acl.CheckedOperations] that a principal may perform on r from a client address, as a bit
+// field indexed by operation code.
+func allowedBits(a *acl.Authorizer, principal string, client netip.Addr, r Resource) (bits int32) {
 	for _, code := range aclneeds.Operations(int8(r.Type)) {
-		if a.Authorize(acl.Query{Principal: who, Client: client, Operation: acl.Operation(code), Type: r.Type, Name: r.Name}) {
+		if a.Authorize(acl.Query{Principal: principal, Client: client, Operation: acl.Operation(code), Type: r.Type, Name: r.Name}) {
 			bits |= 1 << code
 		}
 	}
 	return bits
 }
 
-// operations lists those of a bit field.
-func operations(t acl.ResourceType, bits int32) []acl.Operation {
-	var all []acl.Operation
+// operationsFromBits returns the [acl.CheckedOperations] of type t whose bits are set.
+func operationsFromBits(t acl.ResourceType, bits int32) []acl.Operation {
+	var ops []acl.Operation
 	for _, op := range acl.CheckedOperations(t) {
 		if bits&(1<<op) != 0 {
-			all = append(all, op)
+			ops = append(ops, op)
 		}
 	}
-	return all
+	return ops
 }

@@ -1,7 +1,9 @@
-// Package audit answers questions about whole sets of rules: which decisions a change of them changes, what is allowed from
-// where, which rules can never do what they seem to, and how to write the same with fewer or with older hosts.
+// Package audit analyzes whole sets of ACLs. [Diff] finds the decisions that a change of ACLs affects, [Matrix] lists
+// what is allowed from which addresses, and [Lint] finds ACLs that cannot work as they seem to. [Fold] merges hosts
+// into CIDR ranges, and [Expand] replaces ranges with exact hosts for older clusters.
 //
-// Everything rests on classes. The hosts of rules cut the addresses of each family into ranges within which every decision is the
-// same, and the patterns of rules cut names likewise, so that one address a range and one name a class stand for all. Whatever
-// is concluded from classes is decided by [acl.Authorizer] itself, never by a second opinion of this package.
+// The analysis uses equivalence classes. The hosts of the ACLs split each address family into ranges within which all
+// decisions are the same, and the patterns split the resource names in the same way. It is therefore enough to evaluate
+// one address and one name from each class. These decisions are always made by [acl.Authorizer], not by a second
+// implementation in this package.
 package audit

@@ -6,100 +6,107 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// evaluator finds what principals may do to resources from every address.
+// evaluator computes the operations that principals may perform on resources, from every address.
 type evaluator struct {
 	MatrixOptions
 
-	book       *book
-	authorizer *acl.Authorizer
-	before44   *acl.Authorizer // nil unless it is wanted and can differ
-	work       int
+	patternIndex *patternIndex
+	authorizer   *acl.Authorizer
+	// before44 decides as Kafka before 4.4 does. It is nil unless the option Before44 is set and some ACL has a valid
+	// CIDR host.
+	before44 *acl.Authorizer
+	// evaluations counts the address classes evaluated so far, which maxDecisions limits.
+	evaluations int
 }
 
 func newEvaluator(p *Policy, o MatrixOptions) *evaluator {
-	e := &evaluator{MatrixOptions: o, book: newBook(p), authorizer: p.Authorizer()}
+	e := &evaluator{MatrixOptions: o, patternIndex: newPatternIndex(p), authorizer: p.Authorizer()}
 	if o.Before44 && slices.ContainsFunc(p.Rules, acl.Binding.HasRange) {
-		e.before44 = p.before44().Authorizer()
+		e.before44 = p.withoutCIDRMatching().Authorizer()
 	}
 	return e
 }
 
-// before44 is the policy as Kafka before 4.4 evaluates it.
-func (p *Policy) before44() *Policy {
+// withoutCIDRMatching returns a copy of the policy that gives the decisions of Kafka before 4.4.
+func (p *Policy) withoutCIDRMatching() *Policy {
 	earlier := *p
 	earlier.Rules = acl.WithoutCIDRMatching(p.Rules)
 	return &earlier
 }
 
-// resources lists the selected resources.
-func (e *evaluator) resources() []Resource {
+// selectedResources returns the resources that the options select.
+func (e *evaluator) selectedResources() []Resource {
 	if e.Name != "" {
 		return []Resource{{Type: e.Type, Name: e.Name}}
 	}
-	return slices.DeleteFunc(e.book.resources(), func(r Resource) bool { return e.Type != acl.UnknownResource && e.Type != r.Type })
+	return slices.DeleteFunc(e.patternIndex.representativeResources(), func(r Resource) bool { return e.Type != acl.UnknownResource && e.Type != r.Type })
 }
 
-// pairs is a lower bound of the pairs of a resource and a principal with ACLs for it.
-func (e *evaluator) pairs(resources []Resource) (n int) {
+// minPairCount returns a lower bound on the number of pairs of a resource and a principal that has ACLs on it.
+func (e *evaluator) minPairCount(resources []Resource) (n int) {
 	for _, r := range resources {
-		most := 0
-		for _, p := range e.book.covering(r.Type, r.Name) {
-			most = max(most, len(e.book.rules[p])-1) // one may be User:*
+		principals := 0
+		for _, p := range e.patternIndex.coveringPatterns(r.Type, r.Name) {
+			principals = max(principals, len(e.patternIndex.hostsByPattern[p])-1) // one principal may be User:*
 		}
-		n += most
+		n += principals
 	}
 	return n
 }
 
-func (e *evaluator) progress(done, of int) {
+func (e *evaluator) reportProgress(done, total int) {
 	if e.Progress != nil && done%progressStep == 0 {
-		e.Progress(done, of)
+		e.Progress(done, total)
 	}
 }
 
-// answer is the operations allowed from one class of addresses, as bit fields.
-type answer struct {
-	class
+// classResult holds the operations that are allowed from one address class, as bit fields. allowed is the result on
+// Kafka 4.4, and before44 the result on earlier releases. The two are equal if the evaluator has no before44
+// authorizer.
+type classResult struct {
+	addressClass
 
 	allowed, before44 int32
 }
 
-func (a answer) now() int32     { return a.allowed }
-func (a answer) earlier() int32 { return a.before44 }
-func (a answer) differs() bool  { return a.allowed != a.before44 }
+func (r classResult) allowedNow() int32      { return r.allowed }
+func (r classResult) allowedBefore44() int32 { return r.before44 }
+func (r classResult) differs() bool          { return r.allowed != r.before44 }
 
-// answers evaluates a principal on a resource from all addresses; patterns are those that cover the resource.
-func (e *evaluator) answers(r Resource, patterns []acl.Pattern, who string) ([]answer, error) {
-	all := classes(e.book.hosts(patterns, who))
-	if e.work += len(all); e.work > mostDecisions {
+// evaluate returns the operations that a principal may perform on r, for each address class. patterns are the patterns
+// that cover r.
+func (e *evaluator) evaluate(r Resource, patterns []acl.Pattern, principal string) ([]classResult, error) {
+	classes := partitionAddresses(e.patternIndex.hosts(patterns, principal))
+	if e.evaluations += len(classes); e.evaluations > maxDecisions {
 		return nil, ErrTooMany
 	}
-	answers := make([]answer, len(all))
-	for i, c := range all {
-		bits := allowedBits(e.authorizer, who, c.client, r)
-		answers[i] = answer{c, bits, bits}
+	results := make([]classResult, len(classes))
+	for i, c := range classes {
+		bits := allowedBits(e.authorizer, principal, c.client, r)
+		results[i] = classResult{c, bits, bits}
 		if e.before44 != nil {
-			answers[i].before44 = allowedBits(e.before44, who, c.client, r)
+			results[i].before44 = allowedBits(e.before44, principal, c.client, r)
 		}
 	}
-	return answers, nil
+	return results, nil
 }
 
-// grants groups addresses by the operations that allowed gives for them.
-func grants(t acl.ResourceType, answers []answer, allowed func(answer) int32) []Grant {
-	var all []Grant
-	for _, same := range groupBy(answers, allowed) {
-		all = append(all, Grant{rangesOf(same), operations(t, allowed(same[0]))})
+// groupIntoGrants returns one Grant for each distinct set of operations in results. The function allowed selects which
+// of a result's bit fields to use.
+func groupIntoGrants(t acl.ResourceType, results []classResult, allowed func(classResult) int32) []Grant {
+	var grants []Grant
+	for _, group := range groupBy(results, allowed) {
+		grants = append(grants, Grant{mergeResultRanges(group), operationsFromBits(t, allowed(group[0]))})
 	}
-	return all
+	return grants
 }
 
-func rangesOf(answers []answer) []Range {
-	ranges := make([]Range, len(answers))
-	for i, a := range answers {
-		ranges[i] = a.Range
+func mergeResultRanges(results []classResult) []Range {
+	ranges := make([]Range, len(results))
+	for i, result := range results {
+		ranges[i] = result.Range
 	}
-	return clients(ranges)
+	return mergeClientRanges(ranges)
 }
 
 // groupBy puts items with equal keys together, in the order in which the keys first appear.
@@ -118,7 +125,8 @@ func groupBy[T any, K comparable](items []T, key func(T) K) [][]T {
 	return groups
 }
 
-// appendKey appends bytes that are equal exactly for equal ranges and operations.
+// appendKey appends an encoding of ranges and ops to key. Two encodings are equal only if the ranges and the operations
+// are.
 func appendKey(key []byte, ranges []Range, ops []acl.Operation) []byte {
 	for _, r := range ranges {
 		key = append(r.Last.AppendTo(append(r.First.AppendTo(key), '-')), ',')

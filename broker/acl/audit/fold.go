@@ -9,94 +9,100 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal/cidr"
 )
 
-// Proof is what an equality was checked with: every address at and next to an end of a host, before and after, for every group of
-// rules that differ in their host only.
+// Proof describes the check that rewritten ACLs match the same clients as the originals. Groups is the number of groups
+// of ACLs that differ only in their host. Addresses is the number of addresses that were checked in all groups: those
+// at and next to the boundaries of the old and the new hosts.
 type Proof struct {
 	Groups    int
 	Addresses int
 }
 
-// group is the rules that differ in their host only.
-type group struct {
-	acl.Binding // without host
+// hostGroup holds the ACLs that differ only in their host.
+type hostGroup struct {
+	acl.Binding // the common fields; Host is empty
 
 	hosts []string
 }
 
-// groups parts rules, in the order in which each group begins.
-func groups(rules []acl.Binding) []*group {
-	var order []*group
-	by := make(map[acl.Binding]*group, len(rules))
-	for _, b := range rules {
+// groupHosts groups the ACLs that differ only in their host. The groups are in order of first appearance.
+func groupHosts(acls []acl.Binding) []*hostGroup {
+	var groups []*hostGroup
+	byKey := make(map[acl.Binding]*hostGroup, len(acls))
+	for _, b := range acls {
 		key := b
 		key.Host = ""
-		g := by[key]
+		g := byKey[key]
 		if g == nil {
-			g = &group{Binding: key}
-			by[key] = g
-			order = append(order, g)
+			g = &hostGroup{Binding: key}
+			byKey[key] = g
+			groups = append(groups, g)
 		}
 		g.hosts = append(g.hosts, b.Host)
 	}
-	return order
+	return groups
 }
 
-// Fold writes rules with the fewest hosts that cover exactly the same addresses, for each group of rules that differ in their
-// host only. A single address stays one if it was, so that nothing is written as a range that was none. Hosts that match nobody
-// stay as they are, and so do exact hosts of scopes with zones: a range would not look at the zone. The proof is of the result.
-func Fold(rules []acl.Binding, tell func(done, of int)) ([]acl.Binding, Proof, error) {
-	return rewrite(rules, tell, fold)
+// Fold rewrites each group of ACLs that differ only in their host with the fewest hosts that cover exactly the same
+// addresses. An exact host that is not merged stays an exact host, and does not become a /32 or /128 range. Hosts that
+// match no client are kept unchanged. Exact link-local and site-local IPv6 hosts are not merged into new ranges,
+// because a range would ignore their zone.
+//
+// The returned Proof describes how the result was verified. If progress is not nil, it is called periodically with the
+// number of groups done and their total.
+func Fold(acls []acl.Binding, progress func(done, total int)) ([]acl.Binding, Proof, error) {
+	return rewriteHosts(acls, progress, foldHosts)
 }
 
-func fold(texts []string) []string {
+// foldHosts returns the fewest hosts that match the same clients as texts. See [Fold].
+func foldHosts(texts []string) []string {
 	var ranges []Range
-	var kept []string
+	var unmatchable []string
 	seen := make(map[string]struct{}, len(texts))
-	spelled := map[netip.Addr]struct{}{}
+	exactAddrs := map[netip.Addr]struct{}{}
 	var zoned []netip.Addr
-	everywhere := false
+	hasWildcard := false
 	for _, text := range texts {
-		if _, twice := seen[text]; twice {
+		if _, duplicate := seen[text]; duplicate {
 			continue
 		}
 		seen[text] = struct{}{}
 		switch h := parseHost(text); {
-		case h.kind == everyone:
-			everywhere = true
-		case h.kind == nobody:
-			kept = append(kept, text)
-		case h.kind == exact && hasZones(h.addr):
+		case h.kind == anyHost:
+			hasWildcard = true
+		case h.kind == unmatchableHost:
+			unmatchable = append(unmatchable, text)
+		case h.kind == exactHost && isScoped(h.addr):
 			zoned = append(zoned, h.addr)
 		default:
-			if h.kind == exact {
-				spelled[h.addr] = struct{}{}
+			if h.kind == exactHost {
+				exactAddrs[h.addr] = struct{}{}
 			}
-			ranges = append(ranges, rangeOf(h.prefix))
+			ranges = append(ranges, prefixToRange(h.prefix))
 		}
 	}
-	if everywhere {
-		return append([]string{acl.AnyHost}, kept...)
+	if hasWildcard {
+		return append([]string{acl.AnyHost}, unmatchable...)
 	}
-	ranges = union(ranges)
+	ranges = mergeRanges(ranges)
 	var hosts []string
 	for _, r := range ranges {
 		for _, p := range r.Prefixes() {
 			text := p.String()
-			if _, ok := spelled[p.Addr()]; ok && p.IsSingleIP() {
+			if _, ok := exactAddrs[p.Addr()]; ok && p.IsSingleIP() {
 				text = acl.HostText(p.Addr())
 			}
 			hosts = append(hosts, text)
 		}
 	}
 	for _, a := range zoned {
-		if !within(ranges, a.WithZone("")) {
+		if !rangesContain(ranges, a.WithZone("")) {
 			hosts = append(hosts, acl.HostText(a))
 		}
 	}
-	return append(hosts, kept...)
+	return append(hosts, unmatchable...)
 }
 
-func within(ranges []Range, a netip.Addr) bool {
+func rangesContain(ranges []Range, a netip.Addr) bool {
 	for _, r := range ranges {
 		if r.First.BitLen() == a.BitLen() && r.First.Compare(a) <= 0 && a.Compare(r.Last) <= 0 {
 			return true
@@ -105,12 +111,13 @@ func within(ranges []Range, a netip.Addr) bool {
 	return false
 }
 
-// Expand writes every range as the exact hosts in it, for clusters below 4.4-IV1, which may not be given ranges. It refuses more
-// than limit rules, ranges in scopes with zones (an exact host there has to name the zone) and ranges that cannot be parsed. The
-// proof is of the result.
-func Expand(rules []acl.Binding, limit int, tell func(done, of int)) ([]acl.Binding, Proof, error) {
+// Expand replaces each CIDR range with one exact host for each of its addresses. It is meant for clusters below
+// metadata.version 4.4-IV1, which do not accept ranges. It fails if a range is invalid, or if there would be more than
+// limit ACLs before duplicates are dropped. It also fails for a range with link-local or site-local IPv6 addresses,
+// because an exact host would have to name their zone. The Proof and progress are as for [Fold].
+func Expand(acls []acl.Binding, limit int, progress func(done, total int)) ([]acl.Binding, Proof, error) {
 	total := new(big.Int)
-	for _, b := range rules {
+	for _, b := range acls {
 		n := big.NewInt(1)
 		if acl.IsCIDR(b.Host) {
 			p, err := acl.ParseCIDR(b.Host)
@@ -126,21 +133,22 @@ func Expand(rules []acl.Binding, limit int, tell func(done, of int)) ([]acl.Bind
 			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d ACLs", b, n, b.Host, limit)
 		}
 	}
-	return rewrite(rules, tell, expand)
+	return rewriteHosts(acls, progress, expandHosts)
 }
 
-func expand(texts []string) []string {
+// expandHosts replaces each CIDR range in texts with its addresses, and drops duplicates.
+func expandHosts(texts []string) []string {
 	var hosts []string
 	seen := map[string]struct{}{}
 	add := func(text string) {
-		if _, twice := seen[text]; !twice {
+		if _, duplicate := seen[text]; !duplicate {
 			seen[text] = struct{}{}
 			hosts = append(hosts, text)
 		}
 	}
 	for _, text := range texts {
 		h := parseHost(text)
-		if h.kind != ranged {
+		if h.kind != cidrHost {
 			add(text)
 			continue
 		}
@@ -155,17 +163,18 @@ func expand(texts []string) []string {
 	return hosts
 }
 
-// rewrite gives each group new hosts and proves that they cover the same.
-func rewrite(rules []acl.Binding, tell func(done, of int), hosts func([]string) []string) ([]acl.Binding, Proof, error) {
-	var all []acl.Binding
+// rewriteHosts replaces the hosts of each [hostGroup] with the result of transform, and verifies that they match the
+// same clients.
+func rewriteHosts(acls []acl.Binding, progress func(done, total int), transform func([]string) []string) ([]acl.Binding, Proof, error) {
+	var rewritten []acl.Binding
 	var proof Proof
-	parts := groups(rules)
-	for i, g := range parts {
-		if tell != nil && i%100 == 0 {
-			tell(i, len(parts))
+	groups := groupHosts(acls)
+	for i, g := range groups {
+		if progress != nil && i%100 == 0 {
+			progress(i, len(groups))
 		}
-		after := hosts(g.hosts)
-		n, err := equal(g.hosts, after)
+		after := transform(g.hosts)
+		n, err := verifySameCoverage(g.hosts, after)
 		if err != nil {
 			return nil, proof, fmt.Errorf("%s: %w", g.Binding, err)
 		}
@@ -174,54 +183,56 @@ func rewrite(rules []acl.Binding, tell func(done, of int), hosts func([]string) 
 		for _, h := range after {
 			b := g.Binding
 			b.Host = h
-			all = append(all, b)
+			rewritten = append(rewritten, b)
 		}
 	}
-	return all, proof, nil
+	return rewritten, proof, nil
 }
 
-// equal asks the authorizer about every address at and next to an end of a host, whether it is covered before and after.
-func equal(before, after []string) (asked int, err error) {
-	r := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:u", Operation: acl.Read, Permission: acl.Allow}
-	decide := func(texts []string) *acl.Authorizer {
+// verifySameCoverage returns an error unless two lists of hosts match the same clients. It runs the authorizer on every
+// address at and next to a boundary of a host, and returns the number of addresses that it checked.
+func verifySameCoverage(before, after []string) (checked int, err error) {
+	template := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:u", Operation: acl.Read, Permission: acl.Allow}
+	newAuthorizer := func(texts []string) *acl.Authorizer {
 		p := Policy{Rules: make([]acl.Binding, len(texts))}
 		for i, text := range texts {
-			p.Rules[i] = r
+			p.Rules[i] = template
 			p.Rules[i].Host = text
 		}
 		return p.Authorizer()
 	}
-	a, b := decide(before), decide(after)
-	ends := endsOf(before, after)
-	for client := range ends {
-		q := acl.Query{Principal: r.Principal, Client: client, Operation: r.Operation, Type: r.Type, Name: r.Name}
-		if was, is := a.Authorize(q), b.Authorize(q); was != is {
-			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t", acl.HostText(client), was, is)
+	a, b := newAuthorizer(before), newAuthorizer(after)
+	boundaries := boundaryAddresses(before, after)
+	for client := range boundaries {
+		q := acl.Query{Principal: template.Principal, Client: client, Operation: template.Operation, Type: template.Type, Name: template.Name}
+		if coveredBefore, coveredAfter := a.Authorize(q), b.Authorize(q); coveredBefore != coveredAfter {
+			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t", acl.HostText(client), coveredBefore, coveredAfter)
 		}
 	}
-	return len(ends), nil
+	return len(boundaries), nil
 }
 
-// endsOf collects the addresses at and next to the ends of hosts.
-func endsOf(lists ...[]string) map[netip.Addr]struct{} {
-	ends := map[netip.Addr]struct{}{netip.IPv4Unspecified(): {}, netip.IPv6Unspecified(): {}}
+// boundaryAddresses returns the first and last address of each host and their outer neighbours, plus the lowest address
+// of each family. Scoped addresses are also included with [unusedZone].
+func boundaryAddresses(lists ...[]string) map[netip.Addr]struct{} {
+	boundaries := map[netip.Addr]struct{}{netip.IPv4Unspecified(): {}, netip.IPv6Unspecified(): {}}
 	for _, texts := range lists {
 		for _, text := range texts {
 			h := parseHost(text)
-			if h.kind != exact && h.kind != ranged {
+			if h.kind != exactHost && h.kind != cidrHost {
 				continue
 			}
 			first, last := h.prefix.Addr(), cidr.Last(h.prefix)
-			for _, end := range []netip.Addr{first, last, first.Prev(), last.Next(), h.addr} {
-				if !end.IsValid() || end.Is4In6() {
+			for _, addr := range []netip.Addr{first, last, first.Prev(), last.Next(), h.addr} {
+				if !addr.IsValid() || addr.Is4In6() {
 					continue
 				}
-				ends[end] = struct{}{}
-				if hasZones(end) {
-					ends[end.WithZone(otherZone)] = struct{}{}
+				boundaries[addr] = struct{}{}
+				if isScoped(addr) {
+					boundaries[addr.WithZone(unusedZone)] = struct{}{}
 				}
 			}
 		}
 	}
-	return ends
+	return boundaries
 }

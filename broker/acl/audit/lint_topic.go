@@ -8,11 +8,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// lintTopicName returns why no topic matches a pattern without an asterisk, or "" if one can (Topic.validate).
-func lintTopicName(p acl.Pattern) (why, instead string) {
-	what := "no topic can have the name"
+// lintTopicName checks a pattern without an asterisk against Kafka's rules for topic names (Topic.validate). If no
+// topic can match it, it returns the reason and possibly a replacement. Otherwise both results are "".
+func lintTopicName(p acl.Pattern) (problem, instead string) {
+	lead := "no topic can have the name"
 	if p.Kind == acl.Prefixed {
-		what = "no topic name can start with"
+		lead = "no topic name can start with"
 	}
 	illegal := strings.IndexFunc(p.Name, kafkaconfig.IllegalInTopic)
 	switch {
@@ -22,11 +23,11 @@ func lintTopicName(p acl.Pattern) (why, instead string) {
 		} else if strings.Contains(p.Name, ",") {
 			instead = "one ACL for each topic"
 		}
-		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed", what, p.Name), instead
+		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed", lead, p.Name), instead
 	case len(p.Name) > kafkaconfig.MaxTopicName:
 		return fmt.Sprintf("no topic name has %d characters: the maximum is %d", len(p.Name), kafkaconfig.MaxTopicName), ""
 	case p.Kind == acl.Literal && (p.Name == "." || p.Name == ".."):
-		return fmt.Sprintf("%s %q", what, p.Name), ""
+		return fmt.Sprintf("%s %q", lead, p.Name), ""
 	}
 	return "", ""
 }

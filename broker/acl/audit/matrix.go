@@ -8,83 +8,88 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Cell is what a principal may do to a resource from some addresses.
+// Cell is one entry of an access matrix: the operations that a principal may perform on a resource from the addresses
+// in Ranges.
 type Cell struct {
-	Principal string // [SomebodyElse] for all that no rule about the resource names
+	Principal string // [SomebodyElse] represents all principals without an ACL on the resource
 	Resource  Resource
 	Ranges    []Range
-	Witness   netip.Addr // one address of the ranges
+	Witness   netip.Addr // a sample client address from Ranges
 	Allowed   []acl.Operation
-	// Before44 is what Kafka before 4.4 allows from the same addresses. It is set only with [MatrixOptions.Before44], and only
-	// where it differs from Allowed.
+	// Before44 holds the operations that Kafka before 4.4 allows from the same addresses. It is set only with
+	// [MatrixOptions.Before44], and only if it differs from Allowed.
 	Before44 []Grant
 }
 
-// Grant is the operations that are allowed from some addresses.
+// Grant holds the operations that are allowed from the addresses in Ranges.
 type Grant struct {
 	Ranges  []Range
 	Allowed []acl.Operation
 }
 
-// Want selects what a matrix is about; zero fields select all.
+// Want is a filter that restricts a matrix to a principal, a resource type or a resource. A zero field selects
+// everything.
 type Want struct {
-	Principal string // one, whether or not rules name it
+	Principal string // selects one principal, even if no ACL names it
 	Type      acl.ResourceType
-	Name      string // with Type: one resource, whether or not rules name it
+	Name      string // together with Type, selects one resource, even if no ACL names it
 }
 
 // MatrixOptions are the settings of [MatrixWith] and [Summarize].
 type MatrixOptions struct {
 	Want
 
-	Before44 bool               // also evaluate the ACLs as Kafka before 4.4 does
-	Progress func(done, of int) // if not nil, is called with the number of resources done
+	Before44 bool                  // also evaluate the ACLs as Kafka before 4.4 does
+	Progress func(done, total int) // if not nil, is called with the number of resources done and their total
 }
 
 // progressStep is the number of resources between two reports of progress.
 const progressStep = 16
 
-// Matrix lists what is allowed from where: for each principal and resource the addresses in groups that may do the same. Groups
-// that may do nothing are listed for principals that rules name.
+// Matrix returns the access matrix of a policy. For each principal and resource, it has one cell for each group of
+// addresses with the same allowed operations. A cell that allows nothing is included only if the principal has an ACL
+// on the resource or is selected by want.
 func Matrix(p *Policy, want Want) ([]Cell, error) { return MatrixWith(p, MatrixOptions{Want: want}) }
 
-// MatrixWith is [Matrix] with options.
+// MatrixWith is [Matrix] with options. With [MatrixOptions.Before44], it also includes a cell that allows nothing if
+// Kafka before 4.4 decides differently.
 func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 	e := newEvaluator(p, o)
-	resources := e.resources()
-	if o.Principal == "" && e.pairs(resources) > mostRows {
+	resources := e.selectedResources()
+	if o.Principal == "" && e.minPairCount(resources) > maxRows {
 		return nil, ErrTooMany
 	}
-	supers := slices.Sorted(maps.Keys(p.SuperUsers))
+	superUsers := slices.Sorted(maps.Keys(p.SuperUsers))
 	var cells []Cell
 	for i, r := range resources {
-		e.progress(i, len(resources))
-		patterns := e.book.covering(r.Type, r.Name)
+		e.reportProgress(i, len(resources))
+		patterns := e.patternIndex.coveringPatterns(r.Type, r.Name)
 		principals := []string{o.Principal}
 		if o.Principal == "" {
-			principals = slices.Compact(slices.Sorted(slices.Values(append(e.book.principals(patterns), supers...))))
+			principals = slices.Compact(slices.Sorted(slices.Values(append(e.patternIndex.principals(patterns), superUsers...))))
 		}
-		for _, who := range principals {
-			answers, err := e.answers(r, patterns, who)
-			if err != nil || len(cells) > mostRows {
+		for _, principal := range principals {
+			results, err := e.evaluate(r, patterns, principal)
+			if err != nil || len(cells) > maxRows {
 				return nil, ErrTooMany
 			}
-			cells = appendCells(cells, r, who, answers, o.Principal != "" || len(patterns) > 0 && who != SomebodyElse)
+			cells = appendCells(cells, r, principal, results, o.Principal != "" || len(patterns) > 0 && principal != SomebodyElse)
 		}
 	}
 	return cells, nil
 }
 
-// appendCells groups addresses that may do the same; nothing says whether those that may do nothing count.
-func appendCells(cells []Cell, r Resource, who string, answers []answer, nothing bool) []Cell {
-	for _, same := range groupBy(answers, answer.now) {
-		differs := slices.ContainsFunc(same, answer.differs)
-		if same[0].allowed == 0 && !nothing && !differs {
+// appendCells appends one cell for each group of addresses with the same allowed operations. It leaves out the group
+// that is allowed nothing, unless includeDenied is set or Kafka before 4.4 decides differently for it.
+func appendCells(cells []Cell, r Resource, principal string, results []classResult, includeDenied bool) []Cell {
+	for _, group := range groupBy(results, classResult.allowedNow) {
+		differs := slices.ContainsFunc(group, classResult.differs)
+		if group[0].allowed == 0 && !includeDenied && !differs {
 			continue
 		}
-		c := Cell{Principal: who, Resource: r, Ranges: rangesOf(same), Witness: same[0].client, Allowed: operations(r.Type, same[0].allowed)}
+		c := Cell{Principal: principal, Resource: r, Ranges: mergeResultRanges(group), Witness: group[0].client, Allowed: operationsFromBits(r.Type, group[0].allowed)}
 		if differs {
-			c.Before44 = grants(r.Type, same, answer.earlier)
+			c.Before44 = groupIntoGrants(r.Type, group, classResult.allowedBefore44)
 		}
 		cells = append(cells, c)
 	}

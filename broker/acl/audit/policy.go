@@ -2,14 +2,14 @@ package audit
 
 import "github.com/brokerlab/brokerlab/broker/acl"
 
-// Policy is what decides about access.
+// Policy holds everything that determines access in a cluster: the ACLs (Rules) and the authorizer's settings.
 type Policy struct {
 	Rules         []acl.Binding
 	SuperUsers    map[string]struct{} // Type:name
 	AllowEveryone bool                // allow.everyone.if.no.acl.found
 }
 
-// Authorizer indexes the rules.
+// Authorizer builds an authorizer for the policy, with a new index of its ACLs.
 func (p *Policy) Authorizer() *acl.Authorizer {
 	x := acl.NewIndex()
 	x.Add(p.Rules...)

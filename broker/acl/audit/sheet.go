@@ -9,22 +9,25 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Sheet lays out decisions about one principal, with a row for each resource and a column for each network. On any of its
-// resources, the same ACLs match all addresses of a network.
+// Sheet is the layout of a table of decisions for one principal, with a row for each resource and a column for each
+// network. For each of its resources, all addresses of a network match the same ACLs.
 type Sheet struct {
 	Principal string
 	Resources []Resource
-	Networks  []Network // every client address is in exactly one; the wider ones come first, and the rest last
+	// Networks partitions the client addresses. Each network comes before the networks inside it, and the network of
+	// all remaining addresses comes last.
+	Networks []Network
 }
 
-// Network is the addresses of an ACL's host, without those of the narrower networks of its [Sheet].
+// Network is a column of a [Sheet]. It has the addresses of an ACL's host, minus those of the sheet's narrower
+// networks.
 type Network struct {
-	Prefix netip.Prefix // zero for the rest: the addresses that no other network of the sheet has
-	Client netip.Addr   // one of its addresses
+	Prefix netip.Prefix // zero for the remaining addresses, which are in no other network of the sheet
+	Client netip.Addr   // a sample address from the network
 	Exact  bool         // the host is not a range, and matches Client only
 }
 
-// NetworkOf returns the index of the network that has a client's address.
+// NetworkOf returns the index in Networks of the network that contains a client address.
 func (s *Sheet) NetworkOf(client netip.Addr) int {
 	client = client.Unmap()
 	for i, n := range slices.Backward(s.Networks) {
@@ -35,105 +38,112 @@ func (s *Sheet) NetworkOf(client netip.Addr) int {
 	return len(s.Networks) - 1
 }
 
-// sheetHosts is how many hosts a sheet may have before the next resource with other hosts starts a new one.
-const sheetHosts = 4
+// maxSheetHosts limits the distinct hosts of the resources that share a sheet. A resource that exceeds it on its own
+// shares a sheet only with resources that have exactly the same hosts.
+const maxSheetHosts = 4
 
-// Sheets lays out the matrix of a policy. [MatrixOptions.Before44] has no effect.
+// Sheets lays out the access matrix of a policy as sheets. [MatrixOptions.Before44] has no effect.
 //
-// To look up a principal and a resource, take the principal's row with that name, else its row with the longest matching
-// prefix. If it has none, do the same for [SomebodyElse]. The ACLs that match in that row are those that match the request.
-// With [Want.Principal] there are only sheets of that principal.
+// To look up a principal and a resource, take the principal's row with that name, or else its row with the longest
+// matching prefix. If it has neither, do the same for [SomebodyElse]. The ACLs that match in that row are those that
+// match the request. If [Want.Principal] is set, only that principal gets sheets.
 func Sheets(p *Policy, o MatrixOptions) ([]Sheet, error) {
-	s := summarizer{evaluator: &evaluator{MatrixOptions: o, book: newBook(p)}}
-	resources := s.resources()
-	s.complete = s.allPrefixesHaveNames(resources)
+	s := summarizer{evaluator: &evaluator{MatrixOptions: o, patternIndex: newPatternIndex(p)}}
+	resources := s.selectedResources()
+	s.allPrefixesPresent = s.hasResourceForEachPrefix(resources)
 	rows := map[string][]Resource{}
 	for i, r := range resources {
-		s.progress(i, len(resources))
-		for _, who := range s.rowPrincipals(p, r) {
-			rows[who] = append(rows[who], r)
+		s.reportProgress(i, len(resources))
+		for _, principal := range s.rowPrincipals(p, r) {
+			rows[principal] = append(rows[principal], r)
 			s.rows++
 		}
-		if s.rows > mostRows {
+		if s.rows > maxRows {
 			return nil, ErrTooMany
 		}
 	}
-	return s.book.sheets(rows)
+	return s.patternIndex.buildSheets(rows)
 }
 
-// rowPrincipals returns the principals that need a row for r, because the lookup would otherwise find one with other ACLs.
+// rowPrincipals returns the principals that need a row for r, because the lookup described at [Sheets] would otherwise
+// find a row with different ACLs.
 func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
-	patterns := s.distinguishing(r, s.book.covering(r.Type, r.Name))
-	all := s.book.principals(patterns)
+	patterns := s.distinguishingPatterns(r, s.patternIndex.coveringPatterns(r.Type, r.Name))
+	principals := s.patternIndex.principals(patterns)
 	widest := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
-	everybody := slices.ContainsFunc(patterns, func(one acl.Pattern) bool { return s.book.rules[one][acl.Everybody] != nil })
-	others := widest || everybody || p.AllowEveryone
+	hasWildcard := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool { return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil })
+	needsFallbackRow := widest || hasWildcard || p.AllowEveryone
 	if widest {
-		all = slices.AppendSeq(all, maps.Keys(p.SuperUsers))
+		principals = slices.AppendSeq(principals, maps.Keys(p.SuperUsers))
 	}
 	if s.Principal != "" {
-		if others || slices.Contains(all, s.Principal) {
+		if needsFallbackRow || slices.Contains(principals, s.Principal) {
 			return []string{s.Principal}
 		}
 		return nil
 	}
-	slices.Sort(all)
-	return slices.DeleteFunc(slices.Compact(all), func(who string) bool { return who == SomebodyElse && !others })
+	slices.Sort(principals)
+	return slices.DeleteFunc(slices.Compact(principals), func(principal string) bool { return principal == SomebodyElse && !needsFallbackRow })
 }
 
-// SheetsOf lays out the given resources of each principal. A resource may be given more than once.
-func SheetsOf(p *Policy, rows map[string][]Resource) ([]Sheet, error) { return newBook(p).sheets(rows) }
+// SheetsOf lays out sheets for the given resources. rows maps each principal to its resources, which may contain
+// duplicates.
+func SheetsOf(p *Policy, rows map[string][]Resource) ([]Sheet, error) {
+	return newPatternIndex(p).buildSheets(rows)
+}
 
-// sheets orders the principals by name, with SomebodyElse last.
-func (b *book) sheets(rows map[string][]Resource) ([]Sheet, error) {
+// buildSheets lays out the resources of each principal in rows. The sheets are sorted by principal, with SomebodyElse
+// last.
+func (x *patternIndex) buildSheets(rows map[string][]Resource) ([]Sheet, error) {
 	principals := slices.Sorted(maps.Keys(rows))
 	if i := slices.Index(principals, SomebodyElse); i >= 0 {
 		principals = append(slices.Delete(principals, i, i+1), SomebodyElse)
 	}
-	var all []Sheet
+	var sheets []Sheet
 	cells := 0
-	for _, who := range principals {
-		for _, d := range b.pack(who, slices.Compact(slices.SortedFunc(slices.Values(rows[who]), widerFirst))) {
-			sheet := Sheet{Principal: who, Resources: d.resources, Networks: networks(d.hosts)}
-			if cells += len(sheet.Resources) * len(sheet.Networks); cells > mostRows {
+	for _, principal := range principals {
+		for _, d := range x.packResources(principal, slices.Compact(slices.SortedFunc(slices.Values(rows[principal]), compareWiderFirst))) {
+			sheet := Sheet{Principal: principal, Resources: d.resources, Networks: buildNetworks(d.hosts)}
+			if cells += len(sheet.Resources) * len(sheet.Networks); cells > maxRows {
 				return nil, ErrTooMany
 			}
-			all = append(all, sheet)
+			sheets = append(sheets, sheet)
 		}
 	}
-	return all, nil
+	return sheets, nil
 }
 
-// draft is a sheet that still takes resources.
-type draft struct {
+// sheetDraft is a sheet to which resources are still being added.
+type sheetDraft struct {
 	resources []Resource
-	hosts     map[host]bool
+	hosts     map[parsedHost]bool
 }
 
-// pack puts each resource on the first sheet that has its hosts or room for them. One sheet with all hosts of a principal
-// would grow with the product of its hosts and its resources.
-func (b *book) pack(who string, resources []Resource) []*draft {
-	var all []*draft
+// packResources distributes a principal's resources over sheets. It puts each on the first sheet that has its hosts or
+// has room for them. A single sheet would grow with the product of the principal's hosts and resources.
+func (x *patternIndex) packResources(principal string, resources []Resource) []*sheetDraft {
+	var drafts []*sheetDraft
 	for _, r := range resources {
-		hosts := map[host]bool{}
-		for _, h := range b.hosts(b.covering(r.Type, r.Name), who) {
-			if h.kind == exact || h.kind == ranged {
+		hosts := map[parsedHost]bool{}
+		for _, h := range x.hosts(x.coveringPatterns(r.Type, r.Name), principal) {
+			if h.kind == exactHost || h.kind == cidrHost {
 				h.prefix = h.prefix.Masked()
 				hosts[h] = true
 			}
 		}
-		i := slices.IndexFunc(all, func(d *draft) bool { return d.takes(hosts) })
+		i := slices.IndexFunc(drafts, func(d *sheetDraft) bool { return d.accepts(hosts) })
 		if i < 0 {
-			i, all = len(all), append(all, &draft{hosts: map[host]bool{}})
+			i, drafts = len(drafts), append(drafts, &sheetDraft{hosts: map[parsedHost]bool{}})
 		}
-		maps.Copy(all[i].hosts, hosts)
-		all[i].resources = append(all[i].resources, r)
+		maps.Copy(drafts[i].hosts, hosts)
+		drafts[i].resources = append(drafts[i].resources, r)
 	}
-	return all
+	return drafts
 }
 
-func (d *draft) takes(hosts map[host]bool) bool {
-	if len(d.hosts) > sheetHosts {
+// accepts reports whether a resource with the given hosts fits on the sheet. See [maxSheetHosts].
+func (d *sheetDraft) accepts(hosts map[parsedHost]bool) bool {
+	if len(d.hosts) > maxSheetHosts {
 		return maps.Equal(d.hosts, hosts)
 	}
 	n := len(d.hosts)
@@ -142,31 +152,32 @@ func (d *draft) takes(hosts map[host]bool) bool {
 			n++
 		}
 	}
-	return n <= sheetHosts
+	return n <= maxSheetHosts
 }
 
-// networks has one network for each host that is the narrowest match of some client, and one for the clients that none matches.
-func networks(hosts map[host]bool) []Network {
-	found := map[host]bool{}
-	var all, rest []Network
-	for _, c := range classes(slices.Collect(maps.Keys(hosts))) {
-		h := narrowest(hosts, c.client)
+// buildNetworks returns one network for each host that is the narrowest match of some client, and one for the clients
+// that match no host, if there are any.
+func buildNetworks(hosts map[parsedHost]bool) []Network {
+	found := map[parsedHost]bool{}
+	var networks, rest []Network
+	for _, c := range partitionAddresses(slices.Collect(maps.Keys(hosts))) {
+		h := narrowestHost(hosts, c.client)
 		switch {
 		case found[h]:
-		case h.kind == nobody:
+		case h.kind == unmatchableHost:
 			rest = []Network{{Client: c.client}}
 		default:
-			all = append(all, Network{Prefix: h.prefix, Client: c.client, Exact: h.kind == exact})
+			networks = append(networks, Network{Prefix: h.prefix, Client: c.client, Exact: h.kind == exactHost})
 		}
 		found[h] = true
 	}
-	slices.SortStableFunc(all, func(a, b Network) int {
+	slices.SortStableFunc(networks, func(a, b Network) int {
 		return cmp.Or(a.Prefix.Addr().Compare(b.Prefix.Addr()), a.rank()-b.rank())
 	})
-	return append(all, rest...)
+	return append(networks, rest...)
 }
 
-// rank orders networks that begin at the same address, the widest first.
+// rank returns a sort key for networks that start at the same address. Wider networks have lower ranks.
 func (n Network) rank() int {
 	if n.Exact {
 		return n.Prefix.Bits() + 1
@@ -174,16 +185,16 @@ func (n Network) rank() int {
 	return n.Prefix.Bits()
 }
 
-// narrowest returns the most specific of the hosts that match a client, or the zero host.
-func narrowest(hosts map[host]bool, client netip.Addr) host {
-	plain := client.WithZone("")
-	if h := (host{exact, client, netip.PrefixFrom(plain, plain.BitLen())}); hosts[h] {
+// narrowestHost returns the most specific host that matches a client, or the zero parsedHost if none does.
+func narrowestHost(hosts map[parsedHost]bool, client netip.Addr) parsedHost {
+	unzoned := client.WithZone("")
+	if h := (parsedHost{exactHost, client, netip.PrefixFrom(unzoned, unzoned.BitLen())}); hosts[h] {
 		return h
 	}
-	for bits := plain.BitLen(); bits >= 0; bits-- {
-		if h := (host{kind: ranged, prefix: netip.PrefixFrom(plain, bits).Masked()}); hosts[h] {
+	for bits := unzoned.BitLen(); bits >= 0; bits-- {
+		if h := (parsedHost{kind: cidrHost, prefix: netip.PrefixFrom(unzoned, bits).Masked()}); hosts[h] {
 			return h
 		}
 	}
-	return host{}
+	return parsedHost{}
 }

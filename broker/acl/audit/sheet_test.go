@@ -9,17 +9,17 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// standIn follows the lookup of [Sheets], and returns the request of the cell that it finds.
-func standIn(sheets []Sheet, q acl.Query) (acl.Query, bool) {
-	for _, who := range []string{q.Principal, SomebodyElse} {
+// representativeQuery follows the lookup described at [Sheets], and returns the query of the cell that it finds for q.
+func representativeQuery(sheets []Sheet, q acl.Query) (acl.Query, bool) {
+	for _, principal := range []string{q.Principal, SomebodyElse} {
 		var best *Resource
 		cell := q
 		for i := range sheets {
 			s := &sheets[i]
 			for k, r := range s.Resources {
 				matches := r == Resource{Type: q.Type, Name: q.Name} || r.includes(Resource{Type: q.Type, Name: q.Name})
-				if s.Principal == who && matches && (best == nil || widerFirst(*best, r) < 0) {
-					best, cell.Principal, cell.Name, cell.Client = &s.Resources[k], who, r.Name, s.Networks[s.NetworkOf(q.Client)].Client
+				if s.Principal == principal && matches && (best == nil || compareWiderFirst(*best, r) < 0) {
+					best, cell.Principal, cell.Name, cell.Client = &s.Resources[k], principal, r.Name, s.Networks[s.NetworkOf(q.Client)].Client
 				}
 			}
 		}
@@ -33,23 +33,23 @@ func standIn(sheets []Sheet, q acl.Query) (acl.Query, bool) {
 func TestTheCellOfARequestHasItsDecisionAndItsDecidingACL(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(150) {
-		w := world{rand.New(rand.NewPCG(seed, 5))}
-		p := w.policy(1 + w.IntN(40))
-		want := pick(w, Want{}, Want{}, Want{Principal: "User:a"}, Want{Principal: "User:c"}, Want{Type: acl.Topic, Name: "abd"})
+		g := generator{rand.New(rand.NewPCG(seed, 5))}
+		p := g.policy(1 + g.IntN(40))
+		want := pick(g, Want{}, Want{}, Want{Principal: "User:a"}, Want{Principal: "User:c"}, Want{Type: acl.Topic, Name: "abd"})
 		sheets, err := Sheets(p, MatrixOptions{Want: want})
 		if err != nil {
 			t.Fatal(err)
 		}
 		authorizer := p.Authorizer()
 		for range 300 {
-			q := w.query()
+			q := g.query()
 			if want.Principal != "" {
 				q.Principal = want.Principal
 			}
 			if want.Name != "" {
 				q.Type, q.Name = want.Type, want.Name
 			}
-			cell, ok := standIn(sheets, q)
+			cell, ok := representativeQuery(sheets, q)
 			if got, want := authorizer.Reason(cell).String(), authorizer.Reason(q).String(); !ok || got != want {
 				t.Fatalf("seed %d: %+v has the cell %+v (found: %t) = %s, want %s", seed, q, cell, ok, got, want)
 			}
@@ -75,7 +75,7 @@ func TestSheetsGrowWithTheACLsAndNotWithHostsTimesResources(t *testing.T) {
 	for _, s := range slices.DeleteFunc(sheets, func(s Sheet) bool { return s.Principal != "User:a" }) {
 		cells += len(s.Resources) * len(s.Networks)
 	}
-	if want := n * (sheetHosts + 1); cells != want {
+	if want := n * (maxSheetHosts + 1); cells != want {
 		t.Errorf("%d ACLs have %d cells, want %d", n, cells, want)
 	}
 }

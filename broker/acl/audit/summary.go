@@ -9,77 +9,88 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Summary is a matrix without repetition.
+// Summary is a compact form of the access matrix. It leaves out the entries that follow from wider ones.
 //
-// To look up a principal and a resource, take the principal's entry with that name, else its entry with the longest matching
-// prefix. If it has none, do the same for [SomebodyElse]. If there is none either, everything is denied.
+// To look up a principal and a resource, take the principal's entry with that name, or else its entry with the longest
+// matching prefix. If it has neither, do the same for [SomebodyElse]. If that finds no entry either, everything is
+// denied.
 type Summary struct {
-	SuperUsers []string // they may do everything and have no entries
-	Entries    []Entry  // by principal, with SomebodyElse last
+	SuperUsers []string // super users may do everything and have no entries
+	Entries    []Entry  // sorted by principal, with SomebodyElse last
 }
 
-// Entry is what a principal may do to resources of one type.
+// Entry holds the permissions that a principal has on one or more resources of the same type.
 type Entry struct {
 	Principal string
 	// Resources are names, and prefixes where [Resource.Others] is set. A prefix stands for all matching names without a more
 	// specific entry, whether or not an ACL names them.
 	Resources []Resource
-	// Grants leave out the addresses that may do nothing. An entry without grants is an exception to a wider one.
+	// Grants omits the addresses that are allowed nothing. An entry without grants is an exception to a wider entry.
 	Grants []Grant
-	// Differs is true if Kafka before 4.4 decides otherwise, namely Before44. It needs [MatrixOptions.Before44].
+	// Differs is true if Kafka before 4.4 decides differently. Before44 then holds its grants. Both are set only with
+	// [MatrixOptions.Before44].
 	Differs  bool
 	Before44 []Grant
 }
 
-// Summarize gives the same decisions as [MatrixWith], in about as many entries as there are different permissions.
+// Summarize returns the same decisions as [MatrixWith] in compact form, with about one entry for each distinct set of
+// permissions of a principal.
 func Summarize(p *Policy, o MatrixOptions) (*Summary, error) {
-	s := summarizer{evaluator: newEvaluator(p, o), supers: p.SuperUsers, wider: map[string][]listed{}, index: map[entryKey]int{}}
-	resources := s.resources()
-	slices.SortFunc(resources, widerFirst)
-	s.complete = s.allPrefixesHaveNames(resources)
+	s := summarizer{evaluator: newEvaluator(p, o), superUsers: p.SuperUsers, enclosing: map[string][]listedPrefix{}, entryIndex: map[entryKey]int{}}
+	resources := s.selectedResources()
+	slices.SortFunc(resources, compareWiderFirst)
+	s.allPrefixesPresent = s.hasResourceForEachPrefix(resources)
 	for i, r := range resources {
-		s.progress(i, len(resources))
-		if err := s.resource(r); err != nil {
+		s.reportProgress(i, len(resources))
+		if err := s.addResource(r); err != nil {
 			return nil, err
 		}
 	}
-	last := func(e Entry) int {
+	rank := func(e Entry) int {
 		if e.Principal == SomebodyElse {
 			return 1
 		}
 		return 0
 	}
-	slices.SortStableFunc(s.entries, func(a, b Entry) int { return cmp.Or(last(a)-last(b), cmp.Compare(a.Principal, b.Principal)) })
-	supers := slices.DeleteFunc(slices.Sorted(maps.Keys(p.SuperUsers)), func(who string) bool { return o.Principal != "" && who != o.Principal })
-	return &Summary{SuperUsers: supers, Entries: s.entries}, nil
+	slices.SortStableFunc(s.entries, func(a, b Entry) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Principal, b.Principal)) })
+	superUsers := slices.DeleteFunc(slices.Sorted(maps.Keys(p.SuperUsers)), func(principal string) bool { return o.Principal != "" && principal != o.Principal })
+	return &Summary{SuperUsers: superUsers, Entries: s.entries}, nil
 }
 
-// summarizer visits resources with the wider ones first, and lists each whose answer the lookup would not give anyway.
+// summarizer builds a [Summary]. It visits wider resources first, and lists a resource only if the lookup described at
+// [Summary] would otherwise give the wrong permissions. [Sheets] also uses it to choose its rows.
 type summarizer struct {
 	*evaluator
 
-	supers   map[string]struct{}
-	complete bool                // every prefix has its own resource
-	wider    map[string][]listed // by principal: the listed prefixes above the current resource, the longest last
-	entries  []Entry
-	index    map[entryKey]int
-	rows     int
+	superUsers map[string]struct{}
+	// allPrefixesPresent is true if every prefixed pattern has a representative resource.
+	allPrefixesPresent bool
+	// enclosing holds, by principal, a stack of the listed prefixes that include the current resource, with the longest
+	// last.
+	enclosing  map[string][]listedPrefix
+	entries    []Entry
+	entryIndex map[entryKey]int
+	rows       int
 }
 
-type listed struct {
-	resource Resource
-	grants   string
+// listedPrefix is a class of names that the summary lists for a principal, with the key of its permissions.
+type listedPrefix struct {
+	resource       Resource
+	permissionsKey string
 }
 
+// entryKey identifies an [Entry]. Resources with the same key share one entry.
 type entryKey struct {
-	principal string
-	t         acl.ResourceType
-	grants    string
+	principal      string
+	resourceType   acl.ResourceType
+	permissionsKey string
 }
 
-func (s *summarizer) allPrefixesHaveNames(resources []Resource) bool {
+// hasResourceForEachPrefix reports whether resources has a representative for each prefixed pattern of the selected
+// type.
+func (s *summarizer) hasResourceForEachPrefix(resources []Resource) bool {
 	missing := 0
-	for p := range s.book.rules {
+	for p := range s.patternIndex.hostsByPattern {
 		if p.Kind == acl.Prefixed && p.Type != acl.Cluster && (s.Type == acl.UnknownResource || s.Type == p.Type) {
 			missing++
 		}
@@ -92,82 +103,85 @@ func (s *summarizer) allPrefixesHaveNames(resources []Resource) bool {
 	return missing == 0
 }
 
-func (s *summarizer) resource(r Resource) error {
-	patterns := s.book.covering(r.Type, r.Name)
+// addResource adds r to the entries of each principal that needs it.
+func (s *summarizer) addResource(r Resource) error {
+	patterns := s.patternIndex.coveringPatterns(r.Type, r.Name)
 	if s.Principal != "" {
-		_, err := s.list(r, patterns, s.Principal, false)
+		_, err := s.addIfNeeded(r, patterns, s.Principal, false)
 		return err
 	}
-	open, err := s.list(r, patterns, SomebodyElse, false)
-	for _, who := range s.book.principals(s.distinguishing(r, patterns)) {
-		if err == nil && who != SomebodyElse {
-			_, err = s.list(r, patterns, who, open)
+	othersAllowed, err := s.addIfNeeded(r, patterns, SomebodyElse, false)
+	for _, principal := range s.patternIndex.principals(s.distinguishingPatterns(r, patterns)) {
+		if err == nil && principal != SomebodyElse {
+			_, err = s.addIfNeeded(r, patterns, principal, othersAllowed)
 		}
 	}
 	return err
 }
 
-// distinguishing returns the patterns whose principals may have other permissions on r than on the prefix above it. Usually
-// that is r's own pattern, which keeps the work linear in the number of ACLs.
-func (s *summarizer) distinguishing(r Resource, patterns []acl.Pattern) []acl.Pattern {
-	own := acl.Pattern{Type: r.Type, Name: r.stem(), Kind: acl.Literal}
+// distinguishingPatterns returns the patterns whose principals may have different permissions on r than on the
+// enclosing prefix. Usually that is only r's own pattern, which keeps the work linear in the number of ACLs. patterns
+// are the patterns that cover r.
+func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) []acl.Pattern {
+	own := acl.Pattern{Type: r.Type, Name: r.nameOrPrefix(), Kind: acl.Literal}
 	if r.Others != "" {
 		own.Kind = acl.Prefixed
 	}
-	_, everybody := s.book.rules[own][acl.Everybody]
+	_, hasWildcard := s.patternIndex.hostsByPattern[own][acl.Everybody]
 	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName || strings.HasPrefix(r.Name, acl.AnyName)
-	if everybody || irregular || !s.complete || s.Name != "" {
-		// The wildcard may not cover r, but the lookup finds its entries.
+	if hasWildcard || irregular || !s.allPrefixesPresent || s.Name != "" {
+		// Include the wildcard name even if it does not cover r, because the lookup finds its entries.
 		return append(slices.Clip(patterns), acl.Pattern{Type: r.Type, Name: acl.AnyName, Kind: acl.Literal})
 	}
 	return []acl.Pattern{own}
 }
 
-// list adds r to the principal's entries if the lookup needs it. othersMay is whether [SomebodyElse] may do something to r, and
-// may is the same for this principal.
-func (s *summarizer) list(r Resource, patterns []acl.Pattern, who string, othersMay bool) (may bool, err error) {
-	if _, super := s.supers[who]; super {
+// addIfNeeded adds r to the principal's entries, unless the lookup gives the right permissions without it.
+// othersAllowed is true if [SomebodyElse] has some permission on r. The result reports the same for this principal.
+// Super users are skipped.
+func (s *summarizer) addIfNeeded(r Resource, patterns []acl.Pattern, principal string, othersAllowed bool) (allowed bool, err error) {
+	if _, super := s.superUsers[principal]; super {
 		return false, nil
 	}
-	answers, err := s.answers(r, patterns, who)
-	if err != nil || s.rows > mostRows {
+	results, err := s.evaluate(r, patterns, principal)
+	if err != nil || s.rows > maxRows {
 		return false, ErrTooMany
 	}
-	e := entryOf(who, r.Type, answers)
-	may = len(e.Grants)+len(e.Before44) > 0
-	key := entryKey{who, r.Type, e.key()}
-	wider := s.wider[who]
-	for len(wider) > 0 && !wider[len(wider)-1].resource.includes(r) {
-		wider = wider[:len(wider)-1]
+	e := newEntry(principal, r.Type, results)
+	allowed = len(e.Grants)+len(e.Before44) > 0
+	key := entryKey{principal, r.Type, e.permissionsKey()}
+	enclosing := s.enclosing[principal]
+	for len(enclosing) > 0 && !enclosing[len(enclosing)-1].resource.includes(r) {
+		enclosing = enclosing[:len(enclosing)-1]
 	}
-	s.wider[who] = wider
-	if len(wider) > 0 && wider[len(wider)-1].grants == key.grants || len(wider) == 0 && !may && !othersMay {
-		return may, nil
+	s.enclosing[principal] = enclosing
+	if len(enclosing) > 0 && enclosing[len(enclosing)-1].permissionsKey == key.permissionsKey || len(enclosing) == 0 && !allowed && !othersAllowed {
+		return allowed, nil
 	}
 	if r.Others != "" {
-		s.wider[who] = append(s.wider[who], listed{r, key.grants})
+		s.enclosing[principal] = append(s.enclosing[principal], listedPrefix{r, key.permissionsKey})
 	}
-	i, ok := s.index[key]
+	i, ok := s.entryIndex[key]
 	if !ok {
-		i, s.index[key] = len(s.entries), len(s.entries)
+		i, s.entryIndex[key] = len(s.entries), len(s.entries)
 		s.entries = append(s.entries, e)
 	}
 	s.entries[i].Resources = append(s.entries[i].Resources, r)
 	s.rows++
-	return may, nil
+	return allowed, nil
 }
 
-func entryOf(who string, t acl.ResourceType, answers []answer) Entry {
-	nothing := func(g Grant) bool { return len(g.Allowed) == 0 }
-	e := Entry{Principal: who, Grants: slices.DeleteFunc(grants(t, answers, answer.now), nothing), Differs: slices.ContainsFunc(answers, answer.differs)}
+func newEntry(principal string, t acl.ResourceType, results []classResult) Entry {
+	allowsNothing := func(g Grant) bool { return len(g.Allowed) == 0 }
+	e := Entry{Principal: principal, Grants: slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedNow), allowsNothing), Differs: slices.ContainsFunc(results, classResult.differs)}
 	if e.Differs {
-		e.Before44 = slices.DeleteFunc(grants(t, answers, answer.earlier), nothing)
+		e.Before44 = slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedBefore44), allowsNothing)
 	}
 	return e
 }
 
-// key is equal for entries with the same permissions.
-func (e Entry) key() string {
+// permissionsKey returns a string that is equal for entries with the same permissions.
+func (e Entry) permissionsKey() string {
 	var key []byte
 	for _, g := range e.Grants {
 		key = appendKey(key, g.Ranges, g.Allowed)

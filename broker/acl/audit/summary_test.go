@@ -11,18 +11,18 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// lookUp finds the entry for a query as the documentation of Summary describes it.
-func lookUp(s *Summary, q acl.Query) (best Entry) {
-	for _, who := range []string{q.Principal, SomebodyElse} {
+// findEntry finds the entry for a query as the documentation of Summary describes it.
+func findEntry(s *Summary, q acl.Query) (best Entry) {
+	for _, principal := range []string{q.Principal, SomebodyElse} {
 		longest := -1
 		for _, e := range s.Entries {
 			for _, r := range e.Resources {
 				switch {
-				case e.Principal != who || r.Type != q.Type:
+				case e.Principal != principal || r.Type != q.Type:
 				case r.Others == "" && r.Name == q.Name:
 					return e
-				case r.Others != "" && strings.HasPrefix(q.Name, r.stem()) && len(r.stem()) > longest:
-					best, longest = e, len(r.stem())
+				case r.Others != "" && strings.HasPrefix(q.Name, r.nameOrPrefix()) && len(r.nameOrPrefix()) > longest:
+					best, longest = e, len(r.nameOrPrefix())
 				}
 			}
 		}
@@ -33,32 +33,34 @@ func lookUp(s *Summary, q acl.Query) (best Entry) {
 	return best
 }
 
-func granted(grants []Grant, q acl.Query) bool {
-	return slices.ContainsFunc(grants, func(g Grant) bool { return inside(g.Ranges, q.Client) && slices.Contains(g.Allowed, q.Operation) })
+func isGranted(grants []Grant, q acl.Query) bool {
+	return slices.ContainsFunc(grants, func(g Grant) bool {
+		return containsClient(g.Ranges, q.Client) && slices.Contains(g.Allowed, q.Operation)
+	})
 }
 
 func TestASummaryGivesTheDecisionsOfTheAuthorizerOnBothVersions(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(120) {
-		w := world{rand.New(rand.NewPCG(seed, 7))}
-		p := w.policy(1 + w.IntN(30))
+		g := generator{rand.New(rand.NewPCG(seed, 7))}
+		p := g.policy(1 + g.IntN(30))
 		p.Rules = slices.DeleteFunc(p.Rules, func(b acl.Binding) bool { return strings.HasPrefix(b.Host, "fe80") }) // ranges do not show zones
-		want := Want{Principal: pick(w, "", "", "User:b")}
+		want := Want{Principal: pick(g, "", "", "User:b")}
 		s, err := Summarize(p, MatrixOptions{Want: want, Before44: true})
 		if err != nil {
 			t.Fatal(err)
 		}
-		now, earlier := p.Authorizer(), p.before44().Authorizer()
+		now, earlier := p.Authorizer(), p.withoutCIDRMatching().Authorizer()
 		for range 300 {
-			q := w.query()
+			q := g.query()
 			if want.Principal != "" {
 				q.Principal = want.Principal
 			}
-			e, super := lookUp(s, q), slices.Contains(s.SuperUsers, q.Principal)
+			e, super := findEntry(s, q), slices.Contains(s.SuperUsers, q.Principal)
 			if !e.Differs {
 				e.Before44 = e.Grants
 			}
-			if (super || granted(e.Grants, q)) != now.Authorize(q) || (super || granted(e.Before44, q)) != earlier.Authorize(q) {
+			if (super || isGranted(e.Grants, q)) != now.Authorize(q) || (super || isGranted(e.Before44, q)) != earlier.Authorize(q) {
 				t.Fatalf("seed %d: %+v is %t, before 4.4 %t, but its entry is %+v\n%v", seed, q, now.Authorize(q), earlier.Authorize(q), e, p.Rules)
 			}
 		}
@@ -69,8 +71,9 @@ func topicRead(principal, name, host string, permission acl.Permission) acl.Bind
 	return acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: name, Kind: acl.Literal}, Principal: principal, Host: host, Operation: acl.Read, Permission: permission}
 }
 
-// mirrored has one reader per topic, and a mirror that reads every topic but t7. The mirror's ALLOW comes first.
-func mirrored(topics int) *Policy {
+// mirrorPolicy returns a policy with one reader per topic, and a mirror that reads every topic except t7. The mirror's
+// ALLOW comes first.
+func mirrorPolicy(topics int) *Policy {
 	p := &Policy{Rules: []acl.Binding{topicRead("User:mirror", "*", "*", acl.Allow), topicRead("User:mirror", "t7", "*", acl.Deny)}}
 	for i := range topics {
 		p.Rules = append(p.Rules, topicRead(fmt.Sprintf("User:u%d", i%2), fmt.Sprintf("t%d", i), "*", acl.Allow))
@@ -80,7 +83,7 @@ func mirrored(topics int) *Policy {
 
 func TestASummaryListsAWildcardOnceAndItsExceptions(t *testing.T) {
 	t.Parallel()
-	s, err := Summarize(mirrored(100), MatrixOptions{})
+	s, err := Summarize(mirrorPolicy(100), MatrixOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +102,7 @@ func TestASummaryListsAWildcardOnceAndItsExceptions(t *testing.T) {
 
 func TestASummaryOfManyWildcardsTakesLinearWorkWhereTheFullMatrixIsRefused(t *testing.T) {
 	t.Parallel()
-	p := mirrored(2000)
+	p := mirrorPolicy(2000)
 	for i := range 600 {
 		p.Rules = append(p.Rules, topicRead(fmt.Sprintf("User:w%d", i), "*", "*", acl.Allow))
 	}
@@ -113,7 +116,7 @@ func TestASummaryOfManyWildcardsTakesLinearWorkWhereTheFullMatrixIsRefused(t *te
 
 func TestChangesThatOneACLDecidesAreListedOnce(t *testing.T) {
 	t.Parallel()
-	a := mirrored(100)
+	a := mirrorPolicy(100)
 	changes, err := Diff(a, &Policy{Rules: a.Rules[1 : len(a.Rules)-4]}, nil)
 	if err != nil {
 		t.Fatal(err)

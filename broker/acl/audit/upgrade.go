@@ -1,21 +1,21 @@
 package audit
 
-// Upgrade lists the decisions that change when the same ACLs are evaluated by Kafka 4.4 instead of an earlier release: CIDR hosts
-// begin to match. progress is as for [Diff].
-func Upgrade(p *Policy, progress func(done, of int)) ([]Change, error) {
-	return Diff(p.before44(), p, progress)
+// Upgrade returns the decisions that change when a cluster is upgraded to Kafka 4.4, where the policy's CIDR hosts
+// start to match. progress is as for [Diff].
+func Upgrade(p *Policy, progress func(done, total int)) ([]Change, error) {
+	return Diff(p.withoutCIDRMatching(), p, progress)
 }
 
-// DiffBefore44 is [Diff] on Kafka before 4.4, where CIDR hosts match nobody.
-func DiffBefore44(a, b *Policy, progress func(done, of int)) ([]Change, error) {
-	return Diff(a.before44(), b.before44(), progress)
+// DiffBefore44 is [Diff] for Kafka before 4.4, where CIDR hosts match no client.
+func DiffBefore44(a, b *Policy, progress func(done, total int)) ([]Change, error) {
+	return Diff(a.withoutCIDRMatching(), b.withoutCIDRMatching(), progress)
 }
 
-// Missing reports for each change of a whether b lacks it. Both are results of comparing the same ACLs. The deciding ACLs do not
-// count.
+// Missing reports for each change in a whether b lacks it. a and b are the results of two comparisons of the same ACLs,
+// such as [Diff] and [DiffBefore44]. Changes that differ only in their deciding ACLs count as equal.
 func Missing(a, b []Change) []bool {
 	type key struct {
-		effect
+		changeEffect
 
 		resource Resource
 	}

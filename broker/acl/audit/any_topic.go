@@ -1,0 +1,96 @@
+package audit
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// AtLeastOne is a placeholder resource name. A [Change] with this name is about whether a principal may write to at
+// least one topic. Kafka checks this for an idempotent producer that lacks IDEMPOTENT_WRITE on the cluster
+// (Authorizer.authorizeByResourceType). The result does not always follow from the decisions on the individual topics.
+const AtLeastOne = "(at least one)"
+
+// compareAnyTopic records a change for each principal that gains or loses the permission to write to at least one
+// topic. See [AtLeastOne].
+func (d *differ) compareAnyTopic() error {
+	hosts, aclCounts := map[string][]parsedHost{}, map[string]int{}
+	for _, acls := range [][]acl.Binding{d.oldPolicy.Rules, d.newPolicy.Rules} {
+		for _, b := range acls {
+			if b.Type == acl.Topic && (b.Operation == acl.Write || b.Operation == acl.All) {
+				hosts[b.Principal] = append(hosts[b.Principal], parseHost(b.Host))
+				aclCounts[b.Principal]++
+			}
+		}
+	}
+	for _, principal := range d.affectedWriters(hosts) {
+		classes := partitionAddresses(slices.Concat(hosts[principal], hosts[acl.Everybody]))
+		if d.evaluations += len(classes) * (1 + aclCounts[principal] + aclCounts[acl.Everybody]); d.evaluations > maxDecisions {
+			return ErrTooMany
+		}
+		d.compareAnyTopicFor(principal, classes)
+	}
+	return nil
+}
+
+// compareAnyTopicFor records up to two [AtLeastOne] changes for a principal: one with the addresses that gain the
+// permission, and one with the addresses that lose it.
+func (d *differ) compareAnyTopicFor(principal string, classes []addressClass) {
+	template := Change{Principal: principal, Resource: Resource{Type: acl.Topic, Name: AtLeastOne}}
+	var allowed, denied *Change
+	for _, c := range classes {
+		allowedBefore := d.before.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
+		allowedAfter := d.after.AuthorizeByType(principal, c.client, acl.Write, acl.Topic)
+		template.Witness, template.Allowed, template.Denied = c.client, nil, nil
+		switch {
+		case allowedAfter && !allowedBefore:
+			template.Allowed = []acl.Operation{acl.Write}
+			allowed = appendRange(allowed, template, c.Range)
+		case allowedBefore && !allowedAfter:
+			template.Denied = []acl.Operation{acl.Write}
+			denied = appendRange(denied, template, c.Range)
+		}
+	}
+	for _, c := range []*Change{allowed, denied} {
+		if c != nil {
+			c.Ranges = mergeClientRanges(c.Ranges)
+			d.changes = append(d.changes, *c)
+		}
+	}
+}
+
+// appendRange appends r to the ranges of c and returns c. If c is nil, it starts from a copy of template.
+func appendRange(c *Change, template Change, r Range) *Change {
+	if c == nil {
+		c = &template
+	}
+	c.Ranges = append(c.Ranges, r)
+	return c
+}
+
+// affectedWriters returns the sorted principals whose permission to write to at least one topic may have changed. The
+// keys of hosts are the principals with WRITE or ALL ACLs on topics.
+func (d *differ) affectedWriters(hosts map[string][]parsedHost) []string {
+	set := map[string]struct{}{}
+	affectsAll := d.allowEveryoneChanged
+	for p, principals := range d.changedACLs {
+		if p.Type != acl.Topic {
+			continue
+		}
+		maps.Copy(set, principals)
+		_, hasWildcard := principals[acl.Everybody]
+		affectsAll = affectsAll || hasWildcard || d.usesAllowEveryone
+	}
+	if affectsAll {
+		set[SomebodyElse] = struct{}{}
+		for principal := range hosts {
+			set[principal] = struct{}{}
+		}
+	}
+	for _, principal := range d.changedSuperUsers {
+		set[principal] = struct{}{}
+	}
+	delete(set, acl.Everybody)
+	return slices.Sorted(maps.Keys(set))
+}

@@ -1,0 +1,199 @@
+package audit
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// SomebodyElse is a placeholder principal. It represents all principals that the relevant ACLs do not name.
+const SomebodyElse = "User:somebody-else"
+
+// Resource is either one named resource or, if Others is set, a class of resource names. For a class, Name is a made-up
+// member.
+type Resource struct {
+	Type acl.ResourceType
+	Name string
+	// Others is "" for a single resource. Otherwise it is a prefix followed by "*", and the Resource represents all
+	// names with that prefix that no narrower pattern covers. "*" alone is the empty prefix.
+	Others string
+}
+
+// String returns the type and the name, such as "TOPIC orders". For a class of names, it returns "TOPIC orders-* (any
+// other)" or "TOPIC (any other)".
+func (r Resource) String() string {
+	name := r.Name
+	switch {
+	case r.Others == acl.AnyName:
+		name = "(any other)"
+	case r.Others != "":
+		name = r.Others + " (any other)"
+	}
+	return r.Type.String() + " " + name
+}
+
+// nameOrPrefix returns the name of a single resource, or the prefix of a class of names.
+func (r Resource) nameOrPrefix() string {
+	if r.Others != "" {
+		return strings.TrimSuffix(r.Others, acl.AnyName)
+	}
+	return r.Name
+}
+
+// includes reports whether r is a class of names whose prefix matches other, a resource or class of the same type.
+func (r Resource) includes(other Resource) bool {
+	return r.Others != "" && r.Type == other.Type && strings.HasPrefix(other.nameOrPrefix(), r.nameOrPrefix())
+}
+
+// compareWiderFirst orders resources so that each is directly followed by the resources that it includes.
+func compareWiderFirst(a, b Resource) int {
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.nameOrPrefix(), b.nameOrPrefix()), cmp.Compare(b.Others, a.Others))
+}
+
+// patternIndex records which patterns, principals and hosts occur in the ACLs of one or more policies. It ignores
+// operations and permissions.
+type patternIndex struct {
+	// hostsByPattern holds the hosts of the ACLs by pattern, and then by principal.
+	hostsByPattern map[acl.Pattern]map[string][]parsedHost
+	// prefixLengths holds the distinct name lengths of the prefixed patterns of each type, in ascending order.
+	prefixLengths map[acl.ResourceType][]int
+}
+
+func newPatternIndex(policies ...*Policy) *patternIndex {
+	x := &patternIndex{hostsByPattern: map[acl.Pattern]map[string][]parsedHost{}, prefixLengths: map[acl.ResourceType][]int{}}
+	lengths := map[acl.ResourceType]map[int]struct{}{}
+	for _, p := range policies {
+		for _, b := range p.Rules {
+			if x.hostsByPattern[b.Pattern] == nil {
+				x.hostsByPattern[b.Pattern] = map[string][]parsedHost{}
+				if b.Kind == acl.Prefixed {
+					if lengths[b.Type] == nil {
+						lengths[b.Type] = map[int]struct{}{}
+					}
+					lengths[b.Type][len(b.Name)] = struct{}{}
+				}
+			}
+			x.hostsByPattern[b.Pattern][b.Principal] = append(x.hostsByPattern[b.Pattern][b.Principal], parseHost(b.Host))
+		}
+	}
+	for t, set := range lengths {
+		x.prefixLengths[t] = slices.Sorted(maps.Keys(set))
+	}
+	return x
+}
+
+// coveringPatterns returns the patterns in the index that cover a resource name.
+func (x *patternIndex) coveringPatterns(t acl.ResourceType, name string) []acl.Pattern {
+	var patterns []acl.Pattern
+	add := func(p acl.Pattern) {
+		if _, ok := x.hostsByPattern[p]; ok {
+			patterns = append(patterns, p)
+		}
+	}
+	add(acl.Pattern{Type: t, Name: name, Kind: acl.Literal})
+	if !strings.HasPrefix(name, acl.AnyName) { // see [acl.Pattern.Covers]
+		add(acl.Pattern{Type: t, Name: acl.AnyName, Kind: acl.Literal})
+	}
+	for _, n := range x.prefixLengths[t] {
+		if n > len(name) {
+			break
+		}
+		add(acl.Pattern{Type: t, Name: name[:n], Kind: acl.Prefixed})
+	}
+	return patterns
+}
+
+// representativeResources returns one resource for each class of names that the ACLs treat alike, sorted by type and
+// name. There is one for each literal name, one for the remaining names under each prefix, and one for all remaining
+// names of each type. The type Cluster has only its one resource. A class is left out if unusedName finds no name for
+// it.
+func (x *patternIndex) representativeResources() []Resource {
+	var resources []Resource
+	for p := range x.hostsByPattern {
+		switch {
+		case p.Type == acl.Cluster:
+		case p.Kind == acl.Prefixed:
+			if name, ok := x.unusedName(p.Type, p.Name); ok {
+				resources = append(resources, Resource{p.Type, name, p.Name + acl.AnyName})
+			}
+		case p.Name != acl.AnyName:
+			resources = append(resources, Resource{Type: p.Type, Name: p.Name})
+		}
+	}
+	for t := acl.Topic; t <= acl.User; t++ {
+		if t == acl.Cluster {
+			resources = append(resources, Resource{Type: t, Name: acl.ClusterName})
+		} else if name, ok := x.unusedName(t, ""); ok {
+			resources = append(resources, Resource{t, name, acl.AnyName})
+		}
+	}
+	slices.SortFunc(resources, func(a, b Resource) int {
+		return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Others, b.Others))
+	})
+	return resources
+}
+
+// unusedName makes up a name that starts with prefix and that no narrower pattern covers. It returns false if no suffix
+// of one or two characters gives such a name.
+func (x *patternIndex) unusedName(t acl.ResourceType, prefix string) (string, bool) {
+	if t == acl.User && prefix == "" {
+		prefix = "User:"
+	}
+	const letters = "xyzabcdefghijklmnopqrstuvw0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-_."
+	for _, first := range letters {
+		if name := prefix + string(first); x.isUnusedName(t, name, len(prefix)) {
+			return name, true
+		}
+	}
+	for _, first := range letters {
+		for _, second := range letters {
+			if name := prefix + string(first) + string(second); x.isUnusedName(t, name, len(prefix)) {
+				return name, true
+			}
+		}
+	}
+	return "", false
+}
+
+// isUnusedName reports whether the index has neither a literal pattern for name, nor a prefixed pattern that covers
+// name and is longer than prefixLen bytes.
+func (x *patternIndex) isUnusedName(t acl.ResourceType, name string, prefixLen int) bool {
+	if _, named := x.hostsByPattern[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}]; named {
+		return false
+	}
+	for _, n := range x.prefixLengths[t] {
+		if n <= prefixLen || n > len(name) {
+			continue
+		}
+		if _, narrower := x.hostsByPattern[acl.Pattern{Type: t, Name: name[:n], Kind: acl.Prefixed}]; narrower {
+			return false
+		}
+	}
+	return true
+}
+
+// principals returns the sorted principals that have ACLs on the patterns. The result includes [SomebodyElse], but not
+// the wildcard User:*.
+func (x *patternIndex) principals(patterns []acl.Pattern) []string {
+	set := map[string]struct{}{SomebodyElse: {}}
+	for _, p := range patterns {
+		for principal := range x.hostsByPattern[p] {
+			if principal != acl.Everybody {
+				set[principal] = struct{}{}
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(set))
+}
+
+// hosts returns the hosts of the ACLs on the patterns that apply to a principal: its own ACLs, and those of User:*.
+func (x *patternIndex) hosts(patterns []acl.Pattern, principal string) []parsedHost {
+	var hosts []parsedHost
+	for _, p := range patterns {
+		hosts = append(append(hosts, x.hostsByPattern[p][principal]...), x.hostsByPattern[p][acl.Everybody]...)
+	}
+	return hosts
+}
