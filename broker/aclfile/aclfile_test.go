@@ -12,19 +12,19 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-func rule(t acl.ResourceType, name string, k acl.PatternType, principal, host string, op acl.Operation, p acl.Permission) acl.Binding {
+func newBinding(t acl.ResourceType, name string, k acl.PatternType, principal, host string, op acl.Operation, p acl.Permission) acl.Binding {
 	return acl.Binding{Pattern: acl.Pattern{Type: t, Name: name, Kind: k}, Principal: principal, Host: host, Operation: op, Permission: p}
 }
 
-// samples are rules that every format can keep.
+// samples returns ACLs that every format can express.
 func samples() []acl.Binding {
 	return []acl.Binding{
-		rule(acl.Topic, "orders", acl.Literal, "User:alice", "100.64.1.2", acl.Read, acl.Allow),
-		rule(acl.Topic, "orders", acl.Literal, "User:alice", "10.0.0.5/8", acl.Write, acl.Deny),
-		rule(acl.Topic, "*", acl.Literal, "User:CN=bob.example", "2001:db8::1", acl.DescribeConfigs, acl.Allow),
-		rule(acl.Group, "g, patternType=PREFIXED \"x\"", acl.Prefixed, "User:alice", "::1/128", acl.Read, acl.Allow),
-		rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:alice", "*", acl.IdempotentWrite, acl.Allow),
-		rule(acl.TransactionalID, "tx|1", acl.Literal, "User:alice", "10.0.0.*", acl.Describe, acl.Allow),
+		newBinding(acl.Topic, "orders", acl.Literal, "User:alice", "100.64.1.2", acl.Read, acl.Allow),
+		newBinding(acl.Topic, "orders", acl.Literal, "User:alice", "10.0.0.5/8", acl.Write, acl.Deny),
+		newBinding(acl.Topic, "*", acl.Literal, "User:CN=bob.example", "2001:db8::1", acl.DescribeConfigs, acl.Allow),
+		newBinding(acl.Group, "g, patternType=PREFIXED \"x\"", acl.Prefixed, "User:alice", "::1/128", acl.Read, acl.Allow),
+		newBinding(acl.Cluster, acl.ClusterName, acl.Literal, "User:alice", "*", acl.IdempotentWrite, acl.Allow),
+		newBinding(acl.TransactionalID, "tx|1", acl.Literal, "User:alice", "10.0.0.*", acl.Describe, acl.Allow),
 	}
 }
 
@@ -36,8 +36,8 @@ func bindings(entries []Entry) []acl.Binding {
 	return all
 }
 
-// same compares sets: a format may group rules.
-func same(a, b []acl.Binding) bool {
+// sameACLs compares two lists as sets, because a format may reorder ACLs to group them.
+func sameACLs(a, b []acl.Binding) bool {
 	key := func(all []acl.Binding) []string {
 		var texts []string
 		for _, x := range all {
@@ -49,7 +49,7 @@ func same(a, b []acl.Binding) bool {
 	return slices.Equal(key(a), key(b))
 }
 
-func TestEveryFormatKeepsRulesByteForByteAndIsDetected(t *testing.T) {
+func TestEveryFormatRoundTripsACLsAndIsDetected(t *testing.T) {
 	t.Parallel()
 	for _, f := range Formats() {
 		var file bytes.Buffer
@@ -62,13 +62,13 @@ func TestEveryFormatKeepsRulesByteForByteAndIsDetected(t *testing.T) {
 		}
 		text := file.String()
 		entries, err := Read(&file, "acls", f)
-		if err != nil || !same(bindings(entries), samples()) {
+		if err != nil || !sameACLs(bindings(entries), samples()) {
 			t.Errorf("Read(Write(%s)) = %v, %v, from\n%s", f, entries, err, text)
 		}
 	}
 }
 
-func TestWhatAFormatCannotKeepIsRefusedWithTheRowNamed(t *testing.T) {
+func TestAnACLThatAFormatCannotExpressIsRefusedWithItsRow(t *testing.T) {
 	t.Parallel()
 	good := samples()[0]
 	odd := func(change func(*acl.Binding)) acl.Binding {
@@ -102,22 +102,22 @@ func TestWhatAFormatCannotKeepIsRefusedWithTheRowNamed(t *testing.T) {
 
 func TestFilesOfTheRealToolsAreRead(t *testing.T) {
 	t.Parallel()
-	alice := rule(acl.Topic, "foo", acl.Literal, "User:alice", "*", acl.Read, acl.Allow)
+	alice := newBinding(acl.Topic, "foo", acl.Literal, "User:alice", "*", acl.Read, acl.Allow)
 	for name, test := range map[string]struct {
 		f    Format
 		text string
 		want []acl.Binding
 	}{
 		"ksm": {KSM, "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:alice,Topic,LITERAL,foo,Read,Allow,*\nUser:bob,Group,PREFIXED,bar,Write,Deny,12.34.56.78\n", []acl.Binding{
-			alice, rule(acl.Group, "bar", acl.Prefixed, "User:bob", "12.34.56.78", acl.Write, acl.Deny),
+			alice, newBinding(acl.Group, "bar", acl.Prefixed, "User:bob", "12.34.56.78", acl.Write, acl.Deny),
 		}},
 		"ksm before 0.4":        {KSM, "KafkaPrincipal,ResourceType,ResourceName,Operation,PermissionType,Host\r\nUser:alice,Topic,foo,Read,Allow,*\r\n", []acl.Binding{alice}},
 		"ksm with semicolons":   {KSM, "KafkaPrincipal;ResourceType;PatternType;ResourceName;Operation;PermissionType;Host\nUser:alice;Topic;LITERAL;foo;Read;Allow;*\n", []acl.Binding{alice}},
 		"list for a principal":  {KafkaACLs, "ACLs for principal `User:alice`\nCurrent ACLs for resource `ResourcePattern(resourceType=TOPIC, name=foo, patternType=LITERAL)`: \n \t(principal=User:alice, host=*, operation=READ, permissionType=ALLOW) \n\n", []acl.Binding{alice}},
-		"strimzi, old and new":  {Strimzi, "# users\napiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaUser\nmetadata: {name: alice}\nspec:\n  authorization:\n    type: simple\n    acls:\n      - resource: {type: topic, name: foo}\n        operation: Read\n---\nkind: KafkaTopic\nmetadata: {name: foo}\n---\nkind: KafkaUser\nmetadata:\n  name: carol\nspec:\n  authentication: {type: tls}\n  authorization:\n    type: simple\n    acls:\n    - type: deny\n      resource: {type: cluster}\n      operations: [Alter]\n      host: 10.0.0.0/8\n", []acl.Binding{alice, rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:CN=carol", "10.0.0.0/8", acl.Alter, acl.Deny)}},
+		"strimzi, old and new":  {Strimzi, "# users\napiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaUser\nmetadata: {name: alice}\nspec:\n  authorization:\n    type: simple\n    acls:\n      - resource: {type: topic, name: foo}\n        operation: Read\n---\nkind: KafkaTopic\nmetadata: {name: foo}\n---\nkind: KafkaUser\nmetadata:\n  name: carol\nspec:\n  authentication: {type: tls}\n  authorization:\n    type: simple\n    acls:\n    - type: deny\n      resource: {type: cluster}\n      operations: [Alter]\n      host: 10.0.0.0/8\n", []acl.Binding{alice, newBinding(acl.Cluster, acl.ClusterName, acl.Literal, "User:CN=carol", "10.0.0.0/8", acl.Alter, acl.Deny)}},
 		"a list of strimzi":     {Strimzi, "apiVersion: v1\nkind: List\nitems:\n- kind: KafkaUser\n  metadata: {name: alice}\n  spec: {authorization: {type: simple, acls: [{resource: {type: topic, name: foo, patternType: literal}, operations: [Read]}]}}\n", []acl.Binding{alice}},
 		"terraform":             {Terraform, `{"version":4,"terraform_version":"1.5.7","resources":[{"mode":"managed","type":"kafka_topic","instances":[]},{"mode":"managed","type":"kafka_acl","name":"a","instances":[{"schema_version":1,"attributes":{"acl_host":"*","acl_operation":"Read","acl_permission_type":"Allow","acl_principal":"User:alice","id":"User:alice|*|Read|Allow|Topic|foo|Literal","resource_name":"foo","resource_pattern_type_filter":"Literal","resource_type":"Topic"}}]}]}`, []acl.Binding{alice}},
-		"an id alone, of pipes": {Terraform, `{"version":4,"resources":[{"mode":"managed","type":"kafka_acl","instances":[{"attributes":{"id":"User:a|b|*|Read|Allow|Topic|x|y|Prefixed"}}]}]}`, []acl.Binding{rule(acl.Topic, "x|y", acl.Prefixed, "User:a|b", "*", acl.Read, acl.Allow)}},
+		"an id alone, of pipes": {Terraform, `{"version":4,"resources":[{"mode":"managed","type":"kafka_acl","instances":[{"attributes":{"id":"User:a|b|*|Read|Allow|Topic|x|y|Prefixed"}}]}]}`, []acl.Binding{newBinding(acl.Topic, "x|y", acl.Prefixed, "User:a|b", "*", acl.Read, acl.Allow)}},
 		"the list's JSON":       {JSONLines, `[ {"resourceType":"TOPIC","name":"foo","patternType":"LITERAL","principal":"User:alice","host":"*","operation":"READ","permissionType":"ALLOW"} ]`, []acl.Binding{alice}},
 	} {
 		got, err := Read(strings.NewReader(test.text), name, test.f)
@@ -127,7 +127,7 @@ func TestFilesOfTheRealToolsAreRead(t *testing.T) {
 	}
 }
 
-func TestAllThatIsWrongWithAFileIsSaidAtOnceWithItsLine(t *testing.T) {
+func TestEveryProblemOfAFileIsReportedWithItsLine(t *testing.T) {
 	t.Parallel()
 	for f, test := range map[Format]struct {
 		text string
@@ -148,24 +148,24 @@ func TestAllThatIsWrongWithAFileIsSaidAtOnceWithItsLine(t *testing.T) {
 	}
 }
 
-func TestHostileFilesCostAnErrorAndLittleTime(t *testing.T) {
+func TestHostileFilesAreRefusedWithABoundedError(t *testing.T) {
 	t.Parallel()
 	for _, f := range Formats() {
-		for what, text := range map[string]string{
+		for label, text := range map[string]string{
 			"brackets": strings.Repeat("[", 200_000), "braces": strings.Repeat("{", 200_000), "objects": strings.Repeat(`{"resources":`, 100_000),
 			"items": strings.Repeat("- ", 100_000), "indents": strings.Repeat("a: ", 100_000), "quotes": strings.Repeat("\"\n", 100_000), "binary": "\xff\x00",
 			"bad rows": strings.Repeat("x\n", 200_000),
 		} {
 			start := time.Now()
-			entries, err := Read(strings.NewReader(text), what, f)
+			entries, err := Read(strings.NewReader(text), label, f)
 			if err == nil {
-				t.Errorf("Read(%s, %s) = %d entries, want an error", f, what, len(entries))
+				t.Errorf("Read(%s, %s) = %d entries, want an error", f, label, len(entries))
 				continue
 			}
 			if len(err.Error()) > 200_000 {
-				t.Errorf("Read(%s, %s) complains in %d bytes", f, what, len(err.Error()))
+				t.Errorf("Read(%s, %s) complains in %d bytes", f, label, len(err.Error()))
 			}
-			t.Logf("%s %s: %v", f, what, time.Since(start))
+			t.Logf("%s %s: %v", f, label, time.Since(start))
 		}
 	}
 }

@@ -10,10 +10,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// column is a part of an ACL, or a fact about it, in a table or list.
+// column identifies the meaning of a table column or an object field: a part of an ACL, or extra data such as its
+// cluster.
 type column int
 
-// The columns, in the order in which they claim vague names.
+// The columns. When an ambiguous name fits several of them, the first one that is still missing gets it.
 const (
 	nameColumn column = iota
 	typeColumn
@@ -27,12 +28,13 @@ const (
 	errorColumn
 	columnCount
 
-	vagueColumn  // a name whose meaning depends on the other columns
-	remarkColumn // says nothing about access
+	ambiguousColumn // marks a name whose meaning depends on the other columns
+	remarkColumn    // marks a name that has no bearing on access, such as "comment"
 )
 
-// columnNames lists the names of each column as [texttable.Key] spells them. A vague name counts only if the column has no other.
-var columnNames = [columnCount]struct{ title, names, vague string }{ //nolint:gochecknoglobals // a constant table
+// columnNames lists the accepted names of each column, separated by spaces and normalized by [texttable.Key]. A ambiguous
+// name is used only if the column is not found under one of its definite names. title is the column's name in messages.
+var columnNames = [columnCount]struct{ title, names, ambiguous string }{ //nolint:gochecknoglobals // a constant table
 	nameColumn:       {"ResourceName", "resourcename", "name resource"},
 	typeColumn:       {"ResourceType", "resourcetype restype", "resource type"},
 	patternColumn:    {"PatternType", "patterntype resourcepatterntype resourcepatterntypefilter", "pattern resourcepattern type"},
@@ -45,15 +47,15 @@ var columnNames = [columnCount]struct{ title, names, vague string }{ //nolint:go
 	errorColumn:      {"Error", "error", ""},
 }
 
-// columnOf maps each known name to its column.
-var columnOf = func() map[string]column { //nolint:gochecknoglobals // a constant table
+// columnByName maps each known name to its column, or to ambiguousColumn or remarkColumn.
+var columnByName = func() map[string]column { //nolint:gochecknoglobals // a constant table
 	all := map[string]column{}
 	for c, names := range columnNames {
 		for name := range strings.FieldsSeq(names.names) {
 			all[name] = column(c)
 		}
-		for name := range strings.FieldsSeq(names.vague) {
-			all[name] = vagueColumn
+		for name := range strings.FieldsSeq(names.ambiguous) {
+			all[name] = ambiguousColumn
 		}
 	}
 	for name := range strings.FieldsSeq("kind id etag note notes comment comments remark remarks reason description ticket # no") {
@@ -62,62 +64,66 @@ var columnOf = func() map[string]column { //nolint:gochecknoglobals // a constan
 	return all
 }()
 
+// isColumn reports whether a normalized name is that of a column other than a remark.
 func isColumn(key string) bool {
-	c, ok := columnOf[key]
+	c, ok := columnByName[key]
 	return ok && c != remarkColumn
 }
 
-// columns says where the parts of an ACL are among the cells of a row or the fields of an object.
-type columns struct {
-	at      [columnCount]int // -1 if missing
-	unknown []string         // quoted names
-	guessed bool             // the resource name is in a column with a vague name
-	ksm     bool             // kafka-security-manager's names
+// columnLayout holds the positions of the parts of an ACL among the cells of a row or the fields of an object.
+type columnLayout struct {
+	index           [columnCount]int // the position of each column, or -1 if it is missing
+	unknown         []string         // the unrecognized names, quoted
+	nameIsAmbiguous bool             // no column has the definite name ResourceName
+	ksm             bool             // the header has kafka-security-manager's column KafkaPrincipal
 }
 
-func findColumns(names []string) (*columns, error) {
-	c, keys := &columns{}, make([]string, len(names))
-	for i := range c.at {
-		c.at[i] = -1
+// findColumns returns the layout for the names of a table's columns or an object's fields.
+func findColumns(names []string) (*columnLayout, error) {
+	c, keys := &columnLayout{}, make([]string, len(names))
+	for i := range c.index {
+		c.index[i] = -1
 	}
 	for i, name := range names {
 		keys[i] = texttable.Key(name)
-		if which, ok := columnOf[keys[i]]; ok && which < columnCount {
-			if first := c.at[which]; first >= 0 {
-				return nil, fmt.Errorf("%q and %q are both the %s: keep one", shorten(names[first]), shorten(name), columnNames[which].title)
+		if col, ok := columnByName[keys[i]]; ok && col < columnCount {
+			if first := c.index[col]; first >= 0 {
+				return nil, fmt.Errorf("%q and %q are both the %s: keep one", shorten(names[first]), shorten(name), columnNames[col].title)
 			}
-			c.at[which], c.ksm = i, c.ksm || keys[i] == "kafkaprincipal"
+			c.index[col], c.ksm = i, c.ksm || keys[i] == "kafkaprincipal"
 		}
 	}
-	c.guessed = c.at[nameColumn] < 0
-	c.claimVague(keys)
+	c.nameIsAmbiguous = c.index[nameColumn] < 0
+	c.assignAmbiguous(keys)
 	for i, key := range keys {
-		if key != "" && columnOf[key] != remarkColumn && !slices.Contains(c.at[:], i) {
+		if key != "" && columnByName[key] != remarkColumn && !slices.Contains(c.index[:], i) {
 			c.unknown = append(c.unknown, strconv.Quote(shorten(names[i])))
 		}
 	}
-	err := c.check()
+	err := c.validate()
 	return c, err
 }
 
-func (c *columns) claimVague(keys []string) {
-	for which := range columnCount {
-		for name := range strings.FieldsSeq(columnNames[which].vague) {
-			if i := slices.Index(keys, name); c.at[which] < 0 && !slices.Contains(c.at[:], i) {
-				c.at[which] = i
+// assignAmbiguous gives each missing column the first of its ambiguous names that is in keys and not yet taken.
+func (c *columnLayout) assignAmbiguous(keys []string) {
+	for col := range columnCount {
+		for name := range strings.FieldsSeq(columnNames[col].ambiguous) {
+			if i := slices.Index(keys, name); c.index[col] < 0 && !slices.Contains(c.index[:], i) {
+				c.index[col] = i
 			}
 		}
 	}
 }
 
-// check refuses a missing column. Two have a default, unless an unknown column may be the missing one: Confluent Cloud prints no
-// host, and kafka-security-manager had no pattern type before its version 0.4.
-func (c *columns) check() error {
+// validate returns an error if a required column is missing, or if an unknown column might hold the resource name. Two
+// columns have a default, unless an unknown column might be the missing one: the host, which Confluent Cloud does not
+// print, and the pattern type, which kafka-security-manager lacked before version 0.4.
+func (c *columnLayout) validate() error {
 	var missing []string
-	for which := range hostColumn + 1 {
-		optional := len(c.unknown) == 0 && (which == hostColumn && !c.ksm || which == patternColumn && c.ksm)
-		if c.at[which] < 0 && !optional {
-			missing = append(missing, columnNames[which].title)
+	for col := range hostColumn + 1 {
+		optional := len(c.unknown) == 0 && (col == hostColumn && !c.ksm || col == patternColumn && c.ksm)
+		if c.index[col] < 0 && !optional {
+			missing = append(missing, columnNames[col].title)
 		}
 	}
 	switch {
@@ -125,80 +131,83 @@ func (c *columns) check() error {
 		return fmt.Errorf("missing %s (unknown: %s): add or rename columns or fields", strings.Join(missing, ", "), c.unknownNames())
 	case len(missing) > 0:
 		return fmt.Errorf("missing %s: add each as a column or field", strings.Join(missing, ", "))
-	case c.guessed && len(c.unknown) > 0:
+	case c.nameIsAmbiguous && len(c.unknown) > 0:
 		return fmt.Errorf("the resource name is ambiguous beside %s: rename its column or field to ResourceName", c.unknownNames())
 	}
 	return nil
 }
 
-func (c *columns) unknownNames() string { return shorten(strings.Join(c.unknown, ", ")) }
+func (c *columnLayout) unknownNames() string { return shorten(strings.Join(c.unknown, ", ")) }
 
-// columnReader makes ACLs of the rows of a table or the objects of a list.
+// columnReader converts the rows of a table, or the objects of a list, to ACLs.
 type columnReader struct {
-	*reading
+	*loader
 
-	withoutHost int // the line of the first such ACL
+	lineWithoutHost int // the line of the first header or object without a host, or 0
 }
 
-// columns finds the columns of a header or object, and tells what is left out or assumed. It returns nil if the file is refused.
-func (r *columnReader) columns(line int, names []string) *columns {
+// readLayout finds the columns of a header or an object, and warns about ignored columns and a missing pattern type. If
+// the columns are invalid, it rejects the file and returns nil.
+func (r *columnReader) readLayout(line int, names []string) *columnLayout {
 	c, err := findColumns(names)
 	if err != nil {
-		r.refuse(line, "%v, or %s", err, listInstead)
+		r.rejectWithAdvice(line, "%v, or %s", err, adviceSaveListing)
 		return nil
 	}
 	if len(c.unknown) > 0 && r.once("unknown "+c.unknownNames()) {
 		r.warn(line, "left out, because it is not part of an ACL: %s", c.unknownNames())
 	}
-	if c.at[patternColumn] < 0 && r.once("no pattern") {
+	if c.index[patternColumn] < 0 && r.once("no pattern") {
 		r.warn(line, "there is no PatternType, as before kafka-security-manager 0.4: all names are read as LITERAL")
 	}
 	switch {
-	case c.at[hostColumn] >= 0 && r.set.withHost.line == 0:
-		r.set.withHost = place{r.name, line}
-	case c.at[hostColumn] < 0 && r.withoutHost == 0:
-		r.withoutHost, r.set.withoutHost = line, place{r.name, line}
+	case c.index[hostColumn] >= 0 && r.set.withHost.line == 0:
+		r.set.withHost = location{r.name, line}
+	case c.index[hostColumn] < 0 && r.lineWithoutHost == 0:
+		r.lineWithoutHost, r.set.withoutHost = line, location{r.name, line}
 	}
 	return c
 }
 
-func (c *columns) cell(cells []string, which column, otherwise string) string {
-	if c.at[which] < 0 {
-		return otherwise
+// cell returns the cell of a column, or fallback if the layout lacks that column.
+func (c *columnLayout) cell(cells []string, col column, fallback string) string {
+	if c.index[col] < 0 {
+		return fallback
 	}
-	return cells[c.at[which]]
+	return cells[c.index[col]]
 }
 
-// record adds the ACLs of one row or object.
-func (r *columnReader) record(line int, c *columns, cells []string) {
-	word := func(which column, otherwise string) string { return strings.TrimSpace(c.cell(cells, which, otherwise)) }
-	if text := word(errorColumn, ""); text != "" {
-		r.refuse(line, "the tool reported the error %q: list the ACLs again", shorten(text))
+// addRecord adds the ACLs of one row or object, one for each operation that it lists.
+func (r *columnReader) addRecord(line int, c *columnLayout, cells []string) {
+	trimmedCell := func(col column, fallback string) string { return strings.TrimSpace(c.cell(cells, col, fallback)) }
+	if text := trimmedCell(errorColumn, ""); text != "" {
+		r.rejectWithAdvice(line, "the tool reported the error %q: list the ACLs again", shorten(text))
 		return
 	}
-	if state := word(stateColumn, ""); !slices.Contains([]string{"", "present", "active", "enabled", "true", "yes", "1", "ok"}, strings.ToLower(state)) {
-		r.refuse(line, "the ACL has the state %q and may not be in effect: remove the ACL or its state, or %s", shorten(state), listInstead)
+	if state := trimmedCell(stateColumn, ""); !slices.Contains([]string{"", "present", "active", "enabled", "true", "yes", "1", "ok"}, strings.ToLower(state)) {
+		r.rejectWithAdvice(line, "the ACL has the state %q and may not be in effect: remove the ACL or its state, or %s", shorten(state), adviceSaveListing)
 		return
 	}
-	r.set.columnClusters.add(line, word(clusterColumn, ""))
-	one := row{
-		resourceType: word(typeColumn, ""), patternType: word(patternColumn, acl.Literal.String()), permission: word(permissionColumn, ""),
+	r.set.columnClusters.add(line, trimmedCell(clusterColumn, ""))
+	raw := rawACL{
+		resourceType: trimmedCell(typeColumn, ""), patternType: trimmedCell(patternColumn, acl.Literal.String()), permission: trimmedCell(permissionColumn, ""),
 		name: c.cell(cells, nameColumn, ""), principal: c.cell(cells, principalColumn, ""), host: c.cell(cells, hostColumn, acl.AnyHost),
 	}
-	if strings.EqualFold(one.patternType, "prefix") {
-		one.patternType = acl.Prefixed.String()
+	if strings.EqualFold(raw.patternType, "prefix") {
+		raw.patternType = acl.Prefixed.String()
 	}
-	if several := one.severalValues(); several != "" && r.once("several") {
-		r.warn(line, "%q is read as one value: if it is a list, write one ACL for each item", shorten(several))
+	if listLike := raw.listLikeValue(); listLike != "" && r.once("several") {
+		r.warn(line, "%q is read as one value: if it is a list, write one ACL for each item", shorten(listLike))
 	}
-	for operation := range strings.SplitSeq(word(operationColumn, ""), ",") {
-		one.operation = strings.TrimSpace(operation)
-		r.add(line, one)
+	for operation := range strings.SplitSeq(trimmedCell(operationColumn, ""), ",") {
+		raw.operation = strings.TrimSpace(operation)
+		r.addACL(line, raw)
 	}
 }
 
-// severalValues returns a host, topic name or principal that looks like a list, or "".
-func (r row) severalValues() string {
+// listLikeValue returns a host, topic name or principal that looks like a list of several values, or "" if there is
+// none.
+func (r rawACL) listLikeValue() string {
 	switch {
 	case strings.ContainsAny(strings.TrimSpace(r.host), ",; "):
 		return r.host
@@ -210,15 +219,16 @@ func (r row) severalValues() string {
 	return ""
 }
 
-// finish checks what only the whole file shows.
+// finish runs the checks that need the whole file: all ACLs must belong to one cluster, and either all or none must
+// have a host.
 func (r *columnReader) finish() {
 	switch without := r.set.withoutHost; {
-	case r.set.columnClusters.several():
-		r.refuse(r.set.columnClusters.line, "the ACLs belong to several clusters: %s. Keep those of one cluster in a copy of the file", &r.set.columnClusters)
+	case r.set.columnClusters.hasSeveral():
+		r.rejectWithAdvice(r.set.columnClusters.secondLine, "the ACLs belong to several clusters: %s. Keep those of one cluster in a copy of the file", &r.set.columnClusters)
 	case without.line > 0 && r.set.withHost.line > 0:
-		r.advised = true
-		r.problems = append(r.problems, fmt.Errorf("%s: this ACL has no host, unlike the one %s: add it (* for all hosts)", without, r.set.withHost.from(without.file)))
-	case r.withoutHost > 0 && len(r.entries) > 0:
-		r.warn(r.withoutHost, "there is no Host, as in the output of Confluent Cloud: all ACLs are read with the host *")
+		r.hasAdvice = true
+		r.problems = append(r.problems, fmt.Errorf("%s: this ACL has no host, unlike the one %s: add it (* for all hosts)", without, r.set.withHost.relativeTo(without.file)))
+	case r.lineWithoutHost > 0 && len(r.entries) > 0:
+		r.warn(r.lineWithoutHost, "there is no Host, as in the output of Confluent Cloud: all ACLs are read with the host *")
 	}
 }

@@ -17,13 +17,13 @@ var (
 	yamlListField   = regexp.MustCompile(`(?mi)(^[ -]*|[{,] *)["']?(resource|pattern)[_ -]?type["']? *:`)
 )
 
-// Detect tells a file's format by its name and its content; head may be the first few kilobytes only. The result is the reader to
-// try: that reader refuses a file of another tool.
+// Detect guesses a file's format from its name and content. head may be only the first few kilobytes. The result is
+// just the format to try: [Load] still rejects a file that turns out not to be in it.
 func Detect(name string, head []byte) (Format, error) {
 	extension := strings.ToLower(filepath.Ext(name))
-	f := formatOfContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
+	f := detectFromContent(bytes.TrimSpace(bytes.TrimPrefix(head, []byte(bom))))
 	if extension == ".tf" && f != Terraform || f == "" && (extension == ".tfvars" || terraformSource.Match(head)) {
-		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, pullState)
+		return "", fmt.Errorf("%s: Terraform source files are not supported: %s", name, advicePullState)
 	}
 	if f != "" {
 		return f, nil
@@ -40,16 +40,16 @@ func Detect(name string, head []byte) (Format, error) {
 	case ".txt":
 		return KafkaACLs, nil
 	}
-	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s). %s", name, formatNames(InputFormats()), derivedACLs)
+	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s). %s", name, formatNames(InputFormats()), adviceDerivedACLs)
 }
 
-// formatOfContent is empty where the content does not tell.
-func formatOfContent(text []byte) Format {
+// detectFromContent returns the format that text appears to have, or "" if it recognizes none.
+func detectFromContent(text []byte) Format {
 	has := func(part string) bool { return bytes.Contains(text, []byte(part)) }
 	hasLine := func(start string) bool { return bytes.HasPrefix(text, []byte(start)) || has("\n"+start) }
 	switch {
 	case jsonStart.Match(text):
-		return formatOfJSON(has)
+		return detectJSONFormat(has)
 	case hasLine("apiVersion:"), hasLine("kind:") && (has("KafkaUser") || !yamlListField.Match(text)):
 		return Strimzi
 	case hasLine("users:"):
@@ -71,7 +71,8 @@ func formatOfContent(text []byte) Format {
 	return ""
 }
 
-func formatOfJSON(has func(part string) bool) Format {
+// detectJSONFormat chooses the format of a JSON text. has reports whether the text contains a string.
+func detectJSONFormat(has func(part string) bool) Format {
 	switch {
 	case has(`"terraform_version"`), has(`"lineage"`):
 		return Terraform

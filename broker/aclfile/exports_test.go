@@ -12,12 +12,12 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// shopACLs are the ACLs of the sample files: an ALLOW, a DENY, and a prefix with a space.
+// shopACLs returns the ACLs of the sample files: an ALLOW, a DENY, and a prefix with a space.
 func shopACLs() []acl.Binding {
 	return []acl.Binding{
 		readsOrders("User:ann"),
-		rule(acl.Topic, "orders", acl.Literal, "User:ann", "10.1.0.5", acl.Read, acl.Deny),
-		rule(acl.Group, "my shop", acl.Prefixed, "User:ann", "*", acl.Read, acl.Allow),
+		newBinding(acl.Topic, "orders", acl.Literal, "User:ann", "10.1.0.5", acl.Read, acl.Deny),
+		newBinding(acl.Group, "my shop", acl.Prefixed, "User:ann", "*", acl.Read, acl.Allow),
 	}
 }
 
@@ -71,8 +71,8 @@ User:ann   *         GROUP          my shop        PREFIXED               READ  
 	snakeFields = `"resource_type":"%[1]s","resource_name":"%[2]s","pattern_type":"%[3]s","principal":"%[4]s","host":"%[5]s","operation":"%[6]s","permission":"%[7]s"`
 )
 
-// each formats the sample ACLs.
-func each(format, separator string) string {
+// formatShopACLs formats each of the shopACLs, and joins the results with separator.
+func formatShopACLs(format, separator string) string {
 	var all []string
 	for _, b := range shopACLs() {
 		all = append(all, fmt.Sprintf(format, b.Type, b.Name, b.Kind, b.Principal, b.Host, b.Operation, b.Permission))
@@ -82,11 +82,11 @@ func each(format, separator string) string {
 
 func restResponse(next string) string {
 	return `{"kind":"KafkaAclList","metadata":{"self":"http://x","next":` + next + `},"data":[` +
-		each(`{"kind":"KafkaAcl","metadata":{"self":"http://x"},"cluster_id":"c1",`+snakeFields+"}", ",\n") + "]}\n"
+		formatShopACLs(`{"kind":"KafkaAcl","metadata":{"self":"http://x"},"cluster_id":"c1",`+snakeFields+"}", ",\n") + "]}\n"
 }
 
 func shopFiles() map[string]string {
-	shown := strings.Split(each(`{"mode":"managed","type":"confluent_kafka_acl","values":{`+snakeFields+"}}", "\n"), "\n")
+	shown := strings.Split(formatShopACLs(`{"mode":"managed","type":"confluent_kafka_acl","values":{`+snakeFields+"}}", "\n"), "\n")
 	return map[string]string{
 		"a listing":               shopListing,
 		"a listing of 2.0":        oldListing,
@@ -98,22 +98,22 @@ func shopFiles() map[string]string {
 		"spaces after commas":     strings.ReplaceAll(shopCSV, ",", ", "),
 		"quotes":                  regexp.MustCompile(`[^,\n]+`).ReplaceAllString(shopCSV, `"$0"`),
 		"a sheet":                 "ACLs of the shop,,,\n,,,\n" + strings.ReplaceAll(shopCSV, "\n", ",,\n,,,,,,,,\n"),
-		"other columns":           "Type,Name,Pattern,KafkaPrincipal,Host,Operation,Permission,Ticket\n" + each("%s,%s,%s,%s,%s,%s,%s,\"OPS-7\nOPS-8\"\n", "") + ",,,,,,,\n,,,,,,,to be continued\n",
+		"other columns":           "Type,Name,Pattern,KafkaPrincipal,Host,Operation,Permission,Ticket\n" + formatShopACLs("%s,%s,%s,%s,%s,%s,%s,\"OPS-7\nOPS-8\"\n", "") + ",,,,,,,\n,,,,,,,to be continued\n",
 		"rpk":                     alignedTable,
 		"rows out of line":        regexp.MustCompile(`  +`).ReplaceAllString(alignedTable, "  "),
 		"Confluent's CLI":         barredTable,
 		"psql":                    barredTable + "(3 rows)\n",
 		"a box":                   boxedTable,
-		"Markdown":                "| Type | Name | Pattern | Principal | Host | Operation | Permission |\n|:--|--|--|--|--|--|--|\n" + each("| %s | `%s` | %s | **%s** | `%s` | %s | %s |\n", ""),
-		"Confluent's JSON":        "[" + each("{"+snakeFields+"}", ",\n") + "]\n",
-		"objects from jq":         each("{\n"+snakeFields+"\n}\n", ""),
+		"Markdown":                "| Type | Name | Pattern | Principal | Host | Operation | Permission |\n|:--|--|--|--|--|--|--|\n" + formatShopACLs("| %s | `%s` | %s | **%s** | `%s` | %s | %s |\n", ""),
+		"Confluent's JSON":        "[" + formatShopACLs("{"+snakeFields+"}", ",\n") + "]\n",
+		"objects from jq":         formatShopACLs("{\n"+snakeFields+"\n}\n", ""),
 		"Confluent REST":          restResponse("null"),
-		"rpk's JSON":              `{"matches":[` + strings.ReplaceAll(each("{"+snakeFields+"}", ","), "pattern_type", "resource_pattern_type") + "]}\n",
-		"Kafka's AclBinding":      "[" + each(`{"pattern":{"resourceType":"%s","name":"%s","patternType":"%s"},"entry":{"principal":"%s","host":"%s","operation":"%s","permissionType":"%s"}}`, ",") + "]\n",
+		"rpk's JSON":              `{"matches":[` + strings.ReplaceAll(formatShopACLs("{"+snakeFields+"}", ","), "pattern_type", "resource_pattern_type") + "]}\n",
+		"Kafka's AclBinding":      "[" + formatShopACLs(`{"pattern":{"resourceType":"%s","name":"%s","patternType":"%s"},"entry":{"principal":"%s","host":"%s","operation":"%s","permissionType":"%s"}}`, ",") + "]\n",
 		"kafkactl":                groupedYAML,
-		"a document each":         each("---\nname: projects/p/acls/x\nresourceType: %s\nresourceName: %s\npatternType: %s\naclEntries:\n- {principal: %q, host: %q, operations: [%s], permissionType: %s}\n", ""),
-		"REST as YAML":            "kind: KafkaAclList\ndata:\n" + each("- {"+snakeFields+"}\n", ""),
-		"an empty list beside":    each("{"+snakeFields+`,"data":null}`+"\n", ""),
+		"a document each":         formatShopACLs("---\nname: projects/p/acls/x\nresourceType: %s\nresourceName: %s\npatternType: %s\naclEntries:\n- {principal: %q, host: %q, operations: [%s], permissionType: %s}\n", ""),
+		"REST as YAML":            "kind: KafkaAclList\ndata:\n" + formatShopACLs("- {"+snakeFields+"}\n", ""),
+		"an empty list beside":    formatShopACLs("{"+snakeFields+`,"data":null}`+"\n", ""),
 		"a fenced block":          "```csv\n" + strings.Replace(shopCSV, "PREFIXED", "prefix", 1) + "```\n",
 		"a table from a web page": strings.ReplaceAll(barredTable, " |", "\u00a0|"),
 		"kubectl's JSON":          strimziJSON,
@@ -131,7 +131,7 @@ func asUTF16(text string, order binary.AppendByteOrder) string {
 
 func TestExportsGiveTheSameACLsHoweverTheyAreSaved(t *testing.T) {
 	t.Parallel()
-	for what, text := range shopFiles() {
+	for label, text := range shopFiles() {
 		crlf := strings.ReplaceAll(text, "\n", "\r\n")
 		for how, saved := range map[string]string{
 			"as it is": text, "CRLF": bom + crlf, "CR": strings.ReplaceAll(text, "\n", "\r"), "two terminals": strings.ReplaceAll(text, "\n", "\r\r\n"),
@@ -143,7 +143,7 @@ func TestExportsGiveTheSameACLsHoweverTheyAreSaved(t *testing.T) {
 		} {
 			file, err := Load(strings.NewReader(saved), "f", "")
 			if err != nil || file.Partial || !slices.Equal(bindings(file.Entries), shopACLs()) {
-				t.Errorf("%s, %s: Load = %+v, %v", what, how, file, err)
+				t.Errorf("%s, %s: Load = %+v, %v", label, how, file, err)
 			}
 		}
 	}
@@ -177,9 +177,9 @@ func TestAnExportThatMayBeMisreadIsRefused(t *testing.T) {
 	t.Parallel()
 	edit := func(text string, pairs ...string) string { return strings.NewReplacer(pairs...).Replace(text) }
 	without := func(text, pattern string) string { return regexp.MustCompile(pattern).ReplaceAllString(text, "") }
-	objects := each("{"+snakeFields+"}", ",\n")
+	objects := formatShopACLs("{"+snakeFields+"}", ",\n")
 	header, rows, _ := strings.Cut(shopCSV, "\n")
-	for what, test := range map[string]struct{ text, want string }{
+	for label, test := range map[string]struct{ text, want string }{
 		"no pattern type":        {without(shopCSV, "PatternType,|LITERAL,|PREFIXED,"), "f:1: missing PatternType"},
 		"no permission":          {without(shopCSV, "PermissionType,|ALLOW,|DENY,"), "f:1: missing PermissionType"},
 		"a misspelled pattern":   {edit(shopCSV, "Principal", "KafkaPrincipal", "PatternType", "PaternType"), `missing PatternType (unknown: "PaternType")`},
@@ -209,44 +209,44 @@ func TestAnExportThatMayBeMisreadIsRefused(t *testing.T) {
 		"a second list":          {`{"acls":[],"denied":[` + objects + `]}`, `the field "denied"`},
 		"an absent ACL":          {"[" + edit(objects, `"DENY"`, `"DENY","state":"absent"`) + "]", `f:2: the ACL has the state "absent"`},
 		"another kind":           {"apiVersion: v1\nkind: Rules\nrules: [" + objects + "]\n", `kind "Rules" cannot be read`},
-		"a module's other field": {edit(shopFiles()["terraform show -json"], "child_modules", "modules"), pullState},
-		"an error response":      {`{"error_code":401,"message":"Unauthorized"}`, listInstead},
+		"a module's other field": {edit(shopFiles()["terraform show -json"], "child_modules", "modules"), advicePullState},
+		"an error response":      {`{"error_code":401,"message":"Unauthorized"}`, adviceSaveListing},
 		"the tool's error":       {shopListing + "Error while executing ACL command: timed out\n", "list the ACLs again"},
 		"a logged error":         {"[2026-01-05 09:00:00,120] ERROR failed\n" + shopListing, "list the ACLs again"},
 		"a log line in a row":    {shopListing + "[2026-01-05 09:00:00,120] WARN x" + annReads, "f:7: the line has other text"},
 		"only log lines":         {"$ kafka-acls.sh --list\n[2026-01-05 09:00:00,120] WARN no connection\n", "only commands and log messages"},
-		"a script":               {"#!/bin/sh\nkafka-acls.sh --add --deny-principal User:a --topic t\nkafka-acls.sh --list\n", listInstead},
-		"Ansible":                {"- hosts: all\n  tasks:\n  - kafka_acl:\n      resource_type: topic\n", listInstead},
-		"topicctl":               {"meta: {name: a}\nspec:\n  acls:\n  - resource: {type: topic, name: t, patternType: literal}\n", listInstead},
-		"Terraform source":       {"resource \"kafka_acl\" \"a\" {\n  resource_type = \"Topic\"\n}\n", pullState},
+		"a script":               {"#!/bin/sh\nkafka-acls.sh --add --deny-principal User:a --topic t\nkafka-acls.sh --list\n", adviceSaveListing},
+		"Ansible":                {"- hosts: all\n  tasks:\n  - kafka_acl:\n      resource_type: topic\n", adviceSaveListing},
+		"topicctl":               {"meta: {name: a}\nspec:\n  acls:\n  - resource: {type: topic, name: t, patternType: literal}\n", adviceSaveListing},
+		"Terraform source":       {"resource \"kafka_acl\" \"a\" {\n  resource_type = \"Topic\"\n}\n", advicePullState},
 		"a workbook":             {"PK\x03\x04", "save the sheet as CSV"},
 	} {
 		if file, err := Load(strings.NewReader(test.text), "f", ""); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("%s: Load = %+v, %v, want an error with %q", what, file, err, test.want)
+			t.Errorf("%s: Load = %+v, %v, want an error with %q", label, file, err, test.want)
 		}
 	}
 }
 
-func TestWhatAnExportLeavesOpenIsNamed(t *testing.T) {
+func TestAssumptionsAboutAnExportGetAWarning(t *testing.T) {
 	t.Parallel()
 	ann := readsOrders("User:ann")
-	for what, test := range map[string]struct {
+	for label, test := range map[string]struct {
 		text, warning string
 		want          acl.Binding
 	}{
 		"Confluent Cloud": {`[{"principal":"User:ann","permission":"ALLOW","operation":"READ","resource_type":"TOPIC","resource_name":"orders","pattern_type":"LITERAL"}]`, "the host *", ann},
 		"an old CSV":      {"KafkaPrincipal,ResourceType,ResourceName,Operation,PermissionType,Host\nUser:ann,Topic,orders,Read,Allow,*\n", "read as LITERAL", ann},
 		"another column":  {"Owner," + csvHeader + "me," + annReadsCSV, `not part of an ACL: "Owner"`, ann},
-		"two hosts":       {csvHeader + strings.Replace(annReadsCSV, "*", "::1;::2", 1), `"::1;::2" is read as one value`, rule(acl.Topic, "orders", acl.Literal, "User:ann", "::1;::2", acl.Read, acl.Allow)},
+		"two hosts":       {csvHeader + strings.Replace(annReadsCSV, "*", "::1;::2", 1), `"::1;::2" is read as one value`, newBinding(acl.Topic, "orders", acl.Literal, "User:ann", "::1;::2", acl.Read, acl.Allow)},
 		"a filter":        {"$ kafka-acls.sh --list \\\n  --topic orders\n" + ordersHeader + annReads, "f:2: this command may print only some ACLs", ann},
 		"log lines":       {"SLF4J: no binding\n" + ordersHeader + "[2026-01-05 09:00:00,120] WARN unused\n" + annReads + "[kafka@k-0 kafka]$ \n", "f:1: skipped this and other lines without ACLs, such as titles, prompts and log messages (3 in all)", ann},
-		"Kafka 1.x":       {"Current ACLs for resource `Group:a:b`: \n\tUser:CN=a b has Deny permission for operations: All from hosts: ::1\n", "", rule(acl.Group, "a:b", acl.Literal, "User:CN=a b", "::1", acl.All, acl.Deny)},
-		"a bar in a cell": {"Principal | Permission | Operation | Host | Type  | Name | Pattern\nUser:a    | DENY       | READ      | *    | GROUP | a|b  | LITERAL\n", "", rule(acl.Group, "a|b", acl.Literal, "User:a", "*", acl.Read, acl.Deny)},
-		"a named cluster": {strings.Replace(kafkaUser("ann", "c"), "type: topic", "type: cluster, patternType: prefix", 1), "", rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.Read, acl.Allow)},
+		"Kafka 1.x":       {"Current ACLs for resource `Group:a:b`: \n\tUser:CN=a b has Deny permission for operations: All from hosts: ::1\n", "", newBinding(acl.Group, "a:b", acl.Literal, "User:CN=a b", "::1", acl.All, acl.Deny)},
+		"a bar in a cell": {"Principal | Permission | Operation | Host | Type  | Name | Pattern\nUser:a    | DENY       | READ      | *    | GROUP | a|b  | LITERAL\n", "", newBinding(acl.Group, "a|b", acl.Literal, "User:a", "*", acl.Read, acl.Deny)},
+		"a named cluster": {strings.Replace(kafkaUserYAML("ann", "c"), "type: topic", "type: cluster, patternType: prefix", 1), "", newBinding(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.Read, acl.Allow)},
 	} {
 		file, err := Load(strings.NewReader(test.text), "f", "")
 		if err != nil || !slices.Equal(bindings(file.Entries), []acl.Binding{test.want}) || !strings.Contains(strings.Join(file.Warnings, "\n"), test.warning) {
-			t.Errorf("%s: Load = %+v, %v, want %v and the warning %q", what, file, err, test.want, test.warning)
+			t.Errorf("%s: Load = %+v, %v, want %v and the warning %q", label, file, err, test.want, test.warning)
 		}
 	}
 }

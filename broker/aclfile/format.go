@@ -8,32 +8,37 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// Format is a kind of file.
+// Format names a file format for ACLs.
 type Format string
 
 // The formats.
 const (
-	KafkaACLs Format = "kafka-acls" // what kafka-acls.sh --list prints
-	Strimzi   Format = "strimzi"    // KafkaUser resources of Strimzi, YAML
+	KafkaACLs Format = "kafka-acls" // the output of kafka-acls.sh --list
+	Strimzi   Format = "strimzi"    // Strimzi's KafkaUser resources
 	KSM       Format = "ksm-csv"    // the CSV file of kafka-security-manager
 	KSMYAML   Format = "ksm-yaml"   // the YAML file of kafka-security-manager
-	Terraform Format = "terraform"  // state, version 4, with kafka_acl (Mongey/kafka) or confluent_kafka_acl resources
-	JSONLines Format = "jsonl"      // brokerlab's own: an object a line
+	// Terraform state, version 4, with kafka_acl (Mongey/kafka) or confluent_kafka_acl resources
+	Terraform Format = "terraform"
+	JSONLines Format = "jsonl" // brokerlab's own format: one JSON object per line
 
-	Table Format = "table" // read only: CSV or a terminal table, by the names of its columns; KSM is read alike
-	List  Format = "list"  // read only: JSON or YAML objects, by the names of their fields; JSONLines is read alike
+	// Table is CSV or a terminal table, which is read by the names of its columns. It cannot be written. KSM uses the
+	// same reader.
+	Table Format = "table"
+	// List is a list of JSON or YAML objects, which are read by the names of their fields. It cannot be written.
+	// JSONLines uses the same reader.
+	List Format = "list"
 )
 
-// Formats lists the formats that are read and written.
+// Formats returns the formats that can be both read and written.
 func Formats() []Format { return []Format{KafkaACLs, Strimzi, KSM, Terraform, JSONLines, KSMYAML} }
 
-// InputFormats lists the formats that are read.
+// InputFormats returns the formats that can be read.
 func InputFormats() []Format { return append(Formats(), Table, List) }
 
-// ParseFormat reads the name of one of [Formats].
+// ParseFormat parses the name of one of the [Formats].
 func ParseFormat(text string) (Format, error) { return parseFormat(text, Formats()) }
 
-// ParseInputFormat reads the name of one of [InputFormats].
+// ParseInputFormat parses the name of one of the [InputFormats].
 func ParseInputFormat(text string) (Format, error) { return parseFormat(text, InputFormats()) }
 
 func parseFormat(text string, formats []Format) (Format, error) {
@@ -51,12 +56,12 @@ func formatNames(formats []Format) string {
 	return strings.Join(names, ", ")
 }
 
-// commonTypes are the resource types that Strimzi, Terraform and kafka-security-manager know.
+// commonTypes returns the resource types that Strimzi, Terraform and kafka-security-manager all support.
 func commonTypes() []acl.ResourceType {
 	return []acl.ResourceType{acl.Topic, acl.Group, acl.Cluster, acl.TransactionalID}
 }
 
-// Entry is a rule and the line of the file on which it begins.
+// Entry is an ACL and the line of the file on which it begins.
 type Entry struct {
 	acl.Binding
 

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// What is read can be written as JSON lines and read again as the same; what the format itself can write reads back too.
+// fuzzFormat checks that any ACLs read from the format survive a round trip through JSON lines, and through the format
+// itself if it can write them.
 func fuzzFormat(f *testing.F, format Format, seeds ...string) {
 	f.Helper()
 	var sample bytes.Buffer
@@ -30,7 +31,7 @@ func fuzzFormat(f *testing.F, format Format, seeds ...string) {
 				continue
 			}
 			again, err := Read(&out, "f", to)
-			if err != nil || !same(bindings(again), bindings(entries)) {
+			if err != nil || !sameACLs(bindings(again), bindings(entries)) {
 				t.Fatalf("Read(Write(%s)) = %v, %v, want %v", to, again, err, entries)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/acl"
 )
 
-// jsonRow is a rule of the format jsonl.
+// jsonRow is one ACL in the format jsonl.
 type jsonRow struct {
 	ResourceType string `json:"resourceType"`
 	Name         string `json:"name"`
@@ -26,19 +26,20 @@ type jsonRow struct {
 	Permission   string `json:"permissionType"`
 }
 
-func writeJSONLines(w io.Writer, rules []acl.Binding) error {
+func writeJSONLines(w io.Writer, acls []acl.Binding) error {
 	out := bufio.NewWriter(w)
-	for _, b := range rules {
+	for _, b := range acls {
 		r := jsonRow{b.Type.String(), b.Name, b.Kind.String(), b.Principal, b.Host, b.Operation.String(), b.Permission.String()}
-		if err := encode(out, r, ""); err != nil {
+		if err := writeJSON(out, r, ""); err != nil {
 			return err
 		}
 	}
 	return out.Flush()
 }
 
-// encode writes a document, a line at its end. What steers a terminal is escaped, which means the same.
-func encode(w io.Writer, v any, indent string) error {
+// writeJSON writes v as a JSON document, followed by a newline. It escapes terminal control characters with
+// [EscapeJSON].
+func writeJSON(w io.Writer, v any, indent string) error {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
@@ -50,16 +51,17 @@ func encode(w io.Writer, v any, indent string) error {
 	return err
 }
 
-// EscapeJSON escapes what is beyond ASCII and not printable: encoding/json leaves it as it is, and there are control characters
-// among it that a terminal obeys. In a document it can only be inside of a string.
+// EscapeJSON replaces DEL and the non-printable characters beyond ASCII in a JSON document with \u escapes.
+// encoding/json leaves most of them unescaped, although they include control characters that a terminal interprets. In
+// valid JSON they occur only inside strings, so the document keeps its meaning.
 func EscapeJSON(doc []byte) []byte {
-	steers := func(r rune) bool { return r >= 0x7f && !unicode.IsPrint(r) }
-	if i := slices.IndexFunc(doc, func(b byte) bool { return b >= 0x7f }); i < 0 || !bytes.ContainsFunc(doc[i:], steers) {
+	needsEscape := func(r rune) bool { return r >= 0x7f && !unicode.IsPrint(r) }
+	if i := slices.IndexFunc(doc, func(b byte) bool { return b >= 0x7f }); i < 0 || !bytes.ContainsFunc(doc[i:], needsEscape) {
 		return doc
 	}
 	var out []byte
 	for _, r := range string(doc) {
-		if !steers(r) {
+		if !needsEscape(r) {
 			out = utf8.AppendRune(out, r)
 			continue
 		}
@@ -70,17 +72,18 @@ func EscapeJSON(doc []byte) []byte {
 	return out
 }
 
-// syntaxError is a place in a document that is no JSON, or not of the kind that stands there.
+// syntaxError reports invalid JSON, or a value of the wrong kind, at a byte offset in the file.
 type syntaxError struct {
-	at  int
-	why error
+	offset int
+	err    error
 }
 
-func (e *syntaxError) Error() string { return e.why.Error() }
+func (e *syntaxError) Error() string { return e.err.Error() }
 
-func (e *syntaxError) Unwrap() error { return e.why }
+func (e *syntaxError) Unwrap() error { return e.err }
 
-func syntaxAt(start int, d *json.Decoder, err error) *syntaxError {
+// newSyntaxError adds the offset in the file to an error of d. start is the offset at which d's input begins.
+func newSyntaxError(start int, d *json.Decoder, err error) *syntaxError {
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
@@ -90,21 +93,24 @@ func syntaxAt(start int, d *json.Decoder, err error) *syntaxError {
 	return &syntaxError{start + int(d.InputOffset()), err}
 }
 
-// elements calls f with each element of the array that text is, and where it starts; start is where text does.
-func elements(text []byte, start int, f func([]byte, int)) *syntaxError {
-	return parts(text, start, '[', func(_ string, part []byte, at int) { f(part, at) })
+// forEachElement calls f with each element of the JSON array in text, and the element's offset in the file. start is
+// the offset of text in the file.
+func forEachElement(text []byte, start int, f func([]byte, int)) *syntaxError {
+	return forEachChild(text, start, '[', func(_ string, part []byte, offset int) { f(part, offset) })
 }
 
-// members calls f with each member of the object that text is.
-func members(text []byte, start int, f func(string, []byte, int)) *syntaxError {
-	return parts(text, start, '{', f)
+// forEachMember calls f with the key, the value and the value's offset in the file for each member of the JSON object
+// in text. start is the offset of text in the file.
+func forEachMember(text []byte, start int, f func(string, []byte, int)) *syntaxError {
+	return forEachChild(text, start, '{', f)
 }
 
-func parts(text []byte, start int, kind json.Delim, f func(string, []byte, int)) *syntaxError {
+// forEachChild implements [forEachElement] and [forEachMember]. kind is the opening bracket that text must have.
+func forEachChild(text []byte, start int, kind json.Delim, f func(string, []byte, int)) *syntaxError {
 	d := json.NewDecoder(bytes.NewReader(text))
 	token, err := d.Token()
 	if err != nil {
-		return syntaxAt(start, d, err)
+		return newSyntaxError(start, d, err)
 	}
 	if token != kind {
 		return &syntaxError{start, fmt.Errorf("want %v", kind)}
@@ -113,18 +119,18 @@ func parts(text []byte, start int, kind json.Delim, f func(string, []byte, int))
 		key := ""
 		if kind == '{' {
 			if token, err = d.Token(); err != nil {
-				return syntaxAt(start, d, err)
+				return newSyntaxError(start, d, err)
 			}
 			key, _ = token.(string)
 		}
 		var part json.RawMessage
 		if err = d.Decode(&part); err != nil {
-			return syntaxAt(start, d, err)
+			return newSyntaxError(start, d, err)
 		}
 		f(key, part, start+int(d.InputOffset())-len(part))
 	}
 	if _, err = d.Token(); err != nil {
-		return syntaxAt(start, d, err)
+		return newSyntaxError(start, d, err)
 	}
 	if _, err = d.Token(); !errors.Is(err, io.EOF) {
 		return &syntaxError{start + int(d.InputOffset()), errors.New("unexpected text after the document")}
@@ -132,18 +138,20 @@ func parts(text []byte, start int, kind json.Delim, f func(string, []byte, int))
 	return nil
 }
 
-// lines tells the line of an offset; it is asked in rising order, mostly.
-type lines struct {
-	text     []byte
-	at, line int
+// lineCounter converts byte offsets in text to line numbers. It continues counting from the previous offset, so it is
+// fastest if the offsets ascend.
+type lineCounter struct {
+	text             []byte
+	offset, newlines int
 }
 
-func (l *lines) of(offset int) int {
+// lineAt returns the number of the line that contains an offset, counting from 1.
+func (l *lineCounter) lineAt(offset int) int {
 	offset = min(offset, len(l.text))
-	if offset < l.at {
-		l.at, l.line = 0, 0
+	if offset < l.offset {
+		l.offset, l.newlines = 0, 0
 	}
-	l.line += bytes.Count(l.text[l.at:offset], []byte("\n"))
-	l.at = offset
-	return l.line + 1
+	l.newlines += bytes.Count(l.text[l.offset:offset], []byte("\n"))
+	l.offset = offset
+	return l.newlines + 1
 }

@@ -11,15 +11,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// Keys of a JSON or YAML list that are not columns, as [texttable.Key] spells them.
+// Patterns for the keys of a JSON or YAML list that are not columns. They match keys as [texttable.Key] normalizes
+// them.
 var (
-	// itemsKey holds a list of ACLs, which inherit the fields beside the list.
+	// itemsKey matches a key that holds a list of ACLs. The ACLs inherit the other fields of the object that has the
+	// list.
 	itemsKey = regexp.MustCompile(`^(acls|aclentries|aclbindings|bindings|data|entries|items|matches|resources|results)$`)
-	// partKey holds some fields of one ACL, as in Kafka's AclBinding.
+	// partKey matches a key that holds some of the fields of one ACL, as in Kafka's AclBinding.
 	partKey = regexp.MustCompile(`^(pattern|resource|resourcepattern|entry|accesscontrolentry)$`)
-	// grantKey is a field of a topic from which a tool may derive ACLs.
+	// grantKey matches a field of a topic from which a tool may derive ACLs.
 	grantKey = regexp.MustCompile(`(?i)acl|principal|user|owner|consumer|producer|reader|writer|access|permission|role|grant`)
-	// envelopeKey holds facts about a REST response.
+	// envelopeKey matches a key that holds the metadata of a REST response.
 	envelopeKey = regexp.MustCompile(`^(metadata|meta|links|pagination|paging)$`)
 )
 
@@ -28,37 +30,37 @@ type listReader struct {
 	yamlReader
 
 	acls    columnReader
-	layouts map[string]*columns // by the names of the fields
+	layouts map[string]*columnLayout // caches the layout for each list of field names
 }
 
-// fields are those of an object and of the objects around it.
-type fields struct{ names, values []string }
+// fieldList holds the names and values of an object's fields, including those inherited from the enclosing objects.
+type fieldList struct{ names, values []string }
 
-// object is what a JSON or YAML object contributes.
-type object struct {
-	fields
+// listObject holds the fields and the nested ACL items of one JSON or YAML object.
+type listObject struct {
+	fieldList
 
 	items   []*yaml.Node
-	isGroup bool       // it has a list of ACLs, which may be empty
-	total   *yaml.Node // the number of items on all pages
+	isGroup bool       // the object has a list of ACLs, which may be empty
+	total   *yaml.Node // the field with the number of items on all pages, if any
 }
 
-func (p *reading) list(text []byte) {
-	l := &listReader{yamlReader: yamlReader{reading: p, inPieces: true}, acls: columnReader{reading: p}, layouts: map[string]*columns{}}
-	l.documents(text, func(root *yaml.Node) { l.item(root, fields{}, 0) })
-	l.acls.finish()
+func (l *loader) readList(text []byte) {
+	reader := &listReader{yamlReader: yamlReader{loader: l, inPieces: true}, acls: columnReader{loader: l}, layouts: map[string]*columnLayout{}}
+	reader.forEachDocument(text, func(root *yaml.Node) { reader.readItem(root, fieldList{}, 0) })
+	reader.acls.finish()
 }
 
-// item reads an ACL, a list of ACLs, or an object with such a list.
-func (l *listReader) item(n *yaml.Node, inherited fields, depth int) {
+// readItem reads an ACL, a list of ACLs, or an object that has such a list.
+func (l *listReader) readItem(n *yaml.Node, inherited fieldList, depth int) {
 	if n = l.visit(n); n == nil {
 		return
 	}
-	o := object{fields: fields{slices.Clip(inherited.names), slices.Clip(inherited.values)}}
+	o := listObject{fieldList: fieldList{slices.Clip(inherited.names), slices.Clip(inherited.values)}}
 	before := len(l.problems)
 	switch {
 	case n.Kind == yaml.ScalarNode || depth > maxYAMLDepth:
-		l.problem(n.Line, "want an object with the fields of an ACL, got %q", shorten(n.Value))
+		l.reject(n.Line, "want an object with the fields of an ACL, got %q", shorten(n.Value))
 	case n.Kind == yaml.SequenceNode:
 		o.items, o.isGroup = n.Content, true
 	default:
@@ -66,28 +68,30 @@ func (l *listReader) item(n *yaml.Node, inherited fields, depth int) {
 	}
 	switch {
 	case len(l.problems) > before:
-	case !o.isGroup, len(o.items) == 0 && o.has(operationColumn, permissionColumn): // an ACL may have an empty "data"
-		l.record(n.Line, o.fields)
+	// a single ACL may have an empty field such as "data"
+	case !o.isGroup, len(o.items) == 0 && o.has(operationColumn, permissionColumn):
+		l.addRecord(n.Line, o.fieldList)
 	default:
-		l.group(&o, depth)
+		l.readGroup(&o, depth)
 	}
 }
 
-// has reports whether a field has the definite name of one of the columns.
-func (f fields) has(columns ...column) bool {
+// has reports whether some field has a definite, not an ambiguous, name of one of the given columns.
+func (f fieldList) has(columns ...column) bool {
 	return slices.ContainsFunc(f.names, func(name string) bool {
-		c, ok := columnOf[texttable.Key(name)]
+		c, ok := columnByName[texttable.Key(name)]
 		return ok && slices.Contains(columns, c)
 	})
 }
 
-func (l *listReader) group(o *object, depth int) {
+// readGroup reads the items of an object that has a list of ACLs. They inherit the object's fields.
+func (l *listReader) readGroup(o *listObject, depth int) {
 	if o.total != nil {
 		if total, err := strconv.Atoi(o.total.Value); err == nil && total > len(o.items) {
-			l.refusePage(o.total.Line, "the total is "+o.total.Value)
+			l.rejectPage(o.total.Line, "the total is "+o.total.Value)
 		}
 	}
-	// Beside a list, "name" is a resource name only if the resource type is there too.
+	// In an object with a list of ACLs, "name" is a resource name only if the object also has a resource type.
 	if !o.has(typeColumn) {
 		o.names = slices.Clone(o.names)
 		for i, name := range o.names {
@@ -97,30 +101,31 @@ func (l *listReader) group(o *object, depth int) {
 		}
 	}
 	for _, item := range o.items {
-		l.item(item, o.fields, depth+1)
+		l.readItem(item, o.fieldList, depth+1)
 	}
 }
 
-func (l *listReader) record(line int, f fields) {
+func (l *listReader) addRecord(line int, f fieldList) {
 	key := strings.Join(f.names, "\x00")
 	c, ok := l.layouts[key]
 	if !ok {
-		c = l.acls.columns(line, f.names)
+		c = l.acls.readLayout(line, f.names)
 		l.layouts[key] = c
 	}
 	if c != nil {
-		l.acls.record(line, c, f.values)
+		l.acls.addRecord(line, c, f.values)
 	}
 }
 
-// collectFields adds the members of n to o. part is the key of n if it matches [partKey].
-func (l *listReader) collectFields(o *object, n *yaml.Node, part string) {
+// collectFields adds the members of n to o. part is the key under which n is nested, if that key matches [partKey], and
+// "" otherwise.
+func (l *listReader) collectFields(o *listObject, n *yaml.Node, part string) {
 	m := l.mapping("ACL", n)
 	o.names, o.values = slices.Grow(o.names, len(m.keys)), slices.Grow(o.values, len(m.keys))
 	for _, name := range m.keys {
 		key, value := texttable.Key(name.Value), m.values[name.Value]
 		switch {
-		case l.paging(o, key, value):
+		case l.checkPagingField(o, key, value):
 		case key == "topics" && m.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool { return grantKey.MatchString(key) }) == nil:
 			l.warn(name.Line, "the topics beside the list of ACLs are left out")
 		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
@@ -128,35 +133,38 @@ func (l *listReader) collectFields(o *object, n *yaml.Node, part string) {
 		case value.Kind == yaml.MappingNode && envelopeKey.MatchString(key):
 			envelope := l.mapping(key, value)
 			for _, k := range envelope.keys {
-				l.paging(o, texttable.Key(k.Value), envelope.values[k.Value])
+				l.checkPagingField(o, texttable.Key(k.Value), envelope.values[k.Value])
 			}
 		case value.Kind == yaml.MappingNode && part == "" && partKey.MatchString(key):
 			l.collectFields(o, value, key)
 		case strings.HasPrefix(part, "resource") && (key == "name" || key == "type"):
-			l.field(o, "resource "+key, value)
+			l.addField(o, "resource "+key, value)
 		default:
-			l.field(o, name.Value, value)
+			l.addField(o, name.Value, value)
 		}
 	}
 }
 
-func (l *listReader) field(o *object, name string, value *yaml.Node) {
+// addField adds a field to o. It joins a list of operations with commas, and rejects any other nested value that is not
+// empty.
+func (l *listReader) addField(o *listObject, name string, value *yaml.Node) {
 	var texts []string
 	switch {
 	case value.Kind == yaml.ScalarNode:
 		texts = []string{l.text(name, value, "")}
-	case value.Kind == yaml.SequenceNode && columnOf[texttable.Key(name)] == operationColumn:
+	case value.Kind == yaml.SequenceNode && columnByName[texttable.Key(name)] == operationColumn:
 		for _, operation := range l.list(name, value) {
 			texts = append(texts, l.text(name, operation, ""))
 		}
 	case len(value.Content) > 0:
-		l.refuse(value.Line, "the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), derivedACLs)
+		l.rejectWithAdvice(value.Line, "the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), adviceDerivedACLs)
 	}
 	o.names, o.values = append(o.names, name), append(o.values, strings.Join(texts, ","))
 }
 
-// paging reports whether a field is about the pages of a response, and refuses a response that has other pages.
-func (l *listReader) paging(o *object, key string, value *yaml.Node) bool {
+// checkPagingField reports whether a field belongs to the pagination of a response. It rejects the file if the field
+// shows that there are other pages. It stores a total in o, for readGroup to check.
+func (l *listReader) checkPagingField(o *listObject, key string, value *yaml.Node) bool {
 	unset := len(value.Content) == 0 && (isNull(value) || value.Value == "" || value.Value == "false" || value.Value == "0")
 	switch key {
 	case "total", "totalsize", "totalcount", "totalelements", "totalitems", "count":
@@ -171,11 +179,11 @@ func (l *listReader) paging(o *object, key string, value *yaml.Node) bool {
 		}
 	}
 	if !unset {
-		l.refusePage(value.Line, shorten(key)+" is set")
+		l.rejectPage(value.Line, shorten(key)+" is set")
 	}
 	return true
 }
 
-func (l *listReader) refusePage(line int, why string) {
-	l.refuse(line, "this is one page of a longer response (%s): join the items of all pages into one list, or %s", why, listInstead)
+func (l *listReader) rejectPage(line int, evidence string) {
+	l.rejectWithAdvice(line, "this is one page of a longer response (%s): join the items of all pages into one list, or %s", evidence, adviceSaveListing)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/aclfile"
 )
 
-// yamlList has one ACL on every second line.
+// yamlList returns a YAML list of n ACLs, each of which takes two lines.
 func yamlList(head, indent string, n int) string {
 	var text strings.Builder
 	text.WriteString(head)

@@ -11,28 +11,29 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// Limits of one file.
+// The limits for one file: the number of ACLs, the size in bytes, and the size in bytes if the file is YAML.
 const (
 	MaxACLs      = 500_000
 	MaxBytes     = 256 << 20
 	MaxYAMLBytes = 64 << 20
 )
 
-// How many messages are listed.
+// The maximum numbers of messages that are listed for one file.
 const (
-	maxProblems       = 100
-	maxUnreadProblems = 10 // of a file in which no ACL was recognized
-	maxWarnings       = 10
+	maxProblems = 100
+	// for a file in which no ACL was recognized, and for the unrecognized lines of a listing
+	maxUnrecognizedProblems = 10
+	maxWarnings             = 10
 )
 
-// Next steps that several messages name.
+// Advice that several messages end with.
 const (
-	listInstead = "save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
-	derivedACLs = "Tools that derive ACLs from roles or code (JulieOps, kafka-gitops, Jikkou, topicctl, Ansible, scripts) are not supported: " + listInstead
-	splitFile   = "split it into several files"
+	adviceSaveListing = "save the cluster's ACLs with `kafka-acls.sh --bootstrap-server HOST:PORT --list > acls.txt` and use that file"
+	adviceDerivedACLs = "Tools that derive ACLs from roles or code (JulieOps, kafka-gitops, Jikkou, topicctl, Ansible, scripts) are not supported: " + adviceSaveListing
+	adviceSplitFile   = "split it into several files"
 )
 
-// bom is what some editors put before a text.
+// bom is the byte order mark that some editors put at the start of a file.
 const bom = "\ufeff"
 
 // File is the content of an ACL file.
@@ -40,84 +41,89 @@ type File struct {
 	Entries []Entry
 	// Warnings are complete messages that name the file, such as that it has no ACLs. Callers print them on standard error.
 	Warnings []string
-	// Partial is true if a warning says that Entries may lack permissions that the cluster has.
+	// Partial is true if Entries may lack permissions that the cluster has. A warning gives the reason.
 	Partial bool
-	// KafkaUsers has the other fields of a Strimzi file, for [Options]. It is nil for other formats.
+	// KafkaUsers holds the fields of a Strimzi file other than the ACLs, for use in [Options]. It is nil for other
+	// formats.
 	KafkaUsers *KafkaUsers
 }
 
-// reading collects what is read from one file, and what is wrong with it.
-type reading struct {
-	name     string
-	set      *Set
-	inSet    bool // the caller has other files
-	entries  []Entry
-	omitted  []string // warnings that permissions may be missing
-	warnings []string // the other warnings
-	warned   map[string]bool
-	problems []error
-	advised  bool  // a problem names a next step
-	fatal    error // a limit was exceeded
-	parsed   map[row]acl.Binding
+// loader collects the ACLs, warnings and problems of one file while it is read.
+type loader struct {
+	name            string
+	set             *Set
+	inSet           bool // the file is loaded through [Set.Load], so there may be others
+	entries         []Entry
+	partialWarnings []string // warnings that permissions may be missing
+	warnings        []string // the other warnings
+	// seenKeys holds the keys that were passed to once.
+	seenKeys     map[string]bool
+	problems     []error
+	hasAdvice    bool  // some problem already tells the user what to do
+	fatal        error // set when a limit is exceeded
+	keywordCache map[rawACL]acl.Binding
 
 	kafkaUsers *KafkaUsers
 
-	skipped, firstSkipped int // lines without ACLs, and the first of them
-	continuedOn           int // the line that continues a command
+	skipped, firstSkipped int // the number of skipped lines without ACLs, and the first such line
+	continuationLine      int // the number of the line that continues a command after a backslash
 }
 
-// Load reads a whole file, or refuses it. An empty format means that the format is detected from the name and the content.
-// The error lists every problem, each as name:line: text.
+// Load reads a whole ACL file, or rejects it. If format is empty, it is detected from the name and the content. The
+// error lists up to 100 problems, most in the form "name:line: text".
 func Load(r io.Reader, name string, format Format) (*File, error) {
-	return (&reading{name: name, set: NewSet()}).file(r, format)
+	return (&loader{name: name, set: NewSet()}).loadFile(r, format)
 }
 
-func (p *reading) file(r io.Reader, format Format) (*File, error) {
-	if err := p.load(r, format); err != nil {
+// loadFile loads the file and assembles its entries and warnings.
+func (l *loader) loadFile(r io.Reader, format Format) (*File, error) {
+	if err := l.load(r, format); err != nil {
 		return nil, err
 	}
-	warnings := append(p.omitted, p.warnings...) //nolint:gocritic // p is not used again
+	warnings := append(l.partialWarnings, l.warnings...) //nolint:gocritic // l is not used again
 	if more := len(warnings) - maxWarnings; more > 0 {
-		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", p.name, more))
+		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", l.name, more))
 	}
-	if p.skipped > 0 {
-		warnings = append(warnings, p.at(p.firstSkipped, "skipped this and other lines without ACLs, such as titles, prompts and log messages (%d in all)", p.skipped))
+	if l.skipped > 0 {
+		warnings = append(warnings, l.formatAtLine(l.firstSkipped, "skipped this and other lines without ACLs, such as titles, prompts and log messages (%d in all)", l.skipped))
 	}
-	if len(p.entries) == 0 && !p.inSet {
-		warnings = append(warnings, p.name+" has no ACLs")
+	if len(l.entries) == 0 && !l.inSet {
+		warnings = append(warnings, l.name+" has no ACLs")
 	}
-	return &File{Entries: p.entries, Warnings: warnings, Partial: len(p.omitted) > 0, KafkaUsers: p.kafkaUsers}, nil
+	return &File{Entries: l.entries, Warnings: warnings, Partial: len(l.partialWarnings) > 0, KafkaUsers: l.kafkaUsers}, nil
 }
 
-// Read is [Load] for a known format. It cannot return warnings, so it refuses a file of which Load would warn that permissions
-// may be missing.
+// Read is [Load] for a known format. It cannot return warnings, so it rejects a file for which Load would set
+// [File.Partial].
 func Read(r io.Reader, name string, f Format) ([]Entry, error) {
 	if _, err := ParseInputFormat(string(f)); err != nil {
 		return nil, err
 	}
-	p := &reading{name: name, set: NewSet()}
-	if err := p.load(r, f); err != nil {
+	l := &loader{name: name, set: NewSet()}
+	if err := l.load(r, f); err != nil {
 		return nil, err
 	}
-	if len(p.omitted) > 0 {
-		return nil, errors.New(strings.Join(p.omitted[:min(len(p.omitted), maxProblems)], "\n"))
+	if len(l.partialWarnings) > 0 {
+		return nil, errors.New(strings.Join(l.partialWarnings[:min(len(l.partialWarnings), maxProblems)], "\n"))
 	}
-	return p.entries, nil
+	return l.entries, nil
 }
 
-func (p *reading) load(r io.Reader, f Format) error {
-	name := p.name
+// load reads the text, detects the format if f is empty, and runs the reader for the format.
+func (l *loader) load(r io.Reader, f Format) error {
+	name := l.name
 	text, err := texttable.ReadText(r, name, MaxBytes)
 	if err != nil {
 		return err
 	}
-	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("-----BEGIN ")) { // problems would quote the lines of a key
+	// the usual error messages would quote lines of the key
+	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("-----BEGIN ")) {
 		return fmt.Errorf("%s: this is a PEM key or certificate, not an ACL file", name)
 	}
-	text = p.trimNoise(text)
+	text = l.trimNoise(text)
 	empty := len(bytes.TrimSpace(text)) == 0
-	if empty && p.skipped > 0 {
-		return fmt.Errorf("%s: the file has only commands and log messages, and no ACLs: %s", name, listInstead)
+	if empty && l.skipped > 0 {
+		return fmt.Errorf("%s: the file has only commands and log messages, and no ACLs: %s", name, adviceSaveListing)
 	}
 	if f == "" {
 		if empty {
@@ -129,78 +135,80 @@ func (p *reading) load(r io.Reader, f Format) error {
 	}
 	switch f {
 	case KafkaACLs:
-		p.kafkaACLs(string(text))
+		l.readKafkaACLs(string(text))
 	case Strimzi:
-		p.strimzi(text)
+		l.readStrimzi(text)
 	case KSM, Table:
-		p.table(string(text))
+		l.readTable(string(text))
 	case KSMYAML:
-		p.ksmYAML(text)
+		l.readKSMYAML(text)
 	case Terraform:
-		p.terraform(text)
+		l.readTerraform(text)
 	case JSONLines, List:
-		p.list(text)
+		l.readList(text)
 	default:
 		_, err = ParseInputFormat(string(f))
 		return err
 	}
-	return p.err(f)
+	return l.err(f)
 }
 
-// stopped reports whether the file is refused and there is no point in reading on.
-func (p *reading) stopped() bool { return p.fatal != nil || len(p.problems) > maxProblems }
+// stopped reports whether reading should stop, because a limit was exceeded or there are too many problems.
+func (l *loader) stopped() bool { return l.fatal != nil || len(l.problems) > maxProblems }
 
-func (p *reading) at(line int, format string, args ...any) string {
-	return fmt.Sprintf("%s:%d: %s", p.name, line, fmt.Sprintf(format, args...))
+func (l *loader) formatAtLine(line int, format string, args ...any) string {
+	return fmt.Sprintf("%s:%d: %s", l.name, line, fmt.Sprintf(format, args...))
 }
 
-// problem refuses the file.
-func (p *reading) problem(line int, format string, args ...any) {
-	if !p.stopped() {
-		p.problems = append(p.problems, errors.New(p.at(line, format, args...)))
+// reject records a problem, which makes loading the file fail. Reading continues, to find further problems.
+func (l *loader) reject(line int, format string, args ...any) {
+	if !l.stopped() {
+		l.problems = append(l.problems, errors.New(l.formatAtLine(line, format, args...)))
 	}
 }
 
-// refuse is problem for a message that names its own next step.
-func (p *reading) refuse(line int, format string, args ...any) {
-	p.advised = true
-	p.problem(line, format, args...)
+// rejectWithAdvice is like reject, for a message that tells the user what to do. The error then omits the generic
+// advice.
+func (l *loader) rejectWithAdvice(line int, format string, args ...any) {
+	l.hasAdvice = true
+	l.reject(line, format, args...)
 }
 
-// once reports whether this is the first call with a key.
-func (p *reading) once(key string) bool {
-	if p.warned[key] {
+// once reports whether this is the first call with the given key for this file.
+func (l *loader) once(key string) bool {
+	if l.seenKeys[key] {
 		return false
 	}
-	if p.warned == nil {
-		p.warned = map[string]bool{}
+	if l.seenKeys == nil {
+		l.seenKeys = map[string]bool{}
 	}
-	p.warned[key] = true
+	l.seenKeys[key] = true
 	return true
 }
 
-func (p *reading) warn(line int, format string, args ...any) {
-	p.warnings = append(p.warnings, p.at(line, format, args...))
+func (l *loader) warn(line int, format string, args ...any) {
+	l.warnings = append(l.warnings, l.formatAtLine(line, format, args...))
 }
 
-// omit warns that the entries may lack permissions that the cluster has.
-func (p *reading) omit(line int, format string, args ...any) {
-	p.omitted = append(p.omitted, p.at(line, format, args...))
+// warnPartial warns that the entries may lack permissions that the cluster has. See [File.Partial].
+func (l *loader) warnPartial(line int, format string, args ...any) {
+	l.partialWarnings = append(l.partialWarnings, l.formatAtLine(line, format, args...))
 }
 
-func (p *reading) err(f Format) error {
-	if p.fatal != nil || len(p.problems) == 0 {
-		return p.fatal
+// err returns the error for the recorded problems, or nil if there are none. f is the format that the file was read as.
+func (l *loader) err(f Format) error {
+	if l.fatal != nil || len(l.problems) == 0 {
+		return l.fatal
 	}
-	problems, most := p.problems, maxProblems
-	if len(p.entries) == 0 {
-		most = maxUnreadProblems
+	problems, limit := l.problems, maxProblems
+	if len(l.entries) == 0 {
+		limit = maxUnrecognizedProblems
 	}
-	if len(problems) > most {
-		problems = append(problems[:most], fmt.Errorf("%s: more problems are not shown", p.name))
+	if len(problems) > limit {
+		problems = append(problems[:limit], fmt.Errorf("%s: more problems are not shown", l.name))
 	}
-	if len(p.entries) == 0 && !p.advised {
-		problems = append(problems, fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s", p.name, f, formatNames(InputFormats()), listInstead))
+	if len(l.entries) == 0 && !l.hasAdvice {
+		problems = append(problems, fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s", l.name, f, formatNames(InputFormats()), adviceSaveListing))
 	}
 	return errors.Join(problems...)
 }

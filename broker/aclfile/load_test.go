@@ -22,13 +22,13 @@ const (
 	annReadsTF   = `{"mode":"managed","type":"kafka_acl","provider":"p","instances":[{"attributes":{"id":"User:ann|*|Read|Allow|Topic|orders|Literal"}}]}`
 )
 
-// kafkaUser may read orders.
-func kafkaUser(name, cluster string) string {
+// kafkaUserYAML returns a KafkaUser that may read the topic orders.
+func kafkaUserYAML(name, cluster string) string {
 	return "---\napiVersion: kafka.strimzi.io/v1\nkind: KafkaUser\nmetadata:\n  name: " + name + "\n  labels:\n    strimzi.io/cluster: " + cluster +
 		"\nspec:\n  authorization:\n    type: simple\n    acls:\n      - resource: {type: topic, name: orders}\n        operations: [Read]\n"
 }
 
-func state(resources ...string) string {
+func terraformState(resources ...string) string {
 	return `{"version":4,"terraform_version":"1.9.5","resources":[` + strings.Join(resources, ",\n") + "]}\n"
 }
 
@@ -38,13 +38,13 @@ func confluentResource(cluster, principal string) string {
 }
 
 func readsOrders(principal string) acl.Binding {
-	return rule(acl.Topic, "orders", acl.Literal, principal, "*", acl.Read, acl.Allow)
+	return newBinding(acl.Topic, "orders", acl.Literal, principal, "*", acl.Read, acl.Allow)
 }
 
 func TestAFileWithoutACLsGetsAWarning(t *testing.T) {
 	t.Parallel()
 	for name, text := range map[string]string{
-		"acls.txt": "", "standard input": "\n", "acls.json": "[]", "acls.csv": csvHeader, "a.tfstate": state(), "users.yml": "users: {}\n",
+		"acls.txt": "", "standard input": "\n", "acls.json": "[]", "acls.csv": csvHeader, "a.tfstate": terraformState(), "users.yml": "users: {}\n",
 		"topics.yaml": "apiVersion: kafka.strimzi.io/v1\nkind: KafkaTopic\n", "comment.yaml": "# nothing\n", "list.yaml": "kind: List\nitems: []\n",
 	} {
 		file, err := Load(strings.NewReader(text), name, "")
@@ -57,9 +57,9 @@ func TestAFileWithoutACLsGetsAWarning(t *testing.T) {
 func TestFilesAreReadWholeAlsoWithCRLFAndAByteOrderMark(t *testing.T) {
 	t.Parallel()
 	ann, ben := readsOrders("User:ann"), readsOrders("User:ben")
-	annDenied := rule(acl.Topic, "orders", acl.Literal, "User:ann", "10.1.0.5", acl.Read, acl.Deny)
-	benDenied := rule(acl.Topic, "orders", acl.Literal, "User:ben", "*", acl.Read, acl.Deny)
-	for what, test := range map[string]struct {
+	annDenied := newBinding(acl.Topic, "orders", acl.Literal, "User:ann", "10.1.0.5", acl.Read, acl.Deny)
+	benDenied := newBinding(acl.Topic, "orders", acl.Literal, "User:ben", "*", acl.Read, acl.Deny)
+	for label, test := range map[string]struct {
 		text string
 		want []acl.Binding
 	}{
@@ -67,10 +67,10 @@ func TestFilesAreReadWholeAlsoWithCRLFAndAByteOrderMark(t *testing.T) {
 		"a list by principal":   {"ACLs for principal `User:ann`\n" + ordersHeader + annReads + "ACLs for principal `User:ben`\n" + ordersHeader + benReads, []acl.Binding{ann, ben}},
 		"JSON lines":            {annReadsJSON + "\n", []acl.Binding{ann}},
 		"CSV in another order":  {"Host,KafkaPrincipal,ResourceType,ResourceName,Operation,PermissionType,PatternType\n*,User:ann,Topic,orders,Read,Allow,Literal\n", []acl.Binding{ann}},
-		"two providers' ACLs":   {state(annReadsTF, confluentResource("lkc-1", "User:ben"), `{"type":"aws_network_acl"}`), []acl.Binding{ann, ben}},
-		"a long comment first":  {strings.Repeat("# licence\n", 1000) + kafkaUser("ann", "c"), []acl.Binding{ann}},
-		"a document after ...":  {kafkaUser("ann", "c") + "...\n" + kafkaUser("ben", "c"), []acl.Binding{ann, ben}},
-		"a document beside ---": {kafkaUser("ann", "c") + "--- {kind: KafkaUser, metadata: {name: ben, labels: {strimzi.io/cluster: c}}, spec: {authorization: {type: simple, acls: [{resource: {type: topic, name: orders}, operation: Read}]}}}\n", []acl.Binding{ann, ben}},
+		"two providers' ACLs":   {terraformState(annReadsTF, confluentResource("lkc-1", "User:ben"), `{"type":"aws_network_acl"}`), []acl.Binding{ann, ben}},
+		"a long comment first":  {strings.Repeat("# licence\n", 1000) + kafkaUserYAML("ann", "c"), []acl.Binding{ann}},
+		"a document after ...":  {kafkaUserYAML("ann", "c") + "...\n" + kafkaUserYAML("ben", "c"), []acl.Binding{ann, ben}},
+		"a document beside ---": {kafkaUserYAML("ann", "c") + "--- {kind: KafkaUser, metadata: {name: ben, labels: {strimzi.io/cluster: c}}, spec: {authorization: {type: simple, acls: [{resource: {type: topic, name: orders}, operation: Read}]}}}\n", []acl.Binding{ann, ben}},
 		"aliases and merges": {
 			"kind: List\nitems:\n- kind: KafkaUser\n  metadata: {name: ann}\n  spec: {authorization: {type: simple, acls: [&r {type: allow, resource: {type: topic, name: orders}, operations: [Read]}]}}\n" +
 				"- kind: KafkaUser\n  metadata: {name: ben}\n  spec: {authorization: {type: simple, acls: [*r, {type: deny, <<: *r}]}}\n", []acl.Binding{ann, ben, benDenied},
@@ -80,16 +80,16 @@ func TestFilesAreReadWholeAlsoWithCRLFAndAByteOrderMark(t *testing.T) {
 				"    transactional_ids:\n      tx: [All]\n    clusters:\n      kafka-cluster: [IdempotentWrite]\n",
 			[]acl.Binding{
 				ann, annDenied,
-				rule(acl.Topic, "*", acl.Literal, "User:ann", "*", acl.Read, acl.Allow), rule(acl.Topic, "*", acl.Literal, "User:ann", "*", acl.Describe, acl.Allow),
-				rule(acl.Group, "shop-", acl.Prefixed, "User:ann", "*", acl.Read, acl.Allow), rule(acl.TransactionalID, "tx", acl.Literal, "User:ann", "*", acl.All, acl.Allow),
-				rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.IdempotentWrite, acl.Allow),
+				newBinding(acl.Topic, "*", acl.Literal, "User:ann", "*", acl.Read, acl.Allow), newBinding(acl.Topic, "*", acl.Literal, "User:ann", "*", acl.Describe, acl.Allow),
+				newBinding(acl.Group, "shop-", acl.Prefixed, "User:ann", "*", acl.Read, acl.Allow), newBinding(acl.TransactionalID, "tx", acl.Literal, "User:ann", "*", acl.All, acl.Allow),
+				newBinding(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.IdempotentWrite, acl.Allow),
 			},
 		},
 	} {
 		for _, text := range []string{test.text, bom + strings.ReplaceAll(test.text, "\n", "\r\n")} {
 			file, err := Load(strings.NewReader(text), "f", "")
-			if err != nil || len(file.Warnings) > 0 || len(file.Entries) != len(test.want) || !same(bindings(file.Entries), test.want) {
-				t.Errorf("%s: Load = %+v, %v, want %v", what, file, err, test.want)
+			if err != nil || len(file.Warnings) > 0 || len(file.Entries) != len(test.want) || !sameACLs(bindings(file.Entries), test.want) {
+				t.Errorf("%s: Load = %+v, %v, want %v", label, file, err, test.want)
 			}
 		}
 	}
@@ -98,11 +98,11 @@ func TestFilesAreReadWholeAlsoWithCRLFAndAByteOrderMark(t *testing.T) {
 func TestProduceAlsoAllowsCreateOnTheCluster(t *testing.T) {
 	t.Parallel()
 	file, err := Load(strings.NewReader("users:\n  ann:\n    topics:\n      t: [Produce]\n"), "acls.yml", "")
-	want := []acl.Binding{rule(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.Create, acl.Allow)}
+	want := []acl.Binding{newBinding(acl.Cluster, acl.ClusterName, acl.Literal, "User:ann", "*", acl.Create, acl.Allow)}
 	for _, op := range []acl.Operation{acl.Write, acl.Describe, acl.Create} {
-		want = append(want, rule(acl.Topic, "t", acl.Literal, "User:ann", "*", op, acl.Allow))
+		want = append(want, newBinding(acl.Topic, "t", acl.Literal, "User:ann", "*", op, acl.Allow))
 	}
-	if err != nil || !same(bindings(file.Entries), want) || len(file.Warnings) != 1 || !strings.Contains(file.Warnings[0], "acls.yml:4: Produce also allows CREATE on the cluster") {
+	if err != nil || !sameACLs(bindings(file.Entries), want) || len(file.Warnings) != 1 || !strings.Contains(file.Warnings[0], "acls.yml:4: Produce also allows CREATE on the cluster") {
 		t.Errorf("Load = %+v, %v, want %v and a warning", file, err, want)
 	}
 }
@@ -110,9 +110,9 @@ func TestProduceAlsoAllowsCreateOnTheCluster(t *testing.T) {
 func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 	t.Parallel()
 	const list = "kafka-acls.sh --bootstrap-server HOST:PORT --list"
-	ann := kafkaUser("ann", "prod")
+	ann := kafkaUserYAML("ann", "prod")
 	changed := func(old, replacement string) string {
-		return ann + strings.Replace(kafkaUser("ben", "prod"), old, replacement, 1)
+		return ann + strings.Replace(kafkaUserYAML("ben", "prod"), old, replacement, 1)
 	}
 	inNamespace := func(user, namespace string) string {
 		return strings.Replace(user, "  labels", "  namespace: "+namespace+"\n  labels", 1)
@@ -130,8 +130,8 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"main.tf":            {`resource "kafka_acl" "a" {}`, "terraform state pull"},
 		"show.json":          {`{"terraform_version":"1.9.5","planned_values":{}}`, "terraform state pull"},
 		"utf16.txt":          {"\xff\xfeC\x00\n\x00u", "utf16.txt:2: the line is not valid UTF-16"},
-		"clusters.yaml":      {ann + kafkaUser("ann", "staging"), `several Kafka clusters: "prod", "staging"`},
-		"namespaces.yaml":    {inNamespace(ann, "a") + inNamespace(kafkaUser("ben", "prod"), "b"), `several namespaces`},
+		"clusters.yaml":      {ann + kafkaUserYAML("ann", "staging"), `several Kafka clusters: "prod", "staging"`},
+		"namespaces.yaml":    {inNamespace(ann, "a") + inNamespace(kafkaUserYAML("ben", "prod"), "b"), `several namespaces`},
 		"redefined.yaml":     {ann + strings.Replace(ann, "Read", "Write", 1), `:15: the KafkaUser "ann" is defined twice`},
 		"kind-case.yaml":     {changed("KafkaUser", "Kafkauser"), `:15: unknown kind "Kafkauser"`},
 		"kind-typo.yaml":     {changed("KafkaUser", "KafakUser"), `kind "KafakUser" cannot be read`},
@@ -156,10 +156,10 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 		"trailing.jsonl":     {annReadsJSON + "]" + annReadsJSON, "invalid JSON"},
 		"field-twice.jsonl":  {`{"permissionType":"DENY",` + annReadsJSON[1:], `duplicate key "permissionType"`},
 		"quotes.csv":         {csvHeader + "User:a,Topic,LITERAL,\"t,Read,Deny,*\nUser:a,Topic,LITERAL,u\",Read,Allow,*\n", ":2: a field contains a line break"},
-		"aiven.tfstate":      {state(annReadsTF, `{"type":"aiven_kafka_acl"}`), `:2: the ACLs in "aiven_kafka_acl" resources cannot be read`},
-		"manifest.tfstate":   {state(annReadsTF, `{"type":"kubernetes_manifest","instances":[{"kind":"KafkaUser"}]}`), list},
-		"flat.tfstate":       {state(annReadsTF, `{"type":"kafka_acl","instances":[{"attributes_flat":{}}]}`), `has no "attributes"`},
-		"two-clouds.tfstate": {state(confluentResource("lkc-1", "User:a"), confluentResource("lkc-2", "User:a")), `several Kafka clusters: "lkc-1", "lkc-2"`},
+		"aiven.tfstate":      {terraformState(annReadsTF, `{"type":"aiven_kafka_acl"}`), `:2: the ACLs in "aiven_kafka_acl" resources cannot be read`},
+		"manifest.tfstate":   {terraformState(annReadsTF, `{"type":"kubernetes_manifest","instances":[{"kind":"KafkaUser"}]}`), list},
+		"flat.tfstate":       {terraformState(annReadsTF, `{"type":"kafka_acl","instances":[{"attributes_flat":{}}]}`), `has no "attributes"`},
+		"two-clouds.tfstate": {terraformState(confluentResource("lkc-1", "User:a"), confluentResource("lkc-2", "User:a")), `several Kafka clusters: "lkc-1", "lkc-2"`},
 	} {
 		if file, err := Load(strings.NewReader(test.text), name, ""); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("Load(%s) = %+v, %v, want an error with %q", name, file, err, test.want)
@@ -167,9 +167,9 @@ func TestAFileThatWouldBeReadInPartIsRefused(t *testing.T) {
 	}
 }
 
-func TestWhatMayNotBeIntendedGetsAWarning(t *testing.T) {
+func TestSuspiciousContentGetsAWarning(t *testing.T) {
 	t.Parallel()
-	ann := kafkaUser("ann", "prod")
+	ann := kafkaUserYAML("ann", "prod")
 	for name, test := range map[string]struct {
 		text, want string
 		acls       int
@@ -179,15 +179,15 @@ func TestWhatMayNotBeIntendedGetsAWarning(t *testing.T) {
 		"repeated.txt":      {ordersHeader + annReads + ordersHeader + annReads, "listed twice (also on line 1)", 2, false},
 		"cut-off.txt":       {ordersHeader + annReads + strings.Replace(ordersHeader, "orders", "x", 1), "may be cut off", 1, true},
 		"added.txt":         {strings.Replace(ordersHeader, "Current", "Adding", 1) + annReads, "output of kafka-acls.sh --add", 1, false},
-		"unlabelled.yaml":   {ann + kafkaUser("ben", ""), "Strimzi ignores it", 2, false},
+		"unlabelled.yaml":   {ann + kafkaUserYAML("ben", ""), "Strimzi ignores it", 2, false},
 		"extra-field.yaml":  {ann + "  type: allow\n", `spec: the unknown field "type" is ignored`, 1, false},
-		"template.yaml":     {kafkaUser(`"{{ .Values.user }}"`, "prod"), "looks like a placeholder", 1, false},
+		"template.yaml":     {kafkaUserYAML(`"{{ .Values.user }}"`, "prod"), "looks like a placeholder", 1, false},
 		"super-users.yaml":  {ann + "---\nkind: Kafka\nspec: {kafka: {authorization: {superUsers: [CN=a]}}}\n", "superUsers are not ACLs", 1, false},
 		"other-kind.yaml":   {ann + "---\napiVersion: platform.confluent.io/v1beta1\nkind: ConfluentRolebinding\n", `"ConfluentRolebinding"`, 1, false},
 		"comment.csv":       {csvHeader + "#" + annReadsCSV, "has no comments", 1, false},
 		"spaces.csv":        {csvHeader + strings.Replace(annReadsCSV, "*", " *", 1), `the spaces in " *"`, 1, false},
-		"roles.tfstate":     {state(annReadsTF, `{"type":"confluent_role_binding"}`), `"confluent_role_binding" resources are left out`, 1, true},
-		"providers.tfstate": {state(annReadsTF, strings.Replace(annReadsTF, `"p"`, `"p.staging"`, 1)), `"p", "p.staging"`, 2, false},
+		"roles.tfstate":     {terraformState(annReadsTF, `{"type":"confluent_role_binding"}`), `"confluent_role_binding" resources are left out`, 1, true},
+		"providers.tfstate": {terraformState(annReadsTF, strings.Replace(annReadsTF, `"p"`, `"p.staging"`, 1)), `"p", "p.staging"`, 2, false},
 	} {
 		file, err := Load(strings.NewReader(test.text), name, "")
 		if err != nil || len(file.Entries) != test.acls || len(file.Warnings) != 1 || !strings.Contains(file.Warnings[0], test.want) {
@@ -213,7 +213,7 @@ func TestOneLargeKubectlListIsRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Entry{rule(acl.Topic, "t", acl.Literal, "User:u4999", "*", acl.Write, acl.Allow), 2 + 11*(users-1) + 7}
+	want := Entry{newBinding(acl.Topic, "t", acl.Literal, "User:u4999", "*", acl.Write, acl.Allow), 2 + 11*(users-1) + 7}
 	if n := len(file.Entries); n != 2*users || file.Entries[n-1] != want {
 		t.Errorf("Load = %d entries, want %d that end with %+v", n, 2*users, want)
 	}
@@ -253,7 +253,7 @@ func TestAListingWithOtherLinesIsRefusedBrieflyWithANextStep(t *testing.T) {
 		ordersHeader + annReads + "ssl.truststore.password=S3cret\n":                   `"ssl.truststore.password=…"`,
 	} {
 		_, err := Load(strings.NewReader(text), "acls.txt", "")
-		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > maxUnreadProblems {
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > maxUnrecognizedProblems {
 			t.Errorf("Load = %v, want a short error with %q", err, want)
 		}
 	}

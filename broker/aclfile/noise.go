@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// Lines that a terminal shows around a tool's output.
+// Patterns for the lines that surround a tool's output when it is copied from a terminal. This file calls such lines
+// noise.
 var (
 	prompt = regexp.MustCompile(`^(\(\S+\) )?(PS [A-Z/][^>]*>|[A-Z]:\\[^>]*>|(\[[^]]+@[^]]+\]|[\w.!-]+@[\w.-]+([: ]\S*)?|(ba|z)?sh-[\d.]+|[~/]\S*) ?[$#%](\s|$)|[$%>❯➜](\s|$))`)
-	// listCommand is a command that lists ACLs, copied without its prompt.
+	// listCommand matches a command that lists ACLs and was copied without its prompt.
 	listCommand = regexp.MustCompile(`^[^#].*kafka-acls(\.sh|\.bat)? .*--list\b`)
 	logLine     = regexp.MustCompile(`^(\[?(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d:\d\d\S*\s+(\[[^]]*\]\s+)?|\[[^]]*\] )\[?(TRACE|DEBUG|INFO|WARN|WARNING)\b` +
 		`|^(SLF4J(\(.\))?: |log4j:WARN |WARNING: |Warning: |(NOTE: )?Picked up \w+: |(OpenJDK|Java HotSpot).* warning: |\[[\d.]+s\]\[(warning|info))` +
@@ -17,83 +18,87 @@ var (
 		"|^```\\w*$" + // a Markdown fence
 		`|^([a-z]+(\.[a-z0-9]+)+ =( |$)|\(org\.apache\.kafka\.[\w.]+\)$)`) // the client's logged configuration
 
-	aclText   = regexp.MustCompile("(?i)(^|[^\\w-])(allow|deny)($|[^\\w-])|\\(principal=|for resource `")
-	failure   = regexp.MustCompile(`(?i)\b(errors?|failed|unable|delet\w+|remov\w+|truncated|are you sure|page \d+|showing \d+)\b|Exception`)
-	removal   = regexp.MustCompile(`--remove\b|\bacls? delete\b|\bdelete acls?\b`)
-	filtered  = regexp.MustCompile(`\s--(topics?|group|cluster(\s+-|\s*$)|(allow-|deny-)?(principal|host)|service-account|transactional-id|operation)\b|\|\s*(e?grep|head|tail|sed|awk)\b`)
-	bootstrap = regexp.MustCompile(`--(?:bootstrap-server|brokers)[= ]+(\S+)`)
-	adding    = regexp.MustCompile(`--add\b|\bacls? create\b|\bcreate acls?\b`)
+	aclText         = regexp.MustCompile("(?i)(^|[^\\w-])(allow|deny)($|[^\\w-])|\\(principal=|for resource `")
+	suspiciousTitle = regexp.MustCompile(`(?i)\b(errors?|failed|unable|delet\w+|remov\w+|truncated|are you sure|page \d+|showing \d+)\b|Exception`)
+	removeCommand   = regexp.MustCompile(`--remove\b|\bacls? delete\b|\bdelete acls?\b`)
+	filterOption    = regexp.MustCompile(`\s--(topics?|group|cluster(\s+-|\s*$)|(allow-|deny-)?(principal|host)|service-account|transactional-id|operation)\b|\|\s*(e?grep|head|tail|sed|awk)\b`)
+	bootstrapOption = regexp.MustCompile(`--(?:bootstrap-server|brokers)[= ]+(\S+)`)
+	addCommand      = regexp.MustCompile(`--add\b|\bacls? create\b|\bcreate acls?\b`)
 )
 
+// hasACL reports whether a line seems to contain an ACL or a part of one.
 func hasACL(line string) bool { return aclText.MatchString(line) }
 
-// isNoise reports whether a line is a prompt, or a message of a logger, the JVM or kubectl that is not an error.
+// isNoise reports whether a line is a shell prompt or command, or a message other than an error from a logger, the JVM
+// or kubectl. A line that seems to contain an ACL is not noise, so that no ACL is skipped.
 func isNoise(line string) bool {
-	command, _, _ := strings.Cut(line, "| grep ") // its pattern may be DENY
+	command, _, _ := strings.Cut(line, "| grep ") // grep's pattern may be DENY, which would look like an ACL
 	return isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") || logLine.MatchString(line) && !hasACL(line)
 }
 
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
 
-// skipNoise skips and counts a trimmed line if it is noise or continues a command. A command tells what the output is.
-func (p *reading) skipNoise(line int, text string) bool {
-	continued := p.continuedOn == line && !hasACL(text)
+// skipNoise reports whether a trimmed line is noise or continues a command, and if so counts it as skipped. It also
+// inspects commands: it rejects the output of one that deletes ACLs, and warns about one that may print only some ACLs.
+func (l *loader) skipNoise(line int, text string) bool {
+	continued := l.continuationLine == line && !hasACL(text)
 	if !continued && !isNoise(text) {
 		return false
 	}
-	p.skip(line)
+	l.countSkipped(line)
 	if !continued && !isCommand(text) {
 		return true
 	}
 	if strings.HasSuffix(text, `\`) {
-		p.continuedOn = line + 1
+		l.continuationLine = line + 1
 	}
-	p.noteCluster(line, text)
+	l.checkBootstrapServers(line, text)
 	switch {
-	case removal.MatchString(text):
-		p.refuse(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s", listInstead)
-	case (adding.MatchString(text) || filtered.MatchString(" "+text)) && p.once("filtered"):
-		p.omit(line, "this command may print only some ACLs: to read all, %s", listInstead)
+	case removeCommand.MatchString(text):
+		l.rejectWithAdvice(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s", adviceSaveListing)
+	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.once("filtered"):
+		l.warnPartial(line, "this command may print only some ACLs: to read all, %s", adviceSaveListing)
 	}
 	return true
 }
 
-// noteCluster warns if two commands name different bootstrap servers.
-func (p *reading) noteCluster(line int, command string) {
-	m := bootstrap.FindStringSubmatch(command)
+// checkBootstrapServers warns if a command names other bootstrap servers than the first command in the set did.
+func (l *loader) checkBootstrapServers(line int, command string) {
+	m := bootstrapOption.FindStringSubmatch(command)
 	switch {
 	case m == nil:
-	case p.set.servers == "":
-		p.set.servers = m[1]
-	case p.set.servers != m[1] && p.once("clusters"):
-		p.omit(line, "the commands name %q and %q: if these are two clusters, their ACLs are merged; keep those of one", shorten(p.set.servers), shorten(m[1]))
+	case l.set.bootstrapServers == "":
+		l.set.bootstrapServers = m[1]
+	case l.set.bootstrapServers != m[1] && l.once("clusters"):
+		l.warnPartial(line, "the commands name %q and %q: if these are two clusters, their ACLs are merged; keep those of one", shorten(l.set.bootstrapServers), shorten(m[1]))
 	}
 }
 
-func (p *reading) skip(line int) {
-	p.skipped++
-	if p.skipped == 1 || line < p.firstSkipped {
-		p.firstSkipped = line
+func (l *loader) countSkipped(line int) {
+	l.skipped++
+	if l.skipped == 1 || line < l.firstSkipped {
+		l.firstSkipped = line
 	}
 }
 
-// trimNoise removes the noise before and after a tool's output, and keeps the line numbers.
-func (p *reading) trimNoise(text []byte) []byte {
-	above, start := 0, 0
+// trimNoise removes the noise before and after a tool's output. It replaces leading lines with empty ones, to keep the
+// line numbers.
+func (l *loader) trimNoise(text []byte) []byte {
+	linesAbove, start := 0, 0
 	for line := range bytes.Lines(text) {
-		if s := bytes.TrimSpace(line); len(s) > 0 && (len(s) > longestNoise || !p.skipNoise(above+1, string(s))) {
+		if s := bytes.TrimSpace(line); len(s) > 0 && (len(s) > maxNoiseLineBytes || !l.skipNoise(linesAbove+1, string(s))) {
 			break
 		}
-		above, start = above+1, start+len(line)
+		linesAbove, start = linesAbove+1, start+len(line)
 	}
-	if p.skipped > 0 {
-		text = append(bytes.Repeat([]byte("\n"), above), text[start:]...)
+	if l.skipped > 0 {
+		text = append(bytes.Repeat([]byte("\n"), linesAbove), text[start:]...)
 	}
 	end := len(text)
-	for number := 1 + bytes.Count(text, []byte("\n")); number > above; number-- {
+	for number := 1 + bytes.Count(text, []byte("\n")); number > linesAbove; number-- {
 		start = bytes.LastIndexByte(text[:end], '\n') + 1
-		line := bytes.TrimRight(text[start:end], " \t") // an indented line may be YAML
-		if len(line) > 0 && (len(line) > longestNoise || line[0] == ' ' || !p.skipNoise(number, string(line))) {
+		line := bytes.TrimRight(text[start:end], " \t") // keep the indentation, because an indented line may be YAML
+		if len(line) > 0 && (len(line) > maxNoiseLineBytes || line[0] == ' ' || !l.skipNoise(number, string(line))) {
 			break
 		}
 		text, end = text[:start], max(start-1, 0)
@@ -101,5 +106,6 @@ func (p *reading) trimNoise(text []byte) []byte {
 	return text
 }
 
-// longestNoise keeps the patterns away from a document on one line.
-const longestNoise = 64 << 10
+// maxNoiseLineBytes is the length above which trimNoise does not test a line. It keeps the regular expressions from
+// scanning a whole document that is on one line.
+const maxNoiseLineBytes = 64 << 10

@@ -8,34 +8,37 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Set loads the files that together have the ACLs of one cluster. What would refuse one file, such as the ACLs of two clusters or
-// two definitions of a KafkaUser, refuses the later of two files. A file that is refused does not count against later ones.
+// Set loads several files that together hold the ACLs of one cluster. A conflict that is an error within one file, such
+// as ACLs of two clusters or two different definitions of a KafkaUser, is also an error across files, and the later
+// file is rejected. A rejected file has no effect on the files loaded after it.
 type Set struct {
 	// Visit, if it is not nil, is called with each Kubernetes resource of a file in the format [Strimzi], whatever its kind.
 	Visit func(resource *yaml.Node)
 
-	labels, namespaces    origins // of the KafkaUsers that have ACLs
-	first, unlabelled     place   // the first KafkaUser with ACLs, and the first of those without a cluster label
-	columnClusters        origins // of tables and lists
-	stateClusters         origins // of confluent_kafka_acl resources
-	withHost, withoutHost place   // the first ACL of a table or list with a host, and without
-	users                 map[userKey]definition
-	listed                map[listKey]definition
-	servers               string // the bootstrap servers of the first command
+	labels, namespaces nameList // of the KafkaUsers that have ACLs
+	// the first KafkaUser with ACLs, and the first such user without a cluster label
+	firstUser, firstUnlabelled location
+	columnClusters             nameList // the clusters named in tables and lists
+	stateClusters              nameList // the clusters of Terraform's confluent_kafka_acl resources
+	withHost, withoutHost      location // a table header or list object with a host, and one without
+	users                      map[userKey]definition
+	listed                     map[listingKey]definition
+	bootstrapServers           string // the bootstrap servers of the first command
 }
 
-// NewSet returns a set without files.
-func NewSet() *Set { return &Set{users: map[userKey]definition{}, listed: map[listKey]definition{}} }
+// NewSet returns an empty set.
+func NewSet() *Set { return &Set{users: map[userKey]definition{}, listed: map[listingKey]definition{}} }
 
-// Load is the function [Load] for the next file. It leaves two warnings to the caller, who knows the other files: that there are no
-// ACLs, and that a Kafka resource has settings.
+// Load loads the next file of the set, as the function [Load] does. It omits two warnings that depend on the other
+// files, and leaves them to the caller: that the file has no ACLs, and that the superUsers of a Strimzi Kafka resource
+// are not read.
 func (s *Set) Load(r io.Reader, name string, format Format) (*File, error) {
 	before := *s
-	file, err := (&reading{name: name, set: s, inSet: true}).file(r, format)
+	file, err := (&loader{name: name, set: s, inSet: true}).loadFile(r, format)
 	if err != nil {
 		*s = before
 		maps.DeleteFunc(s.users, func(_ userKey, d definition) bool { return d.file == name })
-		maps.DeleteFunc(s.listed, func(_ listKey, d definition) bool { return d.file == name })
+		maps.DeleteFunc(s.listed, func(_ listingKey, d definition) bool { return d.file == name })
 	}
 	return file, err
 }
@@ -48,17 +51,18 @@ func (s *Set) StrimziCluster() string {
 	return s.labels.names[0]
 }
 
-// definition is the ACLs of a KafkaUser or of a listed resource.
+// definition holds the location and the ACLs of a KafkaUser, or of a resource in a listing.
 type definition struct {
-	place
+	location
 
 	entries []Entry
 }
 
-// from names a place for a message about a file.
-func (p place) from(file string) string {
-	if p.file == file {
-		return fmt.Sprint("on line ", p.line)
+// relativeTo formats the location for a message about the given file: "on line N" if it is in that file, and "at
+// file:N" otherwise.
+func (loc location) relativeTo(file string) string {
+	if loc.file == file {
+		return fmt.Sprint("on line ", loc.line)
 	}
-	return "at " + p.String()
+	return "at " + loc.String()
 }

@@ -6,68 +6,71 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// table reads a CSV file or a terminal table by the names of its columns.
-func (p *reading) table(text string) {
+// readTable reads a CSV file or a terminal table by the names of its columns.
+func (l *loader) readTable(text string) {
 	t := texttable.Find(text, isColumn)
 	if t == nil {
-		p.problem(1, "has no header such as %s", strings.Join(ksmColumns(), ","))
+		l.reject(1, "has no header such as %s", strings.Join(ksmColumns(), ","))
 		return
 	}
 	for i, line := range t.Above {
-		p.title(i+1, strings.TrimSpace(line))
+		l.skipTitle(i+1, strings.TrimSpace(line))
 	}
-	r := &columnReader{reading: p}
-	c := r.columns(t.Header.Line, t.Header.Cells)
+	r := &columnReader{loader: l}
+	c := r.readLayout(t.Header.Line, t.Header.Cells)
 	if c == nil {
 		return
 	}
 	for row, err := range t.Rows() {
 		switch {
-		case p.stopped():
+		case l.stopped():
 			return
 		case err != nil:
-			p.refuse(row.Line, "%v", err)
-		case p.checkCells(row, c):
-			r.record(row.Line, c, row.Cells)
+			l.rejectWithAdvice(row.Line, "%v", err)
+		case l.checkCells(row, c):
+			r.addRecord(row.Line, c, row.Cells)
 		}
 	}
 	r.finish()
 }
 
-// title skips a line above the header, unless it says that the table is not a whole list of ACLs.
-func (p *reading) title(line int, text string) {
+// skipTitle skips a line above the table's header. It rejects the file if the line suggests that the table is not a
+// complete list of ACLs.
+func (l *loader) skipTitle(line int, text string) {
 	switch {
-	case strings.Trim(text, "-=+,;|\t─━═┌┬┐╭╮┏┳┓╔╦╤╗") == "", strings.HasPrefix(text, "sep="), p.skipNoise(line, text):
-	case hasACL(text) || failure.MatchString(text):
-		p.refuse(line, "the line above the header may be an ACL, an error or a deletion: %q. If it is none of these, delete it", shorten(text))
+	case strings.Trim(text, "-=+,;|\t─━═┌┬┐╭╮┏┳┓╔╦╤╗") == "", strings.HasPrefix(text, "sep="), l.skipNoise(line, text):
+	case hasACL(text) || suspiciousTitle.MatchString(text):
+		l.rejectWithAdvice(line, "the line above the header may be an ACL, an error or a deletion: %q. If it is none of these, delete it", shorten(text))
 	default:
-		p.skip(line)
+		l.countSkipped(line)
 	}
 }
 
-// checkCells refuses a row with an empty cell. It trims a row that was typed with spaces around its separators.
-func (p *reading) checkCells(row texttable.Row, c *columns) bool {
+// checkCells reports whether a row can be read, and rejects the file if a part of the ACL is empty. If the row's
+// keywords are padded with spaces, it also trims the name, the principal and the host. Otherwise it keeps their spaces
+// and warns about them.
+func (l *loader) checkCells(row texttable.Row, c *columnLayout) bool {
 	padded := false
-	for which := range hostColumn + 1 {
-		cell := c.cell(row.Cells, which, "-")
+	for col := range hostColumn + 1 {
+		cell := c.cell(row.Cells, col, "-")
 		text := strings.TrimSpace(cell)
 		if text == "" {
-			p.refuse(row.Line, "the %s is empty: fill in every cell. If a terminal wrapped the row, save the output to a file or as JSON", columnNames[which].title)
+			l.rejectWithAdvice(row.Line, "the %s is empty: fill in every cell. If a terminal wrapped the row, save the output to a file or as JSON", columnNames[col].title)
 			return false
 		}
-		padded = padded || text != cell && which >= typeColumn && which <= operationColumn
+		padded = padded || text != cell && col >= typeColumn && col <= operationColumn
 	}
-	for _, which := range []column{nameColumn, principalColumn, hostColumn} {
-		switch cell := c.cell(row.Cells, which, ""); {
+	for _, col := range []column{nameColumn, principalColumn, hostColumn} {
+		switch cell := c.cell(row.Cells, col, ""); {
 		case cell == strings.TrimSpace(cell):
 		case padded:
-			row.Cells[c.at[which]] = strings.TrimSpace(cell)
-		case p.once("spaces"):
-			p.warn(row.Line, "the spaces in %q are read as part of the value", shorten(cell))
+			row.Cells[c.index[col]] = strings.TrimSpace(cell)
+		case l.once("spaces"):
+			l.warn(row.Line, "the spaces in %q are read as part of the value", shorten(cell))
 		}
 	}
-	if principal := c.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") && p.once("comment") {
-		p.warn(row.Line, "the format has no comments: %q is read as a principal", shorten(principal))
+	if principal := c.cell(row.Cells, principalColumn, ""); strings.HasPrefix(principal, "#") && l.once("comment") {
+		l.warn(row.Line, "the format has no comments: %q is read as a principal", shorten(principal))
 	}
 	return true
 }

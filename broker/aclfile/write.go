@@ -17,66 +17,67 @@ type Options struct {
 	StrimziAPIVersion string // [StrimziV1] or, by default, [StrimziV1Beta2]
 	StrimziCluster    string // the value of the label strimzi.io/cluster; no label if empty
 
-	// KafkaUsers are written back with the new ACLs, also those without any. They keep their API version and label unless
-	// the fields above are set. Other formats ignore them.
+	// KafkaUsers are written back with their new ACLs, even if they have none. They keep their API version and cluster
+	// label unless the fields above are set. Formats other than Strimzi ignore this field.
 	KafkaUsers *KafkaUsers
 }
 
 // Validate checks the options.
 func (o Options) Validate() error {
-	const longestLabel = 63
+	const maxLabelLen = 63
 	if v := o.StrimziAPIVersion; v != "" && v != StrimziV1 && v != StrimziV1Beta2 {
 		return fmt.Errorf("unknown Strimzi API version %q: one of %s, %s", v, StrimziV1, StrimziV1Beta2)
 	}
-	if c := o.StrimziCluster; c != "" && (!isObjectName(c) || len(c) > longestLabel) {
-		return fmt.Errorf("invalid Strimzi cluster name %q: want the name of a Kafka resource, up to %d lowercase letters, digits, '-' and '.'", c, longestLabel)
+	if c := o.StrimziCluster; c != "" && (!isObjectName(c) || len(c) > maxLabelLen) {
+		return fmt.Errorf("invalid Strimzi cluster name %q: want the name of a Kafka resource, up to %d lowercase letters, digits, '-' and '.'", c, maxLabelLen)
 	}
 	return nil
 }
 
 // Write is [Export] with default options and without warnings.
-func Write(w io.Writer, f Format, rules []acl.Binding) error {
-	_, err := Export(w, f, rules, Options{})
+func Write(w io.Writer, f Format, acls []acl.Binding) error {
+	_, err := Export(w, f, acls, Options{})
 	return err
 }
 
-// Export writes ACLs in a format, or nothing: then the error names each ACL that the format cannot keep. It returns
-// warnings, which callers print on standard error.
-func Export(w io.Writer, f Format, rules []acl.Binding, o Options) ([]string, error) {
-	_, unknown := ParseFormat(string(f))
-	if err := errors.Join(unknown, o.Validate()); err != nil {
+// Export writes ACLs in the format f, and returns warnings that callers print on standard error. If the format cannot
+// express some ACLs, it writes nothing, and the error names them.
+func Export(w io.Writer, f Format, acls []acl.Binding, o Options) ([]string, error) {
+	_, formatErr := ParseFormat(string(f))
+	if err := errors.Join(formatErr, o.Validate()); err != nil {
 		return nil, err
 	}
-	if err := allKept(f, rules); err != nil {
+	if err := checkExpressible(f, acls); err != nil {
 		return nil, err
 	}
 	switch f {
 	case Strimzi:
 		o.KafkaUsers = cmp.Or(o.KafkaUsers, &KafkaUsers{})
-		return o.KafkaUsers.warnings(rules), writeStrimzi(w, rules, o)
+		return o.KafkaUsers.warnings(acls), writeStrimzi(w, acls, o)
 	case KSM:
-		return formulaWarnings(rules), writeKSM(w, rules)
+		return formulaWarnings(acls), writeKSM(w, acls)
 	case KSMYAML:
-		return nil, writeKSMYAML(w, rules)
+		return nil, writeKSMYAML(w, acls)
 	case Terraform:
-		return nil, writeTerraform(w, rules)
+		return nil, writeTerraform(w, acls)
 	case JSONLines:
-		return nil, writeJSONLines(w, rules)
-	case KafkaACLs, Table, List: // ParseFormat refuses the last two
+		return nil, writeJSONLines(w, acls)
+	case KafkaACLs, Table, List: // ParseFormat has rejected Table and List
 	}
-	return nil, writeKafkaACLs(w, rules)
+	return nil, writeKafkaACLs(w, acls)
 }
 
-func allKept(f Format, rules []acl.Binding) error {
+// checkExpressible returns an error that names the ACLs that the format f cannot express, or nil if there are none.
+func checkExpressible(f Format, acls []acl.Binding) error {
 	var problems []error
-	scratch := &reading{}
-	for i := 0; i < len(rules) && len(problems) <= maxProblems; i++ {
-		if reason := unkept(scratch, f, rules[i]); reason != "" {
-			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s", i+1, rules[i].String(), f, reason))
+	scratch := &loader{}
+	for i := 0; i < len(acls) && len(problems) <= maxProblems; i++ {
+		if reason := formatLimitation(scratch, f, acls[i]); reason != "" {
+			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s", i+1, acls[i].String(), f, reason))
 		}
 	}
 	if f == Strimzi {
-		problems = append(problems, strimziTwins(rules)...)
+		problems = append(problems, findPrincipalConflicts(acls)...)
 	}
 	if len(problems) > maxProblems {
 		problems = append(problems[:maxProblems], errors.New("more problems are not shown"))
@@ -84,8 +85,8 @@ func allKept(f Format, rules []acl.Binding) error {
 	return errors.Join(problems...)
 }
 
-// unkept is why a format cannot express a rule; "" where it can.
-func unkept(scratch *reading, f Format, b acl.Binding) string {
+// formatLimitation returns the reason why the format f cannot express b, or "" if it can. It may overwrite scratch.
+func formatLimitation(scratch *loader, f Format, b acl.Binding) string {
 	for _, text := range []string{b.Name, b.Principal, b.Host} {
 		if !utf8.ValidString(text) {
 			return "its text is not UTF-8"
@@ -94,25 +95,25 @@ func unkept(scratch *reading, f Format, b acl.Binding) string {
 			return "it has a control character"
 		}
 	}
-	if problems := valid(b); problems != nil {
+	if problems := validateACL(b); problems != nil {
 		return problems[0].Error()
 	}
 	switch f {
 	case KafkaACLs:
-		return unkeptInList(scratch, b)
+		return listingLimitation(scratch, b)
 	case Strimzi:
-		return unkeptByStrimzi(b)
+		return strimziLimitation(b)
 	case Terraform:
-		return unkeptByTerraform(b)
+		return terraformLimitation(b)
 	case KSMYAML:
-		return unkeptByKSMYAML(b)
+		return ksmYAMLLimitation(b)
 	case KSM, JSONLines, Table, List:
 	}
 	return ""
 }
 
-// camel is Kafka's word for an enumerated value in camel case: DESCRIBE_CONFIGS is DescribeConfigs.
-func camel(word string) string {
+// camelCase converts the name of a Kafka enum value to camel case: DESCRIBE_CONFIGS becomes DescribeConfigs.
+func camelCase(word string) string {
 	var b strings.Builder
 	for part := range strings.SplitSeq(word, "_") {
 		b.WriteString(part[:1] + strings.ToLower(part[1:]))

@@ -38,7 +38,7 @@ func TestACellThatLooksLikeAFormulaIsKeptWithAWarning(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]int{"=1+1": 1, "+x": 1, "-x": 1, "@x": 1, "a=b": 0} {
 		var out strings.Builder
-		warnings, err := Export(&out, KSM, []acl.Binding{rule(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}, Options{})
+		warnings, err := Export(&out, KSM, []acl.Binding{newBinding(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}, Options{})
 		if err != nil || len(warnings) != want || !strings.Contains(out.String(), ","+name+",") {
 			t.Errorf("Export(%q) = %q, %v and %q, want the same bytes and %d warnings", name, warnings, err, out.String(), want)
 		}
@@ -49,7 +49,7 @@ func TestKSMYAMLRefusesNamesThatItWouldChange(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"a*", " a", strings.Repeat("a", 2000)} {
 		var out strings.Builder
-		if err := Write(&out, KSMYAML, []acl.Binding{rule(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}); err == nil {
+		if err := Write(&out, KSMYAML, []acl.Binding{newBinding(acl.Group, name, acl.Literal, "User:a", "*", acl.Read, acl.Allow)}); err == nil {
 			t.Errorf("Write(%q) = %q, want an error", name, out.String())
 		}
 	}

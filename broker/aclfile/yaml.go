@@ -13,39 +13,39 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Bounds of the memory and time that a YAML file may take.
+// Limits on the memory and time that reading a YAML file may take.
 const (
 	maxYAMLItems  = 4_000_000  // lines and list items, counted before parsing
-	maxYAMLVisits = 20_000_000 // nodes visited, which aliases multiply
-	maxYAMLDepth  = 16         // lists in lists and merges of merges, which an alias can make endless
+	maxYAMLVisits = 20_000_000 // nodes visited; aliases can multiply this number
+	maxYAMLDepth  = 16         // nesting of lists and merges; an alias can make it endless
 )
 
 // yamlReader reads the nodes of a YAML file. It follows aliases and merge keys.
 type yamlReader struct {
-	*reading
+	*loader
 
 	visits   int
-	inPieces bool // a long list may be read as several shorter ones
+	inPieces bool // a long list may be parsed as several shorter ones, to save memory
 }
 
-// documents calls f with the root of each document that is not empty. The text may be JSON.
-func (y *yamlReader) documents(text []byte, f func(root *yaml.Node)) {
+// forEachDocument calls f with the root of each document that is not empty. The text may be JSON.
+func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	if jsonStart.Match(bytes.TrimSpace(text)) && !bytes.Contains(text, []byte("\n---")) {
-		y.jsonDocuments(text, f)
+		y.forEachJSONDocument(text, f)
 		return
 	}
 	if exceedsYAMLLimits(text) {
-		y.fatal = fmt.Errorf("%s: the file exceeds the limit for YAML of %d MiB or %d lines and list items: %s", y.name, MaxYAMLBytes>>20, maxYAMLItems, splitFile)
+		y.fatal = fmt.Errorf("%s: the file exceeds the limit for YAML of %d MiB or %d lines and list items: %s", y.name, MaxYAMLBytes>>20, maxYAMLItems, adviceSplitFile)
 		return
 	}
 	head, pieces := []byte(nil), [][]byte{text}
 	if y.inPieces {
 		head, pieces = splitList(text)
 	}
-	above := 0
-	for _, piece := range pieces { // empty lines keep the line numbers
-		y.decode(slices.Concat(head, bytes.Repeat([]byte("\n"), above), piece), f)
-		above += bytes.Count(piece, []byte("\n"))
+	linesAbove := 0
+	for _, piece := range pieces { // pad each piece with empty lines to keep its line numbers
+		y.decode(slices.Concat(head, bytes.Repeat([]byte("\n"), linesAbove), piece), f)
+		linesAbove += bytes.Count(piece, []byte("\n"))
 	}
 }
 
@@ -57,10 +57,13 @@ func exceedsYAMLLimits(text []byte) bool {
 	return len(text) > MaxYAMLBytes || items > maxYAMLItems
 }
 
+// listHead matches the start of a YAML file that is a list. Its groups are the text before the first item, and that
+// item's indentation and dash.
 var listHead = regexp.MustCompile(`\A((?: *(?:#.*|---)?\n)*(?:\w+: *\n(?: *(?:#.*)?\n)*)?)( *-)\s`)
 
-// splitList cuts a file that is one list, alone or under one key, between its items: the tree of a whole list takes 30 times the
-// size of its text. Any other file, and one that may have anchors, is one piece.
+// splitList cuts a file that is one list, at the top level or under one key, into pieces of whole items. head is the
+// text before the first item. This saves memory, because the tree of a whole list takes 30 times the size of its text.
+// Any other file, or one that may have anchors, is returned as one piece.
 func splitList(text []byte) (head []byte, pieces [][]byte) {
 	const pieceBytes = 1 << 20
 	m := listHead.FindSubmatch(text[:min(len(text), 1<<16)])
@@ -92,7 +95,7 @@ func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
 			return
 		}
 		if err != nil {
-			y.syntaxProblem(text, err)
+			y.reportYAMLError(text, err)
 			return
 		}
 		for _, root := range document.Content {
@@ -103,7 +106,7 @@ func (y *yamlReader) decode(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
-func (y *yamlReader) syntaxProblem(text []byte, err error) {
+func (y *yamlReader) reportYAMLError(text []byte, err error) {
 	line, reason := 1, strings.TrimPrefix(err.Error(), "yaml: ")
 	if where, rest, ok := strings.Cut(reason, ": "); ok {
 		if n, err := strconv.Atoi(strings.TrimPrefix(where, "line ")); err == nil {
@@ -113,16 +116,17 @@ func (y *yamlReader) syntaxProblem(text []byte, err error) {
 	if bytes.Contains(text, []byte("{{")) {
 		reason += " (render a template first, for example with `helm template`)"
 	}
-	y.problem(line, "invalid YAML: %s", shorten(reason))
+	y.reject(line, "invalid YAML: %s", shorten(reason))
 }
 
 func isNull(n *yaml.Node) bool { return n == nil || n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
 
-// visit resolves an alias and counts the work. It returns nil once the file is refused.
+// visit returns n, or its target if it is an alias, and counts the visit against [maxYAMLVisits]. It returns nil once
+// reading has stopped.
 func (y *yamlReader) visit(n *yaml.Node) *yaml.Node {
 	y.visits++
 	if y.visits > maxYAMLVisits {
-		y.fatal = fmt.Errorf("%s: its YAML aliases expand to more than %d values: %s", y.name, maxYAMLVisits, splitFile)
+		y.fatal = fmt.Errorf("%s: its YAML aliases expand to more than %d values: %s", y.name, maxYAMLVisits, adviceSplitFile)
 	}
 	switch {
 	case n == nil || y.stopped():
@@ -144,20 +148,22 @@ func (m *mapping) add(key, value *yaml.Node) {
 	m.values[key.Value] = value
 }
 
-// mapping returns the members of n. A null has none; any other value that is not a mapping is a problem.
-func (y *yamlReader) mapping(what string, n *yaml.Node) mapping {
+// mapping returns the members of n. A null has none, and any other value that is not a mapping is rejected. label names
+// n in messages.
+func (y *yamlReader) mapping(label string, n *yaml.Node) mapping {
 	m := mapping{keys: make([]*yaml.Node, 0, 8), values: map[string]*yaml.Node{}}
-	y.collect(what, n, &m, 0)
+	y.collectMembers(label, n, &m, 0)
 	return m
 }
 
-// collect adds the members of n that m lacks. Explicit keys win over merged ones, and earlier merges over later ones.
-func (y *yamlReader) collect(what string, n *yaml.Node, m *mapping, depth int) {
+// collectMembers adds the members of n that m does not have yet. Explicit keys take precedence over merged ones, and
+// earlier merges over later ones.
+func (y *yamlReader) collectMembers(label string, n *yaml.Node, m *mapping, depth int) {
 	if n = y.visit(n); isNull(n) {
 		return
 	}
 	if n.Kind != yaml.MappingNode || depth > maxYAMLDepth {
-		y.problem(n.Line, "%s: want a mapping", what)
+		y.reject(n.Line, "%s: want a mapping", label)
 		return
 	}
 	var merged []*yaml.Node
@@ -168,9 +174,9 @@ func (y *yamlReader) collect(what string, n *yaml.Node, m *mapping, depth int) {
 		case key == nil || value == nil:
 			return
 		case key.Kind != yaml.ScalarNode:
-			y.problem(key.Line, "%s: want text as a key", what)
+			y.reject(key.Line, "%s: want text as a key", label)
 		case seen[key.Value]:
-			y.problem(key.Line, "%s: duplicate key %q", what, shorten(key.Value))
+			y.reject(key.Line, "%s: duplicate key %q", label, shorten(key.Value))
 		case key.Tag == "!!merge" && value.Kind == yaml.SequenceNode:
 			merged = value.Content
 		case key.Tag == "!!merge":
@@ -181,49 +187,49 @@ func (y *yamlReader) collect(what string, n *yaml.Node, m *mapping, depth int) {
 		seen[key.Value] = true
 	}
 	for _, other := range merged {
-		y.collect(what, other, m, depth+1)
+		y.collectMembers(label, other, m, depth+1)
 	}
 }
 
-// only refuses keys whose values would be lost.
-func (y *yamlReader) only(what string, m mapping, names ...string) {
+// rejectUnknownKeys rejects each key of m that is not in names, because its value would be lost.
+func (y *yamlReader) rejectUnknownKeys(label string, m mapping, names ...string) {
 	for _, key := range m.keys {
 		if !slices.Contains(names, key.Value) {
-			y.problem(key.Line, "%s: unknown field %q: one of %s", what, shorten(key.Value), strings.Join(names, ", "))
+			y.reject(key.Line, "%s: unknown field %q: one of %s", label, shorten(key.Value), strings.Join(names, ", "))
 		}
 	}
 }
 
-// text returns the text of a scalar, or otherwise for a null.
-func (y *yamlReader) text(what string, n *yaml.Node, otherwise string) string {
+// text returns the text of a scalar, or fallback for a null. It rejects any other node. label names n in messages.
+func (y *yamlReader) text(label string, n *yaml.Node, fallback string) string {
 	if n = y.visit(n); isNull(n) {
-		return otherwise
+		return fallback
 	}
 	switch {
 	case n.Kind == yaml.MappingNode && len(n.Content) > 0 && n.Content[0].Kind == yaml.MappingNode:
-		y.problem(n.Line, "%s: want text, got a placeholder {{…}}: render the template first", what)
+		y.reject(n.Line, "%s: want text, got a placeholder {{…}}: render the template first", label)
 	case n.Kind != yaml.ScalarNode:
-		y.problem(n.Line, "%s: want text", what)
+		y.reject(n.Line, "%s: want text", label)
 	case !slices.Contains([]string{"!!str", "!!int", "!!float", "!!bool", "!!timestamp"}, n.Tag):
-		y.problem(n.Line, "%s: want text, got a value with the tag %q", what, shorten(n.Tag))
+		y.reject(n.Line, "%s: want text, got a value with the tag %q", label, shorten(n.Tag))
 	}
 	return n.Value
 }
 
-// list returns the items of a sequence. A null has none.
-func (y *yamlReader) list(what string, n *yaml.Node) []*yaml.Node {
+// list returns the items of a sequence. A null has none, and any other node is rejected. label names n in messages.
+func (y *yamlReader) list(label string, n *yaml.Node) []*yaml.Node {
 	if n = y.visit(n); isNull(n) {
 		return nil
 	}
 	if n.Kind != yaml.SequenceNode {
-		y.problem(n.Line, "%s: want a list", what)
+		y.reject(n.Line, "%s: want a list", label)
 		return nil
 	}
 	y.visits += len(n.Content)
 	return n.Content
 }
 
-// find returns the first key below n that matches. It does not descend into aliases.
+// find returns the first key below n for which match returns true, or nil. It does not descend into aliases.
 func (y *yamlReader) find(n *yaml.Node, match func(key string, value *yaml.Node) bool) *yaml.Node {
 	if y.visit(n) == nil {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// packedNode is a YAML tree without aliases, in about as many bytes as its text. It has no comments and columns.
+// packedNode is a compact encoding of a YAML tree without aliases, about as large as the tree's text. It drops comments
+// and column numbers.
 type packedNode []byte
 
 // pack encodes a tree, and adds linesAbove to its line numbers.
@@ -32,7 +33,7 @@ func appendNode(to []byte, n *yaml.Node, linesAbove int) []byte {
 
 func (p packedNode) unpack() *yaml.Node { return (&unpacker{p}).node() }
 
-// unpacker reads what [appendNode] wrote.
+// unpacker decodes the output of [appendNode].
 type unpacker struct{ rest []byte }
 
 func (u *unpacker) node() *yaml.Node {

@@ -27,13 +27,13 @@ func isObjectName(name string) bool {
 	return len(name) <= 253
 }
 
-// strimziTwins refuses User:NAME together with User:CN=NAME. Both are the KafkaUser NAME, and the User Operator deletes the ACLs
-// of the principal that the KafkaUser does not have.
-func strimziTwins(rules []acl.Binding) []error {
+// findPrincipalConflicts returns an error for each name that has ACLs as both User:NAME and User:CN=NAME. Both map to
+// the KafkaUser NAME, and the User Operator deletes the ACLs of the principal that the KafkaUser does not use.
+func findPrincipalConflicts(acls []acl.Binding) []error {
 	var problems []error
-	users, of := grouped(rules, func(b acl.Binding) string { return b.Principal })
+	users, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
 	for _, user := range users {
-		if name, ok := strings.CutPrefix(user, "User:CN="); ok && of["User:"+name] != nil {
+		if name, ok := strings.CutPrefix(user, "User:CN="); ok && byPrincipal["User:"+name] != nil {
 			problems = append(problems, fmt.Errorf("%s cannot keep both %q and %q: a KafkaUser named %q has one of these principals, "+
 				"and Strimzi deletes the ACLs of the other. Remove or rename one of them", Strimzi, "User:"+name, user, name))
 		}
@@ -41,7 +41,8 @@ func strimziTwins(rules []acl.Binding) []error {
 	return problems
 }
 
-func unkeptByStrimzi(b acl.Binding) string {
+// strimziLimitation returns the reason why a KafkaUser cannot express b, or "" if it can.
+func strimziLimitation(b acl.Binding) string {
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
 	name = strings.TrimPrefix(name, "CN=")
 	switch {
@@ -61,7 +62,8 @@ func unkeptByStrimzi(b acl.Binding) string {
 
 const simpleAuthorization = "\n  authorization:\n    type: simple\n"
 
-// newUserHeader is a KafkaUser up to its ACLs. Only a user with a certificate gets an authentication, which decides its principal.
+// newUserHeader returns the YAML of a new KafkaUser up to its list of ACLs. Only a User:CN= principal gets an
+// authentication type, because Strimzi adds CN= to the principal only for a TLS user.
 func newUserHeader(principal string, o Options) string {
 	name, certificate := strings.CutPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
 	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n", cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
@@ -75,32 +77,32 @@ func newUserHeader(principal string, o Options) string {
 	return text + simpleAuthorization
 }
 
-// writeStrimzi writes the KafkaUsers of o, and a new one for each other principal.
-func writeStrimzi(w io.Writer, rules []acl.Binding, o Options) error {
+// writeStrimzi writes the KafkaUsers in o with their new ACLs, and a new KafkaUser for each other principal.
+func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 	type entry struct {
 		acl.Pattern
 
 		host       string
 		permission acl.Permission
 	}
-	users, headers, err := o.KafkaUsers.headers(rules, o)
+	users, headers, err := o.KafkaUsers.headers(acls, o)
 	if err != nil {
 		return err
 	}
 	out := bufio.NewWriter(w)
-	_, of := grouped(rules, func(b acl.Binding) string { return b.Principal })
-	for _, user := range append(users, o.KafkaUsers.lacking(rules)...) {
+	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
+	for _, user := range append(users, o.KafkaUsers.principalsWithoutUser(acls)...) {
 		fmt.Fprint(out, "---\n", cmp.Or(headers[user], newUserHeader(user, o)))
-		if len(of[user]) > 0 {
+		if len(byPrincipal[user]) > 0 {
 			fmt.Fprintln(out, "    acls:")
 		} else if strings.HasSuffix(headers[user], simpleAuthorization) {
 			fmt.Fprintln(out, "    acls: []")
 		}
-		entries, its := grouped(of[user], func(b acl.Binding) entry { return entry{b.Pattern, b.Host, b.Permission} })
+		entries, byEntry := groupBy(byPrincipal[user], func(b acl.Binding) entry { return entry{b.Pattern, b.Host, b.Permission} })
 		for _, e := range entries {
 			kind := e.Type.String()
 			_, _ = fmt.Fprintf(out, "      - type: %s\n        host: %q\n        resource:\n          type: %s\n",
-				strings.ToLower(e.permission.String()), e.host, strings.ToLower(kind[:1])+camel(kind)[1:])
+				strings.ToLower(e.permission.String()), e.host, strings.ToLower(kind[:1])+camelCase(kind)[1:])
 			if e.Type != acl.Cluster {
 				pattern := "literal"
 				if e.Kind == acl.Prefixed {
@@ -109,8 +111,8 @@ func writeStrimzi(w io.Writer, rules []acl.Binding, o Options) error {
 				_, _ = fmt.Fprintf(out, "          name: %q\n          patternType: %s\n", e.Name, pattern)
 			}
 			_, _ = out.WriteString("        operations:\n")
-			for _, b := range its[e] {
-				_, _ = fmt.Fprintf(out, "          - %s\n", camel(b.Operation.String()))
+			for _, b := range byEntry[e] {
+				_, _ = fmt.Fprintf(out, "          - %s\n", camelCase(b.Operation.String()))
 			}
 		}
 	}

@@ -13,23 +13,23 @@ import (
 
 const (
 	itemsLine    = "items:\n"
-	maxListItems = MaxACLs // a longer List is left to the limits for whole documents
+	maxListItems = MaxACLs // a longer List is parsed as a whole, under the limits for documents
 )
 
-// documents is [yamlReader.documents], but passes a Kubernetes List as a series of Lists with one item each. The tree of a
-// whole List takes many times the size of its text. All items are parsed before the first is passed on, so any file that
-// cannot be split with certainty is still read as a whole.
-func (s *strimziReader) documents(text []byte, f func(root *yaml.Node)) {
+// forEachDocument is like [yamlReader.forEachDocument], but passes a Kubernetes List to f as a series of Lists with one
+// item each, because the tree of a whole List takes many times the size of its text. All items are parsed before the
+// first is passed on, so a file that cannot be split safely is still read as a whole.
+func (s *strimziReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 	items := kubernetesItems(text)
 	if items == nil {
-		s.yamlReader.documents(text, f)
+		s.yamlReader.forEachDocument(text, f)
 		return
 	}
 	for i := 0; i < len(items) && !s.stopped(); i++ {
 		item := items[i].unpack()
 		items[i] = nil
 		list := &yaml.Node{Kind: yaml.MappingNode, Line: item.Line}
-		put(list, "items", &yaml.Node{Kind: yaml.SequenceNode, Line: item.Line, Content: []*yaml.Node{item}})
+		appendField(list, "items", &yaml.Node{Kind: yaml.SequenceNode, Line: item.Line, Content: []*yaml.Node{item}})
 		known := len(s.kafkaUsers.users)
 		s.visits = 0 // the items have no aliases
 		f(list)
@@ -39,7 +39,8 @@ func (s *strimziReader) documents(text []byte, f func(root *yaml.Node)) {
 	}
 }
 
-// kubernetesItems returns the items of a file that is one List, or nil.
+// kubernetesItems returns the items of a file that consists of one Kubernetes List. It returns nil if the file is
+// anything else, or cannot be split safely.
 func kubernetesItems(text []byte) []packedNode {
 	if jsonStart.Match(bytes.TrimSpace(text)) {
 		return jsonItems(text)
@@ -47,8 +48,9 @@ func kubernetesItems(text []byte) []packedNode {
 	return yamlItems(text)
 }
 
-// keyOfItems returns the key "items" of a List whose other fields need no message, or nil.
-func keyOfItems(list *yaml.Node) *yaml.Node {
+// findItemsKey returns the key node "items" of a Kubernetes List. It returns nil if list is not a List in block style,
+// or has an unknown or duplicate field, which the regular reader must report.
+func findItemsKey(list *yaml.Node) *yaml.Node {
 	if list == nil || list.Kind != yaml.MappingNode || list.Style != 0 {
 		return nil
 	}
@@ -67,35 +69,36 @@ func keyOfItems(list *yaml.Node) *yaml.Node {
 	return keys["items"]
 }
 
+// jsonItems is [kubernetesItems] for JSON.
 func jsonItems(text []byte) []packedNode {
 	if !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) || !json.Valid(text) {
 		return nil
 	}
-	p := jsonParser{lines: &lines{text: text}, at: bytes.IndexByte(text, '{') + 1, budget: maxYAMLItems}
+	p := jsonParser{lines: &lineCounter{text: text}, offset: bytes.IndexByte(text, '{') + 1, budget: maxYAMLItems}
 	list := &yaml.Node{Kind: yaml.MappingNode}
 	var items []packedNode
 	for p.budget >= 0 && p.more() {
-		key := p.value()
+		key := p.parseValue()
 		p.more() // moves to the value
-		if key.Value != "items" || text[p.at] != '[' {
-			list.Content = append(list.Content, key, p.value())
+		if key.Value != "items" || text[p.offset] != '[' {
+			list.Content = append(list.Content, key, p.parseValue())
 			continue
 		}
 		list.Content = append(list.Content, key, &yaml.Node{Kind: yaml.SequenceNode})
-		p.at++
+		p.offset++
 		for p.budget >= 0 && p.more() {
-			items = append(items, pack(p.value(), 0))
+			items = append(items, pack(p.parseValue(), 0))
 		}
-		p.at++
+		p.offset++
 	}
-	if p.budget < 0 || keyOfItems(list) == nil {
+	if p.budget < 0 || findItemsKey(list) == nil {
 		return nil
 	}
 	return items
 }
 
-// yamlItems cuts the text at lines that look like the start of an item, and lets the parser confirm each cut. A cut inside
-// quotes or brackets leaves a part that is not valid YAML.
+// yamlItems is [kubernetesItems] for YAML. It cuts the text at lines that look like the start of an item, and lets the
+// parser confirm each cut: a cut inside quotes or brackets leaves a part that is not valid YAML.
 func yamlItems(text []byte) []packedNode {
 	head, body, found := bytes.Cut(text, []byte(itemsLine))
 	if !found || len(text) > MaxYAMLBytes {
@@ -111,14 +114,14 @@ func yamlItems(text []byte) []packedNode {
 		return nil
 	}
 	linesAbove := bytes.Count(head, []byte("\n"))
-	key := keyOfItems(parseAlone(slices.Concat(head, []byte("items: []\n"), tail)))
+	key := findItemsKey(parseSingleDocument(slices.Concat(head, []byte("items: []\n"), tail)))
 	startsLine := len(head) == 0 || bytes.HasSuffix(head, []byte("\n"))
 	if !startsLine || key == nil || key.Line != linesAbove+1 {
 		return nil
 	}
 	items := make([]packedNode, len(parts))
 	for i, part := range parts {
-		list := parseAlone(slices.Concat([]byte(itemsLine), part))
+		list := parseSingleDocument(slices.Concat([]byte(itemsLine), part))
 		if list == nil || len(list.Content) != 2 || len(list.Content[1].Content) != 1 {
 			return nil
 		}
@@ -154,8 +157,9 @@ func cutItems(text []byte) (parts [][]byte, tail []byte) {
 	return append(parts, text[start:end]), text[end:]
 }
 
-// parseAlone returns the root of a text that is one valid document without aliases, or nil.
-func parseAlone(text []byte) *yaml.Node {
+// parseSingleDocument returns the root node of text, or nil unless text is exactly one valid YAML document without
+// aliases.
+func parseSingleDocument(text []byte) *yaml.Node {
 	if exceedsYAMLLimits(text) {
 		return nil
 	}

@@ -15,8 +15,8 @@ const annAuthorization = `
       - {type: allow, host: "*", resource: {type: topic, name: orders, patternType: literal}, operations: [Read]}
 `
 
-// rewrite exports Strimzi files as one.
-func rewrite(t *testing.T, o Options, more []acl.Binding, files ...string) (text string, warnings []string, err error) {
+// loadAndExport loads Strimzi files and exports them as one file, together with the ACLs in more.
+func loadAndExport(t *testing.T, o Options, more []acl.Binding, files ...string) (text string, warnings []string, err error) {
 	t.Helper()
 	o.KafkaUsers = &KafkaUsers{}
 	for i, file := range files {
@@ -70,7 +70,7 @@ spec:
 			want: `{apiVersion: kafka.strimzi.io/v1, kind: KafkaUser, metadata: {name: ann, labels: {strimzi.io/cluster: "7", a: b}}, spec: {quotas: {consumerByteRate: 1}}}`,
 		},
 	} {
-		got, warnings, err := rewrite(t, c.o, nil, c.in)
+		got, warnings, err := loadAndExport(t, c.o, nil, c.in)
 		if err != nil || len(warnings) > 0 || !sameYAML(got, c.want) || name == "YAML" && !strings.Contains(got, `"yes"`) {
 			t.Errorf("%s: Export = %v, %q and\n%s\nwant\n%s", name, err, warnings, got, c.want)
 		}
@@ -79,7 +79,7 @@ spec:
 
 func TestAStrimziExportWarnsOfWhatApplyingItWouldRemove(t *testing.T) {
 	t.Parallel()
-	_, warnings, err := rewrite(t, Options{}, []acl.Binding{readsOrders("User:ben")}, "kind: KafkaTopic\n---\nkind: KafkaUser\nmetadata: {name: ann}\nspec:"+annAuthorization)
+	_, warnings, err := loadAndExport(t, Options{}, []acl.Binding{readsOrders("User:ben")}, "kind: KafkaTopic\n---\nkind: KafkaUser\nmetadata: {name: ann}\nspec:"+annAuthorization)
 	if err != nil || len(warnings) != 2 || !strings.Contains(warnings[0], `no KafkaUser for "User:ben", so`) || !strings.HasPrefix(warnings[1], "file0:1: resources other") {
 		t.Errorf("Export = %q, %v, want warnings of User:ben and of the topic", warnings, err)
 	}
@@ -93,7 +93,7 @@ func TestKafkaUsersThatCannotBeKeptAreRefused(t *testing.T) {
 		`cannot have the ACLs of "User:ann"`:                        {ann + "authentication: {type: tls}"},
 		"they expand to more than":                                  {ann + "template: &self [*self]"},
 	} {
-		if got, _, err := rewrite(t, Options{}, []acl.Binding{readsOrders("User:ann")}, files...); err == nil || !strings.Contains(err.Error(), want) || got != "" {
+		if got, _, err := loadAndExport(t, Options{}, []acl.Binding{readsOrders("User:ann")}, files...); err == nil || !strings.Contains(err.Error(), want) || got != "" {
 			t.Errorf("Export = %v and %q, want no output and %s", err, got, want)
 		}
 	}
@@ -101,7 +101,7 @@ func TestKafkaUsersThatCannotBeKeptAreRefused(t *testing.T) {
 
 func TestTerraformKeepsDelegationTokens(t *testing.T) {
 	t.Parallel()
-	want := rule(acl.DelegationToken, "id", acl.Literal, "User:ann", "*", acl.Describe, acl.Allow)
+	want := newBinding(acl.DelegationToken, "id", acl.Literal, "User:ann", "*", acl.Describe, acl.Allow)
 	var out strings.Builder
 	if err := Write(&out, Terraform, []acl.Binding{want}); err != nil || !strings.Contains(out.String(), `"DelegationToken"`) {
 		t.Fatalf("Write = %v and %s", err, out.String())
@@ -118,11 +118,11 @@ func TestUsersOfAnotherClusterAreNotMoved(t *testing.T) {
 	}
 	o, ann := Options{StrimziCluster: "new"}, user("ann", "kafka", "main")+annAuthorization
 	for _, ben := range []string{user("ben", "kafka", "other"), user("ben", "other", "main")} {
-		got, warnings, err := rewrite(t, o, nil, ben+ann+user("cat", "kafka", "main"))
+		got, warnings, err := loadAndExport(t, o, nil, ben+ann+user("cat", "kafka", "main"))
 		if err != nil || strings.Contains(got, "ben") || !strings.Contains(got, "cat") || len(warnings) != 1 || !strings.Contains(warnings[0], `not written: "ben".`) {
 			t.Errorf("Export = %v, %q and\n%s\nwant ann, cat and a warning of ben", err, warnings, got)
 		}
-		if got, _, err = rewrite(t, o, nil, ann, ben+annAuthorization); err == nil || !strings.Contains(err.Error(), "would move them") || got != "" {
+		if got, _, err = loadAndExport(t, o, nil, ann, ben+annAuthorization); err == nil || !strings.Contains(err.Error(), "would move them") || got != "" {
 			t.Errorf("Export of two clusters' ACLs = %v and %q, want a refusal", err, got)
 		}
 	}

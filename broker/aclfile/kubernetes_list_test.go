@@ -88,20 +88,20 @@ func kubectlList(tb testing.TB, output string, size int) string {
 
 // strimziResult describes the ACLs, lines, messages and export of a file.
 func strimziResult(text string, split bool) string {
-	p := &reading{name: "f", set: NewSet(), kafkaUsers: &KafkaUsers{}}
-	s := &strimziReader{yamlReader: yamlReader{reading: p}}
-	documents := s.yamlReader.documents
+	l := &loader{name: "f", set: NewSet(), kafkaUsers: &KafkaUsers{}}
+	s := &strimziReader{yamlReader: yamlReader{loader: l}}
+	documents := s.yamlReader.forEachDocument
 	if split {
-		documents = s.documents
+		documents = s.forEachDocument
 	}
-	documents([]byte(text), func(root *yaml.Node) { s.resource(root, 0) })
+	documents([]byte(text), func(root *yaml.Node) { s.readResource(root, 0) })
 	var out bytes.Buffer
-	for _, e := range p.entries {
+	for _, e := range l.entries {
 		fmt.Fprintln(&out, e.Line, e.Binding)
 	}
-	warnings, err := Export(&out, Strimzi, bindings(p.entries), Options{KafkaUsers: p.kafkaUsers, StrimziCluster: "new"})
-	fmt.Fprintln(&out, p.err(Strimzi), p.warnings, p.omitted, warnings, err)
-	fmt.Fprintln(&out, p.kafkaUsers.CheckReplace(JSONLines, func(string) bool { return true }))
+	warnings, err := Export(&out, Strimzi, bindings(l.entries), Options{KafkaUsers: l.kafkaUsers, StrimziCluster: "new"})
+	fmt.Fprintln(&out, l.err(Strimzi), l.warnings, l.partialWarnings, warnings, err)
+	fmt.Fprintln(&out, l.kafkaUsers.CheckReplace(JSONLines, func(string) bool { return true }))
 	return out.String()
 }
 

@@ -1,0 +1,40 @@
+package aclfile
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// nameList collects up to ten distinct names for a message, such as the clusters or namespaces that the ACLs belong to.
+type nameList struct {
+	names      []string
+	truncated  bool
+	secondLine int // the line on which the second name first appears
+}
+
+func (n *nameList) add(line int, name string) {
+	const maxNames = 10
+	switch {
+	case name == "" || slices.Contains(n.names, name):
+	case len(n.names) == maxNames:
+		n.truncated = true
+	default:
+		if n.names = append(n.names, name); len(n.names) == 2 {
+			n.secondLine = line
+		}
+	}
+}
+
+func (n *nameList) hasSeveral() bool { return len(n.names) > 1 }
+
+func (n *nameList) String() string {
+	quoted := make([]string, len(n.names))
+	for i, name := range n.names {
+		quoted[i] = strconv.Quote(shorten(name))
+	}
+	if n.truncated {
+		return strings.Join(quoted, ", ") + " and more"
+	}
+	return strings.Join(quoted, ", ")
+}

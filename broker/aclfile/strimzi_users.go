@@ -1,0 +1,295 @@
+package aclfile
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+)
+
+// KafkaUsers holds the content of Strimzi files other than the ACLs. When a KafkaUser is applied, Strimzi removes
+// anything that it lacks, such as credentials and quotas, so [Export] writes these fields back. The zero value is
+// empty.
+type KafkaUsers struct {
+	users          []*kafkaUser
+	otherResources []location // the location of each file's first resource that is not a KafkaUser
+}
+
+// location is a line of an input file.
+type location struct {
+	file string
+	line int
+}
+
+func (loc location) String() string { return fmt.Sprint(loc.file, ":", loc.line) }
+
+// Add appends the users of another file. other may be nil.
+func (k *KafkaUsers) Add(other *KafkaUsers) {
+	if other != nil {
+		k.users, k.otherResources = append(k.users, other.users...), append(k.otherResources, other.otherResources...)
+	}
+}
+
+// CheckReplace returns an error if overwriting input files with an export in the given format would lose more than
+// their layout. replaced reports whether a file would be overwritten; it is called with the name under which the file
+// was loaded.
+func (k *KafkaUsers) CheckReplace(to Format, replaced func(file string) bool) error {
+	for _, loc := range k.otherResources {
+		if replaced(loc.file) {
+			return fmt.Errorf("%s: resources other than KafkaUsers would be lost", loc)
+		}
+	}
+	_, lost := k.split()
+	if to != Strimzi {
+		lost = slices.DeleteFunc(slices.Clone(k.users), (*kafkaUser).hasOnlyNameAndACLs)
+	}
+	for _, u := range slices.CompactFunc(lost, func(a, b *kafkaUser) bool { return a.location.file == b.location.file }) {
+		if replaced(u.location.file) {
+			return fmt.Errorf("%s: the metadata, authentication and quotas of the KafkaUser %q would be lost", u.location, shorten(u.name))
+		}
+	}
+	return nil
+}
+
+// clustersAndNamespaces returns the distinct clusters and namespaces of the users.
+func clustersAndNamespaces(users []*kafkaUser) (clusters, namespaces nameList) {
+	for _, u := range users {
+		clusters.add(0, u.cluster)
+		namespaces.add(0, u.namespace)
+	}
+	return clusters, namespaces
+}
+
+// split separates the users that are exported from the foreign ones. If the users span several clusters or namespaces,
+// a foreign user is one without ACLs whose cluster or namespace has no user with ACLs.
+func (k *KafkaUsers) split() (written, foreign []*kafkaUser) {
+	clusters, namespaces := clustersAndNamespaces(k.users)
+	ownClusters, ownNamespaces := clustersAndNamespaces(slices.DeleteFunc(slices.Clone(k.users), func(u *kafkaUser) bool { return !u.hasACLs }))
+	outside := func(name string, all, own nameList) bool {
+		return name != "" && all.hasSeveral() && !slices.Contains(own.names, name)
+	}
+	for _, u := range k.users {
+		if !u.hasACLs && (outside(u.cluster, clusters, ownClusters) || outside(u.namespace, namespaces, ownNamespaces)) {
+			foreign = append(foreign, u)
+		} else {
+			written = append(written, u)
+		}
+	}
+	return written, foreign
+}
+
+// Covers reports whether the principal of every ACL has a KafkaUser.
+func (k *KafkaUsers) Covers(acls []acl.Binding) bool {
+	return len(k.principalsWithoutUser(acls)) == 0
+}
+
+// principalsWithoutUser returns the principals in acls that have no KafkaUser to export.
+func (k *KafkaUsers) principalsWithoutUser(acls []acl.Binding) []string {
+	has := map[string]bool{}
+	written, _ := k.split()
+	for _, u := range written {
+		has[u.principal] = true
+	}
+	principals, _ := groupBy(acls, func(b acl.Binding) string { return b.Principal })
+	return slices.DeleteFunc(principals, func(p string) bool { return has[p] })
+}
+
+// warnings describes the data that would be lost by applying an export of acls, or by replacing the input files with
+// it.
+func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
+	if withoutUser := k.principalsWithoutUser(acls); len(withoutUser) > 0 {
+		var names nameList
+		for _, principal := range withoutUser {
+			names.add(0, principal)
+		}
+		warnings = append(warnings, fmt.Sprintf("the input has no KafkaUser for %s, so only their ACLs are known. Applied to existing users, the output "+
+			"makes Strimzi delete their SCRAM credentials, Secrets, quotas and other ACLs. To keep those, give the output of "+
+			"`kubectl get kafkausers -o yaml` as a further input file. With --bootstrap-server, first export the cluster's ACLs to a "+
+			"file with --to jsonl", &names))
+	}
+	if _, foreign := k.split(); len(foreign) > 0 {
+		var names nameList
+		for _, u := range foreign {
+			names.add(0, u.name)
+		}
+		warnings = append(warnings, fmt.Sprintf("%s: the KafkaUsers belong to several Kafka clusters or namespaces, so these without ACLs are not "+
+			"written: %s. %s", foreign[0].location, &names, adviceSelectCluster))
+	}
+	for _, loc := range k.otherResources {
+		warnings = append(warnings, loc.String()+": resources other than KafkaUsers are not written: keep them before you replace this file")
+	}
+	return warnings
+}
+
+// lastApplied is the annotation in which kubectl stores a copy of a resource. It has the old ACLs, so it is never
+// written.
+const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+
+// kafkaUser holds a KafkaUser resource as it was read, without its ACLs.
+type kafkaUser struct {
+	userKey
+
+	location                  location
+	principal, apiVersion     string
+	metadata, spec            mapping // without spec.authorization and the fields that Kubernetes sets
+	hasAuthorization, hasACLs bool
+
+	packedMetadata, packedSpec packedNode // these replace metadata and spec once pack is called
+}
+
+// pack replaces the user's YAML trees with their packed form, to save memory. The trees must have no aliases.
+func (u *kafkaUser) pack() {
+	if annotations := u.metadata.values["annotations"]; annotations != nil && annotations.Kind == yaml.MappingNode {
+		for pair := range slices.Chunk(annotations.Content, 2) {
+			if pair[0].Value == lastApplied {
+				pair[1].Value = ""
+			}
+		}
+	}
+	u.packedMetadata = u.metadata.pack()
+	u.packedSpec = u.spec.pack()
+	u.metadata = mapping{}
+	u.spec = mapping{}
+}
+
+// fields returns the metadata and the spec, whether or not the user is packed.
+func (u *kafkaUser) fields() (metadata, spec mapping) {
+	if u.packedMetadata == nil {
+		return u.metadata, u.spec
+	}
+	return u.packedMetadata.unpackMapping(), u.packedSpec.unpackMapping()
+}
+
+// hasOnlyNameAndACLs reports whether the user has ACLs, and nothing else that a format other than Strimzi would lose.
+func (u *kafkaUser) hasOnlyNameAndACLs() bool {
+	metadata, spec := u.fields()
+	return u.hasACLs && len(spec.keys) == 0 && len(metadata.keys) == 1
+}
+
+// without returns a copy of m without the given keys.
+func (m *mapping) without(names ...string) mapping {
+	rest := mapping{slices.DeleteFunc(slices.Clone(m.keys), func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }), maps.Clone(m.values)}
+	maps.DeleteFunc(rest.values, func(name string, _ *yaml.Node) bool { return slices.Contains(names, name) })
+	return rest
+}
+
+// headers returns the principals of the exported users in file order, and for each principal the YAML of its KafkaUser
+// up to the list of ACLs.
+func (k *KafkaUsers) headers(acls []acl.Binding, o Options) (principals []string, headers map[string]string, err error) {
+	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
+	written, _ := k.split()
+	if clusters, namespaces := clustersAndNamespaces(written); o.StrimziCluster != "" && (clusters.hasSeveral() || namespaces.hasSeveral()) {
+		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
+			clusterLabel, o.StrimziCluster, adviceSelectCluster)
+	}
+	headers = map[string]string{}
+	first, c := map[string]*kafkaUser{}, nodeCopier{yamlReader: yamlReader{loader: &loader{name: "a KafkaUser"}}}
+	for _, u := range written {
+		var text strings.Builder
+		encoder := yaml.NewEncoder(&text)
+		encoder.SetIndent(2)
+		document := c.buildUser(u, o, len(byPrincipal[u.principal]) > 0)
+		if c.stopped() || len(c.problems) > 0 {
+			return nil, nil, fmt.Errorf("%s: the fields of the KafkaUser cannot be kept: %w", u.location, cmp.Or(c.fatal, append(c.problems, nil)[0]))
+		}
+		if err = cmp.Or(encoder.Encode(document), encoder.Close()); err != nil {
+			return nil, nil, fmt.Errorf("%s: write the KafkaUser: %w", u.location, err)
+		}
+		if earlier := first[u.name]; earlier == nil {
+			first[u.name], headers[u.principal], principals = u, text.String(), append(principals, u.principal)
+		} else if !sameYAML(headers[earlier.principal], text.String()) {
+			return nil, nil, fmt.Errorf("%s: the KafkaUser %q differs from that at %s in more than its ACLs: keep one of them", u.location, shorten(u.name), earlier.location)
+		}
+	}
+	for _, principal := range k.principalsWithoutUser(acls) {
+		if u := first[strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")]; u != nil {
+			return nil, nil, fmt.Errorf("%s: the KafkaUser %q is %q by its authentication, so it cannot have the ACLs of %q", u.location, u.name, u.principal, principal)
+		}
+	}
+	return principals, headers, nil
+}
+
+func sameYAML(a, b string) bool {
+	var x, y any
+	return yaml.Unmarshal([]byte(a), &x) == nil && yaml.Unmarshal([]byte(b), &y) == nil && reflect.DeepEqual(x, y)
+}
+
+// nodeCopier copies YAML nodes and expands their aliases, because an alias's anchor may be in a part that is not
+// written.
+type nodeCopier struct {
+	yamlReader
+
+	bytes int // the approximate total size of the copies
+}
+
+// buildUser builds the YAML document of a KafkaUser without its ACLs. If the user has ACLs, the last field is
+// spec.authorization.type, so that the caller can append them.
+func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node {
+	keptMetadata, keptSpec := u.fields()
+	metadata := c.copyMapping(keptMetadata, 0)
+	spec := c.copyMapping(keptSpec, 0)
+	if o.StrimziCluster != "" {
+		old := c.mapping("labels", keptMetadata.values["labels"])
+		labels := c.copyMapping(old.without(clusterLabel), 0)
+		appendField(labels, clusterLabel, &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: o.StrimziCluster})
+		metadata = appendField(c.copyMapping(keptMetadata.without("labels"), 0), "labels", labels)
+	}
+	if hasACLs || u.hasAuthorization {
+		appendField(spec, "authorization", appendField(&yaml.Node{Kind: yaml.MappingNode}, "type", scalarNode("simple")))
+	}
+	version := u.apiVersion
+	if o.StrimziAPIVersion != "" || version == "" {
+		version = "kafka.strimzi.io/" + cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2)
+	}
+	document := appendField(appendField(&yaml.Node{Kind: yaml.MappingNode}, "apiVersion", scalarNode(version)), "kind", scalarNode("KafkaUser"))
+	return appendField(appendField(document, "metadata", metadata), "spec", spec)
+}
+
+func scalarNode(text string) *yaml.Node { return &yaml.Node{Kind: yaml.ScalarNode, Value: text} }
+
+// appendField appends a key and its value to a YAML mapping, and returns the mapping.
+func appendField(to *yaml.Node, key string, value *yaml.Node) *yaml.Node {
+	to.Content = append(to.Content, scalarNode(key), value)
+	return to
+}
+
+func (c *nodeCopier) copyMapping(m mapping, depth int) *yaml.Node {
+	out := &yaml.Node{Kind: yaml.MappingNode}
+	for _, key := range m.keys {
+		if key.Value != lastApplied {
+			out.Content = append(out.Content, c.copy(key, depth+1), c.copy(m.values[key.Value], depth+1))
+		}
+	}
+	return out
+}
+
+func (c *nodeCopier) copy(n *yaml.Node, depth int) *yaml.Node {
+	const bytesPerNode = 16
+	if n = c.visit(n); n == nil {
+		return nil
+	}
+	c.bytes += bytesPerNode + len(n.Value)
+	switch {
+	case c.bytes > MaxYAMLBytes || depth > maxYAMLDepth:
+		c.fatal = fmt.Errorf("they expand to more than %d MiB or %d levels", MaxYAMLBytes>>20, maxYAMLDepth)
+	case n.Kind == yaml.MappingNode:
+		return c.copyMapping(c.mapping("field", n), depth)
+	}
+	out := &yaml.Node{Kind: n.Kind, Value: n.Value, Style: n.Style &^ yaml.FlowStyle}
+	if n.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 {
+		out.Style = yaml.DoubleQuotedStyle // the encoder does not preserve all white space in a block scalar
+	}
+	if n.Style&yaml.TaggedStyle != 0 {
+		out.Tag = n.Tag
+	}
+	for _, item := range n.Content {
+		out.Content = append(out.Content, c.copy(item, depth+1))
+	}
+	return out
+}
