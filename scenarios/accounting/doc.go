@@ -1,5 +1,5 @@
-// Package accounting is the suite that holds the kernel's count of connections to what clients did.
+// Package accounting is the suite that checks the kernel's connection counts against what the clients did.
 //
-// Each file is one promise. Importing the package registers its specs; `brokerlab run accounting` and `go test` run
-// them.
+// Each file covers one behaviour. Importing the package registers its specs; `brokerlab run accounting` and `go test`
+// run them.
 package accounting

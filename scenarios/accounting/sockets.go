@@ -19,22 +19,22 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 		stage.Alone()
 		program := stage.Listen(ctx, "127.0.0.1:0")
 		counter := stage.Attach(ctx, program)
-		f := stage.NewFleet(ctx, fleet.Group{
-			Count: 50, Target: program.Addr, Protocol: fleet.Plaintext, Behaviour: fleet.Raw, Payload: kafkaRequest(),
+		clients := stage.NewFleet(ctx, fleet.Group{
+			Count: 50, Target: program.Addr, Protocol: fleet.Plaintext, Behaviour: fleet.Raw, Payload: partialKafkaRequest(),
 			Source: fleet.Loopback(netip.MustParsePrefix("127.5.0.0/28")),
 		})
-		stage.AllUp(f)
+		stage.AllUp(clients)
 		var sockets []broker.KernelSocket
 		Eventually(func() []broker.KernelSocket {
 			sockets = counter.Sockets(ctx, program)
-			return slices.DeleteFunc(slices.Clone(sockets), func(k broker.KernelSocket) bool { return k.BytesIn == 0 })
+			return slices.DeleteFunc(slices.Clone(sockets), func(socket broker.KernelSocket) bool { return socket.BytesIn == 0 })
 		}).WithContext(ctx).WithTimeout(20 * time.Second).Should(HaveLen(50))
-		Expect(remotes(sockets)).To(ConsistOf(locals(f.Up())))
-		for _, k := range sockets {
-			Expect(k.State).To(Equal("ESTAB"))
-			Expect(k.Cookie).NotTo(BeZero())
-			Expect(k.BytesIn).To(BeEquivalentTo(len(kafkaRequest())))
-			Expect(k.BytesOut).To(BeZero())
+		Expect(remoteAddresses(sockets)).To(ConsistOf(localAddresses(clients.Up())))
+		for _, socket := range sockets {
+			Expect(socket.State).To(Equal("ESTAB"))
+			Expect(socket.Cookie).NotTo(BeZero())
+			Expect(socket.BytesIn).To(BeEquivalentTo(len(partialKafkaRequest())))
+			Expect(socket.BytesOut).To(BeZero())
 		}
 		Expect(counter.Port(ctx, program).Established).To(BeEquivalentTo(50), "each connection counts once, not once per end")
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -42,9 +42,9 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 	It("separates IPv4 from IPv6 clients on a dual-stack listener", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		s.NeedKernel(ctx)
-		f := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 40), s.Group("fd00:1::/64", "SSL", "bob", 40))
-		stage.AllUp(f)
-		Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(f.Up())))
+		clients := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 40), s.Group("fd00:1::/64", "SSL", "bob", 40))
+		stage.AllUp(clients)
+		Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(clients.Up())))
 		if !stage.Checks("the sockets in the broker's list of connections", stage.Listing) {
 			return
 		}
@@ -62,7 +62,7 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-func remotes(sockets []broker.KernelSocket) []netip.AddrPort {
+func remoteAddresses(sockets []broker.KernelSocket) []netip.AddrPort {
 	all := make([]netip.AddrPort, len(sockets))
 	for i := range sockets {
 		all[i] = sockets[i].Remote
@@ -70,7 +70,7 @@ func remotes(sockets []broker.KernelSocket) []netip.AddrPort {
 	return all
 }
 
-func locals(clients []fleet.Record) []netip.AddrPort {
+func localAddresses(clients []fleet.Record) []netip.AddrPort {
 	all := make([]netip.AddrPort, len(clients))
 	for i := range clients {
 		all[i] = clients[i].Local

@@ -17,29 +17,29 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("includes clients that disconnect before the broker accepts them, and then drops them", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
-		before, own := s.Port(ctx, "SSL"), s.Own(ctx, "SSL")
-		files := s.BrokerFiles(ctx)
+		before, adminCount := s.Port(ctx, "SSL"), s.Own(ctx, "SSL")
+		descriptors := s.BrokerFiles(ctx)
 		thaw := s.Freeze(ctx)
-		early := s.Group("10.1.0.0/24", "SSL", stage.Nobody, stage.Scale(500))
-		early.Behaviour = fleet.Silent
-		hello := early
-		hello.Behaviour = fleet.HalfHello
-		f := s.Fleet(ctx, early, hello)
-		Expect(f.FirstError()).NotTo(HaveOccurred(), "the kernel takes them all into the accept queue")
+		silent := s.Group("10.1.0.0/24", "SSL", stage.Nobody, stage.Scale(500))
+		silent.Behaviour = fleet.Silent
+		halfHello := silent
+		halfHello.Behaviour = fleet.HalfHello
+		clients := s.Fleet(ctx, silent, halfHello)
+		Expect(clients.FirstError()).NotTo(HaveOccurred(), "the kernel takes them all into the accept queue")
 		for i, how := range []fleet.How{fleet.RST, fleet.FIN} {
-			_, err := f.CloseWhere(func(r fleet.Record) bool { return r.ID%2 == i }, how)
+			_, err := clients.CloseWhere(func(r fleet.Record) bool { return r.ID%2 == i }, how)
 			Expect(err).NotTo(HaveOccurred())
 		}
 		thaw()
 		Eventually(func() protocol.DescribeKernelResponseGauge {
 			g := s.Port(ctx, "SSL").Gauge
 			return protocol.DescribeKernelResponseGauge{Established: g.Established, Undecided: g.Undecided, TLS: g.TLS, Served: g.Served}
-		}).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(protocol.DescribeKernelResponseGauge{Established: own}))
+		}).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(protocol.DescribeKernelResponseGauge{Established: adminCount}))
 		after := s.Port(ctx, "SSL")
-		Expect(after.Gauge.Opened - before.Gauge.Opened).To(BeEquivalentTo(f.Stats().Connected))
-		Expect(after.Gauge.Closed - before.Gauge.Closed).To(BeEquivalentTo(f.Stats().Connected))
+		Expect(after.Gauge.Opened - before.Gauge.Opened).To(BeEquivalentTo(clients.Stats().Connected))
+		Expect(after.Gauge.Closed - before.Gauge.Closed).To(BeEquivalentTo(clients.Stats().Connected))
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Eventually(s.BrokerFiles).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically("<=", files), "no socket is left open")
+		Eventually(s.BrokerFiles).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically("<=", descriptors), "no socket is left open")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -48,26 +48,26 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		s.NeedKernel(ctx)
 		thaw := s.Freeze(ctx)
 		g := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 100)
-		f := s.NewFleet()
+		clients := s.NewFleet()
 		done := make(chan struct{})
 		go func() {
 			defer GinkgoRecover()
 			defer close(done)
-			Expect(f.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}})).To(Succeed())
+			Expect(clients.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}})).To(Succeed())
 		}()
-		Eventually(func() int { return f.Stats().Begun }).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(100))
+		Eventually(func() int { return clients.Stats().Begun }).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(100))
 		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Queue }).WithContext(ctx).WithTimeout(20*time.Second).
 			Should(And(BeNumerically(">", 20), BeNumerically("<=", 21+runtime.NumCPU())), "the queue holds its backlog plus one, and at most one more per CPU")
 		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Drops }).WithContext(ctx).WithTimeout(20 * time.Second).
 			Should(BeNumerically(">", 0))
 		thaw()
 		Eventually(done).WithContext(ctx).WithTimeout(time.Minute).Should(BeClosed())
-		stage.AllUp(f)
-		k := s.Port(ctx, "PLAINTEXT")
-		Expect(k.Backlog).To(BeEquivalentTo(20))
-		Expect(k.AcceptQueue).To(BeZero())
-		Expect(k.Overflows).To(BeNumerically(">", 0))
-		report.Attach(report.Figure{Name: "dropped because the accept queue was full", Value: float64(k.Overflows), Note: "each client retries"})
+		stage.AllUp(clients)
+		port := s.Port(ctx, "PLAINTEXT")
+		Expect(port.Backlog).To(BeEquivalentTo(20))
+		Expect(port.AcceptQueue).To(BeZero())
+		Expect(port.Overflows).To(BeNumerically(">", 0))
+		report.Attach(report.Figure{Name: "dropped because the accept queue was full", Value: float64(port.Overflows), Note: "each client retries"})
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -13,52 +13,53 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// kafkaRequest is the beginning of an ApiVersions request.
-func kafkaRequest() []byte {
+// partialKafkaRequest returns the first bytes of an ApiVersions request.
+func partialKafkaRequest() []byte {
 	return []byte{0, 0, 0, 40, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4, 't', 'e', 's', 't'}
 }
 
 var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("distinguishes TLS from plaintext by the first bytes, on any port and in any segment size", Label(stage.NoTarget), func(ctx SpecContext) {
 		stage.Alone()
-		v4, both := stage.Listen(ctx, "127.0.0.1:0"), stage.Listen(ctx, "[::]:0")
-		counter := stage.Attach(ctx, v4, both)
+		v4, dualStack := stage.Listen(ctx, "127.0.0.1:0"), stage.Listen(ctx, "[::]:0")
+		counter := stage.Attach(ctx, v4, dualStack)
 		hello, err := fleet.ClientHello(&tls.Config{ServerName: "broker", MinVersion: tls.VersionTLS12})
 		Expect(err).NotTo(HaveOccurred())
 
-		say := func(p *stage.Program, host string, what []byte, segment, count int) {
+		send := func(p *stage.Program, host string, payload []byte, segment, count int) {
 			GinkgoHelper()
 			g := fleet.Group{
 				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), p.Port()), Protocol: fleet.Plaintext,
-				Behaviour: fleet.Raw, Payload: what, Segment: segment,
+				Behaviour: fleet.Raw, Payload: payload, Segment: segment,
 			}
-			if what == nil {
+			if payload == nil {
 				g.Behaviour = fleet.Silent
 			}
 			stage.AllUp(stage.NewFleet(ctx, g))
 		}
-		verdicts := func(p *stage.Program) func() [4]int64 {
+		protocolCounts := func(p *stage.Program) func() [4]int64 {
 			return func() [4]int64 {
-				k := counter.Port(ctx, p)
-				return [4]int64{k.TLS, k.Plaintext, k.Undecided, k.Unknown}
+				port := counter.Port(ctx, p)
+				return [4]int64{port.TLS, port.Plaintext, port.Undecided, port.Unknown}
 			}
 		}
 		for _, target := range []struct {
 			program *stage.Program
 			hosts   []string
-		}{{v4, []string{"127.0.0.1"}}, {both, []string{"127.0.0.1", "::1"}}} {
+		}{{v4, []string{"127.0.0.1"}}, {dualStack, []string{"127.0.0.1", "::1"}}} {
 			for _, host := range target.hosts {
-				say(target.program, host, hello, 0, 10)
-				say(target.program, host, hello, 1, 3)                      // each byte a segment
-				say(target.program, host, hello[:len(hello)/2], 0, 5)       // half a hello is one all the same
-				say(target.program, host, kafkaRequest(), 0, 7)             // to a port that might claim TLS
-				say(target.program, host, kafkaRequest(), 1, 2)             //
-				say(target.program, host, []byte{22, 3, 1, 0, 80, 2}, 0, 1) // a TLS record, but no ClientHello
-				say(target.program, host, hello[:3], 0, 4)                  // may still become either
-				say(target.program, host, nil, 0, 6)
+				send(target.program, host, hello, 0, 10)
+				send(target.program, host, hello, 1, 3)                // one byte per segment
+				send(target.program, host, hello[:len(hello)/2], 0, 5) // half a ClientHello still counts as TLS
+				// plaintext, on the same port as the TLS clients
+				send(target.program, host, partialKafkaRequest(), 0, 7)
+				send(target.program, host, partialKafkaRequest(), 1, 2)      // one byte per segment
+				send(target.program, host, []byte{22, 3, 1, 0, 80, 2}, 0, 1) // a TLS record, but not a ClientHello
+				send(target.program, host, hello[:3], 0, 4)                  // too short to decide
+				send(target.program, host, nil, 0, 6)
 			}
 			n := int64(len(target.hosts))
-			Eventually(verdicts(target.program)).WithContext(ctx).WithTimeout(20*time.Second).
+			Eventually(protocolCounts(target.program)).WithContext(ctx).WithTimeout(20*time.Second).
 				Should(Equal([4]int64{18 * n, 10 * n, 10 * n, 0}), "TLS, plaintext, undecided, unknown")
 			Expect(counter.Port(ctx, target.program).Established).To(Equal(38 * n))
 		}
@@ -73,18 +74,18 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		for listener, user := range users {
 			groups = append(groups, s.Group("10.1.0.0/24", listener, user, 10), s.Group("fd00:1::/64", listener, user, 15))
 		}
-		f := s.Fleet(ctx, groups...)
-		stage.AllUp(f)
+		clients := s.Fleet(ctx, groups...)
+		stage.AllUp(clients)
 		for listener := range users {
-			k, own := s.Port(ctx, listener), s.Own(ctx, listener)
-			spoken, other := k.Gauge.Plaintext, k.Gauge.TLS
+			port, adminCount := s.Port(ctx, listener), s.Own(ctx, listener)
+			expected, other := port.Gauge.Plaintext, port.Gauge.TLS
 			if fleet.Protocol(listener).TLS() {
-				spoken, other = other, spoken
+				expected, other = other, expected
 			}
-			Expect(spoken-own).To(BeEquivalentTo(25), listener)
+			Expect(expected-adminCount).To(BeEquivalentTo(25), listener)
 			Expect(other).To(BeZero(), listener)
-			Expect(k.Gauge.Undecided).To(BeZero(), listener)
-			Expect(k.Gauge.Served-own).To(BeEquivalentTo(25), "%s: each client got a response", listener)
+			Expect(port.Gauge.Undecided).To(BeZero(), listener)
+			Expect(port.Gauge.Served-adminCount).To(BeEquivalentTo(25), "%s: each client got a response", listener)
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -20,37 +20,37 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 		for listener, user := range users {
 			for _, prefix := range []string{"10.1.0.0/24", "fd00:1::/64"} {
 				groups = append(groups, s.Group(prefix, listener, user, stage.Scale(30)))
-				half := s.Group(prefix, listener, user, 4)
-				half.Behaviour = fleet.Silent
-				hello := half
-				hello.Behaviour = fleet.HalfHello
-				groups = append(groups, half, hello)
+				silent := s.Group(prefix, listener, user, 4)
+				silent.Behaviour = fleet.Silent
+				halfHello := silent
+				halfHello.Behaviour = fleet.HalfHello
+				groups = append(groups, silent, halfHello)
 			}
 		}
-		f := s.Fleet(ctx, groups...)
-		connected := f.Stats().Connected
+		clients := s.Fleet(ctx, groups...)
+		connected := clients.Stats().Connected
 		for i, how := range []fleet.How{fleet.FIN, fleet.RST} {
-			_, err := f.CloseWhere(func(r fleet.Record) bool { return r.ID%4 == i }, how)
+			_, err := clients.CloseWhere(func(r fleet.Record) bool { return r.ID%4 == i }, how)
 			Expect(err).NotTo(HaveOccurred())
 		}
-		// The rest idles out, which is the broker's close.
-		Eventually(f.UpCount).WithContext(ctx).WithTimeout(40 * time.Second).Should(BeZero())
+		// The broker closes the remaining connections at the idle timeout.
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(40 * time.Second).Should(BeZero())
 		for listener := range users {
-			own := s.Own(ctx, listener)
+			adminCount := s.Own(ctx, listener)
 			Eventually(func() protocol.DescribeKernelResponseGauge {
 				g := s.Port(ctx, listener).Gauge
 				return protocol.DescribeKernelResponseGauge{
 					Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided, Unknown: g.Unknown, Served: g.Served, ServedTLS: g.ServedTLS,
 				}
 			}).WithContext(ctx).WithTimeout(40*time.Second).Should(Equal(protocol.DescribeKernelResponseGauge{
-				Established: own, Plaintext: own, Served: own,
+				Established: adminCount, Plaintext: adminCount, Served: adminCount,
 			}), listener)
 		}
-		k := s.Kernel(ctx)
-		own := k.Group.Established
-		Expect(k.Group.Opened - k.Group.Closed).To(BeEquivalentTo(own))
-		Expect(k.Group.Closed).To(BeNumerically(">=", connected))
+		kernel := s.Kernel(ctx)
+		adminCount := kernel.Group.Established
+		Expect(kernel.Group.Opened - kernel.Group.Closed).To(BeEquivalentTo(adminCount))
+		Expect(kernel.Group.Closed).To(BeNumerically(">=", connected))
 		Expect(s.KernelByClient(ctx)).To(BeEmpty())
-		Expect(k.Lost).To(BeEmpty())
+		Expect(kernel.Lost).To(BeEmpty())
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

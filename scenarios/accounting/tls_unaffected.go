@@ -13,11 +13,12 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// An observer that breaks what it observes is worse than none; one in the kernel once broke TLS over IPv6
+// Counting in the kernel must not disturb the connections that it counts. Another eBPF tool once broke TLS over IPv6
 // (https://github.com/grafana/beyla/issues/2293).
 var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("does not affect IPv4 or IPv6 TLS clients", func(ctx SpecContext) {
-		// serve returns how many clients of each kind are served with these kernel features forced off.
+		// serve starts a broker with the kernel features in off disabled, and returns how many clients of each group it
+		// serves.
 		serve := func(off string) map[string]int {
 			GinkgoT().Setenv(kernel.EnvOff, off)
 			s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
@@ -35,10 +36,10 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 					}
 				}
 			}
-			f := s.Fleet(ctx, groups...)
-			stage.AllUp(f)
+			clients := s.Fleet(ctx, groups...)
+			stage.AllUp(clients)
 			served := map[string]int{}
-			for _, r := range f.Up() {
+			for _, r := range clients.Up() {
 				served[r.Group]++
 			}
 			return served

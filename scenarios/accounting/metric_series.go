@@ -20,18 +20,18 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 			g.ClientID, g.Software, g.SoftwareVersion = fmt.Sprintf("id-%d", i), fmt.Sprintf("tool-%d", i), fmt.Sprintf("%d.0", i)
 			return g
 		}
-		one := s.Fleet(ctx, group(0))
-		stage.AllUp(one)
+		firstClient := s.Fleet(ctx, group(0))
+		stage.AllUp(firstClient)
 		before := s.Metrics(ctx)
 		Expect(before).NotTo(BeEmpty())
 		groups := make([]fleet.Group, 0, stage.Scale(1000))
 		for i := range stage.Scale(1000) {
 			groups = append(groups, group(i+1))
 		}
-		many := s.Fleet(ctx, groups...)
-		stage.AllUp(many)
+		moreClients := s.Fleet(ctx, groups...)
+		stage.AllUp(moreClients)
 		after := s.Metrics(ctx)
-		const software = 100 // and one for all others
-		Expect(len(after)-len(before)).To(BeNumerically("<=", software+16), "new series: only for software names and the first use of a reason or an API")
+		const maxSoftwareNames = 100 // plus one series for all other names
+		Expect(len(after)-len(before)).To(BeNumerically("<=", maxSoftwareNames+16), "new series: only for software names and the first use of a reason or an API")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -17,22 +17,22 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "fd00:1::/64"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		before := s.Port(ctx, "PLAINTEXT").Gauge
-		own := s.Own(ctx, "PLAINTEXT")
-		silent, polite := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
+		adminCount := s.Own(ctx, "PLAINTEXT")
+		silent, speaking := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
 		silent.Behaviour = fleet.Silent
-		f := s.NewFleet()
-		rush, stop := context.WithTimeout(ctx, 4*time.Second)
+		clients := s.NewFleet()
+		churnCtx, stop := context.WithTimeout(ctx, 4*time.Second)
 		defer stop()
-		Expect(f.Churn(rush, fleet.Churn{
-			Plan: fleet.Plan{Rate: float64(stage.Scale(800)), Groups: []fleet.Group{silent, polite}},
+		Expect(clients.Churn(churnCtx, fleet.Churn{
+			Plan: fleet.Plan{Rate: float64(stage.Scale(800)), Groups: []fleet.Group{silent, speaking}},
 			Hold: time.Nanosecond, How: []fleet.How{fleet.RST, fleet.FIN}, Seed: uint64(GinkgoRandomSeed()),
 		})).To(Succeed())
-		Eventually(f.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
-		stats := f.Stats()
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
+		stats := clients.Stats()
 		report.Attach(report.Figure{Name: "connections", Value: float64(stats.Connected)})
 		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)))
 		Eventually(func() int64 { return s.Port(ctx, "PLAINTEXT").Gauge.Established }).
-			WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(own))
+			WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(adminCount))
 		after := s.Port(ctx, "PLAINTEXT")
 		Expect(after.Gauge.Opened-before.Opened).To(BeEquivalentTo(stats.Connected), "opened connections, kernel against clients (%d overflows)", after.Overflows)
 		Expect(after.Gauge.Closed-before.Closed).To(BeEquivalentTo(stats.Connected), "closed")
@@ -42,19 +42,19 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("matches the broker's after resets from one address, half of them in the TLS handshake", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
-		whole := s.Group("10.1.0.0/24", "SSL", "alice", 1)
-		whole.Source = s.Network("10.1.0.0/24").At("10.1.0.99")
-		half := whole
-		half.Behaviour = fleet.HalfHello
-		f := s.NewFleet()
-		rush, stop := context.WithTimeout(ctx, 3*time.Second)
+		fullHandshake := s.Group("10.1.0.0/24", "SSL", "alice", 1)
+		fullHandshake.Source = s.Network("10.1.0.0/24").At("10.1.0.99")
+		halfHello := fullHandshake
+		halfHello.Behaviour = fleet.HalfHello
+		clients := s.NewFleet()
+		churnCtx, stop := context.WithTimeout(ctx, 3*time.Second)
 		defer stop()
-		Expect(f.Churn(rush, fleet.Churn{
-			Plan: fleet.Plan{Rate: float64(stage.Scale(350)), Groups: []fleet.Group{whole, half}},
+		Expect(clients.Churn(churnCtx, fleet.Churn{
+			Plan: fleet.Plan{Rate: float64(stage.Scale(350)), Groups: []fleet.Group{fullHandshake, halfHello}},
 			Hold: time.Nanosecond, How: []fleet.How{fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 		})).To(Succeed())
-		Eventually(f.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
-		connected := f.Stats().Connected
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
+		connected := clients.Stats().Connected
 		Expect(connected).To(BeNumerically(">", 0))
 		report.Attach(report.Figure{Name: "connections", Value: float64(connected)})
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())

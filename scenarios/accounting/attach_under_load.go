@@ -29,37 +29,37 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		existing := stage.NewFleet(ctx, group(stage.Scale(300), "127.0.0.1", "127.1.0.0/24"), group(stage.Scale(200), "::1", "::1/128"))
 		stage.AllUp(existing)
 
-		coming := stage.NewFleet(ctx)
-		rush, stop := context.WithCancel(ctx)
-		var going sync.WaitGroup
-		going.Go(func() {
+		churning := stage.NewFleet(ctx)
+		churnCtx, stop := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		running.Go(func() {
 			defer GinkgoRecover()
-			Expect(coming.Churn(rush, fleet.Churn{
+			Expect(churning.Churn(churnCtx, fleet.Churn{
 				Plan: fleet.Plan{Rate: 200, Groups: []fleet.Group{group(1, "127.0.0.1", "127.2.0.0/24"), group(1, "::1", "::1/128")}},
 				Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 			})).To(Succeed())
 		})
-		Eventually(func() int { return coming.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", 20))
+		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", 20))
 		begin := time.Now()
 		counter := stage.Attach(ctx, program)
 		took := time.Since(begin)
-		connected := coming.Stats().Connected
-		Eventually(func() int { return coming.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", connected+20))
+		connected := churning.Stats().Connected
+		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", connected+20))
 		stop()
-		going.Wait()
+		running.Wait()
 
 		By("waiting for the churn to end")
-		Eventually(coming.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
+		Eventually(churning.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		count := existing.Stats().Up
 		Eventually(program.Held).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(count))
 		Eventually(func() int64 { return counter.Port(ctx, program).Established }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEquivalentTo(count))
-		k := counter.Port(ctx, program)
+		port := counter.Port(ctx, program)
 		report.Attach(report.Figure{Name: "time to attach", Value: float64(took.Milliseconds()), Unit: "ms"})
-		report.Attach(report.Figure{Name: "connections that existed before attaching", Value: float64(k.Seeded)})
-		report.Attach(report.Figure{Name: "connections lost while attaching", Value: float64(count) - float64(k.Established)})
-		Expect(k.Seeded).To(BeNumerically(">=", count))
-		Expect(k.Seeded + k.Opened - k.Closed).To(BeEquivalentTo(count))
+		report.Attach(report.Figure{Name: "connections that existed before attaching", Value: float64(port.Seeded)})
+		report.Attach(report.Figure{Name: "connections lost while attaching", Value: float64(count) - float64(port.Established)})
+		Expect(port.Seeded).To(BeNumerically(">=", count))
+		Expect(port.Seeded + port.Opened - port.Closed).To(BeEquivalentTo(count))
 		Expect(counter.Sockets(ctx, program)).To(HaveLen(count))
 		Expect(counter.Report(ctx).Lost).To(BeEmpty())
 
