@@ -12,26 +12,26 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// known are those of the questions that the target knows.
-func known(all ...question) []question {
-	return slices.DeleteFunc(all, func(q question) bool {
-		_, list := q.request.(*protocol.ListClientConnectionsRequest)
-		return list && !stage.Checks("ListClientConnections", stage.Listing)
+// supportedProbes returns the probes whose requests the target supports.
+func supportedProbes(all ...probe) []probe {
+	return slices.DeleteFunc(all, func(p probe) bool {
+		_, isListing := p.request.(*protocol.ListClientConnectionsRequest)
+		return isListing && !stage.Checks("ListClientConnections", stage.Listing)
 	})
 }
 
-// listing is a question for ListClientConnections (KIP-1329), which needs DESCRIBE on the cluster.
-func listing() question {
-	return question{protocol.NewPtrListClientConnectionsRequest(), answerOf(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode })}
+// listConnectionsProbe sends ListClientConnections (KIP-1329). It needs DESCRIBE on the cluster.
+func listConnectionsProbe() probe {
+	return probe{protocol.NewPtrListClientConnectionsRequest(), typedCode(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode })}
 }
 
 var _ = Describe("Listing connections", Label("acl"), func() {
 	It("needs DESCRIBE on the cluster from the client's address; others get CLUSTER_AUTHORIZATION_FAILED (31) and an empty list", stage.Needs(stage.Listing), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
-		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		both := []string{"10.1.7.0", "10.1.8.0"}
-		var d decisions
-		defer d.attach()
+		var table decisionTable
+		defer table.attach()
 		for _, test := range []struct {
 			name  string
 			rules []string
@@ -50,11 +50,11 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 			if test.rules != nil {
 				s.Grant(ctx, test.rules...)
 			}
-			d.check(ctx, test.name, p, listing(), test.want...)
-			for id, address := range p.addresses {
-				answer, err := p.fleet.Call(ctx, id, listing().request)
+			table.check(ctx, test.name, alice, listConnectionsProbe(), test.want...)
+			for id, address := range alice.addresses {
+				resp, err := alice.fleet.Call(ctx, id, listConnectionsProbe().request)
 				Expect(err).NotTo(HaveOccurred())
-				list := answer.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the answer to the request
+				list := resp.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the response type matches the request
 				if list.ErrorCode != 0 {
 					Expect(list.ErrorCode).To(BeEquivalentTo(kerr.ClusterAuthorizationFailed.Code), "%s from %s", test.name, address)
 					Expect(list.Connections).To(BeEmpty(), "%s from %s", test.name, address)
@@ -71,10 +71,10 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",
 			"allow alice ALL Topic:orders")
-		admin, alice := from(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0"), from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		for _, q := range everyQuestion() {
-			Expect(admin.allowed(ctx, q)).To(Equal(admin.addresses))
-			Expect(alice.allowed(ctx, q)).To(BeEmpty())
+		admin, alice := connectFrom(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0"), connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		for _, p := range allProbes() {
+			Expect(admin.allowedAddresses(ctx, p)).To(Equal(admin.addresses))
+			Expect(alice.allowedAddresses(ctx, p)).To(BeEmpty())
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

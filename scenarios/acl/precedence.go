@@ -14,11 +14,11 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/8", "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.CreateTopic(ctx, "payments", 1)
-		v4 := from(ctx, s, "10.0.0.0/8", "alice", "10.1.0.5", "10.1.0.200", "10.1.1.5", "10.200.0.1")
-		v6 := from(ctx, s, "2001:db8::/32", "alice", "2001:db8:abcd::5", "2001:db8:abcd:ffff::1", "2001:db8:1::5")
-		const ab, a, outside = "allow alice READ Topic:orders from ", "10.1.0.5", "10.200.0.1"
-		var d decisions
-		defer d.attach()
+		v4 := connectFrom(ctx, s, "10.0.0.0/8", "alice", "10.1.0.5", "10.1.0.200", "10.1.1.5", "10.200.0.1")
+		v6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8:abcd::5", "2001:db8:abcd:ffff::1", "2001:db8:1::5")
+		const allowFrom, firstHost, outside = "allow alice READ Topic:orders from ", "10.1.0.5", "10.200.0.1"
+		var table decisionTable
+		defer table.attach()
 		for _, test := range []struct {
 			name  string
 			rules []string
@@ -27,36 +27,36 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 		}{
 			{
 				"DENY inside a wider ALLOW",
-				[]string{ab + "10.0.0.0/8", "deny alice READ Topic:orders from 10.1.0.0/25", ab + "2001:db8::/32", "deny alice READ Topic:orders from 2001:db8:abcd::/48"},
+				[]string{allowFrom + "10.0.0.0/8", "deny alice READ Topic:orders from 10.1.0.0/25", allowFrom + "2001:db8::/32", "deny alice READ Topic:orders from 2001:db8:abcd::/48"},
 				[]string{"10.1.0.200", "10.1.1.5", outside},
 				[]string{"2001:db8:1::5"},
 			},
-			{"ALLOW inside a wider DENY", []string{"deny alice READ Topic:orders from 10.0.0.0/8", ab + "10.1.0.0/24", ab + "*", "deny alice READ Topic:orders from 2001:db8::/32"}, nil, nil},
-			{"DENY inside an ALLOW for all hosts", []string{ab + "*", "deny alice READ Topic:orders from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, v6.addresses},
-			{"DENY for one address", []string{ab + "10.1.0.0/16", "deny alice READ Topic:orders from 10.1.0.5"}, []string{"10.1.0.200", "10.1.1.5"}, nil},
-			{"DENY for everybody", []string{ab + "10.0.0.0/8", "deny * READ Topic:orders from 10.1.0.0/16"}, []string{outside}, nil},
-			{"DENY on a prefix of the name", []string{ab + "10.0.0.0/8", "deny alice READ Topic:or* from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, nil},
-			{"DENY on all topics", []string{ab + "10.0.0.0/8", "deny alice ALL Topic:* from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, nil},
-			{"DENY on another topic", []string{ab + "10.0.0.0/8", "deny alice READ Topic:payments from 10.0.0.0/8"}, v4.addresses, nil},
-			{"DENY of another operation", []string{ab + "10.0.0.0/8", "deny alice DESCRIBE Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
-			{"DENY for another principal", []string{ab + "10.0.0.0/8", "deny bob READ Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
-			{"DENY of the other family", []string{ab + "10.1.0.0/24", "deny alice READ Topic:orders from ::/0"}, []string{a, "10.1.0.200"}, nil},
-			{"overlapping ALLOWs", []string{ab + "10.1.0.0/25", ab + "10.1.0.128/25", ab + "10.1.0.0/24", ab + "10.200.0.1"}, []string{a, "10.1.0.200", outside}, nil},
+			{"ALLOW inside a wider DENY", []string{"deny alice READ Topic:orders from 10.0.0.0/8", allowFrom + "10.1.0.0/24", allowFrom + "*", "deny alice READ Topic:orders from 2001:db8::/32"}, nil, nil},
+			{"DENY inside an ALLOW for all hosts", []string{allowFrom + "*", "deny alice READ Topic:orders from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, v6.addresses},
+			{"DENY for one address", []string{allowFrom + "10.1.0.0/16", "deny alice READ Topic:orders from 10.1.0.5"}, []string{"10.1.0.200", "10.1.1.5"}, nil},
+			{"DENY for everybody", []string{allowFrom + "10.0.0.0/8", "deny * READ Topic:orders from 10.1.0.0/16"}, []string{outside}, nil},
+			{"DENY on a prefix of the name", []string{allowFrom + "10.0.0.0/8", "deny alice READ Topic:or* from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, nil},
+			{"DENY on all topics", []string{allowFrom + "10.0.0.0/8", "deny alice ALL Topic:* from 10.1.0.0/24"}, []string{"10.1.1.5", outside}, nil},
+			{"DENY on another topic", []string{allowFrom + "10.0.0.0/8", "deny alice READ Topic:payments from 10.0.0.0/8"}, v4.addresses, nil},
+			{"DENY of another operation", []string{allowFrom + "10.0.0.0/8", "deny alice DESCRIBE Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
+			{"DENY for another principal", []string{allowFrom + "10.0.0.0/8", "deny bob READ Topic:orders from 10.0.0.0/8"}, v4.addresses, nil},
+			{"DENY of the other family", []string{allowFrom + "10.1.0.0/24", "deny alice READ Topic:orders from ::/0"}, []string{firstHost, "10.1.0.200"}, nil},
+			{"overlapping ALLOWs", []string{allowFrom + "10.1.0.0/25", allowFrom + "10.1.0.128/25", allowFrom + "10.1.0.0/24", allowFrom + "10.200.0.1"}, []string{firstHost, "10.1.0.200", outside}, nil},
 		} {
 			for _, order := range []string{"", ", created in the other order"} {
 				rules := slices.Clone(test.rules)
 				if order != "" {
 					slices.Reverse(rules)
 				}
-				for _, rule := range rules { // one request each, so that the order is the broker's
+				for _, rule := range rules { // one request per ACL, so that the broker creates them in this order
 					s.Grant(ctx, rule)
 				}
-				d.check(ctx, test.name+order, v4, read("orders"), test.want4...)
-				d.check(ctx, test.name+order, v6, read("orders"), test.want6...)
+				table.check(ctx, test.name+order, v4, fetchProbe("orders"), test.want4...)
+				table.check(ctx, test.name+order, v6, fetchProbe("orders"), test.want6...)
 				s.RevokeAll(ctx)
 			}
 		}
-		d.check(ctx, "no ACL", v4, read("orders"))
-		asked(len(d.rows), "one per group of connections, which stay open")
+		table.check(ctx, "no ACL", v4, fetchProbe("orders"))
+		reportDecisionCount(len(table.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

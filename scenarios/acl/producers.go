@@ -16,27 +16,27 @@ var _ = Describe("A producer", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice WRITE Topic:orders from 10.1.7.0")
-		inside := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"))
-		Expect(inside.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr()).NotTo(HaveOccurred())
+		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"))
+		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr()).NotTo(HaveOccurred())
 		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
-		beside := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.RecordRetries(0))
-		Expect(beside.ProduceSync(ctx, kgo.StringRecord("c")).FirstErr()).To(Or(
+		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.RecordRetries(0))
+		Expect(deniedProducer.ProduceSync(ctx, kgo.StringRecord("c")).FirstErr()).To(Or(
 			MatchError(kerr.TopicAuthorizationFailed), MatchError(kerr.ClusterAuthorizationFailed)))
 		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
 
-		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(p.codes(ctx, idempotent())).To(Equal(map[string]int16{"10.1.7.0": fine, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
 		By("a DENY of all topics")
 		s.Grant(ctx, "deny alice WRITE Topic:* from 10.1.7.0")
-		Expect(p.codes(ctx, idempotent())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
 		By("IDEMPOTENT_WRITE on the cluster from the other host")
 		s.Grant(ctx, "allow alice IDEMPOTENT_WRITE Cluster from 10.1.8.0")
-		Expect(p.codes(ctx, idempotent())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": fine}))
+		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": noError}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("is idempotent unless a DENY covers every topic that it may write to", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
-		p := from(ctx, s, net4, "alice", "10.1.7.1")
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
 		// The ACL hosts own and wider match the client; other does not.
 		check := func(own, wider, other string) {
 			for _, test := range []struct {
@@ -46,18 +46,18 @@ var _ = Describe("A producer", Label("acl"), func() {
 				{nil, kerr.ClusterAuthorizationFailed.Code},
 				{[]string{"allow alice WRITE Topic:a* from " + own, "deny alice WRITE Topic:* from " + wider}, kerr.ClusterAuthorizationFailed.Code},
 				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:a* from " + wider}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:abc* from " + wider}, fine},
+				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:abc* from " + wider}, noError},
 				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from 10.1.7.1"}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from " + other}, fine},
+				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from " + other}, noError},
 				{[]string{"allow alice WRITE Topic:ab from " + other}, kerr.ClusterAuthorizationFailed.Code},
 				{[]string{"allow alice READ Topic:ab from " + own}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow * WRITE Topic:* from " + own}, fine},
-				{[]string{"allow * ALL Topic:x* from " + own}, fine},
+				{[]string{"allow * WRITE Topic:* from " + own}, noError},
+				{[]string{"allow * ALL Topic:x* from " + own}, noError},
 			} {
 				if test.rules != nil {
 					s.Grant(ctx, test.rules...)
 				}
-				Expect(p.codes(ctx, idempotent())).To(HaveKeyWithValue("10.1.7.1", test.code), "%v", test.rules)
+				Expect(alice.errorCodes(ctx, idempotenceProbe())).To(HaveKeyWithValue("10.1.7.1", test.code), "%v", test.rules)
 				s.RevokeAll(ctx)
 			}
 		}
@@ -72,18 +72,18 @@ var _ = Describe("A producer", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice WRITE Topic:orders",
 			"allow alice WRITE TransactionalId:pay* from 10.1.7.0", "allow alice DESCRIBE TransactionalId:pay* from 10.1.7.0")
-		inside := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
-		Expect(inside.BeginTransaction()).To(Succeed())
-		Expect(inside.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
-		Expect(inside.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
+		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
+		Expect(allowedProducer.BeginTransaction()).To(Succeed())
+		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
+		Expect(allowedProducer.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
 
-		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(p.codes(ctx, transactional("pay-1"))).To(Equal(map[string]int16{"10.1.7.0": fine, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
-		Expect(p.codes(ctx, transactional("refunds"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TransactionalIDAuthorizationFailed.Code, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
-		beside := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
-		err := beside.BeginTransaction() // the client may ask for its producer id here, or later
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		Expect(alice.errorCodes(ctx, transactionProbe("pay-1"))).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, transactionProbe("refunds"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TransactionalIDAuthorizationFailed.Code, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
+		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
+		err := deniedProducer.BeginTransaction() // the client may request its producer ID here or on the first produce
 		if err == nil {
-			err = beside.ProduceSync(ctx, kgo.StringRecord("b")).FirstErr()
+			err = deniedProducer.ProduceSync(ctx, kgo.StringRecord("b")).FirstErr()
 		}
 		Expect(err).To(MatchError(kerr.TransactionalIDAuthorizationFailed))
 	}, SpecTimeout(stage.Within(time.Minute)))

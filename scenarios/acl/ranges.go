@@ -20,48 +20,48 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice READ Topic:orders from fd00:1::700/120")
 
-		inside4 := everyOf(ctx, s, net4, "10.1.7.0/24", "alice", 256)
-		inside6 := everyOf(ctx, s, net6, "fd00:1::700/120", "alice", 256)
-		beside4 := from(ctx, s, net4, "alice", "10.1.6.254", "10.1.6.255", "10.1.8.0", "10.1.8.1", "10.1.0.7", "10.1.135.0")
-		beside6 := from(ctx, s, net6, "alice", "fd00:1::6fe", "fd00:1::6ff", "fd00:1::800", "fd00:1::801", "fd00:1::7", "fd00:1:0:0:1::700")
-		others := everyOf(ctx, s, net4, "10.1.7.0/24", "bob", 256)
+		inside4 := connectFromRange(ctx, s, net4, "10.1.7.0/24", "alice", 256)
+		inside6 := connectFromRange(ctx, s, net6, "fd00:1::700/120", "alice", 256)
+		outside4 := connectFrom(ctx, s, net4, "alice", "10.1.6.254", "10.1.6.255", "10.1.8.0", "10.1.8.1", "10.1.0.7", "10.1.135.0")
+		outside6 := connectFrom(ctx, s, net6, "alice", "fd00:1::6fe", "fd00:1::6ff", "fd00:1::800", "fd00:1::801", "fd00:1::7", "fd00:1:0:0:1::700")
+		bob := connectFromRange(ctx, s, net4, "10.1.7.0/24", "bob", 256)
 
-		Expect(slices.Equal(inside4.addresses, numbered("10.1.7.", "%d", 0, 255))).To(BeTrue())
-		Expect(slices.Equal(inside6.addresses, numbered("fd00:1::", "%x", 0x700, 0x7ff))).To(BeTrue())
+		Expect(slices.Equal(inside4.addresses, numberedAddresses("10.1.7.", "%d", 0, 255))).To(BeTrue())
+		Expect(slices.Equal(inside6.addresses, numberedAddresses("fd00:1::", "%x", 0x700, 0x7ff))).To(BeTrue())
 		for _, c := range []struct {
 			where   string
-			clients []*people
+			clients []*userClients
 			want    []string
 		}{
-			{"in 10.1.7.0/24", []*people{inside4}, inside4.addresses},
-			{"in fd00:1::700/120", []*people{inside6}, inside6.addresses},
-			{"outside both ranges", []*people{beside4, beside6}, nil},
+			{"in 10.1.7.0/24", []*userClients{inside4}, inside4.addresses},
+			{"in fd00:1::700/120", []*userClients{inside6}, inside6.addresses},
+			{"outside both ranges", []*userClients{outside4, outside6}, nil},
 		} {
 			var tried, allowed []string
-			for _, p := range c.clients {
-				tried, allowed = append(tried, p.addresses...), append(allowed, p.allowed(ctx, read("orders"))...)
+			for _, group := range c.clients {
+				tried, allowed = append(tried, group.addresses...), append(allowed, group.allowedAddresses(ctx, fetchProbe("orders"))...)
 			}
 			report.Attach(report.Figure{
 				Name: "addresses allowed to read " + c.where, Value: float64(len(allowed)), Note: fmt.Sprintf("clients; %d tried", len(tried)),
 			})
 			Expect(allowed).To(Equal(c.want), c.where)
 		}
-		Expect(others.allowed(ctx, read("orders"))).To(BeEmpty(), "the ACL allows only alice")
-		Expect(inside4.allowed(ctx, write("orders"))).To(BeEmpty(), "the ACL allows only READ")
-		asked(256*4+12, "one connection each")
+		Expect(bob.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "the ACL allows only alice")
+		Expect(inside4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "the ACL allows only READ")
+		reportDecisionCount(256*4+12, "one connection each")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("matches at every prefix length, with host bits set and in any spelling, but never the other address family", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, "200.1.0.0/16", net6, "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
-		near := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255", "10.1.8.0")
-		far := from(ctx, s, "200.1.0.0/16", "alice", "200.1.1.1")
-		near6 := from(ctx, s, net6, "alice", "fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff", "fd00:1::100")
-		far6 := from(ctx, s, "2001:db8::/32", "alice", "2001:db8::5", "2001:db8:0:0:1::5", "2001:db8:0:1::5")
+		near := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255", "10.1.8.0")
+		far := connectFrom(ctx, s, "200.1.0.0/16", "alice", "200.1.1.1")
+		near6 := connectFrom(ctx, s, net6, "alice", "fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff", "fd00:1::100")
+		far6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8::5", "2001:db8:0:0:1::5", "2001:db8:0:1::5")
 		every4, every6 := append(slices.Clone(near.addresses), far.addresses...), append(slices.Clone(near6.addresses), far6.addresses...)
-		within := everyOfNear()
-		var d decisions
-		defer d.attach()
+		in24 := nearAddressesIn24()
+		var table decisionTable
+		defer table.attach()
 		for _, test := range []struct {
 			host string
 			want []string
@@ -70,9 +70,9 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			{"10.1.7.05/32", []string{"10.1.7.5"}},
 			{"10.1.7.5/31", []string{"10.1.7.4", "10.1.7.5"}},
 			{"10.1.7.4/30", []string{"10.1.7.4", "10.1.7.5", "10.1.7.6"}},
-			{"10.1.7.5/24", within},
-			{"010.001.007.005/24", within},
-			{"10.1.7.0/023", nil}, // no such notation: three digits
+			{"10.1.7.5/24", in24},
+			{"010.001.007.005/24", in24},
+			{"10.1.7.0/023", nil}, // invalid: the prefix length has three digits
 			{"10.1.7.9/8", near.addresses},
 			{"10.0.0.0/08", near.addresses},
 			{"128.0.0.0/1", far.addresses},
@@ -87,7 +87,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			{"2001:db8::5/64", []string{"2001:db8::5", "2001:db8::1:0:0:5"}},
 			{"2001:db8::/32", far6.addresses},
 			{"::/0", every6},
-			{"::10.1.7.0/120", nil}, // an IPv6 range, of other addresses
+			{"::10.1.7.0/120", nil}, // an IPv6 range, which does not contain the IPv4 addresses
 			{"::/96", nil},
 		} {
 			rule := stage.Rule("allow alice READ Topic:orders from " + test.host)
@@ -97,12 +97,12 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 				continue
 			}
 			Expect(refusal).To(Equal(stage.Refusal{}), test.host)
-			for _, p := range []*people{near, far, near6, far6} {
-				d.check(ctx, test.host, p, read("orders"), intersect(p.addresses, test.want)...)
+			for _, group := range []*userClients{near, far, near6, far6} {
+				table.check(ctx, test.host, group, fetchProbe("orders"), intersect(group.addresses, test.want)...)
 			}
 			s.Revoke(ctx, "allow alice READ Topic:orders from "+test.host)
 		}
-		asked(len(d.rows), "one per group of connections, which stay open")
+		reportDecisionCount(len(table.rows), "one per group of connections, which stay open")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("lets a transactional producer and a consumer group work from its range", func(ctx SpecContext) {
@@ -129,25 +129,25 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			g := s.Group(net4, listener, "alice", 2)
 			g.Source, g.From = s.Network(net4).These("10.1.7.1", "10.1.8.1"), nil
 			v4 := connect(ctx, s, g)
-			Expect(v4.allowed(ctx, read("orders"))).To(Equal([]string{"10.1.7.1"}), listener)
-			Expect(v4.allowed(ctx, write("orders"))).To(BeEmpty(), "%s: ::/0 is IPv6 only", listener)
+			Expect(v4.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.7.1"}), listener)
+			Expect(v4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "%s: ::/0 is IPv6 only", listener)
 		}
 		g := s.Group(net6, "BOTH", "alice", 1)
 		v6 := connect(ctx, s, g)
-		Expect(v6.allowed(ctx, read("orders"))).To(BeEmpty())
-		Expect(v6.allowed(ctx, write("orders"))).To(HaveLen(1))
+		Expect(v6.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
+		Expect(v6.allowedAddresses(ctx, produceProbe("orders"))).To(HaveLen(1))
 		for _, row := range s.Connections(ctx) {
 			Expect(row.ClientAddress).NotTo(ContainSubstring("ffff"), "a mapped address is printed as IPv4")
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// everyOfNear are the addresses of 10.1.7.0/24 among those that are asked from.
-func everyOfNear() []string {
+// nearAddressesIn24 returns the addresses of the "near" clients that are in 10.1.7.0/24.
+func nearAddressesIn24() []string {
 	return []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"}
 }
 
-// intersect gives what is in both, in the order of all.
+// intersect returns the elements of all that are also in some, in their order in all.
 func intersect(all, some []string) []string {
 	var both []string
 	for _, a := range all {

@@ -13,14 +13,14 @@ var _ = Describe("An exact host", Label("acl"), func() {
 	It("matches only as Java prints it: a compressed IPv6 address never matches", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
-		v4 := from(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")
-		v6 := from(ctx, s, "2001:db8::/64", "alice", "2001:db8::1")
-		var d decisions
-		defer d.attach()
+		v4 := connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")
+		v6 := connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1")
+		var table decisionTable
+		defer table.attach()
 		for _, test := range []struct {
-			host string
-			may  bool
-			p    *people
+			host    string
+			matches bool
+			clients *userClients
 		}{
 			{"2001:db8::1", false, v6},
 			{"2001:db8:0:0:0:0:0:1", true, v6},
@@ -37,10 +37,10 @@ var _ = Describe("An exact host", Label("acl"), func() {
 			rule := "allow alice READ Topic:orders from " + test.host
 			s.Grant(ctx, rule)
 			var want []string
-			if test.may {
-				want = test.p.addresses
+			if test.matches {
+				want = test.clients.addresses
 			}
-			d.check(ctx, test.host, test.p, read("orders"), want...)
+			table.check(ctx, test.host, test.clients, fetchProbe("orders"), want...)
 			s.Revoke(ctx, rule)
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -49,8 +49,8 @@ var _ = Describe("An exact host", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.0.0.5")
-		Expect(from(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5", "10.0.0.6").allowed(ctx, read("orders"))).To(Equal([]string{"10.0.0.5"}))
-		Expect(from(ctx, s, "2001:db8::/64", "alice", "2001:db8::1").allowed(ctx, read("orders"))).To(BeEmpty())
+		Expect(connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5", "10.0.0.6").allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.0.0.5"}))
+		Expect(connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1").allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
 		Eventually(s.LogText).WithContext(ctx).WithTimeout(10 * time.Second).Should(And(
 			ContainSubstring("Principal = User:alice is Denied operation = READ from host = 10.0.0.6 on resource = Topic:LITERAL:orders for request = Fetch with resourceRefCount = 1 based on rule DefaultDeny"),
 			ContainSubstring("from host = 2001:db8:0:0:0:0:0:1 on resource"),

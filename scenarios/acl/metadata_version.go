@@ -13,21 +13,21 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// Ways to ask for another level (UpdateFeatures).
+// The upgrade types of an UpdateFeatures request.
 const (
 	upgrade         = 1
 	safeDowngrade   = 2
 	unsafeDowngrade = 3
 )
 
-// setLevel asks for a level of metadata.version and gives the code and text of the answer.
-func setLevel(ctx context.Context, s *stage.Stage, level int16, how int8) (code int16, text string) {
+// setLevel requests a level of metadata.version, and returns the error code and message of the response.
+func setLevel(ctx context.Context, s *stage.Stage, level int16, upgradeType int8) (code int16, text string) {
 	GinkgoHelper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
-	one := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	one.Feature, one.MaxVersionLevel, one.UpgradeType = "metadata.version", level, how
-	req.FeatureUpdates = append(req.FeatureUpdates, one)
-	resp := s.Ask(ctx, req).(*kmsg.UpdateFeaturesResponse) //nolint:forcetypeassert // the answer to UpdateFeatures
+	update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+	update.Feature, update.MaxVersionLevel, update.UpgradeType = "metadata.version", level, upgradeType
+	req.FeatureUpdates = append(req.FeatureUpdates, update)
+	resp := s.Ask(ctx, req).(*kmsg.UpdateFeaturesResponse) //nolint:forcetypeassert // the response type matches the request
 	if resp.ErrorMessage != nil {
 		text = *resp.ErrorMessage
 	}
@@ -35,12 +35,12 @@ func setLevel(ctx context.Context, s *stage.Stage, level int16, how int8) (code 
 }
 
 const (
-	gateText     = "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher."
-	refusedLevel = "The update failed for all features since the following feature had an error: Unsupported metadata.version downgrade from "
+	cidrUnsupportedText    = "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher."
+	downgradeRefusedPrefix = "The update failed for all features since the following feature had an error: Unsupported metadata.version downgrade from "
 )
 
-// hosts are rules that differ in their hosts only.
-func hosts(texts ...string) []acl.Binding {
+// bindingsForHosts returns one ACL for each host. Each allows alice to read the topic orders.
+func bindingsForHosts(texts ...string) []acl.Binding {
 	var all []acl.Binding
 	for _, host := range texts {
 		b := stage.Rule("allow alice READ Topic:orders")
@@ -54,60 +54,61 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 	It("below 4.4-IV1 refuses CIDR hosts, and accepts them after an upgrade without a restart", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.3-IV0"), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		p := from(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
-		gate := stage.Refusal{Code: kerr.UnsupportedVersion.Code, Text: gateText}
-		old := func() {
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.255", "10.1.8.0")
+		unsupported := stage.Refusal{Code: kerr.UnsupportedVersion.Code, Text: cidrUnsupportedText}
+		expectCIDRRefused := func() {
 			GinkgoHelper()
-			Expect(s.Create(ctx, hosts("10.1.7.0/24", "bad/path", "", "10.1.8.0", "badhost", "*")...)).To(Equal([]stage.Refusal{
-				gate, gate, {Code: kerr.InvalidRequest.Code, Text: "Host pattern cannot be null or empty"}, {}, {}, {},
+			Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "", "10.1.8.0", "badhost", "*")...)).To(Equal([]stage.Refusal{
+				unsupported, unsupported, {Code: kerr.InvalidRequest.Code, Text: "Host pattern cannot be null or empty"}, {}, {}, {},
 			}))
 			s.Revoke(ctx, "allow alice READ Topic:orders from *")
-			Expect(p.allowed(ctx, read("orders"))).To(Equal([]string{"10.1.8.0"}))
+			Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.8.0"}))
 		}
-		old()
-		Expect(first(setLevel(ctx, s, 31, upgrade))).To(BeZero())
-		old()
+		expectCIDRRefused()
+		Expect(codeOnly(setLevel(ctx, s, 31, upgrade))).To(BeZero())
+		expectCIDRRefused()
 
-		Expect(first(setLevel(ctx, s, 32, upgrade))).To(BeZero())
-		Expect(s.Create(ctx, hosts("10.1.7.0/24", "bad/path", "10.1.7.1")...)).To(Equal([]stage.Refusal{
+		Expect(codeOnly(setLevel(ctx, s, 32, upgrade))).To(BeZero())
+		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "10.1.7.1")...)).To(Equal([]stage.Refusal{
 			{}, {Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation 'bad/path': Could not parse [bad/path]"}, {},
 		}), "the valid ACLs of a request with an invalid one are created")
-		Expect(p.allowed(ctx, read("orders"))).To(Equal(p.addresses))
-		stage.AllUp(p.fleet)
+		Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(alice.addresses))
+		stage.AllUp(alice.fleet)
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("cannot be downgraded below 4.4-IV1, safely or unsafely, with or without CIDR ACLs", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
-		back := func() {
+		expectDowngradesRefused := func() {
 			GinkgoHelper()
 			for _, level := range []int16{32, 31, 30, 29, 7} {
 				code, text := setLevel(ctx, s, level, safeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
-				Expect(text).To(And(HavePrefix(refusedLevel), HaveSuffix("Refusing to perform the requested downgrade because it might delete metadata information.")))
+				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix), HaveSuffix("Refusing to perform the requested downgrade because it might delete metadata information.")))
 				code, text = setLevel(ctx, s, level, unsafeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
-				Expect(text).To(And(HavePrefix(refusedLevel), HaveSuffix("Unsafe metadata downgrade is not supported in this version.")))
+				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix), HaveSuffix("Unsafe metadata downgrade is not supported in this version.")))
 				code, text = setLevel(ctx, s, level, upgrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
 				Expect(text).To(ContainSubstring("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."))
 			}
 		}
-		back()
+		expectDowngradesRefused()
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24")
-		back()
+		expectDowngradesRefused()
 		code, text := setLevel(ctx, s, 34, upgrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))
 		Expect(text).To(ContainSubstring("only supports versions 7-33"))
-		Expect(first(setLevel(ctx, s, 33, safeDowngrade))).To(BeZero(), "the current level is always accepted")
+		Expect(codeOnly(setLevel(ctx, s, 33, safeDowngrade))).To(BeZero(), "the current level is always accepted")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("can be downgraded between levels without metadata changes", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Broker("metadata.version=4.4-IV0"), stage.Subnet(net4))
-		Expect(first(setLevel(ctx, s, 30, safeDowngrade))).To(BeZero())
+		Expect(codeOnly(setLevel(ctx, s, 30, safeDowngrade))).To(BeZero())
 		code, _ := setLevel(ctx, s, 29, safeDowngrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))
-		Expect(s.Create(ctx, hosts("10.1.7.0/24")...)).To(Equal([]stage.Refusal{{Code: kerr.UnsupportedVersion.Code, Text: gateText}}))
+		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24")...)).To(Equal([]stage.Refusal{{Code: kerr.UnsupportedVersion.Code, Text: cidrUnsupportedText}}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-func first(code int16, _ string) int16 { return code }
+// codeOnly drops the message from the results of setLevel.
+func codeOnly(code int16, _ string) int16 { return code }

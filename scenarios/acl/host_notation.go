@@ -18,14 +18,14 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		cluster := stage.Rule("allow alice DESCRIBE Cluster")
 		cluster.Name = "cluster"
 		good := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
-		results := s.Create(ctx, append([]acl.Binding{cluster}, hosts(good...)...)...)
+		results := s.Create(ctx, append([]acl.Binding{cluster}, bindingsForHosts(good...)...)...)
 		Expect(results[0]).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
 		Expect(results[1:]).To(HaveEach(stage.Refusal{}))
-		Expect(s.Create(ctx, hosts(good[0], good[0])...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+		Expect(s.Create(ctx, bindingsForHosts(good[0], good[0])...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
 		for _, host := range good {
-			Expect(find(ctx, s, host)).To(Equal([]string{host}))
+			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
 		}
-		Expect(find(ctx, s, "*")).To(BeEmpty(), "the refused ACL is not stored")
+		Expect(describeHosts(ctx, s, "*")).To(BeEmpty(), "the refused ACL is not stored")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("accepts or refuses each CIDR notation, with Kafka's error messages", stage.Needs(stage.Ranges), func(ctx SpecContext) {
@@ -41,32 +41,32 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 			"g::/32":                "Could not parse [g::]", "[::1]:80/64": "Could not parse [[::1]:80]",
 		}
 		for host, reason := range refusals {
-			Expect(s.Create(ctx, hosts(host)...)).To(Equal([]stage.Refusal{{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}}), "%q", host)
+			Expect(s.Create(ctx, bindingsForHosts(host)...)).To(Equal([]stage.Refusal{{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}}), "%q", host)
 		}
 		good := []string{"10.0.0.0/8", "10.0.0.5/8", "010.0.0.0/08", "2001:db8::/32", "2001:000000db8::/032", "::192.168.1.0/24", "::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9"}
-		for i, r := range s.Create(ctx, hosts(good...)...) {
+		for i, r := range s.Create(ctx, bindingsForHosts(good...)...) {
 			Expect(r).To(Equal(stage.Refusal{}), good[i])
 		}
-		nobody := stage.Rule("allow alice READ Topic:orders")
-		nobody.Principal = "alice" // checked here because Kafka 3.7 accepts a principal without a type
-		Expect(s.Create(ctx, nobody)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		untyped := stage.Rule("allow alice READ Topic:orders")
+		untyped.Principal = "alice" // checked here because Kafka 3.7 accepts a principal without a type
+		Expect(s.Create(ctx, untyped)[0].Code).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 
 		By("each spelling of a CIDR range is a separate ACL, found only by that spelling")
 		for _, host := range good {
-			Expect(find(ctx, s, host)).To(Equal([]string{host}))
+			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
 		}
 		for _, host := range []string{"10.0.0.1", "*", "10.0.0.0/08"} {
-			Expect(find(ctx, s, host)).To(BeEmpty(), host)
+			Expect(describeHosts(ctx, s, host)).To(BeEmpty(), host)
 		}
 		s.Revoke(ctx, "allow alice READ Topic:orders from 10.0.0.0/8")
-		Expect(find(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
-		Expect(s.Create(ctx, append(hosts("10.0.0.5/8"), hosts("10.0.0.5/8")...)...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
-		Expect(find(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
+		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
+		Expect(s.Create(ctx, append(bindingsForHosts("10.0.0.5/8"), bindingsForHosts("10.0.0.5/8")...)...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// find gives the hosts of the rules that DescribeAcls finds by a host.
-func find(ctx SpecContext, s *stage.Stage, host string) []string {
+// describeHosts sends DescribeAcls with a host filter, and returns the hosts of the matching ACLs.
+func describeHosts(ctx SpecContext, s *stage.Stage, host string) []string {
 	GinkgoHelper()
 	filter := acl.AnyFilter()
 	filter.Host = &host

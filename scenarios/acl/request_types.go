@@ -16,34 +16,34 @@ var _ = Describe("For topics, groups, transactional IDs and the cluster", Label(
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("an ALLOW admits only its CIDR range, and a DENY for it overrides an ALLOW for a wider range", stage.Needs(stage.Ranges), func(ctx SpecContext) {
-		checkRequests(ctx, "10.1.0.0/16", []string{"10.1.7.0/24"}, member("g", "orders"))
+		checkRequests(ctx, "10.1.0.0/16", []string{"10.1.7.0/24"}, consumerHeartbeatProbe("g", "orders"))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
 // checkRequests sends each kind of request from four addresses. The ACL host wide must match all of them, and narrow only
 // 10.1.7.0 and 10.1.7.255.
-func checkRequests(ctx SpecContext, wide string, narrow []string, more ...question) {
+func checkRequests(ctx SpecContext, wide string, narrow []string, more ...probe) {
 	s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin;"+stage.Anonymous), stage.Subnet(net4))
 	s.CreateTopic(ctx, "orders", 1)
 	inside, outside := []string{"10.1.7.0", "10.1.7.255"}, []string{"10.1.6.255", "10.1.8.0"}
-	alice := from(ctx, s, net4, "alice", append(inside, outside...)...)
-	admin := from(ctx, s, net4, "admin", inside...)
-	grant := func(who string, hosts ...string) {
+	alice := connectFrom(ctx, s, net4, "alice", append(inside, outside...)...)
+	admin := connectFrom(ctx, s, net4, "admin", inside...)
+	grant := func(permission string, hosts ...string) {
 		for _, host := range hosts {
 			var rules []string
 			for _, resource := range []string{"Topic:orders", "Topic:new*", "Group:g", "TransactionalId:t*", "Cluster"} {
-				rules = append(rules, who+" ALL "+resource+" from "+host)
+				rules = append(rules, permission+" ALL "+resource+" from "+host)
 			}
 			s.Grant(ctx, rules...)
 		}
 	}
-	questions := append(everyQuestion(), heartbeat("g"), offsets("g"), metadata("new-1", true))
-	questions = append(questions, more...)
-	var d decisions
-	defer d.attach()
+	probes := append(allProbes(), heartbeatProbe("g"), offsetFetchProbe("g"), metadataProbe("new-1", true))
+	probes = append(probes, more...)
+	var table decisionTable
+	defer table.attach()
 	check := func(acls string, want []string) {
-		for _, q := range questions {
-			d.check(ctx, acls+", "+reflect.TypeOf(q.request).Elem().Name(), alice, q, want...)
+		for _, p := range probes {
+			table.check(ctx, acls+", "+reflect.TypeOf(p.request).Elem().Name(), alice, p, want...)
 		}
 	}
 	grant("allow alice", narrow...)
@@ -52,7 +52,7 @@ func checkRequests(ctx SpecContext, wide string, narrow []string, more ...questi
 	grant("allow alice", wide)
 	grant("deny *", narrow...)
 	check("DENY inside a wider ALLOW", outside)
-	for _, q := range questions {
-		Expect(admin.allowed(ctx, q)).To(Equal(inside), "a super user's %T", q.request)
+	for _, p := range probes {
+		Expect(admin.allowedAddresses(ctx, p)).To(Equal(inside), "a super user's %T", p.request)
 	}
 }

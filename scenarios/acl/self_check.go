@@ -1,0 +1,48 @@
+package acl
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// allProbes returns probes that together cover topics, groups, transactional IDs and the cluster.
+func allProbes() []probe {
+	return supportedProbes(
+		fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"), joinGroupProbe("g"), describeGroupProbe("g"), idempotenceProbe(), transactionProbe("t"), listConnectionsProbe(), createTopicProbe("new"),
+	)
+}
+
+// checkFailures runs [decisionTable.check] and returns its failure messages instead of failing the spec.
+func checkFailures(ctx SpecContext, alice *userClients, p probe, want ...string) []string {
+	return InterceptGomegaFailures(func() { new(decisionTable).check(ctx, "a wrong expectation", alice, p, want...) })
+}
+
+var _ = Describe("This suite", Label("acl"), func() {
+	It("detects a broker that allows every request", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Subnet(net4)) // without an authorizer
+		s.CreateTopic(ctx, "orders", 1)
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		for _, p := range allProbes() {
+			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).To(ContainElement(ContainSubstring("10.1.8.0")), "%T", p.request)
+		}
+	}, SpecTimeout(stage.Within(time.Minute)))
+
+	It("detects a broker that denies every request, one that ignores addresses, and a wrong expectation", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
+		s.CreateTopic(ctx, "orders", 1)
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		for _, p := range allProbes() {
+			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).NotTo(BeEmpty(), "%T", p.request)
+		}
+		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0", "allow alice WRITE Topic:orders")
+		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
+			Expect(checkFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
+		}
+		Expect(checkFailures(ctx, alice, produceProbe("orders"), "10.1.7.0")).NotTo(BeEmpty(), "this ACL matches every address")
+		Expect(checkFailures(ctx, alice, fetchProbe("orders"), "10.1.7.0")).To(BeEmpty(), "this expectation is correct")
+	}, SpecTimeout(stage.Within(time.Minute)))
+})
