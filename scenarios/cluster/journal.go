@@ -7,98 +7,100 @@ import (
 	"time"
 )
 
-// lane is what goes in order: the records that clients of one kind produce to one partition.
-type lane struct {
-	kind      kind
+// stream identifies the records that one library's clients produce to one partition.
+type stream struct {
+	library   library
 	partition int32
 }
 
-// place is where a record is.
-type place struct {
-	lane
+// position is a record's stream and offset.
+type position struct {
+	stream
 
 	offset int64
 }
 
-func (p place) String() string {
+func (p position) String() string {
 	return fmt.Sprintf("(partition %d, offset %d)", p.partition, p.offset)
 }
 
-// journal is what clients were told: which records are acknowledged, and which each kind's group has got. Safe for concurrent use.
+// journal records which records were acknowledged, and which records each library's consumer group has received. It is
+// safe for concurrent use.
 type journal struct {
-	mu       sync.Mutex // guards what follows
-	acked    map[string]place
-	last     map[lane]time.Time // of its last acknowledgement
-	longest  map[kind]time.Duration
-	refused  map[string]int // errors of records that were not acknowledged
-	consumed map[kind]map[string]bool
+	mu         sync.Mutex // guards the fields below
+	acked      map[string]position
+	lastAck    map[stream]time.Time // the time of each stream's latest acknowledgement
+	longestGap map[library]time.Duration
+	failures   map[string]int // the number of failed records, by error
+	consumed   map[library]map[string]bool
 }
 
 func newJournal() *journal {
-	return &journal{acked: map[string]place{}, last: map[lane]time.Time{}, longest: map[kind]time.Duration{}, refused: map[string]int{}, consumed: map[kind]map[string]bool{}}
+	return &journal{acked: map[string]position{}, lastAck: map[stream]time.Time{}, longestGap: map[library]time.Duration{}, failures: map[string]int{}, consumed: map[library]map[string]bool{}}
 }
 
-// acknowledge notes that a record is acknowledged, at an offset; one below 0 is not known.
-func (j *journal) acknowledge(l lane, value string, offset int64) {
+// recordAck records that a record was acknowledged. A negative offset means that the offset is unknown.
+func (j *journal) recordAck(l stream, value string, offset int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := time.Now()
-	if before, ok := j.last[l]; ok {
-		j.longest[l.kind] = max(j.longest[l.kind], now.Sub(before))
+	if before, ok := j.lastAck[l]; ok {
+		j.longestGap[l.library] = max(j.longestGap[l.library], now.Sub(before))
 	}
-	j.acked[value], j.last[l] = place{l, offset}, now
+	j.acked[value], j.lastAck[l] = position{l, offset}, now
 }
 
-// refuse notes that a record is not acknowledged.
-func (j *journal) refuse(l lane, why string) {
+// recordFailure records that a producer gave up on a record.
+func (j *journal) recordFailure(l stream, reason string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.refused[string(l.kind)+": "+why]++
+	j.failures[string(l.library)+": "+reason]++
 }
 
-// got notes that the group of a kind has a record.
-func (j *journal) got(k kind, value string) {
+// recordConsumed records that a library's consumer group received a record.
+func (j *journal) recordConsumed(lib library, value string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.consumed[k] == nil {
-		j.consumed[k] = map[string]bool{}
+	if j.consumed[lib] == nil {
+		j.consumed[lib] = map[string]bool{}
 	}
-	j.consumed[k][value] = true
+	j.consumed[lib][value] = true
 }
 
-// acknowledged is how many records have been.
-func (j *journal) acknowledged() int {
+// ackCount returns the number of acknowledged records.
+func (j *journal) ackCount() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return len(j.acked)
 }
 
-// by is how many records of each kind have been acknowledged, and the longest that one waited between two of a partition.
-func (j *journal) by() (count map[kind]int, longest map[kind]time.Duration) {
+// statsByLibrary returns each library's number of acknowledged records, and its longest gap between two
+// acknowledgements in one partition.
+func (j *journal) statsByLibrary() (count map[library]int, longest map[library]time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	count = map[kind]int{}
+	count = map[library]int{}
 	for _, p := range j.acked {
-		count[p.kind]++
+		count[p.library]++
 	}
-	return count, maps.Clone(j.longest)
+	return count, maps.Clone(j.longestGap)
 }
 
-// all is every record that was acknowledged.
-func (j *journal) all() map[string]place {
+// ackedRecords returns the position of every acknowledged record, by value.
+func (j *journal) ackedRecords() map[string]position {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return maps.Clone(j.acked)
 }
 
-// silent are those lanes of these kinds in which nothing was acknowledged since.
-func (j *journal) silent(kinds []kind, since time.Time) []lane {
+// stalledStreams returns the streams of these libraries that have had no acknowledgement since the given time.
+func (j *journal) stalledStreams(libraries []library, since time.Time) []stream {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var missing []lane
-	for _, k := range kinds {
+	var missing []stream
+	for _, lib := range libraries {
 		for p := range int32(partitions) {
-			if l := (lane{k, p}); j.last[l].Before(since) {
+			if l := (stream{lib, p}); j.lastAck[l].Before(since) {
 				missing = append(missing, l)
 			}
 		}
@@ -106,21 +108,21 @@ func (j *journal) silent(kinds []kind, since time.Time) []lane {
 	return missing
 }
 
-// refusals counts the errors of records that were not acknowledged.
-func (j *journal) refusals() map[string]int {
+// failureCounts returns the number of failed records, by error.
+func (j *journal) failureCounts() map[string]int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return maps.Clone(j.refused)
+	return maps.Clone(j.failures)
 }
 
-// unconsumed are some of the records that were acknowledged and that the group of a kind has not got.
-func (j *journal) unconsumed(k kind) []string {
-	const some = 5
+// unconsumed returns up to five acknowledged records that a library's consumer group has not received.
+func (j *journal) unconsumed(lib library) []string {
+	const maxResults = 5
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var missing []string
 	for value := range j.acked {
-		if len(missing) < some && !j.consumed[k][value] {
+		if len(missing) < maxResults && !j.consumed[lib][value] {
 			missing = append(missing, value)
 		}
 	}

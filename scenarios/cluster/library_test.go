@@ -12,11 +12,11 @@ import (
 )
 
 // Go runs this test before TestCluster, which is in the external test package. The specs then find the program compiled.
-func TestTheJavaLoadProgramIsCompiledAndKept(t *testing.T) {
+func TestJavaLoadProgramIsCompiledAndCached(t *testing.T) {
 	if _, err := kafkahome.Find(stage.EngineVersion); err != nil {
 		t.Skipf("missing dependency: %v", err)
 	}
-	if _, err := exec.LookPath(jdk("javac")); err != nil {
+	if _, err := exec.LookPath(jdkTool("javac")); err != nil {
 		t.Skipf("missing dependency: %v", err)
 	}
 	line, err := javaProgram(t.Context())

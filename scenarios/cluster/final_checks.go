@@ -10,8 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// agree waits until every broker has read the same of the metadata log, and has the same of it by hash.
-func agree(ctx context.Context, s *stage.Stage) {
+// expectSameMetadata waits until all brokers have the same metadata image: the same log offset, hash and
+// metadata.version.
+func expectSameMetadata(ctx context.Context, s *stage.Stage) {
 	GinkgoHelper()
 	Eventually(func(g Gomega) {
 		images := s.Images(ctx)
@@ -19,20 +20,20 @@ func agree(ctx context.Context, s *stage.Stage) {
 		for i := range images {
 			g.Expect(images[i]).To(Equal(images[0]), "each broker's metadata")
 		}
-	}).WithContext(ctx).WithTimeout(patience).Should(Succeed())
+	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 }
 
-// nobodyLeft waits until no broker lists a client or holds a slot for one, and the kernel counts none; and holds each broker's list to
-// the kernel's count.
-func nobodyLeft(ctx context.Context, s *stage.Stage) {
+// expectNoClientsLeft waits until no broker lists a client or holds a slot for one, and the kernel counts none. It also
+// reconciles each broker's list with the kernel's count.
+func expectNoClientsLeft(ctx context.Context, s *stage.Stage) {
 	GinkgoHelper()
 	for _, b := range s.All() {
-		Eventually(func() []admin.ClientConnection { return b.Connections(ctx) }).WithContext(ctx).WithTimeout(patience).
+		Eventually(func() []admin.ClientConnection { return b.Connections(ctx) }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "clients that %s still lists", b.Name())
-		Eventually(func() []string { return b.Held(ctx) }).WithContext(ctx).WithTimeout(patience).
+		Eventually(func() []string { return b.Held(ctx) }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "slots that %s still holds for disconnected clients", b.Name())
 		if b.KernelExact(ctx) {
-			Eventually(func() int64 { return sum(b.KernelByClient(ctx)) }).WithContext(ctx).WithTimeout(patience).
+			Eventually(func() int64 { return sum(b.KernelByClient(ctx)) }).WithContext(ctx).WithTimeout(timeout).
 				Should(BeZero(), "clients that the kernel still counts at %s", b.Name())
 		}
 		Expect(b.Reconcile(ctx)).To(stage.BeExplained(), "at %s", b.Name())

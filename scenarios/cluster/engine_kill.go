@@ -13,54 +13,54 @@ import (
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	It("loses and duplicates no acknowledged record when the engine is killed, and no broker restarts", Label(stage.Long), func(ctx SpecContext) {
-		s := three(ctx)
-		l := begin(ctx, s)
-		before := mark(ctx, s.Broker(1), "before-the-kill")
+		s := newCluster(ctx)
+		load := startWorkload(ctx, s)
+		earlierRule := createMarkerACL(ctx, s.Broker(1), "before-the-kill")
 		s.Scram(ctx, "dave", "SCRAM-SHA-256")
 		pids := make([]int, 0, len(s.All()))
 		for _, b := range s.All() {
 			pids = append(pids, b.PID(ctx))
 		}
 		engine, slowest := s.Part("engine"), time.Duration(0)
-		for range 3 { // each in the middle of other batches
+		for range 3 { // each kill interrupts different batches
 			Expect(engine.Kill(ctx)).To(Succeed())
 			for _, b := range s.All() {
 				Expect(b.PID(ctx)).NotTo(BeZero(), "%s must keep running", b.Name())
 			}
 			Expect(engine.Start(ctx)).To(Succeed())
-			at := time.Now()
-			l.flows(ctx)
-			slowest = max(slowest, time.Since(at))
+			start := time.Now()
+			load.expectProgress(ctx)
+			slowest = max(slowest, time.Since(start))
 		}
 		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
 		for i, b := range s.All() {
 			Expect(b.PID(ctx)).To(Equal(pids[i]), "process ID of %s", b.Name())
 		}
-		everywhere(ctx, s, before)
-		everywhere(ctx, s, mark(ctx, s.Broker(2), "after-the-kill"))
+		expectACLOnAllBrokers(ctx, s, earlierRule)
+		expectACLOnAllBrokers(ctx, s, createMarkerACL(ctx, s.Broker(2), "after-the-kill"))
 		Expect(s.HasUser(ctx, "dave")).To(BeTrue())
-		l.finish(ctx)
-		Expect(l.refusals()).To(BeEmpty(), "records that producers gave up on")
+		load.stopAndVerify(ctx)
+		Expect(load.failureCounts()).To(BeEmpty(), "records that producers gave up on")
 	}, SpecTimeout(4*time.Minute))
 
 	It("loses and duplicates no record across 60 engine kills", Label(stage.Long), func(ctx SpecContext) {
-		const kills, rest, longest = 60, 4, 600 * time.Millisecond
-		s := three(ctx)
-		l := begin(ctx, s)
+		const kills, checkEvery, maxPause = 60, 4, 600 * time.Millisecond
+		s := newCluster(ctx)
+		load := startWorkload(ctx, s)
 		engine, slowest := s.Part("engine"), time.Duration(0)
-		for n := range kills { // in the middle of whatever is written
+		for n := range kills { // each kill interrupts the writes in progress
 			Expect(engine.Kill(ctx)).To(Succeed())
 			Expect(engine.Start(ctx)).To(Succeed())
-			if n%rest != 0 {
-				<-time.After(rand.N(longest)) //nolint:gosec // any moment will do
+			if n%checkEvery != 0 {
+				<-time.After(rand.N(maxPause)) //nolint:gosec // the pause need not be unpredictable
 				continue
 			}
-			at := time.Now()
-			l.flows(ctx)
-			slowest = max(slowest, time.Since(at))
+			start := time.Now()
+			load.expectProgress(ctx)
+			slowest = max(slowest, time.Since(start))
 		}
 		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
-		l.finish(ctx)
-		Expect(l.refusals()).To(BeEmpty(), "records that producers gave up on")
+		load.stopAndVerify(ctx)
+		Expect(load.failureCounts()).To(BeEmpty(), "records that producers gave up on")
 	}, SpecTimeout(10*time.Minute))
 })

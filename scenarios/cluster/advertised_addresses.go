@@ -12,13 +12,13 @@ import (
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	It("hides the engine's address from clients, and lets only brokers reach the engine", func(ctx SpecContext) {
-		s := three(ctx, longSession())
-		l := begin(ctx, s)
+		s := newCluster(ctx, longSession())
+		load := startWorkload(ctx, s)
 		By("collecting the advertised addresses from every broker and listener")
 		names := map[string]bool{}
 		for _, b := range s.All() {
 			for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
-				for _, host := range b.Told(ctx, office, listener, "alice", topic, franzGo.group()) {
+				for _, host := range b.Told(ctx, clientNet, listener, "alice", topic, franzGo.group()) {
 					names[host] = true
 				}
 			}
@@ -28,15 +28,15 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			Expect(host).To(HavePrefix("broker"))
 		}
 		By("connecting to the engine from a client subnet")
-		var trying sync.WaitGroup
-		for _, port := range s.Part("engine").Ports { // each answers nothing until its time is over
-			trying.Go(func() {
+		var dialing sync.WaitGroup
+		for _, port := range s.Part("engine").Ports { // in parallel, because each attempt ends only with a timeout
+			dialing.Go(func() {
 				defer GinkgoRecover()
-				Expect(s.Reach(ctx, office, "engine", port)).NotTo(Succeed(), "a client at port %d of the engine", port)
+				Expect(s.Reach(ctx, clientNet, "engine", port)).NotTo(Succeed(), "a client at port %d of the engine", port)
 			})
 		}
-		trying.Wait()
+		dialing.Wait()
 		By("checking records, metadata and connections")
-		l.finish(ctx)
+		load.stopAndVerify(ctx)
 	}, SpecTimeout(3*time.Minute))
 })

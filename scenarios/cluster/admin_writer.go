@@ -1,0 +1,137 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/acl"
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+const (
+	// adminNamePrefix starts the names of the adminWriter's users, and of the topics in its ACLs.
+	adminNamePrefix = "clerk-"
+	// adminInterval is the time between two of the adminWriter's requests, and adminTimeout is how long it waits for
+	// each response.
+	adminInterval, adminTimeout = 100 * time.Millisecond, 5 * time.Second
+)
+
+// adminWriter creates ACLs and users throughout a spec, on each broker in turn. Every acknowledged change must exist at
+// the end.
+type adminWriter struct {
+	stage   *stage.Stage
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	// The goroutine in run owns these fields until it has exited.
+	rules, users map[string]bool // the names whose creation was acknowledged
+	failures     map[string]int
+}
+
+func startAdminWriter(ctx context.Context, s *stage.Stage) *adminWriter {
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	w := &adminWriter{stage: s, cancel: stop, rules: map[string]bool{}, users: map[string]bool{}, failures: map[string]int{}}
+	w.running.Go(func() { w.run(runCtx) })
+	return w
+}
+
+func (w *adminWriter) run(ctx context.Context) {
+	tick := time.NewTicker(adminInterval)
+	defer tick.Stop()
+	for n := 0; ; n++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		broker := w.stage.All()[n/2%len(w.stage.All())].Of(nil) // each broker gets one ACL and then one user
+		name := adminNamePrefix + strconv.Itoa(n)
+		requestCtx, cancel := context.WithTimeout(ctx, adminTimeout)
+		if n%2 == 0 {
+			code, err := createACL(requestCtx, broker, name, "*")
+			w.recordResult(ctx, w.rules, name, code, err)
+		} else {
+			code, err := upsertUser(requestCtx, broker, name, []byte("salt of "+name))
+			w.recordResult(ctx, w.users, name, code, err)
+		}
+		cancel()
+	}
+}
+
+// recordResult adds name to acknowledged if the request succeeded. Otherwise it counts the error, unless the writer is
+// stopping.
+func (w *adminWriter) recordResult(ctx context.Context, acknowledged map[string]bool, name string, code int16, err error) {
+	if err == nil {
+		err = errorForCode(code)
+	}
+	switch {
+	case err == nil:
+		acknowledged[name] = true
+	case ctx.Err() == nil:
+		w.failures[err.Error()]++
+	}
+}
+
+// stop stops the writer and waits for its goroutine. It may be called more than once.
+func (w *adminWriter) stop() {
+	w.cancel()
+	w.running.Wait()
+}
+
+// finish stops the writer, and waits until every broker has all acknowledged ACLs and users.
+func (w *adminWriter) finish(ctx context.Context) {
+	GinkgoHelper()
+	w.stop()
+	GinkgoWriter.Printf("ACLs and users not acknowledged: %s\n", formatCounts(w.failures))
+	report.Attach(report.Figure{Name: "ACLs and users acknowledged", Value: float64(len(w.rules) + len(w.users))})
+	Expect(w.rules).NotTo(BeEmpty())
+	Expect(w.users).NotTo(BeEmpty())
+	for _, b := range w.stage.All() {
+		Eventually(func() []string { return missing(w.rules, describeACLTopics(ctx, b)) }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeEmpty(), "acknowledged ACLs that %s does not have", b.Name())
+		Eventually(func() []string { return missing(w.users, describeUsers(ctx, b)) }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeEmpty(), "acknowledged users that %s does not have", b.Name())
+	}
+}
+
+// missing returns the keys of want that are not in got, sorted.
+func missing(want, got map[string]bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return got[name] })
+}
+
+// describeACLTopics returns the topics for which a broker has an ACL of aclPrincipal.
+func describeACLTopics(ctx context.Context, b *stage.Stage) map[string]bool {
+	GinkgoHelper()
+	filter := acl.AnyFilter()
+	filter.Type, filter.Principal = acl.Topic, new(aclPrincipal)
+	found, err := admin.ACLs(b.Of(nil)).Describe(ctx, filter)
+	Expect(err).NotTo(HaveOccurred())
+	names := map[string]bool{}
+	for _, binding := range found {
+		names[binding.Name] = true
+	}
+	return names
+}
+
+// describeUsers returns the users for which a broker has SCRAM credentials.
+func describeUsers(ctx context.Context, b *stage.Stage) map[string]bool {
+	GinkgoHelper()
+	resp, ok := b.Ask(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()).(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	Expect(ok).To(BeTrue())
+	Expect(errorForCode(resp.ErrorCode)).To(Succeed())
+	names := map[string]bool{}
+	for i := range resp.Results {
+		names[resp.Results[i].User] = true
+	}
+	return names
+}

@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// The other specs use whichever libraries are installed. These specs are skipped, with the reason, if their library is
+// missing.
+var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
+	names := map[library]string{java: "apache-kafka-java", librdkafka: "confluent-kafka-python"}
+	for _, lib := range []library{java, librdkafka} {
+		It("serves "+string(lib)+" clients and lists them with their software name", Label(stage.Long), func(ctx SpecContext) {
+			if _, err := lib.command(ctx); err != nil {
+				stage.Without(string(lib), err)
+			}
+			s := newCluster(ctx, longSession())
+			load := startWorkloadWith(ctx, s, lib)
+			Eventually(func() map[string]string {
+				principals := map[string]string{}
+				for _, b := range s.All() {
+					for _, c := range b.Connections(ctx) {
+						principals[c.Principal] = c.SoftwareName
+					}
+				}
+				return principals
+			}).WithContext(ctx).WithTimeout(timeout).Should(Equal(map[string]string{"User:alice": names[lib], "User:bob": names[lib]}), "client software per principal")
+			load.stopAndVerify(ctx)
+		}, SpecTimeout(3*time.Minute))
+	}
+})

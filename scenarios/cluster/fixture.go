@@ -1,0 +1,49 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// newCluster starts three brokers with an authorizer and a short session timeout, so that they notice a failed broker
+// quickly. It allows alice to produce and bob to consume.
+func newCluster(ctx SpecContext, options ...stage.Option) *stage.Stage {
+	GinkgoHelper()
+	s := stage.New(ctx, append([]stage.Option{
+		stage.Brokers(3), stage.Subnet(clientNet), stage.Authorizer(),
+		stage.Broker("broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"),
+	}, options...)...)
+	rules := []string{"allow alice WRITE Topic:" + topic, "allow alice DESCRIBE Topic:" + topic, "allow bob READ Topic:" + topic, "allow bob READ Group:" + groupPrefix + "*"}
+	s.Grant(ctx, rules...)
+	for _, rule := range rules {
+		expectACLOnAllBrokers(ctx, s, rule)
+	}
+	return s
+}
+
+// longSession is an option for specs in which no node stops. With the session timeout of [newCluster], a heartbeat must
+// succeed within one second. On a slow machine, brokers miss that, fence themselves and close new connections.
+func longSession() stage.Option { return stage.Broker("broker.session.timeout.ms=30000") }
+
+// expectACLOnAllBrokers waits until every broker has the ACL.
+func expectACLOnAllBrokers(ctx context.Context, s *stage.Stage, rule string) {
+	GinkgoHelper()
+	for _, b := range s.All() {
+		Eventually(func() bool { return b.HasRule(ctx, rule) }).WithContext(ctx).WithTimeout(timeout).WithPolling(10*time.Millisecond).
+			Should(BeTrue(), "%s must have the ACL %q", b.Name(), rule)
+	}
+}
+
+// createMarkerACL creates and returns an ACL for a topic with the given name. Specs use it to check that a metadata
+// change made at this point reaches every broker.
+func createMarkerACL(ctx context.Context, s *stage.Stage, name string) string {
+	GinkgoHelper()
+	rule := "allow carol READ Topic:" + name
+	s.Grant(ctx, rule)
+	return rule
+}

@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// franzClients is three franz-go producers and two consumers, which run in this process.
+type franzClients struct {
+	journal       *journal
+	producers     []*kgo.Client
+	consumers     []*kgo.Client
+	producing     sync.WaitGroup
+	consuming     sync.WaitGroup
+	stopProducing context.CancelFunc
+	stopConsuming context.CancelFunc
+}
+
+// startFranzClients starts producers on the SASL_SSL, SSL and SASL_PLAINTEXT listeners, and two consumers in one group.
+func startFranzClients(ctx context.Context, s *stage.Stage, j *journal) *franzClients {
+	GinkgoHelper()
+	f := &franzClients{journal: j}
+	produceCtx, stopProducing := context.WithCancel(context.WithoutCancel(ctx))
+	consumeCtx, stopConsuming := context.WithCancel(context.WithoutCancel(ctx))
+	f.stopProducing, f.stopConsuming = stopProducing, stopConsuming
+	for i, listener := range []string{"SASL_SSL", "SSL", "SASL_PLAINTEXT"} {
+		p := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 10+i), listener, "alice", append(failoverOptions(),
+			kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(10_000),
+			// to decompress, the Java consumer would extract a native library and leave it in /tmp
+			kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+		f.producers = append(f.producers, p)
+		f.producing.Go(func() { f.produce(produceCtx, p, i) })
+	}
+	for i, listener := range []string{"SSL", "SASL_SSL"} {
+		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 20+i), listener, "bob", append(failoverOptions(),
+			kgo.ConsumeTopics(topic), kgo.ConsumerGroup(franzGo.group()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second))...)
+		f.consumers = append(f.consumers, c)
+		f.consuming.Go(func() { f.consume(consumeCtx, c) })
+	}
+	return f
+}
+
+// failoverOptions returns options that make a franz-go client retry quickly when brokers stop and restart, and log to
+// GinkgoWriter.
+func failoverOptions() []kgo.Opt {
+	const backoff = 250 * time.Millisecond
+	return []kgo.Opt{
+		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.RetryTimeout(timeout), kgo.MetadataMinAge(backoff), kgo.DialTimeout(2 * time.Second),
+		kgo.WithLogger(kgo.BasicLogger(GinkgoWriter, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })),
+	}
+}
+
+// produce sends records to the partitions in turn until ctx ends, and then waits for the records in flight.
+func (f *franzClients) produce(ctx context.Context, producer *kgo.Client, producerID int) {
+	tick := time.NewTicker(produceInterval)
+	defer tick.Stop()
+	var inFlight sync.WaitGroup
+	for n := 0; ; n++ {
+		select {
+		case <-ctx.Done():
+			inFlight.Wait()
+			return
+		case <-tick.C:
+		}
+		value := strconv.Itoa(producerID) + "-" + strconv.Itoa(n)
+		inFlight.Add(1)
+		producer.TryProduce(context.WithoutCancel(ctx), &kgo.Record{Partition: int32(n % partitions), Value: []byte(value)}, func(r *kgo.Record, err error) {
+			defer inFlight.Done()
+			if l := (stream{franzGo, r.Partition}); err != nil {
+				f.journal.recordFailure(l, err.Error())
+			} else {
+				f.journal.recordAck(l, value, r.Offset)
+			}
+		})
+	}
+}
+
+// consume adds each consumed record to the journal until ctx ends.
+func (f *franzClients) consume(ctx context.Context, c *kgo.Client) {
+	for ctx.Err() == nil {
+		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { f.journal.recordConsumed(franzGo, string(r.Value)) })
+	}
+}
+
+// flush stops producing, and waits until each record has been acknowledged or has failed.
+func (f *franzClients) flush(ctx context.Context) error {
+	f.stopProducing()
+	for _, p := range f.producers {
+		if err := p.Flush(ctx); err != nil {
+			return fmt.Errorf("wait for acknowledgements: %w", err)
+		}
+	}
+	return nil
+}
+
+// stop closes the clients. Records that are still unacknowledged fail.
+func (f *franzClients) stop(context.Context) {
+	f.stopProducing()
+	for _, p := range f.producers {
+		p.Close()
+	}
+	f.producing.Wait()
+	f.stopConsuming()
+	f.consuming.Wait()
+	for _, c := range f.consumers {
+		c.Close()
+	}
+}

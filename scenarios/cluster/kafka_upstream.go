@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Long), stage.Needs(stage.Faces), func() {
+	It("loses and duplicates no record when a Kafka broker is killed, and then a proxy broker", func(ctx SpecContext) {
+		// longer than Kafka takes to elect a leader
+		s := newCluster(ctx, stage.BeforeKafka(), stage.Broker("broker.session.timeout.ms=30000"))
+		load := startWorkload(ctx, s)
+		earlierRule := createMarkerACL(ctx, s.Broker(1), "before-the-kill")
+		node := s.Part("kafka2")
+		Expect(node.Kill(ctx)).To(Succeed())
+		start := time.Now()
+		load.expectProgress(ctx) // the killed broker's partitions get new leaders, each with a proxy broker in front
+		report.Attach(report.Figure{Name: "time until all partitions accept records after the kill", Value: time.Since(start).Seconds(), Unit: "s"})
+		expectACLOnAllBrokers(ctx, s, earlierRule)
+		Expect(node.Start(ctx)).To(Succeed())
+		load.expectProgress(ctx)
+
+		Expect(s.Broker(3).Node().Kill(ctx)).To(Succeed())
+		laterRule := createMarkerACL(ctx, s.Broker(1), "while-broker3-was-away")
+		Expect(s.Broker(3).Node().Start(ctx)).To(Succeed())
+		expectACLOnAllBrokers(ctx, s, laterRule)
+		load.stopAndVerify(ctx)
+	}, SpecTimeout(10*time.Minute))
+})

@@ -1,0 +1,188 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"embed"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/netlab/kafkahome"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// library names a Kafka client library.
+type library string
+
+// The libraries that a workload can use.
+const (
+	franzGo    library = "franz-go"
+	java       library = "Java"
+	librdkafka library = "librdkafka"
+)
+
+// allLibraries returns the libraries, with the slowest to start first.
+func allLibraries() []library { return []library{java, librdkafka, franzGo} }
+
+// group returns the name of the library's consumer group.
+func (lib library) group() string { return groupPrefix + strings.ToLower(string(lib)) }
+
+// programs holds the sources of the clients that run as separate processes. Load.java documents their output.
+//
+//go:embed programs
+var programs embed.FS
+
+func programSource(name string) []byte {
+	text, err := programs.ReadFile("programs/" + name)
+	if err != nil {
+		panic(err) // the file is embedded, so this is a programming error
+	}
+	return text
+}
+
+// command returns the command line of the library's client program, without the program's arguments. It returns an
+// error if the program cannot run on this machine, and nil for franz-go, which runs in this process.
+func (lib library) command(ctx context.Context) ([]string, error) {
+	switch lib {
+	case java:
+		return javaProgram(ctx)
+	case librdkafka:
+		return pythonProgram(ctx)
+	case franzGo:
+	}
+	return nil, nil
+}
+
+// smallJVMOptions returns options that make a JVM start quickly and use little memory.
+func smallJVMOptions() []string {
+	return []string{"-Xmx128m", "-Xss512k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData"}
+}
+
+// javaProgram returns the command line for Load.java, compiled against the client library of an Apache Kafka release.
+// The build is cached, together with a class data sharing archive, because most specs start the program and should not
+// wait for it.
+func javaProgram(ctx context.Context) ([]string, error) {
+	home, err := kafkahome.Find(stage.EngineVersion)
+	if err != nil {
+		return nil, err
+	}
+	for _, tool := range []string{"java", "javac", "jar"} {
+		if _, err = exec.LookPath(jdkTool(tool)); err != nil {
+			return nil, fmt.Errorf("compile the Java client: %w (install JDK 17 or later, such as Debian's openjdk-17-jdk-headless)", err)
+		}
+	}
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
+	}
+	b := javaBuild{
+		clientsJar: filepath.Join(home.Folder, "libs", "kafka-clients-"+home.Version+".jar"),
+		dir:        filepath.Join(cache, "brokerlab-load", fmt.Sprintf("%s-%x", home.Version, sha256.Sum256(append([]byte(home.Folder), programSource("Load.java")...)))),
+	}
+	if b.loggingJars, err = filepath.Glob(filepath.Join(home.Folder, "libs", "slf4j-api-*.jar")); err != nil {
+		return nil, err
+	}
+	if _, err = os.Stat(b.archive()); err != nil {
+		err = b.compile(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.command("-XX:SharedArchiveFile=" + b.archive()), nil
+}
+
+// javaBuild holds the output directory and the dependencies of a build of Load.java.
+type javaBuild struct {
+	dir, clientsJar string
+	loggingJars     []string
+}
+
+func (b javaBuild) archive() string { return filepath.Join(b.dir, "load.jsa") }
+func (b javaBuild) jar() string     { return filepath.Join(b.dir, "load.jar") }
+
+// command returns the program's command line with extra JVM options, without the program's arguments.
+func (b javaBuild) command(options ...string) []string {
+	path := strings.Join(append([]string{b.jar(), b.clientsJar}, b.loggingJars...), ":")
+	args := append([]string{jdkTool("java")}, smallJVMOptions()...)
+	return append(append(args, options...), "-cp", path, "Load")
+}
+
+// compile builds the program's jar, and runs it once without a broker to create the class archive.
+func (b javaBuild) compile(ctx context.Context) error {
+	const noBroker = "127.0.0.1:1"
+	sourceFile, classes, emptyConfig := filepath.Join(b.dir, "Load.java"), filepath.Join(b.dir, "classes"), filepath.Join(b.dir, "none.properties")
+	// also removes builds of other versions
+	if err := errors.Join(os.RemoveAll(filepath.Dir(b.dir)), os.MkdirAll(classes, 0o700)); err != nil {
+		return err
+	}
+	if err := errors.Join(os.WriteFile(sourceFile, programSource("Load.java"), 0o600), os.WriteFile(emptyConfig, nil, 0o600)); err != nil {
+		return err
+	}
+	for _, args := range [][]string{
+		{jdkTool("javac"), "-d", classes, "-cp", b.clientsJar, sourceFile},
+		{jdkTool("jar"), "--create", "--file", b.jar(), "-C", classes, "."},
+	} {
+		if err := runCommand(ctx, args); err != nil {
+			return err
+		}
+	}
+	// The program fails because there is no broker. That does not matter as long as it writes the archive.
+	err := runCommand(ctx, append(b.command("-XX:ArchiveClassesAtExit="+b.archive()), emptyConfig, emptyConfig, noBroker, noBroker, topic, "1", "nobody", "5"))
+	if _, statErr := os.Stat(b.archive()); statErr != nil {
+		return errors.Join(statErr, err)
+	}
+	return nil
+}
+
+// jdkTool returns the command for a JDK tool such as javac.
+func jdkTool(name string) string { return kafkahome.Program(name, os.Getenv) }
+
+// pythonProgram returns the command line for load.py. It uses the first of [pythonCandidates] that has confluent-kafka.
+func pythonProgram(ctx context.Context) ([]string, error) {
+	var errs []error
+	for _, python := range pythonCandidates() {
+		err := runCommand(ctx, []string{python, "-c", "import confluent_kafka"})
+		if err == nil {
+			return []string{python, "-c", string(programSource("load.py"))}, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, fmt.Errorf("no Python has confluent-kafka (scripts/clients.sh installs it): %w", errors.Join(errs...))
+}
+
+// pythonCandidates returns the interpreters to try: the one that scripts/clients.sh installs in build/clients/venv, in
+// or above the working directory, and then python3 from PATH.
+func pythonCandidates() []string {
+	all := []string{"python3"}
+	dir, err := os.Getwd()
+	if err != nil {
+		return all
+	}
+	for {
+		python := filepath.Join(dir, "build", "clients", "venv", "bin", "python3")
+		if _, err := os.Stat(python); err == nil {
+			return append([]string{python}, all...)
+		}
+		if dir == filepath.Dir(dir) {
+			return all
+		}
+		dir = filepath.Dir(dir)
+	}
+}
+
+// runCommand runs a command and discards its output. If the command fails, the error includes the last line of output.
+func runCommand(ctx context.Context, args []string) error {
+	var output bytes.Buffer
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // this package chooses the commands
+	cmd.Stdout, cmd.Stderr = &output, &output
+	if err := cmd.Run(); err != nil {
+		lines := strings.Split(strings.TrimSpace(output.String()), "\n")
+		return fmt.Errorf("%s: %w: %s", args[0], err, lines[len(lines)-1])
+	}
+	return nil
+}

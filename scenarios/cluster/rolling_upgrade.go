@@ -1,0 +1,37 @@
+package cluster
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
+	It("survives a rolling upgrade under load, and then accepts CIDR ACLs", func(ctx SpecContext) {
+		const maxVersionKey, level = "supported.metadata.version.max", "4.3-IV0"
+		s := newCluster(ctx, stage.Broker(maxVersionKey+"="+level, "metadata.version="+level))
+		load := startWorkload(ctx, s)
+		cidrRule := "allow carol READ Topic:" + topic + " from 10.1.0.0/24"
+		for _, b := range s.All() {
+			Expect(s.Upgrade(ctx, "4.4-IV1")).NotTo(BeZero(), "the upgrade must fail while %s runs the older version", b.Name())
+			b.Rewrite(maxVersionKey, "")
+			Expect(b.Node().Restart(ctx)).To(Succeed())
+			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+			load.expectProgress(ctx)
+		}
+		Expect(s.Create(ctx, stage.Rule(cidrRule))[0].Text).To(ContainSubstring("CIDR"))
+		Eventually(func() stage.Refusal { return s.Upgrade(ctx, "4.4-IV1") }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		s.Grant(ctx, cidrRule)
+		expectACLOnAllBrokers(ctx, s, cidrRule)
+		for _, b := range s.All() { // restart each broker again, now at the new level
+			Expect(b.Node().Restart(ctx)).To(Succeed())
+			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+			load.expectProgress(ctx)
+		}
+		expectACLOnAllBrokers(ctx, s, cidrRule)
+		load.stopAndVerify(ctx)
+	}, SpecTimeout(5*time.Minute))
+})

@@ -1,0 +1,212 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+const (
+	// clientNet is the subnet of the clients. It contains no brokers.
+	clientNet = "10.1.0.0/24"
+	// The workload produces to and consumes from topic. Each broker leads several of its partitions. A consumer group's
+	// name is groupPrefix followed by its library.
+	topic, partitions, groupPrefix = "orders", 12, "billing-"
+	// produceInterval is the time between two records of one producer.
+	produceInterval = 5 * time.Millisecond
+	// timeout bounds each wait for a state that the cluster must reach on its own. It is generous because the machine
+	// may be busy.
+	timeout = 60 * time.Second
+)
+
+// libraryClients is the clients of one library: idempotent producers with acks=all, and a consumer group that reads the
+// records of all libraries. They record their results in the journal.
+type libraryClients interface {
+	// flush stops producing, and waits until each record has been acknowledged or has failed, or until ctx ends.
+	flush(ctx context.Context) error
+	// stop stops all clients, waiting no longer than ctx allows. It may be called more than once.
+	stop(ctx context.Context)
+}
+
+// workload is the traffic that runs throughout a spec: clients of several libraries, and an administrator that creates
+// ACLs and users.
+type workload struct {
+	*journal
+
+	stage     *stage.Stage
+	libraries []library
+	clients   []libraryClients // in the same order as libraries
+	admin     *adminWriter
+}
+
+// startWorkload creates the topic, starts a workload with every library that is installed, and waits until the records
+// of each are acknowledged.
+func startWorkload(ctx context.Context, s *stage.Stage) *workload {
+	GinkgoHelper()
+	return startWorkloadWith(ctx, s, allLibraries()...)
+}
+
+// startWorkloadWith is like [startWorkload] for the given libraries only.
+func startWorkloadWith(ctx context.Context, s *stage.Stage, libraries ...library) *workload {
+	GinkgoHelper()
+	s.CreateTopic(ctx, topic, partitions)
+	l := &workload{journal: newJournal(), stage: s}
+	table := report.Table{Name: "Client libraries", Columns: []string{"library", "available"}}
+	DeferCleanup(func(ctx SpecContext) { l.stop(ctx) }, NodeTimeout(2*timeout)) //nolint:contextcheck // the spec's context has ended when cleanups run
+	for _, lib := range libraries {
+		args, err := lib.command(ctx)
+		if err != nil {
+			table.Rows = append(table.Rows, []string{string(lib), "no: " + err.Error()})
+			GinkgoWriter.Printf("running without %s clients: %v\n", lib, err)
+			continue
+		}
+		table.Rows = append(table.Rows, []string{string(lib), "yes"})
+		l.libraries = append(l.libraries, lib)
+		if lib == franzGo {
+			l.clients = append(l.clients, startFranzClients(ctx, s, l.journal))
+		} else {
+			l.clients = append(l.clients, startClientProcess(ctx, s, lib, args, l.journal))
+		}
+	}
+	report.Attach(table)
+	l.admin = startAdminWriter(ctx, s)
+	l.expectProgress(ctx)
+	return l
+}
+
+// expectProgress waits until every library has had a new acknowledgement in every partition.
+func (l *workload) expectProgress(ctx context.Context) {
+	GinkgoHelper()
+	since := time.Now()
+	Eventually(func() []stream { return l.stalledStreams(l.libraries, since) }).WithContext(ctx).WithTimeout(timeout).
+		Should(BeEmpty(), func() string {
+			return "partitions without acknowledgements; errors so far: " + formatCounts(l.failureCounts())
+		})
+}
+
+// stop stops the workload without flushing it. It may be called more than once.
+func (l *workload) stop(ctx context.Context) {
+	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if l.admin != nil {
+		l.admin.stop()
+	}
+	var stopping sync.WaitGroup
+	for _, c := range l.clients {
+		stopping.Go(func() { c.stop(timeoutCtx) })
+	}
+	stopping.Wait()
+}
+
+// stopAndVerify stops the workload and checks the outcome. Each acknowledged record must be in the topic exactly once
+// and reach every consumer group. Every broker must have the acknowledged ACLs and users, and the same metadata. After
+// the clients have stopped, neither the brokers nor the kernel may still count one.
+func (l *workload) stopAndVerify(ctx context.Context) {
+	GinkgoHelper()
+	l.expectProgress(ctx)
+	flushCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for i, c := range l.clients {
+		Expect(c.flush(flushCtx)).To(Succeed(), "%s clients", l.libraries[i])
+	}
+	l.expectExactlyOnce(l.readTopic(ctx))
+	for _, lib := range l.libraries {
+		Eventually(func() []string { return l.unconsumed(lib) }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeEmpty(), "acknowledged records that the %s group has not consumed", lib)
+	}
+	l.admin.finish(ctx)
+	expectSameMetadata(ctx, l.stage)
+	l.stop(ctx)
+	expectNoClientsLeft(ctx, l.stage)
+}
+
+// expectExactlyOnce fails the spec if found lacks an acknowledged record or contains any record twice. It adds the
+// journal's figures to the report.
+func (l *workload) expectExactlyOnce(found map[string][]position) {
+	GinkgoHelper()
+	var lost, duplicated []string
+	for value, where := range l.ackedRecords() {
+		if len(found[value]) == 0 {
+			lost = append(lost, fmt.Sprintf("%s %v", value, where))
+		}
+	}
+	for value, where := range found {
+		if len(where) > 1 {
+			duplicated = append(duplicated, fmt.Sprintf("%s %v", value, where))
+		}
+	}
+	count, longest := l.statsByLibrary()
+	for _, lib := range l.libraries {
+		report.Attach(report.Figure{Name: "records acknowledged, " + string(lib), Value: float64(count[lib])})
+		report.Attach(report.Figure{Name: "longest wait for an acknowledgement, " + string(lib), Value: longest[lib].Seconds(), Unit: "s"})
+	}
+	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(l.failureCounts()))})
+	GinkgoWriter.Printf("not acknowledged: %s\n", formatCounts(l.failureCounts()))
+	Expect(lost).To(BeEmpty(), "acknowledged records that are missing")
+	Expect(duplicated).To(BeEmpty(), "duplicate records from idempotent producers")
+}
+
+// readTopic reads the topic from its start to its current end, and returns the positions of each record value.
+func (l *workload) readTopic(ctx context.Context) map[string][]position {
+	GinkgoHelper()
+	ends := map[int32]int64{}
+	for p := range int32(partitions) {
+		var end int64
+		// retry, because a broker that was partitioned may still have a dead pooled connection to the engine
+		Eventually(func() (err error) {
+			end, err = l.stage.EndOffset(ctx, topic, p)
+			return err
+		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+		if end > 0 {
+			ends[p] = end
+		}
+	}
+	consumer := l.stage.Client(clientNet, "10.1.0.30", "SASL_PLAINTEXT", "bob", append(failoverOptions(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	defer consumer.Close()
+	found := map[string][]position{}
+	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for len(ends) > 0 {
+		fetches := consumer.PollFetches(timeoutCtx)
+		Expect(timeoutCtx.Err()).NotTo(HaveOccurred(), "read %s to its end: %v are left", topic, ends)
+		fetches.EachRecord(func(r *kgo.Record) {
+			found[string(r.Value)] = append(found[string(r.Value)], position{stream{partition: r.Partition}, r.Offset})
+		})
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			for _, r := range p.Records {
+				if r.Offset >= ends[p.Partition]-1 {
+					delete(ends, p.Partition)
+				}
+			}
+		})
+	}
+	return found
+}
+
+func sum[K comparable, N int | int64](counts map[K]N) N {
+	n := N(0)
+	for _, c := range counts {
+		n += c
+	}
+	return n
+}
+
+// formatCounts formats counts as a sorted list, such as "a ×2, b ×1".
+func formatCounts(counts map[string]int) string {
+	var all []string
+	for text, n := range counts {
+		all = append(all, fmt.Sprintf("%s ×%d", text, n))
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", ")
+}
