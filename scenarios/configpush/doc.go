@@ -1,8 +1,10 @@
-// Package configpush is the suite that holds the broker to KIP-1324: clients tell once what they are configured with, over each
-// of the four protocols, and nobody else notices.
+// Package configpush is the suite that checks the broker against KIP-1324: a client pushes its configuration once, over
+// any of the four security protocols, and other clients are not affected.
 //
-// Clients are fleets, which push whatever they are told to, and franz-go's with package push. What a spec believes is what its own
-// connections saw, what the broker keeps (DescribeClientConfigs) and what it counted. Each file is one promise; importing the
-// package registers its specs, and `brokerlab run configpush` and `go test` run them. Policies that fail, panic or sleep are the policy
-// fault, which is there for that.
+// The clients are fleets, which can push arbitrary content, and franz-go clients with the hook from package push. Specs
+// check the traffic on their own connections, the configurations that the broker stored (DescribeClientConfigs), and
+// the broker's metrics. They use the "fault" policy to make a policy fail, panic or sleep.
+//
+// Each file of specs covers one behaviour. Importing the package registers its specs; `brokerlab run configpush` and
+// `go test` run them.
 package configpush

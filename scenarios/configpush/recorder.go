@@ -7,75 +7,77 @@ import (
 	"sync"
 )
 
-// event is a request that a client wrote, or the answer that it read.
+// event is a request that a client wrote, or a response that it read.
 type event struct {
 	connection int
 	key        int16
-	answer     bool
+	isResponse bool
 }
 
-// recorder writes down what a client says and hears, over all of its connections. Safe for concurrent use.
+// recorder records a client's requests and responses on all of its connections. It is safe for concurrent use.
 type recorder struct {
-	mu     sync.Mutex
-	count  int
-	events []event
+	mu          sync.Mutex
+	connections int
+	events      []event
 }
 
-// record is conn, written down.
-func (r *recorder) record(conn net.Conn) net.Conn {
+// wrap returns a connection that records the traffic of conn.
+func (r *recorder) wrap(conn net.Conn) net.Conn {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.count++
-	return &recorded{Conn: conn, recorder: r, number: r.count - 1, asked: map[int32]int16{}}
+	r.connections++
+	return &recordedConn{Conn: conn, recorder: r, number: r.connections - 1, requestKeys: map[int32]int16{}}
 }
 
-// recorded is one connection. Its frames are put together again in each direction.
-type recorded struct {
+// recordedConn is a connection that reassembles the Kafka frames in each direction and adds an event for each to its
+// recorder.
+type recordedConn struct {
 	net.Conn
 
-	recorder   *recorder
-	number     int
-	asked      map[int32]int16 // keys of requests by correlation id
-	out, heard []byte
+	recorder    *recorder
+	number      int
+	requestKeys map[int32]int16 // API keys by correlation ID
+	// written and read buffer the incomplete frame of each direction.
+	written, read []byte
 }
 
-func (c *recorded) Write(b []byte) (int, error) {
+func (c *recordedConn) Write(b []byte) (int, error) {
 	c.recorder.mu.Lock()
-	c.out = append(c.out, b...)
-	for len(c.out) >= 12 && len(c.out) >= 4+int(binary.BigEndian.Uint32(c.out)) {
-		key := int16(binary.BigEndian.Uint16(c.out[4:]))
-		c.asked[int32(binary.BigEndian.Uint32(c.out[8:]))] = key
+	c.written = append(c.written, b...)
+	for len(c.written) >= 12 && len(c.written) >= 4+int(binary.BigEndian.Uint32(c.written)) {
+		key := int16(binary.BigEndian.Uint16(c.written[4:]))
+		c.requestKeys[int32(binary.BigEndian.Uint32(c.written[8:]))] = key
 		c.recorder.events = append(c.recorder.events, event{c.number, key, false})
-		c.out = c.out[4+int(binary.BigEndian.Uint32(c.out)):]
+		c.written = c.written[4+int(binary.BigEndian.Uint32(c.written)):]
 	}
 	c.recorder.mu.Unlock()
 	return c.Conn.Write(b)
 }
 
-func (c *recorded) Read(b []byte) (int, error) {
+func (c *recordedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.recorder.mu.Lock()
 	defer c.recorder.mu.Unlock()
-	c.heard = append(c.heard, b[:n]...)
-	for len(c.heard) >= 8 && len(c.heard) >= 4+int(binary.BigEndian.Uint32(c.heard)) {
-		key := c.asked[int32(binary.BigEndian.Uint32(c.heard[4:]))]
+	c.read = append(c.read, b[:n]...)
+	for len(c.read) >= 8 && len(c.read) >= 4+int(binary.BigEndian.Uint32(c.read)) {
+		key := c.requestKeys[int32(binary.BigEndian.Uint32(c.read[4:]))]
 		c.recorder.events = append(c.recorder.events, event{c.number, key, true})
-		c.heard = c.heard[4+int(binary.BigEndian.Uint32(c.heard)):]
+		c.read = c.read[4+int(binary.BigEndian.Uint32(c.read)):]
 	}
 	return n, err
 }
 
-func (r *recorder) all() []event {
+func (r *recorder) allEvents() []event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.events)
 }
 
-// pushes is how many times a client has pushed.
+// pushes returns how many PushConfig requests the client has sent.
 func (r *recorder) pushes() int {
 	n := 0
-	for _, e := range r.all() {
-		if e.key == keyPush && !e.answer {
+	for _, e := range r.allEvents() {
+		if e.key == keyPushConfig && !e.isResponse {
 			n++
 		}
 	}

@@ -13,28 +13,28 @@ import (
 
 var _ = Describe("A push before authentication", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("closes the connection, before and after SaslHandshake, and never reaches the policy", func(ctx SpecContext) {
-		s := newGround(ctx, store)
+		s := newFixture(ctx, storePolicy)
 		for _, listener := range []string{"SASL_PLAINTEXT", "SASL_SSL"} {
 			By(listener)
-			g := one(s, listener, "alice")
+			g := pushingClient(s, listener, "alice")
 			g.Behaviour = fleet.HalfSASL
-			f := in(ctx, s, g)
-			Expect(repush(ctx, f, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(kerr.IllegalSaslState.Code), "the error that Kafka returns before it closes")
-			Eventually(func() fleet.Outcome { return f.Records()[0].Outcome }).WithContext(ctx).WithTimeout(patience).
+			client := connect(ctx, s, g)
+			Expect(sendPush(ctx, client, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(kerr.IllegalSaslState.Code), "the error that Kafka returns before it closes")
+			Eventually(func() fleet.Outcome { return client.Records()[0].Outcome }).WithContext(ctx).WithTimeout(timeout).
 				Should(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
 
-			// As the first thing that is said: a client that takes the listener for one without SASL.
-			g = one(s, listener, "alice", fleet.Config{Key: "acks", Value: "1"})
+			// Push without any SaslHandshake, like a client that is not configured for SASL.
+			g = pushingClient(s, listener, "alice", fleet.Config{Key: "acks", Value: "1"})
 			if g.Protocol.TLS() {
 				g.Protocol = fleet.SSL
 			} else {
 				g.Protocol = fleet.Plaintext
 			}
-			f = s.Fleet(ctx, g)
-			Expect(f.Records()[0].Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
-			Expect(f.Records()[0].Phase).To(Equal(fleet.Pushing))
+			client = s.Fleet(ctx, g)
+			Expect(client.Records()[0].Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
+			Expect(client.Records()[0].Phase).To(Equal(fleet.Pushing))
 		}
-		Expect(kept(ctx, s)).To(BeEmpty())
-		Expect(counted(ctx, s, "accepted")).To(BeZero())
+		Expect(storedConfigs(ctx, s)).To(BeEmpty())
+		Expect(pushCount(ctx, s, "accepted")).To(BeZero())
 	}, SpecTimeout(time.Minute))
 })

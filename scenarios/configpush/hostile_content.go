@@ -17,7 +17,7 @@ import (
 
 var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("is stored, and escaped when it is shown", func(ctx SpecContext) {
-		s := newGround(ctx, store)
+		s := newFixture(ctx, storePolicy)
 		hostile := []fleet.Config{
 			{Key: "\x1b[2J\x1b]0;owned\x07", Value: "\x00\r\n\t"},
 			{Key: "bidi", Value: "\u202egnp.exe\u2066"},
@@ -29,11 +29,11 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 			{Key: "harmless", Value: "password=hunter2"},
 			{Key: "ssl.key.password", Value: "hunter2", Type: 9},
 		}
-		g := one(s, "SASL_SSL", "alice", hostile...)
+		g := pushingClient(s, "SASL_SSL", "alice", hostile...)
 		g.ClientID = "\x1b[31m\u202ered"
-		f := in(ctx, s, g)
-		Expect(f.Records()[0].Push).To(BeZero())
-		rows := kept(ctx, s)
+		client := connect(ctx, s, g)
+		Expect(client.Records()[0].Push).To(BeZero())
+		rows := storedConfigs(ctx, s)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].ClientID).To(Equal(`\x1b[31m\u202ered`))
 		entries := rows[0].Configurations[0].Entries
@@ -55,20 +55,20 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 	}, SpecTimeout(time.Minute))
 
 	It("with 100,000 keys is refused by default, and stored whole if the limit allows it", func(ctx SpecContext) {
-		s := newGround(ctx, store)
-		many := make([]fleet.Config, stage100k())
+		s := newFixture(ctx, storePolicy)
+		many := make([]fleet.Config, hugePushKeys())
 		for i := range many {
 			many[i] = fleet.Config{Key: fmt.Sprintf("key.number.%d.of.many", i), Value: "й"}
 		}
 		begin := time.Now()
-		f := in(ctx, s, one(s, "SASL_PLAINTEXT", "alice", many...))
-		Expect(f.Records()[0].Push).To(Equal(tooLarge))
+		client := connect(ctx, s, pushingClient(s, "SASL_PLAINTEXT", "alice", many...))
+		Expect(client.Records()[0].Push).To(Equal(tooLarge))
 		report.Attach(report.Figure{Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms"})
 		s.Set(ctx, "client.config.max.bytes=100000000")
 		begin = time.Now()
-		Expect(repush(ctx, f, many...).ErrorCode).To(BeZero())
+		Expect(sendPush(ctx, client, many...).ErrorCode).To(BeZero())
 		report.Attach(report.Figure{Name: "time to store them", Value: milliseconds(time.Since(begin)), Unit: "ms"})
-		rows := kept(ctx, s)
+		rows := storedConfigs(ctx, s)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(many)))
 		Expect(s.Ping(ctx)).To(Succeed())

@@ -1,0 +1,194 @@
+package configpush
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// foreverMillis is a duration in milliseconds that is longer than any spec.
+const foreverMillis = "3600000"
+
+// faultTrigger returns a config that makes the policy of [newFaultFixture] "panic", "fail" or "sleep". The policy
+// accepts other values.
+func faultTrigger(fault string) fleet.Config {
+	return fleet.Config{Key: "fate", Value: fault, Type: protocol.ConfigTypeString}
+}
+
+// newFaultFixture starts a broker with the "fault" policy, which clients control with [faultTrigger].
+func newFaultFixture(ctx SpecContext, properties ...string) *stage.Stage {
+	GinkgoHelper()
+	return newFixture(ctx, append([]string{
+		policyProperty + "fault", "client.config.fault.panic=fate=panic", "client.config.fault.fail=fate=fail", "client.config.fault.sleep=fate=sleep",
+	}, properties...)...)
+}
+
+var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
+	It("with a panic or an error affects only the client that pushed, over each protocol", func(ctx SpecContext) {
+		s := newFaultFixture(ctx)
+		others, failures := connectBystanders(ctx, s)
+		startTime := s.Metrics(ctx)["process_start_time_seconds"]
+		for _, login := range logins() {
+			By(login.listener)
+			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, faultTrigger("panic")), pushingClient(s, login.listener, login.user, faultTrigger("fail")), pushingClient(s, login.listener, login.user, faultTrigger("none")))
+			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
+				Expect(clients.Records()[i].Push).To(Equal(want))
+			}
+			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("panic")).ErrorMessage)).To(Equal("The client config policy failed."))
+			Expect(sendPush(ctx, clients, faultTrigger("none")).ErrorCode).To(BeZero(), "the connection stays open")
+			stage.AllUp(clients)
+		}
+		n := len(logins())
+		Expect(pushCount(ctx, s, "policy_panic")).To(Equal(2 * n))
+		Expect(pushCount(ctx, s, "policy_error")).To(Equal(n))
+		Expect(pushCount(ctx, s, "accepted")).To(Equal(2 * n))
+		Expect(s.Metrics(ctx)["process_start_time_seconds"]).To(Equal(startTime), "it is the same process")
+		Expect(s.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")))
+		stage.AllUp(others)
+		Expect(failures()).To(BeZero())
+	}, SpecTimeout(2*time.Minute))
+
+	It("by being slow makes the push time out, and works again afterwards, over each protocol", func(ctx SpecContext) {
+		s := newFaultFixture(ctx, "client.config.policy.timeout.ms=400", "client.config.fault.sleep.ms=900")
+		others, failures := connectBystanders(ctx, s)
+		for _, login := range logins() {
+			By(login.listener)
+			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, faultTrigger("sleep")))
+			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
+			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("sleep")).ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
+			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		}
+		Expect(pushCount(ctx, s, "timeout")).To(BeNumerically(">=", 2*len(logins())))
+		Expect(pushCount(ctx, s, "policy_error")).To(BeZero())
+		stage.AllUp(others)
+		Expect(failures()).To(BeZero())
+	}, SpecTimeout(2*time.Minute))
+
+	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
+		const perProtocol = 5 // 20 clients in total, more than the four pushes that the policy handles at once
+		s := newFaultFixture(ctx, "max.connections=40", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
+		others, failures := connectBystanders(ctx, s)
+		groups := make([]fleet.Group, 0, len(logins()))
+		for _, login := range logins() {
+			groups = append(groups, s.Group(clientNet, login.listener, login.user, perProtocol))
+		}
+		sleepers := connect(ctx, s, groups...)
+		count := len(sleepers.Records())
+		// also opens an admin connection that stays, before the baselines below are taken
+		Expect(s.Connections(ctx)).To(HaveLen(count + len(others.Records())))
+		before := s.Metrics(ctx)
+		descriptors := s.BrokerFiles(ctx)
+		results := make(chan error, count)
+		for i := range count {
+			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
+		}
+		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeEquivalentTo(count-4), "four sleep, and the others wait")
+
+		// The broker still serves clients that do not push.
+		for _, login := range logins() {
+			c := newRecordedClient(s, login.listener, login.user, &recorder{})
+			Expect(c.Ping(ctx)).To(Succeed())
+			c.Close()
+		}
+		served := others.Stats().Requests
+		Eventually(func() int64 { return others.Stats().Requests }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", served+100))
+		Expect(results).NotTo(Receive(), "clients that push are waiting")
+
+		By("closing the waiting clients with FIN and RST")
+		evenID := func(r fleet.Record) bool { return r.ID%2 == 0 }
+		_, err := sleepers.CloseWhere(evenID, fleet.FIN)
+		Expect(err).NotTo(HaveOccurred())
+		_, err = sleepers.CloseWhere(nil, fleet.RST)
+		Expect(err).NotTo(HaveOccurred())
+		Expect(sleepers.UpCount()).To(BeZero())
+		for range count {
+			Eventually(results).WithContext(ctx).WithTimeout(timeout).Should(Receive(HaveOccurred()))
+		}
+		Eventually(func() int {
+			return len(s.Connections(ctx))
+		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())), "none of them is listed")
+		Eventually(s.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(func() int { return s.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<", descriptors-count/2), "their file descriptors are closed; other clients' may vary")
+		Eventually(func() float64 { return s.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "fewer goroutines than one per client; some workers start on first use")
+		Expect(s.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-4))
+		for range 2 { // the slots are free again; otherwise 20 more clients would exceed max.connections
+			clients := connect(ctx, s, groups...)
+			_, err = clients.CloseWhere(nil, fleet.FIN)
+			Expect(err).NotTo(HaveOccurred())
+			Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())))
+		}
+		stage.AllUp(others)
+		Expect(failures()).To(BeZero())
+	}, SpecTimeout(3*time.Minute))
+
+	It("by hanging makes pushes fail once its queue is full, over each protocol", func(ctx SpecContext) {
+		const queued = 4
+		// 15 MB: four such pushes fit in the queue, and a fifth would exceed its 64 MiB
+		big := make([]fleet.Config, 500)
+		for i := range big {
+			// a Kafka string has at most 32,767 bytes
+			big[i] = fleet.Config{Key: strconv.Itoa(i), Value: strings.Repeat("v", 30_000)}
+		}
+		s := newFaultFixture(ctx, "client.config.max.bytes=20000000", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
+		others, failures := connectBystanders(ctx, s)
+		sleepers := connect(ctx, s, s.Group(clientNet, "PLAINTEXT", stage.Nobody, 4+queued))
+		results := make(chan error, 4+queued)
+		for i := range 4 { // the policy handles four pushes at once
+			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
+		}
+		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeEquivalentTo(4 * len("fatesleep")))
+		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		for i := range queued {
+			pushInBackground(ctx, sleepers, 4+i, results, big...)
+			Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
+		}
+		for _, login := range logins() {
+			By(login.listener)
+			clients := connect(ctx, s, s.Group(clientNet, login.listener, login.user, 1))
+			resp := sendPush(ctx, clients, big...)
+			Expect(resp.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy is overloaded."))
+			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue(), "the connection stays open")
+		}
+		Expect(pushCount(ctx, s, "overload")).To(Equal(len(logins())))
+		Expect(results).NotTo(Receive(), "earlier pushes are still waiting")
+		stage.AllUp(others)
+		Expect(failures()).To(BeZero())
+		Expect(sleepers.Close()).To(Succeed())
+	}, SpecTimeout(3*time.Minute))
+})
+
+// connectBystanders connects clients that keep sending Metadata, over each protocol and from another subnet. failures
+// returns how many of their requests have failed.
+func connectBystanders(ctx context.Context, s *stage.Stage) (others *fleet.Fleet, failures func() int64) {
+	GinkgoHelper()
+	groups := make([]fleet.Group, 0, len(logins()))
+	for _, login := range logins() {
+		g := s.Group(otherNet, login.listener, login.user, 2)
+		g.Behaviour, g.Every = fleet.Metadata, 50*time.Millisecond
+		groups = append(groups, g)
+	}
+	others = connect(ctx, s, groups...)
+	return others, func() int64 { return others.Stats().Failures }
+}
+
+// pushInBackground sends a push from the client with this ID without waiting. When the call ends, it sends the call's
+// error, or nil, to results.
+func pushInBackground(ctx context.Context, clients *fleet.Fleet, id int, results chan<- error, configs ...fleet.Config) {
+	go func() {
+		_, err := clients.Call(ctx, id, fleet.PushRequest(configs, id))
+		results <- err
+	}()
+}

@@ -1,0 +1,138 @@
+package configpush
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// hugePushKeys returns the number of keys in a huge push: 100,000 times the run's scale.
+func hugePushKeys() int { return stage.Scale(100_000) }
+
+// applicationConfigs returns a typical client configuration. Its client.id and linger.ms contain the client's number,
+// so they differ between the clients of a group.
+func applicationConfigs() []fleet.Config {
+	configs := []fleet.Config{
+		{Key: "client.id", Value: "billing-" + fleet.Number, Type: 2},
+		{Key: "group.id", Value: "billing", Type: 2},
+		{Key: "linger.ms", Value: fleet.Number, Type: 5},
+		{Key: "acks", Value: "all", Type: 2, Default: true},
+	}
+	for i := range 30 {
+		configs = append(configs, fleet.Config{Key: fmt.Sprintf("application.setting.%d", i), Value: "as in the other instances", Type: 2, Default: true})
+	}
+	return configs
+}
+
+var _ = Describe("Thousands of clients that push at once", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
+	It("have their configs stored, while others are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
+		count := stage.Scale(5000)
+		// the report shows the slowest push, for comparison with the default of 5000 ms
+		s := newFixture(ctx, storePolicy, "client.config.policy.timeout.ms=60000")
+		steady := s.Group(otherNet, "SASL_SSL", "alice", 20)
+		steady.Behaviour, steady.Every = fleet.Metadata, 50*time.Millisecond
+		// a separate process, so that the pushing clients do not delay them
+		others := s.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
+		Eventually(others.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+		baseline, err := others.Latencies()
+		Expect(err).NotTo(HaveOccurred())
+
+		groups := make([]fleet.Group, 0, len(logins()))
+		for i, login := range logins() {
+			perListener := count / len(logins())
+			if i == 0 {
+				perListener = count - perListener*(len(logins())-1)
+			}
+			groups = append(groups, s.Group(clientNet, login.listener, login.user, perListener))
+		}
+		clients := connect(ctx, s, groups...)
+		requests, memory := pushRequests(clients), s.Memory(ctx)
+		_, err = others.Latencies() // discards the latencies from the time when the clients connected
+		Expect(err).NotTo(HaveOccurred())
+
+		// All clients are connected. Now they push at the same time.
+		begin := time.Now()
+		codes, latency := pushConcurrently(ctx, clients, requests)
+		took := time.Since(begin)
+		during, err := others.Latencies()
+		Expect(err).NotTo(HaveOccurred())
+		growth := s.Memory(ctx).Resident - memory.Resident
+		rows := storedConfigs(ctx, s)
+		report.Attach(report.Figure{Name: "pushes accepted", Value: float64(codes[0]), Note: fmt.Sprintf("clients; %d configs in each", len(applicationConfigs()))})
+		report.Attach(report.Figure{Name: "configurations stored", Value: float64(len(rows)), Note: "broker"})
+		report.Attach(report.Figure{Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s", Note: "clients"})
+		report.Attach(report.Figure{Name: "pushes per second", Value: float64(count) / took.Seconds()})
+		report.Attach(report.Figure{Name: "growth of the broker's memory", Value: float64(growth) / (1 << 20), Unit: "MiB"})
+		report.Attach(report.Figure{Name: "slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
+		report.Attach(report.NewLatency("config push", latency))
+		Expect(codes).To(Equal(map[int16]int{0: count}), "every push is accepted in time")
+
+		Expect(others.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("Failures", BeZero()))))
+		Expect(during).To(HaveKey(fleet.RequestLatency), "the others were served meanwhile")
+		report.Attach(report.NewLatency("other clients' requests before the pushes", baseline[fleet.RequestLatency]))
+		report.Attach(report.NewLatency("other clients' requests during the pushes", during[fleet.RequestLatency]))
+
+		Expect(pushCount(ctx, s, "accepted")).To(Equal(count))
+		Expect(rows).To(HaveLen(count))
+		instances := map[string]int{}
+		for i := range rows {
+			Expect(rows[i].Configurations).To(HaveLen(1))
+			entries := rows[i].Configurations[0].Entries
+			Expect(entries).To(HaveLen(len(applicationConfigs())))
+			instances[rows[i].ListenerName+" "+entries[0].Value+" "+entries[2].Value]++
+		}
+		Expect(instances).To(HaveLen(count), "each client's configuration is distinct")
+	}, SpecTimeout(3*time.Minute))
+})
+
+// pushRequests builds the push request of each connected client, keyed by its ID in the fleet.
+func pushRequests(clients *fleet.Fleet) map[int]*protocol.PushConfigRequest {
+	requests := map[int]*protocol.PushConfigRequest{}
+	configs, all := applicationConfigs(), clients.Up()
+	for i := range all {
+		requests[all[i].ID] = fleet.PushRequest(configs, all[i].Index)
+	}
+	return requests
+}
+
+// pushConcurrently sends all requests at the same time. It returns the number of responses per error code, and their
+// latencies in microseconds.
+func pushConcurrently(
+	ctx context.Context, clients *fleet.Fleet, requests map[int]*protocol.PushConfigRequest,
+) (codes map[int16]int, latency *hdrhistogram.Histogram) {
+	GinkgoHelper()
+	type result struct {
+		code int16
+		took time.Duration
+		err  error
+	}
+	results := make(chan result, len(requests))
+	for id, req := range requests {
+		go func() {
+			begin := time.Now()
+			resp, err := clients.Call(ctx, id, req)
+			r := result{took: time.Since(begin), err: err}
+			if err == nil {
+				r.code = resp.(*protocol.PushConfigResponse).ErrorCode //nolint:forcetypeassert // the response type matches the request
+			}
+			results <- r
+		}()
+	}
+	codes, latency = map[int16]int{}, fleet.NewHistogram()
+	for range requests {
+		r := <-results
+		Expect(r.err).NotTo(HaveOccurred())
+		codes[r.code]++
+		Expect(latency.RecordValue(r.took.Microseconds())).To(Succeed())
+	}
+	return codes, latency
+}

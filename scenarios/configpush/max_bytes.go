@@ -1,0 +1,49 @@
+package configpush
+
+import (
+	"strings"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
+	It("is exact and counts bytes, not characters, over each protocol and after it is altered", func(ctx SpecContext) {
+		const key = "ключ"
+		s := newFixture(ctx, storePolicy)
+		// configOfSize returns a config whose key and value total size bytes. Most characters take two, three or four
+		// bytes.
+		configOfSize := func(size int) fleet.Config {
+			text := strings.Repeat("й日𝄞", (size-len(key))/9)
+			return fleet.Config{Key: key, Value: text + strings.Repeat("a", size-len(key)-len(text))}
+		}
+		const maxBytes = configpush.DefaultMaxBytes
+		for _, login := range logins() {
+			By(login.listener)
+			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, configOfSize(maxBytes)), pushingClient(s, login.listener, login.user, configOfSize(maxBytes+1)))
+			Expect(clients.Records()[0].Push).To(BeZero())
+			Expect(clients.Records()[1].Push).To(Equal(tooLarge))
+			resp := sendPush(ctx, clients, configOfSize(maxBytes+1))
+			Expect(resp.ErrorCode).To(Equal(tooLarge))
+			Expect(stringOrEmpty(resp.ErrorMessage)).To(And(ContainSubstring("10241"), ContainSubstring("10240")))
+			// A duplicate key counts twice toward the size, with both of its values.
+			resp = sendPush(ctx, clients, configOfSize(maxBytes/2+1), configOfSize(maxBytes/2))
+			Expect(resp.ErrorCode).To(Equal(tooLarge), stringOrEmpty(resp.ErrorMessage))
+		}
+		Expect(pushCount(ctx, s, "accepted")).To(Equal(len(logins())), "the policy never sees an oversized push")
+		Expect(pushCount(ctx, s, "too_large")).To(Equal(3 * len(logins())))
+
+		By("altering it")
+		s.Set(ctx, "client.config.max.bytes=100")
+		clients := connect(ctx, s, pushingClient(s, "PLAINTEXT", "", configOfSize(101)))
+		Expect(clients.Records()[0].Push).To(Equal(tooLarge))
+		Expect(sendPush(ctx, clients, configOfSize(100)).ErrorCode).To(BeZero())
+		s.Unset(ctx, "client.config.max.bytes")
+		Expect(sendPush(ctx, clients, configOfSize(maxBytes)).ErrorCode).To(BeZero())
+	}, SpecTimeout(2*time.Minute))
+})

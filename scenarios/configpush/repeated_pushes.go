@@ -1,0 +1,59 @@
+package configpush
+
+import (
+	"strings"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
+	It("replaces its configuration, and is refused for a while if it pushes too often", func(ctx SpecContext) {
+		s := newFixture(ctx, storePolicy)
+		client := connect(ctx, s, pushingClient(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "5"}))
+		Expect(sendPush(ctx, client, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode).To(BeZero())
+		rows := storedConfigs(ctx, s)
+		Expect(rows).To(HaveLen(1))
+		Expect(rows[0].Configurations).To(HaveLen(1), "one client, one configuration: not an ambiguous one")
+		Expect(rows[0].Configurations[0].Entries[0].Value).To(Equal("6"))
+
+		refused := 0
+		for range 150 {
+			if code := sendPush(ctx, client, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode; code != 0 {
+				Expect(code).To(BeEquivalentTo(kerr.UnknownServerError.Code))
+				refused++
+			}
+		}
+		Expect(refused).To(BeNumerically(">", 0))
+		Expect(pushCount(ctx, s, "too_often")).To(Equal(refused))
+		otherClient := connect(ctx, s, pushingClient(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "6"}))
+		Expect(otherClient.Records()[0].Push).To(BeZero(), "only that connection is refused")
+	}, SpecTimeout(time.Minute))
+
+	It("is reported with a count if it keeps sending oversized pushes", func(ctx SpecContext) {
+		s := newFixture(ctx, storePolicy, "client.config.max.bytes=1024")
+		g := pushingClient(s, "PLAINTEXT", "", fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
+		g.ClientID = "stubborn"
+		client := connect(ctx, s, g)
+		for range 63 {
+			Expect(sendPush(ctx, client, g.Push...).ErrorCode).To(Equal(tooLarge))
+		}
+		Expect(pushCount(ctx, s, "too_large")).To(Equal(64))
+		Eventually(s.LogText).WithTimeout(timeout).Should(MatchRegexp(`too large.*refused_on_connection=64.*client_id=stubborn`))
+	}, SpecTimeout(time.Minute))
+
+	It("is refused for an empty or duplicate key", func(ctx SpecContext) {
+		s := newFixture(ctx, storePolicy)
+		client := connect(ctx, s, pushingClient(s, "PLAINTEXT", "", fleet.Config{Key: "", Value: "1"}))
+		Expect(client.Records()[0].Push).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(storedConfigs(ctx, s)).To(BeEmpty())
+		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}).ErrorCode).To(BeZero(), "an empty value is valid")
+		Expect(sendPush(ctx, client).ErrorCode).To(BeZero(), "an empty push is valid")
+	}, SpecTimeout(time.Minute))
+})

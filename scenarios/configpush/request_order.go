@@ -1,0 +1,63 @@
+package configpush
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/configpush/push"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("A client's first connection", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
+	It("carries one push, after authentication and before any other request, over each protocol", func(ctx SpecContext) {
+		s := newFixture(ctx, storePolicy)
+		for _, login := range logins() {
+			By(login.listener)
+			r, hook := &recorder{}, push.New(push.Config{})
+			c := newRecordedClient(s, login.listener, login.user, r, kgo.WithHooks(hook))
+			Expect(c.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr()).To(Succeed())
+			c.AddConsumeTopics("orders")
+			Expect(c.PollFetches(ctx).Err()).NotTo(HaveOccurred())
+
+			result, decided := hook.Result()
+			Expect(decided).To(BeTrue())
+			Expect(result.Outcome).To(Equal(push.Accepted), "%+v", result)
+			report.Attach(report.Figure{Name: "latency added to the first request over " + login.listener, Value: milliseconds(result.Took), Unit: "ms"})
+			want := []event{{0, keyAPIVersions, false}, {0, keyAPIVersions, true}}
+			if s.Group(clientNet, login.listener, login.user, 1).Protocol.SASL() {
+				want = append(want, event{0, keySASLHandshake, false}, event{0, keySASLHandshake, true}, event{0, keySASLAuthenticate, false}, event{0, keySASLAuthenticate, true})
+			}
+			want = append(want, event{0, keyAPIVersions, false}, event{0, keyAPIVersions, true}, event{0, keyPushConfig, false}, event{0, keyPushConfig, true})
+			Expect(eventsOfFirstConnection(r.allEvents())[:len(want)]).To(Equal(want))
+			Expect(r.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })), "it has several connections")
+			Expect(r.pushes()).To(Equal(1))
+		}
+		rows := storedConfigs(ctx, s)
+		Expect(rows).To(HaveLen(len(logins())))
+		for i, login := range logins() {
+			Expect(rows[i].ListenerName).To(Equal(login.listener))
+			Expect(rows[i].ClientID).To(Equal("of " + login.listener))
+			Expect(rows[i].Principal).To(Equal(s.Group(clientNet, login.listener, login.user, 1).Principal))
+			Expect(rows[i].Configurations).To(HaveLen(1))
+			Expect(rows[i].Configurations[0].Entries).To(ContainElement(And(
+				HaveField("Key", "client.id"), HaveField("Value", "of "+login.listener), HaveField("Default", false))))
+		}
+	}, SpecTimeout(2*time.Minute))
+})
+
+// eventsOfFirstConnection returns the events on a client's first connection.
+func eventsOfFirstConnection(events []event) []event {
+	var first []event
+	for _, e := range events {
+		if e.connection == 0 {
+			first = append(first, e)
+		}
+	}
+	return first
+}
+
+func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
