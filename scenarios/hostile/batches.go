@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// sealed is a batch of records with its length and checksum right.
-func sealed(attributes int16, count int32, records []byte) []byte {
+// encodeBatch encodes a record batch with a correct length and checksum.
+func encodeBatch(attributes int16, count int32, records []byte) []byte {
 	b := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, Attributes: attributes, LastOffsetDelta: count - 1,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: count, Records: records,
@@ -22,22 +22,22 @@ func sealed(attributes int16, count int32, records []byte) []byte {
 	return b.AppendTo(nil)
 }
 
-// lyingBatch says that it is 2 GiB long and has 2^31-1 records.
-func lyingBatch() []byte {
-	b := sealed(0, 0x7fffffff, []byte{1, 2, 3, 4})
+// batchWithFalseLength returns a batch that claims to be 2 GiB long and to have 2^31-1 records.
+func batchWithFalseLength() []byte {
+	b := encodeBatch(0, 0x7fffffff, []byte{1, 2, 3, 4})
 	binary.BigEndian.PutUint32(b[8:], 0x7fffffff)
 	return b
 }
 
-// bomb is a batch of gzip that unfolds to a thousand times its size.
-func bomb() []byte {
-	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
+// gzipBomb returns a gzip batch that decompresses to 10 MiB, about a thousand times its size.
+func gzipBomb() []byte {
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
 	zeros := make([]byte, 64<<10)
 	for range 160 {
-		_, _ = w.Write(zeros) // into memory
+		_, _ = w.Write(zeros) // writing to memory cannot fail
 	}
 	_ = w.Close()
 	const gzipCodec = 1
-	return sealed(gzipCodec, 1, packed.Bytes())
+	return encodeBatch(gzipCodec, 1, compressed.Bytes())
 }

@@ -1,6 +1,7 @@
-// Package hostile is the suite that holds the broker to what broken and malicious clients may cost: one connection each, with
-// its reason, never memory in proportion to what they claim, and never the service of others.
+// Package hostile is the suite that checks what broken and malicious clients cost the broker. Such a client may cost
+// one connection, which must close with the right reason. It must not make the broker allocate the sizes that it
+// claims, or keep other clients from being served.
 //
-// Each file is one promise about one kind of attack, with a row of the table for each attack. Importing the package registers
-// its specs; `brokerlab run hostile` and `go test` run them.
+// Each spec covers one kind of attack, and reports a table with one row per attack. Importing the package registers its
+// specs; `brokerlab run hostile` and `go test` run them.
 package hostile

@@ -15,20 +15,20 @@ import (
 
 var _ = Describe("Clients that stop in the middle", Label("hostile"), func() {
 	It("are closed at the idle timeout, including 5,000 unfinished handshakes", Label(stage.Long), func(ctx SpecContext) {
-		f := newField(ctx, "connections.max.idle.ms=4000")
-		hello, err := fleet.ClientHello(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not care whom it talks to
+		f := newFixture(ctx, "connections.max.idle.ms=4000")
+		hello, err := fleet.ClientHello(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not verify the broker
 		Expect(err).NotTo(HaveOccurred())
-		shake := kmsg.NewPtrSASLHandshakeRequest()
-		shake.Version, shake.Mechanism = 1, "PLAIN"
-		f.endure(ctx,
-			attack{name: "no byte at all, on TLS", listener: "SSL", count: many(1000), reason: "idle", do: says(nil)},
-			attack{name: "half a ClientHello", listener: "SSL", count: many(5000), reason: "idle", do: says(hello[:len(hello)/2])},
-			attack{name: "a ClientHello and nothing more", listener: "SSL", count: many(1000), reason: "idle", do: says(hello)},
-			attack{name: "a handshake and nothing more", listener: "SSL", count: many(500), reason: "idle", do: overTLS(says(nil))},
-			attack{name: "half a length", listener: "PLAINTEXT", count: many(1000), reason: "idle", do: says([]byte{0, 0})},
-			attack{name: "half a request", listener: "PLAINTEXT", count: many(1000), reason: "idle", do: says(append(binary.BigEndian.AppendUint32(nil, 4096), header(3, 1)...))},
-			attack{name: "a SASL handshake without a token", listener: "SASL_PLAINTEXT", count: many(1000), reason: "idle", do: func(a *assailant) error { return a.ask(shake) }},
-			attack{name: "a SASL handshake without a token, inside TLS", listener: "SASL_SSL", count: many(500), reason: "idle", do: overTLS(func(a *assailant) error { return a.ask(shake) })},
+		handshake := kmsg.NewPtrSASLHandshakeRequest()
+		handshake.Version, handshake.Mechanism = 1, "PLAIN"
+		f.runAttacks(ctx,
+			attack{name: "no byte at all, on TLS", listener: "SSL", count: scaled(1000), reason: "idle", run: send(nil)},
+			attack{name: "half a ClientHello", listener: "SSL", count: scaled(5000), reason: "idle", run: send(hello[:len(hello)/2])},
+			attack{name: "a ClientHello and nothing more", listener: "SSL", count: scaled(1000), reason: "idle", run: send(hello)},
+			attack{name: "a handshake and nothing more", listener: "SSL", count: scaled(500), reason: "idle", run: overTLS(send(nil))},
+			attack{name: "half a length", listener: "PLAINTEXT", count: scaled(1000), reason: "idle", run: send([]byte{0, 0})},
+			attack{name: "half a request", listener: "PLAINTEXT", count: scaled(1000), reason: "idle", run: send(append(binary.BigEndian.AppendUint32(nil, 4096), requestHeader(3, 1)...))},
+			attack{name: "a SASL handshake without a token", listener: "SASL_PLAINTEXT", count: scaled(1000), reason: "idle", run: func(a *attackConn) error { return a.roundTrip(handshake) }},
+			attack{name: "a SASL handshake without a token, inside TLS", listener: "SASL_SSL", count: scaled(500), reason: "idle", run: overTLS(func(a *attackConn) error { return a.roundTrip(handshake) })},
 		)
 	}, SpecTimeout(stage.Within(5*time.Minute)))
 })

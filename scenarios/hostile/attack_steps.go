@@ -1,0 +1,96 @@
+package hostile
+
+import (
+	"crypto/tls"
+	"encoding/binary"
+	"fmt"
+	"io"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// frame returns body with its length in front.
+func frame(body []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
+}
+
+// requestHeader returns a version 1 request header with the client ID "x".
+func requestHeader(key, version int16) []byte {
+	b := binary.BigEndian.AppendUint16(nil, uint16(key))
+	b = binary.BigEndian.AppendUint16(b, uint16(version))
+	return append(b, 0, 0, 0, 7, 0, 1, 'x')
+}
+
+// send returns an attack step that writes b once.
+func send(b []byte) func(*attackConn) error {
+	return func(a *attackConn) error {
+		_, err := a.Write(b)
+		return err
+	}
+}
+
+// encodeRequest encodes req as a complete frame.
+func encodeRequest(req kmsg.Request) []byte {
+	b := requestHeader(req.Key(), req.GetVersion())
+	if req.IsFlexible() {
+		b = append(b, 0)
+	}
+	return frame(req.AppendTo(b))
+}
+
+// discardResponse reads one frame and ignores its content.
+func (a *attackConn) discardResponse() error {
+	var length [4]byte
+	if _, err := io.ReadFull(a, length[:]); err != nil {
+		return err
+	}
+	_, err := io.CopyN(io.Discard, a, int64(binary.BigEndian.Uint32(length[:])))
+	return err
+}
+
+// roundTrip sends a request and discards its response.
+func (a *attackConn) roundTrip(req kmsg.Request) error {
+	if _, err := a.Write(encodeRequest(req)); err != nil {
+		return err
+	}
+	return a.discardResponse()
+}
+
+// overTLS returns an attack step that completes a TLS handshake and then runs next over TLS.
+func overTLS(next func(*attackConn) error) func(*attackConn) error {
+	return func(a *attackConn) error {
+		t := tls.Client(a, &tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not verify the broker
+		if err := t.HandshakeContext(a.ctx); err != nil {
+			return fmt.Errorf("TLS: %w", err)
+		}
+		return next(&attackConn{Conn: t, ctx: a.ctx}) // the underlying connection counts the bytes sent
+	}
+}
+
+// afterLogin returns an attack step that sends bob's name and this password with SASL PLAIN, and then runs next. It
+// does not check whether authentication succeeded.
+func afterLogin(password string, next func(*attackConn) error) func(*attackConn) error {
+	return func(a *attackConn) error {
+		handshake := kmsg.NewPtrSASLHandshakeRequest()
+		handshake.Version, handshake.Mechanism = 1, "PLAIN"
+		if err := a.roundTrip(handshake); err != nil {
+			return fmt.Errorf("SASL: %w", err)
+		}
+		token := kmsg.NewPtrSASLAuthenticateRequest()
+		token.Version, token.SASLAuthBytes = 1, []byte("\x00bob\x00"+password)
+		if err := a.roundTrip(token); err != nil {
+			return fmt.Errorf("SASL: %w", err)
+		}
+		return next(a)
+	}
+}
+
+// bobPassword returns the password of the lab's user bob.
+func (f *fixture) bobPassword() string {
+	return f.Group(hostileNet, "SASL_PLAINTEXT", "bob", 1).Password
+}
+
+// scaled returns a number of connections multiplied by the run's scale.
+func scaled(n int) int { return stage.Scale(n) }

@@ -1,0 +1,113 @@
+package hostile
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("Clients that send very expensive requests", Label("hostile"), func() {
+	It("get a response or an error, and other clients are still served", Label(stage.Long), func(ctx SpecContext) {
+		f := newFixture(ctx, "auto.create.topics.enable=false")
+		f.CreateTopic(ctx, "big", 1)
+		f.fillTopic(ctx, "big", 32)
+
+		metadata := kmsg.NewPtrMetadataRequest()
+		metadata.Version = 9
+		for i := range 20_000 {
+			t := kmsg.NewMetadataRequestTopic()
+			t.Topic = new(fmt.Sprintf("no-such-topic-%d", i))
+			metadata.Topics = append(metadata.Topics, t)
+		}
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.Version, create.TimeoutMillis = 5, 1000
+		for i := range 100 {
+			t := kmsg.NewCreateTopicsRequestTopic()
+			t.Topic, t.NumPartitions, t.ReplicationFactor = fmt.Sprintf("huge-%d", i), 0x7fffffff, 1
+			create.Topics = append(create.Topics, t)
+		}
+		list := kmsg.NewPtrListOffsetsRequest()
+		list.Version, list.ReplicaID = 4, -1
+		t := kmsg.NewListOffsetsRequestTopic()
+		t.Topic = "big"
+		for i := range int32(100_000) {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = i, -1
+			t.Partitions = append(t.Partitions, p)
+		}
+		list.Topics = append(list.Topics, t)
+		describe := protocol.NewPtrDescribeConnectionsRequest()
+		connections := encodeRequest(describe)
+		// The broker has two budgets of 128 MiB: one for responses that clients have not read, and one for Fetches in
+		// progress. The data of a Fetch in progress is in memory twice.
+		const unreadBudget = 3 * 128 * mebibyte
+		f.runAttacks(ctx,
+			attack{name: "20,000 topics that do not exist", listener: "PLAINTEXT", count: scaled(20), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(metadata) }},
+			attack{name: "100 topics of 2^31-1 partitions", listener: "PLAINTEXT", count: scaled(20), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(create) }},
+			attack{name: "offsets of 100,000 partitions", listener: "PLAINTEXT", count: scaled(10), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(list) }},
+			attack{name: "a Fetch of 2 GiB, never read", listener: "PLAINTEXT", count: scaled(50), reason: "client_reset", leavesUnread: true, extraGrowth: unreadBudget, hold: time.Second, run: send(encodeRequest(hugeFetchRequest("big")))},
+			attack{name: "a Fetch of 2 GiB, never read, inside TLS", listener: "SSL", count: scaled(50), reason: "client_reset", leavesUnread: true, extraGrowth: unreadBudget, hold: time.Second, run: overTLS(send(encodeRequest(hugeFetchRequest("big"))))},
+			attack{name: "10,000 requests at once, responses never read", listener: "PLAINTEXT", count: scaled(50), reason: "client_reset", leavesUnread: true, hold: time.Second, run: sendWithoutReading(bytes.Repeat(encodeRequest(kmsg.NewPtrMetadataRequest()), 10_000))},
+			attack{name: "1,000 connection listings, responses never read", skipOnKafka: "Kafka has no such request", listener: "PLAINTEXT", count: scaled(20), reason: "client_reset", leavesUnread: true, hold: time.Second, run: sendWithoutReading(bytes.Repeat(connections, 1000))},
+			attack{name: "responses read byte by byte", listener: "PLAINTEXT", count: scaled(50), reason: "client_reset", extraGrowth: unreadBudget, run: func(a *attackConn) error {
+				if _, err := a.Write(encodeRequest(hugeFetchRequest("big"))); err != nil {
+					return err
+				}
+				for b, n := make([]byte, 1), 0; n < 1000; n++ {
+					if _, err := a.Read(b); err != nil {
+						return err
+					}
+				}
+				return nil
+			}},
+		)
+	}, SpecTimeout(stage.Within(4*time.Minute)))
+})
+
+// hugeFetchRequest returns a Fetch for up to 2 GiB of a topic's first partition.
+func hugeFetchRequest(topic string) kmsg.Request {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.ReplicaID = 11, 100, 1, 0x7fffffff, -1
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes = 0x7fffffff
+	t := kmsg.NewFetchRequestTopic()
+	t.Topic, t.Partitions = topic, append(t.Partitions, p)
+	req.Topics = append(req.Topics, t)
+	return req
+}
+
+// sendWithoutReading returns an attack step that writes as much of b as it can in one second, and reads nothing.
+func sendWithoutReading(b []byte) func(*attackConn) error {
+	return func(a *attackConn) error {
+		if err := a.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
+			return err
+		}
+		_, _ = a.Write(b) // a timeout is expected if the broker stops reading
+		return nil
+	}
+}
+
+// fillTopic produces the given number of MiB of random, uncompressed records.
+func (f *fixture) fillTopic(ctx SpecContext, topic string, mebibytes int) {
+	GinkgoHelper()
+	n := f.Network(goodNet)
+	client, err := kgo.NewClient(kgo.SeedBrokers("broker:9092"), kgo.Dialer(n.Dialer(n.Addr(250))), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	Expect(err).NotTo(HaveOccurred())
+	defer client.Close()
+	value := make([]byte, mebibyte/2)
+	source := rand.NewChaCha8([32]byte{})
+	for range 2 * mebibytes {
+		_, _ = source.Read(value) // never fails
+		Expect(client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: slices.Clone(value)}).FirstErr()).To(Succeed())
+	}
+}

@@ -1,0 +1,281 @@
+package hostile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/dustin/go-humanize"
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"golang.org/x/sys/unix"
+
+	"github.com/brokerlab/brokerlab/internal/condition/wait"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+const (
+	goodNet    = "10.1.0.0/24"
+	hostileNet = "10.66.0.0/16"
+	mebibyte   = 1 << 20
+	// allowedGrowth is how much any attack may add to the broker's memory, in addition to the allowance per byte sent.
+	// It leaves room for responses to the good clients and for a late garbage collection.
+	allowedGrowth = 48 * mebibyte
+	// growthPerByte is how many bytes of memory the broker may use for each byte that an attack sends.
+	growthPerByte = 40
+	timeout       = time.Minute
+)
+
+// attack describes what many connections do at the same time, and how they must end. It becomes one row of the report's
+// table.
+type attack struct {
+	name     string
+	listener string
+	count    int
+	// reason is the close reason that the broker must record for each connection. If the broker does not close the
+	// connection itself, that is client_closed or client_reset.
+	reason string
+	// run performs the attack on one connection. Afterwards the client closes the connection if reason is client_closed
+	// or client_reset, and otherwise waits for the broker to close it.
+	run func(*attackConn) error
+	// hold is how long the client waits after run before it closes the connection.
+	hold time.Duration
+	// leavesUnread makes the client wait until response bytes arrive, and close without reading them.
+	leavesUnread bool
+	// skipOnKafka, if not empty, is the reason why the attack is not run against Apache Kafka.
+	skipOnKafka string
+	// extraGrowth is additional memory, in bytes, that this attack may cost. It is for attacks whose cost only the
+	// broker's own budgets bound.
+	extraGrowth int64
+}
+
+// attackConn is one connection of an attack. It counts the bytes that it sends.
+type attackConn struct {
+	net.Conn
+	ctx  context.Context //nolint:containedctx // the attack's context, for the functions that use this connection
+	sent int64
+}
+
+func (a *attackConn) Write(b []byte) (int, error) {
+	n, err := a.Conn.Write(b)
+	a.sent += int64(n)
+	return n, err
+}
+
+// fixture is a broker under attack, its well-behaved clients, and the rows of the report's table.
+type fixture struct {
+	*stage.Stage
+	goodClients *fleet.Fleet
+	rows        [][]string
+}
+
+// newFixture starts a broker, and well-behaved clients that keep sending requests over all four protocols.
+func newFixture(ctx SpecContext, properties ...string) *fixture {
+	GinkgoHelper()
+	f := &fixture{Stage: stage.New(ctx, stage.Subnet(goodNet, hostileNet),
+		stage.Broker(append([]string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"}, properties...)...))}
+	var groups []fleet.Group
+	for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
+		user := "alice"
+		if listener == "PLAINTEXT" {
+			user = stage.Nobody
+		}
+		g := f.Group(goodNet, listener, user, 5)
+		g.Behaviour, g.Every = fleet.Metadata, 50*time.Millisecond
+		groups = append(groups, g)
+	}
+	f.goodClients = f.Fleet(ctx, groups...)
+	stage.AllUp(f.goodClients)
+	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+	f.addRow("no attack", 0, 0, 0, f.goodClients.Latencies()[fleet.RequestLatency], "")
+	return f
+}
+
+func (f *fixture) addRow(name string, count int, sent, growth int64, latency *hdrhistogram.Histogram, reason string) {
+	f.rows = append(f.rows, []string{
+		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)), formatMillis(latency.ValueAtQuantile(50)), formatMillis(latency.ValueAtQuantile(99)), reason,
+	})
+}
+
+func formatMillis(micros int64) string { return fmt.Sprintf("%.1f", float64(micros)/1000) }
+
+// runAttacks runs the attacks one after another, checks that nothing has leaked, and adds the table of their costs to
+// the report.
+func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
+	GinkgoHelper()
+	descriptors, memory := f.BrokerFiles(ctx), f.Memory(ctx).Resident
+	for _, a := range attacks {
+		if a.skipOnKafka != "" && stage.Target().IsKafka() {
+			f.rows = append(f.rows, []string{a.name, "0", "", "", "", "", "not run against Kafka: " + a.skipOnKafka})
+			report.Attach(report.Unchecked(a.name + ", because " + a.skipOnKafka))
+			continue
+		}
+		By(a.name)
+		f.runAttack(ctx, a)
+	}
+	By("checking for leaks")
+	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", descriptors+2))
+	if stage.Target().IsKafka() {
+		report.Attach(report.Unchecked("memory bounds and close reasons: a JVM keeps its heap, and Kafka reports no reasons"))
+	} else {
+		Eventually(func() int64 { return f.Memory(ctx).Resident - memory }).WithContext(ctx).WithTimeout(time.Minute).
+			Should(BeNumerically("<", allowedGrowth), "memory was not released")
+	}
+	Expect(f.Connections(ctx)).To(HaveLen(f.goodClients.UpCount()))
+	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
+	report.Attach(report.Table{
+		Name:    "Cost of each attack",
+		Columns: []string{"attack", "connections", "bytes sent", "broker's memory, peak growth (VmHWM)", "good clients' p50, ms", "p99, ms", "close reason (broker)"},
+		Rows:    f.rows,
+	})
+}
+
+// runAttack runs one attack. It checks the close reasons and the broker's memory growth, and that the good clients are
+// still served.
+func (f *fixture) runAttack(ctx context.Context, a attack) {
+	GinkgoHelper()
+	before := f.goodClients.Latencies()[fleet.RequestLatency]
+	waitUntilClosed := f.watchCloses(ctx, &a)
+	memory := f.ResetPeak(ctx)
+	sent := f.runConnections(ctx, &a)
+	waitUntilClosed()
+	growth := max(0, f.Memory(ctx).Peak-memory)
+	var during *hdrhistogram.Histogram
+	Eventually(func() int64 {
+		during = stage.Since(f.goodClients.Latencies()[fleet.RequestLatency], before)
+		return during.TotalCount()
+	}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">=", 100), "%s: good clients are no longer served", a.name)
+	reason := a.reason
+	if !stage.Has(stage.Metrics) {
+		reason = "not reported"
+	}
+	f.addRow(a.name, a.count, sent, growth, during, reason)
+	if !stage.Target().IsKafka() { // a JVM's memory depends on when it collects garbage
+		Expect(growth).To(BeNumerically("<", allowedGrowth+a.extraGrowth+growthPerByte*sent), "%s: memory for %d bytes", a.name, sent)
+	}
+	stage.AllUp(f.goodClients)
+	Expect(f.goodClients.Stats().Failures).To(BeZero(), "%s: a good client was not served", a.name)
+}
+
+// watchCloses must be called before an attack. It returns a function that waits until all of the attack's connections
+// have closed. If the target has metrics, they must have closed for the attack's reason.
+func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
+	GinkgoHelper()
+	if !stage.Has(stage.Metrics) {
+		return func() {
+			GinkgoHelper()
+			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
+				Should(BeNumerically("<=", f.goodClients.UpCount()), "the connections have ended")
+		}
+	}
+	reasons := f.Closed(ctx)
+	return func() {
+		GinkgoHelper()
+		Eventually(func() int { return f.Closed(ctx)[a.reason] - reasons[a.reason] }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically(">=", a.count), func() string {
+				return fmt.Sprintf("each connection closes with reason %s; counts before: %v, now: %v", a.reason, reasons, f.Closed(ctx))
+			})
+	}
+}
+
+// runConnections runs all connections of an attack concurrently, and returns how many bytes they sent.
+func (f *fixture) runConnections(ctx context.Context, a *attack) int64 {
+	GinkgoHelper()
+	ctx, stop := context.WithTimeout(ctx, time.Minute)
+	defer stop()
+	var (
+		sent    atomic.Int64
+		errs    = make(chan error, a.count)
+		running sync.WaitGroup
+	)
+	for i := range a.count {
+		running.Go(func() {
+			n, err := f.runConnection(ctx, a, i)
+			sent.Add(n)
+			if err != nil {
+				errs <- err
+			}
+		})
+	}
+	running.Wait()
+	close(errs)
+	Expect(<-errs).NotTo(HaveOccurred(), a.name)
+	return sent.Load()
+}
+
+// runConnection runs the i-th connection of an attack from dial to close, and returns how many bytes it sent.
+func (f *fixture) runConnection(ctx context.Context, a *attack, i int) (int64, error) {
+	network := f.Network(hostileNet)
+	port := map[string]string{"PLAINTEXT": "9092", "SSL": "9093", "SASL_PLAINTEXT": "9094", "SASL_SSL": "9095"}[a.listener]
+	conn, err := network.Dialer(network.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", port))
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = conn.Close() }()
+	if deadline, ok := ctx.Deadline(); ok {
+		if err := conn.SetDeadline(deadline); err != nil {
+			return 0, err
+		}
+	}
+	client := &attackConn{Conn: conn, ctx: ctx}
+	if err := a.run(client); err != nil {
+		return client.sent, fmt.Errorf("connection %d: %w", i, err)
+	}
+	if a.leavesUnread {
+		if err := waitForResponse(conn); err != nil {
+			return client.sent, fmt.Errorf("connection %d: %w", i, err)
+		}
+	}
+	if a.reason == "client_closed" || a.reason == "client_reset" {
+		return client.sent, pause(ctx, a.hold)
+	}
+	return client.sent, waitForClose(conn)
+}
+
+// waitForResponse waits until response bytes have arrived, and leaves them unread. Closing a socket with unread bytes
+// sends RST, whereas closing it before they arrive would send FIN.
+func waitForResponse(conn net.Conn) error {
+	raw, err := conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		return err
+	}
+	var peekErr error
+	if err := raw.Read(func(fd uintptr) bool {
+		_, _, peekErr = unix.Recvfrom(int(fd), make([]byte, 1), unix.MSG_PEEK)
+		return !errors.Is(peekErr, unix.EAGAIN) && !errors.Is(peekErr, unix.EINTR)
+	}); err != nil {
+		return err
+	}
+	return peekErr
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	if d == 0 {
+		return nil
+	}
+	return wait.Sleep(ctx, d)
+}
+
+// waitForClose reads until the broker closes or resets the connection. It returns an error if the deadline passes
+// first.
+func waitForClose(conn net.Conn) error {
+	b := make([]byte, 4096)
+	for {
+		_, err := conn.Read(b)
+		if timeout, ok := err.(net.Error); ok && timeout.Timeout() { //nolint:errorlint // the socket's error is not wrapped
+			return fmt.Errorf("the broker left the connection open: %w", err)
+		}
+		if err != nil {
+			return nil //nolint:nilerr // any other error means that the connection has ended
+		}
+	}
+}
