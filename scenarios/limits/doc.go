@@ -1,8 +1,10 @@
-// Package limits is the suite that holds the broker to Kafka's connection limits and rates, with thousands of clients and the
-// kernel as witness.
+// Package limits is the suite that checks the broker against Kafka's connection limits and connection rates, with
+// thousands of clients and with the kernel's counts as an independent measure.
 //
-// Exact means: at no instant are more connections served than a limit allows, by high-water marks that the kernel keeps; those that
-// are established beyond it are in the accept queue, in the acceptor's hand, or closed and not yet gone. Afterwards no slot is
-// missing and every count is what it was. Each file is one promise; importing the package registers its specs, and `brokerlab run
-// limits` and `go test` run them.
+// A limit is exact if the kernel's high-water mark shows that the broker never served more connections at once than the
+// limit allows. Any further established connection must be in the accept queue, held by the acceptor, or closing. After
+// the clients have disconnected, every slot must be free and every count must be back at its starting value.
+//
+// Each file covers one behaviour; fixture.go and limit_monitor.go hold the shared helpers. Importing the package
+// registers its specs; `brokerlab run limits` and `go test` run them.
 package limits

@@ -14,7 +14,7 @@ import (
 
 var _ = Describe("A broker that restarts", Label("limits"), func() {
 	It("serves all clients that reconnect at once, with fewer overflows at a larger backlog", Label(stage.Long), func(ctx SpecContext) {
-		crowd := stage.Scale(2000)
+		count := stage.Scale(2000)
 		table := report.Table{
 			Name:    "All clients reconnect while the broker does not accept yet",
 			Columns: []string{"socket.listen.backlog.size", "clients", "ListenOverflows", "ListenDrops", "sk_drops", "ready p50, ms", "p99, ms", "max, ms"},
@@ -22,39 +22,39 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 		var overflows []int64
 		for _, backlog := range []int{50, 4096} {
 			By("socket.listen.backlog.size=" + strconv.Itoa(backlog))
-			limit := crowd + 100
-			g := newGround(ctx, "socket.listen.backlog.size="+text(backlog), "max.connections="+text(limit))
-			group := g.Group(clientNet, plain, "", crowd)
-			before := g.in(ctx, group)
-			Expect(g.Node().Kill(ctx)).To(Succeed())
-			Eventually(before.UpCount).WithContext(ctx).WithTimeout(patience).Should(BeZero())
-			Expect(g.Node().Start(ctx)).To(Succeed())
-			Eventually(g.Ping).WithContext(ctx).WithTimeout(patience).Should(Succeed())
-			w := g.watch(ctx, limit, plain)
-			full, dropped := g.Overflows(ctx)
-			thaw := g.Freeze(ctx) // it is back, and busy with other things
-			back := g.come(ctx, fleet.Plan{Groups: []fleet.Group{group}})
-			Eventually(func() int { return back.Stats().Begun }).WithContext(ctx).WithTimeout(patience).Should(Equal(crowd))
+			limit := count + 100
+			f := newFixture(ctx, "socket.listen.backlog.size="+itoa(backlog), "max.connections="+itoa(limit))
+			group := f.Group(clientNet, plain, "", count)
+			oldClients := f.connect(ctx, group)
+			Expect(f.Node().Kill(ctx)).To(Succeed())
+			Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+			Expect(f.Node().Start(ctx)).To(Succeed())
+			Eventually(f.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+			monitor := f.monitorLimit(ctx, limit, plain)
+			overflowsBefore, dropsBefore := f.Overflows(ctx)
+			thaw := f.Freeze(ctx) // imitates a broker that has restarted but is too busy to accept
+			reconnecting := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{group}})
+			Eventually(func() int { return reconnecting.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).Should(Equal(count))
 			Eventually(func() bool {
-				now, _ := g.Overflows(ctx)
-				return now > full || back.Stats().Connected == crowd
-			}).WithContext(ctx).WithTimeout(patience).Should(BeTrue(), "the queue is full, or has room for all")
+				now, _ := f.Overflows(ctx)
+				return now > overflowsBefore || reconnecting.Stats().Connected == count
+			}).WithContext(ctx).WithTimeout(timeout).Should(BeTrue(), "the queue is full, or has room for all")
 			thaw()
-			Eventually(back.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(crowd), "every client has reconnected")
-			fullNow, droppedNow := g.Overflows(ctx)
-			overflows = append(overflows, fullNow-full)
-			h := back.Latencies()[fleet.ReadyLatency]
+			Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client has reconnected")
+			overflowsAfter, dropsAfter := f.Overflows(ctx)
+			overflows = append(overflows, overflowsAfter-overflowsBefore)
+			ready := reconnecting.Latencies()[fleet.ReadyLatency]
 			table.Rows = append(table.Rows, []string{
-				strconv.Itoa(backlog), strconv.Itoa(crowd), strconv.FormatInt(fullNow-full, 10), strconv.FormatInt(droppedNow-dropped, 10),
-				strconv.FormatInt(g.Listener(ctx, plain).Drops, 10),
-				milliseconds(h.ValueAtQuantile(50)), milliseconds(h.ValueAtQuantile(99)), milliseconds(h.Max()),
+				strconv.Itoa(backlog), strconv.Itoa(count), strconv.FormatInt(overflowsAfter-overflowsBefore, 10), strconv.FormatInt(dropsAfter-dropsBefore, 10),
+				strconv.FormatInt(f.Listener(ctx, plain).Drops, 10),
+				formatMillis(ready.ValueAtQuantile(50)), formatMillis(ready.ValueAtQuantile(99)), formatMillis(ready.Max()),
 			})
-			w.end(ctx, "backlog "+text(backlog))
-			leave(back, 0, fleet.FIN)
-			g.atRest(ctx)
+			monitor.finish(ctx, "backlog "+itoa(backlog))
+			disconnect(reconnecting, 0, fleet.FIN)
+			f.expectNoClientsLeft(ctx)
 		}
 		report.Attach(table)
-		if crowd > 200 {
+		if count > 200 {
 			Expect(overflows[0]).To(BeNumerically(">", 0), "a backlog of 50 overflows")
 			Expect(overflows[1]).To(BeNumerically("<", overflows[0]))
 		} else {

@@ -1,0 +1,33 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
+	It("rises only for the TLS listener that waited for a slot, once the wait is over", func(ctx SpecContext) {
+		f := newFixture(ctx, "max.ssl.connections=1")
+		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 1))
+		begin := time.Now()
+		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
+		f.expectAcceptorBlocked(ctx, ssl)
+		blockedAt := time.Now()
+		disconnect(f.connect(ctx, f.Group(clientNet, plain, "", 50), f.Group(clientNet, saslPlain, "alice", 10)), 0, fleet.FIN)
+		Expect(f.blockedNanos(ctx, ssl)).To(BeZero(), "it still waits")
+		waited := time.Since(blockedAt)
+		disconnect(connected, 0, fleet.FIN)
+		expectConnected(ctx, waitingClient, 1)
+		Expect(f.blockedNanos(ctx, ssl)).To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
+		for _, other := range []string{internal, plain, saslPlain, saslSSL} {
+			Expect(f.blockedNanos(ctx, other)).To(BeZero(), other)
+		}
+		disconnect(waitingClient, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(time.Minute)))
+})

@@ -1,0 +1,111 @@
+package limits
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// startChurn makes clients connect and disconnect in the background. stop ends the churn and resets the remaining
+// connections.
+func (f *fixture) startChurn(ctx context.Context, churn fleet.Churn, clientTimeout time.Duration) (clients *fleet.Fleet, stop func()) {
+	GinkgoHelper()
+	var churning sync.WaitGroup
+	DeferCleanup(churning.Wait)
+	clients = f.NewFleetOf(clientTimeout)
+	ctx, cancel := context.WithCancel(ctx)
+	DeferCleanup(cancel)
+	churning.Go(func() {
+		defer GinkgoRecover()
+		Expect(clients.Churn(ctx, churn)).To(Succeed())
+	})
+	return clients, func() {
+		cancel()
+		churning.Wait()
+		disconnect(clients, 0, fleet.RST)
+	}
+}
+
+var _ = Describe("A limit that changes during a connection storm", Label("limits"), func() {
+	It("is exceeded only by existing connections, which are evicted at once", Label(stage.Long), func(ctx SpecContext) {
+		// The limit must be broker-wide, because lowering a listener's own limit evicts no connections.
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
+		key, adminCount, listeners := "max.ssl.connections", 0, []string{ssl, saslSSL}
+		groups, clientTimeout := []fleet.Group{f.Group(clientNet, ssl, "", 2), f.Group(otherNet, saslSSL, "alice", 1)}, 2*time.Second
+		if !stage.Checks("max.ssl.connections", stage.MaxSSL) {
+			key, adminCount, listeners = "max.connections", int(f.adminConnections(ctx)), []string{plain, ssl, saslPlain, saslSSL}
+			// max.connections is not specific to TLS, so these clients avoid the cost of handshakes.
+			groups, clientTimeout = []fleet.Group{f.Group(clientNet, plain, "", 2), f.Group(otherNet, saslPlain, "alice", 1)}, 10*time.Second
+		}
+		f.Set(ctx, key+"="+itoa(40+adminCount))
+		monitor := f.monitorLimit(ctx, 40, listeners...)
+		storm, stop := f.startChurn(ctx, fleet.Churn{
+			Plan: fleet.Plan{
+				Groups: groups, Rate: 300, Parallel: 300,
+			},
+			Hold: 400 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
+		}, clientTimeout)
+		for _, limit := range []int{40, 10, 30, 3, 40} {
+			if limit != monitor.limit {
+				f.Set(ctx, key+"="+itoa(limit+adminCount))
+				monitor.setLimit(ctx, limit)
+			}
+			total := f.Kernel(ctx).Group.ServedTotal
+			Eventually(func() int64 { return monitor.maxServed(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">=", limit), "the storm reaches it")
+			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - total }).WithContext(ctx).WithTimeout(timeout).
+				Should(BeNumerically(">", 2*limit), "clients are still admitted at the limit")
+			Expect(monitor.allViolations(ctx)).To(BeEmpty())
+			report.Attach(report.Figure{Name: "limit " + itoa(limit) + ": most connections served at once", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
+		}
+		stop()
+		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
+		monitor.finish(ctx, "")
+		f.expectNoClientsLeft(ctx)
+		f.expectAllSlotsFree(ctx, f.Group(otherNet, ssl, "alice", 40))
+	}, SpecTimeout(stage.Within(3*time.Minute)))
+
+	It("applies the old or the new value when max.connections.per.ip changes 20 times per second", Label(stage.Long), func(ctx SpecContext) {
+		f := newFixture(ctx, "max.connections.per.ip=100")
+		group := f.Group(clientNet, plain, "", 1)
+		group.Source = f.Network(clientNet).At("10.1.0.10")
+		storm, stop := f.startChurn(ctx, fleet.Churn{
+			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST},
+		}, timeout)
+		tick := time.NewTicker(50 * time.Millisecond)
+		defer tick.Stop()
+		for i := range stage.Scale(80) {
+			f.Set(ctx, "max.connections.per.ip="+itoa([]int{1, 100}[i%2]))
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+			}
+		}
+		stop()
+		refused := 0
+		for _, r := range storm.Records() {
+			if r.Err() != nil {
+				Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
+				refused++
+			}
+		}
+		Expect(refused).To(BeNumerically(">", 0), "clients that were refused")
+		f.expectClosed(ctx, "per_ip_limit", BeNumerically(">=", refused))
+		maximums := f.logMatches(`address already has the configured maximum of (\d+) connections`)
+		Expect(maximums).NotTo(BeEmpty())
+		Expect(maximums).To(HaveEach(Or(Equal("1"), Equal("100"))))
+		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
+		report.Attach(report.Figure{Name: "refused", Value: float64(refused)})
+		f.expectNoClientsLeft(ctx)
+		f.Set(ctx, "max.connections.per.ip=5")
+		last := f.Group(clientNet, plain, "", 5)
+		last.Source = group.Source
+		f.expectAllSlotsFree(ctx, last)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})

@@ -1,0 +1,81 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
+	It("are exact after connects, closes, resets, failed handshakes, refusals and throttling", func(ctx SpecContext) {
+		f := newFixture(ctx, "max.connections.per.ip.overrides=10.1.200.1:1", "quota.window.num=2", "max.ssl.connections=1000")
+		f.expectCounts(ctx, counts{})
+
+		By("clients connect")
+		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3), f.Group(clientNet, saslSSL, "bob", 3))
+		plainClients := f.connect(ctx, f.Group(clientNet, plain, "", 4), f.Group(clientNet, saslPlain, "bob", 2))
+		f.expectCounts(ctx, counts{12, 6})
+
+		By("some close, some reset")
+		disconnect(tlsClients, 1, fleet.FIN)
+		disconnect(plainClients, 1, fleet.FIN)
+		f.expectCounts(ctx, counts{10, 5})
+		disconnect(tlsClients, 2, fleet.RST)
+		disconnect(plainClients, 2, fleet.RST)
+		f.expectCounts(ctx, counts{6, 3})
+
+		By("handshakes fail on either side")
+		wrongServerName := f.Group(clientNet, ssl, "alice", 5)
+		wrongServerName.TLS.ServerName = "somebody.else"
+		garbage := f.Group(clientNet, saslSSL, "alice", 5)
+		garbage.Behaviour, garbage.Payload = fleet.Raw, []byte("GET / HTTP/1.1\r\n\r\n")
+		failing := f.Fleet(ctx, wrongServerName, garbage)
+		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(And(
+			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)))
+		f.expectCounts(ctx, counts{6, 3})
+
+		By("an address reaches its limit")
+		single := f.Group(clientNet, ssl, "alice", 1)
+		single.Source = f.Network(clientNet).At("10.1.200.1")
+		first := f.connect(ctx, single)
+		f.expectCounts(ctx, counts{7, 4})
+		single.Count = 3
+		refused := f.Fleet(ctx, single)
+		Expect(refused.Records()).To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
+		f.expectClosed(ctx, "per_ip_limit", 3)
+		f.expectCounts(ctx, counts{7, 4})
+		disconnect(first, 0, fleet.FIN)
+		f.expectCounts(ctx, counts{6, 3})
+
+		By("an address exceeds its rate: throttled connections are not counted")
+		f.limitIPRate(ctx, "10.1.200.2", 1)
+		tooFast := f.Group(clientNet, saslSSL, "bob", 8)
+		tooFast.Source = f.Network(clientNet).At("10.1.200.2")
+		throttled := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})
+		Eventually(func(eventually Gomega) {
+			port := f.Port(ctx, saslSSL)
+			now := f.readCounts(ctx)
+			eventually.Expect(port.Broker.Held).To(BeNumerically(">", 0))
+			eventually.Expect(now.ssl).To(BeNumerically("<=", 3+2), "with %d held", port.Broker.Held)
+		}).WithContext(ctx).WithTimeout(timeout).WithPolling(5 * time.Millisecond).Should(Succeed())
+		admittedCount := 0
+		Eventually(func() int {
+			stats := throttled.Stats()
+			admittedCount = stats.Up
+			return stats.Up + stats.Outcomes[fleet.ClosedByBroker] + stats.Outcomes[fleet.Reset]
+		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(8), "each client is admitted, or was throttled and closed")
+		Expect(admittedCount).To(BeNumerically("<=", 2), "at 1 per second with two quota windows")
+		f.expectClosed(ctx, "per_ip_rate", 8-admittedCount)
+		f.expectCounts(ctx, counts{6 + admittedCount, 3 + admittedCount})
+
+		for _, clients := range []*fleet.Fleet{tlsClients, plainClients, throttled} {
+			disconnect(clients, 0, fleet.FIN)
+		}
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})

@@ -1,0 +1,126 @@
+package limits
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("Each limit", Label("limits"), func() {
+	It("that is set to N admits exactly N connections", func(ctx SpecContext) {
+		const n = 7
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000", "listener.name.internal.max.connection.creation.rate=1000", "quota.window.num=2")
+		groupFrom := func(addr, listener, user string, count int) fleet.Group {
+			group := f.Group(clientNet, listener, user, count)
+			group.Source = f.Network(clientNet).At(addr)
+			return group
+		}
+		for _, limit := range []struct {
+			key, listener, user string
+			value               string
+			closes              bool // the broker closes an excess connection instead of making it wait
+		}{
+			{key: "max.connections", listener: saslPlain, user: "alice", value: itoa(n + int(f.adminConnections(ctx)))},
+			{key: "listener.name.plaintext.max.connections", listener: plain, value: itoa(n)},
+			{key: "listener.name.sasl_ssl.max.connections", listener: saslSSL, user: "alice", value: itoa(n)},
+			{key: "max.ssl.connections", listener: ssl, user: "bob", value: itoa(n)},
+			{key: "max.connections.per.ip", listener: plain, value: itoa(n), closes: true},
+			{key: "max.connections.per.ip.overrides", listener: ssl, user: "alice", value: "10.1.0.10:7", closes: true},
+		} {
+			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
+				continue
+			}
+			By(limit.key)
+			f.Set(ctx, limit.key+"="+limit.value)
+			f.waitUntilApplied(ctx, limit.key, limit.value)
+			connected := f.connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, n))
+			extraClient := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{groupFrom("10.1.0.10", limit.listener, limit.user, 1)}})
+			if limit.closes {
+				Eventually(extraClient.FirstError).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
+			} else {
+				f.expectAcceptorBlocked(ctx, limit.listener)
+				expectWaiting(ctx, extraClient, 1)
+			}
+			Expect(f.readCounts(ctx).total).To(Equal(n))
+			disconnect(connected, 1, fleet.FIN)
+			if limit.closes {
+				f.expectCounts(ctx, counts{n - 1, countTLS(connected.Up())})
+				extraClient = f.connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, 1))
+			} else {
+				expectConnected(ctx, extraClient, 1)
+			}
+			disconnect(connected, 0, fleet.FIN)
+			disconnect(extraClient, 0, fleet.FIN)
+			f.Unset(ctx, limit.key)
+			f.expectCounts(ctx, counts{})
+		}
+
+		By("rates, measured by the delay that they cause")
+		for key, listener := range map[string]string{
+			"max.connection.creation.rate":                        saslPlain,
+			"listener.name.sasl_ssl.max.connection.creation.rate": saslSSL,
+		} {
+			f.Set(ctx, key+"=1")
+			f.waitUntilApplied(ctx, key, "1")
+			blocked := 0.0
+			if stage.Has(stage.Metrics) {
+				blocked = f.blockedNanos(ctx, listener)
+			}
+			// more clients than two quota windows allow
+			clients := f.Fleet(ctx, f.Group(otherNet, listener, "alice", 4))
+			Expect(clients.FirstError()).NotTo(HaveOccurred())
+			f.expectBlockedTime(ctx, listener, BeNumerically(">", blocked), key)
+			f.Unset(ctx, key)
+			disconnect(clients, 0, fleet.FIN)
+		}
+		f.limitIPRate(ctx, "10.1.0.11", 1)
+		clients := f.Fleet(ctx, groupFrom("10.1.0.11", plain, "", 4))
+		Expect(clients.FirstError()).To(HaveOccurred())
+		f.expectClosed(ctx, "per_ip_rate", BeNumerically(">", 0))
+		disconnect(clients, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})
+
+// waitUntilApplied waits until the broker has applied a changed limit, which happens shortly after the change is
+// stored. It returns immediately for Apache Kafka, which has no DescribeLimits request; there the stage has already
+// waited for the change.
+func (f *fixture) waitUntilApplied(ctx context.Context, key, value string) {
+	GinkgoHelper()
+	if stage.Target().IsKafka() {
+		return
+	}
+	Eventually(func() []string { return f.describeLimits(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(ContainElement(key + "=" + value))
+}
+
+// describeLimits returns the limits that the broker currently applies, each as key=value.
+func (f *fixture) describeLimits(ctx context.Context) []string {
+	GinkgoHelper()
+	req := protocol.NewPtrDescribeLimitsRequest()
+	req.AddressLimit = 1000
+	resp, ok := f.Ask(ctx, req).(*protocol.DescribeLimitsResponse)
+	Expect(ok).To(BeTrue())
+	Expect(resp.ErrorCode).To(BeZero(), "%v", resp.ErrorMessage)
+	var all []string
+	for i := range resp.Limits {
+		l := &resp.Limits[i]
+		prefix := ""
+		if l.ListenerName != "" {
+			prefix = "listener.name." + strings.ToLower(l.ListenerName) + "."
+		}
+		all = append(all, fmt.Sprintf("%s%s=%d", prefix, l.Name, l.Value))
+	}
+	for i := range resp.Addresses {
+		a := &resp.Addresses[i]
+		all = append(all, fmt.Sprintf("max.connections.per.ip.overrides=%s:%d", a.Address, a.Max), fmt.Sprintf("connection_creation_rate=%s:%d", a.Address, a.Rate))
+	}
+	return all
+}

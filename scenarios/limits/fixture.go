@@ -1,0 +1,315 @@
+package limits
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/onsi/gomega/types"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// The broker's listeners. The stage's admin client uses the first, the inter-broker listener, so that it still gets
+// responses when clients have reached a limit.
+const (
+	internal  = "INTERNAL"
+	plain     = "PLAINTEXT"
+	ssl       = "SSL"
+	saslPlain = "SASL_PLAINTEXT"
+	saslSSL   = "SASL_SSL"
+)
+
+const (
+	clientNet = "10.1.0.0/16"
+	otherNet  = "10.2.0.0/16"
+	// timeout bounds the wait for something that should happen immediately. It is generous because the machine may be
+	// busy.
+	timeout = 30 * time.Second
+	// slotTimeout is how long a client that waits for a slot keeps waiting for a response.
+	slotTimeout = time.Minute
+)
+
+// fixture is a stage with helpers for testing its broker's connection limits.
+type fixture struct {
+	*stage.Stage
+	baseDescriptors int // the broker's open file descriptors before any test client connected
+}
+
+// standardListeners returns an inter-broker listener and one listener for each security protocol.
+func standardListeners() []string {
+	return []string{internal + "://:9091", plain + "://:9092", ssl + "://:9093", saslPlain + "://:9094", saslSSL + "://:9095"}
+}
+
+// newFixture starts a broker with the standard listeners and the given properties.
+func newFixture(ctx SpecContext, properties ...string) *fixture {
+	GinkgoHelper()
+	return newFixtureWithListeners(ctx, standardListeners(), properties...)
+}
+
+// newFixtureWithListeners starts a broker with the given listeners. Each listener's name must be its security protocol,
+// except for INTERNAL, which uses PLAINTEXT. The first is the inter-broker listener unless a property overrides that.
+func newFixtureWithListeners(ctx SpecContext, listeners []string, properties ...string) *fixture {
+	GinkgoHelper()
+	protocols := make([]string, len(listeners))
+	for i, l := range listeners {
+		name, _, _ := strings.Cut(l, "://")
+		protocols[i] = name + ":" + name
+		if name == internal {
+			protocols[i] = internal + ":" + plain
+		}
+	}
+	interBroker, _, _ := strings.Cut(listeners[0], "://")
+	properties = append([]string{
+		"listener.security.protocol.map=" + strings.Join(protocols, ","), "inter.broker.listener.name=" + interBroker,
+	}, properties...)
+	f := &fixture{Stage: stage.New(ctx, stage.Listeners(listeners...), stage.Subnet(clientNet, otherNet), stage.Broker(properties...))}
+	f.baseDescriptors = f.BrokerFiles(ctx)
+	return f
+}
+
+// connectInBackground starts connecting the plan's clients and returns their fleet without waiting. Clients that are
+// waiting for a slot appear in the fleet's records. Each waits for the plan's timeout, or [slotTimeout] if the plan has
+// none.
+func (f *fixture) connectInBackground(ctx context.Context, plan fleet.Plan) *fleet.Fleet {
+	GinkgoHelper()
+	var connecting sync.WaitGroup
+	DeferCleanup(connecting.Wait)
+	clients := f.NewFleetOf(cmp.Or(plan.Timeout, slotTimeout))
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	DeferCleanup(stop) // runs before the cleanups above, so that waiting clients give up
+	if plan.Parallel == 0 {
+		plan.Parallel = max(1, plan.Connections())
+	}
+	connecting.Go(func() {
+		defer GinkgoRecover()
+		if err := clients.Add(ctx, plan); err != nil && ctx.Err() == nil {
+			Fail(fmt.Sprintf("open clients: %v", err))
+		}
+	})
+	return clients
+}
+
+// connectOneInBackground is like connectInBackground for a single client.
+func (f *fixture) connectOneInBackground(ctx context.Context, prefix, listener, user string) *fleet.Fleet {
+	GinkgoHelper()
+	return f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(prefix, listener, user, 1)}})
+}
+
+// connect connects clients, and fails the spec unless all of them are admitted.
+func (f *fixture) connect(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
+	GinkgoHelper()
+	clients := f.Fleet(ctx, groups...)
+	stage.AllUp(clients)
+	return clients
+}
+
+// disconnect closes n connected clients, or all of them if n is 0. how selects the kind of close, such as FIN or RST.
+func disconnect(clients *fleet.Fleet, n int, how fleet.How) {
+	GinkgoHelper()
+	remaining := n
+	closed, err := clients.CloseWhere(func(fleet.Record) bool {
+		remaining--
+		return n == 0 || remaining >= 0
+	}, how)
+	Expect(err).NotTo(HaveOccurred())
+	if n > 0 {
+		Expect(closed).To(Equal(n))
+	}
+}
+
+// expectAcceptorBlocked waits until the listener's acceptor holds an accepted connection for which there is no slot.
+func (f *fixture) expectAcceptorBlocked(ctx context.Context, listener string) {
+	GinkgoHelper()
+	Eventually(func() int64 { return f.Port(ctx, listener).Broker.Held }).WithContext(ctx).WithTimeout(timeout).
+		Should(BeNumerically("==", 1), "the acceptor of %s holds a client", listener)
+}
+
+// expectWaiting waits until all n clients have a TCP connection, and fails the spec if any of them has had a response.
+func expectWaiting(ctx context.Context, clients *fleet.Fleet, n int) {
+	GinkgoHelper()
+	var records []fleet.Record
+	Eventually(func() []fleet.Record {
+		records = clients.Records()
+		return records
+	}).WithContext(ctx).WithTimeout(timeout).Should(And(HaveLen(n), HaveEach(HaveField("Connect", BeNumerically(">", 0)))),
+		"all %d clients have a TCP connection", n)
+	for i := range records {
+		r := &records[i]
+		Expect(r.Outcome).To(Equal(fleet.Opening), "%+v", r)
+		Expect(r.TLS).To(BeZero(), "no handshake yet: %+v", r)
+		Expect(r.Requests).To(BeZero(), "%+v", r)
+	}
+}
+
+// expectConnected waits until exactly n of the clients are up.
+func expectConnected(ctx context.Context, clients *fleet.Fleet, n int) {
+	GinkgoHelper()
+	Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(n))
+}
+
+// counts holds the broker's number of connections, and how many of them use TLS.
+type counts struct{ total, ssl int }
+
+// Names of the broker's metrics.
+const (
+	totalSeries   = "kafka_network_connectionquotas_connectionscount_value"
+	sslSeries     = "kafka_network_connectionquotas_sslconnectionscount_value"
+	blockedSeries = "kafka_network_acceptor_acceptorblockedpercent_count"
+)
+
+// readCounts returns the ConnectionsCount and SslConnectionsCount metrics, without the stage's admin connections. For a
+// target without metrics, it counts the listed connections instead.
+func (f *fixture) readCounts(ctx context.Context) counts {
+	GinkgoHelper()
+	if !stage.Has(stage.Metrics) {
+		var n counts
+		rows := f.Connections(ctx)
+		for i := range rows {
+			n.total++
+			if strings.HasSuffix(rows[i].ListenerName, ssl) {
+				n.ssl++
+			}
+		}
+		return n
+	}
+	return counts{int(f.metric(ctx, totalSeries)) - int(f.adminConnections(ctx)), int(f.metric(ctx, sslSeries))}
+}
+
+// adminConnections returns how many connections the stage itself has to the broker.
+func (f *fixture) adminConnections(ctx context.Context) int64 {
+	GinkgoHelper()
+	n := int64(0)
+	for _, l := range f.Node().Listeners {
+		n += f.Own(ctx, l.Name)
+	}
+	return n
+}
+
+// expectCounts waits until the broker's connection counts equal want.
+func (f *fixture) expectCounts(ctx context.Context, want counts) {
+	GinkgoHelper()
+	Eventually(f.readCounts).WithContext(ctx).WithTimeout(timeout).Should(Equal(want))
+}
+
+// expectCountsMatch waits until the broker's counts match the clients that are up in these fleets. Use it after
+// evictions, which a client notices later than the broker counts them.
+func (f *fixture) expectCountsMatch(ctx context.Context, fleets ...*fleet.Fleet) {
+	GinkgoHelper()
+	Eventually(func(eventually Gomega) {
+		var up counts
+		for _, clients := range fleets {
+			records := clients.Up()
+			up.total, up.ssl = up.total+len(records), up.ssl+countTLS(records)
+		}
+		eventually.Expect(f.readCounts(ctx)).To(Equal(up))
+	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
+}
+
+// blockedNanos returns the total time for which the listener's acceptor has been blocked, in nanoseconds.
+func (f *fixture) blockedNanos(ctx context.Context, listener string) float64 {
+	GinkgoHelper()
+	return f.metric(ctx, fmt.Sprintf("%s{listener=%q}", blockedSeries, listener))
+}
+
+// canCheckMetrics reports whether the target has metrics. If not, it notes in the report that this part of the spec was
+// not checked.
+func canCheckMetrics(part string) bool {
+	has := stage.Has(stage.Metrics)
+	if !has {
+		report.Attach(report.Unchecked(part + ": the target has no HTTP metrics"))
+	}
+	return has
+}
+
+// expectBlockedTime checks the acceptor's blocked time, in nanoseconds, against want. It skips the check if the target
+// has no metrics.
+func (f *fixture) expectBlockedTime(ctx context.Context, listener string, want types.GomegaMatcher, description ...any) {
+	GinkgoHelper()
+	if canCheckMetrics("AcceptorBlockedPercent") {
+		Expect(f.blockedNanos(ctx, listener)).To(want, description...)
+	}
+}
+
+// expectClosed waits until the number of connections closed for this reason matches want, which is a number or a
+// matcher. It skips the check if the target has no metrics.
+func (f *fixture) expectClosed(ctx context.Context, reason string, want any) {
+	GinkgoHelper()
+	if canCheckMetrics("close reasons") {
+		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(HaveKeyWithValue(reason, want))
+	}
+}
+
+// tlsLimitKey returns the config key of a limit that all TLS clients of a spec share. That is max.ssl.connections, or
+// the SSL listener's own limit on a target without it.
+func tlsLimitKey() string {
+	if stage.Checks("max.ssl.connections", stage.MaxSSL) {
+		return "max.ssl.connections"
+	}
+	return "listener.name.ssl.max.connections"
+}
+
+// secondTLSListener returns a second listener that the limit of [tlsLimitKey] covers. On a target without
+// max.ssl.connections there is none, so it returns the SSL listener.
+func secondTLSListener() string {
+	if stage.Has(stage.MaxSSL) {
+		return saslSSL
+	}
+	return ssl
+}
+
+// tlsListeners returns the listeners that the limit of [tlsLimitKey] covers.
+func tlsListeners() []string {
+	if stage.Has(stage.MaxSSL) {
+		return []string{ssl, saslSSL}
+	}
+	return []string{ssl}
+}
+
+// metric returns the value of one series, and fails the spec if the broker does not have it.
+func (f *fixture) metric(ctx context.Context, series string) float64 {
+	GinkgoHelper()
+	v, ok := f.Metrics(ctx)[series]
+	Expect(ok).To(BeTrue(), "the broker's metrics have no %s", series)
+	return v
+}
+
+// expectNoClientsLeft waits until no test client remains in the broker's connection list, counts or file descriptors,
+// or in the kernel's counts.
+func (f *fixture) expectNoClientsLeft(ctx context.Context) {
+	GinkgoHelper()
+	Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "listed")
+	f.expectCounts(ctx, counts{})
+	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", f.baseDescriptors+2), "files")
+	if f.KernelExact(ctx) {
+		// Ignore sockets that the broker has closed but TCP has not yet torn down.
+		Eventually(func() int64 {
+			n := int64(0)
+			ports := f.Kernel(ctx).Ports
+			for i := range ports {
+				n += ports[i].Gauge.Established - ports[i].Closing
+			}
+			return n - f.adminConnections(ctx)
+		}).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "established")
+		Eventually(func() int64 {
+			return f.Kernel(ctx).Group.Served - f.adminConnections(ctx)
+		}).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "served")
+	}
+	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
+}
+
+// expectAllSlotsFree checks that no slot has leaked. It connects group, which the caller sizes to fill the limit, and
+// disconnects it again.
+func (f *fixture) expectAllSlotsFree(ctx context.Context, group fleet.Group) {
+	GinkgoHelper()
+	clients := f.connect(ctx, group)
+	disconnect(clients, 0, fleet.FIN)
+	f.expectNoClientsLeft(ctx)
+}

@@ -1,0 +1,56 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("The inter-broker listener", Label("limits"), func() {
+	It("is exempt from max.ssl.connections, counts toward it, and evicts other connections", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
+		f := newFixtureWithListeners(ctx, []string{plain + "://:9092", ssl + "://:9093", saslSSL + "://:9095"},
+			"inter.broker.listener.name=SSL", "max.ssl.connections=3")
+		monitor := f.monitorLimit(ctx, 3, saslSSL)
+		clients := f.connect(ctx, f.Group(clientNet, saslSSL, "alice", 3))
+		brokers := f.connect(ctx, f.Group(otherNet, ssl, "bob", 4))
+		expectConnected(ctx, clients, 0)
+		stage.AllUp(brokers)
+		f.expectCounts(ctx, counts{4, 4})
+		f.expectClosed(ctx, "evicted_max_ssl_connections", 3)
+
+		By("a client waits until the count is below the limit")
+		waitingClient := f.connectOneInBackground(ctx, clientNet, saslSSL, "bob")
+		f.expectAcceptorBlocked(ctx, saslSSL)
+		disconnect(brokers, 1, fleet.FIN)
+		f.expectCounts(ctx, counts{3, 3})
+		expectWaiting(ctx, waitingClient, 1)
+		disconnect(brokers, 1, fleet.FIN)
+		expectConnected(ctx, waitingClient, 1)
+		f.expectCounts(ctx, counts{3, 3})
+		monitor.finish(ctx, "clients")
+		disconnect(brokers, 0, fleet.FIN)
+		disconnect(waitingClient, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+
+	It("is admitted beyond max.connections, which evicts other connections", Label("kafka"), func(ctx SpecContext) {
+		f := newFixture(ctx, "max.connections=20", "listener.name.internal.max.connections=1000")
+		adminCount := int(f.adminConnections(ctx))
+		monitor := f.monitorLimit(ctx, 20, plain, ssl, saslPlain, saslSSL)
+		clients := f.connect(ctx, f.Group(clientNet, plain, "", 20-adminCount))
+		f.expectCounts(ctx, counts{20 - adminCount, 0})
+		brokers := f.connect(ctx, f.Group(otherNet, internal, "", 5))
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 15-adminCount))
+		f.expectCountsMatch(ctx, clients, brokers)
+		stage.AllUp(brokers)
+		Expect(clients.UpCount()).To(BeNumerically(">", 15-adminCount-3), "a thread evicts one at a time")
+		monitor.finish(ctx, "clients")
+		disconnect(clients, 0, fleet.FIN)
+		disconnect(brokers, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})

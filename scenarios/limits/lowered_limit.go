@@ -1,0 +1,126 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("A limit that is lowered", Label("limits"), func() {
+	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
+		f := newFixture(ctx, "num.network.threads=1") // eviction order is per network thread, as in Kafka
+		plainClients := f.connect(ctx, f.Group(clientNet, plain, "", 5), f.Group(clientNet, saslPlain, "bob", 5))
+		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3))
+		for _, id := range []int{2, 0, 1} {
+			_, err := tlsClients.Call(ctx, id, metadataRequest())
+			Expect(err).NotTo(HaveOccurred())
+		}
+		f.Set(ctx, "max.ssl.connections=1")
+		expectConnected(ctx, tlsClients, 1)
+		Expect(tlsClients.Up()[0].ID).To(Equal(1), "the most recently active client stays")
+		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(HaveKeyWithValue("evicted_max_ssl_connections", 2))
+		stage.AllUp(plainClients)
+		monitor := f.monitorLimit(ctx, 1, ssl, saslSSL)
+		waitingClient := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
+		f.expectAcceptorBlocked(ctx, ssl)
+		expectWaiting(ctx, waitingClient, 1)
+		f.expectCounts(ctx, counts{11, 1})
+		monitor.finish(ctx, "")
+
+		By("raised")
+		f.Set(ctx, "max.ssl.connections=10")
+		expectConnected(ctx, waitingClient, 1)
+		f.expectCounts(ctx, counts{12, 2})
+		stage.AllUp(plainClients)
+		for _, clients := range []*fleet.Fleet{plainClients, tlsClients, waitingClient} {
+			disconnect(clients, 0, fleet.FIN)
+		}
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+
+	It("evicts connections if it is broker-wide, and none if it is a listener's", func(ctx SpecContext) {
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
+		clients := f.connect(ctx, f.Group(clientNet, plain, "", 40), f.Group(clientNet, ssl, "alice", 60))
+
+		By("the listener's limit")
+		f.Set(ctx, "listener.name.ssl.max.connections=20")
+		waitingClient := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
+		f.expectAcceptorBlocked(ctx, ssl)
+		expectWaiting(ctx, waitingClient, 1)
+		stage.AllUp(clients)
+		f.expectCounts(ctx, counts{100, 60})
+		f.Unset(ctx, "listener.name.ssl.max.connections")
+		expectConnected(ctx, waitingClient, 1)
+		disconnect(waitingClient, 0, fleet.FIN)
+		f.expectCounts(ctx, counts{100, 60})
+
+		By("the broker-wide limit")
+		adminCount := int(f.adminConnections(ctx))
+		f.Set(ctx, "max.connections=50")
+		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 50-adminCount))
+		f.expectCountsMatch(ctx, clients)
+		// As in Kafka, several network threads can each evict a connection for the last excess one.
+		Expect(clients.UpCount()).To(BeNumerically(">", 50-adminCount-4*3), "no more are evicted than there are threads")
+		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())
+		disconnect(clients, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})
+
+var _ = Describe("max.connections that is lowered", Label("limits"), func() {
+	It("closes the least recently active clients one by one until the limit is met", Label("kafka"), func(ctx SpecContext) {
+		// eviction order is per network thread
+		f := newFixture(ctx, "num.network.threads=1", "listener.name.internal.max.connections=1000")
+		clients := f.connect(ctx, f.Group(clientNet, plain, "", 6))
+		for _, id := range []int{4, 0, 3, 5, 2, 1} {
+			_, err := clients.Call(ctx, id, metadataRequest())
+			Expect(err).NotTo(HaveOccurred())
+		}
+		adminCount := int(f.adminConnections(ctx))
+		for _, step := range []struct {
+			limit int
+			stay  []int
+		}{{4, []int{3, 5, 2, 1}}, {2, []int{2, 1}}} {
+			f.Set(ctx, "max.connections="+itoa(step.limit+adminCount))
+			expectConnected(ctx, clients, step.limit)
+			Expect(connectedIDs(clients)).To(ConsistOf(step.stay), "with %d", step.limit)
+		}
+		f.expectClosed(ctx, "evicted_max_connections", 4)
+		f.Unset(ctx, "max.connections")
+		disconnect(clients, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(time.Minute)))
+})
+
+// connectedIDs returns the IDs of the clients that are up.
+func connectedIDs(clients *fleet.Fleet) []int {
+	var all []int
+	records := clients.Up()
+	for i := range records {
+		all = append(all, records[i].ID)
+	}
+	return all
+}
+
+// metadataRequest returns a Metadata request for no topics, which has no side effects.
+func metadataRequest() kmsg.Request {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Version, req.Topics = 7, []kmsg.MetadataRequestTopic{}
+	return req
+}
+
+// countTLS returns how many of the clients use TLS.
+func countTLS(records []fleet.Record) int {
+	n := 0
+	for i := range records {
+		if records[i].Protocol.TLS() {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,52 @@
+package limits
+
+import (
+	"fmt"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("A broker that admits one connection too many", Label("limits"), func() {
+	It("is caught by the kernel's high-water mark, for each limit", func(ctx SpecContext) {
+		const n = 20
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
+		for _, limit := range []struct {
+			key        string
+			listeners  []string
+			groups     []fleet.Group
+			adminCount int // the stage's admin connections, which count toward this limit too
+		}{
+			{"max.ssl.connections", []string{ssl, saslSSL}, []fleet.Group{f.Group(clientNet, ssl, "", 30), f.Group(otherNet, saslSSL, "alice", 30)}, 0},
+			{"listener.name.sasl_plaintext.max.connections", []string{saslPlain}, []fleet.Group{f.Group(clientNet, saslPlain, "bob", 60)}, 0},
+			{"max.connections", []string{plain, ssl, saslPlain, saslSSL}, []fleet.Group{f.Group(clientNet, plain, "", 30), f.Group(otherNet, saslSSL, "alice", 30)}, int(f.adminConnections(ctx))},
+		} {
+			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
+				continue
+			}
+			for _, slots := range []int{n, n + 1} {
+				By(fmt.Sprintf("%s: %d slots where there may be %d", limit.key, slots, n))
+				f.Set(ctx, limit.key+"="+itoa(slots+limit.adminCount))
+				monitor := f.monitorLimit(ctx, n, limit.listeners...)
+				clients := f.connectInBackground(ctx, fleet.Plan{Groups: limit.groups})
+				expectConnected(ctx, clients, slots)
+				disconnect(clients, 5, fleet.RST)
+				expectConnected(ctx, clients, slots)
+				if slots == n {
+					Expect(monitor.allViolations(ctx)).To(BeEmpty())
+				} else {
+					Expect(monitor.allViolations(ctx)).To(ContainElement(fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d", n+1, n)))
+				}
+				monitor.stopSampling()
+				monitor.witness.Close()
+				Expect(clients.Close()).To(Succeed(), "waiting clients count too")
+				f.Unset(ctx, limit.key)
+				f.expectNoClientsLeft(ctx)
+			}
+		}
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})

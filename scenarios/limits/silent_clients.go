@@ -1,0 +1,68 @@
+package limits
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("Clients that send nothing", Label("limits"), func() {
+	It("hold their slots until the idle timeout, but free them at once if they half-close", func(ctx SpecContext) {
+		const idle = 5 * time.Second
+		f := newFixture(ctx, tlsLimitKey()+"=30", "connections.max.idle.ms="+itoa(int(idle.Milliseconds())))
+		monitor := f.monitorLimit(ctx, 30, tlsListeners()...)
+
+		By("silent ones, and ones that stop in the middle of a ClientHello")
+		silent, halfHello := f.Group(clientNet, ssl, "", 15), f.Group(clientNet, secondTLSListener(), "alice", 15)
+		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
+		begin := time.Now()
+		quietClients := f.connect(ctx, silent, halfHello)
+		f.expectCounts(ctx, counts{30, 30})
+		waitingClients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 20)}})
+		f.expectAcceptorBlocked(ctx, ssl)
+		expectWaiting(ctx, waitingClients, 20)
+		expectConnected(ctx, waitingClients, 20)
+		for _, r := range waitingClients.Records() {
+			Expect(r.Started.Add(r.TLS).Sub(begin)).To(BeNumerically(">=", idle), "admitted before a slot was free: %+v", r)
+		}
+		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		f.expectClosed(ctx, "idle", BeNumerically(">=", 30))
+		disconnect(waitingClients, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+
+		By("half-closed ones")
+		var open []net.Conn
+		for i := range 30 {
+			c := f.dial(ctx, ssl, i)
+			Expect(c.(*net.TCPConn).CloseWrite()).To(Succeed()) //nolint:forcetypeassert // it is a TCP connection
+			open = append(open, c)
+		}
+		for _, c := range open {
+			Expect(c.SetReadDeadline(time.Now().Add(timeout))).To(Succeed())
+			_, err := c.Read(make([]byte, 1))
+			Expect(err).To(HaveOccurred(), "the broker closes its side too")
+			Expect(c.Close()).To(Succeed())
+		}
+		monitor.finish(ctx, "")
+		f.expectNoClientsLeft(ctx)
+		f.expectAllSlotsFree(ctx, f.Group(otherNet, ssl, "alice", 30))
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})
+
+// dial opens a raw TCP connection to a listener from the i-th address of clientNet.
+func (f *fixture) dial(ctx context.Context, listener string, i int) net.Conn {
+	GinkgoHelper()
+	n := f.Network(clientNet)
+	port := f.Group(clientNet, listener, "alice", 1).Target.Port()
+	c, err := n.Dialer(n.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", strconv.Itoa(int(port))))
+	Expect(err).NotTo(HaveOccurred())
+	DeferCleanup(func() { _ = c.Close() }) // the spec may already have closed it
+	return c
+}

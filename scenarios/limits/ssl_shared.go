@@ -1,0 +1,40 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
+	It("is shared by the SSL and SASL_SSL listeners", func(ctx SpecContext) {
+		f := newFixture(ctx, "max.ssl.connections=4")
+		monitor := f.monitorLimit(ctx, 4, ssl, saslSSL)
+		sslClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		saslClients := f.connect(ctx, f.Group(clientNet, saslSSL, "bob", 2))
+		waitingSSL, waitingSASL := f.connectOneInBackground(ctx, otherNet, ssl, "bob"), f.connectOneInBackground(ctx, otherNet, saslSSL, "alice")
+		f.expectAcceptorBlocked(ctx, ssl)
+		f.expectAcceptorBlocked(ctx, saslSSL)
+		f.expectCounts(ctx, counts{4, 4})
+		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "waiting connections are explained")
+
+		By("a client of either listener disconnects, and a waiting one is admitted")
+		disconnect(sslClients, 1, fleet.FIN)
+		newlyAdmitted := func() int { return waitingSSL.UpCount() + waitingSASL.UpCount() }
+		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(1))
+		f.expectCounts(ctx, counts{4, 4})
+		Expect(newlyAdmitted()).To(Equal(1))
+		disconnect(saslClients, 1, fleet.RST)
+		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(2))
+		f.expectCounts(ctx, counts{4, 4})
+		monitor.finish(ctx, "")
+		for _, clients := range []*fleet.Fleet{sslClients, saslClients, waitingSSL, waitingSASL} {
+			disconnect(clients, 0, fleet.FIN)
+		}
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})

@@ -1,0 +1,36 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSSL), func() {
+	It("makes the next TLS client wait until another disconnects, while plaintext clients are served", func(ctx SpecContext) {
+		f := newFixture(ctx, "max.ssl.connections=2")
+		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
+		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		third := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
+		f.expectAcceptorBlocked(ctx, ssl)
+		for range 3 {
+			others := f.connect(ctx, f.Group(clientNet, plain, "", 20), f.Group(otherNet, saslPlain, "alice", 20))
+			disconnect(others, 0, fleet.FIN)
+		}
+		expectWaiting(ctx, third, 1)
+		f.expectCounts(ctx, counts{2, 2})
+
+		By("one client disconnects")
+		disconnect(connected, 1, fleet.FIN)
+		expectConnected(ctx, third, 1)
+		Expect(third.Records()[0].TLS).To(BeNumerically(">", 0))
+		monitor.finish(ctx, "")
+		disconnect(third, 0, fleet.FIN)
+		disconnect(connected, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})

@@ -1,0 +1,118 @@
+package limits
+
+import (
+	"context"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// steadyClients is a fleet that sends requests before, during and after a connection storm.
+type steadyClients struct {
+	name     string
+	fleet    *fleet.Fleet
+	baseline *hdrhistogram.Histogram // request latency before the storm
+}
+
+// startSteadyClients connects clients that each send 20 Metadata requests per second, and waits until each has had more
+// than 20 responses.
+func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user string, count int) *steadyClients {
+	GinkgoHelper()
+	group := f.Group(otherNet, listener, user, count)
+	group.Behaviour, group.Every = fleet.Metadata, 50*time.Millisecond
+	steady := &steadyClients{name: name, fleet: f.connect(ctx, group)}
+	Eventually(steady.fleet.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+	steady.baseline = steady.fleet.Latencies()[fleet.RequestLatency]
+	return steady
+}
+
+// expectServed fails the spec unless all clients stayed connected and no request failed. It adds their latencies to the
+// report.
+func (s *steadyClients) expectServed() {
+	GinkgoHelper()
+	stage.AllUp(s.fleet)
+	Expect(s.fleet.Stats().Failures).To(BeZero())
+	during := stage.Since(s.fleet.Latencies()[fleet.RequestLatency], s.baseline)
+	Expect(during.TotalCount()).To(BeNumerically(">=", s.fleet.UpCount()), "%s", s.name)
+	report.Attach(report.NewLatency(s.name+" requests before", s.baseline))
+	report.Attach(report.NewLatency(s.name+" requests during the storm", during))
+	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.baseline, "during the storm": during} {
+		report.Attach(report.Figure{Name: s.name + " request p99 " + name, Value: round(float64(h.ValueAtQuantile(99)) / 1000), Unit: "ms"})
+	}
+}
+
+var _ = Describe("A storm of TLS clients", Label("limits"), func() {
+	It("is held to max.ssl.connections, while other listeners are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
+		const processes = 4
+		stepTimeout := 6 * time.Second
+		if stage.Target().IsKafka() {
+			stepTimeout *= 5 // a JVM that has just started is slow at its first thousand handshakes
+		}
+		limit, count := stage.Scale(1000), stage.Scale(10000)
+		f := newFixture(ctx)
+		f.Set(ctx, tlsLimitKey()+"="+itoa(limit))
+		clients := f.startSteadyClients(ctx, "plaintext clients'", plain, "", 50)
+		brokers := f.startSteadyClients(ctx, "brokers'", internal, "", 10)
+		monitor := f.monitorLimit(ctx, limit, tlsListeners()...)
+
+		By("all clients connect at once")
+		plans := make([]fleet.Plan, processes)
+		for i := range plans {
+			listener, user := ssl, stage.Nobody
+			if i == 0 {
+				listener, user = secondTLSListener(), "alice"
+			}
+			perProcess := count / processes
+			plans[i] = fleet.Plan{Groups: []fleet.Group{f.Group(clientNet, listener, user, perProcess)}, Timeout: stepTimeout, Parallel: perProcess}
+		}
+		begin := time.Now()
+		workers := f.Workers(ctx, plans...)
+		took := time.Since(begin)
+		records, err := workers.Records()
+		Expect(err).NotTo(HaveOccurred())
+		storm := fleet.Count(records)
+		report.Attach(report.Figure{Name: "TLS clients connecting at once", Value: float64(storm.Begun), Note: "clients"})
+		report.Attach(report.Figure{Name: "admitted with " + tlsLimitKey() + "=" + itoa(limit), Value: float64(storm.Up), Note: "clients"})
+		report.Attach(report.Figure{Name: "most served at once in the storm", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
+		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: round(took.Seconds()), Unit: "s"})
+		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
+		Expect(monitor.maxServed(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
+		// The kernel may reset clients that the accept queue has no room for. The close reasons show that the broker did not.
+		waited := storm.Outcomes[fleet.TimedOut] + storm.Outcomes[fleet.Reset]
+		if canCheckMetrics("close reasons") {
+			for reason, n := range f.Closed(ctx) {
+				Expect(reason).To(BeElementOf("client_closed", "client_reset", "tls_failed"), "the broker closed %d connections in the storm", n)
+			}
+		}
+		Expect(waited).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v", storm.Outcomes)
+
+		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "every difference is explained")
+
+		By("churn at the limit")
+		churns := make([]fleet.Churn, processes)
+		for i := range churns {
+			churns[i] = fleet.Churn{
+				Plan: fleet.Plan{Groups: plans[i].Groups, Rate: float64(stage.Scale(100)), Parallel: stage.Scale(1000)}, Seed: uint64(i),
+				Hold: 300 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST},
+			}
+		}
+		_, err = workers.CloseSome(limit/processes/2, fleet.RST)
+		Expect(err).NotTo(HaveOccurred())
+		Expect(workers.Churn(churns, 4*time.Second)).To(Succeed())
+		clients.expectServed()
+		brokers.expectServed()
+		_, err = workers.CloseAll(fleet.FIN)
+		Expect(err).NotTo(HaveOccurred())
+		Expect(workers.Close()).To(Succeed())
+		monitor.finish(ctx, "")
+		disconnect(clients.fleet, 0, fleet.FIN)
+		disconnect(brokers.fleet, 0, fleet.FIN)
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(4*time.Minute)))
+})

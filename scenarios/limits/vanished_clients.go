@@ -1,0 +1,46 @@
+package limits
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/report"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() {
+	It("hold their slots and stay listed until the idle timeout; then others are admitted, and counts are exact", Label(stage.Long), func(ctx SpecContext) {
+		count := stage.Scale(2000)
+		f := newFixture(ctx, tlsLimitKey()+"="+itoa(count), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
+		monitor := f.monitorLimit(ctx, count, tlsListeners()...)
+		// Most clients stay silent on the TLS port, because this spec does not test 2,000 handshakes. Ten complete
+		// theirs.
+		silent := f.Group(clientNet, ssl, "", count-10)
+		silent.Behaviour = fleet.Silent
+		vanished := f.connect(ctx, silent, f.Group(clientNet, ssl, "alice", 10))
+		f.CutOff(ctx, clientNet)
+		f.expectCounts(ctx, counts{count, count})
+		if stage.Checks("the connect times of vanished clients", stage.Listing) {
+			rows := f.Describe(ctx, admin.DescribeFilter{})
+			Expect(rows).To(HaveLen(count))
+			Expect(rows).To(HaveEach(HaveField("ConnectedSince", BeNumerically(">", 0))))
+		}
+		begin := time.Now()
+		others := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
+		Eventually(others.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
+		report.Attach(report.Figure{Name: "time until other clients had their slots", Value: round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
+		f.expectClosed(ctx, "idle", BeNumerically(">=", count))
+		monitor.finish(ctx, "")
+		disconnect(vanished, 0, fleet.Vanish)
+		disconnect(others, 0, fleet.FIN)
+		// a Kafka network thread expires one connection per poll, and polls every 300 ms when idle
+		if stage.Target().IsKafka() {
+			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(5*time.Minute).Should(BeZero(), "idled out")
+		}
+		f.expectNoClientsLeft(ctx)
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+})
