@@ -15,37 +15,38 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// snapshot is a list and when it was asked for and answered.
+// snapshot is one list of connections, with the times at which it was requested and received.
 type snapshot struct {
-	asked, answered time.Time
-	rows            []admin.ClientConnection
+	requested, received time.Time
+	rows                []admin.ClientConnection
 }
 
-// contradictions tells what in the snapshot cannot be explained by connections that came or went while it was made. lag is
-// how long a broker may take to notice that a client has left.
+// contradictions returns the differences between the snapshot and the clients' records, except those that are explained
+// by clients connecting or disconnecting during the request. lag is how long the broker may take to notice a
+// disconnect.
 func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []string {
 	var out []string
-	// A port may be used again, so a client is known by its end and its time.
-	by := map[end][]*fleet.Record{}
+	// Ports can be reused, so a client is identified by its endpoint and the time during which it was connected.
+	byEndpoint := map[endpoint][]*fleet.Record{}
 	for i := range clients {
-		of := end{clients[i].Local, clients[i].Listener}
-		by[of] = append(by[of], &clients[i])
+		key := endpoint{clients[i].Local, clients[i].Listener}
+		byEndpoint[key] = append(byEndpoint[key], &clients[i])
 	}
-	listed := map[end]bool{}
+	listed := map[endpoint]bool{}
 	for i := range s.rows {
-		address, err := remote(&s.rows[i])
+		address, err := clientAddress(&s.rows[i])
 		if err != nil {
 			out = append(out, err.Error())
 			continue
 		}
-		from := end{address, s.rows[i].ListenerName}
+		from := endpoint{address, s.rows[i].ListenerName}
 		if listed[from] {
 			out = append(out, fmt.Sprintf("%v is listed twice", from))
 		}
 		listed[from] = true
 		possible := false
-		for _, c := range by[from] {
-			possible = possible || c.Started.Before(s.answered) && (c.Ended.IsZero() || c.Ended.Add(lag).After(s.asked))
+		for _, c := range byEndpoint[from] {
+			possible = possible || c.Started.Before(s.received) && (c.Ended.IsZero() || c.Ended.Add(lag).After(s.requested))
 		}
 		if !possible {
 			out = append(out, fmt.Sprintf("%v is listed but no client had that address then", from))
@@ -53,8 +54,8 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 	}
 	for i := range clients {
 		c := &clients[i]
-		up := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.asked) && (c.Ended.IsZero() || c.Ended.After(s.answered))
-		if up && !listed[end{c.Local, c.Listener}] {
+		up := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested) && (c.Ended.IsZero() || c.Ended.After(s.received))
+		if up && !listed[endpoint{c.Local, c.Listener}] {
 			out = append(out, fmt.Sprintf("%v (%s) was up all the time but is not listed", c.Local, c.Group))
 		}
 	}
@@ -64,41 +65,41 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 var _ = Describe("The list of connections", Label("listing"), func() {
 	It("differs from clients and kernel only by connections in transit, at 300 new connections per second", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet(subnets()...), stage.Broker("socket.listen.backlog.size=4096"))
-		steady := s.Fleet(ctx, mix(ctx, s, stage.Scale(200))...)
+		steady := s.Fleet(ctx, mixedGroups(ctx, s, stage.Scale(200))...)
 		stage.AllUp(steady)
 
-		const lasting, hold, lag = 8 * time.Second, 500 * time.Millisecond, 5 * time.Second
+		const duration, hold, lag = 8 * time.Second, 500 * time.Millisecond, 5 * time.Second
 		churning := s.NewFleet()
-		rush, stop := context.WithTimeout(ctx, lasting)
+		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
-		var going sync.WaitGroup
-		going.Go(func() {
+		var running sync.WaitGroup
+		running.Go(func() {
 			defer GinkgoRecover()
-			plan := fleet.Plan{Rate: float64(stage.Scale(300)), Groups: mix(ctx, s, 200)}
-			Expect(churning.Churn(rush, fleet.Churn{
+			plan := fleet.Plan{Rate: float64(stage.Scale(300)), Groups: mixedGroups(ctx, s, 200)}
+			Expect(churning.Churn(churnCtx, fleet.Churn{
 				Plan: plan, Hold: hold, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 			})).To(Succeed())
 		})
-		var taken []snapshot
+		var snapshots []snapshot
 		reconciled := 0
-		for rush.Err() == nil {
-			one := snapshot{asked: time.Now()}
-			one.rows = s.Connections(ctx)
-			one.answered = time.Now()
-			taken = append(taken, one)
+		for churnCtx.Err() == nil {
+			snap := snapshot{requested: time.Now()}
+			snap.rows = s.Connections(ctx)
+			snap.received = time.Now()
+			snapshots = append(snapshots, snap)
 			Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 			reconciled++
 		}
-		going.Wait()
+		running.Wait()
 
 		clients := append(steady.Records(), churning.Records()...)
 		stats := churning.Stats()
-		report.Attach(report.Figure{Name: "connections per second", Value: float64(stats.Connected) / lasting.Seconds()})
-		report.Attach(report.Figure{Name: "lists compared", Value: float64(len(taken))})
+		report.Attach(report.Figure{Name: "connections per second", Value: float64(stats.Connected) / duration.Seconds()})
+		report.Attach(report.Figure{Name: "lists compared", Value: float64(len(snapshots))})
 		report.Attach(report.Figure{Name: "reconciliations with the kernel", Value: float64(reconciled)})
 		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)))
-		for i := range taken {
-			Expect(taken[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(taken))
+		for i := range snapshots {
+			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
 		}
 
 		By("waiting for the churn to end")

@@ -11,31 +11,32 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// end is a client's end of a connection: a port may be used at the same time towards several listeners.
-type end struct {
+// endpoint identifies a connection by the client's address and the listener, because one port can be connected to
+// several listeners at the same time.
+type endpoint struct {
 	from     netip.AddrPort
 	listener string
 }
 
-func (e end) String() string { return fmt.Sprintf("%v at %s", e.from, e.listener) }
+func (e endpoint) String() string { return fmt.Sprintf("%v at %s", e.from, e.listener) }
 
-// differences tells how the broker's list differs from what the clients that are up recorded, one line each: clients that are not
-// listed, rows of nobody, rows twice, and fields that disagree.
+// differences compares the broker's list with the records of the connected clients. It returns one line for each client
+// that is not listed, each row without a client, each duplicate row, and each field that differs.
 func differences(clients []fleet.Record, rows []admin.ClientConnection) []string {
 	var out []string
-	missing := map[end]*fleet.Record{}
+	missing := map[endpoint]*fleet.Record{}
 	for i := range clients {
-		missing[end{clients[i].Local, clients[i].Listener}] = &clients[i]
+		missing[endpoint{clients[i].Local, clients[i].Listener}] = &clients[i]
 	}
-	seen := map[end]bool{}
+	seen := map[endpoint]bool{}
 	for i := range rows {
 		row := &rows[i]
-		address, err := remote(row)
+		address, err := clientAddress(row)
 		if err != nil {
 			out = append(out, err.Error())
 			continue
 		}
-		from := end{address, row.ListenerName}
+		from := endpoint{address, row.ListenerName}
 		if seen[from] {
 			out = append(out, fmt.Sprintf("%v is listed twice", from))
 		}
@@ -71,7 +72,7 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	if row.ConnectedSince == 0 && !stage.Checks("connect times that eBPF did not see", stage.History) {
 		return out
 	}
-	// Admission is between the client's SYN and its first rest. Both clocks are this machine's.
+	// The broker admitted the client between its SYN and the time it was ready. Both use this machine's clock.
 	since := time.UnixMilli(row.ConnectedSince)
 	earliest, latest := client.Started.Add(-time.Second), client.Started.Add(client.Ready+time.Second)
 	if since.Before(earliest) || since.After(latest) {
@@ -80,8 +81,8 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 	return out
 }
 
-// remote is the client's address as the row has it.
-func remote(row *admin.ClientConnection) (netip.AddrPort, error) {
+// clientAddress parses the client's address and port in a row.
+func clientAddress(row *admin.ClientConnection) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddr(row.ClientAddress)
 	if err != nil || row.ClientPort <= 0 || row.ClientPort > 65535 {
 		return netip.AddrPort{}, fmt.Errorf("%s: %q, port %d is not an address", row.ConnectionID, row.ClientAddress, row.ClientPort)
@@ -89,11 +90,11 @@ func remote(row *admin.ClientConnection) (netip.AddrPort, error) {
 	return netip.AddrPortFrom(addr, uint16(row.ClientPort)), nil
 }
 
-// ports are the rows' client addresses and ports, sorted.
-func ports(rows []admin.ClientConnection) []netip.AddrPort {
+// listedAddresses returns the valid client addresses and ports in rows, sorted.
+func listedAddresses(rows []admin.ClientConnection) []netip.AddrPort {
 	all := make([]netip.AddrPort, 0, len(rows))
 	for i := range rows {
-		if from, err := remote(&rows[i]); err == nil {
+		if from, err := clientAddress(&rows[i]); err == nil {
 			all = append(all, from)
 		}
 	}
@@ -101,8 +102,8 @@ func ports(rows []admin.ClientConnection) []netip.AddrPort {
 	return all
 }
 
-// locals are the clients' own addresses and ports, sorted.
-func locals(clients []fleet.Record) []netip.AddrPort {
+// localAddresses returns the clients' own addresses and ports, sorted.
+func localAddresses(clients []fleet.Record) []netip.AddrPort {
 	all := make([]netip.AddrPort, len(clients))
 	for i := range clients {
 		all[i] = clients[i].Local
@@ -111,8 +112,8 @@ func locals(clients []fleet.Record) []netip.AddrPort {
 	return all
 }
 
-// where is the records that match.
-func where(clients []fleet.Record, match func(*fleet.Record) bool) []fleet.Record {
+// filterRecords returns the records for which match is true.
+func filterRecords(clients []fleet.Record, match func(*fleet.Record) bool) []fleet.Record {
 	var out []fleet.Record
 	for i := range clients {
 		if match(&clients[i]) {
@@ -122,8 +123,7 @@ func where(clients []fleet.Record, match func(*fleet.Record) bool) []fleet.Recor
 	return out
 }
 
-// ids are the rows' connection ids.
-func ids(rows []admin.ClientConnection) []string {
+func connectionIDs(rows []admin.ClientConnection) []string {
 	all := make([]string, len(rows))
 	for i := range rows {
 		all[i] = rows[i].ConnectionID

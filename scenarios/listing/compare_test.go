@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// pair is a client and the row that is right for it.
-func pair(port uint16, started time.Time) (fleet.Record, admin.ClientConnection) {
+// clientAndRow returns a client's record and the list row that matches it.
+func clientAndRow(port uint16, started time.Time) (fleet.Record, admin.ClientConnection) {
 	client := fleet.Record{
 		Group: "g", Principal: "User:alice", Listener: "SSL", Protocol: fleet.SSL, Software: "tool", SoftwareVersion: "1.0",
 		Local: netip.AddrPortFrom(netip.MustParseAddr("2001:db8::1"), port), Started: started, Ready: 10 * time.Millisecond, Outcome: fleet.Up,
@@ -23,10 +23,10 @@ func pair(port uint16, started time.Time) (fleet.Record, admin.ClientConnection)
 	return client, row
 }
 
-func TestEveryDifferenceIsSeen(t *testing.T) {
+func TestDifferencesReportsEveryMismatch(t *testing.T) {
 	now := time.Now()
-	one, oneRow := pair(1, now)
-	two, twoRow := pair(2, now)
+	one, oneRow := clientAndRow(1, now)
+	two, twoRow := clientAndRow(2, now)
 	clients, rows := []fleet.Record{one, two}, []admin.ClientConnection{oneRow, twoRow}
 	if got := differences(clients, rows); len(got) != 0 {
 		t.Fatalf("differences of equals = %v, want none", got)
@@ -36,8 +36,8 @@ func TestEveryDifferenceIsSeen(t *testing.T) {
 		change(&other)
 		return []admin.ClientConnection{oneRow, other}
 	}
-	// The same address and port may be in use towards another listener.
-	three, threeRow := pair(1, now)
+	// The same address and port may be connected to another listener.
+	three, threeRow := clientAndRow(1, now)
 	three.Listener, threeRow.ListenerName = "OTHER", "OTHER"
 	if got := differences(append(clients, three), append(rows, threeRow)); len(got) != 0 {
 		t.Errorf("differences of equals with a port that is used twice = %v, want none", got)
@@ -66,14 +66,14 @@ func TestEveryDifferenceIsSeen(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatCameOrWentMeanwhileMayContradictAList(t *testing.T) {
+func TestContradictionsIgnoresOnlyConnectionsInTransit(t *testing.T) {
 	const lag = time.Second
-	asked := time.Now()
-	answered := asked.Add(100 * time.Millisecond)
-	at := asked.Add
+	requested := time.Now()
+	received := requested.Add(100 * time.Millisecond)
+	at := requested.Add
 	for _, test := range []struct {
 		name           string
-		started, ended time.Duration // from the asking; ended 0: not
+		started, ended time.Duration // relative to the list request; ended is 0 for a client that is still connected
 		listed         bool
 		fine           bool
 	}{
@@ -88,11 +88,11 @@ func TestOnlyWhatCameOrWentMeanwhileMayContradictAList(t *testing.T) {
 		{"went long before, still listed", -5 * time.Second, -2 * time.Second, true, false},
 		{"went after the answer, not listed", -time.Second, 200 * time.Millisecond, false, false},
 	} {
-		client, row := pair(1, at(test.started))
+		client, row := clientAndRow(1, at(test.started))
 		if test.ended != 0 {
 			client.Ended = at(test.ended)
 		}
-		s := snapshot{asked: asked, answered: answered}
+		s := snapshot{requested: requested, received: received}
 		if test.listed {
 			s.rows = append(s.rows, row)
 		}
@@ -102,12 +102,12 @@ func TestOnlyWhatCameOrWentMeanwhileMayContradictAList(t *testing.T) {
 	}
 }
 
-func TestAPortThatIsUsedAgainIsAnotherClient(t *testing.T) {
-	asked := time.Now()
-	old, _ := pair(1, asked.Add(-time.Minute))
-	old.Ended = asked.Add(-50 * time.Second)
-	again, row := pair(1, asked.Add(-time.Second))
-	s := snapshot{asked: asked, answered: asked.Add(time.Millisecond), rows: []admin.ClientConnection{row}}
+func TestContradictionsTreatsAReusedPortAsANewClient(t *testing.T) {
+	requested := time.Now()
+	old, _ := clientAndRow(1, requested.Add(-time.Minute))
+	old.Ended = requested.Add(-50 * time.Second)
+	again, row := clientAndRow(1, requested.Add(-time.Second))
+	s := snapshot{requested: requested, received: requested.Add(time.Millisecond), rows: []admin.ClientConnection{row}}
 	if got := s.contradictions([]fleet.Record{old, again}, time.Second); len(got) != 0 {
 		t.Errorf("contradictions = %v, want none", got)
 	}

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// round leaves one digit after the point.
+// round rounds v to one decimal place.
 func round(v float64) float64 { return math.Round(v*10) / 10 }
 
-// milliseconds is d with one digit after the point.
+// milliseconds returns d in milliseconds, rounded to one decimal place.
 func milliseconds(d time.Duration) float64 { return round(float64(d) / float64(time.Millisecond)) }

@@ -14,7 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// spellings are ways to write addr that mean the same.
+// spellings returns equivalent notations of addr.
 func spellings(addr netip.Addr) []string {
 	if addr.Is4() {
 		return []string{addr.String(), "::ffff:" + addr.String(), netip.AddrFrom16(addr.As16()).StringExpanded()}
@@ -30,35 +30,35 @@ func spellings(addr netip.Addr) []string {
 var _ = Describe("The list of connections", Label("listing"), func() {
 	It("can be filtered by principal, address in any notation, and listener, alone and combined", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
-		all := s.Fleet(ctx,
+		clients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 5),
 			s.Group("10.1.0.0/24", "SSL", "alice", 5),
 			s.Group("10.1.0.0/24", "SASL_SSL", "bob", 5),
 			s.Group("fd00:1::/64", "SSL", "bob", 5),
 			s.Group("fd00:1::/64", "SASL_PLAINTEXT", "alice", 5),
 		)
-		stage.AllUp(all)
-		clients := all.Up()
+		stage.AllUp(clients)
+		records := clients.Up()
 
-		list := func(f admin.ListFilter, match func(*fleet.Record) bool) {
+		expectListed := func(filter admin.ListFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
-			Expect(ports(s.ListWhere(ctx, f))).To(Equal(locals(where(clients, match))))
+			Expect(listedAddresses(s.ListWhere(ctx, filter))).To(Equal(localAddresses(filterRecords(records, match))))
 		}
 		none := func(*fleet.Record) bool { return false }
 
 		By("principal")
 		for _, p := range []string{"User:alice", "User:bob", stage.Anonymous} {
-			list(admin.ListFilter{Principal: &p}, func(r *fleet.Record) bool { return r.Principal == p })
+			expectListed(admin.ListFilter{Principal: &p}, func(r *fleet.Record) bool { return r.Principal == p })
 		}
 		for _, p := range []string{"alice", "User:Alice", "user:alice", "User:", "User:*", "", "User:alice "} {
-			list(admin.ListFilter{Principal: &p}, none)
+			expectListed(admin.ListFilter{Principal: &p}, none)
 		}
 
 		By("address")
-		for i := range clients {
-			addr := clients[i].Local.Addr()
+		for i := range records {
+			addr := records[i].Local.Addr()
 			for _, text := range spellings(addr) {
-				list(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool { return r.Local.Addr() == addr })
+				expectListed(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool { return r.Local.Addr() == addr })
 			}
 		}
 		unmatched := []string{"10.1.0.200", "::"}
@@ -66,22 +66,22 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			unmatched = append(unmatched, "10.1.0", "10.1.0.0/24", "broker", "", "fd00:1::zz", "10.1.0.01")
 		}
 		for _, text := range unmatched {
-			list(admin.ListFilter{ClientAddress: &text}, none)
+			expectListed(admin.ListFilter{ClientAddress: &text}, none)
 		}
 
 		By("listener")
 		for _, l := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT", "sasl_ssl", "Ssl"} {
-			list(admin.ListFilter{Listener: &l}, func(r *fleet.Record) bool { return strings.EqualFold(r.Listener, l) })
+			expectListed(admin.ListFilter{Listener: &l}, func(r *fleet.Record) bool { return strings.EqualFold(r.Listener, l) })
 		}
 		for _, l := range []string{"NOSUCH", "", "SSL "} {
-			list(admin.ListFilter{Listener: &l}, none)
+			expectListed(admin.ListFilter{Listener: &l}, none)
 		}
 
 		By("all of them")
 		alice, ssl := "User:alice", "SSL"
-		for i := range clients {
-			addr := clients[i].Local.Addr().String()
-			list(admin.ListFilter{Principal: &alice, ClientAddress: &addr, Listener: &ssl}, func(r *fleet.Record) bool {
+		for i := range records {
+			addr := records[i].Local.Addr().String()
+			expectListed(admin.ListFilter{Principal: &alice, ClientAddress: &addr, Listener: &ssl}, func(r *fleet.Record) bool {
 				return r.Principal == alice && r.Local.Addr().String() == addr && r.Listener == ssl
 			})
 		}
@@ -97,39 +97,39 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				groups = append(groups, g)
 			}
 		}
-		all := s.Fleet(ctx, groups...)
-		stage.AllUp(all)
-		clients := all.Up()
-		describe := func(f admin.DescribeFilter, match func(*fleet.Record) bool) {
+		clients := s.Fleet(ctx, groups...)
+		stage.AllUp(clients)
+		records := clients.Up()
+		expectDescribed := func(filter admin.DescribeFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
-			rows := s.Describe(ctx, f)
-			want := where(clients, match)
+			rows := s.Describe(ctx, filter)
+			want := filterRecords(records, match)
 			got := make([]netip.AddrPort, len(rows))
 			for i := range rows {
 				addr, err := netip.ParseAddr(rows[i].ClientAddress)
 				Expect(err).NotTo(HaveOccurred())
 				got[i] = netip.AddrPortFrom(addr, uint16(rows[i].ClientPort))
 			}
-			Expect(got).To(ConsistOf(locals(want)))
+			Expect(got).To(ConsistOf(localAddresses(want)))
 		}
 		text := func(s string) *string { return &s }
 		By("network")
 		for _, cidr := range []string{"10.1.0.0/24", "10.1.0.0/30", "10.0.0.0/8", "0.0.0.0/0", "::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16"} {
 			prefix := netip.MustParsePrefix(cidr)
-			describe(admin.DescribeFilter{Address: text(cidr)}, func(r *fleet.Record) bool { return prefix.Contains(r.Local.Addr()) })
+			expectDescribed(admin.DescribeFilter{Address: text(cidr)}, func(r *fleet.Record) bool { return prefix.Contains(r.Local.Addr()) })
 		}
 		By("protocol")
 		for _, protocol := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
-			describe(admin.DescribeFilter{Protocol: &protocol}, func(r *fleet.Record) bool { return string(r.Protocol) == protocol })
+			expectDescribed(admin.DescribeFilter{Protocol: &protocol}, func(r *fleet.Record) bool { return string(r.Protocol) == protocol })
 		}
 		By("software")
 		for _, software := range []string{"tool-0", "tool-1", "tool-2", "tool", ""} {
-			describe(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool { return r.Software == software })
+			expectDescribed(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool { return r.Software == software })
 		}
 		if stage.Checks("paging", stage.Listing) {
 			By("page")
 			for _, size := range []int32{1, 7, 1000} {
-				describe(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
+				expectDescribed(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
 			}
 		}
 		By("all fields of each connection")
@@ -144,7 +144,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			if exact {
 				Expect(row.Kernel).NotTo(BeNil(), row.ConnectionID)
 				Expect(row.Kernel.State).To(Equal("ESTAB"))
-				Expect(row.Kernel.Protocol == "tls").To(Equal(row.TLS != nil)) //nolint:ginkgolinter // both ways are expected
+				Expect(row.Kernel.Protocol == "tls").To(Equal(row.TLS != nil)) //nolint:ginkgolinter // the value may be true or false
 			}
 		}
 	}, SpecTimeout(stage.Within(2*time.Minute)))

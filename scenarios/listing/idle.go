@@ -38,16 +38,16 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 
 	It("is removed at the idle timeout when its client disappeared without a packet", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000"))
-		f := s.Fleet(ctx,
+		clients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 10),
 			s.Group("fd00:1::/64", "SSL", "alice", 10),
 		)
-		stage.AllUp(f)
-		clients := f.Up()
-		n, err := f.CloseWhere(nil, fleet.Vanish)
+		stage.AllUp(clients)
+		records := clients.Up()
+		n, err := clients.CloseWhere(nil, fleet.Vanish)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(n).To(Equal(20))
-		Expect(differences(clients, s.Connections(ctx))).To(BeEmpty(), "nobody can know yet that they are gone")
+		Expect(differences(records, s.Connections(ctx))).To(BeEmpty(), "nobody can know yet that they are gone")
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		expectClosed(ctx, s, "idle", BeNumerically(">=", 20))
@@ -60,15 +60,15 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		if stage.Target().IsKafka() {
 			count = stage.Scale(100) // an idle network thread expires one connection every 300 ms
 		}
-		lost := s.Fleet(ctx, s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, count))
-		stage.AllUp(lost)
+		partitioned := s.Fleet(ctx, s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, count))
+		stage.AllUp(partitioned)
 		group := s.Group("10.2.0.0/24", "SSL", "alice", 5)
 		group.Behaviour, group.Every = fleet.Metadata, time.Second
 		others := s.Fleet(ctx, group)
-		clients := lost.Up()
+		records := partitioned.Up()
 		s.CutOff(ctx, "10.1.0.0/24")
-		Expect(differences(append(clients, others.Up()...), s.Connections(ctx))).To(BeEmpty())
-		cut := time.Now()
+		Expect(differences(append(records, others.Up()...), s.Connections(ctx))).To(BeEmpty())
+		partitionedAt := time.Now()
 		Eventually(func() int64 {
 			rows := s.Describe(ctx, admin.DescribeFilter{Address: new("10.1.0.0/24")})
 			if len(rows) == 0 {
@@ -82,7 +82,7 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		}).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically(">", 1000), "each is shown with its age")
 		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(60 * time.Second).Should(BeEmpty())
-		Expect(time.Since(cut)).To(BeNumerically(">", time.Second))
+		Expect(time.Since(partitionedAt)).To(BeNumerically(">", time.Second))
 		stage.AllUp(others)
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		if s.KernelExact(ctx) && stage.Checks("kernel reconcile --bootstrap-server", stage.Listing) {

@@ -17,18 +17,18 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 50), s.Group("fd00:1::/64", "SSL", "alice", 50),
 			s.Group("10.1.0.0/24", "SASL_SSL", "bob", 50),
 		}
-		old := s.Fleet(ctx, groups...)
-		stage.AllUp(old)
+		oldClients := s.Fleet(ctx, groups...)
+		stage.AllUp(oldClients)
 		Expect(s.Node().Kill(ctx)).To(Succeed())
-		Eventually(old.UpCount).WithContext(ctx).WithTimeout(20*time.Second).Should(BeZero(), "every client notices")
+		Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20*time.Second).Should(BeZero(), "every client notices")
 		Expect(s.Node().Start(ctx)).To(Succeed())
 		Eventually(s.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
 		Expect(s.Connections(ctx)).To(BeEmpty())
-		fresh := s.Fleet(ctx, groups...)
-		stage.AllUp(fresh)
-		Expect(differences(fresh.Up(), s.Connections(ctx))).To(BeEmpty())
+		newClients := s.Fleet(ctx, groups...)
+		stage.AllUp(newClients)
+		Expect(differences(newClients.Up(), s.Connections(ctx))).To(BeEmpty())
 		if s.KernelExact(ctx) {
-			Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(fresh.Up())))
+			Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(newClients.Up())))
 		}
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(time.Minute)))

@@ -13,13 +13,13 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-func saslHandshake(mechanism string) *kmsg.SASLHandshakeRequest {
+func saslHandshakeRequest(mechanism string) *kmsg.SASLHandshakeRequest {
 	req := kmsg.NewPtrSASLHandshakeRequest()
 	req.Version, req.Mechanism = 1, mechanism
 	return req
 }
 
-func apiVersions(version int16, name, softwareVersion string) *kmsg.ApiVersionsRequest {
+func apiVersionsRequest(version int16, name, softwareVersion string) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, name, softwareVersion
 	return req
@@ -28,24 +28,24 @@ func apiVersions(version int16, name, softwareVersion string) *kmsg.ApiVersionsR
 var _ = Describe("The software column of the list", Label("listing"), func() {
 	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"))
-		fresh := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 1)
-		fresh.HelloVersion = -1
-		software := func(f *fleet.Fleet) string {
+		group := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 1)
+		group.HelloVersion = -1
+		listedSoftware := func(client *fleet.Fleet) string {
 			GinkgoHelper()
 			rows := s.Connections(ctx)
 			Expect(rows).To(HaveLen(1))
-			Expect(f.Up()).To(HaveLen(1))
+			Expect(client.Up()).To(HaveLen(1))
 			return rows[0].SoftwareName + "/" + rows[0].SoftwareVersion
 		}
-		code := func(f *fleet.Fleet, req *kmsg.ApiVersionsRequest) int16 {
+		errorCode := func(client *fleet.Fleet, req *kmsg.ApiVersionsRequest) int16 {
 			GinkgoHelper()
-			resp, err := f.Call(ctx, 0, req)
+			resp, err := client.Call(ctx, 0, req)
 			Expect(err).NotTo(HaveOccurred())
-			return resp.(*kmsg.ApiVersionsResponse).ErrorCode //nolint:forcetypeassert // the answer to ApiVersions
+			return resp.(*kmsg.ApiVersionsResponse).ErrorCode //nolint:forcetypeassert // the response type matches the request
 		}
-		f := s.Fleet(ctx, fresh)
-		stage.AllUp(f)
-		Expect(software(f)).To(Equal("/"), "without ApiVersions")
+		client := s.Fleet(ctx, group)
+		stage.AllUp(client)
+		Expect(listedSoftware(client)).To(Equal("/"), "without ApiVersions")
 		for _, bad := range []struct{ name, version string }{
 			{"my client", "1"},
 			{"a_b", "1"},
@@ -62,11 +62,11 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			{"a\x00", "1"},
 			{strings.Repeat("x", 10<<10) + "_", "1"},
 		} {
-			Expect(code(f, apiVersions(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
-			Expect(software(f)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
+			Expect(errorCode(client, apiVersionsRequest(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
+			Expect(listedSoftware(client)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
 		}
-		Expect(code(f, apiVersions(2, "", ""))).To(BeZero())
-		Expect(software(f)).To(Equal("/"), "after ApiVersions v2")
+		Expect(errorCode(client, apiVersionsRequest(2, "", ""))).To(BeZero())
+		Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
 		long := strings.Repeat("x", 10<<10)
 		if stage.Target().IsKafka() {
 			long = long[:256] // the agent shortens longer names
@@ -74,10 +74,10 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		for _, good := range []struct{ name, version string }{
 			{"apache-kafka-java", "4.4.0"}, {"a", "1"}, {"a.b-c", "1-2.3"}, {long, "1"}, {"librdkafka", "2.16.0"},
 		} {
-			Expect(code(f, apiVersions(3, good.name, good.version))).To(BeZero())
-			Expect(software(f)).To(Equal(good.name + "/" + good.version))
+			Expect(errorCode(client, apiVersionsRequest(3, good.name, good.version))).To(BeZero())
+			Expect(listedSoftware(client)).To(Equal(good.name + "/" + good.version))
 		}
-		Expect(code(f, apiVersions(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
-		Expect(software(f)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
+		Expect(errorCode(client, apiVersionsRequest(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(listedSoftware(client)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -18,8 +18,9 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 	It("finds the source of 500 extra sockets by subnet, principal or software, in one command each", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.2.0.0/24", "10.3.0.0/24", "fd00:1::/64"),
 			stage.Broker("socket.listen.backlog.size=4096"))
-		columns := regexp.MustCompile(` {2,}`) // a subnet of a lab has its name behind one space
-		group := func(by string) [][]string {
+		// split at two or more spaces, because one space separates a subnet's prefix from its name
+		columns := regexp.MustCompile(` {2,}`)
+		groupBy := func(by string) [][]string {
 			GinkgoHelper()
 			out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--group-by", by, "--limit", "3")
 			var rows [][]string
@@ -34,7 +35,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			s.Group("fd00:1::/64", "SASL_SSL", "alice", stage.Scale(100)),
 		)
 		stage.AllUp(usual)
-		Expect(group("subnet")[1][:2]).To(Equal([]string{"10.1.0.0/24 clients-1", strconv.Itoa(stage.Scale(200))}))
+		Expect(groupBy("subnet")[1][:2]).To(Equal([]string{"10.1.0.0/24 clients-1", strconv.Itoa(stage.Scale(200))}))
 
 		By("500 extra sockets")
 		noise := s.Group("10.3.0.0/24", "SASL_PLAINTEXT", "bob", stage.Scale(500))
@@ -42,7 +43,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		noisy := s.Fleet(ctx, noise)
 		stage.AllUp(noisy)
 		for by, name := range map[string]string{"subnet": "10.3.0.0/24 clients-3", "principal": "User:bob", "software": "leaky-pool/0.1", "listener": "SASL_PLAINTEXT"} {
-			rows := group(by)
+			rows := groupBy(by)
 			Expect(rows[0]).To(Equal([]string{strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN"}))
 			Expect(rows[1][:2]).To(Equal([]string{name, strconv.Itoa(stage.Scale(500))}))
 			Expect(len(rows)).To(BeNumerically("<=", 4))

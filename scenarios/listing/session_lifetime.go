@@ -15,51 +15,52 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// authenticate sends PLAIN credentials in a version of SaslAuthenticate on a client that has chosen its mechanism, and returns how
-// long the broker says that they hold.
-func authenticate(ctx context.Context, f *fleet.Fleet, id int, version int16, user string) time.Duration {
+// authenticate sends PLAIN credentials with the given version of SaslAuthenticate, and returns the session lifetime in
+// the response. The client must already have sent SaslHandshake.
+func authenticate(ctx context.Context, clients *fleet.Fleet, id int, version int16, user string) time.Duration {
 	GinkgoHelper()
 	req := kmsg.NewPtrSASLAuthenticateRequest()
 	req.Version, req.SASLAuthBytes = version, []byte("\x00"+user+"\x00"+user+"-secret")
-	answer, err := f.Call(ctx, id, req)
+	raw, err := clients.Call(ctx, id, req)
 	Expect(err).NotTo(HaveOccurred())
-	resp, ok := answer.(*kmsg.SASLAuthenticateResponse)
+	resp, ok := raw.(*kmsg.SASLAuthenticateResponse)
 	Expect(ok).To(BeTrue())
 	Expect(resp.ErrorCode).To(BeZero())
 	return time.Duration(resp.SessionLifetimeMillis) * time.Millisecond
 }
 
-// handshake chooses PLAIN again, as re-authentication begins.
-func handshake(ctx context.Context, f *fleet.Fleet, id int) {
+// startReauthentication sends a SaslHandshake for PLAIN on an authenticated connection.
+func startReauthentication(ctx context.Context, clients *fleet.Fleet, id int) {
 	GinkgoHelper()
 	req := kmsg.NewPtrSASLHandshakeRequest()
 	req.Version, req.Mechanism = 1, fleet.Plain
-	answer, err := f.Call(ctx, id, req)
+	raw, err := clients.Call(ctx, id, req)
 	Expect(err).NotTo(HaveOccurred())
-	resp, ok := answer.(*kmsg.SASLHandshakeResponse)
+	resp, ok := raw.(*kmsg.SASLHandshakeResponse)
 	Expect(ok).To(BeTrue())
 	Expect(resp.ErrorCode).To(BeZero())
 }
 
-// ask sends Metadata every 50 ms until the broker ends the connection or the time is over, and returns how often it was answered.
-func ask(ctx context.Context, f *fleet.Fleet, id int, until time.Time) (answers int) {
+// requestUntilClosed sends Metadata every 50 ms until the broker closes the connection or the deadline passes. It
+// returns the number of responses.
+func requestUntilClosed(ctx context.Context, clients *fleet.Fleet, id int, until time.Time) (responses int) {
 	GinkgoHelper()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for time.Now().Before(until) {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = 7
-		if _, err := f.Call(ctx, id, req); err != nil {
-			return answers
+		if _, err := clients.Call(ctx, id, req); err != nil {
+			return responses
 		}
-		answers++
+		responses++
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return answers
+			return responses
 		}
 	}
-	return answers
+	return responses
 }
 
 var _ = Describe("A listed connection", Label("listing"), func() {
@@ -68,37 +69,37 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=1500"))
 		group := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 1)
 		group.Behaviour = fleet.HalfSASL
-		able := s.Fleet(ctx, group)
-		stage.AllUp(able)
-		ableID := able.Records()[0].ID
-		Expect(authenticate(ctx, able, ableID, 2, "alice")).To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)))
+		reauthClient := s.Fleet(ctx, group)
+		stage.AllUp(reauthClient)
+		reauthID := reauthClient.Records()[0].ID
+		Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)))
 		table := report.Table{
 			Name:    "A SaslAuthenticate v0 client that sends 20 requests per second",
 			Columns: []string{"connection", "lifetime in the response", "lived", "answers", "how it ended"},
 		}
 		for i := range lifetimes {
-			old := s.Fleet(ctx, group)
-			stage.AllUp(old)
-			id := old.Records()[0].ID
+			v0Client := s.Fleet(ctx, group)
+			stage.AllUp(v0Client)
+			id := v0Client.Records()[0].ID
 			begin := time.Now()
-			told := authenticate(ctx, old, id, 0, "alice")
-			Expect(told).To(BeZero(), "v0 has no field for it")
+			reportedLifetime := authenticate(ctx, v0Client, id, 0, "alice")
+			Expect(reportedLifetime).To(BeZero(), "v0 has no field for it")
 			Expect(s.Connections(ctx)).To(HaveLen(2))
-			answers := ask(ctx, old, id, begin.Add(10*lifetime))
+			responses := requestUntilClosed(ctx, v0Client, id, begin.Add(10*lifetime))
 			lived := time.Since(begin)
-			r := old.Records()[0]
+			r := v0Client.Records()[0]
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 			Expect(lived).To(BeNumerically(">=", lifetime), "connection %d", i+1)
-			Expect(answers).To(BeNumerically(">", 3))
+			Expect(responses).To(BeNumerically(">", 3))
 			table.Rows = append(table.Rows, []string{
-				strconv.Itoa(i + 1), "none", fmt.Sprintf("%d ms", lived.Milliseconds()), strconv.Itoa(answers), string(r.Outcome),
+				strconv.Itoa(i + 1), "none", fmt.Sprintf("%d ms", lived.Milliseconds()), strconv.Itoa(responses), string(r.Outcome),
 			})
-			handshake(ctx, able, ableID)
-			Expect(authenticate(ctx, able, ableID, 2, "alice")).To(BeNumerically(">", 0))
+			startReauthentication(ctx, reauthClient, reauthID)
+			Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(BeNumerically(">", 0))
 			Eventually(s.Connections).WithContext(ctx).WithTimeout(10 * time.Second).Should(HaveLen(1))
 		}
 		report.Attach(table)
-		stage.AllUp(able)
+		stage.AllUp(reauthClient)
 		expectClosed(ctx, s, "session_expired", lifetimes)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

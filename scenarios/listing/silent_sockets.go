@@ -19,13 +19,13 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		steady.Behaviour, steady.Every = fleet.Metadata, 100*time.Millisecond
 		served := s.Fleet(ctx, steady)
 		stage.AllUp(served)
-		quiet := served.Latencies()[fleet.RequestLatency]
+		baseline := served.Latencies()[fleet.RequestLatency]
 
 		silent := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
-		silent.Behaviour, silent.Principal = fleet.Silent, beforeHandshake()
-		half := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
-		half.Behaviour, half.Principal = fleet.HalfHello, beforeHandshake()
-		hostile := s.Fleet(ctx, silent, half)
+		silent.Behaviour, silent.Principal = fleet.Silent, principalBeforeHandshake()
+		halfHello := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
+		halfHello.Behaviour, halfHello.Principal = fleet.HalfHello, principalBeforeHandshake()
+		hostile := s.Fleet(ctx, silent, halfHello)
 		Expect(hostile.FirstError()).NotTo(HaveOccurred())
 		Eventually(func() []string { return differences(append(hostile.Up(), served.Up()...), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "all are accepted and listed")
@@ -37,8 +37,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
 		stage.AllUp(served)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})
-		report.Attach(report.Figure{Name: "other clients' request p99 before", Value: p99(quiet), Unit: "ms"})
-		report.Attach(report.Figure{Name: "other clients' request p99 overall", Value: p99(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
+		report.Attach(report.Figure{Name: "other clients' request p99 before", Value: p99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{Name: "other clients' request p99 overall", Value: p99Millis(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
 		for _, r := range hostile.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}

@@ -21,9 +21,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// forged is a client certificate, with its key, by another CA that has the name of the trusted one: a client sends only what
-// the broker says that it takes, and it says so by name. All is PEM.
-func forged(trusted string) (certificate, key string) {
+// forgeCertificate returns a client certificate and its key, both as PEM. The certificate names the trusted CA as its
+// issuer but is not signed by it. The name must match because a TLS client sends a certificate only if the broker lists
+// its issuer as acceptable.
+func forgeCertificate(trusted string) (certificate, key string) {
 	GinkgoHelper()
 	block, _ := pem.Decode([]byte(trusted))
 	Expect(block).NotTo(BeNil())
@@ -45,38 +46,38 @@ func forged(trusted string) (certificate, key string) {
 
 var _ = Describe("Good clients", Label("listing"), func() {
 	It("are served and listed while other clients keep retrying with an untrusted certificate", Label(stage.Long), func(ctx SpecContext) {
-		const lasting = 5 * time.Second
+		const duration = 5 * time.Second
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "10.9.0.0/16"), stage.Broker("socket.listen.backlog.size=4096"))
 		good := s.Group("10.1.0.0/24", "SSL", "alice", 20)
 		good.Behaviour, good.Every = fleet.Metadata, 100*time.Millisecond
 		working := s.Fleet(ctx, good)
 		stage.AllUp(working)
 		Eventually(working.Records).WithContext(ctx).WithTimeout(time.Minute).Should(HaveEach(HaveField("Requests", BeNumerically(">", 10))))
-		quiet := stage.Since(working.Latencies()[fleet.RequestLatency], nil)
+		baseline := stage.Since(working.Latencies()[fleet.RequestLatency], nil)
 
 		bad := s.Group("10.9.0.0/16", "SSL", stage.Nobody, 1)
-		bad.TLS.Certificate, bad.TLS.Key = forged(bad.TLS.CA)
-		looping := s.NewFleet()
-		rush, stop := context.WithTimeout(ctx, lasting)
+		bad.TLS.Certificate, bad.TLS.Key = forgeCertificate(bad.TLS.CA)
+		retrying := s.NewFleet()
+		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
 		begin, cpu := time.Now(), s.CPU(ctx)
-		var going sync.WaitGroup
-		going.Go(func() {
+		var running sync.WaitGroup
+		running.Go(func() {
 			defer GinkgoRecover()
-			// As 20 clients do that try again after 100 ms.
-			Expect(looping.Churn(rush, fleet.Churn{
+			// This rate corresponds to 20 clients that each retry after 100 ms.
+			Expect(retrying.Churn(churnCtx, fleet.Churn{
 				Plan: fleet.Plan{Rate: float64(stage.Scale(200)), Groups: []fleet.Group{bad}},
 				Hold: time.Nanosecond, Seed: uint64(GinkgoRandomSeed()),
 			})).To(Succeed())
 		})
-		for tick := time.NewTicker(200 * time.Millisecond); rush.Err() == nil; <-tick.C {
+		for tick := time.NewTicker(200 * time.Millisecond); churnCtx.Err() == nil; <-tick.C {
 			Expect(s.ListWhere(ctx, admin.ListFilter{Principal: new("User:alice")})).To(HaveLen(20))
 		}
-		going.Wait()
+		running.Wait()
 		took, cpu := time.Since(begin), s.CPU(ctx)-cpu
-		busy := stage.Since(working.Latencies()[fleet.RequestLatency], quiet)
+		duringRetries := stage.Since(working.Latencies()[fleet.RequestLatency], baseline)
 
-		refused := looping.Records()
+		refused := retrying.Records()
 		delays := fleet.NewHistogram()
 		for i := range refused {
 			r := &refused[i]
@@ -87,19 +88,20 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		expectClosed(ctx, s, "tls_failed", len(refused))
 		stage.AllUp(working)
 		Expect(working.Stats().Failures).To(BeZero())
-		served := quiet.TotalCount()
+		minResponses := baseline.TotalCount()
 		if stage.Target().IsKafka() {
-			served = int64(good.Count) // its network threads also run the handshakes, so the others get fewer responses
+			// Kafka's network threads also run the handshakes, so the good clients get fewer responses
+			minResponses = int64(good.Count)
 		}
-		Expect(busy.TotalCount()).To(BeNumerically(">", served), "they were served all the time")
+		Expect(duringRetries.TotalCount()).To(BeNumerically(">", minResponses), "they were served all the time")
 		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
 		report.Attach(report.Figure{Name: "refused handshakes", Value: round(float64(len(refused)) / took.Seconds()), Unit: "/s"})
 		report.Attach(report.Figure{Name: "broker CPU", Value: round(100 * cpu.Seconds() / took.Seconds()), Unit: "%", Note: "of one CPU, including the good clients' requests and the listing"})
-		report.Attach(report.Figure{Name: "good clients' p99 before", Value: p99(quiet), Unit: "ms"})
-		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: p99(busy), Unit: "ms"})
+		report.Attach(report.Figure{Name: "good clients' p99 before", Value: p99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: p99Millis(duringRetries), Unit: "ms"})
 		report.Attach(report.NewLatency("from SYN to refusal, with connection.failed.authentication.delay.ms", delays))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

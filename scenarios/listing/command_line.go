@@ -15,11 +15,11 @@ import (
 var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing), func() {
 	It("prints the list that a Go program gets, and finds nothing unexplained", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
-		f := s.Fleet(ctx,
+		clients := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 5), s.Group("fd00:1::/64", "SSL", "alice", 5),
 			s.Group("10.1.0.0/24", "SASL_SSL", "bob", 5), s.Group("fd00:1::/64", "SASL_PLAINTEXT", "alice", 5),
 		)
-		stage.AllUp(f)
+		stage.AllUp(clients)
 
 		By("connections list")
 		out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092")
@@ -34,7 +34,7 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 				HaveSuffix(time.UnixMilli(row.ConnectedSince).UTC().Format("2006-01-02T15:04:05Z")),
 			)))
 		}
-		for _, r := range f.Up() {
+		for _, r := range clients.Up() {
 			Expect(out).To(ContainSubstring(fmt.Sprintf(" %d ", r.Local.Port())))
 		}
 
@@ -43,13 +43,13 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 		Expect(strings.Split(strings.TrimSpace(out), "\n")).To(HaveLen(6))
 
 		By("connections list --format json")
-		var answer struct {
+		var output struct {
 			Connections []struct{ ConnectionID string }
 			Errors      []any
 		}
-		Expect(json.Unmarshal([]byte(s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--format", "json")), &answer)).To(Succeed())
-		Expect(len(answer.Connections)).To(BeNumerically(">=", 20))
-		Expect(answer.Errors).To(BeEmpty())
+		Expect(json.Unmarshal([]byte(s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--format", "json")), &output)).To(Succeed())
+		Expect(len(output.Connections)).To(BeNumerically(">=", 20))
+		Expect(output.Errors).To(BeEmpty())
 
 		By("kernel reconcile")
 		if s.KernelExact(ctx) {

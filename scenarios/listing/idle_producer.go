@@ -37,7 +37,7 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 		produce("second")
 		for _, row := range s.Connections(ctx) {
 			Expect(row.ClientAddress).To(Equal("10.1.0.77"))
-			Expect(ids(before)).NotTo(ContainElement(row.ConnectionID), "a new connection")
+			Expect(connectionIDs(before)).NotTo(ContainElement(row.ConnectionID), "a new connection")
 		}
 		offsets, err := s.EndOffset(ctx, "slow", 0)
 		Expect(err).NotTo(HaveOccurred())

@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// answer is what connections list --format json prints.
-type answer struct {
+// listOutput is the output of `brokerlab connections list --format json`.
+type listOutput struct {
 	Connections []struct {
 		NodeID int
 		Port   uint16 `json:"clientPort"`
@@ -42,8 +42,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			}
 			Expect(b.Reconcile(ctx)).To(stage.BeExplained())
 			alice, ssl := "User:alice", "SSL"
-			Expect(ports(b.ListWhere(ctx, admin.ListFilter{Principal: &alice, Listener: &ssl}))).
-				To(Equal(locals(where(clients, func(r *fleet.Record) bool { return r.Principal == alice && r.Listener == ssl }))))
+			Expect(listedAddresses(b.ListWhere(ctx, admin.ListFilter{Principal: &alice, Listener: &ssl}))).
+				To(Equal(localAddresses(filterRecords(clients, func(r *fleet.Record) bool { return r.Principal == alice && r.Listener == ssl }))))
 		}
 
 		By("one command for all of them")
@@ -51,18 +51,18 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		if !stage.Has(stage.Listing) {
 			command = []string{"connections", "list", "--format", "json", "--lab", s.Lab().Name()}
 		}
-		list := func(want int, args ...string) answer {
+		runList := func(wantExitCode int, args ...string) listOutput {
 			GinkgoHelper()
-			out, problems, code := s.TryCommand(ctx, slices.Concat(command, args)...)
-			Expect(code).To(Equal(want), problems)
-			var a answer
-			Expect(json.Unmarshal([]byte(out), &a)).To(Succeed(), out)
-			return a
+			out, stderr, code := s.TryCommand(ctx, slices.Concat(command, args)...)
+			Expect(code).To(Equal(wantExitCode), stderr)
+			var output listOutput
+			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), out)
+			return output
 		}
-		shows := func(a answer, node int) {
+		expectClientsOfNode := func(output listOutput, node int) {
 			GinkgoHelper()
 			seen := map[uint16]bool{}
-			for _, c := range a.Connections {
+			for _, c := range output.Connections {
 				if c.NodeID == node {
 					seen[c.Port] = true
 				}
@@ -71,21 +71,21 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				Expect(seen).To(HaveKey(r.Local.Port()), "a client of broker %d", node)
 			}
 		}
-		all := list(0)
+		all := runList(0)
 		for node := range fleets {
-			shows(all, node+1)
+			expectClientsOfNode(all, node+1)
 		}
-		second := list(0, "--node", "2")
-		shows(second, 2)
+		second := runList(0, "--node", "2")
+		expectClientsOfNode(second, 2)
 		for _, c := range second.Connections {
 			Expect(c.NodeID).To(Equal(2))
 		}
 
 		By("one of them is down")
 		Expect(s.Broker(3).Node().Kill(ctx)).To(Succeed())
-		rest := list(1)
-		shows(rest, 1)
-		shows(rest, 2)
+		rest := runList(1)
+		expectClientsOfNode(rest, 1)
+		expectClientsOfNode(rest, 2)
 		Expect(rest.Errors).To(ConsistOf(HaveField("NodeID", 3)))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

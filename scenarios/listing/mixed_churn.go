@@ -17,15 +17,16 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// The clients that stay and those that come and go have separate subnets, so that the former can be compared exactly under churn.
+// Steady clients and churning clients use separate subnets, so that the steady ones can be compared exactly during the
+// churn.
 const (
 	stay4, stay6   = "10.1.0.0/16", "fd00:1::/64"
 	churn4, churn6 = "10.2.0.0/16", "fd00:2::/64"
 )
 
-// mixedWithSilent returns total clients, or at least 20, in equal parts from two subnets: of each ten, two use plaintext, three
-// mutual TLS and three SASL_SSL, and two send nothing.
-func mixedWithSilent(s *stage.Stage, total int, prefixes ...string) []fleet.Group {
+// mixedGroupsWithSilent returns groups of about total clients, split evenly over the subnets, with at least ten in
+// each. Of every ten, two use plaintext, three mutual TLS and three SASL_SSL, and two send nothing.
+func mixedGroupsWithSilent(s *stage.Stage, total int, prefixes ...string) []fleet.Group {
 	tenth := max(1, total/len(prefixes)/10)
 	var groups []fleet.Group
 	for _, prefix := range prefixes {
@@ -41,26 +42,27 @@ func mixedWithSilent(s *stage.Stage, total int, prefixes ...string) []fleet.Grou
 		}
 		plain, secure := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth), s.Group(prefix, "SSL", stage.Nobody, tenth)
 		plain.Behaviour, plain.Name = fleet.Silent, "silent at "+plain.Name
-		secure.Behaviour, secure.Name, secure.Principal = fleet.Silent, "silent at "+secure.Name, beforeHandshake()
+		secure.Behaviour, secure.Name, secure.Principal = fleet.Silent, "silent at "+secure.Name, principalBeforeHandshake()
 		groups = append(groups, append(speaking, plain, secure)...)
 	}
 	return groups
 }
 
-func churns(a netip.Addr) bool {
+func isChurnAddress(a netip.Addr) bool {
 	return netip.MustParsePrefix(churn4).Contains(a) || netip.MustParsePrefix(churn6).Contains(a)
 }
 
-// expectStaying compares the clients that stay with a list, field by field, and with the kernel's count for each address.
-func expectStaying(ctx context.Context, s *stage.Stage, staying []fleet.Record, rows []admin.ClientConnection) {
+// expectSteadyClientsMatch compares the steady clients with a list, field by field, and with the kernel's count for
+// each address. It ignores connections from the churn subnets.
+func expectSteadyClientsMatch(ctx context.Context, s *stage.Stage, staying []fleet.Record, rows []admin.ClientConnection) {
 	GinkgoHelper()
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r admin.ClientConnection) bool {
-		from, _ := remote(&r) // differences reports an invalid address
-		return churns(from.Addr())
+		from, _ := clientAddress(&r) // differences reports an invalid address
+		return isChurnAddress(from.Addr())
 	})
 	Expect(differences(staying, rows)).To(BeEmpty())
 	counted := s.KernelByClient(ctx)
-	maps.DeleteFunc(counted, func(a netip.Addr, _ int64) bool { return churns(a) })
+	maps.DeleteFunc(counted, func(a netip.Addr, _ int64) bool { return isChurnAddress(a) })
 	Expect(counted).To(Equal(stage.CountByClient(staying)), "connections by client address, kernel against clients")
 	Expect(s.Reconcile(ctx)).To(And(Not(BeEmpty()), stage.BeExplained()))
 }
@@ -70,55 +72,55 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet(stay4, stay6, churn4, churn6), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		s.Scram(ctx, "carol", fleet.ScramSHA256)
-		const patience = 3 * time.Minute // for one handshake: on a busy machine, a new JVM is slow
-		steady := s.NewFleetOf(patience)
-		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedWithSilent(s, stage.Scale(3000), stay4, stay6)})).To(Succeed())
+		const handshakeTimeout = 3 * time.Minute // on a busy machine, a JVM that has just started is slow
+		steady := s.NewFleetOf(handshakeTimeout)
+		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedGroupsWithSilent(s, stage.Scale(3000), stay4, stay6)})).To(Succeed())
 		stage.AllUp(steady)
 		staying := steady.Up()
-		settled := func() []string { return differences(staying, s.Connections(ctx)) }
-		Eventually(settled).WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "a silent client is up before it is accepted")
-		expectStaying(ctx, s, staying, s.Connections(ctx))
+		listDifferences := func() []string { return differences(staying, s.Connections(ctx)) }
+		Eventually(listDifferences).WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "a silent client is up before it is accepted")
+		expectSteadyClientsMatch(ctx, s, staying, s.Connections(ctx))
 
 		By("listing while other clients come and go")
 		const lists, lag = 10, 10 * time.Second
-		churning, wanted := s.NewFleetOf(patience), stage.Scale(500)
-		// Without the silent groups: the client of one cannot know when the broker has accepted it.
-		groups := slices.DeleteFunc(mixedWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
-		rush, stop := context.WithCancel(ctx)
-		var going sync.WaitGroup
-		defer going.Wait()
+		churning, wanted := s.NewFleetOf(handshakeTimeout), stage.Scale(500)
+		// Leave out the silent groups, because a silent client cannot know when the broker has accepted it.
+		groups := slices.DeleteFunc(mixedGroupsWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
+		churnCtx, stop := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		defer running.Wait()
 		defer stop()
-		going.Go(func() {
+		running.Go(func() {
 			defer GinkgoRecover()
 			defer stop()
-			Expect(churning.Churn(rush, fleet.Churn{
+			Expect(churning.Churn(churnCtx, fleet.Churn{
 				Plan: fleet.Plan{Rate: float64(stage.Scale(100)), Groups: groups},
 				Hold: time.Second, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 			})).To(Succeed())
 		})
-		var taken []snapshot
+		var snapshots []snapshot
 		transient := 0
-		for rush.Err() == nil && (len(taken) < lists || churning.Stats().Connected < wanted) {
-			one := snapshot{asked: time.Now()}
-			one.rows = s.Connections(ctx)
-			one.answered = time.Now()
-			taken, transient = append(taken, one), transient+len(one.rows)-len(staying)
-			expectStaying(ctx, s, staying, one.rows)
+		for churnCtx.Err() == nil && (len(snapshots) < lists || churning.Stats().Connected < wanted) {
+			snap := snapshot{requested: time.Now()}
+			snap.rows = s.Connections(ctx)
+			snap.received = time.Now()
+			snapshots, transient = append(snapshots, snap), transient+len(snap.rows)-len(staying)
+			expectSteadyClientsMatch(ctx, s, staying, snap.rows)
 		}
 		stop()
-		going.Wait()
+		running.Wait()
 		clients := append(steady.Records(), churning.Records()...)
-		for i := range taken {
-			Expect(taken[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(taken))
+		for i := range snapshots {
+			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
 		}
 		Expect(transient).To(BeNumerically(">", 0), "rows of clients that came and went")
 
 		By("waiting for the churn to end")
-		Eventually(settled).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
+		Eventually(listDifferences).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(stage.CountByClient(staying)))
 		stage.AllUp(steady)
 		report.Attach(report.Figure{Name: "clients that stayed", Value: float64(len(staying)), Note: "each compared with every list"})
 		report.Attach(report.Figure{Name: "clients that came and went", Value: float64(churning.Stats().Connected)})
-		report.Attach(report.Figure{Name: "lists compared under churn", Value: float64(len(taken))})
+		report.Attach(report.Figure{Name: "lists compared under churn", Value: float64(len(snapshots))})
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

@@ -19,15 +19,15 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 				user := []string{stage.Nobody, "alice", "alice", "bob"}[i]
 				groups = append(groups, s.Group("10.1.0.0/24", listener, user, 10), s.Group("fd00:1::/64", listener, user, 10))
 			}
-			f := s.Fleet(ctx, groups...)
-			stage.AllUp(f)
-			n, err := f.CloseWhere(func(r fleet.Record) bool { return r.Index%2 == 0 }, how)
+			clients := s.Fleet(ctx, groups...)
+			stage.AllUp(clients)
+			n, err := clients.CloseWhere(func(r fleet.Record) bool { return r.Index%2 == 0 }, how)
 			Expect(err).NotTo(HaveOccurred())
 			Expect(n).To(Equal(40))
-			Eventually(func() []string { return differences(f.Up(), s.Connections(ctx)) }).
+			Eventually(func() []string { return differences(clients.Up(), s.Connections(ctx)) }).
 				WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
-			Expect(f.Up()).To(HaveLen(40))
-			_, err = f.CloseWhere(nil, how)
+			Expect(clients.Up()).To(HaveLen(40))
+			_, err = clients.CloseWhere(nil, how)
 			Expect(err).NotTo(HaveOccurred())
 			Eventually(s.Connections).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 			if s.KernelExact(ctx) {

@@ -17,34 +17,34 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 	It("returns each of 10,000 connections once, in less than a second, while 1,000 clients produce", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "fd00:1::/64"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.CreateTopic(ctx, "load", 1)
-		crowd := s.Fleet(ctx, s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, stage.Scale(5000)))
-		stage.AllUp(crowd)
+		idleClients := s.Fleet(ctx, s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, stage.Scale(5000)))
+		stage.AllUp(idleClients)
 		workers := s.Workers(ctx,
 			fleet.Plan{Groups: []fleet.Group{s.Group("fd00:1::/64", "SASL_PLAINTEXT", "alice", stage.Scale(2000))}},
 			fleet.Plan{Groups: []fleet.Group{s.Group("10.1.0.0/16", "SASL_PLAINTEXT", "bob", stage.Scale(2000))}},
 		)
-		others, err := workers.Records()
+		workerRecords, err := workers.Records()
 		Expect(err).NotTo(HaveOccurred())
-		Expect(others).To(HaveEach(HaveField("Outcome", fleet.Up)))
+		Expect(workerRecords).To(HaveEach(HaveField("Outcome", fleet.Up)))
 		load := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, stage.Scale(1000))
 		load.Behaviour, load.Every, load.Topic = fleet.Produce, 2*time.Second, "load"
 		producers := s.Fleet(ctx, load)
 		stage.AllUp(producers)
 		Eventually(producers.Records).WithContext(ctx).WithTimeout(time.Minute).Should(HaveEach(HaveField("Requests", BeNumerically(">=", 2))))
 
-		quiet := producers.Latencies()[fleet.RequestLatency]
+		baseline := producers.Latencies()[fleet.RequestLatency]
 		times := fleet.NewHistogram()
 		for range 10 {
 			begin := time.Now()
 			rows := s.Connections(ctx)
 			Expect(times.RecordValue(time.Since(begin).Microseconds())).To(Succeed())
-			Expect(differences(slices.Concat(crowd.Up(), producers.Up(), others), rows)).To(BeEmpty())
+			Expect(differences(slices.Concat(idleClients.Up(), producers.Up(), workerRecords), rows)).To(BeEmpty())
 		}
 		after := producers.Latencies()[fleet.RequestLatency]
 		report.Attach(report.NewLatency("one list of all connections", times))
-		report.Attach(report.Figure{Name: "connections", Value: float64(len(others) + crowd.Stats().Up + producers.Stats().Up)})
-		report.Attach(report.Figure{Name: "produce p99 before listing", Value: p99(quiet), Unit: "ms"})
-		report.Attach(report.Figure{Name: "produce p99 with listing", Value: p99(after), Unit: "ms"})
+		report.Attach(report.Figure{Name: "connections", Value: float64(len(workerRecords) + idleClients.Stats().Up + producers.Stats().Up)})
+		report.Attach(report.Figure{Name: "produce p99 before listing", Value: p99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{Name: "produce p99 with listing", Value: p99Millis(after), Unit: "ms"})
 		stage.AllUp(producers)
 		Expect(producers.Stats().Failures).To(BeZero())
 		if stage.Checks("the time limit", stage.Listing) { // on Kafka, the time is that of the agent and the kernel
@@ -53,8 +53,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })
 
-// p99 is in milliseconds.
-func p99(h *hdrhistogram.Histogram) float64 {
+// p99Millis returns the 99th percentile of a histogram of microseconds, in milliseconds. It returns 0 for nil.
+func p99Millis(h *hdrhistogram.Histogram) float64 {
 	if h == nil {
 		return 0
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// closedRow is what the command line tells of a connection that has ended.
+// closedRow is one connection in the output of `brokerlab connections list --closed --format json`.
 type closedRow struct {
 	Principal, ClientAddress, ListenerName, Reason string
 	ClientPort                                     uint16
@@ -24,19 +24,19 @@ type closedRow struct {
 var _ = Describe("The list of closed connections", Label("listing"), stage.Needs(stage.History), func() {
 	It("gives the identity and close reason of each client that disconnected or was closed", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connection.failed.authentication.delay.ms=0"))
-		leaving := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 10), s.Group("fd00:1::/64", "SASL_SSL", "bob", 10))
+		closing := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 10), s.Group("fd00:1::/64", "SASL_SSL", "bob", 10))
 		resetting := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 10), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 10))
-		stage.AllUp(leaving)
+		stage.AllUp(closing)
 		stage.AllUp(resetting)
 		want := map[netip.AddrPort][3]string{} // principal, listener, reason
-		expect := func(records []fleet.Record, reason string) {
+		wantReason := func(records []fleet.Record, reason string) {
 			for i := range records {
 				want[records[i].Local] = [3]string{records[i].Principal, records[i].Listener, reason}
 			}
 		}
-		expect(leaving.Up(), "client_closed")
-		expect(resetting.Up(), "client_reset")
-		_, err := leaving.CloseWhere(nil, fleet.FIN)
+		wantReason(closing.Up(), "client_closed")
+		wantReason(resetting.Up(), "client_reset")
+		_, err := closing.CloseWhere(nil, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
 		_, err = resetting.CloseWhere(nil, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
@@ -51,15 +51,15 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 			Expect(c.SetDeadline(time.Now().Add(time.Minute))).To(Succeed())
 			_, err = io.WriteString(c, text)
 			Expect(err).NotTo(HaveOccurred())
-			_, _ = io.Copy(io.Discard, c) // until the broker closes
+			_, _ = io.Copy(io.Discard, c) // read until the broker closes the connection
 		}
 		send("9092", "\xff\xff\xff\xff", "PLAINTEXT", "malformed_request")
 		send("9092", "\x7f\xff\xff\xff", "PLAINTEXT", "oversize_frame")
 		send("9093", "GET / HTTP/1.1\r\n\r\n", "SSL", "plaintext_on_tls")
-		wrong := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "bob", 3)
-		wrong.Password, wrong.Principal = "wrong", ""
-		refused := s.Open(ctx, fleet.Plan{Groups: []fleet.Group{wrong}})
-		expect(refused.Records(), "authentication_failed")
+		wrongPassword := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "bob", 3)
+		wrongPassword.Password, wrongPassword.Principal = "wrong", ""
+		refused := s.Open(ctx, fleet.Plan{Groups: []fleet.Group{wrongPassword}})
+		wantReason(refused.Records(), "authentication_failed")
 
 		got := map[netip.AddrPort][3]string{}
 		list := func() map[netip.AddrPort][3]string {
@@ -72,7 +72,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 				addr, err := netip.ParseAddr(c.ClientAddress)
 				Expect(err).NotTo(HaveOccurred())
 				client := netip.AddrPortFrom(addr, c.ClientPort)
-				if _, ours := want[client]; ours {
+				if _, expected := want[client]; expected {
 					Expect(c.BytesIn).To(BeNumerically(">", 0), "%+v", c)
 					got[client] = [3]string{c.Principal, c.ListenerName, c.Reason}
 				}

@@ -15,27 +15,27 @@ import (
 
 var _ = Describe("Clients that are re-created for each request", Label("listing"), func() {
 	It("are counted exactly at 100 per second, with their lifetime and TIME_WAIT sockets", Label(stage.Long), func(ctx SpecContext) {
-		const network, lasting = "10.1.0.0/16", 5 * time.Second
+		const network, duration = "10.1.0.0/16", 5 * time.Second
 		s := stage.New(ctx, stage.Subnet(network), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		admin := s.Group(network, "SASL_PLAINTEXT", "alice", 1)
 		admin.ClientID, admin.Software = "reconciler", "adminclient"
 		before := s.Port(ctx, "SASL_PLAINTEXT")
 		Expect(before.Broker).NotTo(BeNil())
-		f := s.NewFleet()
+		shortLived := s.NewFleet()
 		begin := time.Now()
-		rush, stop := context.WithTimeout(ctx, lasting)
+		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
-		Expect(f.Churn(rush, fleet.Churn{
+		Expect(shortLived.Churn(churnCtx, fleet.Churn{
 			Plan: fleet.Plan{Rate: float64(stage.Scale(100)), Groups: []fleet.Group{admin}},
 			Hold: time.Nanosecond, How: []fleet.How{fleet.FIN}, Seed: uint64(GinkgoRandomSeed()),
 		})).To(Succeed())
 		took := time.Since(begin)
-		Eventually(f.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
+		Eventually(shortLived.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 
 		var lifetimes []time.Duration
-		for _, r := range f.Records() {
+		for _, r := range shortLived.Records() {
 			Expect(r.Err()).NotTo(HaveOccurred())
 			lifetimes = append(lifetimes, r.Ended.Sub(r.Started))
 		}
@@ -51,13 +51,13 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 			Expect(after.Broker.Accepted-before.Broker.Accepted).To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
 		}
 		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)))
-		brokers, clients := s.TimeWait(ctx, network, "SASL_PLAINTEXT")
-		Expect(brokers).To(BeZero(), "the clients closed first")
-		Expect(clients).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")
+		brokerTimeWait, clientTimeWait := s.TimeWait(ctx, network, "SASL_PLAINTEXT")
+		Expect(brokerTimeWait).To(BeZero(), "the clients closed first")
+		Expect(clientTimeWait).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")
 
 		report.Attach(report.Figure{Name: "opens", Value: round(float64(opened) / took.Seconds()), Unit: "/s"})
 		report.Attach(report.Figure{Name: "median lifetime", Value: milliseconds(lifetimes[len(lifetimes)/2]), Unit: "ms", Note: "from the client's SYN to its FIN"})
-		report.Attach(report.Figure{Name: "TIME_WAIT at the broker", Value: float64(brokers)})
-		report.Attach(report.Figure{Name: "TIME_WAIT at the clients", Value: float64(clients), Note: "of " + network})
+		report.Attach(report.Figure{Name: "TIME_WAIT at the broker", Value: float64(brokerTimeWait)})
+		report.Attach(report.Figure{Name: "TIME_WAIT at the clients", Value: float64(clientTimeWait), Note: "of " + network})
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -10,7 +10,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// closeReasons is the part of a spec that is not checked against a target without metrics.
+// closeReasons is the report's name for the check that is skipped on a target without metrics.
 const closeReasons = "close reasons"
 
 // expectClosed waits until the broker has closed a number of connections for a reason. count is a number or a matcher.

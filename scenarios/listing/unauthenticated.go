@@ -1,0 +1,70 @@
+package listing
+
+import (
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+// principalBeforeHandshake returns the principal that is listed for an SSL client whose TLS handshake has not finished.
+// Kafka has none for such a client.
+func principalBeforeHandshake() string {
+	if stage.Target().IsKafka() {
+		return ""
+	}
+	return stage.Anonymous
+}
+
+var _ = Describe("The list of connections", Label("listing"), func() {
+	It("includes clients that have not authenticated yet", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
+		unauthenticated := func(prefix, listener, principal string, behaviour fleet.Behaviour) fleet.Group {
+			user := stage.Nobody
+			if principal == "" {
+				user = "alice" // the broker does not know this name yet
+			}
+			g := s.Group(prefix, listener, user, 5)
+			g.Behaviour, g.Principal = behaviour, principal
+			g.Name = string(behaviour) + " at " + g.Name
+			return g
+		}
+		clients := s.Fleet(ctx,
+			unauthenticated("10.1.0.0/24", "PLAINTEXT", stage.Anonymous, fleet.Silent),
+			unauthenticated("fd00:1::/64", "SSL", principalBeforeHandshake(), fleet.Silent),
+			unauthenticated("10.1.0.0/24", "SSL", principalBeforeHandshake(), fleet.HalfHello),
+			unauthenticated("fd00:1::/64", "SASL_SSL", "", fleet.Silent),
+			unauthenticated("10.1.0.0/24", "SASL_SSL", "", fleet.HalfHello),
+			unauthenticated("10.1.0.0/24", "SASL_PLAINTEXT", "", fleet.Silent),
+			unauthenticated("fd00:1::/64", "SASL_PLAINTEXT", "", fleet.HalfSASL),
+			unauthenticated("10.1.0.0/24", "SASL_SSL", "", fleet.HalfSASL),
+			s.Group("10.1.0.0/24", "SASL_SSL", "alice", 5),
+		)
+		stage.AllUp(clients)
+		Eventually(func() []string { return differences(clients.Up(), s.Connections(ctx)) }).
+			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
+		Expect(s.Connections(ctx)).To(HaveLen(45))
+		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
+
+		By("filtering by principal: clients without one match only the empty principal")
+		for _, principal := range []string{"", "User:alice", stage.Anonymous, "User:"} {
+			want := filterRecords(clients.Up(), func(r *fleet.Record) bool { return r.Principal == principal })
+			Expect(differences(want, s.ListWhere(ctx, admin.ListFilter{Principal: &principal}))).To(BeEmpty())
+		}
+	}, SpecTimeout(stage.Within(2*time.Minute)))
+
+	It("keeps a client's principal during re-authentication", func(ctx SpecContext) {
+		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=600000"))
+		clients := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 3))
+		stage.AllUp(clients)
+		for _, r := range clients.Up() {
+			_, err := clients.Call(ctx, r.ID, saslHandshakeRequest("PLAIN"))
+			Expect(err).NotTo(HaveOccurred())
+		}
+		Expect(differences(clients.Up(), s.Connections(ctx))).To(BeEmpty())
+	}, SpecTimeout(stage.Within(time.Minute)))
+})
