@@ -7,4 +7,4 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-func TestQuotas(t *testing.T) { stage.RunSuite(t, "quotas") }
+func TestQuotas(f *testing.T) { stage.RunSuite(f, "quotas") }

@@ -1,0 +1,114 @@
+package quotas
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/internal/labclient"
+	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/stage"
+)
+
+const (
+	subnet = "10.1.0.0/21"
+	topic  = "events"
+
+	limitedUser = "alice" // the user with a quota
+	otherUser   = "bob"
+
+	produceQuota = "producer_byte_rate"
+	fetchQuota   = "consumer_byte_rate"
+
+	// timeout bounds each wait for a state. Apache Kafka is slow at its first thousand TLS handshakes.
+	timeout = 2 * time.Minute
+	poll    = 50 * time.Millisecond
+)
+
+// fixture is a broker with groups of TLS clients that wait out their throttle times, as Kafka's own clients do.
+type fixture struct {
+	*stage.Stage
+
+	clients *fleet.Population
+	tallies map[string]*fleet.Tally // by group, since the last reset
+}
+
+// newFixture starts a broker whose quota window consists of the given number of one-second samples.
+func newFixture(ctx SpecContext, samples int, options ...stage.Option) *fixture {
+	GinkgoHelper()
+	s := stage.New(ctx, append(options, stage.Subnet(subnet),
+		stage.Broker(fmt.Sprint("quota.window.num=", samples), "socket.listen.backlog.size=4096"))...)
+	s.CreateTopic(ctx, topic, 1)
+	return &fixture{Stage: s, clients: fleet.NewPopulation(s.NewFleet(), 1), tallies: map[string]*fleet.Tally{}}
+}
+
+// clientGroup describes a group of clients. All groups have the same client ID, so the broker can distinguish them only
+// by user.
+type clientGroup struct {
+	name, user string
+	count      int
+	behaviour  fleet.Behaviour
+	every      time.Duration
+	recordSize int
+}
+
+// connect starts a group of clients and waits until all of them are connected.
+func (f *fixture) connect(ctx context.Context, group clientGroup) {
+	GinkgoHelper()
+	g := f.Group(subnet, "SSL", group.user, group.count)
+	g.Name, g.ClientID, g.Topic, g.Behaviour, g.Every, g.RecordSize = group.name, "app", topic, group.behaviour, group.every, group.recordSize
+	Expect(f.clients.Connect(fleet.Cohort{
+		Group: g, Targets: []fleet.Target{{Name: f.Name(), Address: g.Target}}, Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
+	})).To(Succeed())
+	Eventually(ctx, func() int { return f.tally(group.name).Connected }).WithTimeout(timeout).WithPolling(poll).Should(Equal(group.count), "connected clients of "+group.name)
+}
+
+// tally returns a group's counters since the last call of resetTallies.
+func (f *fixture) tally(group string) *fleet.Tally {
+	GinkgoHelper()
+	latest, err := f.clients.Take()
+	Expect(err).NotTo(HaveOccurred())
+	for name, tally := range latest {
+		if f.tallies[name] == nil {
+			f.tallies[name] = fleet.NewTally()
+		}
+		f.tallies[name].Extend(tally)
+	}
+	Expect(f.tallies).To(HaveKey(group))
+	return f.tallies[group]
+}
+
+func (f *fixture) resetTallies() {
+	GinkgoHelper()
+	_, err := f.clients.Take()
+	Expect(err).NotTo(HaveOccurred())
+	clear(f.tallies)
+}
+
+// waitForCount waits until a group's counter has reached n.
+func (f *fixture) waitForCount(ctx context.Context, group string, counter fleet.Counter, n int) {
+	GinkgoHelper()
+	Eventually(ctx, func() int { return f.tally(group).Counts[counter] }).WithTimeout(timeout).WithPolling(poll).
+		Should(BeNumerically(">=", n), "%s of %s", counter, group)
+}
+
+// runWithoutErrors lets the clients run for d, and fails the spec if one of the groups gets an error or loses a
+// connection meanwhile.
+func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups ...string) {
+	GinkgoHelper()
+	Consistently(ctx, func(g Gomega) {
+		for _, group := range groups {
+			tally := f.tally(group)
+			g.Expect(tally.Counts[fleet.CountErrors]+tally.Counts[fleet.CountDropped]).To(BeZero(), "%s: %s", group, tally.LastError)
+		}
+	}).WithTimeout(d).WithPolling(poll).Should(Succeed())
+}
+
+// setQuota sets a quota of the limited user, in bytes per second. -1 removes it. Apache Kafka applies it a moment later.
+func (f *fixture) setQuota(ctx context.Context, name string, rate float64) {
+	GinkgoHelper()
+	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, name, rate))).To(HaveField("Code", BeZero()))
+}
