@@ -19,6 +19,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		s.NeedKernel(ctx)
 		before, adminCount := s.Port(ctx, "SSL"), s.Own(ctx, "SSL")
 		descriptors := s.BrokerFiles(ctx)
+
+		By("clients connect and disconnect while the broker is frozen")
 		thaw := s.Freeze(ctx)
 		silent := s.Group("10.1.0.0/24", "SSL", stage.Nobody, stage.Scale(500))
 		silent.Behaviour = fleet.Silent
@@ -30,6 +32,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			_, err := clients.CloseWhere(func(r fleet.Record) bool { return r.ID%2 == i }, how)
 			Expect(err).NotTo(HaveOccurred())
 		}
+
+		By("the broker resumes: each connection is counted as opened and closed, and none is left")
 		thaw()
 		Eventually(func() protocol.DescribeKernelResponseGauge {
 			g := s.Port(ctx, "SSL").Gauge
@@ -46,6 +50,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("shows the accept queue's high-water mark and its overflows", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=20"))
 		s.NeedKernel(ctx)
+
+		By("100 clients overflow the accept queue of a frozen broker")
 		thaw := s.Freeze(ctx)
 		g := s.Group("10.1.0.0/24", "PLAINTEXT", stage.Nobody, 100)
 		clients := s.NewFleet()
@@ -60,6 +66,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			Should(And(BeNumerically(">", 20), BeNumerically("<=", 21+runtime.NumCPU())), "the queue holds its backlog plus one, and at most one more per CPU")
 		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Drops }).WithContext(ctx).WithTimeout(20 * time.Second).
 			Should(BeNumerically(">", 0))
+
+		By("the broker resumes and serves them all, and the overflows are counted")
 		thaw()
 		Eventually(done).WithContext(ctx).WithTimeout(time.Minute).Should(BeClosed())
 		stage.AllUp(clients)

@@ -29,6 +29,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		existing := stage.NewFleet(ctx, group(stage.Scale(300), "127.0.0.1", "127.1.0.0/24"), group(stage.Scale(200), "::1", "::1/128"))
 		stage.AllUp(existing)
 
+		By("starting a churn of short connections")
 		churning := stage.NewFleet(ctx)
 		churnCtx, stop := context.WithCancel(ctx)
 		var running sync.WaitGroup
@@ -40,6 +41,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			})).To(Succeed())
 		})
 		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", 20))
+
+		By("attaching the counter during the churn")
 		begin := time.Now()
 		counter := stage.Attach(ctx, program)
 		took := time.Since(begin)
@@ -48,7 +51,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		stop()
 		running.Wait()
 
-		By("waiting for the churn to end")
+		By("after the churn, the count equals the existing connections")
 		Eventually(churning.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		count := existing.Stats().Up
 		Eventually(program.Held).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(count))
@@ -63,6 +66,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Expect(counter.Sockets(ctx, program)).To(HaveLen(count))
 		Expect(counter.Report(ctx).Lost).To(BeEmpty())
 
+		By("closing the existing connections brings the count to zero")
 		_, err := existing.CloseWhere(nil, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
 		Eventually(func() int64 { return counter.Port(ctx, program).Established }).

@@ -15,6 +15,8 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 	It("returns to zero however clients disconnect, and closed equals opened", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000", "socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
+
+		By("connecting clients of every kind to every listener")
 		users := map[string]string{"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice"}
 		var groups []fleet.Group
 		for listener, user := range users {
@@ -29,12 +31,17 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 		}
 		clients := s.Fleet(ctx, groups...)
 		connected := clients.Stats().Connected
+
+		By("a quarter of the clients close their connections, and a quarter reset them")
 		for i, how := range []fleet.How{fleet.FIN, fleet.RST} {
 			_, err := clients.CloseWhere(func(r fleet.Record) bool { return r.ID%4 == i }, how)
 			Expect(err).NotTo(HaveOccurred())
 		}
-		// The broker closes the remaining connections at the idle timeout.
+
+		By("the broker closes the rest at the idle timeout")
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(40 * time.Second).Should(BeZero())
+
+		By("the gauges count only the stage's admin connections")
 		for listener := range users {
 			adminCount := s.Own(ctx, listener)
 			Eventually(func() protocol.DescribeKernelResponseGauge {

@@ -20,16 +20,22 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 			g.ClientID, g.Software, g.SoftwareVersion = fmt.Sprintf("id-%d", i), fmt.Sprintf("tool-%d", i), fmt.Sprintf("%d.0", i)
 			return g
 		}
+
+		By("reading the metrics with one client")
 		firstClient := s.Fleet(ctx, group(0))
 		stage.AllUp(firstClient)
 		before := s.Metrics(ctx)
 		Expect(before).NotTo(BeEmpty())
+
+		By("connecting many clients, each with its own ID, address and software name")
 		groups := make([]fleet.Group, 0, stage.Scale(1000))
 		for i := range stage.Scale(1000) {
 			groups = append(groups, group(i+1))
 		}
 		moreClients := s.Fleet(ctx, groups...)
 		stage.AllUp(moreClients)
+
+		By("comparing the number of series")
 		after := s.Metrics(ctx)
 		const maxSoftwareNames = 100 // plus one series for all other names
 		Expect(len(after)-len(before)).To(BeNumerically("<=", maxSoftwareNames+16), "new series: only for software names and the first use of a reason or an API")

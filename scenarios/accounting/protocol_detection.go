@@ -2,6 +2,7 @@ package accounting
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -43,10 +44,12 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 				return [4]int64{port.TLS, port.Plaintext, port.Undecided, port.Unknown}
 			}
 		}
+
 		for _, target := range []struct {
 			program *stage.Program
 			hosts   []string
 		}{{v4, []string{"127.0.0.1"}}, {dualStack, []string{"127.0.0.1", "::1"}}} {
+			By(fmt.Sprintf("sending each kind of first bytes to %s", target.program.Addr))
 			for _, host := range target.hosts {
 				send(target.program, host, hello, 0, 10)
 				send(target.program, host, hello, 1, 3)                // one byte per segment
@@ -58,6 +61,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 				send(target.program, host, hello[:3], 0, 4)                  // too short to decide
 				send(target.program, host, nil, 0, 6)
 			}
+
+			By("checking how the kernel classified the connections")
 			n := int64(len(target.hosts))
 			Eventually(protocolCounts(target.program)).WithContext(ctx).WithTimeout(20*time.Second).
 				Should(Equal([4]int64{18 * n, 10 * n, 10 * n, 0}), "TLS, plaintext, undecided, unknown")
@@ -69,6 +74,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("agrees with the security protocol of each listener of a broker", Label("kafka"), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"))
 		s.NeedKernel(ctx)
+
+		By("connecting 25 clients to each listener")
 		var groups []fleet.Group
 		users := map[string]string{"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice"}
 		for listener, user := range users {
@@ -76,6 +83,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		}
 		clients := s.Fleet(ctx, groups...)
 		stage.AllUp(clients)
+
+		By("the kernel counts them under their listener's protocol")
 		for listener := range users {
 			port, adminCount := s.Port(ctx, listener), s.Own(ctx, listener)
 			expected, other := port.Gauge.Plaintext, port.Gauge.TLS

@@ -31,11 +31,14 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 	plan := fleet.Plan{Groups: []fleet.Group{group}, Parallel: 32}
 	oldClients := s.Open(ctx, plan)
 	stage.AllUp(oldClients)
+
+	By("killing and restarting the broker")
 	Expect(s.Node().Kill(ctx)).To(Succeed())
 	Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 	Expect(s.Node().Start(ctx)).To(Succeed())
 	Eventually(s.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
 
+	By("the clients reconnect while the broker is frozen")
 	s.NeedKernel(ctx)
 	overflows, drops := s.Overflows(ctx)
 	listenerDrops := s.Port(ctx, "PLAINTEXT").Overflows
@@ -57,9 +60,12 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+
+	By("the broker resumes and serves them all")
 	thaw()
 	opening.Wait()
 	Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client reconnects")
+
 	overflowsAfter, dropsAfter := s.Overflows(ctx)
 	ready := reconnecting.Latencies()[fleet.ReadyLatency]
 	label := fmt.Sprintf("backlog %d: ", backlog)

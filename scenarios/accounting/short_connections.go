@@ -18,6 +18,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		s.NeedKernel(ctx)
 		before := s.Port(ctx, "PLAINTEXT").Gauge
 		adminCount := s.Own(ctx, "PLAINTEXT")
+
+		By("clients connect and disconnect immediately, for four seconds")
 		silent, speaking := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
 		silent.Behaviour = fleet.Silent
 		clients := s.NewFleet()
@@ -31,6 +33,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		stats := clients.Stats()
 		report.Attach(report.Figure{Name: "connections", Value: float64(stats.Connected)})
 		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)))
+
+		By("the kernel counts each as opened and closed")
 		Eventually(func() int64 { return s.Port(ctx, "PLAINTEXT").Gauge.Established }).
 			WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(adminCount))
 		after := s.Port(ctx, "PLAINTEXT")
@@ -42,6 +46,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("matches the broker's after resets from one address, half of them in the TLS handshake", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
+
+		By("clients connect and reset, for three seconds")
 		fullHandshake := s.Group("10.1.0.0/24", "SSL", "alice", 1)
 		fullHandshake.Source = s.Network("10.1.0.0/24").At("10.1.0.99")
 		halfHello := fullHandshake
@@ -57,6 +63,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		connected := clients.Stats().Connected
 		Expect(connected).To(BeNumerically(">", 0))
 		report.Attach(report.Figure{Name: "connections", Value: float64(connected)})
+
+		By("the kernel's and the broker's counts agree")
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Eventually(func() int64 { return s.Port(ctx, "SSL").Gauge.Established }).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeZero())
 		port := s.Port(ctx, "SSL")

@@ -19,11 +19,15 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 		stage.Alone()
 		program := stage.Listen(ctx, "127.0.0.1:0")
 		counter := stage.Attach(ctx, program)
+
+		By("50 local clients connect and send a few bytes")
 		clients := stage.NewFleet(ctx, fleet.Group{
 			Count: 50, Target: program.Addr, Protocol: fleet.Plaintext, Behaviour: fleet.Raw, Payload: partialKafkaRequest(),
 			Source: fleet.Loopback(netip.MustParsePrefix("127.5.0.0/28")),
 		})
 		stage.AllUp(clients)
+
+		By("the kernel lists one socket for each")
 		var sockets []broker.KernelSocket
 		Eventually(func() []broker.KernelSocket {
 			sockets = counter.Sockets(ctx, program)
@@ -44,10 +48,14 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 		s.NeedKernel(ctx)
 		clients := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 40), s.Group("fd00:1::/64", "SSL", "bob", 40))
 		stage.AllUp(clients)
+
+		By("the kernel counts each client under its own address")
 		Expect(s.KernelByClient(ctx)).To(Equal(stage.CountByClient(clients.Up())))
 		if !stage.Checks("the sockets in the broker's list of connections", stage.Listing) {
 			return
 		}
+
+		By("the broker lists each connection with its socket, and IPv4 addresses as IPv4")
 		ssl := "SSL"
 		for _, row := range s.Describe(ctx, admin.DescribeFilter{Listener: &ssl, Kernel: true}) {
 			addr, err := netip.ParseAddr(row.ClientAddress)

@@ -25,6 +25,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			if off == "" {
 				s.NeedKernel(ctx)
 			}
+
 			var groups []fleet.Group
 			for _, prefix := range []string{"10.1.0.0/24", "fd00:1::/64"} {
 				for _, listener := range []string{"SSL", "SASL_SSL"} {
@@ -36,6 +37,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 					}
 				}
 			}
+
 			clients := s.Fleet(ctx, groups...)
 			stage.AllUp(clients)
 			served := map[string]int{}
@@ -44,6 +46,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			}
 			return served
 		}
+
+		By("comparing a broker with eBPF to one without")
 		Expect(serve("")).To(Equal(serve("bpf")))
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
