@@ -24,10 +24,12 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		producer := s.Client(net4, "10.1.9.9", "SASL_PLAINTEXT", "bob", kgo.DefaultProduceTopic("orders"))
 		Expect(producer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
 
+		By("a consumer on the allowed host reads and commits")
 		consumer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 
+		By("group requests are denied from another host, and for another group")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		onlyFirstHostGets := func(code int16) map[string]int16 {
 			return map[string]int16{"10.1.7.0": code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}
@@ -49,11 +51,15 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		s.CreateTopic(ctx, "secret", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders", "allow alice READ Group:billing from 10.1.7.0")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+
+		By("joining from the allowed host and from another")
 		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "orders"))).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
 		if isEarlyAccess() {
 			report.Attach(report.Unchecked("DESCRIBE on subscribed topics: " + stage.Target().Title() + " has only an early-access consumer protocol (KIP-848)"))
 			return
 		}
+
+		By("subscribing to a topic without DESCRIBE")
 		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "secret"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -15,6 +15,7 @@ var _ = Describe("An exact host", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		v4 := connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5")
 		v6 := connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1")
+
 		var table decisionTable
 		defer table.attach()
 		for _, test := range []struct {
@@ -49,8 +50,12 @@ var _ = Describe("An exact host", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet("10.0.0.0/24", "2001:db8::/64"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.0.0.5")
+
+		By("only the address in the ACL is allowed")
 		Expect(connectFrom(ctx, s, "10.0.0.0/24", "alice", "10.0.0.5", "10.0.0.6").allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.0.0.5"}))
 		Expect(connectFrom(ctx, s, "2001:db8::/64", "alice", "2001:db8::1").allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
+
+		By("the log names the denied addresses")
 		Eventually(s.LogText).WithContext(ctx).WithTimeout(10 * time.Second).Should(And(
 			ContainSubstring("Principal = User:alice is Denied operation = READ from host = 10.0.0.6 on resource = Topic:LITERAL:orders for request = Fetch with resourceRefCount = 1 based on rule DefaultDeny"),
 			ContainSubstring("from host = 2001:db8:0:0:0:0:0:1 on resource"),

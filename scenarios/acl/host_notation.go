@@ -15,6 +15,8 @@ import (
 var _ = Describe("CreateAcls", Label("acl"), func() {
 	It("accepts or refuses each ACL separately, and stores any host without a slash as it is written", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer())
+
+		By("creating an invalid ACL and valid ones in one request")
 		cluster := stage.Rule("allow alice DESCRIBE Cluster")
 		cluster.Name = "cluster"
 		good := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
@@ -22,6 +24,8 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		Expect(results[0]).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
 		Expect(results[1:]).To(HaveEach(stage.Refusal{}))
 		Expect(s.Create(ctx, bindingsForHosts(good[0], good[0])...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+
+		By("each valid host is stored as it was written")
 		for _, host := range good {
 			Expect(describeHosts(ctx, s, host)).To(Equal([]string{host}))
 		}
@@ -30,6 +34,8 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 
 	It("accepts or refuses each CIDR notation, with Kafka's error messages", stage.Needs(stage.Ranges), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
+
+		By("invalid notations are refused")
 		refusals := map[string]string{
 			"0010.0.0.0/8": "Could not parse [0010.0.0.0/8]", "10.0.0.0/33": "Value [33] not in range [0,32]", "10.0.0.0/-1": "Could not parse [10.0.0.0/-1]",
 			"256.0.0.0/8": "Value [256] not in range [0,255]", "10.0.0.0/": "Could not parse [10.0.0.0/]", "/": "Could not parse [/]", "10.0.0.0/ 8": "Could not parse [10.0.0.0/ 8]",
@@ -43,6 +49,8 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		for host, reason := range refusals {
 			Expect(s.Create(ctx, bindingsForHosts(host)...)).To(Equal([]stage.Refusal{{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}}), "%q", host)
 		}
+
+		By("valid notations are accepted")
 		good := []string{"10.0.0.0/8", "10.0.0.5/8", "010.0.0.0/08", "2001:db8::/32", "2001:000000db8::/032", "::192.168.1.0/24", "::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9"}
 		for i, r := range s.Create(ctx, bindingsForHosts(good...)...) {
 			Expect(r).To(Equal(stage.Refusal{}), good[i])

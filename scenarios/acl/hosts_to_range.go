@@ -32,9 +32,13 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 			}
 			return all
 		}
+
+		By("recording the decisions with fifty ACLs")
 		s.Grant(ctx, hostRules...)
 		before := allDecisions()
 		Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside))
+
+		By("replacing them with one CIDR ACL changes no decision")
 		s.Grant(ctx, rangeRule)
 		s.Revoke(ctx, hostRules...)
 		Expect(allDecisions()).To(Equal(before))

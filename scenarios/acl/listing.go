@@ -30,6 +30,7 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		both := []string{"10.1.7.0", "10.1.8.0"}
+
 		var table decisionTable
 		defer table.attach()
 		for _, test := range []struct {
@@ -72,6 +73,7 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",
 			"allow alice ALL Topic:orders")
 		admin, alice := connectFrom(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0"), connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+
 		for _, p := range allProbes() {
 			Expect(admin.allowedAddresses(ctx, p)).To(Equal(admin.addresses))
 			Expect(alice.allowedAddresses(ctx, p)).To(BeEmpty())

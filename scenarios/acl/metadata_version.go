@@ -64,10 +64,13 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 			s.Revoke(ctx, "allow alice READ Topic:orders from *")
 			Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.8.0"}))
 		}
+
+		By("CIDR hosts are refused at 4.3-IV0 and at 4.4-IV0")
 		expectCIDRRefused()
 		Expect(codeOnly(setLevel(ctx, s, 31, upgrade))).To(BeZero())
 		expectCIDRRefused()
 
+		By("they are accepted after the upgrade to 4.4-IV1")
 		Expect(codeOnly(setLevel(ctx, s, 32, upgrade))).To(BeZero())
 		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "10.1.7.1")...)).To(Equal([]stage.Refusal{
 			{}, {Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation 'bad/path': Could not parse [bad/path]"}, {},
@@ -92,9 +95,15 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 				Expect(text).To(ContainSubstring("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."))
 			}
 		}
+
+		By("downgrading without a CIDR ACL")
 		expectDowngradesRefused()
+
+		By("downgrading with a CIDR ACL")
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24")
 		expectDowngradesRefused()
+
+		By("requesting an unsupported level, and the current one")
 		code, text := setLevel(ctx, s, 34, upgrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))
 		Expect(text).To(ContainSubstring("only supports versions 7-33"))

@@ -26,6 +26,7 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 		check := func(aliceHost, bobHost, suffix string) {
 			s.Grant(ctx, "allow alice DESCRIBE Topic:new*", "allow alice CREATE Topic:new* from "+aliceHost,
 				"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from "+bobHost)
+
 			By("auto-creation by Metadata, with CREATE from " + aliceHost + " and " + bobHost)
 			Expect(alice.errorCodes(ctx, metadataProbe("secret", true))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
 			Expect(metadataCode("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code), "a refused request creates nothing")
@@ -45,6 +46,7 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			Expect(bob.errorCodes(ctx, createTopicProbe("other"+suffix))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": noError}))
 			s.RevokeAll(ctx)
 		}
+
 		check("10.1.7.0", "10.1.8.0", "")
 		if stage.Checks("CREATE from CIDR hosts", stage.Ranges) {
 			check("10.1.7.0/24", "10.1.8.0/24", "-cidr")
@@ -57,10 +59,16 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 		s.CreateTopic(ctx, "mine", 1)
 		s.Grant(ctx, "allow alice DESCRIBE Topic:mine from 10.1.7.0", "allow alice DESCRIBE Topic:gone from 10.1.7.0")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+
+		By("existing and missing topics get the same error")
 		for _, p := range []probe{describeTopicProbe("there"), describeTopicProbe("missing"), produceProbe("there"), produceProbe("missing"), fetchProbe("there"), fetchProbe("missing")} {
 			Expect(alice.errorCodes(ctx, p)).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))
 		}
+
+		By("only a client with DESCRIBE learns that a topic is missing")
 		Expect(alice.errorCodes(ctx, describeTopicProbe("gone"))).To(Equal(map[string]int16{"10.1.7.0": kerr.UnknownTopicOrPartition.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))
+
+		By("a request for all topics returns only those with DESCRIBE")
 		all := kmsg.NewPtrMetadataRequest()
 		all.Version = 9
 		for id, want := range [][]string{{"mine"}, {}} {

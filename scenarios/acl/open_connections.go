@@ -28,6 +28,7 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 				s.RevokeAll(ctx)
 			}
 		}
+
 		checkChanges("allow alice ALL Topic:orders from 10.1.7.0", "allow alice ALL Topic:orders from 10.1.7.255")
 		if stage.Checks("changes of CIDR ACLs", stage.Ranges) {
 			checkChanges("allow alice ALL Topic:orders from 10.1.7.0/24")
@@ -42,6 +43,8 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		const rule = "allow alice READ Topic:orders from 10.1.7.1"
 		s.Grant(ctx, rule)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
+
+		By("creating a fetch session")
 		first := fetchRequest("orders", 0)
 		first.SessionEpoch = 0 // epoch 0 creates a session
 		resp, err := alice.fleet.Call(ctx, 0, first)
@@ -49,6 +52,8 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		session := resp.(*kmsg.FetchResponse) //nolint:forcetypeassert // the response type matches the request
 		Expect(fetchErrorCode(session)).To(BeZero())
 		Expect(session.SessionID).NotTo(BeZero(), "the broker did not create a fetch session")
+
+		By("removing the ACL denies the session's next fetch")
 		s.Revoke(ctx, rule)
 		next := fetchRequest("orders", 0)
 		// without topics, it fetches the session's partitions
@@ -64,6 +69,7 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		s.Grant(ctx, "allow bob WRITE Topic:orders")
 		alice, producer := connectFrom(ctx, s, net4, "alice", "10.1.7.1"), connectFrom(ctx, s, net4, "bob", "10.1.9.1")
 		check := func(rule string) {
+			By("starting a fetch that waits for records")
 			s.Grant(ctx, rule)
 			waiting := fetchRequest("orders", 20*time.Second)
 			end, err := s.EndOffset(ctx, "orders", 0)
@@ -76,11 +82,14 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 				fetchDone <- err
 			}()
 			Consistently(fetchDone).WithTimeout(200*time.Millisecond).ShouldNot(Receive(), rule)
+
+			By("removing the ACL and producing a record: the fetch returns, and the next is denied")
 			s.Revoke(ctx, rule)
 			Expect(producer.errorCodes(ctx, produceProbe("orders"))).To(HaveKeyWithValue("10.1.9.1", int16(noError)))
 			Eventually(fetchDone).WithContext(ctx).WithTimeout(15*time.Second).Should(Receive(Not(HaveOccurred())), rule)
 			Expect(alice.errorCodes(ctx, fetchProbe("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code), rule)
 		}
+
 		check("allow alice READ Topic:orders from 10.1.7.1")
 		if stage.Checks("the removal of a CIDR ACL", stage.Ranges) {
 			check("allow alice READ Topic:orders from 10.1.7.0/24")

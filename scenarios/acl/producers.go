@@ -16,6 +16,8 @@ var _ = Describe("A producer", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice WRITE Topic:orders from 10.1.7.0")
+
+		By("a producer on the allowed host writes, and one on another host is denied")
 		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"))
 		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr()).NotTo(HaveOccurred())
 		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
@@ -24,12 +26,15 @@ var _ = Describe("A producer", Label("acl"), func() {
 			MatchError(kerr.TopicAuthorizationFailed), MatchError(kerr.ClusterAuthorizationFailed)))
 		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
 
+		By("only the allowed host gets a producer ID")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
-		By("a DENY of all topics")
+
+		By("a DENY for all topics takes that away")
 		s.Grant(ctx, "deny alice WRITE Topic:* from 10.1.7.0")
 		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
-		By("IDEMPOTENT_WRITE on the cluster from the other host")
+
+		By("IDEMPOTENT_WRITE on the cluster is enough for the other host")
 		s.Grant(ctx, "allow alice IDEMPOTENT_WRITE Cluster from 10.1.8.0")
 		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": noError}))
 	}, SpecTimeout(stage.Within(time.Minute)))
@@ -61,6 +66,7 @@ var _ = Describe("A producer", Label("acl"), func() {
 				s.RevokeAll(ctx)
 			}
 		}
+
 		check("10.1.7.1", "*", "10.1.8.1")
 		if stage.Checks("the same ACLs with CIDR hosts", stage.Ranges) {
 			check("10.1.7.0/24", "10.1.0.0/16", "10.1.8.0/24")
@@ -72,11 +78,14 @@ var _ = Describe("A producer", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice WRITE Topic:orders",
 			"allow alice WRITE TransactionalId:pay* from 10.1.7.0", "allow alice DESCRIBE TransactionalId:pay* from 10.1.7.0")
+
+		By("a producer on the allowed host commits a transaction")
 		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
 		Expect(allowedProducer.BeginTransaction()).To(Succeed())
 		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
 		Expect(allowedProducer.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
 
+		By("another host, or another transactional ID, is denied")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		Expect(alice.errorCodes(ctx, transactionProbe("pay-1"))).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
 		Expect(alice.errorCodes(ctx, transactionProbe("refunds"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TransactionalIDAuthorizationFailed.Code, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))

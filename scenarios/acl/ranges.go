@@ -20,6 +20,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice READ Topic:orders from fd00:1::700/120")
 
+		By("connecting from every address of both ranges, and from addresses outside them")
 		inside4 := connectFromRange(ctx, s, net4, "10.1.7.0/24", "alice", 256)
 		inside6 := connectFromRange(ctx, s, net6, "fd00:1::700/120", "alice", 256)
 		outside4 := connectFrom(ctx, s, net4, "alice", "10.1.6.254", "10.1.6.255", "10.1.8.0", "10.1.8.1", "10.1.0.7", "10.1.135.0")
@@ -28,6 +29,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 
 		Expect(slices.Equal(inside4.addresses, numberedAddresses("10.1.7.", "%d", 0, 255))).To(BeTrue())
 		Expect(slices.Equal(inside6.addresses, numberedAddresses("fd00:1::", "%x", 0x700, 0x7ff))).To(BeTrue())
+
+		By("only the addresses inside the ranges may read")
 		for _, c := range []struct {
 			where   string
 			clients []*userClients
@@ -46,6 +49,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			})
 			Expect(allowed).To(Equal(c.want), c.where)
 		}
+
+		By("the ACLs allow no other user and no other operation")
 		Expect(bob.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty(), "the ACL allows only alice")
 		Expect(inside4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "the ACL allows only READ")
 		reportDecisionCount(256*4+12, "one connection each")
@@ -60,6 +65,7 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		far6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8::5", "2001:db8:0:0:1::5", "2001:db8:0:1::5")
 		every4, every6 := append(slices.Clone(near.addresses), far.addresses...), append(slices.Clone(near6.addresses), far6.addresses...)
 		in24 := nearAddressesIn24()
+
 		var table decisionTable
 		defer table.attach()
 		for _, test := range []struct {
@@ -110,10 +116,14 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice WRITE Topic:orders from 10.1.7.0/24", "allow alice WRITE TransactionalId:pay* from 10.1.7.0/24",
 			"allow bob READ Topic:orders from 10.1.0.0/16", "allow bob READ Group:billing from 10.1.8.0/24")
+
+		By("a transactional producer commits a record")
 		producer := s.Client(net4, "10.1.7.9", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
 		Expect(producer.BeginTransaction()).To(Succeed())
 		Expect(producer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
 		Expect(producer.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
+
+		By("a consumer group reads it")
 		consumer := s.Client(net4, "10.1.8.9", "SASL_PLAINTEXT", "bob", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
@@ -125,6 +135,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			stage.Broker("listener.security.protocol.map=PLAINTEXT:PLAINTEXT,BOTH:SASL_PLAINTEXT,FOUR:SASL_PLAINTEXT"))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice WRITE Topic:orders from ::/0")
+
+		By("IPv4 clients match only the IPv4 range, on both listeners")
 		for _, listener := range []string{"BOTH", "FOUR"} {
 			g := s.Group(net4, listener, "alice", 2)
 			g.Source, g.From = s.Network(net4).These("10.1.7.1", "10.1.8.1"), nil
@@ -132,10 +144,14 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			Expect(v4.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.7.1"}), listener)
 			Expect(v4.allowedAddresses(ctx, produceProbe("orders"))).To(BeEmpty(), "%s: ::/0 is IPv6 only", listener)
 		}
+
+		By("an IPv6 client matches only the IPv6 range")
 		g := s.Group(net6, "BOTH", "alice", 1)
 		v6 := connect(ctx, s, g)
 		Expect(v6.allowedAddresses(ctx, fetchProbe("orders"))).To(BeEmpty())
 		Expect(v6.allowedAddresses(ctx, produceProbe("orders"))).To(HaveLen(1))
+
+		By("the list shows IPv4 clients with IPv4 addresses")
 		for _, row := range s.Connections(ctx) {
 			Expect(row.ClientAddress).NotTo(ContainSubstring("ffff"), "a mapped address is printed as IPv4")
 		}

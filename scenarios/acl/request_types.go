@@ -46,12 +46,18 @@ func checkRequests(ctx SpecContext, wide string, narrow []string, more ...probe)
 			table.check(ctx, acls+", "+reflect.TypeOf(p.request).Elem().Name(), alice, p, want...)
 		}
 	}
+
+	By("an ALLOW for the narrow hosts")
 	grant("allow alice", narrow...)
 	check("ALLOW", inside)
+
+	By("a DENY for the narrow hosts inside a wider ALLOW")
 	s.RevokeAll(ctx)
 	grant("allow alice", wide)
 	grant("deny *", narrow...)
 	check("DENY inside a wider ALLOW", outside)
+
+	By("a super user is allowed despite the DENY")
 	for _, p := range probes {
 		Expect(admin.allowedAddresses(ctx, p)).To(Equal(inside), "a super user's %T", p.request)
 	}

@@ -35,9 +35,13 @@ var _ = Describe("This suite", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+
+		By("without ACLs, every check that expects an allowed address fails")
 		for _, p := range allProbes() {
 			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).NotTo(BeEmpty(), "%T", p.request)
 		}
+
+		By("with ACLs, only the correct expectation passes")
 		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0", "allow alice WRITE Topic:orders")
 		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
 			Expect(checkFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
