@@ -14,6 +14,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 	It("hides the engine's address from clients, and lets only brokers reach the engine", func(ctx SpecContext) {
 		s := newCluster(ctx, longSession())
 		load := startWorkload(ctx, s)
+
 		By("collecting the advertised addresses from every broker and listener")
 		names := map[string]bool{}
 		for _, b := range s.All() {
@@ -27,6 +28,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for host := range names {
 			Expect(host).To(HavePrefix("broker"))
 		}
+
 		By("connecting to the engine from a client subnet")
 		var dialing sync.WaitGroup
 		for _, port := range s.Part("engine").Ports { // in parallel, because each attempt ends only with a timeout
@@ -36,6 +38,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			})
 		}
 		dialing.Wait()
+
 		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 	}, SpecTimeout(3*time.Minute))

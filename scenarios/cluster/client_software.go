@@ -20,6 +20,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			}
 			s := newCluster(ctx, longSession())
 			load := startWorkloadWith(ctx, s, lib)
+
+			By("the brokers list the clients with their software name")
 			Eventually(func() map[string]string {
 				principals := map[string]string{}
 				for _, b := range s.All() {
@@ -29,6 +31,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 				}
 				return principals
 			}).WithContext(ctx).WithTimeout(timeout).Should(Equal(map[string]string{"User:alice": names[lib], "User:bob": names[lib]}), "client software per principal")
+
+			By("checking records, metadata and connections")
 			load.stopAndVerify(ctx)
 		}, SpecTimeout(3*time.Minute))
 	}

@@ -21,6 +21,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for _, b := range s.All() {
 			pids = append(pids, b.PID(ctx))
 		}
+
+		By("killing and restarting the engine three times")
 		engine, slowest := s.Part("engine"), time.Duration(0)
 		for range 3 { // each kill interrupts different batches
 			Expect(engine.Kill(ctx)).To(Succeed())
@@ -33,12 +35,16 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			slowest = max(slowest, time.Since(start))
 		}
 		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
+
+		By("the brokers did not restart, and kept their ACLs and users")
 		for i, b := range s.All() {
 			Expect(b.PID(ctx)).To(Equal(pids[i]), "process ID of %s", b.Name())
 		}
 		expectACLOnAllBrokers(ctx, s, earlierRule)
 		expectACLOnAllBrokers(ctx, s, createMarkerACL(ctx, s.Broker(2), "after-the-kill"))
 		Expect(s.HasUser(ctx, "dave")).To(BeTrue())
+
+		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 		Expect(load.failureCounts()).To(BeEmpty(), "records that producers gave up on")
 	}, SpecTimeout(4*time.Minute))
@@ -47,6 +53,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		const kills, checkEvery, maxPause = 60, 4, 600 * time.Millisecond
 		s := newCluster(ctx)
 		load := startWorkload(ctx, s)
+
+		By("killing and restarting the engine, often before the clients have recovered")
 		engine, slowest := s.Part("engine"), time.Duration(0)
 		for n := range kills { // each kill interrupts the writes in progress
 			Expect(engine.Kill(ctx)).To(Succeed())
@@ -60,6 +68,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			slowest = max(slowest, time.Since(start))
 		}
 		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
+
+		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 		Expect(load.failureCounts()).To(BeEmpty(), "records that producers gave up on")
 	}, SpecTimeout(10*time.Minute))

@@ -16,6 +16,8 @@ var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Lo
 		s := newCluster(ctx, stage.BeforeKafka(), stage.Broker("broker.session.timeout.ms=30000"))
 		load := startWorkload(ctx, s)
 		earlierRule := createMarkerACL(ctx, s.Broker(1), "before-the-kill")
+
+		By("killing and restarting a Kafka broker")
 		node := s.Part("kafka2")
 		Expect(node.Kill(ctx)).To(Succeed())
 		start := time.Now()
@@ -25,10 +27,13 @@ var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Lo
 		Expect(node.Start(ctx)).To(Succeed())
 		load.expectProgress(ctx)
 
+		By("killing a proxy broker, creating an ACL, and restarting the broker")
 		Expect(s.Broker(3).Node().Kill(ctx)).To(Succeed())
 		laterRule := createMarkerACL(ctx, s.Broker(1), "while-broker3-was-away")
 		Expect(s.Broker(3).Node().Start(ctx)).To(Succeed())
 		expectACLOnAllBrokers(ctx, s, laterRule)
+
+		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 	}, SpecTimeout(10*time.Minute))
 })

@@ -44,10 +44,14 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		Eventually(func() bool { return lagging.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeTrue())
 		report.Attach(report.Figure{Name: "time until the resumed broker has the ACL", Value: float64(time.Since(start).Microseconds()) / 1000, Unit: "ms"})
 		Expect(allPartitionsRefuse(ctx, s)).To(BeTrue(), "Produce must fail after the DENY ACL")
+
+		By("removing the ACL")
 		s.Revoke(ctx, "deny alice WRITE Topic:"+topic)
 		for _, b := range s.All() {
 			Eventually(func() bool { return b.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).Should(BeFalse())
 		}
+
+		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 	}, SpecTimeout(4*time.Minute))
 })

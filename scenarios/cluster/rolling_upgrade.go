@@ -15,6 +15,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		s := newCluster(ctx, stage.Broker(maxVersionKey+"="+level, "metadata.version="+level))
 		load := startWorkload(ctx, s)
 		cidrRule := "allow carol READ Topic:" + topic + " from 10.1.0.0/24"
+
+		By("restarting each broker with the newer version")
 		for _, b := range s.All() {
 			Expect(s.Upgrade(ctx, "4.4-IV1")).NotTo(BeZero(), "the upgrade must fail while %s runs the older version", b.Name())
 			b.Rewrite(maxVersionKey, "")
@@ -22,16 +24,22 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 			load.expectProgress(ctx)
 		}
+
+		By("CIDR ACLs are refused until metadata.version is upgraded")
 		Expect(s.Create(ctx, stage.Rule(cidrRule))[0].Text).To(ContainSubstring("CIDR"))
 		Eventually(func() stage.Refusal { return s.Upgrade(ctx, "4.4-IV1") }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		s.Grant(ctx, cidrRule)
 		expectACLOnAllBrokers(ctx, s, cidrRule)
-		for _, b := range s.All() { // restart each broker again, now at the new level
+
+		By("restarting each broker again, at the new metadata.version")
+		for _, b := range s.All() {
 			Expect(b.Node().Restart(ctx)).To(Succeed())
 			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 			load.expectProgress(ctx)
 		}
 		expectACLOnAllBrokers(ctx, s, cidrRule)
+
+		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)
 	}, SpecTimeout(5*time.Minute))
 })

@@ -23,6 +23,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		binary, err := stage.Binary(ctx)
 		Expect(err).NotTo(HaveOccurred())
 		bootstrap := s.Bootstrap("PLAINTEXT")
+
+		By("starting one worker in each subnet")
 		logAs := func(name string) *stage.Lines {
 			return &stage.Lines{Each: func(line string) { GinkgoWriter.Println(name, line) }}
 		}
@@ -34,6 +36,7 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		}
 		victim, survivor := startWorker("dies", otherNet), startWorker("lives", clientNet)
 
+		By("starting a run, which spreads its clients over both workers")
 		var result struct {
 			Up, Lost, Failed int
 			Workers          []struct {
@@ -65,10 +68,13 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			return bySubnet[clientNet] + bySubnet[otherNet]
 		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(connections), "clients of the fleet")
 		Expect(bySubnet).To(HaveLen(2), "source subnets")
+
+		By("killing one worker")
 		victim.Kill()
 		Expect(victim.Code(ctx)).To(Equal(-1), "exit status of the killed worker")
 		Expect(run.Code(ctx)).To(Equal(1), "exit status of a run that lost a worker")
 
+		By("the run reports that worker's clients as lost, and the others as connected")
 		Expect(json.Unmarshal(stdout, &result)).To(Succeed(), "%s", stdout)
 		GinkgoWriter.Printf("%+v\n", result)
 		Expect(result.Lost).To(Equal(bySubnet[otherNet]), "lost clients")
@@ -84,6 +90,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			}
 		}
 		Expect(survivor.Ended()).NotTo(BeClosed(), "the surviving worker must wait for the next run")
+
+		By("stopping the other worker")
 		survivor.Kill()
 		expectNoClientsLeft(ctx, s)
 	}, SpecTimeout(4*time.Minute))
