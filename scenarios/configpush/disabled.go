@@ -25,6 +25,7 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 				clients := connect(ctx, s, g)
 				Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 			}
+
 			// A client that pushes anyway gets an error and keeps its connection.
 			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, fleet.Config{Key: "acks", Value: "1"}))
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))

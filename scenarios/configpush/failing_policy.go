@@ -37,6 +37,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		s := newFaultFixture(ctx)
 		others, failures := connectBystanders(ctx, s)
 		startTime := s.Metrics(ctx)["process_start_time_seconds"]
+
 		for _, login := range logins() {
 			By(login.listener)
 			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, faultTrigger("panic")), pushingClient(s, login.listener, login.user, faultTrigger("fail")), pushingClient(s, login.listener, login.user, faultTrigger("none")))
@@ -47,6 +48,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			Expect(sendPush(ctx, clients, faultTrigger("none")).ErrorCode).To(BeZero(), "the connection stays open")
 			stage.AllUp(clients)
 		}
+
+		By("the broker counted and logged each failure, and other clients were served")
 		n := len(logins())
 		Expect(pushCount(ctx, s, "policy_panic")).To(Equal(2 * n))
 		Expect(pushCount(ctx, s, "policy_error")).To(Equal(n))
@@ -60,6 +63,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 	It("by being slow makes the push time out, and works again afterwards, over each protocol", func(ctx SpecContext) {
 		s := newFaultFixture(ctx, "client.config.policy.timeout.ms=400", "client.config.fault.sleep.ms=900")
 		others, failures := connectBystanders(ctx, s)
+
 		for _, login := range logins() {
 			By(login.listener)
 			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, faultTrigger("sleep")))
@@ -67,6 +71,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("sleep")).ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
 			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		}
+
+		By("the broker counted the timeouts, and other clients were served")
 		Expect(pushCount(ctx, s, "timeout")).To(BeNumerically(">=", 2*len(logins())))
 		Expect(pushCount(ctx, s, "policy_error")).To(BeZero())
 		stage.AllUp(others)
@@ -87,6 +93,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Expect(s.Connections(ctx)).To(HaveLen(count + len(others.Records())))
 		before := s.Metrics(ctx)
 		descriptors := s.BrokerFiles(ctx)
+
+		By("all clients push, and the policy hangs")
 		results := make(chan error, count)
 		for i := range count {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
@@ -94,7 +102,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEquivalentTo(count-4), "four sleep, and the others wait")
 
-		// The broker still serves clients that do not push.
+		By("the broker still serves clients that do not push")
 		for _, login := range logins() {
 			c := newRecordedClient(s, login.listener, login.user, &recorder{})
 			Expect(c.Ping(ctx)).To(Succeed())
@@ -114,6 +122,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		for range count {
 			Eventually(results).WithContext(ctx).WithTimeout(timeout).Should(Receive(HaveOccurred()))
 		}
+
+		By("their connections, file descriptors and goroutines are released")
 		Eventually(func() int {
 			return len(s.Connections(ctx))
 		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())), "none of them is listed")
@@ -122,7 +132,9 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Eventually(func() float64 { return s.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "fewer goroutines than one per client; some workers start on first use")
 		Expect(s.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-4))
-		for range 2 { // the slots are free again; otherwise 20 more clients would exceed max.connections
+
+		By("their slots are free again")
+		for range 2 { // if they had leaked, 20 more clients would exceed max.connections
 			clients := connect(ctx, s, groups...)
 			_, err = clients.CloseWhere(nil, fleet.FIN)
 			Expect(err).NotTo(HaveOccurred())
@@ -143,6 +155,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		s := newFaultFixture(ctx, "client.config.max.bytes=20000000", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
 		others, failures := connectBystanders(ctx, s)
 		sleepers := connect(ctx, s, s.Group(clientNet, "PLAINTEXT", stage.Nobody, 4+queued))
+
+		By("four pushes make the policy hang")
 		results := make(chan error, 4+queued)
 		for i := range 4 { // the policy handles four pushes at once
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
@@ -150,18 +164,23 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEquivalentTo(4 * len("fatesleep")))
 		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+
+		By("four large pushes fill its queue")
 		for i := range queued {
 			pushInBackground(ctx, sleepers, 4+i, results, big...)
 			Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
 		}
+
 		for _, login := range logins() {
-			By(login.listener)
+			By("one more push fails over " + login.listener)
 			clients := connect(ctx, s, s.Group(clientNet, login.listener, login.user, 1))
 			resp := sendPush(ctx, clients, big...)
 			Expect(resp.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy is overloaded."))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue(), "the connection stays open")
 		}
+
+		By("the earlier pushes still wait, and other clients were served")
 		Expect(pushCount(ctx, s, "overload")).To(Equal(len(logins())))
 		Expect(results).NotTo(Receive(), "earlier pushes are still waiting")
 		stage.AllUp(others)

@@ -29,10 +29,14 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 			{Key: "harmless", Value: "password=hunter2"},
 			{Key: "ssl.key.password", Value: "hunter2", Type: 9},
 		}
+
+		By("pushing control characters, invalid UTF-8, injection attempts and secrets")
 		g := pushingClient(s, "SASL_SSL", "alice", hostile...)
 		g.ClientID = "\x1b[31m\u202ered"
 		client := connect(ctx, s, g)
 		Expect(client.Records()[0].Push).To(BeZero())
+
+		By("everything is stored and shown as printable text, and the secrets are redacted")
 		rows := storedConfigs(ctx, s)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].ClientID).To(Equal(`\x1b[31m\u202ered`))
@@ -60,10 +64,14 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		for i := range many {
 			many[i] = fleet.Config{Key: fmt.Sprintf("key.number.%d.of.many", i), Value: "й"}
 		}
+
+		By("the default limit refuses the push")
 		begin := time.Now()
 		client := connect(ctx, s, pushingClient(s, "SASL_PLAINTEXT", "alice", many...))
 		Expect(client.Records()[0].Push).To(Equal(tooLarge))
 		report.Attach(report.Figure{Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms"})
+
+		By("a higher limit lets the broker store all of it")
 		s.Set(ctx, "client.config.max.bytes=100000000")
 		begin = time.Now()
 		Expect(sendPush(ctx, client, many...).ErrorCode).To(BeZero())

@@ -46,6 +46,7 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		baseline, err := others.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 
+		By("connecting the clients, over all four protocols")
 		groups := make([]fleet.Group, 0, len(logins()))
 		for i, login := range logins() {
 			perListener := count / len(logins())
@@ -59,7 +60,7 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		_, err = others.Latencies() // discards the latencies from the time when the clients connected
 		Expect(err).NotTo(HaveOccurred())
 
-		// All clients are connected. Now they push at the same time.
+		By("all clients push at the same time")
 		begin := time.Now()
 		codes, latency := pushConcurrently(ctx, clients, requests)
 		took := time.Since(begin)
@@ -76,11 +77,13 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		report.Attach(report.NewLatency("config push", latency))
 		Expect(codes).To(Equal(map[int16]int{0: count}), "every push is accepted in time")
 
+		By("the other clients were served meanwhile")
 		Expect(others.Records()).To(HaveEach(And(HaveField("Outcome", fleet.Up), HaveField("Failures", BeZero()))))
 		Expect(during).To(HaveKey(fleet.RequestLatency), "the others were served meanwhile")
 		report.Attach(report.NewLatency("other clients' requests before the pushes", baseline[fleet.RequestLatency]))
 		report.Attach(report.NewLatency("other clients' requests during the pushes", during[fleet.RequestLatency]))
 
+		By("each client's configuration is stored")
 		Expect(pushCount(ctx, s, "accepted")).To(Equal(count))
 		Expect(rows).To(HaveLen(count))
 		instances := map[string]int{}

@@ -23,6 +23,7 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 			return fleet.Config{Key: key, Value: text + strings.Repeat("a", size-len(key)-len(text))}
 		}
 		const maxBytes = configpush.DefaultMaxBytes
+
 		for _, login := range logins() {
 			By(login.listener)
 			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, configOfSize(maxBytes)), pushingClient(s, login.listener, login.user, configOfSize(maxBytes+1)))
@@ -38,7 +39,7 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 		Expect(pushCount(ctx, s, "accepted")).To(Equal(len(logins())), "the policy never sees an oversized push")
 		Expect(pushCount(ctx, s, "too_large")).To(Equal(3 * len(logins())))
 
-		By("altering it")
+		By("changing the limit, then deleting it")
 		s.Set(ctx, "client.config.max.bytes=100")
 		clients := connect(ctx, s, pushingClient(s, "PLAINTEXT", "", configOfSize(101)))
 		Expect(clients.Records()[0].Push).To(Equal(tooLarge))

@@ -15,6 +15,8 @@ import (
 var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("replaces its configuration, and is refused for a while if it pushes too often", func(ctx SpecContext) {
 		s := newFixture(ctx, storePolicy)
+
+		By("a second push replaces the first")
 		client := connect(ctx, s, pushingClient(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "5"}))
 		Expect(sendPush(ctx, client, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode).To(BeZero())
 		rows := storedConfigs(ctx, s)
@@ -22,6 +24,7 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 		Expect(rows[0].Configurations).To(HaveLen(1), "one client, one configuration: not an ambiguous one")
 		Expect(rows[0].Configurations[0].Entries[0].Value).To(Equal("6"))
 
+		By("150 more pushes exceed the connection's rate")
 		refused := 0
 		for range 150 {
 			if code := sendPush(ctx, client, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode; code != 0 {

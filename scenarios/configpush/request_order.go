@@ -36,6 +36,8 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			Expect(r.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })), "it has several connections")
 			Expect(r.pushes()).To(Equal(1))
 		}
+
+		By("the broker stored one configuration for each client")
 		rows := storedConfigs(ctx, s)
 		Expect(rows).To(HaveLen(len(logins())))
 		for i, login := range logins() {

@@ -34,6 +34,8 @@ var _ = Describe("A push before authentication", Label("configpush"), stage.Need
 			Expect(client.Records()[0].Outcome).To(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
 			Expect(client.Records()[0].Phase).To(Equal(fleet.Pushing))
 		}
+
+		By("neither push reached the policy")
 		Expect(storedConfigs(ctx, s)).To(BeEmpty())
 		Expect(pushCount(ctx, s, "accepted")).To(BeZero())
 	}, SpecTimeout(time.Minute))
