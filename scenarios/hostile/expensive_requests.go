@@ -29,6 +29,7 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 			t.Topic = new(fmt.Sprintf("no-such-topic-%d", i))
 			metadata.Topics = append(metadata.Topics, t)
 		}
+
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.Version, create.TimeoutMillis = 5, 1000
 		for i := range 100 {
@@ -36,6 +37,7 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 			t.Topic, t.NumPartitions, t.ReplicationFactor = fmt.Sprintf("huge-%d", i), 0x7fffffff, 1
 			create.Topics = append(create.Topics, t)
 		}
+
 		list := kmsg.NewPtrListOffsetsRequest()
 		list.Version, list.ReplicaID = 4, -1
 		t := kmsg.NewListOffsetsRequestTopic()
@@ -46,11 +48,14 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 			t.Partitions = append(t.Partitions, p)
 		}
 		list.Topics = append(list.Topics, t)
+
 		describe := protocol.NewPtrDescribeConnectionsRequest()
 		connections := encodeRequest(describe)
+
 		// The broker has two budgets of 128 MiB: one for responses that clients have not read, and one for Fetches in
 		// progress. The data of a Fetch in progress is in memory twice.
 		const unreadBudget = 3 * 128 * mebibyte
+
 		f.runAttacks(ctx,
 			attack{name: "20,000 topics that do not exist", listener: "PLAINTEXT", count: scaled(20), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(metadata) }},
 			attack{name: "100 topics of 2^31-1 partitions", listener: "PLAINTEXT", count: scaled(20), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(create) }},

@@ -23,6 +23,7 @@ var _ = Describe("Clients that lie about lengths", Label("hostile"), func() {
 			return frame(append(h, body...))
 		}
 		huge := []byte{0xff, 0xff, 0xff, 0xff, 0x0f} // 2^32-1 as an unsigned varint
+
 		f.runAttacks(ctx,
 			attack{name: "frame of -1 bytes", listener: "PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: send([]byte{0xff, 0xff, 0xff, 0xff})},
 			attack{name: "frame of 0 bytes", listener: "PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: send(make([]byte, 4))},

@@ -27,6 +27,7 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 		metadata := kmsg.NewPtrMetadataRequest()
 		metadata.Version = 1
 		unknownAPI, unknownVersion := frame(requestHeader(9999, 0)), frame(requestHeader(3, 99))
+
 		f.runAttacks(ctx,
 			attack{name: "HTTP on a plaintext listener", listener: "PLAINTEXT", count: scaled(connections), reason: "oversize_frame", run: send(http)},
 			attack{name: "HTTP on a TLS listener", listener: "SSL", count: scaled(connections), reason: "plaintext_on_tls", run: send(http)},

@@ -18,6 +18,7 @@ var _ = Describe("Connection and request storms", Label("hostile"), func() {
 		handshake.Version, handshake.Mechanism = 1, "PLAIN"
 		versions := kmsg.NewPtrApiVersionsRequest()
 		versions.Version, versions.ClientSoftwareName, versions.ClientSoftwareVersion = 3, "storm", "1"
+
 		f.runAttacks(ctx,
 			attack{name: "connect and reset", listener: "PLAINTEXT", count: scaled(3000), reason: "client_reset", run: resetOnClose},
 			attack{name: "connect and reset, on TLS", listener: "SSL", count: scaled(3000), reason: "client_reset", run: resetOnClose},

@@ -20,6 +20,7 @@ var _ = Describe("Clients that stop in the middle", Label("hostile"), func() {
 		Expect(err).NotTo(HaveOccurred())
 		handshake := kmsg.NewPtrSASLHandshakeRequest()
 		handshake.Version, handshake.Mechanism = 1, "PLAIN"
+
 		f.runAttacks(ctx,
 			attack{name: "no byte at all, on TLS", listener: "SSL", count: scaled(1000), reason: "idle", run: send(nil)},
 			attack{name: "half a ClientHello", listener: "SSL", count: scaled(5000), reason: "idle", run: send(hello[:len(hello)/2])},
