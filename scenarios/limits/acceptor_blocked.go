@@ -14,6 +14,8 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 	It("rises only for the TLS listener that waited for a slot, once the wait is over", func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=1")
 		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 1))
+
+		By("a second TLS client waits for a slot, while plaintext clients come and go")
 		begin := time.Now()
 		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
@@ -21,12 +23,16 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		disconnect(f.connect(ctx, f.Group(clientNet, plain, "", 50), f.Group(clientNet, saslPlain, "alice", 10)), 0, fleet.FIN)
 		Expect(f.blockedNanos(ctx, ssl)).To(BeZero(), "it still waits")
 		waited := time.Since(blockedAt)
+
+		By("the first client disconnects, and the wait is added to the SSL listener's metric")
 		disconnect(connected, 0, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
 		Expect(f.blockedNanos(ctx, ssl)).To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
 		for _, other := range []string{internal, plain, saslPlain, saslSSL} {
 			Expect(f.blockedNanos(ctx, other)).To(BeZero(), other)
 		}
+
+		By("disconnecting all clients")
 		disconnect(waitingClient, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))

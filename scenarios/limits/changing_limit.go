@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -46,6 +47,8 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		}
 		f.Set(ctx, key+"="+itoa(40+adminCount))
 		monitor := f.monitorLimit(ctx, 40, listeners...)
+
+		By("starting a connection storm")
 		storm, stop := f.startChurn(ctx, fleet.Churn{
 			Plan: fleet.Plan{
 				Groups: groups, Rate: 300, Parallel: 300,
@@ -53,6 +56,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 			Hold: 400 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 		}, clientTimeout)
 		for _, limit := range []int{40, 10, 30, 3, 40} {
+			By(fmt.Sprintf("the storm fills a limit of %d and does not exceed it", limit))
 			if limit != monitor.limit {
 				f.Set(ctx, key+"="+itoa(limit+adminCount))
 				monitor.setLimit(ctx, limit)
@@ -64,6 +68,8 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 			Expect(monitor.allViolations(ctx)).To(BeEmpty())
 			report.Attach(report.Figure{Name: "limit " + itoa(limit) + ": most connections served at once", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
 		}
+
+		By("stopping the storm: no slot has leaked")
 		stop()
 		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
 		monitor.finish(ctx, "")
@@ -75,9 +81,13 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		f := newFixture(ctx, "max.connections.per.ip=100")
 		group := f.Group(clientNet, plain, "", 1)
 		group.Source = f.Network(clientNet).At("10.1.0.10")
+
+		By("starting a connection storm from one address")
 		storm, stop := f.startChurn(ctx, fleet.Churn{
 			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST},
 		}, timeout)
+
+		By("switching its limit between 1 and 100")
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
 		for i := range stage.Scale(80) {
@@ -88,6 +98,8 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 			}
 		}
 		stop()
+
+		By("each refusal names one of the two limits")
 		refused := 0
 		for _, r := range storm.Records() {
 			if r.Err() != nil {
@@ -102,6 +114,8 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		Expect(maximums).To(HaveEach(Or(Equal("1"), Equal("100"))))
 		report.Attach(report.Figure{Name: "clients", Value: float64(storm.Stats().Begun)})
 		report.Attach(report.Figure{Name: "refused", Value: float64(refused)})
+
+		By("no slot has leaked")
 		f.expectNoClientsLeft(ctx)
 		f.Set(ctx, "max.connections.per.ip=5")
 		last := f.Group(clientNet, plain, "", 5)

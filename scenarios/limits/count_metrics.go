@@ -20,7 +20,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		plainClients := f.connect(ctx, f.Group(clientNet, plain, "", 4), f.Group(clientNet, saslPlain, "bob", 2))
 		f.expectCounts(ctx, counts{12, 6})
 
-		By("some close, some reset")
+		By("some clients close their connections, and some reset them")
 		disconnect(tlsClients, 1, fleet.FIN)
 		disconnect(plainClients, 1, fleet.FIN)
 		f.expectCounts(ctx, counts{10, 5})
@@ -28,7 +28,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		disconnect(plainClients, 2, fleet.RST)
 		f.expectCounts(ctx, counts{6, 3})
 
-		By("handshakes fail on either side")
+		By("TLS handshakes fail on the client's side and on the broker's")
 		wrongServerName := f.Group(clientNet, ssl, "alice", 5)
 		wrongServerName.TLS.ServerName = "somebody.else"
 		garbage := f.Group(clientNet, saslSSL, "alice", 5)
@@ -73,6 +73,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		f.expectClosed(ctx, "per_ip_rate", 8-admittedCount)
 		f.expectCounts(ctx, counts{6 + admittedCount, 3 + admittedCount})
 
+		By("disconnecting all clients")
 		for _, clients := range []*fleet.Fleet{tlsClients, plainClients, throttled} {
 			disconnect(clients, 0, fleet.FIN)
 		}

@@ -23,6 +23,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			group.Source = f.Network(clientNet).At(addr)
 			return group
 		}
+
 		for _, limit := range []struct {
 			key, listener, user string
 			value               string
@@ -43,6 +44,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			f.waitUntilApplied(ctx, limit.key, limit.value)
 			connected := f.connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, n))
 			extraClient := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{groupFrom("10.1.0.10", limit.listener, limit.user, 1)}})
+
 			if limit.closes {
 				Eventually(extraClient.FirstError).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
 			} else {
@@ -50,6 +52,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 				expectWaiting(ctx, extraClient, 1)
 			}
 			Expect(f.readCounts(ctx).total).To(Equal(n))
+
 			disconnect(connected, 1, fleet.FIN)
 			if limit.closes {
 				f.expectCounts(ctx, counts{n - 1, countTLS(connected.Up())})
@@ -57,13 +60,14 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			} else {
 				expectConnected(ctx, extraClient, 1)
 			}
+
 			disconnect(connected, 0, fleet.FIN)
 			disconnect(extraClient, 0, fleet.FIN)
 			f.Unset(ctx, limit.key)
 			f.expectCounts(ctx, counts{})
 		}
 
-		By("rates, measured by the delay that they cause")
+		By("connection rates delay the excess clients")
 		for key, listener := range map[string]string{
 			"max.connection.creation.rate":                        saslPlain,
 			"listener.name.sasl_ssl.max.connection.creation.rate": saslSSL,
@@ -81,6 +85,8 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			f.Unset(ctx, key)
 			disconnect(clients, 0, fleet.FIN)
 		}
+
+		By("an address's rate closes the excess connections")
 		f.limitIPRate(ctx, "10.1.0.11", 1)
 		clients := f.Fleet(ctx, groupFrom("10.1.0.11", plain, "", 4))
 		Expect(clients.FirstError()).To(HaveOccurred())

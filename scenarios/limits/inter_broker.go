@@ -15,6 +15,8 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		f := newFixtureWithListeners(ctx, []string{plain + "://:9092", ssl + "://:9093", saslSSL + "://:9095"},
 			"inter.broker.listener.name=SSL", "max.ssl.connections=3")
 		monitor := f.monitorLimit(ctx, 3, saslSSL)
+
+		By("clients fill the limit, and inter-broker connections evict them")
 		clients := f.connect(ctx, f.Group(clientNet, saslSSL, "alice", 3))
 		brokers := f.connect(ctx, f.Group(otherNet, ssl, "bob", 4))
 		expectConnected(ctx, clients, 0)
@@ -32,6 +34,8 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		expectConnected(ctx, waitingClient, 1)
 		f.expectCounts(ctx, counts{3, 3})
 		monitor.finish(ctx, "clients")
+
+		By("disconnecting all clients")
 		disconnect(brokers, 0, fleet.FIN)
 		disconnect(waitingClient, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
@@ -41,14 +45,20 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		f := newFixture(ctx, "max.connections=20", "listener.name.internal.max.connections=1000")
 		adminCount := int(f.adminConnections(ctx))
 		monitor := f.monitorLimit(ctx, 20, plain, ssl, saslPlain, saslSSL)
+
+		By("clients fill the limit")
 		clients := f.connect(ctx, f.Group(clientNet, plain, "", 20-adminCount))
 		f.expectCounts(ctx, counts{20 - adminCount, 0})
+
+		By("five inter-broker connections evict clients")
 		brokers := f.connect(ctx, f.Group(otherNet, internal, "", 5))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 15-adminCount))
 		f.expectCountsMatch(ctx, clients, brokers)
 		stage.AllUp(brokers)
 		Expect(clients.UpCount()).To(BeNumerically(">", 15-adminCount-3), "a thread evicts one at a time")
 		monitor.finish(ctx, "clients")
+
+		By("disconnecting all clients")
 		disconnect(clients, 0, fleet.FIN)
 		disconnect(brokers, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)

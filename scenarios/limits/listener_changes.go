@@ -24,8 +24,9 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 		}
 		monitor := f.monitorLimit(ctx, 5, ssl, saslSSL)
 		staying := f.connect(ctx, f.Group(otherNet, ssl, "alice", 2))
+
 		for _, protocol := range []string{ssl, plain, ssl} {
-			By("as " + protocol)
+			By("adding the listener as " + protocol)
 			f.Set(ctx, protocols+protocol, "listeners="+strings.Join(standardListeners(), ",")+",PARTNERS://:9096")
 			var partnerClients *fleet.Fleet
 			user, partnerTLSCount := stage.Nobody, 0
@@ -43,6 +44,8 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 				waitingClient = f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{partners(ssl, "alice", 1)}})
 				expectWaiting(ctx, waitingClient, 1)
 			}
+
+			By("removing the listener closes its connections")
 			f.Unset(ctx, "listeners")
 			Eventually(partnerClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "its connections end with it")
 			if waitingClient != nil {
@@ -52,6 +55,8 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 			stage.AllUp(staying)
 		}
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients: no slot has leaked")
 		disconnect(staying, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
 		f.expectAllSlotsFree(ctx, f.Group(otherNet, saslSSL, "alice", 5))

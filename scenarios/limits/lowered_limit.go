@@ -16,15 +16,21 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f := newFixture(ctx, "num.network.threads=1") // eviction order is per network thread, as in Kafka
 		plainClients := f.connect(ctx, f.Group(clientNet, plain, "", 5), f.Group(clientNet, saslPlain, "bob", 5))
 		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3))
+
+		By("the TLS clients send requests, client 1 last")
 		for _, id := range []int{2, 0, 1} {
 			_, err := tlsClients.Call(ctx, id, metadataRequest())
 			Expect(err).NotTo(HaveOccurred())
 		}
+
+		By("lowering the limit to 1 evicts the other two")
 		f.Set(ctx, "max.ssl.connections=1")
 		expectConnected(ctx, tlsClients, 1)
 		Expect(tlsClients.Up()[0].ID).To(Equal(1), "the most recently active client stays")
 		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(HaveKeyWithValue("evicted_max_ssl_connections", 2))
 		stage.AllUp(plainClients)
+
+		By("a new TLS client waits")
 		monitor := f.monitorLimit(ctx, 1, ssl, saslSSL)
 		waitingClient := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
@@ -32,11 +38,13 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f.expectCounts(ctx, counts{11, 1})
 		monitor.finish(ctx, "")
 
-		By("raised")
+		By("raising the limit admits it")
 		f.Set(ctx, "max.ssl.connections=10")
 		expectConnected(ctx, waitingClient, 1)
 		f.expectCounts(ctx, counts{12, 2})
 		stage.AllUp(plainClients)
+
+		By("disconnecting all clients")
 		for _, clients := range []*fleet.Fleet{plainClients, tlsClients, waitingClient} {
 			disconnect(clients, 0, fleet.FIN)
 		}
@@ -47,7 +55,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
 		clients := f.connect(ctx, f.Group(clientNet, plain, "", 40), f.Group(clientNet, ssl, "alice", 60))
 
-		By("the listener's limit")
+		By("lowering the listener's limit makes new clients wait, and evicts none")
 		f.Set(ctx, "listener.name.ssl.max.connections=20")
 		waitingClient := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
@@ -59,7 +67,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		disconnect(waitingClient, 0, fleet.FIN)
 		f.expectCounts(ctx, counts{100, 60})
 
-		By("the broker-wide limit")
+		By("lowering the broker-wide limit evicts clients")
 		adminCount := int(f.adminConnections(ctx))
 		f.Set(ctx, "max.connections=50")
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 50-adminCount))
@@ -67,6 +75,8 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		// As in Kafka, several network threads can each evict a connection for the last excess one.
 		Expect(clients.UpCount()).To(BeNumerically(">", 50-adminCount-4*3), "no more are evicted than there are threads")
 		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())
+
+		By("disconnecting all clients")
 		disconnect(clients, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -77,10 +87,14 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 		// eviction order is per network thread
 		f := newFixture(ctx, "num.network.threads=1", "listener.name.internal.max.connections=1000")
 		clients := f.connect(ctx, f.Group(clientNet, plain, "", 6))
+
+		By("the clients send requests in a known order")
 		for _, id := range []int{4, 0, 3, 5, 2, 1} {
 			_, err := clients.Call(ctx, id, metadataRequest())
 			Expect(err).NotTo(HaveOccurred())
 		}
+
+		By("lowering the limit to 4 clients, then to 2")
 		adminCount := int(f.adminConnections(ctx))
 		for _, step := range []struct {
 			limit int
@@ -91,6 +105,8 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 			Expect(connectedIDs(clients)).To(ConsistOf(step.stay), "with %d", step.limit)
 		}
 		f.expectClosed(ctx, "evicted_max_connections", 4)
+
+		By("disconnecting all clients")
 		f.Unset(ctx, "max.connections")
 		disconnect(clients, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)

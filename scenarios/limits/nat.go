@@ -80,6 +80,8 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		const shared = "10.2.0.99"
 		f := newFixture(ctx, "max.connections.per.ip=100")
 		monitor := f.monitorLimit(ctx, 110, plain, ssl)
+
+		By("150 clients connect through a NAT, and 10 directly")
 		nat := f.startNAT(ctx, otherNet, shared, ssl)
 		group := f.Group(clientNet, ssl, "alice", 150)
 		// verify the broker's certificate although the clients dial the gateway
@@ -88,6 +90,7 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		inner := f.Fleet(ctx, group)
 		others := f.connect(ctx, f.Group(otherNet, ssl, "bob", 10))
 
+		By("100 clients behind the NAT are served, and 50 are refused")
 		refusedAddresses := map[netip.Addr]bool{}
 		for _, r := range inner.Records() {
 			if r.Outcome != fleet.Up {
@@ -97,6 +100,8 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		}
 		Expect(inner.UpCount()).To(Equal(100))
 		Expect(refusedAddresses).To(HaveLen(50), "refused clients, by their address behind the NAT")
+
+		By("the broker's list and log show only the NAT's address")
 		rows := map[string]int{}
 		for _, row := range f.Connections(ctx) {
 			rows[row.ClientAddress]++
@@ -120,6 +125,8 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		late := f.Fleet(ctx, twoMore)
 		Expect(late.UpCount()).To(Equal(1), fmt.Sprint(late.Stats().Outcomes))
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		for _, clients := range []*fleet.Fleet{inner, others, late} {
 			disconnect(clients, 0, fleet.FIN)
 		}

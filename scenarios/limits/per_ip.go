@@ -38,15 +38,23 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		// Set both in one request, because the broker refuses a maximum of 0 without overrides.
 		f.Set(ctx, "max.connections.per.ip.overrides="+strings.Join(overrides, ","), "max.connections.per.ip=0")
 		monitor := f.monitorLimit(ctx, 3, plain, ssl, saslPlain, saslSSL)
+
+		By("an address without an override is refused")
 		withoutOverride := f.Group(clientNet, plain, "", 1)
 		withoutOverride.Source = f.Network(clientNet).At("10.1.0.11")
 		Eventually(func() error { return f.Fleet(ctx, withoutOverride).FirstError() }).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
+
+		By("an address with an override of 3 gets three connections")
 		withOverride := f.Group(clientNet, ssl, "alice", 5)
 		withOverride.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.Fleet(ctx, withOverride)
 		Expect(clients.UpCount()).To(Equal(3), "%v", clients.Stats().Outcomes)
+
+		By("the overrides cannot be removed")
 		Expect(f.TrySet(ctx, "max.connections.per.ip.overrides=")).To(HaveField("Code", BeEquivalentTo(kerr.InvalidRequest.Code)))
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		disconnect(clients, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))

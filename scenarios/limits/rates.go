@@ -48,9 +48,13 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 	It("applies from the first connection, allows a burst of one window, and does not affect other listeners", func(ctx SpecContext) {
 		const rate, windows = 10, 2
 		f := newFixture(ctx, "listener.name.sasl_plaintext.max.connection.creation.rate=10", "quota.window.num=2")
+
+		By("50 clients connect to the limited listener, and 50 to another")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)}})
 		others := f.connect(ctx, f.Group(otherNet, plain, "", 50))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(50))
+
+		By("only the limited listener delays its clients")
 		times := admissionTimes(clients)
 		Expect(checkRate(rate, windows*rate, times)).To(Succeed())
 		Expect(clients.FirstError()).NotTo(HaveOccurred(), "a listener's rate delays clients and refuses none")
@@ -61,6 +65,8 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 			Name: "clients admitted in the first burst", Note: "within 0.8 s; Kafka: 19",
 			Value: float64(len(slices.DeleteFunc(slices.Clone(times), func(t time.Duration) bool { return t > 800*time.Millisecond }))),
 		})
+
+		By("disconnecting all clients")
 		disconnect(clients, 0, fleet.FIN)
 		disconnect(others, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
@@ -68,6 +74,8 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 
 	It("allows a burst of ten seconds' worth with the default quota windows, as Kafka does", func(ctx SpecContext) {
 		f := newFixture(ctx, "listener.name.sasl_plaintext.max.connection.creation.rate=10")
+
+		By("90 clients connect without delay")
 		// two batches that fit the three network threads' queues, because waiting for a full queue also counts as
 		// blocked time
 		for range 2 {
@@ -104,12 +112,16 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		f := newFixture(ctx, "max.connection.creation.rate=5", "listener.name.internal.max.connections=1000",
 			"listener.name.internal.max.connection.creation.rate=1000")
 		f.Set(ctx, fmt.Sprintf("max.connections=%d", 10+f.adminConnections(ctx)))
+
+		By("clients fill max.connections, and one more waits")
 		connected := f.connect(ctx, f.Group(clientNet, plain, "", 10))
 		waitingClient := f.connectOneInBackground(ctx, otherNet, plain, "")
 		f.expectAcceptorBlocked(ctx, plain)
 		begin := time.Now()
 		Consistently(waitingClient.UpCount).WithContext(ctx).WithTimeout(1500 * time.Millisecond).Should(BeZero())
 		waited := time.Since(begin)
+
+		By("one client disconnects, and the waiting one is admitted")
 		disconnect(connected, 1, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
 		if !stage.Checks("what the connection waited for", stage.Listing) {
@@ -118,6 +130,8 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 			f.expectNoClientsLeft(ctx)
 			return
 		}
+
+		By("its timeline shows a wait for a slot, and none for the rate")
 		events := f.timeline(ctx, waitingClient.Records()[0])
 		Expect(events).NotTo(HaveKey(protocol.EventWaitedRate), "ten connections are within the burst at 5 per second")
 		Expect(events).To(HaveKey(protocol.EventWaitedSlot))
@@ -125,6 +139,8 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		Expect(slot.Limit).To(Equal("max.connections"))
 		Expect(time.Duration(slot.Micros) * time.Microsecond).To(BeNumerically(">=", waited))
 		report.Attach(report.Figure{Name: "waited for a slot", Value: float64(slot.Micros / 1000), Unit: "ms", Note: fmt.Sprintf("freed after %v", waited.Round(time.Millisecond))})
+
+		By("disconnecting all clients")
 		disconnect(connected, 0, fleet.FIN)
 		disconnect(waitingClient, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
@@ -137,6 +153,8 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		f := newFixture(ctx, "quota.window.num=2")
 		f.limitIPRate(ctx, "10.1.0.10", rate)
 		monitor := f.monitorLimit(ctx, 200, plain)
+
+		By("30 clients connect at once from the limited address, and 30 from others")
 		tooFast := f.Group(clientNet, plain, "", 30)
 		tooFast.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})
@@ -146,6 +164,8 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 			return s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
 		}
 		Eventually(func() int { return clients.UpCount() + closedCount() }).WithContext(ctx).WithTimeout(timeout).Should(Equal(30))
+
+		By("only the limited address loses connections")
 		Expect(clients.UpCount()).To(And(BeNumerically(">=", rate), BeNumerically("<", 30)))
 		Expect(checkRate(rate, windows*rate, admissionTimes(clients))).To(Succeed())
 		f.expectClosed(ctx, "per_ip_rate", closedCount())
@@ -154,7 +174,7 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		f.expectBlockedTime(ctx, plain, BeZero(), "an address's rate never blocks the acceptor")
 		report.Attach(report.Figure{Name: "admitted of 30 simultaneous clients", Value: float64(clients.UpCount()), Note: "10 per second, two quota windows"})
 
-		By("changing the quota, then deleting it")
+		By("deleting the quota admits all clients")
 		f.SetIPRate(ctx, "10.1.0.10", -1)
 		Eventually(func() error {
 			late := f.NewFleet()
@@ -163,6 +183,8 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 			return late.FirstError()
 		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "all of them, at once")
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		disconnect(clients, 0, fleet.FIN)
 		disconnect(others, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)

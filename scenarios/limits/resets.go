@@ -17,6 +17,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 	It("leak no slot: 1,000 from one address, half of them during the handshake", func(ctx SpecContext) {
 		f := newFixture(ctx, tlsLimitKey()+"=50", "max.connections.per.ip=60")
 		monitor := f.monitorLimit(ctx, 50, tlsListeners()...)
+
+		By("clients connect and reset, and the counts never become negative")
 		silent, halfHello := f.Group(clientNet, ssl, "", 1), f.Group(clientNet, ssl, "", 1)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		silent.Source = f.Network(clientNet).At("10.1.0.10")
@@ -43,6 +45,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		churning.Wait()
 		Expect(lowest).To(Equal(counts{}), "a count was negative")
 		report.Attach(report.Figure{Name: "connections that were reset", Value: float64(storm.Stats().Connected)})
+
+		By("no slot has leaked")
 		disconnect(storm, 0, fleet.RST)
 		monitor.finish(ctx, "")
 		f.expectNoClientsLeft(ctx)
@@ -51,6 +55,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 
 	It("before they are accepted leave no file descriptor and no CLOSE_WAIT socket", func(ctx SpecContext) {
 		f := newFixture(ctx, tlsLimitKey()+"=5", "max.connections.per.ip=10")
+
+		By("clients connect and disconnect while the broker is frozen")
 		thaw := f.Freeze(ctx)
 		for _, how := range []fleet.How{fleet.RST, fleet.FIN} {
 			var groups []fleet.Group
@@ -64,6 +70,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		}
 		Eventually(func() int64 { return f.Listener(ctx, ssl).Queue }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("==", 40), "nobody was accepted")
+
+		By("the broker resumes and closes all of their sockets")
 		thaw()
 		f.expectNoClientsLeft(ctx)
 		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
@@ -74,17 +82,25 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		f := newFixture(ctx, tlsLimitKey()+"="+itoa(stage.Scale(3000)), "socket.listen.backlog.size=4096", "connections.max.idle.ms=5000")
 		others := f.startSteadyClients(ctx, "steady clients'", ssl, "alice", 100)
 		monitor := f.monitorLimit(ctx, stage.Scale(3000), tlsListeners()...)
+
+		By("thousands of clients stop in the middle of a ClientHello")
 		storm := f.Group(clientNet, ssl, "", stage.Scale(2500))
 		storm.Behaviour = fleet.HalfHello
 		stalled := f.Fleet(ctx, storm)
 		Expect(stalled.FirstError()).NotTo(HaveOccurred())
+
+		By("half of them disconnect, and the broker closes its side")
 		begin := time.Now()
 		disconnect(stalled, stalled.UpCount()/2, fleet.FIN)
 		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		report.Attach(report.Figure{Name: "time until no CLOSE_WAIT socket was left", Value: round(time.Since(begin).Seconds() * 1000), Unit: "ms"})
+
+		By("the rest reach the idle timeout, and the steady clients were served throughout")
 		Eventually(stalled.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(BeZero(), "the others idle out")
 		others.expectServed()
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		disconnect(others.fleet, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))

@@ -26,11 +26,15 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 			f := newFixture(ctx, "socket.listen.backlog.size="+itoa(backlog), "max.connections="+itoa(limit))
 			group := f.Group(clientNet, plain, "", count)
 			oldClients := f.connect(ctx, group)
+
+			By("killing and restarting the broker")
 			Expect(f.Node().Kill(ctx)).To(Succeed())
 			Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 			Expect(f.Node().Start(ctx)).To(Succeed())
 			Eventually(f.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 			monitor := f.monitorLimit(ctx, limit, plain)
+
+			By("all clients reconnect while the broker is frozen")
 			overflowsBefore, dropsBefore := f.Overflows(ctx)
 			thaw := f.Freeze(ctx) // imitates a broker that has restarted but is too busy to accept
 			reconnecting := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{group}})
@@ -39,6 +43,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 				now, _ := f.Overflows(ctx)
 				return now > overflowsBefore || reconnecting.Stats().Connected == count
 			}).WithContext(ctx).WithTimeout(timeout).Should(BeTrue(), "the queue is full, or has room for all")
+
+			By("the broker resumes and serves them all")
 			thaw()
 			Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client has reconnected")
 			overflowsAfter, dropsAfter := f.Overflows(ctx)
@@ -49,10 +55,13 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 				strconv.FormatInt(f.Listener(ctx, plain).Drops, 10),
 				formatMillis(ready.ValueAtQuantile(50)), formatMillis(ready.ValueAtQuantile(99)), formatMillis(ready.Max()),
 			})
+
 			monitor.finish(ctx, "backlog "+itoa(backlog))
 			disconnect(reconnecting, 0, fleet.FIN)
 			f.expectNoClientsLeft(ctx)
 		}
+
+		By("comparing the overflows of the two backlogs")
 		report.Attach(table)
 		if count > 200 {
 			Expect(overflows[0]).To(BeNumerically(">", 0), "a backlog of 50 overflows")

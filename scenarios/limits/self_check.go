@@ -15,6 +15,7 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 	It("is caught by the kernel's high-water mark, for each limit", func(ctx SpecContext) {
 		const n = 20
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
+
 		for _, limit := range []struct {
 			key        string
 			listeners  []string
@@ -29,18 +30,20 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 				continue
 			}
 			for _, slots := range []int{n, n + 1} {
-				By(fmt.Sprintf("%s: %d slots where there may be %d", limit.key, slots, n))
+				By(fmt.Sprintf("%s admits %d connections, and the monitor allows %d", limit.key, slots, n))
 				f.Set(ctx, limit.key+"="+itoa(slots+limit.adminCount))
 				monitor := f.monitorLimit(ctx, n, limit.listeners...)
 				clients := f.connectInBackground(ctx, fleet.Plan{Groups: limit.groups})
 				expectConnected(ctx, clients, slots)
 				disconnect(clients, 5, fleet.RST)
 				expectConnected(ctx, clients, slots)
+
 				if slots == n {
 					Expect(monitor.allViolations(ctx)).To(BeEmpty())
 				} else {
 					Expect(monitor.allViolations(ctx)).To(ContainElement(fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d", n+1, n)))
 				}
+
 				monitor.stopSampling()
 				monitor.witness.Close()
 				Expect(clients.Close()).To(Succeed(), "waiting clients count too")

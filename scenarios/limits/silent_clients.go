@@ -19,12 +19,14 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		f := newFixture(ctx, tlsLimitKey()+"=30", "connections.max.idle.ms="+itoa(int(idle.Milliseconds())))
 		monitor := f.monitorLimit(ctx, 30, tlsListeners()...)
 
-		By("silent ones, and ones that stop in the middle of a ClientHello")
+		By("clients that are silent, or stop in the middle of a ClientHello, fill the limit")
 		silent, halfHello := f.Group(clientNet, ssl, "", 15), f.Group(clientNet, secondTLSListener(), "alice", 15)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		begin := time.Now()
 		quietClients := f.connect(ctx, silent, halfHello)
 		f.expectCounts(ctx, counts{30, 30})
+
+		By("other clients wait until the idle timeout frees the slots")
 		waitingClients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 20)}})
 		f.expectAcceptorBlocked(ctx, ssl)
 		expectWaiting(ctx, waitingClients, 20)
@@ -37,7 +39,7 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		disconnect(waitingClients, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)
 
-		By("half-closed ones")
+		By("clients that half-close are closed by the broker")
 		var open []net.Conn
 		for i := range 30 {
 			c := f.dial(ctx, ssl, i)
@@ -51,6 +53,8 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 			Expect(c.Close()).To(Succeed())
 		}
 		monitor.finish(ctx, "")
+
+		By("no slot has leaked")
 		f.expectNoClientsLeft(ctx)
 		f.expectAllSlotsFree(ctx, f.Group(otherNet, ssl, "alice", 30))
 	}, SpecTimeout(stage.Within(2*time.Minute)))

@@ -14,6 +14,8 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 	It("is shared by the SSL and SASL_SSL listeners", func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=4")
 		monitor := f.monitorLimit(ctx, 4, ssl, saslSSL)
+
+		By("two clients on each listener fill the limit, and one more waits on each")
 		sslClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
 		saslClients := f.connect(ctx, f.Group(clientNet, saslSSL, "bob", 2))
 		waitingSSL, waitingSASL := f.connectOneInBackground(ctx, otherNet, ssl, "bob"), f.connectOneInBackground(ctx, otherNet, saslSSL, "alice")
@@ -32,6 +34,8 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(2))
 		f.expectCounts(ctx, counts{4, 4})
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		for _, clients := range []*fleet.Fleet{sslClients, saslClients, waitingSSL, waitingSASL} {
 			disconnect(clients, 0, fleet.FIN)
 		}

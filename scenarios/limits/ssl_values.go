@@ -15,6 +15,8 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 	It("refuses invalid values, keeps its old value, and is unlimited again when it is deleted", func(ctx SpecContext) {
 		f := newFixture(ctx)
 		f.Set(ctx, "max.ssl.connections=2")
+
+		By("invalid values are refused")
 		for value, message := range map[string]string{
 			"-1":         "Invalid value -1 for configuration max.ssl.connections: Value must be at least 0",
 			"abc":        "Invalid value abc for configuration max.ssl.connections: Not a number of type INT",
@@ -23,13 +25,19 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 			Expect(f.TrySet(ctx, "max.ssl.connections="+value)).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: message}))
 		}
 		Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code), "0 would lock everybody out")
+
+		By("the old limit of 2 still applies")
 		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
 		waitingClient := f.connectOneInBackground(ctx, clientNet, saslSSL, "bob")
 		f.expectAcceptorBlocked(ctx, saslSSL)
+
+		By("deleting the config removes the limit")
 		f.Unset(ctx, "max.ssl.connections")
 		expectConnected(ctx, waitingClient, 1)
 		more := f.connect(ctx, f.Group(clientNet, ssl, "alice", 50))
 		f.expectCounts(ctx, counts{53, 53})
+
+		By("disconnecting all clients")
 		for _, clients := range []*fleet.Fleet{connected, waitingClient, more} {
 			disconnect(clients, 0, fleet.FIN)
 		}

@@ -14,9 +14,13 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 	It("makes the next TLS client wait until another disconnects, while plaintext clients are served", func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=2")
 		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
+
+		By("two TLS clients fill the limit, and a third waits")
 		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
 		third := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
+
+		By("plaintext clients are served meanwhile")
 		for range 3 {
 			others := f.connect(ctx, f.Group(clientNet, plain, "", 20), f.Group(otherNet, saslPlain, "alice", 20))
 			disconnect(others, 0, fleet.FIN)
@@ -24,11 +28,13 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		expectWaiting(ctx, third, 1)
 		f.expectCounts(ctx, counts{2, 2})
 
-		By("one client disconnects")
+		By("one TLS client disconnects, and the third is admitted")
 		disconnect(connected, 1, fleet.FIN)
 		expectConnected(ctx, third, 1)
 		Expect(third.Records()[0].TLS).To(BeNumerically(">", 0))
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		disconnect(third, 0, fleet.FIN)
 		disconnect(connected, 0, fleet.FIN)
 		f.expectNoClientsLeft(ctx)

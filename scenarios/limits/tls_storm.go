@@ -81,6 +81,8 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		report.Attach(report.Figure{Name: "admitted with " + tlsLimitKey() + "=" + itoa(limit), Value: float64(storm.Up), Note: "clients"})
 		report.Attach(report.Figure{Name: "most served at once in the storm", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
 		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: round(took.Seconds()), Unit: "s"})
+
+		By("exactly the limit is admitted, and the other clients wait")
 		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
 		Expect(monitor.maxServed(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
 		// The kernel may reset clients that the accept queue has no room for. The close reasons show that the broker did not.
@@ -94,7 +96,7 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "every difference is explained")
 
-		By("churn at the limit")
+		By("clients connect and disconnect at the limit")
 		churns := make([]fleet.Churn, processes)
 		for i := range churns {
 			churns[i] = fleet.Churn{
@@ -105,8 +107,12 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		_, err = workers.CloseSome(limit/processes/2, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(workers.Churn(churns, 4*time.Second)).To(Succeed())
+
+		By("the other listeners were served throughout")
 		clients.expectServed()
 		brokers.expectServed()
+
+		By("disconnecting all clients")
 		_, err = workers.CloseAll(fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(workers.Close()).To(Succeed())

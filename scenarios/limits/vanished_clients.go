@@ -17,6 +17,8 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		count := stage.Scale(2000)
 		f := newFixture(ctx, tlsLimitKey()+"="+itoa(count), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
 		monitor := f.monitorLimit(ctx, count, tlsListeners()...)
+
+		By("clients fill the limit, and then their network goes down")
 		// Most clients stay silent on the TLS port, because this spec does not test 2,000 handshakes. Ten complete
 		// theirs.
 		silent := f.Group(clientNet, ssl, "", count-10)
@@ -29,12 +31,16 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 			Expect(rows).To(HaveLen(count))
 			Expect(rows).To(HaveEach(HaveField("ConnectedSince", BeNumerically(">", 0))))
 		}
+
+		By("other clients are admitted after the idle timeout")
 		begin := time.Now()
 		others := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
 		Eventually(others.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
 		report.Attach(report.Figure{Name: "time until other clients had their slots", Value: round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
 		f.expectClosed(ctx, "idle", BeNumerically(">=", count))
 		monitor.finish(ctx, "")
+
+		By("disconnecting all clients")
 		disconnect(vanished, 0, fleet.Vanish)
 		disconnect(others, 0, fleet.FIN)
 		// a Kafka network thread expires one connection per poll, and polls every 300 ms when idle
