@@ -68,6 +68,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		steady := s.Fleet(ctx, mixedGroups(ctx, s, stage.Scale(200))...)
 		stage.AllUp(steady)
 
+		By("taking lists while other clients connect and disconnect")
 		const duration, hold, lag = 8 * time.Second, 500 * time.Millisecond, 5 * time.Second
 		churning := s.NewFleet()
 		churnCtx, stop := context.WithTimeout(ctx, duration)
@@ -92,6 +93,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		running.Wait()
 
+		By("comparing each list with the clients' records")
 		clients := append(steady.Records(), churning.Records()...)
 		stats := churning.Stats()
 		report.Attach(report.Figure{Name: "connections per second", Value: float64(stats.Connected) / duration.Seconds()})
@@ -102,7 +104,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
 		}
 
-		By("waiting for the churn to end")
+		By("after the churn, only the steady clients are listed and counted")
 		Eventually(func() []string { return differences(append(steady.Up(), churning.Up()...), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Eventually(churning.Stats).WithContext(ctx).WithTimeout(30 * time.Second).Should(HaveField("Up", 0))

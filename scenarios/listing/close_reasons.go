@@ -34,6 +34,8 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 				want[records[i].Local] = [3]string{records[i].Principal, records[i].Listener, reason}
 			}
 		}
+
+		By("some clients close their connections, and some reset them")
 		wantReason(closing.Up(), "client_closed")
 		wantReason(resetting.Up(), "client_reset")
 		_, err := closing.CloseWhere(nil, fleet.FIN)
@@ -41,7 +43,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		_, err = resetting.CloseWhere(nil, fleet.RST)
 		Expect(err).NotTo(HaveOccurred())
 
-		By("clients that the broker closes")
+		By("the broker closes clients that send garbage or a wrong password")
 		send := func(port, text, listener, reason string) {
 			GinkgoHelper()
 			c, err := s.Network("10.1.0.0/24").Dialer(netip.MustParseAddr("10.1.0.77"))(ctx, "tcp", "broker:"+port)
@@ -61,6 +63,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		refused := s.Open(ctx, fleet.Plan{Groups: []fleet.Group{wrongPassword}})
 		wantReason(refused.Records(), "authentication_failed")
 
+		By("the list has each client with its close reason")
 		got := map[netip.AddrPort][3]string{}
 		list := func() map[netip.AddrPort][3]string {
 			GinkgoHelper()
@@ -81,7 +84,7 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		}
 		Eventually(list).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(want))
 
-		By("one reason as a table")
+		By("filtering the table by one reason")
 		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason", "authentication_failed")
 		for _, text := range []string{"authentication_failed", "wrong_password", `unverified user "bob"`} {
 			Expect(strings.Count(table, text)).To(Equal(3), "%s in\n%s", text, table)

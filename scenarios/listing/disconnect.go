@@ -21,12 +21,16 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			}
 			clients := s.Fleet(ctx, groups...)
 			stage.AllUp(clients)
+
+			By("half of the clients disconnect")
 			n, err := clients.CloseWhere(func(r fleet.Record) bool { return r.Index%2 == 0 }, how)
 			Expect(err).NotTo(HaveOccurred())
 			Expect(n).To(Equal(40))
 			Eventually(func() []string { return differences(clients.Up(), s.Connections(ctx)) }).
 				WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 			Expect(clients.Up()).To(HaveLen(40))
+
+			By("the other half disconnect")
 			_, err = clients.CloseWhere(nil, how)
 			Expect(err).NotTo(HaveOccurred())
 			Eventually(s.Connections).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())

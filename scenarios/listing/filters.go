@@ -46,7 +46,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		none := func(*fleet.Record) bool { return false }
 
-		By("principal")
+		By("filtering by principal")
 		for _, p := range []string{"User:alice", "User:bob", stage.Anonymous} {
 			expectListed(admin.ListFilter{Principal: &p}, func(r *fleet.Record) bool { return r.Principal == p })
 		}
@@ -54,7 +54,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			expectListed(admin.ListFilter{Principal: &p}, none)
 		}
 
-		By("address")
+		By("filtering by address")
 		for i := range records {
 			addr := records[i].Local.Addr()
 			for _, text := range spellings(addr) {
@@ -69,7 +69,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			expectListed(admin.ListFilter{ClientAddress: &text}, none)
 		}
 
-		By("listener")
+		By("filtering by listener")
 		for _, l := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT", "sasl_ssl", "Ssl"} {
 			expectListed(admin.ListFilter{Listener: &l}, func(r *fleet.Record) bool { return strings.EqualFold(r.Listener, l) })
 		}
@@ -77,7 +77,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			expectListed(admin.ListFilter{Listener: &l}, none)
 		}
 
-		By("all of them")
+		By("combining all three filters")
 		alice, ssl := "User:alice", "SSL"
 		for i := range records {
 			addr := records[i].Local.Addr().String()
@@ -100,6 +100,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		clients := s.Fleet(ctx, groups...)
 		stage.AllUp(clients)
 		records := clients.Up()
+
 		expectDescribed := func(filter admin.DescribeFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
 			rows := s.Describe(ctx, filter)
@@ -113,26 +114,31 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(got).To(ConsistOf(localAddresses(want)))
 		}
 		text := func(s string) *string { return &s }
-		By("network")
+
+		By("filtering by network")
 		for _, cidr := range []string{"10.1.0.0/24", "10.1.0.0/30", "10.0.0.0/8", "0.0.0.0/0", "::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16"} {
 			prefix := netip.MustParsePrefix(cidr)
 			expectDescribed(admin.DescribeFilter{Address: text(cidr)}, func(r *fleet.Record) bool { return prefix.Contains(r.Local.Addr()) })
 		}
-		By("protocol")
+
+		By("filtering by protocol")
 		for _, protocol := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
 			expectDescribed(admin.DescribeFilter{Protocol: &protocol}, func(r *fleet.Record) bool { return string(r.Protocol) == protocol })
 		}
-		By("software")
+
+		By("filtering by software")
 		for _, software := range []string{"tool-0", "tool-1", "tool-2", "tool", ""} {
 			expectDescribed(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool { return r.Software == software })
 		}
+
 		if stage.Checks("paging", stage.Listing) {
-			By("page")
+			By("reading the list in pages")
 			for _, size := range []int32{1, 7, 1000} {
 				expectDescribed(admin.DescribeFilter{PageSize: size}, func(*fleet.Record) bool { return true })
 			}
 		}
-		By("all fields of each connection")
+
+		By("checking all fields of each connection")
 		exact, clientIDs := s.KernelExact(ctx), stage.Checks("client IDs", stage.ClientIDs)
 		for _, row := range s.Describe(ctx, admin.DescribeFilter{Kernel: true}) {
 			if clientIDs {

@@ -29,6 +29,8 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			}
 			return rows
 		}
+
+		By("grouping the usual clients by subnet")
 		usual := s.Fleet(ctx,
 			s.Group("10.1.0.0/24", "SSL", "alice", stage.Scale(200)),
 			s.Group("10.2.0.0/24", "PLAINTEXT", stage.Nobody, stage.Scale(100)),
@@ -37,7 +39,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		stage.AllUp(usual)
 		Expect(groupBy("subnet")[1][:2]).To(Equal([]string{"10.1.0.0/24 clients-1", strconv.Itoa(stage.Scale(200))}))
 
-		By("500 extra sockets")
+		By("one application opens 500 extra sockets, and tops every grouping")
 		noise := s.Group("10.3.0.0/24", "SASL_PLAINTEXT", "bob", stage.Scale(500))
 		noise.Software, noise.SoftwareVersion = "leaky-pool", "0.1"
 		noisy := s.Fleet(ctx, noise)
@@ -49,7 +51,7 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			Expect(len(rows)).To(BeNumerically("<=", 4))
 		}
 
-		By("the same for short-lived sockets")
+		By("it closes them, and tops the grouping by closed connections")
 		_, err := noisy.CloseWhere(nil, fleet.FIN)
 		Expect(err).NotTo(HaveOccurred())
 		var doc struct {

@@ -25,11 +25,15 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		working := s.Fleet(ctx, busy)
 		stage.AllUp(working)
 		Expect(idle.FirstError()).NotTo(HaveOccurred())
+
+		By("the broker closes the idle clients")
 		Eventually(idle.Stats).WithContext(ctx).WithTimeout(30 * time.Second).Should(HaveField("Up", 0))
 		for _, r := range idle.Records() {
 			Expect(r.Outcome).To(Equal(fleet.ClosedByBroker), "%+v", r)
 			Expect(r.Ended.Sub(r.Started)).To(BeNumerically(">=", 2*time.Second), "%+v", r)
 		}
+
+		By("only the busy clients are still listed")
 		Eventually(func() []string { return differences(working.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		stage.AllUp(working)
@@ -44,10 +48,14 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		)
 		stage.AllUp(clients)
 		records := clients.Up()
+
+		By("the clients disappear, and are still listed")
 		n, err := clients.CloseWhere(nil, fleet.Vanish)
 		Expect(err).NotTo(HaveOccurred())
 		Expect(n).To(Equal(20))
 		Expect(differences(records, s.Connections(ctx))).To(BeEmpty(), "nobody can know yet that they are gone")
+
+		By("the idle timeout removes them")
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		expectClosed(ctx, s, "idle", BeNumerically(">=", 20))
@@ -66,6 +74,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		group.Behaviour, group.Every = fleet.Metadata, time.Second
 		others := s.Fleet(ctx, group)
 		records := partitioned.Up()
+
+		By("partitioning one subnet: its clients stay listed, with their idle time")
 		s.CutOff(ctx, "10.1.0.0/24")
 		Expect(differences(append(records, others.Up()...), s.Connections(ctx))).To(BeEmpty())
 		partitionedAt := time.Now()
@@ -80,6 +90,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			}
 			return youngest
 		}).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically(">", 1000), "each is shown with its age")
+
+		By("the idle timeout removes them, and the other clients stay")
 		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(60 * time.Second).Should(BeEmpty())
 		Expect(time.Since(partitionedAt)).To(BeNumerically(">", time.Second))

@@ -27,13 +27,19 @@ var _ = Describe("A producer that is idle for too long", Label("listing"), func(
 			GinkgoHelper()
 			Expect(producer.ProduceSync(ctx, kgo.StringRecord(text)).FirstErr()).NotTo(HaveOccurred())
 		}
+
+		By("producing one record")
 		produce("first")
 		before := s.Connections(ctx)
 		Expect(before).NotTo(BeEmpty())
+
+		By("the broker closes the idle connections")
 		begin := time.Now()
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Expect(time.Since(begin)).To(BeNumerically(">", idle/2), "it is not closed at once")
 		expectClosed(ctx, s, "idle", BeNumerically(">=", len(before)))
+
+		By("the next record uses a new connection")
 		produce("second")
 		for _, row := range s.Connections(ctx) {
 			Expect(row.ClientAddress).To(Equal("10.1.0.77"))

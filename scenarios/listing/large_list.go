@@ -17,6 +17,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 	It("returns each of 10,000 connections once, in less than a second, while 1,000 clients produce", Label(stage.Long), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/16", "fd00:1::/64"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.CreateTopic(ctx, "load", 1)
+
+		By("connecting 9,000 idle clients and 1,000 producers")
 		idleClients := s.Fleet(ctx, s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, stage.Scale(5000)))
 		stage.AllUp(idleClients)
 		workers := s.Workers(ctx,
@@ -32,6 +34,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(producers)
 		Eventually(producers.Records).WithContext(ctx).WithTimeout(time.Minute).Should(HaveEach(HaveField("Requests", BeNumerically(">=", 2))))
 
+		By("listing all connections ten times")
 		baseline := producers.Latencies()[fleet.RequestLatency]
 		times := fleet.NewHistogram()
 		for range 10 {
@@ -45,6 +48,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		report.Attach(report.Figure{Name: "connections", Value: float64(len(workerRecords) + idleClients.Stats().Up + producers.Stats().Up)})
 		report.Attach(report.Figure{Name: "produce p99 before listing", Value: p99Millis(baseline), Unit: "ms"})
 		report.Attach(report.Figure{Name: "produce p99 with listing", Value: p99Millis(after), Unit: "ms"})
+
+		By("the producers were not disturbed, and listing was fast")
 		stage.AllUp(producers)
 		Expect(producers.Stats().Failures).To(BeZero())
 		if stage.Checks("the time limit", stage.Listing) { // on Kafka, the time is that of the agent and the kernel

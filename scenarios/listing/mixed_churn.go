@@ -72,6 +72,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet(stay4, stay6, churn4, churn6), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 		s.Scram(ctx, "carol", fleet.ScramSHA256)
+
+		By("connecting the steady clients, and comparing them with the list and the kernel")
 		const handshakeTimeout = 3 * time.Minute // on a busy machine, a JVM that has just started is slow
 		steady := s.NewFleetOf(handshakeTimeout)
 		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedGroupsWithSilent(s, stage.Scale(3000), stay4, stay6)})).To(Succeed())
@@ -109,13 +111,15 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		stop()
 		running.Wait()
+
+		By("comparing each list with the clients' records")
 		clients := append(steady.Records(), churning.Records()...)
 		for i := range snapshots {
 			Expect(snapshots[i].contradictions(clients, lag)).To(BeEmpty(), "list %d of %d", i+1, len(snapshots))
 		}
 		Expect(transient).To(BeNumerically(">", 0), "rows of clients that came and went")
 
-		By("waiting for the churn to end")
+		By("after the churn, only the steady clients are listed and counted")
 		Eventually(listDifferences).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
 		Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(stage.CountByClient(staying)))
 		stage.AllUp(steady)

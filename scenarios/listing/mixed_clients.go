@@ -63,6 +63,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Note: fmt.Sprintf("clients; %d over TLS, from %d IPv4 and IPv6 subnets", len(overTLS), len(subnets())),
 		})
 
+		By("comparing the list with the clients' records")
 		begin := time.Now()
 		rows := s.Connections(ctx)
 		report.Attach(report.Figure{Name: "listed", Value: float64(len(rows)), Note: fmt.Sprintf("broker; in %d ms", time.Since(begin).Milliseconds())})
@@ -70,6 +71,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		if !s.KernelExact(ctx) {
 			return // there are no exact kernel counts to compare with; the report notes that
 		}
+
+		By("comparing the kernel's count for each address")
 		byClient, counted := s.KernelByClient(ctx), int64(0)
 		for _, n := range byClient {
 			counted += n
@@ -77,6 +80,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		report.Attach(report.Figure{Name: "counted", Value: float64(counted), Note: fmt.Sprintf("kernel, exact; compared for each of %d addresses", len(byClient))})
 		Expect(byClient).To(Equal(stage.CountByClient(records)), "connections by client address, kernel against clients")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
+
+		By("comparing the kernel's count of TLS and plaintext connections for each listener")
 		for _, port := range s.Kernel(ctx).Ports {
 			onListener := filterRecords(records, func(r *fleet.Record) bool { return r.Listener == port.ListenerName })
 			if len(onListener) == 0 {

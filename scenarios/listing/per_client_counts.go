@@ -43,6 +43,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 	It("of three brokers gives each producer's and consumer's actual, expected and excess connections", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet("10.1.0.0/24"))
 		s.CreateTopic(ctx, "orders", 3)
+
+		By("starting the producers and consumers, one producer twice")
 		// At scale 10, these are 900 producers and 40 consumers.
 		producers, consumers := stage.Scale(90), stage.Scale(4)
 		for i := range producers {
@@ -55,6 +57,7 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		const duplicateID = "producer-0" // this application was started twice
 		produceToEveryBroker(ctx, s, duplicateID, 10)
 
+		By("running `connections clients` until all consumers have joined their group")
 		var output struct{ Clients []clientSummary }
 		var seen map[string]clientSummary
 		connections := 0
@@ -76,6 +79,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		}).WithContext(ctx).WithTimeout(time.Minute).WithPolling(time.Second).Should(Equal(consumers), "members of the group")
 		report.Attach(report.Figure{Name: "clients", Value: float64(len(seen))})
 		report.Attach(report.Figure{Name: "their connections", Value: float64(connections)})
+
+		By("only the duplicated producer has excess connections")
 		Expect(seen).To(HaveLen(producers + consumers))
 		Expect(output.Clients[0].ClientID).To(Equal(duplicateID), "the greatest excess comes first: %v", output.Clients[0])
 		Expect(output.Clients[0].Excess).To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)))

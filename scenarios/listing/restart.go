@@ -19,11 +19,15 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		oldClients := s.Fleet(ctx, groups...)
 		stage.AllUp(oldClients)
+
+		By("killing and restarting the broker: the list is empty")
 		Expect(s.Node().Kill(ctx)).To(Succeed())
 		Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20*time.Second).Should(BeZero(), "every client notices")
 		Expect(s.Node().Start(ctx)).To(Succeed())
 		Eventually(s.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
 		Expect(s.Connections(ctx)).To(BeEmpty())
+
+		By("only new clients are listed and counted")
 		newClients := s.Fleet(ctx, groups...)
 		stage.AllUp(newClients)
 		Expect(differences(newClients.Up(), s.Connections(ctx))).To(BeEmpty())

@@ -22,6 +22,8 @@ var _ = Describe("The listener filter", Label("listing"), func() {
 			s.Group("fd00:1::/64", "SASL_PLAINTEXT", "bob", 1),
 		)
 		stage.AllUp(clients)
+
+		By("filtering by the retired listener")
 		retired := "SASL_PLAINTEXT"
 		rows := s.ListWhere(ctx, admin.ListFilter{Listener: &retired})
 		Expect(differences(filterRecords(clients.Up(), func(r *fleet.Record) bool { return r.Listener == retired }), rows)).To(BeEmpty())

@@ -21,12 +21,16 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		sessions := s.Fleet(ctx, busy("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 50), busy("fd00:1::/64", "SASL_SSL", "bob", 50))
 		others := s.Fleet(ctx, busy("10.1.0.0/24", "SSL", "alice", 10))
 		Expect(sessions.FirstError()).NotTo(HaveOccurred())
+
+		By("the broker closes each SASL connection when its session expires")
 		Eventually(sessions.UpCount).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeZero())
 		for _, r := range sessions.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 			Expect(r.Ended.Sub(r.Started)).To(BeNumerically(">=", 1500*time.Millisecond), "%+v", r)
 			Expect(r.Requests).To(BeNumerically(">", 3), "it was served before: %+v", r)
 		}
+
+		By("only the clients without SASL are still listed")
 		Eventually(func() []string { return differences(others.Up(), s.Connections(ctx)) }).
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		stage.AllUp(others)

@@ -69,6 +69,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=1500"))
 		group := s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 1)
 		group.Behaviour = fleet.HalfSASL
+
+		By("a client that can re-authenticate logs in")
 		reauthClient := s.Fleet(ctx, group)
 		stage.AllUp(reauthClient)
 		reauthID := reauthClient.Records()[0].ID
@@ -77,7 +79,9 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			Name:    "A SaslAuthenticate v0 client that sends 20 requests per second",
 			Columns: []string{"connection", "lifetime in the response", "lived", "answers", "how it ended"},
 		}
+
 		for i := range lifetimes {
+			By("a v0 client logs in and sends requests until its session expires")
 			v0Client := s.Fleet(ctx, group)
 			stage.AllUp(v0Client)
 			id := v0Client.Records()[0].ID
@@ -94,10 +98,13 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			table.Rows = append(table.Rows, []string{
 				strconv.Itoa(i + 1), "none", fmt.Sprintf("%d ms", lived.Milliseconds()), strconv.Itoa(responses), string(r.Outcome),
 			})
+
+			By("the first client re-authenticates and stays listed")
 			startReauthentication(ctx, reauthClient, reauthID)
 			Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(BeNumerically(">", 0))
 			Eventually(s.Connections).WithContext(ctx).WithTimeout(10 * time.Second).Should(HaveLen(1))
 		}
+
 		report.Attach(table)
 		stage.AllUp(reauthClient)
 		expectClosed(ctx, s, "session_expired", lifetimes)

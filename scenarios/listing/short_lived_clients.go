@@ -22,6 +22,8 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		admin.ClientID, admin.Software = "reconciler", "adminclient"
 		before := s.Port(ctx, "SASL_PLAINTEXT")
 		Expect(before.Broker).NotTo(BeNil())
+
+		By("clients connect, authenticate and disconnect, for five seconds")
 		shortLived := s.NewFleet()
 		begin := time.Now()
 		churnCtx, stop := context.WithTimeout(ctx, duration)
@@ -34,6 +36,7 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		Eventually(shortLived.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 
+		By("the kernel and the broker count each connection")
 		var lifetimes []time.Duration
 		for _, r := range shortLived.Records() {
 			Expect(r.Err()).NotTo(HaveOccurred())
@@ -51,6 +54,8 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 			Expect(after.Broker.Accepted-before.Broker.Accepted).To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
 		}
 		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)))
+
+		By("the TIME_WAIT sockets are on the clients' side")
 		brokerTimeWait, clientTimeWait := s.TimeWait(ctx, network, "SASL_PLAINTEXT")
 		Expect(brokerTimeWait).To(BeZero(), "the clients closed first")
 		Expect(clientTimeWait).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")

@@ -21,6 +21,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(served)
 		baseline := served.Latencies()[fleet.RequestLatency]
 
+		By("sockets that never finish a handshake are listed, and new clients are still served")
 		silent := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
 		silent.Behaviour, silent.Principal = fleet.Silent, principalBeforeHandshake()
 		halfHello := s.Group("10.1.0.0/16", "SSL", stage.Nobody, stage.Scale(2500))
@@ -34,6 +35,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		late := s.Fleet(ctx, s.Group("10.2.0.0/24", "SSL", "bob", 20))
 		Expect(late.FirstError()).NotTo(HaveOccurred(), "clients that come now are served")
 
+		By("the idle timeout closes them, and the steady clients stay")
 		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
 		stage.AllUp(served)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})

@@ -43,9 +43,13 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			Expect(err).NotTo(HaveOccurred())
 			return resp.(*kmsg.ApiVersionsResponse).ErrorCode //nolint:forcetypeassert // the response type matches the request
 		}
+
+		By("a client that has not sent ApiVersions has no software name")
 		client := s.Fleet(ctx, group)
 		stage.AllUp(client)
 		Expect(listedSoftware(client)).To(Equal("/"), "without ApiVersions")
+
+		By("invalid names get an error and are not listed")
 		for _, bad := range []struct{ name, version string }{
 			{"my client", "1"},
 			{"a_b", "1"},
@@ -65,8 +69,12 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			Expect(errorCode(client, apiVersionsRequest(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
 			Expect(listedSoftware(client)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
 		}
+
+		By("ApiVersions v2 carries no name")
 		Expect(errorCode(client, apiVersionsRequest(2, "", ""))).To(BeZero())
 		Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
+
+		By("valid names are listed")
 		long := strings.Repeat("x", 10<<10)
 		if stage.Target().IsKafka() {
 			long = long[:256] // the agent shortens longer names

@@ -33,8 +33,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				b.Group("fd00:1::/64", "SASL_SSL", "bob", 4), b.Group("fd00:1::/64", "SASL_PLAINTEXT", "alice", 5-i))
 			stage.AllUp(fleets[i])
 		}
+
 		for i, b := range s.All() {
-			By(b.Name())
+			By("comparing the list of " + b.Name() + " with its clients and the kernel")
 			clients := fleets[i].Up()
 			Expect(differences(clients, b.Connections(ctx))).To(BeEmpty())
 			if b.KernelExact(ctx) {
@@ -46,7 +47,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				To(Equal(localAddresses(filterRecords(clients, func(r *fleet.Record) bool { return r.Principal == alice && r.Listener == ssl }))))
 		}
 
-		By("one command for all of them")
+		By("listing all brokers with one command")
 		command := []string{"connections", "list", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT")}
 		if !stage.Has(stage.Listing) {
 			command = []string{"connections", "list", "--format", "json", "--lab", s.Lab().Name()}
@@ -81,7 +82,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(c.NodeID).To(Equal(2))
 		}
 
-		By("one of them is down")
+		By("with one broker down, the command lists the others and reports the failure")
 		Expect(s.Broker(3).Node().Kill(ctx)).To(Succeed())
 		rest := runList(1)
 		expectClientsOfNode(rest, 1)

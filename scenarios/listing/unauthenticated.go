@@ -33,6 +33,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			g.Name = string(behaviour) + " at " + g.Name
 			return g
 		}
+
+		By("clients stop at each step before authentication, and all are listed")
 		clients := s.Fleet(ctx,
 			unauthenticated("10.1.0.0/24", "PLAINTEXT", stage.Anonymous, fleet.Silent),
 			unauthenticated("fd00:1::/64", "SSL", principalBeforeHandshake(), fleet.Silent),
@@ -61,6 +63,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("connections.max.reauth.ms=600000"))
 		clients := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 3))
 		stage.AllUp(clients)
+
+		By("each client starts to re-authenticate, and does not finish")
 		for _, r := range clients.Up() {
 			_, err := clients.Call(ctx, r.ID, saslHandshakeRequest("PLAIN"))
 			Expect(err).NotTo(HaveOccurred())

@@ -55,6 +55,7 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		Eventually(working.Records).WithContext(ctx).WithTimeout(time.Minute).Should(HaveEach(HaveField("Requests", BeNumerically(">", 10))))
 		baseline := stage.Since(working.Latencies()[fleet.RequestLatency], nil)
 
+		By("other clients retry with a forged certificate, and the good ones stay listed")
 		bad := s.Group("10.9.0.0/16", "SSL", stage.Nobody, 1)
 		bad.TLS.Certificate, bad.TLS.Key = forgeCertificate(bad.TLS.CA)
 		retrying := s.NewFleet()
@@ -77,6 +78,7 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		took, cpu := time.Since(begin), s.CPU(ctx)-cpu
 		duringRetries := stage.Since(working.Latencies()[fleet.RequestLatency], baseline)
 
+		By("every handshake with that certificate failed")
 		refused := retrying.Records()
 		delays := fleet.NewHistogram()
 		for i := range refused {
@@ -86,6 +88,8 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		}
 		Expect(len(refused)).To(BeNumerically(">", stage.Scale(100)))
 		expectClosed(ctx, s, "tls_failed", len(refused))
+
+		By("the good clients were served throughout")
 		stage.AllUp(working)
 		Expect(working.Stats().Failures).To(BeZero())
 		minResponses := baseline.TotalCount()
