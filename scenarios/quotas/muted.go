@@ -16,6 +16,8 @@ var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listin
 		count := stage.Scale(50)
 		f := newFixture(ctx, 2)
 		f.setQuota(ctx, produceQuota, 1) // one record mutes a connection for hours
+
+		By("two groups of producers exceed the quota and are muted")
 		for _, name := range []string{"closing", "resetting"} {
 			f.connect(ctx, clientGroup{name, limitedUser, count, fleet.Produce, 100 * time.Millisecond, 10_000})
 			f.waitForCount(ctx, name, fleet.CountThrottled, count)
@@ -23,6 +25,7 @@ var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listin
 		Expect(f.Connections(ctx)).To(HaveLen(2 * count))
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 
+		By("one group closes its connections, and the other resets them")
 		Expect(f.clients.Disconnect("closing", fleet.FIN)).To(Succeed())
 		Expect(f.clients.Disconnect("resetting", fleet.RST)).To(Succeed())
 		Eventually(ctx, f.Connections).WithTimeout(timeout).WithPolling(poll).Should(BeEmpty())

@@ -54,12 +54,12 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	f.connect(ctx, clientGroup{limitedUser, limitedUser, count, fleet.Produce, w.round / 5, recordSize})
 	f.connect(ctx, clientGroup{otherUser, otherUser, 4, fleet.Produce, time.Duration(otherSize / quota * float64(time.Second)), otherSize})
 
-	By("the crowd uses up its first window and is throttled")
+	By("the limited user's clients use up their first quota window and are throttled")
 	f.waitForCount(ctx, limitedUser, fleet.CountThrottled, count)
 	f.runWithoutErrors(ctx, window, limitedUser, otherUser)
 	Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
 
-	By("its sustained rate is the quota, and the other user is never throttled")
+	By("their sustained rate is the quota, and the other user is never throttled")
 	f.resetTallies()
 	began := time.Now()
 	f.runWithoutErrors(ctx, w.measureFor, limitedUser, otherUser)
@@ -75,7 +75,7 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	Expect(otherTally.Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
 	Expect(otherRate).To(BeNumerically(">", 0), "rate of the other user")
 
-	By("removing the quota frees the open connections")
+	By("removing the quota ends the throttling of the open connections")
 	f.setQuota(ctx, produceQuota, -1)
 	Eventually(ctx, func() int {
 		f.resetTallies()
@@ -95,14 +95,18 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		)
 		f := newFixture(ctx, samples)
 		f.setQuota(ctx, fetchQuota, quota)
+
+		By("filling the topic")
 		f.connect(ctx, clientGroup{"writers", otherUser, 10, fleet.Produce, every, recordSize})
 		f.waitForCount(ctx, "writers", fleet.CountRecords, records)
 		Expect(f.clients.Disconnect("writers", fleet.FIN)).To(Succeed())
 
+		By("both users consume, and the one without a quota reads everything")
 		began := time.Now()
 		f.connect(ctx, clientGroup{name: limitedUser, user: limitedUser, count: consumers, behaviour: fleet.Consume, every: every})
 		f.connect(ctx, clientGroup{name: otherUser, user: otherUser, count: consumers, behaviour: fleet.Consume, every: every})
 		f.waitForCount(ctx, otherUser, fleet.CountRecords, consumers*records)
+
 		By("the throttled consumers keep making progress")
 		f.waitForCount(ctx, limitedUser, fleet.CountRecords, 3*quota/recordSize)
 		got := f.tally(limitedUser)
