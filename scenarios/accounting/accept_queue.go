@@ -17,7 +17,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 	It("includes clients that disconnect before the broker accepts them, and then drops them", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker("socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
-		before, adminCount := s.Port(ctx, "SSL"), s.Own(ctx, "SSL")
+		before := s.Port(ctx, "SSL")
+		adminCount := s.Own(ctx, "SSL")
 		descriptors := s.BrokerFiles(ctx)
 
 		By("clients connect and disconnect while the broker is frozen")

@@ -86,7 +86,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 
 		By("the kernel counts them under their listener's protocol")
 		for listener := range users {
-			port, adminCount := s.Port(ctx, listener), s.Own(ctx, listener)
+			port := s.Port(ctx, listener)
+			adminCount := s.Own(ctx, listener)
 			expected, other := port.Gauge.Plaintext, port.Gauge.TLS
 			if fleet.Protocol(listener).TLS() {
 				expected, other = other, expected

@@ -20,8 +20,9 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		adminCount := s.Own(ctx, "PLAINTEXT")
 
 		By("clients connect and disconnect immediately, for four seconds")
-		silent, speaking := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
+		silent := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
 		silent.Behaviour = fleet.Silent
+		speaking := s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 1)
 		clients := s.NewFleet()
 		churnCtx, stop := context.WithTimeout(ctx, 4*time.Second)
 		defer stop()
