@@ -20,7 +20,7 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 			hostRules = append(hostRules, "allow alice READ Topic:orders from "+inside[i])
 		}
 		const rangeRule = "allow alice READ Topic:orders from 10.1.7.64/26"
-		outside := []string{"10.1.7.63", "10.1.7.128", "10.1.6.65", "10.2.7.65"}[:3]
+		outside := []string{"10.1.7.63", "10.1.7.128", "10.1.6.65"}
 		alice := connectFrom(ctx, s, net4, "alice", append(inside, outside...)...)
 		bob := connectFrom(ctx, s, net4, "bob", inside...)
 		probes := supportedProbes(fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"), createTopicProbe("orders"), joinGroupProbe("g"), idempotenceProbe(), listConnectionsProbe())

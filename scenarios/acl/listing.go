@@ -72,7 +72,8 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",
 			"allow alice ALL Topic:orders")
-		admin, alice := connectFrom(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0"), connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
+		admin := connectFrom(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0")
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 
 		for _, p := range allProbes() {
 			Expect(admin.allowedAddresses(ctx, p)).To(Equal(admin.addresses))

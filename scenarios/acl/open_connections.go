@@ -67,7 +67,8 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow bob WRITE Topic:orders")
-		alice, producer := connectFrom(ctx, s, net4, "alice", "10.1.7.1"), connectFrom(ctx, s, net4, "bob", "10.1.9.1")
+		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.1")
+		producer := connectFrom(ctx, s, net4, "bob", "10.1.9.1")
 		check := func(rule string) {
 			By("starting a fetch that waits for records")
 			s.Grant(ctx, rule)

@@ -16,7 +16,11 @@ var _ = Describe("Among ACLs for nested CIDR ranges", Label("acl"), stage.Needs(
 		s.CreateTopic(ctx, "payments", 1)
 		v4 := connectFrom(ctx, s, "10.0.0.0/8", "alice", "10.1.0.5", "10.1.0.200", "10.1.1.5", "10.200.0.1")
 		v6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8:abcd::5", "2001:db8:abcd:ffff::1", "2001:db8:1::5")
-		const allowFrom, firstHost, outside = "allow alice READ Topic:orders from ", "10.1.0.5", "10.200.0.1"
+		const (
+			allowFrom = "allow alice READ Topic:orders from "
+			firstHost = "10.1.0.5"
+			outside   = "10.200.0.1"
+		)
 
 		var table decisionTable
 		defer table.attach()

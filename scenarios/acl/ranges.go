@@ -42,7 +42,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		} {
 			var tried, allowed []string
 			for _, group := range c.clients {
-				tried, allowed = append(tried, group.addresses...), append(allowed, group.allowedAddresses(ctx, fetchProbe("orders"))...)
+				tried = append(tried, group.addresses...)
+				allowed = append(allowed, group.allowedAddresses(ctx, fetchProbe("orders"))...)
 			}
 			report.Attach(report.Figure{
 				Name: "addresses allowed to read " + c.where, Value: float64(len(allowed)), Note: fmt.Sprintf("clients; %d tried", len(tried)),
@@ -63,8 +64,9 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		far := connectFrom(ctx, s, "200.1.0.0/16", "alice", "200.1.1.1")
 		near6 := connectFrom(ctx, s, net6, "alice", "fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff", "fd00:1::100")
 		far6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8::5", "2001:db8:0:0:1::5", "2001:db8:0:1::5")
-		every4, every6 := append(slices.Clone(near.addresses), far.addresses...), append(slices.Clone(near6.addresses), far6.addresses...)
-		in24 := nearAddressesIn24()
+		every4 := append(slices.Clone(near.addresses), far.addresses...)
+		every6 := append(slices.Clone(near6.addresses), far6.addresses...)
+		in24 := []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"} // near, within 10.1.7.0/24
 
 		var table decisionTable
 		defer table.attach()
@@ -157,11 +159,6 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
-
-// nearAddressesIn24 returns the addresses of the "near" clients that are in 10.1.7.0/24.
-func nearAddressesIn24() []string {
-	return []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"}
-}
 
 // intersect returns the elements of all that are also in some, in their order in all.
 func intersect(all, some []string) []string {
