@@ -21,9 +21,10 @@ import (
 const (
 	// adminNamePrefix starts the names of the adminWriter's users, and of the topics in its ACLs.
 	adminNamePrefix = "clerk-"
-	// adminInterval is the time between two of the adminWriter's requests, and adminTimeout is how long it waits for
-	// each response.
-	adminInterval, adminTimeout = 100 * time.Millisecond, 5 * time.Second
+	// adminInterval is the time between two of the adminWriter's requests.
+	adminInterval = 100 * time.Millisecond
+	// adminTimeout is how long the adminWriter waits for each response.
+	adminTimeout = 5 * time.Second
 )
 
 // adminWriter creates ACLs and users throughout a spec, on each broker in turn. Every acknowledged change must exist at

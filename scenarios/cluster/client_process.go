@@ -21,9 +21,9 @@ type clientProcess struct {
 	flushed chan struct{} // closed when it has stopped producing and each record has been acknowledged or has failed
 }
 
-// startClientProcess starts a library's client program with the lab's client configuration files. line is the command
+// startClientProcess starts a library's client program with the lab's client configuration files. args is the command
 // line without the program's arguments.
-func startClientProcess(ctx context.Context, s *stage.Stage, lib library, line []string, j *journal) *clientProcess {
+func startClientProcess(ctx context.Context, s *stage.Stage, lib library, args []string, j *journal) *clientProcess {
 	GinkgoHelper()
 	const producerListener, consumerListener = "SASL_SSL", "SSL"
 	config := s.Lab().Properties
@@ -35,7 +35,7 @@ func startClientProcess(ctx context.Context, s *stage.Stage, lib library, line [
 	p := &clientProcess{flushed: make(chan struct{})}
 	markFlushed := sync.OnceFunc(func() { close(p.flushed) })
 	p.job = s.Job(ctx, clientNet, netlab.Command{
-		Args: append(line, config(producerListener, "alice"), config(consumerListener, "bob"), s.Bootstrap(producerListener), s.Bootstrap(consumerListener),
+		Args: append(args, config(producerListener, "alice"), config(consumerListener, "bob"), s.Bootstrap(producerListener), s.Bootstrap(consumerListener),
 			topic, strconv.Itoa(partitions), lib.group(), strconv.FormatInt(produceInterval.Milliseconds(), 10)),
 		Stdout: &stage.Lines{Each: func(line string) {
 			if line == "settled" {
@@ -64,16 +64,17 @@ func recordOutputLine(j *journal, lib library, line string) bool {
 	if err != nil {
 		return false
 	}
-	l, value := stream{lib, int32(partition)}, strings.ToLower(string(lib))+"-"+words[2]
+	key := stream{lib, int32(partition)}
+	value := strings.ToLower(string(lib)) + "-" + words[2]
 	if words[0] == "refused" {
-		j.recordFailure(l, words[3])
+		j.recordFailure(key, words[3])
 		return true
 	}
 	offset, err := strconv.ParseInt(words[3], 10, 64)
 	if err != nil {
 		return false
 	}
-	j.recordAck(l, value, offset)
+	j.recordAck(key, value, offset)
 	return true
 }
 

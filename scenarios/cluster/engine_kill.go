@@ -23,7 +23,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		}
 
 		By("killing and restarting the engine three times")
-		engine, slowest := s.Part("engine"), time.Duration(0)
+		engine := s.Part("engine")
+		var slowest time.Duration
 		for range 3 { // each kill interrupts different batches
 			Expect(engine.Kill(ctx)).To(Succeed())
 			for _, b := range s.All() {
@@ -50,12 +51,17 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 	}, SpecTimeout(4*time.Minute))
 
 	It("loses and duplicates no record across 60 engine kills", Label(stage.Long), func(ctx SpecContext) {
-		const kills, checkEvery, maxPause = 60, 4, 600 * time.Millisecond
+		const (
+			kills      = 60
+			checkEvery = 4 // wait for the clients to recover after every fourth kill
+			maxPause   = 600 * time.Millisecond
+		)
 		s := newCluster(ctx)
 		load := startWorkload(ctx, s)
 
 		By("killing and restarting the engine, often before the clients have recovered")
-		engine, slowest := s.Part("engine"), time.Duration(0)
+		engine := s.Part("engine")
+		var slowest time.Duration
 		for n := range kills { // each kill interrupts the writes in progress
 			Expect(engine.Kill(ctx)).To(Succeed())
 			Expect(engine.Start(ctx)).To(Succeed())

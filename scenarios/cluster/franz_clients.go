@@ -75,10 +75,10 @@ func (f *franzClients) produce(ctx context.Context, producer *kgo.Client, produc
 		inFlight.Add(1)
 		producer.TryProduce(context.WithoutCancel(ctx), &kgo.Record{Partition: int32(n % partitions), Value: []byte(value)}, func(r *kgo.Record, err error) {
 			defer inFlight.Done()
-			if l := (stream{franzGo, r.Partition}); err != nil {
-				f.journal.recordFailure(l, err.Error())
+			if key := (stream{franzGo, r.Partition}); err != nil {
+				f.journal.recordFailure(key, err.Error())
 			} else {
-				f.journal.recordAck(l, value, r.Offset)
+				f.journal.recordAck(key, value, r.Offset)
 			}
 		})
 	}

@@ -40,21 +40,22 @@ func newJournal() *journal {
 }
 
 // recordAck records that a record was acknowledged. A negative offset means that the offset is unknown.
-func (j *journal) recordAck(l stream, value string, offset int64) {
+func (j *journal) recordAck(key stream, value string, offset int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := time.Now()
-	if before, ok := j.lastAck[l]; ok {
-		j.longestGap[l.library] = max(j.longestGap[l.library], now.Sub(before))
+	if before, ok := j.lastAck[key]; ok {
+		j.longestGap[key.library] = max(j.longestGap[key.library], now.Sub(before))
 	}
-	j.acked[value], j.lastAck[l] = position{l, offset}, now
+	j.acked[value] = position{key, offset}
+	j.lastAck[key] = now
 }
 
 // recordFailure records that a producer gave up on a record.
-func (j *journal) recordFailure(l stream, reason string) {
+func (j *journal) recordFailure(key stream, reason string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.failures[string(l.library)+": "+reason]++
+	j.failures[string(key.library)+": "+reason]++
 }
 
 // recordConsumed records that a library's consumer group received a record.
@@ -100,8 +101,8 @@ func (j *journal) stalledStreams(libraries []library, since time.Time) []stream 
 	var missing []stream
 	for _, lib := range libraries {
 		for p := range int32(partitions) {
-			if l := (stream{lib, p}); j.lastAck[l].Before(since) {
-				missing = append(missing, l)
+			if key := (stream{lib, p}); j.lastAck[key].Before(since) {
+				missing = append(missing, key)
 			}
 		}
 	}

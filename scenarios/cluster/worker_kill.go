@@ -18,7 +18,11 @@ const otherNet = "10.2.0.0/24"
 
 var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func() {
 	It("takes load from workers in two subnets, and a killed worker's clients are reported as lost", Label(stage.Long), func(ctx SpecContext) {
-		const controlTopic, clientID, connections = "fleet", "load", 60
+		const (
+			controlTopic = "fleet"
+			clientID     = "load"
+			connections  = 60
+		)
 		s := stage.New(ctx, stage.Brokers(3), stage.Subnet(clientNet), stage.Subnet(otherNet))
 		binary, err := stage.Binary(ctx)
 		Expect(err).NotTo(HaveOccurred())

@@ -19,9 +19,11 @@ import (
 const (
 	// clientNet is the subnet of the clients. It contains no brokers.
 	clientNet = "10.1.0.0/24"
-	// The workload produces to and consumes from topic. Each broker leads several of its partitions. A consumer group's
-	// name is groupPrefix followed by its library.
-	topic, partitions, groupPrefix = "orders", 12, "billing-"
+	// topic is the topic of the workload. Each broker leads several of its partitions.
+	topic      = "orders"
+	partitions = 12
+	// groupPrefix, followed by the name of a library, is the name of that library's consumer group.
+	groupPrefix = "billing-"
 	// produceInterval is the time between two records of one producer.
 	produceInterval = 5 * time.Millisecond
 	// timeout bounds each wait for a state that the cluster must reach on its own. It is generous because the machine
@@ -60,9 +62,9 @@ func startWorkload(ctx context.Context, s *stage.Stage) *workload {
 func startWorkloadWith(ctx context.Context, s *stage.Stage, libraries ...library) *workload {
 	GinkgoHelper()
 	s.CreateTopic(ctx, topic, partitions)
-	l := &workload{journal: newJournal(), stage: s}
+	w := &workload{journal: newJournal(), stage: s}
 	table := report.Table{Name: "Client libraries", Columns: []string{"library", "available"}}
-	DeferCleanup(func(ctx SpecContext) { l.stop(ctx) }, NodeTimeout(2*timeout)) //nolint:contextcheck // the spec's context has ended when cleanups run
+	DeferCleanup(func(ctx SpecContext) { w.stop(ctx) }, NodeTimeout(2*timeout)) //nolint:contextcheck // the spec's context has ended when cleanups run
 	for _, lib := range libraries {
 		args, err := lib.command(ctx)
 		if err != nil {
@@ -71,38 +73,38 @@ func startWorkloadWith(ctx context.Context, s *stage.Stage, libraries ...library
 			continue
 		}
 		table.Rows = append(table.Rows, []string{string(lib), "yes"})
-		l.libraries = append(l.libraries, lib)
+		w.libraries = append(w.libraries, lib)
 		if lib == franzGo {
-			l.clients = append(l.clients, startFranzClients(ctx, s, l.journal))
+			w.clients = append(w.clients, startFranzClients(ctx, s, w.journal))
 		} else {
-			l.clients = append(l.clients, startClientProcess(ctx, s, lib, args, l.journal))
+			w.clients = append(w.clients, startClientProcess(ctx, s, lib, args, w.journal))
 		}
 	}
 	report.Attach(table)
-	l.admin = startAdminWriter(ctx, s)
-	l.expectProgress(ctx)
-	return l
+	w.admin = startAdminWriter(ctx, s)
+	w.expectProgress(ctx)
+	return w
 }
 
 // expectProgress waits until every library has had a new acknowledgement in every partition.
-func (l *workload) expectProgress(ctx context.Context) {
+func (w *workload) expectProgress(ctx context.Context) {
 	GinkgoHelper()
 	since := time.Now()
-	Eventually(func() []stream { return l.stalledStreams(l.libraries, since) }).WithContext(ctx).WithTimeout(timeout).
+	Eventually(func() []stream { return w.stalledStreams(w.libraries, since) }).WithContext(ctx).WithTimeout(timeout).
 		Should(BeEmpty(), func() string {
-			return "partitions without acknowledgements; errors so far: " + formatCounts(l.failureCounts())
+			return "partitions without acknowledgements; errors so far: " + formatCounts(w.failureCounts())
 		})
 }
 
 // stop stops the workload without flushing it. It may be called more than once.
-func (l *workload) stop(ctx context.Context) {
+func (w *workload) stop(ctx context.Context) {
 	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if l.admin != nil {
-		l.admin.stop()
+	if w.admin != nil {
+		w.admin.stop()
 	}
 	var stopping sync.WaitGroup
-	for _, c := range l.clients {
+	for _, c := range w.clients {
 		stopping.Go(func() { c.stop(timeoutCtx) })
 	}
 	stopping.Wait()
@@ -111,31 +113,31 @@ func (l *workload) stop(ctx context.Context) {
 // stopAndVerify stops the workload and checks the outcome. Each acknowledged record must be in the topic exactly once
 // and reach every consumer group. Every broker must have the acknowledged ACLs and users, and the same metadata. After
 // the clients have stopped, neither the brokers nor the kernel may still count one.
-func (l *workload) stopAndVerify(ctx context.Context) {
+func (w *workload) stopAndVerify(ctx context.Context) {
 	GinkgoHelper()
-	l.expectProgress(ctx)
+	w.expectProgress(ctx)
 	flushCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for i, c := range l.clients {
-		Expect(c.flush(flushCtx)).To(Succeed(), "%s clients", l.libraries[i])
+	for i, c := range w.clients {
+		Expect(c.flush(flushCtx)).To(Succeed(), "%s clients", w.libraries[i])
 	}
-	l.expectExactlyOnce(l.readTopic(ctx))
-	for _, lib := range l.libraries {
-		Eventually(func() []string { return l.unconsumed(lib) }).WithContext(ctx).WithTimeout(timeout).
+	w.expectExactlyOnce(w.readTopic(ctx))
+	for _, lib := range w.libraries {
+		Eventually(func() []string { return w.unconsumed(lib) }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "acknowledged records that the %s group has not consumed", lib)
 	}
-	l.admin.finish(ctx)
-	expectSameMetadata(ctx, l.stage)
-	l.stop(ctx)
-	expectNoClientsLeft(ctx, l.stage)
+	w.admin.finish(ctx)
+	expectSameMetadata(ctx, w.stage)
+	w.stop(ctx)
+	expectNoClientsLeft(ctx, w.stage)
 }
 
 // expectExactlyOnce fails the spec if found lacks an acknowledged record or contains any record twice. It adds the
 // journal's figures to the report.
-func (l *workload) expectExactlyOnce(found map[string][]position) {
+func (w *workload) expectExactlyOnce(found map[string][]position) {
 	GinkgoHelper()
 	var lost, duplicated []string
-	for value, where := range l.ackedRecords() {
+	for value, where := range w.ackedRecords() {
 		if len(found[value]) == 0 {
 			lost = append(lost, fmt.Sprintf("%s %v", value, where))
 		}
@@ -145,33 +147,33 @@ func (l *workload) expectExactlyOnce(found map[string][]position) {
 			duplicated = append(duplicated, fmt.Sprintf("%s %v", value, where))
 		}
 	}
-	count, longest := l.statsByLibrary()
-	for _, lib := range l.libraries {
+	count, longest := w.statsByLibrary()
+	for _, lib := range w.libraries {
 		report.Attach(report.Figure{Name: "records acknowledged, " + string(lib), Value: float64(count[lib])})
 		report.Attach(report.Figure{Name: "longest wait for an acknowledgement, " + string(lib), Value: longest[lib].Seconds(), Unit: "s"})
 	}
-	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(l.failureCounts()))})
-	GinkgoWriter.Printf("not acknowledged: %s\n", formatCounts(l.failureCounts()))
+	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(w.failureCounts()))})
+	GinkgoWriter.Printf("not acknowledged: %s\n", formatCounts(w.failureCounts()))
 	Expect(lost).To(BeEmpty(), "acknowledged records that are missing")
 	Expect(duplicated).To(BeEmpty(), "duplicate records from idempotent producers")
 }
 
 // readTopic reads the topic from its start to its current end, and returns the positions of each record value.
-func (l *workload) readTopic(ctx context.Context) map[string][]position {
+func (w *workload) readTopic(ctx context.Context) map[string][]position {
 	GinkgoHelper()
 	ends := map[int32]int64{}
 	for p := range int32(partitions) {
 		var end int64
 		// retry, because a broker that was partitioned may still have a dead pooled connection to the engine
 		Eventually(func() (err error) {
-			end, err = l.stage.EndOffset(ctx, topic, p)
+			end, err = w.stage.EndOffset(ctx, topic, p)
 			return err
 		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 		if end > 0 {
 			ends[p] = end
 		}
 	}
-	consumer := l.stage.Client(clientNet, "10.1.0.30", "SASL_PLAINTEXT", "bob", append(failoverOptions(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	consumer := w.stage.Client(clientNet, "10.1.0.30", "SASL_PLAINTEXT", "bob", append(failoverOptions(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	defer consumer.Close()
 	found := map[string][]position{}
 	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
