@@ -31,7 +31,8 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 
-			r, hook := &recorder{}, push.New(push.Config{})
+			r := &recorder{}
+			hook := push.New(push.Config{})
 			c := newRecordedClient(s, login.listener, login.user, r, kgo.WithHooks(hook))
 			Expect(c.Ping(ctx)).To(Succeed())
 			result, _ := hook.Result()
@@ -46,7 +47,8 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			By(login.listener)
 			clients := connect(ctx, s, pushingClient(s, login.listener, login.user))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue())
-			without, off, hook := &recorder{}, &recorder{}, push.New(push.Config{Disable: true})
+			without, off := &recorder{}, &recorder{}
+			hook := push.New(push.Config{Disable: true})
 			for r, options := range map[*recorder][]kgo.Opt{without: nil, off: {kgo.WithHooks(hook)}} {
 				Expect(newRecordedClient(s, login.listener, login.user, r, append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
 				Expect(r.pushes()).To(BeZero())

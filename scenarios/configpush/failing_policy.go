@@ -18,6 +18,9 @@ import (
 // foreverMillis is a duration in milliseconds that is longer than any spec.
 const foreverMillis = "3600000"
 
+// policyWorkers is how many pushes the broker passes to its policy at the same time.
+const policyWorkers = 4
+
 // faultTrigger returns a config that makes the policy of [newFaultFixture] "panic", "fail" or "sleep". The policy
 // accepts other values.
 func faultTrigger(fault string) fleet.Config {
@@ -80,7 +83,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 	}, SpecTimeout(2*time.Minute))
 
 	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
-		const perProtocol = 5 // 20 clients in total, more than the four pushes that the policy handles at once
+		const perProtocol = 5 // 20 clients in total, more than policyWorkers
 		s := newFaultFixture(ctx, "max.connections=40", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
 		others, failures := connectBystanders(ctx, s)
 		groups := make([]fleet.Group, 0, len(logins()))
@@ -100,7 +103,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
 		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeEquivalentTo(count-4), "four sleep, and the others wait")
+			Should(BeEquivalentTo(count-policyWorkers), "four sleep, and the others wait")
 
 		By("the broker still serves clients that do not push")
 		for _, login := range logins() {
@@ -131,7 +134,7 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		Eventually(func() int { return s.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<", descriptors-count/2), "their file descriptors are closed; other clients' may vary")
 		Eventually(func() float64 { return s.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "fewer goroutines than one per client; some workers start on first use")
-		Expect(s.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-4))
+		Expect(s.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-policyWorkers))
 
 		By("their slots are free again")
 		for range 2 { // if they had leaked, 20 more clients would exceed max.connections
@@ -154,20 +157,20 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 		s := newFaultFixture(ctx, "client.config.max.bytes=20000000", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
 		others, failures := connectBystanders(ctx, s)
-		sleepers := connect(ctx, s, s.Group(clientNet, "PLAINTEXT", stage.Nobody, 4+queued))
+		sleepers := connect(ctx, s, s.Group(clientNet, "PLAINTEXT", stage.Nobody, policyWorkers+queued))
 
 		By("four pushes make the policy hang")
-		results := make(chan error, 4+queued)
-		for i := range 4 { // the policy handles four pushes at once
+		results := make(chan error, policyWorkers+queued)
+		for i := range policyWorkers {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
 		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeEquivalentTo(4 * len("fatesleep")))
+			Should(BeEquivalentTo(policyWorkers * len("fatesleep")))
 		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 
 		By("four large pushes fill its queue")
 		for i := range queued {
-			pushInBackground(ctx, sleepers, 4+i, results, big...)
+			pushInBackground(ctx, sleepers, policyWorkers+i, results, big...)
 			Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
 		}
 

@@ -41,7 +41,7 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 
 		By("changing the limit, then deleting it")
 		s.Set(ctx, "client.config.max.bytes=100")
-		clients := connect(ctx, s, pushingClient(s, "PLAINTEXT", "", configOfSize(101)))
+		clients := connect(ctx, s, pushingClient(s, "PLAINTEXT", stage.Nobody, configOfSize(101)))
 		Expect(clients.Records()[0].Push).To(Equal(tooLarge))
 		Expect(sendPush(ctx, clients, configOfSize(100)).ErrorCode).To(BeZero())
 		s.Unset(ctx, "client.config.max.bytes")

@@ -40,7 +40,7 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 
 	It("is reported with a count if it keeps sending oversized pushes", func(ctx SpecContext) {
 		s := newFixture(ctx, storePolicy, "client.config.max.bytes=1024")
-		g := pushingClient(s, "PLAINTEXT", "", fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
+		g := pushingClient(s, "PLAINTEXT", stage.Nobody, fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
 		g.ClientID = "stubborn"
 		client := connect(ctx, s, g)
 		for range 63 {
@@ -52,7 +52,7 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 
 	It("is refused for an empty or duplicate key", func(ctx SpecContext) {
 		s := newFixture(ctx, storePolicy)
-		client := connect(ctx, s, pushingClient(s, "PLAINTEXT", "", fleet.Config{Key: "", Value: "1"}))
+		client := connect(ctx, s, pushingClient(s, "PLAINTEXT", stage.Nobody, fleet.Config{Key: "", Value: "1"}))
 		Expect(client.Records()[0].Push).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(storedConfigs(ctx, s)).To(BeEmpty())

@@ -17,7 +17,8 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 		s := newFixture(ctx, storePolicy)
 		for _, login := range logins() {
 			By(login.listener)
-			r, hook := &recorder{}, push.New(push.Config{})
+			r := &recorder{}
+			hook := push.New(push.Config{})
 			c := newRecordedClient(s, login.listener, login.user, r, kgo.WithHooks(hook))
 			Expect(c.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr()).To(Succeed())
 			c.AddConsumeTopics("orders")
@@ -27,11 +28,11 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			Expect(decided).To(BeTrue())
 			Expect(result.Outcome).To(Equal(push.Accepted), "%+v", result)
 			report.Attach(report.Figure{Name: "latency added to the first request over " + login.listener, Value: milliseconds(result.Took), Unit: "ms"})
-			want := []event{{0, keyAPIVersions, false}, {0, keyAPIVersions, true}}
+			want := exchange(keyAPIVersions)
 			if s.Group(clientNet, login.listener, login.user, 1).Protocol.SASL() {
-				want = append(want, event{0, keySASLHandshake, false}, event{0, keySASLHandshake, true}, event{0, keySASLAuthenticate, false}, event{0, keySASLAuthenticate, true})
+				want = append(want, exchange(keySASLHandshake, keySASLAuthenticate)...)
 			}
-			want = append(want, event{0, keyAPIVersions, false}, event{0, keyAPIVersions, true}, event{0, keyPushConfig, false}, event{0, keyPushConfig, true})
+			want = append(want, exchange(keyAPIVersions, keyPushConfig)...)
 			Expect(eventsOfFirstConnection(r.allEvents())[:len(want)]).To(Equal(want))
 			Expect(r.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })), "it has several connections")
 			Expect(r.pushes()).To(Equal(1))
@@ -50,6 +51,15 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 		}
 	}, SpecTimeout(2*time.Minute))
 })
+
+// exchange returns the events of a request and its response for each API key, on a client's first connection.
+func exchange(keys ...int16) []event {
+	events := make([]event, 0, 2*len(keys))
+	for _, key := range keys {
+		events = append(events, event{key: key}, event{key: key, isResponse: true})
+	}
+	return events
+}
 
 // eventsOfFirstConnection returns the events on a client's first connection.
 func eventsOfFirstConnection(events []event) []event {
