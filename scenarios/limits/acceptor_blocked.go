@@ -20,12 +20,13 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 		blockedAt := time.Now()
-		disconnect(f.connect(ctx, f.Group(clientNet, plain, "", 50), f.Group(clientNet, saslPlain, "alice", 10)), 0, fleet.FIN)
+		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50), f.Group(clientNet, saslPlain, "alice", 10))
+		disconnectAll(fleet.FIN, plainClients)
 		Expect(f.blockedNanos(ctx, ssl)).To(BeZero(), "it still waits")
 		waited := time.Since(blockedAt)
 
 		By("the first client disconnects, and the wait is added to the SSL listener's metric")
-		disconnect(connected, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, connected)
 		expectConnected(ctx, waitingClient, 1)
 		Expect(f.blockedNanos(ctx, ssl)).To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
 		for _, other := range []string{internal, plain, saslPlain, saslSSL} {
@@ -33,7 +34,7 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		}
 
 		By("disconnecting all clients")
-		disconnect(waitingClient, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, waitingClient)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -3,6 +3,7 @@ package limits
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ func (f *fixture) startChurn(ctx context.Context, churn fleet.Churn, clientTimeo
 	return clients, func() {
 		cancel()
 		churning.Wait()
-		disconnect(clients, 0, fleet.RST)
+		disconnectAll(fleet.RST, clients)
 	}
 }
 
@@ -38,14 +39,20 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 	It("is exceeded only by existing connections, which are evicted at once", Label(stage.Long), func(ctx SpecContext) {
 		// The limit must be broker-wide, because lowering a listener's own limit evicts no connections.
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
-		key, adminCount, listeners := "max.ssl.connections", 0, []string{ssl, saslSSL}
-		groups, clientTimeout := []fleet.Group{f.Group(clientNet, ssl, "", 2), f.Group(otherNet, saslSSL, "alice", 1)}, 2*time.Second
+		key := "max.ssl.connections"
+		listeners := []string{ssl, saslSSL}
+		adminCount := 0
+		groups := []fleet.Group{f.Group(clientNet, ssl, stage.Nobody, 2), f.Group(otherNet, saslSSL, "alice", 1)}
+		clientTimeout := 2 * time.Second
 		if !stage.Checks("max.ssl.connections", stage.MaxSSL) {
-			key, adminCount, listeners = "max.connections", int(f.adminConnections(ctx)), []string{plain, ssl, saslPlain, saslSSL}
+			key = "max.connections"
+			listeners = []string{plain, ssl, saslPlain, saslSSL}
+			adminCount = int(f.adminConnections(ctx))
 			// max.connections is not specific to TLS, so these clients avoid the cost of handshakes.
-			groups, clientTimeout = []fleet.Group{f.Group(clientNet, plain, "", 2), f.Group(otherNet, saslPlain, "alice", 1)}, 10*time.Second
+			groups = []fleet.Group{f.Group(clientNet, plain, stage.Nobody, 2), f.Group(otherNet, saslPlain, "alice", 1)}
+			clientTimeout = 10 * time.Second
 		}
-		f.Set(ctx, key+"="+itoa(40+adminCount))
+		f.Set(ctx, key+"="+strconv.Itoa(40+adminCount))
 		monitor := f.monitorLimit(ctx, 40, listeners...)
 
 		By("starting a connection storm")
@@ -58,7 +65,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		for _, limit := range []int{40, 10, 30, 3, 40} {
 			By(fmt.Sprintf("the storm fills a limit of %d and does not exceed it", limit))
 			if limit != monitor.limit {
-				f.Set(ctx, key+"="+itoa(limit+adminCount))
+				f.Set(ctx, key+"="+strconv.Itoa(limit+adminCount))
 				monitor.setLimit(ctx, limit)
 			}
 			total := f.Kernel(ctx).Group.ServedTotal
@@ -66,7 +73,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - total }).WithContext(ctx).WithTimeout(timeout).
 				Should(BeNumerically(">", 2*limit), "clients are still admitted at the limit")
 			Expect(monitor.allViolations(ctx)).To(BeEmpty())
-			report.Attach(report.Figure{Name: "limit " + itoa(limit) + ": most connections served at once", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
+			report.Attach(report.Figure{Name: "limit " + strconv.Itoa(limit) + ": most connections served at once", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
 		}
 
 		By("stopping the storm: no slot has leaked")
@@ -79,7 +86,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 
 	It("applies the old or the new value when max.connections.per.ip changes 20 times per second", Label(stage.Long), func(ctx SpecContext) {
 		f := newFixture(ctx, "max.connections.per.ip=100")
-		group := f.Group(clientNet, plain, "", 1)
+		group := f.Group(clientNet, plain, stage.Nobody, 1)
 		group.Source = f.Network(clientNet).At("10.1.0.10")
 
 		By("starting a connection storm from one address")
@@ -91,7 +98,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		tick := time.NewTicker(50 * time.Millisecond)
 		defer tick.Stop()
 		for i := range stage.Scale(80) {
-			f.Set(ctx, "max.connections.per.ip="+itoa([]int{1, 100}[i%2]))
+			f.Set(ctx, "max.connections.per.ip="+strconv.Itoa([]int{1, 100}[i%2]))
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
@@ -118,7 +125,7 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 		By("no slot has leaked")
 		f.expectNoClientsLeft(ctx)
 		f.Set(ctx, "max.connections.per.ip=5")
-		last := f.Group(clientNet, plain, "", 5)
+		last := f.Group(clientNet, plain, stage.Nobody, 5)
 		last.Source = group.Source
 		f.expectAllSlotsFree(ctx, last)
 	}, SpecTimeout(stage.Within(2*time.Minute)))

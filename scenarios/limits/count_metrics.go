@@ -17,16 +17,16 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 
 		By("clients connect")
 		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3), f.Group(clientNet, saslSSL, "bob", 3))
-		plainClients := f.connect(ctx, f.Group(clientNet, plain, "", 4), f.Group(clientNet, saslPlain, "bob", 2))
-		f.expectCounts(ctx, counts{12, 6})
+		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 4), f.Group(clientNet, saslPlain, "bob", 2))
+		f.expectCounts(ctx, counts{total: 12, ssl: 6})
 
 		By("some clients close their connections, and some reset them")
 		disconnect(tlsClients, 1, fleet.FIN)
 		disconnect(plainClients, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{10, 5})
+		f.expectCounts(ctx, counts{total: 10, ssl: 5})
 		disconnect(tlsClients, 2, fleet.RST)
 		disconnect(plainClients, 2, fleet.RST)
-		f.expectCounts(ctx, counts{6, 3})
+		f.expectCounts(ctx, counts{total: 6, ssl: 3})
 
 		By("TLS handshakes fail on the client's side and on the broker's")
 		wrongServerName := f.Group(clientNet, ssl, "alice", 5)
@@ -37,20 +37,20 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		Eventually(failing.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(And(
 			HaveKeyWithValue("tls_failed", 5), HaveKeyWithValue("plaintext_on_tls", 5)))
-		f.expectCounts(ctx, counts{6, 3})
+		f.expectCounts(ctx, counts{total: 6, ssl: 3})
 
 		By("an address reaches its limit")
 		single := f.Group(clientNet, ssl, "alice", 1)
 		single.Source = f.Network(clientNet).At("10.1.200.1")
 		first := f.connect(ctx, single)
-		f.expectCounts(ctx, counts{7, 4})
+		f.expectCounts(ctx, counts{total: 7, ssl: 4})
 		single.Count = 3
 		refused := f.Fleet(ctx, single)
 		Expect(refused.Records()).To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
 		f.expectClosed(ctx, "per_ip_limit", 3)
-		f.expectCounts(ctx, counts{7, 4})
-		disconnect(first, 0, fleet.FIN)
-		f.expectCounts(ctx, counts{6, 3})
+		f.expectCounts(ctx, counts{total: 7, ssl: 4})
+		disconnectAll(fleet.FIN, first)
+		f.expectCounts(ctx, counts{total: 6, ssl: 3})
 
 		By("an address exceeds its rate: throttled connections are not counted")
 		f.limitIPRate(ctx, "10.1.200.2", 1)
@@ -71,12 +71,10 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(8), "each client is admitted, or was throttled and closed")
 		Expect(admittedCount).To(BeNumerically("<=", 2), "at 1 per second with two quota windows")
 		f.expectClosed(ctx, "per_ip_rate", 8-admittedCount)
-		f.expectCounts(ctx, counts{6 + admittedCount, 3 + admittedCount})
+		f.expectCounts(ctx, counts{total: 6 + admittedCount, ssl: 3 + admittedCount})
 
 		By("disconnecting all clients")
-		for _, clients := range []*fleet.Fleet{tlsClients, plainClients, throttled} {
-			disconnect(clients, 0, fleet.FIN)
-		}
+		disconnectAll(fleet.FIN, tlsClients, plainClients, throttled)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -3,6 +3,7 @@ package limits
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -29,11 +30,11 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			value               string
 			closes              bool // the broker closes an excess connection instead of making it wait
 		}{
-			{key: "max.connections", listener: saslPlain, user: "alice", value: itoa(n + int(f.adminConnections(ctx)))},
-			{key: "listener.name.plaintext.max.connections", listener: plain, value: itoa(n)},
-			{key: "listener.name.sasl_ssl.max.connections", listener: saslSSL, user: "alice", value: itoa(n)},
-			{key: "max.ssl.connections", listener: ssl, user: "bob", value: itoa(n)},
-			{key: "max.connections.per.ip", listener: plain, value: itoa(n), closes: true},
+			{key: "max.connections", listener: saslPlain, user: "alice", value: strconv.Itoa(n + int(f.adminConnections(ctx)))},
+			{key: "listener.name.plaintext.max.connections", listener: plain, value: strconv.Itoa(n)},
+			{key: "listener.name.sasl_ssl.max.connections", listener: saslSSL, user: "alice", value: strconv.Itoa(n)},
+			{key: "max.ssl.connections", listener: ssl, user: "bob", value: strconv.Itoa(n)},
+			{key: "max.connections.per.ip", listener: plain, value: strconv.Itoa(n), closes: true},
 			{key: "max.connections.per.ip.overrides", listener: ssl, user: "alice", value: "10.1.0.10:7", closes: true},
 		} {
 			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
@@ -55,14 +56,13 @@ var _ = Describe("Each limit", Label("limits"), func() {
 
 			disconnect(connected, 1, fleet.FIN)
 			if limit.closes {
-				f.expectCounts(ctx, counts{n - 1, countTLS(connected.Up())})
+				f.expectCounts(ctx, counts{total: n - 1, ssl: countTLS(connected.Up())})
 				extraClient = f.connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, 1))
 			} else {
 				expectConnected(ctx, extraClient, 1)
 			}
 
-			disconnect(connected, 0, fleet.FIN)
-			disconnect(extraClient, 0, fleet.FIN)
+			disconnectAll(fleet.FIN, connected, extraClient)
 			f.Unset(ctx, limit.key)
 			f.expectCounts(ctx, counts{})
 		}
@@ -83,15 +83,15 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			Expect(clients.FirstError()).NotTo(HaveOccurred())
 			f.expectBlockedTime(ctx, listener, BeNumerically(">", blocked), key)
 			f.Unset(ctx, key)
-			disconnect(clients, 0, fleet.FIN)
+			disconnectAll(fleet.FIN, clients)
 		}
 
 		By("an address's rate closes the excess connections")
 		f.limitIPRate(ctx, "10.1.0.11", 1)
-		clients := f.Fleet(ctx, groupFrom("10.1.0.11", plain, "", 4))
+		clients := f.Fleet(ctx, groupFrom("10.1.0.11", plain, stage.Nobody, 4))
 		Expect(clients.FirstError()).To(HaveOccurred())
 		f.expectClosed(ctx, "per_ip_rate", BeNumerically(">", 0))
-		disconnect(clients, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -111,17 +111,24 @@ func (f *fixture) connect(ctx context.Context, groups ...fleet.Group) *fleet.Fle
 	return clients
 }
 
-// disconnect closes n connected clients, or all of them if n is 0. how selects the kind of close, such as FIN or RST.
+// disconnect closes n of the connected clients. how selects the kind of close, such as FIN or RST.
 func disconnect(clients *fleet.Fleet, n int, how fleet.How) {
 	GinkgoHelper()
 	remaining := n
 	closed, err := clients.CloseWhere(func(fleet.Record) bool {
 		remaining--
-		return n == 0 || remaining >= 0
+		return remaining >= 0
 	}, how)
 	Expect(err).NotTo(HaveOccurred())
-	if n > 0 {
-		Expect(closed).To(Equal(n))
+	Expect(closed).To(Equal(n))
+}
+
+// disconnectAll closes every connected client of the fleets.
+func disconnectAll(how fleet.How, fleets ...*fleet.Fleet) {
+	GinkgoHelper()
+	for _, clients := range fleets {
+		_, err := clients.CloseWhere(nil, how)
+		Expect(err).NotTo(HaveOccurred())
 	}
 }
 
@@ -180,7 +187,10 @@ func (f *fixture) readCounts(ctx context.Context) counts {
 		}
 		return n
 	}
-	return counts{int(f.metric(ctx, totalSeries)) - int(f.adminConnections(ctx)), int(f.metric(ctx, sslSeries))}
+	return counts{
+		total: int(f.metric(ctx, totalSeries)) - int(f.adminConnections(ctx)),
+		ssl:   int(f.metric(ctx, sslSeries)),
+	}
 }
 
 // adminConnections returns how many connections the stage itself has to the broker.
@@ -207,7 +217,8 @@ func (f *fixture) expectCountsMatch(ctx context.Context, fleets ...*fleet.Fleet)
 		var up counts
 		for _, clients := range fleets {
 			records := clients.Up()
-			up.total, up.ssl = up.total+len(records), up.ssl+countTLS(records)
+			up.total += len(records)
+			up.ssl += countTLS(records)
 		}
 		eventually.Expect(f.readCounts(ctx)).To(Equal(up))
 	}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
@@ -310,6 +321,6 @@ func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 func (f *fixture) expectAllSlotsFree(ctx context.Context, group fleet.Group) {
 	GinkgoHelper()
 	clients := f.connect(ctx, group)
-	disconnect(clients, 0, fleet.FIN)
+	disconnectAll(fleet.FIN, clients)
 	f.expectNoClientsLeft(ctx)
 }

@@ -3,12 +3,9 @@ package limits
 import (
 	"fmt"
 	"regexp"
-	"strconv"
 
 	. "github.com/onsi/ginkgo/v2"
 )
-
-func itoa(n int) string { return strconv.Itoa(n) }
 
 // formatMillis formats a number of microseconds as milliseconds with one decimal place.
 func formatMillis(micros int64) string { return fmt.Sprintf("%.1f", float64(micros)/1000) }

@@ -118,13 +118,16 @@ func acceptQueueCapacity(backlog int64) int64 { return backlog + int64(runtime.N
 // check returns the violations in one reading of the counts, and adds the reading to the monitor's statistics.
 func (m *limitMonitor) check(kernel *protocol.DescribeKernelResponse) []string {
 	var violations []string
-	var established, queued, closing, listed, room int64
+	var established, queued, closing int64
+	var room int64 // connections that may wait in the acceptors and the accept queues
 	for i := range kernel.Ports {
 		port := &kernel.Ports[i]
 		if !slices.ContainsFunc(m.listeners, func(name string) bool { return strings.EqualFold(name, port.ListenerName) }) || port.Broker == nil {
 			continue
 		}
-		established, queued, closing, listed = established+port.Gauge.Established, queued+port.AcceptQueue, closing+port.Closing, listed+port.Broker.Listed
+		established += port.Gauge.Established
+		queued += port.AcceptQueue
+		closing += port.Closing
 		room += port.Broker.Held + acceptQueueCapacity(port.Backlog)
 		if port.AcceptQueue > acceptQueueCapacity(port.Backlog) {
 			violations = append(violations, fmt.Sprintf("accept queue of %s: %d with a backlog of %d", port.ListenerName, port.AcceptQueue, port.Backlog))
@@ -200,15 +203,15 @@ func (m *limitMonitor) finish(ctx context.Context, label string) {
 	m.stopSampling()
 	kernel := m.witness.Report(ctx)
 	m.mu.Lock()
-	seen := [...]float64{float64(m.maxEstablished), float64(m.maxQueued), float64(m.samples)}
+	maxEstablished, maxQueued, samples := m.maxEstablished, m.maxQueued, m.samples
 	m.mu.Unlock()
 	if label != "" {
 		label += ": "
 	}
 	report.Attach(report.Figure{Name: label + "most connections served at once", Value: float64(kernel.Group.ServedMax), Note: fmt.Sprintf("kernel, exact; limit %d", m.limit)})
 	report.Attach(report.Figure{Name: label + "connections served in total", Value: float64(kernel.Group.ServedTotal), Note: "kernel"})
-	report.Attach(report.Figure{Name: label + "most established connections", Value: seen[0], Note: fmt.Sprintf("kernel, %.0f samples", seen[2])})
-	report.Attach(report.Figure{Name: label + "most connections in accept queues", Value: seen[1]})
+	report.Attach(report.Figure{Name: label + "most established connections", Value: float64(maxEstablished), Note: fmt.Sprintf("kernel, %d samples", samples)})
+	report.Attach(report.Figure{Name: label + "most connections in accept queues", Value: float64(maxQueued)})
 	Expect(m.allViolations(ctx)).To(BeEmpty())
 	m.witness.Close()
 }

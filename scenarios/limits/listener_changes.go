@@ -38,7 +38,7 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 				Expect(partnerClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{partners(protocol, user, 3)}})).To(Succeed())
 				return partnerClients.FirstError()
 			}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
-			f.expectCounts(ctx, counts{5, 2 + partnerTLSCount})
+			f.expectCounts(ctx, counts{total: 5, ssl: 2 + partnerTLSCount})
 			var waitingClient *fleet.Fleet
 			if protocol == ssl {
 				waitingClient = f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{partners(ssl, "alice", 1)}})
@@ -51,13 +51,13 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 			if waitingClient != nil {
 				Eventually(func() error { return waitingClient.FirstError() }).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred(), "the waiting client is closed too")
 			}
-			f.expectCounts(ctx, counts{2, 2})
+			f.expectCounts(ctx, counts{total: 2, ssl: 2})
 			stage.AllUp(staying)
 		}
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients: no slot has leaked")
-		disconnect(staying, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, staying)
 		f.expectNoClientsLeft(ctx)
 		f.expectAllSlotsFree(ctx, f.Group(otherNet, saslSSL, "alice", 5))
 	}, SpecTimeout(stage.Within(2*time.Minute)))

@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"strconv"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -14,7 +15,7 @@ import (
 var _ = Describe("A limit that is lowered", Label("limits"), func() {
 	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
 		f := newFixture(ctx, "num.network.threads=1") // eviction order is per network thread, as in Kafka
-		plainClients := f.connect(ctx, f.Group(clientNet, plain, "", 5), f.Group(clientNet, saslPlain, "bob", 5))
+		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5), f.Group(clientNet, saslPlain, "bob", 5))
 		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3))
 
 		By("the TLS clients send requests, client 1 last")
@@ -35,25 +36,23 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		waitingClient := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 		expectWaiting(ctx, waitingClient, 1)
-		f.expectCounts(ctx, counts{11, 1})
+		f.expectCounts(ctx, counts{total: 11, ssl: 1})
 		monitor.finish(ctx, "")
 
 		By("raising the limit admits it")
 		f.Set(ctx, "max.ssl.connections=10")
 		expectConnected(ctx, waitingClient, 1)
-		f.expectCounts(ctx, counts{12, 2})
+		f.expectCounts(ctx, counts{total: 12, ssl: 2})
 		stage.AllUp(plainClients)
 
 		By("disconnecting all clients")
-		for _, clients := range []*fleet.Fleet{plainClients, tlsClients, waitingClient} {
-			disconnect(clients, 0, fleet.FIN)
-		}
+		disconnectAll(fleet.FIN, plainClients, tlsClients, waitingClient)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("evicts connections if it is broker-wide, and none if it is a listener's", func(ctx SpecContext) {
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
-		clients := f.connect(ctx, f.Group(clientNet, plain, "", 40), f.Group(clientNet, ssl, "alice", 60))
+		clients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 40), f.Group(clientNet, ssl, "alice", 60))
 
 		By("lowering the listener's limit makes new clients wait, and evicts none")
 		f.Set(ctx, "listener.name.ssl.max.connections=20")
@@ -61,11 +60,11 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f.expectAcceptorBlocked(ctx, ssl)
 		expectWaiting(ctx, waitingClient, 1)
 		stage.AllUp(clients)
-		f.expectCounts(ctx, counts{100, 60})
+		f.expectCounts(ctx, counts{total: 100, ssl: 60})
 		f.Unset(ctx, "listener.name.ssl.max.connections")
 		expectConnected(ctx, waitingClient, 1)
-		disconnect(waitingClient, 0, fleet.FIN)
-		f.expectCounts(ctx, counts{100, 60})
+		disconnectAll(fleet.FIN, waitingClient)
+		f.expectCounts(ctx, counts{total: 100, ssl: 60})
 
 		By("lowering the broker-wide limit evicts clients")
 		adminCount := int(f.adminConnections(ctx))
@@ -77,7 +76,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())
 
 		By("disconnecting all clients")
-		disconnect(clients, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })
@@ -86,7 +85,7 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 	It("closes the least recently active clients one by one until the limit is met", Label("kafka"), func(ctx SpecContext) {
 		// eviction order is per network thread
 		f := newFixture(ctx, "num.network.threads=1", "listener.name.internal.max.connections=1000")
-		clients := f.connect(ctx, f.Group(clientNet, plain, "", 6))
+		clients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 6))
 
 		By("the clients send requests in a known order")
 		for _, id := range []int{4, 0, 3, 5, 2, 1} {
@@ -100,7 +99,7 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 			limit int
 			stay  []int
 		}{{4, []int{3, 5, 2, 1}}, {2, []int{2, 1}}} {
-			f.Set(ctx, "max.connections="+itoa(step.limit+adminCount))
+			f.Set(ctx, "max.connections="+strconv.Itoa(step.limit+adminCount))
 			expectConnected(ctx, clients, step.limit)
 			Expect(connectedIDs(clients)).To(ConsistOf(step.stay), "with %d", step.limit)
 		}
@@ -108,7 +107,7 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 
 		By("disconnecting all clients")
 		f.Unset(ctx, "max.connections")
-		disconnect(clients, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

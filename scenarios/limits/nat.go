@@ -37,11 +37,11 @@ func (f *fixture) startNAT(ctx context.Context, prefix, addr, listener string) *
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	nat.running.Go(func() {
 		for {
-			inner, err := socket.Accept()
+			clientConn, err := socket.Accept()
 			if err != nil {
 				return
 			}
-			nat.running.Go(func() { nat.forward(ctx, inner) })
+			nat.running.Go(func() { nat.forward(ctx, clientConn) })
 		}
 	})
 	DeferCleanup(func() {
@@ -53,25 +53,25 @@ func (f *fixture) startNAT(ctx context.Context, prefix, addr, listener string) *
 }
 
 // forward connects to the broker and copies bytes in both directions. When either side closes, it closes the other.
-func (n *natGateway) forward(ctx context.Context, inner net.Conn) {
-	defer func() { _ = inner.Close() }()
-	outer, err := n.network.Dialer(n.addr)(ctx, "tcp", n.target)
+func (n *natGateway) forward(ctx context.Context, clientConn net.Conn) {
+	defer func() { _ = clientConn.Close() }()
+	brokerConn, err := n.network.Dialer(n.addr)(ctx, "tcp", n.target)
 	if err != nil {
 		return
 	}
-	defer func() { _ = outer.Close() }()
+	defer func() { _ = brokerConn.Close() }()
 	cancelClose := context.AfterFunc(ctx, func() {
-		_ = inner.Close()
-		_ = outer.Close()
+		_ = clientConn.Close()
+		_ = brokerConn.Close()
 	})
 	defer cancelClose()
 	var copying sync.WaitGroup
 	copying.Go(func() {
-		_, _ = io.Copy(outer, inner)
-		_ = outer.Close()
+		_, _ = io.Copy(brokerConn, clientConn)
+		_ = brokerConn.Close()
 	})
-	_, _ = io.Copy(inner, outer)
-	_ = inner.Close()
+	_, _ = io.Copy(clientConn, brokerConn)
+	_ = clientConn.Close()
 	copying.Wait()
 }
 
@@ -87,18 +87,18 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		// verify the broker's certificate although the clients dial the gateway
 		group.TLS.ServerName = group.Target.Addr().String()
 		group.Target = netip.AddrPortFrom(nat.addr, group.Target.Port())
-		inner := f.Fleet(ctx, group)
+		behindNAT := f.Fleet(ctx, group)
 		others := f.connect(ctx, f.Group(otherNet, ssl, "bob", 10))
 
 		By("100 clients behind the NAT are served, and 50 are refused")
 		refusedAddresses := map[netip.Addr]bool{}
-		for _, r := range inner.Records() {
+		for _, r := range behindNAT.Records() {
 			if r.Outcome != fleet.Up {
 				Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 				refusedAddresses[r.Local.Addr()] = true
 			}
 		}
-		Expect(inner.UpCount()).To(Equal(100))
+		Expect(behindNAT.UpCount()).To(Equal(100))
 		Expect(refusedAddresses).To(HaveLen(50), "refused clients, by their address behind the NAT")
 
 		By("the broker's list and log show only the NAT's address")
@@ -118,8 +118,8 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		stage.AllUp(others)
 
 		By("one client disconnects, and any other is admitted")
-		disconnect(inner, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{109, 109})
+		disconnect(behindNAT, 1, fleet.FIN)
+		f.expectCounts(ctx, counts{total: 109, ssl: 109})
 		twoMore := group
 		twoMore.Count = 2
 		late := f.Fleet(ctx, twoMore)
@@ -127,9 +127,7 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		for _, clients := range []*fleet.Fleet{inner, others, late} {
-			disconnect(clients, 0, fleet.FIN)
-		}
+		disconnectAll(fleet.FIN, behindNAT, others, late)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -40,7 +40,7 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		monitor := f.monitorLimit(ctx, 3, plain, ssl, saslPlain, saslSSL)
 
 		By("an address without an override is refused")
-		withoutOverride := f.Group(clientNet, plain, "", 1)
+		withoutOverride := f.Group(clientNet, plain, stage.Nobody, 1)
 		withoutOverride.Source = f.Network(clientNet).At("10.1.0.11")
 		Eventually(func() error { return f.Fleet(ctx, withoutOverride).FirstError() }).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
 
@@ -55,7 +55,7 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnect(clients, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

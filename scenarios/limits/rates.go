@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -51,7 +52,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 
 		By("50 clients connect to the limited listener, and 50 to another")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)}})
-		others := f.connect(ctx, f.Group(otherNet, plain, "", 50))
+		others := f.connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(50))
 
 		By("only the limited listener delays its clients")
@@ -67,8 +68,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		})
 
 		By("disconnecting all clients")
-		disconnect(clients, 0, fleet.FIN)
-		disconnect(others, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients, others)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -79,7 +79,8 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		// two batches that fit the three network threads' queues, because waiting for a full queue also counts as
 		// blocked time
 		for range 2 {
-			disconnect(f.connect(ctx, f.Group(clientNet, saslPlain, "alice", 45)), 0, fleet.FIN)
+			batch := f.connect(ctx, f.Group(clientNet, saslPlain, "alice", 45))
+			disconnectAll(fleet.FIN, batch)
 		}
 		f.expectBlockedTime(ctx, saslPlain, BeZero())
 		f.expectNoClientsLeft(ctx)
@@ -87,7 +88,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		By("clients that run out of ports report it")
 		n := f.Network(otherNet)
 		n.SetPortRange(ctx, 20000, 20039)
-		group := f.Group(otherNet, plain, "", 1000)
+		group := f.Group(otherNet, plain, stage.Nobody, 1000)
 		group.Source = n.At("10.2.0.7")
 		group.From = nil
 		err := f.NewFleet().Add(ctx, fleet.Plan{Groups: []fleet.Group{group}})
@@ -114,8 +115,8 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		f.Set(ctx, fmt.Sprintf("max.connections=%d", 10+f.adminConnections(ctx)))
 
 		By("clients fill max.connections, and one more waits")
-		connected := f.connect(ctx, f.Group(clientNet, plain, "", 10))
-		waitingClient := f.connectOneInBackground(ctx, otherNet, plain, "")
+		connected := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 10))
+		waitingClient := f.connectOneInBackground(ctx, otherNet, plain, stage.Nobody)
 		f.expectAcceptorBlocked(ctx, plain)
 		begin := time.Now()
 		Consistently(waitingClient.UpCount).WithContext(ctx).WithTimeout(1500 * time.Millisecond).Should(BeZero())
@@ -125,8 +126,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		disconnect(connected, 1, fleet.FIN)
 		expectConnected(ctx, waitingClient, 1)
 		if !stage.Checks("what the connection waited for", stage.Listing) {
-			disconnect(connected, 0, fleet.FIN)
-			disconnect(waitingClient, 0, fleet.FIN)
+			disconnectAll(fleet.FIN, connected, waitingClient)
 			f.expectNoClientsLeft(ctx)
 			return
 		}
@@ -141,8 +141,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		report.Attach(report.Figure{Name: "waited for a slot", Value: float64(slot.Micros / 1000), Unit: "ms", Note: fmt.Sprintf("freed after %v", waited.Round(time.Millisecond))})
 
 		By("disconnecting all clients")
-		disconnect(connected, 0, fleet.FIN)
-		disconnect(waitingClient, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, connected, waitingClient)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
@@ -155,10 +154,10 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		monitor := f.monitorLimit(ctx, 200, plain)
 
 		By("30 clients connect at once from the limited address, and 30 from others")
-		tooFast := f.Group(clientNet, plain, "", 30)
+		tooFast := f.Group(clientNet, plain, stage.Nobody, 30)
 		tooFast.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})
-		others := f.connect(ctx, f.Group(otherNet, plain, "", 30))
+		others := f.connect(ctx, f.Group(otherNet, plain, stage.Nobody, 30))
 		closedCount := func() int {
 			s := clients.Stats()
 			return s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
@@ -169,7 +168,7 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		Expect(clients.UpCount()).To(And(BeNumerically(">=", rate), BeNumerically("<", 30)))
 		Expect(checkRate(rate, windows*rate, admissionTimes(clients))).To(Succeed())
 		f.expectClosed(ctx, "per_ip_rate", closedCount())
-		f.expectCounts(ctx, counts{30 + clients.UpCount(), 0})
+		f.expectCounts(ctx, counts{total: 30 + clients.UpCount(), ssl: 0})
 		stage.AllUp(others)
 		f.expectBlockedTime(ctx, plain, BeZero(), "an address's rate never blocks the acceptor")
 		report.Attach(report.Figure{Name: "admitted of 30 simultaneous clients", Value: float64(clients.UpCount()), Note: "10 per second, two quota windows"})
@@ -179,14 +178,13 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		Eventually(func() error {
 			late := f.NewFleet()
 			Expect(late.Add(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})).To(Succeed())
-			defer disconnect(late, 0, fleet.FIN)
+			defer disconnectAll(fleet.FIN, late)
 			return late.FirstError()
 		}).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "all of them, at once")
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnect(clients, 0, fleet.FIN)
-		disconnect(others, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients, others)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
@@ -205,7 +203,7 @@ func (f *fixture) openedConnections(ctx context.Context, listener string) uint64
 func (f *fixture) limitIPRate(ctx context.Context, address string, rate int) {
 	GinkgoHelper()
 	f.SetIPRate(ctx, address, float64(rate))
-	f.waitUntilApplied(ctx, "connection_creation_rate", address+":"+itoa(rate))
+	f.waitUntilApplied(ctx, "connection_creation_rate", address+":"+strconv.Itoa(rate))
 }
 
 // timeline returns the events that the broker recorded for a client's connection, by event name.

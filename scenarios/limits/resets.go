@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"time"
 
@@ -19,7 +20,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		monitor := f.monitorLimit(ctx, 50, tlsListeners()...)
 
 		By("clients connect and reset, and the counts never become negative")
-		silent, halfHello := f.Group(clientNet, ssl, "", 1), f.Group(clientNet, ssl, "", 1)
+		silent, halfHello := f.Group(clientNet, ssl, stage.Nobody, 1), f.Group(clientNet, ssl, stage.Nobody, 1)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		silent.Source = f.Network(clientNet).At("10.1.0.10")
 		halfHello.Source = silent.Source
@@ -33,7 +34,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 				Plan: fleet.Plan{Groups: []fleet.Group{silent, halfHello}, Rate: 2000}, How: []fleet.How{fleet.RST},
 			})).To(Succeed())
 		})
-		lowest, hasMetrics := counts{}, canCheckMetrics("the connection count metrics")
+		var lowest counts
+		hasMetrics := canCheckMetrics("the connection count metrics")
 		Eventually(func() int {
 			if hasMetrics {
 				m := f.Metrics(ctx)
@@ -47,7 +49,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		report.Attach(report.Figure{Name: "connections that were reset", Value: float64(storm.Stats().Connected)})
 
 		By("no slot has leaked")
-		disconnect(storm, 0, fleet.RST)
+		disconnectAll(fleet.RST, storm)
 		monitor.finish(ctx, "")
 		f.expectNoClientsLeft(ctx)
 		f.expectAllSlotsFree(ctx, f.Group(otherNet, ssl, "alice", 50))
@@ -61,12 +63,12 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		for _, how := range []fleet.How{fleet.RST, fleet.FIN} {
 			var groups []fleet.Group
 			for _, listener := range []string{plain, ssl} {
-				group := f.Group(clientNet, listener, "", 20)
+				group := f.Group(clientNet, listener, stage.Nobody, 20)
 				group.Behaviour, group.Source = fleet.Silent, f.Network(clientNet).At("10.1.0.10")
 				groups = append(groups, group)
 			}
 			early := f.connect(ctx, groups...)
-			disconnect(early, 0, how)
+			disconnectAll(how, early)
 		}
 		Eventually(func() int64 { return f.Listener(ctx, ssl).Queue }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("==", 40), "nobody was accepted")
@@ -79,12 +81,12 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("by the thousand do not keep other clients from being served or closed", Label(stage.Long), func(ctx SpecContext) {
-		f := newFixture(ctx, tlsLimitKey()+"="+itoa(stage.Scale(3000)), "socket.listen.backlog.size=4096", "connections.max.idle.ms=5000")
+		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(stage.Scale(3000)), "socket.listen.backlog.size=4096", "connections.max.idle.ms=5000")
 		others := f.startSteadyClients(ctx, "steady clients'", ssl, "alice", 100)
 		monitor := f.monitorLimit(ctx, stage.Scale(3000), tlsListeners()...)
 
 		By("thousands of clients stop in the middle of a ClientHello")
-		storm := f.Group(clientNet, ssl, "", stage.Scale(2500))
+		storm := f.Group(clientNet, ssl, stage.Nobody, stage.Scale(2500))
 		storm.Behaviour = fleet.HalfHello
 		stalled := f.Fleet(ctx, storm)
 		Expect(stalled.FirstError()).NotTo(HaveOccurred())
@@ -101,7 +103,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnect(others.fleet, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, others.fleet)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

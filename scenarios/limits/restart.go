@@ -23,8 +23,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 		for _, backlog := range []int{50, 4096} {
 			By("socket.listen.backlog.size=" + strconv.Itoa(backlog))
 			limit := count + 100
-			f := newFixture(ctx, "socket.listen.backlog.size="+itoa(backlog), "max.connections="+itoa(limit))
-			group := f.Group(clientNet, plain, "", count)
+			f := newFixture(ctx, "socket.listen.backlog.size="+strconv.Itoa(backlog), "max.connections="+strconv.Itoa(limit))
+			group := f.Group(clientNet, plain, stage.Nobody, count)
 			oldClients := f.connect(ctx, group)
 
 			By("killing and restarting the broker")
@@ -56,8 +56,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 				formatMillis(ready.ValueAtQuantile(50)), formatMillis(ready.ValueAtQuantile(99)), formatMillis(ready.Max()),
 			})
 
-			monitor.finish(ctx, "backlog "+itoa(backlog))
-			disconnect(reconnecting, 0, fleet.FIN)
+			monitor.finish(ctx, "backlog "+strconv.Itoa(backlog))
+			disconnectAll(fleet.FIN, reconnecting)
 			f.expectNoClientsLeft(ctx)
 		}
 

@@ -2,6 +2,7 @@ package limits
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -22,16 +23,16 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 			groups     []fleet.Group
 			adminCount int // the stage's admin connections, which count toward this limit too
 		}{
-			{"max.ssl.connections", []string{ssl, saslSSL}, []fleet.Group{f.Group(clientNet, ssl, "", 30), f.Group(otherNet, saslSSL, "alice", 30)}, 0},
+			{"max.ssl.connections", []string{ssl, saslSSL}, []fleet.Group{f.Group(clientNet, ssl, stage.Nobody, 30), f.Group(otherNet, saslSSL, "alice", 30)}, 0},
 			{"listener.name.sasl_plaintext.max.connections", []string{saslPlain}, []fleet.Group{f.Group(clientNet, saslPlain, "bob", 60)}, 0},
-			{"max.connections", []string{plain, ssl, saslPlain, saslSSL}, []fleet.Group{f.Group(clientNet, plain, "", 30), f.Group(otherNet, saslSSL, "alice", 30)}, int(f.adminConnections(ctx))},
+			{"max.connections", []string{plain, ssl, saslPlain, saslSSL}, []fleet.Group{f.Group(clientNet, plain, stage.Nobody, 30), f.Group(otherNet, saslSSL, "alice", 30)}, int(f.adminConnections(ctx))},
 		} {
 			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
 				continue
 			}
 			for _, slots := range []int{n, n + 1} {
 				By(fmt.Sprintf("%s admits %d connections, and the monitor allows %d", limit.key, slots, n))
-				f.Set(ctx, limit.key+"="+itoa(slots+limit.adminCount))
+				f.Set(ctx, limit.key+"="+strconv.Itoa(slots+limit.adminCount))
 				monitor := f.monitorLimit(ctx, n, limit.listeners...)
 				clients := f.connectInBackground(ctx, fleet.Plan{Groups: limit.groups})
 				expectConnected(ctx, clients, slots)

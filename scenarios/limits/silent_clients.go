@@ -16,15 +16,15 @@ import (
 var _ = Describe("Clients that send nothing", Label("limits"), func() {
 	It("hold their slots until the idle timeout, but free them at once if they half-close", func(ctx SpecContext) {
 		const idle = 5 * time.Second
-		f := newFixture(ctx, tlsLimitKey()+"=30", "connections.max.idle.ms="+itoa(int(idle.Milliseconds())))
+		f := newFixture(ctx, tlsLimitKey()+"=30", "connections.max.idle.ms="+strconv.Itoa(int(idle.Milliseconds())))
 		monitor := f.monitorLimit(ctx, 30, tlsListeners()...)
 
 		By("clients that are silent, or stop in the middle of a ClientHello, fill the limit")
-		silent, halfHello := f.Group(clientNet, ssl, "", 15), f.Group(clientNet, secondTLSListener(), "alice", 15)
+		silent, halfHello := f.Group(clientNet, ssl, stage.Nobody, 15), f.Group(clientNet, secondTLSListener(), "alice", 15)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		begin := time.Now()
 		quietClients := f.connect(ctx, silent, halfHello)
-		f.expectCounts(ctx, counts{30, 30})
+		f.expectCounts(ctx, counts{total: 30, ssl: 30})
 
 		By("other clients wait until the idle timeout frees the slots")
 		waitingClients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 20)}})
@@ -36,7 +36,7 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		}
 		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		f.expectClosed(ctx, "idle", BeNumerically(">=", 30))
-		disconnect(waitingClients, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, waitingClients)
 		f.expectNoClientsLeft(ctx)
 
 		By("clients that half-close are closed by the broker")

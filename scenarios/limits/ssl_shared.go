@@ -18,27 +18,26 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		By("two clients on each listener fill the limit, and one more waits on each")
 		sslClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
 		saslClients := f.connect(ctx, f.Group(clientNet, saslSSL, "bob", 2))
-		waitingSSL, waitingSASL := f.connectOneInBackground(ctx, otherNet, ssl, "bob"), f.connectOneInBackground(ctx, otherNet, saslSSL, "alice")
+		waitingSSL := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
+		waitingSASL := f.connectOneInBackground(ctx, otherNet, saslSSL, "alice")
 		f.expectAcceptorBlocked(ctx, ssl)
 		f.expectAcceptorBlocked(ctx, saslSSL)
-		f.expectCounts(ctx, counts{4, 4})
+		f.expectCounts(ctx, counts{total: 4, ssl: 4})
 		Expect(f.Reconcile(ctx)).To(stage.BeExplained(), "waiting connections are explained")
 
 		By("a client of either listener disconnects, and a waiting one is admitted")
 		disconnect(sslClients, 1, fleet.FIN)
 		newlyAdmitted := func() int { return waitingSSL.UpCount() + waitingSASL.UpCount() }
 		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(1))
-		f.expectCounts(ctx, counts{4, 4})
+		f.expectCounts(ctx, counts{total: 4, ssl: 4})
 		Expect(newlyAdmitted()).To(Equal(1))
 		disconnect(saslClients, 1, fleet.RST)
 		Eventually(newlyAdmitted).WithContext(ctx).WithTimeout(timeout).Should(Equal(2))
-		f.expectCounts(ctx, counts{4, 4})
+		f.expectCounts(ctx, counts{total: 4, ssl: 4})
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		for _, clients := range []*fleet.Fleet{sslClients, saslClients, waitingSSL, waitingSASL} {
-			disconnect(clients, 0, fleet.FIN)
-		}
+		disconnectAll(fleet.FIN, sslClients, saslClients, waitingSSL, waitingSASL)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

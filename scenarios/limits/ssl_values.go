@@ -35,12 +35,10 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		f.Unset(ctx, "max.ssl.connections")
 		expectConnected(ctx, waitingClient, 1)
 		more := f.connect(ctx, f.Group(clientNet, ssl, "alice", 50))
-		f.expectCounts(ctx, counts{53, 53})
+		f.expectCounts(ctx, counts{total: 53, ssl: 53})
 
 		By("disconnecting all clients")
-		for _, clients := range []*fleet.Fleet{connected, waitingClient, more} {
-			disconnect(clients, 0, fleet.FIN)
-		}
+		disconnectAll(fleet.FIN, connected, waitingClient, more)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

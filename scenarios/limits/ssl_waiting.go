@@ -22,11 +22,11 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 
 		By("plaintext clients are served meanwhile")
 		for range 3 {
-			others := f.connect(ctx, f.Group(clientNet, plain, "", 20), f.Group(otherNet, saslPlain, "alice", 20))
-			disconnect(others, 0, fleet.FIN)
+			others := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20), f.Group(otherNet, saslPlain, "alice", 20))
+			disconnectAll(fleet.FIN, others)
 		}
 		expectWaiting(ctx, third, 1)
-		f.expectCounts(ctx, counts{2, 2})
+		f.expectCounts(ctx, counts{total: 2, ssl: 2})
 
 		By("one TLS client disconnects, and the third is admitted")
 		disconnect(connected, 1, fleet.FIN)
@@ -35,8 +35,7 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnect(third, 0, fleet.FIN)
-		disconnect(connected, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, third, connected)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

@@ -2,6 +2,7 @@ package limits
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -56,9 +57,9 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		}
 		limit, count := stage.Scale(1000), stage.Scale(10000)
 		f := newFixture(ctx)
-		f.Set(ctx, tlsLimitKey()+"="+itoa(limit))
-		clients := f.startSteadyClients(ctx, "plaintext clients'", plain, "", 50)
-		brokers := f.startSteadyClients(ctx, "brokers'", internal, "", 10)
+		f.Set(ctx, tlsLimitKey()+"="+strconv.Itoa(limit))
+		clients := f.startSteadyClients(ctx, "plaintext clients'", plain, stage.Nobody, 50)
+		brokers := f.startSteadyClients(ctx, "brokers'", internal, stage.Nobody, 10)
 		monitor := f.monitorLimit(ctx, limit, tlsListeners()...)
 
 		By("all clients connect at once")
@@ -78,7 +79,7 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		Expect(err).NotTo(HaveOccurred())
 		storm := fleet.Count(records)
 		report.Attach(report.Figure{Name: "TLS clients connecting at once", Value: float64(storm.Begun), Note: "clients"})
-		report.Attach(report.Figure{Name: "admitted with " + tlsLimitKey() + "=" + itoa(limit), Value: float64(storm.Up), Note: "clients"})
+		report.Attach(report.Figure{Name: "admitted with " + tlsLimitKey() + "=" + strconv.Itoa(limit), Value: float64(storm.Up), Note: "clients"})
 		report.Attach(report.Figure{Name: "most served at once in the storm", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
 		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: round(took.Seconds()), Unit: "s"})
 
@@ -117,8 +118,7 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		Expect(err).NotTo(HaveOccurred())
 		Expect(workers.Close()).To(Succeed())
 		monitor.finish(ctx, "")
-		disconnect(clients.fleet, 0, fleet.FIN)
-		disconnect(brokers.fleet, 0, fleet.FIN)
+		disconnectAll(fleet.FIN, clients.fleet, brokers.fleet)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })

@@ -17,20 +17,21 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
 
 		By("clients fill both limits, and one more TLS client waits")
-		tlsClients, plainClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2)), f.connect(ctx, f.Group(clientNet, plain, "", 3))
+		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 3))
 		waitingTLS := f.connectOneInBackground(ctx, otherNet, saslSSL, "bob")
 		f.expectAcceptorBlocked(ctx, saslSSL)
-		f.expectCounts(ctx, counts{5, 2})
+		f.expectCounts(ctx, counts{total: 5, ssl: 2})
 
 		By("a plaintext client disconnects, and only a plaintext client can take its slot")
 		disconnect(plainClients, 1, fleet.FIN)
-		f.expectCounts(ctx, counts{4, 2})
+		f.expectCounts(ctx, counts{total: 4, ssl: 2})
 		// max.connections has a free slot, but max.ssl.connections has none
-		replacement := f.connect(ctx, f.Group(otherNet, plain, "", 1))
+		replacement := f.connect(ctx, f.Group(otherNet, plain, stage.Nobody, 1))
 		expectWaiting(ctx, waitingTLS, 1)
 
 		By("the same holds for a plaintext client that is already waiting")
-		waitingPlain := f.connectOneInBackground(ctx, otherNet, plain, "")
+		waitingPlain := f.connectOneInBackground(ctx, otherNet, plain, stage.Nobody)
 		f.expectAcceptorBlocked(ctx, plain)
 		disconnect(replacement, 1, fleet.FIN)
 		expectConnected(ctx, waitingPlain, 1)
@@ -39,13 +40,11 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		By("a TLS client disconnects, and the waiting TLS client is admitted")
 		disconnect(tlsClients, 1, fleet.FIN)
 		expectConnected(ctx, waitingTLS, 1)
-		f.expectCounts(ctx, counts{5, 2})
+		f.expectCounts(ctx, counts{total: 5, ssl: 2})
 		monitor.finish(ctx, "TLS")
 
 		By("disconnecting all clients")
-		for _, clients := range []*fleet.Fleet{tlsClients, plainClients, waitingTLS, waitingPlain} {
-			disconnect(clients, 0, fleet.FIN)
-		}
+		disconnectAll(fleet.FIN, tlsClients, plainClients, waitingTLS, waitingPlain)
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

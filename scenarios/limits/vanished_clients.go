@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"strconv"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -15,17 +16,17 @@ import (
 var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() {
 	It("hold their slots and stay listed until the idle timeout; then others are admitted, and counts are exact", Label(stage.Long), func(ctx SpecContext) {
 		count := stage.Scale(2000)
-		f := newFixture(ctx, tlsLimitKey()+"="+itoa(count), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
+		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(count), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
 		monitor := f.monitorLimit(ctx, count, tlsListeners()...)
 
 		By("clients fill the limit, and then their network goes down")
 		// Most clients stay silent on the TLS port, because this spec does not test 2,000 handshakes. Ten complete
 		// theirs.
-		silent := f.Group(clientNet, ssl, "", count-10)
+		silent := f.Group(clientNet, ssl, stage.Nobody, count-10)
 		silent.Behaviour = fleet.Silent
 		vanished := f.connect(ctx, silent, f.Group(clientNet, ssl, "alice", 10))
 		f.CutOff(ctx, clientNet)
-		f.expectCounts(ctx, counts{count, count})
+		f.expectCounts(ctx, counts{total: count, ssl: count})
 		if stage.Checks("the connect times of vanished clients", stage.Listing) {
 			rows := f.Describe(ctx, admin.DescribeFilter{})
 			Expect(rows).To(HaveLen(count))
@@ -41,8 +42,8 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
-		disconnect(vanished, 0, fleet.Vanish)
-		disconnect(others, 0, fleet.FIN)
+		disconnectAll(fleet.Vanish, vanished)
+		disconnectAll(fleet.FIN, others)
 		// a Kafka network thread expires one connection per poll, and polls every 300 ms when idle
 		if stage.Target().IsKafka() {
 			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(5*time.Minute).Should(BeZero(), "idled out")
