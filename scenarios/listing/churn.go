@@ -21,6 +21,13 @@ type snapshot struct {
 	rows                []admin.ClientConnection
 }
 
+func takeSnapshot(ctx context.Context, s *stage.Stage) snapshot {
+	GinkgoHelper()
+	requested := time.Now()
+	rows := s.Connections(ctx)
+	return snapshot{requested: requested, received: time.Now(), rows: rows}
+}
+
 // contradictions returns the differences between the snapshot and the clients' records, except those that are explained
 // by clients connecting or disconnecting during the request. lag is how long the broker may take to notice a
 // disconnect.
@@ -69,7 +76,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		stage.AllUp(steady)
 
 		By("taking lists while other clients connect and disconnect")
-		const duration, hold, lag = 8 * time.Second, 500 * time.Millisecond, 5 * time.Second
+		const (
+			duration = 8 * time.Second
+			hold     = 500 * time.Millisecond
+			lag      = 5 * time.Second
+		)
 		churning := s.NewFleet()
 		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
@@ -84,10 +95,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		var snapshots []snapshot
 		reconciled := 0
 		for churnCtx.Err() == nil {
-			snap := snapshot{requested: time.Now()}
-			snap.rows = s.Connections(ctx)
-			snap.received = time.Now()
-			snapshots = append(snapshots, snap)
+			snapshots = append(snapshots, takeSnapshot(ctx, s))
 			Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 			reconciled++
 		}

@@ -113,12 +113,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			}
 			Expect(got).To(ConsistOf(localAddresses(want)))
 		}
-		text := func(s string) *string { return &s }
 
 		By("filtering by network")
 		for _, cidr := range []string{"10.1.0.0/24", "10.1.0.0/30", "10.0.0.0/8", "0.0.0.0/0", "::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16"} {
 			prefix := netip.MustParsePrefix(cidr)
-			expectDescribed(admin.DescribeFilter{Address: text(cidr)}, func(r *fleet.Record) bool { return prefix.Contains(r.Local.Addr()) })
+			expectDescribed(admin.DescribeFilter{Address: &cidr}, func(r *fleet.Record) bool { return prefix.Contains(r.Local.Addr()) })
 		}
 
 		By("filtering by protocol")

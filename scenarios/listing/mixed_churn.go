@@ -84,8 +84,12 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		expectSteadyClientsMatch(ctx, s, staying, s.Connections(ctx))
 
 		By("listing while other clients come and go")
-		const lists, lag = 10, 10 * time.Second
-		churning, wanted := s.NewFleetOf(handshakeTimeout), stage.Scale(500)
+		const (
+			lists = 10
+			lag   = 10 * time.Second
+		)
+		churning := s.NewFleetOf(handshakeTimeout)
+		wanted := stage.Scale(500)
 		// Leave out the silent groups, because a silent client cannot know when the broker has accepted it.
 		groups := slices.DeleteFunc(mixedGroupsWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
 		churnCtx, stop := context.WithCancel(ctx)
@@ -103,10 +107,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		var snapshots []snapshot
 		transient := 0
 		for churnCtx.Err() == nil && (len(snapshots) < lists || churning.Stats().Connected < wanted) {
-			snap := snapshot{requested: time.Now()}
-			snap.rows = s.Connections(ctx)
-			snap.received = time.Now()
-			snapshots, transient = append(snapshots, snap), transient+len(snap.rows)-len(staying)
+			snap := takeSnapshot(ctx, s)
+			snapshots = append(snapshots, snap)
+			transient += len(snap.rows) - len(staying)
 			expectSteadyClientsMatch(ctx, s, staying, snap.rows)
 		}
 		stop()

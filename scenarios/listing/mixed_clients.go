@@ -73,7 +73,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 
 		By("comparing the kernel's count for each address")
-		byClient, counted := s.KernelByClient(ctx), int64(0)
+		byClient := s.KernelByClient(ctx)
+		var counted int64
 		for _, n := range byClient {
 			counted += n
 		}
