@@ -59,7 +59,12 @@ type clientGroup struct {
 func (f *fixture) connect(ctx context.Context, group clientGroup) {
 	GinkgoHelper()
 	g := f.Group(subnet, "SSL", group.user, group.count)
-	g.Name, g.ClientID, g.Topic, g.Behaviour, g.Every, g.RecordSize = group.name, "app", topic, group.behaviour, group.every, group.recordSize
+	g.Name = group.name
+	g.ClientID = "app"
+	g.Topic = topic
+	g.Behaviour = group.behaviour
+	g.Every = group.every
+	g.RecordSize = group.recordSize
 	Expect(f.clients.Connect(fleet.Cohort{
 		Group: g, Targets: []fleet.Target{{Name: f.Name(), Address: g.Target}}, Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
 	})).To(Succeed())

@@ -19,7 +19,10 @@ var _ = Describe("A muted connection", Label("quotas"), stage.Needs(stage.Listin
 
 		By("two groups of producers exceed the quota and are muted")
 		for _, name := range []string{"closing", "resetting"} {
-			f.connect(ctx, clientGroup{name, limitedUser, count, fleet.Produce, 100 * time.Millisecond, 10_000})
+			f.connect(ctx, clientGroup{
+				name: name, user: limitedUser, count: count,
+				behaviour: fleet.Produce, every: 100 * time.Millisecond, recordSize: 10_000,
+			})
 			f.waitForCount(ctx, name, fleet.CountThrottled, count)
 		}
 		Expect(f.Connections(ctx)).To(HaveLen(2 * count))

@@ -24,7 +24,8 @@ type workload struct {
 }
 
 var _ = Describe("A user's producer_byte_rate", Label("quotas"), func() {
-	small, full := workload{40, 3, 3 * time.Second, 400 * time.Millisecond}, workload{1000, 21, 42 * time.Second, 4 * time.Second}
+	small := workload{clients: 40, windowSamples: 3, measureFor: 3 * time.Second, round: 400 * time.Millisecond}
+	full := workload{clients: 1000, windowSamples: 21, measureFor: 42 * time.Second, round: 4 * time.Second}
 
 	It("is shared by 40 TLS clients, and another user is unaffected", func(ctx SpecContext) {
 		checkSharedQuota(ctx, small)
@@ -46,13 +47,20 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 		recordSize = 2000
 		otherSize  = 64 << 10
 	)
-	count, window := max(stage.Scale(w.clients), 10), time.Duration(w.windowSamples)*time.Second
+	count := max(stage.Scale(w.clients), 10)
+	window := time.Duration(w.windowSamples) * time.Second
 	quota := math.Round(float64(count*recordSize) / w.round.Seconds())
 
 	f := newFixture(ctx, w.windowSamples, options...)
 	f.setQuota(ctx, produceQuota, quota)
-	f.connect(ctx, clientGroup{limitedUser, limitedUser, count, fleet.Produce, w.round / 5, recordSize})
-	f.connect(ctx, clientGroup{otherUser, otherUser, 4, fleet.Produce, time.Duration(otherSize / quota * float64(time.Second)), otherSize})
+	f.connect(ctx, clientGroup{
+		name: limitedUser, user: limitedUser, count: count,
+		behaviour: fleet.Produce, every: w.round / 5, recordSize: recordSize,
+	})
+	f.connect(ctx, clientGroup{
+		name: otherUser, user: otherUser, count: 4,
+		behaviour: fleet.Produce, every: time.Duration(otherSize / quota * float64(time.Second)), recordSize: otherSize,
+	})
 
 	By("the limited user's clients use up their first quota window and are throttled")
 	f.waitForCount(ctx, limitedUser, fleet.CountThrottled, count)
@@ -63,7 +71,8 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	f.resetTallies()
 	began := time.Now()
 	f.runWithoutErrors(ctx, w.measureFor, limitedUser, otherUser)
-	limitedTally, otherTally, seconds := f.tally(limitedUser), f.tally(otherUser), time.Since(began).Seconds()
+	limitedTally, otherTally := f.tally(limitedUser), f.tally(otherUser)
+	seconds := time.Since(began).Seconds()
 	rate := float64(limitedTally.Counts[fleet.CountRecords]*recordSize) / seconds
 	otherRate := float64(otherTally.Counts[fleet.CountRecords]*otherSize) / seconds
 	report.Attach(report.Figure{Name: "Quota", Value: quota, Unit: "B/s"})
@@ -97,7 +106,10 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		f.setQuota(ctx, fetchQuota, quota)
 
 		By("filling the topic")
-		f.connect(ctx, clientGroup{"writers", otherUser, 10, fleet.Produce, every, recordSize})
+		f.connect(ctx, clientGroup{
+			name: "writers", user: otherUser, count: 10,
+			behaviour: fleet.Produce, every: every, recordSize: recordSize,
+		})
 		f.waitForCount(ctx, "writers", fleet.CountRecords, records)
 		Expect(f.clients.Disconnect("writers", fleet.FIN)).To(Succeed())
 
