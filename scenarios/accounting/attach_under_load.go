@@ -3,7 +3,6 @@ package accounting
 import (
 	"context"
 	"net/netip"
-	"sync"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/kernel"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -32,13 +32,9 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		By("starting a churn of short connections")
 		churning := stage.NewFleet(ctx)
 		churnCtx, stop := context.WithCancel(ctx)
-		var running sync.WaitGroup
-		running.Go(func() {
-			defer GinkgoRecover()
-			Expect(churning.Churn(churnCtx, fleet.Churn{
-				Plan: fleet.Plan{Rate: 200, Groups: []fleet.Group{group(1, "127.0.0.1", "127.2.0.0/24"), group(1, "::1", "::1/128")}},
-				Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
-			})).To(Succeed())
+		waitForChurn := suitekit.ChurnInBackground(churnCtx, churning, fleet.Churn{
+			Plan: fleet.Plan{Rate: 200, Groups: []fleet.Group{group(1, "127.0.0.1", "127.2.0.0/24"), group(1, "::1", "::1/128")}},
+			Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 		})
 		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", 20))
 
@@ -49,7 +45,7 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		connected := churning.Stats().Connected
 		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", connected+20))
 		stop()
-		running.Wait()
+		waitForChurn()
 
 		By("after the churn, the count equals the existing connections")
 		Eventually(churning.UpCount).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeZero())

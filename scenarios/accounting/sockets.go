@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -33,7 +34,7 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 			sockets = counter.Sockets(ctx, program)
 			return slices.DeleteFunc(slices.Clone(sockets), func(socket broker.KernelSocket) bool { return socket.BytesIn == 0 })
 		}).WithContext(ctx).WithTimeout(20 * time.Second).Should(HaveLen(50))
-		Expect(remoteAddresses(sockets)).To(ConsistOf(localAddresses(clients.Up())))
+		Expect(remoteAddresses(sockets)).To(ConsistOf(suitekit.LocalAddresses(clients.Up())))
 		for _, socket := range sockets {
 			Expect(socket.State).To(Equal("ESTAB"))
 			Expect(socket.Cookie).NotTo(BeZero())
@@ -74,14 +75,6 @@ func remoteAddresses(sockets []broker.KernelSocket) []netip.AddrPort {
 	all := make([]netip.AddrPort, len(sockets))
 	for i := range sockets {
 		all[i] = sockets[i].Remote
-	}
-	return all
-}
-
-func localAddresses(clients []fleet.Record) []netip.AddrPort {
-	all := make([]netip.AddrPort, len(clients))
-	for i := range clients {
-		all[i] = clients[i].Local
 	}
 	return all
 }

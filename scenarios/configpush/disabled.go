@@ -11,29 +11,30 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Configuration push that is off", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("is not advertised by a broker without a policy, and clients do not use it", func(ctx SpecContext) {
-		s := newFixture(ctx)
-		for _, login := range logins() {
-			By(login.listener)
-			g := pushingClient(s, login.listener, login.user)
+		f := newFixture(ctx)
+		for _, login := range suitekit.Logins() {
+			By(login.Listener)
+			g := f.pushingClient(login.Listener, login.User)
 			g.HelloVersion = -1
 			if !g.Protocol.SASL() { // without SASL, the ApiVersions request below is the connection's first request
-				clients := connect(ctx, s, g)
+				clients := f.Connect(ctx, g)
 				Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 			}
 
 			// A client that pushes anyway gets an error and keeps its connection.
-			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, fleet.Config{Key: "acks", Value: "1"}))
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, fleet.Config{Key: "acks", Value: "1"}))
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 
 			r := &recorder{}
 			hook := push.New(push.Config{})
-			c := newRecordedClient(s, login.listener, login.user, r, kgo.WithHooks(hook))
+			c := f.newRecordedClient(login.Listener, login.User, r, kgo.WithHooks(hook))
 			Expect(c.Ping(ctx)).To(Succeed())
 			result, _ := hook.Result()
 			Expect(result.Outcome).To(Equal(push.Unsupported))
@@ -42,20 +43,20 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 	}, SpecTimeout(time.Minute))
 
 	It("changes nothing for a client that is too old for it, or has it switched off", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy)
-		for _, login := range logins() {
-			By(login.listener)
-			clients := connect(ctx, s, pushingClient(s, login.listener, login.user))
+		f := newFixture(ctx, storePolicy)
+		for _, login := range suitekit.Logins() {
+			By(login.Listener)
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeTrue())
 			without, off := &recorder{}, &recorder{}
 			hook := push.New(push.Config{Disable: true})
 			for r, options := range map[*recorder][]kgo.Opt{without: nil, off: {kgo.WithHooks(hook)}} {
-				Expect(newRecordedClient(s, login.listener, login.user, r, append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
+				Expect(f.newRecordedClient(login.Listener, login.User, r, append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
 				Expect(r.pushes()).To(BeZero())
 			}
 			Expect(off.allEvents()).To(Equal(without.allEvents()), "both look the same to the broker")
 		}
-		Expect(storedConfigs(ctx, s)).To(BeEmpty())
+		Expect(f.storedConfigs(ctx)).To(BeEmpty())
 	}, SpecTimeout(time.Minute))
 })
 
@@ -63,8 +64,7 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 // PushConfig.
 func advertisesPushConfig(ctx SpecContext, clients *fleet.Fleet) bool {
 	GinkgoHelper()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion
+	req := suitekit.APIVersionsRequest(3, fleet.DefaultSoftware, fleet.DefaultSoftwareVersion)
 	resp, err := clients.Call(ctx, 0, req)
 	Expect(err).NotTo(HaveOccurred())
 	keys := resp.(*kmsg.ApiVersionsResponse).ApiKeys //nolint:forcetypeassert // the response type matches the request

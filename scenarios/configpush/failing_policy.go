@@ -12,6 +12,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -28,7 +29,7 @@ func faultTrigger(fault string) fleet.Config {
 }
 
 // newFaultFixture starts a broker with the "fault" policy, which clients control with [faultTrigger].
-func newFaultFixture(ctx SpecContext, properties ...string) *stage.Stage {
+func newFaultFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
 	return newFixture(ctx, append([]string{
 		policyProperty + "fault", "client.config.fault.panic=fate=panic", "client.config.fault.fail=fate=fail", "client.config.fault.sleep=fate=sleep",
@@ -37,13 +38,13 @@ func newFaultFixture(ctx SpecContext, properties ...string) *stage.Stage {
 
 var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("with a panic or an error affects only the client that pushed, over each protocol", func(ctx SpecContext) {
-		s := newFaultFixture(ctx)
-		others, failures := connectBystanders(ctx, s)
-		startTime := s.Metrics(ctx)["process_start_time_seconds"]
+		f := newFaultFixture(ctx)
+		others := f.ConnectBystanders(ctx, otherNet, 2)
+		startTime := f.Metrics(ctx)["process_start_time_seconds"]
 
-		for _, login := range logins() {
-			By(login.listener)
-			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, faultTrigger("panic")), pushingClient(s, login.listener, login.user, faultTrigger("fail")), pushingClient(s, login.listener, login.user, faultTrigger("none")))
+		for _, login := range suitekit.Logins() {
+			By(login.Listener)
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("panic")), f.pushingClient(login.Listener, login.User, faultTrigger("fail")), f.pushingClient(login.Listener, login.User, faultTrigger("none")))
 			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
 				Expect(clients.Records()[i].Push).To(Equal(want))
 			}
@@ -53,61 +54,61 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 
 		By("the broker counted and logged each failure, and other clients were served")
-		n := len(logins())
-		Expect(pushCount(ctx, s, "policy_panic")).To(Equal(2 * n))
-		Expect(pushCount(ctx, s, "policy_error")).To(Equal(n))
-		Expect(pushCount(ctx, s, "accepted")).To(Equal(2 * n))
-		Expect(s.Metrics(ctx)["process_start_time_seconds"]).To(Equal(startTime), "it is the same process")
-		Expect(s.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")))
+		n := len(suitekit.Logins())
+		Expect(f.pushCount(ctx, "policy_panic")).To(Equal(2 * n))
+		Expect(f.pushCount(ctx, "policy_error")).To(Equal(n))
+		Expect(f.pushCount(ctx, "accepted")).To(Equal(2 * n))
+		Expect(f.Metrics(ctx)["process_start_time_seconds"]).To(Equal(startTime), "it is the same process")
+		Expect(f.LogText()).To(And(ContainSubstring("panic: runtime error"), ContainSubstring("failure injected")))
 		stage.AllUp(others)
-		Expect(failures()).To(BeZero())
+		Expect(others.Stats().Failures).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
 	It("by being slow makes the push time out, and works again afterwards, over each protocol", func(ctx SpecContext) {
-		s := newFaultFixture(ctx, "client.config.policy.timeout.ms=400", "client.config.fault.sleep.ms=900")
-		others, failures := connectBystanders(ctx, s)
+		f := newFaultFixture(ctx, "client.config.policy.timeout.ms=400", "client.config.fault.sleep.ms=900")
+		others := f.ConnectBystanders(ctx, otherNet, 2)
 
-		for _, login := range logins() {
-			By(login.listener)
-			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, faultTrigger("sleep")))
+		for _, login := range suitekit.Logins() {
+			By(login.Listener)
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("sleep")))
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("sleep")).ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
 			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		}
 
 		By("the broker counted the timeouts, and other clients were served")
-		Expect(pushCount(ctx, s, "timeout")).To(BeNumerically(">=", 2*len(logins())))
-		Expect(pushCount(ctx, s, "policy_error")).To(BeZero())
+		Expect(f.pushCount(ctx, "timeout")).To(BeNumerically(">=", 2*len(suitekit.Logins())))
+		Expect(f.pushCount(ctx, "policy_error")).To(BeZero())
 		stage.AllUp(others)
-		Expect(failures()).To(BeZero())
+		Expect(others.Stats().Failures).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 
 	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
 		const perProtocol = 5 // 20 clients in total, more than policyWorkers
-		s := newFaultFixture(ctx, "max.connections=40", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
-		others, failures := connectBystanders(ctx, s)
-		groups := make([]fleet.Group, 0, len(logins()))
-		for _, login := range logins() {
-			groups = append(groups, s.Group(clientNet, login.listener, login.user, perProtocol))
+		f := newFaultFixture(ctx, "max.connections=40", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
+		others := f.ConnectBystanders(ctx, otherNet, 2)
+		groups := make([]fleet.Group, 0, len(suitekit.Logins()))
+		for _, login := range suitekit.Logins() {
+			groups = append(groups, f.Group(clientNet, login.Listener, login.User, perProtocol))
 		}
-		sleepers := connect(ctx, s, groups...)
+		sleepers := f.Connect(ctx, groups...)
 		count := len(sleepers.Records())
 		// also opens an admin connection that stays, before the baselines below are taken
-		Expect(s.Connections(ctx)).To(HaveLen(count + len(others.Records())))
-		before := s.Metrics(ctx)
-		descriptors := s.BrokerFiles(ctx)
+		Expect(f.Connections(ctx)).To(HaveLen(count + len(others.Records())))
+		before := f.Metrics(ctx)
+		descriptors := f.BrokerFiles(ctx)
 
 		By("all clients push, and the policy hangs")
 		results := make(chan error, count)
 		for i := range count {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
-		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEquivalentTo(count-policyWorkers), "four sleep, and the others wait")
 
 		By("the broker still serves clients that do not push")
-		for _, login := range logins() {
-			c := newRecordedClient(s, login.listener, login.user, &recorder{})
+		for _, login := range suitekit.Logins() {
+			c := f.newRecordedClient(login.Listener, login.User, &recorder{})
 			Expect(c.Ping(ctx)).To(Succeed())
 			c.Close()
 		}
@@ -128,23 +129,23 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 		By("their connections, file descriptors and goroutines are released")
 		Eventually(func() int {
-			return len(s.Connections(ctx))
+			return len(f.Connections(ctx))
 		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())), "none of them is listed")
-		Eventually(s.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
-		Eventually(func() int { return s.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<", descriptors-count/2), "their file descriptors are closed; other clients' may vary")
-		Eventually(func() float64 { return s.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<", descriptors-count/2), "their file descriptors are closed; other clients' may vary")
+		Eventually(func() float64 { return f.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "fewer goroutines than one per client; some workers start on first use")
-		Expect(s.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-policyWorkers))
+		Expect(f.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-policyWorkers))
 
 		By("their slots are free again")
 		for range 2 { // if they had leaked, 20 more clients would exceed max.connections
-			clients := connect(ctx, s, groups...)
+			clients := f.Connect(ctx, groups...)
 			_, err = clients.CloseWhere(nil, fleet.FIN)
 			Expect(err).NotTo(HaveOccurred())
-			Eventually(func() int { return len(s.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())))
+			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())))
 		}
 		stage.AllUp(others)
-		Expect(failures()).To(BeZero())
+		Expect(others.Stats().Failures).To(BeZero())
 	}, SpecTimeout(3*time.Minute))
 
 	It("by hanging makes pushes fail once its queue is full, over each protocol", func(ctx SpecContext) {
@@ -155,28 +156,28 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			// a Kafka string has at most 32,767 bytes
 			big[i] = fleet.Config{Key: strconv.Itoa(i), Value: strings.Repeat("v", 30_000)}
 		}
-		s := newFaultFixture(ctx, "client.config.max.bytes=20000000", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
-		others, failures := connectBystanders(ctx, s)
-		sleepers := connect(ctx, s, s.Group(clientNet, "PLAINTEXT", stage.Nobody, policyWorkers+queued))
+		f := newFaultFixture(ctx, "client.config.max.bytes=20000000", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
+		others := f.ConnectBystanders(ctx, otherNet, 2)
+		sleepers := f.Connect(ctx, f.Group(clientNet, "PLAINTEXT", stage.Nobody, policyWorkers+queued))
 
 		By("four pushes make the policy hang")
 		results := make(chan error, policyWorkers+queued)
 		for i := range policyWorkers {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
-		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).WithContext(ctx).WithTimeout(timeout).
 			Should(BeEquivalentTo(policyWorkers * len("fatesleep")))
-		Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 
 		By("four large pushes fill its queue")
 		for i := range queued {
 			pushInBackground(ctx, sleepers, policyWorkers+i, results, big...)
-			Eventually(func() float64 { return s.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
+			Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
 		}
 
-		for _, login := range logins() {
-			By("one more push fails over " + login.listener)
-			clients := connect(ctx, s, s.Group(clientNet, login.listener, login.user, 1))
+		for _, login := range suitekit.Logins() {
+			By("one more push fails over " + login.Listener)
+			clients := f.Connect(ctx, f.Group(clientNet, login.Listener, login.User, 1))
 			resp := sendPush(ctx, clients, big...)
 			Expect(resp.ErrorCode).To(BeEquivalentTo(kerr.UnknownServerError.Code))
 			Expect(stringOrEmpty(resp.ErrorMessage)).To(Equal("The client config policy is overloaded."))
@@ -184,27 +185,13 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		}
 
 		By("the earlier pushes still wait, and other clients were served")
-		Expect(pushCount(ctx, s, "overload")).To(Equal(len(logins())))
+		Expect(f.pushCount(ctx, "overload")).To(Equal(len(suitekit.Logins())))
 		Expect(results).NotTo(Receive(), "earlier pushes are still waiting")
 		stage.AllUp(others)
-		Expect(failures()).To(BeZero())
+		Expect(others.Stats().Failures).To(BeZero())
 		Expect(sleepers.Close()).To(Succeed())
 	}, SpecTimeout(3*time.Minute))
 })
-
-// connectBystanders connects clients that keep sending Metadata, over each protocol and from another subnet. failures
-// returns how many of their requests have failed.
-func connectBystanders(ctx context.Context, s *stage.Stage) (others *fleet.Fleet, failures func() int64) {
-	GinkgoHelper()
-	groups := make([]fleet.Group, 0, len(logins()))
-	for _, login := range logins() {
-		g := s.Group(otherNet, login.listener, login.user, 2)
-		g.Behaviour, g.Every = fleet.Metadata, 50*time.Millisecond
-		groups = append(groups, g)
-	}
-	others = connect(ctx, s, groups...)
-	return others, func() int64 { return others.Stats().Failures }
-}
 
 // pushInBackground sends a push from the client with this ID without waiting. When the call ends, it sends the call's
 // error, or nil, to results.

@@ -3,7 +3,6 @@ package configpush
 import (
 	"context"
 	"net"
-	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
@@ -13,15 +12,14 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/internal/labclient"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 const (
-	clientNet = "10.1.0.0/16"
-	otherNet  = "10.2.0.0/16"
-	// timeout bounds the wait for something that should happen immediately. It is generous because the machine may be
-	// busy.
-	timeout = 30 * time.Second
+	clientNet = suitekit.ClientNet
+	otherNet  = suitekit.OtherNet
+	timeout   = suitekit.Timeout
 
 	tooLarge = protocol.CodeConfigTooLarge
 
@@ -37,46 +35,36 @@ const (
 	keyPushConfig       = protocol.DefaultPushConfigKey
 )
 
-// logins returns each of the stage's four listeners with a user that can connect to it.
-func logins() []struct{ listener, user string } {
-	return []struct{ listener, user string }{
-		{"PLAINTEXT", stage.Nobody}, {"SSL", "alice"}, {"SASL_PLAINTEXT", "alice"}, {"SASL_SSL", "alice"},
-	}
+// fixture is a stage with helpers for pushing configurations and reading them back.
+type fixture struct {
+	*suitekit.Fixture
 }
 
 // newFixture starts a broker with the given properties, and two client subnets.
-func newFixture(ctx SpecContext, properties ...string) *stage.Stage {
+func newFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
-	return stage.New(ctx, stage.Subnet(clientNet, otherNet), stage.Broker(properties...))
-}
-
-// connect connects clients, and fails the spec unless all of them are up.
-func connect(ctx context.Context, s *stage.Stage, groups ...fleet.Group) *fleet.Fleet {
-	GinkgoHelper()
-	clients := s.Fleet(ctx, groups...)
-	stage.AllUp(clients)
-	return clients
+	return &fixture{suitekit.NewFixture(ctx, stage.Subnet(clientNet, otherNet), stage.Broker(properties...))}
 }
 
 // pushingClient returns a group of one client that pushes configs after it has authenticated. Without configs, it does
 // not push.
-func pushingClient(s *stage.Stage, listener, user string, configs ...fleet.Config) fleet.Group {
+func (f *fixture) pushingClient(listener, user string, configs ...fleet.Config) fleet.Group {
 	GinkgoHelper()
-	g := s.Group(clientNet, listener, user, 1)
+	g := f.Group(clientNet, listener, user, 1)
 	g.Push = configs
 	return g
 }
 
 // storedConfigs returns the clients in the broker's store, with their config entries.
-func storedConfigs(ctx context.Context, s *stage.Stage) []protocol.DescribeClientConfigsResponseClient {
+func (f *fixture) storedConfigs(ctx context.Context) []protocol.DescribeClientConfigsResponseClient {
 	GinkgoHelper()
-	return s.ClientConfigs(ctx, admin.ClientConfigsFilter{Entries: true})
+	return f.ClientConfigs(ctx, admin.ClientConfigsFilter{Entries: true})
 }
 
 // pushCount returns how many pushes had this result, according to the broker's metrics.
-func pushCount(ctx context.Context, s *stage.Stage, result string) int {
+func (f *fixture) pushCount(ctx context.Context, result string) int {
 	GinkgoHelper()
-	return int(s.Metrics(ctx)[`brokerlab_config_pushes_total{result="`+result+`"}`])
+	return int(f.Metrics(ctx)[`brokerlab_config_pushes_total{result="`+result+`"}`])
 }
 
 // sendPush sends a push over the connection of the fleet's first client, and returns the response.
@@ -95,17 +83,17 @@ func stringOrEmpty(text *string) string {
 }
 
 // newRecordedClient returns a franz-go client for a listener. r records its requests and responses above the TLS layer.
-func newRecordedClient(s *stage.Stage, listener, user string, r *recorder, options ...kgo.Opt) *kgo.Client {
+func (f *fixture) newRecordedClient(listener, user string, r *recorder, options ...kgo.Opt) *kgo.Client {
 	GinkgoHelper()
-	network := s.Network(clientNet)
+	network := f.Network(clientNet)
 	dial := network.Dialer(network.Addr(0))
-	if g := s.Group(clientNet, listener, user, 1); g.Protocol.TLS() {
+	if g := f.Group(clientNet, listener, user, 1); g.Protocol.TLS() {
 		owner := user
 		if g.TLS.Certificate == "" {
 			owner = stage.Nobody
 		}
 		var err error
-		dial, err = labclient.OverTLS(dial, s.Lab(), owner)
+		dial, err = labclient.OverTLS(dial, f.Lab(), owner)
 		Expect(err).NotTo(HaveOccurred())
 	}
 	recording := kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -116,5 +104,5 @@ func newRecordedClient(s *stage.Stage, listener, user string, r *recorder, optio
 		return r.wrap(conn), nil
 	})
 	all := append([]kgo.Opt{recording, kgo.ClientID("of " + listener), kgo.AllowAutoTopicCreation()}, options...)
-	return s.Client(clientNet, network.Addr(0).String(), listener, user, all...)
+	return f.Client(clientNet, network.Addr(0).String(), listener, user, all...)
 }

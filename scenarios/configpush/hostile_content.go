@@ -17,7 +17,7 @@ import (
 
 var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("is stored, and escaped when it is shown", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy)
+		f := newFixture(ctx, storePolicy)
 		hostile := []fleet.Config{
 			{Key: "\x1b[2J\x1b]0;owned\x07", Value: "\x00\r\n\t"},
 			{Key: "bidi", Value: "\u202egnp.exe\u2066"},
@@ -31,13 +31,13 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		}
 
 		By("pushing control characters, invalid UTF-8, injection attempts and secrets")
-		g := pushingClient(s, "SASL_SSL", "alice", hostile...)
+		g := f.pushingClient("SASL_SSL", "alice", hostile...)
 		g.ClientID = "\x1b[31m\u202ered"
-		client := connect(ctx, s, g)
+		client := f.Connect(ctx, g)
 		Expect(client.Records()[0].Push).To(BeZero())
 
 		By("everything is stored and shown as printable text, and the secrets are redacted")
-		rows := storedConfigs(ctx, s)
+		rows := f.storedConfigs(ctx)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].ClientID).To(Equal(`\x1b[31m\u202ered`))
 		entries := rows[0].Configurations[0].Entries
@@ -54,12 +54,12 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 			Expect(e.Type).To(Equal(hostile[i].Type))
 			Expect(e.Redacted).To(Equal(i >= len(hostile)-3), "%s", e.Key)
 		}
-		Expect(s.LogText()).NotTo(ContainSubstring("hunter2"))
+		Expect(f.LogText()).NotTo(ContainSubstring("hunter2"))
 		Expect(fmt.Sprint(rows)).NotTo(ContainSubstring("hunter2"))
 	}, SpecTimeout(time.Minute))
 
 	It("with 100,000 keys is refused by default, and stored whole if the limit allows it", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy)
+		f := newFixture(ctx, storePolicy)
 		many := make([]fleet.Config, hugePushKeys())
 		for i := range many {
 			many[i] = fleet.Config{Key: fmt.Sprintf("key.number.%d.of.many", i), Value: "й"}
@@ -67,18 +67,18 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 
 		By("the default limit refuses the push")
 		begin := time.Now()
-		client := connect(ctx, s, pushingClient(s, "SASL_PLAINTEXT", "alice", many...))
+		client := f.Connect(ctx, f.pushingClient("SASL_PLAINTEXT", "alice", many...))
 		Expect(client.Records()[0].Push).To(Equal(tooLarge))
 		report.Attach(report.Figure{Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms"})
 
 		By("a higher limit lets the broker store all of it")
-		s.Set(ctx, "client.config.max.bytes=100000000")
+		f.Set(ctx, "client.config.max.bytes=100000000")
 		begin = time.Now()
 		Expect(sendPush(ctx, client, many...).ErrorCode).To(BeZero())
 		report.Attach(report.Figure{Name: "time to store them", Value: milliseconds(time.Since(begin)), Unit: "ms"})
-		rows := storedConfigs(ctx, s)
+		rows := f.storedConfigs(ctx)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].Configurations[0].Entries).To(HaveLen(len(many)))
-		Expect(s.Ping(ctx)).To(Succeed())
+		Expect(f.Ping(ctx)).To(Succeed())
 	}, SpecTimeout(2*time.Minute))
 })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -37,26 +38,25 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 	It("have their configs stored, while others are served", Label(stage.Long, stage.Demo), func(ctx SpecContext) {
 		count := stage.Scale(5000)
 		// the report shows the slowest push, for comparison with the default of 5000 ms
-		s := newFixture(ctx, storePolicy, "client.config.policy.timeout.ms=60000")
-		steady := s.Group(otherNet, "SASL_SSL", "alice", 20)
-		steady.Behaviour, steady.Every = fleet.Metadata, 50*time.Millisecond
+		f := newFixture(ctx, storePolicy, "client.config.policy.timeout.ms=60000")
+		steady := f.SteadyGroup(otherNet, "SASL_SSL", "alice", 20)
 		// a separate process, so that the pushing clients do not delay them
-		others := s.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
+		others := f.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
 		Eventually(others.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 		baseline, err := others.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 
 		By("connecting the clients, over all four protocols")
-		groups := make([]fleet.Group, 0, len(logins()))
-		for i, login := range logins() {
-			perListener := count / len(logins())
+		groups := make([]fleet.Group, 0, len(suitekit.Logins()))
+		for i, login := range suitekit.Logins() {
+			perListener := count / len(suitekit.Logins())
 			if i == 0 {
-				perListener = count - perListener*(len(logins())-1)
+				perListener = count - perListener*(len(suitekit.Logins())-1)
 			}
-			groups = append(groups, s.Group(clientNet, login.listener, login.user, perListener))
+			groups = append(groups, f.Group(clientNet, login.Listener, login.User, perListener))
 		}
-		clients := connect(ctx, s, groups...)
-		requests, memory := pushRequests(clients), s.Memory(ctx)
+		clients := f.Connect(ctx, groups...)
+		requests, memory := pushRequests(clients), f.Memory(ctx)
 		_, err = others.Latencies() // discards the latencies from the time when the clients connected
 		Expect(err).NotTo(HaveOccurred())
 
@@ -66,8 +66,8 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		took := time.Since(begin)
 		during, err := others.Latencies()
 		Expect(err).NotTo(HaveOccurred())
-		growth := s.Memory(ctx).Resident - memory.Resident
-		rows := storedConfigs(ctx, s)
+		growth := f.Memory(ctx).Resident - memory.Resident
+		rows := f.storedConfigs(ctx)
 		report.Attach(report.Figure{Name: "pushes accepted", Value: float64(codes[0]), Note: fmt.Sprintf("clients; %d configs in each", len(applicationConfigs()))})
 		report.Attach(report.Figure{Name: "configurations stored", Value: float64(len(rows)), Note: "broker"})
 		report.Attach(report.Figure{Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s", Note: "clients"})
@@ -84,7 +84,7 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		report.Attach(report.NewLatency("other clients' requests during the pushes", during[fleet.RequestLatency]))
 
 		By("each client's configuration is stored")
-		Expect(pushCount(ctx, s, "accepted")).To(Equal(count))
+		Expect(f.pushCount(ctx, "accepted")).To(Equal(count))
 		Expect(rows).To(HaveLen(count))
 		instances := map[string]int{}
 		for i := range rows {

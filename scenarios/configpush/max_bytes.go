@@ -9,13 +9,14 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/configpush"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("is exact and counts bytes, not characters, over each protocol and after it is altered", func(ctx SpecContext) {
 		const key = "ключ"
-		s := newFixture(ctx, storePolicy)
+		f := newFixture(ctx, storePolicy)
 		// configOfSize returns a config whose key and value total size bytes. Most characters take two, three or four
 		// bytes.
 		configOfSize := func(size int) fleet.Config {
@@ -24,9 +25,9 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 		}
 		const maxBytes = configpush.DefaultMaxBytes
 
-		for _, login := range logins() {
-			By(login.listener)
-			clients := connect(ctx, s, pushingClient(s, login.listener, login.user, configOfSize(maxBytes)), pushingClient(s, login.listener, login.user, configOfSize(maxBytes+1)))
+		for _, login := range suitekit.Logins() {
+			By(login.Listener)
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, configOfSize(maxBytes)), f.pushingClient(login.Listener, login.User, configOfSize(maxBytes+1)))
 			Expect(clients.Records()[0].Push).To(BeZero())
 			Expect(clients.Records()[1].Push).To(Equal(tooLarge))
 			resp := sendPush(ctx, clients, configOfSize(maxBytes+1))
@@ -36,15 +37,15 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 			resp = sendPush(ctx, clients, configOfSize(maxBytes/2+1), configOfSize(maxBytes/2))
 			Expect(resp.ErrorCode).To(Equal(tooLarge), stringOrEmpty(resp.ErrorMessage))
 		}
-		Expect(pushCount(ctx, s, "accepted")).To(Equal(len(logins())), "the policy never sees an oversized push")
-		Expect(pushCount(ctx, s, "too_large")).To(Equal(3 * len(logins())))
+		Expect(f.pushCount(ctx, "accepted")).To(Equal(len(suitekit.Logins())), "the policy never sees an oversized push")
+		Expect(f.pushCount(ctx, "too_large")).To(Equal(3 * len(suitekit.Logins())))
 
 		By("changing the limit, then deleting it")
-		s.Set(ctx, "client.config.max.bytes=100")
-		clients := connect(ctx, s, pushingClient(s, "PLAINTEXT", stage.Nobody, configOfSize(101)))
+		f.Set(ctx, "client.config.max.bytes=100")
+		clients := f.Connect(ctx, f.pushingClient("PLAINTEXT", stage.Nobody, configOfSize(101)))
 		Expect(clients.Records()[0].Push).To(Equal(tooLarge))
 		Expect(sendPush(ctx, clients, configOfSize(100)).ErrorCode).To(BeZero())
-		s.Unset(ctx, "client.config.max.bytes")
+		f.Unset(ctx, "client.config.max.bytes")
 		Expect(sendPush(ctx, clients, configOfSize(maxBytes)).ErrorCode).To(BeZero())
 	}, SpecTimeout(2*time.Minute))
 })

@@ -14,12 +14,12 @@ import (
 
 var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("replaces its configuration, and is refused for a while if it pushes too often", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy)
+		f := newFixture(ctx, storePolicy)
 
 		By("a second push replaces the first")
-		client := connect(ctx, s, pushingClient(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "5"}))
+		client := f.Connect(ctx, f.pushingClient("SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "5"}))
 		Expect(sendPush(ctx, client, fleet.Config{Key: "linger.ms", Value: "6"}).ErrorCode).To(BeZero())
-		rows := storedConfigs(ctx, s)
+		rows := f.storedConfigs(ctx)
 		Expect(rows).To(HaveLen(1))
 		Expect(rows[0].Configurations).To(HaveLen(1), "one client, one configuration: not an ambiguous one")
 		Expect(rows[0].Configurations[0].Entries[0].Value).To(Equal("6"))
@@ -33,29 +33,29 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 			}
 		}
 		Expect(refused).To(BeNumerically(">", 0))
-		Expect(pushCount(ctx, s, "too_often")).To(Equal(refused))
-		otherClient := connect(ctx, s, pushingClient(s, "SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "6"}))
+		Expect(f.pushCount(ctx, "too_often")).To(Equal(refused))
+		otherClient := f.Connect(ctx, f.pushingClient("SASL_SSL", "alice", fleet.Config{Key: "linger.ms", Value: "6"}))
 		Expect(otherClient.Records()[0].Push).To(BeZero(), "only that connection is refused")
 	}, SpecTimeout(time.Minute))
 
 	It("is reported with a count if it keeps sending oversized pushes", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy, "client.config.max.bytes=1024")
-		g := pushingClient(s, "PLAINTEXT", stage.Nobody, fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
+		f := newFixture(ctx, storePolicy, "client.config.max.bytes=1024")
+		g := f.pushingClient("PLAINTEXT", stage.Nobody, fleet.Config{Key: "x", Value: strings.Repeat("v", 5<<10)})
 		g.ClientID = "stubborn"
-		client := connect(ctx, s, g)
+		client := f.Connect(ctx, g)
 		for range 63 {
 			Expect(sendPush(ctx, client, g.Push...).ErrorCode).To(Equal(tooLarge))
 		}
-		Expect(pushCount(ctx, s, "too_large")).To(Equal(64))
-		Eventually(s.LogText).WithTimeout(timeout).Should(MatchRegexp(`too large.*refused_on_connection=64.*client_id=stubborn`))
+		Expect(f.pushCount(ctx, "too_large")).To(Equal(64))
+		Eventually(f.LogText).WithTimeout(timeout).Should(MatchRegexp(`too large.*refused_on_connection=64.*client_id=stubborn`))
 	}, SpecTimeout(time.Minute))
 
 	It("is refused for an empty or duplicate key", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy)
-		client := connect(ctx, s, pushingClient(s, "PLAINTEXT", stage.Nobody, fleet.Config{Key: "", Value: "1"}))
+		f := newFixture(ctx, storePolicy)
+		client := f.Connect(ctx, f.pushingClient("PLAINTEXT", stage.Nobody, fleet.Config{Key: "", Value: "1"}))
 		Expect(client.Records()[0].Push).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(kerr.InvalidRequest.Code))
-		Expect(storedConfigs(ctx, s)).To(BeEmpty())
+		Expect(f.storedConfigs(ctx)).To(BeEmpty())
 		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}).ErrorCode).To(BeZero(), "an empty value is valid")
 		Expect(sendPush(ctx, client).ErrorCode).To(BeZero(), "an empty push is valid")
 	}, SpecTimeout(time.Minute))

@@ -8,18 +8,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("A client's first connection", Label("configpush"), stage.Needs(stage.ConfigPush), func() {
 	It("carries one push, after authentication and before any other request, over each protocol", func(ctx SpecContext) {
-		s := newFixture(ctx, storePolicy)
-		for _, login := range logins() {
-			By(login.listener)
+		f := newFixture(ctx, storePolicy)
+		for _, login := range suitekit.Logins() {
+			By(login.Listener)
 			r := &recorder{}
 			hook := push.New(push.Config{})
-			c := newRecordedClient(s, login.listener, login.user, r, kgo.WithHooks(hook))
+			c := f.newRecordedClient(login.Listener, login.User, r, kgo.WithHooks(hook))
 			Expect(c.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr()).To(Succeed())
 			c.AddConsumeTopics("orders")
 			Expect(c.PollFetches(ctx).Err()).NotTo(HaveOccurred())
@@ -27,9 +28,9 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			result, decided := hook.Result()
 			Expect(decided).To(BeTrue())
 			Expect(result.Outcome).To(Equal(push.Accepted), "%+v", result)
-			report.Attach(report.Figure{Name: "latency added to the first request over " + login.listener, Value: milliseconds(result.Took), Unit: "ms"})
+			report.Attach(report.Figure{Name: "latency added to the first request over " + login.Listener, Value: milliseconds(result.Took), Unit: "ms"})
 			want := exchange(keyAPIVersions)
-			if s.Group(clientNet, login.listener, login.user, 1).Protocol.SASL() {
+			if f.Group(clientNet, login.Listener, login.User, 1).Protocol.SASL() {
 				want = append(want, exchange(keySASLHandshake, keySASLAuthenticate)...)
 			}
 			want = append(want, exchange(keyAPIVersions, keyPushConfig)...)
@@ -39,15 +40,15 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 		}
 
 		By("the broker stored one configuration for each client")
-		rows := storedConfigs(ctx, s)
-		Expect(rows).To(HaveLen(len(logins())))
-		for i, login := range logins() {
-			Expect(rows[i].ListenerName).To(Equal(login.listener))
-			Expect(rows[i].ClientID).To(Equal("of " + login.listener))
-			Expect(rows[i].Principal).To(Equal(s.Group(clientNet, login.listener, login.user, 1).Principal))
+		rows := f.storedConfigs(ctx)
+		Expect(rows).To(HaveLen(len(suitekit.Logins())))
+		for i, login := range suitekit.Logins() {
+			Expect(rows[i].ListenerName).To(Equal(login.Listener))
+			Expect(rows[i].ClientID).To(Equal("of " + login.Listener))
+			Expect(rows[i].Principal).To(Equal(f.Group(clientNet, login.Listener, login.User, 1).Principal))
 			Expect(rows[i].Configurations).To(HaveLen(1))
 			Expect(rows[i].Configurations[0].Entries).To(ContainElement(And(
-				HaveField("Key", "client.id"), HaveField("Value", "of "+login.listener), HaveField("Default", false))))
+				HaveField("Key", "client.id"), HaveField("Value", "of "+login.Listener), HaveField("Default", false))))
 		}
 	}, SpecTimeout(2*time.Minute))
 })

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/scenarios/stage"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 )
 
 // frame returns body with its length in front.
@@ -73,8 +73,7 @@ func overTLS(next func(*attackConn) error) func(*attackConn) error {
 // does not check whether authentication succeeded.
 func afterLogin(password string, next func(*attackConn) error) func(*attackConn) error {
 	return func(a *attackConn) error {
-		handshake := kmsg.NewPtrSASLHandshakeRequest()
-		handshake.Version, handshake.Mechanism = 1, "PLAIN"
+		handshake := suitekit.PlainHandshakeRequest()
 		if err := a.roundTrip(handshake); err != nil {
 			return fmt.Errorf("SASL: %w", err)
 		}
@@ -91,6 +90,3 @@ func afterLogin(password string, next func(*attackConn) error) func(*attackConn)
 func (f *fixture) bobPassword() string {
 	return f.Group(hostileNet, "SASL_PLAINTEXT", "bob", 1).Password
 }
-
-// scaled returns a number of connections multiplied by the run's scale.
-func scaled(n int) int { return stage.Scale(n) }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/internal/condition/wait"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -73,7 +74,7 @@ func (a *attackConn) Write(b []byte) (int, error) {
 
 // fixture is a broker under attack, its well-behaved clients, and the rows of the report's table.
 type fixture struct {
-	*stage.Stage
+	*suitekit.Fixture
 	goodClients *fleet.Fleet
 	rows        [][]string
 }
@@ -81,20 +82,9 @@ type fixture struct {
 // newFixture starts a broker, and well-behaved clients that keep sending requests over all four protocols.
 func newFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
-	f := &fixture{Stage: stage.New(ctx, stage.Subnet(goodNet, hostileNet),
+	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Subnet(goodNet, hostileNet),
 		stage.Broker(append([]string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"}, properties...)...))}
-	var groups []fleet.Group
-	for _, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
-		user := "alice"
-		if listener == "PLAINTEXT" {
-			user = stage.Nobody
-		}
-		g := f.Group(goodNet, listener, user, 5)
-		g.Behaviour, g.Every = fleet.Metadata, 50*time.Millisecond
-		groups = append(groups, g)
-	}
-	f.goodClients = f.Fleet(ctx, groups...)
-	stage.AllUp(f.goodClients)
+	f.goodClients = f.ConnectBystanders(ctx, goodNet, 5)
 	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 	f.addRow("no attack", 0, 0, 0, f.goodClients.Latencies()[fleet.RequestLatency], "")
 	return f
@@ -102,11 +92,9 @@ func newFixture(ctx SpecContext, properties ...string) *fixture {
 
 func (f *fixture) addRow(name string, count int, sent, growth int64, latency *hdrhistogram.Histogram, reason string) {
 	f.rows = append(f.rows, []string{
-		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)), formatMillis(latency.ValueAtQuantile(50)), formatMillis(latency.ValueAtQuantile(99)), reason,
+		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)), suitekit.FormatMillis(latency.ValueAtQuantile(50)), suitekit.FormatMillis(latency.ValueAtQuantile(99)), reason,
 	})
 }
-
-func formatMillis(micros int64) string { return fmt.Sprintf("%.1f", float64(micros)/1000) }
 
 // runAttacks runs the attacks one after another, checks that nothing has leaked, and adds the table of their costs to
 // the report.

@@ -29,30 +29,30 @@ var _ = Describe("Clients that send garbage", Label("hostile"), func() {
 		unknownAPI, unknownVersion := frame(requestHeader(9999, 0)), frame(requestHeader(3, 99))
 
 		f.runAttacks(ctx,
-			attack{name: "HTTP on a plaintext listener", listener: "PLAINTEXT", count: scaled(connections), reason: "oversize_frame", run: send(http)},
-			attack{name: "HTTP on a TLS listener", listener: "SSL", count: scaled(connections), reason: "plaintext_on_tls", run: send(http)},
-			attack{name: "Kafka on a TLS listener", listener: "SSL", count: scaled(connections), reason: "plaintext_on_tls", run: send(encodeRequest(metadata))},
-			attack{name: "SSH on a TLS listener", listener: "SASL_SSL", count: scaled(connections), reason: "plaintext_on_tls", run: send([]byte("SSH-2.0-OpenSSH_9.2\r\n"))},
-			attack{name: "TLS on a plaintext listener", listener: "PLAINTEXT", count: scaled(connections), reason: "tls_on_plaintext", run: send(hello)},
-			attack{name: "TLS on a SASL listener without TLS", listener: "SASL_PLAINTEXT", count: scaled(connections), reason: "tls_on_plaintext", run: send(hello)},
-			attack{name: "a frame of noise", listener: "PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: send(frame(append([]byte{0xff}, noise...)))},
-			attack{name: "noise where a TLS record should be", listener: "SSL", count: scaled(connections), reason: "tls_failed", run: send(append([]byte{22, 3, 1, 0, 200}, noise[:200]...))},
-			attack{name: "noise into a TLS session", listener: "SSL", count: scaled(connections), reason: "tls_failed", run: func(a *attackConn) error {
+			attack{name: "HTTP on a plaintext listener", listener: "PLAINTEXT", count: stage.Scale(connections), reason: "oversize_frame", run: send(http)},
+			attack{name: "HTTP on a TLS listener", listener: "SSL", count: stage.Scale(connections), reason: "plaintext_on_tls", run: send(http)},
+			attack{name: "Kafka on a TLS listener", listener: "SSL", count: stage.Scale(connections), reason: "plaintext_on_tls", run: send(encodeRequest(metadata))},
+			attack{name: "SSH on a TLS listener", listener: "SASL_SSL", count: stage.Scale(connections), reason: "plaintext_on_tls", run: send([]byte("SSH-2.0-OpenSSH_9.2\r\n"))},
+			attack{name: "TLS on a plaintext listener", listener: "PLAINTEXT", count: stage.Scale(connections), reason: "tls_on_plaintext", run: send(hello)},
+			attack{name: "TLS on a SASL listener without TLS", listener: "SASL_PLAINTEXT", count: stage.Scale(connections), reason: "tls_on_plaintext", run: send(hello)},
+			attack{name: "a frame of noise", listener: "PLAINTEXT", count: stage.Scale(connections), reason: "malformed_request", run: send(frame(append([]byte{0xff}, noise...)))},
+			attack{name: "noise where a TLS record should be", listener: "SSL", count: stage.Scale(connections), reason: "tls_failed", run: send(append([]byte{22, 3, 1, 0, 200}, noise[:200]...))},
+			attack{name: "noise into a TLS session", listener: "SSL", count: stage.Scale(connections), reason: "tls_failed", run: func(a *attackConn) error {
 				if err := overTLS(send(nil))(a); err != nil {
 					return err
 				}
 				_, err := a.Write(append([]byte{23, 3, 3, 1, 0}, noise[:256]...))
 				return err
 			}},
-			attack{name: "a frame of noise inside TLS", listener: "SSL", count: scaled(connections), reason: "malformed_request", run: overTLS(send(frame(append([]byte{0xff}, noise...))))},
-			attack{name: "an API that does not exist", listener: "PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: send(unknownAPI)},
-			attack{name: "a version that does not exist", listener: "PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: send(unknownVersion)},
-			attack{name: "a request before authentication", listener: "SASL_PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: send(encodeRequest(metadata))},
-			attack{name: "a wrong password", listener: "SASL_PLAINTEXT", count: scaled(connections), reason: "authentication_failed", run: afterLogin("wrong", send(nil))},
-			attack{name: "a wrong password, inside TLS", listener: "SASL_SSL", count: scaled(connections), reason: "authentication_failed", run: overTLS(afterLogin("wrong", send(nil)))},
-			attack{name: "noise for a password", listener: "SASL_PLAINTEXT", count: scaled(connections), reason: "authentication_failed", run: afterLogin(string(bytes.ReplaceAll(noise, []byte{0}, []byte{1})), send(nil))},
-			attack{name: "noise after authentication", listener: "SASL_PLAINTEXT", count: scaled(connections), reason: "malformed_request", run: afterLogin(f.bobPassword(), send(frame(append([]byte{0xff}, noise...))))},
-			attack{name: "an unknown API after authentication, inside TLS", listener: "SASL_SSL", count: scaled(connections), reason: "malformed_request", run: overTLS(afterLogin(f.bobPassword(), send(unknownAPI)))},
+			attack{name: "a frame of noise inside TLS", listener: "SSL", count: stage.Scale(connections), reason: "malformed_request", run: overTLS(send(frame(append([]byte{0xff}, noise...))))},
+			attack{name: "an API that does not exist", listener: "PLAINTEXT", count: stage.Scale(connections), reason: "malformed_request", run: send(unknownAPI)},
+			attack{name: "a version that does not exist", listener: "PLAINTEXT", count: stage.Scale(connections), reason: "malformed_request", run: send(unknownVersion)},
+			attack{name: "a request before authentication", listener: "SASL_PLAINTEXT", count: stage.Scale(connections), reason: "malformed_request", run: send(encodeRequest(metadata))},
+			attack{name: "a wrong password", listener: "SASL_PLAINTEXT", count: stage.Scale(connections), reason: "authentication_failed", run: afterLogin("wrong", send(nil))},
+			attack{name: "a wrong password, inside TLS", listener: "SASL_SSL", count: stage.Scale(connections), reason: "authentication_failed", run: overTLS(afterLogin("wrong", send(nil)))},
+			attack{name: "noise for a password", listener: "SASL_PLAINTEXT", count: stage.Scale(connections), reason: "authentication_failed", run: afterLogin(string(bytes.ReplaceAll(noise, []byte{0}, []byte{1})), send(nil))},
+			attack{name: "noise after authentication", listener: "SASL_PLAINTEXT", count: stage.Scale(connections), reason: "malformed_request", run: afterLogin(f.bobPassword(), send(frame(append([]byte{0xff}, noise...))))},
+			attack{name: "an unknown API after authentication, inside TLS", listener: "SASL_SSL", count: stage.Scale(connections), reason: "malformed_request", run: overTLS(afterLogin(f.bobPassword(), send(unknownAPI)))},
 		)
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })

@@ -6,30 +6,28 @@ import (
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 var _ = Describe("Connection and request storms", Label("hostile"), func() {
 	It("leak nothing, and other clients are still served", Label(stage.Long), func(ctx SpecContext) {
 		f := newFixture(ctx)
-		handshake := kmsg.NewPtrSASLHandshakeRequest()
-		handshake.Version, handshake.Mechanism = 1, "PLAIN"
-		versions := kmsg.NewPtrApiVersionsRequest()
-		versions.Version, versions.ClientSoftwareName, versions.ClientSoftwareVersion = 3, "storm", "1"
+		handshake := suitekit.PlainHandshakeRequest()
+		versions := suitekit.APIVersionsRequest(3, "storm", "1")
 
 		f.runAttacks(ctx,
-			attack{name: "connect and reset", listener: "PLAINTEXT", count: scaled(3000), reason: "client_reset", run: resetOnClose},
-			attack{name: "connect and reset, on TLS", listener: "SSL", count: scaled(3000), reason: "client_reset", run: resetOnClose},
-			attack{name: "TLS handshake and reset", listener: "SSL", count: scaled(500), reason: "client_reset", run: func(a *attackConn) error {
+			attack{name: "connect and reset", listener: "PLAINTEXT", count: stage.Scale(3000), reason: "client_reset", run: resetOnClose},
+			attack{name: "connect and reset, on TLS", listener: "SSL", count: stage.Scale(3000), reason: "client_reset", run: resetOnClose},
+			attack{name: "TLS handshake and reset", listener: "SSL", count: stage.Scale(500), reason: "client_reset", run: func(a *attackConn) error {
 				if err := overTLS(send(nil))(a); err != nil {
 					return err
 				}
 				return resetOnClose(a)
 			}},
-			attack{name: "connect, one request, close", listener: "PLAINTEXT", count: scaled(3000), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(versions) }},
-			attack{name: "1,000 SASL handshakes after authentication", listener: "SASL_PLAINTEXT", count: scaled(50), reason: "client_closed", run: afterLogin(f.bobPassword(), func(a *attackConn) error {
+			attack{name: "connect, one request, close", listener: "PLAINTEXT", count: stage.Scale(3000), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(versions) }},
+			attack{name: "1,000 SASL handshakes after authentication", listener: "SASL_PLAINTEXT", count: stage.Scale(50), reason: "client_closed", run: afterLogin(f.bobPassword(), func(a *attackConn) error {
 				for range 1000 {
 					if err := a.roundTrip(handshake); err != nil {
 						return err
@@ -37,7 +35,7 @@ var _ = Describe("Connection and request storms", Label("hostile"), func() {
 				}
 				return nil
 			})},
-			attack{name: "a request in single bytes", listener: "PLAINTEXT", count: scaled(500), reason: "client_closed", run: func(a *attackConn) error {
+			attack{name: "a request in single bytes", listener: "PLAINTEXT", count: stage.Scale(500), reason: "client_closed", run: func(a *attackConn) error {
 				for _, b := range encodeRequest(versions) {
 					if _, err := a.Write([]byte{b}); err != nil {
 						return err
@@ -45,7 +43,7 @@ var _ = Describe("Connection and request storms", Label("hostile"), func() {
 				}
 				return a.discardResponse()
 			}},
-			attack{name: "1,000 requests in one write, all responses read", listener: "SSL", count: scaled(50), reason: "client_closed", run: overTLS(func(a *attackConn) error {
+			attack{name: "1,000 requests in one write, all responses read", listener: "SSL", count: stage.Scale(50), reason: "client_closed", run: overTLS(func(a *attackConn) error {
 				const requests = 1000
 				go func() { _, _ = a.Write(bytes.Repeat(encodeRequest(versions), requests)) }()
 				for range requests {

@@ -7,9 +7,9 @@ import (
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -18,18 +18,17 @@ var _ = Describe("Clients that stop in the middle", Label("hostile"), func() {
 		f := newFixture(ctx, "connections.max.idle.ms=4000")
 		hello, err := fleet.ClientHello(&tls.Config{InsecureSkipVerify: true}) //nolint:gosec // an attacker does not verify the broker
 		Expect(err).NotTo(HaveOccurred())
-		handshake := kmsg.NewPtrSASLHandshakeRequest()
-		handshake.Version, handshake.Mechanism = 1, "PLAIN"
+		handshake := suitekit.PlainHandshakeRequest()
 
 		f.runAttacks(ctx,
-			attack{name: "no byte at all, on TLS", listener: "SSL", count: scaled(1000), reason: "idle", run: send(nil)},
-			attack{name: "half a ClientHello", listener: "SSL", count: scaled(5000), reason: "idle", run: send(hello[:len(hello)/2])},
-			attack{name: "a ClientHello and nothing more", listener: "SSL", count: scaled(1000), reason: "idle", run: send(hello)},
-			attack{name: "a handshake and nothing more", listener: "SSL", count: scaled(500), reason: "idle", run: overTLS(send(nil))},
-			attack{name: "half a length", listener: "PLAINTEXT", count: scaled(1000), reason: "idle", run: send([]byte{0, 0})},
-			attack{name: "half a request", listener: "PLAINTEXT", count: scaled(1000), reason: "idle", run: send(append(binary.BigEndian.AppendUint32(nil, 4096), requestHeader(3, 1)...))},
-			attack{name: "a SASL handshake without a token", listener: "SASL_PLAINTEXT", count: scaled(1000), reason: "idle", run: func(a *attackConn) error { return a.roundTrip(handshake) }},
-			attack{name: "a SASL handshake without a token, inside TLS", listener: "SASL_SSL", count: scaled(500), reason: "idle", run: overTLS(func(a *attackConn) error { return a.roundTrip(handshake) })},
+			attack{name: "no byte at all, on TLS", listener: "SSL", count: stage.Scale(1000), reason: "idle", run: send(nil)},
+			attack{name: "half a ClientHello", listener: "SSL", count: stage.Scale(5000), reason: "idle", run: send(hello[:len(hello)/2])},
+			attack{name: "a ClientHello and nothing more", listener: "SSL", count: stage.Scale(1000), reason: "idle", run: send(hello)},
+			attack{name: "a handshake and nothing more", listener: "SSL", count: stage.Scale(500), reason: "idle", run: overTLS(send(nil))},
+			attack{name: "half a length", listener: "PLAINTEXT", count: stage.Scale(1000), reason: "idle", run: send([]byte{0, 0})},
+			attack{name: "half a request", listener: "PLAINTEXT", count: stage.Scale(1000), reason: "idle", run: send(append(binary.BigEndian.AppendUint32(nil, 4096), requestHeader(3, 1)...))},
+			attack{name: "a SASL handshake without a token", listener: "SASL_PLAINTEXT", count: stage.Scale(1000), reason: "idle", run: func(a *attackConn) error { return a.roundTrip(handshake) }},
+			attack{name: "a SASL handshake without a token, inside TLS", listener: "SASL_SSL", count: stage.Scale(500), reason: "idle", run: overTLS(func(a *attackConn) error { return a.roundTrip(handshake) })},
 		)
 	}, SpecTimeout(stage.Within(5*time.Minute)))
 })

@@ -13,14 +13,14 @@ import (
 var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
 	It("rises only for the TLS listener that waited for a slot, once the wait is over", func(ctx SpecContext) {
 		f := newFixture(ctx, "max.ssl.connections=1")
-		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 1))
+		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 1))
 
 		By("a second TLS client waits for a slot, while plaintext clients come and go")
 		begin := time.Now()
 		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 		blockedAt := time.Now()
-		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50), f.Group(clientNet, saslPlain, "alice", 10))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50), f.Group(clientNet, saslPlain, "alice", 10))
 		disconnectAll(fleet.FIN, plainClients)
 		Expect(f.blockedNanos(ctx, ssl)).To(BeZero(), "it still waits")
 		waited := time.Since(blockedAt)

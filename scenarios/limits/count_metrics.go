@@ -16,8 +16,8 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		f.expectCounts(ctx, counts{})
 
 		By("clients connect")
-		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3), f.Group(clientNet, saslSSL, "bob", 3))
-		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 4), f.Group(clientNet, saslPlain, "bob", 2))
+		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 3), f.Group(clientNet, saslSSL, "bob", 3))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 4), f.Group(clientNet, saslPlain, "bob", 2))
 		f.expectCounts(ctx, counts{total: 12, ssl: 6})
 
 		By("some clients close their connections, and some reset them")
@@ -42,7 +42,7 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		By("an address reaches its limit")
 		single := f.Group(clientNet, ssl, "alice", 1)
 		single.Source = f.Network(clientNet).At("10.1.200.1")
-		first := f.connect(ctx, single)
+		first := f.Connect(ctx, single)
 		f.expectCounts(ctx, counts{total: 7, ssl: 4})
 		single.Count = 3
 		refused := f.Fleet(ctx, single)

@@ -43,7 +43,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			By(limit.key)
 			f.Set(ctx, limit.key+"="+limit.value)
 			f.waitUntilApplied(ctx, limit.key, limit.value)
-			connected := f.connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, n))
+			connected := f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, n))
 			extraClient := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{groupFrom("10.1.0.10", limit.listener, limit.user, 1)}})
 
 			if limit.closes {
@@ -57,7 +57,7 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			disconnect(connected, 1, fleet.FIN)
 			if limit.closes {
 				f.expectCounts(ctx, counts{total: n - 1, ssl: countTLS(connected.Up())})
-				extraClient = f.connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, 1))
+				extraClient = f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, 1))
 			} else {
 				expectConnected(ctx, extraClient, 1)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/onsi/gomega/types"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -28,18 +29,16 @@ const (
 )
 
 const (
-	clientNet = "10.1.0.0/16"
-	otherNet  = "10.2.0.0/16"
-	// timeout bounds the wait for something that should happen immediately. It is generous because the machine may be
-	// busy.
-	timeout = 30 * time.Second
+	clientNet = suitekit.ClientNet
+	otherNet  = suitekit.OtherNet
+	timeout   = suitekit.Timeout
 	// slotTimeout is how long a client that waits for a slot keeps waiting for a response.
 	slotTimeout = time.Minute
 )
 
 // fixture is a stage with helpers for testing its broker's connection limits.
 type fixture struct {
-	*stage.Stage
+	*suitekit.Fixture
 	baseDescriptors int // the broker's open file descriptors before any test client connected
 }
 
@@ -70,7 +69,7 @@ func newFixtureWithListeners(ctx SpecContext, listeners []string, properties ...
 	properties = append([]string{
 		"listener.security.protocol.map=" + strings.Join(protocols, ","), "inter.broker.listener.name=" + interBroker,
 	}, properties...)
-	f := &fixture{Stage: stage.New(ctx, stage.Listeners(listeners...), stage.Subnet(clientNet, otherNet), stage.Broker(properties...))}
+	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Listeners(listeners...), stage.Subnet(clientNet, otherNet), stage.Broker(properties...))}
 	f.baseDescriptors = f.BrokerFiles(ctx)
 	return f
 }
@@ -101,14 +100,6 @@ func (f *fixture) connectInBackground(ctx context.Context, plan fleet.Plan) *fle
 func (f *fixture) connectOneInBackground(ctx context.Context, prefix, listener, user string) *fleet.Fleet {
 	GinkgoHelper()
 	return f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(prefix, listener, user, 1)}})
-}
-
-// connect connects clients, and fails the spec unless all of them are admitted.
-func (f *fixture) connect(ctx context.Context, groups ...fleet.Group) *fleet.Fleet {
-	GinkgoHelper()
-	clients := f.Fleet(ctx, groups...)
-	stage.AllUp(clients)
-	return clients
 }
 
 // disconnect closes n of the connected clients. how selects the kind of close, such as FIN or RST.
@@ -320,7 +311,7 @@ func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 // disconnects it again.
 func (f *fixture) expectAllSlotsFree(ctx context.Context, group fleet.Group) {
 	GinkgoHelper()
-	clients := f.connect(ctx, group)
+	clients := f.Connect(ctx, group)
 	disconnectAll(fleet.FIN, clients)
 	f.expectNoClientsLeft(ctx)
 }

@@ -17,8 +17,8 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		monitor := f.monitorLimit(ctx, 3, saslSSL)
 
 		By("clients fill the limit, and inter-broker connections evict them")
-		clients := f.connect(ctx, f.Group(clientNet, saslSSL, "alice", 3))
-		brokers := f.connect(ctx, f.Group(otherNet, ssl, "bob", 4))
+		clients := f.Connect(ctx, f.Group(clientNet, saslSSL, "alice", 3))
+		brokers := f.Connect(ctx, f.Group(otherNet, ssl, "bob", 4))
 		expectConnected(ctx, clients, 0)
 		stage.AllUp(brokers)
 		f.expectCounts(ctx, counts{total: 4, ssl: 4})
@@ -46,11 +46,11 @@ var _ = Describe("The inter-broker listener", Label("limits"), func() {
 		monitor := f.monitorLimit(ctx, 20, plain, ssl, saslPlain, saslSSL)
 
 		By("clients fill the limit")
-		clients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20-adminCount))
+		clients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20-adminCount))
 		f.expectCounts(ctx, counts{total: 20 - adminCount, ssl: 0})
 
 		By("five inter-broker connections evict clients")
-		brokers := f.connect(ctx, f.Group(otherNet, internal, stage.Nobody, 5))
+		brokers := f.Connect(ctx, f.Group(otherNet, internal, stage.Nobody, 5))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 15-adminCount))
 		f.expectCountsMatch(ctx, clients, brokers)
 		stage.AllUp(brokers)

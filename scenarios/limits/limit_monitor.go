@@ -3,7 +3,6 @@ package limits
 import (
 	"context"
 	"fmt"
-	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -221,6 +220,3 @@ func (m *limitMonitor) stopSampling() {
 	m.cancel()
 	m.sampling.Wait()
 }
-
-// round rounds v to one decimal place.
-func round(v float64) float64 { return math.Round(v*10) / 10 }

@@ -23,7 +23,7 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 			return group
 		}
 		monitor := f.monitorLimit(ctx, 5, ssl, saslSSL)
-		staying := f.connect(ctx, f.Group(otherNet, ssl, "alice", 2))
+		staying := f.Connect(ctx, f.Group(otherNet, ssl, "alice", 2))
 
 		for _, protocol := range []string{ssl, plain, ssl} {
 			By("adding the listener as " + protocol)

@@ -15,8 +15,8 @@ import (
 var _ = Describe("A limit that is lowered", Label("limits"), func() {
 	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
 		f := newFixture(ctx, "num.network.threads=1") // eviction order is per network thread, as in Kafka
-		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5), f.Group(clientNet, saslPlain, "bob", 5))
-		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 3))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5), f.Group(clientNet, saslPlain, "bob", 5))
+		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 3))
 
 		By("the TLS clients send requests, client 1 last")
 		for _, id := range []int{2, 0, 1} {
@@ -52,7 +52,7 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 
 	It("evicts connections if it is broker-wide, and none if it is a listener's", func(ctx SpecContext) {
 		f := newFixture(ctx, "listener.name.internal.max.connections=1000")
-		clients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 40), f.Group(clientNet, ssl, "alice", 60))
+		clients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 40), f.Group(clientNet, ssl, "alice", 60))
 
 		By("lowering the listener's limit makes new clients wait, and evicts none")
 		f.Set(ctx, "listener.name.ssl.max.connections=20")
@@ -85,7 +85,7 @@ var _ = Describe("max.connections that is lowered", Label("limits"), func() {
 	It("closes the least recently active clients one by one until the limit is met", Label("kafka"), func(ctx SpecContext) {
 		// eviction order is per network thread
 		f := newFixture(ctx, "num.network.threads=1", "listener.name.internal.max.connections=1000")
-		clients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 6))
+		clients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 6))
 
 		By("the clients send requests in a known order")
 		for _, id := range []int{4, 0, 3, 5, 2, 1} {

@@ -88,7 +88,7 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		group.TLS.ServerName = group.Target.Addr().String()
 		group.Target = netip.AddrPortFrom(nat.addr, group.Target.Port())
 		behindNAT := f.Fleet(ctx, group)
-		others := f.connect(ctx, f.Group(otherNet, ssl, "bob", 10))
+		others := f.Connect(ctx, f.Group(otherNet, ssl, "bob", 10))
 
 		By("100 clients behind the NAT are served, and 50 are refused")
 		refusedAddresses := map[netip.Addr]bool{}

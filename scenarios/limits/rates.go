@@ -13,6 +13,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/protocol"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -52,7 +53,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 
 		By("50 clients connect to the limited listener, and 50 to another")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)}})
-		others := f.connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
+		others := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(50))
 
 		By("only the limited listener delays its clients")
@@ -61,7 +62,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		Expect(clients.FirstError()).NotTo(HaveOccurred(), "a listener's rate delays clients and refuses none")
 		f.expectBlockedTime(ctx, saslPlain, BeNumerically(">", time.Second.Nanoseconds()))
 		f.expectBlockedTime(ctx, plain, BeZero())
-		report.Attach(report.Figure{Name: "time to admit 50 clients at 10 per second with two quota windows", Value: round(times[49].Seconds()), Unit: "s"})
+		report.Attach(report.Figure{Name: "time to admit 50 clients at 10 per second with two quota windows", Value: suitekit.Round(times[49].Seconds()), Unit: "s"})
 		report.Attach(report.Figure{
 			Name: "clients admitted in the first burst", Note: "within 0.8 s; Kafka: 19",
 			Value: float64(len(slices.DeleteFunc(slices.Clone(times), func(t time.Duration) bool { return t > 800*time.Millisecond }))),
@@ -79,7 +80,7 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		// two batches that fit the three network threads' queues, because waiting for a full queue also counts as
 		// blocked time
 		for range 2 {
-			batch := f.connect(ctx, f.Group(clientNet, saslPlain, "alice", 45))
+			batch := f.Connect(ctx, f.Group(clientNet, saslPlain, "alice", 45))
 			disconnectAll(fleet.FIN, batch)
 		}
 		f.expectBlockedTime(ctx, saslPlain, BeZero())
@@ -115,7 +116,7 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		f.Set(ctx, fmt.Sprintf("max.connections=%d", 10+f.adminConnections(ctx)))
 
 		By("clients fill max.connections, and one more waits")
-		connected := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 10))
+		connected := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 10))
 		waitingClient := f.connectOneInBackground(ctx, otherNet, plain, stage.Nobody)
 		f.expectAcceptorBlocked(ctx, plain)
 		begin := time.Now()
@@ -157,7 +158,7 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		tooFast := f.Group(clientNet, plain, stage.Nobody, 30)
 		tooFast.Source = f.Network(clientNet).At("10.1.0.10")
 		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{tooFast}})
-		others := f.connect(ctx, f.Group(otherNet, plain, stage.Nobody, 30))
+		others := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 30))
 		closedCount := func() int {
 			s := clients.Stats()
 			return s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]

@@ -3,13 +3,13 @@ package limits
 import (
 	"context"
 	"strconv"
-	"sync"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -27,12 +27,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		storm := f.NewFleet()
 		churnCtx, stop := context.WithCancel(ctx)
 		defer stop()
-		var churning sync.WaitGroup
-		churning.Go(func() {
-			defer GinkgoRecover()
-			Expect(storm.Churn(churnCtx, fleet.Churn{
-				Plan: fleet.Plan{Groups: []fleet.Group{silent, halfHello}, Rate: 2000}, How: []fleet.How{fleet.RST},
-			})).To(Succeed())
+		waitForChurn := suitekit.ChurnInBackground(churnCtx, storm, fleet.Churn{
+			Plan: fleet.Plan{Groups: []fleet.Group{silent, halfHello}, Rate: 2000}, How: []fleet.How{fleet.RST},
 		})
 		var lowest counts
 		hasMetrics := canCheckMetrics("the connection count metrics")
@@ -44,7 +40,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 			return storm.Stats().Connected
 		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", stage.Scale(2000)))
 		stop()
-		churning.Wait()
+		waitForChurn()
 		Expect(lowest).To(Equal(counts{}), "a count was negative")
 		report.Attach(report.Figure{Name: "connections that were reset", Value: float64(storm.Stats().Connected)})
 
@@ -67,7 +63,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 				group.Behaviour, group.Source = fleet.Silent, f.Network(clientNet).At("10.1.0.10")
 				groups = append(groups, group)
 			}
-			early := f.connect(ctx, groups...)
+			early := f.Connect(ctx, groups...)
 			disconnectAll(how, early)
 		}
 		Eventually(func() int64 { return f.Listener(ctx, ssl).Queue }).WithContext(ctx).WithTimeout(timeout).
@@ -95,7 +91,7 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		begin := time.Now()
 		disconnect(stalled, stalled.UpCount()/2, fleet.FIN)
 		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
-		report.Attach(report.Figure{Name: "time until no CLOSE_WAIT socket was left", Value: round(time.Since(begin).Seconds() * 1000), Unit: "ms"})
+		report.Attach(report.Figure{Name: "time until no CLOSE_WAIT socket was left", Value: suitekit.Round(time.Since(begin).Seconds() * 1000), Unit: "ms"})
 
 		By("the rest reach the idle timeout, and the steady clients were served throughout")
 		Eventually(stalled.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(BeZero(), "the others idle out")

@@ -8,6 +8,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -25,7 +26,7 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 			limit := count + 100
 			f := newFixture(ctx, "socket.listen.backlog.size="+strconv.Itoa(backlog), "max.connections="+strconv.Itoa(limit))
 			group := f.Group(clientNet, plain, stage.Nobody, count)
-			oldClients := f.connect(ctx, group)
+			oldClients := f.Connect(ctx, group)
 
 			By("killing and restarting the broker")
 			Expect(f.Node().Kill(ctx)).To(Succeed())
@@ -53,7 +54,7 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 			table.Rows = append(table.Rows, []string{
 				strconv.Itoa(backlog), strconv.Itoa(count), strconv.FormatInt(overflowsAfter-overflowsBefore, 10), strconv.FormatInt(dropsAfter-dropsBefore, 10),
 				strconv.FormatInt(f.Listener(ctx, plain).Drops, 10),
-				formatMillis(ready.ValueAtQuantile(50)), formatMillis(ready.ValueAtQuantile(99)), formatMillis(ready.Max()),
+				suitekit.FormatMillis(ready.ValueAtQuantile(50)), suitekit.FormatMillis(ready.ValueAtQuantile(99)), suitekit.FormatMillis(ready.Max()),
 			})
 
 			monitor.finish(ctx, "backlog "+strconv.Itoa(backlog))

@@ -23,7 +23,7 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		silent, halfHello := f.Group(clientNet, ssl, stage.Nobody, 15), f.Group(clientNet, secondTLSListener(), "alice", 15)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		begin := time.Now()
-		quietClients := f.connect(ctx, silent, halfHello)
+		quietClients := f.Connect(ctx, silent, halfHello)
 		f.expectCounts(ctx, counts{total: 30, ssl: 30})
 
 		By("other clients wait until the idle timeout frees the slots")

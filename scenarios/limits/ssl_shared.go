@@ -16,8 +16,8 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		monitor := f.monitorLimit(ctx, 4, ssl, saslSSL)
 
 		By("two clients on each listener fill the limit, and one more waits on each")
-		sslClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
-		saslClients := f.connect(ctx, f.Group(clientNet, saslSSL, "bob", 2))
+		sslClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		saslClients := f.Connect(ctx, f.Group(clientNet, saslSSL, "bob", 2))
 		waitingSSL := f.connectOneInBackground(ctx, otherNet, ssl, "bob")
 		waitingSASL := f.connectOneInBackground(ctx, otherNet, saslSSL, "alice")
 		f.expectAcceptorBlocked(ctx, ssl)

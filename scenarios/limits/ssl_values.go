@@ -27,14 +27,14 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code), "0 would lock everybody out")
 
 		By("the old limit of 2 still applies")
-		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))
 		waitingClient := f.connectOneInBackground(ctx, clientNet, saslSSL, "bob")
 		f.expectAcceptorBlocked(ctx, saslSSL)
 
 		By("deleting the config removes the limit")
 		f.Unset(ctx, "max.ssl.connections")
 		expectConnected(ctx, waitingClient, 1)
-		more := f.connect(ctx, f.Group(clientNet, ssl, "alice", 50))
+		more := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 50))
 		f.expectCounts(ctx, counts{total: 53, ssl: 53})
 
 		By("disconnecting all clients")

@@ -16,13 +16,13 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
 
 		By("two TLS clients fill the limit, and a third waits")
-		connected := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))
 		third := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 
 		By("plaintext clients are served meanwhile")
 		for range 3 {
-			others := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20), f.Group(otherNet, saslPlain, "alice", 20))
+			others := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20), f.Group(otherNet, saslPlain, "alice", 20))
 			disconnectAll(fleet.FIN, others)
 		}
 		expectWaiting(ctx, third, 1)

@@ -10,6 +10,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -25,9 +26,8 @@ type steadyClients struct {
 // than 20 responses.
 func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user string, count int) *steadyClients {
 	GinkgoHelper()
-	group := f.Group(otherNet, listener, user, count)
-	group.Behaviour, group.Every = fleet.Metadata, 50*time.Millisecond
-	steady := &steadyClients{name: name, fleet: f.connect(ctx, group)}
+	group := f.SteadyGroup(otherNet, listener, user, count)
+	steady := &steadyClients{name: name, fleet: f.Connect(ctx, group)}
 	Eventually(steady.fleet.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 	steady.baseline = steady.fleet.Latencies()[fleet.RequestLatency]
 	return steady
@@ -44,7 +44,7 @@ func (s *steadyClients) expectServed() {
 	report.Attach(report.NewLatency(s.name+" requests before", s.baseline))
 	report.Attach(report.NewLatency(s.name+" requests during the storm", during))
 	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.baseline, "during the storm": during} {
-		report.Attach(report.Figure{Name: s.name + " request p99 " + name, Value: round(float64(h.ValueAtQuantile(99)) / 1000), Unit: "ms"})
+		report.Attach(report.Figure{Name: s.name + " request p99 " + name, Value: suitekit.Round(suitekit.P99Millis(h)), Unit: "ms"})
 	}
 }
 
@@ -81,7 +81,7 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		report.Attach(report.Figure{Name: "TLS clients connecting at once", Value: float64(storm.Begun), Note: "clients"})
 		report.Attach(report.Figure{Name: "admitted with " + tlsLimitKey() + "=" + strconv.Itoa(limit), Value: float64(storm.Up), Note: "clients"})
 		report.Attach(report.Figure{Name: "most served at once in the storm", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
-		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: round(took.Seconds()), Unit: "s"})
+		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: suitekit.Round(took.Seconds()), Unit: "s"})
 
 		By("exactly the limit is admitted, and the other clients wait")
 		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)

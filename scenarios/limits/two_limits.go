@@ -17,8 +17,8 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		monitor := f.monitorLimit(ctx, 2, ssl, saslSSL)
 
 		By("clients fill both limits, and one more TLS client waits")
-		tlsClients := f.connect(ctx, f.Group(clientNet, ssl, "alice", 2))
-		plainClients := f.connect(ctx, f.Group(clientNet, plain, stage.Nobody, 3))
+		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 3))
 		waitingTLS := f.connectOneInBackground(ctx, otherNet, saslSSL, "bob")
 		f.expectAcceptorBlocked(ctx, saslSSL)
 		f.expectCounts(ctx, counts{total: 5, ssl: 2})
@@ -27,7 +27,7 @@ var _ = Describe("Two limits that are full", Label("limits"), stage.Needs(stage.
 		disconnect(plainClients, 1, fleet.FIN)
 		f.expectCounts(ctx, counts{total: 4, ssl: 2})
 		// max.connections has a free slot, but max.ssl.connections has none
-		replacement := f.connect(ctx, f.Group(otherNet, plain, stage.Nobody, 1))
+		replacement := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 1))
 		expectWaiting(ctx, waitingTLS, 1)
 
 		By("the same holds for a plaintext client that is already waiting")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -24,7 +25,7 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		// theirs.
 		silent := f.Group(clientNet, ssl, stage.Nobody, count-10)
 		silent.Behaviour = fleet.Silent
-		vanished := f.connect(ctx, silent, f.Group(clientNet, ssl, "alice", 10))
+		vanished := f.Connect(ctx, silent, f.Group(clientNet, ssl, "alice", 10))
 		f.CutOff(ctx, clientNet)
 		f.expectCounts(ctx, counts{total: count, ssl: count})
 		if stage.Checks("the connect times of vanished clients", stage.Listing) {
@@ -37,7 +38,7 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		begin := time.Now()
 		others := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
 		Eventually(others.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
-		report.Attach(report.Figure{Name: "time until other clients had their slots", Value: round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
+		report.Attach(report.Figure{Name: "time until other clients had their slots", Value: suitekit.Round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
 		f.expectClosed(ctx, "idle", BeNumerically(">=", count))
 		monitor.finish(ctx, "")
 

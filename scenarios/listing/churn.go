@@ -3,7 +3,6 @@ package listing
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -84,13 +84,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		churning := s.NewFleet()
 		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
-		var running sync.WaitGroup
-		running.Go(func() {
-			defer GinkgoRecover()
-			plan := fleet.Plan{Rate: float64(stage.Scale(300)), Groups: mixedGroups(ctx, s, 200)}
-			Expect(churning.Churn(churnCtx, fleet.Churn{
-				Plan: plan, Hold: hold, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
-			})).To(Succeed())
+		plan := fleet.Plan{Rate: float64(stage.Scale(300)), Groups: mixedGroups(ctx, s, 200)}
+		waitForChurn := suitekit.ChurnInBackground(churnCtx, churning, fleet.Churn{
+			Plan: plan, Hold: hold, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 		})
 		var snapshots []snapshot
 		reconciled := 0
@@ -99,7 +95,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 			reconciled++
 		}
-		running.Wait()
+		waitForChurn()
 
 		By("comparing each list with the clients' records")
 		clients := append(steady.Records(), churning.Records()...)

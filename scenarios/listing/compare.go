@@ -102,16 +102,6 @@ func listedAddresses(rows []admin.ClientConnection) []netip.AddrPort {
 	return all
 }
 
-// localAddresses returns the clients' own addresses and ports, sorted.
-func localAddresses(clients []fleet.Record) []netip.AddrPort {
-	all := make([]netip.AddrPort, len(clients))
-	for i := range clients {
-		all[i] = clients[i].Local
-	}
-	slices.SortFunc(all, netip.AddrPort.Compare)
-	return all
-}
-
 // filterRecords returns the records for which match is true.
 func filterRecords(clients []fleet.Record, match func(*fleet.Record) bool) []fleet.Record {
 	var out []fleet.Record

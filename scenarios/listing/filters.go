@@ -11,6 +11,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -42,7 +43,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		expectListed := func(filter admin.ListFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
-			Expect(listedAddresses(s.ListWhere(ctx, filter))).To(Equal(localAddresses(filterRecords(records, match))))
+			Expect(listedAddresses(s.ListWhere(ctx, filter))).To(Equal(suitekit.LocalAddresses(filterRecords(records, match))))
 		}
 		none := func(*fleet.Record) bool { return false }
 
@@ -111,7 +112,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 				Expect(err).NotTo(HaveOccurred())
 				got[i] = netip.AddrPortFrom(addr, uint16(rows[i].ClientPort))
 			}
-			Expect(got).To(ConsistOf(localAddresses(want)))
+			Expect(got).To(ConsistOf(suitekit.LocalAddresses(want)))
 		}
 
 		By("filtering by network")

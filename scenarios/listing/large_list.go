@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	. "github.com/onsi/ginkgo/v2"
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -46,8 +46,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		after := producers.Latencies()[fleet.RequestLatency]
 		report.Attach(report.NewLatency("one list of all connections", times))
 		report.Attach(report.Figure{Name: "connections", Value: float64(len(workerRecords) + idleClients.Stats().Up + producers.Stats().Up)})
-		report.Attach(report.Figure{Name: "produce p99 before listing", Value: p99Millis(baseline), Unit: "ms"})
-		report.Attach(report.Figure{Name: "produce p99 with listing", Value: p99Millis(after), Unit: "ms"})
+		report.Attach(report.Figure{Name: "produce p99 before listing", Value: suitekit.P99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{Name: "produce p99 with listing", Value: suitekit.P99Millis(after), Unit: "ms"})
 
 		By("the producers were not disturbed, and listing was fast")
 		stage.AllUp(producers)
@@ -57,11 +57,3 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })
-
-// p99Millis returns the 99th percentile of a histogram of microseconds, in milliseconds. It returns 0 for nil.
-func p99Millis(h *hdrhistogram.Histogram) float64 {
-	if h == nil {
-		return 0
-	}
-	return float64(h.ValueAtQuantile(99)) / 1000
-}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -32,9 +33,7 @@ func authenticate(ctx context.Context, clients *fleet.Fleet, id int, version int
 // startReauthentication sends a SaslHandshake for PLAIN on an authenticated connection.
 func startReauthentication(ctx context.Context, clients *fleet.Fleet, id int) {
 	GinkgoHelper()
-	req := kmsg.NewPtrSASLHandshakeRequest()
-	req.Version, req.Mechanism = 1, fleet.Plain
-	raw, err := clients.Call(ctx, id, req)
+	raw, err := clients.Call(ctx, id, suitekit.PlainHandshakeRequest())
 	Expect(err).NotTo(HaveOccurred())
 	resp, ok := raw.(*kmsg.SASLHandshakeResponse)
 	Expect(ok).To(BeTrue())

@@ -9,6 +9,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -60,7 +61,7 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		Expect(brokerTimeWait).To(BeZero(), "the clients closed first")
 		Expect(clientTimeWait).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")
 
-		report.Attach(report.Figure{Name: "opens", Value: round(float64(opened) / took.Seconds()), Unit: "/s"})
+		report.Attach(report.Figure{Name: "opens", Value: suitekit.Round(float64(opened) / took.Seconds()), Unit: "/s"})
 		report.Attach(report.Figure{Name: "median lifetime", Value: milliseconds(lifetimes[len(lifetimes)/2]), Unit: "ms", Note: "from the client's SYN to its FIN"})
 		report.Attach(report.Figure{Name: "TIME_WAIT at the broker", Value: float64(brokerTimeWait)})
 		report.Attach(report.Figure{Name: "TIME_WAIT at the clients", Value: float64(clientTimeWait), Note: "of " + network})

@@ -7,6 +7,7 @@ import (
 	. "github.com/onsi/gomega"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -39,8 +40,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
 		stage.AllUp(served)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})
-		report.Attach(report.Figure{Name: "other clients' request p99 before", Value: p99Millis(baseline), Unit: "ms"})
-		report.Attach(report.Figure{Name: "other clients' request p99 overall", Value: p99Millis(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
+		report.Attach(report.Figure{Name: "other clients' request p99 before", Value: suitekit.P99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{Name: "other clients' request p99 overall", Value: suitekit.P99Millis(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
 		for _, r := range hostile.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}

@@ -10,20 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
-
-func saslHandshakeRequest(mechanism string) *kmsg.SASLHandshakeRequest {
-	req := kmsg.NewPtrSASLHandshakeRequest()
-	req.Version, req.Mechanism = 1, mechanism
-	return req
-}
-
-func apiVersionsRequest(version int16, name, softwareVersion string) *kmsg.ApiVersionsRequest {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, name, softwareVersion
-	return req
-}
 
 var _ = Describe("The software column of the list", Label("listing"), func() {
 	It("shows only names that KIP-511 allows; an invalid one gets an error and the connection stays open", func(ctx SpecContext) {
@@ -66,12 +55,12 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			{"a\x00", "1"},
 			{strings.Repeat("x", 10<<10) + "_", "1"},
 		} {
-			Expect(errorCode(client, apiVersionsRequest(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
+			Expect(errorCode(client, suitekit.APIVersionsRequest(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
 			Expect(listedSoftware(client)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
 		}
 
 		By("ApiVersions v2 carries no name")
-		Expect(errorCode(client, apiVersionsRequest(2, "", ""))).To(BeZero())
+		Expect(errorCode(client, suitekit.APIVersionsRequest(2, "", ""))).To(BeZero())
 		Expect(listedSoftware(client)).To(Equal("/"), "after ApiVersions v2")
 
 		By("valid names are listed")
@@ -82,10 +71,10 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 		for _, good := range []struct{ name, version string }{
 			{"apache-kafka-java", "4.4.0"}, {"a", "1"}, {"a.b-c", "1-2.3"}, {long, "1"}, {"librdkafka", "2.16.0"},
 		} {
-			Expect(errorCode(client, apiVersionsRequest(3, good.name, good.version))).To(BeZero())
+			Expect(errorCode(client, suitekit.APIVersionsRequest(3, good.name, good.version))).To(BeZero())
 			Expect(listedSoftware(client)).To(Equal(good.name + "/" + good.version))
 		}
-		Expect(errorCode(client, apiVersionsRequest(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(errorCode(client, suitekit.APIVersionsRequest(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(listedSoftware(client)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

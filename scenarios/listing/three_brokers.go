@@ -10,6 +10,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -44,7 +45,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			Expect(b.Reconcile(ctx)).To(stage.BeExplained())
 			alice, ssl := "User:alice", "SSL"
 			Expect(listedAddresses(b.ListWhere(ctx, admin.ListFilter{Principal: &alice, Listener: &ssl}))).
-				To(Equal(localAddresses(filterRecords(clients, func(r *fleet.Record) bool { return r.Principal == alice && r.Listener == ssl }))))
+				To(Equal(suitekit.LocalAddresses(filterRecords(clients, func(r *fleet.Record) bool { return r.Principal == alice && r.Listener == ssl }))))
 		}
 
 		By("listing all brokers with one command")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
@@ -66,7 +67,7 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("each client starts to re-authenticate, and does not finish")
 		for _, r := range clients.Up() {
-			_, err := clients.Call(ctx, r.ID, saslHandshakeRequest("PLAIN"))
+			_, err := clients.Call(ctx, r.ID, suitekit.PlainHandshakeRequest())
 			Expect(err).NotTo(HaveOccurred())
 		}
 		Expect(differences(clients.Up(), s.Connections(ctx))).To(BeEmpty())

@@ -9,7 +9,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"math/big"
-	"sync"
 	"time"
 
 	. "github.com/onsi/ginkgo/v2"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/brokerlab/brokerlab/broker/admin"
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
+	"github.com/brokerlab/brokerlab/scenarios/internal/suitekit"
 	"github.com/brokerlab/brokerlab/scenarios/report"
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
@@ -62,19 +62,15 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		churnCtx, stop := context.WithTimeout(ctx, duration)
 		defer stop()
 		begin, cpu := time.Now(), s.CPU(ctx)
-		var running sync.WaitGroup
-		running.Go(func() {
-			defer GinkgoRecover()
-			// This rate corresponds to 20 clients that each retry after 100 ms.
-			Expect(retrying.Churn(churnCtx, fleet.Churn{
-				Plan: fleet.Plan{Rate: float64(stage.Scale(200)), Groups: []fleet.Group{bad}},
-				Hold: time.Nanosecond, Seed: uint64(GinkgoRandomSeed()),
-			})).To(Succeed())
+		// This rate corresponds to 20 clients that each retry after 100 ms.
+		waitForChurn := suitekit.ChurnInBackground(churnCtx, retrying, fleet.Churn{
+			Plan: fleet.Plan{Rate: float64(stage.Scale(200)), Groups: []fleet.Group{bad}},
+			Hold: time.Nanosecond, Seed: uint64(GinkgoRandomSeed()),
 		})
 		for tick := time.NewTicker(200 * time.Millisecond); churnCtx.Err() == nil; <-tick.C {
 			Expect(s.ListWhere(ctx, admin.ListFilter{Principal: new("User:alice")})).To(HaveLen(20))
 		}
-		running.Wait()
+		waitForChurn()
 		took, cpu := time.Since(begin), s.CPU(ctx)-cpu
 		duringRetries := stage.Since(working.Latencies()[fleet.RequestLatency], baseline)
 
@@ -102,10 +98,10 @@ var _ = Describe("Good clients", Label("listing"), func() {
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
-		report.Attach(report.Figure{Name: "refused handshakes", Value: round(float64(len(refused)) / took.Seconds()), Unit: "/s"})
-		report.Attach(report.Figure{Name: "broker CPU", Value: round(100 * cpu.Seconds() / took.Seconds()), Unit: "%", Note: "of one CPU, including the good clients' requests and the listing"})
-		report.Attach(report.Figure{Name: "good clients' p99 before", Value: p99Millis(baseline), Unit: "ms"})
-		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: p99Millis(duringRetries), Unit: "ms"})
+		report.Attach(report.Figure{Name: "refused handshakes", Value: suitekit.Round(float64(len(refused)) / took.Seconds()), Unit: "/s"})
+		report.Attach(report.Figure{Name: "broker CPU", Value: suitekit.Round(100 * cpu.Seconds() / took.Seconds()), Unit: "%", Note: "of one CPU, including the good clients' requests and the listing"})
+		report.Attach(report.Figure{Name: "good clients' p99 before", Value: suitekit.P99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: suitekit.P99Millis(duringRetries), Unit: "ms"})
 		report.Attach(report.NewLatency("from SYN to refusal, with connection.failed.authentication.delay.ms", delays))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
