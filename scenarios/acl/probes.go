@@ -1,32 +1,17 @@
 package acl
 
 import (
-	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	. "github.com/onsi/ginkgo/v2"
-	. "github.com/onsi/gomega"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/brokerlab/brokerlab/scenarios/fleet"
 	"github.com/brokerlab/brokerlab/scenarios/internal/record"
-	"github.com/brokerlab/brokerlab/scenarios/report"
-	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
 // noError is the error code of a successful response.
 const noError = 0
-
-// The client subnets of most specs. They are wider than the ranges in the ACLs, so that clients can also connect from
-// outside those.
-const (
-	net4 = "10.1.0.0/16"
-	net6 = "fd00:1::/64"
-)
 
 // isDenied reports whether code is one of Kafka's authorization errors.
 func isDenied(code int16) bool {
@@ -145,120 +130,4 @@ func transactionProbe(id string) probe {
 	req := p.request.(*kmsg.InitProducerIDRequest) //nolint:forcetypeassert // idempotenceProbe builds this type
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, 10_000
 	return p
-}
-
-// userClients holds one user's open connections, one from each address.
-type userClients struct {
-	stage     *stage.Stage
-	fleet     *fleet.Fleet
-	addresses []string // indexed by the client's ID in the fleet
-}
-
-// connectFrom connects user to the SASL_PLAINTEXT listener, once from each of the given addresses of a subnet.
-func connectFrom(ctx context.Context, s *stage.Stage, subnet, user string, addresses ...string) *userClients {
-	GinkgoHelper()
-	g := s.Group(subnet, "SASL_PLAINTEXT", user, len(addresses))
-	g.Source, g.From = s.Network(subnet).These(addresses...), nil
-	return connect(ctx, s, g)
-}
-
-// connectFromRange is like connectFrom for the first count addresses of a CIDR range within the subnet.
-func connectFromRange(ctx context.Context, s *stage.Stage, subnet, prefix, user string, count int) *userClients {
-	GinkgoHelper()
-	g := s.Group(subnet, "SASL_PLAINTEXT", user, count)
-	g.Source, g.From = s.Network(subnet).Every(prefix), nil
-	return connect(ctx, s, g)
-}
-
-// connect connects the clients of g, and fails the spec unless all of them are up.
-func connect(ctx context.Context, s *stage.Stage, g fleet.Group) *userClients {
-	GinkgoHelper()
-	connections := s.Fleet(ctx, g)
-	stage.AllUp(connections)
-	clients := &userClients{stage: s, fleet: connections}
-	records := connections.Records()
-	for i := range records {
-		clients.addresses = append(clients.addresses, records[i].Local.Addr().String())
-	}
-	return clients
-}
-
-// errorCodes sends the probe from every address and returns the error codes by address. It retries while a coordinator
-// is not ready.
-func (c *userClients) errorCodes(ctx context.Context, p probe) map[string]int16 {
-	GinkgoHelper()
-	codes := map[string]int16{}
-	for id, address := range c.addresses {
-		send := func() int16 {
-			resp, err := c.fleet.Call(ctx, id, p.request)
-			Expect(err).NotTo(HaveOccurred(), "from %s", address)
-			return p.errorCode(resp)
-		}
-		if codes[address] = send(); isCoordinatorPending(codes[address]) {
-			c.stage.Coordinators(ctx)
-			Eventually(func() int16 {
-				codes[address] = send()
-				return codes[address]
-			}).WithContext(ctx).WithTimeout(30*time.Second).ShouldNot(Satisfy(isCoordinatorPending), "from %s", address)
-		}
-	}
-	return codes
-}
-
-// isCoordinatorPending reports whether code means that a group or transaction coordinator is not ready yet. Such a code
-// reveals nothing about permissions.
-func isCoordinatorPending(code int16) bool {
-	return slices.Contains([]int16{kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code}, code)
-}
-
-// allowedAddresses sends the probe from every address and returns, in order, those that get no authorization error.
-func (c *userClients) allowedAddresses(ctx context.Context, p probe) []string {
-	GinkgoHelper()
-	codes := c.errorCodes(ctx, p)
-	allowed := []string{}
-	for _, address := range c.addresses {
-		if !isDenied(codes[address]) {
-			allowed = append(allowed, address)
-		}
-	}
-	return allowed
-}
-
-// decisionTable collects expected and actual authorization decisions for a table in the report.
-type decisionTable struct{ rows [][]string }
-
-// check sends the probe from every address, adds a row to the table, and fails the spec unless exactly the addresses in
-// want are allowed.
-func (table *decisionTable) check(ctx context.Context, description string, clients *userClients, p probe, want ...string) {
-	GinkgoHelper()
-	got := clients.allowedAddresses(ctx, p)
-	table.rows = append(table.rows, []string{description, strings.Join(clients.addresses, " "), strings.Join(want, " "), strings.Join(got, " ")})
-	Expect(got).To(ConsistOf(asAny(want)...), "%s: the allowed addresses among %v", description, clients.addresses)
-}
-
-// attach adds the table to the report.
-func (table *decisionTable) attach() {
-	report.Attach(report.Table{Name: "decisions", Columns: []string{"ACLs and request", "sent from", "expected to be allowed", "allowed by the broker"}, Rows: table.rows})
-}
-
-func asAny(texts []string) []any {
-	all := make([]any, len(texts))
-	for i := range texts {
-		all[i] = texts[i]
-	}
-	return all
-}
-
-// reportDecisionCount adds the number of authorization decisions that a spec checked to the report.
-func reportDecisionCount(n int, note string) {
-	report.Attach(report.Figure{Name: "decisions", Value: float64(n), Note: note})
-}
-
-// numberedAddresses returns prefix followed by each number from first to last, printed with format.
-func numberedAddresses(prefix, format string, first, last int) []string {
-	var all []string
-	for i := first; i <= last; i++ {
-		all = append(all, prefix+fmt.Sprintf(format, i))
-	}
-	return all
 }

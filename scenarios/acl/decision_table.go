@@ -1,0 +1,41 @@
+package acl
+
+import (
+	"context"
+	"strings"
+
+	. "github.com/onsi/ginkgo/v2"
+	. "github.com/onsi/gomega"
+
+	"github.com/brokerlab/brokerlab/scenarios/report"
+)
+
+// decisionTable collects expected and actual authorization decisions for a table in the report.
+type decisionTable struct{ rows [][]string }
+
+// check sends the probe from every address, adds a row to the table, and fails the spec unless exactly the addresses in
+// want are allowed.
+func (table *decisionTable) check(ctx context.Context, description string, clients *userClients, p probe, want ...string) {
+	GinkgoHelper()
+	got := clients.allowedAddresses(ctx, p)
+	table.rows = append(table.rows, []string{description, strings.Join(clients.addresses, " "), strings.Join(want, " "), strings.Join(got, " ")})
+	Expect(got).To(ConsistOf(asAny(want)...), "%s: the allowed addresses among %v", description, clients.addresses)
+}
+
+// attach adds the table to the report.
+func (table *decisionTable) attach() {
+	report.Attach(report.Table{Name: "decisions", Columns: []string{"ACLs and request", "sent from", "expected to be allowed", "allowed by the broker"}, Rows: table.rows})
+}
+
+func asAny(texts []string) []any {
+	all := make([]any, len(texts))
+	for i := range texts {
+		all[i] = texts[i]
+	}
+	return all
+}
+
+// reportDecisionCount adds the number of authorization decisions that a spec checked to the report.
+func reportDecisionCount(n int, note string) {
+	report.Attach(report.Figure{Name: "decisions", Value: float64(n), Note: note})
+}
