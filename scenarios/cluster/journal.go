@@ -24,7 +24,7 @@ func (p position) String() string {
 	return fmt.Sprintf("(partition %d, offset %d)", p.partition, p.offset)
 }
 
-// journal records which records were acknowledged, and which records each library's consumer group has received. It is
+// journal tracks which records were acknowledged, and which records each library's consumer group has received. It is
 // safe for concurrent use.
 type journal struct {
 	mu         sync.Mutex // guards the fields below
@@ -39,7 +39,7 @@ func newJournal() *journal {
 	return &journal{acked: map[string]position{}, lastAck: map[stream]time.Time{}, longestGap: map[library]time.Duration{}, failures: map[string]int{}, consumed: map[library]map[string]bool{}}
 }
 
-// recordAck records that a record was acknowledged. A negative offset means that the offset is unknown.
+// recordAck adds an acknowledged record. A negative offset means that the offset is unknown.
 func (j *journal) recordAck(key stream, value string, offset int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -51,14 +51,14 @@ func (j *journal) recordAck(key stream, value string, offset int64) {
 	j.lastAck[key] = now
 }
 
-// recordFailure records that a producer gave up on a record.
+// recordFailure counts a record that a producer gave up on.
 func (j *journal) recordFailure(key stream, reason string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.failures[string(key.library)+": "+reason]++
 }
 
-// recordConsumed records that a library's consumer group received a record.
+// recordConsumed marks a record as received by a library's consumer group.
 func (j *journal) recordConsumed(lib library, value string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
