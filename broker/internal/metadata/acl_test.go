@@ -3,6 +3,7 @@ package metadata
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"runtime"
 	"testing"
 	"time"
@@ -169,4 +170,42 @@ func liveHeapBytes() int64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
+}
+
+// Both sets allow User:a and cover the topic, but they have no ACL in common.
+func TestReplacingACLsKeepsTheDecisionsOnWhichBothSetsAgree(t *testing.T) {
+	var sets [2]map[acl.Binding]struct{}
+	for i, kind := range []acl.PatternType{acl.Literal, acl.Prefixed} {
+		sets[i] = map[acl.Binding]struct{}{}
+		for _, operation := range []acl.Operation{acl.Read, acl.Write} {
+			pattern := acl.Pattern{Type: acl.Topic, Name: "t", Kind: kind}
+			binding := acl.Binding{Pattern: pattern, Principal: "User:a", Host: "*", Operation: operation, Permission: acl.Allow}
+			sets[i][binding] = struct{}{}
+		}
+	}
+	s := &Store{acls: acl.NewIndex()}
+	s.replaceACLs(sets[0])
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := range 5000 {
+			s.replaceACLs(sets[i%2])
+		}
+	}()
+	defer func() { <-done }()
+
+	authorizer := acl.Authorizer{Index: s.acls, AllowEveryone: true}
+	for {
+		for principal, want := range map[string]bool{"User:a": true, "User:b": false} {
+			q := acl.Query{Principal: principal, Client: netip.IPv6Loopback(), Operation: acl.Read, Type: acl.Topic, Name: "t"}
+			if got := authorizer.Authorize(q); got != want {
+				t.Fatalf("Authorize(%s) = %t while the ACLs are replaced, want %t", principal, got, want)
+			}
+		}
+		select {
+		case <-done:
+			return
+		default:
+		}
+	}
 }

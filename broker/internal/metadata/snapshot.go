@@ -430,8 +430,9 @@ func truncatedLogError(from int64) error {
 	return fmt.Errorf("metadata log no longer has entry %d, and no snapshot covers it", from)
 }
 
-// replaceACLs changes the index to hold exactly the wanted ACLs. It adds DENY ACLs first and ALLOW ACLs last, so any
-// access that the ACLs grant in between is granted by the old or by the new ACLs.
+// replaceACLs changes the index to hold exactly the wanted ACLs. Requests are authorized meanwhile, so the order
+// matters. DENY ACLs are added first and removed last, so nothing is allowed that neither set allows. ACLs are added
+// before any is removed, so a resource never lacks ACLs, which allow.everyone.if.no.acl.found would open to everyone.
 func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
 	var add, remove [2][]acl.Binding // index 0 holds DENY ACLs, and index 1 ALLOW ACLs
 	kind := func(r acl.Binding) int {
@@ -449,9 +450,9 @@ func (s *Store) replaceACLs(wanted map[acl.Binding]struct{}) {
 		}
 	}
 	s.acls.Add(add[0]...)
+	s.acls.Add(add[1]...)
 	s.acls.Remove(remove[1]...)
 	s.acls.Remove(remove[0]...)
-	s.acls.Add(add[1]...)
 }
 
 // failSkippedChanges completes pending changes with ErrResultLost if the reloaded snapshot covers their entries, which
