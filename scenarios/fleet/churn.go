@@ -38,6 +38,9 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 	if err != nil {
 		return err
 	}
+	for _, g := range groups {
+		g.config.ClientSessionCache = f.sessions.cache(&g.Group)
+	}
 	if len(churn.How) == 0 {
 		churn.How = []How{FIN}
 	}

@@ -54,3 +54,28 @@ func TestResumedSessionsDoNotHideARenewedCertificateOrTrustInAWorker(t *testing.
 	g.Expect(p.Renew(c.Group)).To(Succeed())
 	g.Eventually(p.Take, time.Minute).Should(HaveKeyWithValue("c", HaveField("LastError", ContainSubstring("unknown authority"))))
 }
+
+func TestChurnResumesTLSSessions(t *testing.T) {
+	g := NewWithT(t)
+	pki := newTestPKI(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var resumed atomic.Bool
+	target := startServer(t, func(c *net.TCPConn) {
+		server := tls.Server(c, pki.serverConfig)
+		if server.HandshakeContext(t.Context()) == nil && server.ConnectionState().DidResume {
+			resumed.Store(true)
+			cancel()
+		}
+		_ = server.Close()
+	})
+	f, err := fleet.New(0)
+	g.Expect(err).NotTo(HaveOccurred())
+	defer func() { _ = f.Close() }()
+	group := fleet.Group{
+		Count: 1, Target: target, Protocol: fleet.SSL,
+		TLS: fleet.TLS{CA: pki.ca, Certificate: pki.clientCert, Key: pki.clientKey, Resume: true},
+	}
+	g.Expect(f.Churn(ctx, fleet.Churn{Plan: fleet.Plan{Rate: 20, Groups: []fleet.Group{group}}})).To(Succeed())
+	g.Expect(resumed.Load()).To(BeTrue(), "no client resumed a session")
+}
