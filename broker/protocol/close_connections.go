@@ -65,8 +65,8 @@ type CloseConnectionsResponseConnection struct {
 	UnknownTags kmsg.Tags
 }
 
-// leastClosingConnection is the size of a connection whose fields are all empty.
-const leastClosingConnection = 4 + 4 + 5 + 2*8 + 1
+// minClosingConnectionSize is the encoded size of a connection whose fields are all empty.
+const minClosingConnectionSize = 4 + 4 + 5 + 2*8 + 1
 
 func (v *CloseConnectionsRequest) fields(c *codec) {
 	c.nullableString(&v.PrincipalFilter)
@@ -90,7 +90,7 @@ func (v *CloseConnectionsResponse) fields(c *codec) {
 	c.int64(&v.Matched)
 	c.bool(&v.Spared)
 	c.int64(&v.Pending)
-	array(c, &v.Connections, leastClosingConnection, (*CloseConnectionsResponseConnection).fields)
+	array(c, &v.Connections, minClosingConnectionSize, (*CloseConnectionsResponseConnection).fields)
 	array(c, &v.NotFound, 1, stringField)
 	c.tags(&v.UnknownTags)
 }
@@ -111,5 +111,6 @@ func (v *CloseConnectionsResponseConnection) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrCloseConnectionsRequest returns a request that closes nothing before it has a filter, ids or All, under the standard key.
+// NewPtrCloseConnectionsRequest returns a request with the default API key. The request closes nothing until a filter,
+// ConnectionIDs or All is set.
 func NewPtrCloseConnectionsRequest() *CloseConnectionsRequest { return new(CloseConnectionsRequest) }

@@ -8,28 +8,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// codec walks the fields of one message in wire order and either writes or reads them, so that both directions share
-// one list of fields. All messages here are flexible: lengths are compact, and each struct ends in tagged fields.
+// codec encodes or decodes the fields of one message in wire order, so that both directions share one list of fields.
+// Each of its field methods appends *v to dst or, if reading is set, decodes src into *v. All messages of this package
+// use Kafka's flexible encoding: lengths are compact, and each struct ends in tagged fields.
 type codec struct {
-	reading bool
-	dst     []byte
-	src     kbin.Reader
-	recent  *[recentStrings]string // see [codec.repeated]; nil until it is needed
+	reading     bool
+	dst         []byte
+	src         kbin.Reader
+	stringCache *[stringCacheSize]string // recently decoded strings, for [codec.repeated]; nil until it is needed
 }
 
+// appendTo encodes the message that fields describes and appends it to dst.
 func appendTo(dst []byte, fields func(*codec)) []byte {
 	c := codec{dst: dst}
 	fields(&c)
 	return c.dst
 }
 
+// readFrom decodes src into the message that fields describes.
 func readFrom(src []byte, fields func(*codec)) error {
 	c := codec{reading: true, src: kbin.Reader{Src: src}}
 	fields(&c)
 	return c.src.Complete()
 }
 
-// fail makes the read an error: every later field reads as its zero value and Complete reports it.
+// fail marks the input as invalid. Every later field decodes as its zero value, and readFrom returns an error.
 func (c *codec) fail() {
 	c.src.Span(-1)
 }
@@ -74,7 +77,7 @@ func (c *codec) int64(v *int64) {
 	}
 }
 
-// uint64 travels as the int64 of the same bits: Kafka's protocol has no unsigned type of that width.
+// uint64 encodes or decodes v as the int64 with the same bits, because Kafka's protocol has no unsigned 64-bit type.
 func (c *codec) uint64(v *uint64) {
 	n := int64(*v)
 	c.int64(&n)
@@ -97,11 +100,12 @@ func (c *codec) string(v *string) {
 	}
 }
 
-// recentStrings is how many values [codec.repeated] remembers.
-const recentStrings = 256
+// stringCacheSize is the number of strings that [codec.repeated] caches.
+const stringCacheSize = 256
 
-// repeated is a string that many rows have in common, such as a listener's name. A value that was read recently is not allocated
-// again. The rows' strings are not cut from one copy of the message: a caller that kept one of them would keep it all.
+// repeated encodes or decodes a string that many rows have in common, such as a listener's name. Decoding reuses a
+// cached string if it is equal, which saves an allocation. The strings are not substrings of one copy of the message,
+// because a caller that kept one of them would then keep the whole copy in memory.
 func (c *codec) repeated(v *string) {
 	if !c.reading {
 		c.dst = kbin.AppendCompactString(c.dst, *v)
@@ -113,19 +117,20 @@ func (c *codec) repeated(v *string) {
 		*v = ""
 		return
 	}
-	if c.recent == nil {
-		c.recent = new([recentStrings]string)
+	if c.stringCache == nil {
+		c.stringCache = new([stringCacheSize]string)
 	}
 	// A weak hash is enough: a collision costs one allocation.
-	const spread = 31
-	known := &c.recent[(((uint(n)*spread+uint(text[0]))*spread+uint(text[n/2]))*spread+uint(text[n-1]))%recentStrings]
-	if *known != string(text) {
-		*known = string(text)
+	const multiplier = 31
+	cached := &c.stringCache[(((uint(n)*multiplier+uint(text[0]))*multiplier+uint(text[n/2]))*multiplier+uint(text[n-1]))%stringCacheSize]
+	if *cached != string(text) {
+		*cached = string(text)
 	}
-	*v = *known
+	*v = *cached
 }
 
-// clientAddress is a string that is usually also in the connection ID, after the first hyphen. It then shares the ID's memory.
+// clientAddress encodes or decodes a client's address. The connection ID usually contains the address after its first
+// hyphen. In that case, the decoded string shares the ID's memory.
 func (c *codec) clientAddress(v *string, connectionID string) {
 	if !c.reading {
 		c.dst = kbin.AppendCompactString(c.dst, *v)
@@ -154,14 +159,15 @@ func (c *codec) nullableBytes(v *[]byte) {
 	}
 }
 
-// stringField is the element of an array of strings.
+// stringField encodes or decodes one element of an array of strings.
 func stringField(v *string, c *codec) { c.string(v) }
 
-// maxTags bounds the tagged fields of one struct: two bytes of a request must not cost a hundred of memory. Kafka's own
-// messages have a handful.
+// maxTags limits the number of tagged fields in one struct. An empty tag takes two bytes on the wire, but about a
+// hundred in memory. Kafka's own messages have only a few tags.
 const maxTags = 256
 
-// tags ends a struct. Values are copied: a message never points into the bytes it was read from.
+// tags encodes or decodes the tagged fields at the end of a struct. It copies the values, so that a decoded message
+// never points into the source bytes.
 func (c *codec) tags(v *kmsg.Tags) {
 	if !c.reading {
 		c.dst = kbin.AppendUvarint(c.dst, uint32(v.Len()))
@@ -183,8 +189,9 @@ func (c *codec) tags(v *kmsg.Tags) {
 	}
 }
 
-// tagsWith ends a struct that knows tagged field 0. The field is written if present, and read if the bytes have it.
-func (c *codec) tagsWith(unknown *kmsg.Tags, present bool, field func(*codec)) {
+// tagsWithField is like tags, for a struct that defines tagged field 0. It calls field to encode that field if present
+// is true, and to decode it if the input contains it.
+func (c *codec) tagsWithField(unknown *kmsg.Tags, present bool, field func(*codec)) {
 	var all, rest kmsg.Tags
 	if !c.reading {
 		unknown.Each(all.Set)
@@ -205,20 +212,20 @@ func (c *codec) tagsWith(unknown *kmsg.Tags, present bool, field func(*codec)) {
 	*unknown = rest
 }
 
-// tagsWithString ends a struct whose tagged field 0 is a string. The empty string is left out.
+// tagsWithString is like tags, for a struct whose tagged field 0 is a string. An empty string is omitted.
 func (c *codec) tagsWithString(unknown *kmsg.Tags, v *string) {
 	if c.reading {
 		*v = ""
 	}
-	c.tagsWith(unknown, *v != "", func(field *codec) { field.string(v) })
+	c.tagsWithField(unknown, *v != "", func(field *codec) { field.string(v) })
 }
 
-// tagsWithStruct ends a struct whose tagged field 0 is another struct. Nil is left out.
+// tagsWithStruct is like [codec.tags], for a struct whose tagged field 0 is another struct. A nil struct is omitted.
 func tagsWithStruct[T any](c *codec, unknown *kmsg.Tags, v **T, fields func(*T, *codec)) {
 	if c.reading {
 		*v = nil
 	}
-	c.tagsWith(unknown, *v != nil, func(field *codec) {
+	c.tagsWithField(unknown, *v != nil, func(field *codec) {
 		if field.reading {
 			*v = new(T)
 		}
@@ -226,9 +233,9 @@ func tagsWithStruct[T any](c *codec, unknown *kmsg.Tags, v **T, fields func(*T, 
 	})
 }
 
-// array walks *v. No element is shorter than atLeast bytes on the wire, which bounds what a claimed count can allocate;
-// null reads as an empty array.
-func array[T any](c *codec, v *[]T, atLeast int, fields func(*T, *codec)) {
+// array encodes or decodes the slice *v. minElementSize is the smallest encoded size of an element: a count that cannot
+// fit into the remaining input is rejected before anything is allocated. A null or empty array decodes as nil.
+func array[T any](c *codec, v *[]T, minElementSize int, fields func(*T, *codec)) {
 	if !c.reading {
 		c.dst = kbin.AppendCompactArrayLen(c.dst, len(*v))
 		for i := range *v {
@@ -238,24 +245,25 @@ func array[T any](c *codec, v *[]T, atLeast int, fields func(*T, *codec)) {
 	}
 	*v = nil
 	n := int64(c.src.Uvarint()) - 1
-	if n*int64(atLeast) > int64(len(c.src.Src)) {
+	if n*int64(minElementSize) > int64(len(c.src.Src)) {
 		c.fail()
 		return
 	}
 	if n <= 0 {
 		return
 	}
-	s := make([]T, n)
-	for i := range s {
-		fields(&s[i], c)
+	elements := make([]T, n)
+	for i := range elements {
+		fields(&elements[i], c)
 		if !c.src.Ok() {
 			return
 		}
 	}
-	*v = s
+	*v = elements
 }
 
-// nullable walks a struct that may be absent: one byte, -1 or 1, stands before it.
+// nullable encodes or decodes an optional struct. A one-byte prefix is -1 if the struct is absent, and 1 if it is
+// present.
 func nullable[T any](c *codec, v **T, fields func(*T, *codec)) {
 	const absent, present = -1, 1
 	if !c.reading {
@@ -271,10 +279,10 @@ func nullable[T any](c *codec, v **T, fields func(*T, *codec)) {
 	switch c.src.Int8() {
 	case absent:
 	case present:
-		s := new(T)
-		fields(s, c)
+		value := new(T)
+		fields(value, c)
 		if c.src.Ok() {
-			*v = s
+			*v = value
 		}
 	default:
 		c.fail()

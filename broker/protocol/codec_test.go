@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// similarRows is a listing whose principals differ only where [codec.repeated] does not look for its hash. Some of its addresses are
-// part of the connection ID.
+// similarRows returns a listing whose principals differ only in bytes that [codec.repeated] does not hash. Some of its
+// addresses are part of the connection ID.
 func similarRows(n int) *ListClientConnectionsResponse {
 	resp := NewPtrListClientConnectionsResponse()
 	for i := range n {

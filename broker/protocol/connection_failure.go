@@ -75,9 +75,9 @@ func (v *ConnectionFailure) fields(c *codec) {
 // Truncate shortens client-supplied text as a broker does for its history of closed connections: to 256 bytes and an
 // ellipsis. Apply it to the names of an open connection before comparing them with those of a closed one.
 func Truncate(s string) string {
-	const longest = 256
-	if len(s) <= longest {
+	const maxBytes = 256
+	if len(s) <= maxBytes {
 		return s
 	}
-	return strings.ToValidUTF8(s[:longest], "") + "…"
+	return strings.ToValidUTF8(s[:maxBytes], "") + "…"
 }

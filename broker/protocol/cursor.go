@@ -5,27 +5,27 @@ import (
 	"errors"
 )
 
-// Cursor is what a broker puts into NextCursor, opaque to clients: how far a walk over its connection table has come.
-// A connection keeps its slot for life and a walk only goes up, so no connection can appear twice; a slot that is
-// reused during the walk holds another connection.
+// Cursor is a position in a broker's connection table. The broker encodes it in NextCursor, which is opaque to clients.
+// A connection never moves to another table slot, and paging visits the slots in ascending order, so no connection can
+// appear twice. If a slot is reused during paging, it holds a different connection.
 type Cursor struct {
-	Incarnation int64  // of the broker: its slots mean nothing to the one that runs after a restart
-	Slot        uint64 // the next slot to look at
+	Incarnation int64  // identifies the broker process; slot numbers are meaningless after a restart
+	Slot        uint64 // the table slot at which the next page starts
 }
 
-// ErrCursor is returned for bytes that no broker has made into a cursor.
+// ErrCursor is returned by [ParseCursor] for bytes that are not an encoded cursor.
 var ErrCursor = errors.New("invalid cursor: expected the NextCursor of an earlier page")
 
-const cursorSize = 1 + 8 + 8 // a version byte, then both fields
+const cursorSize = 1 + 8 + 8 // a version byte, then Incarnation and Slot
 
-// AppendTo appends the cursor to dst.
+// AppendTo appends the encoded cursor to dst.
 func (c Cursor) AppendTo(dst []byte) []byte {
 	dst = append(dst, 0)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(c.Incarnation))
 	return binary.BigEndian.AppendUint64(dst, c.Slot)
 }
 
-// ParseCursor reads what [Cursor.AppendTo] wrote, or returns [ErrCursor].
+// ParseCursor decodes the output of [Cursor.AppendTo]. It returns [ErrCursor] for other input.
 func ParseCursor(b []byte) (Cursor, error) {
 	if len(b) != cursorSize || b[0] != 0 {
 		return Cursor{}, ErrCursor

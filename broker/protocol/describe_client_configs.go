@@ -68,7 +68,7 @@ type DescribeClientConfigsResponseConfiguration struct {
 	LastPushed   int64  // time of the latest push
 	Pushes       int64  // number of pushes
 	ConnectionID string // connection of the latest push
-	Open         bool   // that connection is still open
+	Open         bool   // the connection of the latest push is still open
 	Entries      []DescribeClientConfigsResponseEntry
 
 	UnknownTags kmsg.Tags
@@ -85,11 +85,11 @@ type DescribeClientConfigsResponseEntry struct {
 	UnknownTags kmsg.Tags
 }
 
-// The sizes of elements whose fields are all empty.
+// The encoded sizes of array elements whose fields are all empty.
 const (
-	leastClientConfigs = 8 + 7 + 4 + 4 + 1 + 1
-	leastConfiguration = 4 + 8 + 8 + 8 + 1 + 1 + 1 + 1
-	leastPushedEntry   = 1 + 1 + 1 + 1 + 1 + 1
+	minClientConfigsSize = 8 + 7 + 4 + 4 + 1 + 1
+	minConfigurationSize = 4 + 8 + 8 + 8 + 1 + 1 + 1 + 1
+	minPushedEntrySize   = 1 + 1 + 1 + 1 + 1 + 1
 )
 
 func (v *DescribeClientConfigsRequest) fields(c *codec) {
@@ -112,7 +112,7 @@ func (v *DescribeClientConfigsResponse) fields(c *codec) {
 	c.int32(&v.NodeID)
 	c.int64(&v.NextID)
 	c.int64(&v.Time)
-	array(c, &v.Clients, leastClientConfigs, (*DescribeClientConfigsResponseClient).fields)
+	array(c, &v.Clients, minClientConfigsSize, (*DescribeClientConfigsResponseClient).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -127,7 +127,7 @@ func (v *DescribeClientConfigsResponseClient) fields(c *codec) {
 	c.string(&v.SoftwareVersion)
 	c.int32(&v.Connections)
 	c.int32(&v.More)
-	array(c, &v.Configurations, leastConfiguration, (*DescribeClientConfigsResponseConfiguration).fields)
+	array(c, &v.Configurations, minConfigurationSize, (*DescribeClientConfigsResponseConfiguration).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -138,7 +138,7 @@ func (v *DescribeClientConfigsResponseConfiguration) fields(c *codec) {
 	c.int64(&v.Pushes)
 	c.string(&v.ConnectionID)
 	c.bool(&v.Open)
-	array(c, &v.Entries, leastPushedEntry, (*DescribeClientConfigsResponseEntry).fields)
+	array(c, &v.Entries, minPushedEntrySize, (*DescribeClientConfigsResponseEntry).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -151,7 +151,7 @@ func (v *DescribeClientConfigsResponseEntry) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrDescribeClientConfigsRequest returns a request without filters, for the first page of all clients, under the standard key.
+// NewPtrDescribeClientConfigsRequest returns a request for the first page of all clients, with the default API key.
 func NewPtrDescribeClientConfigsRequest() *DescribeClientConfigsRequest {
 	return new(DescribeClientConfigsRequest)
 }

@@ -59,19 +59,19 @@ type DescribeClosedConnectionsResponseConnection struct {
 	SoftwareName     string  // "" if the client did not send it in ApiVersions
 	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
 	ClientID         *string // client ID of the latest request; nil without one
-	ConnectedSince   int64   // when it was accepted
+	ConnectedSince   int64   // when the broker accepted the connection
 	ClosedAt         int64   // when it was closed
 	Reason           string  // close reason, from a fixed list in snake case
-	BytesIn          int64   // from the client; ciphertext over TLS
-	BytesOut         int64   // to the client; ciphertext over TLS
+	BytesIn          int64   // bytes received from the client; with TLS, the encrypted bytes
+	BytesOut         int64   // bytes sent to the client; with TLS, the encrypted bytes
 
 	Failure *ConnectionFailure // why it failed; nil if it did not, or if the broker predates this field
 
 	UnknownTags kmsg.Tags
 }
 
-// leastClosedConnection is the size of a connection whose fields are all empty.
-const leastClosedConnection = 8 + 4 + 4 + 4 + 1 + 2*8 + 1 + 2*8 + 1
+// minClosedConnectionSize is the encoded size of a connection whose fields are all empty.
+const minClosedConnectionSize = 8 + 4 + 4 + 4 + 1 + 2*8 + 1 + 2*8 + 1
 
 func (v *DescribeClosedConnectionsRequest) fields(c *codec) {
 	c.nullableString(&v.PrincipalFilter)
@@ -94,7 +94,7 @@ func (v *DescribeClosedConnectionsResponse) fields(c *codec) {
 	c.int32(&v.Capacity)
 	c.int64(&v.CompleteSince)
 	c.int64(&v.Time)
-	array(c, &v.Connections, leastClosedConnection, (*DescribeClosedConnectionsResponseConnection).fields)
+	array(c, &v.Connections, minClosedConnectionSize, (*DescribeClosedConnectionsResponseConnection).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -118,7 +118,7 @@ func (v *DescribeClosedConnectionsResponseConnection) fields(c *codec) {
 	tagsWithStruct(c, &v.UnknownTags, &v.Failure, (*ConnectionFailure).fields)
 }
 
-// NewPtrDescribeClosedConnectionsRequest returns a request without filters, for all that is remembered, under the standard key.
+// NewPtrDescribeClosedConnectionsRequest returns a request for the whole history, with the default API key.
 func NewPtrDescribeClosedConnectionsRequest() *DescribeClosedConnectionsRequest {
 	return new(DescribeClosedConnectionsRequest)
 }

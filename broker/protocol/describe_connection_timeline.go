@@ -52,7 +52,7 @@ type DescribeConnectionTimelineResponseConnection struct {
 	ClientID         *string // client ID of the latest request; nil without one
 	State            string  // a DescribeConnections state while open; otherwise closed, or refused if it never had a slot
 	Reason           string  // close reason, from a fixed list in snake case; "" while open
-	ClosedBy         string  // client, broker or operator; "" while open
+	ClosedBy         string  // the party that closed it: client, broker or operator; "" while open
 	ClosedFor        string  // principal and address of the operator who closed it; otherwise ""
 	Events           []DescribeConnectionTimelineResponseEvent
 
@@ -61,13 +61,13 @@ type DescribeConnectionTimelineResponseConnection struct {
 	UnknownTags kmsg.Tags
 }
 
-// States of a connection that is no longer open.
+// The states of a connection that is not open. A refused connection never had a slot.
 const (
 	StateClosed  = "closed"
 	StateRefused = "refused"
 )
 
-// Who ended a connection.
+// The values of ClosedBy: the party that closed a connection.
 const (
 	ClosedByClient   = "client"
 	ClosedByBroker   = "broker"
@@ -76,37 +76,37 @@ const (
 
 // DescribeConnectionTimelineResponseEvent is one event of a connection. Events are ordered by time.
 type DescribeConnectionTimelineResponseEvent struct {
-	Name      string // see the Event constants
+	Name      string // event name; see the Event constants
 	At        int64  // Unix microseconds on the broker's clock
 	Micros    int64  // duration of a wait or hold that ended at At; for the last activity, the idle time since; otherwise 0
 	Limit     string // name of the limit that caused a wait; otherwise ""
 	Scope     string // scope of that limit: broker, listener or address; otherwise ""
-	CountedBy string // kernel or broker
-	Exactness string // exact, or rounded to a tick of the kernel's clock
+	CountedBy string // source of the timestamp: kernel or broker
+	Exactness string // exact, or rounded if At is rounded to a tick of the kernel's clock
 	Detail    string // further detail as text, or ""
 
 	UnknownTags kmsg.Tags
 }
 
-// What happens to a connection, in the order in which it usually does.
+// The events of a connection, in their usual order.
 const (
-	EventEstablished   = "established"     // TCP's handshake has ended; it waits in the accept queue
-	EventAccepted      = "accepted"        // the acceptor has taken it from the kernel
-	EventWaitedRate    = "waited for rate" // the delay of a rate is over
-	EventWaitedSlot    = "waited for slot" // a slot was free
-	EventAdmitted      = "admitted"        // it counts
-	EventRegistered    = "registered"      // its network thread has it; it is listed
+	EventEstablished   = "established"     // the TCP handshake completed, and the socket entered the accept queue
+	EventAccepted      = "accepted"        // the acceptor took the socket from the accept queue
+	EventWaitedRate    = "waited for rate" // the delay from a connection rate limit ended
+	EventWaitedSlot    = "waited for slot" // a slot became free
+	EventAdmitted      = "admitted"        // it took a slot, and counts towards the limits
+	EventRegistered    = "registered"      // its network thread took it over, and it appears in listings
 	EventHandshake     = "tls done"
 	EventAuthenticated = "authenticated"
 	EventFirstRequest  = "first request"
-	EventLastActive    = "last active" // bytes came or went last
+	EventLastActive    = "last active" // the last byte was sent or received
 	EventClosed        = "closed"
 )
 
-// The sizes of structs whose fields are all empty.
+// The encoded sizes of structs whose fields are all empty.
 const (
-	leastTimeline      = 3 + 4 + 4 + 1 + 4 + 1 + 1
-	leastTimelineEvent = 1 + 2*8 + 5 + 1
+	minTimelineSize      = 3 + 4 + 4 + 1 + 4 + 1 + 1
+	minTimelineEventSize = 1 + 2*8 + 5 + 1
 )
 
 func (v *DescribeConnectionTimelineRequest) fields(c *codec) {
@@ -127,7 +127,7 @@ func (v *DescribeConnectionTimelineResponse) fields(c *codec) {
 	c.int64(&v.CompleteSince)
 	c.string(&v.KernelWhy)
 	c.int64(&v.Matched)
-	array(c, &v.Connections, leastTimeline, (*DescribeConnectionTimelineResponseConnection).fields)
+	array(c, &v.Connections, minTimelineSize, (*DescribeConnectionTimelineResponseConnection).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -145,7 +145,7 @@ func (v *DescribeConnectionTimelineResponseConnection) fields(c *codec) {
 	c.string(&v.Reason)
 	c.string(&v.ClosedBy)
 	c.string(&v.ClosedFor)
-	array(c, &v.Events, leastTimelineEvent, (*DescribeConnectionTimelineResponseEvent).fields)
+	array(c, &v.Events, minTimelineEventSize, (*DescribeConnectionTimelineResponseEvent).fields)
 	tagsWithStruct(c, &v.UnknownTags, &v.Failure, (*ConnectionFailure).fields)
 }
 
@@ -161,7 +161,8 @@ func (v *DescribeConnectionTimelineResponseEvent) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrDescribeConnectionTimelineRequest returns a request without filters, for the latest connections, under the standard key.
+// NewPtrDescribeConnectionTimelineRequest returns a request for the newest connections, with no filters and the default
+// API key.
 func NewPtrDescribeConnectionTimelineRequest() *DescribeConnectionTimelineRequest {
 	return new(DescribeConnectionTimelineRequest)
 }

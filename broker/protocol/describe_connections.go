@@ -37,7 +37,7 @@ type DescribeConnectionsResponse struct {
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
 	Total          int64   // matching connections on all pages, when this page was built
-	NextCursor     []byte  // nil after the last page
+	NextCursor     []byte  // Cursor for the next page; nil after the last page
 	KernelSource   string  // source of the kernel data: full, sock_diag or off
 	KernelWhy      string  // why kernel data is missing or inexact; otherwise ""
 	Connections    []DescribeConnectionsResponseConnection
@@ -61,12 +61,12 @@ type DescribeConnectionsResponseConnection struct {
 	SoftwareName     string  // "" until the client sends it in ApiVersions
 	SoftwareVersion  string  // "" until the client sends it in ApiVersions
 	ClientID         *string // client ID of the latest request; nil before the first
-	State            string  // handshaking, authenticating, open, reauthenticating or closing, see the State constants
-	ConnectedSince   int64   // when it was accepted
+	State            string  // handshaking, authenticating, open, reauthenticating or closing; see the State constants
+	ConnectedSince   int64   // when the broker accepted the connection
 	LastActive       int64   // when the last byte was sent or received
 	IdleMillis       int64   // time since LastActive, independent of the reader's clock
-	BytesIn          int64   // from the client; ciphertext over TLS
-	BytesOut         int64   // to the client; ciphertext over TLS
+	BytesIn          int64   // bytes received from the client; with TLS, the encrypted bytes
+	BytesOut         int64   // bytes sent to the client; with TLS, the encrypted bytes
 	SocketCookie     uint64  // the kernel's socket ID; 0 if unknown
 
 	TLS    *DescribeConnectionsResponseTLS    // nil without TLS or before the handshake completes
@@ -76,28 +76,28 @@ type DescribeConnectionsResponseConnection struct {
 	UnknownTags kmsg.Tags
 }
 
-// The states of a connection.
+// The states of an open connection.
 const (
-	StateHandshaking      = "handshaking"      // TLS has not ended
-	StateAuthenticating   = "authenticating"   // SASL has not ended, for the first time
-	StateOpen             = "open"             // requests are served
-	StateReauthenticating = "reauthenticating" // SASL has begun again
-	StateClosing          = "closing"          // a last answer is held back or is being sent
+	StateHandshaking      = "handshaking"      // the TLS handshake is in progress
+	StateAuthenticating   = "authenticating"   // the first SASL authentication has not completed
+	StateOpen             = "open"             // the broker serves its requests
+	StateReauthenticating = "reauthenticating" // SASL re-authentication is in progress
+	StateClosing          = "closing"          // the final response is being delayed or sent
 )
 
 // DescribeConnectionsResponseTLS is the result of a TLS handshake.
 type DescribeConnectionsResponseTLS struct {
-	ProtocolVersion string // TLSv1.2, TLSv1.3
+	ProtocolVersion string // TLSv1.2 or TLSv1.3
 	CipherSuite     string // IANA name
-	ServerName      string // SNI; "" when the client sent none
-	PeerSubject     string // RFC 2253; "" without a client certificate
-	PeerSerial      string // decimal
-	PeerNotAfter    int64  // 0 without a client certificate
+	ServerName      string // server name from the SNI extension; "" if the client sent none
+	PeerSubject     string // subject of the client certificate in RFC 2253 format; "" without a certificate
+	PeerSerial      string // serial number of the client certificate, in decimal
+	PeerNotAfter    int64  // expiry time of the client certificate; 0 without a certificate
 
 	UnknownTags kmsg.Tags
 }
 
-// DescribeConnectionsResponseSASL is how a connection authenticated.
+// DescribeConnectionsResponseSASL is the result of a SASL authentication.
 type DescribeConnectionsResponseSASL struct {
 	Mechanism          string // PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512
 	AuthenticatedSince int64  // start of the current session; re-authentication resets it
@@ -107,17 +107,17 @@ type DescribeConnectionsResponseSASL struct {
 
 // DescribeConnectionsResponseKernel is the kernel's data on the connection's socket.
 type DescribeConnectionsResponseKernel struct {
-	State     string // as ss(8) prints it: ESTAB, CLOSE-WAIT …
+	State     string // TCP state as ss(8) prints it, such as ESTAB or CLOSE-WAIT
 	Protocol  string // detected from the first payload bytes: tls, plaintext, undecided or unknown
-	RTTMicros int64  // smoothed round-trip time; 0 when not measured
-	BytesIn   uint64 // from the client, as ss(8) shows them
+	RTTMicros int64  // smoothed round-trip time in microseconds; 0 if not measured
+	BytesIn   uint64 // bytes received from the client, as ss(8) shows them
 	BytesOut  uint64 // bytes that the client acknowledged
 
 	UnknownTags kmsg.Tags
 }
 
-// leastDescribedConnection is the size of a connection whose fields are all empty.
-const leastDescribedConnection = 4 + 4 + 1 + 4 + 4 + 2 + 5*8 + 8 + 3 + 1
+// minDescribedConnectionSize is the encoded size of a connection whose fields are all empty.
+const minDescribedConnectionSize = 4 + 4 + 1 + 4 + 4 + 2 + 5*8 + 8 + 3 + 1
 
 func (v *DescribeConnectionsRequest) fields(c *codec) {
 	c.nullableString(&v.PrincipalFilter)
@@ -140,7 +140,7 @@ func (v *DescribeConnectionsResponse) fields(c *codec) {
 	c.nullableBytes(&v.NextCursor)
 	c.string(&v.KernelSource)
 	c.string(&v.KernelWhy)
-	array(c, &v.Connections, leastDescribedConnection, (*DescribeConnectionsResponseConnection).fields)
+	array(c, &v.Connections, minDescribedConnectionSize, (*DescribeConnectionsResponseConnection).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -195,7 +195,7 @@ func (v *DescribeConnectionsResponseKernel) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrDescribeConnectionsRequest returns a request without filters, for the first page, under the standard key.
+// NewPtrDescribeConnectionsRequest returns a request for the first page, with no filters and the default API key.
 func NewPtrDescribeConnectionsRequest() *DescribeConnectionsRequest {
 	return new(DescribeConnectionsRequest)
 }

@@ -25,7 +25,7 @@ type DescribeKernelResponse struct {
 	ErrorMessage   *string // description of the error; nil without one
 	NodeID         int32   // ID of the responding broker
 
-	Mode      string // full, sock_diag or off
+	Mode      string // source of the kernel counts: full, sock_diag or off
 	Exactness string // exact, lower bound or unavailable
 	Why       string // why the counts are not exact; otherwise ""
 	Ports     []DescribeKernelResponsePort
@@ -39,13 +39,14 @@ type DescribeKernelResponse struct {
 
 // DescribeKernelResponseGauge is the kernel's connection counts. Counters start when the broker starts.
 type DescribeKernelResponseGauge struct {
-	Established int64  // TCP handshake complete and socket not closed; includes the accept queue
-	TLS         int64  // detected from the first payload bytes, regardless of the listener's protocol
-	Plaintext   int64  // "" if the client did not send it in ApiVersions
-	Undecided   int64  // no payload yet
-	Unknown     int64  // open before counting began, or the first bytes were missed
-	Opened      uint64 // established since counting began
-	Closed      uint64 // closed since counting began
+	Established int64 // TCP handshake complete and socket not closed; includes the accept queue
+	// connections whose first payload bytes are a TLS ClientHello, regardless of the listener's protocol
+	TLS       int64
+	Plaintext int64  // connections whose first payload bytes are not a TLS ClientHello
+	Undecided int64  // connections that have not yet sent enough payload to detect the protocol
+	Unknown   int64  // open before counting began, or the first bytes were missed
+	Opened    uint64 // established since counting began
+	Closed    uint64 // closed since counting began
 
 	// Served counts connections on which the broker has sent data and that it has not begun to close.
 	Served       int64
@@ -60,18 +61,19 @@ type DescribeKernelResponseGauge struct {
 // DescribeKernelResponsePort is one listener.
 type DescribeKernelResponsePort struct {
 	Port         int32  // listening port
-	ListenerName string // "" for a port of another program
+	ListenerName string // listener name; "" for a port of another program
 	Gauge        DescribeKernelResponseGauge
 	Seeded       uint64 // connections that existed before counting began; not included in Opened
-	BytesIn      uint64 // from clients, as ss(8) shows them: ciphertext over TLS, the end of a stream counts as one
-	BytesOut     uint64 // bytes that clients acknowledged, counted like BytesIn
-	AcceptQueue  int64  // established, not yet accepted by the program
-	Closing      int64  // established connections that the program has closed but TCP has not yet ended
-	Backlog      int64  // capacity of the accept queue
-	Overflows    int64  // upper bound of the connection attempts that found the accept queue full
-	Sources      []DescribeKernelResponseSource
-	Broker       *DescribeKernelResponseBroker // nil for a port of another program
-	Address      string                        // the listener's bound address in Java's notation; "" if only the port is known
+	// bytes received from clients, as ss(8) shows them: encrypted bytes with TLS, and a FIN counts as one byte
+	BytesIn     uint64
+	BytesOut    uint64 // bytes that clients acknowledged, counted like BytesIn
+	AcceptQueue int64  // established connections that the program has not yet accepted
+	Closing     int64  // established connections that the program has closed but TCP has not yet ended
+	Backlog     int64  // capacity of the accept queue
+	Overflows   int64  // upper bound of the connection attempts that found the accept queue full
+	Sources     []DescribeKernelResponseSource
+	Broker      *DescribeKernelResponseBroker // the broker's own counts; nil for a port of another program
+	Address     string                        // the listener's bound address in Java's notation; "" if only the port is known
 
 	UnknownTags kmsg.Tags
 }
@@ -84,10 +86,10 @@ type DescribeKernelResponseSource struct {
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponseLost is a number of events that were not counted, by cause.
+// DescribeKernelResponseLost is the number of events that could not be counted for one cause.
 type DescribeKernelResponseLost struct {
 	Cause string // connections, sources, verdicts, marks or drift
-	Count uint64 // events
+	Count uint64 // number of events
 
 	UnknownTags kmsg.Tags
 }
@@ -95,22 +97,22 @@ type DescribeKernelResponseLost struct {
 // DescribeKernelResponseBroker is the broker's own counts for a listener, including established sockets that a connection
 // listing omits.
 type DescribeKernelResponseBroker struct {
-	Listed      int64  // in the connection table, those in a TLS handshake or SASL exchange included
+	Listed      int64  // connections in the connection table, including those in a TLS handshake or SASL exchange
 	Handshaking int64  // listed connections still in the TLS handshake
 	Held        int64  // accepted but not admitted: held by the acceptor or by a rate limit
-	Queued      int64  // admitted, waiting for their network thread
+	Queued      int64  // admitted connections that wait for their network thread
 	Accepted    uint64 // sockets accepted since the broker started
-	Closed      uint64 // sockets accepted since the broker started
+	Closed      uint64 // sockets closed since the broker started
 
 	UnknownTags kmsg.Tags
 }
 
-// The sizes of structs whose fields are all empty.
+// The encoded sizes of structs whose fields are all empty.
 const (
-	leastKernelGauge  = 12*8 + 1
-	leastKernelPort   = 4 + 1 + leastKernelGauge + 7*8 + 1 + 1 + 1
-	leastKernelSource = 1 + 8 + 1
-	leastKernelLost   = 1 + 8 + 1
+	minKernelGaugeSize  = 12*8 + 1
+	minKernelPortSize   = 4 + 1 + minKernelGaugeSize + 7*8 + 1 + 1 + 1
+	minKernelSourceSize = 1 + 8 + 1
+	minKernelLostSize   = 1 + 8 + 1
 )
 
 func (v *DescribeKernelRequest) fields(c *codec) {
@@ -127,9 +129,9 @@ func (v *DescribeKernelResponse) fields(c *codec) {
 	c.string(&v.Mode)
 	c.string(&v.Exactness)
 	c.string(&v.Why)
-	array(c, &v.Ports, leastKernelPort, (*DescribeKernelResponsePort).fields)
+	array(c, &v.Ports, minKernelPortSize, (*DescribeKernelResponsePort).fields)
 	v.Group.fields(c)
-	array(c, &v.Lost, leastKernelLost, (*DescribeKernelResponseLost).fields)
+	array(c, &v.Lost, minKernelLostSize, (*DescribeKernelResponseLost).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -160,7 +162,7 @@ func (v *DescribeKernelResponsePort) fields(c *codec) {
 	c.int64(&v.Closing)
 	c.int64(&v.Backlog)
 	c.int64(&v.Overflows)
-	array(c, &v.Sources, leastKernelSource, (*DescribeKernelResponseSource).fields)
+	array(c, &v.Sources, minKernelSourceSize, (*DescribeKernelResponseSource).fields)
 	nullable(c, &v.Broker, (*DescribeKernelResponseBroker).fields)
 	c.tagsWithString(&v.UnknownTags, &v.Address)
 }
@@ -187,5 +189,5 @@ func (v *DescribeKernelResponseBroker) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrDescribeKernelRequest returns a request for all listeners, under the standard key.
+// NewPtrDescribeKernelRequest returns a request for all listeners, with the default API key.
 func NewPtrDescribeKernelRequest() *DescribeKernelRequest { return new(DescribeKernelRequest) }

@@ -40,25 +40,27 @@ type DescribeLimitsResponse struct {
 	key int16
 }
 
-// NoLimit is the value of a limit that is off, as Kafka has it.
+// NoLimit is the value of a disabled limit. As in Kafka, it is the largest int32.
 const NoLimit = 1<<31 - 1
 
-// The sources of a limit's value, in the words of Kafka's DescribeConfigs; the last is of AlterClientQuotas.
+// The sources of a limit's value. The first four correspond to the config sources of Kafka's DescribeConfigs.
 const (
-	SourceDynamicBroker  = "dynamic broker"  // set for this broker while it ran
-	SourceDynamicDefault = "dynamic default" // set for all brokers while they ran
-	SourceStatic         = "static"          // given at the start
-	SourceDefault        = "default"         // nobody has set it
-	SourceClientQuota    = "client quota"    // of an ip entity, or of the default of all
+	SourceDynamicBroker  = "dynamic broker"  // a dynamic config of this broker
+	SourceDynamicDefault = "dynamic default" // a dynamic default for all brokers
+	SourceStatic         = "static"          // the broker's configuration at startup
+	SourceDefault        = "default"         // the built-in default
+	// a quota of an ip entity or of the default ip entity, from AlterClientQuotas
+	SourceClientQuota = "client quota"
 )
 
-// Who counted a number, and how far it may be trusted.
+// The values of the CountedBy fields, which name the source of a number, and of the Exactness fields.
 const (
-	CountedByBroker  = "broker"
-	CountedByKernel  = "kernel"
-	ExactnessExact   = "exact"
-	ExactnessLower   = "lower bound"
-	ExactnessRounded = "rounded" // to a tick of the kernel's clock: 20 ms, or what a busy machine makes of it
+	CountedByBroker = "broker"
+	CountedByKernel = "kernel"
+	ExactnessExact  = "exact"
+	ExactnessLower  = "lower bound"
+	// ExactnessRounded marks a time that is rounded to a tick of the kernel's clock: 4 ms, or 20 ms on a busy machine.
+	ExactnessRounded = "rounded"
 	ExactnessUnknown = "unavailable"
 )
 
@@ -67,19 +69,19 @@ const (
 type DescribeLimitsResponseLimit struct {
 	Name         string  // max.connections, max.ssl.connections, max.connections.per.ip, max.connection.creation.rate or connection_creation_rate
 	ListenerName string  // listener name in upper case; "" for a broker-wide limit
-	Unit         string  // connections, or connections/s
+	Unit         string  // connections or connections/s
 	Scope        string  // what the limit applies to: broker, listener or address
-	Value        int64   // 2147483647: no limit
-	Source       string  // dynamic broker, dynamic default, static, default or client quota
+	Value        int64   // the limit; 2147483647: no limit
+	Source       string  // source of Value: dynamic broker, dynamic default, static, default or client quota
 	SetBy        string  // the config that sets the value, broker-wide if the listener has none; "" if unset
 	InUse        float64 // usage in the limit's unit; for a per-address limit, that of the busiest address without a limit of its own
-	CountedBy    string  // broker
+	CountedBy    string  // source of InUse: broker
 	Exactness    string  // exactness of InUse: exact, lower bound or unavailable
 
 	UnknownTags kmsg.Tags
 }
 
-// The scopes of limits.
+// The scopes of a limit: the whole broker, one listener, or one client address.
 const (
 	ScopeBroker   = "broker"
 	ScopeListener = "listener"
@@ -92,7 +94,7 @@ type DescribeLimitsResponseListener struct {
 	ListenerName     string // listener name in upper case
 	SecurityProtocol string // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Port             int32  // listening port
-	TLS              bool   // its connections count towards max.ssl.connections
+	TLS              bool   // whether its connections count towards max.ssl.connections
 	Protected        bool   // it is the inter-broker listener and there are others, so broker-wide limits do not block it
 	Connections      int64  // connections that hold a slot; counted by the broker, exact
 
@@ -112,10 +114,10 @@ type DescribeLimitsResponseListener struct {
 
 // DescribeLimitsResponseQueue is the accept queue: connections that are established but not yet accepted.
 type DescribeLimitsResponseQueue struct {
-	Length    int64  // connections
+	Length    int64  // connections in the queue
 	Backlog   int64  // capacity of the queue; Linux admits one more
 	Overflows int64  // upper bound of the connection attempts that found it full, since the listener opened; -1: not counted
-	CountedBy string // kernel
+	CountedBy string // source of the numbers: kernel
 	Exactness string // exact, or unavailable, in which case the numbers are 0
 	Why       string // why the numbers are not exact; otherwise ""
 
@@ -135,7 +137,7 @@ type DescribeLimitsResponseHeld struct {
 
 // DescribeLimitsResponseNext is what would happen to a connection that arrived now.
 type DescribeLimitsResponseNext struct {
-	Outcome string // see the Next constants
+	Outcome string // what would happen; see the Next constants
 	Limit   string // name of the limit that causes the outcome; "" if admitted
 	Scope   string // scope of that limit
 	Millis  int64  // estimated delay from a rate limit; it grows with each new connection
@@ -143,39 +145,41 @@ type DescribeLimitsResponseNext struct {
 	UnknownTags kmsg.Tags
 }
 
-// What can happen to the next connection.
+// The possible outcomes for the next connection. NextHeldThenShut applies to an address that is over its connection
+// rate.
 const (
 	NextAdmitted     = "admitted"
-	NextWaitsForSlot = "waits for a slot" // no time limit: until a connection closes or a limit is raised
-	NextWaitsForRate = "waits for a rate" // so many milliseconds, then for a slot if none is free
-	NextClosedAtOnce = "closed at once"   // after it was accepted, without a byte
+	NextWaitsForSlot = "waits for a slot" // it waits, without a timeout, until a connection closes or a limit is raised
+	NextWaitsForRate = "waits for a rate" // it waits for Millis, and then for a slot if none is free
+	NextClosedAtOnce = "closed at once"   // it is accepted and closed immediately, before any byte is sent
 	NextHeldThenShut = "held, then closed"
 )
 
 // DescribeLimitsResponseAddress is one client address, counted across all listeners.
 type DescribeLimitsResponseAddress struct {
-	Address     string  // IP address in Java's notation
-	Connections int64   // connections that hold a slot; counted by the broker, exact
-	Max         int64   // connections; 2147483647: no limit
-	MaxSource   string  // source of Max, with the values of Limits.Source
-	MaxSetBy    string  // max.connections.per.ip, max.connections.per.ip.overrides, or ""
-	Rate        int64   // connections/s; 2147483647: no limit
-	RateSource  string  // client quota or default
-	RateOwn     bool    // the address has its own quota instead of the default
-	InUseRate   float64 // connections/s; not measured, and 0, without a limit
+	Address     string // IP address in Java's notation
+	Connections int64  // connections that hold a slot; counted by the broker, exact
+	Max         int64  // maximum number of connections; 2147483647: no limit
+	MaxSource   string // source of Max, with the values of Limits.Source
+	// the config that sets Max: max.connections.per.ip, max.connections.per.ip.overrides, or "" if unset
+	MaxSetBy   string
+	Rate       int64   // maximum rate in connections/s; 2147483647: no limit
+	RateSource string  // source of Rate: client quota or default
+	RateOwn    bool    // the address has its own quota instead of the default
+	InUseRate  float64 // connections/s; not measured, and 0, without a limit
 
 	Next DescribeLimitsResponseNext // the outcome for its next connection, on a listener that has room
 
 	UnknownTags kmsg.Tags
 }
 
-// The sizes of structs whose fields are all empty.
+// The encoded sizes of structs whose fields are all empty.
 const (
-	leastLimit         = 8 + 2*8 + 1
-	leastLimitQueue    = 3*8 + 3 + 1
-	leastLimitNext     = 3 + 8 + 1
-	leastLimitListener = 2 + 4 + 2 + 8 + leastLimitQueue + 1 + 2*8 + 4*8 + leastLimitNext + 1
-	leastLimitAddress  = 1 + 2*8 + 2 + 8 + 1 + 1 + 8 + leastLimitNext + 1
+	minLimitSize         = 8 + 2*8 + 1
+	minLimitQueueSize    = 3*8 + 3 + 1
+	minLimitNextSize     = 3 + 8 + 1
+	minLimitListenerSize = 2 + 4 + 2 + 8 + minLimitQueueSize + 1 + 2*8 + 4*8 + minLimitNextSize + 1
+	minLimitAddressSize  = 1 + 2*8 + 2 + 8 + 1 + 1 + 8 + minLimitNextSize + 1
 )
 
 func (v *DescribeLimitsRequest) fields(c *codec) {
@@ -191,10 +195,10 @@ func (v *DescribeLimitsResponse) fields(c *codec) {
 	c.nullableString(&v.ErrorMessage)
 	c.int32(&v.NodeID)
 	c.int64(&v.Time)
-	array(c, &v.Limits, leastLimit, (*DescribeLimitsResponseLimit).fields)
-	array(c, &v.Listeners, leastLimitListener, (*DescribeLimitsResponseListener).fields)
+	array(c, &v.Limits, minLimitSize, (*DescribeLimitsResponseLimit).fields)
+	array(c, &v.Listeners, minLimitListenerSize, (*DescribeLimitsResponseListener).fields)
 	c.int32(&v.AddressCount)
-	array(c, &v.Addresses, leastLimitAddress, (*DescribeLimitsResponseAddress).fields)
+	array(c, &v.Addresses, minLimitAddressSize, (*DescribeLimitsResponseAddress).fields)
 	tagsWithStruct(c, &v.UnknownTags, &v.ClientQuotas, (*DescribeLimitsResponseClientQuotas).fields)
 }
 
@@ -272,5 +276,5 @@ func (v *DescribeLimitsResponseAddress) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrDescribeLimitsRequest returns a request for all limits and the busiest addresses, under the standard key.
+// NewPtrDescribeLimitsRequest returns a request for all limits and the busiest addresses, with the default API key.
 func NewPtrDescribeLimitsRequest() *DescribeLimitsRequest { return new(DescribeLimitsRequest) }

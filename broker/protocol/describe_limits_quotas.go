@@ -52,17 +52,17 @@ type DescribeLimitsResponseThrottled struct {
 	UnknownTags kmsg.Tags
 }
 
-// The sizes of structs whose fields are all empty.
+// The encoded sizes of structs whose fields are all empty.
 const (
-	leastQuota     = 5 + 4 + 2*8 + 4 + 1
-	leastThrottled = 3 + 4 + 8 + 1
+	minQuotaSize     = 5 + 4 + 2*8 + 4 + 1
+	minThrottledSize = 3 + 4 + 8 + 1
 )
 
 func (v *DescribeLimitsResponseClientQuotas) fields(c *codec) {
 	c.int32(&v.QuotaCount)
-	array(c, &v.Quotas, leastQuota, (*DescribeLimitsResponseQuota).fields)
+	array(c, &v.Quotas, minQuotaSize, (*DescribeLimitsResponseQuota).fields)
 	c.int32(&v.ThrottledCount)
-	array(c, &v.Throttled, leastThrottled, (*DescribeLimitsResponseThrottled).fields)
+	array(c, &v.Throttled, minThrottledSize, (*DescribeLimitsResponseThrottled).fields)
 	c.tags(&v.UnknownTags)
 }
 

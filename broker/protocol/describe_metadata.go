@@ -32,7 +32,7 @@ type DescribeMetadataResponse struct {
 	Connected      bool    // the last request to the log succeeded
 	Since          int64   // time of the log's last response, in Unix milliseconds
 	Fenced         bool    // the broker refuses new clients: the log fences it, or was unreachable for a session timeout
-	Level          int16   // metadata.version of the cluster
+	Level          int16   // the cluster's metadata.version level
 	Brokers        []DescribeMetadataResponseBroker
 
 	UnknownTags kmsg.Tags
@@ -59,15 +59,15 @@ type DescribeMetadataResponseListener struct {
 	Name             string // listener name in upper case
 	SecurityProtocol string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Host             string // advertised host
-	Port             int32  // "" if the client did not send it in ApiVersions
+	Port             int32  // advertised port
 
 	UnknownTags kmsg.Tags
 }
 
-// The sizes of elements whose fields are all empty.
+// The encoded sizes of array elements whose fields are all empty.
 const (
-	leastMetadataBroker   = 4 + 8 + 1 + 1 + 2 + 2 + 1 + 1 + 1
-	leastMetadataListener = 1 + 1 + 1 + 4 + 1
+	minMetadataBrokerSize   = 4 + 8 + 1 + 1 + 2 + 2 + 1 + 1 + 1
+	minMetadataListenerSize = 1 + 1 + 1 + 4 + 1
 )
 
 func (v *DescribeMetadataRequest) fields(c *codec) {
@@ -90,7 +90,7 @@ func (v *DescribeMetadataResponse) fields(c *codec) {
 	c.int64(&v.Since)
 	c.bool(&v.Fenced)
 	c.int16(&v.Level)
-	array(c, &v.Brokers, leastMetadataBroker, (*DescribeMetadataResponseBroker).fields)
+	array(c, &v.Brokers, minMetadataBrokerSize, (*DescribeMetadataResponseBroker).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -102,7 +102,7 @@ func (v *DescribeMetadataResponseBroker) fields(c *codec) {
 	c.int16(&v.MinLevel)
 	c.int16(&v.MaxLevel)
 	c.bool(&v.Fenced)
-	array(c, &v.Listeners, leastMetadataListener, (*DescribeMetadataResponseListener).fields)
+	array(c, &v.Listeners, minMetadataListenerSize, (*DescribeMetadataResponseListener).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -114,5 +114,5 @@ func (v *DescribeMetadataResponseListener) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrDescribeMetadataRequest returns a request without the hash, under the standard key.
+// NewPtrDescribeMetadataRequest returns a request that omits the hash, with the default API key.
 func NewPtrDescribeMetadataRequest() *DescribeMetadataRequest { return new(DescribeMetadataRequest) }

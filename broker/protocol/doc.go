@@ -1,19 +1,22 @@
-// Package protocol holds the Kafka messages that brokerlab speaks and franz-go's kmsg lacks, shaped like kmsg's own:
-// ListClientConnections of KIP-1329, PushConfig of KIP-1324, and brokerlab's own DescribeConnections, DescribeKernel, DescribeClosedConnections,
-// DescribeLimits, CloseConnections, DescribeConnectionTimeline, DescribeClientConfigs and DescribeMetadata.
+// Package protocol defines the Kafka messages that brokerlab uses and franz-go's kmsg lacks, with the same methods as
+// kmsg's messages. They are ListClientConnections (KIP-1329), PushConfig (KIP-1324), and brokerlab's own
+// DescribeConnections, DescribeKernel, DescribeClosedConnections, DescribeLimits, CloseConnections,
+// DescribeConnectionTimeline, DescribeClientConfigs and DescribeMetadata.
 //
-// Each message lists its fields once, in wire order, in a method named fields; the same list writes and reads it.
-// A message does not survive as a half: ReadFrom of truncated bytes is an error, and no length that the bytes claim
-// is believed before there are as many bytes left. Unknown tagged fields are kept and written back.
+// Each message lists its fields once, in wire order, in a method named fields, which both encodes and decodes it.
+// ReadFrom returns an error for truncated input, and checks each length prefix against the remaining input before it
+// allocates. Unknown tagged fields are preserved and encoded again.
 //
-// The API keys are a matter of configuration (brokers can move them), so every request carries its own: see [Keys].
-// Nothing here judges or collects; package broker/internal/api fills the messages and broker/admin asks for them.
-// RequestWith does not check who the broker is, and another vendor may use the same keys: send to unknown brokers with broker/admin.
+// Brokers can be configured with other API keys, so every request stores its own key: see [Keys].
+//
+// This package only encodes and decodes. Package broker/internal/api builds the responses, and broker/admin sends the
+// requests. RequestWith does not check that the broker is brokerlab's, and another vendor may use the same keys. Use
+// broker/admin to send requests to unknown brokers.
 package protocol
 
 //go:generate go run ./internal/methodgen
 
-// Keys are the API keys the messages travel under.
+// Keys holds the API key of each message.
 type Keys struct {
 	ListClientConnections int16
 	PushConfig            int16
@@ -27,9 +30,9 @@ type Keys struct {
 	DescribeMetadata      int16
 }
 
-// The keys a broker uses unless told otherwise. Kafka has since given 93 to another message, which brokerlab does not
-// serve; list.client.connections.api.key moves ours. KIP-1324 gives PushConfig no number: 95 is the first that Kafka 4.4
-// has not given to another, and push.config.api.key moves it.
+// The default API keys. Kafka has since assigned 93 to another API, which brokerlab does not serve;
+// list.client.connections.api.key changes the key of ListClientConnections. KIP-1324 assigns no key to PushConfig. 95
+// is the first that Kafka 4.4 does not use, and push.config.api.key changes it.
 const (
 	DefaultListClientConnectionsKey int16 = 93
 	DefaultPushConfigKey            int16 = 95
@@ -43,7 +46,7 @@ const (
 	DefaultDescribeMetadataKey      int16 = 10008
 )
 
-// DefaultKeys returns the keys of a broker whose configuration moves none.
+// DefaultKeys returns the API keys of a broker whose configuration overrides none of them.
 func DefaultKeys() Keys {
 	return Keys{
 		ListClientConnections: DefaultListClientConnectionsKey,
@@ -59,7 +62,7 @@ func DefaultKeys() Keys {
 	}
 }
 
-// Names maps each key to the name of its API, as errors and logs print it.
+// Names maps each key to the name of its API, for use in errors and logs.
 func (k Keys) Names() map[int16]string {
 	return map[int16]string{
 		k.ListClientConnections: "ListClientConnections",
@@ -75,10 +78,11 @@ func (k Keys) Names() map[int16]string {
 	}
 }
 
-// keyOr is key unless it was never set: no message of this package can have Produce's key 0.
-func keyOr(key, standard int16) int16 {
+// keyOr returns key, or defaultKey if key is 0. Zero can mean unset because it is the key of Produce, which no message
+// of this package can use.
+func keyOr(key, defaultKey int16) int16 {
 	if key == 0 {
-		return standard
+		return defaultKey
 	}
 	return key
 }

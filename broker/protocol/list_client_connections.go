@@ -47,8 +47,8 @@ type ListClientConnectionsResponseConnection struct {
 	UnknownTags kmsg.Tags
 }
 
-// leastListedConnection is the size of a connection whose fields are all empty.
-const leastListedConnection = 8 + 4 + 8 + 1
+// minListedConnectionSize is the encoded size of a connection whose fields are all empty.
+const minListedConnectionSize = 8 + 4 + 8 + 1
 
 func (v *ListClientConnectionsRequest) fields(c *codec) {
 	c.nullableString(&v.PrincipalFilter)
@@ -60,7 +60,7 @@ func (v *ListClientConnectionsRequest) fields(c *codec) {
 func (v *ListClientConnectionsResponse) fields(c *codec) {
 	c.int32(&v.ThrottleMillis)
 	c.int16(&v.ErrorCode)
-	array(c, &v.Connections, leastListedConnection, (*ListClientConnectionsResponseConnection).fields)
+	array(c, &v.Connections, minListedConnectionSize, (*ListClientConnectionsResponseConnection).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -78,7 +78,7 @@ func (v *ListClientConnectionsResponseConnection) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrListClientConnectionsRequest returns a request without filters, under the standard key.
+// NewPtrListClientConnectionsRequest returns a request with no filters and the default API key.
 func NewPtrListClientConnectionsRequest() *ListClientConnectionsRequest {
 	return new(ListClientConnectionsRequest)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// message is what requests and responses have in common.
+// message has the methods that requests and responses share.
 type message interface {
 	Key() int16
 	MaxVersion() int16
@@ -24,8 +24,8 @@ type message interface {
 	ReadFrom([]byte) error
 }
 
-// messages returns one empty message of each kind.
-func messages() map[string]message {
+// emptyMessages returns one empty message of each type.
+func emptyMessages() map[string]message {
 	return map[string]message{
 		"ListClientConnectionsRequest":      NewPtrListClientConnectionsRequest(),
 		"ListClientConnectionsResponse":     NewPtrListClientConnectionsResponse(),
@@ -50,8 +50,8 @@ func messages() map[string]message {
 	}
 }
 
-// fill sets every exported field of v, at any depth, to a value that no other field has.
-func fill(v reflect.Value, next *int) {
+// fillFields sets every exported field of v except Version, at any depth. Numbers and strings get distinct values.
+func fillFields(v reflect.Value, next *int) {
 	*next++
 	switch v.Kind() {
 	case reflect.Struct:
@@ -61,16 +61,16 @@ func fill(v reflect.Value, next *int) {
 		}
 		for i := range v.NumField() {
 			if f := v.Type().Field(i); f.IsExported() && f.Name != "Version" {
-				fill(v.Field(i), next)
+				fillFields(v.Field(i), next)
 			}
 		}
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		fill(v.Elem(), next)
+		fillFields(v.Elem(), next)
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 2, 2))
 		for i := range v.Len() {
-			fill(v.Index(i), next)
+			fillFields(v.Index(i), next)
 		}
 	case reflect.String:
 		v.SetString(fmt.Sprint("text ", *next))
@@ -87,7 +87,7 @@ func fill(v reflect.Value, next *int) {
 	}
 }
 
-func equal(a, b message) string {
+func diffMessages(a, b message) string {
 	return cmp.Diff(a, b, cmp.AllowUnexported(
 		ListClientConnectionsRequest{}, ListClientConnectionsResponse{}, DescribeConnectionsRequest{},
 		DescribeConnectionsResponse{}, DescribeKernelRequest{}, DescribeKernelResponse{},
@@ -99,30 +99,32 @@ func equal(a, b message) string {
 	))
 }
 
-func fresh(m message) message { return reflect.New(reflect.TypeOf(m).Elem()).Interface().(message) }
+func newEmptyMessage(m message) message {
+	return reflect.New(reflect.TypeOf(m).Elem()).Interface().(message)
+}
 
-func TestMessagesAreReadAsTheyWereWritten(t *testing.T) {
-	for name, m := range messages() {
+func TestMessagesRoundTrip(t *testing.T) {
+	for name, m := range emptyMessages() {
 		t.Run(name, func(t *testing.T) {
-			empty := fresh(m)
+			empty := newEmptyMessage(m)
 			if err := empty.ReadFrom(m.AppendTo(nil)); err != nil {
 				t.Fatalf("ReadFrom() of an empty message = %v", err)
 			}
-			if diff := equal(m, empty); diff != "" {
+			if diff := diffMessages(m, empty); diff != "" {
 				t.Errorf("an empty message changed (-want +got):\n%s", diff)
 			}
-			fill(reflect.ValueOf(m).Elem(), new(int))
-			got := fresh(m)
+			fillFields(reflect.ValueOf(m).Elem(), new(int))
+			got := newEmptyMessage(m)
 			if err := got.ReadFrom(m.AppendTo(nil)); err != nil {
 				t.Fatalf("ReadFrom() = %v", err)
 			}
-			if diff := equal(m, got); diff != "" {
+			if diff := diffMessages(m, got); diff != "" {
 				t.Errorf("a full message changed (-want +got):\n%s", diff)
 			}
 			if err := got.ReadFrom(empty.AppendTo(nil)); err != nil {
 				t.Fatalf("ReadFrom() into a used message = %v", err)
 			}
-			if diff := equal(empty, got); diff != "" {
+			if diff := diffMessages(empty, got); diff != "" {
 				t.Errorf("a used message keeps old fields (-want +got):\n%s", diff)
 			}
 		})
@@ -130,37 +132,37 @@ func TestMessagesAreReadAsTheyWereWritten(t *testing.T) {
 }
 
 func TestTruncatedMessagesAreErrors(t *testing.T) {
-	for name, m := range messages() {
+	for name, m := range emptyMessages() {
 		t.Run(name, func(t *testing.T) {
-			fill(reflect.ValueOf(m).Elem(), new(int))
+			fillFields(reflect.ValueOf(m).Elem(), new(int))
 			whole := m.AppendTo(nil)
 			for n := range whole {
-				if err := fresh(m).ReadFrom(whole[:n]); err == nil {
+				if err := newEmptyMessage(m).ReadFrom(whole[:n]); err == nil {
 					t.Errorf("ReadFrom() of the first %d of %d bytes succeeds", n, len(whole))
 				}
 			}
-			if err := fresh(m).ReadFrom(append(whole, "more"...)); err != nil {
+			if err := newEmptyMessage(m).ReadFrom(append(whole, "more"...)); err != nil {
 				t.Errorf("ReadFrom() with bytes after the body = %v", err)
 			}
 		})
 	}
 }
 
-// The bytes of ListClientConnections are KIP-1329's to decide; these were put together by hand from its schema.
-func TestListClientConnectionsIsKIP1329OnTheWire(t *testing.T) {
+// The expected bytes were derived from the schema in KIP-1329, not from the encoder.
+func TestListClientConnectionsEncodingMatchesKIP1329(t *testing.T) {
 	text := func(s string) string { return fmt.Sprintf("%02x", len(s)+1) + hex.EncodeToString([]byte(s)) }
 	req := NewPtrListClientConnectionsRequest()
-	check(t, "a request without filters", req, "00"+"00"+"00"+"00")
+	checkEncoding(t, "a request without filters", req, "00"+"00"+"00"+"00")
 	principal, address, listener := "User:alice", "::1", "SASL_SSL"
 	req.PrincipalFilter, req.ClientAddressFilter, req.ListenerFilter = &principal, &address, &listener
-	check(t, "a request with filters", req, text(principal)+text(address)+text(listener)+"00")
+	checkEncoding(t, "a request with filters", req, text(principal)+text(address)+text(listener)+"00")
 	empty := ""
 	req.PrincipalFilter, req.ClientAddressFilter, req.ListenerFilter = &empty, nil, &empty
-	check(t, "a request with empty filters", req, "01"+"00"+"01"+"00")
+	checkEncoding(t, "a request with empty filters", req, "01"+"00"+"01"+"00")
 
 	resp := NewPtrListClientConnectionsResponse()
 	resp.ErrorCode = 31
-	check(t, "a refusal", resp, "00000000"+"001f"+"01"+"00")
+	checkEncoding(t, "a refusal", resp, "00000000"+"001f"+"01"+"00")
 	resp.ErrorCode, resp.ThrottleMillis = 0, 7
 	resp.Connections = []ListClientConnectionsResponseConnection{{
 		ConnectionID:     "10.0.0.1:9092-10.0.0.5:54321-2-0",
@@ -174,35 +176,35 @@ func TestListClientConnectionsIsKIP1329OnTheWire(t *testing.T) {
 		SoftwareVersion:  "4.4.0",
 		ConnectedSince:   1_790_000_000_000,
 	}}
-	check(t, "a response", resp, "00000007"+"0000"+"02"+
+	checkEncoding(t, "a response", resp, "00000007"+"0000"+"02"+
 		text("10.0.0.1:9092-10.0.0.5:54321-2-0")+text("User:alice")+text("User")+text("10.0.0.5")+"0000d431"+
 		text("SASL_SSL")+text("SASL_SSL")+text("apache-kafka-java")+text("4.4.0")+"000001a0c4506c00"+"00"+"00")
 }
 
-// So are the bytes of PushConfig KIP-1324's.
-func TestPushConfigIsKIP1324OnTheWire(t *testing.T) {
+// The expected bytes were derived from the schema in KIP-1324, not from the encoder.
+func TestPushConfigEncodingMatchesKIP1324(t *testing.T) {
 	text := func(s string) string { return fmt.Sprintf("%02x", len(s)+1) + hex.EncodeToString([]byte(s)) }
 	req := NewPtrPushConfigRequest()
-	check(t, "an empty request", req, "01"+"00")
+	checkEncoding(t, "an empty request", req, "01"+"00")
 	req.Configs = []PushConfigRequestConfig{
 		{Key: "acks", Value: "all", Type: ConfigTypeString, IsDefault: true},
 		{Key: "linger.ms", Value: "5", Type: ConfigTypeLong},
 		{Key: "x", Type: -1},
 	}
-	check(t, "a request", req, "04"+text("acks")+text("all")+"02"+"01"+"00"+text("linger.ms")+text("5")+"05"+"00"+"00"+text("x")+"01"+"ff"+"00"+"00"+"00")
+	checkEncoding(t, "a request", req, "04"+text("acks")+text("all")+"02"+"01"+"00"+text("linger.ms")+text("5")+"05"+"00"+"00"+text("x")+"01"+"ff"+"00"+"00"+"00")
 
 	resp := NewPtrPushConfigResponse()
-	check(t, "a response", resp, "00000000"+"0000"+"00"+"00")
+	checkEncoding(t, "a response", resp, "00000000"+"0000"+"00"+"00")
 	why := "too large"
 	resp.ThrottleMillis, resp.ErrorCode, resp.ErrorMessage = 7, CodeConfigTooLarge, &why
-	check(t, "a refusal", resp, "00000007"+"0089"+text(why)+"00")
+	checkEncoding(t, "a refusal", resp, "00000007"+"0089"+text(why)+"00")
 }
 
-func TestOwnMessagesKeepTheirBytes(t *testing.T) {
+func TestEncodingOfBrokerlabMessagesIsStable(t *testing.T) {
 	req := NewPtrDescribeConnectionsRequest()
 	prefix := "10.0.0.0/8"
 	req.AddressFilter, req.PageSize, req.Cursor, req.Kernel = &prefix, 256, []byte{9}, true
-	check(t, "DescribeConnections", req, "00"+"0b"+hex.EncodeToString([]byte(prefix))+"00"+"00"+"00"+"00000100"+"0209"+"01"+"00")
+	checkEncoding(t, "DescribeConnections", req, "00"+"0b"+hex.EncodeToString([]byte(prefix))+"00"+"00"+"00"+"00000100"+"0209"+"01"+"00")
 
 	resp := NewPtrDescribeConnectionsResponse()
 	resp.NodeID, resp.Total = 1, 1
@@ -211,7 +213,7 @@ func TestOwnMessagesKeepTheirBytes(t *testing.T) {
 		SASL:   &DescribeConnectionsResponseSASL{Mechanism: "PLAIN", AuthenticatedSince: 2},
 		Kernel: &DescribeConnectionsResponseKernel{State: "ESTAB", RTTMicros: 3},
 	}}
-	check(t, "DescribeConnections response", resp, "00000000"+"0000"+"00"+"00000001"+"0000000000000001"+"00"+"01"+"01"+"02"+
+	checkEncoding(t, "DescribeConnections response", resp, "00000000"+"0000"+"00"+"00000001"+"0000000000000001"+"00"+"01"+"01"+"02"+
 		"01010101"+"00000000"+"01"+"00000000"+"01010101"+"00"+"05"+hex.EncodeToString([]byte("open"))+
 		strings.Repeat("0000000000000000", 6)+
 		"ff"+
@@ -222,59 +224,59 @@ func TestOwnMessagesKeepTheirBytes(t *testing.T) {
 	closed := NewPtrDescribeClosedConnectionsResponse()
 	closed.NodeID, closed.Incarnation, closed.Sequence, closed.Capacity, closed.CompleteSince, closed.Time = 1, 2, 3, 4, 6, 5
 	closed.Connections = []DescribeClosedConnectionsResponseConnection{{Sequence: 3, Reason: "idle", ClientPort: 7, ClosedAt: 8}}
-	check(t, "DescribeClosedConnections response", closed, "00000000"+"0000"+"00"+"00000001"+"0000000000000002"+"0000000000000003"+"00000004"+
+	checkEncoding(t, "DescribeClosedConnections response", closed, "00000000"+"0000"+"00"+"00000001"+"0000000000000002"+"0000000000000003"+"00000004"+
 		"0000000000000006"+"0000000000000005"+"02"+"0000000000000003"+"01"+"01"+"01"+"01"+"00000007"+"01"+"01"+"01"+"01"+"00"+"0000000000000000"+"0000000000000008"+
 		"05"+hex.EncodeToString([]byte("idle"))+strings.Repeat("0000000000000000", 2)+"00"+"00")
 
 	shut := NewPtrCloseConnectionsRequest()
 	shut.ConnectionIDs, shut.Most, shut.ValidateOnly = []string{"a"}, 3, true
-	check(t, "CloseConnections", shut, "0000000000"+"02"+"0261"+"00"+"00000003"+"01"+"00")
+	checkEncoding(t, "CloseConnections", shut, "0000000000"+"02"+"0261"+"00"+"00000003"+"01"+"00")
 
 	limits := NewPtrDescribeLimitsResponse()
 	limits.NodeID, limits.Time, limits.AddressCount = 1, 2, 3
 	limits.Limits = []DescribeLimitsResponseLimit{{Name: "max.connections", Value: NoLimit, InUse: 1.5}}
-	check(t, "DescribeLimits response", limits, "00000000"+"0000"+"00"+"00000001"+"0000000000000002"+
+	checkEncoding(t, "DescribeLimits response", limits, "00000000"+"0000"+"00"+"00000001"+"0000000000000002"+
 		"02"+"10"+hex.EncodeToString([]byte("max.connections"))+"010101"+"000000007fffffff"+"0101"+"3ff8000000000000"+"0101"+"00"+
 		"01"+"00000003"+"01"+"00")
 
 	kernel := NewPtrDescribeKernelResponse()
 	kernel.Mode, kernel.Lost = "full", []DescribeKernelResponseLost{{Cause: "map full", Count: 5}}
-	check(t, "DescribeKernel response", kernel, "00000000"+"0000"+"00"+"00000000"+"05"+hex.EncodeToString([]byte("full"))+"01"+"01"+
+	checkEncoding(t, "DescribeKernel response", kernel, "00000000"+"0000"+"00"+"00000000"+"05"+hex.EncodeToString([]byte("full"))+"01"+"01"+
 		"01"+strings.Repeat("0000000000000000", 12)+"00"+
 		"02"+"09"+hex.EncodeToString([]byte("map full"))+"0000000000000005"+"00"+"00")
 }
 
-func check(t *testing.T, what string, m message, want string) {
+func checkEncoding(t *testing.T, name string, m message, want string) {
 	t.Helper()
 	if got := hex.EncodeToString(m.AppendTo(nil)); got != want {
-		t.Errorf("%s = %s,\nwant %s", what, got, want)
+		t.Errorf("%s = %s,\nwant %s", name, got, want)
 	}
 }
 
 func TestArrayBoundsAreTheSizesOfEmptyElements(t *testing.T) {
 	size := func(fields func(*codec)) int { return len(appendTo(nil, fields)) }
 	for name, c := range map[string]struct{ bound, size int }{
-		"listed connection":    {leastListedConnection, size(new(ListClientConnectionsResponseConnection).fields)},
-		"described connection": {leastDescribedConnection, size(new(DescribeConnectionsResponseConnection).fields)},
-		"closed connection":    {leastClosedConnection, size(new(DescribeClosedConnectionsResponseConnection).fields)},
-		"kernel gauge":         {leastKernelGauge, size(new(DescribeKernelResponseGauge).fields)},
-		"kernel port":          {leastKernelPort, size(new(DescribeKernelResponsePort).fields)},
-		"kernel source":        {leastKernelSource, size(new(DescribeKernelResponseSource).fields)},
-		"kernel lost":          {leastKernelLost, size(new(DescribeKernelResponseLost).fields)},
-		"limit":                {leastLimit, size(new(DescribeLimitsResponseLimit).fields)},
-		"limited listener":     {leastLimitListener, size(new(DescribeLimitsResponseListener).fields)},
-		"accept queue":         {leastLimitQueue, size(new(DescribeLimitsResponseQueue).fields)},
-		"next connection":      {leastLimitNext, size(new(DescribeLimitsResponseNext).fields)},
-		"limited address":      {leastLimitAddress, size(new(DescribeLimitsResponseAddress).fields)},
-		"closing connection":   {leastClosingConnection, size(new(CloseConnectionsResponseConnection).fields)},
-		"timeline":             {leastTimeline, size(new(DescribeConnectionTimelineResponseConnection).fields)},
-		"pushed configuration": {leastPushedConfig, size(new(PushConfigRequestConfig).fields)},
-		"client's configs":     {leastClientConfigs, size(new(DescribeClientConfigsResponseClient).fields)},
-		"kept configuration":   {leastConfiguration, size(new(DescribeClientConfigsResponseConfiguration).fields)},
-		"kept entry":           {leastPushedEntry, size(new(DescribeClientConfigsResponseEntry).fields)},
-		"metadata's broker":    {leastMetadataBroker, size(new(DescribeMetadataResponseBroker).fields)},
-		"metadata's listener":  {leastMetadataListener, size(new(DescribeMetadataResponseListener).fields)},
-		"timeline event":       {leastTimelineEvent, size(new(DescribeConnectionTimelineResponseEvent).fields)},
+		"listed connection":    {minListedConnectionSize, size(new(ListClientConnectionsResponseConnection).fields)},
+		"described connection": {minDescribedConnectionSize, size(new(DescribeConnectionsResponseConnection).fields)},
+		"closed connection":    {minClosedConnectionSize, size(new(DescribeClosedConnectionsResponseConnection).fields)},
+		"kernel gauge":         {minKernelGaugeSize, size(new(DescribeKernelResponseGauge).fields)},
+		"kernel port":          {minKernelPortSize, size(new(DescribeKernelResponsePort).fields)},
+		"kernel source":        {minKernelSourceSize, size(new(DescribeKernelResponseSource).fields)},
+		"kernel lost":          {minKernelLostSize, size(new(DescribeKernelResponseLost).fields)},
+		"limit":                {minLimitSize, size(new(DescribeLimitsResponseLimit).fields)},
+		"limited listener":     {minLimitListenerSize, size(new(DescribeLimitsResponseListener).fields)},
+		"accept queue":         {minLimitQueueSize, size(new(DescribeLimitsResponseQueue).fields)},
+		"next connection":      {minLimitNextSize, size(new(DescribeLimitsResponseNext).fields)},
+		"limited address":      {minLimitAddressSize, size(new(DescribeLimitsResponseAddress).fields)},
+		"closing connection":   {minClosingConnectionSize, size(new(CloseConnectionsResponseConnection).fields)},
+		"timeline":             {minTimelineSize, size(new(DescribeConnectionTimelineResponseConnection).fields)},
+		"pushed configuration": {minPushedConfigSize, size(new(PushConfigRequestConfig).fields)},
+		"client's configs":     {minClientConfigsSize, size(new(DescribeClientConfigsResponseClient).fields)},
+		"kept configuration":   {minConfigurationSize, size(new(DescribeClientConfigsResponseConfiguration).fields)},
+		"kept entry":           {minPushedEntrySize, size(new(DescribeClientConfigsResponseEntry).fields)},
+		"metadata's broker":    {minMetadataBrokerSize, size(new(DescribeMetadataResponseBroker).fields)},
+		"metadata's listener":  {minMetadataListenerSize, size(new(DescribeMetadataResponseListener).fields)},
+		"timeline event":       {minTimelineEventSize, size(new(DescribeConnectionTimelineResponseEvent).fields)},
 	} {
 		if c.bound != c.size {
 			t.Errorf("bound of a %s = %d, but an empty one takes %d bytes", name, c.bound, c.size)
@@ -282,7 +284,7 @@ func TestArrayBoundsAreTheSizesOfEmptyElements(t *testing.T) {
 	}
 }
 
-func TestClaimedLengthsAllocateNothing(t *testing.T) {
+func TestOversizedLengthPrefixesAreRejected(t *testing.T) {
 	huge := []byte{0xff, 0xff, 0xff, 0xff, 0x0f}
 	list := append([]byte{0, 0, 0, 0, 0, 0}, huge...)
 	tags := append([]byte{0, 0, 0}, huge...)
@@ -306,7 +308,7 @@ func TestClaimedLengthsAllocateNothing(t *testing.T) {
 	}
 }
 
-func TestKeysCanMove(t *testing.T) {
+func TestAPIKeysCanBeOverridden(t *testing.T) {
 	standard := DefaultKeys()
 	for _, c := range []struct {
 		req interface {
@@ -340,7 +342,7 @@ func TestKeysCanMove(t *testing.T) {
 	}
 }
 
-func TestCursorIsOpaqueButExact(t *testing.T) {
+func TestCursorRoundTripsAndRejectsInvalidBytes(t *testing.T) {
 	want := Cursor{Incarnation: -5, Slot: 1 << 63}
 	got, err := ParseCursor(want.AppendTo(nil))
 	if err != nil || got != want {
@@ -353,7 +355,7 @@ func TestCursorIsOpaqueButExact(t *testing.T) {
 	}
 }
 
-// Whatever ReadFrom accepts is written as bytes that read and write as the same again.
+// Any input that ReadFrom accepts must encode to bytes that survive another round trip unchanged.
 func FuzzReadFrom(f *testing.F) {
 	kinds := []func() message{
 		func() message { return NewPtrListClientConnectionsRequest() },
@@ -380,7 +382,7 @@ func FuzzReadFrom(f *testing.F) {
 	for i, kind := range kinds {
 		m := kind()
 		f.Add(uint8(i), m.AppendTo(nil))
-		fill(reflect.ValueOf(m).Elem(), new(int))
+		fillFields(reflect.ValueOf(m).Elem(), new(int))
 		f.Add(uint8(i), m.AppendTo(nil))
 	}
 	const listing = 1 // in kinds
@@ -394,7 +396,7 @@ func FuzzReadFrom(f *testing.F) {
 			return
 		}
 		first := m.AppendTo(nil)
-		again := fresh(m)
+		again := newEmptyMessage(m)
 		if err := again.ReadFrom(first); err != nil {
 			t.Fatalf("ReadFrom() of what %T wrote = %v", m, err)
 		}

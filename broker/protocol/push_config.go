@@ -4,12 +4,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CodeConfigTooLarge is CONFIG_TOO_LARGE, the answer to a push of more bytes than client.config.max.bytes. KIP-1324 gives
-// the error no number; 137 is the first that Kafka 4.4 has not given to another. Not retriable.
+// CodeConfigTooLarge is CONFIG_TOO_LARGE, the error code for a push that exceeds client.config.max.bytes. It is not
+// retriable. KIP-1324 assigns no number to the error; 137 is the first that Kafka 4.4 does not use.
 const CodeConfigTooLarge int16 = 137
 
-// The types of configuration values, with the numbers of DescribeConfigs. KIP-1324 says "ConfigDef.Type" and gives no
-// numbers, so that another client's may mean something else: a broker keeps whatever byte it is sent.
+// The types of config values, numbered as in DescribeConfigs. KIP-1324 refers to ConfigDef.Type but specifies no
+// numbers, so other clients may number the types differently. A broker therefore accepts any value.
 const (
 	ConfigTypeUnknown int8 = iota
 	ConfigTypeBoolean
@@ -58,11 +58,11 @@ type PushConfigResponse struct {
 	key int16
 }
 
-// leastPushedConfig is the size of a configuration whose fields are all empty.
-const leastPushedConfig = 1 + 1 + 1 + 1 + 1
+// minPushedConfigSize is the encoded size of a config whose fields are all empty.
+const minPushedConfigSize = 1 + 1 + 1 + 1 + 1
 
 func (v *PushConfigRequest) fields(c *codec) {
-	array(c, &v.Configs, leastPushedConfig, (*PushConfigRequestConfig).fields)
+	array(c, &v.Configs, minPushedConfigSize, (*PushConfigRequestConfig).fields)
 	c.tags(&v.UnknownTags)
 }
 
@@ -81,5 +81,5 @@ func (v *PushConfigResponse) fields(c *codec) {
 	c.tags(&v.UnknownTags)
 }
 
-// NewPtrPushConfigRequest returns an empty request under the standard key.
+// NewPtrPushConfigRequest returns an empty request with the default API key.
 func NewPtrPushConfigRequest() *PushConfigRequest { return new(PushConfigRequest) }

@@ -6,8 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// AppendRows appends the response's body to dst with count rows in the place of Connections, so that a listing of many
-// connections need not exist twice. Neither a row nor its strings are used once the next row is asked for.
+// AppendRows appends the encoded response to dst, with the connections taken from rows instead of v.Connections. This
+// saves a copy of a large listing. rows must yield exactly count rows. It may reuse a row and its strings, because each
+// row is encoded before the next is requested.
 func (v *ListClientConnectionsResponse) AppendRows(dst []byte, count int, rows iter.Seq[*ListClientConnectionsResponseConnection]) []byte {
 	c := codec{dst: dst}
 	c.int32(&v.ThrottleMillis)
@@ -20,14 +21,15 @@ func (v *ListClientConnectionsResponse) AppendRows(dst []byte, count int, rows i
 	return c.dst
 }
 
-// ReadRows is v.ReadFrom for a caller with a row type of its own, which saves a copy of the listing. It returns the rows and leaves
-// v.Connections alone. connection returns the part of a row to decode into.
+// ReadRows is like v.ReadFrom, but decodes the connections into the caller's row type, which saves a copy of the
+// listing. It returns the rows and does not change v.Connections. The function connection returns the part of a row to
+// decode into.
 func ReadRows[T any](v *ListClientConnectionsResponse, src []byte, connection func(*T) *ListClientConnectionsResponseConnection) ([]T, error) {
 	var rows []T
 	err := readFrom(src, func(c *codec) {
 		c.int32(&v.ThrottleMillis)
 		c.int16(&v.ErrorCode)
-		array(c, &rows, leastListedConnection, func(row *T, c *codec) { connection(row).fields(c) })
+		array(c, &rows, minListedConnectionSize, func(row *T, c *codec) { connection(row).fields(c) })
 		c.tags(&v.UnknownTags)
 	})
 	return rows, err

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestRowsThatAreStreamedAreThoseOfTheWholeResponse(t *testing.T) {
+func TestAppendRowsMatchesAppendTo(t *testing.T) {
 	t.Parallel()
 	whole := ListClientConnectionsResponse{Connections: []ListClientConnectionsResponseConnection{
 		{ConnectionID: "a", Principal: "User:alice", PrincipalType: "User", ClientPort: 7, ConnectedSince: 8}, {ConnectionID: "b"}, {},
