@@ -1,5 +1,6 @@
-// Package admintest is a cluster of fake brokers on real sockets, for tests of what asks brokers who is connected. A
-// fake broker answers ApiVersions and Metadata by itself and everything else by its Handle function. It identifies itself as brokerlab's.
+// Package admintest runs clusters of fake brokers on real sockets, for tests of code that queries brokers about their
+// connections. A fake broker responds to ApiVersions and Metadata itself, and passes other requests to its Handle
+// function. It identifies itself as a brokerlab broker.
 package admintest
 
 import (
@@ -17,33 +18,35 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
 )
 
-// Broker is one fake broker. Its fields are read while it runs and must not change.
+// Broker is one fake broker. Its fields must not be changed while it runs.
 type Broker struct {
 	NodeID int32
-	// Keys are the API keys it offers beside ApiVersions and Metadata; it can decode those of package protocol.
+	// Keys are the API keys that it offers in addition to ApiVersions and Metadata. It can decode kmsg's requests and,
+	// under their default keys, those of package protocol except PushConfig.
 	Keys []int16
-	// Handle answers a request, on a goroutine of the request's connection; nil closes the connection.
+	// Handle returns the response to a request. It runs on the goroutine of the request's connection. A nil response
+	// closes the connection.
 	Handle func(kmsg.Request) kmsg.Response
 	// MaxMetadataVersion is the highest level of metadata.version that it supports; 0 reports no features, as with ZooKeeper.
 	MaxMetadataVersion int16
-	// Down closes its port at once, so that the cluster names a broker that cannot be reached.
+	// Down closes the broker's port immediately, so that the cluster advertises an unreachable broker.
 	Down bool
-	// Hangs never takes a connection from its port, so that clients are connected and get no answer.
+	// Hangs makes the broker listen but never accept, so that clients connect and get no response.
 	Hangs bool
 }
 
-// Cluster is fake brokers that know each other. They stop when their test ends.
+// Cluster is a set of fake brokers that list each other in Metadata responses. They stop when the test ends.
 type Cluster struct {
 	brokers   []*Broker
 	listeners []net.Listener
 
-	mu     sync.Mutex // guards conns
-	conns  map[net.Conn]struct{}
-	closed bool
-	work   sync.WaitGroup
+	mu         sync.Mutex // guards conns and closed
+	conns      map[net.Conn]struct{}
+	closed     bool
+	goroutines sync.WaitGroup
 }
 
-// Start starts brokers on loopback ports of the kernel's choice.
+// Start starts the brokers on ephemeral loopback ports.
 func Start(tb testing.TB, brokers ...*Broker) *Cluster {
 	tb.Helper()
 	c := &Cluster{brokers: brokers, conns: map[net.Conn]struct{}{}}
@@ -62,26 +65,26 @@ func Start(tb testing.TB, brokers ...*Broker) *Cluster {
 			continue
 		}
 		if !b.Hangs {
-			c.work.Go(func() { c.accept(b, l) })
+			c.goroutines.Go(func() { c.accept(b, l) })
 		}
 	}
 	return c
 }
 
-// Addr is the address of the broker at index i.
+// Addr returns the address of the broker at index i of the arguments to [Start].
 func (c *Cluster) Addr(i int) string { return c.listeners[i].Addr().String() }
 
 func (c *Cluster) stop() {
 	c.mu.Lock()
 	c.closed = true
 	for conn := range c.conns {
-		_ = conn.Close() // its goroutine sees it
+		_ = conn.Close() // ends the connection's goroutine
 	}
 	c.mu.Unlock()
 	for _, l := range c.listeners {
-		_ = l.Close() // so does the accepting one
+		_ = l.Close() // ends the accept loop
 	}
-	c.work.Wait()
+	c.goroutines.Wait()
 }
 
 func (c *Cluster) accept(b *Broker, l net.Listener) {
@@ -92,17 +95,17 @@ func (c *Cluster) accept(b *Broker, l net.Listener) {
 		}
 		c.mu.Lock()
 		if c.closed {
-			_ = conn.Close() // nobody waits for it any more
+			_ = conn.Close() // the cluster has already stopped
 		} else {
 			c.conns[conn] = struct{}{}
 		}
 		c.mu.Unlock()
-		c.work.Go(func() {
+		c.goroutines.Go(func() {
 			defer func() {
 				c.mu.Lock()
 				delete(c.conns, conn)
 				c.mu.Unlock()
-				_ = conn.Close() // the peer may have been first
+				_ = conn.Close() // stop may have closed it already
 			}()
 			for c.serveOne(b, conn) == nil {
 			}
@@ -110,9 +113,9 @@ func (c *Cluster) accept(b *Broker, l net.Listener) {
 	}
 }
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
-// serveOne reads and answers one request.
+// serveOne reads one request and writes its response.
 func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 	var size [4]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
@@ -123,11 +126,11 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 		return err
 	}
 	r := kbin.Reader{Src: frame}
-	key, version, correlation := r.Int16(), r.Int16(), r.Int32()
-	r.NullableString() // client id
-	req := requestFor(key)
+	key, version, correlationID := r.Int16(), r.Int16(), r.Int32()
+	r.NullableString() // skip the client ID
+	req := newRequest(key)
 	if req == nil {
-		return errNoAnswer
+		return errNoResponse
 	}
 	req.SetVersion(version)
 	if req.IsFlexible() {
@@ -136,12 +139,12 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 	if err := errors.Join(r.Complete(), req.ReadFrom(r.Src)); err != nil {
 		return err
 	}
-	resp := c.answer(b, req)
+	resp := c.respond(b, req)
 	if resp == nil {
-		return errNoAnswer
+		return errNoResponse
 	}
 	resp.SetVersion(version)
-	out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlation))
+	out := binary.BigEndian.AppendUint32(make([]byte, 4), uint32(correlationID))
 	if resp.IsFlexible() && key != int16(kmsg.ApiVersions) {
 		out = append(out, 0)
 	}
@@ -151,7 +154,7 @@ func (c *Cluster) serveOne(b *Broker, conn net.Conn) error {
 	return err
 }
 
-func requestFor(key int16) kmsg.Request {
+func newRequest(key int16) kmsg.Request {
 	switch key {
 	case protocol.DefaultListClientConnectionsKey:
 		return protocol.NewPtrListClientConnectionsRequest()
@@ -175,7 +178,7 @@ func requestFor(key int16) kmsg.Request {
 	return kmsg.RequestForKey(key)
 }
 
-func (c *Cluster) answer(b *Broker, req kmsg.Request) kmsg.Response {
+func (c *Cluster) respond(b *Broker, req kmsg.Request) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := req.ResponseKind().(*kmsg.ApiVersionsResponse)

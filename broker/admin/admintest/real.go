@@ -7,8 +7,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// Real is a real broker in memory, of node id 1, with the given properties; nobody counts its sockets unless an option
-// says so. It is ready when Real returns, and shut down with its test.
+// Real starts a real in-memory broker with node ID 1 and the given properties. Kernel accounting is off unless the
+// caller enables it. Real returns when the broker is ready, and shuts it down when the test ends.
 func Real(tb testing.TB, properties []string, options ...broker.Option) *broker.Broker {
 	tb.Helper()
 	cfg, err := broker.LoadConfig("", append([]string{"node.id=1", "kernel.accounting=off"}, properties...), true)
