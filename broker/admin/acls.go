@@ -13,10 +13,10 @@ import (
 // ACLClient creates, lists and deletes ACLs. Each call is one request, and hosts are passed byte for byte.
 //
 // Apache Kafka responds to a change before its brokers have applied it. Poll [ACLClient.Describe] before you rely on one.
-type ACLClient struct{ to kmsg.Requestor }
+type ACLClient struct{ requestor kmsg.Requestor }
 
-// ACLs returns a client that sends its requests through to: a kgo client, or one of its brokers.
-func ACLs(to kmsg.Requestor) ACLClient { return ACLClient{to} }
+// ACLs returns a client that sends its requests through requestor, which is a kgo client or one of its brokers.
+func ACLs(requestor kmsg.Requestor) ACLClient { return ACLClient{requestor} }
 
 // ACLError is an error code in a response to an ACL request. It wraps the matching error of package kerr.
 type ACLError struct {
@@ -24,30 +24,32 @@ type ACLError struct {
 	Message *string // nil if the broker sent none
 }
 
-func (e *ACLError) Error() string { return errorOf(e.Code, e.Message).Error() }
+func (e *ACLError) Error() string { return responseError(e.Code, e.Message).Error() }
 
-func (e *ACLError) Unwrap() error { return errorOf(e.Code, nil) }
+func (e *ACLError) Unwrap() error { return responseError(e.Code, nil) }
 
-func aclError(code int16, message *string) error {
+// newACLError returns an [ACLError], or nil if code is 0.
+func newACLError(code int16, message *string) error {
 	if code == 0 {
 		return nil
 	}
 	return &ACLError{code, message}
 }
 
-// Create creates ACLs. For each one, refused has nil or an [ACLError]; an ACL that exists already is no error. If err is not
-// nil, it is unknown which were created. Kafka accepts at most 10,000 in a request. It needs ALTER on the cluster.
+// Create creates ACLs. refused has one entry per ACL: nil or an [ACLError]. Creating an ACL that already exists is not
+// an error. If err is not nil, it is unknown which ACLs were created. Kafka accepts at most 10,000 ACLs in a request.
+// The call needs ALTER on the cluster.
 func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []error, err error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range acls {
-		one := kmsg.NewCreateACLsRequestCreation()
-		one.ResourceType, one.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
-		one.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
-		one.Principal, one.Host = b.Principal, b.Host
-		one.Operation, one.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		req.Creations = append(req.Creations, one)
+		creation := kmsg.NewCreateACLsRequestCreation()
+		creation.ResourceType, creation.ResourceName = kmsg.ACLResourceType(b.Type), b.Name
+		creation.ResourcePatternType = kmsg.ACLResourcePatternType(b.Kind)
+		creation.Principal, creation.Host = b.Principal, b.Host
+		creation.Operation, creation.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
+		req.Creations = append(req.Creations, creation)
 	}
-	resp, err := req.RequestWith(ctx, c.to)
+	resp, err := req.RequestWith(ctx, c.requestor)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +58,7 @@ func (c ACLClient) Create(ctx context.Context, acls ...acl.Binding) (refused []e
 	}
 	refused = make([]error, len(acls))
 	for i := range resp.Results {
-		refused[i] = aclError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+		refused[i] = newACLError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
 	}
 	return refused, nil
 }
@@ -67,24 +69,24 @@ func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, e
 	req.ResourceType, req.ResourceName, req.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
 	req.Principal, req.Host = f.Principal, f.Host
 	req.Operation, req.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
-	resp, err := req.RequestWith(ctx, c.to)
+	resp, err := req.RequestWith(ctx, c.requestor)
 	if err != nil {
 		return nil, err
 	}
-	if err := aclError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+	if err := newACLError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
 	}
-	var all []acl.Binding
+	var bindings []acl.Binding
 	for _, r := range resp.Resources {
-		p := pattern(resp.Version, r.ResourceType, r.ResourceName, r.ResourcePatternType)
+		p := toPattern(resp.Version, r.ResourceType, r.ResourceName, r.ResourcePatternType)
 		for _, e := range r.ACLs {
-			all = append(all, acl.Binding{
+			bindings = append(bindings, acl.Binding{
 				Pattern: p, Principal: e.Principal, Host: e.Host,
 				Operation: acl.Operation(e.Operation), Permission: acl.Permission(e.PermissionType),
 			})
 		}
 	}
-	return all, nil
+	return bindings, nil
 }
 
 // Delete deletes the ACLs that any of the filters selects, and returns them. If the broker refuses a filter or an ACL, the error
@@ -92,13 +94,13 @@ func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, e
 func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted []acl.Binding, err error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {
-		one := kmsg.NewDeleteACLsRequestFilter()
-		one.ResourceType, one.ResourceName, one.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
-		one.Principal, one.Host = f.Principal, f.Host
-		one.Operation, one.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
-		req.Filters = append(req.Filters, one)
+		filter := kmsg.NewDeleteACLsRequestFilter()
+		filter.ResourceType, filter.ResourceName, filter.ResourcePatternType = kmsg.ACLResourceType(f.Type), f.Name, kmsg.ACLResourcePatternType(f.Kind)
+		filter.Principal, filter.Host = f.Principal, f.Host
+		filter.Operation, filter.PermissionType = kmsg.ACLOperation(f.Operation), kmsg.ACLPermissionType(f.Permission)
+		req.Filters = append(req.Filters, filter)
 	}
-	resp, err := req.RequestWith(ctx, c.to)
+	resp, err := req.RequestWith(ctx, c.requestor)
 	if err != nil {
 		return nil, err
 	}
@@ -106,13 +108,13 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 		return nil, fmt.Errorf("the DeleteAcls response has %d results for %d filters", len(resp.Results), len(filters))
 	}
 	for _, r := range resp.Results {
-		err = cmp.Or(err, aclError(r.ErrorCode, r.ErrorMessage))
+		err = cmp.Or(err, newACLError(r.ErrorCode, r.ErrorMessage))
 		for i := range r.MatchingACLs {
 			m := &r.MatchingACLs[i]
-			err = cmp.Or(err, aclError(m.ErrorCode, m.ErrorMessage))
+			err = cmp.Or(err, newACLError(m.ErrorCode, m.ErrorMessage))
 			if m.ErrorCode == 0 {
 				deleted = append(deleted, acl.Binding{
-					Pattern: pattern(resp.Version, m.ResourceType, m.ResourceName, m.ResourcePatternType), Principal: m.Principal, Host: m.Host,
+					Pattern: toPattern(resp.Version, m.ResourceType, m.ResourceName, m.ResourcePatternType), Principal: m.Principal, Host: m.Host,
 					Operation: acl.Operation(m.Operation), Permission: acl.Permission(m.PermissionType),
 				})
 			}
@@ -121,12 +123,13 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 	return deleted, err
 }
 
-// pattern converts the resource of a response. Version 0, from before Kafka 2.0, has only literal patterns.
-func pattern(version int16, t kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType) acl.Pattern {
+// toPattern converts the resource fields of a response to a pattern. Version 0, from before Kafka 2.0, has only literal
+// patterns.
+func toPattern(version int16, resourceType kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType) acl.Pattern {
 	if version == 0 {
 		kind = kmsg.ACLResourcePatternTypeLiteral
 	}
-	return acl.Pattern{Type: acl.ResourceType(t), Name: name, Kind: acl.PatternType(kind)}
+	return acl.Pattern{Type: acl.ResourceType(resourceType), Name: name, Kind: acl.PatternType(kind)}
 }
 
 // DescribeACLs returns all ACLs of the cluster. See [ACLs] for filters and changes.

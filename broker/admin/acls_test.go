@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin/admintest"
 )
 
-func readOrders(kind acl.PatternType, host string) acl.Binding {
+func readOrdersACL(kind acl.PatternType, host string) acl.Binding {
 	return acl.Binding{
 		Pattern:   acl.Pattern{Type: acl.Topic, Name: "orders", Kind: kind},
 		Principal: "User:alice", Host: host, Operation: acl.Read, Permission: acl.Allow,
@@ -25,9 +25,9 @@ func TestACLsAreCreatedListedAndDeletedByteForByte(t *testing.T) {
 		"listeners=PLAINTEXT://127.0.0.1:0", "authorizer.class.name=" + broker.StandardAuthorizer, "super.users=User:ANONYMOUS",
 	})
 	acls := admin.ACLs(dialBroker(t, b.Addr("PLAINTEXT").String()))
-	masked, unmasked, prefixed := readOrders(acl.Literal, "10.0.0.0/8"), readOrders(acl.Literal, "10.0.0.5/8"), readOrders(acl.Prefixed, "*")
+	masked, unmasked, prefixed := readOrdersACL(acl.Literal, "10.0.0.0/8"), readOrdersACL(acl.Literal, "10.0.0.5/8"), readOrdersACL(acl.Prefixed, "*")
 
-	refused, err := acls.Create(t.Context(), masked, readOrders(acl.Literal, "10.0.0.0/33"), unmasked, prefixed)
+	refused, err := acls.Create(t.Context(), masked, readOrdersACL(acl.Literal, "10.0.0.0/33"), unmasked, prefixed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func TestACLsAreCreatedListedAndDeletedByteForByte(t *testing.T) {
 
 func TestACLCallsReturnTheBrokersError(t *testing.T) {
 	acls := admin.ACLs(dialBroker(t, startBroker(t))) // it has no authorizer
-	refused, err := acls.Create(t.Context(), readOrders(acl.Literal, "*"))
+	refused, err := acls.Create(t.Context(), readOrdersACL(acl.Literal, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}

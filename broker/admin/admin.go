@@ -15,35 +15,40 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Client makes calls through a kgo client, which the caller keeps and closes. Safe for concurrent use.
+// Client sends admin requests through a kgo client, which the caller owns and must close. It is safe for concurrent
+// use.
 type Client struct {
 	cl   *kgo.Client
 	keys protocol.Keys
-	// listKeyNamed is set if the caller has named the key of ListClientConnections, which may be its default.
-	listKeyNamed bool
+	// listKeyExplicit is true if [WithListKey] set the key of ListClientConnections, even to its default value.
+	listKeyExplicit bool
 
+	// reuseSeed is set by [WithSeedReuse].
 	reuseSeed bool
-	seed      atomic.Pointer[seed]
-	last      atomic.Pointer[kmsg.MetadataResponse]
+	// seed is the bootstrap connection that is reused for its broker; nil if there is none.
+	seed atomic.Pointer[seedBroker]
+	// lastMetadata is the latest Metadata response, for [Client.LastCluster].
+	lastMetadata atomic.Pointer[kmsg.MetadataResponse]
 }
 
-// Option changes a [Client].
+// Option configures a [Client].
 type Option func(*Client)
 
-// WithKeys is for brokers that were told to use other API keys. Give the same keys to [Versions]. A request whose key is not its
-// default goes to every broker that lists that key, also one that is not brokerlab's.
+// WithKeys sets the API keys, for brokers that are configured with other keys than the defaults. Pass the same keys to
+// [Versions]. A request with a non-default key is sent to every broker that lists that key, even if the broker is not
+// brokerlab's.
 func WithKeys(keys protocol.Keys) Option { return func(c *Client) { c.keys = keys } }
 
-// WithListKey sends ListClientConnections with this key to every broker that lists it, also one that is not brokerlab's. Unlike
-// [WithKeys], it does so for the default key too. Give the same key to [Versions].
+// WithListKey sends ListClientConnections with this key to every broker that lists the key, even if the broker is not
+// brokerlab's. Unlike [WithKeys], it does so for the default key too. Pass the same key to [Versions].
 func WithListKey(key int16) Option {
 	return func(c *Client) {
 		c.keys.ListClientConnections = key
-		c.listKeyNamed = true
+		c.listKeyExplicit = true
 	}
 }
 
-// New returns a client that makes its calls through cl, which needs the option [Versions].
+// New returns a client that sends its requests through cl, which must have been created with the option [Versions].
 func New(cl *kgo.Client, opts ...Option) *Client {
 	c := &Client{cl: cl, keys: protocol.DefaultKeys()}
 	for _, o := range opts {
@@ -52,17 +57,18 @@ func New(cl *kgo.Client, opts ...Option) *Client {
 	return c
 }
 
-// ErrNotOffered is inside the [BrokerError] of a broker that does not have the API that was asked for. That includes a
-// broker that lists the key, but is not brokerlab's.
+// ErrNotOffered is wrapped by the [BrokerError] of a broker that does not support the requested API. That includes a
+// broker that lists the key but is not brokerlab's.
 var ErrNotOffered = errors.New("not offered by the broker")
 
-// ErrFenced is inside the [BrokerError] of a broker that the cluster leads nobody to: it has stopped, or is out of touch.
+// ErrFenced is wrapped by the [BrokerError] of a fenced broker. The cluster does not advertise such a broker to
+// clients, because it has stopped or lost contact with the cluster.
 var ErrFenced = errors.New("is fenced: it has stopped, or is partitioned from its cluster")
 
-// BrokerError is why one broker did not answer, or not completely.
+// BrokerError is the error of one broker that returned no result, or only part of one.
 type BrokerError struct {
 	NodeID int32
-	Addr   string // host:port as the cluster's metadata has it; "" when the cluster does not name the node
+	Addr   string // host:port from the cluster's metadata; "" if the cluster has no such node
 	Err    error
 }
 
@@ -75,33 +81,33 @@ func (e *BrokerError) Error() string {
 
 func (e *BrokerError) Unwrap() error { return e.Err }
 
-// ClientConnection is one connection of ListClientConnections and the broker that has it.
+// ClientConnection is one connection from ListClientConnections, with the ID of its broker.
 type ClientConnection struct {
 	NodeID int32
 	protocol.ListClientConnectionsResponseConnection
 }
 
-// ListFilter selects connections; a nil field lets all pass.
+// ListFilter selects connections. A nil field matches every connection.
 type ListFilter struct {
 	Principal     *string // Type:name
-	ClientAddress *string // an IP address in any spelling
+	ClientAddress *string // an IP address in any notation
 	Listener      *string
-	Nodes         []int32 // ask these brokers only; empty asks all
+	Nodes         []int32 // the brokers to query; empty means all
 }
 
-// ListClientConnections asks every broker for its open connections (KIP-1329). Rows are sorted by node and connection
-// id. The error joins one [BrokerError] for each broker that did not answer; the rows of the others are valid beside
-// it. An error of another kind means that the cluster's brokers could not even be found.
+// ListClientConnections returns the open connections of every broker (KIP-1329), sorted by node ID and connection ID.
+// The error joins one [BrokerError] for each broker that failed, and the rows of the other brokers are still returned.
+// Any other error means that the cluster's brokers could not be discovered.
 func (c *Client) ListClientConnections(ctx context.Context, f ListFilter) ([]ClientConnection, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]ClientConnection, error) {
 		req := protocol.NewPtrListClientConnectionsRequest()
 		req.SetKey(c.keys.ListClientConnections)
 		req.PrincipalFilter, req.ClientAddressFilter, req.ListenerFilter = f.Principal, f.ClientAddress, f.Listener
-		resp, err := ask[*listResponse](ctx, c, b, listRequest{req, node})
+		resp, err := sendIfOffered[*listResponse](ctx, c, b, listRequest{req, node})
 		if err != nil {
 			return nil, err
 		}
-		if err := errorOf(resp.ErrorCode, nil); err != nil {
+		if err := responseError(resp.ErrorCode, nil); err != nil {
 			return nil, err
 		}
 		sortByID(resp.rows, func(r *ClientConnection) string { return r.ConnectionID })
@@ -109,32 +115,33 @@ func (c *Client) ListClientConnections(ctx context.Context, f ListFilter) ([]Cli
 	})
 }
 
-// Connection is one connection of DescribeConnections and the broker that has it.
+// Connection is one connection from DescribeConnections, with the ID of its broker.
 type Connection struct {
 	NodeID       int32
-	KernelSource string // where Kernel's facts are from: full, sock_diag or off
-	KernelWhy    string // why there are none, or why they are not exact; "" when nothing is missing
+	KernelSource string // source of the Kernel field: full, sock_diag or off
+	KernelWhy    string // why kernel data is missing or inexact; otherwise ""
 	protocol.DescribeConnectionsResponseConnection
 }
 
-// DescribeFilter selects connections; a nil field lets all pass.
+// DescribeFilter selects connections. A nil field matches every connection.
 type DescribeFilter struct {
 	Principal *string // Type:name
-	Address   *string // an IP address or a CIDR prefix
+	Address   *string // an IP address or a CIDR range
 	Listener  *string
 	Protocol  *string
-	Software  *string // name
-	Kernel    bool    // ask the kernel too
-	PageSize  int32   // 0: the broker's choice
-	Nodes     []int32 // ask these brokers only; empty asks all
+	Software  *string // client software name
+	Kernel    bool    // include the kernel's data on each socket
+	PageSize  int32   // connections per response; 0: the broker's default
+	Nodes     []int32 // the brokers to query; empty means all
 }
 
-// DescribeConnections asks every broker for all it knows of its open connections, page after page. Each connection comes
-// once, however many open and close meanwhile. Sorting and errors are those of [Client.ListClientConnections]; the rows
-// of a broker that failed between two pages are kept beside its error.
+// DescribeConnections returns the open connections of every broker with all details, reading all pages. A connection
+// appears at most once, even if others open and close in the meantime. Sorting and errors are as for
+// [Client.ListClientConnections]. If a broker fails between two pages, the rows read so far are returned with its
+// error.
 func (c *Client) DescribeConnections(ctx context.Context, f DescribeFilter) ([]Connection, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]Connection, error) {
-		pages, err := c.describe(ctx, b, f)
+		pages, err := c.describeConnectionPages(ctx, b, f)
 		total := 0
 		for _, page := range pages {
 			total += len(page.Connections)
@@ -153,8 +160,8 @@ func (c *Client) DescribeConnections(ctx context.Context, f DescribeFilter) ([]C
 	})
 }
 
-// describe reads one broker's pages. Those before an error are returned with it.
-func (c *Client) describe(ctx context.Context, b *kgo.Broker, f DescribeFilter) ([]*protocol.DescribeConnectionsResponse, error) {
+// describeConnectionPages reads all pages from one broker. After an error, it also returns the pages read so far.
+func (c *Client) describeConnectionPages(ctx context.Context, b *kgo.Broker, f DescribeFilter) ([]*protocol.DescribeConnectionsResponse, error) {
 	req := protocol.NewPtrDescribeConnectionsRequest()
 	req.SetKey(c.keys.DescribeConnections)
 	req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
@@ -162,11 +169,11 @@ func (c *Client) describe(ctx context.Context, b *kgo.Broker, f DescribeFilter) 
 	req.Kernel, req.PageSize = f.Kernel, f.PageSize
 	var pages []*protocol.DescribeConnectionsResponse
 	for {
-		resp, err := ask[*protocol.DescribeConnectionsResponse](ctx, c, b, req)
+		resp, err := sendIfOffered[*protocol.DescribeConnectionsResponse](ctx, c, b, req)
 		if err != nil {
 			return pages, err
 		}
-		if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 			return pages, err
 		}
 		pages = append(pages, resp)
@@ -180,25 +187,25 @@ func (c *Client) describe(ctx context.Context, b *kgo.Broker, f DescribeFilter) 
 	}
 }
 
-// KernelFilter selects what [Client.DescribeKernel] asks for.
+// KernelFilter selects the counts that [Client.DescribeKernel] returns.
 type KernelFilter struct {
-	Listener *string // nil asks for all
-	Sources  bool    // also the count of every client address
-	Nodes    []int32 // ask these brokers only; empty asks all
+	Listener *string // nil means all listeners
+	Sources  bool    // include a count per client address
+	Nodes    []int32 // the brokers to query; empty means all
 }
 
-// DescribeKernel asks every broker for the kernel's count of its connections and its own. Answers are sorted by node;
-// the error is as that of [Client.ListClientConnections].
+// DescribeKernel returns, for each broker, the kernel's connection counts and the broker's own. The responses are
+// sorted by node ID, and errors are as for [Client.ListClientConnections].
 func (c *Client) DescribeKernel(ctx context.Context, f KernelFilter) ([]*protocol.DescribeKernelResponse, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeKernelResponse, error) {
 		req := protocol.NewPtrDescribeKernelRequest()
 		req.SetKey(c.keys.DescribeKernel)
 		req.ListenerFilter, req.Sources = f.Listener, f.Sources
-		resp, err := ask[*protocol.DescribeKernelResponse](ctx, c, b, req)
+		resp, err := sendIfOffered[*protocol.DescribeKernelResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err
 		}
-		if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 			return nil, err
 		}
 		return []*protocol.DescribeKernelResponse{resp}, nil

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var ours = []int16{protocol.DefaultListClientConnectionsKey, protocol.DefaultDescribeConnectionsKey, protocol.DefaultDescribeKernelKey}
+var connectionKeys = []int16{protocol.DefaultListClientConnectionsKey, protocol.DefaultDescribeConnectionsKey, protocol.DefaultDescribeKernelKey}
 
 func dial(t *testing.T, c *admintest.Cluster) *admin.Client {
 	t.Helper()
@@ -33,8 +33,8 @@ func dial(t *testing.T, c *admintest.Cluster) *admin.Client {
 	return admin.New(cl)
 }
 
-// lists answers ListClientConnections with connections of these ids, and an error code.
-func lists(code int16, ids ...string) func(kmsg.Request) kmsg.Response {
+// listHandler returns a handler that responds to ListClientConnections with this error code and these connection IDs.
+func listHandler(code int16, ids ...string) func(kmsg.Request) kmsg.Response {
 	return func(req kmsg.Request) kmsg.Response {
 		resp, ok := req.ResponseKind().(*protocol.ListClientConnectionsResponse)
 		if !ok {
@@ -65,12 +65,12 @@ func brokerErrors(t *testing.T, err error) map[int32]*admin.BrokerError {
 	return all
 }
 
-func TestListGoesToEveryBrokerAndSaysWhoAnswered(t *testing.T) {
+func TestListQueriesEveryBrokerAndReportsNodeIDs(t *testing.T) {
 	c := admintest.Start(
 		t,
-		&admintest.Broker{NodeID: 7, Keys: ours, Handle: lists(0, "b", "a")},
-		&admintest.Broker{NodeID: 2, Keys: ours, Handle: lists(0, "c")},
-		&admintest.Broker{NodeID: 3, Keys: ours, Handle: lists(0)},
+		&admintest.Broker{NodeID: 7, Keys: connectionKeys, Handle: listHandler(0, "b", "a")},
+		&admintest.Broker{NodeID: 2, Keys: connectionKeys, Handle: listHandler(0, "c")},
+		&admintest.Broker{NodeID: 3, Keys: connectionKeys, Handle: listHandler(0)},
 	)
 	rows, err := dial(t, c).ListClientConnections(t.Context(), admin.ListFilter{})
 	if err != nil {
@@ -85,14 +85,14 @@ func TestListGoesToEveryBrokerAndSaysWhoAnswered(t *testing.T) {
 	}
 }
 
-func TestOneBrokersTroubleIsItsOwn(t *testing.T) {
+func TestAFailingBrokerDoesNotFailTheOthers(t *testing.T) {
 	c := admintest.Start(
 		t,
-		&admintest.Broker{NodeID: 1, Keys: ours, Handle: lists(0, "a")},
+		&admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: listHandler(0, "a")},
 		&admintest.Broker{NodeID: 2, Down: true},
-		&admintest.Broker{NodeID: 3, Keys: ours, Handle: lists(kerr.ClusterAuthorizationFailed.Code)},
+		&admintest.Broker{NodeID: 3, Keys: connectionKeys, Handle: listHandler(kerr.ClusterAuthorizationFailed.Code)},
 		&admintest.Broker{NodeID: 4},
-		&admintest.Broker{NodeID: 5, Keys: ours, Handle: func(kmsg.Request) kmsg.Response { return nil }},
+		&admintest.Broker{NodeID: 5, Keys: connectionKeys, Handle: func(kmsg.Request) kmsg.Response { return nil }},
 	)
 	rows, err := dial(t, c).ListClientConnections(t.Context(), admin.ListFilter{})
 	if len(rows) != 1 || rows[0].NodeID != 1 {
@@ -114,11 +114,11 @@ func TestOneBrokersTroubleIsItsOwn(t *testing.T) {
 	}
 }
 
-func TestNodesNarrowTheCall(t *testing.T) {
+func TestNodesSelectTheBrokersToQuery(t *testing.T) {
 	c := admintest.Start(
 		t,
-		&admintest.Broker{NodeID: 1, Keys: ours, Handle: lists(0, "a")},
-		&admintest.Broker{NodeID: 2, Keys: ours, Handle: lists(0, "b")},
+		&admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: listHandler(0, "a")},
+		&admintest.Broker{NodeID: 2, Keys: connectionKeys, Handle: listHandler(0, "b")},
 	)
 	rows, err := dial(t, c).ListClientConnections(t.Context(), admin.ListFilter{Nodes: []int32{2, 9}})
 	if len(rows) != 1 || rows[0].NodeID != 2 {
@@ -132,11 +132,11 @@ func TestNodesNarrowTheCall(t *testing.T) {
 func TestFiltersReachTheBroker(t *testing.T) {
 	principal, address, listener, empty := "User:alice", "::1", "SSL", ""
 	var got []protocol.ListClientConnectionsRequest
-	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: ours, Handle: func(req kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: func(req kmsg.Request) kmsg.Response {
 		if r, ok := req.(*protocol.ListClientConnectionsRequest); ok {
 			got = append(got, *r)
 		}
-		return lists(0)(req)
+		return listHandler(0)(req)
 	}})
 	cl := dial(t, c)
 	for _, f := range []admin.ListFilter{{}, {Principal: &principal, ClientAddress: &address, Listener: &listener}, {Principal: &empty}} {
@@ -155,7 +155,7 @@ func TestFiltersReachTheBroker(t *testing.T) {
 
 func TestDescribeReadsAllPages(t *testing.T) {
 	const pages = 5
-	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: ours, Handle: func(req kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: func(req kmsg.Request) kmsg.Response {
 		r, ok := req.(*protocol.DescribeConnectionsRequest)
 		if !ok || r.PageSize != 2 || !r.Kernel {
 			return nil
@@ -194,7 +194,7 @@ func TestDescribeReadsAllPages(t *testing.T) {
 
 func TestDescribeKeepsTheRowsBeforeAnError(t *testing.T) {
 	page := 0
-	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: ours, Handle: func(req kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: func(req kmsg.Request) kmsg.Response {
 		resp := req.ResponseKind().(*protocol.DescribeConnectionsResponse)
 		page++
 		if page == 2 {
@@ -212,8 +212,8 @@ func TestDescribeKeepsTheRowsBeforeAnError(t *testing.T) {
 	}
 }
 
-func TestListWithoutAnEndEnds(t *testing.T) {
-	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: ours, Handle: func(req kmsg.Request) kmsg.Response {
+func TestDescribeFailsOnARepeatedCursor(t *testing.T) {
+	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: func(req kmsg.Request) kmsg.Response {
 		resp := req.ResponseKind().(*protocol.DescribeConnectionsResponse)
 		resp.NextCursor = []byte{1}
 		return resp
@@ -233,8 +233,8 @@ func TestDescribeKernelIsPerBroker(t *testing.T) {
 	}
 	c := admintest.Start(
 		t,
-		&admintest.Broker{NodeID: 2, Keys: ours, Handle: handle(2)},
-		&admintest.Broker{NodeID: 1, Keys: ours, Handle: handle(1)},
+		&admintest.Broker{NodeID: 2, Keys: connectionKeys, Handle: handle(2)},
+		&admintest.Broker{NodeID: 1, Keys: connectionKeys, Handle: handle(1)},
 	)
 	all, err := dial(t, c).DescribeKernel(t.Context(), admin.KernelFilter{Sources: true})
 	if err != nil || len(all) != 2 || all[0].NodeID != 1 || all[1].NodeID != 2 {
@@ -242,10 +242,10 @@ func TestDescribeKernelIsPerBroker(t *testing.T) {
 	}
 }
 
-func TestMovedKeysAreAskedFor(t *testing.T) {
+func TestRequestsUseOverriddenAPIKeys(t *testing.T) {
 	keys := protocol.DefaultKeys()
 	keys.ListClientConnections = 20000
-	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: ours})
+	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Keys: connectionKeys})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addr(0)), admin.Versions(keys))
 	if err != nil {
 		t.Fatal(err)
@@ -257,7 +257,7 @@ func TestMovedKeysAreAskedFor(t *testing.T) {
 	}
 }
 
-func TestUnreachableClusterIsAnErrorInTime(t *testing.T) {
+func TestUnreachableClusterFailsWithinTheDeadline(t *testing.T) {
 	c := admintest.Start(t, &admintest.Broker{NodeID: 1, Down: true})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -29,7 +29,7 @@ func dialBroker(t *testing.T, addr string) *kgo.Client {
 	return cl
 }
 
-// connect opens a connection that says nothing.
+// connect opens a connection that sends nothing.
 func connect(t *testing.T, addr string) net.Conn {
 	t.Helper()
 	var d net.Dialer
@@ -75,7 +75,7 @@ func TestPagesUnderChurnShowEachConnectionOnce(t *testing.T) {
 				default:
 				}
 				if c := connect(t, addr); c != nil {
-					_ = c.Close() // as a client that goes away
+					_ = c.Close() // the client disconnects
 				}
 			}
 		})
@@ -108,7 +108,7 @@ func TestPagesUnderChurnShowEachConnectionOnce(t *testing.T) {
 	}
 }
 
-func TestCallsStandBesideKadm(t *testing.T) {
+func TestAKgoClientCanBeSharedWithKadm(t *testing.T) {
 	cl := dialBroker(t, startBroker(t))
 	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "beside"); err != nil {
 		t.Fatal(err)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// BrokerErrors takes the errors of single brokers out of what a call of [Client] returned, in its order: those of the brokers
-// that did not answer. It is empty for nil, and for an error of another kind: then no broker could be asked.
+// BrokerErrors extracts the per-broker errors, in order, from an error that a method of [Client] returned. The result
+// is empty if err is nil or contains no [BrokerError]. The latter means that no broker could be queried.
 func BrokerErrors(err error) []*BrokerError {
 	switch err := err.(type) { //nolint:errorlint // joined errors are taken apart
 	case *BrokerError:
@@ -23,22 +23,23 @@ func BrokerErrors(err error) []*BrokerError {
 	return nil
 }
 
-// Answering returns, of nodes or where there are none of all brokers of the cluster, those that err, which a call of c returned,
-// does not name: whom to ask on. With nil and no nodes it is nil, which asks all.
+// Answering returns the IDs of the brokers that did not fail in a previous call of c, for use as Nodes in the next
+// call. nodes and err are that call's Nodes and its error; empty nodes means all brokers of the cluster. If err
+// contains no [BrokerError], Answering returns nodes and err unchanged.
 func (c *Client) Answering(ctx context.Context, nodes []int32, err error) ([]int32, error) {
 	failed := BrokerErrors(err)
 	if len(failed) == 0 {
 		return nodes, err
 	}
-	brokers, _, err := c.brokers(ctx, nodes)
+	brokers, _, err := c.findBrokers(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
-	answering := []int32{}
+	responding := []int32{}
 	for _, b := range brokers {
 		if !slices.ContainsFunc(failed, func(f *BrokerError) bool { return f.NodeID == b.NodeID }) {
-			answering = append(answering, b.NodeID)
+			responding = append(responding, b.NodeID)
 		}
 	}
-	return answering, nil
+	return responding, nil
 }

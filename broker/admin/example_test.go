@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 )
 
-// Who is connected as alice, to which broker, since when?
+// List alice's connections, with the broker and the start time of each.
 func Example() {
 	cl, err := kgo.NewClient(kgo.SeedBrokers("localhost:9092"), admin.Versions())
 	if err != nil {
@@ -21,7 +21,7 @@ func Example() {
 	defer cl.Close()
 	alice := "User:alice"
 	rows, err := admin.New(cl).ListClientConnections(context.Background(), admin.ListFilter{Principal: &alice})
-	for i := range rows { // what came back is valid beside an error
+	for i := range rows { // the rows are valid even if some brokers failed
 		r := &rows[i]
 		fmt.Println(r.NodeID, r.ClientAddress, r.ConnectedSince)
 	}
@@ -30,7 +30,7 @@ func Example() {
 	}
 }
 
-// Which limits are full, and what does the next client of such a listener meet?
+// Print the limits that are reached, and what would happen to the next connection on each listener.
 func ExampleClient_DescribeLimits() {
 	cl, err := kgo.NewClient(kgo.SeedBrokers("localhost:9092"), admin.Versions())
 	if err != nil {
@@ -38,15 +38,15 @@ func ExampleClient_DescribeLimits() {
 		return
 	}
 	defer cl.Close()
-	answers, err := admin.New(cl).DescribeLimits(context.Background(), admin.LimitsFilter{})
-	for _, a := range answers { // what came back is valid beside an error
-		for i := range a.Limits {
-			if l := &a.Limits[i]; l.InUse >= float64(l.Value) {
-				fmt.Printf("broker %d: %s %s of %d, set by %s (%s)\n", a.NodeID, l.ListenerName, l.Name, l.Value, l.SetBy, l.Source)
+	responses, err := admin.New(cl).DescribeLimits(context.Background(), admin.LimitsFilter{})
+	for _, resp := range responses { // the responses are valid even if some brokers failed
+		for i := range resp.Limits {
+			if l := &resp.Limits[i]; l.InUse >= float64(l.Value) {
+				fmt.Printf("broker %d: %s %s of %d, set by %s (%s)\n", resp.NodeID, l.ListenerName, l.Name, l.Value, l.SetBy, l.Source)
 			}
 		}
-		for i := range a.Listeners {
-			fmt.Println(a.NodeID, a.Listeners[i].ListenerName, a.Listeners[i].Next.Outcome)
+		for i := range resp.Listeners {
+			fmt.Println(resp.NodeID, resp.Listeners[i].ListenerName, resp.Listeners[i].Next.Outcome)
 		}
 	}
 	if err != nil {
@@ -54,7 +54,7 @@ func ExampleClient_DescribeLimits() {
 	}
 }
 
-// Free ten slots of a listener: what would be closed is shown before it is.
+// Free ten slots of a listener on each broker. A dry run first shows which connections would be closed.
 func ExampleClient_CloseConnections() {
 	cl, err := kgo.NewClient(kgo.SeedBrokers("localhost:9092"), admin.Versions())
 	if err != nil {
@@ -64,10 +64,10 @@ func ExampleClient_CloseConnections() {
 	defer cl.Close()
 	adm, listener := admin.New(cl), "SSL"
 	for _, dry := range []bool{true, false} {
-		answers, err := adm.CloseConnections(context.Background(), admin.CloseFilter{Listener: &listener, Most: 10, DryRun: dry})
-		for _, a := range answers {
-			for i := range a.Connections {
-				fmt.Println(dry, a.NodeID, a.Connections[i].ConnectionID, a.Connections[i].Principal)
+		responses, err := adm.CloseConnections(context.Background(), admin.CloseFilter{Listener: &listener, Most: 10, DryRun: dry})
+		for _, resp := range responses {
+			for i := range resp.Connections {
+				fmt.Println(dry, resp.NodeID, resp.Connections[i].ConnectionID, resp.Connections[i].Principal)
 			}
 		}
 		if err != nil {
@@ -77,7 +77,7 @@ func ExampleClient_CloseConnections() {
 	}
 }
 
-// Why did the client at 10.0.0.7 have to wait?
+// Find out why the client at 10.0.0.7 had to wait.
 func ExampleClient_DescribeConnectionTimeline() {
 	cl, err := kgo.NewClient(kgo.SeedBrokers("localhost:9092"), admin.Versions())
 	if err != nil {
@@ -86,11 +86,11 @@ func ExampleClient_DescribeConnectionTimeline() {
 	}
 	defer cl.Close()
 	address := "10.0.0.7"
-	answers, err := admin.New(cl).DescribeConnectionTimeline(context.Background(), admin.TimelineFilter{Address: &address})
-	for _, a := range answers {
-		for i := range a.Connections {
-			for _, e := range a.Connections[i].Events {
-				fmt.Println(a.NodeID, time.UnixMicro(e.At), e.Name, time.Duration(e.Micros)*time.Microsecond, e.Limit, e.CountedBy)
+	responses, err := admin.New(cl).DescribeConnectionTimeline(context.Background(), admin.TimelineFilter{Address: &address})
+	for _, resp := range responses {
+		for i := range resp.Connections {
+			for _, e := range resp.Connections[i].Events {
+				fmt.Println(resp.NodeID, time.UnixMicro(e.At), e.Name, time.Duration(e.Micros)*time.Microsecond, e.Limit, e.CountedBy)
 			}
 		}
 	}

@@ -16,18 +16,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fanOut calls each of the cluster's brokers, or those of nodes, at the same time. Rows are in the order of the nodes'
-// ids; the error joins one BrokerError for each call that failed, in the same order, and one for each of nodes that is not there.
-// A broker has half of the time that ctx has left, so that there is some for what is asked next when one hangs.
+// fanOut runs call concurrently for each broker in nodes, or for all brokers if nodes is empty. It returns the rows in
+// order of node ID. The error joins, in the same order, one BrokerError for each failed call and for each selected
+// broker that is fenced or unknown. The calls get half of the time that ctx has left, so that a hanging broker leaves
+// time for the caller's next request.
 func fanOut[T any](
 	ctx context.Context, c *Client, nodes []int32, call func(context.Context, *kgo.Broker, int32) ([]T, error),
 ) ([]T, error) {
-	brokers, missing, err := c.brokers(ctx, nodes)
+	brokers, missing, err := c.findBrokers(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
-	if end, ok := ctx.Deadline(); ok {
-		half := time.Until(end) / 2
+	if deadline, ok := ctx.Deadline(); ok {
+		half := time.Until(deadline) / 2
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, half, timeoutError(half))
 		defer cancel()
@@ -39,7 +40,7 @@ func fanOut[T any](
 			var err error
 			rows[i], err = call(ctx, c.broker(b.NodeID), b.NodeID)
 			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
-				err = context.Cause(ctx) // whoever set the bound says it better
+				err = context.Cause(ctx) // the cause is more specific than DeadlineExceeded
 			}
 			if err != nil && !errors.Is(err, ErrNotOffered) {
 				c.forgetSeed(b.NodeID)
@@ -52,18 +53,18 @@ func fanOut[T any](
 	wg.Wait()
 	failed := BrokerErrors(errors.Join(slices.Concat(errs, missing)...))
 	slices.SortStableFunc(failed, func(a, b *BrokerError) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	all := make([]error, len(failed))
+	sortedErrs := make([]error, len(failed))
 	for i := range failed {
-		all[i] = failed[i]
+		sortedErrs[i] = failed[i]
 	}
 	if len(rows) == 1 && len(rows[0]) > 0 {
-		return rows[0], errors.Join(all...) // saves a copy
+		return rows[0], errors.Join(sortedErrs...) // saves a copy
 	}
-	return slices.Concat(rows...), errors.Join(all...)
+	return slices.Concat(rows...), errors.Join(sortedErrs...)
 }
 
-// Each calls every broker of the cluster, or those of nodes, at the same time. The results are in the order of the node IDs, and the
-// error is as that of [Client.ListClientConnections].
+// Each runs call concurrently for each broker in nodes, or for all brokers if nodes is empty. The results are sorted by
+// node ID, and errors are as for [Client.ListClientConnections].
 func Each[T any](ctx context.Context, c *Client, nodes []int32, call func(context.Context, kmsg.Requestor, int32) (T, error)) ([]T, error) {
 	return fanOut(ctx, c, nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]T, error) {
 		result, err := call(ctx, b, node)
@@ -74,7 +75,7 @@ func Each[T any](ctx context.Context, c *Client, nodes []int32, call func(contex
 	})
 }
 
-// timeoutError is the time for which a broker did not respond. It matches [context.DeadlineExceeded].
+// timeoutError reports that a broker did not respond within this duration. It matches [context.DeadlineExceeded].
 type timeoutError time.Duration
 
 func (e timeoutError) Error() string {
@@ -83,10 +84,10 @@ func (e timeoutError) Error() string {
 
 func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
 
-// brokers asks the cluster for its brokers and returns those of nodes, sorted by id, and an error for each
-// of nodes that the cluster does not have, and for each that is fenced. No nodes are all.
-func (c *Client) brokers(ctx context.Context, nodes []int32) (brokers []kmsg.MetadataResponseBroker, missing []error, err error) {
-	brokers, from, err := c.metadata(ctx)
+// findBrokers looks up the brokers in nodes, or all brokers if nodes is empty, and returns them sorted by ID. missing
+// has a [BrokerError] for each selected broker that is fenced or that the cluster does not have.
+func (c *Client) findBrokers(ctx context.Context, nodes []int32) (brokers []kmsg.MetadataResponseBroker, missing []error, err error) {
+	brokers, responder, err := c.fetchBrokers(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the cluster's brokers: %w", err)
 	}
@@ -94,7 +95,7 @@ func (c *Client) brokers(ctx context.Context, nodes []int32) (brokers []kmsg.Met
 		brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(nodes, b.NodeID) })
 	}
 	slices.SortFunc(brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
-	fenced := c.fenced(ctx, from)
+	fenced := c.fencedBrokers(ctx, responder)
 	for _, b := range fenced {
 		if len(nodes) == 0 || slices.Contains(nodes, b.NodeID) {
 			missing = append(missing, &BrokerError{NodeID: b.NodeID, Addr: hostPort(b.Host, b.Port), Err: ErrFenced})
@@ -111,49 +112,50 @@ func (c *Client) brokers(ctx context.Context, nodes []int32) (brokers []kmsg.Met
 	return brokers, missing, nil
 }
 
-// fenced are the brokers that the cluster knows and leads nobody to (KIP-1073): clients cannot reach them by their ids. Where
-// that is not told, there are none. It asks b, which has just answered: any of the cluster's may be the one that hangs.
-func (c *Client) fenced(ctx context.Context, b *kgo.Broker) []kmsg.DescribeClusterResponseBroker {
-	const since = 2
+// fencedBrokers returns the cluster's fenced brokers (KIP-1073), which clients cannot reach by ID. It returns nil if
+// the request is not supported or fails. b should be a broker that has just responded, because any other broker might
+// hang.
+func (c *Client) fencedBrokers(ctx context.Context, b *kgo.Broker) []kmsg.DescribeClusterResponseBroker {
+	const minVersion = 2
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	if most, err := c.offers(ctx, b, req.Key()); err != nil || most < since {
+	if maxVersion, err := c.maxAPIVersion(ctx, b, req.Key()); err != nil || maxVersion < minVersion {
 		return nil
 	}
-	answer, err := request(ctx, b, req)
-	resp, ok := answer.(*kmsg.DescribeClusterResponse)
+	rawResp, err := sendWithRetry(ctx, b, req)
+	resp, ok := rawResp.(*kmsg.DescribeClusterResponse)
 	if err != nil || !ok || resp.ErrorCode != 0 {
 		return nil
 	}
 	return slices.DeleteFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return !b.IsFenced })
 }
 
-// ask sends req to b, once more when a connection that had been idle turns out to be closed, and only if b offers the
-// request. All of brokerlab's own requests go through here.
-func ask[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kmsg.Request) (R, error) {
-	var none R
-	versions, err := c.apiVersions(ctx, b)
+// sendIfOffered checks with ApiVersions that b offers req, sends req, and returns the response as an R. This package
+// sends all requests that Apache Kafka lacks through it.
+func sendIfOffered[R kmsg.Response](ctx context.Context, c *Client, b *kgo.Broker, req kmsg.Request) (R, error) {
+	var zero R
+	versions, err := c.fetchAPIVersions(ctx, b)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	err = c.checkOffered(versions, req)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
-	resp, err := request(ctx, b, req)
+	resp, err := sendWithRetry(ctx, b, req)
 	if err != nil {
-		return none, err
+		return zero, err
 	}
 	typed, ok := resp.(R)
 	if !ok {
-		return none, fmt.Errorf("unexpected %T in response to %s", resp, c.keys.Names()[req.Key()])
+		return zero, fmt.Errorf("unexpected %T in response to %s", resp, c.keys.Names()[req.Key()])
 	}
 	return typed, nil
 }
 
-// offers asks b, a broker or any of the cluster's, for its APIs: it returns the highest version of one, -1 where b does not have it.
-func (c *Client) offers(ctx context.Context, b kmsg.Requestor, key int16) (int16, error) {
-	resp, err := c.apiVersions(ctx, b)
+// maxAPIVersion returns the highest version of an API that b supports, or -1 if b does not list the key.
+func (c *Client) maxAPIVersion(ctx context.Context, b kmsg.Requestor, key int16) (int16, error) {
+	resp, err := c.fetchAPIVersions(ctx, b)
 	if err != nil {
 		return -1, err
 	}
@@ -165,38 +167,39 @@ func (c *Client) offers(ctx context.Context, b kmsg.Requestor, key int16) (int16
 	return -1, nil
 }
 
-// apiVersions sends ApiVersions to b.
-func (c *Client) apiVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+// fetchAPIVersions sends ApiVersions to b and returns the response.
+func (c *Client) fetchAPIVersions(ctx context.Context, b kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
-	// The connection has introduced itself already; these must be valid names all the same.
-	req.ClientSoftwareName, req.ClientSoftwareVersion = c.software()
-	answer, err := request(ctx, b, req)
+	// kgo has already sent these on the connection, but every ApiVersions request must have valid values.
+	req.ClientSoftwareName, req.ClientSoftwareVersion = c.softwareNameAndVersion()
+	rawResp, err := sendWithRetry(ctx, b, req)
 	if err != nil {
 		return nil, err
 	}
-	resp, ok := answer.(*kmsg.ApiVersionsResponse)
+	resp, ok := rawResp.(*kmsg.ApiVersionsResponse)
 	if !ok {
-		return nil, fmt.Errorf("unexpected %T in response to ApiVersions", answer)
+		return nil, fmt.Errorf("unexpected %T in response to ApiVersions", rawResp)
 	}
-	return resp, errorOf(resp.ErrorCode, nil)
+	return resp, responseError(resp.ErrorCode, nil)
 }
 
-// request sends req to b. All requests of this package only read, or close connections that are to be closed, so that sending one
-// again does no harm.
-func request(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
+// sendWithRetry sends req to b, and retries once if the connection was closed, as an idle one may be. Its callers'
+// requests only read, except for CloseConnections. If only the response to that was lost, the retry can close up to
+// Most further connections.
+func sendWithRetry(ctx context.Context, b kmsg.Requestor, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := b.Request(ctx, req)
-	if closedByPeer(err) {
+	if isConnectionClosed(err) {
 		resp, err = b.Request(ctx, req)
 	}
 	return resp, err
 }
 
-func closedByPeer(err error) bool {
+func isConnectionClosed(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed)
 }
 
-// errorOf is what a response's error code and message say; nil for code 0.
-func errorOf(code int16, message *string) error {
+// responseError converts a response's error code and message to an error. It returns nil for code 0.
+func responseError(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
 	if err != nil && message != nil && *message != "" {
 		return fmt.Errorf("%w (%s)", err, *message)
@@ -204,9 +207,9 @@ func errorOf(code int16, message *string) error {
 	return err
 }
 
-// software is how the client introduces itself. A later ApiVersions replaces what an earlier one said, so that this one
-// has to say the same.
-func (c *Client) software() (name, version string) {
+// softwareNameAndVersion returns the software name and version that the kgo client sends. The broker keeps the values
+// of a connection's latest ApiVersions request, so this package must send the same ones.
+func (c *Client) softwareNameAndVersion() (name, version string) {
 	values := c.cl.OptValues(kgo.SoftwareNameAndVersion)
 	if len(values) == 2 {
 		name, _ = values[0].(string)

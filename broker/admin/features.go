@@ -19,11 +19,12 @@ type MetadataVersion struct {
 	Finalized int16 // the level of the cluster
 }
 
-// BootstrapMetadataVersion asks the first bootstrap server that answers. It works where advertised addresses are unreachable.
+// BootstrapMetadataVersion returns the metadata version of the first bootstrap server that responds. It works even if
+// the advertised addresses are unreachable.
 func (c *Client) BootstrapMetadataVersion(ctx context.Context) (MetadataVersion, error) {
 	var errs []error
 	for _, b := range c.cl.SeedBrokers() {
-		v, err := c.metadataVersion(ctx, b, -1)
+		v, err := c.fetchMetadataVersion(ctx, b, -1)
 		if err == nil {
 			return v, nil
 		}
@@ -32,10 +33,11 @@ func (c *Client) BootstrapMetadataVersion(ctx context.Context) (MetadataVersion,
 	return MetadataVersion{}, fmt.Errorf("no bootstrap server responded to ApiVersions: %w", errors.Join(errs...))
 }
 
-// MetadataVersions asks every broker. Sorting and errors are those of [Client.ListClientConnections].
+// MetadataVersions returns the metadata version of every broker. Sorting and errors are as for
+// [Client.ListClientConnections].
 func (c *Client) MetadataVersions(ctx context.Context) ([]MetadataVersion, error) {
 	return fanOut(ctx, c, nil, func(ctx context.Context, b *kgo.Broker, node int32) ([]MetadataVersion, error) {
-		v, err := c.metadataVersion(ctx, b, node)
+		v, err := c.fetchMetadataVersion(ctx, b, node)
 		if err != nil {
 			return nil, err
 		}
@@ -43,15 +45,15 @@ func (c *Client) MetadataVersions(ctx context.Context) ([]MetadataVersion, error
 	})
 }
 
-func (c *Client) metadataVersion(ctx context.Context, b *kgo.Broker, node int32) (MetadataVersion, error) {
+func (c *Client) fetchMetadataVersion(ctx context.Context, b *kgo.Broker, node int32) (MetadataVersion, error) {
 	v := MetadataVersion{NodeID: node}
-	resp, err := c.apiVersions(ctx, b)
+	resp, err := c.fetchAPIVersions(ctx, b)
 	if err != nil {
 		return v, err
 	}
-	const withFeatures = 3
+	const firstVersionWithFeatures = 3
 	for _, k := range resp.ApiKeys {
-		if k.ApiKey == int16(kmsg.ApiVersions) && k.MaxVersion >= withFeatures && resp.Version < withFeatures {
+		if k.ApiKey == int16(kmsg.ApiVersions) && k.MaxVersion >= firstVersionWithFeatures && resp.Version < firstVersionWithFeatures {
 			return v, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
 		}
 	}

@@ -11,45 +11,47 @@ import (
 	"github.com/brokerlab/brokerlab/internal/javaprops"
 )
 
-// fromLibrdkafka gives the settings of kcat and librdkafka the names of Java's client. Where a file has both, Java's wins, as it
-// does in Kafka's tools. A security setting that has no counterpart is a problem.
-func (r *reader) fromLibrdkafka() {
-	r.rename("metadata.broker.list", "bootstrap.servers")
-	r.rename("sasl.mechanisms", "sasl.mechanism")
+// translateLibrdkafka copies the settings of kcat and librdkafka to the keys of the Java client. If a file has both,
+// the Java key wins, as it does in Kafka's tools. A security setting without a Java equivalent is recorded as a
+// problem.
+func (r *propertyReader) translateLibrdkafka() {
+	r.copyToJavaKey("metadata.broker.list", "bootstrap.servers")
+	r.copyToJavaKey("sasl.mechanisms", "sasl.mechanism")
 	if r.props["ssl.endpoint.identification.algorithm"] == "none" {
 		r.props["ssl.endpoint.identification.algorithm"] = ""
 	}
-	protocol := strings.ToUpper(r.text("security.protocol", "PLAINTEXT"))
+	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
 		applies := strings.HasPrefix(key, "sasl.") && strings.HasPrefix(protocol, "SASL_") || !strings.HasPrefix(key, "sasl.") && strings.HasSuffix(protocol, "SSL")
 		switch {
 		case key == "plugin.library.paths" || applies && slices.Contains([]string{
 			"ssl.crl.location", "ssl.curves.list", "ssl.sigalgs.list", "ssl.providers", "ssl.engine.location",
 		}, key):
-			if r.text(key, "") != "" {
-				r.problem(key, "this librdkafka setting is not supported, and ignoring it could weaken security: remove it to connect without it")
+			if r.readString(key, "") != "" {
+				r.addProblem(key, "this librdkafka setting is not supported, and ignoring it could weaken security: remove it to connect without it")
 			}
 		case !applies && slices.Contains([]string{"sasl.username", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem"}, key):
 			r.warnings = append(r.warnings, key+" has no effect, because security.protocol is "+protocol)
 		}
 	}
-	r.librdkafkaStores(strings.HasSuffix(protocol, "SSL"))
+	r.translateLibrdkafkaStores(strings.HasSuffix(protocol, "SSL"))
 }
 
-// rename moves a value to Java's key, unless that is set.
-func (r *reader) rename(from, to string) {
-	if value, given := r.props[from]; given && r.free(from, to) {
-		r.props[to], r.origin[to] = value, from
+// copyToJavaKey copies the value of the librdkafka key from to the Java key to, unless the Java key is set.
+func (r *propertyReader) copyToJavaKey(from, to string) {
+	if value, given := r.props[from]; given && r.takesEffect(from, to) {
+		r.props[to], r.originalKeys[to] = value, from
 	}
 }
 
-// free tells whether none of Java's keys is set, and otherwise warns that librdkafka's key has no effect.
-func (r *reader) free(key string, javas ...string) bool {
-	r.read[key] = true
-	for _, java := range javas {
-		if value := r.props[java]; value != "" {
+// takesEffect marks a librdkafka key as used, and reports whether none of the equivalent Java keys is set. If one is
+// set to a different value, it warns that the librdkafka key has no effect.
+func (r *propertyReader) takesEffect(key string, javaKeys ...string) bool {
+	r.usedKeys[key] = true
+	for _, javaKey := range javaKeys {
+		if value := r.props[javaKey]; value != "" {
 			if value != r.props[key] {
-				r.warnings = append(r.warnings, fmt.Sprintf("%s has no effect, because %s is set", key, java))
+				r.warnings = append(r.warnings, fmt.Sprintf("%s has no effect, because %s is set", key, javaKey))
 			}
 			return false
 		}
@@ -57,25 +59,25 @@ func (r *reader) free(key string, javas ...string) bool {
 	return true
 }
 
-// librdkafkaStores turns PEM files and texts into Java's inline PEM properties.
-func (r *reader) librdkafkaStores(wanted bool) {
+// translateLibrdkafkaStores converts librdkafka's PEM files and PEM values to the Java client's inline PEM properties.
+func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 	for _, s := range []struct{ name, inline, store string }{
 		{"ssl.ca", "ssl.truststore.certificates", "ssl.truststore"},
 		{"ssl.certificate", "ssl.keystore.certificate.chain", "ssl.keystore"},
 		{"ssl.key", "ssl.keystore.key", "ssl.keystore"},
 	} {
-		key, text, path := s.name+".pem", r.text(s.name+".pem", ""), r.text(s.name+".location", "")
+		key, text, path := s.name+".pem", r.readString(s.name+".pem", ""), r.readString(s.name+".location", "")
 		if text == "" {
 			key = s.name + ".location"
 		}
-		if r.origin[s.inline] = key; !wanted || text == "" && (path == "" || path == "probe") || !r.free(key, s.inline, s.store+".location") {
-			delete(r.origin, s.inline)
+		if r.originalKeys[s.inline] = key; !usesTLS || text == "" && (path == "" || path == "probe") || !r.takesEffect(key, s.inline, s.store+".location") {
+			delete(r.originalKeys, s.inline)
 			continue
 		}
 		if text == "" {
 			var err error
 			if text, err = readPEM(path); err != nil {
-				r.problem(key, err.Error())
+				r.addProblem(key, err.Error())
 				continue
 			}
 		}
@@ -87,36 +89,36 @@ func (r *reader) librdkafkaStores(wanted bool) {
 func readPEM(path string) (string, error) {
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		content, unread := javaprops.ReadFile(path)
-		if unread == nil && len(content) == 0 {
-			unread = fmt.Errorf("%s is empty", path)
+		content, readErr := javaprops.ReadFile(path)
+		if readErr == nil && len(content) == 0 {
+			readErr = fmt.Errorf("%s is empty", path)
 		}
-		return string(content), unread
+		return string(content), readErr
 	}
-	var all strings.Builder
+	var certificates strings.Builder
 	for _, e := range entries {
 		// OpenSSL trusts only the files that are named by their subject's hash.
 		if hashed, _ := filepath.Match(strings.Repeat("[0-9a-f]", 8)+".[0-9]*", e.Name()); hashed {
 			if content, err := javaprops.ReadFile(filepath.Join(path, e.Name())); err == nil {
-				all.WriteString(string(content) + "\n")
+				certificates.WriteString(string(content) + "\n")
 			}
 		}
 	}
-	if all.Len() == 0 {
+	if certificates.Len() == 0 {
 		return "", fmt.Errorf("the directory %s has no certificate under its hash: run openssl rehash on it, or name the file", path)
 	}
-	return all.String(), nil
+	return certificates.String(), nil
 }
 
-// verifies reads librdkafka's enable.ssl.certificate.verification.
-func (r *reader) verifies() bool {
+// readVerifyCertificates returns the value of librdkafka's enable.ssl.certificate.verification.
+func (r *propertyReader) readVerifyCertificates() bool {
 	const key = "enable.ssl.certificate.verification"
-	switch value := strings.ToLower(r.text(key, "true")); value {
+	switch value := strings.ToLower(r.readString(key, "true")); value {
 	case "false", "f", "0":
 		return false
 	case "true", "t", "1":
 	default:
-		r.problem(key, fmt.Sprintf("invalid value %q (allowed: true, false)", value))
+		r.addProblem(key, fmt.Sprintf("invalid value %q (allowed: true, false)", value))
 	}
 	return true
 }

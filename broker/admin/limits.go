@@ -8,27 +8,28 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// LimitsFilter selects what [Client.DescribeLimits] asks for; a nil field lets all pass.
+// LimitsFilter selects the listeners and addresses that [Client.DescribeLimits] returns. A nil field matches
+// everything.
 type LimitsFilter struct {
 	Listener  *string
-	Address   *string // client addresses: an IP address or a CIDR prefix
-	Addresses int32   // how many of them, the busiest first; 0: the broker's choice
-	Nodes     []int32 // ask these brokers only; empty asks all
+	Address   *string // client addresses: an IP address or a CIDR range
+	Addresses int32   // maximum number of addresses, busiest first; 0: the broker's default
+	Nodes     []int32 // the brokers to query; empty means all
 }
 
-// DescribeLimits asks every broker for its limits on connections: what each is and who has set it, how far it is used, who waits for
-// it, and what happens to the next connection. Answers are sorted by node; the error is as that of [Client.ListClientConnections].
-// It needs DESCRIBE on the cluster.
+// DescribeLimits returns each broker's connection limits with their values, sources, usage and waiting connections, and
+// what would happen to the next connection. The responses are sorted by node ID, and errors are as for
+// [Client.ListClientConnections]. The call needs DESCRIBE on the cluster.
 func (c *Client) DescribeLimits(ctx context.Context, f LimitsFilter) ([]*protocol.DescribeLimitsResponse, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeLimitsResponse, error) {
 		req := protocol.NewPtrDescribeLimitsRequest()
 		req.SetKey(c.keys.DescribeLimits)
 		req.ListenerFilter, req.AddressFilter, req.AddressLimit = f.Listener, f.Address, f.Addresses
-		resp, err := ask[*protocol.DescribeLimitsResponse](ctx, c, b, req)
+		resp, err := sendIfOffered[*protocol.DescribeLimitsResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err
 		}
-		if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 			return nil, err
 		}
 		return []*protocol.DescribeLimitsResponse{resp}, nil

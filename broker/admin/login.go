@@ -13,48 +13,50 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/sasl"
 )
 
-// sasl reads the sasl.* keys.
-func (r *reader) sasl(wanted bool, c *ClientConfig) kgosasl.Mechanism {
-	mechanism := r.text("sasl.mechanism", "")
+// readSASL reads the sasl.* keys, stores the credentials in c, and returns the mechanism. It returns nil if usesSASL is
+// false or the settings are invalid.
+func (r *propertyReader) readSASL(usesSASL bool, c *ClientConfig) kgosasl.Mechanism {
+	mechanism := r.readString("sasl.mechanism", "")
 	for _, key := range []string{"sasl.jaas.config", "sasl.username", "sasl.password"} {
-		r.read[key] = true
+		r.usedKeys[key] = true
 	}
 	switch {
-	case !wanted:
+	case !usesSASL:
 		return nil
 	case mechanism == "":
-		r.problem("sasl.mechanism", "not set, and the default GSSAPI is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+		r.addProblem("sasl.mechanism", "not set, and the default GSSAPI is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
 		return nil
 	case !slices.Contains(sasl.Supported(), mechanism):
-		r.problem("sasl.mechanism", mechanism+" is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+		r.addProblem("sasl.mechanism", mechanism+" is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
 		return nil
 	}
-	options, err := r.login(mechanism)
+	options, err := r.readLoginOptions(mechanism)
 	if err != nil {
-		r.problem("sasl.jaas.config", err.Error())
+		r.addProblem("sasl.jaas.config", err.Error())
 		return nil
 	}
 	user, pass := options["username"], options["password"]
 	c.Security.Mechanism, c.Security.Username, c.Security.Password = mechanism, user, pass
-	token := strings.EqualFold(options["tokenauth"], "true")
-	if !token || mechanism == sasl.Plain {
+	isToken := strings.EqualFold(options["tokenauth"], "true")
+	if !isToken || mechanism == sasl.Plain {
 		c.User = user
 	}
 	switch mechanism {
 	case sasl.Plain:
 		return plain.Auth{User: user, Pass: pass}.AsMechanism()
 	case sasl.ScramSHA256:
-		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha256Mechanism()
+		return scram.Auth{User: user, Pass: pass, IsToken: isToken}.AsSha256Mechanism()
 	default:
-		return scram.Auth{User: user, Pass: pass, IsToken: token}.AsSha512Mechanism()
+		return scram.Auth{User: user, Pass: pass, IsToken: isToken}.AsSha512Mechanism()
 	}
 }
 
-// login returns the options of the login module: from sasl.jaas.config, else librdkafka's keys, else the JAAS file.
-func (r *reader) login(mechanism string) (map[string]string, error) {
-	inline, user, password := r.text("sasl.jaas.config", ""), r.text("sasl.username", ""), r.text("sasl.password", "")
+// readLoginOptions returns the options of the login module. They come from sasl.jaas.config, or else from librdkafka's
+// sasl.username and sasl.password, or else from the JAAS file.
+func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, error) {
+	inline, user, password := r.readString("sasl.jaas.config", ""), r.readString("sasl.username", ""), r.readString("sasl.password", "")
 	switch {
-	case user+password != "" && r.free("sasl.username", "sasl.jaas.config"):
+	case user+password != "" && r.takesEffect("sasl.username", "sasl.jaas.config"):
 		if user == "" || password == "" {
 			return nil, errors.New("not set, and librdkafka's sasl.username and sasl.password need each other")
 		}
@@ -67,7 +69,7 @@ func (r *reader) login(mechanism string) (map[string]string, error) {
 		if len(modules) != 1 {
 			return nil, fmt.Errorf("has %d login modules, and a client needs one", len(modules))
 		}
-		return credentials(modules, mechanism)
+		return findCredentials(modules, mechanism)
 	case r.jaas == nil:
 		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE", sasl.ModuleOf(mechanism), sasl.JAASProperty)
 	}
@@ -75,19 +77,19 @@ func (r *reader) login(mechanism string) (map[string]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("not set; %w", err)
 	}
-	options, err := credentials(modules, mechanism)
+	options, err := findCredentials(modules, mechanism)
 	if err != nil {
 		return nil, fmt.Errorf("not set; the section KafkaClient of %s %w", r.jaas.Path, err)
 	}
 	return options, nil
 }
 
-// credentials returns the options of the first module with a user name. Java's PLAIN works with either module, but its SCRAM
-// exists only once a ScramLoginModule is loaded.
-func credentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
-	fits := mechanism == sasl.Plain || slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
+// findCredentials returns the options of the first module with a user name. In Java, PLAIN works with either login
+// module, but SCRAM is available only if a ScramLoginModule is loaded.
+func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
+	supportsMechanism := mechanism == sasl.Plain || slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
 	for _, m := range modules {
-		if !fits || m.Class != sasl.PlainLoginModule && m.Class != sasl.ScramLoginModule {
+		if !supportsMechanism || m.Class != sasl.PlainLoginModule && m.Class != sasl.ScramLoginModule {
 			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.ModuleOf(mechanism))
 		}
 	}

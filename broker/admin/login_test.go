@@ -15,7 +15,7 @@ const (
 	testStores   = "../internal/keystore/testdata/"
 )
 
-func TestCredentialsComeFromEveryPlaceThatClientsKeepThem(t *testing.T) {
+func TestCredentialsAreReadFromEverySource(t *testing.T) {
 	jaas := filepath.Join(t.TempDir(), "jaas.conf")
 	if err := os.WriteFile(jaas, []byte("KafkaServer { x required; };\nKafkaClient {\n "+plainLogin+`username="filed" password="grün";`+"\n};\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestCredentialsComeFromEveryPlaceThatClientsKeepThem(t *testing.T) {
 		"security.protocol=sasl_plaintext\nsasl.mechanisms=PLAIN\nsasl.username=alice\nsasl.password=gr\"ü\\n\n":                     `alice:gr"ü\n`,
 		"KAFKA_SECURITY_PROTOCOL=SASL_PLAINTEXT\nKAFKA_SASL_MECHANISM=PLAIN\nKAFKA_SASL_USERNAME=a\nKAFKA_SASL_PASSWORD=$PASSWORD\n": "a:secret",
 	} {
-		c, err := load(t, text)
+		c, err := loadProperties(t, text)
 		if err != nil || c.User+":"+c.Security.Password != want || c.Security.Mechanism != "PLAIN" || len(c.Warnings) > 0 {
 			t.Errorf("%q = %+v, %v, want %s without warnings", text, c, err, want)
 		}
@@ -44,7 +44,7 @@ func TestLibrdkafkasPEMFilesBecomeTheTLSConfiguration(t *testing.T) {
 		"ssl.endpoint.identification.algorithm=none": "name false, chain true, warnings 0",
 		"enable.ssl.certificate.verification=false":  "name false, chain false, warnings 1",
 	} {
-		c, err := load(t, text+more)
+		c, err := loadProperties(t, text+more)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,7 +74,7 @@ func TestAClientFileThatCannotBeHonouredIsRefused(t *testing.T) {
 		"KAFKA_USERNAME=a\nKAFKA_PASSWORD=Hunter2\n":                 "without KAFKA_SECURITY_PROTOCOL",
 		"services:\n  kafka:\n    image: a\n":                        "YAML",
 	} {
-		_, err := load(t, text)
+		_, err := loadProperties(t, text)
 		if said := fmt.Sprint(err); !strings.Contains(said, want) || strings.Contains(strings.ToLower(said), "hunter2") {
 			t.Errorf("%q: %s, want %q and no secret", text, said, want)
 		}

@@ -6,12 +6,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-// PrincipalRules make principals of the distinguished names in certificates, as ssl.principal.mapping.rules has it. Safe for
-// concurrent use.
+// PrincipalRules map the distinguished names of certificates to principal names, like ssl.principal.mapping.rules. They
+// are safe for concurrent use.
 type PrincipalRules struct{ mapper *principal.Rules }
 
-// ParsePrincipalRules reads a value of ssl.principal.mapping.rules, such as RULE:^CN=(.*?),.*$/$1/L,DEFAULT. "" has no rule: nothing maps.
-// Java's look-around and back-references in patterns are refused, as by the broker.
+// ParsePrincipalRules parses a value of ssl.principal.mapping.rules, such as RULE:^CN=(.*?),.*$/$1/L,DEFAULT. The empty
+// string has no rules, so no name can be mapped. Like the broker, it rejects patterns with Java's look-around or
+// back-references.
 func ParsePrincipalRules(text string) (*PrincipalRules, error) {
 	mapper, err := principal.ParseRules(text)
 	if err != nil {
@@ -20,9 +21,9 @@ func ParsePrincipalRules(text string) (*PrincipalRules, error) {
 	return &PrincipalRules{mapper}, nil
 }
 
-// Map gives the principal's name for a distinguished name as RFC 2253 writes it. No rule that matches is an error.
+// Map returns the principal name for a distinguished name in RFC 2253 format. It returns an error if no rule matches.
 func (r *PrincipalRules) Map(dn string) (string, error) { return r.mapper.Map(dn) }
 
-// Subject is the distinguished name of a certificate's subject as a broker gives it to its rules; only RawSubject of the
-// certificate is read.
+// Subject returns a certificate's subject as the distinguished name that a broker passes to its mapping rules. It reads
+// only cert.RawSubject.
 func Subject(cert *x509.Certificate) string { return principal.Subject(cert.RawSubject) }

@@ -24,38 +24,37 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// ClientConfig is a Kafka client.properties file as a kgo client understands it.
+// ClientConfig holds the settings of a Kafka client.properties file, converted for a kgo client.
 type ClientConfig struct {
-	Options        []kgo.Opt     // security, client id and time-outs; no seed brokers and no [Versions]
-	Bootstrap      []string      // bootstrap.servers, when the file has it
-	RequestTimeout time.Duration // request.timeout.ms: of one request; 30 s when the file does not have it
-	CallTimeout    time.Duration // default.api.timeout.ms: of a whole call; 60 s when the file does not have it
-	Warnings       []string      // what the file says in vain, one text each
-	Security       Security      // what of Options is about security, for clients of another kind
+	Options        []kgo.Opt     // security, client ID and timeouts; neither seed brokers nor [Versions]
+	Bootstrap      []string      // bootstrap.servers; nil if unset
+	RequestTimeout time.Duration // request.timeout.ms, for one request; 30 s if unset
+	CallTimeout    time.Duration // default.api.timeout.ms, for a whole call; 60 s if unset
+	Warnings       []string      // one message for each setting that is ignored or unsafe
+	Security       Security      // the security settings in Options, for clients other than kgo
 
-	SASL kgosasl.Mechanism // the same, as kgo has it; nil for protocols without SASL
+	SASL kgosasl.Mechanism // the SASL mechanism in Options; nil for protocols without SASL
 
-	Protocol string // security.protocol, one of Kafka's four
+	Protocol string // security.protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	User     string // the SASL user name; "" without SASL, and for a delegation token, whose owner the file does not name
-	Subject  string // of the client certificate, as Kafka prints it; "" without one
+	Subject  string // subject of the client certificate, as Kafka prints it; "" without a certificate
 }
 
-// Security is how a client authenticates and encrypts.
+// Security holds a client's authentication and encryption settings.
 type Security struct {
-	Protocol  string      // one of Kafka's four
-	TLS       *tls.Config // nil for protocols without TLS; not to be changed
-	Mechanism string      // of SASL: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; "" for protocols without SASL
+	Protocol  string      // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
+	TLS       *tls.Config // nil for protocols without TLS; must not be modified
+	Mechanism string      // PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512; "" for protocols without SASL
 	Username  string
 	Password  string
 }
 
-// LoadClientConfig reads a client.properties file as Java does (ISO 8859-1): security.protocol, ssl.*, sasl.mechanism and sasl.jaas.config (PLAIN
-// and SCRAM), client.id and the common time-outs. It resolves the env, file and directory config providers, and without
-// sasl.jaas.config reads the JAAS file that KAFKA_OPTS names. It also reads the files of kcat and librdkafka, and environment files
-// with KAFKA_* variables.
+// LoadClientConfig reads a client.properties file as Java does (ISO 8859-1). It supports security.protocol, ssl.*,
+// sasl.mechanism and sasl.jaas.config (PLAIN and SCRAM), client.id and the common timeouts. It resolves the env, file
+// and directory config providers. Without sasl.jaas.config, it reads the JAAS file that KAFKA_OPTS names. It also reads
+// the files of kcat and librdkafka, and environment files with KAFKA_* variables.
 //
-// A file that is wrong is one error that joins all its problems, each a [*PropertyError] with the key it is about. Keys that mean
-// nothing here are warnings.
+// For an invalid file, the error joins one [*PropertyError] per problem. Unsupported keys are reported in Warnings.
 func LoadClientConfig(path string) (*ClientConfig, error) {
 	content, err := javaprops.ReadFile(path)
 	if err != nil {
@@ -65,13 +64,13 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read client properties: %w", err)
 	}
-	r := fileReader(path, file)
+	r := newFileReader(path, file)
 	if len(r.problems) == 0 { // missing values would only add misleading problems
-		r.fromLibrdkafka()
+		r.translateLibrdkafka()
 	}
 	var c *ClientConfig
 	if err = errors.Join(r.problems...); err == nil {
-		c, err = r.config()
+		c, err = r.buildConfig()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("client properties %s:\n%w", path, withWarnings(err, r.warnings))
@@ -79,21 +78,21 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 	return c, nil
 }
 
-// fileReader returns a reader of a file's values, with references to config providers resolved.
-func fileReader(path string, file *serverconfig.File) *reader {
-	r := &reader{props: map[string]string{}, read: map[string]bool{}, origin: map[string]string{}, strict: file.Librdkafka}
-	for _, w := range file.Warnings { // like the others, without the file's name
+// newFileReader returns a reader for a file's values, with references to config providers resolved.
+func newFileReader(path string, file *serverconfig.File) *propertyReader {
+	r := &propertyReader{props: map[string]string{}, usedKeys: map[string]bool{}, originalKeys: map[string]string{}, strict: file.Librdkafka}
+	for _, w := range file.Warnings { // omit the file name, as the other warnings do
 		r.warnings = append(r.warnings, "line "+strings.TrimPrefix(w, path+":"))
 	}
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		s := file.Settings[key]
-		if r.props[key] = s.Value; s.Unknown != "" && securityKey(key) {
-			r.problem(key, "the value is not known: "+s.Unknown)
+		if r.props[key] = s.Value; s.Unknown != "" && isSecurityKey(key) {
+			r.addProblem(key, "the value is not known: "+s.Unknown)
 		}
 	}
 	resolved := provider.Resolve(r.props)
 	for _, p := range resolved.Errors {
-		r.problem(p.Key, p.Err.Error())
+		r.addProblem(p.Key, p.Err.Error())
 	}
 	for _, p := range resolved.Warnings {
 		r.warnings = append(r.warnings, p.Key+": "+p.Err.Error())
@@ -103,11 +102,11 @@ func fileReader(path string, file *serverconfig.File) *reader {
 	return r
 }
 
-func securityKey(key string) bool {
+func isSecurityKey(key string) bool {
 	return strings.HasPrefix(key, "security.") || strings.Contains(key, "ssl.") || strings.HasPrefix(key, "sasl.")
 }
 
-// withWarnings adds a file's warnings to its problems, which they may explain.
+// withWarnings appends a file's warnings to err, because they may explain it.
 func withWarnings(err error, warnings []string) error {
 	for _, w := range warnings {
 		err = fmt.Errorf("%w\nwarning: %s", err, w)
@@ -115,7 +114,7 @@ func withWarnings(err error, warnings []string) error {
 	return err
 }
 
-// ClientOptions is [LoadClientConfig] for callers that need the options only.
+// ClientOptions is like [LoadClientConfig], but returns only the kgo options.
 func ClientOptions(path string) ([]kgo.Opt, error) {
 	c, err := LoadClientConfig(path)
 	if err != nil {
@@ -124,45 +123,47 @@ func ClientOptions(path string) ([]kgo.Opt, error) {
 	return c.Options, nil
 }
 
-// NewClientConfig is [LoadClientConfig] for Java's properties that are not in a file. It reads neither config providers nor a
-// JAAS file.
+// NewClientConfig is like [LoadClientConfig], but takes Java client properties from a map. It reads neither config
+// providers nor a JAAS file.
 func NewClientConfig(props map[string]string) (*ClientConfig, error) {
-	r := reader{props: props, read: map[string]bool{}}
-	return r.config()
+	r := propertyReader{props: props, usedKeys: map[string]bool{}}
+	return r.buildConfig()
 }
 
-// reader takes values out of properties, and remembers which it has taken and what is wrong with them.
-type reader struct {
+// propertyReader reads values from client properties. It records which keys were used, and collects problems and
+// warnings.
+type propertyReader struct {
 	props    map[string]string
-	read     map[string]bool
+	usedKeys map[string]bool
 	problems []error
 	warnings []string
 
-	origin   map[string]string // librdkafka's key, by the Java key that has its value
-	strict   bool              // an unknown security setting is a problem, as it is to librdkafka
-	resolved *provider.Result  // may be nil
-	jaas     *sasl.JAASFile    // may be nil
+	originalKeys map[string]string // maps a Java key to the librdkafka key that its value came from
+	strict       bool              // treat an unknown security setting as an error, as librdkafka does
+	resolved     *provider.Result  // may be nil
+	jaas         *sasl.JAASFile    // may be nil
 }
 
-func (r *reader) config() (*ClientConfig, error) {
-	c := &ClientConfig{Bootstrap: r.list("bootstrap.servers", nil)}
-	if id := r.text("client.id", ""); id != "" {
+// buildConfig converts the properties to a [ClientConfig], or returns all problems as one error.
+func (r *propertyReader) buildConfig() (*ClientConfig, error) {
+	c := &ClientConfig{Bootstrap: r.readList("bootstrap.servers", nil)}
+	if id := r.readString("client.id", ""); id != "" {
 		c.Options = append(c.Options, kgo.ClientID(id))
 	}
-	c.RequestTimeout = r.millis("request.timeout.ms", 30*time.Second)
-	c.CallTimeout = r.millis("default.api.timeout.ms", time.Minute)
-	// Beneath kgo's own bounds there is no option.
+	c.RequestTimeout = r.readMillis("request.timeout.ms", 30*time.Second)
+	c.CallTimeout = r.readMillis("default.api.timeout.ms", time.Minute)
+	// Clamp the timeout to the range that kgo accepts.
 	c.Options = append(c.Options, kgo.RequestTimeoutOverhead(min(max(c.RequestTimeout, 100*time.Millisecond), 15*time.Minute)))
-	if d := r.millis("socket.connection.setup.timeout.ms", 10*time.Second); d > 0 {
+	if d := r.readMillis("socket.connection.setup.timeout.ms", 10*time.Second); d > 0 {
 		c.Options = append(c.Options, kgo.DialTimeout(d))
 	}
 
-	protocol := strings.ToUpper(r.text("security.protocol", "PLAINTEXT"))
+	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
 	known := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	if !slices.Contains(known, protocol) {
-		r.problem("security.protocol", fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(known, ", ")))
+		r.addProblem("security.protocol", fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(known, ", ")))
 	}
-	tlsConfig := r.tls(strings.HasSuffix(protocol, "SSL"), c)
+	tlsConfig := r.readTLS(strings.HasSuffix(protocol, "SSL"), c)
 	if tlsConfig != nil {
 		c.Options = append(c.Options, kgo.DialTLSConfig(tlsConfig))
 		if len(tlsConfig.Certificates) > 0 {
@@ -170,27 +171,30 @@ func (r *reader) config() (*ClientConfig, error) {
 		}
 	}
 	c.Security, c.Protocol = Security{Protocol: protocol, TLS: tlsConfig}, protocol
-	if mechanism := r.sasl(strings.HasPrefix(protocol, "SASL_"), c); mechanism != nil {
+	if mechanism := r.readSASL(strings.HasPrefix(protocol, "SASL_"), c); mechanism != nil {
 		c.Options = append(c.Options, kgo.SASL(mechanism))
 		c.SASL = mechanism
 	}
-	c.Warnings = slices.Concat(r.warnings, c.Warnings, r.unread(protocol))
+	c.Warnings = slices.Concat(r.warnings, c.Warnings, r.checkUnusedKeys(protocol))
 	if len(r.problems) > 0 {
 		return nil, errors.Join(r.problems...)
 	}
 	return c, nil
 }
 
-func (r *reader) problem(key, text string) {
-	if key = cmp.Or(r.origin[key], key); key != "sasl.jaas.config" { // its messages show no secret
+// addProblem records an error for a key, under the name that the file uses. It hides values that came from config
+// providers.
+func (r *propertyReader) addProblem(key, text string) {
+	// the messages for this key contain no secrets
+	if key = cmp.Or(r.originalKeys[key], key); key != "sasl.jaas.config" {
 		text = r.resolved.Hide(key, text)
 	}
 	r.problems = append(r.problems, &PropertyError{Key: key, Err: errors.New(text)})
 }
 
-// PropertyError is one problem of client properties.
+// PropertyError is an error in one client property.
 type PropertyError struct {
-	Key string // the property that it is about
+	Key string // the name of the property
 	Err error
 }
 
@@ -198,105 +202,108 @@ func (e *PropertyError) Error() string { return e.Key + ": " + e.Err.Error() }
 
 func (e *PropertyError) Unwrap() error { return e.Err }
 
-func (r *reader) text(key, standard string) string {
-	r.read[key] = true
+// readString marks key as used and returns its trimmed value, or defaultValue if the key is absent.
+func (r *propertyReader) readString(key, defaultValue string) string {
+	r.usedKeys[key] = true
 	if v, ok := r.props[key]; ok {
 		return javaprops.Trim(v)
 	}
-	return standard
+	return defaultValue
 }
 
-func (r *reader) list(key string, standard []string) []string {
-	v := r.text(key, "")
+func (r *propertyReader) readList(key string, defaultValue []string) []string {
+	v := r.readString(key, "")
 	if v == "" {
-		return standard
+		return defaultValue
 	}
-	var all []string
+	var values []string
 	for part := range strings.SplitSeq(v, ",") {
 		if part = strings.TrimSpace(part); part != "" {
-			all = append(all, part)
+			values = append(values, part)
 		}
 	}
-	return all
+	return values
 }
 
-func (r *reader) millis(key string, standard time.Duration) time.Duration {
-	v := r.text(key, "")
+func (r *propertyReader) readMillis(key string, defaultValue time.Duration) time.Duration {
+	v := r.readString(key, "")
 	if v == "" {
-		return standard
+		return defaultValue
 	}
 	n, err := strconv.ParseInt(v, 10, 64)
 	switch {
 	case err != nil:
-		r.problem(key, fmt.Sprintf("invalid value %q (allowed: a number of milliseconds)", v))
+		r.addProblem(key, fmt.Sprintf("invalid value %q (allowed: a number of milliseconds)", v))
 	case n < 0 || n > math.MaxInt32:
-		r.problem(key, fmt.Sprintf("%d is not between 0 and %d milliseconds", n, math.MaxInt32))
+		r.addProblem(key, fmt.Sprintf("%d is not between 0 and %d milliseconds", n, math.MaxInt32))
 	default:
 		return time.Duration(n) * time.Millisecond
 	}
-	return standard
+	return defaultValue
 }
 
-// tls reads the ssl.* keys; they are read without TLS too, so that they are not warned of, but then nothing is loaded.
-func (r *reader) tls(wanted bool, c *ClientConfig) *tls.Config {
+// readTLS builds the TLS config from the ssl.* keys. If usesTLS is false, it loads nothing and returns nil, but still
+// marks the keys as used so that they cause no warnings.
+func (r *propertyReader) readTLS(usesTLS bool, c *ClientConfig) *tls.Config {
 	o := keystore.Options{
 		Identity: keystore.Store{
-			Type:        r.text("ssl.keystore.type", ""),
-			Location:    r.text("ssl.keystore.location", ""),
-			Password:    r.text("ssl.keystore.password", ""),
-			KeyPassword: r.text("ssl.key.password", ""),
-			Key:         r.text("ssl.keystore.key", ""),
-			Chain:       r.text("ssl.keystore.certificate.chain", ""),
+			Type:        r.readString("ssl.keystore.type", ""),
+			Location:    r.readString("ssl.keystore.location", ""),
+			Password:    r.readString("ssl.keystore.password", ""),
+			KeyPassword: r.readString("ssl.key.password", ""),
+			Key:         r.readString("ssl.keystore.key", ""),
+			Chain:       r.readString("ssl.keystore.certificate.chain", ""),
 		},
 		Trust: keystore.Store{
-			Type:         r.text("ssl.truststore.type", ""),
-			Location:     r.text("ssl.truststore.location", ""),
-			Password:     r.text("ssl.truststore.password", ""),
-			Certificates: r.text("ssl.truststore.certificates", ""),
+			Type:         r.readString("ssl.truststore.type", ""),
+			Location:     r.readString("ssl.truststore.location", ""),
+			Password:     r.readString("ssl.truststore.password", ""),
+			Certificates: r.readString("ssl.truststore.certificates", ""),
 		},
-		EnabledProtocols: r.list("ssl.enabled.protocols", nil),
-		CipherSuites:     r.list("ssl.cipher.suites", nil),
-		Endpoint:         r.text("ssl.endpoint.identification.algorithm", "https"),
+		EnabledProtocols: r.readList("ssl.enabled.protocols", nil),
+		CipherSuites:     r.readList("ssl.cipher.suites", nil),
+		Endpoint:         r.readString("ssl.endpoint.identification.algorithm", "https"),
 	}
-	r.text("ssl.protocol", "") // only chooses a Java class
-	verifies := r.verifies()
-	if !wanted {
+	r.readString("ssl.protocol", "") // ignored: it only selects Java's SSLContext
+	verify := r.readVerifyCertificates()
+	if !usesTLS {
 		return nil
 	}
 	config, warnings, err := keystore.ClientConfig(o)
 	if err != nil {
-		r.storeProblems(err)
+		r.addStoreProblems(err)
 		return nil
 	}
 	c.Warnings = append(c.Warnings, warnings...)
-	if !verifies {
+	if !verify {
 		config.InsecureSkipVerify, config.VerifyConnection = true, nil
 		c.Warnings = append(c.Warnings, "enable.ssl.certificate.verification is false: the broker's certificate is not verified")
 	}
 	return config
 }
 
-// storeProblems notes what is wrong with stores, each with its property.
-func (r *reader) storeProblems(err error) {
-	all := []error{err}
+// addStoreProblems records each keystore or truststore error in err under the property that caused it.
+func (r *propertyReader) addStoreProblems(err error) {
+	errs := []error{err}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
-		all = joined.Unwrap()
+		errs = joined.Unwrap()
 	}
-	for _, e := range all {
-		known, ok := errors.AsType[*keystore.Error](e)
+	for _, e := range errs {
+		storeErr, ok := errors.AsType[*keystore.Error](e)
 		switch {
 		case !ok:
-			r.problem("ssl", e.Error())
-		case known.Location != "":
-			r.problem(known.Property, known.Location+": "+known.Err.Error())
+			r.addProblem("ssl", e.Error())
+		case storeErr.Location != "":
+			r.addProblem(storeErr.Property, storeErr.Location+": "+storeErr.Err.Error())
 		default:
-			r.problem(known.Property, known.Err.Error())
+			r.addProblem(storeErr.Property, storeErr.Err.Error())
 		}
 	}
 }
 
-// harmless lists keys of Kafka's clients that may stand in a file that is shared with other tools.
-func harmless() []string {
+// ignoredKeys returns the Kafka client keys that are ignored without a warning, because the file may be shared with
+// other tools.
+func ignoredKeys() []string {
 	return []string{
 		"acks", "auto.offset.reset", "batch.size", "buffer.memory", "client.dns.lookup", "compression.type",
 		"connections.max.idle.ms", "enable.auto.commit", "enable.idempotence",
@@ -306,27 +313,28 @@ func harmless() []string {
 	}
 }
 
-// unread returns a warning for each key that nobody has read.
-func (r *reader) unread(protocol string) []string {
-	const near = 2 // letters between a key and what may have been meant
-	known := slices.Sorted(maps.Keys(r.read))
-	var all []string
+// checkUnusedKeys returns a warning for each key that was not used. In strict mode, an unused security setting is
+// recorded as a problem instead.
+func (r *propertyReader) checkUnusedKeys(protocol string) []string {
+	const maxEditDistance = 2 // between a misspelled key and its suggestion
+	known := slices.Sorted(maps.Keys(r.usedKeys))
+	var warnings []string
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
-		// A key that is not printable is a ruler, or may be a piece of a secret.
-		if r.read[key] || slices.Contains(harmless(), key) || strings.HasPrefix(key, "config.providers") || !javaprops.Printable(key) {
+		// A key that is not printable is a separator line, or may be part of a secret.
+		if r.usedKeys[key] || slices.Contains(ignoredKeys(), key) || strings.HasPrefix(key, "config.providers") || !javaprops.Printable(key) {
 			continue
 		}
 		hint := ""
-		if meant := textfmt.Nearest(key, known, near); meant != "" {
-			hint = "; did you mean " + meant + "?"
+		if suggestion := textfmt.Nearest(key, known, maxEditDistance); suggestion != "" {
+			hint = "; did you mean " + suggestion + "?"
 		}
 		// librdkafka reads its Kerberos and OAuth settings only for those mechanisms, which are refused.
-		unused := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
-		if r.strict && !unused && (securityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
-			r.problem(key, "this security setting is not supported: correct or remove it"+hint)
+		otherMechanism := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
+		if r.strict && !otherMechanism && (isSecurityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
+			r.addProblem(key, "this security setting is not supported: correct or remove it"+hint)
 			continue
 		}
-		all = append(all, key+" is not supported and is ignored"+hint)
+		warnings = append(warnings, key+" is not supported and is ignored"+hint)
 	}
-	return all
+	return warnings
 }

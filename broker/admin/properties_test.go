@@ -11,7 +11,7 @@ import (
 	kgosasl "github.com/twmb/franz-go/pkg/sasl"
 )
 
-func load(t *testing.T, text string) (*ClientConfig, error) {
+func loadProperties(t *testing.T, text string) (*ClientConfig, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "client.properties")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -21,7 +21,7 @@ func load(t *testing.T, text string) (*ClientConfig, error) {
 }
 
 func TestClientPropertiesBecomeOptions(t *testing.T) {
-	c, err := load(t, `
+	c, err := loadProperties(t, `
 # as kafka-acls.sh takes it
 bootstrap.servers = a:9092, [::1]:9093
 security.protocol=SASL_PLAINTEXT
@@ -60,8 +60,8 @@ ssl.truststore.location=/nowhere
 	}
 }
 
-func TestAllProblemsOfClientPropertiesAreToldAtOnce(t *testing.T) {
-	_, err := load(t, "security.protocol=SASL_TLS\nrequest.timeout.ms=soon\nsocket.connection.setup.timeout.ms=-1\nsasl.mechanism=GSSAPI\n")
+func TestAllPropertyErrorsAreReportedTogether(t *testing.T) {
+	_, err := loadProperties(t, "security.protocol=SASL_TLS\nrequest.timeout.ms=soon\nsocket.connection.setup.timeout.ms=-1\nsasl.mechanism=GSSAPI\n")
 	if err == nil {
 		t.Fatal("a wrong file is no error")
 	}
@@ -72,7 +72,7 @@ func TestAllProblemsOfClientPropertiesAreToldAtOnce(t *testing.T) {
 	}
 }
 
-func TestSASLNeedsALoginThatFits(t *testing.T) {
+func TestSASLNeedsAMatchingLoginModule(t *testing.T) {
 	const module = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 	for name, c := range map[string]struct{ text, want string }{
 		"no mechanism":   {"", "GSSAPI is not supported"},
@@ -84,7 +84,7 @@ func TestSASLNeedsALoginThatFits(t *testing.T) {
 		"bearer":         {"sasl.mechanism=OAUTHBEARER", "OAUTHBEARER is not supported"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := load(t, "security.protocol=SASL_PLAINTEXT\n"+c.text)
+			_, err := loadProperties(t, "security.protocol=SASL_PLAINTEXT\n"+c.text)
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("error = %v, want %q", err, c.want)
 			}
@@ -92,8 +92,8 @@ func TestSASLNeedsALoginThatFits(t *testing.T) {
 	}
 }
 
-func TestKeysThatMeanNothingAreWarnings(t *testing.T) {
-	c, err := load(t, "sasl.mechanizm=PLAIN\nmy.key=1\ngroup.id=g\n")
+func TestUnknownKeysAreWarnings(t *testing.T) {
+	c, err := loadProperties(t, "sasl.mechanizm=PLAIN\nmy.key=1\ngroup.id=g\n")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func TestKeysThatMeanNothingAreWarnings(t *testing.T) {
 	}
 }
 
-func TestMissingFileIsNamed(t *testing.T) {
+func TestErrorNamesTheMissingFile(t *testing.T) {
 	if _, err := ClientOptions(filepath.Join(t.TempDir(), "absent.properties")); err == nil || !strings.Contains(err.Error(), "absent.properties") {
 		t.Errorf("error = %v", err)
 	}
@@ -125,7 +125,7 @@ func TestClientFilesAreReadAsJavaReadsThem(t *testing.T) {
 		"escape":                    {head + `username="alice" password="gr\u00fcn";`, "grün", 0},
 		"UTF-8":                     {head + `username="alice" password="grün";`, "grÃ¼n", 1},
 	} {
-		got, err := load(t, c.text)
+		got, err := loadProperties(t, c.text)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -139,7 +139,7 @@ func TestClientFilesAreReadAsJavaReadsThem(t *testing.T) {
 func TestClientConfigNamesTheSubjectOfItsCertificate(t *testing.T) {
 	const store = "ssl.keystore.type=PEM\nssl.keystore.location=../internal/keystore/testdata/client.pem\n"
 	for protocol, want := range map[string]string{"SSL": "CN=alice,O=brokerlab", "PLAINTEXT": ""} {
-		c, err := load(t, store+"security.protocol="+protocol)
+		c, err := loadProperties(t, store+"security.protocol="+protocol)
 		if err != nil || c.Subject != want || c.User != "" {
 			t.Errorf("%s: %+v, %v, want subject %q", protocol, c, err, want)
 		}
@@ -147,7 +147,7 @@ func TestClientConfigNamesTheSubjectOfItsCertificate(t *testing.T) {
 }
 
 func TestADelegationTokenIsNotAUser(t *testing.T) {
-	c, err := load(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"+
+	c, err := loadProperties(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\n"+
 		`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="id" password="hmac" tokenauth="true";`)
 	if err != nil || c.User != "" || c.Security.Username != "id" {
 		t.Errorf("config = %+v, %v, want no user", c, err)
@@ -155,7 +155,7 @@ func TestADelegationTokenIsNotAUser(t *testing.T) {
 }
 
 func TestAMisquotedPasswordIsNotInTheError(t *testing.T) {
-	_, err := load(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+	_, err := loadProperties(t, "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="x"hunter2";`)
 	if err == nil || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("error = %v, want one without the password", err)

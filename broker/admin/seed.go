@@ -15,57 +15,59 @@ import (
 // Otherwise kgo opens a second connection to it, which takes a second slot of the broker's connection limits.
 func WithSeedReuse() Option { return func(c *Client) { c.reuseSeed = true } }
 
-// seed is a bootstrap connection that leads to a known broker.
-type seed struct {
+// seedBroker is a bootstrap connection whose broker's node ID is known.
+type seedBroker struct {
 	broker  *kgo.Broker
 	node    int32
-	brokers []kmsg.MetadataResponseBroker // the cluster as kgo last saw it
+	brokers []kmsg.MetadataResponseBroker // the cluster's brokers when the connection was chosen
 }
 
-// metadata returns the cluster's brokers, and the broker that named them.
-func (c *Client) metadata(ctx context.Context) ([]kmsg.MetadataResponseBroker, *kgo.Broker, error) {
+// fetchBrokers sends a Metadata request. It returns the cluster's brokers, and the broker that responded.
+func (c *Client) fetchBrokers(ctx context.Context) ([]kmsg.MetadataResponseBroker, *kgo.Broker, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none; null would be all
+	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all
 	if s := c.seed.Load(); s != nil {
-		// kgo does not learn from a response on a chosen connection, so a changed cluster is looked up again below.
-		if resp, err := req.RequestWith(ctx, s.broker); err == nil && s.unchanged(resp.Brokers) {
-			c.last.Store(resp)
+		// kgo does not update its metadata from a request to a specific broker, so a changed cluster is looked up again
+		// below.
+		if resp, err := req.RequestWith(ctx, s.broker); err == nil && s.hasSameBrokers(resp.Brokers) {
+			c.lastMetadata.Store(resp)
 			return slices.Clone(resp.Brokers), s.broker, nil
 		}
 		c.seed.Store(nil)
 	}
-	answer := c.cl.RequestSharded(ctx, req)[0] // of one broker: the request is not one that is split
-	if answer.Err != nil {
-		return nil, nil, answer.Err
+	shard := c.cl.RequestSharded(ctx, req)[0] // kgo does not split Metadata, so there is one shard
+	if shard.Err != nil {
+		return nil, nil, shard.Err
 	}
-	resp, ok := answer.Resp.(*kmsg.MetadataResponse)
+	resp, ok := shard.Resp.(*kmsg.MetadataResponse)
 	if !ok {
-		return nil, nil, fmt.Errorf("unexpected %T in response to Metadata", answer.Resp)
+		return nil, nil, fmt.Errorf("unexpected %T in response to Metadata", shard.Resp)
 	}
-	from := c.cl.Broker(int(answer.Meta.NodeID))
-	if c.reuseSeed && answer.Meta.NodeID < 0 { // seeds have negative IDs
-		same := slices.DeleteFunc(slices.Clone(resp.Brokers), func(b kmsg.MetadataResponseBroker) bool {
-			return b.Port != answer.Meta.Port || !strings.EqualFold(b.Host, answer.Meta.Host)
+	responder := c.cl.Broker(int(shard.Meta.NodeID))
+	if c.reuseSeed && shard.Meta.NodeID < 0 { // seeds have negative IDs
+		matching := slices.DeleteFunc(slices.Clone(resp.Brokers), func(b kmsg.MetadataResponseBroker) bool {
+			return b.Port != shard.Meta.Port || !strings.EqualFold(b.Host, shard.Meta.Host)
 		})
-		if len(same) == 1 {
-			c.seed.Store(&seed{broker: from, node: same[0].NodeID, brokers: slices.Clone(resp.Brokers)})
+		if len(matching) == 1 {
+			c.seed.Store(&seedBroker{broker: responder, node: matching[0].NodeID, brokers: slices.Clone(resp.Brokers)})
 		}
 	}
-	c.last.Store(resp)
-	return slices.Clone(resp.Brokers), from, nil
+	c.lastMetadata.Store(resp)
+	return slices.Clone(resp.Brokers), responder, nil
 }
 
-// LastCluster returns the cluster ID and the brokers that the last call to several brokers found. It sends no request.
+// LastCluster returns the cluster ID and the broker IDs that the latest lookup of the cluster's brokers found. It sends
+// no request.
 func (c *Client) LastCluster() (id string, brokers []int32) {
-	resp := cmp.Or(c.last.Load(), &kmsg.MetadataResponse{})
+	resp := cmp.Or(c.lastMetadata.Load(), &kmsg.MetadataResponse{})
 	for _, b := range resp.Brokers {
 		brokers = append(brokers, b.NodeID)
 	}
 	return *cmp.Or(resp.ClusterID, new(string)), brokers
 }
 
-// unchanged reports whether the cluster still has the same brokers at the same addresses.
-func (s *seed) unchanged(brokers []kmsg.MetadataResponseBroker) bool {
+// hasSameBrokers reports whether the cluster still has the same brokers at the same addresses.
+func (s *seedBroker) hasSameBrokers(brokers []kmsg.MetadataResponseBroker) bool {
 	return len(brokers) == len(s.brokers) && !slices.ContainsFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
 		return !slices.ContainsFunc(s.brokers, func(old kmsg.MetadataResponseBroker) bool {
 			return old.NodeID == b.NodeID && old.Host == b.Host && old.Port == b.Port

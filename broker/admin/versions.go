@@ -7,8 +7,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Versions is the option that makes a kgo client send the requests of this package beside Kafka's stable ones; keys
-// are the standard ones unless given. It replaces any other kgo.MaxVersions.
+// Versions returns the kgo option that lets a client send this package's requests, in addition to Kafka's stable ones.
+// Without arguments, it uses the default API keys. It replaces any other kgo.MaxVersions option.
 func Versions(keys ...protocol.Keys) kgo.Opt {
 	v := kversion.Stable()
 	if len(keys) == 0 {

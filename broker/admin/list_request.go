@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// listRequest is ListClientConnections with a response that decodes straight into this package's rows.
+// listRequest is a ListClientConnections request whose response decodes directly into [ClientConnection] rows.
 type listRequest struct {
 	*protocol.ListClientConnectionsRequest
 	node int32
@@ -17,7 +17,7 @@ func (r listRequest) ResponseKind() kmsg.Response {
 	return &listResponse{ListClientConnectionsResponse: resp, node: r.node}
 }
 
-// listResponse has rows in the place of Connections.
+// listResponse is a ListClientConnections response that decodes the connections into rows and leaves Connections empty.
 type listResponse struct {
 	*protocol.ListClientConnectionsResponse
 	node int32

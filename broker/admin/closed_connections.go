@@ -8,21 +8,20 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// ClosedFilter selects connections that have ended; a nil field lets all pass.
+// ClosedFilter selects closed connections. A nil field matches every connection.
 type ClosedFilter struct {
 	Principal *string // Type:name
-	Address   *string // an IP address or a CIDR prefix
+	Address   *string // an IP address or a CIDR range
 	Listener  *string
 	Protocol  *string
-	Software  *string         // name
-	Reason    *string         // one of the closed list, in any case
-	After     map[int32]int64 // by node: only those after this sequence number
-	Nodes     []int32         // ask these brokers only; empty asks all
+	Software  *string         // client software name
+	Reason    *string         // one of [protocol.CloseReasons], case-insensitive
+	After     map[int32]int64 // per node ID: only connections after this sequence number
+	Nodes     []int32         // the brokers to query; empty means all
 }
 
-// DescribeClosedConnections asks every broker for the connections that ended of late and why. Each answers with as many
-// as it remembers, the latest at the end. Answers are sorted by node; the error is as that of
-// [Client.ListClientConnections].
+// DescribeClosedConnections returns each broker's history of recently closed connections, oldest first, with their
+// close reasons. The responses are sorted by node ID, and errors are as for [Client.ListClientConnections].
 func (c *Client) DescribeClosedConnections(ctx context.Context, f ClosedFilter) ([]*protocol.DescribeClosedConnectionsResponse, error) {
 	call := func(ctx context.Context, b *kgo.Broker, node int32) ([]*protocol.DescribeClosedConnectionsResponse, error) {
 		req := protocol.NewPtrDescribeClosedConnectionsRequest()
@@ -30,11 +29,11 @@ func (c *Client) DescribeClosedConnections(ctx context.Context, f ClosedFilter) 
 		req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
 		req.ProtocolFilter, req.SoftwareFilter, req.ReasonFilter = f.Protocol, f.Software, f.Reason
 		req.AfterSequence = f.After[node]
-		resp, err := ask[*protocol.DescribeClosedConnectionsResponse](ctx, c, b, req)
+		resp, err := sendIfOffered[*protocol.DescribeClosedConnectionsResponse](ctx, c, b, req)
 		if err != nil {
 			return nil, err
 		}
-		if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
 			return nil, err
 		}
 		return []*protocol.DescribeClosedConnectionsResponse{resp}, nil

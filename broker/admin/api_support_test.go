@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv/vendormock"
 )
 
-func second[T any](_ T, err error) error { return err }
+func errorOnly[T any](_ T, err error) error { return err }
 
 func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
 	moved := protocol.DefaultKeys()
@@ -42,14 +42,14 @@ func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
 			defer cl.Close()
 			client, ctx := admin.New(cl, c.option), t.Context()
 			for call, err := range map[string]error{
-				"DescribeConnections":        second(client.DescribeConnections(ctx, admin.DescribeFilter{})),
-				"DescribeKernel":             second(client.DescribeKernel(ctx, admin.KernelFilter{})),
-				"DescribeClosedConnections":  second(client.DescribeClosedConnections(ctx, admin.ClosedFilter{})),
-				"DescribeLimits":             second(client.DescribeLimits(ctx, admin.LimitsFilter{})),
-				"CloseConnections":           second(client.CloseConnections(ctx, admin.CloseFilter{})),
-				"DescribeConnectionTimeline": second(client.DescribeConnectionTimeline(ctx, admin.TimelineFilter{})),
-				"DescribeClientConfigs":      second(client.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{})),
-				"DescribeMetadata":           second(client.DescribeMetadata(ctx, admin.MetadataFilter{})),
+				"DescribeConnections":        errorOnly(client.DescribeConnections(ctx, admin.DescribeFilter{})),
+				"DescribeKernel":             errorOnly(client.DescribeKernel(ctx, admin.KernelFilter{})),
+				"DescribeClosedConnections":  errorOnly(client.DescribeClosedConnections(ctx, admin.ClosedFilter{})),
+				"DescribeLimits":             errorOnly(client.DescribeLimits(ctx, admin.LimitsFilter{})),
+				"CloseConnections":           errorOnly(client.CloseConnections(ctx, admin.CloseFilter{})),
+				"DescribeConnectionTimeline": errorOnly(client.DescribeConnectionTimeline(ctx, admin.TimelineFilter{})),
+				"DescribeClientConfigs":      errorOnly(client.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{})),
+				"DescribeMetadata":           errorOnly(client.DescribeMetadata(ctx, admin.MetadataFilter{})),
 			} {
 				if !errors.Is(err, admin.ErrNotOffered) {
 					t.Errorf("%s() = %v, want ErrNotOffered", call, err)
@@ -66,7 +66,8 @@ func TestAnotherVendorGetsOnlyRequestsWithANamedKey(t *testing.T) {
 	}
 }
 
-// Today's list of APIs is also that of the releases without a marker, so no other test needs the marker.
+// Releases without the marker are identified by their list of APIs, which is still the current list. Only this test
+// therefore depends on the marker.
 func TestABrokerIsIdentifiedWithoutItsListOfAPIs(t *testing.T) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "test", "1"

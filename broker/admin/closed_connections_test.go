@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-func TestClosedConnectionsAreAskedOfEveryBrokerAfterItsOwnSequence(t *testing.T) {
+func TestDescribeClosedSendsEachBrokerItsOwnSequence(t *testing.T) {
 	handle := func(node int32) func(kmsg.Request) kmsg.Response {
 		return func(req kmsg.Request) kmsg.Response {
 			r := req.(*protocol.DescribeClosedConnectionsRequest)

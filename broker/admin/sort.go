@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// sortByID is a stable sort of rows by their IDs. It sorts integers and then moves each row once: rows are large and IDs have long
-// common prefixes, so that a plain sort would take most of a listing's time.
+// sortByID sorts rows stably by their IDs. It sorts integer keys and then moves each row once. Rows are large and IDs
+// have long common prefixes, so an ordinary sort would take most of a listing's time.
 func sortByID[T any](rows []T, id func(*T) string) {
 	keys, ids := make([]sortKey, len(rows)), make([]string, len(rows))
 	for i := range rows {
@@ -19,12 +19,12 @@ func sortByID[T any](rows []T, id func(*T) string) {
 		if keys[first].row() == first {
 			continue
 		}
-		held, to := rows[first], first
+		displaced, to := rows[first], first
 		for from := keys[to].row(); from != first; from = keys[to].row() {
 			rows[to], keys[to] = rows[from], sortKey(to)
 			to = from
 		}
-		rows[to], keys[to] = held, sortKey(to)
+		rows[to], keys[to] = displaced, sortKey(to)
 	}
 }
 
@@ -33,11 +33,11 @@ type sortKey uint64
 
 const keyBytes, rowBits = 4, 32
 
-func (k sortKey) row() int     { return int(uint32(k)) }
-func (k sortKey) text() uint32 { return uint32(k >> rowBits) }
+func (k sortKey) row() int        { return int(uint32(k)) }
+func (k sortKey) idBytes() uint32 { return uint32(k >> rowBits) }
 
-// sortKeys sorts keys, which are in the order of their rows and whose IDs do not differ before the offset from. It sorts by the first
-// four bytes that differ, and then each run of equal keys by what follows.
+// sortKeys sorts keys by the IDs of their rows. The keys must be in row order, and the IDs must be equal before the
+// offset from. It sorts by the four bytes after the common prefix, and then recursively sorts each run of equal keys.
 func sortKeys(keys []sortKey, ids []string, from int) {
 	if len(keys) < 2 {
 		return
@@ -55,13 +55,14 @@ func sortKeys(keys []sortKey, ids []string, from int) {
 		keys[i] = sortKey(binary.BigEndian.Uint32(text[:]))<<rowBits | sortKey(k.row())
 	}
 	slices.Sort(keys)
-	if keys[0].text() == keys[len(keys)-1].text() { // the IDs are equal, or have zero bytes that look like their end
+	// the IDs are equal, or contain zero bytes that look like padding
+	if keys[0].idBytes() == keys[len(keys)-1].idBytes() {
 		slices.SortStableFunc(keys, func(a, b sortKey) int { return strings.Compare(ids[a.row()], ids[b.row()]) })
 		return
 	}
 	for len(keys) > 0 {
 		n := 1
-		for n < len(keys) && keys[n].text() == keys[0].text() {
+		for n < len(keys) && keys[n].idBytes() == keys[0].idBytes() {
 			n++
 		}
 		sortKeys(keys[:n], ids, from+len(common)+keyBytes)

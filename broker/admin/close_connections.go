@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/brokerlab/brokerlab/broker/protocol"
+)
+
+// CloseFilter selects the connections to close. A connection must match every non-nil filter and, if IDs is not empty,
+// have one of those IDs. The zero value selects nothing.
+type CloseFilter struct {
+	Principal *string // Type:name
+	Address   *string // an IP address or a CIDR range
+	Listener  *string
+	Protocol  *string
+	Software  *string  // client software name
+	IDs       []string // connection IDs from a listing
+	All       bool     // select every connection if there are no filters or IDs
+	Most      int32    // maximum per broker, least recently active first; 0: no limit
+	DryRun    bool     // only report which connections would be closed
+	Nodes     []int32  // the brokers to send the request to; empty means all
+}
+
+// CloseConnections closes the connections that f selects on every broker, and returns them. When it returns, their
+// slots are free, except for those that a response counts as Pending. The connections that carry the request stay open,
+// unless f.IDs names them. The responses are sorted by node ID, and errors are as for [Client.ListClientConnections].
+// If a broker did not respond, it is unknown which connections it closed. The call can be repeated, but f.Most applies
+// to each request separately.
+//
+// The call needs ALTER on the cluster, even for a dry run. The broker logs which principal closed which connections.
+func (c *Client) CloseConnections(ctx context.Context, f CloseFilter) ([]*protocol.CloseConnectionsResponse, error) {
+	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.CloseConnectionsResponse, error) {
+		req := protocol.NewPtrCloseConnectionsRequest()
+		req.SetKey(c.keys.CloseConnections)
+		req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener
+		req.ProtocolFilter, req.SoftwareFilter = f.Protocol, f.Software
+		req.ConnectionIDs, req.All, req.Most, req.ValidateOnly = f.IDs, f.All, f.Most, f.DryRun
+		resp, err := sendIfOffered[*protocol.CloseConnectionsResponse](ctx, c, b, req)
+		if err != nil {
+			return nil, err
+		}
+		if err := responseError(resp.ErrorCode, resp.ErrorMessage); err != nil {
+			return nil, err
+		}
+		return []*protocol.CloseConnectionsResponse{resp}, nil
+	})
+}

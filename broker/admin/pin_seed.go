@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// PinSeed requests the host:port of each broker, including fenced ones, from the first bootstrap server. address is the
+// address of that server. node is the ID of the broker that advertises address, or -1 if none does.
+//
+// Later calls that select only that node use only the bootstrap connection, so no other broker can delay them. This
+// ends when a call fails or the cluster's brokers change.
+func (c *Client) PinSeed(ctx context.Context, address string) (node int32, brokers map[int32]string, _ error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // no topics; nil would request all
+	bootstrap := c.cl.SeedBrokers()[0]
+	rawResp, err := sendWithRetry(ctx, bootstrap, req)
+	if err != nil {
+		return -1, nil, err
+	}
+	resp, ok := rawResp.(*kmsg.MetadataResponse)
+	if !ok {
+		return -1, nil, fmt.Errorf("unexpected %T in response to Metadata", rawResp)
+	}
+	node, brokers = -1, map[int32]string{}
+	for _, b := range c.fencedBrokers(ctx, bootstrap) {
+		brokers[b.NodeID] = hostPort(b.Host, b.Port)
+	}
+	for _, b := range resp.Brokers {
+		brokers[b.NodeID] = hostPort(b.Host, b.Port)
+	}
+	for id, advertised := range brokers {
+		if strings.EqualFold(advertised, address) {
+			node = id
+			c.seed.Store(&seedBroker{broker: bootstrap, node: id, brokers: slices.Clone(resp.Brokers)})
+		}
+	}
+	return node, brokers, nil
+}
