@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush/log"
 )
 
-func pushed() *configpush.Push {
+func samplePush() *configpush.Push {
 	p := &configpush.Push{
 		Context: configpush.Context{Listener: "SSL", Protocol: "SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: "a\x1b[2Jpp"},
 		Entries: []configpush.Entry{
@@ -31,7 +31,7 @@ func TestValuesAreInTheLogOnlyAtDebug(t *testing.T) {
 			if format == "json" {
 				h = slog.NewJSONHandler(&text, o)
 			}
-			if err := log.New(slog.New(h)).Process(t.Context(), pushed()); err != nil {
+			if err := log.New(slog.New(h)).Process(t.Context(), samplePush()); err != nil {
 				t.Fatal(err)
 			}
 			got := text.String()
