@@ -1,16 +1,17 @@
-// Package fault is the policy fault, for who tests clients: it panics, fails or sleeps when it is given the pushes that its
-// properties name, and takes all others without a trace.
+// Package fault implements the client config policy "fault", for testing clients. It panics, fails or sleeps on the
+// pushes that match its properties, and accepts and discards all others.
 //
-// What a client does when the policy of its broker is broken is for its authors to know, and a broken policy is hard to come
-// by. With this one a client picks its own fate by what it pushes:
+// Client authors need to know how their client behaves when the broker's policy is broken, and a broken policy is
+// otherwise hard to obtain. With this policy, a client selects the fault through the configs that it pushes:
 //
 //	client.config.policy.class.name=fault
 //	client.config.fault.panic=client.id=unlucky
 //	client.config.fault.sleep=fault=sleep, linger.ms=7
 //	client.config.fault.sleep.ms=10000
 //
-// It fails as a bad policy would: a panic is one of the Go runtime, and a sleep goes on though the client's time is up. Only
-// the end of the broker wakes it. It keeps nothing, and says when it begins that it is there.
+// The faults imitate a buggy policy: the panic is a real runtime error, and a sleep continues after the push has timed
+// out. Only [Policy.Close] ends a sleep early. A broker calls Close after the last push has returned, so a sleep also
+// delays its shutdown. The policy stores nothing, and logs a warning at startup.
 package fault
 
 import (
@@ -26,54 +27,54 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// The properties. Each of the first three names the pushes that are met: a list of KEY, of KEY=VALUE, or * for all. The
-// broker takes secrets out of values first.
+// The policy's properties. Panic, Fail and Sleep each select pushes with a comma-separated list of patterns: KEY,
+// KEY=VALUE, or * for all. Patterns are matched after the broker has redacted secrets.
 const (
 	Panic = "client.config.fault.panic"
 	Fail  = "client.config.fault.fail"
 	Sleep = "client.config.fault.sleep"
-	// SleepMillis is how many milliseconds it sleeps.
+	// SleepMillis is the property for the duration of a sleep, in milliseconds.
 	SleepMillis = "client.config.fault.sleep.ms"
-	// DefaultSleepMillis is what that is unless it is set, and MaxSleepMillis the most that it can be.
+	// DefaultSleepMillis is the default of that property, and MaxSleepMillis its maximum.
 	DefaultSleepMillis = 10_000
 	MaxSleepMillis     = 3_600_000
 )
 
-// ErrAsked is what a push fails with that is to fail.
+// ErrAsked is the injected error for a push that matches the property [Fail].
 var ErrAsked = errors.New("failure injected by the fault policy")
 
-// Policy does what its properties say. Its methods are safe for concurrent use.
+// Policy injects the faults that its properties select. Its methods are safe for concurrent use.
 type Policy struct {
-	log   *slog.Logger
-	rules atomic.Pointer[rules]
-	woken chan struct{} // closed by Close
-	ended atomic.Bool
+	log     *slog.Logger
+	rules   atomic.Pointer[rules]
+	closing chan struct{} // closed by Close
+	closed  atomic.Bool
 }
 
 var _ configpush.Policy = (*Policy)(nil)
 
-// New returns a policy that is to be configured, and says so in log then.
-func New(log *slog.Logger) *Policy { return &Policy{log: log, woken: make(chan struct{})} }
+// New returns an unconfigured policy. Configure writes its warning to log.
+func New(log *slog.Logger) *Policy { return &Policy{log: log, closing: make(chan struct{})} }
 
-// rules are what the properties say.
+// rules holds the parsed properties.
 type rules struct {
 	panics, fails, sleeps []rule
 	sleep                 time.Duration
 }
 
-// rule meets pushes.
+// rule is one pattern that selects pushes: KEY, KEY=VALUE or *.
 type rule struct {
-	any, valued bool
-	key, value  string
+	matchAll, hasValue bool
+	key, value         string
 }
 
-// CheckRules says what is wrong with the value of [Panic], [Fail] or [Sleep].
+// CheckRules validates a value of [Panic], [Fail] or [Sleep].
 func CheckRules(list string) error {
 	_, err := parseRules(list)
 	return err
 }
 
-func parse(properties map[string]string) (*rules, error) {
+func parseProperties(properties map[string]string) (*rules, error) {
 	r := &rules{sleep: DefaultSleepMillis * time.Millisecond}
 	var errs []error
 	for _, list := range []struct {
@@ -96,31 +97,31 @@ func parse(properties map[string]string) (*rules, error) {
 }
 
 func parseRules(list string) ([]rule, error) {
-	var all []rule
+	var parsed []rule
 	for text := range strings.SplitSeq(list, ",") {
 		text = strings.TrimSpace(text)
 		if text == "" {
 			continue
 		}
-		r := rule{any: text == "*"}
-		r.key, r.value, r.valued = strings.Cut(text, "=")
+		r := rule{matchAll: text == "*"}
+		r.key, r.value, r.hasValue = strings.Cut(text, "=")
 		if r.key == "" {
 			return nil, fmt.Errorf("invalid pattern %q (allowed: KEY, KEY=VALUE or *)", text)
 		}
-		all = append(all, r)
+		parsed = append(parsed, r)
 	}
-	return all, nil
+	return parsed, nil
 }
 
-// meets tells whether one of the rules is about a push.
-func meets(all []rule, push *configpush.Push) bool {
-	for i := range all {
-		r := &all[i]
-		if r.any {
+// matchesAny reports whether any of the patterns matches the push.
+func matchesAny(patterns []rule, push *configpush.Push) bool {
+	for i := range patterns {
+		r := &patterns[i]
+		if r.matchAll {
 			return true
 		}
 		for j := range push.Entries {
-			if e := &push.Entries[j]; e.Key == r.key && (!r.valued || e.Value == r.value) {
+			if e := &push.Entries[j]; e.Key == r.key && (!r.hasValue || e.Value == r.value) {
 				return true
 			}
 		}
@@ -128,9 +129,9 @@ func meets(all []rule, push *configpush.Push) bool {
 	return false
 }
 
-// Configure reads the properties.
+// Configure reads the properties, and logs a warning that this policy is in use.
 func (p *Policy) Configure(properties map[string]string) error {
-	r, err := parse(properties)
+	r, err := parseProperties(properties)
 	if err != nil {
 		return err
 	}
@@ -139,9 +140,9 @@ func (p *Policy) Configure(properties map[string]string) error {
 	return nil
 }
 
-// Reconfigure reads the properties again, for the pushes from now on.
+// Reconfigure reads the properties again. The change applies to later pushes.
 func (p *Policy) Reconfigure(properties map[string]string) error {
-	r, err := parse(properties)
+	r, err := parseProperties(properties)
 	if err != nil {
 		return err
 	}
@@ -149,31 +150,31 @@ func (p *Policy) Reconfigure(properties map[string]string) error {
 	return nil
 }
 
-// Process sleeps, panics or fails, in this order, when it is told to, and else takes the push. It does not look at ctx: a
-// policy that did would not be one to test with.
+// Process sleeps, panics or fails, in that order, if the push matches the respective property. Otherwise it accepts the
+// push. It deliberately ignores the context, as a buggy policy would.
 func (p *Policy) Process(_ context.Context, push *configpush.Push) error {
 	r := p.rules.Load()
-	if meets(r.sleeps, push) {
+	if matchesAny(r.sleeps, push) {
 		timer := time.NewTimer(r.sleep)
 		defer timer.Stop()
 		select {
 		case <-timer.C:
-		case <-p.woken:
+		case <-p.closing:
 		}
 	}
-	if meets(r.panics, push) {
-		_ = push.Entries[len(push.Entries)] //nolint:gocritic // a bug as they are
+	if matchesAny(r.panics, push) {
+		_ = push.Entries[len(push.Entries)] //nolint:gocritic // a real out-of-range panic, as from a bug
 	}
-	if meets(r.fails, push) {
+	if matchesAny(r.fails, push) {
 		return ErrAsked
 	}
 	return nil
 }
 
-// Close wakes those that sleep.
+// Close wakes the Process calls that are sleeping.
 func (p *Policy) Close() error {
-	if p.ended.CompareAndSwap(false, true) {
-		close(p.woken)
+	if p.closed.CompareAndSwap(false, true) {
+		close(p.closing)
 	}
 	return nil
 }

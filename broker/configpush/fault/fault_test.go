@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush/fault"
 )
 
-func configured(t *testing.T, properties map[string]string) *fault.Policy {
+func newConfiguredPolicy(t *testing.T, properties map[string]string) *fault.Policy {
 	t.Helper()
 	p := fault.New(slog.New(slog.DiscardHandler))
 	if err := p.Configure(properties); err != nil {
@@ -24,7 +24,7 @@ func configured(t *testing.T, properties map[string]string) *fault.Policy {
 	return p
 }
 
-func push(configs ...string) *configpush.Push {
+func newPush(configs ...string) *configpush.Push {
 	p := &configpush.Push{}
 	for i := 0; i < len(configs); i += 2 {
 		p.Entries = append(p.Entries, configpush.Entry{Key: configs[i], Value: configs[i+1]})
@@ -32,17 +32,17 @@ func push(configs ...string) *configpush.Push {
 	return p
 }
 
-// became is what a push comes to: taken, failed or panic.
-func became(p *fault.Policy, it *configpush.Push) (what string) {
+// processOutcome calls Process and returns the outcome, such as "taken", "failed" or "panic".
+func processOutcome(p *fault.Policy, push *configpush.Push) (outcome string) {
 	defer func() {
 		if v := recover(); v != nil {
-			what = "panic"
+			outcome = "panic"
 			if _, ok := v.(runtime.Error); !ok {
-				what = "panic of its own making"
+				outcome = "panic of its own making"
 			}
 		}
 	}()
-	switch err := p.Process(context.Background(), it); {
+	switch err := p.Process(context.Background(), push); {
 	case err == nil:
 		return "taken"
 	case errors.Is(err, fault.ErrAsked):
@@ -52,56 +52,56 @@ func became(p *fault.Policy, it *configpush.Push) (what string) {
 	}
 }
 
-func TestAPushPicksItsOwnFate(t *testing.T) {
-	p := configured(t, map[string]string{fault.Panic: "client.id=unlucky, boom", fault.Fail: " x=1 ,,x=2, client.id=unlucky, empty="})
+func TestTheEntriesOfAPushSelectTheFault(t *testing.T) {
+	p := newConfiguredPolicy(t, map[string]string{fault.Panic: "client.id=unlucky, boom", fault.Fail: " x=1 ,,x=2, client.id=unlucky, empty="})
 	for _, c := range []struct {
 		push *configpush.Push
 		want string
 	}{
-		{push(), "taken"},
-		{push("acks", "all"), "taken"},
-		{push("client.id", "lucky"), "taken"},
-		{push("client.id", "unlucky"), "panic"}, // before it fails
-		{push("acks", "1", "boom", ""), "panic"},
-		{push("x", "1"), "failed"},
-		{push("x", "2"), "failed"},
-		{push("x", "3"), "taken"},
-		{push("X", "1"), "taken"},
-		{push("empty", ""), "failed"},
-		{push("empty", "no"), "taken"},
+		{newPush(), "taken"},
+		{newPush("acks", "all"), "taken"},
+		{newPush("client.id", "lucky"), "taken"},
+		{newPush("client.id", "unlucky"), "panic"}, // the panic takes precedence over the failure
+		{newPush("acks", "1", "boom", ""), "panic"},
+		{newPush("x", "1"), "failed"},
+		{newPush("x", "2"), "failed"},
+		{newPush("x", "3"), "taken"},
+		{newPush("X", "1"), "taken"},
+		{newPush("empty", ""), "failed"},
+		{newPush("empty", "no"), "taken"},
 	} {
-		if got := became(p, c.push); got != c.want {
+		if got := processOutcome(p, c.push); got != c.want {
 			t.Errorf("%v is %s, want %s", c.push.Entries, got, c.want)
 		}
 	}
 	if err := p.Reconfigure(map[string]string{fault.Fail: "*"}); err != nil {
 		t.Fatal(err)
 	}
-	if got := became(p, push()); got != "failed" {
+	if got := processOutcome(p, newPush()); got != "failed" {
 		t.Errorf("a push is %s when all are to fail, want failed", got)
 	}
 	if err := p.Reconfigure(map[string]string{fault.Fail: "=x"}); err == nil {
 		t.Error("Reconfigure() with a rule of no key = nil")
 	}
-	if got := became(p, push()); got != "failed" {
+	if got := processOutcome(p, newPush()); got != "failed" {
 		t.Errorf("a push is %s after properties that are wrong, want failed as before", got)
 	}
 }
 
-func TestASleepEndsWithItsTimeOrTheBroker(t *testing.T) {
+func TestASleepEndsAfterItsDurationOrOnClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := configured(t, map[string]string{fault.Sleep: "nap", fault.SleepMillis: "700", fault.Fail: "nap=bad"})
+		p := newConfiguredPolicy(t, map[string]string{fault.Sleep: "nap", fault.SleepMillis: "700", fault.Fail: "nap=bad"})
 		begun := time.Now()
-		if got := became(p, push("nap", "good")); got != "taken" || time.Since(begun) != 700*time.Millisecond {
+		if got := processOutcome(p, newPush("nap", "good")); got != "taken" || time.Since(begun) != 700*time.Millisecond {
 			t.Errorf("a push that is slept on is %s after %v, want taken after 700ms", got, time.Since(begun))
 		}
-		if got := became(p, push("nap", "bad")); got != "failed" {
+		if got := processOutcome(p, newPush("nap", "bad")); got != "failed" {
 			t.Errorf("a push that is slept on and then fails is %s", got)
 		}
 		ended := make(chan time.Duration)
 		begun = time.Now()
 		go func() {
-			became(p, push("nap", ""))
+			processOutcome(p, newPush("nap", ""))
 			ended <- time.Since(begun)
 		}()
 		<-time.After(300 * time.Millisecond)
@@ -114,7 +114,7 @@ func TestASleepEndsWithItsTimeOrTheBroker(t *testing.T) {
 	})
 }
 
-func TestPropertiesThatAreWrongAreAllNamed(t *testing.T) {
+func TestAllInvalidPropertiesAreReported(t *testing.T) {
 	for text, wants := range map[string][]string{
 		"10001": nil, "0": nil, "3600001": {fault.SleepMillis, "3600001", "3600000"}, "-1": {fault.SleepMillis}, "1s": {fault.SleepMillis, `"1s"`}, "": {fault.SleepMillis},
 	} {
@@ -136,7 +136,7 @@ func TestPropertiesThatAreWrongAreAllNamed(t *testing.T) {
 	}
 }
 
-func TestItSaysThatItIsThere(t *testing.T) {
+func TestConfigureLogsAWarning(t *testing.T) {
 	var text bytes.Buffer
 	p := fault.New(slog.New(slog.NewTextHandler(&text, nil)))
 	if err := errors.Join(p.Configure(nil), p.Close()); err != nil || !strings.Contains(text.String(), "level=WARN") {
