@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush/advice"
 )
 
-// entries reads key=value words.
-func entries(text string) (all []configpush.Entry) {
+// parseEntries parses space-separated key=value pairs.
+func parseEntries(text string) (all []configpush.Entry) {
 	for word := range strings.FieldsSeq(text) {
 		key, value, _ := strings.Cut(word, "=")
 		all = append(all, configpush.Entry{Key: key, Value: value})
@@ -19,10 +19,10 @@ func entries(text string) (all []configpush.Entry) {
 	return all
 }
 
-func TestTroubleIsFound(t *testing.T) {
+func TestKnownProblemsAreFound(t *testing.T) {
 	for _, c := range []struct {
 		pushed string
-		keys   string // of the findings
+		keys   string // the expected keys of the findings
 	}{
 		{"acks=0", "acks"},
 		{"acks=1", "acks"},
@@ -59,7 +59,7 @@ func TestTroubleIsFound(t *testing.T) {
 		{"", ""},
 	} {
 		var keys []string
-		for _, f := range advice.Check(entries(c.pushed), advice.Options{}) {
+		for _, f := range advice.Check(parseEntries(c.pushed), advice.Options{}) {
 			keys = append(keys, f.Key)
 			if f.Reason == "" || f.Default == "" {
 				t.Errorf("Check(%s) finds %+v, without a reason or Kafka's default", c.pushed, f)
@@ -71,21 +71,21 @@ func TestTroubleIsFound(t *testing.T) {
 	}
 }
 
-func TestProcessingTimeIsHeldAgainstThePollInterval(t *testing.T) {
-	pushed := entries("max.poll.interval.ms=300000 max.poll.records=500")
+func TestProcessingTimeIsCheckedAgainstThePollInterval(t *testing.T) {
+	pushed := parseEntries("max.poll.interval.ms=300000 max.poll.records=500")
 	for took, want := range map[time.Duration]int{600 * time.Millisecond: 0, 601 * time.Millisecond: 1} {
 		if got := advice.Check(pushed, advice.Options{Processing: took}); len(got) != want {
 			t.Errorf("Check() with %v a record = %v, want %d findings", took, got, want)
 		}
 	}
-	slow := entries("max.poll.interval.ms=9000 max.poll.records=500")
+	slow := parseEntries("max.poll.interval.ms=9000 max.poll.records=500")
 	if got := advice.Check(slow, advice.Options{Processing: time.Millisecond}); len(got) != 0 {
 		t.Errorf("Check() of a fast application = %v, want none", got)
 	}
 }
 
-func TestWhatIsRedactedHasNoFindings(t *testing.T) {
-	pushed := entries("acks=0")
+func TestRedactedEntriesHaveNoFindings(t *testing.T) {
+	pushed := parseEntries("acks=0")
 	pushed[0].Redacted = true
 	if got := advice.Check(pushed, advice.Options{}); !slices.Equal(got, nil) {
 		t.Errorf("Check() = %v, want none", got)
