@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
 )
 
-// A producer that tells its broker, once and before its first request, what it is configured with.
+// A producer that pushes its configuration to the broker once, before its first request.
 func Example() {
 	dir, err := os.MkdirTemp("", "push-example-")
 	if err != nil {
@@ -50,7 +50,7 @@ func Example() {
 	// withheld: [sasl.jaas.config]
 }
 
-// exampleBroker is a broker of the program's own that keeps what its clients push.
+// exampleBroker starts an embedded broker that stores pushed configurations.
 func exampleBroker(dir string) (addr string, stop func()) {
 	config, err := broker.LoadConfig("", []string{
 		"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + dir, "kernel.accounting=off",

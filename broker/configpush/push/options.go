@@ -14,33 +14,36 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// list is one of the built-in lists.
-type list string
+// keyList names one of the built-in lists of configs to push.
+type keyList string
 
 const (
-	everyone list = "all"
-	producer list = "producer"
-	consumer list = "consumer"
-	admin    list = "admin" // clients that are neither producers nor consumers
-	nobody   list = "-"     // only where config.push.allowed.keys has it
+	listAll      keyList = "all"
+	listProducer keyList = "producer"
+	listConsumer keyList = "consumer"
+	listAdmin    keyList = "admin" // for clients that are neither producers nor consumers
+	listNone     keyList = "-"     // pushed only if config.push.allowed.keys lists it
 )
 
-// option is a configuration that Kafka has a name for.
+// option maps one Kafka client config to the kgo options that determine its value.
 type option struct {
-	name string // Kafka's
-	typ  int8   // as in ConfigDef of Kafka's own client
-	of   list
-	// from is kgo's function, or several that decide together.
-	from []any
-	// normal is the value of a client whose user has not set it; "" when Kafka has no word for that one.
-	normal string
-	// value is the client's, and false where Kafka's would be null or has no word for it.
+	name string // Kafka's config name
+	typ  int8   // its type in the Java client's ConfigDef
+	list keyList
+	// kgoOptions are the kgo option functions that determine the value.
+	kgoOptions []any
+	// defaultValue is the value when the user has not set the option, or "" if that value is null or has no Kafka
+	// equivalent.
+	defaultValue string
+	// value returns the client's value, or false if that is null or has no Kafka equivalent.
 	value func(cl *kgo.Client, c *Config) (string, bool)
 }
 
-// options is the one table of what franz-go's clients push. Of two rows of a name the first one counts that applies.
+// options returns the table of the configs that franz-go clients push. If two rows have the same name, the first one
+// that applies to the client is used.
 //
-// What is not in it has no option in kgo, or is a function there: the backoffs, the partitioner, the socket's buffers.
+// The configs that are missing have no kgo option, or one that takes a function: the backoffs, the partitioner and the
+// socket's buffer sizes.
 func options() []option {
 	const (
 		boolean = protocol.ConfigTypeBoolean
@@ -48,85 +51,87 @@ func options() []option {
 		integer = protocol.ConfigTypeInt
 		long    = protocol.ConfigTypeLong
 	)
-	of := func(fs ...any) []any { return fs }
+	from := func(fs ...any) []any { return fs }
 	return []option{
-		{"client.id", text, everyone, of(kgo.ClientID), "kgo", maybe(kgo.ClientID)},
-		{"client.rack", text, everyone, of(kgo.Rack), "", rack},
-		{"connections.max.idle.ms", long, everyone, of(kgo.ConnIdleTimeout), "30000", millis(kgo.ConnIdleTimeout)},
-		{"metadata.max.age.ms", long, everyone, of(kgo.MetadataMaxAge), "300000", millis(kgo.MetadataMaxAge)},
-		{"request.timeout.ms", integer, everyone, of(kgo.RequestTimeoutOverhead), "10000", millis(kgo.RequestTimeoutOverhead)},
-		{"socket.connection.setup.timeout.ms", long, everyone, of(kgo.DialTimeout), "10000", millis(kgo.DialTimeout)},
-		{"enable.metrics.push", boolean, everyone, of(kgo.DisableClientMetrics), "true", not(kgo.DisableClientMetrics)},
+		{"client.id", text, listAll, from(kgo.ClientID), "kgo", optionalString(kgo.ClientID)},
+		{"client.rack", text, listAll, from(kgo.Rack), "", rackValue},
+		{"connections.max.idle.ms", long, listAll, from(kgo.ConnIdleTimeout), "30000", millisValue(kgo.ConnIdleTimeout)},
+		{"metadata.max.age.ms", long, listAll, from(kgo.MetadataMaxAge), "300000", millisValue(kgo.MetadataMaxAge)},
+		{"request.timeout.ms", integer, listAll, from(kgo.RequestTimeoutOverhead), "10000", millisValue(kgo.RequestTimeoutOverhead)},
+		{"socket.connection.setup.timeout.ms", long, listAll, from(kgo.DialTimeout), "10000", millisValue(kgo.DialTimeout)},
+		{"enable.metrics.push", boolean, listAll, from(kgo.DisableClientMetrics), "true", negatedBool(kgo.DisableClientMetrics)},
 
-		{"acks", text, producer, of(kgo.RequiredAcks), "all", acks},
-		{"batch.size", integer, producer, of(kgo.ProducerBatchMaxBytes), "1000012", number(kgo.ProducerBatchMaxBytes)},
-		{"buffer.memory", long, producer, of(kgo.MaxBufferedBytes), "", positive(number(kgo.MaxBufferedBytes))},
-		{"compression.type", text, producer, of(kgo.ProducerBatchCompression), "snappy", compression},
-		{"delivery.timeout.ms", integer, producer, of(kgo.RecordDeliveryTimeout), "", positive(millis(kgo.RecordDeliveryTimeout))},
-		{"enable.idempotence", boolean, producer, of(kgo.DisableIdempotentWrite), "true", not(kgo.DisableIdempotentWrite)},
-		{"linger.ms", long, producer, of(kgo.ProducerLinger), "10", millis(kgo.ProducerLinger)},
+		{"acks", text, listProducer, from(kgo.RequiredAcks), "all", acksValue},
+		{"batch.size", integer, listProducer, from(kgo.ProducerBatchMaxBytes), "1000012", intValue(kgo.ProducerBatchMaxBytes)},
+		{"buffer.memory", long, listProducer, from(kgo.MaxBufferedBytes), "", omitZero(intValue(kgo.MaxBufferedBytes))},
+		{"compression.type", text, listProducer, from(kgo.ProducerBatchCompression), "snappy", compressionType},
+		{"delivery.timeout.ms", integer, listProducer, from(kgo.RecordDeliveryTimeout), "", omitZero(millisValue(kgo.RecordDeliveryTimeout))},
+		{"enable.idempotence", boolean, listProducer, from(kgo.DisableIdempotentWrite), "true", negatedBool(kgo.DisableIdempotentWrite)},
+		{"linger.ms", long, listProducer, from(kgo.ProducerLinger), "10", millisValue(kgo.ProducerLinger)},
 		{
-			"max.in.flight.requests.per.connection", integer, producer,
-			of(kgo.MaxProduceRequestsInflightPerBroker, kgo.DisableIdempotentWrite), "5", inFlight,
+			"max.in.flight.requests.per.connection", integer, listProducer,
+			from(kgo.MaxProduceRequestsInflightPerBroker, kgo.DisableIdempotentWrite), "5", maxInFlight,
 		},
-		{"max.request.size", integer, producer, of(kgo.BrokerMaxWriteBytes), "104857600", number(kgo.BrokerMaxWriteBytes)},
-		{"retries", integer, producer, of(kgo.RecordRetries), strconv.Itoa(math.MaxInt32), clamped(number(kgo.RecordRetries))},
-		{"transaction.timeout.ms", integer, producer, of(kgo.TransactionTimeout), "40000", millis(kgo.TransactionTimeout)},
+		{"max.request.size", integer, listProducer, from(kgo.BrokerMaxWriteBytes), "104857600", intValue(kgo.BrokerMaxWriteBytes)},
+		{"retries", integer, listProducer, from(kgo.RecordRetries), strconv.Itoa(math.MaxInt32), clampToInt32(intValue(kgo.RecordRetries))},
+		{"transaction.timeout.ms", integer, listProducer, from(kgo.TransactionTimeout), "40000", millisValue(kgo.TransactionTimeout)},
 
-		{"allow.auto.create.topics", boolean, consumer, of(kgo.AllowAutoTopicCreation), "false", flag(kgo.AllowAutoTopicCreation)},
-		{"auto.commit.interval.ms", integer, consumer, of(kgo.AutoCommitInterval), "5000", millis(kgo.AutoCommitInterval)},
-		{"auto.offset.reset", text, consumer, of(kgo.ConsumeResetOffset), "", offsetReset},
-		{"check.crcs", boolean, consumer, of(kgo.DisableFetchCRCValidation), "true", not(kgo.DisableFetchCRCValidation)},
-		{"enable.auto.commit", boolean, consumer, of(kgo.DisableAutoCommit), "true", inGroup(not(kgo.DisableAutoCommit))},
-		{"fetch.max.bytes", integer, consumer, of(kgo.FetchMaxBytes), "52428800", number(kgo.FetchMaxBytes)},
-		{"fetch.max.wait.ms", integer, consumer, of(kgo.FetchMaxWait), "5000", millis(kgo.FetchMaxWait)},
-		{"fetch.min.bytes", integer, consumer, of(kgo.FetchMinBytes), "1", number(kgo.FetchMinBytes)},
-		{"group.id", text, consumer, of(kgo.ConsumerGroup, kgo.ShareGroup), "", group},
-		{"group.instance.id", text, consumer, of(kgo.InstanceID), "", maybe(kgo.InstanceID)},
-		{"group.protocol", text, consumer, of(kgo.ServerSideBalancer), "classic", inGroup(groupProtocol)},
-		{"heartbeat.interval.ms", integer, consumer, of(kgo.HeartbeatInterval), "3000", inGroup(millis(kgo.HeartbeatInterval))},
-		{"isolation.level", text, consumer, of(kgo.FetchIsolationLevel), "read_uncommitted", isolation},
-		{"max.partition.fetch.bytes", integer, consumer, of(kgo.FetchMaxPartitionBytes), "1048576", number(kgo.FetchMaxPartitionBytes)},
-		{"max.poll.interval.ms", integer, consumer, of(kgo.RebalanceTimeout), "60000", inGroup(millis(kgo.RebalanceTimeout))},
-		{"session.timeout.ms", integer, consumer, of(kgo.SessionTimeout), "45000", inGroup(millis(kgo.SessionTimeout))},
+		{"allow.auto.create.topics", boolean, listConsumer, from(kgo.AllowAutoTopicCreation), "false", boolValue(kgo.AllowAutoTopicCreation)},
+		{"auto.commit.interval.ms", integer, listConsumer, from(kgo.AutoCommitInterval), "5000", millisValue(kgo.AutoCommitInterval)},
+		{"auto.offset.reset", text, listConsumer, from(kgo.ConsumeResetOffset), "", offsetReset},
+		{"check.crcs", boolean, listConsumer, from(kgo.DisableFetchCRCValidation), "true", negatedBool(kgo.DisableFetchCRCValidation)},
+		{"enable.auto.commit", boolean, listConsumer, from(kgo.DisableAutoCommit), "true", onlyInGroup(negatedBool(kgo.DisableAutoCommit))},
+		{"fetch.max.bytes", integer, listConsumer, from(kgo.FetchMaxBytes), "52428800", intValue(kgo.FetchMaxBytes)},
+		{"fetch.max.wait.ms", integer, listConsumer, from(kgo.FetchMaxWait), "5000", millisValue(kgo.FetchMaxWait)},
+		{"fetch.min.bytes", integer, listConsumer, from(kgo.FetchMinBytes), "1", intValue(kgo.FetchMinBytes)},
+		{"group.id", text, listConsumer, from(kgo.ConsumerGroup, kgo.ShareGroup), "", groupID},
+		{"group.instance.id", text, listConsumer, from(kgo.InstanceID), "", optionalString(kgo.InstanceID)},
+		{"group.protocol", text, listConsumer, from(kgo.ServerSideBalancer), "classic", onlyInGroup(groupProtocol)},
+		{"heartbeat.interval.ms", integer, listConsumer, from(kgo.HeartbeatInterval), "3000", onlyInGroup(millisValue(kgo.HeartbeatInterval))},
+		{"isolation.level", text, listConsumer, from(kgo.FetchIsolationLevel), "read_uncommitted", isolationLevel},
+		{"max.partition.fetch.bytes", integer, listConsumer, from(kgo.FetchMaxPartitionBytes), "1048576", intValue(kgo.FetchMaxPartitionBytes)},
+		{"max.poll.interval.ms", integer, listConsumer, from(kgo.RebalanceTimeout), "60000", onlyInGroup(millisValue(kgo.RebalanceTimeout))},
+		{"session.timeout.ms", integer, listConsumer, from(kgo.SessionTimeout), "45000", onlyInGroup(millisValue(kgo.SessionTimeout))},
 
-		{"default.api.timeout.ms", integer, admin, of(kgo.RetryTimeout), "30000", millis(kgo.RetryTimeout)},
-		{"retries", integer, admin, of(kgo.RequestRetries), "20", clamped(number(kgo.RequestRetries))},
+		{"default.api.timeout.ms", integer, listAdmin, from(kgo.RetryTimeout), "30000", millisValue(kgo.RetryTimeout)},
+		{"retries", integer, listAdmin, from(kgo.RequestRetries), "20", clampToInt32(intValue(kgo.RequestRetries))},
 
-		{"partition.assignment.strategy", protocol.ConfigTypeList, nobody, of(kgo.Balancers), "cooperative-sticky", inGroup(balancers)},
-		{"transactional.id", text, nobody, of(kgo.TransactionalID), "", maybe(kgo.TransactionalID)},
-		{EnableKey, boolean, nobody, nil, "true", func(_ *kgo.Client, c *Config) (string, bool) { return strconv.FormatBool(!c.Disable), true }},
-		{AllowedKeysKey, protocol.ConfigTypeList, nobody, nil, "", func(_ *kgo.Client, c *Config) (string, bool) {
+		{"partition.assignment.strategy", protocol.ConfigTypeList, listNone, from(kgo.Balancers), "cooperative-sticky", onlyInGroup(balancerNames)},
+		{"transactional.id", text, listNone, from(kgo.TransactionalID), "", optionalString(kgo.TransactionalID)},
+		{EnableKey, boolean, listNone, nil, "true", func(_ *kgo.Client, c *Config) (string, bool) { return strconv.FormatBool(!c.Disable), true }},
+		{AllowedKeysKey, protocol.ConfigTypeList, listNone, nil, "", func(_ *kgo.Client, c *Config) (string, bool) {
 			return strings.Join(c.AllowedKeys, ","), c.AllowedKeys != nil
 		}},
 	}
 }
 
-// lists are the built-in lists of what the client is. A kgo client can be all at once; it is a producer if something of a
-// producer's is set, and a consumer if it consumes topics, partitions or a group.
-func lists(cl *kgo.Client, all []option) []list {
-	is := []list{everyone}
-	if produces(cl, all) {
-		is = append(is, producer)
+// applicableLists returns the built-in lists that apply to the client. A kgo client can have several roles. It is a
+// producer if a producer option is set, and a consumer if it consumes topics, partitions or a group.
+func applicableLists(cl *kgo.Client, table []option) []keyList {
+	lists := []keyList{listAll}
+	if isProducer(cl, table) {
+		lists = append(lists, listProducer)
 	}
 	topics, _ := cl.OptValue(kgo.ConsumeTopics).([]string)
 	partitions, _ := cl.OptValue(kgo.ConsumePartitions).(map[string]map[int32]kgo.Offset)
-	if _, grouped := group(cl, nil); grouped || len(topics) > 0 || len(partitions) > 0 {
-		is = append(is, consumer)
+	if _, grouped := groupID(cl, nil); grouped || len(topics) > 0 || len(partitions) > 0 {
+		lists = append(lists, listConsumer)
 	}
-	if len(is) == 1 {
-		is = append(is, admin)
+	if len(lists) == 1 {
+		lists = append(lists, listAdmin)
 	}
-	return is
+	return lists
 }
 
-func produces(cl *kgo.Client, all []option) bool {
+// isProducer reports whether the client has a default topic, a transactional ID, or a producer option with a
+// non-default value.
+func isProducer(cl *kgo.Client, table []option) bool {
 	if cl.OptValue(kgo.DefaultProduceTopic) != "" || cl.OptValues(kgo.TransactionalID)[1] == true {
 		return true
 	}
-	for i := range all {
-		if o := &all[i]; o.of == producer {
-			if value, ok := o.value(cl, nil); ok && value != o.normal {
+	for i := range table {
+		if o := &table[i]; o.list == listProducer {
+			if value, ok := o.value(cl, nil); ok && value != o.defaultValue {
 				return true
 			}
 		}
@@ -134,12 +139,13 @@ func produces(cl *kgo.Client, all []option) bool {
 	return false
 }
 
-// collect is what the client pushes, in the order of the table or of the allowed keys, and the keys that are withheld.
-func collect(cl *kgo.Client, c *Config) (entries []configpush.Entry, withheld []string) {
-	all := options()
-	is := lists(cl, all)
+// collectEntries returns the entries to push, in the order of c.AllowedKeys or else of the table. It also returns the
+// keys that are withheld because they may be secrets.
+func collectEntries(cl *kgo.Client, c *Config) (entries []configpush.Entry, withheld []string) {
+	table := options()
+	lists := applicableLists(cl, table)
 	seen := map[string]bool{}
-	take := func(key string, o *option) {
+	add := func(key string, o *option) {
 		if seen[key] {
 			return
 		}
@@ -153,7 +159,7 @@ func collect(cl *kgo.Client, c *Config) (entries []configpush.Entry, withheld []
 			return
 		}
 		if o == nil {
-			return // franz-go has nothing of the kind
+			return // franz-go has no such option
 		}
 		value, ok := o.value(cl, c)
 		switch {
@@ -161,32 +167,32 @@ func collect(cl *kgo.Client, c *Config) (entries []configpush.Entry, withheld []
 		case configpush.SensitiveValue(value):
 			withheld = append(withheld, key)
 		default:
-			entries = append(entries, configpush.Entry{Key: key, Value: value, Type: typ, Default: value == o.normal})
+			entries = append(entries, configpush.Entry{Key: key, Value: value, Type: typ, Default: value == o.defaultValue})
 		}
 	}
 	if c.AllowedKeys != nil {
 		for _, key := range c.AllowedKeys {
-			take(key, find(all, key, is))
+			add(key, findOption(table, key, lists))
 		}
 		return entries, withheld
 	}
-	for i := range all {
-		if o := &all[i]; slices.Contains(is, o.of) {
-			take(o.name, o)
+	for i := range table {
+		if o := &table[i]; slices.Contains(lists, o.list) {
+			add(o.name, o)
 		}
 	}
 	return entries, withheld
 }
 
-// find is the row of a name, one of what the client is if there is such a row.
-func find(all []option, key string, is []list) *option {
+// findOption returns the row for key, or nil. It prefers a row that belongs to one of lists.
+func findOption(table []option, key string, lists []keyList) *option {
 	var found *option
-	for i := range all {
-		o := &all[i]
+	for i := range table {
+		o := &table[i]
 		if o.name != key {
 			continue
 		}
-		if slices.Contains(is, o.of) {
+		if slices.Contains(lists, o.list) {
 			return o
 		}
 		if found == nil {
@@ -196,46 +202,47 @@ func find(all []option, key string, is []list) *option {
 	return found
 }
 
-type valueOf = func(*kgo.Client, *Config) (string, bool)
+// valueFunc returns a config's value for a client. It returns false if the value is null or has no Kafka equivalent.
+type valueFunc = func(*kgo.Client, *Config) (string, bool)
 
-// flag is an option that is a bool.
-func flag(opt any) valueOf {
+// boolValue returns a valueFunc for a boolean kgo option.
+func boolValue(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v, ok := cl.OptValue(opt).(bool)
 		return strconv.FormatBool(v), ok
 	}
 }
 
-// rack is null unless it is set.
-func rack(cl *kgo.Client, _ *Config) (string, bool) {
+// rackValue returns client.rack, which is null unless it is set.
+func rackValue(cl *kgo.Client, _ *Config) (string, bool) {
 	v, _ := cl.OptValue(kgo.Rack).(string)
 	return v, v != ""
 }
 
-// maybe is a string that may be unset.
-func maybe(opt any) valueOf {
+// optionalString returns a valueFunc for a string option that may be unset.
+func optionalString(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v := cl.OptValues(opt)
-		return v[0].(string), v[1] == true //nolint:forcetypeassert // kgo says so
+		return v[0].(string), v[1] == true //nolint:forcetypeassert // kgo returns the string and whether it is set
 	}
 }
 
-func not(opt any) valueOf {
+func negatedBool(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v, ok := cl.OptValue(opt).(bool)
 		return strconv.FormatBool(!v), ok
 	}
 }
 
-// millis is a time in milliseconds, rounded down.
-func millis(opt any) valueOf {
+// millisValue returns a valueFunc for a duration option, rounded down to milliseconds.
+func millisValue(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v, ok := cl.OptValue(opt).(time.Duration)
 		return strconv.FormatInt(v.Milliseconds(), 10), ok
 	}
 }
 
-func number(opt any) valueOf {
+func intValue(opt any) valueFunc {
 	return func(cl *kgo.Client, _ *Config) (string, bool) {
 		v := reflect.ValueOf(cl.OptValue(opt))
 		if !v.IsValid() || !v.CanInt() {
@@ -245,8 +252,8 @@ func number(opt any) valueOf {
 	}
 }
 
-// clamped is at most what Kafka's INT holds: kgo's "unlimited" is more.
-func clamped(value valueOf) valueOf {
+// clampToInt32 limits a value to the maximum of Kafka's INT type, which kgo's value for "unlimited" exceeds.
+func clampToInt32(value valueFunc) valueFunc {
 	return func(cl *kgo.Client, c *Config) (string, bool) {
 		text, ok := value(cl, c)
 		n, err := strconv.ParseInt(text, 10, 64)
@@ -254,25 +261,25 @@ func clamped(value valueOf) valueOf {
 	}
 }
 
-// positive is null for 0, with which kgo says that there is no bound.
-func positive(value valueOf) valueOf {
+// omitZero turns the value 0, which means no limit in kgo, into null.
+func omitZero(value valueFunc) valueFunc {
 	return func(cl *kgo.Client, c *Config) (string, bool) {
 		text, ok := value(cl, c)
 		return text, ok && text != "0"
 	}
 }
 
-// inGroup is null outside of a group.
-func inGroup(value valueOf) valueOf {
+// onlyInGroup makes a value null for a client that has no consumer group or share group.
+func onlyInGroup(value valueFunc) valueFunc {
 	return func(cl *kgo.Client, c *Config) (string, bool) {
-		if _, ok := group(cl, c); !ok {
+		if _, ok := groupID(cl, c); !ok {
 			return "", false
 		}
 		return value(cl, c)
 	}
 }
 
-func group(cl *kgo.Client, _ *Config) (string, bool) {
+func groupID(cl *kgo.Client, _ *Config) (string, bool) {
 	for _, opt := range []any{kgo.ConsumerGroup, kgo.ShareGroup} {
 		if id, _ := cl.OptValue(opt).(string); id != "" {
 			return id, true
@@ -283,7 +290,7 @@ func group(cl *kgo.Client, _ *Config) (string, bool) {
 
 func groupProtocol(cl *kgo.Client, _ *Config) (string, bool) {
 	if cl.OptValue(kgo.ShareGroup) != "" {
-		return "", false // share consumers have no such configuration
+		return "", false // share consumers do not have this config
 	}
 	if cl.OptValue(kgo.ServerSideBalancer) == true {
 		return "consumer", true
@@ -291,7 +298,7 @@ func groupProtocol(cl *kgo.Client, _ *Config) (string, bool) {
 	return "classic", true
 }
 
-func balancers(cl *kgo.Client, _ *Config) (string, bool) {
+func balancerNames(cl *kgo.Client, _ *Config) (string, bool) {
 	all, ok := cl.OptValue(kgo.Balancers).([]kgo.GroupBalancer)
 	var names []string
 	for _, b := range all {
@@ -300,7 +307,7 @@ func balancers(cl *kgo.Client, _ *Config) (string, bool) {
 	return strings.Join(names, ","), ok
 }
 
-func acks(cl *kgo.Client, _ *Config) (string, bool) {
+func acksValue(cl *kgo.Client, _ *Config) (string, bool) {
 	switch cl.OptValue(kgo.RequiredAcks) {
 	case kgo.AllISRAcks():
 		return "all", true
@@ -312,8 +319,8 @@ func acks(cl *kgo.Client, _ *Config) (string, bool) {
 	return "", false
 }
 
-// compression is the codec that kgo prefers; it falls back to the next ones only for brokers that do not know it.
-func compression(cl *kgo.Client, _ *Config) (string, bool) {
+// compressionType returns kgo's preferred codec. kgo uses the other codecs only for brokers that do not support it.
+func compressionType(cl *kgo.Client, _ *Config) (string, bool) {
 	codecs, _ := cl.OptValue(kgo.ProducerBatchCompression).([]kgo.CompressionCodec)
 	if len(codecs) == 0 {
 		return "none", true
@@ -335,15 +342,16 @@ func compression(cl *kgo.Client, _ *Config) (string, bool) {
 	return "", false
 }
 
-// inFlight is what kgo does with one connection: five requests where writes are idempotent, as Kafka's producer.
-func inFlight(cl *kgo.Client, c *Config) (string, bool) {
+// maxInFlight returns kgo's limit of in-flight produce requests per connection. With idempotence it is five, as in the
+// Java producer.
+func maxInFlight(cl *kgo.Client, c *Config) (string, bool) {
 	if cl.OptValue(kgo.DisableIdempotentWrite) == true {
-		return number(kgo.MaxProduceRequestsInflightPerBroker)(cl, c)
+		return intValue(kgo.MaxProduceRequestsInflightPerBroker)(cl, c)
 	}
 	return "5", true
 }
 
-func isolation(cl *kgo.Client, _ *Config) (string, bool) {
+func isolationLevel(cl *kgo.Client, _ *Config) (string, bool) {
 	switch cl.OptValue(kgo.FetchIsolationLevel) {
 	case int8(0):
 		return "read_uncommitted", true
@@ -353,7 +361,8 @@ func isolation(cl *kgo.Client, _ *Config) (string, bool) {
 	return "", false
 }
 
-// offsetReset has no word for what kgo does by default, which is to go back a minute.
+// offsetReset returns auto.offset.reset. kgo's default, which is to go back one minute, has no Kafka equivalent and is
+// not pushed.
 func offsetReset(cl *kgo.Client, _ *Config) (string, bool) {
 	switch cl.OptValue(kgo.ConsumeResetOffset) {
 	case kgo.NewOffset().AtStart():

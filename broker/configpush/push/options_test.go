@@ -27,7 +27,7 @@ func newClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// A version of franz-go with other defaults fails here.
+// This test fails if a franz-go upgrade changes a default.
 func TestTheTableHasTheDefaultsOfKgo(t *testing.T) {
 	cl, err := kgo.NewClient()
 	if err != nil {
@@ -42,11 +42,11 @@ func TestTheTableHasTheDefaultsOfKgo(t *testing.T) {
 		if !ok {
 			value, ok = o.value(grouped, &Config{})
 		}
-		set := o.name == "group.id" // by the grouped one
-		if ok && value != o.normal && !set || !ok && o.normal != "" {
-			t.Errorf("%s = %q, %v; want kgo's default, %q", o.name, value, ok, o.normal)
+		set := o.name == "group.id" // the client named grouped sets it
+		if ok && value != o.defaultValue && !set || !ok && o.defaultValue != "" {
+			t.Errorf("%s = %q, %v; want kgo's default, %q", o.name, value, ok, o.defaultValue)
 		}
-		for _, f := range o.from {
+		for _, f := range o.kgoOptions {
 			if cl.OptValues(f) == nil {
 				t.Errorf("%s: kgo knows no option %s", o.name, kgoName(f))
 			}
@@ -57,7 +57,7 @@ func TestTheTableHasTheDefaultsOfKgo(t *testing.T) {
 	}
 }
 
-func TestOptionsAreCalledAsInKafka(t *testing.T) {
+func TestOptionsArePushedUnderKafkasNames(t *testing.T) {
 	cl := newClient(
 		t, kgo.ClientID("orders"), kgo.Rack("r1"), kgo.ConnIdleTimeout(time.Minute), kgo.MetadataMaxAge(2*time.Minute), kgo.RequestTimeoutOverhead(7*time.Second),
 		kgo.DialTimeout(3*time.Second),
@@ -69,10 +69,10 @@ func TestOptionsAreCalledAsInKafka(t *testing.T) {
 		kgo.HeartbeatInterval(time.Second), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxPartitionBytes(4096), kgo.RebalanceTimeout(5*time.Minute),
 		kgo.SessionTimeout(10*time.Second), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit(),
 	)
-	entries, withheld := collect(cl, &Config{})
+	entries, withheld := collectEntries(cl, &Config{})
 	var got []string
 	for _, e := range entries {
-		if e.Default != (e.Key == "group.protocol") { // it alone is left as it is
+		if e.Default != (e.Key == "group.protocol") { // the only option that keeps its default
 			t.Errorf("%s=%s is told as default: %v", e.Key, e.Value, e.Default)
 		}
 		got = append(got, e.Key+"="+e.Value)
@@ -91,28 +91,28 @@ func TestOptionsAreCalledAsInKafka(t *testing.T) {
 	}
 }
 
-func TestWhatAClientIsDecidesOnItsLists(t *testing.T) {
+func TestClientRoleSelectsTheKeyLists(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		opts []kgo.Opt
-		want []list
+		want []keyList
 	}{
-		{"nothing set", nil, []list{everyone, admin}},
-		{"default topic", []kgo.Opt{kgo.DefaultProduceTopic("t")}, []list{everyone, producer}},
-		{"producer's option", []kgo.Opt{kgo.ProducerLinger(0)}, []list{everyone, producer}},
-		{"transactions", []kgo.Opt{kgo.TransactionalID("x")}, []list{everyone, producer}},
-		{"topics", []kgo.Opt{kgo.ConsumeTopics("t")}, []list{everyone, consumer}},
-		{"partitions", []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset()}})}, []list{everyone, consumer}},
-		{"share group", []kgo.Opt{kgo.ShareGroup("g"), kgo.ConsumeTopics("t")}, []list{everyone, consumer}},
-		{"both", []kgo.Opt{kgo.ConsumerGroup("g"), kgo.RecordRetries(1)}, []list{everyone, producer, consumer}},
+		{"nothing set", nil, []keyList{listAll, listAdmin}},
+		{"default topic", []kgo.Opt{kgo.DefaultProduceTopic("t")}, []keyList{listAll, listProducer}},
+		{"producer's option", []kgo.Opt{kgo.ProducerLinger(0)}, []keyList{listAll, listProducer}},
+		{"transactions", []kgo.Opt{kgo.TransactionalID("x")}, []keyList{listAll, listProducer}},
+		{"topics", []kgo.Opt{kgo.ConsumeTopics("t")}, []keyList{listAll, listConsumer}},
+		{"partitions", []kgo.Opt{kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset()}})}, []keyList{listAll, listConsumer}},
+		{"share group", []kgo.Opt{kgo.ShareGroup("g"), kgo.ConsumeTopics("t")}, []keyList{listAll, listConsumer}},
+		{"both", []kgo.Opt{kgo.ConsumerGroup("g"), kgo.RecordRetries(1)}, []keyList{listAll, listProducer, listConsumer}},
 	} {
-		if got := lists(newClient(t, c.opts...), options()); !slices.Equal(got, c.want) {
+		if got := applicableLists(newClient(t, c.opts...), options()); !slices.Equal(got, c.want) {
 			t.Errorf("%s: lists() = %v, want %v", c.name, got, c.want)
 		}
 	}
 }
 
-func TestValuesThatKafkaHasNoWordForAreLeftOut(t *testing.T) {
+func TestValuesWithoutAKafkaEquivalentAreOmitted(t *testing.T) {
 	for _, c := range []struct {
 		key  string
 		opt  kgo.Opt
@@ -142,7 +142,7 @@ func TestValuesThatKafkaHasNoWordForAreLeftOut(t *testing.T) {
 		if c.key == AllowedKeysKey {
 			allowed.AllowedKeys = append(allowed.AllowedKeys, "acks")
 		}
-		entries, _ := collect(newClient(t, c.opt), allowed)
+		entries, _ := collectEntries(newClient(t, c.opt), allowed)
 		got := ""
 		if len(entries) > 0 {
 			got = entries[0].Value
@@ -178,13 +178,13 @@ func optionTable() string {
 	for i := range all {
 		o := &all[i]
 		var names []string
-		for _, f := range o.from {
+		for _, f := range o.kgoOptions {
 			names = append(names, kgoName(f))
 		}
 		if len(names) == 0 {
 			names = []string{"push.Config"}
 		}
-		fmt.Fprintf(&b, row, o.name, types[o.typ], o.of, cmp.Or(o.normal, "-"), strings.Join(names, ", "))
+		fmt.Fprintf(&b, row, o.name, types[o.typ], o.list, cmp.Or(o.defaultValue, "-"), strings.Join(names, ", "))
 	}
 	return b.String()
 }
@@ -195,7 +195,7 @@ func kgoName(f any) string {
 }
 
 func TestAnUnsetRackIsNotPushed(t *testing.T) {
-	entries, _ := collect(newClient(t, kgo.ProducerLinger(10*time.Millisecond)), &Config{AllowedKeys: []string{"client.rack", "linger.ms"}})
+	entries, _ := collectEntries(newClient(t, kgo.ProducerLinger(10*time.Millisecond)), &Config{AllowedKeys: []string{"client.rack", "linger.ms"}})
 	if len(entries) != 1 || entries[0].Key != "linger.ms" || !entries[0].Default {
 		t.Errorf("entries = %+v, want only linger.ms, as a default because it has the default's value", entries)
 	}

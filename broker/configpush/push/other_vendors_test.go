@@ -10,7 +10,7 @@ import (
 )
 
 func TestAnotherVendorGetsAPushOnlyWithANamedKey(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
+	open, _ := startBroker(t, useAcceptingPolicy)
 	for name, c := range map[string]struct {
 		key     int16
 		outcome push.Outcome
@@ -27,7 +27,7 @@ func TestAnotherVendorGetsAPushOnlyWithANamedKey(t *testing.T) {
 			if err := s.client.Ping(t.Context()); err != nil && c.want == nil {
 				t.Errorf("Ping() = %v, want nil", err)
 			}
-			s.became(t, c.outcome)
+			s.expectOutcome(t, c.outcome)
 			if keys := vendor.PrivateRequests(); !slices.Equal(keys, c.want) {
 				t.Errorf("requests with the vendor's private keys = %v, want %v", keys, c.want)
 			}

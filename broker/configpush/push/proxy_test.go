@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Keys of requests that tests look for.
+// The API keys that the tests look for.
 const (
 	keyProduce      = 0
 	keyHandshake    = 17
@@ -20,27 +20,27 @@ const (
 	keyPush         = 95
 )
 
-// seen is something that passed the proxy.
-type seen struct {
+// proxyEvent is a request or response that passed through the proxy.
+type proxyEvent struct {
 	connection int
-	answer     bool
+	isResponse bool
 	key        int16
 }
 
-// proxy passes frames between clients and a broker, and writes down which.
+// proxy forwards frames between clients and a broker, and records them.
 type proxy struct {
 	listener net.Listener
 	broker   string
-	// onPush, unless nil, is called in place of passing on the answer to a PushConfig. False closes the connection.
-	onPush func(client io.Writer, answer []byte) bool
-	// onVersions is the same for the answer to the hook's own ApiVersions.
-	onVersions func(client io.Writer, answer []byte) bool
+	// onPush, if not nil, is called instead of forwarding a PushConfig response. Returning false closes the connection.
+	onPush func(client io.Writer, response []byte) bool
+	// onVersions is like onPush, for the response to the hook's own ApiVersions request.
+	onVersions func(client io.Writer, response []byte) bool
 
 	running sync.WaitGroup
 
 	mu    sync.Mutex
-	log   []seen
-	bytes bytes.Buffer // all that clients sent
+	log   []proxyEvent
+	bytes bytes.Buffer // all bytes that clients sent
 	conns []net.Conn
 }
 
@@ -72,34 +72,34 @@ func startProxy(t *testing.T, broker string) *proxy {
 	return p
 }
 
-// dial is for kgo.Dialer: whatever a client wants to reach, it gets the proxy.
+// dial connects to the proxy, regardless of the address. It is used with kgo.Dialer.
 func (p *proxy) dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, network, p.listener.Addr().String())
 }
 
-func (p *proxy) note(s seen) {
+func (p *proxy) record(s proxyEvent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.log = append(p.log, s)
 }
 
-func (p *proxy) keep(c net.Conn) {
+func (p *proxy) track(c net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.conns = append(p.conns, c)
 }
 
 func (p *proxy) serve(n int, client net.Conn) {
-	p.keep(client)
+	p.track(client)
 	defer func() { _ = client.Close() }()
 	broker, err := net.Dial("tcp", p.broker)
 	if err != nil {
 		return
 	}
-	p.keep(broker)
+	p.track(broker)
 	defer func() { _ = broker.Close() }()
 	var mu sync.Mutex
-	asked := map[int32]int16{}
+	requestKeys := map[int32]int16{}
 	p.running.Go(func() {
 		defer func() { _ = client.Close() }()
 		defer func() { _ = broker.Close() }()
@@ -109,16 +109,16 @@ func (p *proxy) serve(n int, client net.Conn) {
 				return
 			}
 			mu.Lock()
-			key := asked[int32(binary.BigEndian.Uint32(frame[4:]))]
+			key := requestKeys[int32(binary.BigEndian.Uint32(frame[4:]))]
 			mu.Unlock()
-			instead := p.instead(key, int32(binary.BigEndian.Uint32(frame[4:])))
-			if instead != nil {
-				if !instead(client, frame) {
+			intercept := p.interceptor(key, int32(binary.BigEndian.Uint32(frame[4:])))
+			if intercept != nil {
+				if !intercept(client, frame) {
 					return
 				}
 				continue
 			}
-			p.note(seen{n, true, key})
+			p.record(proxyEvent{n, true, key})
 			if _, err := client.Write(frame); err != nil {
 				return
 			}
@@ -131,10 +131,10 @@ func (p *proxy) serve(n int, client net.Conn) {
 		}
 		key := int16(binary.BigEndian.Uint16(frame[4:]))
 		mu.Lock()
-		asked[int32(binary.BigEndian.Uint32(frame[8:]))] = key
+		requestKeys[int32(binary.BigEndian.Uint32(frame[8:]))] = key
 		mu.Unlock()
 		p.mu.Lock()
-		p.log = append(p.log, seen{n, false, key})
+		p.log = append(p.log, proxyEvent{n, false, key})
 		p.bytes.Write(frame)
 		p.mu.Unlock()
 		if _, err := broker.Write(frame); err != nil {
@@ -143,15 +143,15 @@ func (p *proxy) serve(n int, client net.Conn) {
 	}
 }
 
-// hooks is where the correlation ids of a hook begin; kgo's own begin at 0.
-const hooks = 1 << 30
+// firstHookCorrelationID is the hook's first correlation ID. kgo's own IDs start at 0.
+const firstHookCorrelationID = 1 << 30
 
-// instead is what is done with an answer, nil for one that is passed on.
-func (p *proxy) instead(key int16, correlation int32) func(client io.Writer, answer []byte) bool {
+// interceptor returns the function that handles a response, or nil if the response is forwarded unchanged.
+func (p *proxy) interceptor(key int16, correlation int32) func(client io.Writer, response []byte) bool {
 	switch {
 	case key == keyPush:
 		return p.onPush
-	case key == keyVersions && correlation >= hooks:
+	case key == keyVersions && correlation >= firstHookCorrelationID:
 		return p.onVersions
 	}
 	return nil
@@ -167,35 +167,35 @@ func readFrame(r io.Reader) ([]byte, error) {
 	return frame, err
 }
 
-// requests are the keys of a connection's requests, the first most of them.
-func (p *proxy) requests(connection, most int) []int16 {
+// requests returns the API keys of a connection's first limit requests.
+func (p *proxy) requests(connection, limit int) []int16 {
 	var keys []int16
 	for _, s := range p.events() {
-		if s.connection == connection && !s.answer && len(keys) < most {
+		if s.connection == connection && !s.isResponse && len(keys) < limit {
 			keys = append(keys, s.key)
 		}
 	}
 	return keys
 }
 
-func (p *proxy) events() []seen {
+func (p *proxy) events() []proxyEvent {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.log)
 }
 
-// count is how many requests of a key came over all connections.
+// count returns the number of requests with this API key on all connections.
 func (p *proxy) count(key int16) int {
 	n := 0
 	for _, s := range p.events() {
-		if !s.answer && s.key == key {
+		if !s.isResponse && s.key == key {
 			n++
 		}
 	}
 	return n
 }
 
-// sent is all that clients sent.
+// sent returns all bytes that clients sent.
 func (p *proxy) sent() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()

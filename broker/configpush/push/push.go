@@ -16,30 +16,33 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// The client's properties of KIP-1324.
+// The client properties that KIP-1324 defines.
 const (
 	EnableKey      = "enable.config.push"
 	AllowedKeysKey = "config.push.allowed.keys"
 )
 
-// Config says what a client pushes. The zero Config is what the proposal has by default.
+// Config controls what a client pushes. The zero value has the defaults of KIP-1324.
 type Config struct {
-	// Disable is enable.config.push=false: the client does not even ask whether the broker would take a push.
+	// Disable corresponds to enable.config.push=false. The client then does not even check whether the broker supports
+	// pushes.
 	Disable bool
-	// AllowedKeys is config.push.allowed.keys: Kafka's names of what may be pushed, instead of the built-in lists. Nil: the
-	// built-in lists. Empty: nothing. Names that franz-go has no option for are left out, and those that may be secrets too.
+	// AllowedKeys corresponds to config.push.allowed.keys: the Kafka names of the configs to push. Nil selects the
+	// built-in lists, and an empty slice pushes nothing. Configs that have no franz-go option, or that may be secrets,
+	// are omitted.
 	AllowedKeys []string
 	// Key is the API key of PushConfig. With 0, the hook uses 95 and pushes only to brokerlab's brokers, because another broker may
 	// mean something else by that key. With any other value, 95 included, it pushes to every broker that lists the key.
 	Key int16
-	// Timeout bounds all that the hook does on a connection; 0: the client's RequestTimeoutOverhead.
+	// Timeout limits the total time of the hook's requests on a connection. 0 means the client's
+	// RequestTimeoutOverhead.
 	Timeout time.Duration
-	// OnResult is told what became of the push, once; nil: nobody is. It is called while the connection waits, so it must
-	// not wait for the client.
+	// OnResult, if not nil, is called once with the result of the push. The connection is blocked during the call, so
+	// OnResult must not wait for the client.
 	OnResult func(Result)
 }
 
-// ParseConfig reads a Config from properties by Kafka's names; others are ignored.
+// ParseConfig builds a Config from the properties [EnableKey] and [AllowedKeysKey]. It ignores all other properties.
 func ParseConfig(properties map[string]string) (Config, error) {
 	var c Config
 	if text, ok := properties[EnableKey]; ok {
@@ -60,50 +63,51 @@ func ParseConfig(properties map[string]string) (Config, error) {
 	return c, nil
 }
 
-// Outcome is what became of a client's push.
+// Outcome is the way in which a client's push ended.
 type Outcome string
 
 const (
-	// Accepted was taken by the broker.
+	// Accepted means that the broker accepted the push.
 	Accepted Outcome = "accepted"
-	// Refused got an error code, see [Result.Code].
+	// Refused means that the broker returned an error code: see [Result.Code].
 	Refused Outcome = "refused"
-	// Failed got no answer, or one that makes no sense, see [Result.Err].
+	// Failed means that there was no valid response: see [Result.Err].
 	Failed Outcome = "failed"
-	// Unsupported was not sent: the broker does not list PushConfig, or is not brokerlab's (see [Config.Key]).
+	// Unsupported means that no push was sent, because the broker does not list PushConfig or is not brokerlab's (see
+	// [Config.Key]).
 	Unsupported Outcome = "unsupported"
-	// TooLarge was not sent: it has more than [configpush.DefaultMaxBytes].
+	// TooLarge means that no push was sent, because it exceeds [configpush.DefaultMaxBytes].
 	TooLarge Outcome = "too large"
-	// Nothing was not sent: nothing was left to be sent.
+	// Nothing means that no push was sent, because there were no configs to push.
 	Nothing Outcome = "nothing to send"
-	// Disabled was not sent, because of [Config.Disable].
+	// Disabled means that no push was sent, because [Config.Disable] is set.
 	Disabled Outcome = "disabled"
 )
 
-// Result is what became of a client's push.
+// Result holds the outcome and the details of a client's push.
 type Result struct {
 	Outcome Outcome
-	Bytes   int // of keys and values, by [configpush.Size]; also where they were not sent
-	// Entries are what was to be sent; nobody may change them.
+	Bytes   int // [configpush.Size] of Entries, even if they were not sent
+	// Entries are the configs that were selected for the push. They must not be modified.
 	Entries []configpush.Entry
-	// Withheld are the keys that were left out because they, or their values, may be secrets.
+	// Withheld lists the keys that were omitted because their names or values suggest secrets.
 	Withheld []string
-	// Took is the time that the client's first call waited for it: 0 when no connection did.
+	// Took is how long the push delayed the client's first call, or 0 if no connection was used.
 	Took time.Duration
-	// Broker is whom the client asked; zero when it asked nobody.
+	// Broker is the broker whose connection was used, or zero if none was.
 	Broker  kgo.BrokerMetadata
-	Code    int16  // Kafka's error code of a refused one
-	Message string // the broker's, as it came; "" when it sent none
-	Err     error  // of a failed one
+	Code    int16  // Kafka error code if the outcome is Refused
+	Message string // the broker's error message, unescaped; "" if it sent none
+	Err     error  // the error if the outcome is Failed
 }
 
-// Hook pushes the configuration of one client, to which it is given by kgo.WithHooks. Safe for concurrent use.
+// Hook pushes the configuration of one client. Pass it to kgo.WithHooks. It is safe for concurrent use.
 type Hook struct {
-	config Config
-	turn   chan struct{} // who has put something into it may decide
-	over   atomic.Bool   // decided
+	config   Config
+	pushLock chan struct{} // a cancelable lock, held by the connection that pushes
+	done     atomic.Bool   // the result is final
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards client and result
 	client *kgo.Client
 	result Result
 }
@@ -113,128 +117,131 @@ var (
 	_ kgo.HookBrokerConnect = (*Hook)(nil)
 )
 
-// New returns a hook for one client. A second client needs another one.
-func New(c Config) *Hook { return &Hook{config: c, turn: make(chan struct{}, 1)} }
+// New returns a hook for one client. Each client needs its own hook.
+func New(c Config) *Hook { return &Hook{config: c, pushLock: make(chan struct{}, 1)} }
 
-// Result tells what became of the push, and whether that is known yet.
+// Result returns the result of the push, and whether it is final.
 func (h *Hook) Result() (Result, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.result, h.over.Load()
+	return h.result, h.done.Load()
 }
 
-// OnNewClient reads the client's options; kgo calls it.
+// OnNewClient collects the configs to push from the client's options. kgo calls it when it creates the client.
 func (h *Hook) OnNewClient(cl *kgo.Client) {
 	h.mu.Lock()
-	again := h.client != nil
-	if !again {
+	reused := h.client != nil
+	if !reused {
 		h.client = cl
 	}
 	h.mu.Unlock()
-	if again {
-		warn(cl, "a push.Hook serves only one client: this client's configuration is not pushed")
+	if reused {
+		logWarning(cl, "a push.Hook serves only one client: this client's configuration is not pushed")
 		return
 	}
 	if h.config.Disable {
-		h.decide(&Result{Outcome: Disabled})
+		h.finish(&Result{Outcome: Disabled})
 		return
 	}
-	entries, withheld := collect(cl, &h.config)
+	entries, withheld := collectEntries(cl, &h.config)
 	r := Result{Entries: entries, Withheld: withheld, Bytes: configpush.Size(entries)}
 	if len(withheld) > 0 {
-		warn(cl, "configs that may be secrets are not pushed", "keys", withheld)
+		logWarning(cl, "configs that may be secrets are not pushed", "keys", withheld)
 	}
 	switch {
 	case len(entries) == 0:
 		r.Outcome = Nothing
 	case r.Bytes > configpush.DefaultMaxBytes:
 		r.Outcome = TooLarge
-		warn(cl, "the configuration is too large to be pushed", "bytes", r.Bytes, "max", configpush.DefaultMaxBytes)
+		logWarning(cl, "the configuration is too large to be pushed", "bytes", r.Bytes, "max", configpush.DefaultMaxBytes)
 	default:
 		h.mu.Lock()
 		h.result = r
 		h.mu.Unlock()
 		return
 	}
-	h.decide(&r)
+	h.finish(&r)
 }
 
-// OnBrokerConnect pushes over the first connection that is ready; kgo calls it, and uses the connection afterwards.
+// OnBrokerConnect sends the push on the first connection that is ready. kgo calls it before it uses a new connection.
 func (h *Hook) OnBrokerConnect(meta kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
-	if err != nil || conn == nil || h.over.Load() {
+	if err != nil || conn == nil || h.done.Load() {
 		return
 	}
 	h.mu.Lock()
 	cl, r := h.client, h.result
 	h.mu.Unlock()
-	if cl == nil || busy(cl, meta) {
+	if cl == nil || mayHaveReader(cl, meta) {
 		return
 	}
 	select {
-	case h.turn <- struct{}{}:
+	case h.pushLock <- struct{}{}:
 	case <-cl.Context().Done():
 		return
 	}
-	defer func() { <-h.turn }()
-	if h.over.Load() {
+	defer func() { <-h.pushLock }()
+	if h.done.Load() {
 		return
 	}
 	r.Broker = meta
-	begun := time.Now()
+	start := time.Now()
 	if sent := h.push(cl, conn, &r); !sent && errors.Is(r.Err, net.ErrClosed) {
-		return // kgo had closed it: the next connection will do
+		return // kgo had already closed it; try again on the next connection
 	}
-	r.Took = time.Since(begun)
+	r.Took = time.Since(start)
 	if r.Outcome == Failed {
-		_ = conn.Close() // kgo makes another
+		_ = conn.Close() // kgo opens a new connection
 	}
-	report(cl, &r)
-	h.decide(&r)
+	logResult(cl, &r)
+	h.finish(&r)
 }
 
-// busy tells whether kgo may be reading from the connection already: it does where a producer wants no acknowledgements.
-// Such connections are never to a seed, and the first one is.
-func busy(cl *kgo.Client, meta kgo.BrokerMetadata) bool {
+// mayHaveReader reports whether kgo may already be reading from the connection, as it does for a producer with acks=0.
+// kgo does not do that on connections to seed brokers, and the client's first connection is to a seed broker.
+func mayHaveReader(cl *kgo.Client, meta kgo.BrokerMetadata) bool {
 	return cl.OptValue(kgo.RequiredAcks) == kgo.NoAck() && meta.NodeID >= 0
 }
 
-func (h *Hook) decide(r *Result) {
+// finish stores the final result and calls Config.OnResult.
+func (h *Hook) finish(r *Result) {
 	h.mu.Lock()
 	h.result = *r
-	h.over.Store(true)
+	h.done.Store(true)
 	h.mu.Unlock()
 	if h.config.OnResult != nil {
 		h.config.OnResult(*r)
 	}
 }
 
-func report(cl *kgo.Client, r *Result) {
+func logResult(cl *kgo.Client, r *Result) {
 	broker := kgo.NodeName(r.Broker.NodeID)
 	switch r.Outcome {
 	case Accepted:
-		say(cl, kgo.LogLevelInfo, "the client's configuration was pushed", "broker", broker, "bytes", r.Bytes, "took", r.Took)
+		logAt(cl, kgo.LogLevelInfo, "the client's configuration was pushed", "broker", broker, "bytes", r.Bytes, "took", r.Took)
 	case Refused:
-		warn(cl, "the broker refused the client's configuration", "broker", broker, "code", r.Code,
+		logWarning(cl, "the broker refused the client's configuration", "broker", broker, "code", r.Code,
 			"message", configpush.Printable(r.Message), "bytes", r.Bytes, "took", r.Took)
 	case Failed:
-		warn(cl, "the client's configuration could not be pushed", "broker", broker, "err", r.Err, "took", r.Took)
+		logWarning(cl, "the client's configuration could not be pushed", "broker", broker, "err", r.Err, "took", r.Took)
 	default:
-		say(cl, kgo.LogLevelDebug, "the client's configuration is not pushed", "why", string(r.Outcome), "broker", broker, "took", r.Took)
+		logAt(cl, kgo.LogLevelDebug, "the client's configuration is not pushed", "why", string(r.Outcome), "broker", broker, "took", r.Took)
 	}
 }
 
-func warn(cl *kgo.Client, text string, values ...any) { say(cl, kgo.LogLevelWarn, text, values...) }
+func logWarning(cl *kgo.Client, text string, values ...any) {
+	logAt(cl, kgo.LogLevelWarn, text, values...)
+}
 
-func say(cl *kgo.Client, level kgo.LogLevel, text string, values ...any) {
+func logAt(cl *kgo.Client, level kgo.LogLevel, text string, values ...any) {
 	if logger, ok := cl.OptValue(kgo.WithLogger).(kgo.Logger); ok && logger.Level() >= level {
 		logger.Log(level, text, values...)
 	}
 }
 
-// bounded ends what is done on conn after the timeout, and with the client. The undo leaves conn as kgo left it. The error
-// is that of a connection that is closed, or that cannot have a deadline, as one of [kgo.Dialer]'s through SSH: what is
-// asked on that may wait for ever.
-func bounded(ctx context.Context, conn net.Conn, timeout time.Duration) (undo func(), err error) {
+// applyDeadline makes I/O on conn fail after timeout, or when ctx ends. The returned function clears the deadline,
+// unless ctx has ended. applyDeadline returns an error if conn is closed or does not support deadlines, like an SSH
+// tunnel from a [kgo.Dialer]. A request on such a connection could block forever.
+func applyDeadline(ctx context.Context, conn net.Conn, timeout time.Duration) (undo func(), err error) {
 	if err := conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return nil, fmt.Errorf("set the connection deadline: %w", err)
 	}

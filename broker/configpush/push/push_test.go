@@ -25,26 +25,26 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush/push"
 )
 
-// recorded is the policy that keeps what it is given, for brokers of the tests.
-type recorded struct {
+// recordingPolicy is a policy that records all pushes, for the tests' brokers.
+type recordingPolicy struct {
 	mu     sync.Mutex
 	pushes []*configpush.Push
 	fail   error
 }
 
-func (*recorded) Configure(map[string]string) error   { return nil }
-func (*recorded) Reconfigure(map[string]string) error { return nil }
-func (*recorded) Close() error                        { return nil }
+func (*recordingPolicy) Configure(map[string]string) error   { return nil }
+func (*recordingPolicy) Reconfigure(map[string]string) error { return nil }
+func (*recordingPolicy) Close() error                        { return nil }
 
-func (r *recorded) Process(_ context.Context, p *configpush.Push) error {
+func (r *recordingPolicy) Process(_ context.Context, p *configpush.Push) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pushes = append(r.pushes, p)
 	return r.fail
 }
 
-// of are the pushes of a client id.
-func (r *recorded) of(clientID string) []*configpush.Push {
+// pushesFrom returns the pushes with this client ID.
+func (r *recordingPolicy) pushesFrom(clientID string) []*configpush.Push {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var all []*configpush.Push
@@ -56,17 +56,17 @@ func (r *recorded) of(clientID string) []*configpush.Push {
 	return all
 }
 
-var keeps, fails = &recorded{}, &recorded{fail: errors.New("the disk is full")}
+var acceptingPolicy, failingPolicy = &recordingPolicy{}, &recordingPolicy{fail: errors.New("the disk is full")}
 
 func TestMain(m *testing.M) {
-	configpush.Register("push.test.keeps", func() configpush.Policy { return keeps })
-	configpush.Register("push.test.fails", func() configpush.Policy { return fails })
+	configpush.Register("push.test.keeps", func() configpush.Policy { return acceptingPolicy })
+	configpush.Register("push.test.fails", func() configpush.Policy { return failingPolicy })
 	goleak.VerifyTestMain(m)
 }
 
-const policyKeeps = "client.config.policy.class.name=push.test.keeps"
+const useAcceptingPolicy = "client.config.policy.class.name=push.test.keeps"
 
-// startBroker is a broker with an open listener and one for users, alice being the only one.
+// startBroker starts a broker with a PLAINTEXT listener and a SASL listener whose only user is alice.
 func startBroker(t *testing.T, properties ...string) (open, users netip.AddrPort) {
 	t.Helper()
 	b := admintest.Real(t, append([]string{
@@ -79,99 +79,99 @@ func startBroker(t *testing.T, properties ...string) (open, users netip.AddrPort
 	return b.Addr("PLAINTEXT"), b.Addr("USERS")
 }
 
-// setup is a client whose connections pass a proxy, and what it says.
-type setup struct {
+// fixture is a client that connects through a proxy, with its hook and its log.
+type fixture struct {
 	*proxy
 	hook   *push.Hook
 	client *kgo.Client
-	log    *lines
+	log    *logRecorder
 }
 
-func connect(t *testing.T, broker netip.AddrPort, c push.Config, opts ...kgo.Opt) *setup {
+func connect(t *testing.T, broker netip.AddrPort, c push.Config, opts ...kgo.Opt) *fixture {
 	t.Helper()
-	s := &setup{proxy: startProxy(t, broker.String()), hook: push.New(c), log: &lines{}}
+	s := &fixture{proxy: startProxy(t, broker.String()), hook: push.New(c), log: &logRecorder{}}
 	s.start(t, opts...)
 	return s
 }
 
-func (s *setup) start(t *testing.T, opts ...kgo.Opt) {
+func (f *fixture) start(t *testing.T, opts ...kgo.Opt) {
 	t.Helper()
 	cl, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(s.broker), kgo.Dialer(s.dial), kgo.WithHooks(s.hook), kgo.WithLogger(s.log), kgo.AllowAutoTopicCreation(),
+		kgo.SeedBrokers(f.broker), kgo.Dialer(f.dial), kgo.WithHooks(f.hook), kgo.WithLogger(f.log), kgo.AllowAutoTopicCreation(),
 		kgo.DisableClientMetrics(), kgo.ClientID(t.Name()), kgo.RetryTimeout(20 * time.Second),
 	}, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
-	s.client = cl
+	f.client = cl
 }
 
-// works produces a record and consumes it again, over connections of the client's own and new ones.
-func (s *setup) works(t *testing.T) {
+// expectClientWorks pings the broker, produces a record and consumes it, which uses both existing and new connections.
+func (f *fixture) expectClientWorks(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	if err := s.client.Ping(ctx); err != nil {
+	if err := f.client.Ping(ctx); err != nil {
 		t.Errorf("Ping() = %v, want nil", err)
 	}
 	topic := strings.NewReplacer("/", "-", "'", "-", ",", "").Replace(t.Name())
-	if err := s.client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr(); err != nil {
+	if err := f.client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatalf("ProduceSync() = %v, want nil", err)
 	}
-	s.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}})
-	if f := s.client.PollFetches(ctx); f.NumRecords() == 0 || f.Err() != nil {
+	f.client.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}})
+	if f := f.client.PollFetches(ctx); f.NumRecords() == 0 || f.Err() != nil {
 		t.Errorf("PollFetches() = %d records and %v, want some", f.NumRecords(), f.Err())
 	}
-	s.client.RemoveConsumePartitions(map[string][]int32{topic: {0}})
+	f.client.RemoveConsumePartitions(map[string][]int32{topic: {0}})
 }
 
-func (s *setup) became(t *testing.T, want push.Outcome) push.Result {
+func (f *fixture) expectOutcome(t *testing.T, want push.Outcome) push.Result {
 	t.Helper()
-	got, ok := s.hook.Result()
+	got, ok := f.hook.Result()
 	if !ok || got.Outcome != want {
 		t.Fatalf("Result() = %q (%v, code %d %q), %v; want %q", got.Outcome, got.Err, got.Code, got.Message, ok, want)
 	}
 	return got
 }
 
-// lines are a client's log.
-type lines struct {
+// logRecorder is a kgo logger that records the client's log lines.
+type logRecorder struct {
 	mu  sync.Mutex
 	all []string
 }
 
-func (*lines) Level() kgo.LogLevel { return kgo.LogLevelInfo }
+func (*logRecorder) Level() kgo.LogLevel { return kgo.LogLevelInfo }
 
-func (l *lines) Log(level kgo.LogLevel, text string, values ...any) {
+func (l *logRecorder) Log(level kgo.LogLevel, text string, values ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, fmt.Sprint(level, " ", text, values))
 }
 
-func (l *lines) warned(text string) bool {
+func (l *logRecorder) hasWarning(text string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.ContainsFunc(l.all, func(line string) bool { return strings.HasPrefix(line, "WARN") && strings.Contains(line, text) })
 }
 
 func TestAClientPushesAfterAuthenticationAndBeforeItsFirstRequest(t *testing.T) {
-	open, users := startBroker(t, policyKeeps)
+	open, users := startBroker(t, useAcceptingPolicy)
 	login := kgo.SASL(plain.Auth{User: "alice", Pass: "alice-secret"}.AsMechanism())
 	for _, c := range []struct {
 		name      string
 		addr      netip.AddrPort
 		opts      []kgo.Opt
 		principal string
-		want      []int16 // then come the client's own
+		want      []int16 // the client's own requests follow these
 	}{
 		{"PLAINTEXT", open, nil, "User:ANONYMOUS", []int16{keyVersions, keyVersions, keyPush}},
 		{"SASL_PLAINTEXT", users, []kgo.Opt{login}, "User:alice", []int16{keyVersions, keyHandshake, keyAuthenticate, keyVersions, keyPush}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := connect(t, c.addr, push.Config{}, c.opts...)
-			s.works(t)
-			r := s.became(t, push.Accepted)
+			s.expectClientWorks(t)
+			r := s.expectOutcome(t, push.Accepted)
 			if r.Took <= 0 || r.Bytes == 0 || r.Broker.Port != int32(c.addr.Port()) {
 				t.Errorf("Result() = %+v, want the time, the size and the broker", r)
 			}
@@ -181,13 +181,13 @@ func TestAClientPushesAfterAuthenticationAndBeforeItsFirstRequest(t *testing.T) 
 			if got := s.count(keyPush); got != 1 {
 				t.Errorf("%d pushes, want 1", got)
 			}
-			answered := slices.Index(s.events(), seen{0, true, keyPush})
+			answered := slices.Index(s.events(), proxyEvent{0, true, keyPush})
 			for _, e := range s.events()[:answered] {
-				if !e.answer && !slices.Contains(c.want, e.key) {
+				if !e.isResponse && !slices.Contains(c.want, e.key) {
 					t.Errorf("request %d is sent before the push is answered", e.key)
 				}
 			}
-			got := keeps.of(t.Name())
+			got := acceptingPolicy.pushesFrom(t.Name())
 			if len(got) != 1 {
 				t.Fatalf("the policy has %d pushes, want 1", len(got))
 			}
@@ -203,16 +203,16 @@ func TestAClientPushesAfterAuthenticationAndBeforeItsFirstRequest(t *testing.T) 
 	}
 }
 
-func TestAProduceThatComesEarlyWaitsForThePush(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
-	s := &setup{proxy: startProxy(t, open.String()), hook: push.New(push.Config{}), log: &lines{}}
+func TestAnEarlyProduceWaitsForThePush(t *testing.T) {
+	open, _ := startBroker(t, useAcceptingPolicy)
+	s := &fixture{proxy: startProxy(t, open.String()), hook: push.New(push.Config{}), log: &logRecorder{}}
 	const clients = 20
 	early, release := make(chan struct{}), make(chan struct{})
-	s.onPush = func(client io.Writer, answer []byte) bool {
+	s.onPush = func(client io.Writer, response []byte) bool {
 		close(early)
 		<-release
-		s.note(seen{-1, true, keyPush})
-		_, err := client.Write(answer)
+		s.record(proxyEvent{-1, true, keyPush})
+		_, err := client.Write(response)
 		return err == nil
 	}
 	s.start(t)
@@ -226,7 +226,7 @@ func TestAProduceThatComesEarlyWaitsForThePush(t *testing.T) {
 		})
 	}
 	<-early
-	if err := s.client.Ping(expired(t, 200*time.Millisecond)); err == nil {
+	if err := s.client.Ping(contextWithTimeout(t, 200*time.Millisecond)); err == nil {
 		t.Error("Ping() = nil while the push is not answered, want an error")
 	}
 	if got := s.requests(0, 10); !slices.Equal(got, []int16{keyVersions, keyVersions, keyPush}) {
@@ -237,16 +237,16 @@ func TestAProduceThatComesEarlyWaitsForThePush(t *testing.T) {
 	if got := s.count(keyPush); got != 1 {
 		t.Errorf("%d pushes, want 1", got)
 	}
-	if r := s.became(t, push.Accepted); r.Took < 200*time.Millisecond {
+	if r := s.expectOutcome(t, push.Accepted); r.Took < 200*time.Millisecond {
 		t.Errorf("Took = %v, want all the time that the calls waited", r.Took)
 	}
 	events := s.events()
-	if slices.Index(events, seen{-1, true, keyPush}) > slices.IndexFunc(events, func(e seen) bool { return e.key == keyProduce }) {
+	if slices.Index(events, proxyEvent{-1, true, keyPush}) > slices.IndexFunc(events, func(e proxyEvent) bool { return e.key == keyProduce }) {
 		t.Error("a Produce is sent before the push is answered")
 	}
 }
 
-func expired(t *testing.T, after time.Duration) context.Context {
+func contextWithTimeout(t *testing.T, after time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), after)
 	t.Cleanup(cancel)
@@ -254,19 +254,19 @@ func expired(t *testing.T, after time.Duration) context.Context {
 }
 
 func TestSecretsAreNeverOnTheWire(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
+	open, _ := startBroker(t, useAcceptingPolicy)
 	s := connect(t, open, push.Config{AllowedKeys: []string{
 		"sasl.jaas.config", "client.id", "bootstrap.servers", "ssl.key.password", "my.token", "transactional.id", "linger.ms", "client.id", "no.such.config",
 	}}, kgo.TransactionalID("x password=hunter2"))
 	if err := s.client.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	r := s.became(t, push.Accepted)
+	r := s.expectOutcome(t, push.Accepted)
 	if want := []string{"sasl.jaas.config", "bootstrap.servers", "ssl.key.password", "my.token", "transactional.id"}; !slices.Equal(r.Withheld, want) {
 		t.Errorf("Withheld = %q, want %q", r.Withheld, want)
 	}
 	want := []configpush.Entry{{Key: "client.id", Value: t.Name(), Type: 2}, {Key: "linger.ms", Value: "10", Type: 5, Default: true}}
-	if got := keeps.of(t.Name()); len(got) != 1 || !slices.Equal(got[0].Entries, want) {
+	if got := acceptingPolicy.pushesFrom(t.Name()); len(got) != 1 || !slices.Equal(got[0].Entries, want) {
 		t.Errorf("pushed %v, want %v once", got, want)
 	}
 	for _, text := range []string{"hunter2", "jaas", "bootstrap", "password", "token"} {
@@ -274,13 +274,13 @@ func TestSecretsAreNeverOnTheWire(t *testing.T) {
 			t.Errorf("%q is on the wire", text)
 		}
 	}
-	if !s.log.warned("sasl.jaas.config") {
+	if !s.log.hasWarning("sasl.jaas.config") {
 		t.Errorf("log = %q, want a warning that names the key", s.log.all)
 	}
 }
 
-func TestNothingIsSentWhereNothingIsToBePushed(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
+func TestNoPushIsSentIfThereIsNothingToPush(t *testing.T) {
+	open, _ := startBroker(t, useAcceptingPolicy)
 	old, _ := startBroker(t)
 	large := kgo.TransactionalID(strings.Repeat("й", configpush.DefaultMaxBytes/2))
 	oldClient := kversion.V2_3_0()
@@ -291,7 +291,7 @@ func TestNothingIsSentWhereNothingIsToBePushed(t *testing.T) {
 		opts     []kgo.Opt
 		want     push.Outcome
 		warning  string
-		versions int // requests for ApiVersions on the first connection
+		versions int // number of ApiVersions requests on the first connection
 	}{
 		{"disabled", open, push.Config{Disable: true, AllowedKeys: []string{"sasl.x"}}, nil, push.Disabled, "", 1},
 		{"all sensitive", open, push.Config{AllowedKeys: []string{"sasl.mechanism", "ssl.keystore.location"}}, nil, push.Nothing, "ssl.keystore.location", 1},
@@ -307,14 +307,14 @@ func TestNothingIsSentWhereNothingIsToBePushed(t *testing.T) {
 			if err := s.client.Ping(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			s.became(t, c.want)
+			s.expectOutcome(t, c.want)
 			if s.count(keyPush) != 0 || s.count(1234) != 0 {
 				t.Error("a push is sent, want none")
 			}
 			if got := s.count(keyVersions); got != c.versions {
 				t.Errorf("%d requests for ApiVersions, want %d", got, c.versions)
 			}
-			if c.warning == "" && s.log.warned("") || !s.log.warned(c.warning) && c.warning != "" {
+			if c.warning == "" && s.log.hasWarning("") || !s.log.hasWarning(c.warning) && c.warning != "" {
 				t.Errorf("log = %q, want a warning with %q", s.log.all, c.warning)
 			}
 		})
@@ -322,47 +322,47 @@ func TestNothingIsSentWhereNothingIsToBePushed(t *testing.T) {
 }
 
 func TestTheLimitIsReachedExactlyInMultiByteText(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
+	open, _ := startBroker(t, useAcceptingPolicy)
 	text := strings.Repeat("й", (configpush.DefaultMaxBytes-len("transactional.id"))/2)
 	s := connect(t, open, push.Config{AllowedKeys: []string{"transactional.id"}}, kgo.TransactionalID(text))
 	if err := s.client.Ping(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if r := s.became(t, push.Accepted); r.Bytes != configpush.DefaultMaxBytes {
+	if r := s.expectOutcome(t, push.Accepted); r.Bytes != configpush.DefaultMaxBytes {
 		t.Errorf("Bytes = %d, want the limit, %d", r.Bytes, configpush.DefaultMaxBytes)
 	}
 }
 
-func TestAPushThatGoesWrongDoesNotBreakTheClientAndIsNotRepeated(t *testing.T) {
-	small, _ := startBroker(t, policyKeeps, "client.config.max.bytes=50")
+func TestAFailedPushDoesNotBreakTheClientAndIsNotRepeated(t *testing.T) {
+	small, _ := startBroker(t, useAcceptingPolicy, "client.config.max.bytes=50")
 	failing, _ := startBroker(t, "client.config.policy.class.name=push.test.fails")
-	open, _ := startBroker(t, policyKeeps)
+	open, _ := startBroker(t, useAcceptingPolicy)
 	for _, c := range []struct {
 		name   string
 		addr   netip.AddrPort
-		onPush func(client io.Writer, answer []byte) bool
+		onPush func(client io.Writer, response []byte) bool
 		want   push.Outcome
 		code   int16
 	}{
 		{"too large for this broker", small, nil, push.Refused, 137},
 		{"policy fails", failing, nil, push.Refused, -1},
-		{"unknown error", open, changed(func(b []byte) []byte { b[13], b[14] = 0x7f, 0x01; return b }), push.Refused, 0x7f01},
+		{"unknown error", open, rewriteResponse(func(b []byte) []byte { b[13], b[14] = 0x7f, 0x01; return b }), push.Refused, 0x7f01},
 		{"disconnect", open, func(io.Writer, []byte) bool { return false }, push.Failed, 0},
 		{"no answer", open, func(io.Writer, []byte) bool { return true }, push.Failed, 0},
-		{"half an answer", open, changed(func(b []byte) []byte { return b[:9] }), push.Failed, 0},
-		{"another's answer", open, changed(func(b []byte) []byte { b[7]++; return b }), push.Failed, 0},
-		{"an answer that claims a lot", open, changed(func(b []byte) []byte { b[0] = 0x7f; return b }), push.Failed, 0},
-		{"an answer that is cut", open, changed(func(b []byte) []byte { return append([]byte{0, 0, 0, 6}, b[4:10]...) }), push.Failed, 0},
-		{"no frame", open, changed(func([]byte) []byte { return []byte("HTTP/1.1 400 Bad Request\r\n\r\n") }), push.Failed, 0},
+		{"half an answer", open, rewriteResponse(func(b []byte) []byte { return b[:9] }), push.Failed, 0},
+		{"another's answer", open, rewriteResponse(func(b []byte) []byte { b[7]++; return b }), push.Failed, 0},
+		{"an answer that claims a lot", open, rewriteResponse(func(b []byte) []byte { b[0] = 0x7f; return b }), push.Failed, 0},
+		{"an answer that is cut", open, rewriteResponse(func(b []byte) []byte { return append([]byte{0, 0, 0, 6}, b[4:10]...) }), push.Failed, 0},
+		{"no frame", open, rewriteResponse(func([]byte) []byte { return []byte("HTTP/1.1 400 Bad Request\r\n\r\n") }), push.Failed, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := &setup{proxy: startProxy(t, c.addr.String()), log: &lines{}}
+			s := &fixture{proxy: startProxy(t, c.addr.String()), log: &logRecorder{}}
 			s.onPush = c.onPush
 			told := make(chan push.Result, 10)
 			s.hook = push.New(push.Config{Timeout: time.Second, OnResult: func(r push.Result) { told <- r }})
 			s.start(t)
-			s.works(t)
-			r := s.became(t, c.want)
+			s.expectClientWorks(t)
+			r := s.expectOutcome(t, c.want)
 			if r.Code != c.code || (r.Err != nil) != (c.want == push.Failed) {
 				t.Errorf("Result() = code %d, error %v; want code %d", r.Code, r.Err, c.code)
 			}
@@ -372,24 +372,26 @@ func TestAPushThatGoesWrongDoesNotBreakTheClientAndIsNotRepeated(t *testing.T) {
 			if len(told) != 1 {
 				t.Errorf("OnResult is called %d times, want once", len(told))
 			}
-			if !s.log.warned("configuration") {
+			if !s.log.hasWarning("configuration") {
 				t.Errorf("log = %q, want a warning", s.log.all)
 			}
 		})
 	}
 }
 
-// changed passes on another answer; one that ends early is followed by nothing, as of a broker that hangs.
-func changed(change func([]byte) []byte) func(io.Writer, []byte) bool {
-	return func(client io.Writer, answer []byte) bool {
-		_, err := client.Write(change(answer))
+// rewriteResponse returns an interceptor that sends the result of change instead of the response. If that is truncated,
+// nothing follows it, as with a broker that hangs.
+func rewriteResponse(change func([]byte) []byte) func(io.Writer, []byte) bool {
+	return func(client io.Writer, response []byte) bool {
+		_, err := client.Write(change(response))
 		return err == nil
 	}
 }
 
-// A client once sent the same metrics for ever though each was refused as too large (KAFKA-21077).
-func TestARefusedClientPushesNoSecondTimeHoweverOftenItConnects(t *testing.T) {
-	small, _ := startBroker(t, policyKeeps, "client.config.max.bytes=1024")
+// KAFKA-21077 is the failure to avoid: a client resent the same metrics forever, although they were always refused as
+// too large.
+func TestARefusedPushIsNotRepeatedOnReconnect(t *testing.T) {
+	small, _ := startBroker(t, useAcceptingPolicy, "client.config.max.bytes=1024")
 	s := connect(t, small, push.Config{AllowedKeys: []string{"transactional.id"}}, kgo.TransactionalID(strings.Repeat("x", 5<<10)))
 	for range 10 {
 		if _, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), s.client); err != nil {
@@ -402,14 +404,14 @@ func TestARefusedClientPushesNoSecondTimeHoweverOftenItConnects(t *testing.T) {
 		s.conns = nil
 		s.mu.Unlock()
 	}
-	r := s.became(t, push.Refused)
+	r := s.expectOutcome(t, push.Refused)
 	if s.count(keyPush) != 1 || !strings.Contains(r.Message, "5136") || !strings.Contains(r.Message, "1024") {
 		t.Errorf("%d pushes, refused with %q; want 1, and both sizes", s.count(keyPush), r.Message)
 	}
 }
 
 func TestAProducerWithoutAcknowledgementsPushes(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
+	open, _ := startBroker(t, useAcceptingPolicy)
 	s := connect(t, open, push.Config{}, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	if err := s.client.Ping(t.Context()); err != nil {
 		t.Fatal(err)
@@ -419,14 +421,14 @@ func TestAProducerWithoutAcknowledgementsPushes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if r := s.became(t, push.Accepted); !slices.Contains(r.Entries, configpush.Entry{Key: "acks", Value: "0", Type: 2}) {
+	if r := s.expectOutcome(t, push.Accepted); !slices.Contains(r.Entries, configpush.Entry{Key: "acks", Value: "0", Type: 2}) {
 		t.Errorf("pushed %v, want acks=0 among it", r.Entries)
 	}
 }
 
 func TestClosingAClientEndsItsPush(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
-	s := &setup{proxy: startProxy(t, open.String()), hook: push.New(push.Config{Timeout: time.Hour}), log: &lines{}}
+	open, _ := startBroker(t, useAcceptingPolicy)
+	s := &fixture{proxy: startProxy(t, open.String()), hook: push.New(push.Config{Timeout: time.Hour}), log: &logRecorder{}}
 	pushed := make(chan struct{})
 	s.onPush = func(io.Writer, []byte) bool { close(pushed); return true }
 	s.start(t)
@@ -437,18 +439,18 @@ func TestClosingAClientEndsItsPush(t *testing.T) {
 	if err := <-pinged; err == nil {
 		t.Error("Ping() = nil of a closed client, want an error")
 	}
-	s.became(t, push.Failed)
+	s.expectOutcome(t, push.Failed)
 }
 
 func TestAHookServesOneClient(t *testing.T) {
-	open, _ := startBroker(t, policyKeeps)
+	open, _ := startBroker(t, useAcceptingPolicy)
 	s := connect(t, open, push.Config{})
 	first := s.client
 	s.start(t, kgo.ClientID("second"))
 	if err := cmp.Or(s.client.Ping(t.Context()), first.Ping(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if !s.log.warned("one client") || s.count(keyPush) != 1 {
+	if !s.log.hasWarning("one client") || s.count(keyPush) != 1 {
 		t.Errorf("%d pushes and log %q, want one push and a warning", s.count(keyPush), s.log.all)
 	}
 }

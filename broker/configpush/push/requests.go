@@ -1,0 +1,171 @@
+package push
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/serverconfig/identity"
+)
+
+const (
+	// apiVersionsKey is the API key of ApiVersions, and apiVersionsVersion its first version with the client's software
+	// name. A broker without that version does not support PushConfig either.
+	apiVersionsKey     = 18
+	apiVersionsVersion = 3
+
+	// firstCorrelationID keeps the hook's correlation IDs apart from kgo's, which start at 0 on each connection.
+	firstCorrelationID = 1 << 30
+
+	// maxResponseSize is the largest response that the hook reads, in bytes.
+	maxResponseSize = 1 << 20
+
+	unsupportedVersion = 35
+)
+
+// push checks that the broker supports PushConfig, sends the push, and stores the outcome in r. It reports whether it
+// tried to write the PushConfig request, even if the write failed.
+func (h *Hook) push(cl *kgo.Client, conn net.Conn, r *Result) (sent bool) {
+	timeout := h.config.Timeout
+	if timeout <= 0 {
+		timeout, _ = cl.OptValue(kgo.RequestTimeoutOverhead).(time.Duration)
+	}
+	undo, err := applyDeadline(cl.Context(), conn, timeout)
+	if err != nil {
+		r.Outcome, r.Err = Failed, err
+		return false
+	}
+	defer undo()
+	rc := requestConn{conn: conn, formatter: kmsg.NewRequestFormatter()}
+	if id := cl.OptValues(kgo.ClientID); len(id) == 2 && id[1] == true {
+		rc.formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(id[0].(string))) //nolint:forcetypeassert // kgo returns the string and whether it is set
+	}
+	req := protocol.NewPtrPushConfigRequest()
+	if h.config.Key != 0 {
+		req.SetKey(h.config.Key)
+	}
+	supported, err := rc.supportsKey(cl, req.Key(), h.config.Key != 0)
+	if err != nil {
+		r.Outcome, r.Err = Failed, err
+		return false
+	}
+	if !supported {
+		r.Outcome = Unsupported
+		return false
+	}
+	req.Configs = toRequestConfigs(r.Entries)
+	resp := req.ResponseKind().(*protocol.PushConfigResponse) //nolint:forcetypeassert // ResponseKind always returns this type
+	if err := rc.roundTrip(req, resp); err != nil {
+		r.Outcome, r.Err = Failed, fmt.Errorf("push the configuration: %w", err)
+		return true
+	}
+	r.Outcome, r.Code = Accepted, resp.ErrorCode
+	if resp.ErrorCode != 0 {
+		r.Outcome = Refused
+	}
+	if resp.ErrorMessage != nil {
+		r.Message = *resp.ErrorMessage
+	}
+	return true
+}
+
+func toRequestConfigs(entries []configpush.Entry) []protocol.PushConfigRequestConfig {
+	all := make([]protocol.PushConfigRequestConfig, len(entries))
+	for i := range entries {
+		e := &entries[i]
+		all[i] = protocol.PushConfigRequestConfig{Key: e.Key, Value: e.Value, Type: e.Type, IsDefault: e.Default}
+	}
+	return all
+}
+
+// requestConn sends requests on a connection that kgo is not using yet.
+type requestConn struct {
+	conn         net.Conn
+	formatter    *kmsg.RequestFormatter
+	requestCount int32
+}
+
+// supportsKey reports whether the broker supports version 0 of the API with this key. Unless the user set the key
+// explicitly, the broker must also be brokerlab's. If kgo.MaxVersions does not allow ApiVersions v3, it returns false
+// without sending a request.
+func (rc *requestConn) supportsKey(cl *kgo.Client, key int16, explicitKey bool) (bool, error) {
+	if maxVersions, ok := cl.OptValue(kgo.MaxVersions).(*kversion.Versions); ok && maxVersions != nil {
+		if v, ok := maxVersions.LookupMaxKeyVersion(apiVersionsKey); !ok || v < apiVersionsVersion {
+			return false, nil
+		}
+	}
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version = apiVersionsVersion
+	if software := cl.OptValues(kgo.SoftwareNameAndVersion); len(software) == 2 {
+		req.ClientSoftwareName, _ = software[0].(string)
+		req.ClientSoftwareVersion, _ = software[1].(string)
+	}
+	resp := kmsg.NewPtrApiVersionsResponse()
+	resp.Version = apiVersionsVersion
+	if err := rc.roundTrip(req, resp); err != nil {
+		return false, fmt.Errorf("request the broker's API versions: %w", err)
+	}
+	trusted := explicitKey || identity.IsBrokerlab(resp)
+	if resp.ErrorCode != 0 || !trusted {
+		return false, nil
+	}
+	for i := range resp.ApiKeys {
+		if k := &resp.ApiKeys[i]; k.ApiKey == key {
+			return k.MinVersion <= 0 && k.MaxVersion >= 0, nil
+		}
+	}
+	return false, nil
+}
+
+// roundTrip sends req and decodes the response into resp, whose version must already be set.
+func (rc *requestConn) roundTrip(req kmsg.Request, resp kmsg.Response) error {
+	id := firstCorrelationID + rc.requestCount
+	rc.requestCount++
+	if _, err := rc.conn.Write(rc.formatter.AppendRequest(nil, req, id)); err != nil {
+		return err
+	}
+	body, err := rc.readResponse(id)
+	if err != nil {
+		return err
+	}
+	if resp.Key() == apiVersionsKey {
+		// An ApiVersions response header never has tagged fields, and an UNSUPPORTED_VERSION response is encoded as v0.
+		if len(body) >= 2 && binary.BigEndian.Uint16(body) == unsupportedVersion {
+			resp.SetVersion(0)
+		}
+		return resp.ReadFrom(body)
+	}
+	tags := kbin.Reader{Src: body}
+	kmsg.SkipTags(&tags)
+	if err := tags.Complete(); err != nil {
+		return err
+	}
+	return resp.ReadFrom(tags.Src)
+}
+
+// readResponse reads one response, checks that it has this correlation ID, and returns the bytes after the ID.
+func (rc *requestConn) readResponse(id int32) ([]byte, error) {
+	var head [8]byte
+	if _, err := io.ReadFull(rc.conn, head[:]); err != nil {
+		return nil, err
+	}
+	size := binary.BigEndian.Uint32(head[:])
+	if size < 4 || size > maxResponseSize {
+		return nil, fmt.Errorf("invalid response size: %d bytes", size)
+	}
+	if got := int32(binary.BigEndian.Uint32(head[4:])); got != id {
+		return nil, fmt.Errorf("response has correlation ID %d, expected %d", got, id)
+	}
+	body := make([]byte, size-4)
+	_, err := io.ReadFull(rc.conn, body)
+	return body, err
+}
