@@ -12,19 +12,19 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// List tells what is held; see [configpush.Lister].
+// List returns the stored clients that match f. It implements [configpush.Lister].
 func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Client, error) {
 	p.mu.Lock()
 	tick := p.tick
 	p.mu.Unlock()
-	open := p.allOpen()
-	found, err := p.find(ctx, &f)
+	open := p.openConnectionsByIdentity()
+	found, err := p.queryClients(ctx, &f)
 	if err != nil {
-		return nil, fmt.Errorf("list client configurations: %w", p.explain(err))
+		return nil, fmt.Errorf("list client configurations: %w", p.explainCorruption(err))
 	}
 	clients := make([]configpush.Client, 0, len(found))
 	for i := range found {
-		p.settle(&found[i], tick, open)
+		p.applyOpenConnections(&found[i], tick, open)
 		if (!f.Ambiguous || found[i].client.Ambiguous()) && (f.Most <= 0 || len(clients) < f.Most) {
 			clients = append(clients, found[i].client)
 		}
@@ -32,18 +32,19 @@ func (p *Policy) List(ctx context.Context, f configpush.Filter) ([]configpush.Cl
 	return clients, nil
 }
 
-// find reads the clients that pass f, and whether they are ambiguous is not known yet: then all, however many are wanted.
-func (p *Policy) find(ctx context.Context, f *configpush.Filter) (found []row, err error) {
-	query, args := listing(f)
-	rows, err := p.read.QueryContext(ctx, query, args...)
+// queryClients reads the clients that match f from the database. If f.Ambiguous is set, it ignores f.Most, because List
+// may still find that some of the clients are not ambiguous.
+func (p *Policy) queryClients(ctx context.Context, f *configpush.Filter) (found []clientRow, err error) {
+	query, args := buildListQuery(f)
+	rows, err := p.readDB.QueryContext(ctx, query, args...)
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close() //nolint:errcheck // Err tells
+	defer rows.Close() //nolint:errcheck // rows.Err reports errors
 	for rows.Next() {
-		r, unfit := scan(rows, f.Entries)
-		if unfit != nil {
-			return nil, unfit
+		r, scanErr := scanClientRow(rows, f.Entries)
+		if scanErr != nil {
+			return nil, scanErr
 		}
 		if f.Address.IsValid() && !f.Address.Contains(r.client.Address.WithZone("")) {
 			continue
@@ -51,7 +52,7 @@ func (p *Policy) find(ctx context.Context, f *configpush.Filter) (found []row, e
 		if n := len(found); n > 0 && found[n-1].client.ID == r.client.ID {
 			last := &found[n-1]
 			last.client.Configurations = append(last.client.Configurations, r.client.Configurations...)
-			last.ids, last.runs = append(last.ids, r.ids...), append(last.runs, r.runs...)
+			last.configIDs, last.runs = append(last.configIDs, r.configIDs...), append(last.runs, r.runs...)
 			continue
 		}
 		if f.Most > 0 && len(found) == f.Most && !f.Ambiguous {
@@ -62,15 +63,16 @@ func (p *Policy) find(ctx context.Context, f *configpush.Filter) (found []row, e
 	return found, rows.Err()
 }
 
-// row is a client with its configurations, their ids and the runs in which they came last.
-type row struct {
-	client   configpush.Client
-	identity []byte
-	ids      []int64
-	runs     []int64
+// clientRow is a client as read from the database. configIDs and runs are parallel to client.Configurations: they hold
+// each configuration's row ID and the broker run of its latest push.
+type clientRow struct {
+	client    configpush.Client
+	identity  []byte
+	configIDs []int64
+	runs      []int64
 }
 
-func listing(f *configpush.Filter) (query string, args []any) {
+func buildListQuery(f *configpush.Filter) (query string, args []any) {
 	entries := "''"
 	if f.Entries {
 		entries = "f.entries"
@@ -80,13 +82,13 @@ func listing(f *configpush.Filter) (query string, args []any) {
 		f.id, f.run, f.connection_id, f.first, f.last, f.pushes, f.bytes, ` + entries + `
 		FROM client c JOIN configuration f ON f.client = c.id WHERE c.id > ?`)
 	args = append(args, f.After)
-	for _, by := range []struct {
+	for _, condition := range []struct {
 		column string
 		value  *string
 	}{{"principal", f.Principal}, {"client_id", f.ClientID}, {"listener", f.Listener}, {"software", f.Software}} {
-		if by.value != nil {
-			b.WriteString(" AND c." + by.column + " = ?")
-			args = append(args, *by.value)
+		if condition.value != nil {
+			b.WriteString(" AND c." + condition.column + " = ?")
+			args = append(args, *condition.value)
 		}
 	}
 	if f.Ambiguous {
@@ -96,89 +98,92 @@ func listing(f *configpush.Filter) (query string, args []any) {
 	return b.String(), args
 }
 
-func scan(rows *sql.Rows, entries bool) (r row, err error) {
+func scanClientRow(rows *sql.Rows, withEntries bool) (r clientRow, err error) {
 	var address, text string
 	var first, last int64
 	var c configpush.Configuration
 	var id, run int64
-	if unfit := rows.Scan(&r.client.ID, &r.identity, &r.client.Principal, &r.client.ClientID, &address, &r.client.Listener, &r.client.Protocol,
-		&r.client.Software, &r.client.SoftwareVersion, &r.client.More, &id, &run, &c.ConnectionID, &first, &last, &c.Pushes, &c.Bytes, &text); unfit != nil {
-		return row{}, unfit
+	if scanErr := rows.Scan(&r.client.ID, &r.identity, &r.client.Principal, &r.client.ClientID, &address, &r.client.Listener, &r.client.Protocol,
+		&r.client.Software, &r.client.SoftwareVersion, &r.client.More, &id, &run, &c.ConnectionID, &first, &last, &c.Pushes, &c.Bytes, &text); scanErr != nil {
+		return clientRow{}, scanErr
 	}
-	r.client.Address, _ = netip.ParseAddr(address) // people may have altered it
+	r.client.Address, _ = netip.ParseAddr(address) // tolerate an address that a user has edited in the database
 	c.First, c.Last = time.UnixMilli(first), time.UnixMilli(last)
-	if entries {
-		if c.Entries, err = decode(text); err != nil {
-			return row{}, err
+	if withEntries {
+		if c.Entries, err = decodeEntries(text); err != nil {
+			return clientRow{}, err
 		}
 	}
-	r.client.Configurations, r.ids, r.runs = []configpush.Configuration{c}, []int64{id}, []int64{run}
+	r.client.Configurations, r.configIDs, r.runs = []configpush.Configuration{c}, []int64{id}, []int64{run}
 	return r, nil
 }
 
-// allOpen groups the open connections by identity, as the database writes that; nil when nobody tells.
-func (p *Policy) allOpen() map[string][]string {
-	if p.open == nil {
+// openConnectionsByIdentity returns the IDs of the open connections, keyed by the identity hash that the database uses.
+// It returns nil if Observe was not called.
+func (p *Policy) openConnectionsByIdentity() map[string][]string {
+	if p.openConnections == nil {
 		return nil
 	}
 	open := map[string][]string{}
-	sums := map[configpush.Identity]string{} // thousands of connections may have few identities
-	for c := range p.open(nil) {
-		i := c.Identity()
-		key, ok := sums[i]
+	hashes := map[configpush.Identity]string{} // thousands of connections may share a few identities
+	for c := range p.openConnections(nil) {
+		identity := c.Identity()
+		key, ok := hashes[identity]
 		if !ok {
-			key = string(identityOf(i))
-			sums[i] = key
+			key = string(hashIdentity(identity))
+			hashes[identity] = key
 		}
 		open[key] = append(open[key], c.ConnectionID)
 	}
 	return open
 }
 
-// settle adds what is known of a client's connections, and leaves out the configurations that nobody can have: every open
-// connection has pushed another. all are the connections that were open after a tick; who pushed later than that is there as well.
-func (p *Policy) settle(r *row, tick int64, all map[string][]string) {
+// applyOpenConnections sets the Open fields of a client and its configurations. If the client has open connections and
+// all of them have pushed, it also removes the configurations that none of them pushed. openByIdentity was collected
+// after p.tick had the value tick. A configuration that was pushed later is kept, because its connection may be missing
+// there.
+func (p *Policy) applyOpenConnections(r *clientRow, tick int64, openByIdentity map[string][]string) {
 	r.client.Open = -1
-	if all == nil {
+	if openByIdentity == nil {
 		return
 	}
-	open := all[string(r.identity)]
+	open := openByIdentity[string(r.identity)]
 	r.client.Open = len(open)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	present, strangers := p.present(r, open) // whose client is there
-	somebody := false
-	for i := range present {
+	inUse, hasUnattributed := p.configurationsInUse(r, open)
+	anyInUse := false
+	for i := range inUse {
 		c := &r.client.Configurations[i]
 		c.Open = r.runs[i] == p.run && slices.Contains(open, c.ConnectionID)
-		by := p.pushers[r.ids[i]]
-		present[i] = present[i] || by != nil && by.at > tick
-		somebody = somebody || present[i]
+		set := p.pushers[r.configIDs[i]]
+		inUse[i] = inUse[i] || set != nil && set.lastTick > tick
+		anyInUse = anyInUse || inUse[i]
 	}
-	if strangers || !somebody {
+	if hasUnattributed || !anyInUse {
 		return
 	}
 	kept := r.client.Configurations[:0]
 	for i := range r.client.Configurations {
-		if present[i] {
+		if inUse[i] {
 			kept = append(kept, r.client.Configurations[i])
 		}
 	}
 	r.client.Configurations = kept
 }
 
-// present tells which configurations an open connection has pushed, and whether there are connections that have pushed
-// none of them. Its caller holds mu.
-func (p *Policy) present(r *row, open []string) (present []bool, strangers bool) {
-	present = make([]bool, len(r.ids))
+// configurationsInUse reports, for each configuration of r, whether one of the open connections pushed it.
+// hasUnattributed is true if an open connection pushed none of them. The caller must hold mu.
+func (p *Policy) configurationsInUse(r *clientRow, open []string) (inUse []bool, hasUnattributed bool) {
+	inUse = make([]bool, len(r.configIDs))
 	for _, id := range open {
 		known := false
-		for i := range r.ids {
-			if p.pushed(r.ids[i], id) {
-				known, present[i] = true, true
+		for i := range r.configIDs {
+			if p.wasPushedBy(r.configIDs[i], id) {
+				known, inUse[i] = true, true
 			}
 		}
-		strangers = strangers || !known
+		hasUnattributed = hasUnattributed || !known
 	}
-	return present, strangers
+	return inUse, hasUnattributed
 }

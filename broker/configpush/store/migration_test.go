@@ -38,11 +38,11 @@ func TestAReleasedStoreIsMigratedForSQLiteBefore338(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := queryText(t, dir, rows)
-	held(t, open(t, dir, nil), `orders: acks=all linger.ms=5 sasl.jaas.config=redacted client.rack=a "b"`, "billing: acks=1")
+	storedConfiguration(t, openStore(t, dir, nil), `orders: acks=all linger.ms=5 sasl.jaas.config=redacted client.rack=a "b"`, "billing: acks=1")
 	if got := queryText(t, dir, rows); got != before {
 		t.Errorf("the view has %s, want %s", got, before)
 	}
-	open(t, fresh, nil)
+	openStore(t, fresh, nil)
 	if got, want := queryText(t, dir, schema), queryText(t, fresh, schema); got != want || strings.Contains(got, "->>") {
 		t.Errorf("the migrated schema is\n%s\nwant that of a new store, without ->>:\n%s", got, want)
 	}

@@ -17,52 +17,52 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// settling is how long after its connection was accepted a client may take to push, and have later connections be taken
-// for its own.
-const settling = 10 * time.Second
+// newClientWindow is the time after a connection was accepted within which its first push is assumed to come from a new
+// client. Connections with the same identity that were accepted later are then attributed to that client.
+const newClientWindow = 10 * time.Second
 
-// held is a configuration of one client, without what is in it.
-type held struct {
+// storedConfiguration is a row of the table configuration, without the entries.
+type storedConfiguration struct {
 	id           int64
 	digest       []byte
 	connectionID string
-	shared       bool // more than one connection has pushed it, or one of an earlier run
+	shared       bool // it was pushed by more than one connection, or in an earlier broker run
 }
 
-// candidate is a push that is to be kept, with all that can be made of it before its turn has come.
-type candidate struct {
+// preparedPush is a push with its hashes and encoded entries, which are computed before the lock is taken.
+type preparedPush struct {
 	push             *configpush.Push
 	identity, digest []byte
-	text             string // the entries, encoded
+	encodedEntries   string // see encodeEntries
 }
 
-// pushError is why one push cannot be kept. Others may fare better.
+// pushError is an error in storing one push, which need not affect the other pushes of its batch.
 type pushError struct{ err error }
 
 func (e *pushError) Error() string { return e.err.Error() }
 func (e *pushError) Unwrap() error { return e.err }
 
-// Process keeps one push.
+// Process stores one push.
 func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 	return p.ProcessAll(ctx, []*configpush.Push{push})[0]
 }
 
-// ProcessAll keeps pushes in one transaction, whose beginning and end cost as much as a push. If one of them cannot be kept,
-// each gets a transaction of its own.
+// ProcessAll stores the pushes in one transaction, because beginning and committing one costs as much as storing a
+// push. If a push cannot be stored, ProcessAll retries each push in its own transaction.
 func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []error {
-	all := make([]candidate, len(pushes))
+	prepared := make([]preparedPush, len(pushes))
 	for i, push := range pushes {
-		all[i] = candidate{push, identityOf(push.Identity()), digestOf(push.Entries), encode(push.Entries)}
+		prepared[i] = preparedPush{push, hashIdentity(push.Identity()), hashEntries(push.Entries), encodeEntries(push.Entries)}
 	}
 	errs := make([]error, len(pushes))
-	p.mu.Lock() // also over the look at connections: two pushes of one client are judged one after the other
+	p.mu.Lock() // also covers reading the open connections, so that two pushes of one client are evaluated in sequence
 	defer p.mu.Unlock()
-	err := p.together(ctx, all, errs)
-	var one *pushError
-	if len(all) > 1 && errors.As(err, &one) {
-		for i := range all {
-			if err = p.together(ctx, all[i:i+1], errs[i:i+1]); err != nil && !errors.As(err, &one) {
-				fill(errs[i+1:], err) // they would fare no better, and each wait for as long
+	err := p.storeBatch(ctx, prepared, errs)
+	var pushErr *pushError
+	if len(prepared) > 1 && errors.As(err, &pushErr) {
+		for i := range prepared {
+			if err = p.storeBatch(ctx, prepared[i:i+1], errs[i:i+1]); err != nil && !errors.As(err, &pushErr) {
+				fillErrors(errs[i+1:], err) // the remaining pushes would fail too, each after the same wait
 				break
 			}
 		}
@@ -70,25 +70,26 @@ func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []er
 	return errs
 }
 
-// together keeps candidates in one transaction, all of them or none but those whose time is up, and tells in errs what became
-// of each. Its caller holds mu.
-func (p *Policy) together(ctx context.Context, all []candidate, errs []error) error {
+// storeBatch stores a batch in one transaction, and sets errs[i] to the result of batch[i]. It skips pushes whose
+// deadline has passed, and stores either all of the others or none. The caller must hold mu.
+func (p *Policy) storeBatch(ctx context.Context, batch []preparedPush, errs []error) error {
 	clear(errs)
 	var undo []func()
-	steady := context.WithoutCancel(ctx) // one that can end costs each statement a goroutine; all of them together do not take long
-	err := p.within(ctx, func(tx *sql.Tx) error {
-		for i := range all {
-			c := &all[i]
-			if d := c.push.Deadline; !d.IsZero() && time.Now().After(d) {
-				errs[i] = context.DeadlineExceeded // nobody wants the answer
+	// a cancelable context costs a goroutine per statement, and the whole batch is fast
+	uncancelable := context.WithoutCancel(ctx)
+	err := p.inTransaction(ctx, func(tx *sql.Tx) error {
+		for i := range batch {
+			prepared := &batch[i]
+			if d := prepared.push.Deadline; !d.IsZero() && time.Now().After(d) {
+				errs[i] = context.DeadlineExceeded // the broker has already responded with an error
 				continue
 			}
 			p.tick = max(p.tick+1, time.Now().UnixMilli())
-			done, err := p.change(steady, tx, c)
+			changes, err := p.storePush(uncancelable, tx, prepared)
 			if err != nil {
 				return &pushError{err}
 			}
-			undo = append(undo, p.remember(c.push, &done)...)
+			undo = append(undo, p.applyToMemory(prepared.push, &changes)...)
 		}
 		return nil
 	})
@@ -96,304 +97,320 @@ func (p *Policy) together(ctx context.Context, all []candidate, errs []error) er
 		for _, u := range slices.Backward(undo) {
 			u()
 		}
-		err = fmt.Errorf("store client configurations: %w", p.explain(err))
-		fill(errs, err)
+		err = fmt.Errorf("store client configurations: %w", p.explainCorruption(err))
+		fillErrors(errs, err)
 	}
 	return err
 }
 
-func fill(errs []error, err error) {
+func fillErrors(errs []error, err error) {
 	for i := range errs {
 		errs[i] = err
 	}
 }
 
-// remember notes in memory what a push has changed, and returns how that is undone. Its caller holds mu.
-func (p *Policy) remember(push *configpush.Push, c *change) (undo []func()) {
-	p.clients += c.clients
-	undo = append(undo, func() { p.clients -= c.clients })
-	for _, id := range c.gone {
-		if had := p.pushers[id]; had != nil {
+// applyToMemory updates the in-memory state after a push, and returns functions that undo the update. The caller must
+// hold mu.
+func (p *Policy) applyToMemory(push *configpush.Push, c *pushChanges) (undo []func()) {
+	p.clientCount += c.clientDelta
+	undo = append(undo, func() { p.clientCount -= c.clientDelta })
+	for _, id := range c.deleted {
+		if previous := p.pushers[id]; previous != nil {
 			delete(p.pushers, id)
-			undo = append(undo, func() { p.pushers[id] = had })
+			undo = append(undo, func() { p.pushers[id] = previous })
 		}
 	}
-	for i := range c.others {
-		if all := p.pushers[c.others[i].id]; all != nil {
-			if _, had := all.by[push.ConnectionID]; had {
-				delete(all.by, push.ConnectionID) // it has another now
-				undo = append(undo, func() { all.by[push.ConnectionID] = struct{}{} })
+	for i := range c.existing {
+		if set := p.pushers[c.existing[i].id]; set != nil {
+			if _, ok := set.connectionIDs[push.ConnectionID]; ok {
+				delete(set.connectionIDs, push.ConnectionID) // the connection's new push replaces its earlier one
+				undo = append(undo, func() { set.connectionIDs[push.ConnectionID] = struct{}{} })
 			}
 		}
 	}
-	return append(undo, p.note(c.kept, push))
+	return append(undo, p.addPusher(c.configID, push))
 }
 
-// change is what a push makes of what is held.
-type change struct {
-	kept    int64   // the row that the push is now
-	others  []held  // what was held of the same client
-	gone    []int64 // rows that are no more
-	clients int64   // how many more there are
+// pushChanges describes the effect of one push on the database.
+type pushChanges struct {
+	configID    int64                 // the configuration row that now holds the push
+	existing    []storedConfiguration // the client's configurations before the push
+	deleted     []int64               // IDs of the deleted configuration rows
+	clientDelta int64                 // change in the number of clients
 }
 
-func (p *Policy) change(ctx context.Context, tx *sql.Tx, it *candidate) (c change, err error) {
-	client, isNew, err := p.client(ctx, tx, it, p.tick)
+// storePush writes one push in tx, and evicts the oldest clients if there are too many.
+func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPush) (c pushChanges, err error) {
+	client, isNew, err := p.upsertClient(ctx, tx, prepared, p.tick)
 	if err != nil {
 		return c, err
 	}
 	if isNew {
-		c.clients = 1
-	} else if c.others, err = p.configurations(ctx, tx, client); err != nil {
+		c.clientDelta = 1
+	} else if c.existing, err = p.loadConfigurations(ctx, tx, client); err != nil {
 		return c, err
 	}
-	if c.kept, c.gone, err = p.keep(ctx, tx, client, c.others, it); err != nil {
+	if c.configID, c.deleted, err = p.upsertConfiguration(ctx, tx, client, c.existing, prepared); err != nil {
 		return c, err
 	}
-	if over := p.clients + c.clients - p.most.Load(); over > 0 {
-		evicted, gone, unfit := p.evict(ctx, tx, over)
-		c.clients -= evicted
-		c.gone = append(c.gone, gone...)
-		return c, unfit
+	if excess := p.clientCount + c.clientDelta - p.maxClients.Load(); excess > 0 {
+		evicted, deleted, evictErr := p.evict(ctx, tx, excess)
+		c.clientDelta -= evicted
+		c.deleted = append(c.deleted, deleted...)
+		return c, evictErr
 	}
 	return c, nil
 }
 
-// client finds the row of an identity, or makes it.
-func (p *Policy) client(ctx context.Context, tx *sql.Tx, it *candidate, now int64) (id int64, isNew bool, err error) {
-	err = p.in(ctx, tx, findClient).QueryRowContext(ctx, it.identity).Scan(&id)
+// upsertClient finds or inserts the client row for a push's identity, and sets the time of its latest push to now.
+func (p *Policy) upsertClient(ctx context.Context, tx *sql.Tx, prepared *preparedPush, now int64) (id int64, isNew bool, err error) {
+	err = p.stmt(ctx, tx, findClient).QueryRowContext(ctx, prepared.identity).Scan(&id)
 	switch {
 	case err == nil:
-		_, err = p.in(ctx, tx, touchClient).ExecContext(ctx, now, id)
+		_, err = p.stmt(ctx, tx, touchClient).ExecContext(ctx, now, id)
 		return id, false, err
 	case !errors.Is(err, sql.ErrNoRows):
 		return 0, false, err
 	}
-	shown, push := configpush.Printable, it.push
-	made, err := p.in(ctx, tx, addClient).ExecContext(ctx, it.identity, shown(push.Principal), shown(push.ClientID), push.Address.String(), shown(push.Listener),
-		push.Protocol, shown(push.Software), shown(push.SoftwareVersion), now)
+	printable, push := configpush.Printable, prepared.push
+	result, err := p.stmt(ctx, tx, addClient).ExecContext(ctx, prepared.identity, printable(push.Principal), printable(push.ClientID), push.Address.String(), printable(push.Listener),
+		push.Protocol, printable(push.Software), printable(push.SoftwareVersion), now)
 	if err != nil {
 		return 0, false, err
 	}
-	id, err = made.LastInsertId()
+	id, err = result.LastInsertId()
 	return id, true, err
 }
 
-func (p *Policy) configurations(ctx context.Context, tx *sql.Tx, client int64) (all []held, err error) {
-	rows, err := p.in(ctx, tx, findConfigurations).QueryContext(ctx, p.run, client)
+// loadConfigurations returns a client's stored configurations, oldest first.
+func (p *Policy) loadConfigurations(ctx context.Context, tx *sql.Tx, client int64) (stored []storedConfiguration, err error) {
+	rows, err := p.stmt(ctx, tx, findConfigurations).QueryContext(ctx, p.run, client)
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close() //nolint:errcheck // Err tells
+	defer rows.Close() //nolint:errcheck // rows.Err reports errors
 	for rows.Next() {
-		var h held
-		if unfit := rows.Scan(&h.id, &h.digest, &h.connectionID, &h.shared); unfit != nil {
-			return nil, unfit
+		var config storedConfiguration
+		if scanErr := rows.Scan(&config.id, &config.digest, &config.connectionID, &config.shared); scanErr != nil {
+			return nil, scanErr
 		}
-		all = append(all, h)
+		stored = append(stored, config)
 	}
-	return all, rows.Err()
+	return stored, rows.Err()
 }
 
-// keep writes a push beside what the client has, or in its place. It returns the row that it is now, and those that are no more.
-func (p *Policy) keep(ctx context.Context, tx *sql.Tx, client int64, all []held, it *candidate) (id int64, gone []int64, err error) {
-	push := it.push
+// upsertConfiguration inserts the pushed configuration, or updates the row of an equal one. It deletes the client's
+// superseded configurations, and the oldest ones above maxConfigurationsPerClient. It returns the ID of the push's row
+// and the IDs of the deleted rows.
+func (p *Policy) upsertConfiguration(ctx context.Context, tx *sql.Tx, client int64, stored []storedConfiguration, prepared *preparedPush) (id int64, deleted []int64, err error) {
+	push := prepared.push
 	now := push.Received.UnixMilli()
-	same := slices.IndexFunc(all, func(h held) bool { return bytes.Equal(h.digest, it.digest) })
-	for i := range p.superseded(all, same, push) {
-		gone = append(gone, i)
+	sameIndex := slices.IndexFunc(stored, func(config storedConfiguration) bool { return bytes.Equal(config.digest, prepared.digest) })
+	for configID := range p.superseded(stored, sameIndex, push) {
+		deleted = append(deleted, configID)
 	}
-	over := len(all) - len(gone) - mostConfigurations
-	if same < 0 {
-		over++
+	excess := len(stored) - len(deleted) - maxConfigurationsPerClient
+	if sameIndex < 0 {
+		excess++
 	}
-	for i := range all { // the oldest first
-		if over > 0 && i != same && !slices.Contains(gone, all[i].id) {
-			gone = append(gone, all[i].id)
-			over--
-			if _, err = p.in(ctx, tx, countMore).ExecContext(ctx, client); err != nil {
+	for i := range stored { // oldest first
+		if excess > 0 && i != sameIndex && !slices.Contains(deleted, stored[i].id) {
+			deleted = append(deleted, stored[i].id)
+			excess--
+			if _, err = p.stmt(ctx, tx, incrementMore).ExecContext(ctx, client); err != nil {
 				return 0, nil, err
 			}
 		}
 	}
-	for _, i := range gone {
-		if _, err = p.in(ctx, tx, dropConfiguration).ExecContext(ctx, i); err != nil {
+	for _, configID := range deleted {
+		if _, err = p.stmt(ctx, tx, dropConfiguration).ExecContext(ctx, configID); err != nil {
 			return 0, nil, err
 		}
 	}
-	if len(all) > 0 && len(gone) >= len(all)-min(same+1, 1) { // none is left but the same
-		if _, err = p.in(ctx, tx, forgetMore).ExecContext(ctx, client); err != nil {
+	if len(stored) > 0 && len(deleted) >= len(stored)-min(sameIndex+1, 1) { // only the pushed configuration remains
+		if _, err = p.stmt(ctx, tx, resetMore).ExecContext(ctx, client); err != nil {
 			return 0, nil, err
 		}
 	}
-	if same >= 0 {
-		h := &all[same]
-		_, err = p.in(ctx, tx, countConfiguration).ExecContext(ctx, h.shared || h.connectionID != push.ConnectionID, p.run, push.ConnectionID, push.Connected.UnixMilli(),
-			now, push.Bytes, it.text, h.id)
-		return h.id, gone, err
+	if sameIndex >= 0 {
+		config := &stored[sameIndex]
+		_, err = p.stmt(ctx, tx, recordRepeatedPush).ExecContext(ctx, config.shared || config.connectionID != push.ConnectionID, p.run, push.ConnectionID, push.Connected.UnixMilli(),
+			now, push.Bytes, prepared.encodedEntries, config.id)
+		return config.id, deleted, err
 	}
-	made, err := p.in(ctx, tx, addConfiguration).ExecContext(ctx, client, it.digest, p.run, push.ConnectionID, push.Connected.UnixMilli(), now, now, push.Bytes, it.text)
+	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, client, prepared.digest, p.run, push.ConnectionID, push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
 	if err != nil {
 		return 0, nil, err
 	}
-	id, err = made.LastInsertId()
-	return id, gone, err
+	id, err = result.LastInsertId()
+	return id, deleted, err
 }
 
-// superseded walks the configurations that nobody can have any more, now that push has come; that of index same stays.
-func (p *Policy) superseded(all []held, same int, push *configpush.Push) func(func(int64) bool) {
+// superseded iterates over the IDs of the stored configurations that no connected client can still have after this
+// push. sameIndex is the index of the configuration that equals the push, or -1. That configuration is never
+// superseded.
+func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *configpush.Push) func(func(int64) bool) {
 	return func(yield func(int64) bool) {
-		if len(all) == 0 || same == 0 && len(all) == 1 {
+		if len(stored) == 0 || sameIndex == 0 && len(stored) == 1 {
 			return
 		}
-		open, strangers := p.openOf(all, push)
-		for i := range all {
-			h := &all[i]
+		open, hasUnattributed := p.openConnectionsForPush(stored, push)
+		for i := range stored {
+			config := &stored[i]
 			switch {
-			case i == same:
+			case i == sameIndex:
 				continue
-			case slices.ContainsFunc(open, func(id string) bool { return id != push.ConnectionID && p.pushed(h.id, id) }):
-				continue // its client is there
-			case !h.shared && h.connectionID == push.ConnectionID: // the same client says something else
-			case strangers:
-				continue // one of them may be its client's
+			case slices.ContainsFunc(open, func(id string) bool { return id != push.ConnectionID && p.wasPushedBy(config.id, id) }):
+				continue // another open connection pushed it
+			case !config.shared && config.connectionID == push.ConnectionID:
+				// It is superseded: the only connection that pushed it has now replaced it.
+			case hasUnattributed:
+				continue // an unattributed connection may belong to the client that pushed it
 			}
-			if !yield(h.id) {
+			if !yield(config.id) {
 				return
 			}
 		}
 	}
 }
 
-// openOf lists the open connections of a push's identity, and tells whether there is one beside that of the push which has
-// pushed nothing: it may belong to anybody who pushed over another. One that came after a new client's own is taken for
-// that client's.
-func (p *Policy) openOf(all []held, push *configpush.Push) (open []string, strangers bool) {
-	if p.open == nil {
+// openConnectionsForPush returns the IDs of the open connections with the push's identity. hasUnattributed is true if
+// one of them, other than the push's own, has pushed none of the stored configurations. Such a connection may belong to
+// any client that pushed on another connection. If the push comes from a new client (see newClientWindow), connections
+// accepted after its own are attributed to that client.
+func (p *Policy) openConnectionsForPush(stored []storedConfiguration, push *configpush.Push) (open []string, hasUnattributed bool) {
+	if p.openConnections == nil {
 		return nil, false
 	}
-	first := !slices.ContainsFunc(all, func(h held) bool { return p.pushed(h.id, push.ConnectionID) })
-	young := first && push.Received.Sub(push.Connected) < settling
+	isFirstPush := !slices.ContainsFunc(stored, func(config storedConfiguration) bool { return p.wasPushedBy(config.id, push.ConnectionID) })
+	isNewClient := isFirstPush && push.Received.Sub(push.Connected) < newClientWindow
 	identity := push.Identity()
-	for c := range p.open(&identity) {
+	for c := range p.openConnections(&identity) {
 		open = append(open, c.ConnectionID)
-		known := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(all, func(h held) bool { return p.pushed(h.id, c.ConnectionID) })
-		if !known && (!young || !c.Connected.After(push.Connected)) {
-			strangers = true
+		known := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored, func(config storedConfiguration) bool { return p.wasPushedBy(config.id, c.ConnectionID) })
+		if !known && (!isNewClient || !c.Connected.After(push.Connected)) {
+			hasUnattributed = true
 		}
 	}
-	return open, strangers
+	return open, hasUnattributed
 }
 
-// pushed tells whether a connection has pushed a configuration in this run.
-func (p *Policy) pushed(configuration int64, connection string) bool {
-	all := p.pushers[configuration]
-	if all == nil {
+// wasPushedBy reports whether a connection has pushed a configuration in this broker run. The caller must hold mu.
+func (p *Policy) wasPushedBy(configuration int64, connection string) bool {
+	set := p.pushers[configuration]
+	if set == nil {
 		return false
 	}
-	_, ok := all.by[connection]
+	_, ok := set.connectionIDs[connection]
 	return ok
 }
 
-// note remembers who pushed what, and returns how to forget it. Its caller holds mu.
-func (p *Policy) note(configuration int64, push *configpush.Push) (undo func()) {
-	all := p.pushers[configuration]
-	if all == nil {
-		p.pushers[configuration] = &pushers{by: map[string]struct{}{push.ConnectionID: {}}, at: p.tick}
+// addPusher records that the push's connection has pushed a configuration, and returns a function that undoes this. The
+// caller must hold mu.
+func (p *Policy) addPusher(configuration int64, push *configpush.Push) (undo func()) {
+	set := p.pushers[configuration]
+	if set == nil {
+		p.pushers[configuration] = &pusherSet{connectionIDs: map[string]struct{}{push.ConnectionID: {}}, lastTick: p.tick}
 		return func() { delete(p.pushers, configuration) }
 	}
-	const many = 64
-	if n := len(all.by); n >= many && n&(n-1) == 0 && p.open != nil { // connections come and go
+	const pruneThreshold = 64
+	// drop closed connections when the size is a power of two
+	if n := len(set.connectionIDs); n >= pruneThreshold && n&(n-1) == 0 && p.openConnections != nil {
 		open := map[string]struct{}{}
 		identity := push.Identity()
-		for c := range p.open(&identity) {
-			if _, ok := all.by[c.ConnectionID]; ok {
+		for c := range p.openConnections(&identity) {
+			if _, ok := set.connectionIDs[c.ConnectionID]; ok {
 				open[c.ConnectionID] = struct{}{}
 			}
 		}
-		all.by = open
+		set.connectionIDs = open
 	}
-	_, had := all.by[push.ConnectionID]
-	before := all.at
-	all.by[push.ConnectionID], all.at = struct{}{}, p.tick
+	_, had := set.connectionIDs[push.ConnectionID]
+	previousTick := set.lastTick
+	set.connectionIDs[push.ConnectionID], set.lastTick = struct{}{}, p.tick
 	return func() {
-		all.at = before
+		set.lastTick = previousTick
 		if !had {
-			delete(all.by, push.ConnectionID)
+			delete(set.connectionIDs, push.ConnectionID)
 		}
 	}
 }
 
-// evict takes the clients out that have not pushed for longest. It tells how many, and which configurations they had.
-func (p *Policy) evict(ctx context.Context, tx *sql.Tx, over int64) (clients int64, gone []int64, err error) {
-	rows, err := p.in(ctx, tx, findOldest).QueryContext(ctx, over)
+// evict deletes the count clients whose latest push is oldest. It returns the number of deleted clients and the IDs of
+// their configurations.
+func (p *Policy) evict(ctx context.Context, tx *sql.Tx, count int64) (clients int64, deleted []int64, err error) {
+	rows, err := p.stmt(ctx, tx, findOldest).QueryContext(ctx, count)
 	if err != nil {
 		return 0, nil, err
 	}
-	defer rows.Close() //nolint:errcheck // Err tells
+	defer rows.Close() //nolint:errcheck // rows.Err reports errors
 	for rows.Next() {
 		var id int64
-		if unfit := rows.Scan(&id); unfit != nil {
-			return 0, nil, unfit
+		if rowsErr := rows.Scan(&id); rowsErr != nil {
+			return 0, nil, rowsErr
 		}
-		gone = append(gone, id)
+		deleted = append(deleted, id)
 	}
-	if unfit := rows.Err(); unfit != nil {
-		return 0, nil, unfit
+	if rowsErr := rows.Err(); rowsErr != nil {
+		return 0, nil, rowsErr
 	}
-	done, err := p.in(ctx, tx, dropOldest).ExecContext(ctx, over)
+	result, err := p.stmt(ctx, tx, dropOldest).ExecContext(ctx, count)
 	if err != nil {
 		return 0, nil, err
 	}
-	clients, err = done.RowsAffected()
-	return clients, gone, err
+	clients, err = result.RowsAffected()
+	return clients, deleted, err
 }
 
-// identityOf is what tells clients apart, exactly as they sent it.
-func identityOf(i configpush.Identity) []byte {
-	return sum(i.Principal, i.ClientID, i.Address.String(), i.Listener, i.Software, i.SoftwareVersion)
+// hashIdentity returns the hash that identifies a client in the database. It uses the unescaped strings.
+func hashIdentity(i configpush.Identity) []byte {
+	return hashStrings(i.Principal, i.ClientID, i.Address.String(), i.Listener, i.Software, i.SoftwareVersion)
 }
 
-// digestOf is the same for the same configurations in another order. It is made of what is kept, not of secrets.
-func digestOf(entries []configpush.Entry) []byte {
-	order := make([]*configpush.Entry, len(entries))
+// hashEntries returns a hash of a configuration that does not depend on the order of its entries. The broker has
+// redacted the entries, so the hash is not derived from secrets.
+func hashEntries(entries []configpush.Entry) []byte {
+	sorted := make([]*configpush.Entry, len(entries))
 	for i := range entries {
-		order[i] = &entries[i]
+		sorted[i] = &entries[i]
 	}
-	slices.SortFunc(order, func(a, b *configpush.Entry) int {
+	slices.SortFunc(sorted, func(a, b *configpush.Entry) int {
 		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Type, b.Type))
 	})
-	texts := make([]string, 0, 3*len(order))
-	for _, e := range order {
-		kind := append(strconv.AppendInt(nil, int64(e.Type), 10), ' ')
-		kind = append(strconv.AppendBool(kind, e.Default), ' ')
-		texts = append(texts, e.Key, e.Value, string(strconv.AppendBool(kind, e.Redacted)))
+	texts := make([]string, 0, 3*len(sorted))
+	for _, e := range sorted {
+		flags := append(strconv.AppendInt(nil, int64(e.Type), 10), ' ')
+		flags = append(strconv.AppendBool(flags, e.Default), ' ')
+		texts = append(texts, e.Key, e.Value, string(strconv.AppendBool(flags, e.Redacted)))
 	}
-	return sum(texts...)
+	return hashStrings(texts...)
 }
 
-func sum(texts ...string) []byte {
+// hashStrings returns the SHA-256 hash of the strings, each prefixed with its length.
+func hashStrings(texts ...string) []byte {
 	h := sha256.New()
 	for _, t := range texts {
-		_, _ = h.Write(binary.AppendUvarint(nil, uint64(len(t)))) // a hash takes everything
+		_, _ = h.Write(binary.AppendUvarint(nil, uint64(len(t)))) // writing to a hash never fails
 		_, _ = h.Write([]byte(t))
 	}
 	return h.Sum(nil)
 }
 
-// encode writes entries as the view pushed reads them: a list of [key, value, type, is default, redacted].
-func encode(entries []configpush.Entry) string {
+// encodeEntries encodes entries as the JSON that the view "pushed" reads: a list of [key, value, type, is default,
+// redacted].
+func encodeEntries(entries []configpush.Entry) string {
 	text := append(make([]byte, 0, 64*len(entries)+2), '[')
 	for i := range entries {
 		e := entries[i]
-		if configpush.Sensitive(e.Key, e.Type) || configpush.SensitiveValue(e.Value) { // whoever calls may not have done it
+		// the caller may not have redacted the entries
+		if configpush.Sensitive(e.Key, e.Type) || configpush.SensitiveValue(e.Value) {
 			e.Value, e.Redacted = configpush.Redacted, true
 		}
 		if i > 0 {
 			text = append(text, ',')
 		}
-		text = appendText(append(text, '['), e.Key)
-		text = appendText(append(text, ','), e.Value)
+		text = appendJSONString(append(text, '['), e.Key)
+		text = appendJSONString(append(text, ','), e.Value)
 		text = strconv.AppendInt(append(text, ','), int64(e.Type), 10)
 		text = strconv.AppendBool(append(text, ','), e.Default)
 		text = append(strconv.AppendBool(append(text, ','), e.Redacted), ']')
@@ -401,8 +418,8 @@ func encode(entries []configpush.Entry) string {
 	return string(append(text, ']'))
 }
 
-// appendText appends a JSON string. Nothing that is printable needs to be escaped in it but quotes and backslashes.
-func appendText(text []byte, s string) []byte {
+// appendJSONString appends s as a JSON string. After [configpush.Printable], only quotes and backslashes need escaping.
+func appendJSONString(text []byte, s string) []byte {
 	s = configpush.Printable(s)
 	text = append(text, '"')
 	for i := range len(s) {
@@ -414,7 +431,7 @@ func appendText(text []byte, s string) []byte {
 	return append(text, '"')
 }
 
-func decode(text string) ([]configpush.Entry, error) {
+func decodeEntries(text string) ([]configpush.Entry, error) {
 	var list [][5]json.RawMessage
 	if err := json.Unmarshal([]byte(text), &list); err != nil {
 		return nil, fmt.Errorf("decode a client's configuration: %w", err)

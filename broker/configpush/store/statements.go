@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// statement is what a push asks of the database. They are prepared once: that takes longer than to run them.
+// statement identifies an SQL statement for storing pushes. The statements are prepared once, because preparing one
+// takes longer than running it.
 type statement uint8
 
 const (
@@ -15,10 +16,10 @@ const (
 	addClient
 	findConfigurations
 	addConfiguration
-	countConfiguration
+	recordRepeatedPush
 	dropConfiguration
-	countMore
-	forgetMore
+	incrementMore
+	resetMore
 	findOldest
 	dropOldest
 )
@@ -33,21 +34,21 @@ func statements() map[statement]string {
 		findConfigurations: "SELECT id, digest, connection_id, shared OR run <> ? FROM configuration WHERE client = ? ORDER BY last, id",
 		addConfiguration: `INSERT INTO configuration (client, digest, run, connection_id, connected, first, last, pushes, bytes, entries)
 			VALUES (?, ?, ?, ?, ?, ?, ?, 1, ?, ?)`,
-		countConfiguration: `UPDATE configuration SET shared = ?, run = ?, connection_id = ?, connected = ?, last = ?, pushes = pushes + 1,
+		recordRepeatedPush: `UPDATE configuration SET shared = ?, run = ?, connection_id = ?, connected = ?, last = ?, pushes = pushes + 1,
 			bytes = ?, entries = ? WHERE id = ?`,
 		dropConfiguration: "DELETE FROM configuration WHERE id = ?",
-		countMore:         "UPDATE client SET more = more + 1 WHERE id = ?",
-		forgetMore:        "UPDATE client SET more = 0 WHERE id = ? AND more > 0",
+		incrementMore:     "UPDATE client SET more = more + 1 WHERE id = ?",
+		resetMore:         "UPDATE client SET more = 0 WHERE id = ? AND more > 0",
 		findOldest:        "SELECT id FROM configuration WHERE client IN " + oldest,
 		dropOldest:        "DELETE FROM client WHERE id IN " + oldest,
 	}
 }
 
-// prepareStatements is done before the one connection is used for anything else.
+// prepareStatements prepares all statements. It must run while the single write connection is not in use.
 func (p *Policy) prepareStatements(ctx context.Context) error {
 	p.statements = map[statement]*sql.Stmt{}
 	for name, text := range statements() {
-		s, err := p.write.PrepareContext(ctx, text) //nolint:sqlclosecheck // Close ends them with the database
+		s, err := p.writeDB.PrepareContext(ctx, text) //nolint:sqlclosecheck // they are closed with the database
 		if err != nil {
 			return fmt.Errorf("prepare %q: %w", text, err)
 		}
@@ -56,7 +57,7 @@ func (p *Policy) prepareStatements(ctx context.Context) error {
 	return nil
 }
 
-// in is a statement in a transaction.
-func (p *Policy) in(ctx context.Context, tx *sql.Tx, s statement) *sql.Stmt {
+// stmt returns the prepared statement s, bound to tx.
+func (p *Policy) stmt(ctx context.Context, tx *sql.Tx, s statement) *sql.Stmt {
 	return tx.StmtContext(ctx, p.statements[s])
 }

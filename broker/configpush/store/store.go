@@ -1,16 +1,19 @@
-// Package store is the policy store: it keeps the latest configuration of each client in an SQLite database in log.dirs,
-// where people can query it while the broker runs (sqlite3 -readonly .../client-configs/configs.db).
+// Package store implements the client config policy "store", which keeps the latest configuration of each client in an
+// SQLite database in log.dirs. Users can query it while the broker runs (sqlite3 -readonly
+// .../client-configs/configs.db). Without log.dirs, the database is in memory.
 //
-// A push carries no id of its sender. Clients are told apart by what the broker knows of their connections
-// ([configpush.Identity]): all pushes under one identity are one row of the table client. A push of the same configuration
-// is counted. One of another configuration takes the place of the former, unless a connection is open that may belong to
-// whoever pushed that: then both are kept, and the client is ambiguous. Two configurations never become one.
+// A push carries no sender ID, so clients are distinguished by the attributes of their connections
+// ([configpush.Identity]). Each identity has one row in the table client. Pushing the same configuration again
+// increments its count. A different configuration replaces the previous one, unless an open connection may belong to
+// the client that pushed the previous one. In that case both are kept, and the client is called ambiguous.
+// Configurations are never merged.
 //
-// What was answered survives a kill of the process, though perhaps not one of the machine. There are never more than
-// client.config.store.max.instances clients: the one that has not pushed for longest goes. Without log.dirs everything is in memory.
+// An acknowledged push survives a crash of the process, but not necessarily a crash of the machine. If the number of
+// clients exceeds client.config.store.max.instances, the client whose latest push is oldest is evicted.
 //
-// All texts in the database are [configpush.Printable]: control characters and bytes that are no UTF-8 are escaped, so that
-// a terminal is safe. Secrets never get here; a password of the client that somehow does is redacted again.
+// All strings in the database are escaped with [configpush.Printable], so control characters and invalid UTF-8 cannot
+// reach a terminal. The broker redacts secrets before it calls the policy, and the store redacts them again as a
+// precaution.
 package store
 
 import (
@@ -36,40 +39,41 @@ import (
 )
 
 const (
-	// Dir is the folder of log.dirs with the database.
+	// Dir is the subdirectory of the first log directory that holds the database.
 	Dir = "client-configs"
-	// File is the database.
+	// File is the name of the database file.
 	File = "configs.db"
-	// MaxInstances is the property that bounds the clients that are kept.
+	// MaxInstances is the property that limits the number of stored clients.
 	MaxInstances = "client.config.store.max.instances"
-	// DefaultMaxInstances is what it is unless it is set.
+	// DefaultMaxInstances is the default value of that property.
 	DefaultMaxInstances = 10_000
-	// mostConfigurations bounds the configurations of one client.
-	mostConfigurations = 8
+	// maxConfigurationsPerClient limits the number of configurations that are stored for one identity.
+	maxConfigurationsPerClient = 8
 )
 
-// Policy keeps what clients push. Its methods are safe for concurrent use.
+// Policy stores pushed configurations. Its methods are safe for concurrent use.
 type Policy struct {
-	log  *slog.Logger
-	run  int64 // tells this run's ids of connections from those of others
-	most atomic.Int64
-	open func(of *configpush.Identity) iter.Seq[configpush.Context] // nil: nobody tells
+	log        *slog.Logger
+	run        int64 // identifies this broker run, because connection IDs are unique only within a run
+	maxClients atomic.Int64
+	// set by Observe; nil if the open connections are unknown
+	openConnections func(of *configpush.Identity) iter.Seq[configpush.Context]
 
-	where      string                  // the file, or words for memory
-	write      *sql.DB                 // one connection
-	read       *sql.DB                 // others; the same in memory
-	statements map[statement]*sql.Stmt // of write; not changed after Configure
+	location   string                  // the file's path or "in memory", for messages
+	writeDB    *sql.DB                 // limited to one connection
+	readDB     *sql.DB                 // read-only connections; the same as writeDB for an in-memory database
+	statements map[statement]*sql.Stmt // prepared on writeDB; not modified after Configure
 
-	mu      sync.Mutex
-	clients int64              // rows of client
-	tick    int64              // when the last push was kept, in milliseconds; no two are the same
-	pushers map[int64]*pushers // of this run, by the id of the configuration
+	mu          sync.Mutex
+	clientCount int64                // number of rows in the table client
+	tick        int64                // time of the latest push in Unix milliseconds, adjusted to increase with every push
+	pushers     map[int64]*pusherSet // by configuration ID; covers only this broker run
 }
 
-// pushers are the connections that pushed a configuration.
-type pushers struct {
-	by map[string]struct{}
-	at int64 // the tick of the last
+// pusherSet holds the connections that pushed one configuration.
+type pusherSet struct {
+	connectionIDs map[string]struct{}
+	lastTick      int64 // Policy.tick at the latest push
 }
 
 var (
@@ -78,12 +82,12 @@ var (
 	_ configpush.Observer = (*Policy)(nil)
 )
 
-// New returns a policy that is to be configured.
+// New returns an unconfigured policy. Call Configure before using it.
 func New(log *slog.Logger) *Policy {
-	return &Policy{log: log, run: time.Now().UnixNano(), pushers: map[int64]*pushers{}}
+	return &Policy{log: log, run: time.Now().UnixNano(), pushers: map[int64]*pusherSet{}}
 }
 
-// Configure opens the database in the first of log.dirs, or makes it.
+// Configure opens or creates the database in the first directory of log.dirs, or in memory if there is none.
 func (p *Policy) Configure(properties map[string]string) error {
 	if err := p.Reconfigure(properties); err != nil {
 		return err
@@ -95,33 +99,33 @@ func (p *Policy) Configure(properties map[string]string) error {
 	return p.openFile(filepath.Join(dir, Dir))
 }
 
-// Reconfigure takes a new bound; what is over it goes with the next push.
+// Reconfigure reads the limit [MaxInstances]. Clients above the new limit are evicted by the next push.
 func (p *Policy) Reconfigure(properties map[string]string) error {
-	most := int64(DefaultMaxInstances)
+	maxClients := int64(DefaultMaxInstances)
 	if text, given := properties[MaxInstances]; given {
 		n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 32)
 		if err != nil || n < 1 {
 			return fmt.Errorf("%s: invalid value %q (allowed: 1 to 2147483647)", MaxInstances, text)
 		}
-		most = n
+		maxClients = n
 	}
-	p.most.Store(most)
+	p.maxClients.Store(maxClients)
 	return nil
 }
 
-// Observe lets the policy know which connections are open.
+// Observe sets the function that lists the open connections. It implements [configpush.Observer].
 func (p *Policy) Observe(open func(of *configpush.Identity) iter.Seq[configpush.Context]) {
-	p.open = open
+	p.openConnections = open
 }
 
-// Close ends the database; the log that it writes ahead is merged into the file.
+// Close closes the database, which merges its write-ahead log into the file.
 func (p *Policy) Close() error {
 	var errs []error
-	if p.read != nil && p.read != p.write {
-		errs = append(errs, p.read.Close())
+	if p.readDB != nil && p.readDB != p.writeDB {
+		errs = append(errs, p.readDB.Close())
 	}
-	if p.write != nil {
-		errs = append(errs, p.write.Close()) // the last connection to close merges the log
+	if p.writeDB != nil {
+		errs = append(errs, p.writeDB.Close()) // closing the last connection merges the write-ahead log
 	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("close client configurations: %w", err)
@@ -131,15 +135,15 @@ func (p *Policy) Close() error {
 
 func (p *Policy) openMemory() error {
 	var err error
-	if p.write, err = sql.Open("sqlite", "file::memory:?"+pragmas(false)); err != nil {
+	if p.writeDB, err = sql.Open("sqlite", "file::memory:?"+pragmas(false)); err != nil {
 		return fmt.Errorf("open client configurations: %w", err)
 	}
-	p.write.SetMaxOpenConns(1) // another connection would be another memory
-	p.write.SetMaxIdleConns(1)
-	p.write.SetConnMaxLifetime(0)
-	p.read = p.write
-	p.where = "in memory"
-	return p.prepare()
+	p.writeDB.SetMaxOpenConns(1) // a second connection would get its own empty database
+	p.writeDB.SetMaxIdleConns(1)
+	p.writeDB.SetConnMaxLifetime(0)
+	p.readDB = p.writeDB
+	p.location = "in memory"
+	return p.initDatabase()
 }
 
 func (p *Policy) openFile(dir string) error {
@@ -147,7 +151,7 @@ func (p *Policy) openFile(dir string) error {
 		return fmt.Errorf("create the client configuration directory: %w", err)
 	}
 	path := filepath.Join(dir, File)
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) // SQLite would let everybody read it
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) // SQLite would create the file world-readable
 	if err == nil {
 		err = f.Close()
 	}
@@ -155,25 +159,25 @@ func (p *Policy) openFile(dir string) error {
 		return fmt.Errorf("open client configurations: %w", err)
 	}
 	location := (&url.URL{Scheme: "file", Opaque: (&url.URL{Path: path}).EscapedPath()}).String()
-	if p.write, err = sql.Open("sqlite", location+"?_txlock=immediate&"+pragmas(true)); err != nil {
+	if p.writeDB, err = sql.Open("sqlite", location+"?_txlock=immediate&"+pragmas(true)); err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
-	p.write.SetMaxOpenConns(1)
-	p.write.SetMaxIdleConns(1)
-	p.where = path
-	if unfit := p.prepare(); unfit != nil {
-		return unfit
+	p.writeDB.SetMaxOpenConns(1)
+	p.writeDB.SetMaxIdleConns(1)
+	p.location = path
+	if prepareErr := p.initDatabase(); prepareErr != nil {
+		return prepareErr
 	}
 	const readers = 2
-	if p.read, err = sql.Open("sqlite", location+"?"+pragmas(true)+"&_pragma=query_only(1)"); err != nil {
+	if p.readDB, err = sql.Open("sqlite", location+"?"+pragmas(true)+"&_pragma=query_only(1)"); err != nil {
 		return fmt.Errorf("open %s: %w", path, err)
 	}
-	p.read.SetMaxOpenConns(readers)
+	p.readDB.SetMaxOpenConns(readers)
 	return nil
 }
 
-// pragmas are what each connection to the database begins with. In WAL mode NORMAL keeps what is committed over the death of
-// the process, and the file whole over that of the machine.
+// pragmas returns the URL parameters that set up each database connection. In WAL mode, synchronous=NORMAL preserves
+// commits if the process crashes, and keeps the file consistent if the machine crashes.
 func pragmas(file bool) string {
 	all := []string{"_pragma=busy_timeout(4000)", "_pragma=foreign_keys(1)", "_pragma=trusted_schema(0)"}
 	if file {
@@ -182,7 +186,7 @@ func pragmas(file bool) string {
 	return strings.Join(all, "&")
 }
 
-// schemaVersion is kept in the database: a newer one is not touched.
+// schemaVersion is stored in the database as user_version. A database with a newer version is refused.
 const schemaVersion = 1
 
 // schema creates the tables and the view. Times are milliseconds since 1970.
@@ -220,35 +224,36 @@ const view = `CREATE VIEW pushed AS
 	FROM client c JOIN configuration f ON f.client = c.id JOIN json_each(f.entries) e;
 `
 
-// prepare makes the tables in a database that has none, looks whether the others are whole, and counts what there is.
-func (p *Policy) prepare() error {
+// initDatabase creates the schema in a new database, or checks and migrates an existing one. It then loads the client
+// count and the tick, and prepares the statements.
+func (p *Policy) initDatabase() error {
 	ctx := context.Background()
 	fail := func(err error) error {
-		return fmt.Errorf("cannot use the client configuration store %s (move the file away to start with an empty store): %w", p.where, err)
+		return fmt.Errorf("cannot use the client configuration store %s (move the file away to start with an empty store): %w", p.location, err)
 	}
 	var version int
-	if err := p.write.QueryRowContext(ctx, "PRAGMA user_version").Scan(&version); err != nil {
+	if err := p.writeDB.QueryRowContext(ctx, "PRAGMA user_version").Scan(&version); err != nil {
 		return fail(err)
 	}
 	switch {
 	case version > schemaVersion:
 		return fail(fmt.Errorf("schema version %d is from a newer release; this release supports version %d", version, schemaVersion))
 	case version == 0:
-		if err := p.within(ctx, func(tx *sql.Tx) error {
+		if err := p.inTransaction(ctx, func(tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, schema+fmt.Sprintf("PRAGMA user_version = %d;", schemaVersion))
 			return err
 		}); err != nil {
 			return fail(err)
 		}
 	default:
-		if err := p.check(ctx); err != nil {
+		if err := p.checkIntegrity(ctx); err != nil {
 			return fail(err)
 		}
 		if err := p.migrateView(ctx); err != nil {
 			return fail(fmt.Errorf("replace the view pushed: %w", err))
 		}
 	}
-	if err := p.write.QueryRowContext(ctx, "SELECT count(*), coalesce(max(last), 0) FROM client").Scan(&p.clients, &p.tick); err != nil {
+	if err := p.writeDB.QueryRowContext(ctx, "SELECT count(*), coalesce(max(last), 0) FROM client").Scan(&p.clientCount, &p.tick); err != nil {
 		return fail(err)
 	}
 	if err := p.prepareStatements(ctx); err != nil {
@@ -262,49 +267,49 @@ func (p *Policy) prepare() error {
 func (p *Policy) migrateView(ctx context.Context) error {
 	var outdated bool
 	const query = "SELECT count(*) FROM sqlite_schema WHERE type = 'view' AND name = 'pushed' AND instr(sql, '->>')"
-	if err := p.write.QueryRowContext(ctx, query).Scan(&outdated); err != nil || !outdated {
+	if err := p.writeDB.QueryRowContext(ctx, query).Scan(&outdated); err != nil || !outdated {
 		return err
 	}
-	return p.within(ctx, func(tx *sql.Tx) error {
+	return p.inTransaction(ctx, func(tx *sql.Tx) error {
 		_, err := tx.ExecContext(ctx, "DROP VIEW pushed;"+view)
 		return err
 	})
 }
 
-// patience bounds the look at the pages of a database when the broker starts. A store of 10,000 clients takes a tenth of it.
-const patience = 3 * time.Second
+// integrityCheckTimeout limits the integrity check at startup. A store of 10,000 clients needs about a tenth of it.
+const integrityCheckTimeout = 3 * time.Second
 
-// check looks at each page of the database, so that a damaged one is known when the broker starts, and not when the first
-// client pushes. One that is too large to be looked at in time is used unseen.
-func (p *Policy) check(ctx context.Context) error {
-	ctx, end := context.WithTimeout(ctx, patience)
-	defer end()
-	var found string
-	switch err := p.write.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&found); {
+// checkIntegrity checks every page of the database, so that corruption is found at startup rather than at the first
+// push. If the check times out, it logs a warning and the database is used unchecked.
+func (p *Policy) checkIntegrity(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, integrityCheckTimeout)
+	defer cancel()
+	var result string
+	switch err := p.writeDB.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&result); {
 	case ctx.Err() != nil:
-		p.log.Warn("integrity check of the client configuration store timed out; continuing without it", slog.String("file", p.where), slog.Duration("timeout", patience))
+		p.log.Warn("integrity check of the client configuration store timed out; continuing without it", slog.String("file", p.location), slog.Duration("timeout", integrityCheckTimeout))
 		return nil
 	case err != nil:
 		return fmt.Errorf("check integrity: %w", err)
-	case found != "ok":
-		return fmt.Errorf("the file is damaged: %s", strings.ReplaceAll(found, "\n", " "))
+	case result != "ok":
+		return fmt.Errorf("the file is damaged: %s", strings.ReplaceAll(result, "\n", " "))
 	}
 	return nil
 }
 
-// explain says what is to be done about an error that is there to stay.
-func (p *Policy) explain(err error) error {
+// explainCorruption adds recovery advice to err if it reports a corrupt database. It returns other errors unchanged.
+func (p *Policy) explainCorruption(err error) error {
 	var e *sqlite.Error
-	const primary = 0xff
-	if errors.As(err, &e) && (e.Code()&primary == codes.SQLITE_CORRUPT || e.Code()&primary == codes.SQLITE_NOTADB) {
-		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w", p.where, err)
+	const primaryCodeMask = 0xff
+	if errors.As(err, &e) && (e.Code()&primaryCodeMask == codes.SQLITE_CORRUPT || e.Code()&primaryCodeMask == codes.SQLITE_NOTADB) {
+		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w", p.location, err)
 	}
 	return err
 }
 
-// within runs f in a transaction: all of it is kept, or nothing.
-func (p *Policy) within(ctx context.Context, f func(*sql.Tx) error) error {
-	tx, err := p.write.BeginTx(ctx, nil)
+// inTransaction runs f in a transaction. It commits if f returns nil, and rolls back otherwise.
+func (p *Policy) inTransaction(ctx context.Context, f func(*sql.Tx) error) error {
+	tx, err := p.writeDB.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("begin: %w", err)
 	}

@@ -22,14 +22,14 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// connections are what a broker would say is open.
-type connections struct {
-	mu   sync.Mutex
-	open []configpush.Context
-	all  int
+// fakeConnections stands in for a broker's table of open connections.
+type fakeConnections struct {
+	mu     sync.Mutex
+	open   []configpush.Context
+	lastID int
 }
 
-func (c *connections) seq(of *configpush.Identity) iter.Seq[configpush.Context] {
+func (c *fakeConnections) seq(of *configpush.Identity) iter.Seq[configpush.Context] {
 	return func(yield func(configpush.Context) bool) {
 		c.mu.Lock()
 		all := slices.Clone(c.open)
@@ -42,30 +42,30 @@ func (c *connections) seq(of *configpush.Identity) iter.Seq[configpush.Context] 
 	}
 }
 
-func (c *connections) add(ctx configpush.Context) configpush.Context {
+func (c *fakeConnections) add(ctx configpush.Context) configpush.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.all++
-	ctx.ConnectionID = strconv.Itoa(c.all)
-	ctx.Connected = time.Now().Add(time.Duration(c.all) * time.Nanosecond) // one after the other
+	c.lastID++
+	ctx.ConnectionID = strconv.Itoa(c.lastID)
+	ctx.Connected = time.Now().Add(time.Duration(c.lastID) * time.Nanosecond) // strictly increasing
 	c.open = append(c.open, ctx)
 	return ctx
 }
 
-func (c *connections) close(ctx configpush.Context) {
+func (c *fakeConnections) close(ctx configpush.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.open = slices.DeleteFunc(c.open, func(o configpush.Context) bool { return o.ConnectionID == ctx.ConnectionID })
 }
 
-func who(client string) configpush.Context {
+func clientContext(client string) configpush.Context {
 	return configpush.Context{
 		Listener: "SASL_SSL", Protocol: "SASL_SSL", Principal: "User:alice", Address: netip.MustParseAddr("10.0.0.5"), ClientID: client,
 		Software: "kgo", SoftwareVersion: "1.0",
 	}
 }
 
-func open(t *testing.T, dir string, c *connections, properties ...string) *store.Policy {
+func openStore(t *testing.T, dir string, c *fakeConnections, properties ...string) *store.Policy {
 	t.Helper()
 	p := store.New(slog.New(slog.DiscardHandler))
 	all := map[string]string{"log.dirs": dir}
@@ -86,7 +86,7 @@ func open(t *testing.T, dir string, c *connections, properties ...string) *store
 	return p
 }
 
-func push(t *testing.T, p *store.Policy, c configpush.Context, configs ...string) {
+func mustPush(t *testing.T, p *store.Policy, c configpush.Context, configs ...string) {
 	t.Helper()
 	if err := process(t.Context(), p, c, configs...); err != nil {
 		t.Fatal(err)
@@ -94,10 +94,10 @@ func push(t *testing.T, p *store.Policy, c configpush.Context, configs ...string
 }
 
 func process(ctx context.Context, p *store.Policy, c configpush.Context, configs ...string) error {
-	return p.Process(ctx, pushOf(c, configs...))
+	return p.Process(ctx, newPush(c, configs...))
 }
 
-func pushOf(c configpush.Context, configs ...string) *configpush.Push {
+func newPush(c configpush.Context, configs ...string) *configpush.Push {
 	push := &configpush.Push{Context: c, Received: time.Now()}
 	for i := 0; i < len(configs); i += 2 {
 		push.Entries = append(push.Entries, configpush.Entry{Key: configs[i], Value: configs[i+1], Type: protocol.ConfigTypeString})
@@ -106,8 +106,9 @@ func pushOf(c configpush.Context, configs ...string) *configpush.Push {
 	return push
 }
 
-// list is all that is held, each client as name: acks of its configurations.
-func list(t *testing.T, p *store.Policy, f configpush.Filter) []string {
+// listSummaries returns each client that matches f as "CLIENT_ID: key=value ...", with the entries of all its
+// configurations.
+func listSummaries(t *testing.T, p *store.Policy, f configpush.Filter) []string {
 	t.Helper()
 	f.Entries = true
 	all, err := p.List(t.Context(), f)
@@ -127,91 +128,91 @@ func list(t *testing.T, p *store.Policy, f configpush.Filter) []string {
 	return texts
 }
 
-func held(t *testing.T, p *store.Policy, want ...string) {
+func storedConfiguration(t *testing.T, p *store.Policy, want ...string) {
 	t.Helper()
-	if got := list(t, p, configpush.Filter{}); !slices.Equal(got, want) {
+	if got := listSummaries(t, p, configpush.Filter{}); !slices.Equal(got, want) {
 		t.Errorf("held are %q, want %q", got, want)
 	}
 }
 
-// each runs a test on a file and in memory.
-func each(t *testing.T, run func(t *testing.T, dir string)) {
+// onFileAndInMemory runs a test once with a database file and once with an in-memory database.
+func onFileAndInMemory(t *testing.T, run func(t *testing.T, dir string)) {
 	t.Helper()
 	t.Run("file", func(t *testing.T) { run(t, t.TempDir()) })
 	t.Run("memory", func(t *testing.T) { run(t, "") })
 }
 
 func TestAClientThatRestartsWithAnotherConfigurationReplacesTheFormer(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
-		first := c.add(who("app"))
-		push(t, p, first, "acks", "1")
-		held(t, p, "app: acks=1")
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
+		first := c.add(clientContext("app"))
+		mustPush(t, p, first, "acks", "1")
+		storedConfiguration(t, p, "app: acks=1")
 		c.close(first)
-		held(t, p, "app: acks=1") // it is remembered
-		second := c.add(who("app"))
-		other := c.add(who("app")) // its own second connection
-		push(t, p, second, "acks", "all")
-		held(t, p, "app: acks=all")
+		storedConfiguration(t, p, "app: acks=1") // the configuration outlives its connection
+		second := c.add(clientContext("app"))
+		other := c.add(clientContext("app")) // the restarted client's second connection
+		mustPush(t, p, second, "acks", "all")
+		storedConfiguration(t, p, "app: acks=all")
 		c.close(other)
-		push(t, p, second, "acks", "0") // the same connection says something else
-		held(t, p, "app: acks=0")
+		mustPush(t, p, second, "acks", "0") // the same connection pushes another value
+		storedConfiguration(t, p, "app: acks=0")
 	})
 }
 
 func TestDifferentPushesUnderOneIdentityAreBothKept(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
-		a, b := c.add(who("app")), c.add(who("app"))
-		push(t, p, a, "acks", "1")
-		push(t, p, b, "acks", "all")
-		held(t, p, "app: acks=all acks=1")
-		if got := list(t, p, configpush.Filter{Ambiguous: true}); len(got) != 1 {
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
+		a, b := c.add(clientContext("app")), c.add(clientContext("app"))
+		mustPush(t, p, a, "acks", "1")
+		mustPush(t, p, b, "acks", "all")
+		storedConfiguration(t, p, "app: acks=all acks=1")
+		if got := listSummaries(t, p, configpush.Filter{Ambiguous: true}); len(got) != 1 {
 			t.Errorf("ambiguous are %q, want one client", got)
 		}
-		c.close(a) // only who pushed acks=all is there
-		held(t, p, "app: acks=all")
-		if got := list(t, p, configpush.Filter{Ambiguous: true}); len(got) != 0 {
+		c.close(a) // only the client that pushed acks=all is still connected
+		storedConfiguration(t, p, "app: acks=all")
+		if got := listSummaries(t, p, configpush.Filter{Ambiguous: true}); len(got) != 0 {
 			t.Errorf("ambiguous are %q, want none", got)
 		}
-		stranger := c.add(who("app")) // a's or b's: who knows
-		held(t, p, "app: acks=all acks=1")
+		stranger := c.add(clientContext("app")) // it could belong to either client
+		storedConfiguration(t, p, "app: acks=all acks=1")
 		c.close(b)
 		c.close(stranger)
-		held(t, p, "app: acks=all acks=1")
-		last := c.add(who("app"))
-		push(t, p, last, "acks", "0") // nobody else is there
-		held(t, p, "app: acks=0")
+		storedConfiguration(t, p, "app: acks=all acks=1")
+		last := c.add(clientContext("app"))
+		mustPush(t, p, last, "acks", "0") // no other connection is open
+		storedConfiguration(t, p, "app: acks=0")
 	})
 }
 
-func TestAnIdleClosedConnectionOfAPusherDoesNotLoseItsConfiguration(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+func TestAConfigurationOutlivesTheConnectionThatPushedIt(t *testing.T) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
-		a := c.add(who("app"))
-		push(t, p, a, "acks", "1")
-		c.add(who("app")) // a's second connection, which stays
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
+		a := c.add(clientContext("app"))
+		mustPush(t, p, a, "acks", "1")
+		c.add(clientContext("app")) // a's second connection, which stays open
 		c.close(a)
-		b := c.add(who("app"))
-		push(t, p, b, "acks", "all")
-		held(t, p, "app: acks=all acks=1")
+		b := c.add(clientContext("app"))
+		mustPush(t, p, b, "acks", "all")
+		storedConfiguration(t, p, "app: acks=all acks=1")
 	})
 }
 
 func TestEqualPushesAreCountedWhateverTheirOrder(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
 		for range 3 {
-			push(t, p, c.add(who("app")), "acks", "1", "linger.ms", "5")
-			push(t, p, c.add(who("app")), "linger.ms", "5", "acks", "1")
+			mustPush(t, p, c.add(clientContext("app")), "acks", "1", "linger.ms", "5")
+			mustPush(t, p, c.add(clientContext("app")), "linger.ms", "5", "acks", "1")
 		}
 		all, err := p.List(t.Context(), configpush.Filter{})
 		if err != nil || len(all) != 1 || len(all[0].Configurations) != 1 || all[0].Configurations[0].Pushes != 6 || all[0].Open != 6 {
@@ -223,20 +224,20 @@ func TestEqualPushesAreCountedWhateverTheirOrder(t *testing.T) {
 	})
 }
 
-func TestWhateverTellsClientsApartDoes(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+func TestEveryIdentityFieldDistinguishesClients(t *testing.T) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
 		others := []func(*configpush.Context){
 			func(*configpush.Context) {}, func(o *configpush.Context) { o.Principal = "User:bob" }, func(o *configpush.Context) { o.Listener = "B" },
 			func(o *configpush.Context) { o.Address = netip.MustParseAddr("fd00::1") }, func(o *configpush.Context) { o.ClientID = "b" },
 			func(o *configpush.Context) { o.Software = "librdkafka" }, func(o *configpush.Context) { o.SoftwareVersion = "2" },
 		}
 		for i, change := range others {
-			o := who("app")
+			o := clientContext("app")
 			change(&o)
-			push(t, p, c.add(o), "n", strconv.Itoa(i))
+			mustPush(t, p, c.add(o), "n", strconv.Itoa(i))
 		}
 		for want, f := range map[int]configpush.Filter{
 			7: {}, 6: {Principal: new("User:alice")}, 5: {Principal: new("User:alice"), ClientID: new("app"), Listener: new("SASL_SSL")},
@@ -245,30 +246,30 @@ func TestWhateverTellsClientsApartDoes(t *testing.T) {
 			if want == 5 {
 				f.Software = new("kgo")
 				f.Address = netip.MustParsePrefix("10.0.0.0/24")
-				want = 2 // of two versions
+				want = 2 // two software versions match
 			}
-			if got := list(t, p, f); len(got) != want {
+			if got := listSummaries(t, p, f); len(got) != want {
 				t.Errorf("List(%+v) has %d: %q, want %d", f, len(got), got, want)
 			}
 		}
 	})
 }
 
-func TestTheClientThatHasNotPushedForLongestGoes(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+func TestTheClientWithTheOldestPushIsEvicted(t *testing.T) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		p := open(t, dir, &connections{}, store.MaxInstances, "3")
+		p := openStore(t, dir, &fakeConnections{}, store.MaxInstances, "3")
 		for i := range 3 {
-			push(t, p, who(strconv.Itoa(i)), "n", "0")
+			mustPush(t, p, clientContext(strconv.Itoa(i)), "n", "0")
 		}
-		push(t, p, who("0"), "n", "0")
-		push(t, p, who("3"), "n", "0")
-		held(t, p, "0: n=0", "2: n=0", "3: n=0")
+		mustPush(t, p, clientContext("0"), "n", "0")
+		mustPush(t, p, clientContext("3"), "n", "0")
+		storedConfiguration(t, p, "0: n=0", "2: n=0", "3: n=0")
 		if err := p.Reconfigure(map[string]string{store.MaxInstances: "1"}); err != nil {
 			t.Fatal(err)
 		}
-		push(t, p, who("4"), "n", "0")
-		held(t, p, "4: n=0")
+		mustPush(t, p, clientContext("4"), "n", "0")
+		storedConfiguration(t, p, "4: n=0")
 		for _, wrong := range []string{"0", "-1", "many", "99999999999999"} {
 			if err := p.Reconfigure(map[string]string{store.MaxInstances: wrong}); err == nil || !strings.Contains(err.Error(), store.MaxInstances) {
 				t.Errorf("Reconfigure(%s) = %v, want an error that names the property", wrong, err)
@@ -278,12 +279,12 @@ func TestTheClientThatHasNotPushedForLongestGoes(t *testing.T) {
 }
 
 func TestConfigurationsOfOneClientAreBounded(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
 		for i := range 20 {
-			push(t, p, c.add(who("app")), "n", strconv.Itoa(i))
+			mustPush(t, p, c.add(clientContext("app")), "n", strconv.Itoa(i))
 		}
 		all, err := p.List(t.Context(), configpush.Filter{Entries: true})
 		if err != nil || len(all) != 1 || len(all[0].Configurations) != 8 || all[0].More != 12 || all[0].Configurations[0].Entries[0].Value != "19" {
@@ -293,13 +294,13 @@ func TestConfigurationsOfOneClientAreBounded(t *testing.T) {
 }
 
 func TestHostileContentIsStoredSafely(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		p := open(t, dir, &connections{})
-		c := who("a\x00pp\x1b[31m'; DROP TABLE client; --")
+		p := openStore(t, dir, &fakeConnections{})
+		c := clientContext("a\x00pp\x1b[31m'; DROP TABLE client; --")
 		c.Software = "\xff\xfe"
-		push(t, p, c, "k\x00\x1b[2J", "\xff\x00\u202e'\"\\", "sasl.jaas.config", "hunter2", `"],["x`, "<>&\n", "x", "PlainLoginModule required password=\"hunter2\";")
-		held(t, p, `a\x00pp\x1b[31m'; DROP TABLE client; --: k\x00\x1b[2J=\xff\x00\u202e'"\ sasl.jaas.config=redacted "],["x=<>&\n x=redacted`)
+		mustPush(t, p, c, "k\x00\x1b[2J", "\xff\x00\u202e'\"\\", "sasl.jaas.config", "hunter2", `"],["x`, "<>&\n", "x", "PlainLoginModule required password=\"hunter2\";")
+		storedConfiguration(t, p, `a\x00pp\x1b[31m'; DROP TABLE client; --: k\x00\x1b[2J=\xff\x00\u202e'"\ sasl.jaas.config=redacted "],["x=<>&\n x=redacted`)
 		all, err := p.List(t.Context(), configpush.Filter{ClientID: new(`a\x00pp\x1b[31m'; DROP TABLE client; --`), Software: new(`\xff\xfe`)})
 		if err != nil || len(all) != 1 {
 			t.Errorf("List() by what is shown = %v, %v, want the client", all, err)
@@ -322,12 +323,12 @@ func TestHostileContentIsStoredSafely(t *testing.T) {
 	})
 }
 
-func TestAViewShowsPeopleALineForEachConfiguration(t *testing.T) {
+func TestTheViewHasARowForEachEntry(t *testing.T) {
 	dir := t.TempDir()
-	c := &connections{}
-	p := open(t, dir, c)
-	push(t, p, c.add(who("app")), "acks", "1", "ssl.key.password", "hunter2")
-	push(t, p, c.add(who("app")), "acks", "all")
+	c := &fakeConnections{}
+	p := openStore(t, dir, c)
+	mustPush(t, p, c.add(clientContext("app")), "acks", "1", "ssl.key.password", "hunter2")
+	mustPush(t, p, c.add(clientContext("app")), "acks", "all")
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, store.Dir, store.File)+"?mode=ro")
 	if err != nil {
 		t.Fatal(err)
@@ -358,15 +359,15 @@ func TestAViewShowsPeopleALineForEachConfiguration(t *testing.T) {
 	}
 }
 
-func TestWhatIsHeldOutlivesTheBroker(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "a b%20?#ü") // a name that is no URL
+func TestConfigurationsSurviveARestart(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "a b%20?#ü") // the name needs escaping in a URL
 	if err := os.Mkdir(dir, 0o750); err != nil {
 		t.Fatal(err)
 	}
-	c := &connections{}
-	p := open(t, dir, c)
-	a := c.add(who("app"))
-	push(t, p, a, "acks", "1")
+	c := &fakeConnections{}
+	p := openStore(t, dir, c)
+	a := c.add(clientContext("app"))
+	mustPush(t, p, a, "acks", "1")
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -377,22 +378,22 @@ func TestWhatIsHeldOutlivesTheBroker(t *testing.T) {
 	if info, unseen := files[0].Info(); unseen != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%s has mode %v, %v, want 0600", store.File, info.Mode(), unseen)
 	}
-	// The client stays, and does not push again; then there is another.
-	p = open(t, dir, c)
-	held(t, p, "app: acks=1")
-	b := c.add(who("app"))
-	push(t, p, b, "acks", "all")
-	held(t, p, "app: acks=all acks=1")
+	// The first client stays connected and does not push again. Then a second client pushes.
+	p = openStore(t, dir, c)
+	storedConfiguration(t, p, "app: acks=1")
+	b := c.add(clientContext("app"))
+	mustPush(t, p, b, "acks", "all")
+	storedConfiguration(t, p, "app: acks=all acks=1")
 }
 
-func TestAStoreThatCannotBeUsedSaysSo(t *testing.T) {
+func TestConfigureFailsOnAnUnusableStore(t *testing.T) {
 	garbage, newer, file := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "file")
 	for path, text := range map[string]string{filepath.Join(garbage, store.Dir, store.File): strings.Repeat("no database ", 1000), file: "x"} {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o750), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := open(t, newer, nil).Close(); err != nil {
+	if err := openStore(t, newer, nil).Close(); err != nil {
 		t.Fatal(err)
 	}
 	db, err := sql.Open("sqlite", filepath.Join(newer, store.Dir, store.File))
@@ -414,16 +415,16 @@ func TestAStoreThatCannotBeUsedSaysSo(t *testing.T) {
 	}
 }
 
-func TestPushesAndListsGoOnAtOnce(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+func TestConcurrentPushesAndLists(t *testing.T) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c, store.MaxInstances, "50")
+		c := &fakeConnections{}
+		p := openStore(t, dir, c, store.MaxInstances, "50")
 		var all sync.WaitGroup
 		for w := range 8 {
 			all.Go(func() {
 				for i := range 50 {
-					conn := c.add(who(fmt.Sprint("app", (w*50+i)%70)))
+					conn := c.add(clientContext(fmt.Sprint("app", (w*50+i)%70)))
 					if err := process(t.Context(), p, conn, "n", strconv.Itoa(i%3)); err != nil {
 						t.Error(err)
 					}
@@ -439,42 +440,42 @@ func TestPushesAndListsGoOnAtOnce(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if got := list(t, p, configpush.Filter{}); len(got) != 50 {
+		if got := listSummaries(t, p, configpush.Filter{}); len(got) != 50 {
 			t.Errorf("%d clients are held, want 50", len(got))
 		}
 	})
 }
 
-func TestAPushWhoseTimeIsUpIsNotKept(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+func TestAPushWithACanceledContextIsNotStored(t *testing.T) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		p := open(t, dir, nil)
+		p := openStore(t, dir, nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := process(ctx, p, who("app"), "acks", "1"); !errors.Is(err, context.Canceled) {
+		if err := process(ctx, p, clientContext("app"), "acks", "1"); !errors.Is(err, context.Canceled) {
 			t.Errorf("Process() = %v, want %v", err, context.Canceled)
 		}
-		held(t, p)
+		storedConfiguration(t, p)
 	})
 }
 
-func TestPushesThatAreKeptTogetherAreAsIfTheyCameOneAfterTheOther(t *testing.T) {
-	each(t, func(t *testing.T, dir string) {
+func TestABatchHasTheEffectOfSequentialPushes(t *testing.T) {
+	onFileAndInMemory(t, func(t *testing.T, dir string) {
 		t.Helper()
-		c := &connections{}
-		p := open(t, dir, c)
-		a, b, other := c.add(who("app")), c.add(who("app")), c.add(who("other"))
-		late := pushOf(c.add(who("late")), "acks", "1")
+		c := &fakeConnections{}
+		p := openStore(t, dir, c)
+		a, b, other := c.add(clientContext("app")), c.add(clientContext("app")), c.add(clientContext("other"))
+		late := newPush(c.add(clientContext("late")), "acks", "1")
 		late.Deadline = time.Now().Add(-time.Second)
 		errs := p.ProcessAll(t.Context(), []*configpush.Push{
-			pushOf(a, "acks", "1"), pushOf(other, "acks", "0"), pushOf(a, "acks", "2"), late, pushOf(b, "acks", "all"), pushOf(b, "acks", "all"), pushOf(a, "acks", "3"),
+			newPush(a, "acks", "1"), newPush(other, "acks", "0"), newPush(a, "acks", "2"), late, newPush(b, "acks", "all"), newPush(b, "acks", "all"), newPush(a, "acks", "3"),
 		})
 		for i, err := range errs {
 			if late := i == 3; late != errors.Is(err, context.DeadlineExceeded) || !late && err != nil {
 				t.Errorf("push %d: %v", i, err)
 			}
 		}
-		held(t, p, "app: acks=3 acks=all", "other: acks=0")
+		storedConfiguration(t, p, "app: acks=3 acks=all", "other: acks=0")
 		all, err := p.List(t.Context(), configpush.Filter{ClientID: new("app")})
 		if err != nil || len(all) != 1 || all[0].Configurations[1].Pushes != 2 {
 			t.Errorf("List() = %+v, %v, want acks=all pushed twice", all, err)
@@ -485,33 +486,34 @@ func TestPushesThatAreKeptTogetherAreAsIfTheyCameOneAfterTheOther(t *testing.T) 
 	})
 }
 
-// A push that the database refuses is a row that a trigger does not let in.
-func TestAPushThatCannotBeKeptFailsNoOther(t *testing.T) {
+// A trigger makes the database reject some of the pushes.
+func TestAFailingPushDoesNotFailTheRestOfItsBatch(t *testing.T) {
 	dir := t.TempDir()
-	c := &connections{}
-	p := open(t, dir, c, store.MaxInstances, "3")
-	a, b := c.add(who("app")), c.add(who("app"))
-	push(t, p, a, "acks", "1")
-	push(t, p, b, "acks", "all")
-	refuse(t, dir, "poison")
-	clients := []configpush.Context{c.add(who("x")), c.add(who("y")), c.add(who("z"))}
+	c := &fakeConnections{}
+	p := openStore(t, dir, c, store.MaxInstances, "3")
+	a, b := c.add(clientContext("app")), c.add(clientContext("app"))
+	mustPush(t, p, a, "acks", "1")
+	mustPush(t, p, b, "acks", "all")
+	rejectInsertsContaining(t, dir, "poison")
+	clients := []configpush.Context{c.add(clientContext("x")), c.add(clientContext("y")), c.add(clientContext("z"))}
 	errs := p.ProcessAll(t.Context(), []*configpush.Push{
-		pushOf(b, "acks", "0"), pushOf(clients[0], "n", "0"), pushOf(clients[1], "n", "poison"), pushOf(a, "acks", "poison"), pushOf(clients[2], "n", "2"),
+		newPush(b, "acks", "0"), newPush(clients[0], "n", "0"), newPush(clients[1], "n", "poison"), newPush(a, "acks", "poison"), newPush(clients[2], "n", "2"),
 	})
 	for i, err := range errs {
 		if refused := i == 2 || i == 3; (err != nil) != refused || refused && !strings.Contains(err.Error(), "no room") {
 			t.Errorf("push %d: %v, want an error: %v", i, err, refused)
 		}
 	}
-	held(t, p, "app: acks=0 acks=1", "x: n=0", "z: n=2") // a has said 1, and b 0 since
+	// a's last stored push is acks=1, and b's is acks=0
+	storedConfiguration(t, p, "app: acks=0 acks=1", "x: n=0", "z: n=2")
 	c.close(a)
-	held(t, p, "app: acks=0", "x: n=0", "z: n=2")
-	push(t, p, c.add(who("y")), "n", "1") // one more than there may be: the first has not pushed for longest
-	held(t, p, "x: n=0", "z: n=2", "y: n=1")
+	storedConfiguration(t, p, "app: acks=0", "x: n=0", "z: n=2")
+	mustPush(t, p, c.add(clientContext("y")), "n", "1") // exceeds the limit, and evicts the client with the oldest push
+	storedConfiguration(t, p, "x: n=0", "z: n=2", "y: n=1")
 }
 
-// refuse lets the store's database refuse configurations with a word in them.
-func refuse(t *testing.T, dir, word string) {
+// rejectInsertsContaining adds a trigger that rejects new configurations that contain word.
+func rejectInsertsContaining(t *testing.T, dir, word string) {
 	t.Helper()
 	db, err := sql.Open("sqlite", "file:"+filepath.Join(dir, store.Dir, store.File)+"?_pragma=busy_timeout(4000)")
 	if err != nil {
@@ -523,15 +525,15 @@ func refuse(t *testing.T, dir, word string) {
 	}
 }
 
-func TestADamagedStoreIsKnownWhenTheBrokerStarts(t *testing.T) {
+func TestCorruptionIsDetectedAtStartup(t *testing.T) {
 	dir := t.TempDir()
-	p := open(t, dir, nil)
+	p := openStore(t, dir, nil)
 	fillStore(t, p, 200)
 	if err := p.Close(); err != nil {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, store.Dir, store.File)
-	damage(t, path)
+	corruptDatabase(t, path)
 	p = store.New(slog.New(slog.DiscardHandler))
 	err := errors.Join(p.Configure(map[string]string{"log.dirs": dir}), p.Close())
 	if err == nil || !strings.Contains(err.Error(), path) || !strings.Contains(err.Error(), "damaged") {
@@ -539,20 +541,20 @@ func TestADamagedStoreIsKnownWhenTheBrokerStarts(t *testing.T) {
 	}
 }
 
-func TestAStoreThatIsDamagedWhileItIsUsedSaysSo(t *testing.T) {
+func TestCorruptionDuringUseIsReported(t *testing.T) {
 	dir := t.TempDir()
-	p := open(t, dir, nil)
-	const clients = 1000 // more than SQLite keeps in memory
+	p := openStore(t, dir, nil)
+	const clients = 1000 // more than SQLite's page cache holds
 	fillStore(t, p, clients)
-	if err := p.Close(); err != nil { // all of it is in the file
+	if err := p.Close(); err != nil { // merges the write-ahead log into the file
 		t.Fatal(err)
 	}
-	p = open(t, dir, nil)
+	p = openStore(t, dir, nil)
 	path := filepath.Join(dir, store.Dir, store.File)
-	damage(t, path)
+	corruptDatabase(t, path)
 	var err error
 	for i := 0; i < clients && err == nil; i++ {
-		err = process(t.Context(), p, who(strconv.Itoa(i)), "n", "another")
+		err = process(t.Context(), p, clientContext(strconv.Itoa(i)), "n", "another")
 	}
 	if err == nil || !strings.Contains(err.Error(), path+" is damaged") || !strings.Contains(err.Error(), "move it away") {
 		t.Errorf("Process() = %v, want an error that names %s and what to do", err, path)
@@ -563,15 +565,15 @@ func fillStore(tb testing.TB, p *store.Policy, clients int) {
 	tb.Helper()
 	all := make([]*configpush.Push, clients)
 	for i := range all {
-		all[i] = pushOf(who(strconv.Itoa(i)), "n", strings.Repeat("x", 3000))
+		all[i] = newPush(clientContext(strconv.Itoa(i)), "n", strings.Repeat("x", 3000))
 	}
 	if err := errors.Join(p.ProcessAll(tb.Context(), all)...); err != nil {
 		tb.Fatal(err)
 	}
 }
 
-// damage writes over every page of a database but the first, where it begins.
-func damage(t *testing.T, path string) {
+// corruptDatabase overwrites the start of every page of a database except the first.
+func corruptDatabase(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
@@ -592,14 +594,14 @@ func damage(t *testing.T, path string) {
 	}
 }
 
-// Whatever a client says, the database has it as JSON that is read again as it is shown.
+// Any pushed text must be stored as valid JSON, and be read back in its printable form.
 func FuzzEncode(f *testing.F) {
 	f.Add("acks", "all", int8(2), true)
 	f.Add("k\x00\"\\", "\xff\u202e<>&\n", int8(-128), false)
 	f.Fuzz(func(t *testing.T, key, value string, typ int8, isDefault bool) {
-		p := open(t, "", nil)
+		p := openStore(t, "", nil)
 		entries := []configpush.Entry{{Key: key, Value: value, Type: typ, Default: isDefault}, {Key: "acks"}}
-		if err := p.Process(t.Context(), &configpush.Push{Context: who("app"), Entries: entries, Received: time.Now()}); err != nil {
+		if err := p.Process(t.Context(), &configpush.Push{Context: clientContext("app"), Entries: entries, Received: time.Now()}); err != nil {
 			t.Fatal(err)
 		}
 		all, err := p.List(t.Context(), configpush.Filter{Entries: true})
@@ -616,7 +618,8 @@ func FuzzEncode(f *testing.F) {
 	})
 }
 
-// A push of 40 configurations, each of another client: one at a time, and as many together as a broker hands over at most.
+// BenchmarkProcess stores pushes of 40 configs, each from a different client, singly and in batches of the broker's
+// maximum size.
 func BenchmarkProcess(b *testing.B) {
 	var configs []string
 	for i := range 40 {
@@ -635,7 +638,7 @@ func BenchmarkProcess(b *testing.B) {
 			i := 0
 			for b.Loop() {
 				i++
-				if batch = append(batch, pushOf(who(strconv.Itoa(i)), configs...)); len(batch) < bench.together {
+				if batch = append(batch, newPush(clientContext(strconv.Itoa(i)), configs...)); len(batch) < bench.together {
 					continue
 				}
 				if err := errors.Join(p.ProcessAll(b.Context(), batch)...); err != nil {
@@ -651,7 +654,7 @@ func BenchmarkProcess(b *testing.B) {
 	}
 }
 
-// What the look for damage adds to the start of a broker whose store is full.
+// BenchmarkStartWithAFullStore measures how much the integrity check adds to the startup of a broker with a full store.
 func BenchmarkStartWithAFullStore(b *testing.B) {
 	dir := b.TempDir()
 	open := func() *store.Policy {
