@@ -1,14 +1,19 @@
-// Package configpush is what a broker does with the configurations that its clients push to it (KIP-1324).
+// Package configpush defines how a broker handles the configurations that clients push to it (KIP-1324).
 //
-// A client tells once, after it has authenticated and before its first other request, what it is configured with. The
-// broker measures that, takes out of it what looks like a secret, and hands it to the one [Policy] that
-// client.config.policy.class.name names; only then the client is answered. Without a policy there is no such request.
+// A client pushes its configuration once, after authentication and before its first regular request. The broker checks
+// the size, redacts values that look like secrets, and passes the push to the [Policy] that
+// client.config.policy.class.name names. It responds after the policy has returned. A broker without a policy does not
+// offer the PushConfig API.
 //
-// Three policies come with the broker: log (package configpush/log) writes each push to the broker's log, store (package
-// configpush/store) keeps the latest one of each client, and fault (package configpush/fault) fails as clients are to be tested
-// with. A program with a broker of its own adds others by [Register], and their properties by [DeclareKeys].
+// The broker has three built-in policies:
 //
-// What a client pushes is what it says of itself. Nothing here believes it, interprets it or acts on it.
+//   - log (package configpush/log) writes each push to the broker's log.
+//   - store (package configpush/store) keeps the latest configuration of each client.
+//   - fault (package configpush/fault) injects failures for testing clients.
+//
+// A program that embeds a broker can add policies with [Register], and their properties with [DeclareKeys].
+//
+// A pushed configuration is only the client's claim. This package does not verify it, interpret it or act on it.
 package configpush
 
 import (
@@ -18,47 +23,48 @@ import (
 	"time"
 )
 
-// DefaultMaxBytes is client.config.max.bytes unless it is set: more bytes than that, by [Size], are refused. The proposal
-// says 10 KB.
+// DefaultMaxBytes is the default of client.config.max.bytes, which KIP-1324 specifies as 10 KB. The broker refuses a
+// push whose [Size] exceeds the limit.
 const DefaultMaxBytes = 10240
 
-// Entry is one configuration of a client, as the client sent it. Key and Value may hold anything: control characters and
-// invalid UTF-8 too. [Printable] makes them fit to be shown.
+// Entry is one config, as the client sent it. Key and Value may contain anything, including control characters and
+// invalid UTF-8. Escape them with [Printable] before displaying them.
 type Entry struct {
 	Key      string
-	Value    string // [Redacted] where the entry is
-	Type     int8   // the byte that was sent; package protocol names those that mean something
-	Default  bool   // the client's user has not set it
-	Redacted bool   // the value was taken out because it looked like a secret
+	Value    string // the constant [Redacted] if the value was removed
+	Type     int8   // config type as sent; see the ConfigType constants of package protocol
+	Default  bool   // the user did not set it
+	Redacted bool   // the value was removed because it looked like a secret
 }
 
-// Push is one push. It is not changed once a policy has it, and may be kept.
+// Push is the configuration from one PushConfig request. The broker does not modify it after passing it to a policy, so
+// the policy may keep it.
 type Push struct {
 	Context
-	Entries  []Entry // in the order in which they came
-	Bytes    int     // their [Size], before anything was taken out
+	Entries  []Entry // in the order of the request
+	Bytes    int     // [Size] of the entries before redaction
 	Received time.Time
-	Deadline time.Time // when its client is answered that the policy took too long; zero: never
+	Deadline time.Time // when the broker responds that the policy timed out; zero: no deadline
 }
 
-// Context is who pushed, and over which connection. Unlike the entries it is what the broker knows of the connection; but
-// ClientID and Software are the client's own words, too.
+// Context describes the client and the connection of a push. Unlike the entries, its fields are the broker's own
+// knowledge, except that the client ID and the software name and version are supplied by the client.
 type Context struct {
-	Listener        string // in upper case
+	Listener        string // listener name in upper case
 	Protocol        string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	Principal       string // type and name, as in User:alice
+	Principal       string // Type:name, such as User:alice
 	Address         netip.Addr
-	ClientID        string // that the connection used last, "" when it never sent one
+	ClientID        string // the latest client ID on the connection; "" if the client sent none
 	CorrelationID   int32
-	Version         int16  // of the request
-	Software        string // "" when the client has not named itself
+	Version         int16  // version of the PushConfig request
+	Software        string // software name from ApiVersions; "" if the client sent none
 	SoftwareVersion string
-	ConnectionID    string    // unique for this broker's life
-	Connected       time.Time // when that connection was accepted
+	ConnectionID    string    // unique until the broker restarts
+	Connected       time.Time // when the broker accepted the connection
 }
 
-// Identity is what tells one client from another: a push carries no id of its sender. Two clients that have all of it in
-// common cannot be told apart.
+// Identity holds the fields that distinguish clients, because a push carries no sender ID. Two clients with equal
+// identities are indistinguishable.
 type Identity struct {
 	Principal       string
 	ClientID        string
@@ -68,7 +74,7 @@ type Identity struct {
 	SoftwareVersion string
 }
 
-// Identity is the part of a connection's context that other connections of the same client share.
+// Identity returns the fields of c that all connections of the same client share.
 func (c *Context) Identity() Identity {
 	return Identity{
 		Principal: c.Principal, ClientID: c.ClientID, Address: c.Address, Listener: c.Listener,
@@ -76,41 +82,48 @@ func (c *Context) Identity() Identity {
 	}
 }
 
-// Policy is what is done with pushes. The broker makes one when it starts, calls Configure once before anything else, and
-// Close once after the last Process has returned. If the deadline of the shutdown passes first, Close is never called and the
-// shutdown returns an error. That deadline is its context's, or else 10 s. A shutdown cancels the context of Process. Process is
-// called by several goroutines at a time, and Reconfigure beside it.
+// Policy processes pushed configurations. The broker creates one at startup and calls Configure once, before any other
+// method. It calls Process from several goroutines, and may call Reconfigure at the same time.
+//
+// At shutdown, the broker cancels the context of Process, and calls Close once after the last Process call has
+// returned. If the shutdown's deadline passes first, Close is never called and the shutdown returns an error. That
+// deadline comes from the shutdown's context, or is 10 s if the context has none.
 type Policy interface {
-	// Configure gets the broker's properties, log.dirs and client.config.* always among them. An error fails the start.
+	// Configure receives the broker's properties. They always include log.dirs, client.config.max.bytes,
+	// client.config.policy.timeout.ms and client.config.store.max.instances. If it returns an error, the broker does
+	// not start.
 	Configure(properties map[string]string) error
-	// Reconfigure gets the properties that hold after a dynamic change. An error is logged, and the change stands.
+	// Reconfigure receives the effective properties after a dynamic config change. An error is logged, but does not
+	// undo the change.
 	Reconfigure(properties map[string]string) error
-	// Process takes one push. The client waits for it, and nobody else does; after client.config.policy.timeout.ms ctx ends
-	// and the client is answered that it failed, as it is after an error or a panic.
+	// Process handles one push, while the client that sent it waits for the response. ctx ends
+	// client.config.policy.timeout.ms after the push was received. The client gets an error response if that happens,
+	// if Process returns an error, or if it panics.
 	Process(ctx context.Context, p *Push) error
 	Close() error
 }
 
-// Batcher is a policy to which several pushes at a time are cheaper than one after the other. Where there are more pushes
-// than workers, it is given all that wait, up to a bound, instead of one by Process.
+// Batcher is a policy that handles several pushes together more cheaply than one by one. The broker calls its
+// ProcessAll instead of Process, with all queued pushes up to a limit.
 type Batcher interface {
 	Policy
-	// ProcessAll takes pushes in the order in which they came, and returns as many errors, nil for a push that was taken. One
-	// that fails must not fail others. ctx ends with the broker and when the last of the deadlines is over; a push whose
-	// own deadline is over need not be taken, as its client has been answered. A panic is the answer to all of them.
+	// ProcessAll handles pushes, which are in order of arrival, and returns one error per push: nil if it was accepted.
+	// A push that fails must not fail the others. ctx ends at shutdown or at the latest of the pushes' deadlines. A
+	// push whose own deadline has passed may be skipped, because its client already has a response. A panic fails all
+	// pushes.
 	ProcessAll(ctx context.Context, pushes []*Push) []error
 }
 
-// Observer is a policy that asks which connections are open. Observe is called once, after Configure. What it gets walks
-// the connections that are authenticated, those of one identity or (nil) all, whenever it is asked until Close; they have
-// neither CorrelationID nor Version.
+// Observer is a policy that needs to know the open connections. The broker calls Observe once, after Configure. The
+// function open iterates over the authenticated connections of one identity, or of all if its argument is nil. It may
+// be called at any time until Close. The contexts that it yields have no CorrelationID or Version.
 type Observer interface {
 	Policy
 	Observe(open func(of *Identity) iter.Seq[Context])
 }
 
-// Size is what client.config.max.bytes bounds: the bytes of all keys and values, those of keys that come twice counted
-// twice. The framing of the request does not count.
+// Size returns the size that client.config.max.bytes limits: the total bytes of all keys and values. A duplicate key
+// counts each time. The request's framing does not count.
 func Size(entries []Entry) int {
 	n := 0
 	for i := range entries {

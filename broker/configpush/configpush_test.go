@@ -52,7 +52,7 @@ func TestSensitiveConfigurationsAreKnownByNameAndType(t *testing.T) {
 	}
 }
 
-func TestValuesThatGiveThemselvesAwayAreSensitive(t *testing.T) {
+func TestValuesThatLookLikeSecretsAreSensitive(t *testing.T) {
 	for value, want := range map[string]bool{
 		"password=x": true, `a.PASSWORD = "x"`: true, `{"password": "x"}`: true, `{\"password\":\"x\"}`: true, "the password of a, password\t=x": true,
 		"passwd=x": true, "client_secret=x": true, "secret:x": true, "com.example.LoginModule required;": true,
@@ -69,7 +69,7 @@ func TestValuesThatGiveThemselvesAwayAreSensitive(t *testing.T) {
 	}
 }
 
-func TestRedactTakesSecretsOutOfValues(t *testing.T) {
+func TestRedactReplacesSecretValues(t *testing.T) {
 	entries := []Entry{
 		{Key: "acks", Value: "all"},
 		{Key: "sasl.jaas.config", Value: "hunter2"},
@@ -88,7 +88,7 @@ func TestRedactTakesSecretsOutOfValues(t *testing.T) {
 	}
 }
 
-func TestPrintableShowsWhatIsHidden(t *testing.T) {
+func TestPrintableEscapesInvisibleCharacters(t *testing.T) {
 	for _, c := range []struct{ in, want string }{
 		{"", ""},
 		{"all", "all"},
@@ -109,12 +109,12 @@ func TestPrintableShowsWhatIsHidden(t *testing.T) {
 	}
 }
 
-// Whatever comes, what is shown is valid UTF-8 without a control character, and is not escaped again.
+// For any input, the result must be valid UTF-8 without control characters, and escaping it again must not change it.
 func FuzzPrintable(f *testing.F) {
 	f.Add("a\x00\xff\u202e")
 	f.Fuzz(func(t *testing.T, s string) {
 		got := Printable(s)
-		if !utf8.ValidString(got) || strings.ContainsFunc(got, hidden) {
+		if !utf8.ValidString(got) || strings.ContainsFunc(got, needsEscape) {
 			t.Errorf("Printable(%q) = %q, which is not printable", s, got)
 		}
 		if again := Printable(got); again != got {
@@ -123,17 +123,17 @@ func FuzzPrintable(f *testing.F) {
 	})
 }
 
-type none struct{}
+type noopPolicy struct{}
 
-func (none) Configure(map[string]string) error    { return nil }
-func (none) Reconfigure(map[string]string) error  { return nil }
-func (none) Process(context.Context, *Push) error { return nil }
-func (none) Close() error                         { return nil }
+func (noopPolicy) Configure(map[string]string) error    { return nil }
+func (noopPolicy) Reconfigure(map[string]string) error  { return nil }
+func (noopPolicy) Process(context.Context, *Push) error { return nil }
+func (noopPolicy) Close() error                         { return nil }
 
 func TestRegisteredPoliciesAreFoundByName(t *testing.T) {
-	anew := func() Policy { return none{} }
+	anew := func() Policy { return noopPolicy{} }
 	Register("configpush.test", anew)
-	if got, ok := Lookup("configpush.test"); !ok || got() != (none{}) {
+	if got, ok := Lookup("configpush.test"); !ok || got() != (noopPolicy{}) {
 		t.Error("Lookup() does not find what was registered")
 	}
 	if _, ok := Lookup("nobody"); ok {

@@ -10,9 +10,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/configpush"
 )
 
-// The samples are the words of both sources, so a rule that only one of them gains or loses fails the test.
+// The samples are taken from both the Go and the Java source, so the test fails if a rule is added to or removed from
+// only one of them.
 func TestTheJarHasTheSameRulesForSecrets(t *testing.T) {
-	java, own := source(t, "../../internal/kafkaagent/pushjar/Client.java"), source(t, "sensitive.go")
+	java, own := readSource(t, "../../internal/kafkaagent/pushjar/Client.java"), readSource(t, "sensitive.go")
 	key, value := javaPattern(t, java, "SECRET_KEY"), javaPattern(t, java, "SECRET_VALUE")
 	words := regexp.MustCompile(`[\w.-]+`).FindAllString(own+strings.ReplaceAll(key.String()+value.String(), `\.`, "."), -1)
 	for _, word := range words {
@@ -28,7 +29,7 @@ func TestTheJarHasTheSameRulesForSecrets(t *testing.T) {
 	}
 }
 
-func source(t *testing.T, path string) string {
+func readSource(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	if err != nil {

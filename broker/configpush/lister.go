@@ -6,50 +6,50 @@ import (
 	"time"
 )
 
-// Lister is a policy that can be asked what it holds.
+// Lister is a policy that can list the configurations that it stores.
 type Lister interface {
 	Policy
-	// List returns the clients that pass f, in order of ID, at most f.Most of them. An error is the policy's own.
+	// List returns up to f.Most clients that match f, sorted by ID. An error means that the policy itself failed.
 	List(ctx context.Context, f Filter) ([]Client, error)
 }
 
-// Filter lets clients pass; a nil part, and an address without prefix, lets all. Texts are compared exactly, as they are
-// after [Printable].
+// Filter selects clients. A nil field or a zero Address matches every client. Strings must equal the stored text, which
+// is escaped with [Printable].
 type Filter struct {
-	After     int64 // only clients of a greater ID: 0 for the first page, then the last ID of the page before
-	Most      int   // 0: no bound
+	After     int64 // only clients with a greater ID: 0 for the first page, then the last ID of the previous page
+	Most      int   // maximum number of clients; 0: no limit
 	Principal *string
 	ClientID  *string
 	Listener  *string
-	Software  *string // the name, of any version
+	Software  *string // software name, with any version
 	Address   netip.Prefix
-	Ambiguous bool // only clients of more than one configuration
-	Entries   bool // with what is in their configurations
+	Ambiguous bool // only clients with more than one configuration
+	Entries   bool // include the keys and values
 }
 
-// Client is what is held under one [Identity]. Its texts are [Printable].
+// Client holds the configurations that are stored under one [Identity]. Its strings are escaped with [Printable].
 type Client struct {
-	ID int64 // of this store; never given to another client
+	ID int64 // ID in this store; never reused
 	Identity
 	Protocol string
-	// Open is how many connections it has now; -1 where nobody tells.
+	// Open is the number of its open connections, or -1 if unknown.
 	Open int
-	// Configurations are what was pushed under the identity, the latest first. More than one: clients that cannot be told
-	// apart have pushed different ones, and which connection belongs to which is not known.
+	// Configurations are the pushed configurations, newest first. There are several if indistinguishable clients pushed
+	// different ones. It is then unknown which connection uses which configuration.
 	Configurations []Configuration
-	// More is how many other configurations there were, beyond those that are kept of one identity.
+	// More is the number of configurations that were dropped because of the limit per identity.
 	More int
 }
 
-// Ambiguous tells whether several clients that cannot be told apart have pushed different configurations.
+// Ambiguous reports whether indistinguishable clients have pushed different configurations.
 func (c *Client) Ambiguous() bool { return len(c.Configurations) > 1 }
 
-// Configuration is a pushed one. Its texts are [Printable].
+// Configuration is one pushed configuration. Its strings are escaped with [Printable].
 type Configuration struct {
-	Entries      []Entry // in the order of the push; nil where [Filter] does not ask for them
-	Bytes        int     // the size of the push, by [Size]
+	Entries      []Entry // in the order of the push; nil unless [Filter.Entries] is set
+	Bytes        int     // [Size] of the push
 	First, Last  time.Time
-	Pushes       int64  // how often it came, the same each time
-	ConnectionID string // over which it came last
-	Open         bool   // that connection is still open
+	Pushes       int64  // how often this configuration was pushed
+	ConnectionID string // connection of the latest push
+	Open         bool   // the connection of the latest push is still open
 }

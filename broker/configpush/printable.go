@@ -7,14 +7,14 @@ import (
 	"unicode/utf8"
 )
 
-// Printable is s with everything escaped that is not to be shown: control characters, what changes the direction or the
-// look of the text after it, and bytes that are no UTF-8. Other text stays as it is, backslashes too, so that it cannot be
-// turned back in every case.
+// Printable escapes the parts of s that are unsafe to display: control characters, characters that change the direction
+// or appearance of the following text, and invalid UTF-8. Other text is unchanged, including backslashes, so the
+// escaping is not always reversible.
 func Printable(s string) string {
-	if plain(s) {
-		return s // as nearly every configuration is
+	if isPrintableASCII(s) {
+		return s // fast path for nearly all configs
 	}
-	if !strings.ContainsFunc(s, hidden) && utf8.ValidString(s) {
+	if !strings.ContainsFunc(s, needsEscape) && utf8.ValidString(s) {
 		return s
 	}
 	var b strings.Builder
@@ -22,7 +22,7 @@ func Printable(s string) string {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError)):
 			b.WriteString(`\x` + strconv.FormatUint(uint64(s[i])|0x100, 16)[1:])
-		case hidden(r):
+		case needsEscape(r):
 			quoted := strconv.QuoteToASCII(string(r))
 			b.WriteString(quoted[1 : len(quoted)-1])
 		default:
@@ -32,8 +32,8 @@ func Printable(s string) string {
 	return b.String()
 }
 
-// plain tells whether s has nothing but ASCII that is shown as it is.
-func plain(s string) bool {
+// isPrintableASCII reports whether s contains only printable ASCII characters.
+func isPrintableASCII(s string) bool {
 	for i := range len(s) {
 		if s[i] < ' ' || s[i] > '~' {
 			return false
@@ -42,6 +42,6 @@ func plain(s string) bool {
 	return true
 }
 
-func hidden(r rune) bool {
+func needsEscape(r rune) bool {
 	return r != utf8.RuneError && !unicode.IsGraphic(r) || unicode.In(r, unicode.Zl, unicode.Zp)
 }

@@ -7,18 +7,18 @@ import (
 	"sync"
 )
 
-// Log, Store and Fault are the names of the policies that come with the broker.
+// Log, Store and Fault are the names of the built-in policies.
 const (
 	Log   = "log"
 	Store = "store"
 	Fault = "fault"
 )
 
-// Own are those names.
+// Own returns the names of the built-in policies.
 func Own() []string { return []string{Log, Store, Fault} }
 
-// registered are policies of programs that have a broker in them. Like the drivers of database/sql they are there before
-// the configuration that names them is read.
+// registered holds the policies and property keys that embedding programs have added. Like the drivers of database/sql,
+// they are global because they must exist before the configuration that names them is read.
 var registered = struct { //nolint:gochecknoglobals // see above
 	sync.Mutex
 
@@ -26,8 +26,9 @@ var registered = struct { //nolint:gochecknoglobals // see above
 	keys   []string
 }{byName: map[string]func() Policy{}}
 
-// Register adds a policy under a name for client.config.policy.class.name, before [broker.LoadConfig] reads that. Like
-// [sql.Register] it panics when the name is taken, and when it or the function is missing.
+// Register adds a policy under a name that client.config.policy.class.name can select. Call it before
+// [broker.LoadConfig]. Like [sql.Register], it panics if the name is taken or the function is nil. It also panics if
+// the name is empty.
 func Register(name string, policy func() Policy) {
 	registered.Lock()
 	defer registered.Unlock()
@@ -37,22 +38,22 @@ func Register(name string, policy func() Policy) {
 	registered.byName[name] = policy
 }
 
-// DeclareKeys names broker properties that a registered policy reads, so that [broker.LoadConfig] does not report them as
-// unknown. Call it beside [Register]. The policy checks their values, in Configure.
+// DeclareKeys declares the broker properties that a registered policy reads, so that [broker.LoadConfig] does not
+// report them as unknown. Call it together with [Register]. The policy must validate their values in Configure.
 func DeclareKeys(keys ...string) {
 	registered.Lock()
 	defer registered.Unlock()
 	registered.keys = append(registered.keys, keys...)
 }
 
-// DeclaredKeys returns the properties that [DeclareKeys] was given.
+// DeclaredKeys returns the properties that were passed to [DeclareKeys].
 func DeclaredKeys() []string {
 	registered.Lock()
 	defer registered.Unlock()
 	return slices.Clone(registered.keys)
 }
 
-// Lookup finds what [Register] added under a name.
+// Lookup returns the policy constructor that [Register] added under name.
 func Lookup(name string) (policy func() Policy, ok bool) {
 	registered.Lock()
 	defer registered.Unlock()
@@ -60,14 +61,14 @@ func Lookup(name string) (policy func() Policy, ok bool) {
 	return policy, ok
 }
 
-// Names are the names that client.config.policy.class.name can have, sorted.
+// Names returns the valid values of client.config.policy.class.name, sorted.
 func Names() []string {
 	registered.Lock()
 	defer registered.Unlock()
-	return slices.Sorted(maps.Keys(withOwn(registered.byName)))
+	return slices.Sorted(maps.Keys(withBuiltins(registered.byName)))
 }
 
-func withOwn(m map[string]func() Policy) map[string]func() Policy {
+func withBuiltins(m map[string]func() Policy) map[string]func() Policy {
 	all := maps.Clone(m)
 	for _, name := range Own() {
 		all[name] = nil

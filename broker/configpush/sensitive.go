@@ -6,14 +6,16 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Redacted stands for a value that was taken out.
+// Redacted is the placeholder for a value that was removed.
 const Redacted = "redacted"
 
-// Sensitive tells whether a configuration may hold a secret, by its name in any case and its type. It is the one list: a
-// client does not send such a configuration, and a broker that is sent one by another's client keeps no value of it.
+// Sensitive reports whether a config may hold a secret, judging by its case-insensitive key and its type. Clients and
+// brokers use the same rules: brokerlab's clients do not send such a config, and a broker redacts its value if another
+// client does.
 //
-// The list is that of the proposal's first implementation, and what else names of secrets have in them. A class is on it
-// because its name can be code to load. Client.java in internal/kafkaagent/pushjar repeats these rules and [SensitiveValue].
+// The rules are those of KIP-1324's first implementation, plus other words that are common in the names of secrets.
+// Configs of type CLASS are included because a class name can cause code to be loaded. Client.java in
+// internal/kafkaagent/pushjar repeats these rules and those of [SensitiveValue].
 func Sensitive(key string, typ int8) bool {
 	if typ == protocol.ConfigTypePassword || typ == protocol.ConfigTypeClass {
 		return true
@@ -32,10 +34,11 @@ func Sensitive(key string, typ int8) bool {
 	return strings.HasSuffix(key, ".key")
 }
 
-// SensitiveValue tells whether a value gives itself away as a secret, whatever its key is: a JAAS configuration, a password
-// that is assigned, as in x.password = "y" or {"password": "y"}, one in a URL, or a private key.
+// SensitiveValue reports whether a value looks like a secret, regardless of its key. It detects a JAAS configuration, a
+// password assignment such as x.password = "y" or {"password": "y"}, a password in a URL, and PEM data such as a
+// private key.
 func SensitiveValue(value string) bool {
-	if strings.Contains(value, "-----BEGIN ") || passwordInURL(value) {
+	if strings.Contains(value, "-----BEGIN ") || hasPasswordInURL(value) {
 		return true
 	}
 	lower := strings.ToLower(value)
@@ -43,15 +46,16 @@ func SensitiveValue(value string) bool {
 		return true
 	}
 	for _, name := range []string{"password", "passwd", "passphrase", "secret"} {
-		if assigned(lower, name) {
+		if hasAssignment(lower, name) {
 			return true
 		}
 	}
 	return false
 }
 
-// assigned tells whether something is assigned to a name that ends as this does, in quotes or not.
-func assigned(text, name string) bool {
+// hasAssignment reports whether text contains name followed by = or :, ignoring quotes, backslashes and blanks between
+// them.
+func hasAssignment(text, name string) bool {
 	for {
 		_, after, found := strings.Cut(text, name)
 		if !found {
@@ -64,8 +68,8 @@ func assigned(text, name string) bool {
 	}
 }
 
-// passwordInURL tells whether a URL has one before its host, as https://user:password@host.
-func passwordInURL(text string) bool {
+// hasPasswordInURL reports whether text contains a URL with a password, such as https://user:password@host.
+func hasPasswordInURL(text string) bool {
 	for {
 		_, after, found := strings.Cut(text, "://")
 		if !found {
@@ -82,7 +86,7 @@ func passwordInURL(text string) bool {
 	}
 }
 
-// Redact takes the values out of entries that look like secrets, and returns how many.
+// Redact replaces the values of entries that look like secrets with [Redacted], and returns how many it replaced.
 func Redact(entries []Entry) int {
 	n := 0
 	for i := range entries {
