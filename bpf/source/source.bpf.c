@@ -22,7 +22,10 @@ struct client {
 	__s64 open;
 };
 
-/* By cgroup ID. User space sizes the map, inserts each entry before its cgroup has a thread, and deletes none. */
+/*
+ * The clients, keyed by cgroup ID. User space sets the size, inserts each entry before its cgroup
+ * has a thread, and never deletes one.
+ */
 struct {
 	__uint(type, BPF_MAP_TYPE_HASH);
 	__uint(max_entries, 1);
@@ -30,7 +33,10 @@ struct {
 	__type(value, struct client);
 } clients SEC(".maps");
 
-/* The cgroup ID of a socket, from connect(2) until the socket is freed. Without memory for it, connect(2) fails. */
+/*
+ * The ID of the cgroup that connected a socket, from connect(2) until the socket is freed. If the
+ * entry cannot be allocated, connect(2) fails.
+ */
 struct {
 	__uint(type, BPF_MAP_TYPE_SK_STORAGE);
 	__uint(map_flags, BPF_F_NO_PREALLOC);
@@ -54,7 +60,7 @@ static __always_inline long bind_source(struct bpf_sock_addr *ctx, int family, c
 {
 	struct {
 		__u16 family, port;
-		__u32 ipv4; /* the flow label of sockaddr_in6 */
+		__u32 ipv4; /* for AF_INET6, this is sin6_flowinfo and stays 0 */
 		__u32 ipv6[4], scope;
 	} sa = {.family = family};
 	if (family == AF_INET)
@@ -64,6 +70,7 @@ static __always_inline long bind_source(struct bpf_sock_addr *ctx, int family, c
 	return bpf_bind(ctx, (struct sockaddr *)&sa, sizeof(sa));
 }
 
+/* Binds a TCP socket to its client's address, unless it connects to a loopback address. */
 static __always_inline int on_connect(struct bpf_sock_addr *ctx, int family, const __u32 to[4])
 {
 	if (ctx->protocol != IPPROTO_TCP)
@@ -94,7 +101,10 @@ int on_connect6(struct bpf_sock_addr *ctx)
 	return on_connect(ctx, AF_INET6, to);
 }
 
-/* Counts as the kernel's ActiveOpens does: an attempt is a first SYN. */
+/*
+ * Counts attempts and established connections. As in the kernel's ActiveOpens, an attempt is a
+ * connection's first SYN.
+ */
 SEC("sockops")
 int on_state(struct bpf_sock_ops *ctx)
 {

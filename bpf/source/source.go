@@ -1,10 +1,12 @@
 //go:build linux
 
-// Package source chooses the source address of programs that cannot bind one, and counts their TCP connections in the kernel.
+// Package source sets the source address for programs that cannot bind one, and counts their TCP connections in the
+// kernel.
 //
-// [Attach] takes over an empty cgroup and makes a threaded cgroup below it for each client. A thread that has joined a client, and
-// every thread that it starts later, connects from that client's address. Connections to a loopback address keep the kernel's choice.
-// connect(2) fails with EPERM for the other address family, and in threads that have joined no client. UDP is never touched.
+// [Attach] takes an empty cgroup and creates a threaded cgroup below it for each client. A thread that has joined a
+// client, and every thread that it starts later, connects from that client's address. For connections to a loopback
+// address, the kernel still chooses the source. connect(2) fails with EPERM if the destination's address family differs
+// from the client's, and in threads that have not joined a client. UDP is not affected.
 package source
 
 //go:generate go tool bpf2go -cc clang-14 -strip llvm-strip-14 -target bpfel source source.bpf.c -- -O2 -g -Wall -Werror -mcpu=v3 -I/usr/include/x86_64-linux-gnu
@@ -23,7 +25,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Clients are the clients of one cgroup, numbered from 0. Join and Counts are safe for concurrent use.
+// Clients holds the clients of one cgroup, numbered from 0. Join and Counts are safe for concurrent use.
 type Clients struct {
 	cgroup  string
 	ids     []uint64
@@ -31,13 +33,14 @@ type Clients struct {
 	links   []link.Link
 }
 
-// Count is the TCP connections of a client.
+// Count holds the TCP connection counts of one client.
 type Count struct {
-	Attempts int // begun since [Attach]
-	Open     int // in the state ESTABLISHED
+	Attempts int // connection attempts since [Attach]
+	Open     int // connections in the state ESTABLISHED
 }
 
-// Attach makes one client for each address. The programs stay until Close or the end of this process. The caller removes the cgroups.
+// Attach attaches the programs to cgroup and creates one client for each address. The programs stay attached until
+// Close or the exit of this process. The caller must remove the cgroups.
 func Attach(cgroup string, addresses []netip.Addr) (*Clients, error) {
 	c := &Clients{cgroup: cgroup}
 	err := c.load(len(addresses))
@@ -88,7 +91,7 @@ func (c *Clients) add(client int, address netip.Addr) error {
 	return c.objects.Clients.Put(stat.Ino, sourceClient{Address: address.As16()})
 }
 
-// Join moves a thread to a client. Its process must be in the cgroup of [Attach].
+// Join moves a thread into a client's cgroup. The thread's process must be in the cgroup that was passed to [Attach].
 func (c *Clients) Join(client, thread int) error {
 	return os.WriteFile(filepath.Join(c.cgroup, strconv.Itoa(client), "cgroup.threads"), []byte(strconv.Itoa(thread)), 0)
 }
