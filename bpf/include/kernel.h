@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0 OR BSD-2-Clause
 //
-// The few kernel types that the programs read, each with the fields that are used and no others.
-// Offsets are relocated at load from the running kernel's BTF (preserve_access_index), so no
-// vmlinux.h of some kernel has to be carried along.
+// The kernel types that the programs read, with only the fields that they use. The loader relocates
+// the offsets from the running kernel's BTF (preserve_access_index), so no vmlinux.h is needed.
 #pragma once
 
 #include <linux/types.h>
@@ -17,7 +16,7 @@
 #define SOL_TCP	    6
 #define IPPROTO_TCP 6
 
-#define SOCK_BINDADDR_LOCK 4 /* in sk_userlocks: bind() named an address */
+#define SOCK_BINDADDR_LOCK 4 /* in sk_userlocks: bind() was given a specific address */
 
 // Newer than the 6.1 headers of Debian 12.
 #ifndef TCP_BPF_SOCK_OPS_CB_FLAGS

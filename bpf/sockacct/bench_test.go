@@ -9,32 +9,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkConnection makes short connections (one request, one answer) to three servers in turn, so that noise of the
-// machine falls on all alike: with no programs loaded, with programs that watch other ports, and watched by one owner. It
-// reports the CPU that a connection costs in each, both ends and the kernel's share together.
+// BenchmarkConnection measures the CPU time of a short connection (one request, one response) in three setups: no
+// programs loaded, programs that watch other ports, and a watched port. The setups alternate, so that machine noise
+// affects them equally. The time includes both ends and the kernel.
 func BenchmarkConnection(b *testing.B) {
-	s := newSpace(b)
-	l, port := s.listen(b, "127.0.0.1:0")
-	server := echo(l)
+	ns := newNamespace(b)
+	l, port := ns.listen(b, "127.0.0.1:0")
+	server := startEchoServer(l)
 	defer func() {
-		quit(l)
+		closeQuietly(l)
 		server.Wait()
 	}()
-	// Programs and caches are cold after a load, so that some connections come and go before each round.
+	// Programs and caches are cold after loading, so each round starts with some warm-up connections.
 	const warmUp, round = 100, 500
-	cost := map[string][]time.Duration{} // a connection's, by rounds
+	cost := map[string][]time.Duration{} // CPU time per connection, for each round
 	visit := func(times int) {
 		for range times {
-			if err := s.visit(netip.Addr{}, loopback(port)); err != nil {
+			if err := ns.shortConnection(netip.Addr{}, loopback(port)); err != nil {
 				b.Fatal(err)
 			}
 		}
 	}
 	run := func(name string) {
 		visit(warmUp)
-		before := cpu(b)
+		before := processCPUTime(b)
 		visit(round)
-		cost[name] = append(cost[name], (cpu(b)-before)/round)
+		cost[name] = append(cost[name], (processCPUTime(b)-before)/round)
 	}
 	for b.Loop() {
 		run("unloaded")
@@ -43,13 +43,13 @@ func BenchmarkConnection(b *testing.B) {
 			b.Fatal(err)
 		}
 		run("unwatched")
-		watch(b, c, s, port, 1)
+		watch(b, c, ns, port, 1)
 		run("watched")
 		if err := c.Close(); err != nil {
 			b.Fatal(err)
 		}
 	}
-	// Medians: a round in which the machine did something else must not count.
+	// Use the median, so that a round with unrelated load on the machine does not count.
 	micros := func(name string) float64 {
 		slices.Sort(cost[name])
 		return float64(cost[name][len(cost[name])/2].Nanoseconds()) / 1e3
@@ -63,7 +63,7 @@ func BenchmarkConnection(b *testing.B) {
 	}
 }
 
-func cpu(b *testing.B) time.Duration {
+func processCPUTime(b *testing.B) time.Duration {
 	b.Helper()
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {

@@ -10,12 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrNoCgroup2 says that no cgroup2 hierarchy is mounted.
+// ErrNoCgroup2 is returned if no cgroup2 hierarchy is mounted.
 var ErrNoCgroup2 = errors.New("no cgroup2 hierarchy is mounted: mount one with `mount -t cgroup2 none /sys/fs/cgroup`")
 
-// Cgroup2 returns the directory where the root of the cgroup2 hierarchy is mounted, wherever that is: beside the older
-// hierarchies it is often not /sys/fs/cgroup. Where only parts of the hierarchy are mounted, as in a container, it returns the
-// top of the cgroup namespace, or else the first part; [IsRootCgroup] tells these from the root.
+// Cgroup2 returns the mount point of the root of the cgroup2 hierarchy. On a system that also mounts cgroup v1, that is
+// often not /sys/fs/cgroup. If only subtrees are mounted, as in a container, it returns the top of the cgroup
+// namespace, or else the first subtree. [IsRootCgroup] distinguishes these from the root.
 func Cgroup2() (string, error) {
 	mounts, err := mountinfo.GetMounts(mountinfo.FSTypeFilter("cgroup2"))
 	if err != nil {
@@ -30,7 +30,7 @@ func Cgroup2() (string, error) {
 			return m.Mountpoint, nil
 		}
 		if found == "" || m.Root == "/" {
-			found = m.Mountpoint // a part of the hierarchy is better than none
+			found = m.Mountpoint // fall back to a subtree
 		}
 	}
 	if found == "" {
@@ -39,8 +39,8 @@ func Cgroup2() (string, error) {
 	return found, nil
 }
 
-// IsRootCgroup reports whether dir is the root of the whole cgroup2 hierarchy. The top of a cgroup namespace is mounted as "/"
-// too, but has the files that only other cgroups have.
+// IsRootCgroup reports whether dir is the root of the whole cgroup2 hierarchy. The top of a cgroup namespace is also
+// mounted as "/", but it has the file cgroup.events, which the real root lacks.
 func IsRootCgroup(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "cgroup.events"))
 	return errors.Is(err, os.ErrNotExist) && isCgroup2(dir)
@@ -48,5 +48,5 @@ func IsRootCgroup(dir string) bool {
 
 func isCgroup2(dir string) bool {
 	var st unix.Statfs_t
-	return unix.Statfs(dir, &st) == nil && int64(st.Type) == unix.CGROUP2_SUPER_MAGIC //nolint:unconvert // its width is the architecture's
+	return unix.Statfs(dir, &st) == nil && int64(st.Type) == unix.CGROUP2_SUPER_MAGIC //nolint:unconvert // the field's width depends on the architecture
 }

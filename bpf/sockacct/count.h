@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: GPL-2.0 OR BSD-2-Clause
 //
-// The steps of a connection's life and what each adds to which counter.
+// Updates the counters at each event in a connection's life.
 #pragma once
 
 #include "sockacct.h"
 
-#define PHASE_TRIES 5  /* a phase changes four times in a life, so a fifth try cannot lose again */
-#define MARK_TRIES  64 /* each lost try means that another CPU raised the mark */
+#define PHASE_TRIES 5  /* a phase changes at most four times, so a fifth try cannot fail */
+#define MARK_TRIES  64 /* a try fails only if another CPU changed the mark */
 
-static __always_inline void add(__s64 *n, __s64 d)
+static __always_inline void atomic_add(__s64 *n, __s64 delta)
 {
-	__sync_fetch_and_add(n, d);
+	__sync_fetch_and_add(n, delta);
 }
 
-static __always_inline void addu(__u64 *n, __u64 d)
+static __always_inline void atomic_add_unsigned(__u64 *n, __u64 delta)
 {
-	__sync_fetch_and_add(n, d);
+	__sync_fetch_and_add(n, delta);
 }
 
-static __always_inline __s64 *by_verdict(struct port_count *port, __u8 verdict)
+static __always_inline __s64 *verdict_counter(struct port_count *port, __u8 verdict)
 {
 	switch (verdict) {
 	case UNDECIDED:
@@ -31,43 +31,50 @@ static __always_inline __s64 *by_verdict(struct port_count *port, __u8 verdict)
 	return &port->unknown;
 }
 
-/* One step of a phase: returns the phase before it, or 0 where the step was not ours to make. */
-static __always_inline __u32 step(__u32 *phase, __u32 need, __u32 forbid, __u32 clear, __u32 set)
+/*
+ * Atomically clears and sets bits of a phase, if it has all bits of need and none of forbid.
+ * Returns the previous phase, or 0 if it made no change.
+ */
+static __always_inline __u32 change_phase(__u32 *phase, __u32 need, __u32 forbid, __u32 clear,
+					  __u32 set)
 {
-	__u32 now = *(volatile __u32 *)phase;
+	__u32 current = *(volatile __u32 *)phase;
 	for (int i = 0; i < PHASE_TRIES; i++) {
-		if ((now & need) != need || (now & forbid))
+		if ((current & need) != need || (current & forbid))
 			return 0;
-		__u32 was = __sync_val_compare_and_swap(phase, now, (now & ~clear) | set);
-		if (was == now)
-			return now;
-		now = was;
+		__u32 was = __sync_val_compare_and_swap(phase, current, (current & ~clear) | set);
+		if (was == current)
+			return current;
+		current = was;
 	}
 	return 0;
 }
 
+/* Raises a high-water mark to n, unless it is already as high. */
 static __always_inline void raise_mark(__s64 *mark, __s64 n)
 {
-	__s64 now = *(volatile __s64 *)mark;
+	__s64 current = *(volatile __s64 *)mark;
 	for (int i = 0; i < MARK_TRIES; i++) {
-		if (now >= n)
+		if (current >= n)
 			return;
-		__s64 was = __sync_val_compare_and_swap(mark, now, n);
-		if (was == now)
+		__s64 was = __sync_val_compare_and_swap(mark, current, n);
+		if (was == current)
 			return;
-		now = was;
+		current = was;
 	}
-	lose(LOST_MARK);
+	count_loss(LOST_MARK);
 }
 
-/* The mark is raised to what this very addition made of the gauge: no instant above it is missed.
+/*
+ * Increments n and raises the high-water mark to the result of that increment, so that no peak is
+ * missed.
  */
 static __always_inline void raise_gauge(__s64 *n, __s64 *mark)
 {
 	raise_mark(mark, __sync_fetch_and_add(n, 1) + 1);
 }
 
-static __always_inline void gauge_verdict(struct gauge *g, __u8 verdict)
+static __always_inline void gauge_add_verdict(struct gauge *g, __u8 verdict)
 {
 	if (verdict == TLS)
 		raise_gauge(&g->served_tls, &g->served_tls_max);
@@ -78,50 +85,51 @@ static __always_inline void gauge_verdict(struct gauge *g, __u8 verdict)
 static __always_inline void gauge_up(struct gauge *g, __u8 verdict)
 {
 	raise_gauge(&g->served, &g->served_max);
-	gauge_verdict(g, verdict);
-	addu(&g->served_total, 1);
+	gauge_add_verdict(g, verdict);
+	atomic_add_unsigned(&g->served_total, 1);
 }
 
 static __always_inline void gauge_down(struct gauge *g, __u8 verdict)
 {
 	if (verdict == TLS)
-		add(&g->served_tls, -1);
+		atomic_add(&g->served_tls, -1);
 	else if (verdict == PLAINTEXT)
-		add(&g->served_plaintext, -1);
-	add(&g->served, -1);
+		atomic_add(&g->served_plaintext, -1);
+	atomic_add(&g->served, -1);
 }
 
-/* Marks start anew from what is served now. */
-static __always_inline void restart_mark(__s64 *n, __s64 *mark)
+/* Resets a high-water mark to the current count. */
+static __always_inline void reset_mark(__s64 *n, __s64 *mark)
 {
 	__sync_lock_test_and_set(mark, 0);
 	raise_mark(mark, *(volatile __s64 *)n);
 }
 
-static __always_inline void restart_marks(struct gauge *g)
+static __always_inline void reset_gauge_marks(struct gauge *g)
 {
-	restart_mark(&g->served, &g->served_max);
-	restart_mark(&g->served_tls, &g->served_tls_max);
-	restart_mark(&g->served_plaintext, &g->served_plaintext_max);
+	reset_mark(&g->served, &g->served_max);
+	reset_mark(&g->served_tls, &g->served_tls_max);
+	reset_mark(&g->served_plaintext, &g->served_plaintext_max);
 }
 
-static __always_inline void source_key_of(struct source_key *key, const struct conn *c, __u8 bank)
+static __always_inline void fill_source_key(struct source_key *key, const struct conn *c, __u8 bank)
 {
 	__builtin_memset(key, 0, sizeof(*key));
-	port_key_of(&key->port, c);
+	fill_port_key(&key->port, c);
 	key->bank = bank;
 	__builtin_memcpy(key->addr, c->remote, ADDR_LEN);
 }
 
 /*
- * A dying entry (SOURCE_GONE) and one whose memory already belongs to another address both show
- * themselves: the first by a negative number, the second by being found elsewhere. Then the
- * addition is taken back and made in the next bank.
+ * Counts a connection under its client address. sweep_source can delete the entry concurrently, so
+ * the increment is verified afterwards. An entry under deletion is negative (SOURCE_DELETING).
+ * If the entry's memory was reused for another address, a second lookup returns a different
+ * pointer. In both cases the increment is undone and repeated in the next bank.
  */
 static __always_inline void source_add(struct conn *c)
 {
 	struct source_key key;
-	source_key_of(&key, c, 0);
+	fill_source_key(&key, c, 0);
 	for (__u8 bank = 0; bank < SOURCE_BANKS; bank++) {
 		key.bank = bank;
 		__s64 *n = bpf_map_lookup_elem(&sources, &key);
@@ -137,10 +145,10 @@ static __always_inline void source_add(struct conn *c)
 			c->source_bank = bank;
 			return;
 		}
-		add(n, -1);
+		atomic_add(n, -1);
 	}
 	c->source_bank = SOURCE_BANKS;
-	lose(LOST_SOURCE);
+	count_loss(LOST_SOURCE);
 }
 
 static __always_inline void source_sub(const struct conn *c)
@@ -148,35 +156,37 @@ static __always_inline void source_sub(const struct conn *c)
 	if (c->source_bank >= SOURCE_BANKS)
 		return;
 	struct source_key key;
-	source_key_of(&key, c, c->source_bank);
+	fill_source_key(&key, c, c->source_bank);
 	__s64 *n = bpf_map_lookup_elem(&sources, &key);
 	if (n)
-		add(n, -1);
+		atomic_add(n, -1);
 }
 
+/* Adds a connection to its client address's total in OPENS_BANK. */
 static __always_inline void record_open(const struct conn *c)
 {
 	struct source_key key;
-	source_key_of(&key, c, OPENS_BANK);
+	fill_source_key(&key, c, OPENS_BANK);
 	__s64 one = 1, *n = bpf_map_lookup_elem(&sources, &key);
 	if (!n && !bpf_map_update_elem(&sources, &key, &one, BPF_NOEXIST))
 		return;
 	if (n || (n = bpf_map_lookup_elem(&sources, &key)))
-		add(n, 1);
+		atomic_add(n, 1);
 	else
-		lose(LOST_SOURCE);
+		count_loss(LOST_SOURCE);
 }
 
-static __always_inline void describe(struct conn *c, const struct tcp_sock *tp)
+/* Copies a socket's namespace, addresses and ports to c, and sets its start time. */
+static __always_inline void fill_conn(struct conn *c, const struct tcp_sock *tp)
 {
 	const struct sock_common *skc = (const struct sock_common *)tp;
-	listener_of(c->listener, tp);
+	read_listener_addr(c->listener, tp);
 	c->netns = skc->skc_net.net->net_cookie;
 	c->local_port = skc->skc_num;
 	c->remote_port = bpf_ntohs(skc->skc_dport);
 	if (skc->skc_family == AF_INET) {
-		mapped(c->remote, skc->skc_daddr);
-		mapped(c->local, skc->skc_rcv_saddr);
+		map_ipv4(c->remote, skc->skc_daddr);
+		map_ipv4(c->local, skc->skc_rcv_saddr);
 	} else {
 		__builtin_memcpy(c->remote, skc->skc_v6_daddr.in6_u.u6_addr32, ADDR_LEN);
 		__builtin_memcpy(c->local, skc->skc_v6_rcv_saddr.in6_u.u6_addr32, ADDR_LEN);
@@ -186,82 +196,88 @@ static __always_inline void describe(struct conn *c, const struct tcp_sock *tp)
 
 static __always_inline void count_opened(struct conn *c, struct port_count *port, __u8 verdict)
 {
-	add(&port->established, 1);
-	add(by_verdict(port, verdict), 1);
-	addu(c->seeded ? &port->seeded : &port->opened, 1);
+	atomic_add(&port->established, 1);
+	atomic_add(verdict_counter(port, verdict), 1);
+	atomic_add_unsigned(c->seeded ? &port->seeded : &port->opened, 1);
 	source_add(c);
 	if (port->recorded)
 		record_open(c);
 	__sync_lock_test_and_set(&c->phase, PHASE_COUNTED | verdict);
 }
 
+/* Moves an undecided connection to the counts of its verdict. */
 static __always_inline void count_verdict(struct conn *c, __u8 verdict)
 {
-	__u32 was = step(&c->phase, PHASE_COUNTED, PHASE_VERDICT, 0, verdict);
-	struct port_count *port = was ? counts_of(c) : 0;
+	__u32 was = change_phase(&c->phase, PHASE_COUNTED, PHASE_VERDICT, 0, verdict);
+	struct port_count *port = was ? lookup_counts(c) : 0;
 	if (!port)
 		return;
-	add(&port->undecided, -1);
-	add(by_verdict(port, verdict), 1);
+	atomic_add(&port->undecided, -1);
+	atomic_add(verdict_counter(port, verdict), 1);
 	if (!(was & PHASE_SERVED))
 		return;
-	gauge_verdict(&port->gauge, verdict); /* the server spoke first */
-	struct gauge *group = group_of(port);
+	gauge_add_verdict(&port->gauge, verdict); /* the server sent before the verdict */
+	struct gauge *group = lookup_group(port);
 	if (group)
-		gauge_verdict(group, verdict);
+		gauge_add_verdict(group, verdict);
 }
 
 static __always_inline void count_served(struct conn *c, struct port_count *port)
 {
-	__u32 was = step(&c->phase, PHASE_COUNTED, PHASE_SERVED | PHASE_OVER, 0, PHASE_SERVED);
+	__u32 was = change_phase(&c->phase, PHASE_COUNTED, PHASE_SERVED | PHASE_CLOSING, 0,
+				 PHASE_SERVED);
 	if (!was)
 		return;
 	gauge_up(&port->gauge, was & PHASE_VERDICT);
-	struct gauge *group = group_of(port);
+	struct gauge *group = lookup_group(port);
 	if (group)
 		gauge_up(group, was & PHASE_VERDICT);
 }
 
+/* Removes a connection from the gauges, if its previous phase was served. */
 static __always_inline void count_unserved(struct port_count *port, __u32 phase)
 {
 	if (!(phase & PHASE_SERVED))
 		return;
 	gauge_down(&port->gauge, phase & PHASE_VERDICT);
-	struct gauge *group = group_of(port);
+	struct gauge *group = lookup_group(port);
 	if (group)
 		gauge_down(group, phase & PHASE_VERDICT);
 }
 
-/* Our close() or shutdown(), before it returns. */
-static __always_inline void count_over(struct conn *c)
+/* Counts the server's close() or shutdown(), before that call returns. */
+static __always_inline void count_closing(struct conn *c)
 {
-	__u32 was = step(&c->phase, PHASE_COUNTED, PHASE_OVER, PHASE_SERVED, PHASE_OVER);
-	struct port_count *port = was ? counts_of(c) : 0;
+	__u32 was =
+		change_phase(&c->phase, PHASE_COUNTED, PHASE_CLOSING, PHASE_SERVED, PHASE_CLOSING);
+	struct port_count *port = was ? lookup_counts(c) : 0;
 	if (!port)
 		return;
-	add(&port->closing, 1);
+	atomic_add(&port->closing, 1);
 	count_unserved(port, was);
 }
 
-/* The end: exactly what was added is taken away. The port comes from our own state: the socket has
- * lost it by now. */
+/*
+ * Removes a closed connection from exactly the counts that include it. The port is read from struct
+ * conn, because the socket has already released it.
+ */
 static __always_inline void count_closed(struct conn *c, const struct tcp_sock *tp)
 {
 	__u32 was = __sync_lock_test_and_set(&c->phase, 0);
 	if (!(was & PHASE_COUNTED))
 		return;
 	source_sub(c);
-	struct port_count *port = counts_of(c);
+	struct port_count *port = lookup_counts(c);
 	if (!port)
 		return;
 	count_unserved(port, was);
-	if (was & PHASE_OVER)
-		add(&port->closing, -1);
+	if (was & PHASE_CLOSING)
+		atomic_add(&port->closing, -1);
 	if (tp) {
-		addu(&port->bytes_in, tp->bytes_received);
-		addu(&port->bytes_out, tp->bytes_acked);
+		atomic_add_unsigned(&port->bytes_in, tp->bytes_received);
+		atomic_add_unsigned(&port->bytes_out, tp->bytes_acked);
 	}
-	addu(&port->closed, 1);
-	add(by_verdict(port, was & PHASE_VERDICT), -1);
-	add(&port->established, -1);
+	atomic_add_unsigned(&port->closed, 1);
+	atomic_add(verdict_counter(port, was & PHASE_VERDICT), -1);
+	atomic_add(&port->established, -1);
 }

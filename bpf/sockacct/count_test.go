@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// echo answers the first byte of each connection and waits for its end, until the listener closes.
-func echo(l net.Listener) *sync.WaitGroup {
+// startEchoServer replies to each read with its first byte. It accepts connections until the listener closes.
+func startEchoServer(l net.Listener) *sync.WaitGroup {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for {
@@ -26,7 +26,7 @@ func echo(l net.Listener) *sync.WaitGroup {
 				return
 			}
 			wg.Go(func() {
-				defer quit(conn)
+				defer closeQuietly(conn)
 				b := make([]byte, 64)
 				for {
 					if _, err := conn.Read(b); err != nil {
@@ -42,9 +42,9 @@ func echo(l net.Listener) *sync.WaitGroup {
 	return &wg
 }
 
-// visit makes one short connection: connect, one byte each way, close.
-func (s *space) visit(from netip.Addr, to netip.AddrPort) error {
-	fd, err := s.connect(from, to)
+// shortConnection connects, sends a request, reads one byte and closes the connection.
+func (ns *namespace) shortConnection(from netip.Addr, to netip.AddrPort) error {
+	fd, err := ns.connect(from, to)
 	if err != nil {
 		return err
 	}
@@ -56,8 +56,8 @@ func (s *space) visit(from netip.Addr, to netip.AddrPort) error {
 	return err
 }
 
-// visits makes n short connections from workers goroutines.
-func visits(tb testing.TB, s *space, n, workers int, to netip.AddrPort) {
+// runShortConnections makes n short connections, spread over workers goroutines.
+func runShortConnections(tb testing.TB, ns *namespace, n, workers int, to netip.AddrPort) {
 	tb.Helper()
 	var left atomic.Int64
 	left.Store(int64(n))
@@ -65,7 +65,7 @@ func visits(tb testing.TB, s *space, n, workers int, to netip.AddrPort) {
 	for range workers {
 		go func() {
 			for left.Add(-1) >= 0 {
-				if err := s.visit(netip.Addr{}, to); err != nil {
+				if err := ns.shortConnection(netip.Addr{}, to); err != nil {
 					errs <- err
 					return
 				}
@@ -81,15 +81,15 @@ func visits(tb testing.TB, s *space, n, workers int, to netip.AddrPort) {
 }
 
 func TestShortConnectionsAreAllCounted(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "[::]:0")
-	watch(t, c, s, port, 1)
-	server := echo(l)
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "[::]:0")
+	watch(t, c, ns, port, 1)
+	server := startEchoServer(l)
 	const n = 3000
-	visits(t, s, n/2, 8, loopback(port))
-	visits(t, s, n/2, 8, loopback6(port))
-	allZero(t, c, s, port)
-	p := counts(t, c, s, port)
+	runShortConnections(t, ns, n/2, 8, loopback(port))
+	runShortConnections(t, ns, n/2, 8, loopback6(port))
+	waitForZeroCounts(t, c, ns, port)
+	p := readCounts(t, c, ns, port)
 	if p.Opened != n || p.Closed != n || p.Gauge.ServedTotal != n {
 		t.Errorf("opened %d, closed %d, served %d, want %d each", p.Opened, p.Closed, p.Gauge.ServedTotal, n)
 	}
@@ -99,61 +99,61 @@ func TestShortConnectionsAreAllCounted(t *testing.T) {
 	if p.ClosedBytesOut != 2*n {
 		t.Errorf("bytes out = %d, want %d", p.ClosedBytesOut, 2*n)
 	}
-	drift, err := c.Drift(s.cookie, s.within)
+	drift, err := c.Drift(ns.cookie, ns.within)
 	if err != nil || len(drift) > 0 {
 		t.Errorf("Drift() = %v, %v, want none", drift, err)
 	}
-	noneLost(t, c)
-	quit(l)
+	expectNothingLost(t, c)
+	closeQuietly(l)
 	server.Wait()
 }
 
 func TestConnectionsInTheAcceptQueueAreEstablished(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
 	for range 7 {
-		fd := s.mustConnect(t, loopback(port))
+		fd := ns.mustConnect(t, loopback(port))
 		t.Cleanup(func() { closeFD(fd) })
 	}
-	becomes(t, c, s, port, "seven established, none served", func(p Port) bool {
+	waitForCounts(t, c, ns, port, "seven established, none served", func(p Port) bool {
 		return p.Established == 7 && p.Opened == 7 && p.Gauge.Served == 0
 	})
-	quit(l) // resets what was never accepted
-	allZero(t, c, s, port)
+	closeQuietly(l) // resets the connections in the accept queue
+	waitForZeroCounts(t, c, ns, port)
 }
 
-func TestWhatTheServerHasClosedIsClosingUntilTheClientClosesToo(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
-	client := s.mustConnect(t, loopback(port))
+func TestServerClosedConnectionsCountAsClosingUntilTheClientCloses(t *testing.T) {
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
+	client := ns.mustConnect(t, loopback(port))
 	conn, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := counts(t, c, s, port); p.Established != 1 || p.Closing != 0 {
+	if p := readCounts(t, c, ns, port); p.Established != 1 || p.Closing != 0 {
 		t.Errorf("open = %+v, want one connection that is not closing", p)
 	}
-	quit(conn)
-	becomes(t, c, s, port, "closed by the server", func(p Port) bool { return p.Established == 1 && p.Closing == 1 })
+	closeQuietly(conn)
+	waitForCounts(t, c, ns, port, "closed by the server", func(p Port) bool { return p.Established == 1 && p.Closing == 1 })
 	closeFD(client)
-	becomes(t, c, s, port, "closed by both", func(p Port) bool { return p.Established == 0 && p.Closing == 0 })
-	noneLost(t, c)
+	waitForCounts(t, c, ns, port, "closed by both", func(p Port) bool { return p.Established == 0 && p.Closing == 0 })
+	expectNothingLost(t, c)
 }
 
 func TestOtherPortsAndOtherNamespacesAreNotCounted(t *testing.T) {
-	c, s, other := load(t, Options{}), newSpace(t), newSpace(t)
-	_, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
+	c, ns, other := loadCounter(t, Options{}), newNamespace(t), newNamespace(t)
+	_, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
 	other.listen(t, fmt.Sprintf("127.0.0.1:%d", port))
-	_, unwatched := s.listen(t, "127.0.0.1:0")
+	_, unwatched := ns.listen(t, "127.0.0.1:0")
 	for _, fd := range []int{
-		other.mustConnect(t, loopback(port)), s.mustConnect(t, loopback(unwatched)), s.mustConnect(t, loopback(port)),
+		other.mustConnect(t, loopback(port)), ns.mustConnect(t, loopback(unwatched)), ns.mustConnect(t, loopback(port)),
 	} {
 		t.Cleanup(func() { closeFD(fd) })
 	}
-	becomes(t, c, s, port, "one connection", func(p Port) bool { return p.Established == 1 && p.Opened == 1 })
+	waitForCounts(t, c, ns, port, "one connection", func(p Port) bool { return p.Established == 1 && p.Opened == 1 })
 	if _, err := c.Port(other.cookie, port); !errors.Is(err, ErrNotWatched) {
 		t.Errorf("Port(other namespace) = %v, want ErrNotWatched", err)
 	}
@@ -162,14 +162,14 @@ func TestOtherPortsAndOtherNamespacesAreNotCounted(t *testing.T) {
 	}
 }
 
-func TestVanishedClientsLeaveNothing(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
+func TestCountsReturnToZeroAfterClientsVanish(t *testing.T) {
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
 	const n = 50
 	var fds []int
 	for range n {
-		fd := s.mustConnect(t, loopback(port))
+		fd := ns.mustConnect(t, loopback(port))
 		write(t, fd, clientHello)
 		fds = append(fds, fd)
 	}
@@ -181,52 +181,52 @@ func TestVanishedClientsLeaveNothing(t *testing.T) {
 		}
 		conns = append(conns, conn)
 	}
-	for _, fd := range fds { // closed in repair mode, a socket sends neither FIN nor RST
+	for _, fd := range fds { // a socket that is closed in TCP_REPAIR mode sends neither FIN nor RST
 		if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 1); err != nil {
 			t.Fatal(err)
 		}
 		closeFD(fd)
 	}
-	if p := counts(t, c, s, port); p.Established != n {
+	if p := readCounts(t, c, ns, port); p.Established != n {
 		t.Errorf("established = %d, want %d: nobody told the server", p.Established, n)
 	}
 	for _, conn := range conns {
-		_, _ = conn.Write([]byte{1}) // answered by a reset
+		_, _ = conn.Write([]byte{1}) // the client's kernel responds with a reset
 	}
-	becomes(t, c, s, port, "resets end them", func(p Port) bool { return p.Established == 0 })
+	waitForCounts(t, c, ns, port, "resets end them", func(p Port) bool { return p.Established == 0 })
 	for _, conn := range conns {
-		quit(conn)
+		closeQuietly(conn)
 	}
-	allZero(t, c, s, port)
-	noneLost(t, c)
+	waitForZeroCounts(t, c, ns, port)
+	expectNothingLost(t, c)
 }
 
 func TestIPv4ClientsOfADualStackSocketAreShownAsIPv4(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	_, port := s.listen(t, "[::]:0")
-	watch(t, c, s, port, 0)
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	_, port := ns.listen(t, "[::]:0")
+	watch(t, c, ns, port, 0)
 	for i := range 10 {
 		to := loopback6(port)
 		if i%2 == 0 {
 			to = loopback(port)
 		}
-		fd := s.mustConnect(t, to)
+		fd := ns.mustConnect(t, to)
 		t.Cleanup(func() { closeFD(fd) })
 	}
-	becomes(t, c, s, port, "ten connections", func(p Port) bool { return p.Established == 10 })
+	waitForCounts(t, c, ns, port, "ten connections", func(p Port) bool { return p.Established == 10 })
 	sources, err := c.Sources()
 	if err != nil {
 		t.Fatal(err)
 	}
 	slices.SortFunc(sources, func(a, b Source) int { return a.Addr.Compare(b.Addr) })
 	want := []Source{
-		{Netns: s.cookie, Port: port, Addr: netip.MustParseAddr("127.0.0.1"), Count: 5},
-		{Netns: s.cookie, Port: port, Addr: netip.IPv6Loopback(), Count: 5},
+		{Netns: ns.cookie, Port: port, Addr: netip.MustParseAddr("127.0.0.1"), Count: 5},
+		{Netns: ns.cookie, Port: port, Addr: netip.IPv6Loopback(), Count: 5},
 	}
 	if !slices.Equal(sources, want) {
 		t.Errorf("Sources() = %v, want %v", sources, want)
 	}
-	sockets, err := c.Sockets(s.within)
+	sockets, err := c.Sockets(ns.within)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,18 +241,18 @@ func TestIPv4ClientsOfADualStackSocketAreShownAsIPv4(t *testing.T) {
 	}
 }
 
-func TestSocketsAreJoinedByCookie(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
-	fd := s.mustConnect(t, loopback(port))
+func TestListedSocketsHaveTheirCookieAndDetails(t *testing.T) {
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
+	fd := ns.mustConnect(t, loopback(port))
 	defer closeFD(fd)
 	write(t, fd, apiVersions)
 	conn, err := l.AcceptTCP()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer quit(conn)
+	defer closeQuietly(conn)
 	_, _ = conn.Write([]byte("answer"))
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -264,13 +264,13 @@ func TestSocketsAreJoinedByCookie(t *testing.T) {
 		t.Fatal(err)
 	}
 	list := func() Socket {
-		sockets, err := c.Sockets(s.within)
+		sockets, err := c.Sockets(ns.within)
 		if err != nil || len(sockets) != 1 {
 			t.Fatalf("Sockets() = %v, %v, want one", sockets, err)
 		}
 		return sockets[0]
 	}
-	k := settled(t, "the answer is acknowledged", list, func(k Socket) bool { return k.BytesOut == 6 })
+	k := pollUntil(t, "the answer is acknowledged", list, func(k Socket) bool { return k.BytesOut == 6 })
 	if k.Cookie != cookie {
 		t.Errorf("cookie = %d, want the socket's own %d", k.Cookie, cookie)
 	}
@@ -283,18 +283,18 @@ func TestSocketsAreJoinedByCookie(t *testing.T) {
 }
 
 func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
-	server := echo(l)
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
+	server := startEchoServer(l)
 	const addresses = 40
 	from := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 1, 0, byte(i)}) }
 	for i := range addresses {
-		if err := s.visit(from(i), loopback(port)); err != nil {
+		if err := ns.shortConnection(from(i), loopback(port)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	allZero(t, c, s, port)
+	waitForZeroCounts(t, c, ns, port)
 	if sources, err := c.Sources(); err != nil || len(sources) != 0 {
 		t.Errorf("Sources() = %v, %v, want none", sources, err)
 	}
@@ -305,7 +305,7 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 		t.Errorf("second Sweep() = %d, %v, want 0", n, err)
 	}
 
-	// Beside clients that come and go on the same few addresses, sweeping forgets none that stays.
+	// Sweeping must not lose a long-lived connection while short ones open and close on the same few addresses.
 	stop := make(chan struct{})
 	swept := make(chan int)
 	go func() {
@@ -329,12 +329,12 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 	for w := range 4 {
 		wg.Go(func() {
 			for i := range 400 {
-				if err := s.visit(from(i%4), loopback(port)); err != nil {
+				if err := ns.shortConnection(from(i%4), loopback(port)); err != nil {
 					t.Error(err)
 					return
 				}
 			}
-			fd, err := s.connect(from(w), loopback(port))
+			fd, err := ns.connect(from(w), loopback(port))
 			if err != nil {
 				t.Error(err)
 			}
@@ -344,7 +344,7 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 	wg.Wait()
 	close(stop)
 	t.Logf("swept %d times beside them", <-swept)
-	becomes(t, c, s, port, "those that stay", func(p Port) bool { return p.Established == 4 })
+	waitForCounts(t, c, ns, port, "those that stay", func(p Port) bool { return p.Established == 4 })
 	sources, err := c.Sources()
 	if err != nil {
 		t.Fatal(err)
@@ -360,28 +360,28 @@ func TestAddressesWithoutConnectionsAreSweptAndNoneIsLost(t *testing.T) {
 	for _, fd := range staying {
 		closeFD(fd)
 	}
-	allZero(t, c, s, port)
+	waitForZeroCounts(t, c, ns, port)
 	if sources, _ := c.Sources(); len(sources) != 0 {
 		t.Errorf("Sources() = %v at the end, want none", sources)
 	}
-	noneLost(t, c)
-	quit(l)
+	expectNothingLost(t, c)
+	closeQuietly(l)
 	server.Wait()
 }
 
-func TestAddressesThatFindNoRoomAreSaidToBeLost(t *testing.T) {
-	c, s := load(t, Options{MaxSources: 4}), newSpace(t)
-	_, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
+func TestAFullSourcesMapIsReportedAsLost(t *testing.T) {
+	c, ns := loadCounter(t, Options{MaxSources: 4}), newNamespace(t)
+	_, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
 	var fds []int
 	for i := range 40 {
-		fd, err := s.connect(netip.AddrFrom4([4]byte{127, 2, 0, byte(i)}), loopback(port))
+		fd, err := ns.connect(netip.AddrFrom4([4]byte{127, 2, 0, byte(i)}), loopback(port))
 		if err != nil {
 			t.Fatal(err)
 		}
 		fds = append(fds, fd)
 	}
-	becomes(t, c, s, port, "all are established all the same", func(p Port) bool { return p.Established == 40 })
+	waitForCounts(t, c, ns, port, "all are established all the same", func(p Port) bool { return p.Established == 40 })
 	lost, err := c.Lost()
 	if err != nil || lost["sources"] == 0 {
 		t.Errorf("Lost() = %v, %v, want some sources", lost, err)
@@ -392,48 +392,48 @@ func TestAddressesThatFindNoRoomAreSaidToBeLost(t *testing.T) {
 }
 
 func TestWatchAgainKeepsCountsAndForgetWaitsForConnections(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	watch(t, c, s, port, 0)
-	fd := s.mustConnect(t, loopback(port))
-	becomes(t, c, s, port, "one", func(p Port) bool { return p.Established == 1 })
-	watch(t, c, s, port, 0)
-	if p := counts(t, c, s, port); p.Opened != 1 {
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	watch(t, c, ns, port, 0)
+	fd := ns.mustConnect(t, loopback(port))
+	waitForCounts(t, c, ns, port, "one", func(p Port) bool { return p.Established == 1 })
+	watch(t, c, ns, port, 0)
+	if p := readCounts(t, c, ns, port); p.Opened != 1 {
 		t.Errorf("opened = %d after a second Watch, want 1", p.Opened)
 	}
-	if err := c.Forget(s.cookie, port); !errors.Is(err, ErrBusy) {
+	if err := c.Forget(ns.cookie, port); !errors.Is(err, ErrBusy) {
 		t.Errorf("Forget() = %v, want ErrBusy", err)
 	}
 	closeFD(fd)
-	quit(l)
-	allZero(t, c, s, port)
+	closeQuietly(l)
+	waitForZeroCounts(t, c, ns, port)
 	for range 2 {
-		if err := c.Forget(s.cookie, port); err != nil {
+		if err := c.Forget(ns.cookie, port); err != nil {
 			t.Errorf("Forget() = %v", err)
 		}
 	}
-	if _, err := c.Port(s.cookie, port); !errors.Is(err, ErrNotWatched) {
+	if _, err := c.Port(ns.cookie, port); !errors.Is(err, ErrNotWatched) {
 		t.Errorf("Port() = %v, want ErrNotWatched", err)
 	}
-	if err := c.ResetMarks(s.cookie, port); !errors.Is(err, ErrNotWatched) {
+	if err := c.ResetMarks(ns.cookie, port); !errors.Is(err, ErrNotWatched) {
 		t.Errorf("ResetMarks() = %v, want ErrNotWatched", err)
 	}
 }
 
-func TestMorePortsThanThereIsRoomForAreRefused(t *testing.T) {
-	c, s := load(t, Options{MaxPorts: 2}), newSpace(t)
-	watch(t, c, s, 1, 0)
-	watch(t, c, s, 2, 0)
-	if err := c.Watch(s.cookie, 3, 0); err == nil {
+func TestWatchFailsAboveMaxPorts(t *testing.T) {
+	c, ns := loadCounter(t, Options{MaxPorts: 2}), newNamespace(t)
+	watch(t, c, ns, 1, 0)
+	watch(t, c, ns, 2, 0)
+	if err := c.Watch(ns.cookie, 3, 0); err == nil {
 		t.Error("Watch(third of two) = nil, want an error")
 	}
 }
 
-// ss counts the server's ends that the kernel has, as ss(8) would.
-func (s *space) ss(t *testing.T, port uint16) int64 {
+// countWithSockDiag returns the number of established IPv4 server sockets on a port, as ss(8) would count them.
+func (ns *namespace) countWithSockDiag(t *testing.T, port uint16) int64 {
 	t.Helper()
 	var n int64
-	err := s.within(func() error {
+	err := ns.within(func() error {
 		all, err := netlink.SocketDiagTCP(unix.AF_INET)
 		for _, k := range all {
 			if k.ID.SourcePort == port && k.State == netlink.TCP_ESTABLISHED {
@@ -452,13 +452,13 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 	const existing = 500
 	for round := range 4 {
 		t.Run(strconv.Itoa(round), func(t *testing.T) {
-			s := newSpace(t)
-			l, port := s.listen(t, "127.0.0.1:0")
-			server := echo(l)
+			ns := newNamespace(t)
+			l, port := ns.listen(t, "127.0.0.1:0")
+			server := startEchoServer(l)
 			var fds []int
 			for i := range existing {
-				fd := s.mustConnect(t, loopback(port))
-				if i%2 == 0 { // these have been served
+				fd := ns.mustConnect(t, loopback(port))
+				if i%2 == 0 { // half of the connections are served
 					write(t, fd, apiVersions)
 					if _, err := unix.Read(fd, make([]byte, 1)); err != nil {
 						t.Fatal(err)
@@ -475,7 +475,7 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 						case <-stop:
 							return
 						default:
-							if err := s.visit(netip.Addr{}, loopback(port)); err != nil {
+							if err := ns.shortConnection(netip.Addr{}, loopback(port)); err != nil {
 								t.Error(err)
 								return
 							}
@@ -483,25 +483,25 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 					}
 				})
 			}
-			c := load(t, Options{})
+			c := loadCounter(t, Options{})
 			if err := c.Seeding(); err != nil {
 				close(stop)
 				skipWithoutSeeding(t, err.Error())
 			}
-			watch(t, c, s, port, 0)
-			if err := c.Seed(s.within); err != nil {
+			watch(t, c, ns, port, 0)
+			if err := c.Seed(ns.within); err != nil {
 				t.Error(err)
 			}
-			seen := counts(t, c, s, port)
+			seen := readCounts(t, c, ns, port)
 			close(stop)
 			churn.Wait()
 			if lost, err := c.Lost(); err == nil && seen.Seeded == 0 && lost["connections"] > 0 {
 				skipWithoutSeeding(t, "the kernel does not let an iterator follow a socket")
 			}
-			p := becomes(t, c, s, port, "what was there and nothing else", func(p Port) bool {
+			p := waitForCounts(t, c, ns, port, "what was there and nothing else", func(p Port) bool {
 				return p.Established == existing && p.Gauge.Served == existing/2
 			})
-			if ss := s.ss(t, port); ss != p.Established {
+			if ss := ns.countWithSockDiag(t, port); ss != p.Established {
 				t.Errorf("established = %d, ss has %d", p.Established, ss)
 			}
 			if p.Seeded < existing {
@@ -511,58 +511,58 @@ func TestSeedingUnderLoadLosesNone(t *testing.T) {
 			if p.Unknown != existing/2 || p.Undecided != existing/2 {
 				t.Errorf("unknown %d, undecided %d, want %d each", p.Unknown, p.Undecided, existing/2)
 			}
-			// One that had said nothing yet still gets its verdict.
+			// A seeded connection that had sent nothing still gets a verdict.
 			write(t, fds[1], clientHello)
-			becomes(t, c, s, port, "a seeded connection speaks TLS", func(p Port) bool { return p.TLS == 1 })
-			if err := c.Seed(s.within); err != nil {
+			waitForCounts(t, c, ns, port, "a seeded connection speaks TLS", func(p Port) bool { return p.TLS == 1 })
+			if err := c.Seed(ns.within); err != nil {
 				t.Error(err)
 			}
-			if again := counts(t, c, s, port); again.Seeded != p.Seeded {
+			if again := readCounts(t, c, ns, port); again.Seeded != p.Seeded {
 				t.Errorf("seeded = %d after a second Seed, want %d as before", again.Seeded, p.Seeded)
 			}
 			for _, fd := range fds {
 				closeFD(fd)
 			}
-			allZero(t, c, s, port)
-			noneLost(t, c)
-			quit(l)
+			waitForZeroCounts(t, c, ns, port)
+			expectNothingLost(t, c)
+			closeQuietly(l)
 			server.Wait()
 		})
 	}
 }
 
 func TestWithoutSeedingOldConnectionsAreNotCountedAndNeverSubtracted(t *testing.T) {
-	s := newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
-	server := echo(l)
-	old := s.mustConnect(t, loopback(port))
-	c := load(t, Options{NoSeeding: true, NoListing: true})
-	watch(t, c, s, port, 0)
-	if err := c.Seed(s.within); !errors.Is(err, ErrDisabled) {
+	ns := newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
+	server := startEchoServer(l)
+	old := ns.mustConnect(t, loopback(port))
+	c := loadCounter(t, Options{NoSeeding: true, NoListing: true})
+	watch(t, c, ns, port, 0)
+	if err := c.Seed(ns.within); !errors.Is(err, ErrDisabled) {
 		t.Errorf("Seed() = %v, want ErrDisabled", err)
 	}
-	if _, err := c.Sockets(s.within); !errors.Is(err, ErrDisabled) {
+	if _, err := c.Sockets(ns.within); !errors.Is(err, ErrDisabled) {
 		t.Errorf("Sockets() = %v, want ErrDisabled", err)
 	}
-	young := s.mustConnect(t, loopback(port))
+	young := ns.mustConnect(t, loopback(port))
 	write(t, old, apiVersions)
 	write(t, young, apiVersions)
-	becomes(t, c, s, port, "the young one", func(p Port) bool { return p.Established == 1 && p.Plaintext == 1 && p.Gauge.Served == 1 })
+	waitForCounts(t, c, ns, port, "the young one", func(p Port) bool { return p.Established == 1 && p.Plaintext == 1 && p.Gauge.Served == 1 })
 	closeFD(old)
 	closeFD(young)
-	quit(l)
+	closeQuietly(l)
 	server.Wait()
-	becomes(t, c, s, port, "one closed", func(p Port) bool { return p.Closed == 1 })
-	allZero(t, c, s, port)
+	waitForCounts(t, c, ns, port, "one closed", func(p Port) bool { return p.Closed == 1 })
+	waitForZeroCounts(t, c, ns, port)
 }
 
-func TestListingShowsWhatIsNotCounted(t *testing.T) {
-	s := newSpace(t)
-	_, port := s.listen(t, "127.0.0.1:0")
-	defer closeFD(s.mustConnect(t, loopback(port)))
-	c := load(t, Options{NoSeeding: true})
-	watch(t, c, s, port, 0)
-	sockets, err := c.Sockets(s.within)
+func TestListingIncludesUncountedConnections(t *testing.T) {
+	ns := newNamespace(t)
+	_, port := ns.listen(t, "127.0.0.1:0")
+	defer closeFD(ns.mustConnect(t, loopback(port)))
+	c := loadCounter(t, Options{NoSeeding: true})
+	watch(t, c, ns, port, 0)
+	sockets, err := c.Sockets(ns.within)
 	if err != nil || len(sockets) != 1 {
 		t.Fatalf("Sockets() = %v, %v, want one", sockets, err)
 	}
@@ -572,15 +572,15 @@ func TestListingShowsWhatIsNotCounted(t *testing.T) {
 }
 
 func TestCloseDetachesEverything(t *testing.T) {
-	s := newSpace(t)
-	_, port := s.listen(t, "127.0.0.1:0")
+	ns := newNamespace(t)
+	_, port := ns.listen(t, "127.0.0.1:0")
 	before, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := load(t, Options{})
-	watch(t, c, s, port, 0)
-	for range 2 { // the second time there is nothing left to do
+	c := loadCounter(t, Options{})
+	watch(t, c, ns, port, 0)
+	for range 2 { // the second Close must also succeed
 		if err = c.Close(); err != nil {
 			t.Fatal(err)
 		}

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: GPL-2.0 OR BSD-2-Clause
 //
-// TLS or not, by the first payload bytes: 16 03 0x, a length of at most 0x40ff, 01 (a handshake
-// record with a ClientHello). A Kafka request begins with its length, and 0x1603.... would be 369
-// MB. Bytes are matched one by one, so a hello may be cut anywhere; retransmitted and reordered
-// segments are placed by their offset in the stream. Six bytes that are both cut and reordered go by
-// unseen, and the connection becomes unknown.
+// Detects TLS from the first six payload bytes: 16 03 0x, a length of at most 0x40ff, and 01. That
+// is a handshake record with a ClientHello. A Kafka request begins with its length, and 0x1603....
+// would be 369 MB.
 //
-// Packets are seen before TCP has checked them: a client that sends segments which TCP will drop
-// (a wrong checksum, say) can deceive about its own connection, and about no other.
+// Bytes are matched one by one, so a ClientHello may be split anywhere. Retransmitted and reordered
+// segments are placed by their offset in the stream. If the six bytes are both split and reordered,
+// some are missed and the verdict is UNKNOWN.
+//
+// The program sees packets before TCP validates them. A client that sends segments which TCP drops,
+// such as with a wrong checksum, can cause a wrong verdict, but only for its own connection.
 #pragma once
 
 #include "count.h"
@@ -21,22 +23,22 @@
 #define CLIENT_HELLO	    1
 
 #define IPV6_HEADER_LEN 40
-#define TCP_HEADER_SEEN 14 /* up to and with the flags */
+#define TCP_HEADER_READ 14 /* bytes up to and including the flags */
 #define TCP_FLAG_SYN	0x02
 
-/* Where the payload of a TCP packet is. */
+/* The position of a TCP packet's payload, and the packet's ports. */
 struct payload {
 	__u32 off;
 	__u32 len;
-	__u32 seq; /* of its first byte */
+	__u32 seq; /* sequence number of the first payload byte */
 	__u16 source_port;
 	__u16 dest_port;
 	__u8 ipv6;
 };
 
-static __always_inline int hello_byte_fits(__u8 at, __u8 b)
+static __always_inline int hello_byte_matches(__u8 index, __u8 b)
 {
-	switch (at) {
+	switch (index) {
 	case 0:
 		return b == RECORD_HANDSHAKE;
 	case 1:
@@ -51,7 +53,10 @@ static __always_inline int hello_byte_fits(__u8 at, __u8 b)
 	return 1;
 }
 
-/* Matches the len bytes at off, where *hello were matched before, and returns the verdict. */
+/*
+ * Continues matching a ClientHello with the len bytes at off, and returns the verdict. *hello is
+ * the number of bytes that have matched so far, and is updated.
+ */
 static __always_inline __u8 match_hello(struct __sk_buff *skb, __u32 off, __u32 len, __u8 *hello)
 {
 	for (int i = 0; i < HELLO_LEN; i++) {
@@ -60,7 +65,7 @@ static __always_inline __u8 match_hello(struct __sk_buff *skb, __u32 off, __u32 
 			return UNDECIDED;
 		if (bpf_skb_load_bytes(skb, off + i, &b, 1))
 			return UNDECIDED;
-		if (!hello_byte_fits(*hello, b))
+		if (!hello_byte_matches(*hello, b))
 			return PLAINTEXT;
 		*hello += 1;
 		if (*hello >= HELLO_LEN)
@@ -69,8 +74,10 @@ static __always_inline __u8 match_hello(struct __sk_buff *skb, __u32 off, __u32 
 	return UNDECIDED;
 }
 
-/* Finds a packet's payload. IPv6 extension headers are not followed: such a connection stays
- * undecided. */
+/*
+ * Locates a packet's TCP payload, and returns 0 if there is none. IPv6 extension headers are not
+ * followed, so a connection that uses them stays undecided.
+ */
 static __always_inline int find_payload(struct __sk_buff *skb, struct payload *p)
 {
 	struct {
@@ -94,7 +101,7 @@ static __always_inline int find_payload(struct __sk_buff *skb, struct payload *p
 	} else {
 		tcp_off = (version_ihl & 0x0f) * 4;
 	}
-	if (bpf_skb_load_bytes(skb, tcp_off, &tcp, TCP_HEADER_SEEN))
+	if (bpf_skb_load_bytes(skb, tcp_off, &tcp, TCP_HEADER_READ))
 		return 0;
 	p->off = tcp_off + (tcp.offset >> 4) * 4;
 	if (skb->len <= p->off)
@@ -106,9 +113,11 @@ static __always_inline int find_payload(struct __sk_buff *skb, struct payload *p
 	return 1;
 }
 
-/* First bytes in the handshake's last packet or in a SYN: the connection has no socket yet, so they
- * are kept by address. */
-static __always_inline void keep_early_hello(struct __sk_buff *skb, __u64 netns)
+/*
+ * Matches payload in a SYN or in the handshake's last packet. The connection has no socket yet, so
+ * the result is saved in the map early, under the addresses and ports.
+ */
+static __always_inline void save_early_hello(struct __sk_buff *skb, __u64 netns)
 {
 	struct payload p;
 	if (!find_payload(skb, &p))
@@ -122,34 +131,37 @@ static __always_inline void keep_early_hello(struct __sk_buff *skb, __u64 netns)
 		__u32 addr[2];
 		if (bpf_skb_load_bytes(skb, 12, addr, sizeof(addr)))
 			return;
-		mapped(key.remote, addr[0]);
-		mapped(key.local, addr[1]);
+		map_ipv4(key.remote, addr[0]);
+		map_ipv4(key.local, addr[1]);
 	}
-	struct early_hello kept = {.seq = p.seq};
-	kept.verdict = match_hello(skb, p.off, p.len, &kept.hello);
-	bpf_map_update_elem(&early, &key, &kept, BPF_ANY);
+	struct early_hello saved = {.seq = p.seq};
+	saved.verdict = match_hello(skb, p.off, p.len, &saved.hello);
+	bpf_map_update_elem(&early, &key, &saved, BPF_ANY);
 }
 
-/* Picks up what keep_early_hello kept of this connection; returns its verdict. */
+/*
+ * Removes the entry that save_early_hello made for this connection, and returns its verdict, or
+ * UNDECIDED if there is none.
+ */
 static __always_inline __u8 take_early_hello(struct conn *c, const struct bpf_sock_ops *ctx)
 {
 	struct early_key key = {
 		.netns = c->netns, .remote_port = c->remote_port, .local_port = c->local_port};
 	__builtin_memcpy(key.remote, c->remote, ADDR_LEN);
 	__builtin_memcpy(key.local, c->local, ADDR_LEN);
-	struct early_hello *kept = bpf_map_lookup_elem(&early, &key);
-	if (!kept)
+	struct early_hello *saved = bpf_map_lookup_elem(&early, &key);
+	if (!saved)
 		return UNDECIDED;
 	__u8 verdict = UNDECIDED;
-	if (kept->seq == ctx->rcv_nxt) {
-		c->hello = kept->hello;
-		verdict = kept->verdict;
+	if (saved->seq == ctx->rcv_nxt) {
+		c->hello = saved->hello;
+		verdict = saved->verdict;
 	}
 	bpf_map_delete_elem(&early, &key);
 	return verdict;
 }
 
-/* The next bytes of a connection that is undecided. */
+/* Matches a packet of an undecided connection, and counts the verdict once it is known. */
 static __always_inline void read_hello(struct __sk_buff *skb, struct bpf_sock *sk, struct conn *c)
 {
 	struct payload p;
@@ -159,18 +171,18 @@ static __always_inline void read_hello(struct __sk_buff *skb, struct bpf_sock *s
 	if (!tp)
 		return;
 	__u8 hello = c->hello;
-	__s64 at = (__s64)tp->bytes_received + (__s32)(p.seq - tp->rcv_nxt);
-	if (at > hello) {
+	__s64 stream_off = (__s64)tp->bytes_received + (__s32)(p.seq - tp->rcv_nxt);
+	if (stream_off > hello) {
 		if (tp->bytes_received <= hello)
-			return; /* reordered: what comes before it is still on its way */
-		lose(LOST_VERDICT);
+			return; /* out of order: the earlier bytes have not arrived yet */
+		count_loss(LOST_VERDICT);
 		count_verdict(c, UNKNOWN);
 		return;
 	}
-	__u64 known = hello - at;
-	if (known >= p.len)
+	__u64 matched = hello - stream_off;
+	if (matched >= p.len)
 		return;
-	__u8 verdict = match_hello(skb, p.off + known, p.len - known, &hello);
+	__u8 verdict = match_hello(skb, p.off + matched, p.len - matched, &hello);
 	c->hello = hello;
 	if (verdict)
 		count_verdict(c, verdict);

@@ -7,19 +7,19 @@ import (
 
 // A wildcard listener closes and a specific one takes its port: both have connections to the same address.
 func TestAConnectionStaysWithTheListenerThatAcceptedIt(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	wildcard, port := s.listen(t, "[::]:0")
-	everywhere := Listener{Netns: s.cookie, Addr: netip.IPv6Unspecified(), Port: port}
-	specific := Listener{Netns: s.cookie, Addr: loopback(port).Addr(), Port: port}
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	wildcard, port := ns.listen(t, "[::]:0")
+	everywhere := Listener{Netns: ns.cookie, Addr: netip.IPv6Unspecified(), Port: port}
+	specific := Listener{Netns: ns.cookie, Addr: loopback(port).Addr(), Port: port}
 	for _, l := range []Listener{everywhere, specific} {
 		if err := c.WatchListener(l, 0); err != nil {
 			t.Fatal(err)
 		}
 	}
-	watch(t, c, s, port, 0)
+	watch(t, c, ns, port, 0)
 	connect := func(n int, to netip.AddrPort) {
 		for range n {
-			fd := s.mustConnect(t, to)
+			fd := ns.mustConnect(t, to)
 			t.Cleanup(func() { closeFD(fd) })
 		}
 	}
@@ -28,16 +28,16 @@ func TestAConnectionStaysWithTheListenerThatAcceptedIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer quit(accepted)
-	quit(wildcard)
-	s.listen(t, loopback(port).String())
-	s.listen(t, loopback6(port).String())
+	defer closeQuietly(accepted)
+	closeQuietly(wildcard)
+	ns.listen(t, loopback(port).String())
+	ns.listen(t, loopback6(port).String())
 	connect(2, loopback(port))
 	connect(3, loopback6(port))
 
-	want := map[Listener]int64{everywhere: 1, specific: 2, {Netns: s.cookie, Port: port}: 3}
+	want := map[Listener]int64{everywhere: 1, specific: 2, {Netns: ns.cookie, Port: port}: 3}
 	for l, n := range want {
-		settled(t, "the count of "+l.Addr.String(), func() Port {
+		pollUntil(t, "the count of "+l.Addr.String(), func() Port {
 			p, _ := c.Listener(l)
 			return p
 		}, func(p Port) bool { return p.Established == n && p.Addr == l.Addr })
@@ -51,7 +51,7 @@ func TestAConnectionStaysWithTheListenerThatAcceptedIt(t *testing.T) {
 			t.Errorf("source = %+v, want a count of %d", source, n)
 		}
 	}
-	if drift, err := c.Drift(s.cookie, s.within); err != nil || len(drift) > 0 {
+	if drift, err := c.Drift(ns.cookie, ns.within); err != nil || len(drift) > 0 {
 		t.Errorf("Drift() = %v, %v, want none", drift, err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// An optional program that the kernel refuses is left out, and takes no other along.
+// If the kernel refuses an optional program, the other programs are still loaded.
 func TestOptionalProgramsThatAreRefusedAreLeftOut(t *testing.T) {
 	testenv.NeedRoot(t)
 	for _, tt := range []struct {
@@ -20,13 +20,13 @@ func TestOptionalProgramsThatAreRefusedAreLeftOut(t *testing.T) {
 		{sockacctProgList, true, false},
 	} {
 		t.Run(tt.broken, func(t *testing.T) {
-			spec, err := specWith(Options{})
+			spec, err := loadSpec(Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
-			spec.Programs[tt.broken].Instructions = asm.Instructions{asm.Return()} // of a register that was never written
+			spec.Programs[tt.broken].Instructions = asm.Instructions{asm.Return()} // invalid: R0 was never written
 			c := &Counter{}
-			t.Cleanup(func() { quit(c) })
+			t.Cleanup(func() { closeQuietly(c) })
 			if err := c.load(spec, Options{}); err != nil {
 				t.Fatalf("load() = %v, want the others to load", err)
 			}
@@ -41,15 +41,15 @@ func TestOptionalProgramsThatAreRefusedAreLeftOut(t *testing.T) {
 	}
 }
 
-func TestLoadFailsWhereAProgramThatCountsIsRefused(t *testing.T) {
+func TestLoadFailsIfARequiredProgramIsRefused(t *testing.T) {
 	testenv.NeedRoot(t)
-	spec, err := specWith(Options{})
+	spec, err := loadSpec(Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	spec.Programs[sockacctProgOnEgress].Instructions = asm.Instructions{asm.Return()}
 	c := &Counter{}
-	t.Cleanup(func() { quit(c) })
+	t.Cleanup(func() { closeQuietly(c) })
 	if err := c.load(spec, Options{}); err == nil {
 		t.Error("load() = nil, want the verifier's refusal")
 	}
@@ -57,7 +57,7 @@ func TestLoadFailsWhereAProgramThatCountsIsRefused(t *testing.T) {
 
 // Linux before 6.1 refuses the whole program otherwise (check_map_prog_compatibility in kernel/bpf/verifier.c).
 func TestSleepableProgramsUseOnlyPreallocatedMaps(t *testing.T) {
-	spec, err := specWith(Options{})
+	spec, err := loadSpec(Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,11 +77,11 @@ func TestSleepableProgramsUseOnlyPreallocatedMaps(t *testing.T) {
 	}
 }
 
-func TestLoadFailsWhereThereIsNoCgroup(t *testing.T) {
+func TestLoadFailsWithoutACgroup(t *testing.T) {
 	testenv.NeedRoot(t)
 	testenv.NoLeakedFiles(t)
 	if c, err := Load(Options{Cgroup: t.TempDir()}); err == nil {
-		quit(c)
+		closeQuietly(c)
 		t.Error("Load(a folder that is no cgroup) = nil, want an error")
 	}
 }

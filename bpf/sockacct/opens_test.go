@@ -15,23 +15,23 @@ func TestOpensOutlastTheirConnectionsAndASweep(t *testing.T) {
 		"a full map": {Options{CountOpens: true, MaxSources: 1}, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			counter, s := load(t, c.options), newSpace(t)
-			l, port := s.listen(t, "127.0.0.1:0")
-			watch(t, counter, s, port, 0)
+			counter, ns := loadCounter(t, c.options), newNamespace(t)
+			l, port := ns.listen(t, "127.0.0.1:0")
+			watch(t, counter, ns, port, 0)
 			for range 20 {
-				fd := s.mustConnect(t, loopback(port))
+				fd := ns.mustConnect(t, loopback(port))
 				accepted, err := l.Accept()
 				if err != nil {
 					t.Fatal(err)
 				}
 				closeFD(fd)
-				quit(accepted)
+				closeQuietly(accepted)
 			}
-			becomes(t, counter, s, port, "all closed", func(p Port) bool { return p.Closed == 20 })
+			waitForCounts(t, counter, ns, port, "all closed", func(p Port) bool { return p.Closed == 20 })
 			if _, err := counter.Sweep(); err != nil {
 				t.Fatal(err)
 			}
-			want := Source{Netns: s.cookie, Port: port, Addr: netip.MustParseAddr("127.0.0.1"), Count: 20}
+			want := Source{Netns: ns.cookie, Port: port, Addr: netip.MustParseAddr("127.0.0.1"), Count: 20}
 			if opens, err := counter.Opens(); err != nil || c.opens && (len(opens) != 1 || opens[0] != want) || !c.opens && len(opens) > 0 {
 				t.Errorf("Opens() = %v, %v, want %v: %v", opens, err, want, c.opens)
 			}

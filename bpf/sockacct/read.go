@@ -16,13 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const batch = 1024 // keys read in one system call
+const batchSize = 1024 // map entries read per system call
 
-// Ports returns the counts of all watched ports and listeners, in no order.
+// Ports returns the counts of all watched ports and listeners, in no particular order.
 func (c *Counter) Ports() ([]Port, error) {
 	var ports []Port
-	err := walk(c.maps.Ports, func(key sockacctPortKey, count sockacctPortCount) {
-		ports = append(ports, port(key, count))
+	err := forEachEntry(c.maps.Ports, func(key sockacctPortKey, count sockacctPortCount) {
+		ports = append(ports, toPort(key, count))
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read ports: %w", err)
@@ -30,7 +30,7 @@ func (c *Counter) Ports() ([]Port, error) {
 	return ports, nil
 }
 
-// Port is [Counter.Listener] for a whole port.
+// Port is like [Counter.Listener], for a whole port.
 func (c *Counter) Port(netns uint64, number uint16) (Port, error) {
 	return c.Listener(Listener{Netns: netns, Port: number})
 }
@@ -46,19 +46,19 @@ func (c *Counter) Listener(l Listener) (Port, error) {
 	if err != nil {
 		return Port{}, fmt.Errorf("read port %d: %w", l.Port, err)
 	}
-	return port(key, count), nil
+	return toPort(key, count), nil
 }
 
-// Group returns the gauge of the ports of a group.
+// Group returns the gauge that the listeners and ports of a group share.
 func (c *Counter) Group(id uint32) (Gauge, error) {
 	var g sockacctGauge
 	if err := c.maps.Groups.Lookup(id, &g); err != nil {
 		return Gauge{}, fmt.Errorf("read group %d: %w", id, err)
 	}
-	return gauge(g), nil
+	return toGauge(g), nil
 }
 
-func port(key sockacctPortKey, c sockacctPortCount) Port {
+func toPort(key sockacctPortKey, c sockacctPortCount) Port {
 	return Port{
 		Netns: key.Netns, Port: key.Port, Group: c.Group, Addr: key.listener().Addr,
 		Established: c.Established,
@@ -66,11 +66,11 @@ func port(key sockacctPortKey, c sockacctPortCount) Port {
 		Closing: c.Closing,
 		Opened:  c.Opened, Closed: c.Closed, Seeded: c.Seeded,
 		ClosedBytesIn: c.BytesIn, ClosedBytesOut: c.BytesOut,
-		Gauge: gauge(c.Gauge),
+		Gauge: toGauge(c.Gauge),
 	}
 }
 
-func gauge(g sockacctGauge) Gauge {
+func toGauge(g sockacctGauge) Gauge {
 	return Gauge{
 		Served: g.Served, ServedTLS: g.ServedTls, ServedPlaintext: g.ServedPlaintext,
 		ServedMax: g.ServedMax, ServedTLSMax: g.ServedTlsMax, ServedPlaintextMax: g.ServedPlaintextMax,
@@ -78,21 +78,26 @@ func gauge(g sockacctGauge) Gauge {
 	}
 }
 
-// Sources returns the client addresses that have connections now, in no order.
-func (c *Counter) Sources() ([]Source, error) { return c.sources(false) }
+// Sources returns the number of open connections per client address and watched listener or port, in no particular
+// order.
+func (c *Counter) Sources() ([]Source, error) { return c.readSources(false) }
 
-// Opens returns how many connections each client address has had, seeded ones included. It needs [Options.CountOpens].
-func (c *Counter) Opens() ([]Source, error) { return c.sources(true) }
+// Opens returns how many connections each client address has opened so far, including seeded ones. It needs
+// [Options.CountOpens].
+func (c *Counter) Opens() ([]Source, error) { return c.readSources(true) }
 
-func (c *Counter) sources(opens bool) ([]Source, error) {
-	const opensBank = 255 // see sockacct.h
+// readSources sums the banks of the sources map per client address. It returns the totals of opened connections if
+// opens is true, and the current counts otherwise.
+func (c *Counter) readSources(opens bool) ([]Source, error) {
+	const opensBank = 255 // OPENS_BANK in sockacct.h
 	type client struct {
-		of   Listener
-		addr [16]byte
+		listener Listener
+		addr     [16]byte
 	}
 	counts := map[client]int64{}
-	err := walk(c.maps.Sources, func(key sockacctSourceKey, n int64) {
-		if n > 0 && (key.Bank == opensBank) == opens { // an entry at zero waits for Sweep, a negative one is being deleted
+	err := forEachEntry(c.maps.Sources, func(key sockacctSourceKey, n int64) {
+		// Sweep will delete entries at zero, and is deleting negative ones
+		if n > 0 && (key.Bank == opensBank) == opens {
 			counts[client{key.Port.listener(), key.Addr}] += n
 		}
 	})
@@ -102,19 +107,19 @@ func (c *Counter) sources(opens bool) ([]Source, error) {
 	sources := make([]Source, 0, len(counts))
 	for k, n := range counts {
 		sources = append(sources, Source{
-			Netns: k.of.Netns, Port: k.of.Port, Listener: k.of.Addr, Addr: netip.AddrFrom16(k.addr).Unmap(), Count: n,
+			Netns: k.listener.Netns, Port: k.listener.Port, Listener: k.listener.Addr, Addr: netip.AddrFrom16(k.addr).Unmap(), Count: n,
 		})
 	}
 	return sources, nil
 }
 
-// Sweep deletes the addresses that have no connections any more, so that new ones find room, and returns how many they were.
-// An address that connects meanwhile is not lost.
+// Sweep deletes the entries of client addresses without connections, to make room for new ones, and returns how many it
+// deleted. A client that connects during the sweep is still counted.
 func (c *Counter) Sweep() (int, error) {
-	c.watching.Lock()
-	defer c.watching.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var empty []sockacctSourceKey
-	err := walk(c.maps.Sources, func(key sockacctSourceKey, n int64) {
+	err := forEachEntry(c.maps.Sources, func(key sockacctSourceKey, n int64) {
 		if n == 0 {
 			empty = append(empty, key)
 		}
@@ -138,8 +143,8 @@ func (c *Counter) Sweep() (int, error) {
 	return deleted, nil
 }
 
-// Lost returns how often something could not be counted, by cause, without those that never happened. Where it is not empty
-// the counts are lower bounds.
+// Lost returns the number of events that could not be counted, by cause. It omits causes that never occurred. If the
+// result is not empty, the counts are lower bounds.
 func (c *Counter) Lost() (map[string]uint64, error) {
 	lost := map[string]uint64{}
 	for kind, name := range map[sockacctLoss]string{
@@ -161,10 +166,11 @@ func (c *Counter) Lost() (map[string]uint64, error) {
 	return lost, nil
 }
 
-// Sockets lists the connections of watched ports in the network namespace where within runs its argument, in no order.
+// Sockets lists the connections of watched ports in one network namespace, in no particular order. within must run its
+// argument in that namespace.
 func (c *Counter) Sockets(within func(func() error) error) ([]Socket, error) {
-	if c.listing != nil {
-		return nil, fmt.Errorf("list sockets: %w", c.listing)
+	if c.listingErr != nil {
+		return nil, fmt.Errorf("list sockets: %w", c.listingErr)
 	}
 	it, err := link.AttachIter(link.IterOptions{Program: c.progs.List})
 	if err != nil {
@@ -176,7 +182,7 @@ func (c *Counter) Sockets(within func(func() error) error) ([]Socket, error) {
 		return nil, fmt.Errorf("list sockets: %w", err)
 	}
 	var r io.ReadCloser
-	// An iterator belongs to the namespace of the thread that opens it, whoever reads it afterwards.
+	// An iterator uses the network namespace of the thread that opens it. Any thread can then read it.
 	err = within(func() (err error) {
 		r, err = it.Open()
 		return err
@@ -184,7 +190,7 @@ func (c *Counter) Sockets(within func(func() error) error) ([]Socket, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list sockets: open iterator: %w", err)
 	}
-	defer r.Close() //nolint:errcheck // only read
+	defer r.Close() //nolint:errcheck // the file is only read
 	sockets, err := readSockets(r, boot)
 	if err != nil {
 		return nil, fmt.Errorf("list sockets: %w", err)
@@ -208,18 +214,18 @@ func readSockets(r io.Reader, boot time.Time) ([]Socket, error) {
 		if _, err := binary.Decode(raw, binary.NativeEndian, &row); err != nil {
 			return nil, err
 		}
-		sockets = append(sockets, socket(&row, boot))
+		sockets = append(sockets, toSocket(&row, boot))
 	}
 }
 
-// Bits of a phase; see sockacct.h.
+// The bits of conn.phase, as defined in sockacct.h.
 const (
 	phaseVerdict = 0x0ff
 	phaseCounted = 0x100
 	phaseServed  = 0x200
 )
 
-func socket(r *sockacctConnRow, boot time.Time) Socket {
+func toSocket(r *sockacctConnRow, boot time.Time) Socket {
 	c := &r.Conn
 	verdict := Verdict(c.Phase & phaseVerdict)
 	if c.Phase == 0 {
@@ -236,7 +242,7 @@ func socket(r *sockacctConnRow, boot time.Time) Socket {
 	}
 }
 
-// bootTime is when CLOCK_MONOTONIC was zero.
+// bootTime returns the wall-clock time at which CLOCK_MONOTONIC was zero.
 func bootTime() (time.Time, error) {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts); err != nil {
@@ -245,40 +251,44 @@ func bootTime() (time.Time, error) {
 	return time.Now().Add(-time.Duration(ts.Nano())), nil
 }
 
-// Drift is a port whose count and whose list of connections disagree.
+// Drift is a difference between a port's Established count and the number of its counted sockets in a listing.
 type Drift struct {
 	Netns       uint64
 	Port        uint16
 	Established int64
 	Listed      int64
-	Addr        netip.Addr // of the listener; the zero Addr for a whole port
+	Addr        netip.Addr // the listener's address; the zero Addr for a whole port
 }
 
-// driftReads is how often a difference must be seen, each time the same beside a count that stood still, before it is one.
+// driftReads is the number of consecutive comparisons that must show the same difference before it is reported as
+// drift.
 const driftReads = 3
 
-// Drift compares the counts of the ports of one network namespace with a list of their connections. A difference would mean
-// that an event was lost without trace, and that the port's marks since then prove nothing. A port too busy to be compared
-// is left out.
+// Drift compares the count of each watched port in a network namespace with a listing of its connections, and returns
+// the persistent differences. A difference means that an event was missed without being recorded in [Counter.Lost], so
+// the port's high-water marks since then are unreliable. Ports whose counts change during the comparison are skipped.
+// within must run its argument in that namespace.
 func (c *Counter) Drift(netns uint64, within func(func() error) error) ([]Drift, error) {
-	var lasting map[Drift]bool
+	var persistent map[Drift]bool
 	for range driftReads {
-		now, err := c.differences(netns, within)
+		current, err := c.findDifferences(netns, within)
 		if err != nil {
 			return nil, fmt.Errorf("look for drift: %w", err)
 		}
-		if lasting == nil {
-			lasting = now
+		if persistent == nil {
+			persistent = current
 		}
-		maps.DeleteFunc(lasting, func(d Drift, _ bool) bool { return !now[d] })
-		if len(lasting) == 0 {
+		maps.DeleteFunc(persistent, func(d Drift, _ bool) bool { return !current[d] })
+		if len(persistent) == 0 {
 			break
 		}
 	}
-	return slices.Collect(maps.Keys(lasting)), nil
+	return slices.Collect(maps.Keys(persistent)), nil
 }
 
-func (c *Counter) differences(netns uint64, within func(func() error) error) (map[Drift]bool, error) {
+// findDifferences makes one comparison for [Counter.Drift]. It reads each port's counts before and after listing the
+// sockets, and skips the port if they changed.
+func (c *Counter) findDifferences(netns uint64, within func(func() error) error) (map[Drift]bool, error) {
 	ports, err := c.Ports()
 	if err != nil {
 		return nil, err
@@ -293,7 +303,7 @@ func (c *Counter) differences(netns uint64, within func(func() error) error) (ma
 			listed[sockets[i].CountedFor()]++
 		}
 	}
-	different := map[Drift]bool{}
+	differences := map[Drift]bool{}
 	for i := range ports {
 		before := &ports[i]
 		if before.Netns != netns {
@@ -307,28 +317,29 @@ func (c *Counter) differences(netns uint64, within func(func() error) error) (ma
 		if err != nil {
 			return nil, err
 		}
-		quiet := before.Opened == after.Opened && before.Closed == after.Closed && before.Seeded == after.Seeded
-		if n := listed[l]; quiet && n != after.Established {
-			different[Drift{netns, after.Port, after.Established, n, l.Addr}] = true
+		unchanged := before.Opened == after.Opened && before.Closed == after.Closed && before.Seeded == after.Seeded
+		if n := listed[l]; unchanged && n != after.Established {
+			differences[Drift{netns, after.Port, after.Established, n, l.Addr}] = true
 		}
 	}
-	return different, nil
+	return differences, nil
 }
 
-// walk reads a hash map in batches: some eight times faster than key by key. It is not a snapshot.
-func walk[K, V any](m *ebpf.Map, each func(K, V)) error {
-	size := batch
+// forEachEntry calls visit for each entry of a hash map. It reads in batches, which is about eight times faster than
+// key by key. The entries are not an atomic snapshot.
+func forEachEntry[K, V any](m *ebpf.Map, visit func(K, V)) error {
+	size := batchSize
 	keys, values := make([]K, size), make([]V, size)
 	var cursor ebpf.MapBatchCursor
 	for {
 		n, err := m.BatchLookup(&cursor, keys, values, nil)
 		for i := range n {
-			each(keys[i], values[i])
+			visit(keys[i], values[i])
 		}
 		switch {
 		case errors.Is(err, ebpf.ErrKeyNotExist):
 			return nil
-		case errors.Is(err, unix.ENOSPC): // one bucket holds more than a batch
+		case errors.Is(err, unix.ENOSPC): // one hash bucket has more entries than the batch can hold
 			size *= 2
 			keys, values = make([]K, size), make([]V, size)
 		case err != nil:

@@ -2,19 +2,19 @@
 
 //go:build ignore
 
-// Counts the TCP connections of watched listeners and ports, at the server's end, in every network
-// namespace under the cgroup.
+// Counts the server side of TCP connections to watched listeners and ports, in every network
+// namespace under the cgroup. There are two kinds of count:
 //
-//   established  what the kernel calls connected: from the end of the handshake, in the accept
-//                queue too, until CLOSE
-//   served       what the server took up: from the first payload it sends until its own close
+//   established  from the end of the TCP handshake, including the time in the accept queue, until
+//                the state CLOSE
+//   served       from the first payload that the server sends until the server closes the socket
 //
-// Hooks only; what each step counts is in count.h, how TLS is told is in hello.h, the maps are in
-// sockacct.h.
+// This file has the programs. count.h updates the counters, hello.h detects TLS, and sockacct.h
+// defines the maps.
 
 #include "hello.h"
 
-#define RTT_SHIFT 3 /* the kernel keeps eighths of a microsecond */
+#define RTT_SHIFT 3 /* srtt_us is in eighths of a microsecond */
 
 char LICENSE[] SEC("license") = "Dual BSD/GPL";
 
@@ -25,32 +25,35 @@ static __always_inline void on_established(struct bpf_sock_ops *ctx, struct bpf_
 	if (!tp)
 		return;
 	struct port_key key;
-	struct port_count *counts = watched(&key, tp);
+	struct port_count *counts = lookup_watched(&key, tp);
 	if (!counts)
 		return;
 	struct conn *c = bpf_sk_storage_get(&conns, sk, 0, BPF_SK_STORAGE_GET_F_CREATE);
 	if (!c || bpf_sock_ops_cb_flags_set(ctx, callbacks | BPF_SOCK_OPS_STATE_CB_FLAG)) {
-		lose(LOST_CONN);
+		count_loss(LOST_CONN);
 		return;
 	}
 	if (c->phase)
-		return; /* seeded before this hook came to it */
-	describe(c, tp);
+		return; /* the program seed has already counted it */
+	fill_conn(c, tp);
 	c->by_listener = key.by_listener;
 	c->cookie = bpf_get_socket_cookie(ctx);
 	count_opened(c, counts, take_early_hello(c, ctx));
 }
 
 /*
- * tcp_set_state() calls this directly, under the socket's lock. A tracepoint tells the same story,
- * but tracing programs miss events when a softirq interrupts one on the same CPU, and each miss
- * would leave a gauge too high for ever.
+ * Counts connections when they are established, start to close, and end. tcp_set_state() calls this
+ * program directly, under the socket's lock. A tracepoint reports the same state changes, but a
+ * tracing program misses events when a softirq interrupts it on the same CPU, and each miss would
+ * leave a gauge too high forever.
  */
 SEC("sockops")
 int on_state(struct bpf_sock_ops *ctx)
 {
-	/* All loads from ctx come first and stay apart: the verifier refuses what clang makes of
-	 * them across branches. */
+	/*
+	 * Load all fields of ctx first. The empty asm keeps the loads separate, because the
+	 * verifier rejects the code that clang generates when it merges them across branches.
+	 */
 	struct bpf_sock *sk = ctx->sk;
 	__u32 op = ctx->op, callbacks = ctx->bpf_sock_ops_cb_flags;
 	__u32 state = ctx->args[1];
@@ -68,13 +71,16 @@ int on_state(struct bpf_sock_ops *ctx)
 	if (!c)
 		return 1;
 	if (state == BPF_TCP_FIN_WAIT1 || state == BPF_TCP_LAST_ACK)
-		count_over(c);
+		count_closing(c);
 	else if (state == BPF_TCP_CLOSE)
 		count_closed(c, bpf_skc_to_tcp_sock(sk));
 	return 1;
 }
 
-/* Runs without the socket's lock; returns 1 always: every packet passes. */
+/*
+ * Detects TLS from a client's first payload bytes. Runs without the socket's lock. Always returns
+ * 1, which lets the packet pass.
+ */
 SEC("cgroup_skb/ingress")
 int on_ingress(struct __sk_buff *skb)
 {
@@ -87,8 +93,8 @@ int on_ingress(struct __sk_buff *skb)
 	if (sk->state == BPF_TCP_LISTEN) {
 		struct tcp_sock *tp = bpf_skc_to_tcp_sock(sk);
 		struct port_key key;
-		if (tp && watched(&key, tp))
-			keep_early_hello(skb, key.netns);
+		if (tp && lookup_watched(&key, tp))
+			save_early_hello(skb, key.netns);
 		return 1;
 	}
 	struct conn *c = bpf_sk_storage_get(&conns, sk, 0, 0);
@@ -98,9 +104,10 @@ int on_ingress(struct __sk_buff *skb)
 }
 
 /*
- * Runs under the socket's lock, so it never races with our close. data_segs_out holds this packet
- * already: nothing has to be parsed. What leaves only after close() (cork, zero window) was never
- * served.
+ * Marks a connection as served when the server first sends payload. Runs under the socket's lock,
+ * so it never races with the server's close. data_segs_out already includes this packet, so the
+ * packet need not be parsed. If the first payload leaves only after close(), because of TCP_CORK or
+ * a zero window, the connection never counts as served.
  */
 SEC("cgroup_skb/egress")
 int on_egress(struct __sk_buff *skb)
@@ -112,20 +119,23 @@ int on_egress(struct __sk_buff *skb)
 	if (!sk)
 		return 1;
 	struct conn *c = bpf_sk_storage_get(&conns, sk, 0, 0);
-	if (!c || (c->phase & (PHASE_COUNTED | PHASE_SERVED | PHASE_OVER)) != PHASE_COUNTED)
+	if (!c || (c->phase & (PHASE_COUNTED | PHASE_SERVED | PHASE_CLOSING)) != PHASE_COUNTED)
 		return 1;
 	struct bpf_tcp_sock *tp = bpf_tcp_sock(sk);
 	if (!tp || !tp->data_segs_out)
 		return 1;
-	struct port_count *port = counts_of(c);
+	struct port_count *port = lookup_counts(c);
 	if (port)
 		count_served(c, port);
 	return 1;
 }
 
-/* One end of a connection, or 0. What a tcp iterator meets otherwise: listeners, TIME_WAIT and
- * half-open ones that are no full sockets, and ends that are closed already. */
-static __always_inline struct tcp_sock *connected(struct sock_common *skc)
+/*
+ * Returns the tcp_sock of a connected socket. Returns 0 for the other sockets that a TCP iterator
+ * visits: listeners, closed sockets, and TIME_WAIT or half-open entries, which are not full
+ * sockets.
+ */
+static __always_inline struct tcp_sock *connected_tcp_sock(struct sock_common *skc)
 {
 	__u8 state = skc->skc_state;
 	if (state != BPF_TCP_ESTABLISHED && state != BPF_TCP_CLOSE_WAIT &&
@@ -135,80 +145,88 @@ static __always_inline struct tcp_sock *connected(struct sock_common *skc)
 	return bpf_skc_to_tcp_sock(skc);
 }
 
-/* This end of a connection has closed or shut down. */
-static __always_inline int ending(const struct tcp_sock *tp)
+/* Reports whether the local side of a connected socket has closed or shut down. */
+static __always_inline int is_closing(const struct tcp_sock *tp)
 {
 	__u8 state = ((const struct sock_common *)tp)->skc_state;
 	return state != BPF_TCP_ESTABLISHED && state != BPF_TCP_CLOSE_WAIT;
 }
 
 /*
- * Tells a server's end from an outgoing socket with the same local port. It has inherited its
- * listener's backlog. After listen(0) that says nothing, but the byte counts do: only a socket that
- * called connect() has its SYN among the acknowledged bytes.
+ * Distinguishes the server side of a connection from an outgoing socket with the same local port. A
+ * server socket inherits its listener's backlog. After listen(0) the backlog is zero, so the byte
+ * counts decide: only a socket that called connect() counts its SYN among the acknowledged bytes.
  */
-static __always_inline int accepted(const struct tcp_sock *tp)
+static __always_inline int is_server_side(const struct tcp_sock *tp)
 {
 	if (((const struct sock *)tp)->sk_max_ack_backlog)
 		return 1;
 	__u32 in_flight = tp->snd_nxt - tp->snd_una;
-	__u32 fin = ending(tp) && tp->snd_nxt == tp->write_seq;
+	__u32 fin = is_closing(tp) && tp->snd_nxt == tp->write_seq;
 	return tp->bytes_acked + in_flight == tp->bytes_sent - tp->bytes_retrans + fin;
 }
 
-/* Opened once a network namespace after the hooks are attached. Runs under lock_sock(): whoever
- * comes first, this or a hook, counts. */
+/*
+ * Counts the connections that already exist. User space runs it in each network namespace after the
+ * hooks are attached. It runs under lock_sock(), so either this program or on_state counts a
+ * connection, whichever sees it first.
+ */
 SEC("iter/tcp")
 int seed(struct bpf_iter__tcp *ctx)
 {
 	struct sock_common *skc = ctx->sk_common;
 	if (!skc)
 		return 0;
-	struct tcp_sock *tp = connected(skc);
+	struct tcp_sock *tp = connected_tcp_sock(skc);
 	if (!tp)
 		return 0;
 	struct port_key key;
-	struct port_count *port = watched(&key, tp);
-	if (!port || !accepted(tp))
+	struct port_count *port = lookup_watched(&key, tp);
+	if (!port || !is_server_side(tp))
 		return 0;
 	struct conn *c =
 		bpf_sk_storage_get(&conns, (struct sock *)tp, 0, BPF_SK_STORAGE_GET_F_CREATE);
 	if (!c) {
-		lose(LOST_CONN);
+		count_loss(LOST_CONN);
 		return 0;
 	}
 	if (c->phase)
 		return 0;
-	/* Without this flag on_state never hears of the socket again. Flags of other programs stay. */
+	/*
+	 * This flag makes the kernel call on_state for the socket. Other programs' flags are
+	 * preserved.
+	 */
 	__u32 callbacks = tp->bpf_sock_ops_cb_flags | BPF_SOCK_OPS_STATE_CB_FLAG;
 	if (bpf_setsockopt(tp, SOL_TCP, TCP_BPF_SOCK_OPS_CB_FLAGS, &callbacks, sizeof(callbacks))) {
-		lose(LOST_CONN);
+		count_loss(LOST_CONN);
 		return 0;
 	}
-	describe(c, tp);
+	fill_conn(c, tp);
 	c->by_listener = key.by_listener;
 	c->seeded = 1;
 	c->cookie = bpf_get_socket_cookie((void *)tp);
 	count_opened(c, port, tp->bytes_received ? UNKNOWN : UNDECIDED);
-	if (ending(tp))
-		count_over(c);
+	if (is_closing(tp))
+		count_closing(c);
 	else if (tp->bytes_sent)
 		count_served(c, port);
 	return 0;
 }
 
-/* Connections of watched ports in one network namespace, with what their sockets know now; those
- * that were never counted have phase 0. (An iterator over conns would see all namespaces at once,
- * but some kernels refuse map iterators.) */
+/*
+ * Writes a conn_row for each connection of a watched port in one network namespace. Connections
+ * that are not counted have phase 0. An iterator over conns would cover all namespaces, but some
+ * kernels refuse map iterators.
+ */
 SEC("iter/tcp")
 int list(struct bpf_iter__tcp *ctx)
 {
 	struct sock_common *skc = ctx->sk_common;
 	if (!skc)
 		return 0;
-	struct tcp_sock *tp = connected(skc);
+	struct tcp_sock *tp = connected_tcp_sock(skc);
 	struct port_key key;
-	if (!tp || !watched(&key, tp))
+	if (!tp || !lookup_watched(&key, tp))
 		return 0;
 	struct conn_row row = {
 		.state = skc->skc_state,
@@ -219,8 +237,8 @@ int list(struct bpf_iter__tcp *ctx)
 	struct conn *c = bpf_sk_storage_get(&conns, (struct sock *)tp, 0, 0);
 	if (c && c->phase & PHASE_COUNTED) {
 		row.conn = *c;
-	} else if (accepted(tp)) {
-		describe(&row.conn, tp);
+	} else if (is_server_side(tp)) {
+		fill_conn(&row.conn, tp);
 		row.conn.cookie = bpf_get_socket_cookie((void *)tp);
 	} else {
 		return 0;
@@ -229,8 +247,11 @@ int list(struct bpf_iter__tcp *ctx)
 	return 0;
 }
 
-/* User space cannot set one field of a live value: it runs this to start the marks of a port and of
- * its group anew. */
+/*
+ * Resets the high-water marks of a port and of its group, and returns 1 if the port is not watched.
+ * User space runs this program because it cannot update single fields of a value that the hooks are
+ * changing.
+ */
 SEC("syscall")
 int reset_marks(struct port_key *key)
 {
@@ -238,17 +259,17 @@ int reset_marks(struct port_key *key)
 	struct port_count *port = bpf_map_lookup_elem(&ports, &k);
 	if (!port)
 		return 1;
-	restart_marks(&port->gauge);
-	struct gauge *group = group_of(port);
+	reset_gauge_marks(&port->gauge);
+	struct gauge *group = lookup_group(port);
 	if (group)
-		restart_marks(group);
+		reset_gauge_marks(group);
 	return 0;
 }
 
 /*
- * Deletes an address's entry if it is at zero; returns 1 if it did. It is never attached: user
- * space runs it with the key as the packet. It is not a syscall program, because those are
- * sleepable, and Linux before 6.1 allows sleepable programs only preallocated maps.
+ * Deletes an entry of sources if its count is zero, and returns 1 if it did. The program is never
+ * attached: user space runs it with the key as the packet. It is not a syscall program, because
+ * those are sleepable, and before Linux 6.1 sleepable programs can use only preallocated maps.
  */
 SEC("socket")
 int sweep_source(struct __sk_buff *skb)
@@ -257,7 +278,7 @@ int sweep_source(struct __sk_buff *skb)
 	if (bpf_skb_load_bytes(skb, 0, &k, sizeof(k)))
 		return 0;
 	__s64 *n = bpf_map_lookup_elem(&sources, &k);
-	if (!n || __sync_val_compare_and_swap(n, 0, SOURCE_GONE) != 0)
+	if (!n || __sync_val_compare_and_swap(n, 0, SOURCE_DELETING) != 0)
 		return 0;
 	bpf_map_delete_elem(&sources, &k);
 	return 1;

@@ -1,14 +1,16 @@
-// Package sockacct counts TCP connections in the kernel, at the server's end: how many are established on a port, from which
-// addresses, how many of them speak TLS whatever the port claims, and how many a server has taken up ([Gauge]).
+// Package sockacct counts the server side of TCP connections in the kernel, with eBPF. For each port it counts the
+// established connections, their client addresses, those that use TLS (detected from the payload, not from the
+// listener's configuration), and those that the server is serving ([Gauge]).
 //
-// A [Counter] is loaded once and attached at the root of the cgroup2 hierarchy, from where its programs see every network
-// namespace. In a container that root may be out of reach: see [Counter.Cgroup]. Nothing is counted until a [Listener] or a
-// whole port of a namespace is watched; other sockets of the machine cost a look-up and no memory. Outgoing sockets are
-// never counted. What is watched before its server listens is counted from its first connection on; connections that were there
-// before are counted by [Counter.Seed]. Everything ends with [Counter.Close], or with the process: nothing is pinned.
+// A [Counter] is loaded once and attached to the root of the cgroup2 hierarchy, where its programs see every network
+// namespace. In a container, that root may be inaccessible: see [Counter.Cgroup]. Nothing is counted until a [Listener]
+// or a whole port of a namespace is watched. Other sockets cost a map lookup and no memory, and outgoing sockets are
+// never counted. A port that is watched before its server listens is counted from the first connection. [Counter.Seed]
+// adds connections that already existed, which are then called seeded. Nothing is pinned, so [Counter.Close] or the
+// exit of the process removes all programs and maps.
 //
-// It never changes a packet, a socket's behaviour or a namespace, and it never judges: what a count should be is known
-// elsewhere. A count that may be too low says so in [Counter.Lost].
+// The package never modifies a packet, a socket's behaviour or a namespace. It only counts, and leaves checking the
+// counts to its callers. [Counter.Lost] reports when counts may be too low.
 package sockacct
 
 import (
@@ -25,7 +27,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Sizes of the maps where [Options] leave them open.
+// The default map sizes for [Options].
 const (
 	DefaultMaxPorts   = 4096
 	DefaultMaxSources = 1 << 18
@@ -33,47 +35,49 @@ const (
 )
 
 var (
-	// ErrNotWatched says that the port is not watched in that network namespace.
+	// ErrNotWatched is returned for a port that is not watched in that network namespace.
 	ErrNotWatched = errors.New("port is not watched")
-	// ErrBusy says that connections of the port are still counted.
+	// ErrBusy is returned when forgetting a port that still has counted connections.
 	ErrBusy = errors.New("port has connections")
-	// ErrDisabled says that the feature was switched off in [Options].
+	// ErrDisabled is returned for a feature that [Options] disabled.
 	ErrDisabled = errors.New("switched off")
 )
 
-// Options say what to load. The zero value loads everything.
+// Options configure [Load]. The zero value loads all programs.
 type Options struct {
-	// Cgroup is the cgroup2 directory to attach to: sockets made by processes below it are seen. "" is the root of the
-	// hierarchy, as [Cgroup2] finds it.
+	// Cgroup is the cgroup2 directory to attach to. The programs see the sockets that processes in it or below it
+	// create. The default is the root of the hierarchy, from [Cgroup2].
 	Cgroup string
 
-	// NoSeeding leaves out the program that counts connections which were there before; it needs Linux 6.12.
+	// NoSeeding omits the program for [Counter.Seed], which counts existing connections and needs Linux 6.12.
 	NoSeeding bool
-	// NoListing leaves out the program that lists single connections.
+	// NoListing omits the program for [Counter.Sockets], which lists individual connections.
 	NoListing bool
-	// CountOpens turns [Counter.Opens] on. Each pair of listener and client address then takes one of MaxSources for good.
+	// CountOpens enables [Counter.Opens]. Each pair of listener and client address then permanently uses one of the
+	// MaxSources entries.
 	CountOpens bool
 
-	// The most ports, client addresses and connections within their handshake that there is room for. 0 is the default.
+	// MaxPorts, MaxSources and MaxEarly are the capacities for watched ports, for client addresses, and for connections
+	// whose first bytes arrive during the TCP handshake. 0 selects the default.
 	MaxPorts, MaxSources, MaxEarly int
 }
 
-// Counter is the loaded and attached programs with their maps. Safe for concurrent use.
+// Counter holds the attached eBPF programs and their maps. It is safe for concurrent use.
 type Counter struct {
 	maps  sockacctMaps
 	progs sockacctPrograms
 	links []link.Link
 
-	cgroup   string
-	recorded bool // Options.CountOpens
+	cgroup     string
+	countOpens bool // Options.CountOpens
 
-	seeding, listing error // nil: works; else why it does not
+	seedingErr, listingErr error // why the optional program is unavailable; nil if it is loaded
 
-	watching sync.Mutex // user space inserts and deletes keys of ports, groups and sources in turn
+	mu sync.Mutex // serializes this process's insertions and deletions in the maps ports, groups and sources
 }
 
-// Load loads the programs and attaches them. The three that count are needed; where seeding or listing cannot be loaded the
-// others go on without, and [Counter.Seeding] and [Counter.Listing] say why.
+// Load loads the programs and attaches them. The counting programs are required. If the seeding or listing program
+// cannot be loaded, Load still succeeds, and [Counter.Seeding] or [Counter.Listing] returns the reason.
 func Load(o Options) (*Counter, error) {
 	if o.Cgroup == "" {
 		dir, err := Cgroup2()
@@ -82,18 +86,19 @@ func Load(o Options) (*Counter, error) {
 		}
 		o.Cgroup = dir
 	}
-	// Kernels before 5.11 count BPF memory there; later ones may refuse the call, and need it not.
+	// Kernels before 5.11 charge BPF memory to RLIMIT_MEMLOCK. Later ones do not need the call, so its error is
+	// ignored.
 	_ = rlimit.RemoveMemlock()
 
-	spec, err := specWith(o)
+	spec, err := loadSpec(o)
 	if err != nil {
 		return nil, err
 	}
-	c := &Counter{cgroup: o.Cgroup, recorded: o.CountOpens}
+	c := &Counter{cgroup: o.Cgroup, countOpens: o.CountOpens}
 	if err := c.load(spec, o); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	// Last what inserts connections: by then everything that changes them is in place.
+	// Attach on_state last. It starts tracking connections, so the programs that update them must already be in place.
 	for _, p := range []struct {
 		prog   *ebpf.Program
 		attach ebpf.AttachType
@@ -115,27 +120,29 @@ func Load(o Options) (*Counter, error) {
 	return c, nil
 }
 
-func specWith(o Options) (*ebpf.CollectionSpec, error) {
+// loadSpec reads the embedded eBPF object and sets its map sizes from o.
+func loadSpec(o Options) (*ebpf.CollectionSpec, error) {
 	spec, err := loadSockacct()
 	if err != nil {
 		return nil, err
 	}
-	for name, size := range map[string]struct{ asked, otherwise int }{
+	for name, size := range map[string]struct{ configured, fallback int }{
 		sockacctMapPorts:   {o.MaxPorts, DefaultMaxPorts},
 		sockacctMapGroups:  {o.MaxPorts, DefaultMaxPorts},
 		sockacctMapSources: {o.MaxSources, DefaultMaxSources},
 		sockacctMapEarly:   {o.MaxEarly, DefaultMaxEarly},
 	} {
-		entries := size.asked
+		entries := size.configured
 		if entries <= 0 {
-			entries = size.otherwise
+			entries = size.fallback
 		}
 		spec.Maps[name].MaxEntries = uint32(entries)
 	}
 	return spec, nil
 }
 
-// load fills c in tiers, because one program that is refused fails its whole collection.
+// load creates the maps and loads the programs. One program that the kernel refuses fails its whole collection, so load
+// falls back to loading the optional programs separately.
 func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 	if err := spec.LoadAndAssign(&c.maps, nil); err != nil {
 		return fmt.Errorf("create BPF maps: %w", err)
@@ -144,50 +151,50 @@ func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 		sockacctMapConns: c.maps.Conns, sockacctMapEarly: c.maps.Early, sockacctMapGroups: c.maps.Groups, sockacctMapHints: c.maps.Hints,
 		sockacctMapLost: c.maps.Lost, sockacctMapPorts: c.maps.Ports, sockacctMapSources: c.maps.Sources,
 	}}
-	// All at once where all are wanted and work, because each collection reads the kernel's types anew.
+	// Try to load all programs together first, because each load reads the kernel's BTF again.
 	if !o.NoSeeding && !o.NoListing && spec.LoadAndAssign(&c.progs, &replace) == nil {
 		return nil
 	}
-	var hot struct {
+	var required struct {
 		OnEgress    *ebpf.Program `ebpf:"on_egress"`
 		OnIngress   *ebpf.Program `ebpf:"on_ingress"`
 		OnState     *ebpf.Program `ebpf:"on_state"`
 		ResetMarks  *ebpf.Program `ebpf:"reset_marks"`
 		SweepSource *ebpf.Program `ebpf:"sweep_source"`
 	}
-	if err := spec.LoadAndAssign(&hot, &replace); err != nil {
+	if err := spec.LoadAndAssign(&required, &replace); err != nil {
 		return fmt.Errorf("load BPF programs: %w", err)
 	}
 	c.progs = sockacctPrograms{
-		OnEgress: hot.OnEgress, OnIngress: hot.OnIngress, OnState: hot.OnState,
-		ResetMarks: hot.ResetMarks, SweepSource: hot.SweepSource,
+		OnEgress: required.OnEgress, OnIngress: required.OnIngress, OnState: required.OnState,
+		ResetMarks: required.ResetMarks, SweepSource: required.SweepSource,
 	}
-	c.seeding, c.listing = ErrDisabled, ErrDisabled
+	c.seedingErr, c.listingErr = ErrDisabled, ErrDisabled
 	if !o.NoSeeding {
 		var p struct {
 			Seed *ebpf.Program `ebpf:"seed"`
 		}
-		c.seeding = spec.LoadAndAssign(&p, &replace)
+		c.seedingErr = spec.LoadAndAssign(&p, &replace)
 		c.progs.Seed = p.Seed
 	}
 	if !o.NoListing {
 		var p struct {
 			List *ebpf.Program `ebpf:"list"`
 		}
-		c.listing = spec.LoadAndAssign(&p, &replace)
+		c.listingErr = spec.LoadAndAssign(&p, &replace)
 		c.progs.List = p.List
 	}
 	return nil
 }
 
-// Close detaches and unloads everything. It may be called twice.
+// Close detaches the programs and closes the programs and maps. It may be called more than once.
 func (c *Counter) Close() error {
 	var errs []error
 	for _, l := range c.links {
 		errs = append(errs, l.Close())
 	}
 	c.links = nil
-	// A nil program or map closes without complaint.
+	// Closing a nil program or map is not an error.
 	for _, p := range []*ebpf.Program{
 		c.progs.List, c.progs.OnEgress, c.progs.OnIngress, c.progs.OnState,
 		c.progs.ResetMarks, c.progs.Seed, c.progs.SweepSource,
@@ -204,14 +211,14 @@ func (c *Counter) Close() error {
 // connections of listeners that were created outside it, and never see the end of one that [Counter.Seed] counted.
 func (c *Counter) Cgroup() string { return c.cgroup }
 
-// Seeding returns nil where connections can be counted that were there before, else why not.
-func (c *Counter) Seeding() error { return c.seeding }
+// Seeding returns nil if [Counter.Seed] is available, and otherwise the reason why it is not.
+func (c *Counter) Seeding() error { return c.seedingErr }
 
-// Listing returns nil where single connections can be listed, else why not.
-func (c *Counter) Listing() error { return c.listing }
+// Listing returns nil if [Counter.Sockets] is available, and otherwise the reason why it is not.
+func (c *Counter) Listing() error { return c.listingErr }
 
-// Listener names the listening sockets that are bound to one address and port in one network namespace. There are several
-// with SO_REUSEPORT, and there may be none yet, or none any more.
+// Listener identifies the listening sockets that are bound to one address and port in one network namespace. There can
+// be several with SO_REUSEPORT, or none if the server is not listening.
 type Listener struct {
 	Netns uint64 // SO_NETNS_COOKIE
 	// Addr is the address given to bind(2), so 0.0.0.0 and :: are two listeners. An IPv4-mapped address is the same as its IPv4
@@ -237,18 +244,18 @@ func (k sockacctPortKey) listener() Listener {
 	return l
 }
 
-// Watch is [Counter.WatchListener] for a whole port in the network namespace with that cookie (SO_NETNS_COOKIE).
+// Watch is like [Counter.WatchListener], for a whole port in the network namespace with this cookie (SO_NETNS_COOKIE).
 func (c *Counter) Watch(netns uint64, port uint16, group uint32) error {
 	return c.WatchListener(Listener{Netns: netns, Port: port}, group)
 }
 
-// WatchListener begins to count the connections of a listener. Listeners with the same group, unless 0, share a [Gauge] as
-// well. One that is watched already keeps its counts and its group.
+// WatchListener starts counting the connections of a listener. Listeners with the same non-zero group also share a
+// [Gauge]. A listener that is already watched keeps its counts and its group.
 func (c *Counter) WatchListener(l Listener, group uint32) error {
-	c.watching.Lock()
-	defer c.watching.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	if group != 0 {
-		if err := insert(c.maps.Groups, group, sockacctGauge{}); err != nil {
+		if err := insertIfAbsent(c.maps.Groups, group, sockacctGauge{}); err != nil {
 			return fmt.Errorf("create group %d: %w", group, err)
 		}
 	}
@@ -256,13 +263,13 @@ func (c *Counter) WatchListener(l Listener, group uint32) error {
 	if err := c.maps.Hints.Put((uint32(l.Port)*2+uint32(key.ByListener))%c.maps.Hints.MaxEntries(), uint32(1)); err != nil {
 		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
-	if err := insert(c.maps.Ports, key, sockacctPortCount{Group: group, Recorded: c.recorded}); err != nil {
+	if err := insertIfAbsent(c.maps.Ports, key, sockacctPortCount{Group: group, Recorded: c.countOpens}); err != nil {
 		return fmt.Errorf("watch port %d: %w", l.Port, err)
 	}
 	return nil
 }
 
-func insert[K, V any](m *ebpf.Map, key K, value V) error {
+func insertIfAbsent[K, V any](m *ebpf.Map, key K, value V) error {
 	err := m.Update(key, value, ebpf.UpdateNoExist)
 	if errors.Is(err, ebpf.ErrKeyExist) {
 		return nil
@@ -270,17 +277,16 @@ func insert[K, V any](m *ebpf.Map, key K, value V) error {
 	return err
 }
 
-// Forget is [Counter.ForgetListener] for a whole port.
+// Forget is like [Counter.ForgetListener], for a whole port.
 func (c *Counter) Forget(netns uint64, port uint16) error {
 	return c.ForgetListener(Listener{Netns: netns, Port: port})
 }
 
-// ForgetListener ends the counting of a listener that has no connections any more; else it returns [ErrBusy], because those
-// that remain would be taken away from a count to which they were never added if it were watched again.
-// The server must not listen any longer.
+// ForgetListener stops counting a listener. The server must have stopped listening. It returns [ErrBusy] if connections
+// remain: if the listener were watched again, closing them would decrement a count that never included them.
 func (c *Counter) ForgetListener(l Listener) error {
-	c.watching.Lock()
-	defer c.watching.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	p, err := c.Listener(l)
 	switch {
 	case errors.Is(err, ErrNotWatched):
@@ -296,18 +302,19 @@ func (c *Counter) ForgetListener(l Listener) error {
 	return nil
 }
 
-// Seed counts the connections of watched ports that were there before they were watched, in the network namespace where
-// within runs its argument. It may be repeated: a connection is counted once, by whoever comes first.
+// Seed counts the connections that already existed when their ports began to be watched, in one network namespace.
+// within must run its argument in that namespace. Seed may be called repeatedly, because a connection that is already
+// counted is skipped.
 func (c *Counter) Seed(within func(func() error) error) error {
-	if c.seeding != nil {
-		return fmt.Errorf("seed: %w", c.seeding)
+	if c.seedingErr != nil {
+		return fmt.Errorf("seed: %w", c.seedingErr)
 	}
 	it, err := link.AttachIter(link.IterOptions{Program: c.progs.Seed})
 	if err != nil {
 		return fmt.Errorf("seed: attach iterator: %w", err)
 	}
 	defer it.Close() //nolint:errcheck // detaches a read-only iterator
-	// An iterator belongs to the namespace of the thread that opens it, whoever reads it afterwards.
+	// An iterator uses the network namespace of the thread that opens it. Any thread can then read it.
 	var r io.ReadCloser
 	err = within(func() (err error) {
 		r, err = it.Open()
@@ -316,20 +323,20 @@ func (c *Counter) Seed(within func(func() error) error) error {
 	if err != nil {
 		return fmt.Errorf("seed: open iterator: %w", err)
 	}
-	defer r.Close() //nolint:errcheck // only read
-	// Reading is what walks the sockets.
+	defer r.Close() //nolint:errcheck // the file is only read
+	// Reading the iterator runs the program on each socket.
 	if _, err := io.Copy(io.Discard, r); err != nil {
 		return fmt.Errorf("seed: %w", err)
 	}
 	return nil
 }
 
-// ResetMarks is [Counter.ResetListenerMarks] for a whole port.
+// ResetMarks is like [Counter.ResetListenerMarks], for a whole port.
 func (c *Counter) ResetMarks(netns uint64, port uint16) error {
 	return c.ResetListenerMarks(Listener{Netns: netns, Port: port})
 }
 
-// ResetListenerMarks starts the high-water marks of a listener and of its group anew, from what is served now.
+// ResetListenerMarks resets the high-water marks of a listener and of its group to the current served counts.
 func (c *Counter) ResetListenerMarks(l Listener) error {
 	ret, err := c.progs.ResetMarks.Run(&ebpf.RunOptions{Context: l.key()})
 	if err != nil {
@@ -341,7 +348,7 @@ func (c *Counter) ResetListenerMarks(l Listener) error {
 	return nil
 }
 
-// NetnsCookie returns the cookie of the network namespace of the calling thread: the kernel never uses one twice.
+// NetnsCookie returns the cookie of the calling thread's network namespace. The kernel never reuses a cookie.
 func NetnsCookie() (uint64, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -355,15 +362,15 @@ func NetnsCookie() (uint64, error) {
 	return cookie, nil
 }
 
-// Verdict is what the first payload bytes of a client say.
+// Verdict is the protocol that was detected from a client's first payload bytes.
 type Verdict uint8
 
-// Verdicts.
+// The possible verdicts.
 const (
-	Undecided = Verdict(sockacctVerdictUNDECIDED) // too few bytes yet
+	Undecided = Verdict(sockacctVerdictUNDECIDED) // too few bytes have arrived
 	TLS       = Verdict(sockacctVerdictTLS)
 	Plaintext = Verdict(sockacctVerdictPLAINTEXT)
-	Unknown   = Verdict(sockacctVerdictUNKNOWN) // the first bytes went by before the programs were there
+	Unknown   = Verdict(sockacctVerdictUNKNOWN) // the programs missed the first bytes
 )
 
 func (v Verdict) String() string {
@@ -380,62 +387,66 @@ func (v Verdict) String() string {
 	return "unknown"
 }
 
-// Gauge is how many server sockets have sent payload and have not begun to close. A server that takes a slot before its first
-// byte and gives it back after close(2) never has more than its limit here, whatever its clients do: a maximum above the limit
-// proves a fault. (One within it does not prove the absence of any: the mark errs low only.)
+// Gauge counts served connections: server sockets that have sent payload and have not begun to close. If a server takes
+// a slot before sending its first byte and releases it after close(2), Served never exceeds its limit, whatever the
+// clients do. A high-water mark above the limit therefore proves a violation. A mark within the limit does not rule one
+// out, because marks can be too low, but never too high.
 type Gauge struct {
 	Served, ServedTLS, ServedPlaintext          int64
-	ServedMax, ServedTLSMax, ServedPlaintextMax int64 // the most at one instant since the marks were reset
+	ServedMax, ServedTLSMax, ServedPlaintextMax int64 // high-water marks since the last reset
 	ServedTotal                                 uint64
 }
 
-// Port is what was counted of a watched port or listener. A read is not atomic: beside changes, its parts may differ by those in flight.
+// Port holds the counts of a watched port or listener. They are not read atomically, so they can be inconsistent while
+// connections open or close.
 type Port struct {
 	Netns uint64
 	Port  uint16
 	Group uint32
-	Addr  netip.Addr // of the listener; the zero Addr for a whole port
+	Addr  netip.Addr // the listener's address; the zero Addr for a whole port
 
-	// Established is what the kernel calls connected, in the accept queue too, until CLOSE:
-	// the sum of the four verdicts.
+	// Established counts connections from the end of the TCP handshake until the state CLOSE, including those in the
+	// accept queue. It is the sum of the four verdict counts.
 	Established                        int64
 	TLS, Plaintext, Undecided, Unknown int64
 
-	// Closing is how many of Established the program has closed or shut down, while TCP has not ended yet.
+	// Closing counts the established connections that the server has closed or shut down, but that have not reached the
+	// state CLOSE.
 	Closing int64
 
 	Opened, Closed, Seeded uint64 // Established = Opened + Seeded - Closed
 	Gauge                  Gauge
 
-	// ClosedBytesIn and ClosedBytesOut are those of closed connections, as ss(8) shows them: the end of a stream counts as
-	// one. Bytes of open connections are in their sockets: see [Counter.Sockets].
+	// ClosedBytesIn and ClosedBytesOut are the byte counts of closed connections, as ss(8) shows them: a FIN counts as
+	// one byte. For open connections, see [Counter.Sockets].
 	ClosedBytesIn, ClosedBytesOut uint64
 }
 
-// Source is how many connections of a port a client address has now.
+// Source is the number of connections from one client address to a watched port or listener.
 type Source struct {
 	Netns uint64
 	Port  uint16
-	Addr  netip.Addr // IPv4 as such, on a dual-stack socket too
+	Addr  netip.Addr // an IPv4 address is not IPv4-mapped, even on a dual-stack socket
 	Count int64
 
 	Listener netip.Addr // the address that is watched; the zero Addr for a whole port
 }
 
-// Socket is one counted connection.
+// Socket is one connection of a watched port.
 type Socket struct {
 	Netns         uint64
 	Cookie        uint64 // SO_COOKIE
 	Local, Remote netip.AddrPort
-	Since         time.Time // of a seeded one, when it was seeded; of one not counted, when it was listed
-	Counted       bool      // false: it was there before its port was watched, and was not seeded
-	Seeded        bool
-	Verdict       Verdict
-	Served        bool // it sent payload, and has not begun to close
-	State         uint8
-	BytesIn       uint64
-	BytesOut      uint64 // acknowledged by the client
-	RTT           time.Duration
+	// when it was established; if seeded, when it was seeded; if not counted, when it was listed
+	Since    time.Time
+	Counted  bool // false if the counts omit it, such as when it predates the watch and was not seeded
+	Seeded   bool
+	Verdict  Verdict
+	Served   bool // the server has sent payload and has not begun to close
+	State    uint8
+	BytesIn  uint64
+	BytesOut uint64 // bytes that the client acknowledged
+	RTT      time.Duration
 
 	Listener   netip.Addr // the address that its listener is or was bound to
 	ByListener bool       // it is counted for that listener, not for the whole port

@@ -23,17 +23,17 @@ var (
 	apiVersions = []byte{0, 0, 0, 20, 0, 18, 0, 3, 0, 0, 0, 1, 0, 4, 't', 'e', 's', 't', 0, 0}
 )
 
-// A client that has connected, and how it sends its first bytes.
-type opening struct {
-	name   string
-	want   Verdict
-	server func(*net.TCPConn)                               // after accept
-	before func(t *testing.T, fd int, to netip.AddrPort)    // instead of connect
-	send   func(t *testing.T, s *space, fd int, c *Counter) // after connect
+// firstBytesCase describes how a client connects and sends its first bytes, and the expected verdict.
+type firstBytesCase struct {
+	name    string
+	want    Verdict
+	server  func(*net.TCPConn)                                    // after accept
+	connect func(t *testing.T, fd int, to netip.AddrPort)         // replaces the ordinary connect, if not nil
+	send    func(t *testing.T, ns *namespace, fd int, c *Counter) // after connect
 }
 
-func sends(parts ...[]byte) func(*testing.T, *space, int, *Counter) {
-	return func(t *testing.T, _ *space, fd int, _ *Counter) {
+func sendParts(parts ...[]byte) func(*testing.T, *namespace, int, *Counter) {
+	return func(t *testing.T, _ *namespace, fd int, _ *Counter) {
 		t.Helper()
 		for _, p := range parts {
 			write(t, fd, p)
@@ -41,7 +41,7 @@ func sends(parts ...[]byte) func(*testing.T, *space, int, *Counter) {
 	}
 }
 
-func oneByOne(b []byte) [][]byte {
+func splitIntoBytes(b []byte) [][]byte {
 	var parts [][]byte
 	for i := range b {
 		parts = append(parts, b[i:i+1])
@@ -49,8 +49,8 @@ func oneByOne(b []byte) [][]byte {
 	return parts
 }
 
-// late makes a client hold back the end of its handshake until it has data to send along.
-func late(t *testing.T, fd int, to netip.AddrPort) {
+// connectWithDeferredACK connects, but delays the handshake's final ACK until the client has data to send with it.
+func connectWithDeferredACK(t *testing.T, fd int, to netip.AddrPort) {
 	t.Helper()
 	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT, 5); err != nil {
 		t.Fatal(err)
@@ -69,30 +69,30 @@ func fastOpen(first []byte) func(*testing.T, int, netip.AddrPort) {
 	}
 }
 
-func openings() []opening {
-	return []opening{
+func firstBytesCases() []firstBytesCase {
+	return []firstBytesCase{
 		{name: "says nothing", want: Undecided},
-		{name: "whole hello", want: TLS, send: sends(clientHello)},
-		{name: "hello byte by byte", want: TLS, send: sends(oneByOne(clientHello)...)},
-		{name: "hello in two after five bytes", want: TLS, send: sends(clientHello[:5], clientHello[5:])},
-		{name: "five bytes of a hello", want: Undecided, send: sends(clientHello[:5])},
-		{name: "Kafka request", want: Plaintext, send: sends(apiVersions)},
-		{name: "Kafka request byte by byte", want: Plaintext, send: sends(oneByOne(apiVersions)...)},
-		{name: "handshake record without a hello", want: Plaintext, send: sends([]byte{0x16, 3, 1, 0, 5, 2})},
-		{name: "alert record", want: Plaintext, send: sends([]byte{0x15, 3, 1, 0, 2, 1})},
-		{name: "version of the future", want: Plaintext, send: sends([]byte{0x16, 3, 5, 0, 5, 1})},
-		{name: "record too long", want: Plaintext, send: sends([]byte{0x16, 3, 3, 0x41, 0, 1})},
-		{name: "HTTP", want: Plaintext, send: sends([]byte("GET / HTTP/1.1\r\n\r\n"))},
-		{name: "hello ends the handshake", want: TLS, before: late, send: sends(clientHello)},
-		{name: "part of a hello ends the handshake", want: TLS, before: late, send: sends(clientHello[:2], clientHello[2:])},
-		{name: "Kafka request ends the handshake", want: Plaintext, before: late, send: sends(apiVersions)},
-		{name: "hello in the SYN", want: TLS, before: fastOpen(clientHello)},
-		{name: "part of a hello in the SYN", want: TLS, before: fastOpen(clientHello[:3]), send: sends(clientHello[3:])},
-		{name: "Kafka request in the SYN", want: Plaintext, before: fastOpen(apiVersions)},
+		{name: "whole hello", want: TLS, send: sendParts(clientHello)},
+		{name: "hello byte by byte", want: TLS, send: sendParts(splitIntoBytes(clientHello)...)},
+		{name: "hello in two after five bytes", want: TLS, send: sendParts(clientHello[:5], clientHello[5:])},
+		{name: "five bytes of a hello", want: Undecided, send: sendParts(clientHello[:5])},
+		{name: "Kafka request", want: Plaintext, send: sendParts(apiVersions)},
+		{name: "Kafka request byte by byte", want: Plaintext, send: sendParts(splitIntoBytes(apiVersions)...)},
+		{name: "handshake record without a hello", want: Plaintext, send: sendParts([]byte{0x16, 3, 1, 0, 5, 2})},
+		{name: "alert record", want: Plaintext, send: sendParts([]byte{0x15, 3, 1, 0, 2, 1})},
+		{name: "version of the future", want: Plaintext, send: sendParts([]byte{0x16, 3, 5, 0, 5, 1})},
+		{name: "record too long", want: Plaintext, send: sendParts([]byte{0x16, 3, 3, 0x41, 0, 1})},
+		{name: "HTTP", want: Plaintext, send: sendParts([]byte("GET / HTTP/1.1\r\n\r\n"))},
+		{name: "hello ends the handshake", want: TLS, connect: connectWithDeferredACK, send: sendParts(clientHello)},
+		{name: "part of a hello ends the handshake", want: TLS, connect: connectWithDeferredACK, send: sendParts(clientHello[:2], clientHello[2:])},
+		{name: "Kafka request ends the handshake", want: Plaintext, connect: connectWithDeferredACK, send: sendParts(apiVersions)},
+		{name: "hello in the SYN", want: TLS, connect: fastOpen(clientHello)},
+		{name: "part of a hello in the SYN", want: TLS, connect: fastOpen(clientHello[:3]), send: sendParts(clientHello[3:])},
+		{name: "Kafka request in the SYN", want: Plaintext, connect: fastOpen(apiVersions)},
 		{
 			name: "server speaks first", want: TLS,
 			server: func(c *net.TCPConn) { _, _ = c.Write([]byte("welcome")) },
-			send: func(t *testing.T, _ *space, fd int, _ *Counter) {
+			send: func(t *testing.T, _ *namespace, fd int, _ *Counter) {
 				t.Helper()
 				if _, err := unix.Read(fd, make([]byte, 7)); err != nil {
 					t.Fatal(err)
@@ -103,7 +103,7 @@ func openings() []opening {
 	}
 }
 
-func TestFirstBytesTellTLSWhateverThePortClaims(t *testing.T) {
+func TestTLSIsDetectedFromTheFirstBytes(t *testing.T) {
 	for _, family := range []struct {
 		name, listen string
 		to           func(uint16) netip.AddrPort
@@ -114,59 +114,60 @@ func TestFirstBytesTellTLSWhateverThePortClaims(t *testing.T) {
 		{"v6 on a dual-stack socket", "[::]:0", loopback6},
 	} {
 		t.Run(family.name, func(t *testing.T) {
-			c, s := load(t, Options{}), newSpace(t)
-			s.sysctl(t, "ipv4/tcp_fastopen", "519") // both ends, data in the SYN without a cookie
-			for _, o := range openings() {
-				t.Run(o.name, func(t *testing.T) { o.run(t, c, s, family.listen, family.to) })
+			c, ns := loadCounter(t, Options{}), newNamespace(t)
+			// enable TCP Fast Open on both ends, with data in the SYN and no cookie
+			ns.sysctl(t, "ipv4/tcp_fastopen", "519")
+			for _, o := range firstBytesCases() {
+				t.Run(o.name, func(t *testing.T) { o.run(t, c, ns, family.listen, family.to) })
 			}
-			noneLost(t, c)
+			expectNothingLost(t, c)
 		})
 	}
 }
 
-func (o *opening) run(t *testing.T, c *Counter, s *space, address string, to func(uint16) netip.AddrPort) {
+func (tc *firstBytesCase) run(t *testing.T, c *Counter, ns *namespace, address string, to func(uint16) netip.AddrPort) {
 	t.Helper()
-	l, port := s.listen(t, address)
+	l, port := ns.listen(t, address)
 	if raw, err := l.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_FASTOPEN, 16) })
 	}
-	watch(t, c, s, port, 0)
-	fd, err := s.socket(to(port))
+	watch(t, c, ns, port, 0)
+	fd, err := ns.socket(to(port))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1); err != nil {
 		t.Fatal(err)
 	}
-	if o.before != nil {
-		o.before(t, fd, to(port))
+	if tc.connect != nil {
+		tc.connect(t, fd, to(port))
 	} else if err := connectFD(fd, to(port)); err != nil {
 		t.Fatal(err)
 	}
-	if o.server != nil {
+	if tc.server != nil {
 		conn, err := l.AcceptTCP()
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer quit(conn)
-		o.server(conn)
+		defer closeQuietly(conn)
+		tc.server(conn)
 	}
-	if o.send != nil {
-		o.send(t, s, fd, c)
+	if tc.send != nil {
+		tc.send(t, ns, fd, c)
 	}
-	becomes(t, c, s, port, "one connection, "+o.want.String(), func(p Port) bool {
+	waitForCounts(t, c, ns, port, "one connection, "+tc.want.String(), func(p Port) bool {
 		of := map[Verdict]int64{Undecided: p.Undecided, TLS: p.TLS, Plaintext: p.Plaintext, Unknown: p.Unknown}
-		if p.Established != 1 || of[o.want] != 1 {
+		if p.Established != 1 || of[tc.want] != 1 {
 			return false
 		}
-		return o.server == nil || (p.Gauge.Served == 1 && p.Gauge.ServedTLS == 1)
+		return tc.server == nil || (p.Gauge.Served == 1 && p.Gauge.ServedTLS == 1)
 	})
 	closeFD(fd)
-	quit(l)
+	closeQuietly(l)
 }
 
-// verdictOf is the rule in Go: what sockacct.bpf.c must find, however the bytes are cut.
-func verdictOf(b []byte) Verdict {
+// expectedVerdict is the reference implementation of the TLS detection in hello.h.
+func expectedVerdict(b []byte) Verdict {
 	for i, fits := range []func(byte) bool{
 		func(b byte) bool { return b == 0x16 },
 		func(b byte) bool { return b == 3 },
@@ -185,10 +186,10 @@ func verdictOf(b []byte) Verdict {
 	return TLS
 }
 
-func TestVerdictsAreThoseOfTheRuleHoweverTheBytesAreCut(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	_, port := s.listen(t, "[::]:0")
-	watch(t, c, s, port, 0)
+func TestVerdictDoesNotDependOnSegmentBoundaries(t *testing.T) {
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	_, port := ns.listen(t, "[::]:0")
+	watch(t, c, ns, port, 0)
 	rnd := rand.New(rand.NewPCG(7, 9))
 	almost := [][]byte{{0x16, 0x16, 0x16, 0x15}, {3, 3, 3, 2}, {1, 3, 4, 5}, {0, 2, 0x40, 0x41}, {0, 1, 2, 255}, {1, 1, 1, 0}, {0}, {1}}
 	want := map[Verdict]int64{}
@@ -198,12 +199,12 @@ func TestVerdictsAreThoseOfTheRuleHoweverTheBytesAreCut(t *testing.T) {
 		for j := range b {
 			b[j] = almost[j][rnd.IntN(len(almost[j]))]
 		}
-		want[verdictOf(b)]++
+		want[expectedVerdict(b)]++
 		to := loopback(port)
 		if i%2 == 0 {
 			to = loopback6(port)
 		}
-		fd := s.mustConnect(t, to)
+		fd := ns.mustConnect(t, to)
 		t.Cleanup(func() { closeFD(fd) })
 		if err := unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1); err != nil {
 			t.Fatal(err)
@@ -214,15 +215,15 @@ func TestVerdictsAreThoseOfTheRuleHoweverTheBytesAreCut(t *testing.T) {
 			b = b[n:]
 		}
 	}
-	becomes(t, c, s, port, fmt.Sprintf("verdicts of the rule: %v", want), func(p Port) bool {
+	waitForCounts(t, c, ns, port, fmt.Sprintf("verdicts of the rule: %v", want), func(p Port) bool {
 		return p.Established == clients && p.TLS == want[TLS] && p.Plaintext == want[Plaintext] && p.Undecided == want[Undecided]
 	})
-	noneLost(t, c)
+	expectNothingLost(t, c)
 }
 
 func TestServerThatDefersAcceptIsCountedWithItsVerdict(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
-	l, port := s.listen(t, "127.0.0.1:0")
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
+	l, port := ns.listen(t, "127.0.0.1:0")
 	raw, err := l.SyscallConn()
 	if err != nil {
 		t.Fatal(err)
@@ -231,33 +232,33 @@ func TestServerThatDefersAcceptIsCountedWithItsVerdict(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	watch(t, c, s, port, 0)
-	fd := s.mustConnect(t, loopback(port))
-	if p := counts(t, c, s, port); p.Established != 0 {
+	watch(t, c, ns, port, 0)
+	fd := ns.mustConnect(t, loopback(port))
+	if p := readCounts(t, c, ns, port); p.Established != 0 {
 		t.Errorf("established = %d before any data, want 0: the kernel has no socket yet", p.Established)
 	}
 	write(t, fd, clientHello)
-	becomes(t, c, s, port, "one TLS connection", func(p Port) bool { return p.Established == 1 && p.TLS == 1 })
+	waitForCounts(t, c, ns, port, "one TLS connection", func(p Port) bool { return p.Established == 1 && p.TLS == 1 })
 	closeFD(fd)
 }
 
 func TestRealTLSHandshakesAreTLS(t *testing.T) {
-	c, s := load(t, Options{}), newSpace(t)
+	c, ns := loadCounter(t, Options{}), newNamespace(t)
 	config := serverConfig(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
-		l, port := s.listen(t, "127.0.0.1:0")
-		watch(t, c, s, port, 0)
+		l, port := ns.listen(t, "127.0.0.1:0")
+		watch(t, c, ns, port, 0)
 		go func() {
 			conn, err := tls.NewListener(l, config).Accept()
 			if err == nil {
 				_, _ = conn.Read(make([]byte, 1))
-				quit(conn)
+				closeQuietly(conn)
 			}
 		}()
-		fd := s.mustConnect(t, loopback(port))
+		fd := ns.mustConnect(t, loopback(port))
 		file := os.NewFile(uintptr(fd), "client")
 		raw, err := net.FileConn(file)
-		quit(file)
+		closeQuietly(file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -265,14 +266,14 @@ func TestRealTLSHandshakesAreTLS(t *testing.T) {
 		if err := conn.Handshake(); err != nil {
 			t.Fatalf("%s: %v", tls.VersionName(version), err)
 		}
-		becomes(t, c, s, port, tls.VersionName(version)+" is served as TLS", func(p Port) bool {
+		waitForCounts(t, c, ns, port, tls.VersionName(version)+" is served as TLS", func(p Port) bool {
 			return p.TLS == 1 && p.Gauge.ServedTLS == 1
 		})
 		_, _ = conn.Write([]byte{1})
-		quit(conn)
-		allZero(t, c, s, port)
+		closeQuietly(conn)
+		waitForZeroCounts(t, c, ns, port)
 	}
-	noneLost(t, c)
+	expectNothingLost(t, c)
 }
 
 func serverConfig(t *testing.T) *tls.Config {

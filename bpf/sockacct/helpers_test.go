@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// load loads a counter for the time of the test.
-func load(tb testing.TB, o Options) *Counter {
+// loadCounter loads a counter and closes it when the test ends.
+func loadCounter(tb testing.TB, o Options) *Counter {
 	tb.Helper()
 	testenv.NeedRoot(tb)
 	c, err := Load(o)
@@ -32,32 +32,32 @@ func load(tb testing.TB, o Options) *Counter {
 	return c
 }
 
-// space is a network namespace of the test's own, with its loopback up.
-type space struct {
+// namespace is a private network namespace for one test, with its loopback interface up.
+type namespace struct {
 	work   chan func()
 	cookie uint64
 }
 
-func newSpace(tb testing.TB) *space {
+func newNamespace(tb testing.TB) *namespace {
 	tb.Helper()
 	testenv.NeedRoot(tb)
-	s := &space{work: make(chan func())}
+	ns := &namespace{work: make(chan func())}
 	ready := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() //nolint:forbidigo // never unlocked: the thread ends with the goroutine
-		ready <- s.enter()
-		for f := range s.work {
+		ready <- ns.enter()
+		for f := range ns.work {
 			f()
 		}
 	}()
 	if err := <-ready; err != nil {
 		tb.Fatalf("make a network namespace: %v", err)
 	}
-	tb.Cleanup(func() { close(s.work) })
-	return s
+	tb.Cleanup(func() { close(ns.work) })
+	return ns
 }
 
-func (s *space) enter() error {
+func (ns *namespace) enter() error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (s *space) enter() error {
 	if err != nil {
 		return err
 	}
-	s.cookie, err = NetnsCookie()
+	ns.cookie, err = NetnsCookie()
 	if err != nil {
 		return err
 	}
@@ -73,43 +73,43 @@ func (s *space) enter() error {
 }
 
 // within runs f in the namespace.
-func (s *space) within(f func() error) error {
+func (ns *namespace) within(f func() error) error {
 	result := make(chan error, 1)
-	s.work <- func() { result <- f() }
+	ns.work <- func() { result <- f() }
 	return <-result
 }
 
-func (s *space) sysctl(tb testing.TB, name, value string) {
+func (ns *namespace) sysctl(tb testing.TB, name, value string) {
 	tb.Helper()
-	err := s.within(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) })
+	err := ns.within(func() error { return os.WriteFile("/proc/sys/net/"+name, []byte(value), 0) })
 	if err != nil {
 		tb.Fatalf("set %s: %v", name, err)
 	}
 }
 
-// listen listens on address in the namespace for the time of the test.
-func (s *space) listen(tb testing.TB, address string) (*net.TCPListener, uint16) {
+// listen listens on address in the namespace until the test ends.
+func (ns *namespace) listen(tb testing.TB, address string) (*net.TCPListener, uint16) {
 	tb.Helper()
 	var l net.Listener
-	err := s.within(func() (err error) {
+	err := ns.within(func() (err error) {
 		l, err = net.Listen("tcp", address)
 		return err
 	})
 	if err != nil {
 		tb.Fatalf("listen on %s: %v", address, err)
 	}
-	tb.Cleanup(func() { quit(l) })
+	tb.Cleanup(func() { closeQuietly(l) })
 	return l.(*net.TCPListener), uint16(l.Addr().(*net.TCPAddr).Port)
 }
 
-// socket makes a blocking TCP socket in the namespace.
-func (s *space) socket(to netip.AddrPort) (int, error) {
+// socket creates a blocking TCP socket in the namespace.
+func (ns *namespace) socket(to netip.AddrPort) (int, error) {
 	family := unix.AF_INET
 	if to.Addr().Is6() {
 		family = unix.AF_INET6
 	}
 	fd := -1
-	err := s.within(func() (err error) {
+	err := ns.within(func() (err error) {
 		fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 		return err
 	})
@@ -123,9 +123,10 @@ func sockaddr(a netip.AddrPort) unix.Sockaddr {
 	return &unix.SockaddrInet6{Port: int(a.Port()), Addr: a.Addr().As16()}
 }
 
-// connect connects a raw client; from may be the zero address.
-func (s *space) connect(from netip.Addr, to netip.AddrPort) (int, error) {
-	fd, err := s.socket(to)
+// connect opens a client socket and returns its descriptor. It binds the socket to from, unless that is the zero
+// address.
+func (ns *namespace) connect(from netip.Addr, to netip.AddrPort) (int, error) {
+	fd, err := ns.socket(to)
 	if err != nil {
 		return -1, err
 	}
@@ -144,7 +145,7 @@ func (s *space) connect(from netip.Addr, to netip.AddrPort) (int, error) {
 
 func connectFD(fd int, to netip.AddrPort) error {
 	err := unix.Connect(fd, sockaddr(to))
-	if errors.Is(err, unix.EINTR) { // the connection goes on without us: wait for it
+	if errors.Is(err, unix.EINTR) { // the kernel continues to connect; wait for the result
 		p := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
 		for {
 			if _, err = unix.Poll(p, -1); !errors.Is(err, unix.EINTR) {
@@ -159,9 +160,9 @@ func connectFD(fd int, to netip.AddrPort) error {
 	return err
 }
 
-func (s *space) mustConnect(tb testing.TB, to netip.AddrPort) int {
+func (ns *namespace) mustConnect(tb testing.TB, to netip.AddrPort) int {
 	tb.Helper()
-	fd, err := s.connect(netip.Addr{}, to)
+	fd, err := ns.connect(netip.Addr{}, to)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -175,10 +176,10 @@ func write(tb testing.TB, fd int, b []byte) {
 	}
 }
 
-// closeFD and quit close what the kernel takes back in any case.
+// closeFD and closeQuietly ignore errors, because the kernel releases the descriptor in any case.
 func closeFD(fd int) { _ = unix.Close(fd) }
 
-func quit(c io.Closer) { _ = c.Close() }
+func closeQuietly(c io.Closer) { _ = c.Close() }
 
 func loopback(port uint16) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port)
@@ -186,31 +187,31 @@ func loopback(port uint16) netip.AddrPort {
 
 func loopback6(port uint16) netip.AddrPort { return netip.AddrPortFrom(netip.IPv6Loopback(), port) }
 
-func watch(tb testing.TB, c *Counter, s *space, port uint16, group uint32) {
+func watch(tb testing.TB, c *Counter, ns *namespace, port uint16, group uint32) {
 	tb.Helper()
-	if err := c.Watch(s.cookie, port, group); err != nil {
+	if err := c.Watch(ns.cookie, port, group); err != nil {
 		tb.Fatal(err)
 	}
 }
 
-func counts(tb testing.TB, c *Counter, s *space, port uint16) Port {
+func readCounts(tb testing.TB, c *Counter, ns *namespace, port uint16) Port {
 	tb.Helper()
-	p, err := c.Port(s.cookie, port)
+	p, err := c.Port(ns.cookie, port)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	return p
 }
 
-// settled polls get until ok accepts its result. A timeout logs the last one.
-func settled[V any](tb testing.TB, what string, get func() V, ok func(V) bool) (last V) {
+// pollUntil calls get until ok accepts its result, and returns that result. On a timeout it logs the last result.
+func pollUntil[V any](tb testing.TB, description string, get func() V, ok func(V) bool) (last V) {
 	tb.Helper()
 	defer func() {
 		if tb.Failed() {
-			tb.Logf("%s: last seen %+v", what, last)
+			tb.Logf("%s: last seen %+v", description, last)
 		}
 	}()
-	testenv.Eventually(tb, what, func() bool { last = get(); return ok(last) })
+	testenv.Eventually(tb, description, func() bool { last = get(); return ok(last) })
 	return last
 }
 
@@ -231,13 +232,13 @@ func skipWithoutSeeding(tb testing.TB, why string) {
 	tb.Skipf("seeding needs Linux 6.12: %s", why)
 }
 
-// becomes polls a port's counts.
-func becomes(tb testing.TB, c *Counter, s *space, port uint16, what string, ok func(Port) bool) Port {
+// waitForCounts polls a port's counts until ok accepts them.
+func waitForCounts(tb testing.TB, c *Counter, ns *namespace, port uint16, description string, ok func(Port) bool) Port {
 	tb.Helper()
-	return settled(tb, what, func() Port { return counts(tb, c, s, port) }, ok)
+	return pollUntil(tb, description, func() Port { return readCounts(tb, c, ns, port) }, ok)
 }
 
-func noneLost(tb testing.TB, c *Counter) {
+func expectNothingLost(tb testing.TB, c *Counter) {
 	tb.Helper()
 	lost, err := c.Lost()
 	if err != nil || len(lost) > 0 {
@@ -245,10 +246,10 @@ func noneLost(tb testing.TB, c *Counter) {
 	}
 }
 
-// allZero fails unless every gauge is back at zero.
-func allZero(tb testing.TB, c *Counter, s *space, port uint16) {
+// waitForZeroCounts waits until all of a port's current counts are back at zero.
+func waitForZeroCounts(tb testing.TB, c *Counter, ns *namespace, port uint16) {
 	tb.Helper()
-	becomes(tb, c, s, port, "all gauges return to zero", func(p Port) bool {
+	waitForCounts(tb, c, ns, port, "all gauges return to zero", func(p Port) bool {
 		return p.Established == 0 && p.TLS == 0 && p.Plaintext == 0 && p.Undecided == 0 && p.Unknown == 0 &&
 			p.Gauge.Served == 0 && p.Gauge.ServedTLS == 0 && p.Gauge.ServedPlaintext == 0 && p.Opened+p.Seeded == p.Closed
 	})
