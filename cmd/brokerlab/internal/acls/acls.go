@@ -16,7 +16,7 @@ func aclsCommands() []func(cli.Env) *cobra.Command {
 func New(env cli.Env) *cobra.Command {
 	c := kafkatools.NewACLsScript(env)
 	c.Use, c.Short = "acls", "Explain, lint, compare and convert ACLs, or change them as kafka-acls.sh does"
-	c.Example = cli.UnderOurName(c.Example)
+	c.Example = cli.RenameScriptExamples(c.Example)
 	c.SuggestionsMinimumDistance = 2
 	c.Args = func(c *cobra.Command, args []string) error {
 		if c.Flags().NFlag() == 0 {

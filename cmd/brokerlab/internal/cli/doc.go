@@ -1,3 +1,3 @@
-// Package cli holds what all commands share: the process environment, exit statuses, output formats, tables, help, progress
-// and the client of a cluster.
+// Package cli holds the code that all commands share: the process environment, exit statuses, common flags, output
+// formats, help, progress lines, the watch loop and the connection to a cluster.
 package cli

@@ -2,11 +2,11 @@ package cli
 
 import "io"
 
-// Env is what a command may touch of the process around it.
+// Env holds the standard streams and the arguments of a command. Commands use it instead of those of package os.
 type Env struct {
 	Stdin  io.Reader
 	Stdout io.Writer
 	Stderr io.Writer
 
-	Args []string // those of the command itself
+	Args []string // the arguments after the program name and the top-level subcommand, if there is one
 }

@@ -17,12 +17,12 @@ const (
 	StatusNotFound      = 127 // lab exec, as in a shell
 )
 
-// ExitError ends the process with a status of its own. Err is nil if everything was printed already.
+// ExitError makes the process exit with the status Code. Err is nil if there is no message left to print.
 type ExitError struct {
 	Code int
 	Err  error
 
-	Reported error // the errors of brokers that were printed already
+	Reported error // the brokers' errors, which were printed already
 }
 
 func (e *ExitError) Error() string {

@@ -9,15 +9,17 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// UnderOurName writes examples of one of Kafka's scripts as those of the command that it is a link to.
-func UnderOurName(examples string) string {
+// RenameScriptExamples replaces the names of Kafka's scripts in examples with the equivalent brokerlab commands:
+// "kafka-acls.sh" becomes "brokerlab acls".
+func RenameScriptExamples(examples string) string {
 	for _, name := range []string{"acls", "configs", "features"} {
 		examples = strings.ReplaceAll(examples, "kafka-"+name+".sh ", "brokerlab "+name+" ")
 	}
 	return examples
 }
 
-// StyleHelp folds the help of c and of all below it to [HelpWidth], and lets a wrong command line end with status 2.
+// StyleHelp wraps the help text of c and of all its subcommands to [textfmt.HelpWidth], and makes an invalid command
+// line exit with status 2.
 func StyleHelp(c *cobra.Command) {
 	c.Long = textfmt.Fold(c.Long, textfmt.HelpWidth)
 	if c.HasSubCommands() && !c.Runnable() {
@@ -26,21 +28,22 @@ func StyleHelp(c *cobra.Command) {
 		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 		c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 			if unknown := UnknownCommand(c, c.Flags().Args()); unknown != nil {
-				err = unknown // its flags are unknown, too
+				err = unknown // report the unknown subcommand, which is why its flags are unknown
 			}
 			return Misused(c, err)
 		})
 	} else {
 		c.SetFlagErrorFunc(Misused)
 	}
-	args := c.Args
-	c.Args = func(c *cobra.Command, given []string) error {
+	validateArgs := c.Args
+	c.Args = func(c *cobra.Command, args []string) error {
 		var err error
-		if args != nil {
-			err = args(c, given)
+		if validateArgs != nil {
+			err = validateArgs(c, args)
 		}
 		if err == nil {
-			err = errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups()) // cobra would look later, and end with 1
+			// cobra checks these later, and the exit status would then be 1
+			err = errors.Join(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 		}
 		if err != nil {
 			return Misused(c, err)
@@ -77,8 +80,8 @@ func UnknownCommand(c *cobra.Command, args []string) error {
 	return errors.New(text)
 }
 
-// UsageTemplate is cobra's with flags folded to the width of everything else, and without saying of a command that only
-// has others below it that it can be run.
+// UsageTemplate returns cobra's usage template with two changes: flag descriptions are wrapped at 100 columns, and a
+// command that has subcommands gets no usage line for running it by itself.
 func UsageTemplate(c *cobra.Command) string {
 	t := strings.Replace(c.UsageTemplate(), "{{if .Runnable}}", "{{if and .Runnable (not .HasAvailableSubCommands)}}", 1)
 	t = strings.ReplaceAll(t, ".LocalFlags.FlagUsages", ".LocalFlags.FlagUsagesWrapped 100")

@@ -11,27 +11,27 @@ import (
 // outage is how a watch prints a sample that no broker answered.
 type outage struct {
 	format   Format
-	document func(asked error) any
+	document func(queryErr error) any
 }
 
 // Outlast makes Run go on while no broker responds, once a sample has succeeded. document returns the JSON of such a sample.
-func (w *Watching) Outlast(format Format, document func(asked error) any) {
+func (w *Watcher) Outlast(format Format, document func(queryErr error) any) {
 	w.outage = &outage{format, document}
 }
 
 // FailedSample is the JSON document of a sample that no broker answered. It has no counts, because they are unknown.
-func FailedSample(asked error) any {
+func FailedSample(queryErr error) any {
 	return struct {
 		Time   time.Time   `json:"time"`
 		Error  string      `json:"error"`
 		Errors []JSONError `json:"errors"`
-	}{time.Now().UTC(), asked.Error(), JSONErrors(asked)}
+	}{time.Now().UTC(), queryErr.Error(), JSONErrors(queryErr)}
 }
 
 // showOutage prints a sample that no broker answered. The first of a series is also reported on standard error.
-func (w *Watching) showOutage(asked error, first bool) error {
+func (w *Watcher) showOutage(queryErr error, first bool) error {
 	var causes []string
-	for line := range strings.SplitSeq(asked.Error(), "\n") {
+	for line := range strings.SplitSeq(queryErr.Error(), "\n") {
 		causes = append(causes, textfmt.Shown(line))
 	}
 	cause := strings.Join(causes, "; ")
@@ -42,7 +42,7 @@ func (w *Watching) showOutage(asked error, first bool) error {
 	}
 	switch {
 	case w.outage.format == FormatJSON:
-		return PrintJSONLine(w.Env.Stdout, w.outage.document(asked))
+		return PrintJSONLine(w.Env.Stdout, w.outage.document(queryErr))
 	case IsTerminal(w.Env.Stdout):
 		return w.draw(time.Now().UTC().Format(time.RFC3339)+"  no broker responds; still trying\n\n"+textfmt.Fold(cause, textfmt.HelpWidth), nil)
 	}

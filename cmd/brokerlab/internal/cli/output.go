@@ -22,10 +22,10 @@ const (
 	FormatMarkdown Format = "markdown" // only with [AddFormatWithMarkdown]
 )
 
-// String, Set and Type make format a flag that refuses other words.
+// String returns the format's name. Together with Set and Type, it implements pflag.Value.
 func (f *Format) String() string { return string(*f) }
 
-// Set takes table or json.
+// Set accepts table or json.
 func (f *Format) Set(s string) error {
 	if Format(s) == FormatTable || Format(s) == FormatJSON {
 		*f = Format(s)
@@ -34,7 +34,7 @@ func (f *Format) Set(s string) error {
 	return fmt.Errorf("invalid format %q: use table or json", s)
 }
 
-// Type names the value in --help.
+// Type returns the placeholder for the value in --help.
 func (*Format) Type() string { return "table|json" }
 
 // AddFormat gives c the flag --format.
@@ -81,7 +81,7 @@ func (j JSONWriter) Write(doc []byte) (int, error) {
 // Refresh clears a terminal and goes to its upper left corner.
 const Refresh = "\x1b[H\x1b[2J"
 
-// IsTerminal tells whether w is a terminal: only there may output carry colour, or refresh in place.
+// IsTerminal reports whether w is a terminal. Only output to a terminal may use colours or be redrawn in place.
 func IsTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestALogInJSONHasNoCharacterThatSteersATerminal(t *testing.T) {
+func TestJSONLogEscapesTerminalControlCharacters(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	evil := "CN=\u009b2J\x1b[2J\u202e\x7f"

@@ -7,17 +7,18 @@ import (
 )
 
 const (
-	quiet    = 2 * time.Second  // how long something may take without progress
-	logEvery = 10 * time.Second // the least time between two lines, without a terminal
+	progressDelay = 2 * time.Second // how long an operation may take before its progress is shown
+	// the minimum time between two progress lines when the output is not a terminal
+	progressLogInterval = 10 * time.Second
 )
 
-// Progress shows what is going on once it has taken longer than [quiet]: in one line of a terminal, which is cleared at
-// the end, or elsewhere in a line every [logEvery] at most.
+// Progress shows the status of an operation once it has taken longer than [progressDelay]. On a terminal it redraws one
+// line, and clears it at the end. Otherwise it prints at most one line per [progressLogInterval].
 type Progress struct {
 	w        io.Writer
 	terminal bool
 	done     chan struct{}
-	ended    sync.WaitGroup
+	running  sync.WaitGroup
 
 	mu   sync.Mutex // guards text
 	text string
@@ -26,7 +27,7 @@ type Progress struct {
 // NewProgress starts a progress line on w. The caller must call Stop.
 func NewProgress(w io.Writer) *Progress {
 	p := &Progress{w: w, terminal: IsTerminal(w), done: make(chan struct{})}
-	p.ended.Go(p.run)
+	p.running.Go(p.run)
 	return p
 }
 
@@ -37,8 +38,9 @@ func (p *Progress) Set(text string) {
 	p.text = text
 }
 
+// run writes the text whenever it has changed, until Stop is called.
 func (p *Progress) run() {
-	timer := time.NewTimer(quiet)
+	timer := time.NewTimer(progressDelay)
 	defer timer.Stop()
 	shown := ""
 	for {
@@ -60,7 +62,7 @@ func (p *Progress) run() {
 			_, _ = io.WriteString(p.w, "\r\x1b[K"+text)
 		default:
 			_, _ = io.WriteString(p.w, text+"\n")
-			timer.Reset(logEvery)
+			timer.Reset(progressLogInterval)
 		}
 		shown = text
 	}
@@ -69,5 +71,5 @@ func (p *Progress) run() {
 // Stop clears the line, and waits until nothing more is written.
 func (p *Progress) Stop() {
 	close(p.done)
-	p.ended.Wait()
+	p.running.Wait()
 }

@@ -18,9 +18,9 @@ const screenHeight = 30
 
 // Draw replaces the terminal's content with text, shortened so that nothing scrolls. Empty lines divide text into blocks, each with
 // its most important lines first. The first block is the heading; the brokers that did not respond are added below it.
-func (w *Watching) Draw(text string) error { return w.draw(text, w.missing) }
+func (w *Watcher) Draw(text string) error { return w.draw(text, w.missing) }
 
-func (w *Watching) draw(text string, absent map[int32]string) error {
+func (w *Watcher) draw(text string, absent map[int32]string) error {
 	width, height := textfmt.TableWidth, screenHeight
 	if f, ok := w.Env.Stdout.(*os.File); ok {
 		if x, y, err := term.GetSize(int(f.Fd())); err == nil && x > 0 && y > 0 {

@@ -35,7 +35,8 @@ func AddServers(f *pflag.FlagSet, o *BootstrapOptions, usage string) {
 	f.Var(serversFlag{o}, "bootstrap-server", usage)
 }
 
-// AddBootstrap gives c the flags --bootstrap-server, which is required unless --lab replaces it, and --command-config.
+// AddBootstrap adds the flags --bootstrap-server and --command-config to c. The first is required unless --lab replaces
+// it.
 func AddBootstrap(c *cobra.Command, o *BootstrapOptions) {
 	f := c.Flags()
 	AddServers(f, o, "comma-separated `host:port` list of brokers; IPv6 addresses in brackets")

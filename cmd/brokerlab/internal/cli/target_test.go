@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestAnErrorGetsTheHintThatFitsIt(t *testing.T) {
+func TestErrorGetsTheMatchingHint(t *testing.T) {
 	o := BootstrapOptions{Observes: true}
 	for _, err := range []error{context.DeadlineExceeded, &ExitError{Code: 2, Err: context.DeadlineExceeded}} {
 		if got := o.explain(err); !strings.Contains(got.Error(), "at a connection limit") || !errors.Is(got, context.DeadlineExceeded) {

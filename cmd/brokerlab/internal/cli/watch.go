@@ -14,24 +14,24 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-// Watching is a question that is asked again and again.
-type Watching struct {
+// Watcher runs the loop of a watch command: it takes and prints a sample once per interval.
+type Watcher struct {
 	Env      Env
 	Interval time.Duration
-	Count    int // looks; 0 until interrupted
-	missing  map[int32]string
-	quitKey  bool    // q ends Run
-	outage   *outage // nil: Run ends when no broker responds
+	Count    int              // the number of samples to take; 0 means until interrupted
+	missing  map[int32]string // the errors of the brokers that failed in the last sample, by node ID
+	quitKey  bool             // pressing q ends Run
+	outage   *outage          // if nil, Run ends when no broker responds
 }
 
 // AddFlags gives c the flags --interval and --count.
-func (w *Watching) AddFlags(c *cobra.Command) {
+func (w *Watcher) AddFlags(c *cobra.Command) {
 	c.Flags().DurationVar(&w.Interval, "interval", time.Second, "`time` between samples")
 	c.Flags().IntVar(&w.Count, "count", 0, "stop after `N` samples; 0 runs until interrupted")
 }
 
 // Validate checks the values of --interval and --count.
-func (w *Watching) Validate() error {
+func (w *Watcher) Validate() error {
 	switch {
 	case w.Interval <= 0:
 		return Usage(fmt.Sprintf("--interval must be greater than 0, not %v", w.Interval))
@@ -41,18 +41,21 @@ func (w *Watching) Validate() error {
 	return nil
 }
 
-// patience is how long a watch waits for a broker, so that one that hangs does not hold up what the others say for long.
-const patience = 5 * time.Second
+// watchTimeout is how long a watch waits for a broker, unless its interval is longer. It is short so that a hanging
+// broker does not delay the results of the others for long.
+const watchTimeout = 5 * time.Second
 
-// bounds are the options of a client that watches: those of the properties file are for a single question.
-func (w *Watching) bounds(timeout time.Duration) []kgo.Opt {
-	d := min(max(w.Interval, patience), timeout)
-	return []kgo.Opt{kgo.RequestTimeoutOverhead(max(d, 100*time.Millisecond)), kgo.DialTimeout(d)}
+// timeoutOptions returns the client options that shorten the request and dial timeouts for a watch. requestTimeout,
+// which comes from the properties file and suits a single query, is the upper limit.
+func (w *Watcher) timeoutOptions(requestTimeout time.Duration) []kgo.Opt {
+	timeout := min(max(w.Interval, watchTimeout), requestTimeout)
+	return []kgo.Opt{kgo.RequestTimeoutOverhead(max(timeout, 100*time.Millisecond)), kgo.DialTimeout(timeout)}
 }
 
-// Run looks until it was done count times or ctx ends, which is no error. ask asks all brokers once and tells whether any answered;
-// show prints what they said. It ends with exit status 1 if a broker did not answer the last time. In a terminal, q ends it too.
-func (w *Watching) Run(ctx context.Context, ask func(context.Context) (answered bool, err error), show func(asked error) error) error {
+// Run takes Count samples, or stops without an error when ctx ends or q is pressed in a terminal. query queries all
+// brokers once and reports whether any responded, and show prints the responses. Run fails with exit status 1 if a
+// broker did not respond to the last sample.
+func (w *Watcher) Run(ctx context.Context, query func(context.Context) (responded bool, err error), show func(queryErr error) error) error {
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
 	if IsTerminal(w.Env.Stdout) {
@@ -60,38 +63,39 @@ func (w *Watching) Run(ctx context.Context, ask func(context.Context) (answered 
 		restore, w.quitKey = onQuitKey(w.Env.Stdin, quit)
 		defer restore()
 	}
-	var sampled, silent bool // a sample has succeeded; no broker answered the last one
-	err := again(ctx, w.Interval, w.Count, func() error {
-		answered, err := ask(ctx)
-		failed, wasSilent := err != nil && !answered, silent
+	var sampled, inOutage bool // a sample has succeeded; no broker answered the last one
+	err := repeatEvery(ctx, w.Interval, w.Count, func() error {
+		responded, err := query(ctx)
+		failed, wasInOutage := err != nil && !responded, inOutage
 		_, final := errors.AsType[*ExitError](err)
 		_, misused := errors.AsType[target.UsageError](err)
 		switch {
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // interrupted, which is no error
 		case final, misused, failed && (!sampled || w.outage == nil):
-			return BrokerErrors(w.Env, err)
+			return ReportBrokerErrors(w.Env, err)
 		case failed:
-			silent = true
-			return w.showOutage(err, !wasSilent)
+			inOutage = true
+			return w.showOutage(err, !wasInOutage)
 		}
-		sampled, silent = true, false
-		if unwritten := w.note(err, wasSilent); unwritten != nil {
-			return unwritten
+		sampled, inOutage = true, false
+		if writeErr := w.reportChanges(err, wasInOutage); writeErr != nil {
+			return writeErr
 		}
 		return show(err)
 	})
-	if err == nil && (silent || len(w.missing) > 0) {
+	if err == nil && (inOutage || len(w.missing) > 0) {
 		return Failed(nil)
 	}
 	return err
 }
 
-// note names brokers on standard error when they begin not to answer, for another reason than before, and when they answer again.
-func (w *Watching) note(err error, wasSilent bool) error {
+// reportChanges prints a line on standard error for each broker that has started to fail, fails with a different error
+// than before, or responds again. wasInOutage means that no broker responded to the previous sample.
+func (w *Watcher) reportChanges(err error, wasInOutage bool) error {
 	missing := map[int32]string{}
 	var lines []string
-	if wasSilent {
+	if wasInOutage {
 		lines = append(lines, "a broker responds again")
 	}
 	for _, b := range admin.BrokerErrors(err) {
@@ -117,12 +121,13 @@ func (w *Watching) note(err error, wasSilent bool) error {
 	return nil
 }
 
-// again looks once every interval: count times, or until ctx ends where count is 0.
-func again(ctx context.Context, interval time.Duration, count int, look func() error) error {
+// repeatEvery calls sample immediately and then once per interval, until it has been called count times, it fails or
+// ctx ends. A count of 0 means no limit.
+func repeatEvery(ctx context.Context, interval time.Duration, count int, sample func() error) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for n := 1; ; n++ {
-		if err := look(); err != nil {
+		if err := sample(); err != nil {
 			return err
 		}
 		if n == count {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestAWatchOutlastsAnOutageAfterItsFirstSample(t *testing.T) {
+func TestWatchContinuesThroughAnOutageAfterItsFirstSample(t *testing.T) {
 	t.Parallel()
 	const stopped, resumed = "brokerlab: no broker responds: refused\n", "brokerlab: a broker responds again\n"
 	for _, tt := range []struct {
@@ -25,7 +25,7 @@ func TestAWatchOutlastsAnOutageAfterItsFirstSample(t *testing.T) {
 		{samples: "-+", fails: true},
 	} {
 		var out, errout strings.Builder
-		w := &Watching{Env: Env{Stdout: &out, Stderr: &errout}, Interval: time.Millisecond, Count: len(tt.samples)}
+		w := &Watcher{Env: Env{Stdout: &out, Stderr: &errout}, Interval: time.Millisecond, Count: len(tt.samples)}
 		w.Outlast(tt.format, FailedSample)
 		n := 0
 		err := w.Run(t.Context(), func(context.Context) (bool, error) {

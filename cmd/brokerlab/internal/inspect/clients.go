@@ -70,7 +70,7 @@ func (o *clientsOptions) run(c *cobra.Command, env cli.Env, entries bool, show f
 				rows = append(rows, observe.Pusher{Node: a.NodeID, Now: a.Time, DescribeClientConfigsResponseClient: &a.Clients[i]})
 			}
 		}
-		return cli.Printed(env, err, func() error { return show(rows, err) })
+		return cli.PrintResponses(env, err, func() error { return show(rows, err) })
 	})
 }
 

@@ -66,7 +66,7 @@ including fenced ones, go to standard error, and the results of the others are s
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 				answers, err := cl.DescribeMetadata(ctx, admin.MetadataFilter{Hash: o.hash})
-				return cli.Printed(env, err, func() error { return o.printCluster(env.Stdout, answers, err) })
+				return cli.PrintResponses(env, err, func() error { return o.printCluster(env.Stdout, answers, err) })
 			})
 		},
 	}

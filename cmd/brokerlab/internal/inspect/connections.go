@@ -154,7 +154,7 @@ func (o *connectionsOptions) runList(ctx context.Context, env cli.Env) error {
 	l.rows = slices.DeleteFunc(l.rows, (*observe.Row).Earlier)
 	l.total, l.rows = len(l.rows), order(l.rows)
 	l.coverage, l.filters = source.Coverage, o.q.Filters()
-	return cli.Printed(env, l.failed, func() error { return o.printList(env, &l, source) })
+	return cli.PrintResponses(env, l.failed, func() error { return o.printList(env, &l, source) })
 }
 
 // noteCut says on standard error that a table is not all.

@@ -121,7 +121,7 @@ func (o *connectionsOptions) runClients(ctx context.Context, env cli.Env) error 
 	if grouping != nil {
 		rows = s.Groups(grouping)
 	}
-	return cli.Printed(env, s.Failed, func() error { return o.printClients(env, order(rows), len(rows), s) })
+	return cli.PrintResponses(env, s.Failed, func() error { return o.printClients(env, order(rows), len(rows), s) })
 }
 
 func (o *connectionsOptions) survey(ctx context.Context, env cli.Env) (*history.Survey, error) {

@@ -99,7 +99,7 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 	if failed := o.printClosing(env, &result, err); failed != nil {
 		return failed
 	}
-	if failed := cli.BrokerErrors(env, err); failed != nil {
+	if failed := cli.ReportBrokerErrors(env, err); failed != nil {
 		return failed
 	}
 	if len(result.NotFound) > 0 || result.Pending > 0 {

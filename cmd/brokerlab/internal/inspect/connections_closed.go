@@ -30,7 +30,7 @@ func (o *connectionsOptions) runClosed(ctx context.Context, env cli.Env) error {
 	}
 	responses, err := o.readClosed(ctx, env)
 	rows := history.Of(responses...).Rows
-	return cli.Printed(env, err, func() error { return o.printClosed(env, order(rows), len(rows), responses, err) })
+	return cli.PrintResponses(env, err, func() error { return o.printClosed(env, order(rows), len(rows), responses, err) })
 }
 
 // JSONClosed is the document of --closed with --format json.

@@ -43,7 +43,7 @@ func (o *connectionsOptions) runGroups(ctx context.Context, env cli.Env) error {
 		groups = grouping.Open(open, history.Of(closed...), len(o.Processes) > 0 || err != nil)
 	}
 	shown := order(groups.All)
-	return cli.Printed(env, err, func() error {
+	return cli.PrintResponses(env, err, func() error {
 		if o.format == cli.FormatJSON {
 			return cli.PrintJSON(env.Stdout, o.groupDocument(groups, shown, closed, err))
 		}

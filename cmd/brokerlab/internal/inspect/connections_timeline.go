@@ -86,7 +86,7 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 		for _, a := range answers {
 			found = found || len(a.Connections) > 0
 		}
-		return cli.Printed(env, err, func() error { return o.printTimelines(env, answers, err) })
+		return cli.PrintResponses(env, err, func() error { return o.printTimelines(env, answers, err) })
 	})
 	if err == nil && !found {
 		return cli.Failed(nil)

@@ -21,7 +21,7 @@ const watchRows = 20
 
 func newConnectionsWatch(env cli.Env) *cobra.Command {
 	var o connectionsOptions
-	w := &cli.Watching{Env: env}
+	w := &cli.Watcher{Env: env}
 	c := &cobra.Command{
 		Use:   "watch (--bootstrap-server host:port | --lab LAB | --pid PID)",
 		Short: "Watch connection counts and the rates of opens and closes",
@@ -62,7 +62,7 @@ otherwise 0.`,
 	return c
 }
 
-func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching) error {
+func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) error {
 	if len(o.PIDs) > 0 && !o.Attach && !c.Flags().Changed("group-by") {
 		o.q.GroupBy = history.BySubnet
 	}

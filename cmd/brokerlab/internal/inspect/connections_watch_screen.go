@@ -19,7 +19,7 @@ import (
 
 // connectionsScreen is what connections watch shows in a terminal.
 type connectionsScreen struct {
-	w         *cli.Watching
+	w         *cli.Watcher
 	cluster   *target.Cluster // nil if only Kafka processes are listed
 	listeners listenerScreen
 

@@ -80,7 +80,7 @@ Errors of single brokers go to standard error, and the results of the others are
 			}
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
 				answers, err := observe.Limits(ctx, cl, &o.Selection, o.filter)
-				return cli.Printed(env, err, func() error { return o.printLimits(env, each(answers, observe.WithoutHeld), err) })
+				return cli.PrintResponses(env, err, func() error { return o.printLimits(env, each(answers, observe.WithoutHeld), err) })
 			})
 		},
 	}

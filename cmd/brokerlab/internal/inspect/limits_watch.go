@@ -20,7 +20,7 @@ import (
 
 func newLimitsWatch(env cli.Env) *cobra.Command {
 	var o limitsOptions
-	w := &cli.Watching{Env: env}
+	w := &cli.Watcher{Env: env}
 	c := &cobra.Command{
 		Use:   "watch (--bootstrap-server host:port | --lab LAB)",
 		Short: "Watch limits, their usage and waiting connections",
@@ -53,7 +53,7 @@ Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the
 	return c
 }
 
-func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching) error {
+func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watching)
 }
 
 // drawLimits shows all brokers on one screen.
-func drawLimits(w *cli.Watching, screen *listenerScreen, answers []*protocol.DescribeLimitsResponse) error {
+func drawLimits(w *cli.Watcher, screen *listenerScreen, answers []*protocol.DescribeLimitsResponse) error {
 	var text strings.Builder
 	var sources []string
 	for _, a := range answers {

@@ -75,7 +75,7 @@ func shortEntities() []shortEntity {
 func NewConfigs(env cli.Env) *cobra.Command {
 	c := NewConfigsScript(env)
 	c.Use = "configs (--bootstrap-server host:port | --lab LAB) --describe|--alter"
-	c.Example = cli.UnderOurName(c.Example)
+	c.Example = cli.RenameScriptExamples(c.Example)
 	return c
 }
 

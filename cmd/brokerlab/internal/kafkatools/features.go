@@ -25,7 +25,7 @@ func NewFeatures(env cli.Env) *cobra.Command {
 	c := NewFeaturesScript(env)
 	c.Use = "features"
 	for _, each := range append(c.Commands(), c) {
-		each.Example = cli.UnderOurName(each.Example)
+		each.Example = cli.RenameScriptExamples(each.Example)
 	}
 	return c
 }

@@ -110,7 +110,7 @@ named on standard error, and the exit status is 1.
 
 func newKernelWatch(env cli.Env) *cobra.Command {
 	var o kernelOptions
-	w := &cli.Watching{Env: env}
+	w := &cli.Watcher{Env: env}
 	c := &cobra.Command{
 		Use:   "watch (--port N | --pid PID | --bootstrap-server HOST:PORT | --lab LAB)",
 		Short: "Watch the connection counts of a port, a cluster or a lab",
@@ -157,7 +157,7 @@ type counting struct {
 }
 
 // begin makes the connection to whatever counts.
-func (o *kernelOptions) begin(env cli.Env, watch ...*cli.Watching) (*counting, error) {
+func (o *kernelOptions) begin(env cli.Env, watch ...*cli.Watcher) (*counting, error) {
 	here := len(o.ports) > 0 || o.pid != 0
 	switch {
 	case here && o.cluster.Servers != "":
@@ -221,7 +221,7 @@ func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
 	return &counting{ask, observer.Close}, nil
 }
 
-func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watching) (*counting, error) {
+func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watcher) (*counting, error) {
 	ids, err := target.ParseIDs(o.nodes)
 	if err != nil {
 		return nil, err
@@ -300,7 +300,7 @@ func runKernelShow(ctx context.Context, env cli.Env, o *kernelOptions) error {
 			err = printCounts(env.Stdout, counts, o.sources)
 		}
 	}
-	return errors.Join(cli.BrokerErrors(env, asked), err, c.close())
+	return errors.Join(cli.ReportBrokerErrors(env, asked), err, c.close())
 }
 
 // withMissing adds the brokers that did not answer to what is printed as JSON.
@@ -311,7 +311,7 @@ func withMissing(counts []KernelCounts, asked error) []KernelCounts {
 	return counts
 }
 
-func runKernelWatch(ctx context.Context, w *cli.Watching, o *kernelOptions) error {
+func runKernelWatch(ctx context.Context, w *cli.Watcher, o *kernelOptions) error {
 	if err := w.Validate(); err != nil {
 		return err
 	}
@@ -326,7 +326,7 @@ func runKernelWatch(ctx context.Context, w *cli.Watching, o *kernelOptions) erro
 }
 
 // watchCounts prints until it was done w.count times or ctx is done, which is no error.
-func watchCounts(ctx context.Context, w *cli.Watching, o *kernelOptions, c *counting) error {
+func watchCounts(ctx context.Context, w *cli.Watcher, o *kernelOptions, c *counting) error {
 	var counts []KernelCounts
 	ask := func(ctx context.Context) (bool, error) {
 		var err error

@@ -56,7 +56,7 @@ func prefixes(ports []broker.KernelPort) []prefixCount {
 	return sums
 }
 
-func (o *kernelOptions) printAgain(w *cli.Watching, counts []KernelCounts, asked error) error {
+func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, asked error) error {
 	env := w.Env
 	switch {
 	case o.format == cli.FormatJSON:

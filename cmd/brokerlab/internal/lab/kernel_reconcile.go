@@ -96,7 +96,7 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	if err != nil {
 		return err
 	}
-	unheard := cli.BrokerErrors(env, asked)
+	unheard := cli.ReportBrokerErrors(env, asked)
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return r.Mode == broker.KernelModeOff }) {
 		return cli.NotRun(errors.New("a broker's sockets are not counted: set kernel.accounting=auto there, or use --pid"))
 	}

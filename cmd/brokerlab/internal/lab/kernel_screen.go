@@ -16,7 +16,7 @@ import (
 
 // drawCounts shows one sample in a terminal. The tables of kernel show fit for one broker; several brokers share a shorter table,
 // which begins with the listeners that have waiting clients.
-func drawCounts(w *cli.Watching, counts []KernelCounts, sources int) error {
+func drawCounts(w *cli.Watcher, counts []KernelCounts, sources int) error {
 	var text strings.Builder
 	var err error
 	if len(counts) == 1 {

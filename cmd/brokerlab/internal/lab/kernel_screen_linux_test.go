@@ -15,7 +15,7 @@ func TestTheSharedTableMarksANodeWhereNothingListens(t *testing.T) {
 		return KernelCounts{Name: name, Report: broker.KernelReport{Mode: broker.KernelModeFull, Ports: ports}}
 	}
 	var out strings.Builder
-	if err := drawCounts(&cli.Watching{Env: cli.Env{Stdout: &out}}, []KernelCounts{node("up", 50), node("killed", 0)}, 0); err != nil {
+	if err := drawCounts(&cli.Watcher{Env: cli.Env{Stdout: &out}}, []KernelCounts{node("up", 50), node("killed", 0)}, 0); err != nil {
 		t.Fatal(err)
 	}
 	if got := out.String(); !strings.Contains(got, "killed: nothing listens on port 9092\n") || strings.Count(got, "closed") != 1 {

@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+)
+
+// This file handles the results of commands that query all brokers of a cluster. Package admin queries the brokers
+// concurrently, and returns the responses together with a joined error for the brokers that failed. A command prints
+// the responses, reports the failed brokers on standard error and in its JSON, and exits with status 1.
+
+// PrintResponses calls show to print the brokers' responses, and then reports the errors of the brokers that failed. If
+// no broker could be queried at all, it only returns queryErr.
+func PrintResponses(env Env, queryErr error, show func() error) error {
+	if target.Nobody(queryErr) {
+		return queryErr
+	}
+	if err := show(); err != nil {
+		return err
+	}
+	return ReportBrokerErrors(env, queryErr)
+}
+
+// ReportBrokerErrors prints the error of each failed broker in err as a line of standard error, and returns an
+// [ExitError] with status 1 that prints nothing more. If err holds no errors of single brokers, it is returned
+// unchanged.
+func ReportBrokerErrors(env Env, err error) error {
+	if err == nil || target.Nobody(err) {
+		return err
+	}
+	for _, b := range admin.BrokerErrors(err) {
+		if _, writeErr := fmt.Fprintf(env.Stderr, "brokerlab: %v\n", b); writeErr != nil {
+			return writeErr
+		}
+	}
+	return &ExitError{Code: StatusFailed, Reported: err}
+}
+
+// JSONError identifies a broker that failed, and its error, in the output of --format json.
+type JSONError struct {
+	NodeID  int32  `json:"nodeId"`
+	Address string `json:"address"`
+	Error   string `json:"error"`
+}
+
+// JSONErrors converts the errors of brokers for --format json.
+func JSONErrors(err error) []JSONError {
+	all := []JSONError{} // an empty list, not null
+	for _, b := range admin.BrokerErrors(err) {
+		all = append(all, JSONError{NodeID: b.NodeID, Address: b.Addr, Error: b.Err.Error()})
+	}
+	return all
+}
