@@ -7,12 +7,13 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/kafkatools"
 )
 
-// aclsCommands lists the subcommands of brokerlab acls.
-func aclsCommands() []func(cli.Env) *cobra.Command {
+// subcommands returns the constructors of the subcommands of brokerlab acls.
+func subcommands() []func(cli.Env) *cobra.Command {
 	return []func(cli.Env) *cobra.Command{newACLsDiff, newACLsExpand, newACLsExplain, newACLsExport, newACLsFold, newACLsImport, newACLsLint, newACLsMatrix, newACLsSuggest}
 }
 
-// New is kafka-acls.sh under brokerlab's name, and the parent of what Kafka has no tool for.
+// New returns the command brokerlab acls. By itself it works like kafka-acls.sh, and its subcommands are the ACL tools
+// that Kafka lacks.
 func New(env cli.Env) *cobra.Command {
 	c := kafkatools.NewACLsScript(env)
 	c.Use, c.Short = "acls", "Explain, lint, compare and convert ACLs, or change them as kafka-acls.sh does"
@@ -22,10 +23,10 @@ func New(env cli.Env) *cobra.Command {
 		if c.Flags().NFlag() == 0 {
 			return cli.UnknownCommand(c, args)
 		}
-		return nil // --cluster kafka-cluster
+		return nil // like kafka-acls.sh, ignore stray arguments, as in --cluster kafka-cluster
 	}
-	for _, add := range aclsCommands() {
-		c.AddCommand(add(env))
+	for _, newCommand := range subcommands() {
+		c.AddCommand(newCommand(env))
 	}
 	return c
 }

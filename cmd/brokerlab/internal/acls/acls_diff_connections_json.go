@@ -37,13 +37,14 @@ type jsonImpactGroup struct {
 }
 
 type jsonImpactClient struct {
-	Address         string `json:"address"` // as Kafka prints it
+	Address         string `json:"address"` // in Kafka's notation
 	SoftwareName    string `json:"softwareName,omitempty"`
 	SoftwareVersion string `json:"softwareVersion,omitempty"`
 	Connections     int    `json:"connections"`
 }
 
-// jsonLoss has the fields of [jsonDecision].
+// jsonLoss describes the operations that are newly denied on one resource. Its fields mean the same as in
+// [jsonDecision].
 type jsonLoss struct {
 	ResourceType string   `json:"resourceType"`
 	ResourceName string   `json:"resourceName"`
@@ -53,12 +54,13 @@ type jsonLoss struct {
 	After        string   `json:"after,omitempty"`
 }
 
+// jsonAtRisk describes a client address from which some principals lose a permission.
 type jsonAtRisk struct {
 	Address     string   `json:"address"`
 	Connections int      `json:"connections"`
-	Outside     bool     `json:"outside"`    // of the new CIDR ranges and hosts
-	Losers      int      `json:"losers"`     // the number of principals that lose a permission from there
-	Principals  []string `json:"principals"` // the first of them, or all with --all
+	Outside     bool     `json:"outside"`    // the address is outside the new CIDR ranges and hosts
+	Losers      int      `json:"losers"`     // the number of principals that lose a permission from this address
+	Principals  []string `json:"principals"` // the first few of those principals, or all of them with --all
 }
 
 func (r *impactReport) printJSON(out io.Writer) error {

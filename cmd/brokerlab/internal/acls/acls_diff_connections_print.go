@@ -65,6 +65,7 @@ func (r *impactReport) print(out io.Writer) error {
 	return w.Flush()
 }
 
+// printGroup prints the permissions that a group of clients with one principal loses, and a table of those clients.
 func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	const labelWidth = 9
 	field := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
@@ -92,7 +93,7 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 		software := strings.TrimSuffix(c.Software+"/"+c.Version, "/")
 		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(c.Address)), strconv.Itoa(c.Connections), textfmt.Shown(software)})
 	}
-	_ = textfmt.PrintTable(w, rows, 2) // Flush has the error
+	_ = textfmt.PrintTable(w, rows, 2) // Flush returns the error
 	if more > 0 {
 		w.line("  ", fmt.Sprintf("and %d more in %s (--all lists them)", more, r.some(networks(g.Clients[len(clients):]), strings.Clone)))
 	}
@@ -124,21 +125,22 @@ func (r *impactReport) printAtRisk(w wrapped) {
 	r.printAddresses(w, "Unknown principal, and some principals lose a permission from there", r.AtRisk[outside:])
 }
 
-func (r *impactReport) printAddresses(w wrapped, title string, all []aclimpact.Address) {
-	if len(all) == 0 {
+// printAddresses prints a table of client addresses, each with the principals that would lose a permission from it.
+func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclimpact.Address) {
+	if len(addresses) == 0 {
 		return
 	}
 	w.line("", title+":")
-	listed, more := head(all, listedAddresses, r.all)
+	listed, more := head(addresses, listedAddresses, r.all)
 	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "LOSES IF IT IS"}}
 	for _, a := range listed {
-		who := principalText(a.Losers[0])
+		losers := principalText(a.Losers[0])
 		if len(a.Losers) > 1 {
-			who = fmt.Sprintf("%s or %s", textfmt.Truncate(who, 28), textfmt.Plural(len(a.Losers)-1, "other"))
+			losers = fmt.Sprintf("%s or %s", textfmt.Truncate(losers, 28), textfmt.Plural(len(a.Losers)-1, "other"))
 		}
-		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(a.Address)), strconv.Itoa(a.Connections), who})
+		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(a.Address)), strconv.Itoa(a.Connections), losers})
 	}
-	_ = textfmt.PrintTable(w, rows, 2) // Flush has the error
+	_ = textfmt.PrintTable(w, rows, 2) // Flush returns the error
 	if more > 0 {
 		w.line("  ", fmt.Sprintf("and %d more (--all lists them)", more))
 	}

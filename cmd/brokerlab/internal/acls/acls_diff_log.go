@@ -33,7 +33,8 @@ type logReport struct {
 	all    bool
 }
 
-// lostPermission is what a principal loses on one resource. The fields are as in the JSON of acls diff.
+// lostPermission holds the operations that a principal loses on one resource. Its fields mean the same as in
+// [jsonDecision].
 type lostPermission struct {
 	Principal    string   `json:"principal"`
 	ResourceType string   `json:"resourceType"`
@@ -96,7 +97,7 @@ func newLogReport(result *aclimpact.LogResult, log *kafkalog.Log) *logReport {
 		q := &result.Requests[i]
 		r.Requests = append(r.Requests, loggedRequest{
 			q.Effect, q.Principal, acl.HostText(q.Client), q.Operation.String(), q.Type.String(), q.Name, q.Request, q.Count,
-			log.Place(q.Position), decidedBy(q.Reason), q.Doubt,
+			log.Place(q.Position), decidingRuleText(q.Reason), q.Doubt,
 		})
 	}
 	for i := range r.losses {
@@ -175,7 +176,7 @@ func (r *logReport) printLosses(w wrapped) {
 		if more > 0 {
 			text += fmt.Sprintf(" and %d more", more)
 		}
-		if from := fromText(c.Ranges); from != "every IPv4 address, every IPv6 address" {
+		if from := summarizeRanges(c.Ranges); from != "every IPv4 address, every IPv6 address" {
 			text += " from " + from
 		}
 		lost[c.Principal] = append(lost[c.Principal], text)

@@ -30,7 +30,7 @@ func (r *diffReport) printMarkdown(out io.Writer) error {
 	rows = [][]string{{"Who", "Resource", "Allowed now", "Denied now", "From"}}
 	add := func(who string, g audit.ChangeGroup) {
 		c := &g.Listed[0]
-		rows = append(rows, []string{who, changedResources(g), operationsText(c.Allowed), operationsText(c.Denied), fromText(c.Ranges)})
+		rows = append(rows, []string{who, changedResources(g), operationsText(c.Allowed), operationsText(c.Denied), summarizeRanges(c.Ranges)})
 	}
 	for _, l := range r.logins {
 		for _, g := range audit.GroupChanges(l.Changes) {

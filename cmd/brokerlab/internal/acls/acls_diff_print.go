@@ -213,7 +213,7 @@ func (r *diffReport) print(out io.Writer) error {
 			c := &g.Listed[0]
 			for i, ops := range [][]acl.Operation{c.Allowed, c.Denied} {
 				if len(ops) > 0 {
-					w.line([]string{"  gains  ", "  loses  "}[i], operationsText(ops)+" on "+changedResources(g)+" from "+fromText(c.Ranges))
+					w.line([]string{"  gains  ", "  loses  "}[i], operationsText(ops)+" on "+changedResources(g)+" from "+summarizeRanges(c.Ranges))
 				}
 			}
 		}
@@ -271,7 +271,7 @@ func (r *diffReport) printGroup(w wrapped, indent string, g audit.ChangeGroup) {
 	field := func(label, text string) { w.line(indent+"  "+textfmt.Pad(label, changeLabelWidth), text) }
 	field("allowed now", operationsText(c.Allowed))
 	field("denied now", operationsText(c.Denied))
-	field("from", fromText(c.Ranges))
+	field("from", summarizeRanges(c.Ranges))
 	field("witness", acl.HostText(c.Witness))
 	reasons := [2]string{
 		reasonsText(g.Listed, func(c *audit.ListedChange) acl.Reason { return c.Before }),
@@ -310,7 +310,7 @@ func changedName(c *audit.ListedChange) string {
 func reasonsText(changes []audit.ListedChange, reason func(*audit.ListedChange) acl.Reason) string {
 	texts := make([]string, len(changes))
 	for i := range changes {
-		texts[i] = decidedBy(reason(&changes[i]))
+		texts[i] = decidingRuleText(reason(&changes[i]))
 	}
 	first := texts[0]
 	slices.Sort(texts)
@@ -320,24 +320,31 @@ func reasonsText(changes []audit.ListedChange, reason func(*audit.ListedChange) 
 	return first
 }
 
-// jsonDecision is a change of --format json.
+// jsonDecision is one changed authorization decision in the output of acls diff --format json.
 type jsonDecision struct {
-	Principal    string       `json:"principal"`
-	ResourceType string       `json:"resourceType"`
-	ResourceName string       `json:"resourceName"`
-	StandsFor    string       `json:"standsFor,omitempty"` // the pattern of the other names that it stands for
-	From         []string     `json:"from"`
-	Witness      string       `json:"witness"`          // as Kafka prints it
-	Allowed      []string     `json:"allowed"`          // now
-	Denied       []string     `json:"denied"`           // now
-	Before       string       `json:"before,omitempty"` // the ACL, as Kafka's authorizer logs it; none for a topic "(at least one)"
-	After        string       `json:"after,omitempty"`
-	Group        int          `json:"group"`                  // from 1: its group in the text output
-	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // if CIDR hosts matter
-	NotBefore44  bool         `json:"notBefore44,omitempty"`  // the version is assumed, and earlier ones do not have this change
+	Principal    string `json:"principal"`
+	ResourceType string `json:"resourceType"`
+	ResourceName string `json:"resourceName"`
+	// the pattern of the other resource names that ResourceName represents
+	StandsFor string   `json:"standsFor,omitempty"`
+	From      []string `json:"from"`
+	// an example address from the ranges in From, in Kafka's notation
+	Witness string   `json:"witness"`
+	Allowed []string `json:"allowed"` // the operations that are newly allowed
+	Denied  []string `json:"denied"`  // the operations that are newly denied
+	// the deciding ACL, as Kafka's authorizer logs it; empty for the topic "(at least one)"
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
+	// the number of its group in the text output, starting at 1
+	Group        int          `json:"group"`
+	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // set if CIDR hosts matter
+	// the Kafka version is assumed, and versions before 4.4 do not have this change
+	NotBefore44 bool `json:"notBefore44,omitempty"`
 
-	Login   *aclimpact.Login   `json:"login,omitempty"`   // the change is that of a client which gets another principal
-	Setting *aclimpact.Setting `json:"setting,omitempty"` // the row is a setting that changes who can connect, and its other fields are empty
+	// set if the change is caused by a client getting a different principal
+	Login *aclimpact.Login `json:"login,omitempty"`
+	// set if the row is a setting that changes who can connect; the other fields are then empty
+	Setting *aclimpact.Setting `json:"setting,omitempty"`
 }
 
 func decisionOf(c *audit.Change) jsonDecision {

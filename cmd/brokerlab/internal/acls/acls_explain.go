@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// explainOptions are the flags of brokerlab acls explain.
+// explainOptions holds the flags of brokerlab acls explain.
 type explainOptions struct {
 	aclSource
 

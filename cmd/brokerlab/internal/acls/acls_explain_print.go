@@ -17,7 +17,7 @@ import (
 // textRow is a text that is wrapped to the right of its lead.
 type textRow struct{ lead, text string }
 
-func verdict(allowed bool) string {
+func decisionText(allowed bool) string {
 	if allowed {
 		return "ALLOWED"
 	}
@@ -28,8 +28,8 @@ func queryText(q acl.Query) string {
 	return fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Shown(q.Principal), textfmt.Shown(acl.HostText(q.Client)), q.Operation, q.Type, textfmt.Shown(q.Name))
 }
 
-// decidedBy says what decided.
-func decidedBy(r acl.Reason) string {
+// decidingRuleText describes the ACL or the default rule that decided a request.
+func decidingRuleText(r acl.Reason) string {
 	switch r.Rule {
 	case acl.MatchingRule:
 		return aclsource.Text(*r.Deciding)
@@ -74,7 +74,7 @@ func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) 
 }
 
 func otherText(a *aclexplain.Answer) string {
-	return verdict(a.Other.Allowed) + " by " + decidedBy(*a.Other)
+	return decisionText(a.Other.Allowed) + " by " + decidingRuleText(*a.Other)
 }
 
 const upgradeHint = `"brokerlab acls diff --upgrade" lists all decisions that an upgrade to Kafka 4.4 changes`
@@ -91,9 +91,9 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 	indent := strings.Repeat(" ", labelWidth)
 	for i := range answers {
 		a := &answers[i]
-		w.line(textfmt.Pad(verdict(a.Allowed), 9), queryText(a.Query.Query))
+		w.line(textfmt.Pad(decisionText(a.Allowed), 9), queryText(a.Query.Query))
 		if a.Logged == nil || !a.Logged.WithoutACLs {
-			w.line(indent, "by "+decidedBy(a.Reason))
+			w.line(indent, "by "+decidingRuleText(a.Reason))
 		}
 		for _, r := range contextRows(v, a) {
 			w.line(indent+r.lead+": ", r.text)
@@ -114,8 +114,8 @@ func printBatch(out io.Writer, v kafkaversion.Version, answers []aclexplain.Answ
 
 func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answer) error {
 	rows := slices.Concat([]textRow{
-		{verdict(a.Allowed), queryText(a.Query.Query)},
-		{"decided by", decidedBy(a.Reason)},
+		{decisionText(a.Allowed), queryText(a.Query.Query)},
+		{"decided by", decidingRuleText(a.Reason)},
 		{"address", textfmt.Shown(acl.HostText(a.Client)) + ", as Kafka prints it"},
 	}, contextRows(v, a))
 	if changesOnUpgrade(v, a) {
@@ -141,7 +141,7 @@ func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answe
 	return w.Flush()
 }
 
-// candidateText says what part an ACL had in the decision.
+// candidateText describes the role of an ACL in a decision: whether it applies, or why it does not.
 func candidateText(c acl.Candidate, r acl.Reason) string {
 	text := c.Mismatch.String()
 	switch {
@@ -156,25 +156,27 @@ func candidateText(c acl.Candidate, r acl.Reason) string {
 	return text
 }
 
-// JSONExplanation is an answer of --format json.
+// JSONExplanation is one explained decision in the output of acls explain --format json.
 type JSONExplanation struct {
-	Principal    string             `json:"principal"`          // the one that the client gets
-	Subject      string             `json:"subject,omitempty"`  // of the certificate, as Kafka prints it
-	Listener     string             `json:"listener,omitempty"` // several are separated by commas
-	Address      string             `json:"address"`            // as Kafka prints it
+	Principal    string             `json:"principal"`          // the principal that the client gets
+	Subject      string             `json:"subject,omitempty"`  // the certificate's subject, as Kafka prints it
+	Listener     string             `json:"listener,omitempty"` // several listeners are separated by commas
+	Address      string             `json:"address"`            // in Kafka's notation
 	Operation    string             `json:"operation"`
 	ResourceType string             `json:"resourceType"`
 	ResourceName string             `json:"resourceName"`
 	Allowed      bool               `json:"allowed"`
-	Rule         string             `json:"rule"` // as Kafka's authorizer logs it
+	Rule         string             `json:"rule"` // the deciding rule, as Kafka's authorizer logs it
 	Deciding     *kafkatools.ACLRow `json:"deciding"`
 	Version      JSONVersion        `json:"kafkaVersion"`
-	Before44     *JSONDecision      `json:"before44,omitempty"` // if a CIDR ACL decides
-	From44       *JSONDecision      `json:"from44,omitempty"`   // before 4.4, if a CIDR ACL would decide
-	Notes        []string           `json:"notes,omitempty"`
-	Candidates   []jsonCandidate    `json:"candidates,omitempty"` // not of --batch with a table
-	More         int                `json:"more,omitempty"`
-	Logged       *aclexplain.Logged `json:"logged,omitempty"`
+	// the decision before Kafka 4.4; set if a CIDR ACL decides
+	Before44 *JSONDecision `json:"before44,omitempty"`
+	// the decision from Kafka 4.4 on; set for an older version if a CIDR ACL would decide
+	From44     *JSONDecision      `json:"from44,omitempty"`
+	Notes      []string           `json:"notes,omitempty"`
+	Candidates []jsonCandidate    `json:"candidates,omitempty"` // omitted when --batch prints a table
+	More       int                `json:"more,omitempty"`
+	Logged     *aclexplain.Logged `json:"logged,omitempty"`
 }
 
 // JSONVersion is the Kafka version for which a result holds.
@@ -192,7 +194,7 @@ func versionOf(v kafkaversion.Version) JSONVersion {
 // JSONDecision is the decision of another Kafka version.
 type JSONDecision struct {
 	Allowed bool   `json:"allowed"`
-	Rule    string `json:"rule"` // as Kafka's authorizer logs it
+	Rule    string `json:"rule"` // the deciding rule, as Kafka's authorizer logs it
 }
 
 type jsonCandidate struct {

@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/aclsource"
 )
 
-// exportOptions are the flags of brokerlab acls export.
+// exportOptions holds the flags of brokerlab acls export.
 type exportOptions struct {
 	aclSource
 
@@ -139,7 +139,7 @@ func (o *exportOptions) run(ctx context.Context, env cli.Env) error {
 func (o *exportOptions) write(env cli.Env, to aclfile.Format, loaded *aclsource.Setup) error {
 	o.options.KafkaUsers = &loaded.KafkaUsers
 	var text bytes.Buffer
-	warnings, err := aclfile.Export(&text, to, unique(loaded.ACLs), o.options)
+	warnings, err := aclfile.Export(&text, to, deduplicate(loaded.ACLs), o.options)
 	if err != nil {
 		return err
 	}
@@ -167,12 +167,12 @@ func (o *exportOptions) replaces(input string) bool {
 	return cli.SameFile(o.output, input)
 }
 
-// unique leaves the first of equal rules, in their order.
-func unique(rules []acl.Binding) []acl.Binding {
-	seen := make(map[acl.Binding]struct{}, len(rules))
-	return slices.DeleteFunc(slices.Clone(rules), func(b acl.Binding) bool {
-		_, twice := seen[b]
+// deduplicate returns a copy of acls with only the first occurrence of each ACL, in the original order.
+func deduplicate(acls []acl.Binding) []acl.Binding {
+	seen := make(map[acl.Binding]struct{}, len(acls))
+	return slices.DeleteFunc(slices.Clone(acls), func(b acl.Binding) bool {
+		_, duplicate := seen[b]
 		seen[b] = struct{}{}
-		return twice
+		return duplicate
 	})
 }

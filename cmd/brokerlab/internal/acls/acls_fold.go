@@ -43,7 +43,7 @@ The ACLs come from a cluster or from files (- is standard input), and are printe
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, foldFor))
 		},
 	}
-	o.flags(c)
+	o.addFlags(c)
 	return c
 }
 
@@ -66,12 +66,12 @@ The ACLs come from a cluster or from files (- is standard input), and are printe
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env, o.expandFor))
 		},
 	}
-	o.flags(c)
+	o.addFlags(c)
 	c.Flags().IntVar(&o.limit, "limit", 10_000, "the maximum `number` of ACLs to write")
 	return c
 }
 
-func (o *aclsFoldOptions) flags(c *cobra.Command) {
+func (o *aclsFoldOptions) addFlags(c *cobra.Command) {
 	addACLSource(c, &o.aclSource)
 	addACLFormat(c, &o.to, "to", "output")
 	cli.AddFormat(c, &o.format)

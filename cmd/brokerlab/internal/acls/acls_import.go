@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// importOptions are the flags of brokerlab acls import.
+// importOptions holds the flags of brokerlab acls import.
 type importOptions struct {
 	cli.BootstrapOptions
 
@@ -54,14 +54,15 @@ Needs DESCRIBE on the cluster, and ALTER with --yes. Exit status: 0 the preview 
 	return c
 }
 
-// jsonImport is the document of --format json.
+// jsonImport is the output of acls import --format json.
 type jsonImport struct {
-	Created  []kafkatools.ACLRow `json:"created"` // or, without --yes, to be created
+	Created  []kafkatools.ACLRow `json:"created"` // without --yes, the ACLs that would be created
 	Present  int                 `json:"present"`
-	Others   int                 `json:"others"` // rules of the cluster that are in no file
+	Others   int                 `json:"others"` // the number of ACLs that are in the cluster but in none of the files
 	Refused  []jsonRefused       `json:"refused"`
 	Previews bool                `json:"preview"`
-	Warnings []string            `json:"warnings,omitempty"` // about hosts that match no client; also on standard error
+	// about hosts that match no client; also printed on standard error
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 type jsonRefused struct {
@@ -83,7 +84,7 @@ func (o *importOptions) run(ctx context.Context, env cli.Env) error {
 		return cli.NotRun(fmt.Errorf("%s\nThe ACLs are not certain, so none is imported: use --exclude, or review and import the output of acls export",
 			loaded.Uncertain[0]))
 	}
-	rules := unique(loaded.ACLs)
+	rules := deduplicate(loaded.ACLs)
 	cl, err := o.Open(env)
 	if err != nil {
 		return cli.NotRun(err)
@@ -148,12 +149,12 @@ func lockoutWarnings(present, rules []acl.Binding) []string {
 	return nil
 }
 
-// manyRules is how many rules a request creates: Kafka takes 10,000 and no more.
-const manyRules = 5_000
+// createBatchSize is the number of ACLs per CreateAcls request. Kafka accepts at most 10,000.
+const createBatchSize = 5_000
 
 // create creates the ACLs in batches. It stops at a request that gets no response.
 func (*importOptions) create(ctx context.Context, cl *target.Cluster, rules []acl.Binding, done *jsonImport) (created []acl.Binding, failures []error) {
-	for chunk := range slices.Chunk(rules, manyRules) {
+	for chunk := range slices.Chunk(rules, createBatchSize) {
 		refused, err := kafkatools.ACLs(cl).Create(ctx, chunk...)
 		if err != nil {
 			left := len(rules) - len(created) - len(done.Refused)

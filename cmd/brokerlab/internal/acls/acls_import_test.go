@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-func TestAnImportThatCanLockOutBrokersIsWarnedOf(t *testing.T) {
+func TestImportWarnsIfItCanLockOutBrokers(t *testing.T) {
 	t.Parallel()
 	rule := func(resource acl.ResourceType, p acl.Permission, op acl.Operation) []acl.Binding {
 		return []acl.Binding{{Pattern: acl.Pattern{Type: resource, Name: acl.ClusterName, Kind: acl.Literal}, Principal: "User:*", Host: "*", Operation: op, Permission: p}}
@@ -45,7 +45,7 @@ func TestACLsWithoutAResponseAreNeitherCreatedNorRefused(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var done jsonImport
-	created, failures := o.create(ctx, cl, make([]acl.Binding, manyRules+1), &done)
+	created, failures := o.create(ctx, cl, make([]acl.Binding, createBatchSize+1), &done)
 	if len(created)+len(done.Refused) > 0 || len(failures) != 1 || !strings.Contains(failures[0].Error(), "5001 ACLs not confirmed") {
 		t.Errorf("create() = %d created, %d refused, %v; want one failure for all 5001", len(created), len(done.Refused), failures)
 	}

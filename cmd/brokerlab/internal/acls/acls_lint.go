@@ -72,16 +72,16 @@ tell. With --base REF, only the findings and the unread ACLs count that are new 
 	return c
 }
 
-// jsonFinding is a finding of --format json.
+// jsonFinding is one finding in the output of acls lint --format json.
 type jsonFinding struct {
 	Code    string            `json:"code"`
 	File    string            `json:"file,omitempty"`
-	Line    int               `json:"line,omitempty"` // of the file
-	Rule    kafkatools.ACLRow `json:"rule"`           // empty for a setting
+	Line    int               `json:"line,omitempty"` // the line number in File
+	Rule    kafkatools.ACLRow `json:"rule"`           // empty if the finding is about a setting
 	Setting string            `json:"setting,omitempty"`
 	Text    string            `json:"text"`
 	Instead string            `json:"instead,omitempty"`
-	Remark  bool              `json:"remark,omitempty"` // does not affect the exit status
+	Remark  bool              `json:"remark,omitempty"` // a remark does not affect the exit status
 }
 
 func (o *aclsLintOptions) run(ctx context.Context, env cli.Env) error {

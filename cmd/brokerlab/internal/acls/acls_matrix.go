@@ -75,22 +75,22 @@ Exit status: 0 shown, 2 the ACLs cannot be read or exceed the limit, or the page
 	return c
 }
 
-// want is what the flags select.
-func (o *aclsMatrixOptions) want(env cli.Env, s *aclsource.Setup) (audit.Want, error) {
+// selection returns the principal and the resource to which the flags restrict the matrix.
+func (o *aclsMatrixOptions) selection(env cli.Env, s *aclsource.Setup) (audit.Want, error) {
 	var want audit.Want
-	given := 0
+	resourceFlags := 0
 	for t, name := range map[acl.ResourceType]string{acl.Topic: o.topic, acl.Group: o.group, acl.TransactionalID: o.transactionalID} {
 		if name != "" {
 			want.Type, want.Name = t, name
-			given++
+			resourceFlags++
 		}
 	}
 	if o.cluster {
 		want.Type, want.Name = acl.Cluster, acl.ClusterName
-		given++
+		resourceFlags++
 	}
 	switch {
-	case given > 1:
+	case resourceFlags > 1:
 		return want, cli.Usage("give at most one of --topic, --group, --transactional-id and --cluster")
 	case o.principal == "" && o.listener != "":
 		return want, cli.Usage("--listener needs --principal")
@@ -118,7 +118,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return err
 	}
-	want, err := o.want(env, s)
+	want, err := o.selection(env, s)
 	if err != nil {
 		return err
 	}

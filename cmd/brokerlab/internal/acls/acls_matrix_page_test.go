@@ -53,8 +53,9 @@ func randomSetup(r *rand.Rand) *aclsource.Setup {
 	return s
 }
 
-// lookUp types each request into the filters, and reads the cells of the most specific row that is shown for its name.
-const lookUp = `(%s).map(([name, ...values]) => {
+// lookUpScript types each request into the filters, and reads the cells of the most specific row that is shown for its
+// name.
+const lookUpScript = `(%s).map(([name, ...values]) => {
 	document.querySelectorAll(".filters [name]").forEach((field, i) => field.value = values[i] ?? "");
 	document.querySelector("input").dispatchEvent(new Event("input", {bubbles: true}));
 	document.querySelectorAll(".principal").forEach(p => { p.open = true; p.dispatchEvent(new Event("toggle")) });
@@ -94,7 +95,7 @@ func TestTheFilteredGridAgreesWithTheAuthorizer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := browsertest.Eval[[]string](b, fmt.Sprintf(lookUp, list))
+		got := browsertest.Eval[[]string](b, fmt.Sprintf(lookUpScript, list))
 		for i := range want {
 			if got[i] != want[i] {
 				t.Fatalf("seed %d: %q shows %q, want %q", seed, typed[i][1:], got[i], want[i])

@@ -13,13 +13,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// matrixReport is a matrix for people.
+// matrixReport holds the data for the text output of acls matrix.
 type matrixReport struct {
 	*audit.Summary
 
 	Want    audit.Want
 	Version string // how the Kafka version treats CIDR hosts; empty if that does not matter
-	Assumed bool   // allow.everyone.if.no.acl.found
+	Assumed bool   // allow.everyone.if.no.acl.found is not known, and is assumed to be false
 
 	Exceptions []string // from [overrideNotes]
 }
@@ -113,21 +113,23 @@ func printGrants(w wrapped, lead string, grants []audit.Grant) {
 	}
 	for _, g := range grants {
 		w.line(lead, operationsText(g.Allowed))
-		w.line("      ", "from "+fromText(g.Ranges))
+		w.line("      ", "from "+summarizeRanges(g.Ranges))
 	}
 }
 
-// jsonCell is a row of --format json.
+// jsonCell is one row in the output of acls matrix --format json.
 type jsonCell struct {
-	Principal    string       `json:"principal"`
-	ResourceType string       `json:"resourceType"`
-	ResourceName string       `json:"resourceName"`
-	StandsFor    string       `json:"standsFor,omitempty"` // the pattern of the other names that it stands for
+	Principal    string `json:"principal"`
+	ResourceType string `json:"resourceType"`
+	ResourceName string `json:"resourceName"`
+	// the pattern of the other resource names that ResourceName represents
+	StandsFor    string       `json:"standsFor,omitempty"`
 	From         []string     `json:"from"`
-	Witness      string       `json:"witness"` // as Kafka prints it
+	Witness      string       `json:"witness"` // an example address from the ranges in From, in Kafka's notation
 	Allowed      []string     `json:"allowed"`
-	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // if CIDR hosts may decide the row
-	Before44     []jsonGrant  `json:"before44,omitempty"`     // if the version is assumed and earlier ones decide otherwise
+	KafkaVersion *JSONVersion `json:"kafkaVersion,omitempty"` // set if CIDR hosts may decide the row
+	// set if the Kafka version is assumed and versions before 4.4 decide differently
+	Before44 []jsonGrant `json:"before44,omitempty"`
 }
 
 type jsonGrant struct {

@@ -34,12 +34,12 @@ type aclSource struct {
 	kafkaVersion  string
 
 	copyOnly       bool // the command does not evaluate the ACLs
-	ignoreSettings bool // nor does it look for settings among the files
+	ignoreSettings bool // the command does not look for broker settings in the files either
 	review         bool // the command reports the files of a directory that cannot be read
 	optional       bool // the command also works without ACLs
 }
 
-// addACLSource gives c the flags.
+// addACLSource adds the flags of [aclSource] to c.
 func addACLSource(c *cobra.Command, s *aclSource) {
 	f := c.Flags()
 	cli.AddServers(f, &s.BootstrapOptions, "read the ACLs and the Kafka version from this cluster, `host:port,…`; IPv6 in brackets")
@@ -71,7 +71,8 @@ func withExampleFiles(examples string) string {
 	return "  brokerlab lab init --example acls\n" + examples
 }
 
-func addACLFormat(c *cobra.Command, format *string, flag, what string) {
+// addACLFormat adds a flag that selects an ACL file format: --from for the input, or --to for the output.
+func addACLFormat(c *cobra.Command, format *string, flag, direction string) {
 	formats, detected := aclfile.Formats(), ""
 	if flag != "to" {
 		formats, detected = append(aclfile.InputFormats(), aclsource.ScriptFormat), " (default: detected from the file)"
@@ -80,7 +81,7 @@ func addACLFormat(c *cobra.Command, format *string, flag, what string) {
 	for _, f := range formats {
 		names = append(names, string(f))
 	}
-	usage := "the " + what + " `format`: " + strings.Join(names, ", ") + detected
+	usage := "the " + direction + " `format`: " + strings.Join(names, ", ") + detected
 	c.Flags().StringVar(format, flag, "", usage)
 }
 

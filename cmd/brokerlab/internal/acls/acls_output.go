@@ -17,16 +17,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// withProgress calls f, which reports its progress, and waits for it until ctx ends. f may then go on for as long as the
-// process lives.
-func withProgress(ctx context.Context, env cli.Env, what string, f func(tell func(done, of int)) error) error {
+// withProgress runs f in a goroutine and shows the progress that it reports as "done of total unit". It returns when f
+// returns or ctx ends. In the second case f keeps running, possibly until the process exits.
+func withProgress(ctx context.Context, env cli.Env, unit string, f func(report func(done, total int)) error) error {
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	done := make(chan error, 1)
 	go func() {
-		done <- f(func(done, of int) {
+		done <- f(func(done, total int) {
 			if ctx.Err() == nil {
-				p.Set(fmt.Sprintf("%d of %d %s", done, of, what))
+				p.Set(fmt.Sprintf("%d of %d %s", done, total, unit))
 			}
 		})
 	}()
@@ -45,10 +45,10 @@ type wrapped struct{ *bufio.Writer }
 
 func newWrapped(w io.Writer) wrapped { return wrapped{bufio.NewWriter(w)} }
 
-// line prints lead and then text, with its lines below each other. It prints nothing for an empty text.
+// line prints lead followed by text, which is wrapped with a hanging indent. It prints nothing if text is empty.
 func (w wrapped) line(lead, text string) {
 	if text != "" {
-		_ = textfmt.PrintHanging(w, lead, text) // Flush has the error
+		_ = textfmt.PrintHanging(w, lead, text) // Flush returns the error
 	}
 }
 
@@ -126,19 +126,20 @@ func operationNames(ops []acl.Operation) []string {
 
 func operationsText(ops []acl.Operation) string { return strings.Join(operationNames(ops), ", ") }
 
-// fromText names the first few ranges.
-func fromText(ranges []audit.Range) string {
-	const most = 12
-	text := strings.Join(rangeTexts(ranges[:min(len(ranges), most)]), ", ")
-	if len(ranges) > most {
-		text += fmt.Sprintf(" and %d more (see --format json)", len(ranges)-most)
+// summarizeRanges lists the first 12 address ranges, followed by the number of those that it left out.
+func summarizeRanges(ranges []audit.Range) string {
+	const maxShown = 12
+	text := strings.Join(rangeTexts(ranges[:min(len(ranges), maxShown)]), ", ")
+	if len(ranges) > maxShown {
+		text += fmt.Sprintf(" and %d more (see --format json)", len(ranges)-maxShown)
 	}
 	return text
 }
 
-func principalText(who string) string {
-	if who == audit.SomebodyElse {
+// principalText formats a principal for display, including the placeholder for all other principals.
+func principalText(name string) string {
+	if name == audit.SomebodyElse {
 		return "anybody else"
 	}
-	return textfmt.Shown(who)
+	return textfmt.Shown(name)
 }
