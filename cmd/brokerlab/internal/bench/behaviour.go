@@ -20,8 +20,8 @@ type behaviourFlags struct {
 	records   string
 }
 
-// flags adds them to c, which supports the behaviours that choices lists.
-func (o *behaviourFlags) flags(c *cobra.Command, choices string) {
+// addFlags adds them to c, which supports the behaviours that choices lists.
+func (o *behaviourFlags) addFlags(c *cobra.Command, choices string) {
 	f := c.Flags()
 	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: "+choices)
 	f.DurationVar(&o.every, "every", time.Second, "time between a client's Metadata or Produce requests")

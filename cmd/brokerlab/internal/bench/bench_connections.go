@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
-// benchOptions are the flags of brokerlab bench connections.
+// benchOptions holds the flags of brokerlab bench connections.
 type benchOptions struct {
 	benchTarget
 	benchProducts
@@ -25,22 +25,22 @@ type benchOptions struct {
 	benchWorkers
 	behaviourFlags
 
-	steps      []int
-	most       int
-	rate       float64
-	parallel   int
-	timeout    time.Duration
-	maxLatency time.Duration
-	warmUp     int
-	settle     time.Duration
-	atLimit    bool
-	collect    bool
-	yes        bool
-	format     cli.Format
-	save       string
-	report     string
-	compare    []string
-	numbers    bool
+	steps          []int
+	maxConnections int
+	rate           float64
+	parallel       int
+	timeout        time.Duration
+	maxLatency     time.Duration
+	warmUp         int
+	settle         time.Duration
+	atLimit        bool
+	collect        bool
+	yes            bool
+	format         cli.Format
+	save           string
+	report         string
+	compare        []string
+	numbers        bool
 }
 
 func newBenchConnections(env cli.Env) *cobra.Command {
@@ -113,14 +113,14 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runBenchConnections(c.Context(), env, &o) },
 	}
-	o.benchTarget.flags(c)
-	o.benchProducts.flags(c)
-	o.benchGate.flags(c)
-	o.benchWorkers.flags(c)
-	o.behaviourFlags.flags(c, "idle, metadata or produce")
+	o.benchTarget.addFlags(c)
+	o.benchProducts.addFlags(c)
+	o.benchGate.addFlags(c)
+	o.benchWorkers.addFlags(c)
+	o.behaviourFlags.addFlags(c, "idle, metadata or produce")
 	f := c.Flags()
 	f.IntSliceVar(&o.steps, "steps", nil, "connection `counts` to measure at, such as 100,1000,5000")
-	f.IntVar(&o.most, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
+	f.IntVar(&o.maxConnections, "max", 0, "`connections` at the last step (10000 unless --steps are given)")
 	f.Float64Var(&o.rate, "rate", 0, "connections to start per second; 0: as fast as possible")
 	f.IntVar(&o.parallel, "parallel", 48, "maximum `number` of clients that are connecting at a time")
 	f.DurationVar(&o.timeout, "timeout", 10*time.Second, "a client with no first response within this `time` has failed")
@@ -138,22 +138,23 @@ passed; 1 a check failed; 2 none failed, but one was not measured or the benchma
 	return c
 }
 
-// ramp makes the steps of the flags.
-func (o *benchOptions) ramp() ([]int, error) {
-	const usual = 10000
-	most := o.most
-	if most == 0 && len(o.steps) == 0 {
-		most = usual
+// connectionSteps returns the connection counts to measure, in increasing order. They are those of --steps, or else the
+// powers of ten from 100 on. --max, if given, is the last step. Without either flag the last step is 10,000.
+func (o *benchOptions) connectionSteps() ([]int, error) {
+	const defaultMax = 10000
+	maxConnections := o.maxConnections
+	if maxConnections == 0 && len(o.steps) == 0 {
+		maxConnections = defaultMax
 	}
 	steps := slices.Clone(o.steps)
 	if len(steps) == 0 {
 		const first, factor = 100, 10
-		for n := first; n < most; n *= factor {
+		for n := first; n < maxConnections; n *= factor {
 			steps = append(steps, n)
 		}
 	}
-	if most != 0 {
-		steps = append(slices.DeleteFunc(steps, func(n int) bool { return n >= most }), most)
+	if maxConnections != 0 {
+		steps = append(slices.DeleteFunc(steps, func(n int) bool { return n >= maxConnections }), maxConnections)
 	}
 	if steps[0] < 1 || !slices.IsSorted(steps) {
 		return nil, fmt.Errorf("invalid --steps or --max %v: counts must be at least 1 and in increasing order", steps)
@@ -203,7 +204,7 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		}
 		return o.finish(env, others, nil, nil)
 	}
-	steps, err := o.ramp()
+	steps, err := o.connectionSteps()
 	if err != nil {
 		return cli.NotRun(err)
 	}
@@ -220,12 +221,12 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	defer release()
-	err = o.fill(ctx, options)
+	err = o.applyLoadFlags(ctx, options)
 	if err != nil {
 		return err
 	}
 	p := cli.NewProgress(env.Stderr)
-	options.Watch = func(l connbench.Live) { p.Set(liveText(&l)) }
+	options.Watch = func(l connbench.Live) { p.Set(progressText(&l)) }
 	result, err := connbench.Run(ctx, options)
 	p.Stop()
 	if result == nil {
@@ -237,17 +238,18 @@ func (o *benchOptions) run(ctx context.Context, env cli.Env) error {
 	return o.finish(env, []connbench.Named{{Name: result.Name(), Result: result}}, others, err)
 }
 
-// fill puts what the flags say about the load into options, and creates the clients' topic in a temporary lab.
-func (o *benchOptions) fill(ctx context.Context, options *connbench.Options) error {
-	steps, err := o.ramp()
+// applyLoadFlags copies the flags that describe the load into options. With --target it also creates the clients' topic
+// in the temporary lab, if they need one.
+func (o *benchOptions) applyLoadFlags(ctx context.Context, options *connbench.Options) error {
+	steps, err := o.connectionSteps()
 	if err != nil {
 		return err
 	}
 	options.Steps, options.Rate, options.Parallel, options.Timeout, options.MaxLatency = steps, o.rate, o.parallel, o.timeout, o.maxLatency
 	options.Settle, options.AtLimit, options.Collect, options.WarmUp = o.settle, o.atLimit, o.collect, o.warmUp
 	if o.warmUp < 0 {
-		const share, most = 10, 1000
-		options.WarmUp = min(slices.Max(steps)/share, most)
+		const warmUpDivisor, maxWarmUp = 10, 1000
+		options.WarmUp = min(slices.Max(steps)/warmUpDivisor, maxWarmUp)
 	}
 	options.Workers = o.crew
 	options.Clients = *o.clientBehaviour()
@@ -257,8 +259,8 @@ func (o *benchOptions) fill(ctx context.Context, options *connbench.Options) err
 	return nil
 }
 
-// liveText is a run's state in a line.
-func liveText(l *connbench.Live) string {
+// progressText formats the current state of a run as a progress line.
+func progressText(l *connbench.Live) string {
 	text := fmt.Sprintf("%s: %d", l.Doing, l.Connections)
 	if l.Want > 0 {
 		text += fmt.Sprintf(" of %d", l.Want)
@@ -273,7 +275,7 @@ func liveText(l *connbench.Live) string {
 	return text + fmt.Sprintf(", %.0f s", l.Elapsed.Seconds())
 }
 
-// loadRuns reads saved runs and calls them by their files.
+// loadRuns reads saved benchmark results, and names each run after its file.
 func loadRuns(paths []string) ([]connbench.Named, error) {
 	runs := make([]connbench.Named, 0, len(paths))
 	for _, path := range paths {

@@ -18,13 +18,13 @@ func TestStepsArePowersOfTenUnlessTheyAreGiven(t *testing.T) {
 		{[]int{5, 50, 500}, 50, []int{5, 50}},
 		{[]int{5}, 7, []int{5, 7}},
 	} {
-		o := benchOptions{steps: c.steps, most: c.most}
-		if got, err := o.ramp(); err != nil || !slices.Equal(got, c.want) {
+		o := benchOptions{steps: c.steps, maxConnections: c.most}
+		if got, err := o.connectionSteps(); err != nil || !slices.Equal(got, c.want) {
 			t.Errorf("ramp() of %v up to %d = %v, %v, want %v", c.steps, c.most, got, err, c.want)
 		}
 	}
 	for _, wrong := range [][]int{{0, 5}, {-1}, {5, 3}} {
-		if got, err := (&benchOptions{steps: wrong}).ramp(); err == nil {
+		if got, err := (&benchOptions{steps: wrong}).connectionSteps(); err == nil {
 			t.Errorf("ramp() of %v = %v, want an error", wrong, got)
 		}
 	}

@@ -28,7 +28,7 @@ type benchGate struct {
 	checked *benchgate.Report // nil until runs were checked
 }
 
-func (o *benchGate) flags(c *cobra.Command) {
+func (o *benchGate) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringArrayVar(&o.options.Assertions, "assert", nil, "fail unless the `CONDITION` holds, such as 'admission.p99<10s'; may be repeated")
 	f.StringVar(&o.options.Baseline, "baseline", "", "fail if the run is worse than the one saved in `FILE`")
@@ -98,7 +98,8 @@ func (o *benchGate) writeJUnit(r *benchgate.Report) error {
 	return cli.WriteOutput("--junit", o.junit, text)
 }
 
-// printChecks prints a line for each check, under the name of its run where there are several.
+// printChecks prints a line for each check. If there are several runs, the checks are grouped under the name of their
+// run.
 func printChecks(text *strings.Builder, r *benchgate.Report, severalRuns bool) {
 	const width = len(condition.NotMeasured) + 2
 	run := ""
@@ -115,7 +116,8 @@ func printChecks(text *strings.Builder, r *benchgate.Report, severalRuns bool) {
 		if detail := c.Detail(); detail != "" {
 			line += ": " + detail
 		}
-		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Shown(strings.Join(strings.Fields(line), " "))) // a builder takes everything
+		// writing to a strings.Builder cannot fail
+		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Shown(strings.Join(strings.Fields(line), " ")))
 	}
 	text.WriteString("checks: " + r.Summary() + "\n")
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // openLab connects to a node of a lab from the lab's subnets.
-func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *load) error {
+func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *loadTarget) error {
 	if len(o.pids) > 0 || len(o.sources) > 0 || o.Config != "" {
 		return cli.Usage("--pid, --source and --command-config need --bootstrap-server: with --lab they come from the lab")
 	}
@@ -41,23 +41,23 @@ func (o *benchTarget) openLab(ctx context.Context, env cli.Env, t *load) error {
 	if err != nil {
 		return err
 	}
-	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, opened.Properties(routes[0].listener, o.userOf(opened)))
+	_, config, err := target.LoadClient(env.Stderr, routes[0].Name, opened.Properties(routes[0].listener, o.labUser(opened)))
 	if err != nil {
 		return err
 	}
-	t.options.Resolve = t.places.resolve
-	if err := o.fromLab(t, opened, status, routes[0].Addr.Addr().Is6()); err != nil {
+	t.options.Resolve = t.namespaces.resolve
+	if err := o.useLabSubnets(t, opened, status, routes[0].Addr.Addr().Is6()); err != nil {
 		return err
 	}
 	for i := range routes {
-		if err := t.add(ctx, config, routes[i].Target, routes[i].advertised); err != nil {
+		if err := t.addServer(ctx, config, routes[i].Target, routes[i].advertised); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// route leads to one listener of one broker.
+// route describes how to reach one listener of one broker.
 type route struct {
 	connbench.Target
 
@@ -174,16 +174,18 @@ func sourceFor(proxy, broker *netlab.NodeStatus) netip.Addr {
 	return proxy.Addresses[max(i, 0)]
 }
 
-// userOf is who connects: the first user of the lab unless there is a word.
-func (o *benchTarget) userOf(opened *netlab.Lab) string {
-	if users := opened.Topology().Users; o.user == "" && len(users) > 0 {
+// labUser returns the user to connect as: that of --user, or else the lab's first user.
+func (o *benchTarget) labUser(lab *netlab.Lab) string {
+	if users := lab.Topology().Users; o.user == "" && len(users) > 0 {
 		return users[0].Name
 	}
 	return o.user
 }
 
-// fromLab lets connections come from the lab's subnets.
-func (o *benchTarget) fromLab(t *load, opened *netlab.Lab, status *netlab.Status, v6 bool) error {
+// useLabSubnets makes the clients connect from the lab's subnets, or from those of --subnet. It uses their IPv6
+// prefixes if v6 is set, and their IPv4 prefixes otherwise. Unless t already has a dialer, it gets one in the first
+// such subnet.
+func (o *benchTarget) useLabSubnets(t *loadTarget, lab *netlab.Lab, status *netlab.Status, v6 bool) error {
 	var names []string
 	for i := range status.Subnets {
 		s := &status.Subnets[i]
@@ -199,7 +201,7 @@ func (o *benchTarget) fromLab(t *load, opened *netlab.Lab, status *netlab.Status
 			if t.dial != nil {
 				continue
 			}
-			subnet, err := opened.Subnet(s.Name)
+			subnet, err := lab.Subnet(s.Name)
 			if err != nil {
 				return err
 			}

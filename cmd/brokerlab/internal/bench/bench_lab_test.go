@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func TestANodeLeadsToTheListenersThatAreAdvertisedAtIt(t *testing.T) {
+func TestNodeResolvesToTheListenersThatAdvertiseItsAddress(t *testing.T) {
 	node := func(name, kind, addr string, advertised ...string) netlab.NodeStatus {
 		n := netlab.NodeStatus{Name: name, Kind: kind, PID: 1, Addresses: []netip.Addr{netip.MustParseAddr(addr)}}
 		for _, entry := range advertised {

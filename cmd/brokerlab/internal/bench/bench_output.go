@@ -48,7 +48,7 @@ func (o *benchOptions) variantFiles() []string {
 	}
 	var paths []string
 	for _, v := range variants {
-		paths = append(paths, saveName(o.save, v.name))
+		paths = append(paths, runFilePath(o.save, v.name))
 	}
 	return paths
 }
@@ -83,8 +83,9 @@ func (o *benchOptions) checkOutputsWritable() error {
 	return errors.Join(errs...)
 }
 
-// saveName is where one of several runs is saved: run.json becomes run-kafka-4.4.0.json or run-heap-512m.json.
-func saveName(path, run string) string {
+// runFilePath returns the file in which one of several runs is saved: run.json becomes run-kafka-4.4.0.json or
+// run-heap-512m.json.
+func runFilePath(path, run string) string {
 	ext := filepath.Ext(path)
 	return strings.TrimSuffix(path, ext) + "-" + strings.NewReplacer(":", "-", "=", "-", " ", "-", "/", "_").Replace(run) + ext
 }
@@ -131,7 +132,7 @@ func (o *benchOptions) saveRuns(runs []connbench.Named) error {
 	for _, r := range runs {
 		path := o.save
 		if len(runs) > 1 {
-			path = saveName(o.save, r.Name)
+			path = runFilePath(o.save, r.Name)
 		}
 		var text bytes.Buffer
 		err := cli.PrintJSON(&text, r.Result)
@@ -189,6 +190,7 @@ func (o *benchOptions) printJSON(env cli.Env, runs, all []connbench.Named) error
 	return cli.PrintJSON(env.Stdout, doc)
 }
 
+// printText prints the results as text: the full table of a single run, or a comparison of several.
 func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Named) error {
 	if len(runs) == 1 && (o.measuring() || o.checked != nil) {
 		r := runs[0].Result
@@ -209,8 +211,8 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 		return errors.New("no two of these runs have a step in common")
 	}
 	for _, r := range all {
-		what := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
-		text.WriteString("\n" + textfmt.Fold(what, cli.SummaryWidth) + "\n" + textfmt.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
+		description := r.Name + ": " + strings.Join(r.Result.Describe(), "; ")
+		text.WriteString("\n" + textfmt.Fold(description, cli.SummaryWidth) + "\n" + textfmt.Fold(r.Result.Verdict.Text, cli.SummaryWidth) + "\n")
 		for _, line := range r.Result.Verdict.LogLines() {
 			text.WriteString(line + "\n")
 		}
@@ -218,7 +220,8 @@ func (o *benchOptions) printText(text *strings.Builder, runs, all []connbench.Na
 	return nil
 }
 
-// printComparison prints the table of runs and the settings in which they differ. It reports whether they have a figure in common.
+// printComparison prints a table that compares the runs, and the settings in which they differ. It reports whether the
+// runs have any measurement in common.
 func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	c := connbench.NewComparison(runs)
 	rows := c.Rows()
@@ -239,7 +242,8 @@ func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	}
 	textfmt.Columns(text, rows, 0)
 	for _, d := range c.Differences {
-		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Shown(d.Setting+": "+strings.Join(d.Values, " vs. "))) // a builder takes everything
+		// writing to a strings.Builder cannot fail
+		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Shown(d.Setting+": "+strings.Join(d.Values, " vs. ")))
 	}
 	return true
 }

@@ -21,16 +21,16 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// benchProducts are the flags that bring up what is measured, in a lab of its own.
+// benchProducts holds the flags that select and configure the brokers to start in temporary labs and measure.
 type benchProducts struct {
 	targets []string
 	configs []string
 	heaps   []string
 
-	parsed []stage.Product // of targets, once they were read: an archive takes a moment
+	parsed []stage.Product // the parsed targets, cached because reading an archive is slow
 }
 
-func (o *benchProducts) flags(c *cobra.Command) {
+func (o *benchProducts) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringArrayVar(&o.targets, "target", nil,
 		"start this `PRODUCT` in a temporary lab: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz; may be repeated")
@@ -40,7 +40,7 @@ func (o *benchProducts) flags(c *cobra.Command) {
 	cli.Alias(c, "set", "config", "")
 }
 
-// products reads --target.
+// products parses the values of --target. It rejects duplicates.
 func (o *benchProducts) products() ([]stage.Product, error) {
 	if o.parsed != nil {
 		return o.parsed, nil
@@ -91,7 +91,7 @@ type variant struct {
 	heap    string            // of --heap, or ""
 }
 
-// lab is the lab file of a variant: one broker with the standard listeners, and a network of clients.
+// lab returns the topology for a variant: one broker with the standard listeners, and one client subnet.
 func (v *variant) lab(name string) (*topology.Lab, error) {
 	p := v.product
 	config := map[string]topology.Text{}
@@ -101,7 +101,7 @@ func (v *variant) lab(name string) (*topology.Lab, error) {
 	const node = "broker"
 	n := p.Node(config, nil)
 	if p.IsKafka() && os.Getenv("KAFKA_HEAP_OPTS") == "" {
-		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // as kafka-server-start.sh has it
+		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": "-Xms1G -Xmx1G"} // the default of kafka-server-start.sh
 	}
 	if p.IsKafka() && v.heap != "" {
 		n.Env = map[string]topology.Text{"KAFKA_HEAP_OPTS": topology.Text("-Xms" + v.heap + " -Xmx" + v.heap)}
@@ -285,7 +285,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 		v := &variants[i]
 		var result *connbench.Result
 		err := o.inLab(ctx, env, v, i, func(l *temporaryLab) (err error) {
-			if err = o.fill(ctx, l.options); err == nil {
+			if err = o.applyLoadFlags(ctx, l.options); err == nil {
 				result, err = connbench.Run(ctx, l.options)
 			}
 			return err

@@ -17,15 +17,15 @@ func parseProducts(t *testing.T, line string) benchProducts {
 	t.Helper()
 	var o benchProducts
 	c := &cobra.Command{}
-	o.flags(c)
+	o.addFlags(c)
 	if err := c.ParseFlags(strings.Fields(line)); err != nil {
 		t.Fatal(err)
 	}
 	return o
 }
 
-// measured returns the variants that the benchmark would measure, and its warnings.
-func measured(t *testing.T, o *benchOptions) ([]variant, []string) {
+// measuredVariants returns the variants that the benchmark would measure, and its warnings.
+func measuredVariants(t *testing.T, o *benchOptions) ([]variant, []string) {
 	t.Helper()
 	set, warnings, err := o.measuredSet()
 	if err != nil {
@@ -53,7 +53,7 @@ func TestRunsAreNamedByWhatDiffers(t *testing.T) {
 		"--target kafka --target kafka:mine":                   {"kafka:4.4.0", "kafka:mine"},
 		"--target broker --set a.token=one --set a.token=once": {"a.token=[hidden]#1", "a.token=[hidden]#2"},
 	} {
-		all, _ := measured(t, &benchOptions{benchProducts: parseProducts(t, line)})
+		all, _ := measuredVariants(t, &benchOptions{benchProducts: parseProducts(t, line)})
 		var names []string
 		for _, v := range all {
 			names = append(names, v.name)
@@ -73,7 +73,7 @@ func TestTheLastValueWinsWithAWarningWhereScriptsReadTheResult(t *testing.T) {
 		"--numbers":     {numbers: true},
 	} {
 		o.benchProducts = parseProducts(t, "--target broker --set max.connections=60 --set num.io.threads=2 --set max.connections=120")
-		all, warnings := measured(t, o)
+		all, warnings := measuredVariants(t, o)
 		if len(all) != 1 || all[0].name != "broker" || all[0].configs["max.connections"] != "120" || len(warnings) != 1 {
 			t.Errorf("%s measures %+v with the warnings %q, want the last value and one warning", flag, all, warnings)
 		}
@@ -92,7 +92,7 @@ func TestEachHeapIsSavedInAFileOfItsOwn(t *testing.T) {
 
 func TestTheHeapFlagReplacesKafkasHeapVariable(t *testing.T) {
 	t.Setenv("KAFKA_HEAP_OPTS", "-Xmx4g")
-	all, _ := measured(t, &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m")})
+	all, _ := measuredVariants(t, &benchOptions{benchProducts: parseProducts(t, "--target kafka --heap 256m")})
 	lab, err := all[0].lab("bench")
 	if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// benchTarget are the flags that say what to load and from where.
+// benchTarget holds the flags that select the brokers to put load on, and the addresses that the clients connect from.
 type benchTarget struct {
 	cli.BootstrapOptions
 
@@ -43,7 +43,7 @@ type benchTarget struct {
 	produces string // the topic to which the clients write, if any
 }
 
-func (o *benchTarget) flags(c *cobra.Command) {
+func (o *benchTarget) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.Servers, "bootstrap-server", "", "`host:port` of the brokers to load, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Config, "command-config", "", "client.properties `file` with the TLS and SASL settings")
@@ -54,15 +54,16 @@ func (o *benchTarget) flags(c *cobra.Command) {
 	f.StringVar(&o.listener, "listener", "", "`name` of the listener to connect to (default: the first)")
 	f.StringVar(&o.user, "user", "", "the lab's `user` to connect as (default: the first)")
 	f.StringSliceVar(&o.subnets, "subnet", nil, "the lab's `subnets` to connect from (default: all)")
-	o.tls.flags(c)
-	o.eviction.flags(c)
+	o.tls.addFlags(c)
+	o.eviction.addFlags(c)
 }
 
 func (o *benchTarget) given() bool { return o.Servers != "" || o.lab != "" }
 
-// open finds the target and makes ready what loads it with up to so many connections. release is to be called in the end.
-func (o *benchTarget) open(ctx context.Context, env cli.Env, most int, yes bool) (_ *connbench.Options, release func(), _ error) {
-	t := &load{options: &connbench.Options{Worker: fleetWorker(env)}}
+// open locates the target and returns the benchmark options for up to maxConnections connections to it. yes skips the
+// confirmation for a remote target. After a successful call, the caller must call release.
+func (o *benchTarget) open(ctx context.Context, env cli.Env, maxConnections int, yes bool) (_ *connbench.Options, release func(), _ error) {
+	t := &loadTarget{options: &connbench.Options{Worker: workerCommand(env)}}
 	var err error
 	switch {
 	case o.Servers != "" && o.lab != "":
@@ -70,7 +71,7 @@ func (o *benchTarget) open(ctx context.Context, env cli.Env, most int, yes bool)
 	case o.lab != "":
 		err = o.openLab(ctx, env, t)
 	default:
-		err = o.openServers(ctx, env, t, most, yes)
+		err = o.openServers(ctx, env, t, maxConnections, yes)
 	}
 	if err == nil {
 		err = o.tls.apply(t)
@@ -98,27 +99,27 @@ func (o *benchTarget) notStarted(err error) error {
 	return o.eviction.explain(err)
 }
 
-// load is what will be loaded.
-type load struct {
-	options *connbench.Options
-	clients []*kgo.Client
-	places  namespaces
-	lab     *netlab.Lab
-	dial    connbench.Dial
+// loadTarget holds the benchmark options for a target, and the resources that were opened to reach it.
+type loadTarget struct {
+	options    *connbench.Options
+	clients    []*kgo.Client
+	namespaces namespaceCache
+	lab        *netlab.Lab
+	dial       connbench.Dial
 }
 
-func (t *load) release() {
+func (t *loadTarget) release() {
 	for _, cl := range t.clients {
 		cl.Close()
 	}
-	t.places.close()
+	t.namespaces.close()
 	if t.lab != nil {
-		_ = t.lab.Close() // its namespaces were only looked into
+		_ = t.lab.Close() // this only closes handles; the lab keeps running
 	}
 }
 
-// fleetWorker starts this program as a client process.
-func fleetWorker(env cli.Env) func(context.Context) *exec.Cmd {
+// workerCommand returns a function that builds the command for a client process: this program, run as fleet-worker.
+func workerCommand(env cli.Env) func(context.Context) *exec.Cmd {
 	return func(ctx context.Context) *exec.Cmd {
 		cmd := exec.CommandContext(ctx, "/proc/self/exe", "fleet-worker")
 		cmd.Stderr = env.Stderr
@@ -126,7 +127,8 @@ func fleetWorker(env cli.Env) func(context.Context) *exec.Cmd {
 	}
 }
 
-func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *load, most int, yes bool) error {
+// openServers adds the brokers of --bootstrap-server to t.
+func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *loadTarget, maxConnections int, yes bool) error {
 	for flag, used := range map[string]bool{"--node": o.node != "", "--listener": o.listener != "", "--user": o.user != "", "--subnet": len(o.subnets) > 0} {
 		if used {
 			return cli.Usage(flag + " needs --lab")
@@ -139,7 +141,7 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *load, mos
 	if len(o.pids) > 1 && len(o.pids) != len(names) {
 		return cli.Usage(fmt.Sprintf("--pid: %d processes for %s: give one, or one per server", len(o.pids), textfmt.Plural(len(names), "server")))
 	}
-	if err := allowed(ctx, env, names, loadText(most, o.produces), yes); err != nil {
+	if err := confirmRemoteTarget(ctx, env, names, loadText(maxConnections, o.produces), yes); err != nil {
 		return err
 	}
 	o.eviction.apply(env, t.options)
@@ -157,11 +159,11 @@ func (o *benchTarget) openServers(ctx context.Context, env cli.Env, t *load, mos
 				return cli.Usage(fmt.Sprintf("--pid %d: that process listens on no TCP port; name the broker itself, not its start script or wrapper", pid))
 			}
 		}
-		if err := t.add(ctx, config, connbench.Target{Name: name, Addr: addr, PID: pid}, name); err != nil {
+		if err := t.addServer(ctx, config, connbench.Target{Name: name, Addr: addr, PID: pid}, name); err != nil {
 			return err
 		}
 	}
-	return o.from(t)
+	return o.setSources(t)
 }
 
 // loadText says what a target gets. topic is "" unless the clients produce.
@@ -173,10 +175,11 @@ func loadText(connections int, topic string) string {
 	return text
 }
 
-// allowed asks whether a target outside of this machine's loopback is meant.
-func allowed(ctx context.Context, env cli.Env, names []string, load string, yes bool) error {
-	var outside []string
-	for _, name := range names {
+// confirmRemoteTarget asks the user to confirm if any of the servers has an address that is not on loopback. It returns
+// nil if none has, yes is set or the user agrees. Without a terminal it fails instead of prompting.
+func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, load string, yes bool) error {
+	var remote []string
+	for _, name := range servers {
 		addrs, err := connbench.Addresses(ctx, name)
 		if err != nil {
 			return fmt.Errorf("resolve %s: %w", name, err)
@@ -184,16 +187,16 @@ func allowed(ctx context.Context, env cli.Env, names []string, load string, yes 
 		if !slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
 			continue
 		}
-		outside = append(outside, fmt.Sprintf("%s (%s)", name, textfmt.Joined(addrs)))
+		remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Joined(addrs)))
 	}
-	if len(outside) == 0 || yes {
+	if len(remote) == 0 || yes {
 		return nil
 	}
-	what := fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", strings.Join(outside, ", "), load)
+	warning := fmt.Sprintf("%s is not in a lab or on loopback, and would get %s", strings.Join(remote, ", "), load)
 	if !cli.IsTerminal(env.Stderr) {
-		return cli.NotRun(errors.New(what + ": give --yes to confirm"))
+		return cli.NotRun(errors.New(warning + ": give --yes to confirm"))
 	}
-	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", what); err != nil {
+	if _, err := fmt.Fprintf(env.Stderr, "%s. Continue? [y/N] ", warning); err != nil {
 		return err
 	}
 	answer, err := bufio.NewReader(env.Stdin).ReadString('\n')
@@ -203,20 +206,21 @@ func allowed(ctx context.Context, env cli.Env, names []string, load string, yes 
 	return errors.New("not started")
 }
 
-// from sets where connections come from, and how many ports there are for them.
-func (o *benchTarget) from(t *load) error {
-	const local4 = "127.1.0.0/24"
+// setSources sets the local addresses that the clients connect from: those of --source, or else 127.1.0.0/24 if all
+// targets are on IPv4 loopback.
+func (o *benchTarget) setSources(t *loadTarget) error {
+	const defaultSource = "127.1.0.0/24"
 	texts := o.sources
 	if len(texts) == 0 && !slices.ContainsFunc(t.options.Targets, func(t connbench.Target) bool {
 		return !t.Addr.Addr().Is4() || !t.Addr.Addr().IsLoopback()
 	}) {
-		texts = []string{local4}
+		texts = []string{defaultSource}
 	}
 	for _, text := range texts {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
-			addr, notOne := netip.ParseAddr(text)
-			if notOne != nil {
+			addr, addrErr := netip.ParseAddr(text)
+			if addrErr != nil {
 				return cli.Usage(fmt.Sprintf("invalid --source %q: want an IP address or a CIDR range", text))
 			}
 			p = netip.PrefixFrom(addr, addr.BitLen())
@@ -226,23 +230,24 @@ func (o *benchTarget) from(t *load) error {
 	return nil
 }
 
-// add takes one server in: its certificate is verified, and a client asks it about its limits. advertised is its address in Metadata.
-func (t *load) add(ctx context.Context, config *admin.ClientConfig, one connbench.Target, advertised string) error {
+// addServer adds one broker to the targets. It verifies the broker's certificate if TLS is used, and creates the client
+// that queries its limits. advertised is the broker's address in Metadata responses.
+func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, server connbench.Target, advertised string) error {
 	s := config.Security
 	o := t.options
 	o.Protocol = fleet.Protocol(s.Protocol)
 	o.Mechanism, o.Username, o.Password = s.Mechanism, s.Username, s.Password
 	if s.TLS != nil {
-		bounded, cancel := context.WithTimeout(ctx, config.RequestTimeout)
+		prepareCtx, cancel := context.WithTimeout(ctx, config.RequestTimeout)
 		defer cancel()
 		var err error
-		if o.TLS, one.Pin, err = connbench.Prepare(bounded, t.dial, one.Name, one.Addr, s.TLS); err != nil {
+		if o.TLS, server.Pin, err = connbench.Prepare(prepareCtx, t.dial, server.Name, server.Addr, s.TLS); err != nil {
 			return err
 		}
 	}
 	options := []kgo.Opt{
 		kgo.ClientID(target.SoftwareName),
-		kgo.SeedBrokers(one.Name),
+		kgo.SeedBrokers(server.Name),
 		kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion),
 		kgo.RequestRetries(2),
 		kgo.BrokerMaxReadBytes(target.LongestAnswer),
@@ -253,15 +258,16 @@ func (t *load) add(ctx context.Context, config *admin.ClientConfig, one connbenc
 		dial = dial.TLS(s.TLS)
 	}
 	options = append(options, config.Options...)
-	cl, err := kgo.NewClient(append(options, kgo.DialTLSConfig(nil), kgo.Dialer(dial))...) // the one or the other
+	// kgo rejects a dialer together with a TLS config; dial does the TLS itself
+	cl, err := kgo.NewClient(append(options, kgo.DialTLSConfig(nil), kgo.Dialer(dial))...)
 	if err != nil {
 		return err
 	}
 	t.clients = append(t.clients, cl)
 	control := &connbench.Cluster{
-		Client: cl, CloseClient: true, Name: advertised, Addr: one.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
+		Client: cl, CloseClient: true, Name: advertised, Addr: server.Addr, TLS: o.Protocol.TLS(), Timeout: config.CallTimeout,
 	}
-	one.Control = control
-	o.Targets = append(o.Targets, one)
+	server.Control = control
+	o.Targets = append(o.Targets, server)
 	return nil
 }

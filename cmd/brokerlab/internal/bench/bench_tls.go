@@ -25,7 +25,7 @@ type benchTLS struct {
 	resumption  *bool // nil: not given
 }
 
-func (o *benchTLS) flags(c *cobra.Command) {
+func (o *benchTLS) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.Func("tls-key-type", "`type` of key that the target must have, and that --target creates: "+strings.Join(tlsparams.KeyTypes(), ", "),
 		func(text string) (err error) {
@@ -49,7 +49,7 @@ func (o *benchTLS) flags(c *cobra.Command) {
 }
 
 // apply gives t's clients the parameters, and refuses those that cannot take effect.
-func (o *benchTLS) apply(t *load) error {
+func (o *benchTLS) apply(t *loadTarget) error {
 	if !t.options.Protocol.TLS() {
 		if *o != (benchTLS{}) {
 			return cli.Usage(fmt.Sprintf("the --tls flags need a TLS listener, and the protocol is %s: choose one with --listener or --command-config",

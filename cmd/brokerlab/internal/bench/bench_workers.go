@@ -23,7 +23,7 @@ type benchWorkers struct {
 	crew *crew.Options // nil without --workers
 }
 
-func (o *benchWorkers) flags(c *cobra.Command) {
+func (o *benchWorkers) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&o.workers, "workers", "", "open the connections from the fleet workers at a `TOPIC@HOST:PORT`")
 	f.StringVar(&o.workersConfig, "workers-config", "", "a client.properties `file` for the cluster of --workers")
@@ -45,13 +45,13 @@ func (o *benchOptions) findWorkers(ctx context.Context, env cli.Env) error {
 	if err != nil {
 		return cli.Usage("--workers " + err.Error())
 	}
-	if !topicName.MatchString(topic) {
+	if !topicNamePattern.MatchString(topic) {
 		return cli.Usage(fmt.Sprintf("--workers: invalid topic %q", topic))
 	}
-	place := meetingOptions{topic: topic}
+	place := topicOptions{topic: topic}
 	place.Servers = strings.Join(seeds, ",")
 	place.Config = o.workersConfig
-	options, err := place.meeting(env, nil)
+	options, err := place.crewOptions(env, nil)
 	if err != nil {
 		return err
 	}

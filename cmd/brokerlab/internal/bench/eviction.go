@@ -16,7 +16,7 @@ import (
 // evictionGuard is the flag --allow-eviction of the commands that load a broker outside a lab.
 type evictionGuard struct{ allow bool }
 
-func (g *evictionGuard) flags(c *cobra.Command) {
+func (g *evictionGuard) addFlags(c *cobra.Command) {
 	c.Flags().BoolVar(&g.allow, "allow-eviction", false,
 		"load the inter-broker listener even if the broker may then disconnect other clients to stay within max.connections; --yes does not imply it")
 }

@@ -31,19 +31,20 @@ TOPIC-reports, and READ on the groups TOPIC-workers and TOPIC-coordinator.`,
   brokerlab fleet run --bootstrap-server localhost:9092 --topic fleet --brokers localhost:9092`,
 		Args: cobra.NoArgs,
 	}
-	c.AddCommand(newFleetWait(env), newFleetRun(env))
+	c.AddCommand(newFleetTopicWorker(env), newFleetRun(env))
 	return c
 }
 
-// meetingOptions are the flags of who comes to a topic.
-type meetingOptions struct {
+// topicOptions holds the flags that fleet run and fleet worker share: the topic through which they coordinate, its
+// cluster, and the name of this process.
+type topicOptions struct {
 	cli.BootstrapOptions
 
 	topic string
 	name  string
 }
 
-func (o *meetingOptions) flags(c *cobra.Command) {
+func (o *topicOptions) addFlags(c *cobra.Command) {
 	o.Lengthy = true
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	f := c.Flags()
@@ -55,12 +56,13 @@ func (o *meetingOptions) flags(c *cobra.Command) {
 	}
 }
 
-// topicName is what Kafka takes for a topic, short enough for what is put behind it.
-var topicName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,199}$`)
+// topicNamePattern matches valid Kafka topic names that are short enough to leave room for a suffix.
+var topicNamePattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,199}$`)
 
-// meeting makes a crew's options of the flags; say is told what goes on.
-func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, error) {
-	if !topicName.MatchString(o.topic) {
+// crewOptions validates the flags and converts them to the options of package crew, which calls report with status
+// messages.
+func (o *topicOptions) crewOptions(env cli.Env, report func(string)) (crew.Options, error) {
+	if !topicNamePattern.MatchString(o.topic) {
 		return crew.Options{}, cli.Usage(fmt.Sprintf("invalid --topic %q: want up to 200 letters, digits, '.', '_' or '-', not starting with '.' or '-'", o.topic))
 	}
 	seeds, config, err := o.Client(env.Stderr)
@@ -75,5 +77,5 @@ func (o *meetingOptions) meeting(env cli.Env, say func(string)) (crew.Options, e
 		o.name = fmt.Sprintf("%s/%d", host, os.Getpid())
 	}
 	options := append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion)}, config.Options...)
-	return crew.Options{Topic: o.topic, Client: options, Name: o.name, Say: say}, nil
+	return crew.Options{Topic: o.topic, Client: options, Name: o.name, Say: report}, nil
 }

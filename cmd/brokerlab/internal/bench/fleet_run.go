@@ -24,9 +24,9 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// fleetRunOptions are the flags of brokerlab fleet run.
+// fleetRunOptions holds the flags of brokerlab fleet run.
 type fleetRunOptions struct {
-	meetingOptions
+	topicOptions
 	behaviourFlags
 
 	workers      int
@@ -70,8 +70,8 @@ start.`,
 			return cli.DefaultStatus(cli.StatusNotRun, o.run(c.Context(), env))
 		},
 	}
-	o.meetingOptions.flags(c)
-	o.behaviourFlags.flags(c, "idle, metadata, produce or silent")
+	o.topicOptions.addFlags(c)
+	o.behaviourFlags.addFlags(c, "idle, metadata, produce or silent")
 	f := c.Flags()
 	f.IntVar(&o.workers, "workers", 1, "`number` of workers to wait for")
 	f.DurationVar(&o.wait, "wait", time.Minute, "how long to wait for workers, and for the end of another run")
@@ -84,7 +84,7 @@ start.`,
 	f.DurationVar(&o.hold, "hold", 10*time.Second, "how long to hold the clients after all have connected")
 	f.StringVar(&o.clientID, "client-id", "", "the clients' `id`")
 	f.BoolVar(&o.yes, "yes", false, "skip the confirmation for a target that is not on loopback")
-	o.eviction.flags(c)
+	o.eviction.addFlags(c)
 	cli.AddFormat(c, &o.format)
 	if err := c.MarkFlagRequired("brokers"); err != nil {
 		panic(err) // the flag was added above
@@ -92,43 +92,44 @@ start.`,
 	return c
 }
 
-// plan is the whole fleet: a group for each server.
-func (o *fleetRunOptions) plan(ctx context.Context, env cli.Env, p *cli.Progress) (fleet.Plan, error) {
+// buildPlan returns the plan for all clients, with one group per server of --brokers. Unless --allow-eviction is given,
+// it fails if the clients could make a broker evict other connections.
+func (o *fleetRunOptions) buildPlan(ctx context.Context, env cli.Env, progress *cli.Progress) (fleet.Plan, error) {
 	plan := fleet.Plan{Rate: o.rate}
 	names, config, err := target.LoadClient(env.Stderr, o.target, o.targetConfig)
 	if err != nil {
 		return plan, err
 	}
-	if refused := allowed(ctx, env, names, loadText(o.connections, o.producedTopic()), o.yes); refused != nil {
-		return plan, refused
+	if confirmErr := confirmRemoteTarget(ctx, env, names, loadText(o.connections, o.producedTopic()), o.yes); confirmErr != nil {
+		return plan, confirmErr
 	}
-	t := &load{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
+	t := &loadTarget{options: &connbench.Options{Steps: []int{o.connections}}, dial: new(net.Dialer).DialContext}
 	defer t.release()
-	s := config.Security
+	security := config.Security
 	for i, name := range names {
-		g := fleet.Group{
-			Name: name, Protocol: fleet.Protocol(s.Protocol), Username: s.Username, Password: s.Password, Mechanism: s.Mechanism,
+		group := fleet.Group{
+			Name: name, Protocol: fleet.Protocol(security.Protocol), Username: security.Username, Password: security.Password, Mechanism: security.Mechanism,
 			ClientID: o.clientID, Behaviour: fleet.Behaviour(o.behaviour), Every: o.every, Topic: o.records,
 			Count: o.connections / len(names),
 		}
 		if i < o.connections%len(names) {
-			g.Count++
+			group.Count++
 		}
-		if g.Target, err = connbench.Resolve(ctx, name); err != nil {
+		if group.Target, err = connbench.Resolve(ctx, name); err != nil {
 			return plan, fmt.Errorf("connect to %s: %w", name, err)
 		}
-		err = t.add(ctx, config, connbench.Target{Name: name, Addr: g.Target}, name)
+		err = t.addServer(ctx, config, connbench.Target{Name: name, Addr: group.Target}, name)
 		if err != nil {
 			return plan, err
 		}
-		g.TLS = t.options.TLS
-		g.TLS.Pin = t.options.Targets[i].Pin
-		plan.Groups = append(plan.Groups, g)
+		group.TLS = t.options.TLS
+		group.TLS.Pin = t.options.Targets[i].Pin
+		plan.Groups = append(plan.Groups, group)
 	}
 	if err = plan.Validate(); err != nil || o.eviction.allow {
 		return plan, err
 	}
-	p.Set("reading the limits of the target")
+	progress.Set("reading the limits of the target")
 	o.eviction.apply(env, t.options)
 	return plan, o.eviction.explain(connbench.CheckEviction(ctx, t.options))
 }
@@ -138,30 +139,30 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 		return cli.Usage(fmt.Sprintf("--workers (%d) and --connections (%d) must be at least 1, --wait (%v) positive, and --hold (%v) not negative",
 			o.workers, o.connections, o.wait, o.hold))
 	}
-	p := cli.NewProgress(env.Stderr)
+	progress := cli.NewProgress(env.Stderr)
 	stopped := false
 	stop := func() {
 		if !stopped {
 			stopped = true
-			p.Stop()
+			progress.Stop()
 		}
 	}
 	defer stop()
-	options, err := o.meeting(env, p.Set)
+	options, err := o.crewOptions(env, progress.Set)
 	if err != nil {
 		return err
 	}
-	plan, err := o.plan(ctx, env, p)
+	plan, err := o.buildPlan(ctx, env, progress)
 	if err != nil {
 		return err
 	}
-	result, err := o.drive(ctx, options, plan, p)
+	result, err := o.runPlan(ctx, options, plan, progress)
 	stop()
 	if result == nil {
 		return err
 	}
-	if printed := o.print(env, result); printed != nil {
-		return cli.Failed(printed)
+	if printErr := o.print(env, result); printErr != nil {
+		return cli.Failed(printErr)
 	}
 	if err != nil || result.Up < o.connections || result.Lost > 0 {
 		return cli.Failed(err)
@@ -169,19 +170,19 @@ func (o *fleetRunOptions) run(ctx context.Context, env cli.Env) error {
 	return nil
 }
 
-// jsonFleet is the document of fleet run with --format json.
+// jsonFleet is the output of fleet run --format json.
 type jsonFleet struct {
 	Topic       string                    `json:"topic"`
-	Connections int                       `json:"connections"` // asked for
-	Up          int                       `json:"up"`          // at the end of the hold
+	Connections int                       `json:"connections"` // the number that was requested
+	Up          int                       `json:"up"`          // clients that were connected at the end of --hold
 	Failed      int                       `json:"failed"`
-	Lost        int                       `json:"lost"` // clients of lost shares
+	Lost        int                       `json:"lost"` // clients of lost assignments
 	Requests    int64                     `json:"requests"`
-	Reauths     int64                     `json:"reauthentications"` // of clients whose SASL sessions end
+	Reauths     int64                     `json:"reauthentications"` // by clients whose SASL sessions expire
 	Workers     []jsonFleetWorker         `json:"workers"`
 	LostShares  []jsonLostShare           `json:"lostShares"`
 	Outcomes    map[fleet.Outcome]int     `json:"outcomes"`
-	Latencies   map[string]jsonPercentile `json:"latencies"` // milliseconds
+	Latencies   map[string]jsonPercentile `json:"latencies"` // in milliseconds
 	Problems    []string                  `json:"problems"`
 
 	shares     int
@@ -191,7 +192,7 @@ type jsonFleet struct {
 type jsonFleetWorker struct {
 	Name     string `json:"name"`
 	Shares   int    `json:"shares"`
-	Clients  int    `json:"clients"` // given to it
+	Clients  int    `json:"clients"` // the number of clients assigned to the worker
 	Up       int    `json:"up"`
 	Failed   int    `json:"failed"`
 	Lost     int    `json:"lost"`
@@ -199,8 +200,9 @@ type jsonFleetWorker struct {
 	Reauths  int64  `json:"reauthentications"`
 }
 
+// jsonLostShare describes an assignment whose worker was lost.
 type jsonLostShare struct {
-	Share   int    `json:"share"` // from 1 on
+	Share   int    `json:"share"` // the assignment's number, starting at 1
 	Of      int    `json:"of"`
 	Worker  string `json:"worker"`
 	Clients int    `json:"clients"`
@@ -213,53 +215,55 @@ type jsonPercentile struct {
 	Max float64 `json:"max"`
 }
 
-// drive gives the plan out, holds the clients and collects what was seen. An error beside a result is that it was interrupted.
-func (o *fleetRunOptions) drive(ctx context.Context, options crew.Options, plan fleet.Plan, p *cli.Progress) (*jsonFleet, error) {
-	waiting, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("waited for %v (--wait)", o.wait))
+// runPlan distributes the plan to the workers, holds the clients and collects the results. If it returns both a result
+// and an error, the run was interrupted.
+func (o *fleetRunOptions) runPlan(ctx context.Context, options crew.Options, plan fleet.Plan, progress *cli.Progress) (*jsonFleet, error) {
+	waitCtx, cancel := context.WithTimeoutCause(ctx, o.wait, fmt.Errorf("waited for %v (--wait)", o.wait))
 	defer cancel()
-	c, err := crew.Gather(waiting, options, o.workers)
+	coordinator, err := crew.Gather(waitCtx, options, o.workers)
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close() //nolint:contextcheck // it bounds itself
-	n := min(c.Shares(), o.connections)
-	workers, holders, err := c.Give(waiting, n)
+	defer coordinator.Close() //nolint:contextcheck // Close has its own timeout
+	assignments := min(coordinator.Shares(), o.connections)
+	workers, workerNames, err := coordinator.Give(waitCtx, assignments)
 	if err != nil {
 		return nil, err
 	}
-	defer workers.Close() //nolint:errcheck,contextcheck // who has not ended is lost, which was said; it bounds itself
-	plans := crew.Split(plan, n)
+	defer workers.Close() //nolint:errcheck,contextcheck // a worker that does not exit is reported as lost; Close has its own timeout
+	plans := crew.Split(plan, assignments)
 	result := &jsonFleet{Topic: o.topic, Connections: o.connections, Outcomes: map[fleet.Outcome]int{}, LostShares: []jsonLostShare{}, Problems: []string{}}
-	note := func(err error) {
+	addProblems := func(err error) {
 		for _, e := range target.Flatten([]error{err}) {
 			if _, lost := errors.AsType[*fleet.LostError](e); !lost && !errors.Is(e, context.Canceled) {
 				result.Problems = append(result.Problems, e.Error())
 			}
 		}
 	}
-	note(workers.Add(ctx, plans, func(all fleet.Progress) bool {
-		p.Set(fmt.Sprintf("%d of %d clients connected, %d failed", all.Up, o.connections, all.Failed))
+	addProblems(workers.Add(ctx, plans, func(all fleet.Progress) bool {
+		progress.Set(fmt.Sprintf("%d of %d clients connected, %d failed", all.Up, o.connections, all.Failed))
 		return true
 	}))
-	note(o.keep(ctx, workers, p))
+	addProblems(o.holdClients(ctx, workers, progress))
 	stats, err := workers.Stats()
-	note(err)
+	addProblems(err)
 	result.histograms, err = workers.Latencies()
-	note(err)
+	addProblems(err)
 	failures, err := workers.Failures(1)
-	note(err)
+	addProblems(err)
 	for i := range failures {
 		result.Problems = append(result.Problems, fmt.Sprintf("client %d to %s: %v", failures[i].Index, failures[i].Group, failures[i].Err()))
 	}
 	if _, err = workers.CloseAll(fleet.FIN); err != nil {
-		note(err)
+		addProblems(err)
 	}
-	result.count(plans, holders, stats, workers)
-	return result, context.Cause(ctx) // nil unless it was interrupted
+	result.summarize(plans, workerNames, stats, workers)
+	return result, context.Cause(ctx) // nil unless the run was interrupted
 }
 
-// keep lets the clients stay for a while, and looks meanwhile which workers are lost.
-func (o *fleetRunOptions) keep(ctx context.Context, workers *fleet.Workers, p *cli.Progress) error {
+// holdClients waits for the time of --hold. Once a second it polls the workers, and shows the connected clients and the
+// lost assignments.
+func (o *fleetRunOptions) holdClients(ctx context.Context, workers *fleet.Workers, progress *cli.Progress) error {
 	end := time.NewTimer(o.hold)
 	defer end.Stop()
 	tick := time.NewTicker(time.Second)
@@ -267,7 +271,7 @@ func (o *fleetRunOptions) keep(ctx context.Context, workers *fleet.Workers, p *c
 	for {
 		select {
 		case <-ctx.Done():
-			return nil // what was seen until now is shown
+			return nil // the results so far are still printed
 		case <-end.C:
 			return nil
 		case <-tick.C:
@@ -277,9 +281,9 @@ func (o *fleetRunOptions) keep(ctx context.Context, workers *fleet.Workers, p *c
 		for i := range stats {
 			up += stats[i].Up
 		}
-		p.Set(fmt.Sprintf("%d of %d clients connected", up, o.connections))
+		progress.Set(fmt.Sprintf("%d of %d clients connected", up, o.connections))
 		if lost := workers.Lost(); len(lost) > 0 {
-			p.Set(fmt.Sprintf("%d of %d clients connected; %s", up, o.connections, textfmt.Plural(len(lost), "assignment")+" lost"))
+			progress.Set(fmt.Sprintf("%d of %d clients connected; %s", up, o.connections, textfmt.Plural(len(lost), "assignment")+" lost"))
 		}
 		if err != nil && len(workers.Lost()) == 0 {
 			return err
@@ -287,12 +291,13 @@ func (o *fleetRunOptions) keep(ctx context.Context, workers *fleet.Workers, p *c
 	}
 }
 
-// count adds up what was seen, by worker.
-func (r *jsonFleet) count(plans []fleet.Plan, holders []string, stats []fleet.Stats, workers *fleet.Workers) {
+// summarize fills in the totals, the results per worker and the latency percentiles. plans, workerNames and stats have
+// one element per assignment.
+func (r *jsonFleet) summarize(plans []fleet.Plan, workerNames []string, stats []fleet.Stats, workers *fleet.Workers) {
 	byName := map[string]*jsonFleetWorker{}
 	lost := workers.Lost()
-	r.shares = len(holders)
-	for i, name := range holders {
+	r.shares = len(workerNames)
+	for i, name := range workerNames {
 		w := byName[name]
 		if w == nil {
 			w = &jsonFleetWorker{Name: name}
@@ -302,7 +307,7 @@ func (r *jsonFleet) count(plans []fleet.Plan, holders []string, stats []fleet.St
 		w.Clients += plans[i].Connections()
 		if e := lost[i]; e != nil {
 			w.Lost += plans[i].Connections()
-			r.LostShares = append(r.LostShares, jsonLostShare{i + 1, len(holders), name, plans[i].Connections(), e.Err.Error()})
+			r.LostShares = append(r.LostShares, jsonLostShare{i + 1, len(workerNames), name, plans[i].Connections(), e.Err.Error()})
 			continue
 		}
 		s := &stats[i]
@@ -328,8 +333,8 @@ func (r *jsonFleet) count(plans []fleet.Plan, holders []string, stats []fleet.St
 	}
 }
 
-// synAgain is after how many milliseconds a kernel first asks again for a connection that was not answered.
-const synAgain = 1000
+// synRetransmitMillis is the time after which Linux first retransmits an unanswered SYN.
+const synRetransmitMillis = 1000
 
 func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	if o.format == cli.FormatJSON {
@@ -342,7 +347,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 			strconv.FormatInt(w.Requests, 10), strconv.FormatInt(w.Reauths, 10),
 		})
 	}
-	if r.Reauths == 0 { // most targets' sessions do not end
+	if r.Reauths == 0 { // drop the REAUTHS column: on most targets, SASL sessions do not expire
 		for i := range rows {
 			rows[i] = rows[i][:len(rows[i])-1]
 		}
@@ -358,7 +363,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 		l := r.Latencies[name]
 		fmt.Fprintf(&text, "%-15s p50 %8.1f ms   p99 %8.1f ms   max %8.1f ms\n", name, l.P50, l.P99, l.Max)
 	}
-	if o.rate == 0 && r.Latencies[string(fleet.ConnectLatency)].Max >= synAgain {
+	if o.rate == 0 && r.Latencies[string(fleet.ConnectLatency)].Max >= synRetransmitMillis {
 		text.WriteString(textfmt.Fold("Some TCP connects took a second or more, which usually means that the accept queue was full and the SYN was sent again. "+
 			"Use --rate to pace them.", textfmt.TableWidth) + "\n")
 	}

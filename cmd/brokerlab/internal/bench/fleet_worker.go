@@ -17,7 +17,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet/crew"
 )
 
-// NewFleetWorker is the process that a fleet is split over when one cannot hold all its clients. Not for people.
+// NewFleetWorker returns the hidden command fleet-worker. brokerlab starts it to spread a fleet over several processes
+// when one process cannot hold all the clients.
 func NewFleetWorker(env cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:    "fleet-worker",
@@ -25,16 +26,17 @@ func NewFleetWorker(env cli.Env) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			var places namespaces
-			defer places.close()
+			var namespaces namespaceCache
+			defer namespaces.close()
 			defer memory.Watch(c.Context(), memory.Clients)()
-			return fleet.Serve(c.Context(), env.Stdin, env.Stdout, places.resolve)
+			return fleet.Serve(c.Context(), env.Stdin, env.Stdout, namespaces.resolve)
 		},
 	}
 }
 
-func newFleetWait(env cli.Env) *cobra.Command {
-	var o meetingOptions
+// newFleetTopicWorker returns the command brokerlab fleet worker, which receives its assignments through a topic.
+func newFleetTopicWorker(env cli.Env) *cobra.Command {
+	var o topicOptions
 	c := &cobra.Command{
 		Use:   "worker --bootstrap-server host:port --topic TOPIC",
 		Short: "Run the clients that a coordinator assigns through a topic",
@@ -52,31 +54,33 @@ Exit status: 0 interrupted; 1 the topic was unreachable at startup. After startu
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var mu sync.Mutex // guards standard output
-			options, err := o.meeting(env, func(line string) {
+			options, err := o.crewOptions(env, func(line string) {
 				mu.Lock()
 				defer mu.Unlock()
-				_, _ = fmt.Fprintf(env.Stdout, "%s %s\n", time.Now().UTC().Format(time.RFC3339), line) // nobody listens any more
+				// a failed write means that the reader is gone
+				_, _ = fmt.Fprintf(env.Stdout, "%s %s\n", time.Now().UTC().Format(time.RFC3339), line)
 			})
 			if err != nil {
 				return err
 			}
-			var places namespaces
-			defer places.close()
+			var namespaces namespaceCache
+			defer namespaces.close()
 			defer memory.Watch(c.Context(), memory.Clients)()
-			return crew.Work(c.Context(), options, places.resolve)
+			return crew.Work(c.Context(), options, namespaces.resolve)
 		},
 	}
-	o.flags(c)
+	o.addFlags(c)
 	return c
 }
 
-// namespaces are the network namespaces that a worker's clients are in, each opened once.
-type namespaces struct {
+// namespaceCache holds the network namespaces that clients connect from, so that each is opened only once.
+type namespaceCache struct {
 	mu   sync.Mutex // guards open
 	open map[string]*netns.Handle
 }
 
-func (n *namespaces) resolve(spec fleet.SourceSpec) (fleet.Source, error) {
+// resolve returns the source that spec describes, and opens its namespace on first use.
+func (n *namespaceCache) resolve(spec fleet.SourceSpec) (fleet.Source, error) {
 	if spec.Namespace == "" {
 		return fleet.Loopback(spec.Prefix), nil
 	}
@@ -93,21 +97,21 @@ func (n *namespaces) resolve(spec fleet.SourceSpec) (fleet.Source, error) {
 		}
 		n.open[spec.Namespace] = h
 	}
-	return inNamespace{h, spec.Prefix}, nil
+	return namespaceSource{h, spec.Prefix}, nil
 }
 
-func (n *namespaces) close() {
+func (n *namespaceCache) close() {
 	for _, h := range n.open {
-		_ = h.Close() // the process ends
+		_ = h.Close() // the handles are no longer needed, so an error does not matter
 	}
 }
 
-// inNamespace is a source in a namespace.
-type inNamespace struct {
+// namespaceSource is a [fleet.Source] that creates its sockets in a network namespace.
+type namespaceSource struct {
 	ns     *netns.Handle
 	prefix netip.Prefix
 }
 
-func (s inNamespace) Socket(family int) (int, error) { return s.ns.Socket(family) }
+func (s namespaceSource) Socket(family int) (int, error) { return s.ns.Socket(family) }
 
-func (s inNamespace) Addr(i int) netip.Addr { return fleet.Nth(s.prefix, i) }
+func (s namespaceSource) Addr(i int) netip.Addr { return fleet.Nth(s.prefix, i) }

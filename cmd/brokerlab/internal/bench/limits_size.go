@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
-// limitsSizeOptions are the flags of brokerlab limits size.
+// limitsSizeOptions holds the flags of brokerlab limits size.
 type limitsSizeOptions struct {
 	benchTarget
 
@@ -67,8 +67,8 @@ Exit status: 0 a limit is proposed; 1 the measurement or --verify failed; 2 ther
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return o.run(c.Context(), env) },
 	}
-	o.flags(c)
-	o.products.flags(c)
+	o.addFlags(c)
+	o.products.addFlags(c)
 	f := c.Flags()
 	f.StringVar(&o.memory, "memory", "", "`size` of the memory that the whole broker process may use, such as 8GiB; optional for a JVM")
 	f.Float64Var(&o.reserve, "reserve", 0.2, "`fraction` to keep free, of --memory and of the heap that the idle broker leaves")
@@ -145,7 +145,7 @@ func (o *limitsSizeOptions) measureRunning(ctx context.Context, env cli.Env) ([]
 	}
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
-	options.Watch = func(l connbench.Live) { p.Set(liveText(&l)) }
+	options.Watch = func(l connbench.Live) { p.Set(progressText(&l)) }
 	z, err := o.measure(ctx, &connbench.SizeOptions{Options: *options})
 	if err != nil {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 
 const benchLabs templab.Kind = "bench"
 
-// temporaryLab is a running lab with the broker of --target, and the options that load it.
+// temporaryLab holds a running lab with the broker of --target, and the options for benchmarking that broker.
 type temporaryLab struct {
 	lab     *netlab.Lab
 	options *connbench.Options
@@ -76,6 +76,6 @@ func (o *benchTarget) inLab(ctx context.Context, env cli.Env, v *variant, i int,
 	defer release()
 	options.Product = v.product.Name()
 	options.Configs = v.configs
-	options.Watch = func(l connbench.Live) { say(liveText(&l)) }
+	options.Watch = func(l connbench.Live) { say(progressText(&l)) }
 	return use(&temporaryLab{lab: lab, options: options})
 }
