@@ -34,7 +34,7 @@ ambiguous: all configurations are shown, but it is not known which connection us
 	return c
 }
 
-// clientsOptions are the flags that all of brokerlab clients have.
+// clientsOptions holds the flags that the subcommands of brokerlab clients share.
 type clientsOptions struct {
 	cli.BootstrapOptions
 
@@ -42,7 +42,7 @@ type clientsOptions struct {
 	format cli.Format
 }
 
-func (o *clientsOptions) add(c *cobra.Command) {
+func (o *clientsOptions) addFlags(c *cobra.Command) {
 	cli.AddBootstrap(c, &o.BootstrapOptions)
 	o.Kafka = target.NoKafka
 	addFilter(c, &o.filter.Principal, "principal", "only clients with this `principal`, such as User:alice")
@@ -55,27 +55,28 @@ func (o *clientsOptions) add(c *cobra.Command) {
 	cli.AddFormat(c, &o.format)
 }
 
-// run asks for clients and hands them to show, sorted by node and id; show writes them whether or not some broker failed.
-func (o *clientsOptions) run(c *cobra.Command, env cli.Env, entries bool, show func(rows []observe.Pusher, asked error) error) error {
-	f := o.filter
-	if err := cmp.Or(view.CheckAddress(f.Address), view.CheckSoftware(f.Software)); err != nil {
+// run fetches the matching clients from all brokers and passes them to show, sorted by node and ID. It calls show even
+// if some brokers failed. withEntries also fetches the keys and values of each configuration.
+func (o *clientsOptions) run(c *cobra.Command, env cli.Env, withEntries bool, show func(rows []observe.Pusher, queryErr error) error) error {
+	filter := o.filter
+	if err := cmp.Or(view.CheckAddress(filter.Address), view.CheckSoftware(filter.Software)); err != nil {
 		return cli.Usage(err.Error())
 	}
-	f.Entries, f.Nodes = entries, o.IDs
+	filter.Entries, filter.Nodes = withEntries, o.IDs
 	return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-		answers, err := cl.DescribeClientConfigs(ctx, f)
+		responses, err := cl.DescribeClientConfigs(ctx, filter)
 		var rows []observe.Pusher
-		for _, a := range answers {
-			for i := range a.Clients {
-				rows = append(rows, observe.Pusher{Node: a.NodeID, Now: a.Time, DescribeClientConfigsResponseClient: &a.Clients[i]})
+		for _, resp := range responses {
+			for i := range resp.Clients {
+				rows = append(rows, observe.Pusher{Node: resp.NodeID, Now: resp.Time, DescribeClientConfigsResponseClient: &resp.Clients[i]})
 			}
 		}
 		return cli.PrintResponses(env, err, func() error { return show(rows, err) })
 	})
 }
 
-// entriesOf is a configuration as package configpush has it.
-func entriesOf(c *protocol.DescribeClientConfigsResponseConfiguration) []configpush.Entry {
+// configEntries converts the entries of a pushed configuration to the type of package configpush.
+func configEntries(c *protocol.DescribeClientConfigsResponseConfiguration) []configpush.Entry {
 	all := make([]configpush.Entry, len(c.Entries))
 	for i, e := range c.Entries {
 		all[i] = configpush.Entry{Key: e.Key, Value: e.Value, Type: e.Type, Default: e.Default, Redacted: e.Redacted}

@@ -22,13 +22,13 @@ type clientsDiffOptions struct {
 	by applicationKey
 }
 
-// applicationKey is the value of --by: what the instances of one application have in common.
+// applicationKey is the value of --by: the attribute that identifies the instances of one application.
 type applicationKey string
 
-// String, Set and Type make it a flag that refuses other words.
+// String returns the key. Together with Set and Type, it implements pflag.Value.
 func (k *applicationKey) String() string { return string(*k) }
 
-// Set takes one of the words.
+// Set accepts principal, client-id, group or software.
 func (k *applicationKey) Set(s string) error {
 	if !slices.Contains([]string{"principal", "client-id", "group", "software"}, s) {
 		return fmt.Errorf("invalid key %q: use principal, client-id, group or software", s)
@@ -37,7 +37,7 @@ func (k *applicationKey) Set(s string) error {
 	return nil
 }
 
-// Type names the value in --help.
+// Type returns the placeholder for the value in --help.
 func (*applicationKey) Type() string { return "principal|client-id|group|software" }
 
 func newClientsDiff(env cli.Env) *cobra.Command {
@@ -57,21 +57,21 @@ Needs DESCRIBE on the cluster. Exit status: 0 if nothing differs, otherwise 1.`,
   brokerlab clients diff --bootstrap-server localhost:9092 --by group --principal User:orders`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, true, func(rows []observe.Pusher, asked error) error { return o.print(env, rows, asked) })
+			return o.run(c, env, true, func(rows []observe.Pusher, queryErr error) error { return o.print(env, rows, queryErr) })
 		},
 	}
-	o.add(c)
+	o.addFlags(c)
 	c.Flags().Var(&o.by, "by", "the key that identifies an application")
 	return c
 }
 
-// application is clients that are taken for instances of one program.
+// application is a group of clients that are assumed to be instances of the same program.
 type application struct {
 	name      string
 	instances []instance
 }
 
-// instance is one configuration, and who has pushed it.
+// instance is one pushed configuration and the client that pushed it.
 type instance struct {
 	*observe.Pusher
 
@@ -82,31 +82,32 @@ func (i instance) name() string {
 	return textfmt.Shown(i.ClientID) + " " + textfmt.Shown(i.ClientAddress)
 }
 
-// applications are the clients by what they have in common, in the order of their names.
-func (o *clientsDiffOptions) applications(rows []observe.Pusher) []application {
-	found := map[string]*application{}
+// groupByApplication groups the pushed configurations by their client's software and by the attribute of --by. The
+// result is sorted by name.
+func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []application {
+	byName := map[string]*application{}
 	for i := range rows {
 		r := &rows[i]
 		for j := range r.Configurations {
-			k := &r.Configurations[j]
-			name := textfmt.Shown(r.SoftwareName) + javaKind(r.SoftwareName, k)
+			config := &r.Configurations[j]
+			name := textfmt.Shown(r.SoftwareName) + javaKind(r.SoftwareName, config)
 			switch o.by {
 			case "client-id":
 				name = textfmt.Shown(r.ClientID) + "  " + name
 			case "group":
-				name = "group " + textfmt.Shown(valueOf(k, "group.id")) + "  " + name
+				name = "group " + textfmt.Shown(configValue(config, "group.id")) + "  " + name
 			case "principal":
 				name = textfmt.Shown(r.Principal) + "  " + name
 			}
-			if found[name] == nil {
-				found[name] = &application{name: name}
+			if byName[name] == nil {
+				byName[name] = &application{name: name}
 			}
-			found[name].instances = append(found[name].instances, instance{r, k})
+			byName[name].instances = append(byName[name].instances, instance{r, config})
 		}
 	}
 	var all []application
-	for _, name := range slices.Sorted(maps.Keys(found)) {
-		all = append(all, *found[name])
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		all = append(all, *byName[name])
 	}
 	return all
 }
@@ -114,19 +115,20 @@ func (o *clientsDiffOptions) applications(rows []observe.Pusher) []application {
 // javaKind tells apart the kinds of Java client, which have one software name and different configs.
 func javaKind(software string, k *protocol.DescribeClientConfigsResponseConfiguration) string {
 	for _, kind := range [][2]string{{"application.id", " Streams"}, {"buffer.memory", " producer"}, {"fetch.min.bytes", " consumer"}} {
-		if software == "apache-kafka-java" && valueOf(k, kind[0]) != "" {
+		if software == "apache-kafka-java" && configValue(k, kind[0]) != "" {
 			return kind[1]
 		}
 	}
 	return ""
 }
 
-func valueOf(k *protocol.DescribeClientConfigsResponseConfiguration, key string) string {
-	i := slices.IndexFunc(k.Entries, func(e protocol.DescribeClientConfigsResponseEntry) bool { return e.Key == key })
+// configValue returns the value of key in a pushed configuration, or "" if the key is missing.
+func configValue(config *protocol.DescribeClientConfigsResponseConfiguration, key string) string {
+	i := slices.IndexFunc(config.Entries, func(e protocol.DescribeClientConfigsResponseEntry) bool { return e.Key == key })
 	if i < 0 {
 		return ""
 	}
-	return k.Entries[i].Value
+	return config.Entries[i].Value
 }
 
 // jsonDifference is one key whose values differ among the instances of an application.
@@ -134,25 +136,26 @@ type jsonDifference struct {
 	Application string      `json:"application"`
 	Instances   int         `json:"instances"`
 	Key         string      `json:"key"`
-	Values      []jsonValue `json:"values"` // what most have comes first
+	Values      []jsonValue `json:"values"` // the most common value comes first
 }
 
 type jsonValue struct {
-	Value     *string  `json:"value"` // null: was not pushed
+	Value     *string  `json:"value"` // null if the key was not pushed
 	Instances int      `json:"instances"`
-	Who       []string `json:"who"` // client id and address
+	Who       []string `json:"who"` // the client ID and address of each instance
 }
 
-// differences compares the instances key by key.
+// differences returns the keys whose values differ between the instances. It skips redacted keys, and keys that
+// identify an instance, such as client.id.
 func (a *application) differences() []jsonDifference {
 	keys := map[string]bool{}
-	for _, i := range a.instances {
-		for _, e := range i.configuration.Entries {
+	for _, inst := range a.instances {
+		for _, e := range inst.configuration.Entries {
 			keys[e.Key] = keys[e.Key] || e.Redacted
 		}
 	}
-	for _, own := range []string{"client.id", "group.instance.id", "transactional.id"} {
-		delete(keys, own)
+	for _, identityKey := range []string{"client.id", "group.instance.id", "transactional.id"} {
+		delete(keys, identityKey)
 	}
 	var all []jsonDifference
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
@@ -166,21 +169,21 @@ func (a *application) differences() []jsonDifference {
 	return all
 }
 
-// values are those of a key, what most instances have first.
+// values returns the distinct values of key with the instances that have each, the most common value first.
 func (a *application) values(key string) []jsonValue {
-	const absent = "\x00" // no value: a broker escapes control characters
-	who := map[string][]string{}
-	for _, i := range a.instances {
+	const absent = "\x00" // cannot be a real value, because the broker escapes control characters
+	namesByValue := map[string][]string{}
+	for _, inst := range a.instances {
 		value := absent
-		for _, e := range i.configuration.Entries {
+		for _, e := range inst.configuration.Entries {
 			if e.Key == key {
 				value = e.Value
 			}
 		}
-		who[value] = append(who[value], i.name())
+		namesByValue[value] = append(namesByValue[value], inst.name())
 	}
 	var all []jsonValue
-	for value, names := range who {
+	for value, names := range namesByValue {
 		v := jsonValue{Instances: len(names), Who: names}
 		if value != absent {
 			v.Value = &value
@@ -200,46 +203,47 @@ func pushedValue(v *string) string {
 	return textfmt.Shown(*v)
 }
 
-func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, asked error) error {
-	noteNoClients(env, rows, asked)
-	differ := []jsonDifference{} // an empty list, not null
-	for _, a := range o.applications(rows) {
-		differ = append(differ, a.differences()...)
+func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
+	noteNoClients(env, rows, queryErr)
+	diffs := []jsonDifference{} // an empty list, not null
+	for _, a := range o.groupByApplication(rows) {
+		diffs = append(diffs, a.differences()...)
 	}
 	var err error
 	if o.format == cli.FormatJSON {
 		err = cli.PrintJSON(env.Stdout, struct {
 			Differences []jsonDifference `json:"differences"`
 			Errors      []cli.JSONError  `json:"errors"`
-		}{differ, cli.JSONErrors(asked)})
+		}{diffs, cli.JSONErrors(queryErr)})
 	} else {
-		err = printDifferences(env, differ)
+		err = printDifferences(env, diffs)
 	}
-	if err == nil && asked == nil && len(differ) > 0 {
+	if err == nil && queryErr == nil && len(diffs) > 0 {
 		return cli.Failed(nil)
 	}
 	return err
 }
 
-func printDifferences(env cli.Env, differ []jsonDifference) error {
-	for first := 0; first < len(differ); {
+// printDifferences prints one table per application. The differences of an application must be adjacent in diffs.
+func printDifferences(env cli.Env, diffs []jsonDifference) error {
+	for first := 0; first < len(diffs); {
 		end := first
 		table := [][]string{{"  KEY", "VALUE", "INSTANCES", "WHO"}}
-		for ; end < len(differ) && differ[end].Application == differ[first].Application; end++ {
-			for i, v := range differ[end].Values {
-				key := "  " + textfmt.Shown(differ[end].Key)
+		for ; end < len(diffs) && diffs[end].Application == diffs[first].Application; end++ {
+			for i, v := range diffs[end].Values {
+				key := "  " + textfmt.Shown(diffs[end].Key)
 				if i > 0 {
 					key = ""
 				}
-				table = append(table, []string{key, pushedValue(v.Value), strconv.Itoa(v.Instances), some(v.Who)})
+				table = append(table, []string{key, pushedValue(v.Value), strconv.Itoa(v.Instances), summarizeNames(v.Who)})
 			}
 		}
-		_, err := fmt.Fprintf(env.Stdout, "%s: %s, %s\n", differ[first].Application, textfmt.Plural(differ[first].Instances, "instance"), differing(end-first))
+		_, err := fmt.Fprintf(env.Stdout, "%s: %s, %s\n", diffs[first].Application, textfmt.Plural(diffs[first].Instances, "instance"), differingKeysText(end-first))
 		if err != nil {
 			return err
 		}
-		const key, value, who = 0, 1, 3
-		if err := textfmt.PrintTable(env.Stdout, table, key, value, who); err != nil {
+		const key, value, whoColumn = 0, 1, 3
+		if err := textfmt.PrintTable(env.Stdout, table, key, value, whoColumn); err != nil {
 			return err
 		}
 		first = end
@@ -247,18 +251,18 @@ func printDifferences(env cli.Env, differ []jsonDifference) error {
 	return nil
 }
 
-func differing(n int) string {
+func differingKeysText(n int) string {
 	if n == 1 {
 		return "1 key differs"
 	}
 	return fmt.Sprintf("%d keys differ", n)
 }
 
-// some names the first of many.
-func some(who []string) string {
-	const most = 2
-	if len(who) <= most {
-		return strings.Join(who, ", ")
+// summarizeNames lists the first two names, followed by the number of the others.
+func summarizeNames(names []string) string {
+	const maxShown = 2
+	if len(names) <= maxShown {
+		return strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(who[:most], ", "), len(who)-most)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
 }

@@ -37,15 +37,15 @@ Needs DESCRIBE on the cluster. Exit status: 0 without findings, otherwise 1.`,
 			if o.processing < 0 {
 				return cli.Usage(fmt.Sprintf("--processing-time must be at least 0, not %v", o.processing))
 			}
-			return o.run(c, env, true, func(rows []observe.Pusher, asked error) error { return o.print(env, rows, asked) })
+			return o.run(c, env, true, func(rows []observe.Pusher, queryErr error) error { return o.print(env, rows, queryErr) })
 		},
 	}
-	o.add(c)
+	o.addFlags(c)
 	c.Flags().DurationVar(&o.processing, "processing-time", 0, "`time` that the application needs per record; 0 if unknown")
 	return c
 }
 
-// jsonAdvice is one finding of clients lint.
+// jsonAdvice is one finding in the output of clients lint --format json.
 type jsonAdvice struct {
 	NodeID        int32  `json:"nodeId"`
 	Principal     string `json:"principal"`
@@ -57,14 +57,14 @@ type jsonAdvice struct {
 	Default       string `json:"default"`
 }
 
-func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, asked error) error {
-	noteNoClients(env, rows, asked)
+func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
+	noteNoClients(env, rows, queryErr)
 	all := []jsonAdvice{} // an empty list, not null
 	for i := range rows {
 		r := &rows[i]
 		found := 0
 		for j := range r.Configurations {
-			for _, f := range advice.Check(entriesOf(&r.Configurations[j]), advice.Options{Processing: o.processing}) {
+			for _, f := range advice.Check(configEntries(&r.Configurations[j]), advice.Options{Processing: o.processing}) {
 				all = append(all, jsonAdvice{r.Node, r.Principal, r.ClientAddress, r.ClientID, f.Key, f.Value, f.Reason, f.Default})
 				found++
 			}
@@ -84,18 +84,18 @@ func (o *clientsLintOptions) print(env cli.Env, rows []observe.Pusher, asked err
 		err = cli.PrintJSON(env.Stdout, struct {
 			Findings []jsonAdvice    `json:"findings"`
 			Errors   []cli.JSONError `json:"errors"`
-		}{all, cli.JSONErrors(asked)})
+		}{all, cli.JSONErrors(queryErr)})
 	} else {
 		_, err = fmt.Fprintf(env.Stdout, "Findings: %d in %s.\n", len(all), textfmt.Plural(len(rows), "client"))
 	}
-	if err == nil && asked == nil && len(all) > 0 {
+	if err == nil && queryErr == nil && len(all) > 0 {
 		return cli.Failed(nil)
 	}
 	return err
 }
 
-func noteNoClients(env cli.Env, rows []observe.Pusher, asked error) {
-	if len(rows) == 0 && asked == nil {
+func noteNoClients(env cli.Env, rows []observe.Pusher, queryErr error) {
+	if len(rows) == 0 && queryErr == nil {
 		cli.Noting(env.Stderr)("nothing was checked: no client that matches has pushed its configuration")
 	}
 }

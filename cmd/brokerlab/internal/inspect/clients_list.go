@@ -28,10 +28,10 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond.
   brokerlab clients list --bootstrap-server localhost:9092 --ambiguous --format json`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, false, func(rows []observe.Pusher, asked error) error { return o.printList(env, rows, asked) })
+			return o.run(c, env, false, func(rows []observe.Pusher, queryErr error) error { return o.printList(env, rows, queryErr) })
 		},
 	}
-	o.add(c)
+	o.addFlags(c)
 	return c
 }
 
@@ -42,22 +42,22 @@ type JSONClients struct {
 }
 
 type jsonClient struct {
-	NodeID           int32        `json:"nodeId"`
-	ID               int64        `json:"id"`
-	Principal        string       `json:"principal"`
-	ClientAddress    string       `json:"clientAddress"`
-	ClientID         string       `json:"clientId"`
-	ListenerName     string       `json:"listenerName"`
-	SecurityProtocol string       `json:"securityProtocol"`
-	SoftwareName     *string      `json:"softwareName"`
-	SoftwareVersion  *string      `json:"softwareVersion"`
-	Connections      *int32       `json:"connections"` // null where the broker does not know
-	Ambiguous        bool         `json:"ambiguous"`
-	More             int32        `json:"more"` // configurations that are not kept
-	Configurations   []jsonPushed `json:"configurations"`
+	NodeID           int32              `json:"nodeId"`
+	ID               int64              `json:"id"`
+	Principal        string             `json:"principal"`
+	ClientAddress    string             `json:"clientAddress"`
+	ClientID         string             `json:"clientId"`
+	ListenerName     string             `json:"listenerName"`
+	SecurityProtocol string             `json:"securityProtocol"`
+	SoftwareName     *string            `json:"softwareName"`
+	SoftwareVersion  *string            `json:"softwareVersion"`
+	Connections      *int32             `json:"connections"` // null if the broker does not know
+	Ambiguous        bool               `json:"ambiguous"`
+	More             int32              `json:"more"` // the number of further configurations that the broker did not store
+	Configurations   []jsonPushedConfig `json:"configurations"`
 }
 
-type jsonPushed struct {
+type jsonPushedConfig struct {
 	Bytes        int32       `json:"bytes"`
 	FirstPushed  *string     `json:"firstPushed"`
 	LastPushed   *string     `json:"lastPushed"`
@@ -75,37 +75,37 @@ type jsonEntry struct {
 	Redacted bool   `json:"redacted"`
 }
 
-func jsonOfClients(rows []observe.Pusher, asked error) JSONClients {
-	doc := JSONClients{Clients: make([]jsonClient, len(rows)), Errors: cli.JSONErrors(asked)}
+func clientsToJSON(rows []observe.Pusher, queryErr error) JSONClients {
+	doc := JSONClients{Clients: make([]jsonClient, len(rows)), Errors: cli.JSONErrors(queryErr)}
 	for i := range rows {
 		r := &rows[i]
-		one := jsonClient{
+		client := jsonClient{
 			NodeID: r.Node, ID: r.ID, Principal: r.Principal, ClientAddress: r.ClientAddress, ClientID: r.ClientID,
 			ListenerName: r.ListenerName, SecurityProtocol: r.SecurityProtocol,
 			SoftwareName: orNull(r.SoftwareName), SoftwareVersion: orNull(r.SoftwareVersion),
-			Connections: only(r.Connections >= 0, r.Connections), Ambiguous: r.Ambiguous(), More: r.More, Configurations: make([]jsonPushed, len(r.Configurations)),
+			Connections: only(r.Connections >= 0, r.Connections), Ambiguous: r.Ambiguous(), More: r.More, Configurations: make([]jsonPushedConfig, len(r.Configurations)),
 		}
 		for j := range r.Configurations {
-			k := &r.Configurations[j]
-			pushed := jsonPushed{
-				Bytes: k.Bytes, FirstPushed: textfmt.Timestamp(k.FirstPushed), LastPushed: textfmt.Timestamp(k.LastPushed), Pushes: k.Pushes,
-				ConnectionID: k.ConnectionID, Open: k.Open,
+			config := &r.Configurations[j]
+			pushed := jsonPushedConfig{
+				Bytes: config.Bytes, FirstPushed: textfmt.Timestamp(config.FirstPushed), LastPushed: textfmt.Timestamp(config.LastPushed), Pushes: config.Pushes,
+				ConnectionID: config.ConnectionID, Open: config.Open,
 			}
-			for _, e := range k.Entries {
+			for _, e := range config.Entries {
 				pushed.Entries = append(pushed.Entries, jsonEntry{e.Key, e.Value, typeName(e.Type), e.Default, e.Redacted})
 			}
-			one.Configurations[j] = pushed
+			client.Configurations[j] = pushed
 		}
-		doc.Clients[i] = one
+		doc.Clients[i] = client
 	}
 	return doc
 }
 
-func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, asked error) error {
+func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, queryErr error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, jsonOfClients(rows, asked))
+		return cli.PrintJSON(env.Stdout, clientsToJSON(rows, queryErr))
 	}
-	if len(rows) == 0 && asked != nil {
+	if len(rows) == 0 && queryErr != nil {
 		return nil //nolint:nilerr // the errors say all that there is
 	}
 	table := [][]string{{"NODE", "PRINCIPAL", "CLIENT-ID", "ADDRESS", "LISTENER", "SOFTWARE", "CONNS", "VARIANTS", "BYTES", "PUSHED"}}
@@ -125,7 +125,8 @@ func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, asked err
 	return l.Print(env.Stdout, table)
 }
 
-// configurationCount is how many there are; a + says that not all are kept.
+// configurationCount formats the number of a client's configurations. A trailing + means that the broker did not store
+// them all.
 func configurationCount(p *observe.Pusher) string {
 	n := strconv.Itoa(len(p.Configurations))
 	if p.More > 0 {

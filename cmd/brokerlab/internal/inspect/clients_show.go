@@ -37,25 +37,25 @@ Needs DESCRIBE on the cluster. Exit status: 0, or 1 if a broker did not respond 
   brokerlab clients show --bootstrap-server localhost:9092 --principal User:alice --all`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.run(c, env, true, func(rows []observe.Pusher, asked error) error {
-				if err := o.print(env, rows, asked); err != nil {
+			return o.run(c, env, true, func(rows []observe.Pusher, queryErr error) error {
+				if err := o.print(env, rows, queryErr); err != nil {
 					return err
 				}
-				if len(rows) == 0 && asked == nil {
+				if len(rows) == 0 && queryErr == nil {
 					return cli.Failed(errors.New("no matching client has pushed a configuration (see brokerlab clients list)"))
 				}
 				return nil
 			})
 		},
 	}
-	o.add(c)
+	o.addFlags(c)
 	c.Flags().BoolVar(&o.all, "all", false, "include the keys that have their default value")
 	return c
 }
 
-func (o *clientsShowOptions) print(env cli.Env, rows []observe.Pusher, asked error) error {
+func (o *clientsShowOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, jsonOfClients(rows, asked))
+		return cli.PrintJSON(env.Stdout, clientsToJSON(rows, queryErr))
 	}
 	for i := range rows {
 		r := &rows[i]
@@ -69,7 +69,7 @@ func (o *clientsShowOptions) print(env cli.Env, rows []observe.Pusher, asked err
 			}
 		}
 		for j := range r.Configurations {
-			if err := o.printOne(env.Stdout, r, &r.Configurations[j]); err != nil {
+			if err := o.printConfiguration(env.Stdout, r, &r.Configurations[j]); err != nil {
 				return err
 			}
 		}
@@ -83,38 +83,39 @@ func clientTitle(p *observe.Pusher) string {
 		textfmt.Shown(p.ListenerName), textfmt.Shown(p.SecurityProtocol), view.Software(p.SoftwareName, p.SoftwareVersion))
 }
 
-func (o *clientsShowOptions) printOne(w io.Writer, r *observe.Pusher, k *protocol.DescribeClientConfigsResponseConfiguration) error {
+func (o *clientsShowOptions) printConfiguration(w io.Writer, r *observe.Pusher, config *protocol.DescribeClientConfigsResponseConfiguration) error {
 	state := "connection closed"
-	if k.Open {
+	if config.Open {
 		state = "connection open"
 	}
-	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(r.Now-k.LastPushed)*time.Millisecond), textfmt.Plural(int(k.Pushes), "time"), state)
+	_, err := fmt.Fprintf(w, "  pushed %s ago, %s, %s\n", textfmt.Age(time.Duration(r.Now-config.LastPushed)*time.Millisecond), textfmt.Plural(int(config.Pushes), "time"), state)
 	if err != nil {
 		return err
 	}
 	var table [][]string
-	left := 0
-	for _, e := range k.Entries {
+	hidden := 0
+	for _, e := range config.Entries {
 		if e.Default && !o.all {
-			left++
+			hidden++
 			continue
 		}
-		by := "set"
+		origin := "set"
 		if e.Default {
-			by = "default"
+			origin = "default"
 		}
-		table = append(table, []string{"   ", textfmt.Shown(e.Key), textfmt.Shown(e.Value), typeName(e.Type), by})
+		table = append(table, []string{"   ", textfmt.Shown(e.Key), textfmt.Shown(e.Value), typeName(e.Type), origin})
 	}
 	slices.SortFunc(table, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 	const key, value = 1, 2
 	err = textfmt.PrintTable(w, table, key, value)
-	if err == nil && left > 0 {
-		_, err = fmt.Fprintf(w, "    %s with the default value (--all shows them)\n", textfmt.Plural(left, "key"))
+	if err == nil && hidden > 0 {
+		_, err = fmt.Fprintf(w, "    %s with the default value (--all shows them)\n", textfmt.Plural(hidden, "key"))
 	}
 	return err
 }
 
-// typeName is a type as DescribeConfigs numbers it; other numbers are shown as they are.
+// typeName returns the name of a config type, which is numbered as in DescribeConfigs. An unknown type is shown by its
+// number.
 func typeName(t int8) string {
 	names := [...]string{"unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password"}
 	if t < 0 || int(t) >= len(names) {

@@ -34,7 +34,7 @@ and features.`,
 	return c
 }
 
-// clusterOptions are the flags of brokerlab cluster show.
+// clusterOptions holds the flags of brokerlab cluster show.
 type clusterOptions struct {
 	cli.BootstrapOptions
 
@@ -65,8 +65,8 @@ including fenced ones, go to standard error, and the results of the others are s
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-				answers, err := cl.DescribeMetadata(ctx, admin.MetadataFilter{Hash: o.hash})
-				return cli.PrintResponses(env, err, func() error { return o.printCluster(env.Stdout, answers, err) })
+				responses, err := cl.DescribeMetadata(ctx, admin.MetadataFilter{Hash: o.hash})
+				return cli.PrintResponses(env, err, func() error { return o.printCluster(env.Stdout, responses, err) })
 			})
 		},
 	}
@@ -77,21 +77,23 @@ including fenced ones, go to standard error, and the results of the others are s
 	return c
 }
 
-// jsonCluster is the document of cluster show with --format json. Errors are those of brokers that did not answer.
+// jsonCluster is the output of cluster show --format json. Errors lists the brokers that failed.
 type jsonCluster struct {
 	ClusterID string              `json:"clusterId"`
-	Level     int16               `json:"metadataVersion"` // finalized
+	Level     int16               `json:"metadataVersion"` // the finalized level
 	LevelName string              `json:"metadataVersionName"`
 	Brokers   []jsonClusterBroker `json:"brokers"`
 	Errors    []cli.JSONError     `json:"errors"`
 }
 
-// jsonClusterBroker is one broker. What only it could have told is null when it did not answer.
+// jsonClusterBroker describes one broker. The fields from Offset on come from the broker itself, and are null if it did
+// not respond.
 type jsonClusterBroker struct {
-	NodeID      int32                 `json:"nodeId"`
-	State       string                `json:"state"` // live, cut off, fenced or no answer
-	Rack        *string               `json:"rack"`
-	Epoch       int64                 `json:"epoch"` // of its registration; -1 of a broker that shares no log
+	NodeID int32   `json:"nodeId"`
+	State  string  `json:"state"` // "live", "cut off", "fenced" or "no answer"
+	Rack   *string `json:"rack"`
+	// the epoch of its registration; -1 if its metadata log is not shared
+	Epoch       int64                 `json:"epoch"`
 	Incarnation string                `json:"incarnation"`
 	MinLevel    int16                 `json:"minMetadataVersion"`
 	MaxLevel    int16                 `json:"maxMetadataVersion"`
@@ -99,8 +101,8 @@ type jsonClusterBroker struct {
 	Offset      *int64                `json:"offset"`
 	Lag         *int64                `json:"lag"`
 	Hash        *string               `json:"hash"`
-	Connected   *bool                 `json:"connected"` // the log answered last time
-	Since       *string               `json:"since"`     // when it last answered
+	Connected   *bool                 `json:"connected"` // its last request to the metadata log succeeded
+	Since       *string               `json:"since"`     // the time of the metadata log's last response to it
 }
 
 type jsonClusterListener struct {
@@ -110,25 +112,28 @@ type jsonClusterListener struct {
 	Port     int32  `json:"port"`
 }
 
-// joinAnswers makes one picture of what brokers said: who there is, by whoever has read the log furthest, and how each is.
-func joinAnswers(answers []*protocol.DescribeMetadataResponse) jsonCluster {
-	all := jsonCluster{Brokers: []jsonClusterBroker{}}
-	if len(answers) == 0 {
-		return all
+// mergeResponses combines the brokers' responses into one view of the cluster. The list of brokers comes from the
+// broker that has read the metadata log furthest, and the status of each broker from its own response.
+func mergeResponses(responses []*protocol.DescribeMetadataResponse) jsonCluster {
+	cluster := jsonCluster{Brokers: []jsonClusterBroker{}}
+	if len(responses) == 0 {
+		return cluster
 	}
-	newest := slices.MaxFunc(answers, func(a, b *protocol.DescribeMetadataResponse) int { return cmp.Compare(a.Offset, b.Offset) })
+	newest := slices.MaxFunc(responses, func(resp, b *protocol.DescribeMetadataResponse) int { return cmp.Compare(resp.Offset, b.Offset) })
 	end := newest.Offset
-	for _, a := range answers {
-		end = max(end, a.End)
+	for _, resp := range responses {
+		end = max(end, resp.End)
 	}
-	all.ClusterID, all.Level, all.LevelName = newest.ClusterID, newest.Level, feature.Name(newest.Level)
+	cluster.ClusterID, cluster.Level, cluster.LevelName = newest.ClusterID, newest.Level, feature.Name(newest.Level)
 	for i := range newest.Brokers {
-		all.Brokers = append(all.Brokers, clusterBroker(&newest.Brokers[i], answers, end))
+		cluster.Brokers = append(cluster.Brokers, brokerToJSON(&newest.Brokers[i], responses, end))
 	}
-	return all
+	return cluster
 }
 
-func clusterBroker(b *protocol.DescribeMetadataResponseBroker, answers []*protocol.DescribeMetadataResponse, end int64) jsonClusterBroker {
+// brokerToJSON combines a broker's registration with its own response, if there is one. end is the end offset of the
+// metadata log, from which the lag is computed.
+func brokerToJSON(b *protocol.DescribeMetadataResponseBroker, responses []*protocol.DescribeMetadataResponse, end int64) jsonClusterBroker {
 	row := jsonClusterBroker{
 		NodeID: b.NodeID, Rack: b.Rack, Epoch: b.Epoch, Incarnation: b.Incarnation, MinLevel: b.MinLevel, MaxLevel: b.MaxLevel,
 		Listeners: []jsonClusterListener{}, State: "no answer",
@@ -139,16 +144,16 @@ func clusterBroker(b *protocol.DescribeMetadataResponseBroker, answers []*protoc
 	if b.Fenced {
 		row.State = "fenced"
 	}
-	at := slices.IndexFunc(answers, func(a *protocol.DescribeMetadataResponse) bool { return a.NodeID == b.NodeID })
-	if at < 0 {
+	i := slices.IndexFunc(responses, func(resp *protocol.DescribeMetadataResponse) bool { return resp.NodeID == b.NodeID })
+	if i < 0 {
 		return row
 	}
-	a := answers[at]
-	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &a.Offset, new(end-a.Offset), a.Hash, &a.Connected, textfmt.Timestamp(a.Since)
+	resp := responses[i]
+	row.Offset, row.Lag, row.Hash, row.Connected, row.Since = &resp.Offset, new(end-resp.Offset), resp.Hash, &resp.Connected, textfmt.Timestamp(resp.Since)
 	switch {
-	case a.Fenced || b.Fenced:
+	case resp.Fenced || b.Fenced:
 		row.State = "fenced"
-	case !a.Connected:
+	case !resp.Connected:
 		row.State = "cut off"
 	default:
 		row.State = "live"
@@ -156,23 +161,23 @@ func clusterBroker(b *protocol.DescribeMetadataResponseBroker, answers []*protoc
 	return row
 }
 
-func (o *clusterOptions) printCluster(w io.Writer, answers []*protocol.DescribeMetadataResponse, err error) error {
-	all := joinAnswers(answers)
+func (o *clusterOptions) printCluster(w io.Writer, responses []*protocol.DescribeMetadataResponse, err error) error {
+	cluster := mergeResponses(responses)
 	if o.format == cli.FormatJSON {
-		all.Errors = cli.JSONErrors(err)
-		return cli.PrintJSON(w, all)
+		cluster.Errors = cli.JSONErrors(err)
+		return cli.PrintJSON(w, cluster)
 	}
-	if len(answers) == 0 {
+	if len(responses) == 0 {
 		return nil
 	}
 	var text strings.Builder
-	fmt.Fprintf(&text, "cluster %s, metadata.version %s\n\n", all.ClusterID, all.LevelName)
+	fmt.Fprintf(&text, "cluster %s, metadata.version %s\n\n", cluster.ClusterID, cluster.LevelName)
 	rows := [][]string{{"BROKER", "STATE", "LISTENERS", "RACK", "LEVELS", "OFFSET", "LAG", "HASH"}}
-	for i := range all.Brokers {
-		b := &all.Brokers[i]
+	for i := range cluster.Brokers {
+		b := &cluster.Brokers[i]
 		row := []string{
-			strconv.Itoa(int(b.NodeID)), b.State, "", cell(b.Rack, textfmt.Shown), feature.Name(b.MinLevel) + "…" + feature.Name(b.MaxLevel),
-			cell(b.Offset, digits), cell(b.Lag, digits), cell(b.Hash, short),
+			strconv.Itoa(int(b.NodeID)), b.State, "", optionalCell(b.Rack, textfmt.Shown), feature.Name(b.MinLevel) + "…" + feature.Name(b.MaxLevel),
+			optionalCell(b.Offset, formatInt), optionalCell(b.Lag, formatInt), optionalCell(b.Hash, shortHash),
 		}
 		for j, l := range b.Listeners {
 			if j > 0 {
@@ -187,18 +192,18 @@ func (o *clusterOptions) printCluster(w io.Writer, answers []*protocol.DescribeM
 	return err
 }
 
-// cell is a value of a table; a dash where it is not known.
-func cell[T any](v *T, text func(T) string) string {
+// optionalCell formats v for a table. It returns a dash if v is nil.
+func optionalCell[T any](v *T, format func(T) string) string {
 	if v == nil {
 		return textfmt.Unknown
 	}
-	return text(*v)
+	return format(*v)
 }
 
-func digits(n int64) string { return strconv.FormatInt(n, 10) }
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
 
-// short is as much of a hash as tells two apart.
-func short(hash string) string {
-	const enough = 12
-	return hash[:min(enough, len(hash))]
+// shortHash returns the first 12 characters of a hash, which are enough to distinguish hashes.
+func shortHash(hash string) string {
+	const length = 12
+	return hash[:min(length, len(hash))]
 }

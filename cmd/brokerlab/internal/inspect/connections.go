@@ -14,14 +14,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 
-// connectionsOptions are the flags of brokerlab connections list.
+// connectionsOptions holds the flags of brokerlab connections list.
 type connectionsOptions struct {
 	cli.BootstrapOptions
 
-	q      view.Query
+	query  view.Query
 	wide   bool
 	format cli.Format
-	script bool // the table is to be the KIP's, whatever brokers there are
+	script bool // print exactly the table of KIP-1329, without a node column even for several brokers
 }
 
 // NewConnections returns the command brokerlab connections.
@@ -92,17 +92,17 @@ Errors of single brokers go to standard error, and the results of the others are
 	o.addFlags(c)
 	o.addArrangement(c, "", 0)
 	o.addProcess(c)
-	addSnapshots(c, env, &o.q.Saved)
+	addSnapshots(c, env, &o.query.Saved)
 	c.Flags().BoolVar(&o.wide, "wide", false, "show all details of each connection, grouped by source")
-	c.Flags().BoolVar(&o.q.Closed, "closed", false, "list recently closed connections with the reason")
-	addFilter(c, &o.q.Reason, "reason", "only connections that closed for this `reason`, such as client_reset (with --closed)")
+	c.Flags().BoolVar(&o.query.Closed, "closed", false, "list recently closed connections with the reason")
+	addFilter(c, &o.query.Reason, "reason", "only connections that closed for this `reason`, such as client_reset (with --closed)")
 	return c
 }
 
 // source returns what the command line names. Each read connects to the brokers anew.
 func (o *connectionsOptions) source(env cli.Env) *observe.Source {
 	return &observe.Source{
-		Selection: &o.Selection, Note: cli.Noting(env.Stderr), Saved: o.q.Saved,
+		Selection: &o.Selection, Note: cli.Noting(env.Stderr), Saved: o.query.Saved,
 		Call: func(ctx context.Context, ask func(context.Context, *admin.Client) error) error {
 			return o.WithCluster(ctx, env, ask)
 		},
@@ -123,20 +123,20 @@ func (o *connectionsOptions) runList(ctx context.Context, env cli.Env) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	keys, f, read := view.ListKeys, o.q.DescribeFilter, observe.List
+	keys, f, read := view.ListKeys, o.query.DescribeFilter, observe.List
 	switch {
-	case o.q.GroupBy != "":
+	case o.query.GroupBy != "":
 		return o.runGroups(ctx, env)
-	case o.q.Closed:
+	case o.query.Closed:
 		return o.runClosed(ctx, env)
-	case o.q.Saved != nil && o.q.Saved.Recording:
+	case o.query.Saved != nil && o.query.Saved.Recording:
 		keys, o.wide = view.RecordedKeys, false // it has no more details
-	case len(o.Processes) > 0 || o.q.Saved != nil:
+	case len(o.Processes) > 0 || o.query.Saved != nil:
 		keys, f.Kernel, read = view.ProcessKeys, o.wide || o.format == cli.FormatJSON, observe.Describe
 	case o.wide:
 		keys, f.Kernel, read = view.WideKeys, true, observe.Describe
 	}
-	order, err := view.Connections().Pick(keys).Order(&o.q)
+	order, err := view.Connections().Pick(keys).Order(&o.query)
 	if err != nil {
 		return err
 	}
@@ -148,21 +148,22 @@ func (o *connectionsOptions) runList(ctx context.Context, env cli.Env) error {
 		}
 		return rows, err
 	})
-	if err := o.q.RefuseCounters(l.rows); err != nil {
+	if err := o.query.RefuseCounters(l.rows); err != nil {
 		return err
 	}
 	l.rows = slices.DeleteFunc(l.rows, (*observe.Row).Earlier)
 	l.total, l.rows = len(l.rows), order(l.rows)
-	l.coverage, l.filters = source.Coverage, o.q.Filters()
+	l.coverage, l.filters = source.Coverage, o.query.Filters()
 	return cli.PrintResponses(env, l.failed, func() error { return o.printList(env, &l, source) })
 }
 
-// noteCut says on standard error that a table is not all.
-func noteCut(env cli.Env, shown, total int, what string) {
+// noteTruncated prints a note on standard error if --limit has left out rows.
+func noteTruncated(env cli.Env, shown, total int, noun string) {
 	if shown != total {
-		cli.Noting(env.Stderr)(fmt.Sprintf("%d of %d %s are shown (--limit)", shown, total, what))
+		cli.Noting(env.Stderr)(fmt.Sprintf("%d of %d %s are shown (--limit)", shown, total, noun))
 	}
 }
 
-// cutTotal is how many rows there were before --limit, for JSON; nil when all are there.
-func cutTotal(shown, total int) *int { return only(shown != total, total) }
+// totalIfTruncated returns the number of rows before --limit was applied, for JSON output. It returns nil if all rows
+// are shown.
+func totalIfTruncated(shown, total int) *int { return only(shown != total, total) }

@@ -79,7 +79,7 @@ Errors of single brokers go to standard error, and the results of the others are
 	o.addArrangement(c, "", 0)
 	o.addProcess(c)
 	o.History = true // so a lab's brokerlab brokers are not mixed with its Kafka nodes
-	addSnapshots(c, env, &o.q.Saved)
+	addSnapshots(c, env, &o.query.Saved)
 	c.Flags().Lookup("group-by").Usage = "add up clients per `KEY[,KEY]`: principal, subnet, address or client-id"
 	o.addClientLogs(c, env)
 	return c
@@ -90,23 +90,23 @@ func (o *connectionsOptions) runClients(ctx context.Context, env cli.Env) error 
 	if err != nil {
 		return err
 	}
-	if o.q.Saved != nil && o.q.Saved.Recording { // without open connections, there is nothing to compare with a bound
-		o.q.GroupBy = cmp.Or(o.q.GroupBy, "principal,address,software")
+	if o.query.Saved != nil && o.query.Saved.Recording { // without open connections, there is nothing to compare with a bound
+		o.query.GroupBy = cmp.Or(o.query.GroupBy, "principal,address,software")
 		return o.runGroups(ctx, env)
 	}
 	var grouping *history.Grouping
 	keys := view.ClientKeys
 	switch {
-	case o.q.GroupBy == "":
-	case o.q.GroupsBy(history.ByListener, history.BySoftware): // one client can be in several such groups
-		return cli.Usage("--group-by " + o.q.GroupBy + " works only with connections list: use principal, subnet, address or client-id")
+	case o.query.GroupBy == "":
+	case o.query.GroupsBy(history.ByListener, history.BySoftware): // one client can be in several such groups
+		return cli.Usage("--group-by " + o.query.GroupBy + " works only with connections list: use principal, subnet, address or client-id")
 	default:
 		keys = view.ClientGroupTable
-		if grouping, err = o.q.Grouping(o.Subnets); err != nil {
+		if grouping, err = o.query.Grouping(o.Subnets); err != nil {
 			return err
 		}
 	}
-	order, err := view.Clients(&o.q).Pick(keys).Order(&o.q)
+	order, err := view.Clients(&o.query).Pick(keys).Order(&o.query)
 	if err != nil {
 		return err
 	}
@@ -125,35 +125,35 @@ func (o *connectionsOptions) runClients(ctx context.Context, env cli.Env) error 
 }
 
 func (o *connectionsOptions) survey(ctx context.Context, env cli.Env) (*history.Survey, error) {
-	if source := o.source(env); o.q.Saved != nil || len(o.Processes) > 0 {
-		rows, err := source.Read(ctx, o.q.DescribeFilter, nil)
+	if source := o.source(env); o.query.Saved != nil || len(o.Processes) > 0 {
+		rows, err := source.Read(ctx, o.query.DescribeFilter, nil)
 		if target.Nobody(err) {
 			return nil, err
 		}
-		return history.SurveyRows(rows, cmp.Or(o.q.Saved, &snapshot.Cluster{Brokers: len(o.Processes)}).Brokers, err, source.Note), nil
+		return history.SurveyRows(rows, cmp.Or(o.query.Saved, &snapshot.Cluster{Brokers: len(o.Processes)}).Brokers, err, source.Note), nil
 	}
 	cl, err := o.Open(env)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Kgo.Close()
-	return history.SurveyClients(ctx, cl, o.q.DescribeFilter)
+	return history.SurveyClients(ctx, cl, o.query.DescribeFilter)
 }
 
-// JSONPerClient is the document of connections clients with --format json.
+// JSONPerClient is the output of connections clients --format json.
 type JSONPerClient struct {
 	JSONTrendExactness
 
 	GroupBy string            `json:"groupBy,omitempty"`
 	Brokers int               `json:"brokers"`
 	Clients []jsonClientCount `json:"clients,omitzero"`
-	Groups  []jsonClientGroup `json:"groups,omitzero"` // replace Clients with --group-by
-	Total   *int              `json:"total,omitempty"` // groups before --limit
-	Sum     JSONClientSum     `json:"sum"`             // of all clients, before --limit
+	Groups  []jsonClientGroup `json:"groups,omitzero"` // replaces Clients with --group-by
+	Total   *int              `json:"total,omitempty"` // the number of rows before --limit, if it left some out
+	Sum     JSONClientSum     `json:"sum"`             // the totals of all clients, before --limit
 	Errors  []cli.JSONError   `json:"errors"`
 }
 
-// JSONClientSum is the total of connections clients --format json.
+// JSONClientSum holds the totals in the output of connections clients --format json.
 type JSONClientSum struct {
 	Clients int `json:"clients"`
 	Actual  int `json:"actual"`
@@ -168,11 +168,11 @@ type jsonClientCount struct {
 	Principal     *string       `json:"principal"`
 	ClientAddress string        `json:"clientAddress"`
 	SoftwareName  *string       `json:"softwareName"`
-	Role          *string       `json:"role"` // null: not known
+	Role          *string       `json:"role"` // null if unknown
 	Actual        int           `json:"actual"`
 	ByNode        map[int32]int `json:"byNode"`
 	Bound         int           `json:"bound"`
-	Assumed       bool          `json:"assumed"` // the bound is that of Java's clients, for want of a better
+	Assumed       bool          `json:"assumed"` // the client software is unknown, so Bound is that of the Java client
 	Excess        int           `json:"excess"`
 }
 
@@ -198,18 +198,18 @@ type jsonTrend struct {
 }
 
 func (o *connectionsOptions) clientDocument(rows []*history.Client, total int, s *history.Survey) any {
-	exactness, word := JSONTrendExactness{unavailable, unavailable, o.q.Saved}, map[bool]string{false: "exact", true: "upper bound"}
+	exactness, word := JSONTrendExactness{unavailable, unavailable, o.query.Saved}, map[bool]string{false: "exact", true: "upper bound"}
 	trend := func(c *history.Client) jsonTrend { return jsonTrend{Growth: c.Change.JSON()} }
 	if s.Bounds.Known {
 		exactness = JSONTrendExactness{word[s.Bounds.Earlier], word[s.Bounds.Smaller], nil}
 		trend = func(c *history.Client) jsonTrend { return jsonTrend{textfmt.Timestamp(c.FirstSeen), &c.Growth, nil} }
 	}
 	sum := func(c *history.Client) JSONClientSum { return JSONClientSum{c.Clients, c.Actual, c.Bound, c.Excess} }
-	if o.q.GroupBy != "" {
+	if o.query.GroupBy != "" {
 		groups := each(rows, func(c *history.Client) jsonClientGroup {
 			return jsonClientGroup{sum(c), trend(c), o.groupName(c.Group)}
 		})
-		return JSONPerClient{exactness, o.q.GroupBy, s.Brokers, nil, groups, cutTotal(len(rows), total), sum(&s.Sum), cli.JSONErrors(s.Failed)}
+		return JSONPerClient{exactness, o.query.GroupBy, s.Brokers, nil, groups, totalIfTruncated(len(rows), total), sum(&s.Sum), cli.JSONErrors(s.Failed)}
 	}
 	return JSONPerClient{exactness, "", s.Brokers, each(rows, func(c *history.Client) jsonClientCount {
 		return jsonClientCount{
@@ -228,11 +228,11 @@ func (o *connectionsOptions) printClients(env cli.Env, rows []*history.Client, t
 		Below: func(i int) string { return clientDetails(rows[i]) },
 	}
 	write, names, what := l.Print, view.ClientTable, "clients"
-	if o.q.GroupBy != "" {
+	if o.query.GroupBy != "" {
 		names, what = view.ClientGroupTable, "groups"
 		write = func(w io.Writer, rows [][]string) error { return o.printGroupTable(w, rows, cli.IsTerminal(w)) }
 	}
-	if err := write(env.Stdout, view.Clients(&o.q).Pick(names).Table(rows)); err != nil {
+	if err := write(env.Stdout, view.Clients(&o.query).Pick(names).Table(rows)); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(env.Stdout, "%s on %s: %d actual, %d expected at most, %d in excess\n",
@@ -240,7 +240,7 @@ func (o *connectionsOptions) printClients(env cli.Env, rows []*history.Client, t
 	if s.Bounds.Known && s.Bounds.Earlier {
 		cli.Noting(env.Stderr)("a broker has dropped closed connections, so values with ≥ or ≤ are bounds")
 	}
-	noteCut(env, len(rows), total, what)
+	noteTruncated(env, len(rows), total, what)
 	return err
 }
 

@@ -59,7 +59,7 @@ func (o *connectionsOptions) addClientLogs(c *cobra.Command, env cli.Env) {
 		if len(logs) == 0 {
 			return run(c, args)
 		}
-		if err := o.q.Validate(); err != nil {
+		if err := o.query.Validate(); err != nil {
 			return cli.NotRun(err)
 		}
 		log, err := logs.Read(c.Context(), env)
@@ -71,7 +71,7 @@ func (o *connectionsOptions) addClientLogs(c *cobra.Command, env cli.Env) {
 }
 
 func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, target kafkaversion.Release) (err error) {
-	needsRequests := target.Name != "" || o.q.Listener != nil || o.q.Software != nil
+	needsRequests := target.Name != "" || o.query.Listener != nil || o.query.Software != nil
 	switch total := log.Total(); {
 	case total.Entries() == 0 && !needsRequests:
 		cli.Noting(env.Stderr)("the logs have only failed logins: applications need the authorizer or the request log")
@@ -109,15 +109,15 @@ func (o *connectionsOptions) printApplications(env cli.Env, log *kafkalog.Log, t
 
 // selectsAddress reports whether --client-address, which is valid, is absent or has an address.
 func (o *connectionsOptions) selectsAddress(address netip.Addr) bool {
-	within, _ := kafkalist.Matcher(admin.DescribeFilter{Address: o.q.Address})
+	within, _ := kafkalist.Matcher(admin.DescribeFilter{Address: o.query.Address})
 	return within(&kafkalist.Row{Remote: netip.AddrPortFrom(address, 0)})
 }
 
 // excludes reports whether the filters, which are valid, leave an application out.
 func (o *connectionsOptions) excludes(a *loggedApplication) bool {
-	return o.q.Principal != nil && *o.q.Principal != a.Principal || !kafkalist.IsSoftware(o.q.Software, a.Software, a.SoftwareVersion) ||
-		o.q.Address != nil && !slices.ContainsFunc(a.Addresses, o.selectsAddress) ||
-		o.q.Listener != nil && !slices.ContainsFunc(a.Listeners, func(name string) bool { return strings.EqualFold(name, *o.q.Listener) })
+	return o.query.Principal != nil && *o.query.Principal != a.Principal || !kafkalist.IsSoftware(o.query.Software, a.Software, a.SoftwareVersion) ||
+		o.query.Address != nil && !slices.ContainsFunc(a.Addresses, o.selectsAddress) ||
+		o.query.Listener != nil && !slices.ContainsFunc(a.Listeners, func(name string) bool { return strings.EqualFold(name, *o.query.Listener) })
 }
 
 // checkUpgrade sets the outcome and the doubts.

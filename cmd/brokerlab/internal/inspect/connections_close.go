@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// closeOptions are the flags of brokerlab connections close.
+// closeOptions holds the flags of brokerlab connections close.
 type closeOptions struct {
 	connectionsOptions
 
@@ -65,10 +65,10 @@ did not respond, a filter is invalid, an --id was not found or a connection is s
 }
 
 func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
-	if err := cmp.Or(o.validate(), view.CheckSoftware(o.q.Software)); err != nil {
+	if err := cmp.Or(o.validate(), view.CheckSoftware(o.query.Software)); err != nil {
 		return err
 	}
-	q := &o.q
+	q := &o.query
 	f := admin.CloseFilter{
 		Principal: q.Principal, Address: q.Address, Listener: q.Listener, Protocol: q.Protocol, Software: q.Software, Nodes: o.IDs,
 		IDs: o.ids, All: o.all, Most: o.limit, DryRun: true,
@@ -89,13 +89,13 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 	if target.Nobody(err) {
 		return err
 	}
-	asked := []error{err}
+	queryErr := []error{err}
 	if o.yes {
 		p := cli.NewProgress(env.Stderr)
-		asked = append(asked, result.Close(c.Context(), cl, p.Set))
+		queryErr = append(queryErr, result.Close(c.Context(), cl, p.Set))
 		p.Stop()
 	}
-	err = errors.Join(target.Flatten(asked)...)
+	err = errors.Join(target.Flatten(queryErr)...)
 	if failed := o.printClosing(env, &result, err); failed != nil {
 		return failed
 	}
@@ -108,16 +108,16 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 	return nil
 }
 
-// JSONClosing is the document of connections close with --format json.
+// JSONClosing is the output of connections close --format json.
 type JSONClosing struct {
-	Closed      bool            `json:"closed"` // whether --yes was given
-	Connections []jsonDoomed    `json:"connections"`
-	NotFound    []string        `json:"notFound"` // ids that no broker has
-	StillOpen   int64           `json:"stillOpen"`
-	Errors      []cli.JSONError `json:"errors"`
+	Closed      bool               `json:"closed"` // whether --yes was given
+	Connections []jsonCloseOutcome `json:"connections"`
+	NotFound    []string           `json:"notFound"` // the requested connection IDs that no broker has
+	StillOpen   int64              `json:"stillOpen"`
+	Errors      []cli.JSONError    `json:"errors"`
 }
 
-type jsonDoomed struct {
+type jsonCloseOutcome struct {
 	JSONConnection
 
 	ClientID   *string `json:"clientId"`
@@ -129,8 +129,8 @@ func (o *closeOptions) printClosing(env cli.Env, r *observe.Closing, err error) 
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, JSONClosing{
 			Closed: o.yes, NotFound: append([]string{}, r.NotFound...), StillOpen: r.Pending, Errors: cli.JSONErrors(err),
-			Connections: each(r.Rows, func(d *observe.Selected) jsonDoomed {
-				return jsonDoomed{jsonOf(&d.Row), d.ClientID, d.IdleMillis, d.Outcome}
+			Connections: each(r.Rows, func(d *observe.Selected) jsonCloseOutcome {
+				return jsonCloseOutcome{connectionToJSON(&d.Row), d.ClientID, d.IdleMillis, d.Outcome}
 			}),
 		})
 	}
@@ -146,7 +146,7 @@ func (o *closeOptions) printClosing(env cli.Env, r *observe.Closing, err error) 
 	return l.Print(env.Stdout, rows)
 }
 
-// noteClosing says on standard error what the table comes to.
+// noteClosing prints a summary of the outcomes on standard error.
 func (o *closeOptions) noteClosing(env cli.Env, r *observe.Closing, outcomes map[string]int) {
 	notes := []string{textfmt.Plural(len(r.Rows), "connection") + " would be closed: --yes closes them"}
 	if o.yes {

@@ -17,14 +17,14 @@ import (
 // readClosed returns the brokers' histories of the closed connections that match.
 func (o *connectionsOptions) readClosed(ctx context.Context, env cli.Env) (responses []*protocol.DescribeClosedConnectionsResponse, _ error) {
 	err := o.WithCluster(ctx, env, func(ctx context.Context, cl *admin.Client) (err error) {
-		responses, err = observe.DescribeClosed(ctx, cl, o.q.ClosedFilter())
+		responses, err = observe.DescribeClosed(ctx, cl, o.query.ClosedFilter())
 		return err
 	})
 	return responses, err
 }
 
 func (o *connectionsOptions) runClosed(ctx context.Context, env cli.Env) error {
-	order, err := view.Connections().Pick(view.ClosedKeys).Order(&o.q)
+	order, err := view.Connections().Pick(view.ClosedKeys).Order(&o.query)
 	if err != nil {
 		return err
 	}
@@ -33,15 +33,16 @@ func (o *connectionsOptions) runClosed(ctx context.Context, env cli.Env) error {
 	return cli.PrintResponses(env, err, func() error { return o.printClosed(env, order(rows), len(rows), responses, err) })
 }
 
-// JSONClosed is the document of --closed with --format json.
+// JSONClosed is the output of connections list --closed --format json.
 type JSONClosed struct {
-	Connections []jsonEnded      `json:"connections"`
-	Total       *int             `json:"total,omitempty"` // connections before --limit
-	Brokers     []jsonRemembered `json:"brokers"`
-	Errors      []cli.JSONError  `json:"errors"`
+	Connections []jsonClosedConnection `json:"connections"`
+	// the number of connections before --limit, if it left some out
+	Total   *int               `json:"total,omitempty"`
+	Brokers []jsonCloseHistory `json:"brokers"`
+	Errors  []cli.JSONError    `json:"errors"`
 }
 
-type jsonEnded struct {
+type jsonClosedConnection struct {
 	JSONConnection
 
 	ClientID   *string      `json:"clientId"`
@@ -54,29 +55,29 @@ type jsonEnded struct {
 	Failure    *jsonFailure `json:"failure"`
 }
 
-// jsonRemembered is how much of the past a broker remembers.
-type jsonRemembered struct {
+// jsonCloseHistory describes a broker's history of closed connections, which has a limited capacity.
+type jsonCloseHistory struct {
 	NodeID        int32   `json:"nodeId"`
-	Closed        int64   `json:"closed"` // since it started
+	Closed        int64   `json:"closed"` // the number of connections closed since the broker started
 	Remembers     int32   `json:"remembers"`
-	CompleteSince *string `json:"completeSince"` // null: it has forgotten nothing
+	CompleteSince *string `json:"completeSince"` // null if no entry has been dropped from the history
 }
 
-func jsonOfHistory(a *protocol.DescribeClosedConnectionsResponse) jsonRemembered {
-	return jsonRemembered{a.NodeID, a.Sequence, a.Capacity, textfmt.Timestamp(a.CompleteSince)}
+func historyToJSON(a *protocol.DescribeClosedConnectionsResponse) jsonCloseHistory {
+	return jsonCloseHistory{a.NodeID, a.Sequence, a.Capacity, textfmt.Timestamp(a.CompleteSince)}
 }
 
 func (o *connectionsOptions) printClosed(
-	env cli.Env, rows []*observe.Row, total int, answers []*protocol.DescribeClosedConnectionsResponse, err error,
+	env cli.Env, rows []*observe.Row, total int, responses []*protocol.DescribeClosedConnectionsResponse, err error,
 ) error {
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, JSONClosed{
-			Connections: each(rows, jsonEndedOf), Total: cutTotal(len(rows), total), Brokers: each(answers, jsonOfHistory), Errors: cli.JSONErrors(err),
+			Connections: each(rows, closedConnectionToJSON), Total: totalIfTruncated(len(rows), total), Brokers: each(responses, historyToJSON), Errors: cli.JSONErrors(err),
 		})
 	}
 	err = o.writeClosed(env, rows)
-	noteDropped(env, answers, "the list is")
-	noteCut(env, len(rows), total, "connections")
+	noteDropped(env, responses, "the list is")
+	noteTruncated(env, len(rows), total, "connections")
 	return err
 }
 
@@ -84,9 +85,9 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error
 	if o.wide {
 		w := bufio.NewWriter(env.Stdout)
 		for i := range rows {
-			writeEnded(w, rows[i])
+			writeClosedConnection(w, rows[i])
 		}
-		return w.Flush() // remembers the first error
+		return w.Flush() // returns the first write error
 	}
 	l := textfmt.Layout{
 		CutEnd: []string{"PRINCIPAL", "LISTENER"}, Least: 12, Movable: [][]string{{"IN", "OUT"}, {"LISTENER"}, {"LASTED"}, {"PRINCIPAL"}},
@@ -95,8 +96,8 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error
 	return l.Print(env.Stdout, view.Connections().Pick(view.ClosedTable).Table(rows))
 }
 
-// writeEnded writes all that is remembered of one connection. The writer keeps the first error for Flush.
-func writeEnded(w *bufio.Writer, r *observe.Row) {
+// writeClosedConnection writes the details of one closed connection. Write errors are left for w.Flush to return.
+func writeClosedConnection(w *bufio.Writer, r *observe.Row) {
 	id := textfmt.Shown(r.ConnectionID)
 	if r.Refused() {
 		id = view.Client(r) + " (refused)"
@@ -109,10 +110,10 @@ func writeEnded(w *bufio.Writer, r *observe.Row) {
 		view.Software(r.SoftwareName, r.SoftwareVersion), textfmt.Shown(r.Client()), textfmt.Time(r.ConnectedSince))
 }
 
-func jsonEndedOf(r *observe.Row) jsonEnded {
-	return jsonEnded{
-		JSONConnection: jsonOf(r), ClientID: r.ClientID, Sequence: r.End.Sequence, ClosedAt: textfmt.Timestamp(r.End.At),
-		LifetimeMs: r.Lifetime().Milliseconds(), Reason: r.End.Reason, BytesIn: r.BytesIn, BytesOut: r.BytesOut, Failure: jsonOfFailure(r.End.Failure),
+func closedConnectionToJSON(r *observe.Row) jsonClosedConnection {
+	return jsonClosedConnection{
+		JSONConnection: connectionToJSON(r), ClientID: r.ClientID, Sequence: r.End.Sequence, ClosedAt: textfmt.Timestamp(r.End.At),
+		LifetimeMs: r.Lifetime().Milliseconds(), Reason: r.End.Reason, BytesIn: r.BytesIn, BytesOut: r.BytesOut, Failure: failureToJSON(r.End.Failure),
 	}
 }
 
@@ -123,7 +124,7 @@ type jsonFailure struct {
 	UnverifiedUser    *string `json:"unverifiedUser"`
 }
 
-func jsonOfFailure(f *protocol.ConnectionFailure) *jsonFailure {
+func failureToJSON(f *protocol.ConnectionFailure) *jsonFailure {
 	if f == nil {
 		return nil
 	}
@@ -138,8 +139,8 @@ func jsonOfFailure(f *protocol.ConnectionFailure) *jsonFailure {
 }
 
 // noteDropped names the brokers whose history is incomplete. what is the subject of "complete since".
-func noteDropped(env cli.Env, answers []*protocol.DescribeClosedConnectionsResponse, what string) {
-	for _, a := range answers {
+func noteDropped(env cli.Env, responses []*protocol.DescribeClosedConnectionsResponse, what string) {
+	for _, a := range responses {
 		if a.CompleteSince != 0 {
 			cli.Noting(env.Stderr)(fmt.Sprintf("broker %d keeps only the last %d of %d closed connections; %s complete since %s",
 				a.NodeID, a.Capacity, a.Sequence, what, textfmt.Time(a.CompleteSince)))

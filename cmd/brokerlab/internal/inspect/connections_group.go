@@ -17,29 +17,29 @@ import (
 
 // grouped reads --group-by, --sort and --limit for groups that can be sorted by these keys.
 func (o *connectionsOptions) grouped(keys string) (*history.Grouping, func([]*history.Group) []*history.Group, error) {
-	grouping, err := o.q.Grouping(o.Subnets)
+	grouping, err := o.query.Grouping(o.Subnets)
 	if err != nil {
 		return nil, nil, err
 	}
-	order, err := view.Groups(&o.q).Pick(keys).Order(&o.q)
+	order, err := view.Groups(&o.query).Pick(keys).Order(&o.query)
 	return grouping, order, err
 }
 
 // runGroups is --group-by, with or without --closed.
 func (o *connectionsOptions) runGroups(ctx context.Context, env cli.Env) error {
-	keys, names := o.q.GroupColumns()
+	keys, names := o.query.GroupColumns()
 	grouping, order, err := o.grouped(keys)
 	if err != nil {
 		return err
 	}
 	var groups *history.Groups
 	var closed []*protocol.DescribeClosedConnectionsResponse
-	if o.q.Closed {
+	if o.query.Closed {
 		closed, err = o.readClosed(ctx, env)
 		groups = grouping.Closed(history.Of(closed...), err != nil)
 	} else {
 		var open []*observe.Row
-		open, closed, err = o.source(env).OpenAndClosed(ctx, o.q.DescribeFilter, o.q.ClosedFilter(), o.q.GroupsBy(history.ByClientID))
+		open, closed, err = o.source(env).OpenAndClosed(ctx, o.query.DescribeFilter, o.query.ClosedFilter(), o.query.GroupsBy(history.ByClientID))
 		groups = grouping.Open(open, history.Of(closed...), len(o.Processes) > 0 || err != nil)
 	}
 	shown := order(groups.All)
@@ -48,19 +48,19 @@ func (o *connectionsOptions) runGroups(ctx context.Context, env cli.Env) error {
 			return cli.PrintJSON(env.Stdout, o.groupDocument(groups, shown, closed, err))
 		}
 		failed := o.printGroupTable(env.Stdout, o.groupRows(names, shown), cli.IsTerminal(env.Stdout))
-		if o.q.Closed {
+		if o.query.Closed {
 			noteDropped(env, closed, "the counts are")
 		} else if slices.ContainsFunc(closed, observe.DroppedRecently) {
 			noteDropped(env, closed, "the rates are")
 		}
-		noteCut(env, len(shown), len(groups.All), "groups")
+		noteTruncated(env, len(shown), len(groups.All), "groups")
 		return failed
 	})
 }
 
 func (o *connectionsOptions) groupRows(names string, groups []*history.Group) [][]string {
 	const roomForName = 33
-	rows := view.Groups(&o.q).Pick(names).Table(groups)
+	rows := view.Groups(&o.query).Pick(names).Table(groups)
 	if i := slices.Index(rows[0], "MEDIAN-LIFETIME"); i >= 0 && slices.ContainsFunc(groups, func(g *history.Group) bool { return len(g.Name) > roomForName }) {
 		rows[0][i] = "LIFETIME" // leaves room for any IPv6 address
 	}
@@ -70,7 +70,7 @@ func (o *connectionsOptions) groupRows(names string, groups []*history.Group) []
 // printGroupTable writes a table whose first columns are the keys of --group-by. Only for a terminal does it cut names.
 func (o *connectionsOptions) printGroupTable(w io.Writer, rows [][]string, terminal bool) error {
 	l := textfmt.Layout{Least: 16}
-	for i, key := range o.q.Keys() {
+	for i, key := range o.query.Keys() {
 		switch header := rows[0]; {
 		case !terminal:
 		case key == history.ByAddress:
@@ -91,7 +91,7 @@ type jsonGroupName struct {
 }
 
 func (o *connectionsOptions) groupName(name string) jsonGroupName {
-	keys, byKey := o.q.Keys(), map[string]*string{}
+	keys, byKey := o.query.Keys(), map[string]*string{}
 	values := history.Values(name, keys)
 	for i := 0; len(keys) > 1 && i < len(keys); i++ {
 		byKey[keys[i]] = orNull(values[i])
@@ -103,13 +103,14 @@ func (o *connectionsOptions) groupName(name string) jsonGroupName {
 type JSONGroups = jsonGroups[jsonGroup]
 
 type jsonGroups[T any] struct {
-	GroupBy   string            `json:"groupBy"`
-	Exactness string            `json:"exactness"` // of the opened, closed and refused: exact, lower bound or unavailable
-	Groups    []T               `json:"groups"`
-	Total     *int              `json:"total,omitempty"`  // groups before --limit
-	Brokers   []jsonRemembered  `json:"brokers,omitzero"` // with --closed
-	Errors    []cli.JSONError   `json:"errors"`
-	Snapshots *snapshot.Cluster `json:"snapshots,omitempty"`
+	GroupBy string `json:"groupBy"`
+	// of the opened, closed and refused counts: exact, lower bound or unavailable
+	Exactness string             `json:"exactness"`
+	Groups    []T                `json:"groups"`
+	Total     *int               `json:"total,omitempty"`  // the number of groups before --limit, if it left some out
+	Brokers   []jsonCloseHistory `json:"brokers,omitzero"` // only with --closed
+	Errors    []cli.JSONError    `json:"errors"`
+	Snapshots *snapshot.Cluster  `json:"snapshots,omitempty"`
 }
 
 type jsonGroup struct {
@@ -117,11 +118,11 @@ type jsonGroup struct {
 
 	Connections       *int   `json:"connections"` // null for a recording, which has Opens
 	Opens             *int64 `json:"opens,omitempty"`
-	Growth            *int64 `json:"growth,omitempty"` // from one snapshot to another
+	Growth            *int64 `json:"growth,omitempty"` // the change from one snapshot to another
 	OpenedLastMinute  *int64 `json:"openedLastMinute"`
 	ClosedLastMinute  *int64 `json:"closedLastMinute"`
 	RefusedLastMinute *int64 `json:"refusedLastMinute"` // also null if refusals cannot be attributed to this group
-	MedianLifetimeMs  *int64 `json:"medianLifetimeMs"`  // of those that closed in the last minute
+	MedianLifetimeMs  *int64 `json:"medianLifetimeMs"`  // of the connections that closed in the last minute
 }
 
 type jsonClosedGroup struct {
@@ -143,15 +144,15 @@ func (o *connectionsOptions) groupDocument(
 		}
 		return nil
 	}
-	exactness, total, errs := groups.Exactness.Exactness(), cutTotal(len(shown), len(groups.All)), cli.JSONErrors(failed)
-	if o.q.Closed {
-		return jsonGroups[jsonClosedGroup]{o.q.GroupBy, exactness, each(shown, func(g *history.Group) jsonClosedGroup {
+	exactness, total, errs := groups.Exactness.Exactness(), totalIfTruncated(len(shown), len(groups.All)), cli.JSONErrors(failed)
+	if o.query.Closed {
+		return jsonGroups[jsonClosedGroup]{o.query.GroupBy, exactness, each(shown, func(g *history.Group) jsonClosedGroup {
 			return jsonClosedGroup{o.groupName(g.Name), g.Closed.N, g.Refused.JSON(), g.Reasons, median(g), textfmt.Timestamp(g.Last.End.At)}
-		}), total, each(closed, jsonOfHistory), errs, nil}
+		}), total, each(closed, historyToJSON), errs, nil}
 	}
-	return JSONGroups{o.q.GroupBy, exactness, each(shown, func(g *history.Group) jsonGroup {
+	return JSONGroups{o.query.GroupBy, exactness, each(shown, func(g *history.Group) jsonGroup {
 		return jsonGroup{
 			o.groupName(g.Name), only(!g.Opens.Known, g.Connections), g.Opens.JSON(), g.Change.JSON(), g.Opened.JSON(), g.Closed.JSON(), g.Refused.JSON(), median(g),
 		}
-	}), total, nil, errs, o.q.Saved}
+	}), total, nil, errs, o.query.Saved}
 }

@@ -57,7 +57,7 @@ func noteSources(k *observe.Source, columns, fields []string) {
 	}
 }
 
-// writeKafkaBlock is [writeBlock] for a connection of Kafka.
+// writeKafkaBlock is [writeWideConnection] for a connection of Kafka.
 func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
 	line := blockLines(w)
 	line("node "+view.Node(r), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))

@@ -17,20 +17,21 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// jsonList is the document of --format json. Errors are those of brokers that did not answer.
+// jsonList is the output of connections list --format json. Errors lists the brokers that failed.
 type jsonList[T any] struct {
-	Connections []T                `json:"connections"`
-	Total       *int               `json:"total,omitempty"` // connections before --limit, where that has left some out
-	Errors      []cli.JSONError    `json:"errors"`
-	Recording   bool               `json:"recording,omitempty"`
-	Coverage    snapshot.Coverage  `json:"coverage"`
-	Filters     map[string]string  `json:"filters,omitempty"` // by the name of their flag
-	Snapshots   *snapshot.Cluster  `json:"snapshots,omitempty"`
-	Sources     map[string]string  `json:"sources,omitzero"` // of each field of Kafka's rows
-	Processes   []jsonKafkaProcess `json:"processes,omitzero"`
+	Connections []T `json:"connections"`
+	// the number of connections before --limit, if it left some out
+	Total     *int               `json:"total,omitempty"`
+	Errors    []cli.JSONError    `json:"errors"`
+	Recording bool               `json:"recording,omitempty"`
+	Coverage  snapshot.Coverage  `json:"coverage"`
+	Filters   map[string]string  `json:"filters,omitempty"` // the filters that were applied, by flag name
+	Snapshots *snapshot.Cluster  `json:"snapshots,omitempty"`
+	Sources   map[string]string  `json:"sources,omitzero"` // for Apache Kafka, the source of each field
+	Processes []jsonKafkaProcess `json:"processes,omitzero"`
 }
 
-// JSONConnection is one connection of ListClientConnections; what the broker does not know is null.
+// JSONConnection is one connection of a ListClientConnections response. Fields that the broker does not know are null.
 type JSONConnection struct {
 	NodeID           int32   `json:"nodeId"`
 	ConnectionID     string  `json:"connectionId"`
@@ -50,31 +51,31 @@ func (o *connectionsOptions) printList(env cli.Env, l *listed, source *observe.S
 	processes := len(o.Processes) > 0
 	var err error
 	switch asJSON := o.format == cli.FormatJSON; {
-	case asJSON && (o.wide || processes || o.q.Saved != nil):
+	case asJSON && (o.wide || processes || o.query.Saved != nil):
 		document := documentOf[JSONWide](l)
-		if document.Snapshots = o.q.Saved; processes {
+		if document.Snapshots = o.query.Saved; processes {
 			document.Sources, document.Processes = sourcesOf(source), each(source.Listed, jsonKafkaProcessOf)
 		}
 		return cli.PrintJSONRows(env.Stdout, document, l.rows, l.jsonWide)
 	case asJSON:
-		return cli.PrintJSONRows(env.Stdout, documentOf[JSONConnection](l), l.rows, jsonOf)
+		return cli.PrintJSONRows(env.Stdout, documentOf[JSONConnection](l), l.rows, connectionToJSON)
 	case len(l.rows) == 0 && l.failed != nil:
-		return nil //nolint:nilerr // the errors say all that there is
+		return nil //nolint:nilerr // the caller prints the errors, and an empty table would add nothing
 	case o.wide:
 		w := bufio.NewWriter(env.Stdout)
 		for _, r := range l.rows {
 			if r.Process || r.Bare {
 				writeKafkaBlock(w, r)
 			} else {
-				writeBlock(w, r, l.pushed.Text(r))
+				writeWideConnection(w, r, l.pushed.Text(r))
 			}
 		}
-		err = w.Flush() // remembers the first error
+		err = w.Flush() // returns the first write error
 	case processes:
 		err = printProcessTable(env, l.rows, source)
 	default:
 		names := view.ListColumns
-		switch saved := o.q.Saved; {
+		switch saved := o.query.Saved; {
 		case saved != nil && saved.Recording:
 			names = view.RecordedKeys
 		case saved != nil && saved.Fields == kafkalist.SocketFields:
@@ -84,14 +85,14 @@ func (o *connectionsOptions) printList(env cli.Env, l *listed, source *observe.S
 		}
 		err = textfmt.PrintTable(env.Stdout, view.Connections().Pick(names).Table(l.rows))
 	}
-	noteCut(env, len(l.rows), l.total, "connections")
+	noteTruncated(env, len(l.rows), l.total, "connections")
 	return err
 }
 
 // documentOf returns the document without its rows.
 func documentOf[T any](l *listed) jsonList[T] {
 	return jsonList[T]{
-		Connections: []T{}, Total: cutTotal(len(l.rows), l.total), Errors: cli.JSONErrors(l.failed),
+		Connections: []T{}, Total: totalIfTruncated(len(l.rows), l.total), Errors: cli.JSONErrors(l.failed),
 		Coverage: l.coverage, Filters: l.filters,
 	}
 }
@@ -105,7 +106,7 @@ func each[R, T any](rows []R, convert func(R) T) []T {
 	return all
 }
 
-func jsonOf(r *observe.Row) JSONConnection {
+func connectionToJSON(r *observe.Row) JSONConnection {
 	return JSONConnection{
 		NodeID:           r.NodeID,
 		ConnectionID:     r.ConnectionID,
@@ -121,11 +122,12 @@ func jsonOf(r *observe.Row) JSONConnection {
 	}
 }
 
-// JSONWide is one connection of DescribeConnections: what KIP-1329 has, and what each source adds.
+// JSONWide is one connection of a DescribeConnections response: the fields of KIP-1329, and the details from TLS, SASL
+// and the kernel.
 type JSONWide struct {
 	JSONConnection
 
-	// These replace fields that can be unknown for a process or a file.
+	// These shadow fields of JSONConnection that can be unknown when a process or a file is listed.
 	ConnectionID     *string `json:"connectionId"`
 	ClientPort       int32   `json:"clientPort,omitempty"` // a recording has Opens instead
 	ListenerName     *string `json:"listenerName"`
@@ -148,7 +150,7 @@ type JSONWide struct {
 	KernelSource    string      `json:"kernelSource"`
 	KernelWhy       string      `json:"kernelWhy"`
 
-	Config *jsonConfigLink `json:"config"` // null where the broker keeps none of its client
+	Config *jsonConfigLink `json:"config"` // null if the broker has no pushed configuration from this client
 }
 
 type jsonTLS struct {
@@ -158,7 +160,7 @@ type jsonTLS struct {
 	PeerSubject   string  `json:"peerSubject"`
 	PeerSerial    string  `json:"peerSerial"`
 	PeerNotAfter  *string `json:"peerNotAfter"`
-	PeerSerialHex string  `json:"peerSerialHex"` // PeerSerial is decimal
+	PeerSerialHex string  `json:"peerSerialHex"` // the serial number in hexadecimal; PeerSerial is decimal
 }
 
 type jsonSASL struct {
@@ -177,7 +179,7 @@ type jsonKernel struct {
 func (l *listed) jsonWide(r *observe.Row) JSONWide {
 	counted := r.HasCounters()
 	row := JSONWide{
-		JSONConnection: jsonOf(r), Config: jsonOfPushed(l.pushed, r), PrincipalSource: orNull(r.PrincipalSource), Opens: r.Opens,
+		JSONConnection: connectionToJSON(r), Config: jsonOfPushed(l.pushed, r), PrincipalSource: orNull(r.PrincipalSource), Opens: r.Opens,
 		ConnectionID: orNull(r.ConnectionID), ListenerName: orNull(r.ListenerName), SecurityProtocol: orNull(r.SecurityProtocol), ClientPort: r.ClientPort,
 		LocalAddress: orNull(r.LocalAddress), LocalPort: only(r.LocalPort != 0, r.LocalPort), ClientID: r.ClientID, State: orNull(r.State),
 		LastActive: textfmt.Timestamp(r.LastActive), IdleMillis: only(counted, r.IdleMillis), BytesIn: only(counted, r.BytesIn), BytesOut: only(counted, r.BytesOut),
@@ -198,9 +200,9 @@ func (l *listed) jsonWide(r *observe.Row) JSONWide {
 	return row
 }
 
-// writeBlock writes one connection: a line that names it, then a line for each source with what that source knows. The
-// writer keeps the first error for Flush.
-func writeBlock(w *bufio.Writer, r *observe.Row, config string) {
+// writeWideConnection writes one connection for --wide: a heading line, and then the details from each source, such as
+// the broker or the kernel. Write errors are left for w.Flush to return.
+func writeWideConnection(w *bufio.Writer, r *observe.Row, config string) {
 	line := blockLines(w)
 	line("node "+strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
 	line("  broker", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
@@ -260,11 +262,12 @@ func only[T any](known bool, value T) *T {
 	return &value
 }
 
-// jsonConfigLink is where brokerlab clients has the configuration of a connection's client.
+// jsonConfigLink refers to the configuration that a connection's client pushed. ID is the client's ID in brokerlab
+// clients.
 type jsonConfigLink struct {
 	ID         int64   `json:"id"`
 	Ambiguous  bool    `json:"ambiguous"`
-	LastPushed *string `json:"lastPushed"` // null where it is ambiguous
+	LastPushed *string `json:"lastPushed"` // null if the configuration is ambiguous
 	Exact      bool    `json:"overThisConnection"`
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// NewConnectionsScript is KIP-1329's kafka-client-connections.sh, with exactly its command line and --api-key.
+// NewConnectionsScript returns the command kafka-client-connections.sh. It has exactly the flags of KIP-1329, and also
+// --api-key.
 func NewConnectionsScript(env cli.Env) *cobra.Command {
 	o := connectionsOptions{format: cli.FormatTable, script: true}
 	var list bool

@@ -18,7 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// timelineOptions are the flags of brokerlab connections timeline.
+// timelineOptions holds the flags of brokerlab connections timeline.
 type timelineOptions struct {
 	cli.BootstrapOptions
 
@@ -82,11 +82,11 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 	}
 	found := false
 	err := o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-		answers, err := cl.DescribeConnectionTimeline(ctx, f)
-		for _, a := range answers {
+		responses, err := cl.DescribeConnectionTimeline(ctx, f)
+		for _, a := range responses {
 			found = found || len(a.Connections) > 0
 		}
-		return cli.PrintResponses(env, err, func() error { return o.printTimelines(env, answers, err) })
+		return cli.PrintResponses(env, err, func() error { return o.printTimelines(env, responses, err) })
 	})
 	if err == nil && !found {
 		return cli.Failed(nil)
@@ -94,7 +94,7 @@ func (o *timelineOptions) run(c *cobra.Command, env cli.Env, args []string) erro
 	return err
 }
 
-// JSONTimelines is the document of connections timeline with --format json.
+// JSONTimelines is the output of connections timeline --format json.
 type JSONTimelines struct {
 	Connections []jsonTimeline       `json:"connections"`
 	Brokers     []jsonTimelineBroker `json:"brokers"`
@@ -103,33 +103,34 @@ type JSONTimelines struct {
 
 type jsonTimelineBroker struct {
 	NodeID        int32   `json:"nodeId"`
-	Matched       int64   `json:"matched"` // more than are listed where --limit has left some out
+	Matched       int64   `json:"matched"` // the number of matching connections, including those that --limit left out
 	CompleteSince *string `json:"completeSince"`
 }
 
 type jsonTimeline struct {
-	NodeID           int32        `json:"nodeId"`
-	ConnectionID     *string      `json:"connectionId"` // null of a refused socket
-	Principal        *string      `json:"principal"`
-	ClientAddress    string       `json:"clientAddress"`
-	ClientPort       int32        `json:"clientPort"`
-	ListenerName     string       `json:"listenerName"`
-	SecurityProtocol string       `json:"securityProtocol"`
-	SoftwareName     *string      `json:"softwareName"`
-	SoftwareVersion  *string      `json:"softwareVersion"`
-	ClientID         *string      `json:"clientId"`
-	State            string       `json:"state"`
-	Reason           *string      `json:"reason"`
-	ClosedBy         *string      `json:"closedBy"`
-	ClosedFor        *string      `json:"closedFor"` // who asked an operator's close
-	Failure          *jsonFailure `json:"failure"`
-	Events           []jsonEvent  `json:"events"`
+	NodeID           int32   `json:"nodeId"`
+	ConnectionID     *string `json:"connectionId"` // null for a refused socket
+	Principal        *string `json:"principal"`
+	ClientAddress    string  `json:"clientAddress"`
+	ClientPort       int32   `json:"clientPort"`
+	ListenerName     string  `json:"listenerName"`
+	SecurityProtocol string  `json:"securityProtocol"`
+	SoftwareName     *string `json:"softwareName"`
+	SoftwareVersion  *string `json:"softwareVersion"`
+	ClientID         *string `json:"clientId"`
+	State            string  `json:"state"`
+	Reason           *string `json:"reason"`
+	ClosedBy         *string `json:"closedBy"`
+	// the principal and address of the operator who closed the connection
+	ClosedFor *string      `json:"closedFor"`
+	Failure   *jsonFailure `json:"failure"`
+	Events    []jsonEvent  `json:"events"`
 }
 
 type jsonEvent struct {
 	Name      string  `json:"name"`
 	At        *string `json:"at"`
-	Micros    int64   `json:"micros"` // of a wait, a hold, or idleness
+	Micros    int64   `json:"micros"` // the duration of a wait, a hold or an idle period
 	Limit     *string `json:"limit"`
 	Scope     *string `json:"scope"`
 	CountedBy string  `json:"source"`
@@ -137,54 +138,54 @@ type jsonEvent struct {
 	Detail    *string `json:"detail"`
 }
 
-func (o *timelineOptions) printTimelines(env cli.Env, answers []*protocol.DescribeConnectionTimelineResponse, err error) error {
+func (o *timelineOptions) printTimelines(env cli.Env, responses []*protocol.DescribeConnectionTimelineResponse, err error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, jsonOfTimelines(answers, err))
+		return cli.PrintJSON(env.Stdout, timelinesToJSON(responses, err))
 	}
 	var text strings.Builder
-	for _, a := range answers {
-		for i := range a.Connections {
+	for _, resp := range responses {
+		for i := range resp.Connections {
 			if text.Len() > 0 {
 				text.WriteByte('\n')
 			}
-			writeTimeline(&text, a, &a.Connections[i])
+			writeTimeline(&text, resp, &resp.Connections[i])
 		}
 	}
 	_, err = io.WriteString(env.Stdout, text.String())
-	for _, a := range answers {
+	for _, resp := range responses {
 		note := ""
 		switch {
-		case len(a.Connections) == 0:
+		case len(resp.Connections) == 0:
 			note = "has no matching connection"
-			if a.CompleteSince != 0 {
-				note += "; its history of closed connections is complete since " + textfmt.Time(a.CompleteSince)
+			if resp.CompleteSince != 0 {
+				note += "; its history of closed connections is complete since " + textfmt.Time(resp.CompleteSince)
 			}
-		case a.Matched > int64(len(a.Connections)):
-			note = fmt.Sprintf("has %d matching connections; showing the last %d (--limit)", a.Matched, len(a.Connections))
+		case resp.Matched > int64(len(resp.Connections)):
+			note = fmt.Sprintf("has %d matching connections; showing the last %d (--limit)", resp.Matched, len(resp.Connections))
 		}
 		if note != "" {
-			cli.Noting(env.Stderr)(fmt.Sprintf("broker %d %s", a.NodeID, note))
+			cli.Noting(env.Stderr)(fmt.Sprintf("broker %d %s", resp.NodeID, note))
 		}
 	}
 	return err
 }
 
-func jsonOfTimelines(answers []*protocol.DescribeConnectionTimelineResponse, err error) JSONTimelines {
-	doc := JSONTimelines{Connections: []jsonTimeline{}, Brokers: make([]jsonTimelineBroker, len(answers)), Errors: cli.JSONErrors(err)}
-	for i, a := range answers {
-		doc.Brokers[i] = jsonTimelineBroker{a.NodeID, a.Matched, textfmt.Timestamp(a.CompleteSince)}
-		for j := range a.Connections {
-			c := &a.Connections[j]
+func timelinesToJSON(responses []*protocol.DescribeConnectionTimelineResponse, err error) JSONTimelines {
+	doc := JSONTimelines{Connections: []jsonTimeline{}, Brokers: make([]jsonTimelineBroker, len(responses)), Errors: cli.JSONErrors(err)}
+	for i, resp := range responses {
+		doc.Brokers[i] = jsonTimelineBroker{resp.NodeID, resp.Matched, textfmt.Timestamp(resp.CompleteSince)}
+		for j := range resp.Connections {
+			c := &resp.Connections[j]
 			row := jsonTimeline{
-				NodeID: a.NodeID, ConnectionID: orNull(c.ConnectionID), Principal: orNull(c.Principal), ClientAddress: c.ClientAddress,
+				NodeID: resp.NodeID, ConnectionID: orNull(c.ConnectionID), Principal: orNull(c.Principal), ClientAddress: c.ClientAddress,
 				ClientPort: c.ClientPort, ListenerName: c.ListenerName, SecurityProtocol: c.SecurityProtocol,
 				SoftwareName: orNull(c.SoftwareName), SoftwareVersion: orNull(c.SoftwareVersion), ClientID: c.ClientID,
 				State: c.State, Reason: orNull(c.Reason), ClosedBy: orNull(c.ClosedBy), ClosedFor: orNull(c.ClosedFor),
-				Failure: jsonOfFailure(kafkalist.FailureOf(c.Reason, c.Failure)), Events: make([]jsonEvent, len(c.Events)),
+				Failure: failureToJSON(kafkalist.FailureOf(c.Reason, c.Failure)), Events: make([]jsonEvent, len(c.Events)),
 			}
 			for k := range c.Events {
 				e := &c.Events[k]
-				row.Events[k] = jsonEvent{e.Name, instant(e.At), e.Micros, orNull(e.Limit), orNull(e.Scope), e.CountedBy, e.Exactness, orNull(e.Detail)}
+				row.Events[k] = jsonEvent{e.Name, microTimestamp(e.At), e.Micros, orNull(e.Limit), orNull(e.Scope), e.CountedBy, e.Exactness, orNull(e.Detail)}
 			}
 			doc.Connections = append(doc.Connections, row)
 		}
@@ -192,20 +193,20 @@ func jsonOfTimelines(answers []*protocol.DescribeConnectionTimelineResponse, err
 	return doc
 }
 
-// instant is timestamp to the microsecond.
-func instant(micros int64) *string {
+// microTimestamp formats Unix microseconds as a UTC timestamp. It returns nil for 0.
+func microTimestamp(micros int64) *string {
 	return only(micros != 0, time.UnixMicro(micros).UTC().Format("2006-01-02T15:04:05.000000Z"))
 }
 
-// writeTimeline writes one connection: who it is, then a line for each thing that happened to it.
-func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimelineResponse, c *protocol.DescribeConnectionTimelineResponseConnection) {
+// writeTimeline writes a heading that identifies the connection, and then a line for each of its events.
+func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimelineResponse, c *protocol.DescribeConnectionTimelineResponseConnection) {
 	line := func(s string) {
-		for one := range strings.SplitSeq(s, "\n") {
-			text.WriteString(textfmt.Truncate(strings.TrimRight(one, " "), textfmt.TableWidth) + "\n")
+		for part := range strings.SplitSeq(s, "\n") {
+			text.WriteString(textfmt.Truncate(strings.TrimRight(part, " "), textfmt.TableWidth) + "\n")
 		}
 	}
-	client := kafkalist.Traced(a.NodeID, c)
-	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Shown(c.ListenerName), textfmt.Shown(c.SecurityProtocol), a.NodeID, textfmt.Shown(c.Principal), textfmt.Shown(c.State)))
+	client := kafkalist.Traced(resp.NodeID, c)
+	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Shown(c.ListenerName), textfmt.Shown(c.SecurityProtocol), resp.NodeID, textfmt.Shown(c.Principal), textfmt.Shown(c.State)))
 	if c.ConnectionID != "" {
 		line("id " + textfmt.Shown(c.ConnectionID))
 	}
@@ -216,52 +217,54 @@ func writeTimeline(text *strings.Builder, a *protocol.DescribeConnectionTimeline
 		return
 	}
 	first, last := c.Events[0].At, c.Events[len(c.Events)-1].At
-	open := c.ClosedBy == "" && a.Time > last
+	open := c.ClosedBy == "" && resp.Time > last
 	if open {
-		last = a.Time
+		last = resp.Time
 	}
 	line("from " + time.UnixMicro(first).UTC().Format("2006-01-02T15:04:05.000Z"))
-	scale := &waterfall{first, last}
-	before := first
+	chart := &waterfall{first, last}
+	previous := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		line(scale.row(before, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), view.Happening(c, e, before)))
-		before = e.At
+		line(chart.row(previous, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), view.Happening(c, e, previous)))
+		previous = e.At
 	}
 	text.WriteString(view.FailureLines(kafkalist.FailureOf(c.Reason, c.Failure)))
 	if open {
-		line(scale.row(before, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-before)))
+		line(chart.row(previous, last, protocol.CountedByBroker, "now", "idle "+textfmt.Micros(last-previous)))
 	}
 }
 
-// waterfall draws spans of time to scale, one below the other. The moments are microseconds.
+// waterfall draws time spans to scale, one per line. first and last are the ends of the time axis, in Unix
+// microseconds.
 type waterfall struct{ first, last int64 }
 
-// The columns of a line; the rest is for what there is to say.
+// The layout of a waterfall line: the width of the bar, and the column at which the description starts.
 const (
-	waterfallWidth = 20
-	waterfallText  = 2 + 10 + 8 + 17 + waterfallWidth + 2
+	waterfallBarWidth   = 20
+	waterfallTextColumn = 2 + 10 + 8 + 17 + waterfallBarWidth + 2
 )
 
-// row is a line with the span from one moment to another; what does not fit it stands below.
-func (w *waterfall) row(from, to int64, source, event, said string) string {
-	line := "  " + textfmt.PadGap("+"+textfmt.Micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallWidth+2)
-	folded := strings.Split(textfmt.Fold(said, textfmt.TableWidth-waterfallText), "\n")
-	return line + strings.Join(folded, "\n"+strings.Repeat(" ", waterfallText))
+// row formats one event, with a bar for the span between from and to. A description that does not fit is wrapped onto
+// further lines.
+func (w *waterfall) row(from, to int64, source, event, description string) string {
+	line := "  " + textfmt.PadGap("+"+textfmt.Micros(max(to-w.first, 0)), 10) + textfmt.PadGap(source, 8) + textfmt.PadGap(event, 17) + textfmt.PadGap(w.bar(from, to), waterfallBarWidth+2)
+	folded := strings.Split(textfmt.Fold(description, textfmt.TableWidth-waterfallTextColumn), "\n")
+	return line + strings.Join(folded, "\n"+strings.Repeat(" ", waterfallTextColumn))
 }
 
-// bar is the span itself: at least a mark where it ends.
+// bar draws the span between from and to. A span that is too short for a full block is drawn as a thin mark.
 func (w *waterfall) bar(from, to int64) string {
-	at := func(moment int64) int {
+	column := func(micros int64) int {
 		if w.last <= w.first {
 			return 0
 		}
-		share := float64(moment-w.first) / float64(w.last-w.first)
-		return int(min(max(share, 0), 1) * waterfallWidth)
+		fraction := float64(micros-w.first) / float64(w.last-w.first)
+		return int(min(max(fraction, 0), 1) * waterfallBarWidth)
 	}
-	start, end := at(from), at(to)
+	start, end := column(from), column(to)
 	if end <= start {
-		return strings.Repeat(" ", min(start, waterfallWidth-1)) + "▏"
+		return strings.Repeat(" ", min(start, waterfallBarWidth-1)) + "▏"
 	}
 	return strings.Repeat(" ", start) + strings.Repeat("█", end-start)
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// watchRows is how many groups fit a terminal beside the shell's own lines, unless --limit says otherwise.
-const watchRows = 20
+// defaultWatchRows is the number of groups that connections watch shows without --limit. It is chosen to fit a
+// terminal.
+const defaultWatchRows = 20
 
 func newConnectionsWatch(env cli.Env) *cobra.Command {
 	var o connectionsOptions
@@ -56,7 +57,7 @@ otherwise 0.`,
 		},
 	}
 	o.addFlags(c)
-	o.addArrangement(c, history.ByListener, watchRows)
+	o.addArrangement(c, history.ByListener, defaultWatchRows)
 	o.addProcess(c)
 	w.AddFlags(c)
 	return c
@@ -64,7 +65,7 @@ otherwise 0.`,
 
 func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) error {
 	if len(o.PIDs) > 0 && !o.Attach && !c.Flags().Changed("group-by") {
-		o.q.GroupBy = history.BySubnet
+		o.query.GroupBy = history.BySubnet
 	}
 	if err := o.validate(); err != nil {
 		return err
@@ -89,21 +90,21 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	onScreen := o.format != cli.FormatJSON && cli.IsTerminal(env.Stdout)
 	ask := func(ctx context.Context) (_ bool, err error) {
-		since := o.q.ClosedFilter()
+		since := o.query.ClosedFilter()
 		since.After = tally.After()
-		open, closed, err = source.OpenAndClosed(ctx, o.q.DescribeFilter, since, o.q.GroupsBy(history.ByClientID))
+		open, closed, err = source.OpenAndClosed(ctx, o.query.DescribeFilter, since, o.query.GroupsBy(history.ByClientID))
 		if onScreen && !target.Nobody(err) {
-			screen.readLimits(ctx, source, o.q.DescribeFilter, err)
+			screen.readLimits(ctx, source, o.query.DescribeFilter, err)
 		}
 		return len(open)+len(closed)+len(source.Listed) > 0, err
 	}
-	return w.Run(c.Context(), ask, func(asked error) error {
+	return w.Run(c.Context(), ask, func(queryErr error) error {
 		ch := tally.Look(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
 		all := grouping.Open(open, history.Of(), true).All
 		if onScreen {
 			return screen.draw(o, &ch, order(all), len(all))
 		}
-		return o.printChange(env, &ch, order(all), len(all), asked)
+		return o.printChange(env, &ch, order(all), len(all), queryErr)
 	})
 }
 
@@ -119,19 +120,20 @@ func rate(ch *history.Change, n observe.Count) string {
 	}
 }
 
-// JSONChange is one line of watch with --format json.
+// JSONChange is one line in the output of connections watch --format json.
 type JSONChange struct {
 	Time            time.Time        `json:"time"`
 	Connections     int              `json:"connections"`
-	Opened          *int64           `json:"opened"` // since the line before; null on the first
+	Opened          *int64           `json:"opened"` // since the previous line; null on the first line
 	Closed          *int64           `json:"closed"`
 	OpenedPerSecond *float64         `json:"openedPerSecond"`
 	ClosedPerSecond *float64         `json:"closedPerSecond"`
-	Exactness       string           `json:"exactness"` // of what opened and closed: exact, lower bound or unavailable
+	Exactness       string           `json:"exactness"` // of Opened and Closed: exact, lower bound or unavailable
 	GroupBy         string           `json:"groupBy"`
 	Groups          []jsonGroupCount `json:"groups"`
-	Total           *int             `json:"total,omitempty"` // groups before --limit
-	Errors          []cli.JSONError  `json:"errors"`
+	// the number of groups before --limit, if it left some out
+	Total  *int            `json:"total,omitempty"`
+	Errors []cli.JSONError `json:"errors"`
 }
 
 type jsonGroupCount struct {
@@ -140,14 +142,14 @@ type jsonGroupCount struct {
 	Connections int `json:"connections"`
 }
 
-func (o *connectionsOptions) printChange(env cli.Env, ch *history.Change, all []*history.Group, total int, asked error) error {
+func (o *connectionsOptions) printChange(env cli.Env, ch *history.Change, all []*history.Group, total int, queryErr error) error {
 	at := time.Now().UTC()
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSONLine(env.Stdout, JSONChange{
 			Time: at, Connections: ch.Open, Opened: ch.Opened.JSON(), Closed: ch.Closed.JSON(), OpenedPerSecond: ch.PerSecond(ch.Opened),
-			ClosedPerSecond: ch.PerSecond(ch.Closed), Exactness: ch.Opened.Exactness(), GroupBy: o.q.GroupBy,
+			ClosedPerSecond: ch.PerSecond(ch.Closed), Exactness: ch.Opened.Exactness(), GroupBy: o.query.GroupBy,
 			Groups: each(all, func(g *history.Group) jsonGroupCount { return jsonGroupCount{o.groupName(g.Name), g.Connections} }),
-			Total:  cutTotal(len(all), total), Errors: cli.JSONErrors(asked),
+			Total:  totalIfTruncated(len(all), total), Errors: cli.JSONErrors(queryErr),
 		})
 	}
 	_, err := fmt.Fprintf(env.Stdout, "time=%s connections=%d opened=%s closed=%s opened_per_s=%s closed_per_s=%s exactness=%q\n",

@@ -95,19 +95,19 @@ func observing(c *cobra.Command, o *cli.BootstrapOptions, nodes *[]int32, listen
 // addFlags gives c the flags that select brokers and connections.
 func (o *connectionsOptions) addFlags(c *cobra.Command) {
 	o.Kafka = target.NoKafka
-	observing(c, &o.BootstrapOptions, &o.q.Nodes, &o.q.Listener, &o.q.Closed)
+	observing(c, &o.BootstrapOptions, &o.query.Nodes, &o.query.Listener, &o.query.Closed)
 	o.addListFilters(c)
 	c.Flags().Lookup("client-address").Usage = "only connections from this IP `address` or CIDR range, such as 10.0.0.0/8"
-	addFilter(c, &o.q.Protocol, "protocol", "only connections with this security `protocol`")
-	addFilter(c, &o.q.Software, "software", "only clients with this software `name`, or name/version")
+	addFilter(c, &o.query.Protocol, "protocol", "only connections with this security `protocol`")
+	addFilter(c, &o.query.Software, "software", "only clients with this software `name`, or name/version")
 	cli.AddFormat(c, &o.format)
 }
 
 // addListFilters gives c the filters of KIP-1329, and the key of its request.
 func (o *connectionsOptions) addListFilters(c *cobra.Command) {
-	addFilter(c, &o.q.Principal, "principal", "only connections of this principal (`Type:name`), such as User:alice")
-	addFilter(c, &o.q.Address, "client-address", "only connections from this IP `address`")
-	addFilter(c, &o.q.Listener, "listener", "only connections to the listener with this `NAME`")
+	addFilter(c, &o.query.Principal, "principal", "only connections of this principal (`Type:name`), such as User:alice")
+	addFilter(c, &o.query.Address, "client-address", "only connections from this IP `address`")
+	addFilter(c, &o.query.Listener, "listener", "only connections to the listener with this `NAME`")
 	c.Flags().Int16Var(&o.ListKey, "api-key", 0,
 		"API `key` of ListClientConnections, if the brokers set list.client.connections.api.key or are not brokerlab's")
 }
@@ -115,10 +115,10 @@ func (o *connectionsOptions) addListFilters(c *cobra.Command) {
 // addArrangement gives c the flags that group, sort and limit rows, with these defaults.
 func (o *connectionsOptions) addArrangement(c *cobra.Command, groupBy string, limit int) {
 	f := c.Flags()
-	f.StringSliceVar(&o.q.Sort, "sort", nil, "sort by a comma-separated list of `COLUMN[:desc]`")
-	f.IntVar(&o.q.Limit, "limit", limit, "print only the first `N` rows, after sorting; 0 for all")
-	f.StringVar(&o.q.GroupBy, "group-by", groupBy, "count connections per `KEY[,KEY]`: principal, subnet, address, client-id, software or listener")
-	f.StringVar(&o.q.SubnetPrefix, "subnet-prefix", "", "prefix `lengths` for --group-by subnet, as IPv4[,IPv6]\n"+
+	f.StringSliceVar(&o.query.Sort, "sort", nil, "sort by a comma-separated list of `COLUMN[:desc]`")
+	f.IntVar(&o.query.Limit, "limit", limit, "print only the first `N` rows, after sorting; 0 for all")
+	f.StringVar(&o.query.GroupBy, "group-by", groupBy, "count connections per `KEY[,KEY]`: principal, subnet, address, client-id, software or listener")
+	f.StringVar(&o.query.SubnetPrefix, "subnet-prefix", "", "prefix `lengths` for --group-by subnet, as IPv4[,IPv6]\n"+
 		"(default: the lab's subnets for a broker in a lab, otherwise 24,64)")
 }
 
@@ -141,13 +141,13 @@ func (o *connectionsOptions) addProcess(c *cobra.Command) {
 	pid := f.Int("pid", 0, "list the connections of the Apache Kafka process with this `ID` on this machine")
 	addAttach(c, &o.Selection)
 	c.PostRunE = func(*cobra.Command, []string) error {
-		if o.q.Saved != nil && len(o.q.Saved.Incomplete) > 0 {
+		if o.query.Saved != nil && len(o.query.Saved.Incomplete) > 0 {
 			return cli.Failed(errors.New("a snapshot is incomplete"))
 		}
 		return nil
 	}
 	c.PreRunE = func(c *cobra.Command, _ []string) error {
-		if o.History = o.History || o.q.Closed; !f.Changed("pid") {
+		if o.History = o.History || o.query.Closed; !f.Changed("pid") {
 			if f.Changed("attach") && (!o.Attach || !f.Changed("lab")) {
 				return cli.Misused(c, errors.New("--attach needs --pid; --lab always uses the agent"))
 			}
@@ -165,16 +165,16 @@ func (o *connectionsOptions) addProcess(c *cobra.Command) {
 
 // validate refuses filters that nothing can match, and what is unknown if only Kafka's processes are selected.
 func (o *connectionsOptions) validate() error {
-	if saved := o.q.Saved; saved != nil {
-		return cmp.Or(o.q.RefuseUnknown(saved.Fields, true), o.q.Validate())
+	if saved := o.query.Saved; saved != nil {
+		return cmp.Or(o.query.RefuseUnknown(saved.Fields, true), o.query.Validate())
 	} else if len(o.Processes) > 0 && o.Servers == "" {
 		fields := kafkalist.SocketFields
 		if o.Attach {
 			fields = kafkalist.AgentFields
 		}
-		if err := o.q.RefuseUnknown(fields, o.Lab != ""); err != nil {
+		if err := o.query.RefuseUnknown(fields, o.Lab != ""); err != nil {
 			return err
 		}
 	}
-	return o.q.Validate()
+	return o.query.Validate()
 }

@@ -28,7 +28,7 @@ rate of an IP address is a client quota.`,
 	return c
 }
 
-// limitsOptions are the flags of brokerlab limits show and watch.
+// limitsOptions holds the flags of brokerlab limits show and limits watch.
 type limitsOptions struct {
 	cli.BootstrapOptions
 
@@ -79,23 +79,23 @@ Errors of single brokers go to standard error, and the results of the others are
 				return err
 			}
 			return o.WithCluster(c.Context(), env, func(ctx context.Context, cl *admin.Client) error {
-				answers, err := observe.Limits(ctx, cl, &o.Selection, o.filter)
-				return cli.PrintResponses(env, err, func() error { return o.printLimits(env, each(answers, observe.WithoutHeld), err) })
+				responses, err := observe.Limits(ctx, cl, &o.Selection, o.filter)
+				return cli.PrintResponses(env, err, func() error { return o.printLimits(env, each(responses, observe.WithoutHeld), err) })
 			})
 		},
 	}
 	const most = 10
-	o.flags(c, most)
+	o.addFlags(c, most)
 	return c
 }
 
-// flags gives c the flags of both, with how many addresses are shown unless it is said.
-func (o *limitsOptions) flags(c *cobra.Command, addresses int32) {
+// addFlags adds the flags to c. defaultAddresses is the default of --addresses.
+func (o *limitsOptions) addFlags(c *cobra.Command, defaultAddresses int32) {
 	observing(c, &o.BootstrapOptions, &o.filter.Nodes, &o.filter.Listener, new(false))
 	addFilter(c, &o.filter.Listener, "listener", "only the listener with this `NAME`, and the broker-wide limits")
 	addFilter(c, &o.filter.Address, "client-address", "only client addresses in this IP `address` or CIDR range, such as 10.0.0.0/8")
 	f := c.Flags()
-	f.Int32Var(&o.filter.Addresses, "addresses", addresses, "`number` of client addresses to show, the busiest first; at most 1000")
+	f.Int32Var(&o.filter.Addresses, "addresses", defaultAddresses, "`number` of client addresses to show, the busiest first; at most 1000")
 	f.IntSliceVar(&o.PIDs, "pid", nil, "count the usage of the Apache Kafka broker with this process `ID` on this machine; repeatable")
 	cli.AddFormat(c, &o.format)
 }

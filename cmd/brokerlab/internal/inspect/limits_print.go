@@ -16,27 +16,29 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// JSONLimits is the document of limits show with --format json. Errors are those of brokers that did not answer.
+// JSONLimits is the output of limits show --format json. Errors lists the brokers that failed.
 type JSONLimits struct {
 	Brokers []jsonBrokerLimits `json:"brokers"`
 	Errors  []cli.JSONError    `json:"errors"`
 }
 
 type jsonBrokerLimits struct {
-	NodeID       int32              `json:"nodeId"`
-	Time         *string            `json:"time"`
-	Limits       []jsonLimit        `json:"limits"`
-	Listeners    []jsonLimited      `json:"listeners"`
-	AddressCount int32              `json:"addressCount"` // those that are listed and those that are not
-	Addresses    []jsonLimitedPlace `json:"addresses"`
-	ClientQuotas *jsonClientQuotas  `json:"clientQuotas"` // null if the broker reports none
+	NodeID    int32               `json:"nodeId"`
+	Time      *string             `json:"time"`
+	Limits    []jsonLimit         `json:"limits"`
+	Listeners []jsonListenerState `json:"listeners"`
+	// the total number of addresses, including those that are not listed
+	AddressCount int32               `json:"addressCount"`
+	Addresses    []jsonAddressLimits `json:"addresses"`
+	ClientQuotas *jsonClientQuotas   `json:"clientQuotas"` // null if the broker reports none
 }
 
-// jsonLimit is one limit. Value is null where there is none, and so is HeadRoom; below zero there are more than allowed.
+// jsonLimit describes one limit. Value and HeadRoom are null if the limit is not set. A negative HeadRoom means that
+// the limit is exceeded.
 type jsonLimit struct {
 	Name         string   `json:"name"`
 	Scope        string   `json:"scope"`        // broker, listener or address
-	ListenerName *string  `json:"listenerName"` // of scope listener
+	ListenerName *string  `json:"listenerName"` // set if the scope is listener
 	Unit         string   `json:"unit"`
 	Value        *int64   `json:"value"`
 	InUse        *float64 `json:"inUse"`
@@ -47,21 +49,21 @@ type jsonLimit struct {
 	Exactness    string   `json:"exactness"`
 }
 
-type jsonLimited struct {
-	ListenerName     string           `json:"listenerName"`
-	SecurityProtocol string           `json:"securityProtocol"`
-	Port             int32            `json:"port"`
-	TLS              bool             `json:"tls"`
-	Protected        bool             `json:"protected"`
-	Connections      *int64           `json:"connections"`
-	AcceptQueue      jsonAcceptQueue  `json:"acceptQueue"`
-	Held             *jsonHeld        `json:"heldByAcceptor"`
-	Throttled        *int64           `json:"heldByRate"`
-	Queued           *int64           `json:"queued"`
-	CountedBy        string           `json:"countedBy"` // of the numbers beside the accept queue's
-	Exactness        string           `json:"exactness"`
-	Blocked          jsonBlockedShare `json:"acceptorBlocked"`
-	Next             *jsonNext        `json:"next"`
+type jsonListenerState struct {
+	ListenerName     string              `json:"listenerName"`
+	SecurityProtocol string              `json:"securityProtocol"`
+	Port             int32               `json:"port"`
+	TLS              bool                `json:"tls"`
+	Protected        bool                `json:"protected"`
+	Connections      *int64              `json:"connections"`
+	AcceptQueue      jsonAcceptQueue     `json:"acceptQueue"`
+	Held             *jsonHeld           `json:"heldByAcceptor"`
+	Throttled        *int64              `json:"heldByRate"`
+	Queued           *int64              `json:"queued"`
+	CountedBy        string              `json:"countedBy"` // the source of Connections; AcceptQueue has its own
+	Exactness        string              `json:"exactness"`
+	Blocked          jsonBlockedFraction `json:"acceptorBlocked"`
+	Next             *jsonNext           `json:"next"`
 }
 
 type jsonAcceptQueue struct {
@@ -73,6 +75,7 @@ type jsonAcceptQueue struct {
 	Why       *string `json:"why"`
 }
 
+// jsonHeld describes the socket that an acceptor holds while it waits for a slot or for a rate limit.
 type jsonHeld struct {
 	Address  string  `json:"address"`
 	Since    *string `json:"since"`
@@ -81,14 +84,15 @@ type jsonHeld struct {
 	DelayMs  int64   `json:"delayMs"`
 }
 
-// jsonBlockedShare is shares of time, 0 to 1.
-type jsonBlockedShare struct {
+// jsonBlockedFraction holds the fraction of time, from 0 to 1, that a listener's acceptor was blocked.
+type jsonBlockedFraction struct {
 	Mean           *float64 `json:"mean"`
 	OneMinute      *float64 `json:"oneMinute"`
 	FiveMinutes    *float64 `json:"fiveMinutes"`
 	FifteenMinutes *float64 `json:"fifteenMinutes"`
 }
 
+// jsonNext describes what would happen to the next connection, and which limit would cause it.
 type jsonNext struct {
 	Outcome string  `json:"outcome"`
 	Limit   *string `json:"limit"`
@@ -96,161 +100,162 @@ type jsonNext struct {
 	Millis  int64   `json:"millis"`
 }
 
-type jsonLimitedPlace struct {
-	Address     string    `json:"address"`
-	Connections *int64    `json:"connections"`
-	Max         *int64    `json:"max"`
-	MaxSource   string    `json:"maxSource"`
-	MaxSetBy    *string   `json:"maxSetBy"`
-	PerSecond   *float64  `json:"perSecond"` // null without a rate: nobody counts then
-	Rate        *int64    `json:"rate"`
-	RateSource  string    `json:"rateSource"`
-	RateOwn     bool      `json:"rateOwn"`
-	CountedBy   string    `json:"countedBy"`
-	Exactness   string    `json:"exactness"`
-	Next        *jsonNext `json:"next"`
+type jsonAddressLimits struct {
+	Address     string  `json:"address"`
+	Connections *int64  `json:"connections"`
+	Max         *int64  `json:"max"`
+	MaxSource   string  `json:"maxSource"`
+	MaxSetBy    *string `json:"maxSetBy"`
+	// null if the address has no rate limit, because its rate is then not measured
+	PerSecond  *float64  `json:"perSecond"`
+	Rate       *int64    `json:"rate"`
+	RateSource string    `json:"rateSource"`
+	RateOwn    bool      `json:"rateOwn"`
+	CountedBy  string    `json:"countedBy"`
+	Exactness  string    `json:"exactness"`
+	Next       *jsonNext `json:"next"`
 }
 
-func jsonOfLimits(a *protocol.DescribeLimitsResponse) jsonBrokerLimits {
+func limitsToJSON(resp *protocol.DescribeLimitsResponse) jsonBrokerLimits {
 	doc := jsonBrokerLimits{
-		NodeID: a.NodeID, Time: textfmt.Timestamp(a.Time), AddressCount: a.AddressCount, Limits: make([]jsonLimit, len(a.Limits)),
-		Listeners: make([]jsonLimited, len(a.Listeners)), Addresses: make([]jsonLimitedPlace, len(a.Addresses)),
-		ClientQuotas: jsonOfQuotas(a.ClientQuotas),
+		NodeID: resp.NodeID, Time: textfmt.Timestamp(resp.Time), AddressCount: resp.AddressCount, Limits: make([]jsonLimit, len(resp.Limits)),
+		Listeners: make([]jsonListenerState, len(resp.Listeners)), Addresses: make([]jsonAddressLimits, len(resp.Addresses)),
+		ClientQuotas: quotasToJSON(resp.ClientQuotas),
 	}
-	for i := range a.Limits {
-		l := &a.Limits[i]
+	for i := range resp.Limits {
+		l := &resp.Limits[i]
 		doc.Limits[i] = jsonLimit{
-			Name: l.Name, Scope: l.Scope, ListenerName: orNull(l.ListenerName), Unit: l.Unit, Value: limitValue(l.Value), InUse: number(l.InUse),
+			Name: l.Name, Scope: l.Scope, ListenerName: orNull(l.ListenerName), Unit: l.Unit, Value: limitValue(l.Value), InUse: finiteOrNull(l.InUse),
 			Source: l.Source, SetBy: orNull(l.SetBy), CountedBy: l.CountedBy, Exactness: l.Exactness,
 		}
 		if l.Value != protocol.NoLimit {
-			doc.Limits[i].HeadRoom = number(float64(l.Value) - l.InUse)
+			doc.Limits[i].HeadRoom = finiteOrNull(float64(l.Value) - l.InUse)
 		}
 	}
-	for i := range a.Listeners {
-		l := &a.Listeners[i]
-		doc.Listeners[i] = jsonLimited{
+	for i := range resp.Listeners {
+		l := &resp.Listeners[i]
+		doc.Listeners[i] = jsonListenerState{
 			ListenerName: l.ListenerName, SecurityProtocol: l.SecurityProtocol, Port: l.Port, TLS: l.TLS, Protected: l.Protected,
-			Connections: observe.CountOf(l.Connections).JSON(), AcceptQueue: jsonOfQueue(&l.AcceptQueue),
-			Throttled: observe.CountOf(l.Throttled).JSON(), Queued: observe.CountOf(l.Queued).JSON(), Next: jsonOfNext(&l.Next),
-			Blocked: jsonBlockedShare{number(l.Blocked), number(l.BlockedOneMinute), number(l.BlockedFiveMinutes), number(l.BlockedFifteenMinutes)},
+			Connections: observe.CountOf(l.Connections).JSON(), AcceptQueue: acceptQueueToJSON(&l.AcceptQueue),
+			Throttled: observe.CountOf(l.Throttled).JSON(), Queued: observe.CountOf(l.Queued).JSON(), Next: nextToJSON(&l.Next),
+			Blocked: jsonBlockedFraction{finiteOrNull(l.Blocked), finiteOrNull(l.BlockedOneMinute), finiteOrNull(l.BlockedFiveMinutes), finiteOrNull(l.BlockedFifteenMinutes)},
 		}
-		doc.Listeners[i].CountedBy, doc.Listeners[i].Exactness = countedBy(a, l.Connections)
+		doc.Listeners[i].CountedBy, doc.Listeners[i].Exactness = countedBy(resp, l.Connections)
 		if h := l.Held; h != nil {
 			doc.Listeners[i].Held = &jsonHeld{h.Address, textfmt.Timestamp(h.Since), orNull(h.WaitsFor), orNull(h.Scope), h.DelayMillis}
 		}
 	}
-	for i := range a.Addresses {
-		p := &a.Addresses[i]
-		doc.Addresses[i] = jsonLimitedPlace{
-			Address: p.Address, Connections: observe.CountOf(p.Connections).JSON(), Max: limitValue(p.Max), MaxSource: p.MaxSource, MaxSetBy: orNull(p.MaxSetBy),
-			Rate: limitValue(p.Rate), RateSource: p.RateSource, RateOwn: p.RateOwn, Next: jsonOfNext(&p.Next),
+	for i := range resp.Addresses {
+		addr := &resp.Addresses[i]
+		doc.Addresses[i] = jsonAddressLimits{
+			Address: addr.Address, Connections: observe.CountOf(addr.Connections).JSON(), Max: limitValue(addr.Max), MaxSource: addr.MaxSource, MaxSetBy: orNull(addr.MaxSetBy),
+			Rate: limitValue(addr.Rate), RateSource: addr.RateSource, RateOwn: addr.RateOwn, Next: nextToJSON(&addr.Next),
 		}
-		doc.Addresses[i].CountedBy, doc.Addresses[i].Exactness = countedBy(a, p.Connections)
-		if p.Rate != protocol.NoLimit {
-			doc.Addresses[i].PerSecond = number(p.InUseRate)
+		doc.Addresses[i].CountedBy, doc.Addresses[i].Exactness = countedBy(resp, addr.Connections)
+		if addr.Rate != protocol.NoLimit {
+			doc.Addresses[i].PerSecond = finiteOrNull(addr.InUseRate)
 		}
 	}
 	return doc
 }
 
-func jsonOfQueue(q *protocol.DescribeLimitsResponseQueue) jsonAcceptQueue {
+func acceptQueueToJSON(q *protocol.DescribeLimitsResponseQueue) jsonAcceptQueue {
 	known := q.Exactness != protocol.ExactnessUnknown
 	return jsonAcceptQueue{only(known, q.Length), only(known, q.Backlog), only(q.Overflows >= 0, q.Overflows), q.CountedBy, q.Exactness, orNull(q.Why)}
 }
 
-func jsonOfNext(n *protocol.DescribeLimitsResponseNext) *jsonNext {
+func nextToJSON(n *protocol.DescribeLimitsResponseNext) *jsonNext {
 	return only(n.Outcome != "", jsonNext{n.Outcome, orNull(n.Limit), orNull(n.Scope), n.Millis})
 }
 
-// limitValue is nil where there is no limit.
+// limitValue returns a pointer to n, or nil if n means that there is no limit.
 func limitValue(n int64) *int64 { return only(n != protocol.NoLimit, n) }
 
-// number is f as JSON can have it: what is none becomes null.
-func number(f float64) *float64 { return only(!math.IsNaN(f) && !math.IsInf(f, 0), f) }
+// finiteOrNull returns a pointer to f, or nil if f is NaN or infinite, which JSON cannot represent.
+func finiteOrNull(f float64) *float64 { return only(!math.IsNaN(f) && !math.IsInf(f, 0), f) }
 
-func (o *limitsOptions) printLimits(env cli.Env, answers []*protocol.DescribeLimitsResponse, err error) error {
+func (o *limitsOptions) printLimits(env cli.Env, responses []*protocol.DescribeLimitsResponse, err error) error {
 	if o.format == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, jsonOfAnswers(answers, err))
+		return cli.PrintJSON(env.Stdout, jsonOfAnswers(responses, err))
 	}
 	var text strings.Builder
-	if failed := writeLimits(&text, answers); failed != nil {
+	if failed := writeLimits(&text, responses); failed != nil {
 		return failed
 	}
 	_, err = io.WriteString(env.Stdout, text.String())
-	noteUncounted(env, answers)
+	noteUncounted(env, responses)
 	return err
 }
 
-func jsonOfAnswers(answers []*protocol.DescribeLimitsResponse, err error) JSONLimits {
-	return JSONLimits{each(answers, jsonOfLimits), cli.JSONErrors(err)}
+func jsonOfAnswers(responses []*protocol.DescribeLimitsResponse, err error) JSONLimits {
+	return JSONLimits{each(responses, limitsToJSON), cli.JSONErrors(err)}
 }
 
 // noteUncounted says on standard error what was not resolved or counted.
-func noteUncounted(env cli.Env, answers []*protocol.DescribeLimitsResponse) {
-	for _, a := range answers {
-		if kafkalimits.FromConfigs(a) && len(a.Addresses) > 0 && kafkalimits.IsHostName(a.Addresses[0].Address) {
+func noteUncounted(env cli.Env, responses []*protocol.DescribeLimitsResponse) {
+	for _, resp := range responses {
+		if kafkalimits.FromConfigs(resp) && len(resp.Addresses) > 0 && kafkalimits.IsHostName(resp.Addresses[0].Address) {
 			fmt.Fprintf(env.Stderr, "brokerlab: broker %d has a limit for the host name %s, which is not resolved here: "+
-				"the row of its address shows the default instead\n", a.NodeID, textfmt.Shown(a.Addresses[0].Address))
+				"the row of its address shows the default instead\n", resp.NodeID, textfmt.Shown(resp.Addresses[0].Address))
 		}
-		for i := range a.Listeners {
-			if q := &a.Listeners[i].AcceptQueue; q.Why != "" {
+		for i := range resp.Listeners {
+			if q := &resp.Listeners[i].AcceptQueue; q.Why != "" {
 				cli.Noting(env.Stderr)(fmt.Sprintf("broker %d: the accept queue of %s is %s: %s",
-					a.NodeID, textfmt.Shown(a.Listeners[i].ListenerName), textfmt.Shown(q.Exactness), textfmt.Shown(q.Why)))
+					resp.NodeID, textfmt.Shown(resp.Listeners[i].ListenerName), textfmt.Shown(q.Exactness), textfmt.Shown(q.Why)))
 			}
 		}
 	}
 }
 
-// writeLimits writes the tables of each broker. Those without rows are left out.
-func writeLimits(text *strings.Builder, answers []*protocol.DescribeLimitsResponse) error {
-	for i, a := range answers {
+// writeLimits writes the tables of each broker. It omits tables without rows.
+func writeLimits(text *strings.Builder, responses []*protocol.DescribeLimitsResponse) error {
+	for i, resp := range responses {
 		if i > 0 {
 			text.WriteByte('\n')
 		}
-		fmt.Fprintf(text, "broker %d, %s: %s\n", a.NodeID, textfmt.Time(a.Time), limitSources(a))
+		fmt.Fprintf(text, "broker %d, %s: %s\n", resp.NodeID, textfmt.Time(resp.Time), limitSources(resp))
 		for _, table := range []struct {
 			rows     [][]string
 			flexible []int
 		}{
-			{limitRows(a), []int{1, 5}}, {listenerRows(a), []int{0}}, {heldRows(a), []int{0, 1}}, {nextRows(a), []int{0, 1}}, {addressRows(a), []int{0, 5}},
+			{limitRows(resp), []int{1, 5}}, {listenerRows(resp), []int{0}}, {heldRows(resp), []int{0, 1}}, {nextRows(resp), []int{0, 1}}, {addressRows(resp), []int{0, 5}},
 		} {
 			if err := writeScreenTable(text, table.rows, table.flexible...); err != nil {
 				return err
 			}
 		}
-		if n := len(a.Addresses); n < int(a.AddressCount) {
-			fmt.Fprintf(text, "… %d of %d addresses are shown (--addresses)\n", n, a.AddressCount)
+		if n := len(resp.Addresses); n < int(resp.AddressCount) {
+			fmt.Fprintf(text, "… %d of %d addresses are shown (--addresses)\n", n, resp.AddressCount)
 		}
-		if err := writeQuotas(text, a.ClientQuotas); err != nil {
+		if err := writeQuotas(text, resp.ClientQuotas); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func limitRows(a *protocol.DescribeLimitsResponse) [][]string {
+func limitRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LIMIT", "OF", "VALUE", "IN USE", "LEFT", "SET BY"}}
-	for i := range a.Limits {
-		l := &a.Limits[i]
-		of := l.ListenerName
+	for i := range resp.Limits {
+		l := &resp.Limits[i]
+		scope := l.ListenerName
 		switch l.Scope {
 		case protocol.ScopeAddress:
-			of = "each address"
+			scope = "each address"
 		case protocol.ScopeBroker:
-			of = "broker"
+			scope = "broker"
 		}
 		source := textfmt.Shown(l.Source)
 		if l.ListenerName != "" && l.SetBy == l.Name {
 			source += " (broker's)"
 		}
-		rows = append(rows, []string{textfmt.Shown(l.Name), textfmt.Shown(of), quantity(l, float64(l.Value)), quantity(l, l.InUse), left(l), source})
+		rows = append(rows, []string{textfmt.Shown(l.Name), textfmt.Shown(scope), formatQuantity(l, float64(l.Value)), formatQuantity(l, l.InUse), formatHeadroom(l), source})
 	}
 	return rows
 }
 
-// quantity is an amount in the unit of a limit.
-func quantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
+// formatQuantity formats n in the unit of the limit l.
+func formatQuantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 	switch {
 	case math.IsNaN(n):
 		return textfmt.Unknown
@@ -264,29 +269,29 @@ func quantity(l *protocol.DescribeLimitsResponseLimit, n float64) string {
 	return strconv.FormatFloat(n, 'f', 1, 64) + "/s"
 }
 
-func left(l *protocol.DescribeLimitsResponseLimit) string {
+func formatHeadroom(l *protocol.DescribeLimitsResponseLimit) string {
 	if l.Value == protocol.NoLimit {
 		return textfmt.Unknown
 	}
-	return quantity(l, float64(l.Value)-l.InUse)
+	return formatQuantity(l, float64(l.Value)-l.InUse)
 }
 
-func listenerRows(a *protocol.DescribeLimitsResponse) [][]string {
+func listenerRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LISTENER", "PROTOCOL", "OPEN", "ACCEPT QUEUE", "OVERFLOWS", "HELD", "HELD BY RATE", "QUEUED", "BLOCKED"}}
-	for i := range a.Listeners {
-		l := &a.Listeners[i]
+	for i := range resp.Listeners {
+		l := &resp.Listeners[i]
 		rows = append(rows, []string{
-			textfmt.Shown(l.ListenerName), textfmt.Shown(l.SecurityProtocol), observe.CountOf(l.Connections).String(), queueLength(&l.AcceptQueue), overflows(&l.AcceptQueue),
-			heldCount(a, l), observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), percent(l.BlockedOneMinute),
+			textfmt.Shown(l.ListenerName), textfmt.Shown(l.SecurityProtocol), observe.CountOf(l.Connections).String(), formatQueueLength(&l.AcceptQueue), formatOverflows(&l.AcceptQueue),
+			heldCount(resp, l), observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), formatPercent(l.BlockedOneMinute),
 		})
 	}
 	return rows
 }
 
 // heldCount is the number of sockets that a listener's acceptor holds.
-func heldCount(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) string {
+func heldCount(resp *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsResponseListener) string {
 	switch {
-	case kafkalimits.FromConfigs(a):
+	case kafkalimits.FromConfigs(resp):
 		return textfmt.Unknown
 	case l.Held != nil:
 		return "1"
@@ -294,7 +299,7 @@ func heldCount(a *protocol.DescribeLimitsResponse, l *protocol.DescribeLimitsRes
 	return "0"
 }
 
-func queueLength(q *protocol.DescribeLimitsResponseQueue) string {
+func formatQueueLength(q *protocol.DescribeLimitsResponseQueue) string {
 	switch q.Exactness {
 	case protocol.ExactnessUnknown:
 		return textfmt.Unknown
@@ -304,22 +309,23 @@ func queueLength(q *protocol.DescribeLimitsResponseQueue) string {
 	return fmt.Sprintf("%d of %d", q.Length, q.Backlog)
 }
 
-func overflows(q *protocol.DescribeLimitsResponseQueue) string {
+func formatOverflows(q *protocol.DescribeLimitsResponseQueue) string {
 	return observe.Count{N: q.Overflows, Known: q.Overflows >= 0}.String()
 }
 
-func percent(share float64) string {
+func formatPercent(fraction float64) string {
 	const hundred = 100
-	if math.IsNaN(share) {
+	if math.IsNaN(fraction) {
 		return textfmt.Unknown
 	}
-	return strconv.FormatFloat(share*hundred, 'f', 1, 64) + "%"
+	return strconv.FormatFloat(fraction*hundred, 'f', 1, 64) + "%"
 }
 
-func heldRows(a *protocol.DescribeLimitsResponse) [][]string {
+// heldRows returns the table of the sockets that acceptors hold, with the limit that each waits for.
+func heldRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LISTENER", "HELD ADDRESS", "FOR", "WAITS FOR"}}
-	for i := range a.Listeners {
-		l := &a.Listeners[i]
+	for i := range resp.Listeners {
+		l := &resp.Listeners[i]
 		h := l.Held
 		if h == nil {
 			continue
@@ -328,24 +334,27 @@ func heldRows(a *protocol.DescribeLimitsResponse) [][]string {
 		if h.DelayMillis > 0 {
 			waits += ", " + textfmt.Age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
 		}
-		rows = append(rows, []string{textfmt.Shown(l.ListenerName), textfmt.Shown(h.Address), textfmt.Age(time.Duration(a.Time-h.Since) * time.Millisecond), waits})
+		rows = append(rows, []string{textfmt.Shown(l.ListenerName), textfmt.Shown(h.Address), textfmt.Age(time.Duration(resp.Time-h.Since) * time.Millisecond), waits})
 	}
 	return rows
 }
 
-func nextRows(a *protocol.DescribeLimitsResponse) [][]string {
+// nextRows returns the table of what would happen to the next connection on each listener. It has only a heading if the
+// limits were derived from configs.
+func nextRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"LISTENER", "NEXT CONNECTION"}}
-	if kafkalimits.FromConfigs(a) {
+	if kafkalimits.FromConfigs(resp) {
 		return rows
 	}
-	for i := range a.Listeners {
-		rows = append(rows, []string{textfmt.Shown(a.Listeners[i].ListenerName), observe.NextPhrase(&a.Listeners[i].Next)})
+	for i := range resp.Listeners {
+		rows = append(rows, []string{textfmt.Shown(resp.Listeners[i].ListenerName), observe.NextPhrase(&resp.Listeners[i].Next)})
 	}
 	return rows
 }
 
-// nextOf is nextPhrase for an address. The broker considers only the address's own limits, so it may still have to wait.
-func nextOf(n *protocol.DescribeLimitsResponseNext) string {
+// addressNextPhrase is [observe.NextPhrase] for an address. The broker considers only the address's own limits, so a
+// connection that they admit may still have to wait for the listener.
+func addressNextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 	if n.Outcome == protocol.NextAdmitted {
 		return "depends on the listener"
 	}
@@ -354,33 +363,33 @@ func nextOf(n *protocol.DescribeLimitsResponseNext) string {
 	return observe.NextPhrase(&short)
 }
 
-func addressRows(a *protocol.DescribeLimitsResponse) [][]string {
+func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	rows := [][]string{{"ADDRESS", "OPEN", "MAX", "RATE", "MAX RATE", "NEXT CONNECTION"}}
 	perSecond := &protocol.DescribeLimitsResponseLimit{Unit: "connections/s"}
-	for i := range a.Addresses {
-		p := &a.Addresses[i]
-		highest, rate, fastest := quantity(new(protocol.DescribeLimitsResponseLimit), float64(p.Max)), textfmt.Unknown, quantity(perSecond, float64(p.Rate))
-		if p.MaxSetBy != "" && p.MaxSetBy != "max.connections.per.ip" {
-			highest += " (own)"
+	for i := range resp.Addresses {
+		addr := &resp.Addresses[i]
+		maxConnections, rate, maxRate := formatQuantity(new(protocol.DescribeLimitsResponseLimit), float64(addr.Max)), textfmt.Unknown, formatQuantity(perSecond, float64(addr.Rate))
+		if addr.MaxSetBy != "" && addr.MaxSetBy != "max.connections.per.ip" {
+			maxConnections += " (own)"
 		}
-		if p.RateOwn {
-			fastest += " (own)"
+		if addr.RateOwn {
+			maxRate += " (own)"
 		}
-		if p.Rate != protocol.NoLimit {
-			rate = quantity(perSecond, p.InUseRate)
+		if addr.Rate != protocol.NoLimit {
+			rate = formatQuantity(perSecond, addr.InUseRate)
 		}
-		rows = append(rows, []string{textfmt.Shown(p.Address), observe.CountOf(p.Connections).String(), highest, rate, fastest, nextOf(&p.Next)})
+		rows = append(rows, []string{textfmt.Shown(addr.Address), observe.CountOf(addr.Connections).String(), maxConnections, rate, maxRate, addressNextPhrase(&addr.Next)})
 	}
 	return rows
 }
 
 // limitSources says where a broker's numbers come from.
-func limitSources(a *protocol.DescribeLimitsResponse) string {
+func limitSources(resp *protocol.DescribeLimitsResponse) string {
 	switch {
-	case !kafkalimits.FromConfigs(a):
+	case !kafkalimits.FromConfigs(resp):
 		return "counted by the broker, exact; accept queues by the kernel"
-	case slices.ContainsFunc(a.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Connections != kafkalimits.Unknown }),
-		a.Limits[0].CountedBy == protocol.CountedByKernel:
+	case slices.ContainsFunc(resp.Listeners, func(l protocol.DescribeLimitsResponseListener) bool { return l.Connections != kafkalimits.Unknown }),
+		resp.Limits[0].CountedBy == protocol.CountedByKernel:
 		return "limits from its configs; usage from the kernel\n" +
 			"It counts accepted sockets, and takes one per listener beyond a limit to be waiting for a slot."
 	}
@@ -388,11 +397,11 @@ func limitSources(a *protocol.DescribeLimitsResponse) string {
 }
 
 // countedBy returns the source and the exactness of a count of connections.
-func countedBy(a *protocol.DescribeLimitsResponse, n int64) (by, exactness string) {
+func countedBy(resp *protocol.DescribeLimitsResponse, n int64) (by, exactness string) {
 	switch {
 	case n == kafkalimits.Unknown:
 		return kafkalimits.CountedByNobody, protocol.ExactnessUnknown
-	case kafkalimits.FromConfigs(a):
+	case kafkalimits.FromConfigs(resp):
 		return protocol.CountedByKernel, kafkalimits.ExactnessSockets
 	}
 	return protocol.CountedByBroker, protocol.ExactnessExact

@@ -16,9 +16,10 @@ import (
 // quotaTableRows is how many rows each quota table shows. JSON has all that the broker sent.
 const quotaTableRows = 20
 
-// jsonClientQuotas is one broker's quotas of users and client IDs. What is not known is null.
+// jsonClientQuotas holds one broker's quotas for users and client IDs. Unknown values are null.
 type jsonClientQuotas struct {
-	QuotaCount     int32           `json:"quotaCount"` // those that are listed and those that are not
+	// the total number of quotas, including those that are not listed
+	QuotaCount     int32           `json:"quotaCount"`
 	Quotas         []jsonQuota     `json:"quotas"`
 	ThrottledCount *int32          `json:"throttledCount"`
 	Throttled      []jsonThrottled `json:"throttled"`
@@ -49,15 +50,15 @@ type jsonThrottled struct {
 	RemainingMs int64  `json:"remainingMs"`
 }
 
-// jsonOfQuotas is nil for a broker that reports no client quotas.
-func jsonOfQuotas(all *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQuotas {
+// quotasToJSON is nil for a broker that reports no client quotas.
+func quotasToJSON(all *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQuotas {
 	if all == nil {
 		return nil
 	}
 	doc := &jsonClientQuotas{QuotaCount: all.QuotaCount, Quotas: make([]jsonQuota, len(all.Quotas))}
 	for i := range all.Quotas {
 		q := &all.Quotas[i]
-		doc.Quotas[i] = jsonQuota{Name: q.Name, Entity: map[string]*string{}, Value: number(q.Value), Enforced: q.Enforced}
+		doc.Quotas[i] = jsonQuota{Name: q.Name, Entity: map[string]*string{}, Value: finiteOrNull(q.Value), Enforced: q.Enforced}
 		if q.User != "" || q.DefaultUser {
 			doc.Quotas[i].Entity["user"] = orNull(q.User)
 		}
@@ -66,7 +67,7 @@ func jsonOfQuotas(all *protocol.DescribeLimitsResponseClientQuotas) *jsonClientQ
 		}
 		if q.Enforced && !math.IsNaN(q.InUse) {
 			doc.Quotas[i].Usage = &jsonQuotaUsage{
-				number(q.InUse), q.Groups, orNull(q.BusiestUser), orNull(q.BusiestClientID), q.Overflow, protocol.CountedByBroker,
+				finiteOrNull(q.InUse), q.Groups, orNull(q.BusiestUser), orNull(q.BusiestClientID), q.Overflow, protocol.CountedByBroker,
 			}
 		}
 	}

@@ -17,7 +17,7 @@ func printedQuotas(t *testing.T, quotas *protocol.DescribeLimitsResponseClientQu
 	if err := writeQuotas(&text, quotas); err != nil {
 		t.Fatal(err)
 	}
-	encoded, err := json.Marshal(jsonOfQuotas(quotas))
+	encoded, err := json.Marshal(quotasToJSON(quotas))
 	if err != nil {
 		t.Fatal(err)
 	}

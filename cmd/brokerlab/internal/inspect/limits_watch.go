@@ -47,8 +47,8 @@ Needs DESCRIBE on the cluster. Exit status: 1 if a broker did not respond to the
 			return o.runWatch(c, env, w)
 		},
 	}
-	const most = 3 // so that the picture fits a terminal
-	o.flags(c, most)
+	const defaultAddresses = 3 // few enough for the screen to fit a terminal
+	o.addFlags(c, defaultAddresses)
 	w.AddFlags(c)
 	return c
 }
@@ -62,25 +62,25 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) 
 		return err
 	}
 	defer cl.Kgo.Close()
-	var answers []*protocol.DescribeLimitsResponse
+	var responses []*protocol.DescribeLimitsResponse
 	ask := func(ctx context.Context) (bool, error) {
 		err := cl.Call(ctx, func(ctx context.Context) (err error) {
-			answers, err = observe.Limits(ctx, cl.Admin, &o.Selection, o.filter)
+			responses, err = observe.Limits(ctx, cl.Admin, &o.Selection, o.filter)
 			return err
 		})
-		return len(answers) > 0, err
+		return len(responses) > 0, err
 	}
 	if len(o.PIDs) == 0 { // a process does not come back
 		w.Outlast(o.format, cli.FailedSample)
 	}
 	var screen listenerScreen
-	return w.Run(c.Context(), ask, func(asked error) error {
-		corrected := each(answers, observe.WithoutHeld)
+	return w.Run(c.Context(), ask, func(queryErr error) error {
+		corrected := each(responses, observe.WithoutHeld)
 		switch {
 		case o.format == cli.FormatJSON:
-			return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(corrected, asked))
+			return cli.PrintJSONLine(env.Stdout, jsonOfAnswers(corrected, queryErr))
 		case cli.IsTerminal(env.Stdout):
-			return drawLimits(w, &screen, answers)
+			return drawLimits(w, &screen, responses)
 		}
 		var text strings.Builder
 		for _, a := range corrected {
@@ -92,21 +92,21 @@ func (o *limitsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watcher) 
 }
 
 // drawLimits shows all brokers on one screen.
-func drawLimits(w *cli.Watcher, screen *listenerScreen, answers []*protocol.DescribeLimitsResponse) error {
+func drawLimits(w *cli.Watcher, screen *listenerScreen, responses []*protocol.DescribeLimitsResponse) error {
 	var text strings.Builder
 	var sources []string
-	for _, a := range answers {
+	for _, a := range responses {
 		sources = append(sources, limitSources(a))
 	}
 	slices.Sort(sources)
 	fmt.Fprintf(&text, "%s  %s\n", time.Now().UTC().Format(time.RFC3339), strings.Join(slices.Compact(sources), "\n"))
 	err := errors.Join(
-		screen.write(&text, answers),
-		writeScreenTable(&text, rowsByNode(answers, heldRows), 1, 2),
-		writeScreenTable(&text, rowsByNode(each(answers, observe.WithoutHeld), setLimitRows), 2, 6),
-		writeScreenTable(&text, rowsByNode(answers, addressRows), 1, 6),
+		screen.write(&text, responses),
+		writeScreenTable(&text, rowsByNode(responses, heldRows), 1, 2),
+		writeScreenTable(&text, rowsByNode(each(responses, observe.WithoutHeld), setLimitRows), 2, 6),
+		writeScreenTable(&text, rowsByNode(responses, addressRows), 1, 6),
 	)
-	for _, a := range answers {
+	for _, a := range responses {
 		var quotas strings.Builder
 		err = errors.Join(err, writeQuotas(&quotas, a.ClientQuotas))
 		if quotas.Len() > 0 {
@@ -129,8 +129,8 @@ func setLimitRows(a *protocol.DescribeLimitsResponse) [][]string {
 }
 
 // rowsByNode joins the tables of brokers into one, whose first column is the broker.
-func rowsByNode(answers []*protocol.DescribeLimitsResponse, table func(*protocol.DescribeLimitsResponse) [][]string) (rows [][]string) {
-	for _, a := range answers {
+func rowsByNode(responses []*protocol.DescribeLimitsResponse, table func(*protocol.DescribeLimitsResponse) [][]string) (rows [][]string) {
+	for _, a := range responses {
 		own := table(a)
 		if rows == nil {
 			rows = append(rows, slices.Concat([]string{"NODE"}, own[0]))
@@ -142,35 +142,38 @@ func rowsByNode(answers []*protocol.DescribeLimitsResponse, table func(*protocol
 	return rows
 }
 
-// writeLimitLines writes a line for each listener of a broker.
-func writeLimitLines(text *strings.Builder, a *protocol.DescribeLimitsResponse) {
-	for i := range a.Listeners {
-		l := &a.Listeners[i]
+// writeLimitLines writes a line of key=value pairs for each listener of a broker.
+func writeLimitLines(text *strings.Builder, resp *protocol.DescribeLimitsResponse) {
+	for i := range resp.Listeners {
+		l := &resp.Listeners[i]
 		address := textfmt.Unknown
 		if l.Held != nil {
 			address = textfmt.Shown(l.Held.Address)
 		}
 		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%s max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
 			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%s queued=%s blocked=%s next=%q\n",
-			textfmt.Time(a.Time), a.NodeID, textfmt.Shown(l.ListenerName), observe.CountOf(l.Connections).String(), maxOf(a, "max.connections", l.ListenerName),
-			useOf(a, "max.connections"), maxOf(a, "max.connections", ""), useOf(a, "max.ssl.connections"), maxOf(a, "max.ssl.connections", ""),
-			strings.ReplaceAll(queueLength(&l.AcceptQueue), " of ", "/"), overflows(&l.AcceptQueue), heldCount(a, l), address,
-			observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), percent(l.BlockedOneMinute), observe.NextPhrase(&l.Next))
+			textfmt.Time(resp.Time), resp.NodeID, textfmt.Shown(l.ListenerName), observe.CountOf(l.Connections).String(), limitValueText(resp, "max.connections", l.ListenerName),
+			limitUsageText(resp, "max.connections"), limitValueText(resp, "max.connections", ""), limitUsageText(resp, "max.ssl.connections"), limitValueText(resp, "max.ssl.connections", ""),
+			strings.ReplaceAll(formatQueueLength(&l.AcceptQueue), " of ", "/"), formatOverflows(&l.AcceptQueue), heldCount(resp, l), address,
+			observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), formatPercent(l.BlockedOneMinute), observe.NextPhrase(&l.Next))
 	}
 }
 
-func maxOf(a *protocol.DescribeLimitsResponse, name, listener string) string {
-	l := observe.LimitOf(a, name, listener)
+// limitValueText formats the value of a listener's limit, or of the broker-wide limit if listener is "". It returns a
+// dash if the limit is not set.
+func limitValueText(resp *protocol.DescribeLimitsResponse, name, listener string) string {
+	l := observe.LimitOf(resp, name, listener)
 	if l == nil || l.Value == protocol.NoLimit {
 		return textfmt.Unknown
 	}
 	return strconv.FormatInt(l.Value, 10)
 }
 
-func useOf(a *protocol.DescribeLimitsResponse, name string) string {
-	l := observe.LimitOf(a, name, "")
+// limitUsageText formats the usage of a broker-wide limit. It returns a dash if the broker does not report that limit.
+func limitUsageText(resp *protocol.DescribeLimitsResponse, name string) string {
+	l := observe.LimitOf(resp, name, "")
 	if l == nil {
 		return textfmt.Unknown
 	}
-	return quantity(l, l.InUse)
+	return formatQuantity(l, l.InUse)
 }

@@ -54,7 +54,7 @@ func TestALongClientIDKeepsItsStartAndItsEnd(t *testing.T) {
 	})
 	wantTable(t, tables, "  payments…", "Thread-1-producer")
 	var text strings.Builder
-	o := connectionsOptions{q: view.Query{GroupBy: history.ByClientID}}
+	o := connectionsOptions{query: view.Query{GroupBy: history.ByClientID}}
 	if err := o.printGroupTable(&text, o.groupRows(view.GroupTable, []*history.Group{{Name: longID}, {Name: strings.Repeat("日本", 50) + "語"}}), true); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestALongClientIDKeepsItsStartAndItsEnd(t *testing.T) {
 
 func TestSeveralKeysFitATerminal(t *testing.T) {
 	var text strings.Builder
-	o := connectionsOptions{q: view.Query{GroupBy: "principal,address"}}
+	o := connectionsOptions{query: view.Query{GroupBy: "principal,address"}}
 	if err := o.printGroupTable(&text, o.groupRows(view.GroupCounts, []*history.Group{{Name: "User:" + longName + "\x00" + longIPv6}}), true); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestSeveralKeysFitATerminal(t *testing.T) {
 }
 
 func TestAClientIDThatLooksLikeAnotherIsQuoted(t *testing.T) {
-	o := connectionsOptions{q: view.Query{GroupBy: history.ByClientID}}
+	o := connectionsOptions{query: view.Query{GroupBy: history.ByClientID}}
 	for name, want := range map[string]string{"": "-", "-": `"-"`, `"-"`: `"\"-\""`, "orders ": `"orders "`, " ": `" "`, "a b": "a b"} {
 		if got := o.groupRows(view.GroupTable, []*history.Group{{Name: name}})[1][0]; got != want {
 			t.Errorf("the group of %q = %s, want %s", name, got, want)

@@ -33,10 +33,10 @@ type listenerKey struct {
 }
 
 // write adds one sample to the trends and writes the table.
-func (s *listenerScreen) write(text *strings.Builder, answers []*protocol.DescribeLimitsResponse) error {
-	s.record(answers)
+func (s *listenerScreen) write(text *strings.Builder, responses []*protocol.DescribeLimitsResponse) error {
+	s.record(responses)
 	var blocked, free [][]string
-	for _, a := range answers {
+	for _, a := range responses {
 		b := (&observe.Reading{Limits: a}).Broker()
 		for i := range a.Listeners {
 			l := &a.Listeners[i]
@@ -44,7 +44,7 @@ func (s *listenerScreen) write(text *strings.Builder, answers []*protocol.Descri
 			state := listenerState(l, usage)
 			row := []string{
 				strconv.Itoa(int(a.NodeID)), usage.Name, usage.Broker.String(), limitUsage(usage, b.Totals), usage.Waiting.String(),
-				textfmt.AtMost(overflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
+				textfmt.AtMost(formatOverflows(&l.AcceptQueue)), state, sparkline(s.trends[listenerKey{a.NodeID, l.ListenerName}]),
 			}
 			if state == stateFull || state == stateRate {
 				blocked = append(blocked, row)
@@ -66,12 +66,12 @@ func writeScreenTable(text *strings.Builder, rows [][]string, flexible ...int) e
 	return textfmt.PrintTable(text, rows, flexible...)
 }
 
-func (s *listenerScreen) record(answers []*protocol.DescribeLimitsResponse) {
+func (s *listenerScreen) record(responses []*protocol.DescribeLimitsResponse) {
 	now := map[listenerKey]int64{}
 	for key := range maps.Keys(s.trends) {
 		now[key] = kafkalimits.Unknown
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		for i := range a.Listeners {
 			now[listenerKey{a.NodeID, a.Listeners[i].ListenerName}] = a.Listeners[i].Connections
 		}
