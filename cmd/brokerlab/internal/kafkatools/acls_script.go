@@ -21,7 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-// aclsOptions are the flags of kafka-acls.sh (AclCommand.java) and the format of the list, which is brokerlab's own.
+// aclsOptions holds the flags of kafka-acls.sh (AclCommand.java), and brokerlab's additional --format for --list.
 type aclsOptions struct {
 	cli.BootstrapOptions
 
@@ -29,7 +29,7 @@ type aclsOptions struct {
 	format cli.Format
 }
 
-// NewACLsScript is kafka-acls.sh, with exactly its command line and --format.
+// NewACLsScript returns the command kafka-acls.sh. It has the flags of Kafka's script, and also --format.
 func NewACLsScript(env cli.Env) *cobra.Command {
 	env.Stdout = cli.Escaping(env.Stdout)
 	var o aclsOptions
@@ -46,7 +46,8 @@ Needs DESCRIBE on the cluster, and ALTER to add or remove. Exit status: 0 succes
   kafka-acls.sh --bootstrap-server localhost:9092 --add --allow-principal User:alice \
     --allow-host 10.0.0.0/8 --operation Read --topic orders
   kafka-acls.sh --bootstrap-server localhost:9092 --remove --force --topic orders`,
-		Args:              cobra.ArbitraryArgs, // ignored, as Kafka's parser does: people write --cluster kafka-cluster
+		// ignored, as by Kafka's parser: users often write --cluster kafka-cluster
+		Args:              cobra.ArbitraryArgs,
 		RunE:              func(c *cobra.Command, _ []string) error { return runACLs(c, env, &o) },
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
@@ -76,7 +77,7 @@ Needs DESCRIBE on the cluster, and ALTER to add or remove. Exit status: 0 succes
 	return c
 }
 
-// runACLs does what the command line says. Errors of the cluster are said on stdout, as Kafka's tool has it.
+// runACLs adds, removes or lists ACLs. Like Kafka's tool, it prints the cluster's errors on standard output.
 func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 	if len(env.Args) == 0 && c.HasParent() {
 		return c.Help()
@@ -92,9 +93,9 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 			o.args[f.Name] = nil
 		}
 	})
-	kind, rules, err := o.args.Plan()
-	if thrown, ok := errors.AsType[aclcommand.IllegalArgumentError](err); ok {
-		return failACLs(env, thrown.Error())
+	patternType, changes, err := o.args.Plan()
+	if illegalArg, ok := errors.AsType[aclcommand.IllegalArgumentError](err); ok {
+		return failACLs(env, illegalArg.Error())
 	}
 	if err != nil {
 		return toolError(env, err.Error())
@@ -104,11 +105,11 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 		defer cl.Kgo.Close()
 		switch {
 		case o.args.Has("add"):
-			err = o.runAdd(c.Context(), env, cl, rules)
+			err = o.runAdd(c.Context(), env, cl, changes)
 		case o.args.Has("remove"):
-			err = o.runRemove(c.Context(), env, cl, rules)
+			err = o.runRemove(c.Context(), env, cl, changes)
 		default:
-			err = o.runList(c.Context(), env, cl, o.args.Resources(kind))
+			err = o.runList(c.Context(), env, cl, o.args.Resources(patternType))
 		}
 	}
 	if err == nil {
@@ -117,18 +118,18 @@ func runACLs(c *cobra.Command, env cli.Env, o *aclsOptions) error {
 	return failACLs(env, err.Error())
 }
 
-// failACLs says an error as Kafka's tool does, on standard output, and ends with status 1.
+// failACLs prints an error on standard output, as Kafka's tool does, and returns an error with exit status 1.
 func failACLs(env cli.Env, text string) error {
 	_, err := fmt.Fprintf(env.Stdout, "Error while executing ACL command: %s\n", text)
 	return cli.Failed(err)
 }
 
-// resourceText is Kafka's ResourcePattern, or as a filter its ResourcePatternFilter, which read the same.
+// resourceText formats p like Kafka's ResourcePattern. A ResourcePatternFilter has the same format.
 func resourceText(p acl.Pattern) string {
 	return "ResourcePattern(resourceType=" + p.Type.String() + ", name=" + p.Name + ", patternType=" + p.Kind.String() + ")"
 }
 
-// entryText is Kafka's AccessControlEntry.
+// entryText formats b like Kafka's AccessControlEntry.
 func entryText(b acl.Binding) string {
 	return "(principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() + ", permissionType=" + b.Permission.String() + ")"
 }
@@ -171,19 +172,19 @@ func (o *aclsOptions) runAdd(ctx context.Context, env cli.Env, cl *target.Cluste
 	return o.warnOfHosts(ctx, env, cl, rules)
 }
 
-func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *target.Cluster, rules []aclcommand.Change) error {
-	answers := bufio.NewReader(env.Stdin)
-	for _, r := range rules {
-		filter := "`" + resourceText(r.Resource) + "`"
-		question := fmt.Sprintf("Are you sure you want to remove ACLs: \n %s\n from resource filter %s? (y/n)", entryLines(r.Entries), filter)
-		if len(r.Entries) == 0 {
-			question = fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter %s? (y/n)", filter)
+func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *target.Cluster, changes []aclcommand.Change) error {
+	stdin := bufio.NewReader(env.Stdin)
+	for _, change := range changes {
+		filter := "`" + resourceText(change.Resource) + "`"
+		prompt := fmt.Sprintf("Are you sure you want to remove ACLs: \n %s\n from resource filter %s? (y/n)", entryLines(change.Entries), filter)
+		if len(change.Entries) == 0 {
+			prompt = fmt.Sprintf("Are you sure you want to delete all ACLs for resource filter %s? (y/n)", filter)
 		}
 		if !o.args.Has("force") {
-			if _, err := fmt.Fprintln(env.Stdout, question); err != nil {
+			if _, err := fmt.Fprintln(env.Stdout, prompt); err != nil {
 				return err
 			}
-			line, err := answers.ReadString('\n')
+			line, err := stdin.ReadString('\n')
 			if errors.Is(err, io.EOF) && line == "" {
 				return errors.New("no confirmation on stdin: use --force to skip the prompt")
 			}
@@ -191,14 +192,14 @@ func (o *aclsOptions) runRemove(ctx context.Context, env cli.Env, cl *target.Clu
 				continue
 			}
 		}
-		if _, err := ACLs(cl).Delete(ctx, r.Filters()...); err != nil {
+		if _, err := ACLs(cl).Delete(ctx, change.Filters()...); err != nil {
 			return AsJava(err)
 		}
 	}
 	return nil
 }
 
-// ACLRow is a rule in the list's JSON.
+// ACLRow is one ACL in the output of --list --format json.
 type ACLRow struct {
 	ResourceType string `json:"resourceType"`
 	Name         string `json:"name"`
@@ -244,15 +245,15 @@ func (o *aclsOptions) runList(ctx context.Context, env cli.Env, cl *target.Clust
 		if _, err := fmt.Fprintf(env.Stdout, "ACLs for principal `%s`\n", p); err != nil {
 			return err
 		}
-		its := slices.DeleteFunc(slices.Clone(all), func(b acl.Binding) bool { return b.Principal != p })
-		if err := printACLs(env.Stdout, its); err != nil {
+		matching := slices.DeleteFunc(slices.Clone(all), func(b acl.Binding) bool { return b.Principal != p })
+		if err := printACLs(env.Stdout, matching); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// compareBindings orders rules by resource and then by all they have: Kafka's own order is that of a hash.
+// compareBindings orders ACLs by resource, and then by their other fields. Kafka's tool prints them in hash order.
 func compareBindings(a, b acl.Binding) int {
 	return cmp.Or(
 		cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Principal, b.Principal),
@@ -260,7 +261,7 @@ func compareBindings(a, b acl.Binding) int {
 	)
 }
 
-// printACLs prints sorted rules, those of a resource together.
+// printACLs prints ACLs grouped by resource. They must be sorted.
 func printACLs(w io.Writer, all []acl.Binding) error {
 	for len(all) > 0 {
 		n := slices.IndexFunc(all, func(b acl.Binding) bool { return b.Pattern != all[0].Pattern })

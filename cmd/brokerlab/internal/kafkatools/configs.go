@@ -27,35 +27,36 @@ const (
 	typeGroups        = "groups"
 )
 
-// entityTypes are all of them, in the order in which Kafka's tool names them.
+// entityTypes returns all entity types, in the order in which Kafka's tool lists them.
 func entityTypes() []string {
 	return []string{typeBrokerLoggers, typeTopics, typeClients, typeUsers, typeBrokers, typeIPs, typeClientMetrics, typeGroups}
 }
 
-// configsOptions are the flags of kafka-configs.sh (ConfigCommand.java). Those that take one value are lists, because Kafka
-// refuses a second one with a text of its own.
+// configsOptions holds the flags of kafka-configs.sh (ConfigCommand.java). Flags that take a single value are stored as
+// slices, so that a second value can be rejected with Kafka's message.
 type configsOptions struct {
 	cli.BootstrapOptions
 
-	alter, describe, all     bool
-	types                    []string // --entity-type
-	names                    []string // --entity-name and --entity-default, "" for the latter, in the order given
-	named, defaulted         bool     // whether there was an --entity-name, an --entity-default
+	alter, describe, all bool
+	types                []string // --entity-type
+	// --entity-name and --entity-default in the order given; "" stands for --entity-default
+	names                    []string
+	named, defaulted         bool // whether --entity-name was given, and whether --entity-default was
 	add, addFile, deleteKeys []string
-	short                    []shortEntity
+	entityFlags              []entityFlag
 	format                   cli.Format
 }
 
-// shortEntity is a flag such as --topic or --broker-defaults.
-type shortEntity struct {
+// entityFlag is a shorthand flag that selects an entity, such as --topic or --broker-defaults.
+type entityFlag struct {
 	flag, kind, usage string
 	defaults          bool
 	given             bool
 	names             []string
 }
 
-func shortEntities() []shortEntity {
-	return []shortEntity{
+func entityFlags() []entityFlag {
+	return []entityFlag{
 		{flag: "topic", kind: typeTopics, usage: "a topic's `name`"},
 		{flag: "client", kind: typeClients, usage: "a client's `id`"},
 		{flag: "user", kind: typeUsers, usage: "a user's principal `name`"},
@@ -79,10 +80,10 @@ func NewConfigs(env cli.Env) *cobra.Command {
 	return c
 }
 
-// NewConfigsScript is kafka-configs.sh, with its command line and --format.
+// NewConfigsScript returns the command kafka-configs.sh. It has the flags of Kafka's script, and also --format.
 func NewConfigsScript(env cli.Env) *cobra.Command {
 	env.Stdout = cli.Escaping(env.Stdout)
-	o := &configsOptions{short: shortEntities()}
+	o := &configsOptions{entityFlags: entityFlags()}
 	c := &cobra.Command{
 		Use:   "kafka-configs.sh --bootstrap-server host:port --describe|--alter",
 		Short: "Describe and alter configs of topics, brokers, users, clients, addresses and groups",
@@ -99,7 +100,7 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
   kafka-configs.sh --bootstrap-server localhost:9092 --alter --client app \
     --add-config consumer_byte_rate=1000000
   kafka-configs.sh --bootstrap-server localhost:9092 --describe --entity-type ips --format json`,
-		Args:              cobra.ArbitraryArgs, // ignored, as Kafka's parser does
+		Args:              cobra.ArbitraryArgs, // ignored, as by Kafka's parser
 		RunE:              func(c *cobra.Command, _ []string) error { return o.run(c, env) },
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
@@ -120,8 +121,8 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 	f.StringArrayVar(&o.add, "add-config", nil, "the configs to set, `key=value,key=[a,b]`; put a value with commas in brackets")
 	f.StringArrayVar(&o.addFile, "add-config-file", nil, "a properties `file` with the configs to set")
 	f.StringArrayVar(&o.deleteKeys, "delete-config", nil, "the configs to delete, `key,key`")
-	for i := range o.short {
-		s := &o.short[i]
+	for i := range o.entityFlags {
+		s := &o.entityFlags[i]
 		if s.defaults {
 			f.BoolFunc(s.flag, s.usage, func(string) error { s.given, s.names = true, []string{""}; return nil })
 			continue
@@ -132,8 +133,8 @@ ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 	return c
 }
 
-// run does what the command line says and speaks as Kafka's tool does: what it finds itself is one line of standard error,
-// what the cluster refuses is two, the arguments and the exception.
+// run describes or alters configs. It prints errors on standard error as Kafka's tool does: one line for an error that
+// the tool detects itself, and two lines, the arguments and the exception, for an error from the cluster.
 func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 	if len(env.Args) == 0 && c.HasParent() {
 		return c.Help()
@@ -141,11 +142,11 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 	if len(env.Args) == 0 {
 		return toolError(env, "This tool helps to manipulate and describe entity config for a topic, client, user, broker, ip, client-metrics or group")
 	}
-	types, names, err := o.check(c)
+	types, names, err := o.parseEntities(c)
 	if err == nil {
 		var cl *target.Cluster
 		if cl, err = o.Open(env); err == nil {
-			err = o.do(c.Context(), env, cl, types, names)
+			err = o.execute(c.Context(), env, cl, types, names)
 			cl.Kgo.Close()
 		}
 	}
@@ -153,7 +154,8 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 		return nil
 	}
 	text := err.Error()
-	if text == "unknown broker" { // kgo's, which has no name; Kafka's tool waits for a minute and says that
+	// kgo does not export this error; Kafka's tool reports a missing broker only after a minute
+	if text == "unknown broker" {
 		text = "there is no broker " + names[0]
 	}
 	if _, ok := errors.AsType[*javaExceptionError](err); ok {
@@ -162,11 +164,11 @@ func (o *configsOptions) run(c *cobra.Command, env cli.Env) error {
 	return toolError(env, text)
 }
 
-func (o *configsOptions) do(ctx context.Context, env cli.Env, cl *target.Cluster, types, names []string) error {
+func (o *configsOptions) execute(ctx context.Context, env cli.Env, cl *target.Cluster, types, names []string) error {
 	if o.describe {
 		return o.runDescribe(ctx, env, cl, types, names)
 	}
-	set, err := o.toSet(env)
+	set, err := o.configsToSet(env)
 	if err != nil {
 		return err
 	}
@@ -189,36 +191,37 @@ func (o *configsOptions) do(ctx context.Context, env cli.Env, cl *target.Cluster
 	return err
 }
 
-// singular drops the last letter, as Kafka does: even client-metrics becomes client-metric.
+// singular drops the last letter of an entity type, as Kafka does: even client-metrics becomes client-metric.
 func singular(kind string) string { return kind[:len(kind)-1] }
 
-// check makes types and names of the entity flags, or refuses the command line in the order and with the texts of Kafka.
+// parseEntities validates the command line, and returns the entity types and names that it selects. The checks have
+// Kafka's order and messages.
 //
 //nolint:gocognit,revive,staticcheck // one check after another in Kafka's order; ST1005: Kafka's texts
-func (o *configsOptions) check(c *cobra.Command) (types, names []string, err error) {
+func (o *configsOptions) parseEntities(c *cobra.Command) (types, names []string, err error) {
 	given := c.Flags().Changed
 	types, names = slices.Clone(o.types), slices.Clone(o.names)
-	short := false
-	for i := range o.short {
-		if s := &o.short[i]; s.given {
-			short, types, names = true, append(types, s.kind), append(names, s.names[0])
+	hasEntityFlag := false
+	for i := range o.entityFlags {
+		if s := &o.entityFlags[i]; s.given {
+			hasEntityFlag, types, names = true, append(types, s.kind), append(names, s.names[0])
 		}
 	}
 	named := slices.ContainsFunc(names, func(name string) bool { return name != "" })
 	defaulted := slices.Contains(names, "")
-	one := func(kinds ...string) bool {
+	hasAnyType := func(kinds ...string) bool {
 		return slices.ContainsFunc(kinds, func(kind string) bool { return slices.Contains(types, kind) })
 	}
 	switch {
 	case o.alter == o.describe:
 		return nil, nil, errors.New("Command must include exactly one action: --describe, --alter")
 	case o.describe && given("add-config"):
-		return nil, nil, optionClash("describe", "add-config")
+		return nil, nil, conflictingOptionsError("describe", "add-config")
 	case o.describe && given("delete-config"):
-		return nil, nil, optionClash("describe", "delete-config")
+		return nil, nil, conflictingOptionsError("describe", "delete-config")
 	}
-	if twice := repeated(types); len(twice) > 0 {
-		return nil, nil, fmt.Errorf("Duplicate entity type(s) specified: %s", strings.Join(twice, ","))
+	if duplicateTypes := duplicates(types); len(duplicateTypes) > 0 {
+		return nil, nil, fmt.Errorf("Duplicate entity type(s) specified: %s", strings.Join(duplicateTypes, ","))
 	}
 	if !given("bootstrap-server") && !given("bootstrap-controller") {
 		return nil, nil, errors.New("Either --bootstrap-server or --bootstrap-controller must be specified.")
@@ -234,12 +237,12 @@ func (o *configsOptions) check(c *cobra.Command) (types, names []string, err err
 		err = errors.New("At least one entity type must be specified")
 	case len(types) > 1 && (len(types) != 2 || !slices.Contains(types, typeUsers) || !slices.Contains(types, typeClients)):
 		err = errors.New("Only 'users' and 'clients' entity types may be specified together")
-	case short && (len(o.types) > 0 || o.named || o.defaulted):
+	case hasEntityFlag && (len(o.types) > 0 || o.named || o.defaulted):
 		err = errors.New("--entity-{type,name,default} should not be used in conjunction with specific entity flags")
 	case given("bootstrap-server") && given("bootstrap-controller"):
 		err = errors.New("Only one of --bootstrap-server or --bootstrap-controller can be specified")
 	default:
-		err = o.once()
+		err = o.checkSingleValues()
 	}
 	if err != nil {
 		return nil, nil, err
@@ -249,14 +252,14 @@ func (o *configsOptions) check(c *cobra.Command) (types, names []string, err err
 		return nil, nil, err
 	}
 	switch {
-	case o.describe && o.defaulted && !one(typeUsers, typeClients, typeBrokers, typeIPs):
+	case o.describe && o.defaulted && !hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs):
 		err = fmt.Errorf("--entity-default must not be specified with --describe of %s", strings.Join(types, ","))
-	case o.describe && one(typeBrokerLoggers) && !named:
+	case o.describe && hasAnyType(typeBrokerLoggers) && !named:
 		err = fmt.Errorf("An entity name must be specified with --describe of %s", strings.Join(types, ","))
 	case o.describe:
-	case one(typeUsers, typeClients, typeBrokers, typeIPs) && !named && !defaulted:
+	case hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs) && !named && !defaulted:
 		err = errors.New("An entity-name or default entity must be specified with --alter of users, clients, brokers or ips")
-	case !one(typeUsers, typeClients, typeBrokers, typeIPs) && !named:
+	case !hasAnyType(typeUsers, typeClients, typeBrokers, typeIPs) && !named:
 		err = fmt.Errorf("An entity name must be specified with --alter of %s", strings.Join(types, ","))
 	case given("add-config") && given("add-config-file"):
 		err = errors.New("Only one of --add-config or --add-config-file must be specified")
@@ -268,22 +271,23 @@ func (o *configsOptions) check(c *cobra.Command) (types, names []string, err err
 	return types, names, err
 }
 
-// once refuses a second value where Kafka takes one.
-func (o *configsOptions) once() error {
-	twice := func(flag string, values []string) error {
+// checkSingleValues returns an error for each flag that was repeated although Kafka accepts only one value.
+func (o *configsOptions) checkSingleValues() error {
+	checkSingle := func(flag string, values []string) error {
 		if len(values) > 1 {
 			return fmt.Errorf("Found multiple arguments for option %s, but you asked for only one", flag) //nolint:staticcheck // ST1005: Kafka's text
 		}
 		return nil
 	}
-	problems := []error{twice("add-config", o.add), twice("add-config-file", o.addFile)}
-	for _, s := range o.short {
-		problems = append(problems, twice(s.flag, s.names))
+	problems := []error{checkSingle("add-config", o.add), checkSingle("add-config-file", o.addFile)}
+	for _, s := range o.entityFlags {
+		problems = append(problems, checkSingle(s.flag, s.names))
 	}
 	return errors.Join(problems...)
 }
 
-// checkNames refuses names that cannot be of a broker or an address.
+// checkNames returns an error if the name of a broker is not an integer, or the name of an IP entity is neither an
+// address nor a resolvable host.
 //
 //nolint:staticcheck // ST1005: Kafka's texts
 func checkNames(types, names []string) error {
@@ -305,8 +309,8 @@ func checkNames(types, names []string) error {
 	return nil
 }
 
-// isJavaAddress tells of spellings that Java's tool takes for addresses and Go does not: [::1], and 127.1 for 127.0.0.1. The broker judges
-// them.
+// isJavaAddress reports whether name looks like an address notation that Java accepts and Go does not, such as [::1],
+// or 127.1 for 127.0.0.1. The broker validates such names.
 func isJavaAddress(name string) bool {
 	if inside, ok := strings.CutPrefix(name, "["); ok {
 		inside, ok = strings.CutSuffix(inside, "]")
@@ -315,13 +319,13 @@ func isJavaAddress(name string) bool {
 	return strings.Trim(name, "0123456789.") == "" && strings.Count(name, ".") < 3
 }
 
-// repeated are the members of all that are there more than once.
-func repeated(all []string) []string {
-	var twice []string
-	for i, s := range all {
-		if slices.Contains(all[:i], s) && !slices.Contains(twice, s) {
-			twice = append(twice, s)
+// duplicates returns the values that occur more than once.
+func duplicates(values []string) []string {
+	var found []string
+	for i, s := range values {
+		if slices.Contains(values[:i], s) && !slices.Contains(found, s) {
+			found = append(found, s)
 		}
 	}
-	return twice
+	return found
 }

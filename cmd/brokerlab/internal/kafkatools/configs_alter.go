@@ -21,11 +21,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// scramIterations is what a SCRAM credential gets when none are given, and what it must have at least.
+// scramIterations is both the default and the minimum iteration count of a SCRAM credential.
 const scramIterations = 4096
 
-// toSet is what --add-config and --add-config-file say.
-func (o *configsOptions) toSet(env cli.Env) (map[string]string, error) {
+// configsToSet returns the configs of --add-config and --add-config-file.
+func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 	set := map[string]string{}
 	for _, file := range o.addFile {
 		p, err := javaprops.Load(file)
@@ -52,15 +52,15 @@ func (o *configsOptions) toSet(env cli.Env) (map[string]string, error) {
 	return set, nil
 }
 
-// parseConfigs reads key=value,key=[a,b] into set. Commas and equals signs inside of brackets belong to the value; the
-// brackets themselves go, wherever they stand.
+// parseConfigs parses key=value,key=[a,b] into set. Commas and equals signs inside brackets belong to the value. All
+// brackets are removed from the value, wherever they are.
 func parseConfigs(text string, set map[string]string) error {
-	fields := strings.Split(outsideBrackets(text, ','), "\x00")
+	fields := strings.Split(markSeparators(text, ','), "\x00")
 	for len(fields) > 1 && fields[len(fields)-1] == "" {
 		fields = fields[:len(fields)-1]
 	}
 	for _, field := range fields {
-		pair := strings.Split(outsideBrackets(field, '='), "\x00")
+		pair := strings.Split(markSeparators(field, '='), "\x00")
 		if len(pair) != 2 {
 			return errors.New("Invalid entity config: all configs to be added must be in the format \"key=val\" or  \"key=[val1,val2]\" to group values which contain commas.") //nolint:revive,staticcheck // ST1005: Kafka's text
 		}
@@ -69,9 +69,9 @@ func parseConfigs(text string, set map[string]string) error {
 	return nil
 }
 
-// outsideBrackets replaces each sep that is not inside of brackets by a zero byte. Inside is what has a closing bracket
-// after it before any opening one.
-func outsideBrackets(text string, sep byte) string {
+// markSeparators replaces each sep that is outside brackets with a zero byte. A position is inside brackets if the next
+// bracket after it is a closing one.
+func markSeparators(text string, sep byte) string {
 	out := []byte(text)
 	for i := range out {
 		if out[i] != sep {
@@ -84,13 +84,13 @@ func outsideBrackets(text string, sep byte) string {
 	return string(out)
 }
 
-// alterEntity sets and unsets configs of one entity, or of a user's client.
+// alterEntity sets and deletes configs of one entity, which may be a pair of a user and a client ID.
 func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	switch kind := types[0]; kind {
 	case typeUsers, typeClients:
 		return alterUserOrClient(ctx, cl, types, names, set, unset)
 	case typeIPs:
-		if unknown := without(slices.Concat(slices.Sorted(maps.Keys(set)), unset), isIPQuota); len(unknown) > 0 {
+		if unknown := removeKnown(slices.Concat(slices.Sorted(maps.Keys(set)), unset), isIPQuota); len(unknown) > 0 {
 			return fmt.Errorf("Only connection quota configs can be added for 'ips' using --bootstrap-server. Unexpected config names: %s", strings.Join(unknown, ", ")) //nolint:staticcheck // ST1005: Kafka's text
 		}
 		return alterQuotas(ctx, cl, types, names, set, unset)
@@ -102,7 +102,7 @@ func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string,
 		known := func(name string) bool {
 			return slices.ContainsFunc(loggers, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == name })
 		}
-		if unknown := without(slices.Concat(unset, slices.Sorted(maps.Keys(set))), known); len(unknown) > 0 {
+		if unknown := removeKnown(slices.Concat(unset, slices.Sorted(maps.Keys(set))), known); len(unknown) > 0 {
 			return fmt.Errorf("Invalid broker logger(s): %s", strings.Join(unknown, ",")) //nolint:staticcheck // ST1005: Kafka's text
 		}
 		return alterResource(ctx, cl, kind, names[0], set, unset)
@@ -111,8 +111,8 @@ func alterEntity(ctx context.Context, cl *target.Cluster, types, names []string,
 	}
 }
 
-// without is what of names is not known.
-func without(names []string, known func(string) bool) []string {
+// removeKnown returns the names for which known is false. It modifies names in place.
+func removeKnown(names []string, known func(string) bool) []string {
 	return slices.DeleteFunc(names, known)
 }
 
@@ -134,21 +134,22 @@ func scramMechanism(name string) kadm.ScramMechanism {
 	return 0
 }
 
-// alterUserOrClient alters quotas, or the SCRAM credentials of a user, never both.
+// alterUserOrClient alters the quotas of a user or client, or the SCRAM credentials of a user. It rejects a mix of
+// quotas and credentials.
 //
 //nolint:revive,staticcheck // ST1005: Kafka's texts
 func alterUserOrClient(ctx context.Context, cl *target.Cluster, types, names []string, set map[string]string, unset []string) error {
 	adding := slices.Sorted(maps.Keys(set))
-	client := types[0] == typeClients || len(types) == 2
-	what, who, known := "quota and SCRAM credential", typeUsers, func(name string) bool { return isQuota(name) || isSCRAM(name) }
-	if client {
-		what, who, known = "quota", typeClients, isQuota
+	isClient := types[0] == typeClients || len(types) == 2
+	configKinds, entityType, known := "quota and SCRAM credential", typeUsers, func(name string) bool { return isQuota(name) || isSCRAM(name) }
+	if isClient {
+		configKinds, entityType, known = "quota", typeClients, isQuota
 	}
-	if unknown := without(slices.Clone(adding), known); len(unknown) > 0 {
-		return fmt.Errorf("Only %s configs can be added for '%s' using --bootstrap-server. Unexpected config names: %s", what, who, strings.Join(unknown, ","))
+	if unknown := removeKnown(slices.Clone(adding), known); len(unknown) > 0 {
+		return fmt.Errorf("Only %s configs can be added for '%s' using --bootstrap-server. Unexpected config names: %s", configKinds, entityType, strings.Join(unknown, ","))
 	}
-	if unknown := without(slices.Clone(unset), known); len(unknown) > 0 {
-		return fmt.Errorf("Only %s configs can be deleted for '%s' using --bootstrap-server. Unexpected config names: %s", what, who, strings.Join(unknown, ","))
+	if unknown := removeKnown(slices.Clone(unset), known); len(unknown) > 0 {
+		return fmt.Errorf("Only %s configs can be deleted for '%s' using --bootstrap-server. Unexpected config names: %s", configKinds, entityType, strings.Join(unknown, ","))
 	}
 	all := slices.Concat(adding, unset)
 	quotas, scrams := slices.ContainsFunc(all, isQuota), slices.ContainsFunc(all, isSCRAM)
@@ -171,7 +172,7 @@ func alterSCRAM(ctx context.Context, cl *target.Cluster, user string, set map[st
 	var upserts []kadm.UpsertSCRAM
 	credential := regexp.MustCompile(`^(?:iterations=(-?\d*),)?password=(.*)$`)
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		u, err := upsertSCRAM(user, name, credential.FindStringSubmatch(set[name]), set[name])
+		u, err := newSCRAMUpsert(user, name, credential.FindStringSubmatch(set[name]), set[name])
 		if err != nil {
 			return err
 		}
@@ -195,32 +196,33 @@ func alterSCRAM(ctx context.Context, cl *target.Cluster, user string, set map[st
 	})
 }
 
-// upsertSCRAM is a credential of its text, of which m are the iterations and the password.
+// newSCRAMUpsert validates a credential from --add-config and converts it for kadm. match holds the submatches of text,
+// with the iterations at index 1 and the password at index 2. It is nil if text is malformed.
 //
 //nolint:staticcheck // ST1005: Kafka's and Java's texts
-func upsertSCRAM(user, name string, m []string, text string) (u kadm.UpsertSCRAM, err error) {
-	if m == nil {
-		return u, fmt.Errorf("Invalid credential property %s=%s", strings.ReplaceAll(name, "-", "_"), text)
+func newSCRAMUpsert(user, mechanism string, match []string, text string) (u kadm.UpsertSCRAM, err error) {
+	if match == nil {
+		return u, fmt.Errorf("Invalid credential property %s=%s", strings.ReplaceAll(mechanism, "-", "_"), text)
 	}
-	if m[2] == "" {
+	if match[2] == "" {
 		return u, &javaExceptionError{"org.apache.kafka.common.errors.UnacceptableCredentialException", "Password must not be empty"}
 	}
 	iterations := int64(scramIterations)
-	if m[1] != "" && m[1] != "-1" {
-		if iterations, err = strconv.ParseInt(m[1], 10, 32); err != nil {
-			return u, fmt.Errorf("For input string: %q", m[1])
+	if match[1] != "" && match[1] != "-1" {
+		if iterations, err = strconv.ParseInt(match[1], 10, 32); err != nil {
+			return u, fmt.Errorf("For input string: %q", match[1])
 		}
 	}
 	if iterations < scramIterations {
-		return u, fmt.Errorf("Iterations %d is less than the minimum %d required for %s", iterations, scramIterations, name)
+		return u, fmt.Errorf("Iterations %d is less than the minimum %d required for %s", iterations, scramIterations, mechanism)
 	}
-	if iterations > 16384 { // the client does not send it, so that it is refused here as brokers do
+	if iterations > 16384 { // kadm refuses to send this count, so return the error that a broker would
 		return u, &javaExceptionError{"org.apache.kafka.common.errors.UnacceptableCredentialException", "Too many iterations"}
 	}
-	return kadm.UpsertSCRAM{User: user, Mechanism: scramMechanism(name), Iterations: int32(iterations), Password: m[2]}, nil
+	return kadm.UpsertSCRAM{User: user, Mechanism: scramMechanism(mechanism), Iterations: int32(iterations), Password: match[2]}, nil
 }
 
-// quotaType is the name of an entity type in quotas.
+// quotaType returns the name of an entity type in the client quota APIs.
 func quotaType(kind string) string {
 	switch kind {
 	case typeUsers:
@@ -237,7 +239,7 @@ func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string,
 	if err != nil {
 		return err
 	}
-	absent := without(slices.Clone(unset), func(name string) bool {
+	absent := removeKnown(slices.Clone(unset), func(name string) bool {
 		return len(present) > 0 && slices.ContainsFunc(present[0].Values, func(v kmsg.DescribeClientQuotasResponseEntryValue) bool { return v.Key == name })
 	})
 	if len(absent) > 0 {
@@ -279,7 +281,7 @@ func alterQuotas(ctx context.Context, cl *target.Cluster, types, names []string,
 	return nil
 }
 
-// resourceType is the code of an entity type that has a resource of its own.
+// resourceType returns the config resource type for an entity type that is neither a user, a client nor an IP address.
 func resourceType(kind string) kmsg.ConfigResourceType {
 	switch kind {
 	case typeTopics:
@@ -322,7 +324,7 @@ func alterResource(ctx context.Context, cl *target.Cluster, kind, name string, s
 	return nil
 }
 
-// compareQuotas orders quota entries by entity: users, clients, addresses, each default last.
+// compareQuotas orders quota entries alphabetically by their entity, as [quotaEntityText] formats it.
 func compareQuotas(a, b kmsg.DescribeClientQuotasResponseEntry) int {
-	return cmp.Compare(quotaEntity(a), quotaEntity(b))
+	return cmp.Compare(quotaEntityText(a), quotaEntityText(b))
 }

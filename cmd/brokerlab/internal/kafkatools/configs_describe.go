@@ -18,10 +18,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-// configRow is a config in the JSON of --describe.
+// configRow is one config in the output of --describe --format json.
 type configRow struct {
 	EntityType string       `json:"entityType"`
-	EntityName *string      `json:"entityName"` // nil is the default entity
+	EntityName *string      `json:"entityName"` // nil for the default entity
 	Name       string       `json:"name"`
 	Value      *string      `json:"value"`
 	Sensitive  bool         `json:"sensitive"`
@@ -35,7 +35,7 @@ type synonymRow struct {
 	Value  *string `json:"value"`
 }
 
-// quotaRow is an entity with its quotas in the JSON of --describe, or with its SCRAM credentials.
+// quotaRow is one entity in the output of --describe --format json, with either its quotas or its SCRAM credentials.
 type quotaRow struct {
 	Entity map[string]*string  `json:"entity"`
 	Quotas map[string]float64  `json:"quotas,omitempty"`
@@ -71,12 +71,12 @@ func (o *configsOptions) runDescribe(ctx context.Context, env cli.Env, cl *targe
 	return o.printEntities(ctx, env, cl, types[0], entities)
 }
 
-// printEntities describes entities of one type, one after another.
+// printEntities fetches and prints the configs of entities of one type.
 func (o *configsOptions) printEntities(ctx context.Context, env cli.Env, cl *target.Cluster, kind string, entities []string) error {
 	rows := []configRow{}
 	for _, name := range entities {
 		if o.format != cli.FormatJSON {
-			if err := o.printHead(env, kind, name); err != nil {
+			if err := o.printHeading(env, kind, name); err != nil {
 				return err
 			}
 		}
@@ -101,44 +101,46 @@ func (o *configsOptions) printEntities(ctx context.Context, env cli.Env, cl *tar
 
 func printConfigs(env cli.Env, configs []kmsg.DescribeConfigsResponseResourceConfig) error {
 	for _, c := range configs {
-		if _, err := fmt.Fprintf(env.Stdout, "  %s=%s sensitive=%t synonyms={%s}\n", c.Name, nullText(c.Value), c.IsSensitive, synonymsText(c)); err != nil {
+		if _, err := fmt.Fprintf(env.Stdout, "  %s=%s sensitive=%t synonyms={%s}\n", c.Name, valueOrNull(c.Value), c.IsSensitive, synonymsText(c)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (o *configsOptions) printHead(env cli.Env, kind, name string) error {
-	words := "Dynamic"
+func (o *configsOptions) printHeading(env cli.Env, kind, name string) error {
+	scope := "Dynamic"
 	if o.all {
-		words = "All"
+		scope = "All"
 	}
-	head := fmt.Sprintf("%s configs for %s %s are:", words, singular(kind), name)
+	heading := fmt.Sprintf("%s configs for %s %s are:", scope, singular(kind), name)
 	if name == "" {
-		head = fmt.Sprintf("Default configs for %s in the cluster are:", kind)
+		heading = fmt.Sprintf("Default configs for %s in the cluster are:", kind)
 	}
-	_, err := fmt.Fprintln(env.Stdout, head)
+	_, err := fmt.Fprintln(env.Stdout, heading)
 	return err
 }
 
-// isMissing tells whether there is no entity of that name. With --all Kafka does not look, and lets the broker say so.
+// isMissing reports whether the named entity does not exist. Like Kafka's tool, it skips the lookup with --all, and
+// leaves it to the broker to return an error.
 func (o *configsOptions) isMissing(ctx context.Context, cl *target.Cluster, kind, name string) (bool, error) {
 	if kind == typeTopics {
-		if why := kafkaconfig.CheckTopicName(name); why != "" {
-			return false, errors.New(why)
+		if problem := kafkaconfig.CheckTopicName(name); problem != "" {
+			return false, errors.New(problem)
 		}
 	}
 	if o.all || name == "" && kind == typeBrokers {
 		return false, nil
 	}
-	there, err := listEntities(ctx, cl, kind, false)
-	return !slices.Contains(there, name), err
+	existing, err := listEntities(ctx, cl, kind, false)
+	return !slices.Contains(existing, name), err
 }
 
-// listEntities are the names of what there is of a kind; of brokers, when all are to be described, the default as well.
-func listEntities(ctx context.Context, cl *target.Cluster, kind string, all bool) ([]string, error) {
+// listEntities returns the names of the entities of a type. For brokers and broker loggers, withDefault adds "" for the
+// default entity.
+func listEntities(ctx context.Context, cl *target.Cluster, kind string, withDefault bool) ([]string, error) {
 	var names []string
-	resources := func(code int8, optional bool) error {
+	addResources := func(code int8, optional bool) error {
 		req := kmsg.NewPtrListConfigResourcesRequest()
 		req.ResourceTypes = []int8{code}
 		resp, err := target.Ask[*kmsg.ListConfigResourcesResponse](ctx, cl, req)
@@ -147,7 +149,7 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, all bool
 		}
 		if err != nil {
 			if optional {
-				return nil // an older broker, or no right to see them
+				return nil // the broker is too old, or the principal may not list them
 			}
 			return err
 		}
@@ -165,7 +167,7 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, all bool
 			return listErr
 		})
 	case typeClientMetrics:
-		err = resources(int8(kmsg.ConfigResourceTypeClientMetrics), false)
+		err = addResources(int8(kmsg.ConfigResourceTypeClientMetrics), false)
 	case typeGroups:
 		err = cl.Call(ctx, func(ctx context.Context) error {
 			groups, listErr := kadm.NewClient(cl.Kgo).ListGroups(ctx)
@@ -173,11 +175,11 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, all bool
 			return listErr
 		})
 		if err == nil {
-			err = resources(int8(kmsg.ConfigResourceTypeGroupConfig), true)
+			err = addResources(int8(kmsg.ConfigResourceTypeGroupConfig), true)
 		}
 	default:
 		names, err = listNodes(ctx, cl)
-		if all {
+		if withDefault {
 			names = append(names, "")
 		}
 		return names, err
@@ -186,7 +188,7 @@ func listEntities(ctx context.Context, cl *target.Cluster, kind string, all bool
 	return slices.Compact(names), err
 }
 
-// listNodes are the ids of the brokers, or of the controllers when those are asked.
+// listNodes returns the IDs of the brokers, or of the controllers with --bootstrap-controller.
 func listNodes(ctx context.Context, cl *target.Cluster) ([]string, error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	if cl.Controllers {
@@ -207,8 +209,9 @@ func listNodes(ctx context.Context, cl *target.Cluster) ([]string, error) {
 	return names, nil
 }
 
-// describeResource asks for the configs of one resource, in order of name; dynamic alone when asked so, which loggers are never.
-func describeResource(ctx context.Context, cl *target.Cluster, kind, name string, dynamic bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+// describeResource returns the configs of one resource, sorted by name. If dynamicOnly is set, it returns only those
+// that are set dynamically on that resource. Loggers are never filtered.
+func describeResource(ctx context.Context, cl *target.Cluster, kind, name string, dynamicOnly bool) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	resource := kmsg.NewDescribeConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = resourceType(kind), name
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -224,14 +227,15 @@ func describeResource(ctx context.Context, cl *target.Cluster, kind, name string
 		}
 		all = append(all, r.Configs...)
 	}
-	if source := dynamicSource(kind, name); dynamic && source != 0 {
+	if source := dynamicSource(kind, name); dynamicOnly && source != 0 {
 		all = slices.DeleteFunc(all, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Source != source })
 	}
 	slices.SortFunc(all, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return cmp.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
-// dynamicSource is where what was altered of a kind comes from; 0 for loggers, which are described whole.
+// dynamicSource returns the config source that marks the dynamic configs of an entity. It returns 0 for loggers, which
+// are always described in full.
 func dynamicSource(kind, name string) kmsg.ConfigSource {
 	switch kind {
 	case typeTopics:
@@ -250,7 +254,7 @@ func dynamicSource(kind, name string) kmsg.ConfigSource {
 	}
 }
 
-// sourceText is Kafka's name of a source (ConfigEntry.ConfigSource).
+// sourceText returns Kafka's name for a config source (ConfigEntry.ConfigSource).
 func sourceText(s kmsg.ConfigSource) string {
 	names := []string{
 		"UNKNOWN", "DYNAMIC_TOPIC_CONFIG", "DYNAMIC_BROKER_CONFIG", "DYNAMIC_DEFAULT_BROKER_CONFIG", "STATIC_BROKER_CONFIG", "DEFAULT_CONFIG",
@@ -262,7 +266,7 @@ func sourceText(s kmsg.ConfigSource) string {
 	return names[s]
 }
 
-func nullText(value *string) string {
+func valueOrNull(value *string) string {
 	if value == nil {
 		return "null"
 	}
@@ -272,7 +276,7 @@ func nullText(value *string) string {
 func synonymsText(c kmsg.DescribeConfigsResponseResourceConfig) string {
 	all := make([]string, len(c.ConfigSynonyms))
 	for i, s := range c.ConfigSynonyms {
-		all[i] = sourceText(s.Source) + ":" + s.Name + "=" + nullText(s.Value)
+		all[i] = sourceText(s.Source) + ":" + s.Name + "=" + valueOrNull(s.Value)
 	}
 	return strings.Join(all, ", ")
 }
@@ -288,7 +292,8 @@ func newConfigRow(kind, name string, c kmsg.DescribeConfigsResponseResourceConfi
 	return row
 }
 
-// describeQuotas asks for the quotas of exactly the entities that types and names say; a type without a name is all of it.
+// describeQuotas returns the quotas of exactly the entities that types and names select. A type without a name matches
+// all its entities.
 func describeQuotas(ctx context.Context, cl *target.Cluster, types, names []string) ([]kmsg.DescribeClientQuotasResponseEntry, error) {
 	if len(names) > len(types) {
 		return nil, errors.New("More entity names specified than entity types") //nolint:staticcheck // ST1005: Kafka's text
@@ -319,8 +324,8 @@ func describeQuotas(ctx context.Context, cl *target.Cluster, types, names []stri
 	return resp.Entries, nil
 }
 
-// quotaEntity is an entity as Kafka's tool names it: user-principal 'alice', the default client-id.
-func quotaEntity(e kmsg.DescribeClientQuotasResponseEntry) string {
+// quotaEntityText formats an entity as Kafka's tool does, such as "user-principal 'alice', the default client-id".
+func quotaEntityText(e kmsg.DescribeClientQuotasResponseEntry) string {
 	var parts []string
 	for _, kind := range []string{"user", "client-id", "ip"} {
 		for _, part := range e.Entity {
@@ -362,7 +367,7 @@ func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env,
 		for i, v := range e.Values {
 			values[i] = v.Key + "=" + kafkaconfig.FormatDouble(v.Value)
 		}
-		if _, err = fmt.Fprintf(env.Stdout, "Quota configs for %s are %s\n", quotaEntity(e), strings.Join(values, ", ")); err != nil {
+		if _, err = fmt.Fprintf(env.Stdout, "Quota configs for %s are %s\n", quotaEntityText(e), strings.Join(values, ", ")); err != nil {
 			return err
 		}
 	}
@@ -377,7 +382,8 @@ func (o *configsOptions) describeQuotaEntities(ctx context.Context, env cli.Env,
 	return nil
 }
 
-// describeSCRAM prints the credentials of the users named, or of all, or adds them to rows.
+// describeSCRAM prints the SCRAM credentials of the named users, or of all users if names is empty. With --format json
+// it appends them to rows instead.
 func (o *configsOptions) describeSCRAM(ctx context.Context, env cli.Env, cl *target.Cluster, names []string, rows []quotaRow) ([]quotaRow, error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	for _, name := range names {
@@ -397,11 +403,11 @@ func (o *configsOptions) describeSCRAM(ctx context.Context, env cli.Env, cl *tar
 		if r.ErrorCode == kerr.ResourceNotFound.Code {
 			continue
 		}
-		if refused := javaError(r.ErrorCode, r.ErrorMessage); refused != nil {
-			return nil, refused
+		if userErr := javaError(r.ErrorCode, r.ErrorMessage); userErr != nil {
+			return nil, userErr
 		}
 		slices.SortFunc(r.CredentialInfos, func(a, b kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo) int {
-			return cmp.Compare(b.Mechanism, a.Mechanism) // Kafka names SCRAM-SHA-512 first
+			return cmp.Compare(b.Mechanism, a.Mechanism) // Kafka lists SCRAM-SHA-512 first
 		})
 		row := quotaRow{Entity: map[string]*string{"user": &r.User}, SCRAM: map[string]scramRow{}}
 		var texts []string

@@ -30,7 +30,8 @@ func NewFeatures(env cli.Env) *cobra.Command {
 	return c
 }
 
-// NewFeaturesScript is kafka-features.sh. How to reach the cluster may be said before the verb, as Kafka has it, or after it.
+// NewFeaturesScript returns the command kafka-features.sh. The connection flags may come before the subcommand, as in
+// Kafka, or after it.
 func NewFeaturesScript(env cli.Env) *cobra.Command {
 	env.Stdout = cli.Escaping(env.Stdout)
 	o := &featuresOptions{}
@@ -51,9 +52,9 @@ A change needs ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 				return c.Help()
 			}
 			if len(args) == 0 {
-				return featuresUsage(env, "too few arguments")
+				return featuresUsageError(env, "too few arguments")
 			}
-			return featuresUsage(env, fmt.Sprintf("invalid choice: '%s' (choose from '%s')", args[0], strings.Join(featureVerbs(), "', '")))
+			return featuresUsageError(env, fmt.Sprintf("invalid choice: '%s' (choose from '%s')", args[0], strings.Join(featureSubcommands(), "', '")))
 		},
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 	}
@@ -61,23 +62,24 @@ A change needs ALTER on the cluster. Exit status: 0 success, 1 failure.`,
 	cli.AddServers(f, &o.BootstrapOptions, "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
 	f.StringVar(&o.Controllers, "bootstrap-controller", "", "`host:port` of controllers, instead of brokers")
 	f.StringVar(&o.Config, "command-config", "", "a client.properties `file` with the TLS and SASL settings")
-	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return featuresUsage(env, argparseText(err)) })
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return featuresUsageError(env, argparseText(err)) })
 	c.AddCommand(newFeaturesDescribe(env, o), newFeaturesUpdate(env, o, "upgrade"), newFeaturesUpdate(env, o, "downgrade"),
 		newFeaturesUpdate(env, o, "disable"), newFeaturesMapping(env), newFeaturesDependencies(env))
 	return c
 }
 
-// featureVerbs are the subcommands, as Kafka's tool lists them.
-func featureVerbs() []string {
+// featureSubcommands returns the names of the subcommands, in the order in which Kafka's tool lists them.
+func featureSubcommands() []string {
 	return []string{"describe", "upgrade", "downgrade", "disable", "version-mapping", "feature-dependencies"}
 }
 
-// featuresUsage is how argparse4j, the parser of kafka-features.sh, refuses a command line.
-func featuresUsage(env cli.Env, text string) error {
+// featuresUsageError reports an invalid command line in the format of kafka-features.sh, which parses it with
+// argparse4j.
+func featuresUsageError(env cli.Env, text string) error {
 	return toolError(env, "Command line error: "+text+". Type --help for help.")
 }
 
-// argparseText is how argparse4j says what is wrong with a flag.
+// argparseText converts a flag error to the message that argparse4j would print.
 func argparseText(err error) string {
 	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		return "unrecognized arguments: '--" + e.GetSpecifiedName() + "'"
@@ -91,7 +93,7 @@ func argparseText(err error) string {
 	return err.Error()
 }
 
-// featuresOptions are the flags of kafka-features.sh.
+// featuresOptions holds the flags of kafka-features.sh.
 type featuresOptions struct {
 	cli.BootstrapOptions
 
@@ -102,14 +104,14 @@ type featuresOptions struct {
 	format            cli.Format
 }
 
-// runFeatures runs f with a client of the cluster that the command line names.
-func (o *featuresOptions) runFeatures(c *cobra.Command, env cli.Env, f func(context.Context, *target.Cluster) error) error {
+// withCluster calls f with a client of the cluster that the flags select, and prints errors as Kafka's tool does.
+func (o *featuresOptions) withCluster(c *cobra.Command, env cli.Env, f func(context.Context, *target.Cluster) error) error {
 	given := c.Flags().Changed
 	switch {
 	case given("bootstrap-server") && given("bootstrap-controller"):
-		return featuresUsage(env, "argument --bootstrap-controller: not allowed with argument --bootstrap-server")
+		return featuresUsageError(env, "argument --bootstrap-controller: not allowed with argument --bootstrap-server")
 	case !given("bootstrap-server") && !given("bootstrap-controller"):
-		return featuresUsage(env, "You must specify either --bootstrap-controller or --bootstrap-server.")
+		return featuresUsageError(env, "You must specify either --bootstrap-controller or --bootstrap-server.")
 	}
 	cl, err := o.Open(env)
 	if err == nil {
@@ -117,7 +119,7 @@ func (o *featuresOptions) runFeatures(c *cobra.Command, env cli.Env, f func(cont
 		cl.Kgo.Close()
 	}
 	if err != nil {
-		if err.Error() == "unknown broker" { // kgo's, which has no name
+		if err.Error() == "unknown broker" { // kgo does not export this error
 			return toolError(env, fmt.Sprintf("there is no broker %d", o.node))
 		}
 		if e, ok := errors.AsType[*javaExceptionError](err); ok {
@@ -135,7 +137,7 @@ func newFeaturesDescribe(env cli.Env, o *featuresOptions) *cobra.Command {
 		Example: "  kafka-features.sh describe --bootstrap-server localhost:9092",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.runFeatures(c, env, func(ctx context.Context, cl *target.Cluster) error {
+			return o.withCluster(c, env, func(ctx context.Context, cl *target.Cluster) error {
 				return describeFeatures(ctx, env, cl, o.node, c.Flags().Changed("node-id"), o.format)
 			})
 		},
@@ -145,7 +147,7 @@ func newFeaturesDescribe(env cli.Env, o *featuresOptions) *cobra.Command {
 	return c
 }
 
-// featureRow is a feature in the JSON of describe.
+// featureRow is one feature in the output of describe --format json.
 type featureRow struct {
 	Feature   string `json:"feature"`
 	Min       int16  `json:"supportedMinVersion"`
@@ -154,14 +156,17 @@ type featureRow struct {
 	Epoch     *int64 `json:"epoch"`
 }
 
-func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node int32, one bool, as cli.Format) error {
+// describeFeatures prints the supported and finalized levels of each feature. If hasNode is set, it queries the broker
+// with the ID node, unless the client is connected to controllers.
+func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node int32, hasNode bool, format cli.Format) error {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = target.SoftwareName, target.SoftwareVersion
 	var resp *kmsg.ApiVersionsResponse
 	var err error
-	if one && !cl.Controllers {
+	if hasNode && !cl.Controllers {
 		err = cl.Call(ctx, func(ctx context.Context) error {
-			if _, listErr := kadm.NewClient(cl.Kgo).BrokerMetadata(ctx); listErr != nil { // which brokers there are
+			// the client must discover the brokers first
+			if _, listErr := kadm.NewClient(cl.Kgo).BrokerMetadata(ctx); listErr != nil {
 				return listErr
 			}
 			resp, err = req.RequestWith(ctx, cl.Kgo.Broker(int(node)))
@@ -183,8 +188,8 @@ func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node
 	}
 	rows := []featureRow{}
 	for _, f := range resp.SupportedFeatures {
-		level := finalized(resp, f.Name)
-		if as == cli.FormatJSON {
+		level := finalizedLevel(resp, f.Name)
+		if format == cli.FormatJSON {
 			row := featureRow{Feature: f.Name, Min: f.MinVersion, Max: f.MaxVersion, Finalized: level}
 			if epoch != "-" {
 				row.Epoch = &resp.FinalizedFeaturesEpoch
@@ -198,14 +203,14 @@ func describeFeatures(ctx context.Context, env cli.Env, cl *target.Cluster, node
 			return err
 		}
 	}
-	if as == cli.FormatJSON {
+	if format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, rows)
 	}
 	return nil
 }
 
-// finalized is the level of a feature in the cluster; 0 where it has none.
-func finalized(resp *kmsg.ApiVersionsResponse, name string) int16 {
+// finalizedLevel returns the finalized level of a feature, or 0 if it has none.
+func finalizedLevel(resp *kmsg.ApiVersionsResponse, name string) int16 {
 	for _, f := range resp.FinalizedFeatures {
 		if f.Name == name {
 			return f.MaxVersionLevel
@@ -214,7 +219,7 @@ func finalized(resp *kmsg.ApiVersionsResponse, name string) int16 {
 	return 0
 }
 
-// levelText is a level as Kafka's tool shows it: metadata.version has names.
+// levelText formats a feature level as Kafka's tool does: by name for metadata.version, and otherwise as a number.
 func levelText(name string, level int16) string {
 	if name != feature.MetadataVersion {
 		return strconv.Itoa(int(level))
@@ -234,7 +239,7 @@ func newFeaturesUpdate(env cli.Env, o *featuresOptions, verb string) *cobra.Comm
 		Example: "  kafka-features.sh " + verb + " --bootstrap-server localhost:9092 \\\n    --dry-run --feature metadata.version=33",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return o.runFeatures(c, env, func(ctx context.Context, cl *target.Cluster) error { return o.update(ctx, env, cl, verb) })
+			return o.withCluster(c, env, func(ctx context.Context, cl *target.Cluster) error { return o.update(ctx, env, cl, verb) })
 		},
 	}
 	if verb == "disable" {
@@ -253,10 +258,10 @@ func newFeaturesUpdate(env cli.Env, o *featuresOptions, verb string) *cobra.Comm
 	return c
 }
 
-// updates are what the command line asks for.
+// parseUpdates returns the feature updates that the flags request, sorted by feature name.
 //
 //nolint:gocognit,revive,staticcheck // one flag after another; ST1005: Kafka's texts
-func (o *featuresOptions) updates(env cli.Env, verb string) ([]kmsg.UpdateFeaturesRequestFeatureUpdate, error) {
+func (o *featuresOptions) parseUpdates(env cli.Env, verb string) ([]kmsg.UpdateFeaturesRequestFeatureUpdate, error) {
 	var all []kmsg.UpdateFeaturesRequestFeatureUpdate
 	add := func(name string, level int16) error {
 		if slices.ContainsFunc(all, func(u kmsg.UpdateFeaturesRequestFeatureUpdate) bool { return u.Feature == name }) {
@@ -322,7 +327,7 @@ func (o *featuresOptions) updates(env cli.Env, verb string) ([]kmsg.UpdateFeatur
 }
 
 func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cluster, verb string) error {
-	updates, err := o.updates(env, verb)
+	updates, err := o.parseUpdates(env, verb)
 	if err != nil {
 		return err
 	}
@@ -332,13 +337,13 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 	if err != nil {
 		return err
 	}
-	could, done := "Could not", "was"
+	failurePhrase, successPhrase := "Could not", "was"
 	if o.dryRun {
-		could, done = "Can not", "can be"
+		failurePhrase, successPhrase = "Can not", "can be"
 	}
 	failed := 0
 	for _, u := range updates {
-		to, past := fmt.Sprintf(" to %d", u.MaxVersionLevel), verb+"d"
+		to, pastTense := fmt.Sprintf(" to %d", u.MaxVersionLevel), verb+"d"
 		if verb == "disable" {
 			to = ""
 		}
@@ -348,14 +353,14 @@ func (o *featuresOptions) update(ctx context.Context, env cli.Env, cl *target.Cl
 				code, message = r.ErrorCode, r.ErrorMessage
 			}
 		}
-		line := fmt.Sprintf("%s %s %s%s.", u.Feature, done, past, to)
+		line := fmt.Sprintf("%s %s %s%s.", u.Feature, successPhrase, pastTense, to)
 		if e := kerr.TypedErrorForCode(code); e != nil {
 			failed++
 			text := e.Description
 			if message != nil {
 				text = *message
 			}
-			line = fmt.Sprintf("%s %s %s%s. %s", could, verb, u.Feature, to, text)
+			line = fmt.Sprintf("%s %s %s%s. %s", failurePhrase, verb, u.Feature, to, text)
 		}
 		if _, err = fmt.Fprintln(env.Stdout, line); err != nil {
 			return err

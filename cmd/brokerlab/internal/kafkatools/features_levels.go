@@ -11,18 +11,18 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// parseLevel reads feature=level.
+// parseLevel parses feature=level.
 //
 //nolint:revive,staticcheck // ST1005: Kafka's texts
 func parseLevel(text string) (string, int16, error) {
-	name, right, ok := strings.Cut(text, "=")
+	name, value, ok := strings.Cut(text, "=")
 	if !ok {
 		return "", 0, fmt.Errorf("Can't parse feature=level string %s: equals sign not found.", text)
 	}
-	right = strings.TrimSpace(right)
-	level, err := strconv.ParseInt(right, 10, 16)
+	value = strings.TrimSpace(value)
+	level, err := strconv.ParseInt(value, 10, 16)
 	if err != nil {
-		return "", 0, fmt.Errorf("Can't parse feature=level string %s: unable to parse %s as a short.", text, right)
+		return "", 0, fmt.Errorf("Can't parse feature=level string %s: unable to parse %s as a short.", text, value)
 	}
 	return strings.TrimSpace(name), int16(level), nil
 }
@@ -64,7 +64,7 @@ func newFeaturesDependencies(env cli.Env) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if len(texts) == 0 {
-				return featuresUsage(env, "argument --feature is required")
+				return featuresUsageError(env, "argument --feature is required")
 			}
 			for _, text := range texts {
 				name, level, err := parseLevel(text)
@@ -74,7 +74,7 @@ func newFeaturesDependencies(env cli.Env) *cobra.Command {
 				if err != nil {
 					return toolError(env, err.Error())
 				}
-				if _, err = fmt.Fprintln(env.Stdout, dependencies(name, level)); err != nil {
+				if _, err = fmt.Fprintln(env.Stdout, dependenciesText(name, level)); err != nil {
 					return err
 				}
 			}
@@ -85,7 +85,7 @@ func newFeaturesDependencies(env cli.Env) *cobra.Command {
 	return c
 }
 
-// checkLevel refuses a feature or a level that Kafka 4.4 does not know.
+// checkLevel returns an error if Kafka 4.4 does not know the feature or the level.
 //
 //nolint:staticcheck // ST1005: Kafka's texts
 func checkLevel(name string, level int16) error {
@@ -101,8 +101,9 @@ func checkLevel(name string, level int16) error {
 	return nil
 }
 
-// dependencies says what a level needs. In Kafka 4.4 only one needs anything.
-func dependencies(name string, level int16) string {
+// dependenciesText describes the dependencies of a feature level. In Kafka 4.4, only eligible.leader.replicas.version=1
+// has one.
+func dependenciesText(name string, level int16) string {
 	text := fmt.Sprintf("%s=%d", name, level)
 	if name == feature.MetadataVersion {
 		text += " (" + levelText(name, level) + ")"

@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/admin"
 )
 
-// javaExceptionError is an error as Kafka's tools print it.
+// javaExceptionError is an error that prints like the Java exception that Kafka's tools would show.
 type javaExceptionError struct {
 	class string // such as org.apache.kafka.common.errors.InvalidRequestException
 	text  string
@@ -17,8 +17,8 @@ type javaExceptionError struct {
 
 func (e *javaExceptionError) Error() string { return e.class + ": " + e.text }
 
-// javaError converts an error code of a response. Without a message, not even an empty one, the text is the error's default.
-// It returns nil for code 0.
+// javaError converts the error code and message of a response to a [javaExceptionError]. If message is nil, it uses the
+// code's default description. It returns nil for code 0.
 func javaError(code int16, message *string) error {
 	if code == 0 {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// addKafkaBootstrap gives c the flags by which Kafka's tools find a cluster; whether one is there is the tool's own check.
-// Flags that are wrong are refused with the texts of joptsimple, Kafka's parser.
+// addKafkaBootstrap adds the connection flags of Kafka's tools to c. Each tool checks by itself that one was given.
+// Invalid flags are reported with the messages of joptsimple, Kafka's parser.
 func addKafkaBootstrap(c *cobra.Command, o *cli.BootstrapOptions, env cli.Env) {
 	f := c.Flags()
 	cli.AddServers(f, o, "`host:port` of one or more brokers, separated by commas; IPv6 in brackets")
@@ -19,13 +19,14 @@ func addKafkaBootstrap(c *cobra.Command, o *cli.BootstrapOptions, env cli.Env) {
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return toolError(env, joptText(err)) })
 }
 
-// toolError says text on standard error, without a word around it, as Kafka's tools do, and ends with status 1.
+// toolError prints text on standard error without a prefix, as Kafka's tools do, and returns an error with exit status
+// 1.
 func toolError(env cli.Env, text string) error {
 	_, err := fmt.Fprintln(cli.Escaping(env.Stderr), text)
 	return cli.Failed(err)
 }
 
-// joptText is how joptsimple says what is wrong with a flag.
+// joptText converts a flag error to the message that joptsimple would print.
 func joptText(err error) string {
 	text := err.Error()
 	if name, ok := strings.CutPrefix(text, "unknown flag: --"); ok {
@@ -37,7 +38,7 @@ func joptText(err error) string {
 	return text
 }
 
-// optionClash is what Kafka's tools say of two flags that exclude each other.
-func optionClash(one, other string) error {
-	return fmt.Errorf("Option \"[%s]\" can't be used with option \"[%s]\"", one, other) //nolint:staticcheck // ST1005: Kafka's text
+// conflictingOptionsError returns the error of Kafka's tools for two mutually exclusive flags.
+func conflictingOptionsError(first, second string) error {
+	return fmt.Errorf("Option \"[%s]\" can't be used with option \"[%s]\"", first, second) //nolint:staticcheck // ST1005: Kafka's text
 }
