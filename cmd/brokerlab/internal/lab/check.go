@@ -29,7 +29,7 @@ type checkOptions struct {
 
 	principal       string
 	target          string
-	folder          string
+	reportDir       string
 	keep            bool
 	details         bool
 	requireCoverage bool
@@ -71,7 +71,7 @@ checked, no decision was proven, or --require-coverage is set and an ACL was not
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.folder, "report", "", "write the reports to the directory `DIR`")
+	f.StringVar(&o.reportDir, "report", "", "write the reports to the directory `DIR`")
 	cli.Alias(c, "report", "report-dir", "")
 	f.StringVar(&o.target, "target", "", "run the lab's brokers as this `PRODUCT`: brokerlab, kafka, kafka:VERSION, kafka:DIR or kafka:FILE.tgz (default: as in the lab file)")
 	f.BoolVar(&o.requireCoverage, "require-coverage", false, "exit 2 unless every ACL was exercised")
@@ -103,9 +103,9 @@ func (o *checkOptions) run(ctx context.Context, env cli.Env, path string) error 
 
 // check fills in the run and writes its report.
 func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Run) error {
-	if o.folder != "" {
-		o.folder = outfile.Joinable(o.folder)
-		if err := report.Reset(o.folder); err != nil {
+	if o.reportDir != "" {
+		o.reportDir = outfile.Joinable(o.reportDir)
+		if err := report.Reset(o.reportDir); err != nil {
 			return err
 		}
 	}
@@ -127,11 +127,11 @@ func (o *checkOptions) check(ctx context.Context, env cli.Env, run *reproduce.Ru
 		return err
 	}
 	run.Coverage, run.Notes = book.Coverage(run.Results), slices.Concat(file.Notes, book.Notes())
-	if o.folder == "" {
+	if o.reportDir == "" {
 		return nil
 	}
 	p.Set("writing the report")
-	return run.Report("brokerlab check " + run.File).Write(o.folder)
+	return run.Report("brokerlab check " + run.File).Write(o.reportDir)
 }
 
 // open reads the lab file, and finds what is wrong before anything starts.
@@ -167,7 +167,7 @@ func (o *checkOptions) open(ctx context.Context, env cli.Env, path string) (*top
 		return nil, nil, errors.New("the lab file has no expected decisions: add the key expect (brokerlab lab init writes it)")
 	case o.Servers == "":
 		if err = checkConfigs(env, file); err == nil {
-			err = haveKafkas(ctx, env, file)
+			err = fetchMissingKafkas(ctx, env, file)
 		}
 	}
 	return file, book, err

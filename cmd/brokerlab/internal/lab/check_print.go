@@ -66,8 +66,8 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 	}
 	fmt.Fprintf(text, "\n%s in %.1f s: %s\n%s on %s\n", textfmt.Plural(len(run.Results), "decision"), time.Since(run.Started).Seconds(),
 		strings.Join(parts, ", "), run.Coverage, run.Target)
-	if o.folder != "" {
-		fmt.Fprintf(text, "report: %s\n", filepath.Join(o.folder, report.HTMLFile))
+	if o.reportDir != "" {
+		fmt.Fprintf(text, "report: %s\n", filepath.Join(o.reportDir, report.HTMLFile))
 	}
 	if o.keep && o.Servers == "" {
 		fmt.Fprintf(text, "the lab is up: brokerlab lab down %s removes it\n", shellPath(run.File))

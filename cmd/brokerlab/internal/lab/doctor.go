@@ -44,20 +44,21 @@ Exit status: 0 if every feature works, 3 if one is missing.`,
 	return c
 }
 
-// Finding is one feature in the JSON document.
+// Finding is the state of one kernel feature or tool in a [Diagnosis].
 type Finding struct {
 	Feature string `json:"feature"`
 	Works   bool   `json:"works"`
 	For     string `json:"for"`
-	Missing string `json:"missing,omitempty"` // what does not work
-	Get     string `json:"get,omitempty"`     // how to get it
+	Missing string `json:"missing,omitempty"` // a description of what does not work
+	Get     string `json:"get,omitempty"`     // advice on how to get the feature
 }
 
-// Diagnosis is the JSON document.
+// Diagnosis is the result of brokerlab doctor, and its output with --format json.
 type Diagnosis struct {
-	Accounting string    `json:"accounting"` // how connections are counted here: full, sock_diag or unavailable
+	// how connections are counted on this machine: full, sock_diag or unavailable
+	Accounting string    `json:"accounting"`
 	Features   []Finding `json:"features"`
-	Tools      []Finding `json:"tools"` // only Apache Kafka needs them
+	Tools      []Finding `json:"tools"` // tools that only Apache Kafka needs
 }
 
 func (d Diagnosis) works(f kernel.Feature) bool {
@@ -112,8 +113,8 @@ func diagnose(features, tools []kernel.Status) Diagnosis {
 	return d
 }
 
-// servesWidth is how wide the last column of the diagnosis is, so that a line fits a terminal.
-const servesWidth = 75
+// purposeColumnWidth is the width of the FOR column in doctor's table. It is chosen so that a line fits a terminal.
+const purposeColumnWidth = 75
 
 func printDiagnosis(w io.Writer, d Diagnosis) error {
 	var text strings.Builder
@@ -124,7 +125,7 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 		if !f.Works {
 			state = "missing"
 		}
-		for i, line := range strings.Split(textfmt.Fold(f.For, servesWidth), "\n") {
+		for i, line := range strings.Split(textfmt.Fold(f.For, purposeColumnWidth), "\n") {
 			if i > 0 {
 				f.Feature, state = "", ""
 			}
@@ -138,7 +139,7 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 				textfmt.Fold(f.Feature+": "+f.Missing, textfmt.HelpWidth), strings.ReplaceAll(textfmt.Fold(f.Get, textfmt.HelpWidth-2), "\n", "\n  "))
 		}
 	}
-	fmt.Fprintf(&text, "\nConnections are counted here by: %s\n", countedBy()[d.Accounting])
+	fmt.Fprintf(&text, "\nConnections are counted here by: %s\n", accountingDescriptions()[d.Accounting])
 	switch {
 	case d.works(kernel.Accounting) && !d.works(kernel.Cgroup2):
 		text.WriteString("Brokers and labs that are started here are still counted exactly, by BPF programs.\n")
@@ -149,8 +150,8 @@ func printDiagnosis(w io.Writer, d Diagnosis) error {
 	return err
 }
 
-// countedBy says in words what a mode of the kernel's count is.
-func countedBy() map[string]string {
+// accountingDescriptions returns a description for each kernel accounting mode.
+func accountingDescriptions() map[string]string {
 	return map[string]string{
 		broker.KernelModeFull:     "BPF programs, exactly",
 		broker.KernelModeSockDiag: "polling the socket table, as lower bounds",

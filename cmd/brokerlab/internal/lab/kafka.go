@@ -44,15 +44,15 @@ Without Maven or a network, give a release's directory or archive to bench, run 
 
 Exit status: 0 if all versions are present, 1 if one could not be fetched.`,
 		Example: "  brokerlab kafka fetch\n  brokerlab kafka fetch 3.9.1 4.4.0 --dir build/kafka",
-		Args:    versions,
-		RunE:    func(c *cobra.Command, args []string) error { return kafkaFetch(c.Context(), env, dir, args) },
+		Args:    validateVersionArgs,
+		RunE:    func(c *cobra.Command, args []string) error { return runKafkaFetch(c.Context(), env, dir, args) },
 	}
 	c.Flags().StringVar(&dir, "dir", "", "the `DIRECTORY` to store them in (default: where labs look for them)")
 	return c
 }
 
-// versions wants versions of Kafka only.
-func versions(_ *cobra.Command, args []string) error {
+// validateVersionArgs checks that every argument is a valid Kafka version.
+func validateVersionArgs(_ *cobra.Command, args []string) error {
 	for _, v := range args {
 		if _, err := kafkahome.ParseVersion(v); err != nil {
 			return cli.NotRun(err)
@@ -61,17 +61,17 @@ func versions(_ *cobra.Command, args []string) error {
 	return nil
 }
 
-func kafkaFetch(ctx context.Context, env cli.Env, dir string, all []string) error {
+func runKafkaFetch(ctx context.Context, env cli.Env, dir string, versions []string) error {
 	if dir == "" {
 		var err error
 		if dir, err = kafkahome.Dir(); err != nil {
 			return err
 		}
 	}
-	if len(all) == 0 {
-		all = []string{kafkahome.Default}
+	if len(versions) == 0 {
+		versions = []string{kafkahome.Default}
 	}
-	for _, v := range all {
+	for _, v := range versions {
 		h, err := fetchKafka(ctx, env, dir, v)
 		if err != nil {
 			return err
@@ -83,15 +83,16 @@ func kafkaFetch(ctx context.Context, env cli.Env, dir string, all []string) erro
 	return nil
 }
 
-// fetchKafka gets one version and tells what happens meanwhile.
+// fetchKafka downloads one Kafka version into dir, and shows its progress.
 func fetchKafka(ctx context.Context, env cli.Env, dir, version string) (kafkahome.Home, error) {
 	p := cli.NewProgress(env.Stderr)
 	defer p.Stop()
 	return kafkahome.Fetch(ctx, dir, version, p.Set)
 }
 
-// haveKafka finds a version where versions are kept, or gets it there.
-func haveKafka(ctx context.Context, env cli.Env, version string) (kafkahome.Home, error) {
+// findOrFetchKafka returns the installed release of a Kafka version. If there is none, it downloads one into the
+// default directory.
+func findOrFetchKafka(ctx context.Context, env cli.Env, version string) (kafkahome.Home, error) {
 	h, err := kafkahome.Find(version)
 	if !errors.Is(err, kafkahome.ErrNotFetched) {
 		return h, err
@@ -110,21 +111,21 @@ func newKafkaList(env cli.Env) *cobra.Command {
 		Short:   "List the Kafka releases on this machine",
 		Example: "  brokerlab kafka list\n  brokerlab kafka list --format json",
 		Args:    cobra.NoArgs,
-		RunE:    func(*cobra.Command, []string) error { return kafkaList(env, f) },
+		RunE:    func(*cobra.Command, []string) error { return runKafkaList(env, f) },
 	}
 	cli.AddFormat(c, &f)
 	return c
 }
 
-func kafkaList(env cli.Env, f cli.Format) error {
-	all, err := kafkahome.List()
+func runKafkaList(env cli.Env, f cli.Format) error {
+	releases, err := kafkahome.List()
 	if err != nil {
 		return err
 	}
 	if f == cli.FormatJSON {
-		return cli.PrintJSON(env.Stdout, append([]kafkahome.Home{}, all...))
+		return cli.PrintJSON(env.Stdout, append([]kafkahome.Home{}, releases...))
 	}
-	if len(all) == 0 {
+	if len(releases) == 0 {
 		var dir string
 		if dir, err = kafkahome.Dir(); err != nil {
 			return err
@@ -133,7 +134,7 @@ func kafkaList(env cli.Env, f cli.Format) error {
 		return err
 	}
 	rows := [][]string{{"VERSION", "DIRECTORY"}}
-	for _, h := range all {
+	for _, h := range releases {
 		rows = append(rows, []string{h.Version, h.Folder})
 	}
 	var b strings.Builder
@@ -153,11 +154,11 @@ Exit status: 0 if the release is present, 1 if it is not.`,
 		Example: `  brokerlab kafka fetch
   brokerlab kafka path
   java -cp "$(brokerlab kafka path)/libs/*" org.apache.kafka.tools.TopicCommand --help`,
-		Args: cobra.MatchAll(cobra.MaximumNArgs(1), versions),
+		Args: cobra.MatchAll(cobra.MaximumNArgs(1), validateVersionArgs),
 		RunE: func(_ *cobra.Command, args []string) error {
 			h, err := kafkahome.Find(append(args, kafkahome.Default)[0])
 			if err != nil {
-				return fmt.Errorf("%w%s", err, keptKafkas())
+				return fmt.Errorf("%w%s", err, installedVersionsHint())
 			}
 			_, err = fmt.Fprintln(env.Stdout, h.Folder)
 			return err
@@ -165,8 +166,9 @@ Exit status: 0 if the release is present, 1 if it is not.`,
 	}
 }
 
-// keptKafkas says which versions there are, for an error about one that is not.
-func keptKafkas() string {
+// installedVersionsHint lists the installed Kafka versions, as a suffix for the error about a missing one. It returns
+// "" if there are none.
+func installedVersionsHint() string {
 	all, err := kafkahome.List()
 	if err != nil || len(all) == 0 {
 		return ""

@@ -37,23 +37,23 @@ bounds (≥), and unknown values are "-".`,
 	return c
 }
 
-// kernelOptions are the flags of brokerlab kernel show and watch.
+// kernelOptions holds the flags of brokerlab kernel show and kernel watch.
 type kernelOptions struct {
 	ports    []uint
 	address  string
 	pid      int
 	cluster  cli.BootstrapOptions
 	lab      string
-	nodes    []string // ids of brokers, or with lab names
+	nodes    []string // broker IDs, or with --lab node names
 	listener string
 	sources  int
 	format   cli.Format
 }
 
-func (o *kernelOptions) flags(c *cobra.Command) {
+func (o *kernelOptions) addFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.UintSliceVar(&o.ports, "port", nil, "count all listeners on this `port`, of any program; repeatable")
-	f.Lookup("port").DefValue = "" // none
+	f.Lookup("port").DefValue = "" // show no default in the help
 	f.StringVar(&o.address, "address", "", "only the listener that is bound to this IP `address` (with --port or --pid)")
 	addPID(c, &o.pid)
 	f.StringVar(&o.listener, "listener", "", "only the listener with this `name` (not with --port or --pid)")
@@ -104,7 +104,7 @@ named on standard error, and the exit status is 1.
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runKernelShow(c.Context(), env, &o) },
 	}
-	o.flags(c)
+	o.addFlags(c)
 	return c
 }
 
@@ -125,57 +125,59 @@ json. A broker is named on standard error when it stops responding and when it r
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return runKernelWatch(c.Context(), w, &o) },
 	}
-	o.flags(c)
+	o.addFlags(c)
 	w.AddFlags(c)
 	return c
 }
 
-// KernelCounts is what was counted in one place: here, or by one broker. It is the JSON document.
+// KernelCounts holds the kernel's connection counts from one source: this machine, a broker or a lab's node. It is also
+// their JSON output.
 type KernelCounts struct {
-	Time       time.Time                `json:"time"`
-	Node       *int32                   `json:"node,omitempty"`       // of the broker that was asked
-	Name       string                   `json:"name,omitempty"`       // of the node of the lab that was asked about
-	StartUpGap *int64                   `json:"startUpGap,omitempty"` // connections from before that the BPF programs do not follow; absent where a broker was asked
+	Time time.Time `json:"time"`
+	Node *int32    `json:"node,omitempty"` // the ID of the broker that was queried
+	Name string    `json:"name,omitempty"` // the name of the lab's node that was counted
+	// connections that predate the counting and that the BPF programs do not track; absent if a broker was queried
+	StartUpGap *int64                   `json:"startUpGap,omitempty"`
 	Report     broker.KernelReport      `json:"report,omitzero"`
 	Prefixes   []prefixCount            `json:"prefixes,omitzero"`
 	Elsewhere  []kernelsource.Elsewhere `json:"elsewhere,omitempty"` // listeners on these ports in other network namespaces, which are not counted
-	Error      string                   `json:"error,omitempty"`     // why the broker did not answer, in place of the above
+	Error      string                   `json:"error,omitempty"`     // why the broker failed; set instead of the counts
 }
 
-// prefixCount is the connections of the addresses of one /24 or /64.
+// prefixCount holds the number of connections to one listener from one /24 or /64 prefix.
 type prefixCount struct {
 	Port    uint16       `json:"port"`
 	Prefix  netip.Prefix `json:"prefix"`
 	Count   int64        `json:"count"`
-	Address netip.Addr   `json:"address,omitzero"` // of the listener, unless a whole port is counted
+	Address netip.Addr   `json:"address,omitzero"` // the listener's address; omitted if a whole port is counted
 }
 
-// counting asks for counts again and again; its close ends it.
-type counting struct {
-	ask   func(context.Context) ([]KernelCounts, error)
+// countSource is an open source of kernel counts. read may be called repeatedly until close is called.
+type countSource struct {
+	read  func(context.Context) ([]KernelCounts, error)
 	close func() error
 }
 
-// begin makes the connection to whatever counts.
-func (o *kernelOptions) begin(env cli.Env, watch ...*cli.Watcher) (*counting, error) {
-	here := len(o.ports) > 0 || o.pid != 0
+// openSource validates the flags, and opens the source of counts that they select: this machine, a lab or a cluster.
+func (o *kernelOptions) openSource(env cli.Env, watch ...*cli.Watcher) (*countSource, error) {
+	local := len(o.ports) > 0 || o.pid != 0
 	switch {
-	case here && o.cluster.Servers != "":
+	case local && o.cluster.Servers != "":
 		return nil, cli.Usage("--bootstrap-server cannot be used with --port or --pid")
-	case o.lab != "" && (here || o.cluster.Servers != ""):
+	case o.lab != "" && (local || o.cluster.Servers != ""):
 		return nil, cli.Usage("--lab cannot be used with --port, --pid or --bootstrap-server")
-	case len(o.nodes) > 0 && here:
+	case len(o.nodes) > 0 && local:
 		return nil, cli.Usage("--node needs --bootstrap-server or --lab")
-	case o.address != "" && !here:
+	case o.address != "" && !local:
 		return nil, cli.Usage("--address needs --port or --pid")
 	case o.lab != "":
-		return o.beginLab()
-	case here && o.listener != "":
+		return o.openLabSource()
+	case local && o.listener != "":
 		return nil, cli.Usage("--listener needs --bootstrap-server or --lab: the kernel does not know listener names")
-	case here:
-		return o.beginHere(len(watch) > 0)
+	case local:
+		return o.openLocalSource(len(watch) > 0)
 	case o.cluster.Servers != "":
-		return o.beginCluster(env, watch...)
+		return o.openClusterSource(env, watch...)
 	}
 	return nil, cli.Usage("one of --port, --pid, --bootstrap-server or --lab is required")
 }
@@ -198,7 +200,7 @@ func (o *kernelOptions) target() (t kernelsource.Target, err error) {
 	return t, nil
 }
 
-func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
+func (o *kernelOptions) openLocalSource(repeated bool) (*countSource, error) {
 	listeners, err := o.target()
 	if err != nil {
 		return nil, err
@@ -218,10 +220,10 @@ func (o *kernelOptions) beginHere(repeated bool) (*counting, error) {
 		}
 		return []KernelCounts{c}, nil
 	}
-	return &counting{ask, observer.Close}, nil
+	return &countSource{ask, observer.Close}, nil
 }
 
-func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watcher) (*counting, error) {
+func (o *kernelOptions) openClusterSource(env cli.Env, watch ...*cli.Watcher) (*countSource, error) {
 	ids, err := target.ParseIDs(o.nodes)
 	if err != nil {
 		return nil, err
@@ -239,32 +241,32 @@ func (o *kernelOptions) beginCluster(env cli.Env, watch ...*cli.Watcher) (*count
 		failed := cl.Call(ctx, func(ctx context.Context) error {
 			answers, err := cl.Admin.DescribeKernel(ctx, filter)
 			for _, a := range answers {
-				counts = append(counts, KernelCounts{Time: time.Now(), Node: &a.NodeID, Report: reportOf(a)})
+				counts = append(counts, KernelCounts{Time: time.Now(), Node: &a.NodeID, Report: toKernelReport(a)})
 			}
 			return err
 		})
 		return counts, failed
 	}
-	return &counting{ask, func() error { cl.Kgo.Close(); return nil }}, nil
+	return &countSource{ask, func() error { cl.Kgo.Close(); return nil }}, nil
 }
 
-// reportOf is a broker's answer in the shape of a report.
-func reportOf(a *protocol.DescribeKernelResponse) broker.KernelReport {
-	g := &a.Group
+// toKernelReport converts a DescribeKernel response to a report.
+func toKernelReport(resp *protocol.DescribeKernelResponse) broker.KernelReport {
+	g := &resp.Group
 	r := broker.KernelReport{
-		Mode: a.Mode, Exactness: a.Exactness, Why: a.Why, Ports: []broker.KernelPort{}, Lost: map[string]uint64{},
+		Mode: resp.Mode, Exactness: resp.Exactness, Why: resp.Why, Ports: []broker.KernelPort{}, Lost: map[string]uint64{},
 		Group: broker.KernelGauge{
 			Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided, Unknown: g.Unknown,
 			Opened: g.Opened, Closed: g.Closed, Served: g.Served, ServedMax: g.ServedMax,
 			ServedTLS: g.ServedTLS, ServedTLSMax: g.ServedTLSMax, ServedTotal: g.ServedTotal,
 		},
 	}
-	for _, l := range a.Lost {
+	for _, l := range resp.Lost {
 		r.Lost[l.Cause] = l.Count
 	}
-	for i := range a.Ports {
-		p := &a.Ports[i]
-		k := broker.KernelPort{
+	for i := range resp.Ports {
+		p := &resp.Ports[i]
+		port := broker.KernelPort{
 			Port: uint16(p.Port), Listener: p.ListenerName, Established: p.Gauge.Established,
 			TLS: p.Gauge.TLS, Plaintext: p.Gauge.Plaintext, Undecided: p.Gauge.Undecided, Unknown: p.Gauge.Unknown,
 			Opened: p.Gauge.Opened, Closed: p.Gauge.Closed, Seeded: p.Seeded, BytesIn: p.BytesIn, BytesOut: p.BytesOut,
@@ -272,40 +274,40 @@ func reportOf(a *protocol.DescribeKernelResponse) broker.KernelReport {
 			ServedTLSMax: p.Gauge.ServedTLSMax, ServedTotal: p.Gauge.ServedTotal,
 			AcceptQueue: p.AcceptQueue, Closing: p.Closing, Backlog: p.Backlog, Overflows: p.Overflows,
 		}
-		k.Address, _ = netip.ParseAddr(p.Address) // the zero Addr for a whole port
+		port.Address, _ = netip.ParseAddr(p.Address) // the zero Addr for a whole port
 		for _, s := range p.Sources {
 			if addr, err := netip.ParseAddr(s.Address); err == nil {
-				k.Sources = append(k.Sources, broker.KernelSourceCount{Addr: addr, Count: s.Count})
+				port.Sources = append(port.Sources, broker.KernelSourceCount{Addr: addr, Count: s.Count})
 			}
 		}
-		r.Ports = append(r.Ports, k)
+		r.Ports = append(r.Ports, port)
 	}
 	return r
 }
 
 func runKernelShow(ctx context.Context, env cli.Env, o *kernelOptions) error {
-	c, err := o.begin(env) //nolint:contextcheck // what it connects to bounds itself
+	source, err := o.openSource(env) //nolint:contextcheck // connecting has its own timeout
 	if err != nil {
 		return err
 	}
-	counts, asked := c.ask(ctx)
-	o.prepare(counts)
-	if o.listener != "" && asked == nil && !slices.ContainsFunc(counts, func(c KernelCounts) bool { return len(c.Report.Ports) > 0 }) {
-		return errors.Join(cli.Usage(fmt.Sprintf("--listener: no broker has a listener %q", o.listener)), c.close())
+	counts, queryErr := source.read(ctx)
+	o.filterAndGroup(counts)
+	if o.listener != "" && queryErr == nil && !slices.ContainsFunc(counts, func(source KernelCounts) bool { return len(source.Report.Ports) > 0 }) {
+		return errors.Join(cli.Usage(fmt.Sprintf("--listener: no broker has a listener %q", o.listener)), source.close())
 	}
-	if len(counts) > 0 || asked != nil && !target.Nobody(asked) { // those of the brokers that answered are shown beside the errors of the others
+	if len(counts) > 0 || queryErr != nil && !target.Nobody(queryErr) { // print the counts even if some brokers failed
 		if o.format == cli.FormatJSON {
-			err = cli.PrintJSON(env.Stdout, withMissing(counts, asked))
+			err = cli.PrintJSON(env.Stdout, appendFailedBrokers(counts, queryErr))
 		} else {
 			err = printCounts(env.Stdout, counts, o.sources)
 		}
 	}
-	return errors.Join(cli.ReportBrokerErrors(env, asked), err, c.close())
+	return errors.Join(cli.ReportBrokerErrors(env, queryErr), err, source.close())
 }
 
-// withMissing adds the brokers that did not answer to what is printed as JSON.
-func withMissing(counts []KernelCounts, asked error) []KernelCounts {
-	for _, b := range cli.JSONErrors(asked) {
+// appendFailedBrokers appends an entry with the error of each broker that failed, for JSON output.
+func appendFailedBrokers(counts []KernelCounts, queryErr error) []KernelCounts {
+	for _, b := range cli.JSONErrors(queryErr) {
 		counts = append(counts, KernelCounts{Time: time.Now(), Node: &b.NodeID, Error: b.Error})
 	}
 	return counts
@@ -315,7 +317,7 @@ func runKernelWatch(ctx context.Context, w *cli.Watcher, o *kernelOptions) error
 	if err := w.Validate(); err != nil {
 		return err
 	}
-	c, err := o.begin(w.Env, w) //nolint:contextcheck // what it connects to bounds itself
+	c, err := o.openSource(w.Env, w) //nolint:contextcheck // what it connects to bounds itself
 	if err != nil {
 		return err
 	}
@@ -325,16 +327,17 @@ func runKernelWatch(ctx context.Context, w *cli.Watcher, o *kernelOptions) error
 	return errors.Join(watchCounts(ctx, w, o, c), c.close())
 }
 
-// watchCounts prints until it was done w.count times or ctx is done, which is no error.
-func watchCounts(ctx context.Context, w *cli.Watcher, o *kernelOptions, c *counting) error {
+// watchCounts prints the counts once per interval, until it has done so w.Count times or ctx ends. The end of ctx is
+// not an error.
+func watchCounts(ctx context.Context, w *cli.Watcher, o *kernelOptions, source *countSource) error {
 	var counts []KernelCounts
-	ask := func(ctx context.Context) (bool, error) {
+	query := func(ctx context.Context) (bool, error) {
 		var err error
-		counts, err = c.ask(ctx)
+		counts, err = source.read(ctx)
 		return len(counts) > 0, err
 	}
-	return w.Run(ctx, ask, func(asked error) error {
-		o.prepare(counts)
-		return o.printAgain(w, counts, asked)
+	return w.Run(ctx, query, func(queryErr error) error {
+		o.filterAndGroup(counts)
+		return o.printAgain(w, counts, queryErr)
 	})
 }

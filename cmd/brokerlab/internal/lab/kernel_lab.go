@@ -16,9 +16,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// beginLab counts on the brokers of a lab by asking its owner, who has counted since before they started. The brokers are
-// not asked: they may be Apache Kafka's, or not run.
-func (o *kernelOptions) beginLab() (*counting, error) {
+// openLabSource reads the counts for a lab's brokers from the lab's owner process, which has been counting since before
+// they started. It does not query the brokers, because they may be Apache Kafka or may be stopped.
+func (o *kernelOptions) openLabSource() (*countSource, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, err
 	}
@@ -26,7 +26,7 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 	if err != nil {
 		return nil, err
 	}
-	var all labCounting
+	var all labSource
 	selected, unknown := target.SelectNodes(lab.Topology(), o.nodes)
 	for _, n := range lab.Nodes() {
 		if !n.Serves() || len(o.nodes) > 0 && !slices.ContainsFunc(selected, func(s *topology.Node) bool { return s.Name == n.Name }) {
@@ -36,7 +36,7 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
 		}
-		all = append(all, nodeCounting{n, client})
+		all = append(all, nodeSource{n, client})
 	}
 	if len(unknown) > 0 {
 		name := unknown[0]
@@ -49,34 +49,34 @@ func (o *kernelOptions) beginLab() (*counting, error) {
 	if len(all) == 0 {
 		return nil, fmt.Errorf("lab %s has no broker", lab.Name())
 	}
-	return &counting{all.ask, all.close}, nil
+	return &countSource{all.read, all.close}, nil
 }
 
-// nodeCounting is a node and whoever knows its counts.
-type nodeCounting struct {
+// nodeSource pairs a node with the client that reads its counts.
+type nodeSource struct {
 	node   *netlab.Node
 	client *kernelsource.Client
 }
 
-// labCounting is all nodes of a lab that are asked about.
-type labCounting []nodeCounting
+// labSource reads the counts of the selected nodes of a lab.
+type labSource []nodeSource
 
-func (l labCounting) ask(ctx context.Context) ([]KernelCounts, error) {
+func (l labSource) read(ctx context.Context) ([]KernelCounts, error) {
 	var counts []KernelCounts
-	var failed error
+	var errs error
 	for _, c := range l {
 		report, err := c.client.Report(ctx)
 		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("node %s: %w", c.node.Name, err))
+			errs = errors.Join(errs, fmt.Errorf("node %s: %w", c.node.Name, err))
 			continue
 		}
 		nameListeners(&report, c.node)
 		counts = append(counts, KernelCounts{Time: time.Now(), Name: c.node.Name, Report: report})
 	}
-	return counts, failed
+	return counts, errs
 }
 
-// nameListeners says which listener has which port: the kernel does not know.
+// nameListeners sets the listener name of each port in r, because the kernel knows only port numbers.
 func nameListeners(r *broker.KernelReport, n *netlab.Node) {
 	for i := range r.Ports {
 		for _, l := range n.AllListeners() {
@@ -87,7 +87,7 @@ func nameListeners(r *broker.KernelReport, n *netlab.Node) {
 	}
 }
 
-func (l labCounting) close() error {
+func (l labSource) close() error {
 	var err error
 	for _, c := range l {
 		err = errors.Join(err, c.client.Close())

@@ -21,19 +21,19 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// prepare leaves the asked listener only, and adds sources up by prefix.
-func (o *kernelOptions) prepare(counts []KernelCounts) {
+// filterAndGroup removes all listeners except that of --listener, if given, and groups the source addresses by prefix.
+func (o *kernelOptions) filterAndGroup(counts []KernelCounts) {
 	for i := range counts {
 		r := &counts[i].Report
 		if o.listener != "" {
 			r.Ports = slices.DeleteFunc(r.Ports, func(p broker.KernelPort) bool { return !strings.EqualFold(p.Listener, o.listener) })
 		}
-		counts[i].Prefixes = prefixes(r.Ports)
+		counts[i].Prefixes = countByPrefix(r.Ports)
 	}
 }
 
-// prefixes adds the sources of ports up, the fullest first.
-func prefixes(ports []broker.KernelPort) []prefixCount {
+// countByPrefix sums the connections of each listener by source prefix. The largest count comes first.
+func countByPrefix(ports []broker.KernelPort) []prefixCount {
 	sums := []prefixCount{}
 	for i := range ports {
 		byPrefix := map[netip.Prefix]int64{}
@@ -56,11 +56,11 @@ func prefixes(ports []broker.KernelPort) []prefixCount {
 	return sums
 }
 
-func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, asked error) error {
+func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, queryErr error) error {
 	env := w.Env
 	switch {
 	case o.format == cli.FormatJSON:
-		return json.NewEncoder(env.Stdout).Encode(withMissing(counts, asked))
+		return json.NewEncoder(env.Stdout).Encode(appendFailedBrokers(counts, queryErr))
 	case cli.IsTerminal(env.Stdout):
 		return drawCounts(w, counts, o.sources)
 	}
@@ -68,14 +68,14 @@ func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, asked 
 }
 
 // failedCounts is the JSON document of a sample that no broker answered.
-func failedCounts(asked error) any {
-	if target.Nobody(asked) {
-		return []KernelCounts{{Time: time.Now(), Error: asked.Error()}}
+func failedCounts(queryErr error) any {
+	if target.Nobody(queryErr) {
+		return []KernelCounts{{Time: time.Now(), Error: queryErr.Error()}}
 	}
-	return withMissing(nil, asked)
+	return appendFailedBrokers(nil, queryErr)
 }
 
-// sourceLine says where numbers are from and how far they may be trusted.
+// sourceLine describes how the counts were obtained and how exact they are.
 func sourceLine(c *KernelCounts) string {
 	var text string
 	r := &c.Report
@@ -97,44 +97,45 @@ func sourceLine(c *KernelCounts) string {
 	return text
 }
 
-// cells writes numbers with their exactness.
-type cells struct {
-	mode  string
-	lower bool
+// countFormatter formats counts for the accounting mode and the exactness of a report. It returns a dash for a count
+// that the mode does not provide.
+type countFormatter struct {
+	mode       string
+	lowerBound bool
 }
 
-func cellsOf(r *broker.KernelReport) cells {
-	return cells{mode: r.Mode, lower: r.Exactness == broker.KernelLowerBound}
+func newCountFormatter(r *broker.KernelReport) countFormatter {
+	return countFormatter{mode: r.Mode, lowerBound: r.Exactness == broker.KernelLowerBound}
 }
 
-// number is a number that every mode knows.
-func (c cells) number(n int64) string {
-	if c.mode == broker.KernelModeOff {
+// count formats a count that both BPF and polling provide. It marks a lower bound with ≥.
+func (f countFormatter) count(n int64) string {
+	if f.mode == broker.KernelModeOff {
 		return "-"
 	}
-	if c.lower {
+	if f.lowerBound {
 		return "≥" + strconv.FormatInt(n, 10)
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-// full is a number that only BPF programs know.
-func (c cells) full(n int64) string {
-	if c.mode != broker.KernelModeFull {
+// bpfCount formats a count that only the BPF programs provide.
+func (f countFormatter) bpfCount(n int64) string {
+	if f.mode != broker.KernelModeFull {
 		return "-"
 	}
-	return c.number(n)
+	return f.count(n)
 }
 
-// plain is a number that the kernel keeps itself.
-func (c cells) plain(n int64) string {
-	if c.mode == broker.KernelModeOff {
+// exactCount formats a count that the kernel maintains itself, and that is therefore never marked as a lower bound.
+func (f countFormatter) exactCount(n int64) string {
+	if f.mode == broker.KernelModeOff {
 		return "-"
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-func printCounts(w io.Writer, counts []KernelCounts, most int) error {
+func printCounts(w io.Writer, counts []KernelCounts, maxPrefixes int) error {
 	var text strings.Builder
 	for i := range counts {
 		if i > 0 {
@@ -149,11 +150,11 @@ func printCounts(w io.Writer, counts []KernelCounts, most int) error {
 			source = fmt.Sprintf("node %s: %s", c.Name, source)
 		}
 		text.WriteString(textfmt.Fold(source, textfmt.HelpWidth) + "\n")
-		addPorts(&text, &c.Report)
+		writePorts(&text, &c.Report)
 		addListeners(&text, c)
-		addPrefixes(&text, c, most)
-		for _, what := range slices.Sorted(maps.Keys(c.Report.Lost)) {
-			fmt.Fprintf(&text, "lost: %d %s\n", c.Report.Lost[what], what)
+		writePrefixes(&text, c, maxPrefixes)
+		for _, cause := range slices.Sorted(maps.Keys(c.Report.Lost)) {
+			fmt.Fprintf(&text, "lost: %d %s\n", c.Report.Lost[cause], cause)
 		}
 	}
 	_, err := io.WriteString(w, text.String())
@@ -204,49 +205,50 @@ func portOf(p prefixCount, rows []broker.KernelPort) string {
 	return strconv.Itoa(int(p.Port))
 }
 
-// addPorts writes what is there now, and below it what went by; side by side they would be wider than a terminal.
-func addPorts(text *strings.Builder, r *broker.KernelReport) {
-	now := [][]string{{"LISTENER", "PORT", "TOTAL", "TLS", "PLAINTEXT", "UNDECIDED", "UNKNOWN", "SERVED", "MOST SERVED"}}
-	gone := [][]string{{"LISTENER", "PORT", "OPENED", "CLOSED", "BYTES IN", "BYTES OUT", "CLOSING", "QUEUE", "BACKLOG", "OVERFLOWS"}}
-	n := cellsOf(r)
+// writePorts writes two tables: the current connections of each port, and its traffic and accept queue. One table would
+// be wider than a terminal.
+func writePorts(text *strings.Builder, r *broker.KernelReport) {
+	current := [][]string{{"LISTENER", "PORT", "TOTAL", "TLS", "PLAINTEXT", "UNDECIDED", "UNKNOWN", "SERVED", "MOST SERVED"}}
+	traffic := [][]string{{"LISTENER", "PORT", "OPENED", "CLOSED", "BYTES IN", "BYTES OUT", "CLOSING", "QUEUE", "BACKLOG", "OVERFLOWS"}}
+	format := newCountFormatter(r)
 	var in, out uint64
 	for i := range r.Ports {
 		p := &r.Ports[i]
 		in, out = in+p.BytesIn, out+p.BytesOut
 		name, port := listenerName(p), strconv.Itoa(int(p.Port))
-		now = append(now, []string{
-			name, port, n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Undecided), n.full(p.Unknown),
-			n.full(p.Served), n.full(p.ServedMax),
+		current = append(current, []string{
+			name, port, format.count(p.Established), format.bpfCount(p.TLS), format.bpfCount(p.Plaintext), format.bpfCount(p.Undecided), format.bpfCount(p.Unknown),
+			format.bpfCount(p.Served), format.bpfCount(p.ServedMax),
 		})
-		gone = append(gone, []string{
-			name, port, n.number(int64(p.Opened)), n.number(int64(p.Closed)), n.number(int64(p.BytesIn)), n.number(int64(p.BytesOut)),
-			n.plain(p.Closing), n.plain(p.AcceptQueue), n.plain(p.Backlog), n.plain(p.Overflows),
+		traffic = append(traffic, []string{
+			name, port, format.count(int64(p.Opened)), format.count(int64(p.Closed)), format.count(int64(p.BytesIn)), format.count(int64(p.BytesOut)),
+			format.exactCount(p.Closing), format.exactCount(p.AcceptQueue), format.exactCount(p.Backlog), format.exactCount(p.Overflows),
 		})
 	}
 	if len(r.Ports) > 1 {
 		g := &r.Group
-		now = append(now, []string{
-			"all", "", n.number(g.Established), n.full(g.TLS), n.full(g.Plaintext), n.full(g.Undecided), n.full(g.Unknown),
-			n.full(g.Served), n.full(g.ServedMax),
+		current = append(current, []string{
+			"all", "", format.count(g.Established), format.bpfCount(g.TLS), format.bpfCount(g.Plaintext), format.bpfCount(g.Undecided), format.bpfCount(g.Unknown),
+			format.bpfCount(g.Served), format.bpfCount(g.ServedMax),
 		})
-		gone = append(gone, []string{"all", "", n.number(int64(g.Opened)), n.number(int64(g.Closed)), n.number(int64(in)), n.number(int64(out)), "", "", "", ""})
+		traffic = append(traffic, []string{"all", "", format.count(int64(g.Opened)), format.count(int64(g.Closed)), format.count(int64(in)), format.count(int64(out)), "", "", "", ""})
 	}
-	textfmt.Columns(text, now, textfmt.AlignRight)
+	textfmt.Columns(text, current, textfmt.AlignRight)
 	text.WriteByte('\n')
-	textfmt.Columns(text, gone, textfmt.AlignRight)
+	textfmt.Columns(text, traffic, textfmt.AlignRight)
 }
 
-func addPrefixes(text *strings.Builder, c *KernelCounts, most int) {
+func writePrefixes(text *strings.Builder, c *KernelCounts, maxPrefixes int) {
 	if len(c.Prefixes) == 0 {
 		return
 	}
-	shown, n := c.Prefixes, cellsOf(&c.Report)
-	if most > 0 && len(shown) > most {
-		shown = shown[:most]
+	shown, format := c.Prefixes, newCountFormatter(&c.Report)
+	if maxPrefixes > 0 && len(shown) > maxPrefixes {
+		shown = shown[:maxPrefixes]
 	}
 	rows := [][]string{{"SOURCE", "PORT", "CONNECTIONS"}}
 	for _, p := range shown {
-		rows = append(rows, []string{p.Prefix.String(), portOf(p, c.Report.Ports), n.number(p.Count)})
+		rows = append(rows, []string{p.Prefix.String(), portOf(p, c.Report.Ports), format.count(p.Count)})
 	}
 	text.WriteByte('\n')
 	textfmt.Columns(text, rows, 0)
@@ -260,7 +262,7 @@ func printLines(w io.Writer, counts []KernelCounts) error {
 	var text strings.Builder
 	for i := range counts {
 		c := &counts[i]
-		n := cellsOf(&c.Report)
+		format := newCountFormatter(&c.Report)
 		for j := range c.Report.Ports {
 			p := &c.Report.Ports[j]
 			text.WriteString("time=" + c.Time.UTC().Format(time.RFC3339))
@@ -272,9 +274,9 @@ func printLines(w io.Writer, counts []KernelCounts) error {
 			}
 			fmt.Fprintf(&text, " listener=%s port=%d total=%s tls=%s plaintext=%s undecided=%s unknown=%s served=%s most_served=%s "+
 				"opened=%s closed=%s queue=%s overflows=%s sources=%d source=%s exactness=%q\n",
-				listenerName(p), p.Port, n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Undecided),
-				n.full(p.Unknown), n.full(p.Served), n.full(p.ServedMax), n.number(int64(p.Opened)), n.number(int64(p.Closed)),
-				n.plain(p.AcceptQueue), n.plain(p.Overflows), len(p.Sources), c.Report.Mode, c.Report.Exactness)
+				listenerName(p), p.Port, format.count(p.Established), format.bpfCount(p.TLS), format.bpfCount(p.Plaintext), format.bpfCount(p.Undecided),
+				format.bpfCount(p.Unknown), format.bpfCount(p.Served), format.bpfCount(p.ServedMax), format.count(int64(p.Opened)), format.count(int64(p.Closed)),
+				format.exactCount(p.AcceptQueue), format.exactCount(p.Overflows), len(p.Sources), c.Report.Mode, c.Report.Exactness)
 		}
 	}
 	_, err := io.WriteString(w, text.String())

@@ -26,7 +26,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
-// reconcileOptions are the flags of brokerlab kernel reconcile.
+// reconcileOptions holds the flags of brokerlab kernel reconcile.
 type reconcileOptions struct {
 	cluster cli.BootstrapOptions
 	pid     int
@@ -83,10 +83,10 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	if err != nil && len(results) == 0 {
 		return cli.NotRun(err)
 	}
-	asked := err
+	queryErr := err
 	if o.format == cli.FormatJSON {
 		all := results
-		for _, b := range cli.JSONErrors(asked) {
+		for _, b := range cli.JSONErrors(queryErr) {
 			all = append(all, reconcile.Broker{Node: b.NodeID, Listeners: []reconcile.Result{}, Error: b.Error})
 		}
 		err = cli.PrintJSON(env.Stdout, all)
@@ -96,14 +96,14 @@ func runReconcile(ctx context.Context, env cli.Env, o *reconcileOptions) error {
 	if err != nil {
 		return err
 	}
-	unheard := cli.ReportBrokerErrors(env, asked)
+	brokerErr := cli.ReportBrokerErrors(env, queryErr)
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return r.Mode == broker.KernelModeOff }) {
 		return cli.NotRun(errors.New("a broker's sockets are not counted: set kernel.accounting=auto there, or use --pid"))
 	}
 	if slices.ContainsFunc(results, func(r reconcile.Broker) bool { return !r.Explained }) {
 		return cli.Failed(errors.New("there are unexplained differences"))
 	}
-	return unheard
+	return brokerErr
 }
 
 func (o *reconcileOptions) compare(ctx context.Context, env cli.Env) (results []reconcile.Broker, err error) {
@@ -149,13 +149,14 @@ func printReconciled(w io.Writer, results []reconcile.Broker) error {
 		}
 		text.WriteByte('\n')
 		textfmt.Columns(&text, reconcileRows(r), textfmt.AlignRight)
-		addLone(&text, r)
+		writeUnexplained(&text, r)
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// reconcileRows is a broker's table. A class between the two counts is shown only where a connection is in it.
+// reconcileRows returns the table for one broker. The columns that explain differences between the two counts, such as
+// HANDSHAKING, appear only if some listener has a connection in them.
 func reconcileRows(r *reconcile.Broker) [][]string {
 	type class struct {
 		name   string
@@ -194,10 +195,12 @@ func reconcileRows(r *reconcile.Broker) [][]string {
 	return rows
 }
 
-// mostLone is how many unexplained connections are printed one by one.
-const mostLone = 20
+// maxUnexplainedShown is the maximum number of unexplained connections that are listed per listener.
+const maxUnexplainedShown = 20
 
-func addLone(text *strings.Builder, r *reconcile.Broker) {
+// writeUnexplained reports each listener with unexplained differences, and lists the connections that only the broker
+// knows.
+func writeUnexplained(text *strings.Builder, r *reconcile.Broker) {
 	for i := range r.Listeners {
 		l := &r.Listeners[i]
 		if l.Explained() {
@@ -205,7 +208,7 @@ func addLone(text *strings.Builder, r *reconcile.Broker) {
 		}
 		fmt.Fprintf(text, "UNEXPLAINED on %s: %d in the kernel only, %d in the broker only\n",
 			cmp.Or(l.Listener, strconv.Itoa(int(l.Port))), l.KernelOnly, l.BrokerOnly)
-		for _, c := range l.BrokerConns[:min(len(l.BrokerConns), mostLone)] {
+		for _, c := range l.BrokerConns[:min(len(l.BrokerConns), maxUnexplainedShown)] {
 			fmt.Fprintf(text, "  listed, but unknown to the kernel: %s from %s\n", c.ID, c.Remote)
 		}
 	}

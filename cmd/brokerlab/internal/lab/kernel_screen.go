@@ -36,7 +36,7 @@ func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 	header := [][]string{{"NODE", "LISTENER", "TOTAL", "TLS", "PLAINTEXT", "SERVED", "MOST SERVED", "QUEUE", "BACKLOG", "OVERFLOWS"}}
 	for i := range counts {
 		c := &counts[i]
-		node, n := c.Name, cellsOf(&c.Report)
+		node, n := c.Name, newCountFormatter(&c.Report)
 		if c.Node != nil {
 			node = cmp.Or(node, strconv.Itoa(int(*c.Node)))
 		}
@@ -49,8 +49,8 @@ func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 		for j := range c.Report.Ports {
 			p := &c.Report.Ports[j]
 			row := []string{
-				node, textfmt.Shown(listenerName(p)), n.number(p.Established), n.full(p.TLS), n.full(p.Plaintext), n.full(p.Served), n.full(p.ServedMax),
-				n.plain(p.AcceptQueue), n.plain(p.Backlog), textfmt.AtMost(n.plain(p.Overflows)),
+				node, textfmt.Shown(listenerName(p)), n.count(p.Established), n.bpfCount(p.TLS), n.bpfCount(p.Plaintext), n.bpfCount(p.Served), n.bpfCount(p.ServedMax),
+				n.exactCount(p.AcceptQueue), n.exactCount(p.Backlog), textfmt.AtMost(n.exactCount(p.Overflows)),
 			}
 			if !c.listens(p) {
 				row = append(row[:slices.Index(header[0], "QUEUE")], textfmt.Unknown, "closed", textfmt.Unknown)

@@ -25,15 +25,15 @@ func newLabDown(env cli.Env) *cobra.Command {
 		Long: `Remove a lab's processes, namespaces, interfaces, cgroups, mounts and files. This also works after parts of the lab were
 killed. It is not an error if the lab does not exist.`,
 		Example: runningLab + "  sudo brokerlab lab down one-broker",
-		Args:    oneOrAll(&all),
+		Args:    oneLabOrAll(&all),
 		RunE:    func(c *cobra.Command, args []string) error { return labDown(c.Context(), env, args, all) },
 	}
 	c.Flags().BoolVar(&all, "all", false, "remove all labs on this machine")
 	return c
 }
 
-// oneOrAll wants one argument, or none and --all.
-func oneOrAll(all *bool) cobra.PositionalArgs {
+// oneLabOrAll returns a validator that requires either exactly one argument, or --all and no argument.
+func oneLabOrAll(all *bool) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		switch {
 		case *all && len(args) > 0:
@@ -62,24 +62,24 @@ func labDown(ctx context.Context, env cli.Env, args []string, all bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("timed out after one minute"))
 	defer cancel()
 	p := cli.NewProgress(env.Stderr)
-	var failed error
-	var said strings.Builder
+	var errs error
+	var out strings.Builder
 	for _, name := range names {
 		p.Set("taking down " + name)
 		err = netlab.Down(ctx, name, netlab.Options{Progress: p.Set})
 		switch {
 		case errors.Is(err, netlab.ErrNoLab):
-			fmt.Fprintf(&said, "Lab %s is not there.\n", name)
+			fmt.Fprintf(&out, "Lab %s is not there.\n", name)
 		case err != nil:
-			failed = errors.Join(failed, err)
+			errs = errors.Join(errs, err)
 		default:
-			fmt.Fprintf(&said, "Lab %s is gone.\n", name)
+			fmt.Fprintf(&out, "Lab %s is gone.\n", name)
 		}
 	}
 	if len(names) == 0 {
-		said.WriteString("No lab is up.\n")
+		out.WriteString("No lab is up.\n")
 	}
 	p.Stop()
-	_, err = io.WriteString(env.Stdout, said.String())
-	return errors.Join(failed, err)
+	_, err = io.WriteString(env.Stdout, out.String())
+	return errors.Join(errs, err)
 }

@@ -30,16 +30,18 @@ shell reports 128 plus the signal's number.`,
 		Example: runningLab + "  sudo brokerlab lab exec one-broker office -- kcat -L -b broker1:9092\n  sudo brokerlab lab exec one-broker broker1 -- ss -ltn",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			where, program := splitExec(args)
-			return labExec(env, where, program)
+			location, program := splitExecArgs(args)
+			return labExec(env, location, program)
 		},
 	}
-	c.Flags().SetInterspersed(false) // flags of the program are the program's
+	c.Flags().SetInterspersed(false) // pass the flags after the first argument on to the program
 	return c
 }
 
-// splitExec tells the place from the program: by the first --, or else by how many labs there are.
-func splitExec(args []string) (where, program []string) {
+// splitExecArgs splits args into the location, [LAB] NODE|SUBNET, and the program with its arguments. It splits at "--"
+// if that is among the first three. Otherwise the location is the first two arguments, or only the first if exactly one
+// lab is up and the first argument does not name a lab.
+func splitExecArgs(args []string) (location, program []string) {
 	for i, arg := range args[:min(3, len(args))] {
 		if arg == "--" {
 			return args[:i], args[i+1:]
@@ -54,8 +56,8 @@ func splitExec(args []string) (where, program []string) {
 }
 
 // labExec returns only if the program could not be started.
-func labExec(env cli.Env, where, program []string) error {
-	lab, place, err := openPlace(env, where, program)
+func labExec(env cli.Env, location, program []string) error {
+	lab, place, err := openExecTarget(env, location, program)
 	if err == nil {
 		if err = lab.ReplaceProcess(place, program); errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
 			return &cli.ExitError{Code: cli.StatusNotFound, Err: err}
@@ -64,26 +66,27 @@ func labExec(env cli.Env, where, program []string) error {
 	return &cli.ExitError{Code: cli.StatusCannotExecute, Err: err}
 }
 
-func openPlace(env cli.Env, where, program []string) (*netlab.Lab, string, error) {
+// openExecTarget opens the lab for lab exec, and returns it with the name of the node or subnet in location.
+func openExecTarget(env cli.Env, location, program []string) (*netlab.Lab, string, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, "", err
 	}
-	if len(where) == 1 {
-		name, err := onlyLab(nil)
+	if len(location) == 1 {
+		name, err := selectLab(nil)
 		if err != nil {
 			return nil, "", err
 		}
-		where = []string{name, where[0]}
+		location = []string{name, location[0]}
 	}
-	if len(where) != 2 || len(program) == 0 {
+	if len(location) != 2 || len(program) == 0 {
 		return nil, "", errors.New("want a lab, a node or subnet, then -- and a command")
 	}
-	lab, err := target.OpenLab(where[0])
+	lab, err := target.OpenLab(location[0])
 	if err != nil {
 		return nil, "", err
 	}
-	if env.Stdout != os.Stdout { // the command runs inside another program, which must not be replaced
+	if env.Stdout != os.Stdout { // the command is embedded in another program, which exec must not replace
 		return nil, "", errors.New("lab exec needs a process of its own")
 	}
-	return lab, where[1], nil
+	return lab, location[1], nil
 }

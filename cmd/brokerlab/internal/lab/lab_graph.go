@@ -16,8 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// manySubnets is how many subnets of one count are drawn as one.
-const manySubnets = 5
+// minCollapsedSubnets is the smallest series of numbered subnets that is drawn as a single box.
+const minCollapsedSubnets = 5
 
 // graphFormat is the value of lab graph's --format.
 type graphFormat string
@@ -27,10 +27,10 @@ const (
 	graphDOT     graphFormat = "dot"
 )
 
-// String, Set and Type make graphFormat a flag that refuses other words.
+// String returns the format's name. Together with Set and Type, it implements pflag.Value.
 func (f *graphFormat) String() string { return string(*f) }
 
-// Set takes mermaid or dot.
+// Set accepts mermaid or dot.
 func (f *graphFormat) Set(s string) error {
 	switch graphFormat(s) {
 	case graphMermaid, graphDOT:
@@ -40,7 +40,7 @@ func (f *graphFormat) Set(s string) error {
 	return fmt.Errorf("invalid format %q: want mermaid or dot", s)
 }
 
-// Type names the value in --help.
+// Type returns the placeholder for the value in --help.
 func (*graphFormat) Type() string { return "mermaid|dot" }
 
 type labGraphOptions struct {
@@ -63,11 +63,11 @@ last example. A browser opens the SVG file; -Tpng writes a PNG instead. brokerla
   brokerlab lab graph quickstart.yaml --format dot | dot -Tsvg -o quickstart.svg`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
-			lab, err := topologyOf(args[0])
+			lab, err := loadTopology(args[0])
 			if err != nil {
 				return err
 			}
-			_, err = io.WriteString(env.Stdout, drawingOf(lab, o.wide).text(o.format))
+			_, err = io.WriteString(env.Stdout, newDrawing(lab, o.wide).render(o.format))
 			return err
 		},
 	}
@@ -76,8 +76,8 @@ last example. A browser opens the SVG file; -Tpng writes a PNG instead. brokerla
 	return c
 }
 
-// topologyOf is the lab that arg means: a file's, or that of a lab that is up.
-func topologyOf(arg string) (*topology.Lab, error) {
+// loadTopology returns the topology of a lab file, or of the running lab that arg names.
+func loadTopology(arg string) (*topology.Lab, error) {
 	if !target.IsFile(arg) {
 		lab, err := target.OpenLab(arg)
 		if err != nil {
@@ -92,27 +92,27 @@ func topologyOf(arg string) (*topology.Lab, error) {
 	return lab, nil
 }
 
-// drawing is a lab as boxes around its router.
+// drawing is the graph of a lab: boxes for its nodes and subnets, each connected to the router.
 type drawing struct {
 	title          string
 	subnets, nodes []box
-	ports          []port
-	fronts         []front
+	ports          []exposedPort
+	engineEdges    []engineEdge
 }
 
-// front is a broker before a node of its engine, by their places among the nodes.
-type front struct{ broker, engine int }
+// engineEdge connects a proxy broker to its engine node. Both are indexes into the nodes of the drawing.
+type engineEdge struct{ broker, engine int }
 
-// box is a subnet or node: the lines of its label.
+// box holds the lines of the label of a subnet or node.
 type box []string
 
-// port is a port of the machine that leads to a node.
-type port struct {
+// exposedPort is a port of the host that is forwarded to a node. node is an index into the nodes of the drawing.
+type exposedPort struct {
 	number uint16
 	node   int
 }
 
-func drawingOf(lab *topology.Lab, wide bool) drawing {
+func newDrawing(lab *topology.Lab, wide bool) drawing {
 	d := drawing{title: lab.Name}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
@@ -128,17 +128,17 @@ func drawingOf(lab *topology.Lab, wide bool) drawing {
 			b = append(b, text)
 		}
 		for _, e := range n.Expose {
-			d.ports = append(d.ports, port{e.Port, i})
+			d.ports = append(d.ports, exposedPort{e.Port, i})
 		}
 		d.nodes = append(d.nodes, b)
-		d.fronts = append(d.fronts, frontsOf(lab, i)...)
+		d.engineEdges = append(d.engineEdges, findEngineEdges(lab, i)...)
 	}
 	for rest := lab.Subnets; len(rest) > 0; {
-		some := 1
+		count := 1
 		if !wide {
-			some = countOf(rest)
+			count = seriesLength(rest)
 		}
-		d.subnets, rest = append(d.subnets, subnetBox(rest[:some])), rest[some:]
+		d.subnets, rest = append(d.subnets, subnetBox(rest[:count])), rest[count:]
 	}
 	return d
 }
@@ -163,37 +163,40 @@ func subnetBox(all []topology.Subnet) box {
 	return b
 }
 
-// frontsOf is what the i-th node of a lab is the face of: its cluster's engine, or the node of Apache Kafka with its id.
-func frontsOf(lab *topology.Lab, i int) []front {
+// findEngineEdges returns the edges from node i, if it is a proxy broker, to its engine: the engine node of its
+// cluster, or the Apache Kafka node with the same node.id.
+func findEngineEdges(lab *topology.Lab, i int) []engineEdge {
 	n := &lab.Nodes[i]
 	if n.Kind != topology.Broker {
 		return nil
 	}
-	var all []front
+	var all []engineEdge
 	for k := range lab.Nodes {
 		e := &lab.Nodes[k]
 		if e.ClusterName() == n.ClusterName() && (e.Kind == topology.Engine || e.Kind == topology.Kafka && e.Config["node.id"] == n.Config["node.id"]) {
-			all = append(all, front{i, k})
+			all = append(all, engineEdge{i, k})
 		}
 	}
 	return all
 }
 
-// countOf is how many subnets at the begin of all are one count, name-1, name-2 …, and too many to draw; else 1.
-func countOf(all []topology.Subnet) int {
-	stem, ok := strings.CutSuffix(all[0].Name, "-1")
+// seriesLength returns how many of the first subnets form a series name-1, name-2 and so on, which is drawn as one box.
+// It returns 1 if the series is shorter than [minCollapsedSubnets].
+func seriesLength(subnets []topology.Subnet) int {
+	stem, ok := strings.CutSuffix(subnets[0].Name, "-1")
 	n := 1
-	for ok && n < len(all) && all[n].Name == stem+"-"+strconv.Itoa(n+1) && len(all[n].Prefixes) == len(all[0].Prefixes) {
+	for ok && n < len(subnets) && subnets[n].Name == stem+"-"+strconv.Itoa(n+1) && len(subnets[n].Prefixes) == len(subnets[0].Prefixes) {
 		n++
 	}
-	if n < manySubnets {
+	if n < minCollapsedSubnets {
 		return 1
 	}
 	return n
 }
 
-// text is the drawing in a format. Names, addresses and listeners have no characters that a label could not have.
-func (d drawing) text(f graphFormat) string {
+// render returns the drawing in the format f. The labels need no escaping, because names, addresses and listeners
+// contain no special characters.
+func (d drawing) render(f graphFormat) string {
 	if f == graphDOT {
 		return d.dot()
 	}
@@ -209,7 +212,7 @@ func (d drawing) mermaid() string {
 	for i, s := range d.subnets {
 		fmt.Fprintf(&b, "  s%d([\"%s\"]) --- router\n", i+1, strings.Join(s, "<br>"))
 	}
-	for _, f := range d.fronts {
+	for _, f := range d.engineEdges {
 		fmt.Fprintf(&b, "  n%d -. engine .-> n%d\n", f.broker+1, f.engine+1)
 	}
 	for _, p := range d.ports {
@@ -227,7 +230,7 @@ func (d drawing) dot() string {
 	for i, n := range d.nodes {
 		fmt.Fprintf(&b, "  n%d [label=\"%s\"];\n  router -- n%d;\n", i+1, strings.Join(n, `\n`), i+1)
 	}
-	for _, f := range d.fronts {
+	for _, f := range d.engineEdges {
 		fmt.Fprintf(&b, "  n%d -- n%d [label=\"engine\", style=dashed, dir=forward];\n", f.broker+1, f.engine+1)
 	}
 	if len(d.ports) > 0 {

@@ -29,7 +29,7 @@ type labInitOptions struct {
 	cli.BootstrapOptions
 
 	source  aclsource.Options
-	summary string // of the files that were read
+	summary string // a summary of the files that were read
 	output  string
 	name    string
 	force   bool
@@ -326,15 +326,15 @@ func (o *labInitOptions) mayWrite(path string) error {
 	return cli.CheckOutputPath("--output", path)
 }
 
-// nameFromFile makes a lab's name of a file's.
+// nameFromFile derives a valid lab name from a file name. It returns "reproduced" if that is not possible.
 func nameFromFile(path string) string {
-	const most = 40
+	const maxLength = 40
 	name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 	name = strings.Trim(regexp.MustCompile(`[^A-Za-z0-9]+`).ReplaceAllString(name, "-"), "-")
 	if path == "" || name == "" {
 		return "reproduced"
 	}
-	return strings.Trim(name[:min(len(name), most)], "-")
+	return strings.Trim(name[:min(len(name), maxLength)], "-")
 }
 
 // shellPath writes a path as one argument of a POSIX shell command.

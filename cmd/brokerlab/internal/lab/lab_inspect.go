@@ -21,8 +21,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// someSubnets is how many subnets the table shows before it only counts them.
-const someSubnets = 20
+// maxSubnetsShown is the number of subnets that lab inspect lists without --wide. The others are only counted.
+const maxSubnetsShown = 20
 
 type labInspectOptions struct {
 	all    bool
@@ -38,7 +38,7 @@ func newLabInspect(env cli.Env) *cobra.Command {
 		Long: `Show a lab's nodes and their state, its listeners, subnets and links, and where its files are. The output ends with
 commands that produce and consume, to paste into a root shell. Clients of an exposed port all have the router's address.`,
 		Example: runningLab + "  sudo brokerlab lab inspect one-broker\n  sudo brokerlab lab inspect --all --format json",
-		Args:    oneOrAll(&o.all),
+		Args:    oneLabOrAll(&o.all),
 		RunE:    func(c *cobra.Command, args []string) error { return labInspect(c.Context(), env, args, o) },
 	}
 	c.Flags().BoolVar(&o.all, "all", false, "show all labs on this machine")
@@ -72,7 +72,7 @@ func labInspect(ctx context.Context, env cli.Env, args []string, o labInspectOpt
 	if o.format == cli.FormatJSON {
 		return cli.PrintJSON(env.Stdout, all)
 	}
-	return printAll(env.Stdout, all)
+	return printLabs(env.Stdout, all)
 }
 
 func printStatus(w io.Writer, st *netlab.Status, wide bool) error {
@@ -89,7 +89,7 @@ func printStatus(w io.Writer, st *netlab.Status, wide bool) error {
 		fmt.Fprintf(&b, "Error: %s\n", st.Error)
 	}
 	if st.Kernel != "" {
-		fmt.Fprintf(&b, "Connections are counted by: %s\n", cmp.Or(countedBy()[st.Kernel], st.Kernel))
+		fmt.Fprintf(&b, "Connections are counted by: %s\n", cmp.Or(accountingDescriptions()[st.Kernel], st.Kernel))
 	}
 	for _, s := range st.Skipped {
 		fmt.Fprintf(&b, "Without %s %s: %s\n", s.Name, s.What, s.Why)
@@ -101,7 +101,7 @@ func printStatus(w io.Writer, st *netlab.Status, wide bool) error {
 	printClusters(&b, st)
 	printListeners(&b, st, wide)
 	printSubnets(&b, st, wide)
-	printPastes(&b, st, wide)
+	printClientExamples(&b, st, wide)
 	_, err := io.WriteString(w, b.String())
 	return err
 }
@@ -119,10 +119,10 @@ func printNodes(b *strings.Builder, st *netlab.Status) {
 		}
 		rows = append(rows, []string{n.Name, strings.TrimSpace(n.Kind + " " + n.Version), state, pid, textfmt.Joined(n.Addresses), strings.TrimPrefix(n.Log, st.Folder+"/")})
 	}
-	section(b, rows)
+	writeSection(b, rows)
 }
 
-// printClusters tells which brokers are faces of what.
+// printClusters prints, for each cluster with an engine, the proxy brokers and the engine nodes behind them.
 func printClusters(b *strings.Builder, st *netlab.Status) {
 	names := func(cluster string, kinds ...string) (all []string) {
 		for i := range st.Nodes {
@@ -132,15 +132,15 @@ func printClusters(b *strings.Builder, st *netlab.Status) {
 		}
 		return all
 	}
-	var told []string
+	var printed []string
 	for i := range st.Nodes {
-		c := st.Nodes[i].Cluster
-		faces, engine := names(c, topology.Broker), names(c, topology.Engine, topology.Kafka)
-		if len(faces) == 0 || len(engine) == 0 || slices.Contains(told, c) {
+		cluster := st.Nodes[i].Cluster
+		proxies, engine := names(cluster, topology.Broker), names(cluster, topology.Engine, topology.Kafka)
+		if len(proxies) == 0 || len(engine) == 0 || slices.Contains(printed, cluster) {
 			continue
 		}
-		told = append(told, c)
-		fmt.Fprintf(b, "\nCluster %s: %s, in front of %s\n", c, strings.Join(faces, ", "), strings.Join(engine, ", "))
+		printed = append(printed, cluster)
+		fmt.Fprintf(b, "\nCluster %s: %s, in front of %s\n", cluster, strings.Join(proxies, ", "), strings.Join(engine, ", "))
 	}
 }
 
@@ -163,17 +163,18 @@ func printListeners(b *strings.Builder, st *netlab.Status, wide bool) {
 			}
 		}
 	}
-	section(b, rows)
+	writeSection(b, rows)
 	if exposed {
 		fmt.Fprintf(b, "Clients of exposed ports (127.0.0.1) have the router's address: %s.\n", st.Router[0])
 	}
 }
 
-// clientFiles are the properties files for a listener, below the lab's folder for them, a row each: all, or the first and how many more.
-func clientFiles(l netlab.ListenerStatus, folder string, wide bool) []string {
+// clientFiles returns the client properties files of a listener, relative to the lab's properties directory. Unless
+// wide is set, it returns only the first, with the number of the others appended.
+func clientFiles(l netlab.ListenerStatus, labDir string, wide bool) []string {
 	files := slices.Clone(l.Properties)
 	for i, f := range files {
-		files[i] = strings.TrimPrefix(f, folder+"/properties/")
+		files[i] = strings.TrimPrefix(f, labDir+"/properties/")
 	}
 	if len(files) > 1 && !wide {
 		return []string{fmt.Sprintf("%s +%d", files[0], len(files)-1)}
@@ -184,8 +185,8 @@ func clientFiles(l netlab.ListenerStatus, folder string, wide bool) []string {
 func printSubnets(b *strings.Builder, st *netlab.Status, wide bool) {
 	rows := [][]string{{"SUBNET", "PREFIXES"}}
 	shown := st.Subnets
-	if len(shown) > someSubnets && !wide {
-		shown = shown[:someSubnets]
+	if len(shown) > maxSubnetsShown && !wide {
+		shown = shown[:maxSubnetsShown]
 	}
 	links := map[string]string{}
 	for i := range st.Links {
@@ -198,14 +199,14 @@ func printSubnets(b *strings.Builder, st *netlab.Status, wide bool) {
 		row := []string{shown[i].Name, textfmt.Joined(shown[i].Prefixes), cmp.Or(links[shown[i].Name], "-")}
 		rows = append(rows, row[:len(rows[0])])
 	}
-	section(b, rows)
+	writeSection(b, rows)
 	if more := len(st.Subnets) - len(shown); more > 0 {
 		fmt.Fprintf(b, "and %d more (--wide shows them)\n", more)
 	}
 }
 
-// section writes a table after an empty line, unless it has only a heading.
-func section(b *strings.Builder, rows [][]string) {
+// writeSection writes an empty line and a table. It writes nothing if the table has only a heading.
+func writeSection(b *strings.Builder, rows [][]string) {
 	if len(rows) > 1 {
 		b.WriteString("\n")
 		textfmt.Columns(b, rows, 0)

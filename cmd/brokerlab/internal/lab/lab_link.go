@@ -112,13 +112,13 @@ func openLinks(args []string) (*netlab.Lab, *netlab.Subnet, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, nil, err
 	}
-	name, err := onlyLab(args)
+	name, err := selectLab(args)
 	if err != nil {
 		return nil, nil, err
 	}
 	lab, err := target.OpenLab(name)
 	if errors.Is(err, netlab.ErrNoLab) && len(args) == 1 && !target.IsFile(name) {
-		if only, several := onlyLab(nil); several == nil {
+		if only, several := selectLab(nil); several == nil {
 			return openLinks([]string{only, name})
 		}
 	}
@@ -149,7 +149,7 @@ func printLinks(w io.Writer, links []netlab.LinkStatus) error {
 	}
 	var b strings.Builder
 	textfmt.Columns(&b, settings, 0)
-	section(&b, packets)
+	writeSection(&b, packets)
 	if overloaded > 0 {
 		fmt.Fprintf(&b, "\nPackets dropped for lack of CPU time or queue space, in addition to the configured loss: %d\n", overloaded)
 	}

@@ -33,7 +33,8 @@ of one lab.`,
 	return c
 }
 
-// jsonLab is a lab in lab list with --format json. What is not known of one that goes up or down is empty or null.
+// jsonLab is one lab in the output of lab list --format json. Fields may be empty or null while the lab is being built
+// or removed.
 type jsonLab struct {
 	Name    string   `json:"name"`
 	State   string   `json:"state"` // building, up, failed or ownerless
@@ -53,7 +54,7 @@ func labList(ctx context.Context, env cli.Env, f cli.Format) error {
 		return err
 	}
 	if f != cli.FormatJSON {
-		return printAll(env.Stdout, all)
+		return printLabs(env.Stdout, all)
 	}
 	labs := make([]jsonLab, len(all))
 	for i, st := range all {
@@ -68,7 +69,7 @@ func labList(ctx context.Context, env cli.Env, f cli.Format) error {
 	return cli.PrintJSON(env.Stdout, labs)
 }
 
-// inspectAll tells how each lab of this machine is.
+// inspectAll returns the status of every lab on this machine.
 func inspectAll(ctx context.Context) ([]*netlab.Status, error) {
 	names, err := netlab.List(netlab.Options{})
 	if err != nil {
@@ -77,7 +78,7 @@ func inspectAll(ctx context.Context) ([]*netlab.Status, error) {
 	all := make([]*netlab.Status, 0, len(names))
 	for _, name := range names {
 		lab, err := netlab.Open(name, netlab.Options{})
-		if err != nil { // going up or down at the moment, or killed at its very beginning
+		if err != nil { // the lab is being built or removed, or was killed at the very start of its build
 			all = append(all, &netlab.Status{Name: name, State: netlab.LabOwnerless, Error: err.Error()})
 			continue
 		}
@@ -90,14 +91,14 @@ func inspectAll(ctx context.Context) ([]*netlab.Status, error) {
 	return all, nil
 }
 
-// printAll prints a row for each lab.
-func printAll(w io.Writer, all []*netlab.Status) error {
+// printLabs prints a table with a row for each lab.
+func printLabs(w io.Writer, all []*netlab.Status) error {
 	if len(all) == 0 {
 		_, err := io.WriteString(w, "No lab is up.\n")
 		return err
 	}
 	rows := [][]string{{"LAB", "STATE", "NODES", "SUBNETS", "SINCE"}}
-	const nodes = 2 // the column that is cut where the table is too wide
+	const nodesColumn = 2 // the column that is truncated if the table is too wide
 	for _, st := range all {
 		since := textfmt.Unknown
 		if !st.Since.IsZero() {
@@ -107,7 +108,7 @@ func printAll(w io.Writer, all []*netlab.Status) error {
 			st.Name, st.State, cmp.Or(strings.Join(nodeNames(st), " "), textfmt.Unknown), strconv.Itoa(len(st.Subnets)), since,
 		})
 	}
-	return textfmt.PrintTable(w, rows, nodes)
+	return textfmt.PrintTable(w, rows, nodesColumn)
 }
 
 func nodeNames(st *netlab.Status) []string {

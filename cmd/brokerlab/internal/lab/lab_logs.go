@@ -23,8 +23,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// followEvery is how often a log that is followed is looked at.
-const followEvery = 100 * time.Millisecond
+// followInterval is how often lab logs --follow polls the log.
+const followInterval = 100 * time.Millisecond
 
 type labLogsOptions struct {
 	follow bool
@@ -89,9 +89,9 @@ func labLogs(ctx context.Context, env cli.Env, args []string, o labLogsOptions) 
 	if err != nil {
 		return err
 	}
-	defer log.Close() //nolint:errcheck // only read
+	defer log.Close() //nolint:errcheck // the file is only read
 	if o.tail >= 0 {
-		if err := seekLines(log, o.tail); err != nil {
+		if err := seekToLastLines(log, o.tail); err != nil {
 			return fmt.Errorf("read the end of %s: %w", log.Name(), err)
 		}
 	}
@@ -101,25 +101,25 @@ func labLogs(ctx context.Context, env cli.Env, args []string, o labLogsOptions) 
 	return follow(ctx, env.Stdout, log)
 }
 
-// follow copies what is added to log until ctx ends or the file is removed.
+// follow copies the data that is appended to log to w, until ctx ends or the file is deleted.
 func follow(ctx context.Context, w io.Writer, log *os.File) error {
-	tick := time.NewTicker(followEvery)
+	tick := time.NewTicker(followInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-ctx.Done(): // the reader has seen enough
+		case <-ctx.Done(): // an interrupt is the normal way to stop following
 			return nil
 		case <-tick.C:
 		}
-		gone := removed(log) // asked first, so that the last words are copied
-		if _, err := io.Copy(w, log); err != nil || gone {
+		deleted := isDeleted(log) // checked before the copy, so that the last lines are not missed
+		if _, err := io.Copy(w, log); err != nil || deleted {
 			return err
 		}
 	}
 }
 
-// removed tells whether no name is left for a file that is open.
-func removed(f *os.File) bool {
+// isDeleted reports whether an open file has no links left, or cannot be examined.
+func isDeleted(f *os.File) bool {
 	info, err := f.Stat()
 	if err != nil {
 		return true
@@ -128,30 +128,30 @@ func removed(f *os.File) bool {
 	return ok && st.Nlink == 0
 }
 
-// seekLines moves to the begin of the last n lines. A last line may lack its end.
-func seekLines(f io.ReadSeeker, n int) error {
+// seekToLastLines seeks to the start of the last n lines of f. The last line need not end with a newline.
+func seekToLastLines(f io.ReadSeeker, n int) error {
 	end, err := f.Seek(0, io.SeekEnd)
 	if err != nil || n == 0 {
 		return err
 	}
 	block := make([]byte, 32<<10)
-	for at := end; at > 0; {
-		part := block[:min(at, int64(len(block)))]
-		at -= int64(len(part))
-		if _, err = f.Seek(at, io.SeekStart); err != nil {
+	for offset := end; offset > 0; {
+		part := block[:min(offset, int64(len(block)))]
+		offset -= int64(len(part))
+		if _, err = f.Seek(offset, io.SeekStart); err != nil {
 			return err
 		}
 		if _, err = io.ReadFull(f, part); err != nil {
 			return err
 		}
 		for i := bytes.LastIndexByte(part, '\n'); i >= 0; i = bytes.LastIndexByte(part[:i], '\n') {
-			begin := at + int64(i) + 1
-			if begin == end { // the end of the last line begins none
+			lineStart := offset + int64(i) + 1
+			if lineStart == end { // the final newline does not start another line
 				continue
 			}
 			n--
 			if n == 0 {
-				_, err = f.Seek(begin, io.SeekStart)
+				_, err = f.Seek(lineStart, io.SeekStart)
 				return err
 			}
 		}

@@ -44,7 +44,7 @@ func TestTheLastLinesOfALogAreFoundWhateverItsSize(t *testing.T) {
 		{long.String(), 8999, strings.TrimPrefix(long.String(), "line 0\n")},
 	} {
 		f := strings.NewReader(test.text)
-		if err := seekLines(f, test.n); err != nil {
+		if err := seekToLastLines(f, test.n); err != nil {
 			t.Fatal(err)
 		}
 		got, err := io.ReadAll(iotest.OneByteReader(f))

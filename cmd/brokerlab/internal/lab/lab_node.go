@@ -17,13 +17,13 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// nodeOperation is a command that does one thing to the program of one node.
+// nodeOperation describes a subcommand that starts, stops, kills or restarts the program of one node.
 type nodeOperation struct {
 	verb, short, long string
 	do                func(*netlab.Node, context.Context) error
 }
 
-// nodeOperations lists them in the order of --help.
+// nodeOperations returns the operations in the order of --help.
 func nodeOperations() []nodeOperation {
 	return []nodeOperation{
 		{
@@ -49,7 +49,7 @@ func nodeOperations() []nodeOperation {
 
 func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 	var wait time.Duration
-	var other release
+	var newRelease kafkaRelease
 	c := &cobra.Command{
 		Use:     op.verb + " [FILE|NAME] NODE",
 		Short:   op.short,
@@ -57,8 +57,8 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 		Example: runningLab + "  sudo brokerlab lab " + op.verb + " one-broker broker1",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(c *cobra.Command, args []string) error {
-			if other.asked() {
-				kafka, err := other.get(c.Context(), env)
+			if newRelease.isSet() {
+				kafka, err := newRelease.resolve(c.Context(), env)
 				if err != nil {
 					return err
 				}
@@ -66,38 +66,38 @@ func newNodeOperation(env cli.Env, op nodeOperation) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeoutCause(c.Context(), wait, fmt.Errorf("timed out after %v (--wait)", wait))
 			defer cancel()
-			return operate(ctx, env, op, args)
+			return runNodeOperation(ctx, env, op, args)
 		},
 	}
 	c.Flags().DurationVar(&wait, "wait", 3*time.Minute, "how long to wait")
 	if op.verb == "restart" {
 		c.Long += "\n\n--kafka-version and --home restart a node of kind kafka with another release and the same data. A missing version is\n" +
 			"fetched with Maven. For a rolling upgrade, see lab init --example rolling-upgrade."
-		c.Flags().StringVar(&other.version, "kafka-version", "", "the `VERSION` of Kafka to run from now on, such as 3.9 or 3.9.1")
+		c.Flags().StringVar(&newRelease.version, "kafka-version", "", "the `VERSION` of Kafka to run from now on, such as 3.9 or 3.9.1")
 		cli.Alias(c, "kafka-version", "version", "")
-		c.Flags().StringVar(&other.home, "home", "", "a `DIRECTORY` with the Kafka release to run from now on")
+		c.Flags().StringVar(&newRelease.home, "home", "", "a `DIRECTORY` with the Kafka release to run from now on")
 		c.MarkFlagsMutuallyExclusive("kafka-version", "home")
 	}
 	return c
 }
 
-// release is the release of Kafka that somebody asks for, by its version or by where it is.
-type release struct{ version, home string }
+// kafkaRelease selects a Kafka release by its version (--kafka-version) or by its directory (--home).
+type kafkaRelease struct{ version, home string }
 
-func (r release) asked() bool { return r != release{} }
+func (r kafkaRelease) isSet() bool { return r != kafkaRelease{} }
 
-// get finds the release, or fetches it.
-func (r release) get(ctx context.Context, env cli.Env) (kafkahome.Home, error) {
+// resolve returns the selected release. It downloads a version that is not installed.
+func (r kafkaRelease) resolve(ctx context.Context, env cli.Env) (kafkahome.Home, error) {
 	if r.home != "" {
 		return kafkahome.At(r.home)
 	}
 	if _, err := kafkahome.ParseVersion(r.version); err != nil {
 		return kafkahome.Home{}, cli.NotRun(err)
 	}
-	return haveKafka(ctx, env, r.version)
+	return findOrFetchKafka(ctx, env, r.version)
 }
 
-func operate(ctx context.Context, env cli.Env, op nodeOperation, args []string) error {
+func runNodeOperation(ctx context.Context, env cli.Env, op nodeOperation, args []string) error {
 	lab, node, err := openNode(args)
 	if err != nil {
 		return err
@@ -124,12 +124,12 @@ func operate(ctx context.Context, env cli.Env, op nodeOperation, args []string) 
 	return err
 }
 
-// openNode finds the node that [FILE|NAME] NODE means.
+// openNode opens the lab and the node that the arguments [FILE|NAME] NODE select.
 func openNode(args []string) (*netlab.Lab, *netlab.Node, error) {
 	if err := netlab.Privileges(); err != nil {
 		return nil, nil, err
 	}
-	name, err := onlyLab(args[:len(args)-1])
+	name, err := selectLab(args[:len(args)-1])
 	if err != nil {
 		return nil, nil, err
 	}
@@ -141,8 +141,8 @@ func openNode(args []string) (*netlab.Lab, *netlab.Node, error) {
 	return lab, node, err
 }
 
-// onlyLab is the lab that args name, or the only one that is up.
-func onlyLab(args []string) (string, error) {
+// selectLab returns the first of args. If args is empty, it returns the name of the only lab that is up.
+func selectLab(args []string) (string, error) {
 	if len(args) > 0 {
 		return args[0], nil
 	}

@@ -18,7 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// newLabOwner is the process behind each lab. Nobody calls it but lab up.
+// newLabOwner returns the hidden command that runs the owner process of a lab. Only brokerlab itself starts it, when it
+// builds a lab.
 func newLabOwner(env cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:    "owner DIRECTORY",
@@ -27,33 +28,34 @@ func newLabOwner(env cli.Env) *cobra.Command {
 		Args:   cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			log := slog.New(slog.NewTextHandler(env.Stderr, nil))
-			owner := netlab.Owner{Kernel: countForLab, Log: log}
+			owner := netlab.Owner{Kernel: startKernelCounting, Log: log}
 			return owner.Run(c.Context(), args[0])
 		},
 	}
 }
 
-// countForLab counts in the kernel for the brokers of a lab.
-func countForLab(ctx context.Context, r netlab.KernelRequest) (mode string, stop func() error, err error) {
+// startKernelCounting starts kernel accounting for a lab's brokers, and serves the counts on r.Listener. It returns the
+// accounting mode and a function that stops the counting.
+func startKernelCounting(ctx context.Context, r netlab.KernelRequest) (mode string, stop func() error, err error) {
 	l, ok := r.Listener.(*net.UnixListener)
 	if !ok {
 		return "", nil, fmt.Errorf("the lab's socket is a %T, not a Unix socket", r.Listener)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
-		served := kernelsource.Serve(ctx, l, kernelsource.Options{Log: r.Log})
-		if served != nil {
-			r.Log.Error("count in the kernel", slog.Any("error", served))
-			_ = l.Close() // nobody waits for an answer that will not come
+		serveErr := kernelsource.Serve(ctx, l, kernelsource.Options{Log: r.Log})
+		if serveErr != nil {
+			r.Log.Error("count in the kernel", slog.Any("error", serveErr))
+			_ = l.Close() // make clients fail instead of waiting for a response
 		}
-		ended <- served
+		done <- serveErr
 	}()
 	stop = func() error {
 		cancel()
-		return <-ended
+		return <-done
 	}
-	client, err := kernelsource.Dial(l.Addr().String(), nil) //nolint:contextcheck // it connects to this process, which listens
+	client, err := kernelsource.Dial(l.Addr().String(), nil) //nolint:contextcheck // it connects to this process, which is already listening
 	if err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
@@ -61,12 +63,12 @@ func countForLab(ctx context.Context, r netlab.KernelRequest) (mode string, stop
 	if err = errors.Join(err, client.Close()); err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
-	ports, err := watchOthers(l.Addr().String(), r.Nodes) //nolint:contextcheck // as above
+	watches, err := watchKafkaPorts(l.Addr().String(), r.Nodes) //nolint:contextcheck // as above
 	if err != nil {
 		return "", nil, errors.Join(err, stop())
 	}
-	end := stop
-	stop = func() error { return errors.Join(ports.close(), end()) }
+	stopServing := stop
+	stop = func() error { return errors.Join(watches.close(), stopServing()) }
 	mode = report.Mode
 	if report.Why != "" {
 		mode += ": " + report.Why
@@ -74,12 +76,13 @@ func countForLab(ctx context.Context, r netlab.KernelRequest) (mode string, stop
 	return mode, stop, nil
 }
 
-// watched are the counts that nobody but the lab asks for.
-type watched []*kernelsource.Client
+// portWatches holds the clients that keep ports counted on behalf of nodes that do not request it themselves.
+type portWatches []*kernelsource.Client
 
-// watchOthers has the ports of those brokers counted that do not ask for it themselves: Apache Kafka's.
-func watchOthers(socket string, nodes []netlab.KernelNode) (watched, error) {
-	var all watched
+// watchKafkaPorts starts counting the ports of the Apache Kafka nodes. Unlike brokerlab's brokers, they do not request
+// that themselves.
+func watchKafkaPorts(socket string, nodes []netlab.KernelNode) (portWatches, error) {
+	var all portWatches
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Kind == topology.Broker {
@@ -94,7 +97,7 @@ func watchOthers(socket string, nodes []netlab.KernelNode) (watched, error) {
 	return all, nil
 }
 
-func (w watched) close() error {
+func (w portWatches) close() error {
 	var err error
 	for _, client := range w {
 		err = errors.Join(err, client.Close())

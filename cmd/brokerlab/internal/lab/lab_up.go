@@ -56,7 +56,7 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	if err != nil {
 		return err
 	}
-	err = haveKafkas(ctx, env, topo)
+	err = fetchMissingKafkas(ctx, env, topo)
 	if err != nil {
 		return err
 	}
@@ -86,29 +86,29 @@ func labUp(ctx context.Context, env cli.Env, file string, o labUpOptions) error 
 	return printUp(env.Stdout, lab, st)
 }
 
-// haveKafkas fetches the Kafka releases that a lab's nodes run and this machine lacks.
-func haveKafkas(ctx context.Context, env cli.Env, lab *topology.Lab) error {
+// fetchMissingKafkas fetches the Kafka releases that a lab's nodes run and this machine lacks.
+func fetchMissingKafkas(ctx context.Context, env cli.Env, lab *topology.Lab) error {
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		if n.Kind != topology.Kafka || n.Home != "" {
 			continue
 		}
-		if _, err := haveKafka(ctx, env, n.Version); err != nil {
+		if _, err := findOrFetchKafka(ctx, env, n.Version); err != nil {
 			return fmt.Errorf("node %s: %w", n.Name, err)
 		}
 	}
 	return nil
 }
 
-// printUp says what is there and how to reach it.
+// printUp prints a summary of a lab that has come up, and commands for using it.
 func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 	var b strings.Builder
-	addresses := 0
+	prefixCount := 0
 	for i := range st.Subnets {
-		addresses += len(st.Subnets[i].Prefixes)
+		prefixCount += len(st.Subnets[i].Prefixes)
 	}
 	fmt.Fprintf(&b, "Lab %s is up: %s, %s with %s.\nIts files are below %s\n", st.Name,
-		textfmt.Plural(len(st.Nodes), "node"), textfmt.Plural(len(st.Subnets), "subnet"), textfmt.Plural(addresses, "prefix"), st.Folder)
+		textfmt.Plural(len(st.Nodes), "node"), textfmt.Plural(len(st.Subnets), "subnet"), textfmt.Plural(prefixCount, "prefix"), st.Folder)
 	for _, s := range st.Skipped {
 		fmt.Fprintf(&b, "  without %s %s: %s\n", s.Name, s.What, s.Why)
 	}
@@ -133,7 +133,7 @@ func printUp(w io.Writer, lab *netlab.Lab, st *netlab.Status) error {
 	return err
 }
 
-func printNode(b *strings.Builder, folder string, n *netlab.NodeStatus) {
+func printNode(b *strings.Builder, labDir string, n *netlab.NodeStatus) {
 	fmt.Fprintf(b, "\n%s %s at", n.Kind, n.Name)
 	for _, a := range n.Addresses {
 		fmt.Fprintf(b, " %s", a)
@@ -141,10 +141,10 @@ func printNode(b *strings.Builder, folder string, n *netlab.NodeStatus) {
 	b.WriteString("\n")
 	for _, l := range n.Listeners {
 		from := "in the lab:   "
-		if fromHost(l) {
+		if isExposed(l) {
 			from = "from the host:"
 		}
-		fmt.Fprintf(b, "  %s %-16s %-15s %s\n", from, l.Advertised, l.Protocol, strings.TrimPrefix(l.Properties[0], folder+"/"))
+		fmt.Fprintf(b, "  %s %-16s %-15s %s\n", from, l.Advertised, l.Protocol, strings.TrimPrefix(l.Properties[0], labDir+"/"))
 	}
 	if len(n.Listeners) == 0 {
 		for _, p := range n.Exposed {

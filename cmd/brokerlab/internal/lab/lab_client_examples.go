@@ -1,0 +1,126 @@
+//go:build linux
+
+package lab
+
+import (
+	"fmt"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+	"github.com/brokerlab/brokerlab/netlab"
+)
+
+// exampleTopic is the topic in the printed client commands. Brokers create it on first use.
+const exampleTopic = "test"
+
+// commandWidth is the width at which client commands are wrapped. It leaves room for the indent and the trailing
+// backslash.
+const commandWidth = textfmt.HelpWidth - len("    ") - len(" \\")
+
+// clientExample holds the data for the client commands that lab inspect prints for one listener name.
+type clientExample struct {
+	listener     string
+	firstNode    *netlab.NodeStatus // the first node with this listener; servers are those of its cluster
+	prefix       string             // the lab exec command to run the client with; "" if it runs on the host
+	servers      []string
+	otherServers []string // the servers of other clusters
+	files        []string // the client properties files, one per user
+	pkcs12       bool     // there are also properties files with PKCS12 stores
+}
+
+// clientExamples returns one example for each listener name in the lab.
+func clientExamples(st *netlab.Status) []clientExample {
+	var all []clientExample
+	for i := range st.Nodes {
+		n := &st.Nodes[i]
+		for _, l := range n.Listeners {
+			if k := slices.IndexFunc(all, func(example clientExample) bool { return example.listener == l.Name }); k >= 0 {
+				if first := all[k].firstNode; n.Kind == first.Kind && n.Cluster == first.Cluster {
+					all[k].servers = slices.Compact(append(all[k].servers, l.Advertised)) // brokers may share a load balancer
+				} else {
+					all[k].otherServers = append(all[k].otherServers, l.Advertised)
+				}
+				continue
+			}
+			example := clientExample{listener: l.Name, firstNode: n, servers: []string{l.Advertised}, files: l.Properties, pkcs12: len(l.PKCS12) > 0}
+			if !isExposed(l) {
+				example.prefix = "brokerlab lab exec " + st.Name + " " + clientLocation(st, n) + " -- "
+			}
+			all = append(all, example)
+		}
+	}
+	return all
+}
+
+// isExposed reports whether a listener advertises a forwarded port on the host's loopback address.
+func isExposed(l netlab.ListenerStatus) bool { return strings.HasPrefix(l.Advertised, "127.0.0.1:") }
+
+// clientLocation returns where to run a client of n: in the first subnet that shares an address family with n, or else
+// on n itself.
+func clientLocation(st *netlab.Status, n *netlab.NodeStatus) string {
+	for i := range st.Subnets {
+		for _, p := range st.Subnets[i].Prefixes {
+			if slices.ContainsFunc(n.Addresses, func(a netip.Addr) bool { return a.Is6() == p.Addr().Is6() }) {
+				return st.Subnets[i].Name
+			}
+		}
+	}
+	return n.Name
+}
+
+// commands returns shell commands that produce and consume. They use sudo where needed, because only root can enter a
+// lab or read its credentials.
+func (e clientExample) commands() []string {
+	properties := e.files[0]
+	prefix := cli.Sudo() + e.prefix
+	kcat := prefix + "kcat -F " + strings.TrimSuffix(properties, ".properties") + ".kcat"
+	return []string{
+		"echo hello | " + kcat + " -P -t " + exampleTopic,
+		kcat + " -C -t " + exampleTopic + " -o beginning -e",
+		"echo hello | " + prefix + "kafka-console-producer.sh --bootstrap-server " + strings.Join(e.servers, ",") +
+			" --producer.config " + properties + " --topic " + exampleTopic,
+	}
+}
+
+// printClientExamples prints commands that produce and consume. With wide it prints them for every listener. Otherwise
+// it prints them for the last listener inside the lab and the last one that is exposed on the host.
+func printClientExamples(b *strings.Builder, st *netlab.Status, wide bool) {
+	all := clientExamples(st)
+	shown := all
+	if !wide {
+		shown = nil
+		for _, onHost := range []bool{false, true} {
+			for _, example := range slices.Backward(all) {
+				if (example.prefix == "") == onHost {
+					shown = append(shown, example)
+					break
+				}
+			}
+		}
+	}
+	if len(shown) == 0 {
+		return
+	}
+	b.WriteString("\nTo paste:\n")
+	for _, example := range shown {
+		dir, file := filepath.Split(example.files[0])
+		fmt.Fprintf(b, "  # %s, as %s\n", example.listener, strings.TrimSuffix(file, ".properties"))
+		if example.pkcs12 {
+			fmt.Fprintf(b, "  # PKCS12: %spkcs12/%s\n", dir, file)
+		}
+		if len(example.otherServers) > 0 {
+			text := "to another cluster: -b " + strings.Join(example.otherServers, ", or -b ")
+			b.WriteString("  # " + strings.ReplaceAll(textfmt.Fold(text, commandWidth), "\n", "\n  # ") + "\n")
+		}
+		for _, c := range example.commands() {
+			b.WriteString("  " + strings.ReplaceAll(textfmt.Fold(c, commandWidth), "\n", " \\\n    ") + "\n")
+		}
+	}
+	if len(shown) < len(all) {
+		b.WriteString("  # --wide prints them for the other listeners\n")
+	}
+}
