@@ -1,6 +1,6 @@
-// Package memory returns the garbage of a burst of connections to the system once the burst is over. Thousands of handshakes leave
-// garbage that Go would keep for minutes when nothing more is allocated, and that would look like the cost of idle connections.
-// It is for commands, never for libraries, because it collects for the whole process.
+// Package memory returns unused memory to the operating system after a burst of connections. Thousands of handshakes
+// leave garbage that Go would keep for minutes if nothing more is allocated, and that would look like the cost of idle
+// connections. Only commands may use it, not libraries, because it forces a garbage collection of the whole process.
 package memory
 
 import (
@@ -10,14 +10,16 @@ import (
 	"time"
 )
 
-// How a process tells that a burst is over: nothing much was allocated for a while after much was.
+// A burst is over when a period of heavy allocation is followed by a quiet tick, in which little is allocated.
 const (
-	memoryTick = time.Second
-	// A tick is quiet if less than this part of a burst is allocated in it. A scenario's sampling alone allocates megabytes a second.
-	quietPart = 16
-	// memoryKept is how often large buffers alone are given back at most. Records in bulk pass through a few of them and allocate
-	// nothing else, so their ticks are quiet, and what is given back is asked for again at once.
-	memoryKept = 30 * time.Second
+	tickInterval = time.Second
+	// A tick is quiet if it allocates less than the burst size divided by quietDivisor. The threshold cannot be near
+	// zero, because a scenario's sampling alone allocates megabytes per second.
+	quietDivisor = 16
+	// largeBufferInterval is the minimum time between two releases that are caused by large buffers alone. Bulk record
+	// traffic passes through a few large buffers and allocates nothing else, so its ticks look quiet, and released
+	// memory would be needed again immediately.
+	largeBufferInterval = 30 * time.Second
 )
 
 // Burst is how many bytes must have been allocated before memory is returned again.
@@ -39,46 +41,49 @@ func Watch(ctx context.Context, burst Burst) (stop func()) {
 }
 
 func watch(ctx context.Context, burst Burst) {
-	last, returned := allocated(), allocation{}
+	last, lastRelease := sampleAllocation(), allocationSample{}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(memoryTick): // a ticker would follow a late tick with a short one, which looks quiet
+		case <-time.After(tickInterval): // a ticker would follow a late tick with a short one, which looks quiet
 		}
-		now := allocated()
-		if now.endsBurst(last, returned, burst) {
-			// A second collection frees what the first only moved to the victims of sync.Pool.
+		now := sampleAllocation()
+		if now.endsBurst(last, lastRelease, burst) {
+			// The first collection only moves the contents of each sync.Pool to its victim cache. The second frees
+			// them.
 			debug.FreeOSMemory()
 			debug.FreeOSMemory()
-			now = allocated()
-			returned = now
+			now = sampleAllocation()
+			lastRelease = now
 		}
 		last = now
 	}
 }
 
-// allocation is how many bytes were ever allocated on the heap at some time: in all, and for objects of up to 32 KB.
-type allocation struct {
+// allocationSample holds the cumulative bytes allocated on the heap at one time: in total, and for objects of up to 32
+// KB.
+type allocationSample struct {
 	at         time.Time
 	all, small uint64
 }
 
-// endsBurst tells whether memory is to be given back, a tick after last. returned is zero if it never was.
-func (a allocation) endsBurst(last, returned allocation, least Burst) bool {
-	burst := a.small - returned.small
-	if a.at.Sub(returned.at) >= memoryKept {
-		burst = a.all - returned.all
+// endsBurst reports whether memory should be released now. last is the sample of the previous tick. lastRelease is the
+// sample after the last release, or the zero value if there was none.
+func (a allocationSample) endsBurst(last, lastRelease allocationSample, minBurst Burst) bool {
+	burst := a.small - lastRelease.small
+	if a.at.Sub(lastRelease.at) >= largeBufferInterval {
+		burst = a.all - lastRelease.all
 	}
-	return Burst(a.all-last.all) < least/quietPart && (returned.at.IsZero() || Burst(burst) > least)
+	return Burst(a.all-last.all) < minBurst/quietDivisor && (lastRelease.at.IsZero() || Burst(burst) > minBurst)
 }
 
-func allocated() allocation {
+func sampleAllocation() allocationSample {
 	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/allocs-by-size:bytes"}}
 	metrics.Read(samples)
-	a := allocation{at: time.Now(), all: samples[0].Value.Uint64()}
+	a := allocationSample{at: time.Now(), all: samples[0].Value.Uint64()}
 	sizes := samples[1].Value.Float64Histogram()
-	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // the last has all that are larger
+	for i, n := range sizes.Counts[:len(sizes.Counts)-1] { // skip the last bucket, which holds all larger objects
 		a.small += n * uint64(sizes.Buckets[i+1]-1)
 	}
 	return a
