@@ -1,2 +1,2 @@
-// Package run implements brokerlab run, which runs scenario suites and prints their summary.
+// Package run implements brokerlab run, which runs built-in suites or scenario files and prints a summary.
 package run

@@ -28,7 +28,8 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// isFile tells a scenario file or a directory from the name of a suite. A suite wins over a directory of its name.
+// isFile reports whether arg names a scenario file or a directory rather than a suite. A suite takes precedence over a
+// directory with the same name.
 func isFile(arg string) bool {
 	return strings.ContainsAny(arg, "./") || inputs.IsDirectory(arg) && !slices.Contains(runner.Suites(), arg)
 }
@@ -51,7 +52,7 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	options.Timeout = 365 * 24 * time.Hour // each step has its own
+	options.Timeout = 365 * 24 * time.Hour // effectively none: each step has its own timeout
 	err = o.check(ctx, options.Target)
 	if err != nil {
 		return "", err
@@ -78,19 +79,19 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 	if err != nil {
 		return "", err
 	}
-	defer release() //nolint:errcheck // nothing was written
+	defer release() //nolint:errcheck // a failed cleanup does not change the result of the run
 	p := &stepPrinter{out: env.Stdout, status: env.Stderr}
 	if o.format == cli.FormatJSON {
 		p.out = env.Stderr
 	}
 	defer memory.Watch(ctx, memory.Clients)()
-	scenariofile.Register(scenarios, o.ui.page.Watch(p)) //nolint:contextcheck // a spec has its own
+	scenariofile.Register(scenarios, o.ui.page.Watch(p)) //nolint:contextcheck // each spec has its own context
 	r, err := runner.Run(options)
 	p.pause()
 	if err != nil {
 		return "", err
 	}
-	summary := scenariofile.Summarize(scenarios, r, o.folder)
+	summary := scenariofile.Summarize(scenarios, r, o.reportDir)
 	summary.Skipped = skipped
 	for _, result := range summary.Scenarios {
 		if spec := result.SpecIn(r.Specs); spec != nil && result.Outcome != verdict.Passed {
@@ -98,8 +99,8 @@ func (o *runOptions) runFiles(ctx context.Context, env cli.Env, files []string, 
 		}
 	}
 	err = o.printResults(env.Stdout, summary, r)
-	if o.folder != "" {
-		err = errors.Join(err, summary.WriteReport(r, o.folder))
+	if o.reportDir != "" {
+		err = errors.Join(err, summary.WriteReport(r, o.reportDir))
 	}
 	if interrupted := runner.Verdict(r); errors.Is(interrupted, runner.ErrInterrupted) {
 		return "", interrupted

@@ -91,8 +91,8 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 	for _, skipped := range summary.Skipped {
 		text.WriteString("skipped " + textfmt.Shown(skipped.String()) + "\n")
 	}
-	if o.folder != "" {
-		text.WriteString("report: " + filepath.Join(o.folder, report.HTMLFile) + "\n")
+	if o.reportDir != "" {
+		text.WriteString("report: " + filepath.Join(o.reportDir, report.HTMLFile) + "\n")
 	}
 	_, err := io.WriteString(w, text.String())
 	return err

@@ -32,24 +32,24 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/stage"
 )
 
-// runOptions are the flags of brokerlab run.
+// runOptions holds the flags of brokerlab run.
 type runOptions struct {
-	focus  string
-	filter string
-	folder string
-	seed   int64
-	scale  float64
-	list   bool
-	format cli.Format
-	shard  string
-	repeat int
-	keep   bool
-	pcap   bool
-	real   bool
-	target string
-	wait   string
-	set    []string
-	vars   []string
+	focus     string
+	filter    string
+	reportDir string
+	seed      int64
+	scale     float64
+	list      bool
+	format    cli.Format
+	shard     string
+	repeat    int
+	keep      bool
+	pcap      bool
+	real      bool
+	target    string
+	wait      string
+	set       []string
+	vars      []string
 
 	workers, workersConfig string
 
@@ -119,7 +119,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 			if c.Flags().Changed("focus") && strings.TrimSpace(o.focus) == "" {
 				return cli.Usage("--focus is empty: give part of a spec's name, as --list prints it")
 			}
-			o.folder = outfile.Joinable(o.folder)
+			o.reportDir = outfile.Joinable(o.reportDir)
 			if slices.ContainsFunc(suites, isFile) {
 				return runFiles(c.Context(), env, suites, &o, c.Flags())
 			}
@@ -138,7 +138,7 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	f := c.Flags()
 	f.StringVar(&o.focus, "focus", "", "run only specs whose name contains `TEXT` (plain text; case is ignored)")
 	f.StringVar(&o.filter, "label-filter", "", "run only specs whose labels match, such as \"cluster && !long\"")
-	f.StringVar(&o.folder, "report", "", "write the reports to the directory `DIR`")
+	f.StringVar(&o.reportDir, "report", "", "write the reports to the directory `DIR`")
 	cli.Alias(c, "report", "report-dir", "")
 	f.Int64Var(&o.seed, "seed", 0, "seed for the order of specs and their random choices; 0 uses the time")
 	f.Float64Var(&o.scale, "scale", 1, "multiply the number of clients by `F`")
@@ -160,11 +160,11 @@ failed; 2 one is invalid, could not run or could not be measured.`,
 	return c
 }
 
-// runnerOptions checks the flags and makes the runner's options of them.
+// runnerOptions validates the flags and converts them to the runner's options.
 func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Options, error) {
 	options := runner.Options{
 		Suites: suites, Focus: o.focus, LabelFilter: o.filter, Seed: o.seed, Scale: o.scale, Repeat: o.repeat,
-		Folder: o.folder, Keep: o.keep, Capture: o.pcap, Out: out, Live: cli.IsTerminal(out),
+		Folder: o.reportDir, Keep: o.keep, Capture: o.pcap, Out: out, Live: cli.IsTerminal(out),
 		Workers: o.workers, WorkersConfig: o.workersConfig,
 	}
 	switch {
@@ -174,7 +174,7 @@ func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Optio
 		return options, fmt.Errorf("invalid --repeat %d: must be above 0", o.repeat)
 	case o.workers == "" && o.workersConfig != "":
 		return options, errors.New("--workers-config needs --workers")
-	case o.pcap && o.folder == "":
+	case o.pcap && o.reportDir == "":
 		return options, errors.New("--pcap needs --report")
 	}
 	var err error
@@ -189,9 +189,9 @@ func (o *runOptions) runnerOptions(suites []string, out io.Writer) (runner.Optio
 
 // check finds what would make the run useless, before any spec takes time.
 func (o *runOptions) check(ctx context.Context, target stage.Product) error {
-	if o.folder != "" {
-		if err := report.Reset(o.folder); err != nil {
-			return fmt.Errorf("--report %s: %w", o.folder, err)
+	if o.reportDir != "" {
+		if err := report.Reset(o.reportDir); err != nil {
+			return fmt.Errorf("--report %s: %w", o.reportDir, err)
 		}
 	}
 	if err := target.Find(); err != nil {
@@ -208,17 +208,17 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err != nil {
 		return err
 	}
-	promises, err := runner.List(options)
+	specs, err := runner.List(options)
 	if err != nil {
 		return err
 	}
 	if o.list {
 		if o.format == cli.FormatJSON {
-			return cli.PrintJSON(env.Stdout, promises)
+			return cli.PrintJSON(env.Stdout, specs)
 		}
-		return printPromises(env.Stdout, promises)
+		return printSpecs(env.Stdout, specs)
 	}
-	if len(promises) == 0 {
+	if len(specs) == 0 {
 		return fmt.Errorf("no spec matches the label filter %q", o.filter)
 	}
 	err = o.check(ctx, options.Target)
@@ -233,20 +233,20 @@ func runSuites(ctx context.Context, env cli.Env, suites []string, o *runOptions)
 	if err != nil {
 		return err
 	}
-	defer release() //nolint:errcheck // nothing was written
+	defer release() //nolint:errcheck // a failed cleanup does not change the result of the run
 	r, err := runner.Run(options)
 	if err != nil {
 		return err
 	}
 	o.addRerun(r)
 	err = printSummary(env.Stdout, r)
-	if o.folder != "" { // also if the terminal has closed
-		err = errors.Join(err, r.Write(o.folder))
+	if o.reportDir != "" { // write the report even if printing failed, as after the terminal has closed
+		err = errors.Join(err, r.Write(o.reportDir))
 	}
 	if err != nil {
 		return err
 	}
-	if err := printBroken(env.Stdout, r, o.folder); err != nil {
+	if err := printFailures(env.Stdout, r, o.reportDir); err != nil {
 		return err
 	}
 	switch err := runner.Verdict(r); {
@@ -297,32 +297,32 @@ func runCommand() string {
 	return "brokerlab run"
 }
 
-// printPromises prints a row for each promise; long names go on below their beginning. Those that would be skipped come last,
-// below the reason why.
-func printPromises(w io.Writer, promises []runner.Promise) error {
+// printSpecs prints a row for each spec, and wraps long names. Specs that would be skipped come last, grouped under the
+// reason.
+func printSpecs(w io.Writer, specs []runner.Promise) error {
 	suiteWidth := 0
-	for _, p := range promises {
-		suiteWidth = max(suiteWidth, textfmt.Width(p.Suite)+columnGap)
+	for _, spec := range specs {
+		suiteWidth = max(suiteWidth, textfmt.Width(spec.Suite)+columnGap)
 	}
-	rows := map[string][][]string{} // by the reason to skip them
-	for _, p := range promises {
-		for i, line := range strings.Split(textfmt.Wrap(p.Name, "", "", cli.SummaryWidth-suiteWidth), "\n") {
+	rows := map[string][][]string{} // keyed by the reason for skipping; "" for the specs that would run
+	for _, spec := range specs {
+		for i, line := range strings.Split(textfmt.Wrap(spec.Name, "", "", cli.SummaryWidth-suiteWidth), "\n") {
 			if i > 0 {
-				p.Suite = ""
+				spec.Suite = ""
 			}
-			rows[p.Skips] = append(rows[p.Skips], []string{p.Suite, line})
+			rows[spec.Skips] = append(rows[spec.Skips], []string{spec.Suite, line})
 		}
 	}
 	var text strings.Builder
-	for _, why := range slices.Sorted(maps.Keys(rows)) {
-		if why != "" {
-			text.WriteString("\n" + textfmt.Wrap("Skipped: "+why, "", "", cli.SummaryWidth) + "\n")
+	for _, reason := range slices.Sorted(maps.Keys(rows)) {
+		if reason != "" {
+			text.WriteString("\n" + textfmt.Wrap("Skipped: "+reason, "", "", cli.SummaryWidth) + "\n")
 		}
-		textfmt.Columns(&text, rows[why], 0)
+		textfmt.Columns(&text, rows[reason], 0)
 	}
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// columnGap is the space between two columns.
+// columnGap is the number of spaces between two columns.
 const columnGap = 2

@@ -30,7 +30,7 @@ func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
 	if err := printSummary(&b, r); err != nil {
 		t.Fatal(err)
 	}
-	if err := printBroken(&b, r, "report"); err != nil {
+	if err := printFailures(&b, r, "report"); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(b.String(), "\n")
@@ -52,7 +52,7 @@ func TestTheSummaryOfARunFitsAScreenWhateverIsInTheReport(t *testing.T) {
 	}
 }
 
-func TestTheEndOfARunSaysWhatBrokeAndWhereToLook(t *testing.T) {
+func TestRunOutputEndsWithTheFailedSpecsAndTheirFiles(t *testing.T) {
 	r := &report.Report{Totals: report.Totals{Specs: 2, Passed: 1, Failed: 1}, Specs: []report.Spec{
 		{Suite: "listing", Name: "is kept", State: report.Passed},
 		{
@@ -61,7 +61,7 @@ func TestTheEndOfARunSaysWhatBrokeAndWhereToLook(t *testing.T) {
 		},
 	}}
 	var out strings.Builder
-	if err := printBroken(&out, r, "dir"); err != nil {
+	if err := printFailures(&out, r, "dir"); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
@@ -83,7 +83,7 @@ func TestTheRerunCommandSurvivesTheShell(t *testing.T) {
 	r := &report.Report{Seed: 7, Totals: report.Totals{Failed: 1}, Specs: []report.Spec{{Suite: "limits", Name: name, State: report.Failed}}}
 	(&runOptions{scale: 0.1, target: "kafka:4.3.0", repeat: 1}).addRerun(r)
 	var printed strings.Builder
-	if err := printBroken(&printed, r, ""); err != nil {
+	if err := printFailures(&printed, r, ""); err != nil {
 		t.Fatal(err)
 	}
 	_, line, _ := strings.Cut(printed.String(), "run it again:\n")

@@ -16,14 +16,15 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// The most that the summary of a run has.
+// Limits on the size of a run's summary.
 const (
-	figuresShown = 10 // specs with their figures
-	figuresEach  = 3  // figures of one spec
-	skippedNamed = 4  // skipped specs that are named; more are counted by reason
+	maxSpecsWithFigures = 10 // specs whose measurements are shown
+	maxFiguresPerSpec   = 3  // measurements shown for one spec
+	maxSkippedNamed     = 4  // skipped specs that are listed by name; if there are more, they are counted by reason
 )
 
-// printSummary prints what fits a screen: the suites, what was measured, what was broken, and the totals.
+// printSummary prints a summary that fits a screen: the results per suite, the measurements, what was not checked or
+// was skipped, and the totals.
 func printSummary(w io.Writer, r *report.Report) error {
 	var text strings.Builder
 	addSuites(&text, r)
@@ -56,11 +57,12 @@ func printSummary(w io.Writer, r *report.Report) error {
 	return err
 }
 
+// addSuites writes a table with the number of specs per outcome and the duration of each suite.
 func addSuites(text *strings.Builder, r *report.Report) {
 	type sum struct {
-		kept, broken, skipped int
-		inconclusive          int
-		seconds               float64
+		passed, failed, skipped int
+		inconclusive            int
+		seconds                 float64
 	}
 	sums := map[string]*sum{}
 	for i := range r.Specs {
@@ -73,12 +75,12 @@ func addSuites(text *strings.Builder, r *report.Report) {
 		s.seconds += spec.Seconds
 		switch spec.State {
 		case report.Passed:
-			s.kept++
+			s.passed++
 		case report.Failed:
 			if spec.Inconclusive {
 				s.inconclusive++
 			} else {
-				s.broken++
+				s.failed++
 			}
 		case report.Skipped:
 			s.skipped++
@@ -91,7 +93,7 @@ func addSuites(text *strings.Builder, r *report.Report) {
 	for _, name := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[name]
 		rows = append(rows, []string{
-			name, strconv.Itoa(s.kept), strconv.Itoa(s.broken), strconv.Itoa(s.inconclusive), strconv.Itoa(s.skipped),
+			name, strconv.Itoa(s.passed), strconv.Itoa(s.failed), strconv.Itoa(s.inconclusive), strconv.Itoa(s.skipped),
 			strconv.FormatFloat(s.seconds, 'f', 1, 64),
 		})
 	}
@@ -133,7 +135,7 @@ func addSkipped(text *strings.Builder, r *report.Report) {
 		text.WriteString("\nSkipped:\n")
 	}
 	for _, why := range slices.Sorted(maps.Keys(names)) {
-		if r.Totals.Skipped > skippedNamed {
+		if r.Totals.Skipped > maxSkippedNamed {
 			text.WriteString(textfmt.Wrap(textfmt.Plural(len(names[why]), "spec")+": "+why, "  ", "      ", cli.SummaryWidth) + "\n")
 			continue
 		}
@@ -144,12 +146,12 @@ func addSkipped(text *strings.Builder, r *report.Report) {
 	}
 }
 
-// addFigures writes what promises measured, each below its name.
+// addFigures writes the measurements of the first passed specs that have any, each under the name of its spec.
 func addFigures(text *strings.Builder, r *report.Report) {
 	shown := 0
 	for i := range r.Specs {
 		spec := &r.Specs[i]
-		if len(spec.Figures) == 0 || spec.State != report.Passed || shown == figuresShown {
+		if len(spec.Figures) == 0 || spec.State != report.Passed || shown == maxSpecsWithFigures {
 			continue
 		}
 		shown++
@@ -157,13 +159,13 @@ func addFigures(text *strings.Builder, r *report.Report) {
 			text.WriteString("\nMeasured (more in the report):\n")
 		}
 		text.WriteString("  " + textfmt.Truncate(spec.Name, cli.SummaryWidth-2) + "\n")
-		for _, f := range spec.Figures[:min(len(spec.Figures), figuresEach)] {
+		for _, f := range spec.Figures[:min(len(spec.Figures), maxFiguresPerSpec)] {
 			text.WriteString("      " + figureLine(f, cli.SummaryWidth-6) + "\n")
 		}
 	}
 }
 
-// figureLine fits a figure into width columns at the cost of its words, never of its number.
+// figureLine formats a measurement in at most width columns. It truncates the name and the note rather than the value.
 func figureLine(f report.Figure, width int) string {
 	number := fmt.Sprintf("%.4g", f.Value)
 	if strings.Contains(number, "e+") {
@@ -177,21 +179,21 @@ func figureLine(f report.Figure, width int) string {
 	return textfmt.Truncate(line, width)
 }
 
-// printBroken ends the output of a run: where the report is, and then the broken promises again, whose lines may be far above by
-// now, each with where to look.
-func printBroken(w io.Writer, r *report.Report, folder string) error {
+// printFailures ends the output of a run. It prints the path of the report, and then lists the inconclusive and the
+// failed specs again with pointers to their details, because their progress lines may have scrolled away.
+func printFailures(w io.Writer, r *report.Report, reportDir string) error {
 	var text strings.Builder
-	if folder != "" {
-		text.WriteString("report: " + filepath.Join(folder, report.HTMLFile) + "\n")
+	if reportDir != "" {
+		text.WriteString("report: " + filepath.Join(reportDir, report.HTMLFile) + "\n")
 	}
-	addBroken(&text, "\nInconclusive:\n", r, folder, func(s *report.Spec) bool { return s.Inconclusive })
-	addBroken(&text, "\nFailed:\n", r, folder, func(s *report.Spec) bool { return s.State == report.Failed && !s.Inconclusive })
+	addFailures(&text, "\nInconclusive:\n", r, reportDir, func(s *report.Spec) bool { return s.Inconclusive })
+	addFailures(&text, "\nFailed:\n", r, reportDir, func(s *report.Spec) bool { return s.State == report.Failed && !s.Inconclusive })
 	_, err := io.WriteString(w, text.String())
 	return err
 }
 
-// addBroken writes the selected specs below a heading, if there are any.
-func addBroken(text *strings.Builder, heading string, r *report.Report, folder string, selected func(*report.Spec) bool) {
+// addFailures writes the selected specs below a heading, if there are any.
+func addFailures(text *strings.Builder, heading string, r *report.Report, reportDir string, selected func(*report.Spec) bool) {
 	for i := range r.Specs {
 		spec := &r.Specs[i]
 		if !selected(spec) {
@@ -209,7 +211,7 @@ func addBroken(text *strings.Builder, heading string, r *report.Report, folder s
 			fmt.Fprintf(text, "      failed at attempt %d\n", spec.Attempts)
 		}
 		if spec.Folder != "" {
-			text.WriteString("      evidence: " + filepath.Join(folder, spec.Folder) + "\n")
+			text.WriteString("      evidence: " + filepath.Join(reportDir, spec.Folder) + "\n")
 		}
 		if spec.Rerun != "" {
 			text.WriteString("      run it again:\n        " + spec.Rerun + "\n") // not wrapped, so that it can be pasted
