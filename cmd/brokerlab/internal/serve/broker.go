@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/kernelcount"
 )
 
-// brokerOptions are the flags of brokerlab broker.
+// brokerOptions holds the flags of brokerlab broker.
 type brokerOptions struct {
 	config    string
 	service   string
@@ -71,22 +71,23 @@ func runBroker(ctx context.Context, env cli.Env, o brokerOptions) error {
 		err = fmt.Errorf("%s is empty, which would start a broker that is open to everyone: omit --properties if you want the defaults", o.config)
 	}
 	if err != nil {
-		return cli.NotRun(listed("invalid configuration", err))
+		return cli.NotRun(listErrors("invalid configuration", err))
 	}
-	log := processLog(env, o.level, o.json)
+	log := newServerLogger(env, o.level, o.json)
 	b, err := broker.New(cfg, broker.WithLog(log), broker.WithStart(ctx), kernelcount.Option(cfg, log)) //nolint:contextcheck // Shutdown ends it, not a context
 	if err != nil {
-		return cli.NotRun(listed("broker cannot start", err))
+		return cli.NotRun(listErrors("broker cannot start", err))
 	}
 	defer memory.Watch(ctx, memory.Server)()
 	return b.Serve(ctx)
 }
 
-// listed prints the parts of a joined error one a line.
-func listed(what string, err error) error {
+// listErrors returns err prefixed with heading. If err joins several errors, each is put on an indented line of its
+// own.
+func listErrors(heading string, err error) error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
-		return fmt.Errorf("%s: %w", what, err)
+		return fmt.Errorf("%s: %w", heading, err)
 	}
 	parts := joined.Unwrap()
 	lines := make([]string, 0, len(parts))
@@ -94,7 +95,7 @@ func listed(what string, err error) error {
 		lines = append(lines, "  "+strings.ReplaceAll(part.Error(), "\n", "\n  "))
 	}
 	if len(lines) == 1 {
-		return fmt.Errorf("%s: %w", what, err)
+		return fmt.Errorf("%s: %w", heading, err)
 	}
-	return errors.New(what + ":\n" + strings.Join(lines, "\n"))
+	return errors.New(heading + ":\n" + strings.Join(lines, "\n"))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/memory"
 )
 
-// engineOptions are the flags of brokerlab engine.
+// engineOptions holds the flags of brokerlab engine.
 type engineOptions struct {
 	cfg       broker.EngineConfig
 	overrides []string
@@ -79,10 +79,10 @@ func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 		}
 		o.cfg.Properties[key] = value
 	}
-	if err := o.check(); err != nil {
+	if err := o.validate(); err != nil {
 		return err
 	}
-	o.cfg.Log = processLog(env, o.level, o.json)
+	o.cfg.Log = newServerLogger(env, o.level, o.json)
 	o.cfg.Ready = func(bootstrap, metadata string) {
 		fmt.Fprintf(env.Stdout, "engine.bootstrap.servers=%s\n", bootstrap)
 		if metadata != "" {
@@ -93,8 +93,8 @@ func runEngine(ctx context.Context, env cli.Env, o engineOptions) error {
 	return broker.ServeEngine(ctx, o.cfg)
 }
 
-// processLog is the log of a process that serves.
-func processLog(env cli.Env, level slog.Level, json bool) *slog.Logger {
+// newServerLogger returns the logger of a broker or engine process. It writes text or JSON to standard error.
+func newServerLogger(env cli.Env, level slog.Level, json bool) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if json {
 		return slog.New(slog.NewJSONHandler(cli.JSONWriter{W: env.Stderr}, options))
