@@ -1,5 +1,6 @@
-// Command brokerlab builds a network lab, runs a Kafka broker in it, drives clients from many subnets and checks with
-// eBPF, from the kernel, what the broker says about its connections. Its subcommands live below internal.
+// Command brokerlab builds a network lab, runs a Kafka broker in it and connects clients from many subnets. It uses
+// eBPF to check the connections that the broker reports against the kernel's counts. Its subcommands are in the
+// packages below internal.
 package main
 
 import (

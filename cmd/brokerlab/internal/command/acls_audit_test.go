@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
+func TestACLToolsExitWithDocumentedStatusAndFitATerminal(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	write := func(name string, hosts ...string) string {
@@ -50,7 +50,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 		{"lint --acls " + folded + " --dual-stack --format json", 1, `"code": "one-family"`},
 		{"fold --acls " + hosts + " --to jsonl", 0, `"host":"10.0.0.0/30"`},
 		{"fold --acls " + hosts + " --format json", 0, `"boundaryAddresses":`},
-		{"fold --acls " + hosts + " --to kafka-acls", 2, ""}, // it cannot keep the name
+		{"fold --acls " + hosts + " --to kafka-acls", 2, ""}, // this format cannot represent the name
 		{"expand --acls " + folded + " --to jsonl", 0, `"host":"10.0.0.3"`},
 		{"expand --acls " + folded + " --to jsonl --limit 3", 2, ""},
 		{"matrix --acls " + folded, 0, "READ, DESCRIBE"},
@@ -80,7 +80,7 @@ func TestToolsForACLsExitAsTheySayAndFitATerminal(t *testing.T) {
 	}
 }
 
-// Names that nest as deep as they can make a matrix the work of minutes, which its user must be able to give up.
+// Deeply nested prefixes make a matrix take minutes to compute, so the user must be able to cancel it.
 func TestAMatrixCanBeGivenUp(t *testing.T) {
 	t.Parallel()
 	var rules strings.Builder

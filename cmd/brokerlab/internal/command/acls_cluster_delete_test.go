@@ -10,7 +10,7 @@ func toolOnCluster(operation string) string {
 	return "User:tool,Cluster,LITERAL,kafka-cluster," + operation + ",Allow,*"
 }
 
-func TestExplainAndMatrixSayThatAllOnTheClusterDeletesADeniedTopic(t *testing.T) {
+func TestExplainAndMatrixReportThatAllOnTheClusterCanDeleteADeniedTopic(t *testing.T) {
 	file := fileOfLines(t, "acls.csv", aclCSVHeader, toolOnCluster("All"), "User:tool,Topic,LITERAL,payroll,Delete,Deny,*")
 	explain := "explain " + file + " --principal User:tool --host 10.0.0.7 --operation Delete "
 	expectACLs(t, explain+"--topic payroll", 1, "DeleteTopics still succeeds: DELETE on the cluster")

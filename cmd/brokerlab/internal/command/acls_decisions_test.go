@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// readACLsFile writes a file of READ ACLs on topics, each given as "PERMISSION principal topic host".
-func readACLsFile(t *testing.T, acls ...string) string {
+// writeReadACLs writes a file of READ ACLs on topics, each given as "PERMISSION principal topic host".
+func writeReadACLs(t *testing.T, acls ...string) string {
 	t.Helper()
 	var b strings.Builder
 	for _, text := range acls {
@@ -40,7 +40,7 @@ func containsWrapped(output, text string) bool {
 
 // expectACLs runs an acls command. Its output and standard error must contain each text, wherever the lines break, or not
 // contain a text that begins with "!".
-func expectACLs(t *testing.T, line string, code int, texts ...string) ran {
+func expectACLs(t *testing.T, line string, code int, texts ...string) commandResult {
 	t.Helper()
 	got := run(t, append([]string{"brokerlab", "acls"}, strings.Fields(line)...)...)
 	if got.code != code {
@@ -65,7 +65,7 @@ func mirroredTopics() []string {
 
 func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	t.Parallel()
-	matrix := "matrix --acls " + readACLsFile(t, mirroredTopics()...)
+	matrix := "matrix --acls " + writeReadACLs(t, mirroredTopics()...)
 	want := "User:u5 on TOPIC t105, t5\n  READ, DESCRIBE\n      from every IPv4 address, every IPv6 address\nEverything else is denied to User:u5.\n"
 	if got := expectACLs(t, matrix+" --principal User:u5 --set allow.everyone.if.no.acl.found=false", 0); got.out != want {
 		t.Errorf("the matrix of one principal is\n%s\nwant\n%s", got.out, want)
@@ -83,16 +83,16 @@ func TestAMatrixListsTheGrantsAndOneLineForTheRest(t *testing.T) {
 	}
 }
 
-func TestNamesStayTextInTheMatrix(t *testing.T) {
+func TestMatrixQuotesAndEscapesNames(t *testing.T) {
 	t.Parallel()
-	matrix := "matrix --acls " + readACLsFile(t, "ALLOW User:<b> <img> *", "ALLOW User:<b> a* *", "ALLOW User:<b> c,d *")
+	matrix := "matrix --acls " + writeReadACLs(t, "ALLOW User:<b> <img> *", "ALLOW User:<b> a* *", "ALLOW User:<b> c,d *")
 	expectACLs(t, matrix, 0, `TOPIC <img>, "a*", "c,d"`)
 	expectACLs(t, matrix+" --html", 0, "&lt;img&gt;", "!<img>", "!User:<b>")
 }
 
-func TestADiffGroupsWhatOneACLDecides(t *testing.T) {
+func TestDiffGroupsChangesByDecidingACL(t *testing.T) {
 	t.Parallel()
-	diff := "diff " + readACLsFile(t, mirroredTopics()...) + " " + readACLsFile(t, mirroredTopics()[1:]...)
+	diff := "diff " + writeReadACLs(t, mirroredTopics()...) + " " + writeReadACLs(t, mirroredTopics()[1:]...)
 	expectACLs(t, diff, 1, "User:mirror on TOPIC * (any other, and 199 that ACLs name) denied now READ, DESCRIBE", "TOPIC t7 denied now DESCRIBE", "Changes: 201, in 2 groups", "!t8", "!4.4")
 	expectACLs(t, diff+" --all", 1, "on TOPIC t8 ", "Changes: 201.")
 	if n := strings.Count(expectACLs(t, diff+" --format json", 1, `"group": 2`, `!"group": 3`).out, `"principal"`); n != 201 {
@@ -102,17 +102,17 @@ func TestADiffGroupsWhatOneACLDecides(t *testing.T) {
 
 func TestEmptyFilesAreNotReportedAsEqual(t *testing.T) {
 	t.Parallel()
-	empty := readACLsFile(t)
+	empty := writeReadACLs(t)
 	expectACLs(t, "diff "+empty+" "+empty, 2, "nothing was compared", "!is the same")
 	expectACLs(t, "diff --upgrade "+empty, 2, "nothing was compared")
 	expectACLs(t, "diff - -", 2, "only one of the two")
-	expectACLs(t, "diff "+readACLsFile(t, "DENY User:a t *")+" "+empty, 0, "has no ACLs")
+	expectACLs(t, "diff "+writeReadACLs(t, "DENY User:a t *")+" "+empty, 0, "has no ACLs")
 	expectACLs(t, "export --to jsonl --acls "+empty, 0, "has no ACLs")
 }
 
 func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
-	matrix := "matrix --allow-everyone --topic t --acls " + readACLsFile(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
+	matrix := "matrix --allow-everyone --topic t --acls " + writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8", "ALLOW User:b t 10.0.0.1")
 	expectACLs(t, matrix, 0, "from 10.0.0.0/8 before Kafka 4.4: nothing User:b", "Kafka 4.4 is assumed")
 	expectACLs(t, matrix+" --html", 0, "DESCRIBE (#1)</i><small>allowed before Kafka 4.4: nothing", "DESCRIBE (#2)</i></button>", "Kafka 4.4 is assumed")
 	expectACLs(t, matrix+" --format json", 0, `"known": false`, `"before44": [ { "from": [ "10.0.0.0/8" ], "allowed": [] } ]`)
@@ -123,7 +123,7 @@ func TestAMatrixHonoursTheKafkaVersion(t *testing.T) {
 
 func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 	t.Parallel()
-	hosts, folded := readACLsFile(t, "ALLOW User:a t 10.0.0.0", "ALLOW User:a t 10.0.0.1"), readACLsFile(t, "ALLOW User:a t 10.0.0.0/31")
+	hosts, folded := writeReadACLs(t, "ALLOW User:a t 10.0.0.0", "ALLOW User:a t 10.0.0.1"), writeReadACLs(t, "ALLOW User:a t 10.0.0.0/31")
 	diff := "diff " + hosts + " " + folded
 	expectACLs(t, diff, 0, "Every decision is the same. Kafka 4.4 is assumed", "Before Kafka 4.4 the decisions are not the same: 1 change. User:a on TOPIC t denied now")
 	expectACLs(t, diff+" --format json", 0, "[]", "Before Kafka 4.4 the decisions are not the same")
@@ -131,7 +131,7 @@ func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 	expectACLs(t, diff+" --kafka-version 4.3", 1, "denied now READ, DESCRIBE from 10.0.0.0/31", "Kafka 4.3")
 	expectACLs(t, "diff "+folded+" "+folded, 0, "!4.4")
 
-	open, denied := readACLsFile(t, "ALLOW User:a t *"), readACLsFile(t, "ALLOW User:a t *", "DENY User:a t 10.0.0.0/8")
+	open, denied := writeReadACLs(t, "ALLOW User:a t *"), writeReadACLs(t, "ALLOW User:a t *", "DENY User:a t 10.0.0.0/8")
 	expectACLs(t, "diff "+open+" "+denied, 1, "before 4.4 not this change", "Before Kafka 4.4 no decision changes.")
 	expectACLs(t, "diff --format json "+open+" "+denied, 1, `"notBefore44": true`)
 	for _, source := range []string{denied, "--acls " + denied, denied + " --kafka-version 3.9"} {
@@ -141,13 +141,13 @@ func TestADiffHonoursTheKafkaVersion(t *testing.T) {
 	expectACLs(t, "diff --upgrade "+open+" "+denied, 2, "one set of ACLs")
 }
 
-func TestExportSaysWhatStrimziAndSpreadsheetsNeed(t *testing.T) {
+func TestExportPrintsAdviceForStrimziAndSpreadsheets(t *testing.T) {
 	t.Parallel()
-	export := "export --acls " + readACLsFile(t, "ALLOW User:ann =1+1 *")
+	export := "export --acls " + writeReadACLs(t, "ALLOW User:ann =1+1 *")
 	expectACLs(t, export+" --to strimzi", 0, "kafka.strimzi.io/v1beta2", "use --strimzi-api-version v1", "--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v1 --strimzi-cluster main", 0, "kafka.strimzi.io/v1 kind", `strimzi.io/cluster: "main"`, "!use --strimzi-api-version", "!--strimzi-cluster NAME")
 	expectACLs(t, export+" --to strimzi --strimzi-api-version v2", 2, "one of v1, v1beta2")
 	expectACLs(t, export+" --to jsonl --strimzi-cluster main", 2, "need --to strimzi")
 	expectACLs(t, export+" --to ksm-csv", 0, ",=1+1,", `takes the cell "=1+1" for a formula`)
-	expectACLs(t, "export --to strimzi --acls "+readACLsFile(t, "ALLOW User:ann t *", "ALLOW User:CN=ann t *"), 1, "cannot keep both", "!apiVersion")
+	expectACLs(t, "export --to strimzi --acls "+writeReadACLs(t, "ALLOW User:ann t *", "ALLOW User:CN=ann t *"), 1, "cannot keep both", "!apiVersion")
 }

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// snapshotFile writes a snapshot with more members, and rows that are given as "principal address software". "-" is unknown.
+// snapshotFile writes a snapshot. members is JSON text for additional top-level fields. Each row is given as "principal
+// address software", where "-" means unknown.
 func snapshotFile(t *testing.T, members string, rows ...string) string {
 	t.Helper()
 	var all []string
@@ -25,32 +26,33 @@ func snapshotFile(t *testing.T, members string, rows ...string) string {
 	return path
 }
 
-// narrowing is a diff, up to the snapshot, in which a and c may read only from one range each.
-func narrowing(t *testing.T) string {
+// narrowingDiffArgs returns the arguments of a diff that restricts User:a and User:c to one CIDR range each. The caller
+// appends the snapshot's path.
+func narrowingDiffArgs(t *testing.T) string {
 	t.Helper()
-	return "diff " + readACLsFile(t, "ALLOW User:a t *", "ALLOW User:b t *", "ALLOW User:c t *") + " " +
-		readACLsFile(t, "ALLOW User:a t 10.1.0.0/16", "ALLOW User:b t *", "ALLOW User:c t 10.0.0.0/8") + " --connections "
+	return "diff " + writeReadACLs(t, "ALLOW User:a t *", "ALLOW User:b t *", "ALLOW User:c t *") + " " +
+		writeReadACLs(t, "ALLOW User:a t 10.1.0.0/16", "ALLOW User:b t *", "ALLOW User:c t 10.0.0.0/8") + " --connections "
 }
 
 func TestADiffNamesTheClientsThatLoseAPermission(t *testing.T) {
 	t.Parallel()
 	file := snapshotFile(t, "", "User:a ::ffff:10.1.0.5 kgo", "User:a 10.2.0.5 sarama", "User:a 10.2.0.5 sarama", "User:a 2001:db8::1 -", "User:b 10.2.0.5 kgo")
-	diff := narrowing(t) + file
+	diff := narrowingDiffArgs(t) + file
 	expectACLs(t, diff+" --connections "+file, 1, "User:a: 3 connections loses READ, DESCRIBE on TOPIC t by DefaultDeny", "10.2.0.5 2 sarama", "2001:db8:0:0:0:0:0:1 1 -",
 		"FAILED: 3 of 5 checked", "5 repeated rows", "Clients that are not in it are not covered", "no checked connection: User:c.", "!User:b", "!kgo")
 	expectACLs(t, diff+" --kafka-version 4.4 --super-users User:a", 0, "PASSED: 0 of 5 checked", "not covered", "!no super users")
 	expectACLs(t, diff+" --kafka-version 3.9.1", 1, "4 of 5 checked")
 	expectACLs(t, diff+" --format json", 1, `"outcome": "failed"`, `"losing": 3`, `"address": "10.2.0.5", "softwareName": "sarama", "connections": 2`,
 		`"resourceName": "t", "denied": [ "READ", "DESCRIBE" ]`)
-	expectACLs(t, "diff --upgrade "+readACLsFile(t, "ALLOW User:b t *", "DENY User:b t 10.2.0.0/16")+" --connections "+file, 1, "loses READ on TOPIC t by DENY")
-	first := "diff " + readACLsFile(t) + " " + readACLsFile(t, "ALLOW User:a t *") + " --connections " + file
+	expectACLs(t, "diff --upgrade "+writeReadACLs(t, "ALLOW User:b t *", "DENY User:b t 10.2.0.0/16")+" --connections "+file, 1, "loses READ on TOPIC t by DENY")
+	first := "diff " + writeReadACLs(t) + " " + writeReadACLs(t, "ALLOW User:a t *") + " --connections " + file
 	expectACLs(t, first+" --override allow.everyone.if.no.acl.found=true", 1, "User:b: 1 connection", "5 of 5 checked")
 }
 
 func TestADiffThatProvesNothingAboutTheClientsDoesNotPass(t *testing.T) {
 	t.Parallel()
 	const inside, on44 = "User:a 10.1.0.5 kgo", " --kafka-version 4.4"
-	diff := narrowing(t)
+	diff := narrowingDiffArgs(t)
 	expectACLs(t, diff+snapshotFile(t, "", inside)+on44, 0, "PASSED")
 	expectACLs(t, diff+snapshotFile(t, "", inside, "- 10.1.0.6 -")+on44, 0, "0 of 1 checked", "Not checked: 1 connection")
 	expectACLs(t, diff+snapshotFile(t, "", inside), 2, "INCONCLUSIVE", "before Kafka 4.4, 1 connection would lose a permission")
@@ -68,13 +70,13 @@ func TestADiffThatProvesNothingAboutTheClientsDoesNotPass(t *testing.T) {
 	expectACLs(t, "diff - b --connections -", 2, "only one of")
 }
 
-func TestManyLosingClientsAreCountedUnlessAllAreWanted(t *testing.T) {
+func TestDiffListsEveryAffectedClientOnlyWithAll(t *testing.T) {
 	t.Parallel()
 	var rows []string
 	for i := range 3000 {
 		rows = append(rows, fmt.Sprintf("User:u%d 10.%d.0.1 kgo", i%100, i/100))
 	}
-	diff := "diff " + readACLsFile(t, "ALLOW User:* t *") + " " + readACLsFile(t, "ALLOW User:* t 10.0.0.0/16") + " --connections " + snapshotFile(t, "", rows...)
+	diff := "diff " + writeReadACLs(t, "ALLOW User:* t *") + " " + writeReadACLs(t, "ALLOW User:* t 10.0.0.0/16") + " --connections " + snapshotFile(t, "", rows...)
 	if got := expectACLs(t, diff, 1, "2900 of 3000", "and 24 more in 10.6.0.0/24", "2610 connections of"); strings.Count(got.out, "\n") > 150 {
 		t.Errorf("the text has %d lines, want at most 150", strings.Count(got.out, "\n"))
 	}
@@ -89,7 +91,7 @@ func TestManyLosingClientsAreCountedUnlessAllAreWanted(t *testing.T) {
 
 func TestCIDRACLsThatTheClusterRefusesDoNotPass(t *testing.T) {
 	t.Parallel()
-	old, narrow := readACLsFile(t, "ALLOW User:a t *"), readACLsFile(t, "ALLOW User:a t 10.1.0.0/16")
+	old, narrow := writeReadACLs(t, "ALLOW User:a t *"), writeReadACLs(t, "ALLOW User:a t 10.1.0.0/16")
 	clients := " --connections " + snapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	live := func(metadataVersion string) string {
 		flag := " --bootstrap-server " + brokerWithAuthorizer(t, metadataVersion)
@@ -106,7 +108,7 @@ func TestCIDRACLsThatTheClusterRefusesDoNotPass(t *testing.T) {
 
 func TestALossWithAllowEveryoneDoesNotPassUntilTheSettingIsGiven(t *testing.T) {
 	t.Parallel()
-	diff := "diff " + readACLsFile(t, "ALLOW User:a t *") + " " + readACLsFile(t, "ALLOW User:a t *", "ALLOW User:b new *") +
+	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " " + writeReadACLs(t, "ALLOW User:a t *", "ALLOW User:b new *") +
 		" --connections " + snapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	for _, flags := range []string{"", " --super-users User:root", " --override super.users=User:root"} {
 		expectACLs(t, diff+flags, 2, "with allow.everyone.if.no.acl.found=true, 1 connection would lose a permission", "--allow-everyone")
@@ -117,19 +119,19 @@ func TestALossWithAllowEveryoneDoesNotPassUntilTheSettingIsGiven(t *testing.T) {
 
 func TestALinkLocalClientIsNotCheckedWhereItsZoneDecides(t *testing.T) {
 	t.Parallel()
-	diff := "diff --kafka-version 4.4 --connections " + snapshotFile(t, "", "User:a fe80:0:0:0:0:0:0:5 kgo") + " " + readACLsFile(t, "ALLOW User:a t *") + " "
+	diff := "diff --kafka-version 4.4 --connections " + snapshotFile(t, "", "User:a fe80:0:0:0:0:0:0:5 kgo") + " " + writeReadACLs(t, "ALLOW User:a t *") + " "
 	for _, host := range []string{"fe80:0:0:0:0:0:0:5", "fe80:0:0:0:0:0:0:5%1"} {
 		exact := "ALLOW User:a t " + host
-		expectACLs(t, diff+readACLsFile(t, exact), 2, "Not checked: 1 connection from a link-local address", "fe80::5/128", "!known principal")
-		expectACLs(t, diff+readACLsFile(t, exact, "ALLOW User:a t fe80::/10"), 0, "PASSED: 0 of 1 checked")
+		expectACLs(t, diff+writeReadACLs(t, exact), 2, "Not checked: 1 connection from a link-local address", "fe80::5/128", "!known principal")
+		expectACLs(t, diff+writeReadACLs(t, exact, "ALLOW User:a t fe80::/10"), 0, "PASSED: 0 of 1 checked")
 	}
-	expectACLs(t, diff+readACLsFile(t, "ALLOW User:a t *", "DENY User:a t fe80:0:0:0:0:0:0:5%1"), 2, "link-local")
-	expectACLs(t, diff+readACLsFile(t, "ALLOW User:a t fe80:0:0:0:0:0:0:6%1"), 1, "FAILED: 1 of 1")
+	expectACLs(t, diff+writeReadACLs(t, "ALLOW User:a t *", "DENY User:a t fe80:0:0:0:0:0:0:5%1"), 2, "link-local")
+	expectACLs(t, diff+writeReadACLs(t, "ALLOW User:a t fe80:0:0:0:0:0:0:6%1"), 1, "FAILED: 1 of 1")
 }
 
 func TestADiffNamesInvalidCIDRHostsAndExtraSnapshots(t *testing.T) {
 	t.Parallel()
-	old, invalid := readACLsFile(t, "ALLOW User:a t *"), readACLsFile(t, "ALLOW User:a t *", "DENY User:a t 10.1.0.0/33")
+	old, invalid := writeReadACLs(t, "ALLOW User:a t *"), writeReadACLs(t, "ALLOW User:a t *", "DENY User:a t 10.1.0.0/33")
 	file := snapshotFile(t, "", "User:a 10.1.0.5 kgo")
 	for _, diff := range []string{"diff " + old + " " + invalid, "diff --upgrade " + invalid} {
 		expectACLs(t, diff+" --connections "+file, 0, "invalid CIDR host", "DENY User:a from 10.1.0.0/33", "acls.jsonl:2")

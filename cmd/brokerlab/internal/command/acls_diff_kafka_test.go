@@ -17,8 +17,8 @@ func TestLongACheckOnKafkaNeedsTheInputOfItsDedicatedController(t *testing.T) {
 	broker.start(append([]string{"process.roles=broker", fmt.Sprintf("listeners=IN://%s,OPEN://%s,APPS://%s", broker.in, broker.open, broker.apps)}, shared...)...)
 	broker.awaitLog("Kafka Server started")
 	const row = "User:ann,Topic,LITERAL,orders,All,Allow,*"
-	broker.gets("add "+row, nil, createsACL(broker.client(broker.open, ""), row))
-	broker.gets("ann's topic", nil, describesOrders(broker.client(broker.apps, "ann")))
+	broker.awaitResult("add "+row, nil, createsACL(broker.client(broker.open, ""), row))
+	broker.awaitResult("ann's topic", nil, describesOrders(broker.client(broker.apps, "ann")))
 
 	diff := "diff " + fileOfLines(t, "acls.csv", aclCSVHeader, row) + " --super-users User:ANONYMOUS --bootstrap-server " + broker.open
 	brokerLog := " --log 1=" + broker.logFile()

@@ -71,7 +71,7 @@ func TestADiffComparesTheSettingsInTheFilesOfEachSide(t *testing.T) {
 func TestADiffTakesNewSettingsFromFlags(t *testing.T) {
 	t.Parallel()
 	properties := filepath.Join(directoryWith(t, "server.properties", mutualTLS), "server.properties")
-	diff := "diff " + readACLsFile(t, "ALLOW User:CN=ann t *", "ALLOW User:bob u *", "ALLOW User:ANONYMOUS v *") + " --properties " + properties
+	diff := "diff " + writeReadACLs(t, "ALLOW User:CN=ann t *", "ALLOW User:bob u *", "ALLOW User:ANONYMOUS v *") + " --properties " + properties
 	expectACLs(t, diff+" --allow-everyone --new-set allow.everyone.if.no.acl.found=false", 1, "was true; is false", "anybody else on GROUP", "!allowed now")
 	expectACLs(t, diff+" --new-set super.users=User:CN=other", 1, "User:CN=root on CLUSTER kafka-cluster denied now")
 	expectACLs(t, diff+" --new-set ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/", 1,
@@ -87,31 +87,31 @@ func TestADiffTakesNewSettingsFromFlags(t *testing.T) {
 	clients := " --connections " + snapshotFile(t, "", "User:CN=ann 10.1.0.5 kgo", "User:CN=root 10.1.0.6 kgo")
 	expectACLs(t, diff+clients+" --new-set super.users=", 1, "User:CN=root: 1 connection")
 	expectACLs(t, diff+clients+" --new-set ssl.client.auth=none", 2, "listener SSL: was")
-	expectACLs(t, "diff "+readACLsFile(t, "ALLOW User:a t 10.0.0.0/8")+" --kafka-version 4.3 --new-kafka-version 4.4", 1, "setting Kafka version", "allowed now READ")
+	expectACLs(t, "diff "+writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8")+" --kafka-version 4.3 --new-kafka-version 4.4", 1, "setting Kafka version", "allowed now READ")
 }
 
-func TestADiffSaysWhenAnAssumedAllowEveryoneChangesItsResult(t *testing.T) {
+func TestDiffReportsWhenAnAssumedAllowEveryoneChangesItsResult(t *testing.T) {
 	t.Parallel()
-	diff := "diff " + readACLsFile(t, "ALLOW User:a t *") + " " + readACLsFile(t, "ALLOW User:a t *", "DENY User:b payments *")
+	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " " + writeReadACLs(t, "ALLOW User:a t *", "DENY User:b payments *")
 	expectACLs(t, diff, 0, "Every decision is the same", "allow.everyone.if.no.acl.found=false is assumed", "on TOPIC payments")
 	expectACLs(t, diff+" --set allow.everyone.if.no.acl.found=false", 0, "!assumed")
 	expectACLs(t, diff+" --allow-everyone", 1, "!assumed")
 }
 
-func TestADiffInMarkdownIsShortAndKeepsNamesAsText(t *testing.T) {
+func TestDiffMarkdownIsShortAndEscapesNames(t *testing.T) {
 	t.Parallel()
 	many := []string{"ALLOW User:@team|<b> t *"}
 	for i := range 200 {
 		many = append(many, "ALLOW User:u"+strings.Repeat("x", i)+" t *")
 	}
-	diff := "diff " + readACLsFile(t, "ALLOW User:a t *") + " " + readACLsFile(t, many...) + " --format markdown"
+	diff := "diff " + writeReadACLs(t, "ALLOW User:a t *") + " " + writeReadACLs(t, many...) + " --format markdown"
 	if got := expectACLs(t, diff, 1, "| Who | Resource |", "`User:a`", "more not shown", "!<b>", "!@team"); len(got.out) > 30_000 {
 		t.Errorf("the comment has %d bytes", len(got.out))
 	}
 	expectACLs(t, diff+" --connections "+snapshotFile(t, "", "User:a 10.1.0.5 kgo"), 1, "### ACL check: failed", "FAILED: 1 of 1")
 }
 
-func TestADiffDoesNotPassOverSettingsThatItDidNotCompare(t *testing.T) {
+func TestDiffDoesNotPassWithSettingsThatItDidNotCompare(t *testing.T) {
 	t.Parallel()
 	const controller = "process.roles=controller\n" + mutualTLS
 	with := func(broker, other string) string {
@@ -122,10 +122,10 @@ func TestADiffDoesNotPassOverSettingsThatItDidNotCompare(t *testing.T) {
 	expectACLs(t, diff+with(mutualTLS, strings.Replace(controller, "authorizer", "#", 1))+" --format markdown", 2, "another node's")
 	expectACLs(t, diff+with(mutualTLS+"allow.everyone.if.no.acl.found=true\n", controller)+" --set allow.everyone.if.no.acl.found=false", 2, "not compared")
 
-	file := "diff " + readACLsFile(t, "ALLOW User:a t *")
+	file := "diff " + writeReadACLs(t, "ALLOW User:a t *")
 	expectACLs(t, file+" --new-kafka-version 4.4", 2, "old Kafka version was assumed")
 	expectACLs(t, file+" --new-set super.users=", 2, "old value of super.users was assumed")
-	expectACLs(t, file+" --new-set super.users= --log "+logOfChecks(t, "User:root Allowed READ 10.2.0.1 Topic:LITERAL:t Fetch SuperUser"), 2)
+	expectACLs(t, file+" --new-set super.users= --log "+writeAuthorizerLog(t, "User:root Allowed READ 10.2.0.1 Topic:LITERAL:t Fetch SuperUser"), 2)
 
 	dir := directoryWith(t, "on", "zookeeper.connect=zk:2181\nbroker.id=1\nauthorizer.class.name=kafka.security.authorizer.AclAuthorizer\n",
 		"off", "zookeeper.connect=zk:2181\nbroker.id=1\n", "local", strings.Replace(mutualTLS, "//:", "//127.0.0.1:", 1), "any", mutualTLS)
@@ -133,7 +133,7 @@ func TestADiffDoesNotPassOverSettingsThatItDidNotCompare(t *testing.T) {
 		return file + " --properties " + filepath.Join(dir, old) + " --new-properties " + filepath.Join(dir, next)
 	}
 	expectACLs(t, between("on", "off"), 1, "every client may do everything")
-	expectACLs(t, between("on", "off")+" --log "+logOfChecks(t, fetchOfA), 2, "every client may do everything")
+	expectACLs(t, between("on", "off")+" --log "+writeAuthorizerLog(t, fetchOfA), 2, "every client may do everything")
 	expectACLs(t, between("local", "any"), 1, "was SSL on loopback")
 	expectACLs(t, between("any", "any")+" --new-set sasl.mechanism.inter.broker.protocol=PLAIN", 1, "protocol: changed")
 	expectACLs(t, between("any", "any")+" --new-set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthoriser", 1)
@@ -142,14 +142,14 @@ func TestADiffDoesNotPassOverSettingsThatItDidNotCompare(t *testing.T) {
 
 func TestLintFindsMistypedSuperUsers(t *testing.T) {
 	t.Parallel()
-	lint := "lint " + readACLsFile(t, "ALLOW User:a t *") + " --set super.users="
+	lint := "lint " + writeReadACLs(t, "ALLOW User:a t *") + " --set super.users="
 	for _, value := range []string{"User:broker,User:admin", "“User:broker;User:admin”", "User:User:CN=admin"} {
 		expectACLs(t, lint+value, 1, "super.users", "matches no client")
 	}
 	expectACLs(t, lint+"User:CN=admin,O=Example;User:broker", 0)
 }
 
-func TestADiffOfComposeFilesIgnoresTheirPlaceButNotTheirOtherNodes(t *testing.T) {
+func TestDiffOfComposeFilesIgnoresTheirDirectoryButNotTheirOtherNodes(t *testing.T) {
 	t.Parallel()
 	const compose = `services:
   kafka:

@@ -18,14 +18,14 @@ func brokerWithAuthorizer(t *testing.T, metadataVersion string) string {
 }
 
 // denyHost stores an ACL with --add and with import, and returns what each printed.
-func denyHost(t *testing.T, server, host string) map[string]ran {
+func denyHost(t *testing.T, server, host string) map[string]commandResult {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "acls.jsonl")
 	const row = `{"resourceType":"TOPIC","name":"i","patternType":"LITERAL","principal":"User:a","host":%q,"operation":"READ","permissionType":"DENY"}`
 	if err := os.WriteFile(file, fmt.Appendf(nil, row, host), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return map[string]ran{
+	return map[string]commandResult{
 		"--add":  run(t, "kafka-acls.sh", "--bootstrap-server", server, "--add", "--topic", "a", "--deny-principal", "User:a", "--deny-host", host),
 		"import": run(t, "brokerlab", "acls", "import", "--bootstrap-server", server, "--acls", file, "--yes"),
 	}

@@ -117,8 +117,8 @@ func (k *lintedKafka) client(address, user string, options ...kgo.Opt) *kgo.Clie
 	return cl
 }
 
-// gets waits until an action ends with want, as ACLs take effect after a delay.
-func (k *lintedKafka) gets(what string, want error, action func(context.Context) error) {
+// awaitResult retries action until it returns want, because ACLs take effect after a delay.
+func (k *lintedKafka) awaitResult(what string, want error, action func(context.Context) error) {
 	k.t.Helper()
 	gomega.NewWithT(k.t).Eventually(func() error {
 		ctx, cancel := context.WithTimeout(k.t.Context(), 10*time.Second)
@@ -164,7 +164,7 @@ func (k *lintedKafka) annConsumes(options ...kgo.Opt) func(context.Context) erro
 	}
 }
 
-// lint checks what lint says of ACLs under the node's settings.
+// lint runs acls lint on ACLs with the node's settings, and checks its status and output.
 func (k *lintedKafka) lint(rows []string, status int, texts ...string) {
 	k.t.Helper()
 	checkACLCommand(k.t, "lint --properties "+k.properties+" "+fileOfLines(k.t, "acls.csv", append([]string{aclCSVHeader}, rows...)...), status, texts...)
@@ -180,17 +180,17 @@ func TestLongLintRulesHoldOnKafka(t *testing.T) {
 	k.start()
 	k.lint(acls, 1, "open-cluster", "ignores all ACLs")
 	k.awaitLog(started)
-	k.gets("without an authorizer, an anonymous client creates a topic", nil, describesOrders(anonymous))
-	k.gets("without an authorizer, creating an ACL", kerr.SecurityDisabled, createsACL(anonymous, acls[0]))
+	k.awaitResult("without an authorizer, an anonymous client creates a topic", nil, describesOrders(anonymous))
+	k.awaitResult("without an authorizer, creating an ACL", kerr.SecurityDisabled, createsACL(anonymous, acls[0]))
 
 	k.start(lintAuthorizer, "allow.everyone.if.no.acl.found=true", "listener.security.protocol.map=IN:SASL_PLAINTEXT,OPEN:PLAINTEXT,APPS:PLAINTEXT,CO:PLAINTEXT")
 	k.lint(acls, 1, "open-cluster", "the cluster resource has no ACL", "only the inter-broker listener IN", "!broker-lockout")
 	k.awaitLog(started)
-	k.gets("without an ACL on the cluster, an anonymous client creates an ACL", nil, createsACL(anonymous, acls[0]))
-	k.gets("ann's topic on a listener for clients", kerr.TopicAuthorizationFailed, describesOrders(anonymous))
-	k.gets("ann's topic on the inter-broker listener", nil, describesOrders(k.client(k.in, "ann")))
+	k.awaitResult("without an ACL on the cluster, an anonymous client creates an ACL", nil, createsACL(anonymous, acls[0]))
+	k.awaitResult("ann's topic on a listener for clients", kerr.TopicAuthorizationFailed, describesOrders(anonymous))
+	k.awaitResult("ann's topic on the inter-broker listener", nil, describesOrders(k.client(k.in, "ann")))
 	acls = append(acls, "User:node"+onCluster+"ClusterAction,Allow,*")
-	k.gets("the first ACL on the cluster", nil, createsACL(anonymous, acls[1]))
+	k.awaitResult("the first ACL on the cluster", nil, createsACL(anonymous, acls[1]))
 	k.lint(acls, 1, "!open-cluster", "listener CO (User:ANONYMOUS) lacks CLUSTER_ACTION")
 
 	k.start(lintAuthorizer, "super.users=User:admin", "initial.broker.registration.timeout.ms=10000")
@@ -209,7 +209,7 @@ func TestLongLintRulesHoldOnKafka(t *testing.T) {
 	add := func(rows ...string) {
 		for _, row := range rows {
 			acls = append(acls, row)
-			k.gets("add "+row, nil, createsACL(admin, row))
+			k.awaitResult("add "+row, nil, createsACL(admin, row))
 		}
 	}
 	transaction := func(ctx context.Context) error {
@@ -217,23 +217,23 @@ func TestLongLintRulesHoldOnKafka(t *testing.T) {
 		defer cl.Close()
 		return errors.Join(cl.BeginTransaction(), cl.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(), cl.EndTransaction(ctx, kgo.TryCommit))
 	}
-	k.gets("a record outside a transaction", nil, func(ctx context.Context) error {
+	k.awaitResult("a record outside a transaction", nil, func(ctx context.Context) error {
 		return admin.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr()
 	})
-	k.gets("a transaction without CREATE for the nodes", context.DeadlineExceeded, transaction)
+	k.awaitResult("a transaction without CREATE for the nodes", context.DeadlineExceeded, transaction)
 	k.awaitLog("Auto topic creation failed for __transaction_state")
 	add("User:node" + onCluster + "Create,Allow,*")
-	k.gets("a transaction without CLUSTER_ACTION between brokers is denied", nil, func(ctx context.Context) error {
+	k.awaitResult("a transaction without CLUSTER_ACTION between brokers is denied", nil, func(ctx context.Context) error {
 		if err := transaction(ctx); err == nil || !k.logged("User:ANONYMOUS is Denied operation = CLUSTER_ACTION") {
 			return fmt.Errorf("no denial, but: %w", err)
 		}
 		return nil
 	})
 	add("User:ANONYMOUS" + onCluster + "ClusterAction,Allow,*")
-	k.gets("a transaction with it", nil, transaction)
+	k.awaitResult("a transaction with it", nil, transaction)
 	k.lint(acls, 0, "READ on a group")
-	k.gets("a consumer without READ on its group", kerr.GroupAuthorizationFailed, k.annConsumes(kgo.ConsumerGroup("g")))
-	k.gets("a consumer that assigns partitions", nil, k.annConsumes())
+	k.awaitResult("a consumer without READ on its group", kerr.GroupAuthorizationFailed, k.annConsumes(kgo.ConsumerGroup("g")))
+	k.awaitResult("a consumer that assigns partitions", nil, k.annConsumes())
 
 	add("User:bob,Topic,LITERAL,idle,Write,Allow,*", "User:bob,Topic,LITERAL,idle,Delete,Allow,*")
 	snapshot, err := os.ReadFile(k.logFile())
@@ -247,21 +247,21 @@ func TestLongLintRulesHoldOnKafka(t *testing.T) {
 		add("User:" + name + ",Topic,LITERAL,orders,Read,Allow,*")
 	}
 	add("User:ann,Group,LITERAL,'g',Read,Allow,*", "User:*,Topic,LITERAL,orders,Read,Deny,*")
-	k.gets("a cancelled READ", kerr.TopicAuthorizationFailed, k.annConsumes())
-	k.gets("its implied DESCRIBE", nil, describesOrders(k.client(k.apps, "ann")))
-	k.gets("bob under mistyped principals", kerr.TopicAuthorizationFailed, describesOrders(k.client(k.apps, "bob")))
-	k.gets("a group under a quoted name", kerr.GroupAuthorizationFailed, k.annConsumes(kgo.ConsumerGroup("g")))
+	k.awaitResult("a cancelled READ", kerr.TopicAuthorizationFailed, k.annConsumes())
+	k.awaitResult("its implied DESCRIBE", nil, describesOrders(k.client(k.apps, "ann")))
+	k.awaitResult("bob under mistyped principals", kerr.TopicAuthorizationFailed, describesOrders(k.client(k.apps, "bob")))
+	k.awaitResult("a group under a quoted name", kerr.GroupAuthorizationFailed, k.annConsumes(kgo.ConsumerGroup("g")))
 	k.lint(acls, 1, "only the implied DESCRIBE", "the quote is part", "not expanded", "not as a list", "invisible", "instead name g")
 
 	for who, cl := range map[string]*kgo.Client{"anonymous": anonymous, "bob": k.client(k.apps, "bob")} {
-		k.gets(who+" creates an ACL without ALTER", kerr.ClusterAuthorizationFailed, createsACL(cl, acls[0]))
+		k.awaitResult(who+" creates an ACL without ALTER", kerr.ClusterAuthorizationFailed, createsACL(cl, acls[0]))
 	}
 	add("User:ANONYMOUS" + onCluster + "Alter,Allow,*")
 	k.lint(acls, 1, "anonymous clients of OPEN")
-	k.gets("an anonymous client with ALTER creates an ACL", nil, createsACL(anonymous, acls[0]))
+	k.awaitResult("an anonymous client with ALTER creates an ACL", nil, createsACL(anonymous, acls[0]))
 	add("User:*" + onCluster + "All,Allow,*")
 	k.lint(acls, 1, "every client can create")
-	k.gets("any user creates an ACL", nil, createsACL(k.client(k.apps, "bob"), acls[0]))
+	k.awaitResult("any user creates an ACL", nil, createsACL(k.client(k.apps, "bob"), acls[0]))
 }
 
 func TestLongControllersOfAQuorumMustBeSuperUsers(t *testing.T) {
@@ -286,7 +286,7 @@ func TestLongControllersOfAQuorumMustBeSuperUsers(t *testing.T) {
 	if !a.logged("transition to Leader") && !b.logged("transition to Leader") {
 		t.Error("no controller logged its election")
 	}
-	a.gets("an anonymous super user creates an ACL", nil, createsACL(a.client(a.open, ""), acls[0]))
+	a.awaitResult("an anonymous super user creates an ACL", nil, createsACL(a.client(a.open, ""), acls[0]))
 }
 
 func TestLongKafkaGivesNoKerberosNameWithARealmOrAHost(t *testing.T) {

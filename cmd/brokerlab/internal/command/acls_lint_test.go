@@ -16,7 +16,7 @@ func lintLogLine(decision, request, operation, resource string) string {
 		"for request = %s with resourceRefCount = 1 based on rule %s (kafka.authorizer.logger)", level, decision, operation, resource, request, rule)
 }
 
-func TestLintCallsUnusedOnlyWhatTheLogWouldShow(t *testing.T) {
+func TestLintReportsAnACLAsUnusedOnlyIfTheLogWouldShowItsUse(t *testing.T) {
 	lint := "lint " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,busy,Write,Allow,*", "User:ann,Topic,LITERAL,idle,Write,Allow,*",
 		"User:ann,Topic,LITERAL,secret,Write,Deny,*", "User:ann,Topic,LITERAL,scratch,Delete,Allow,*") + " --log "
 	produce := lintLogLine("Allowed", "Produce", "WRITE", "Topic:LITERAL:busy")
@@ -45,12 +45,12 @@ func TestLintPrintsAFixOnlyIfItHasOne(t *testing.T) {
 		"implies DESCRIBE", "!instead")
 }
 
-func TestLintMarkdownIsShortAndInert(t *testing.T) {
+func TestLintMarkdownIsShortAndEscaped(t *testing.T) {
 	rows := []string{aclCSVHeader, "User:'@team|<b>',Topic,LITERAL,t,Write,Allow,*"}
 	for i := range 100 {
 		rows = append(rows, fmt.Sprintf("User:a,Topic,LITERAL,t%d,Write,Allow,localhost", i))
 	}
-	code, out, _ := runIn(t, "acls", "lint", "--allow-everyone", "--format", "markdown", fileOfLines(t, "acls.csv", rows...))
+	code, out, _ := runBrokerlab(t, "acls", "lint", "--allow-everyone", "--format", "markdown", fileOfLines(t, "acls.csv", rows...))
 	if code != 1 || !strings.Contains(out, "|\n| open-cluster |") || !strings.Contains(out, "\n77 more not shown") || strings.Contains(out, "@team") || strings.Contains(out, "<b>") {
 		t.Errorf("lint --format markdown = %d, %s", code, out)
 	}

@@ -17,7 +17,7 @@ const (
 		"(channelId=10.0.0.1:9094-10.0.0.9:50000-0-1) (Authentication failed: Invalid username or password) (org.apache.kafka.common.network.Selector)"
 )
 
-func requestLogOf(t *testing.T, key int, body, response string) string {
+func writeRequestLog(t *testing.T, key int, body, response string) string {
 	t.Helper()
 	return fileOfLines(t, "request.log", fmt.Sprintf(`[2026-03-02 09:15:04,120] DEBUG Completed request:{"isForwarded":false,"requestHeader":`+
 		`{"requestApiKey":%d,"requestApiVersion":5,"clientId":"c"},"request":%s,"response":%s,"connection":"10.0.0.1:9092-10.0.0.7:40000-0","principal":"User:app"}`,
@@ -26,9 +26,9 @@ func requestLogOf(t *testing.T, key int, body, response string) string {
 
 func TestALossPassesOnlyIfTheLogsCouldHaveShownItsUse(t *testing.T) {
 	t.Parallel()
-	running := " --log " + logOfChecks(t, servedRead)
-	started := " --log " + logOfChecks(t, servedRead, startOfApp)
-	controller := logOfChecks(t, brokerHeartbeat)
+	running := " --log " + writeAuthorizerLog(t, servedRead)
+	started := " --log " + writeAuthorizerLog(t, servedRead, startOfApp)
+	controller := writeAuthorizerLog(t, brokerHeartbeat)
 	text, _ := os.ReadFile(controller)
 	yesterday := fileOfLines(t, "c.log", strings.Replace(string(text), "03-02", "03-01", 1))
 	const create, write = "User:maker,Topic,PREFIXED,orders,Create,Allow,*", "User:app,Topic,LITERAL,status,Write,Allow,*"
@@ -45,8 +45,8 @@ func TestALossPassesOnlyIfTheLogsCouldHaveShownItsUse(t *testing.T) {
 		{"User:app,Topic,LITERAL,status,Write,Allow,10.9.9.9", running, 0},
 		{"User:gone,Topic,LITERAL,status,Write,Allow,*", running, 0},
 	} {
-		old := aclsAnd(t, groupOfApp, c.lost)
-		code, out, errs := runIn(t, strings.Fields("acls diff --format json "+old+" "+aclsAnd(t, groupOfApp)+c.logs)...)
+		old := writeACLsWithRead(t, groupOfApp, c.lost)
+		code, out, errs := runBrokerlab(t, strings.Fields("acls diff --format json "+old+" "+writeACLsWithRead(t, groupOfApp)+c.logs)...)
 		var report struct{ Unexercised []struct{ Denied []string } }
 		err := json.Unmarshal([]byte(out), &report)
 		operation := strings.ToUpper(strings.Split(c.lost, ",")[4])
@@ -57,18 +57,18 @@ func TestALossPassesOnlyIfTheLogsCouldHaveShownItsUse(t *testing.T) {
 	}
 }
 
-func TestARequestForAllTopicsIsOneWarningAndNoNeed(t *testing.T) {
+func TestMetadataForAllTopicsWarnsOnceAndRequiresNoACL(t *testing.T) {
 	t.Parallel()
 	entries := []string{servedRead, startOfApp}
 	for i := range 30 {
 		entries = append(entries, fmt.Sprintf("User:app Allowed DESCRIBE 10.0.0.7 Topic:LITERAL:t%d Metadata DefaultAllow", i))
 	}
-	log := " --log " + logOfChecks(t, entries...)
-	diff := "diff " + aclsAnd(t, groupOfApp, "User:app,Topic,LITERAL,*,Describe,Allow,*") + " " + aclsAnd(t, groupOfApp) + log
-	all := " --log " + requestLogOf(t, 3, `{"topics":null}`, "{}")
+	log := " --log " + writeAuthorizerLog(t, entries...)
+	diff := "diff " + writeACLsWithRead(t, groupOfApp, "User:app,Topic,LITERAL,*,Describe,Allow,*") + " " + writeACLsWithRead(t, groupOfApp) + log
+	all := " --log " + writeRequestLog(t, 3, `{"topics":null}`, "{}")
 	checkACLCommand(t, diff, 2, "29 more like it")
 	checkACLCommand(t, diff+all, 0, "warning: User:app: lists all topics")
-	checkACLCommand(t, diff+" --log "+requestLogOf(t, 3, `{"topics":[{"name":"t3"}]}`, "{}"), 1)
+	checkACLCommand(t, diff+" --log "+writeRequestLog(t, 3, `{"topics":[{"name":"t3"}]}`, "{}"), 1)
 	_, rows, errs := suggestRows(t, strings.Fields(log+all)...)
 	if len(strings.Fields(rows)) != 2 || strings.Count(errs, "warning:") != 1 || strings.Index(errs, "warning:") > strings.Index(errs, "note:") {
 		t.Errorf("suggest = %s\n%s\nwant two ACLs, and one warning before the notes", rows, errs)
@@ -76,21 +76,21 @@ func TestARequestForAllTopicsIsOneWarningAndNoNeed(t *testing.T) {
 	checkACLCommand(t, "suggest --to ksm-csv --prefix topic:*"+log+all, 0, "Topic,LITERAL,*,Read", "!lists all topics")
 }
 
-func TestExplainUsesTheRequestLogWhereTheAuthorizerLogCannotTell(t *testing.T) {
+func TestExplainUsesTheRequestLogWhereTheAuthorizerLogIsAmbiguous(t *testing.T) {
 	t.Parallel()
-	served := aclsAnd(t) + " --log " + logOfChecks(t, servedRead)
-	noProducerID := " --log " + requestLogOf(t, 22, `{"transactionalId":null}`, `{"throttleTimeMs":0,"errorCode":31}`)
-	atTrace := " --log " + fileOfLines(t, "a.log", denialOf("TRACE", "User:app", "IDEMPOTENT_WRITE", "Cluster:LITERAL:kafka-cluster", "InitProducerId"))
+	served := writeACLsWithRead(t) + " --log " + writeAuthorizerLog(t, servedRead)
+	noProducerID := " --log " + writeRequestLog(t, 22, `{"transactionalId":null}`, `{"throttleTimeMs":0,"errorCode":31}`)
+	atTrace := " --log " + fileOfLines(t, "a.log", denialLogLine("TRACE", "User:app", "IDEMPOTENT_WRITE", "Cluster:LITERAL:kafka-cluster", "InitProducerId"))
 	checkACLCommand(t, "explain "+served, 0, "cannot be seen")
 	for _, logs := range []string{noProducerID, atTrace, noProducerID + atTrace} {
 		checkACLCommand(t, "explain "+served+logs, 1, "1 distinct denial", "needs WRITE", "!--add")
 	}
 	checkACLCommand(t, "suggest --include-denied "+served+noProducerID, 1, "needs WRITE")
 
-	offsets := "explain " + aclsAnd(t) + " --log " + logOfChecks(t, "User:app Denied DESCRIBE 10.0.0.7 Topic:LITERAL:payroll OffsetFetch DefaultDeny")
+	offsets := "explain " + writeACLsWithRead(t) + " --log " + writeAuthorizerLog(t, "User:app Denied DESCRIBE 10.0.0.7 Topic:LITERAL:payroll OffsetFetch DefaultDeny")
 	checkACLCommand(t, offsets, 2, "only a filter", "!--add")
-	checkACLCommand(t, offsets+" --log "+requestLogOf(t, 9, `{"groups":[{"groupId":"g","topics":null}]}`, "{}"), 0, "!--add")
-	checkACLCommand(t, offsets+" --log "+requestLogOf(t, 9, `{"groups":[{"groupId":"g","topics":[{"name":"payroll"}]}]}`, "{}"), 1, "--add")
+	checkACLCommand(t, offsets+" --log "+writeRequestLog(t, 9, `{"groups":[{"groupId":"g","topics":null}]}`, "{}"), 0, "!--add")
+	checkACLCommand(t, offsets+" --log "+writeRequestLog(t, 9, `{"groups":[{"groupId":"g","topics":[{"name":"payroll"}]}]}`, "{}"), 1, "--add")
 }
 
 func TestAnEmptyLogIsAGapExceptForExplain(t *testing.T) {
@@ -108,7 +108,7 @@ func TestALogAmongTheArgumentsIsRefused(t *testing.T) {
 	dir := directoryWith(t, "a.log", failedLogin, "a.log.1", "")
 	expanded := " --log " + filepath.Join(dir, "a.log") + " " + filepath.Join(dir, "a.log.1")
 	for _, command := range []string{"acls explain", "acls suggest", "acls lint", "acls diff " + exampleACLs, "connections clients"} {
-		if code, _, errs := runIn(t, strings.Fields(command+expanded)...); code != 2 || !strings.Contains(errs, "is a log") {
+		if code, _, errs := runBrokerlab(t, strings.Fields(command+expanded)...); code != 2 || !strings.Contains(errs, "is a log") {
 			t.Errorf("%s = status %d, %s", command, code, errs)
 		}
 	}
@@ -118,14 +118,14 @@ func TestFailedLoginsAreShownAndChangeNoResult(t *testing.T) {
 	t.Parallel()
 	logins := " --log " + fileOfLines(t, "server.log", failedLogin, failedLogin)
 	checkACLCommand(t, "explain"+logins, 2, "10.0.0.9") // nothing shows that no request was denied
-	if code, out, _ := runIn(t, strings.Fields("connections clients --format json"+logins)...); code != 0 || !strings.Contains(out, `"count": 2`) {
+	if code, out, _ := runBrokerlab(t, strings.Fields("connections clients --format json"+logins)...); code != 0 || !strings.Contains(out, `"count": 2`) {
 		t.Errorf("connections clients = status %d\n%s", code, out)
 	}
 	for _, command := range []string{"acls explain", "acls explain --format json", "connections clients", "connections clients --format json"} {
-		for _, log := range []string{exampleLog, logOfChecks(t, servedRead)} {
+		for _, log := range []string{exampleLog, writeAuthorizerLog(t, servedRead)} {
 			line := command + " --log " + log
-			want, wantOut, _ := runIn(t, strings.Fields(line)...)
-			code, out, errs := runIn(t, strings.Fields(line+logins)...)
+			want, wantOut, _ := runBrokerlab(t, strings.Fields(line)...)
+			code, out, errs := runBrokerlab(t, strings.Fields(line+logins)...)
 			if code != want || !strings.Contains(out+errs, "10.0.0.9") || strings.HasPrefix(wantOut, "[") && out != wantOut {
 				t.Errorf("%s with failed logins = status %d, want %d, their address and the same rows\n%s%s", line, code, want, out, errs)
 			}
@@ -135,9 +135,9 @@ func TestFailedLoginsAreShownAndChangeNoResult(t *testing.T) {
 
 func TestTheRequestLogShowsWhatTheAuthorizerLogLacks(t *testing.T) {
 	t.Parallel()
-	produce := requestLogOf(t, 0, `{"topicData":[{"name":"orders"}]}`, "{}")
-	acls := readACLsFile(t, "ALLOW User:a t *")
-	checkACLCommand(t, "diff "+acls+" "+acls+" --log "+logOfChecks(t, fetchOfA)+" --log "+produce, 2, "User:app")
-	regex := requestLogOf(t, 68, `{"groupId":"g","subscribedTopicRegex":"pri.*"}`, "{}")
-	checkACLCommand(t, "suggest --log "+logOfChecks(t, servedRead, startOfApp)+" --log "+regex, 0, "warning: User:app: lists all topics")
+	produce := writeRequestLog(t, 0, `{"topicData":[{"name":"orders"}]}`, "{}")
+	acls := writeReadACLs(t, "ALLOW User:a t *")
+	checkACLCommand(t, "diff "+acls+" "+acls+" --log "+writeAuthorizerLog(t, fetchOfA)+" --log "+produce, 2, "User:app")
+	regex := writeRequestLog(t, 68, `{"groupId":"g","subscribedTopicRegex":"pri.*"}`, "{}")
+	checkACLCommand(t, "suggest --log "+writeAuthorizerLog(t, servedRead, startOfApp)+" --log "+regex, 0, "warning: User:app: lists all topics")
 }

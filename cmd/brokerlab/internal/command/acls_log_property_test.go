@@ -16,7 +16,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// generatedLog is the log of random rows of the table of needs, under random ACLs. A complete one has the controller and each start.
+// generatedLog is a log of random requests from the table of package aclneeds, decided by random ACLs. A complete log
+// also has a controller's request, and the requests with which each client starts.
 type generatedLog struct {
 	random                      *rand.Rand
 	policy                      audit.Policy
@@ -24,7 +25,7 @@ type generatedLog struct {
 	complete, requests, offsets bool
 	now                         time.Time
 	lines                       []string
-	required                    map[string]string // by line: as CSV, the check without which its request fails
+	required                    map[string]string // by log line: the permission that its request needs, as a CSV row
 }
 
 func pick[T any](g *generatedLog, all ...T) T { return all[g.random.IntN(len(all))] }
@@ -113,7 +114,8 @@ func (g *generatedLog) send(row aclneeds.Request) {
 	}
 }
 
-// start logs the request that precedes another. If that is denied, no real client would have gone on.
+// start logs the request that a client sends before api. If that is denied, no real client would have continued, so the
+// log is not complete.
 func (g *generatedLog) start(q acl.Query, api string, kind acl.ResourceType) {
 	first := map[string]string{"Produce": "Metadata", "Fetch": "ListOffsets"}[api]
 	if kind == acl.Group && strings.HasSuffix(api, "Heartbeat") {
@@ -155,20 +157,20 @@ func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complet
 		t.Fatal(err)
 	}
 	log := []string{"--log", fileOfLines(t, "a.log", lines...), "--kafka-version", "4.4"}
-	code, suggested, errs := runIn(t, slices.Concat([]string{"acls", "suggest", "--to", "jsonl"}, log, flags)...)
+	code, suggested, errs := runBrokerlab(t, slices.Concat([]string{"acls", "suggest", "--to", "jsonl"}, log, flags)...)
 	if code != 0 {
 		return fmt.Sprintf("suggest = status %d\n%s", code, errs)
 	}
 	next := fileOfLines(t, "new.jsonl", suggested)
 	const allowEveryone = "allow.everyone.if.no.acl.found="
-	code, out, errs := runIn(t, append([]string{
+	code, out, errs := runBrokerlab(t, append([]string{
 		"acls", "diff", fileOfLines(t, "old.jsonl", old.String()), next,
 		"--set", fmt.Sprint(allowEveryone, g.policy.AllowEveryone), "--new-set", allowEveryone + "false",
 	}, log...)...)
 	if code == 1 || code != 0 && complete || strings.Contains(out, "UNKNOWN") {
 		return fmt.Sprintf("diff = status %d\n%s%s%s", code, out, errs, &old)
 	}
-	if _, out, _ = runIn(t, append([]string{"acls", "lint", next, "--format", "json"}, log...)...); strings.Contains(out, `"unused"`) {
+	if _, out, _ = runBrokerlab(t, append([]string{"acls", "lint", next, "--format", "json"}, log...)...); strings.Contains(out, `"unused"`) {
 		return "lint = " + out
 	}
 	batch := []string{"principal,host,operation,resourceType,resourceName"}
@@ -177,7 +179,7 @@ func (g *generatedLog) disagreement(t *testing.T, lines, flags []string, complet
 			batch = append(batch, row)
 		}
 	}
-	if code, out, errs = runIn(t, "acls", "explain", next, "--batch", fileOfLines(t, "needs.csv", batch...)); code != 0 && len(batch) > 1 {
+	if code, out, errs = runBrokerlab(t, "acls", "explain", next, "--batch", fileOfLines(t, "needs.csv", batch...)); code != 0 && len(batch) > 1 {
 		return "a request fails under the suggestion:\n" + out + errs
 	}
 	return ""

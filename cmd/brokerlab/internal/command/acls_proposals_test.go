@@ -19,7 +19,7 @@ type proposedFix struct {
 // explainDenial explains a log with one denial, whose request must still fail.
 func explainDenial(t *testing.T, acls, log string) proposedFix {
 	t.Helper()
-	code, out, errs := runIn(t, "acls", "explain", acls, "--log", log, "--format", "json")
+	code, out, errs := runBrokerlab(t, "acls", "explain", acls, "--log", log, "--format", "json")
 	var fixes []proposedFix
 	err := json.Unmarshal([]byte(out), &fixes)
 	if code != 1 || err != nil || len(fixes) != 1 {
@@ -31,35 +31,35 @@ func explainDenial(t *testing.T, acls, log string) proposedFix {
 // suggestRows returns the status, the suggested rows of a CSV file, and standard error.
 func suggestRows(t *testing.T, args ...string) (code int, rows, errs string) {
 	t.Helper()
-	code, out, errs := runIn(t, append([]string{"acls", "suggest", "--to", "ksm-csv"}, args...)...)
+	code, out, errs := runBrokerlab(t, append([]string{"acls", "suggest", "--to", "ksm-csv"}, args...)...)
 	return code, strings.TrimSpace(strings.TrimPrefix(out, aclCSVHeader)), errs
 }
 
-// servedRead makes a log complete, and needs no ACL besides those of [aclsAnd].
+// servedRead is a log entry that makes a log complete. It needs only the ACL that [writeACLsWithRead] always writes.
 const servedRead = "User:app Allowed READ 10.0.0.7 Topic:LITERAL:prices Fetch DefaultAllow"
 
-func aclsAnd(t *testing.T, rows ...string) string {
+func writeACLsWithRead(t *testing.T, rows ...string) string {
 	t.Helper()
 	return fileOfLines(t, "acls.csv", append([]string{aclCSVHeader, "User:app,Topic,LITERAL,prices,Read,Allow,*"}, rows...)...)
 }
 
 func TestADeniedAnonymousRequestGetsNoGrant(t *testing.T) {
 	t.Parallel()
-	acls := aclsAnd(t, "User:ANONYMOUS,Topic,LITERAL,closed,All,Deny,*")
+	acls := writeACLsWithRead(t, "User:ANONYMOUS,Topic,LITERAL,closed,All,Deny,*")
 	for _, request := range []string{
 		"ALTER 10.0.0.77 Cluster:LITERAL:kafka-cluster CreateAcls",
 		"CLUSTER_ACTION 10.0.0.2 Cluster:LITERAL:kafka-cluster BrokerRegistration",
 		"DESCRIBE 10.0.0.77 Topic:LITERAL:orders Metadata",
 		"WRITE 10.0.0.77 Topic:LITERAL:closed Produce",
 	} {
-		log := logOfChecks(t, servedRead, "User:ANONYMOUS Denied "+request+" DefaultDeny")
+		log := writeAuthorizerLog(t, servedRead, "User:ANONYMOUS Denied "+request+" DefaultDeny")
 		if fix := explainDenial(t, acls, log).Logged.Fix; fix != "" {
 			t.Errorf("fix for %s = %q, want none", request, fix)
 		}
 		checkACLCommand(t, "explain "+acls+" --log "+log, 1, "did not authenticate", "!--add", "!remove or narrow")
 		checkACLCommand(t, "suggest "+acls+" --log "+log, 0, "did not authenticate", "!ALLOW User:ANONYMOUS")
 		for _, format := range aclfile.Formats() {
-			code, out, errs := runIn(t, "acls", "suggest", acls, "--log", log, "--include-denied", "--principal", "User:ANONYMOUS", "--to", string(format))
+			code, out, errs := runBrokerlab(t, "acls", "suggest", acls, "--log", log, "--include-denied", "--principal", "User:ANONYMOUS", "--to", string(format))
 			if code != 1 || strings.Contains(out, "ANONYMOUS") {
 				t.Errorf("suggest --to %s for %s = status %d, want 1 and no ACL\n%s%s", format, request, code, out, errs)
 			}
@@ -69,7 +69,7 @@ func TestADeniedAnonymousRequestGetsNoGrant(t *testing.T) {
 
 func TestAnAllowedAnonymousRequestKeepsItsACLWithAWarning(t *testing.T) {
 	t.Parallel()
-	log := logOfChecks(t, "User:ANONYMOUS Denied WRITE 10.0.0.7 Topic:LITERAL:orders Produce DefaultDeny",
+	log := writeAuthorizerLog(t, "User:ANONYMOUS Denied WRITE 10.0.0.7 Topic:LITERAL:orders Produce DefaultDeny",
 		"User:ANONYMOUS Allowed WRITE 10.0.0.7 Topic:LITERAL:orders Produce DefaultAllow")
 	for _, includeDenied := range []string{"--include-denied=false", "--include-denied=true"} {
 		code, rows, errs := suggestRows(t, "--log", log, includeDenied)
@@ -85,7 +85,7 @@ func TestAnAllowedAnonymousRequestKeepsItsACLWithAWarning(t *testing.T) {
 func TestSuggestKeepsAHostRestrictionThatOnlyTheLogShows(t *testing.T) {
 	t.Parallel()
 	for _, user := range []string{"User:ANONYMOUS", "User:shop"} {
-		log := logOfChecks(t, user+" Allowed WRITE 10.0.0.2 Topic:LITERAL:orders Produce DefaultAllow",
+		log := writeAuthorizerLog(t, user+" Allowed WRITE 10.0.0.2 Topic:LITERAL:orders Produce DefaultAllow",
 			user+" Denied WRITE 203.0.113.9 Topic:LITERAL:orders Produce DefaultDeny")
 		if code, rows, _ := suggestRows(t, "--log", log); code != 0 || rows != user+",Topic,LITERAL,orders,Write,Allow,10.0.0.2" {
 			t.Errorf("suggest = status %d and %q, want 0 and WRITE for %s from 10.0.0.2", code, rows, user)
@@ -95,7 +95,7 @@ func TestSuggestKeepsAHostRestrictionThatOnlyTheLogShows(t *testing.T) {
 
 func TestAGrantThatCanOpenTheClusterHasAWarning(t *testing.T) {
 	t.Parallel()
-	acls := aclsAnd(t)
+	acls := writeACLsWithRead(t)
 	for request, risky := range map[string]bool{
 		"ALTER 10.0.0.7 Cluster:LITERAL:kafka-cluster CreateAcls":                      true,
 		"CLUSTER_ACTION 10.0.0.7 Cluster:LITERAL:kafka-cluster BrokerRegistration":     true,
@@ -104,8 +104,8 @@ func TestAGrantThatCanOpenTheClusterHasAWarning(t *testing.T) {
 		"DESCRIBE 10.0.0.7 Cluster:LITERAL:kafka-cluster DescribeAcls":                 false,
 		"ALTER 10.0.0.7 Topic:LITERAL:orders CreatePartitions":                         false,
 	} {
-		denied := logOfChecks(t, servedRead, "User:shop Denied "+request+" DefaultDeny")
-		allowed := logOfChecks(t, servedRead, "User:shop Allowed "+request+" DefaultAllow")
+		denied := writeAuthorizerLog(t, servedRead, "User:shop Denied "+request+" DefaultDeny")
+		allowed := writeAuthorizerLog(t, servedRead, "User:shop Allowed "+request+" DefaultAllow")
 		if got := explainDenial(t, acls, denied).Logged; got.Fix == "" || (len(got.Warnings) > 0) != risky {
 			t.Errorf("explain %s = %+v, want a fix, and a warning: %t", request, got, risky)
 		}
@@ -115,7 +115,7 @@ func TestAGrantThatCanOpenTheClusterHasAWarning(t *testing.T) {
 			{"suggest", "--log", denied, "--include-denied"},
 			{"suggest", "--log", allowed, "--to", "jsonl"},
 		} {
-			_, out, errs := runIn(t, append([]string{"acls", args[0], acls}, args[1:]...)...)
+			_, out, errs := runBrokerlab(t, append([]string{"acls", args[0], acls}, args[1:]...)...)
 			if warns := strings.Contains(out+errs, "warning: "); warns != risky {
 				t.Errorf("%v for %s warns = %t, want %t\n%s%s", args, request, warns, risky, out, errs)
 			}
@@ -146,8 +146,8 @@ func TestExplainAndSuggestKeepAHostRestriction(t *testing.T) {
 		{"User:shop,Topic,LITERAL,orders,Write,Deny,10.0.0.0/24", produce, "*"},
 		{"User:shop,Cluster,LITERAL,kafka-cluster,Describe,Allow,10.0.0.0/24", create, "*"},
 	} {
-		acls := aclsAnd(t, test.existing)
-		log := logOfChecks(t, servedRead, "User:shop Denied "+test.request+" DefaultDeny")
+		acls := writeACLsWithRead(t, test.existing)
+		log := writeAuthorizerLog(t, servedRead, "User:shop Denied "+test.request+" DefaultDeny")
 		fix := strings.ReplaceAll(explainDenial(t, acls, log).Logged.Fix, "'", "")
 		if !strings.Contains(fix, "--allow-host "+test.host+" ") {
 			t.Errorf("explain %s beside %s = %q, want the host %s", test.request, test.existing, fix, test.host)
@@ -168,7 +168,7 @@ func TestSuggestKeepsAHostRestrictionForAllowedRequests(t *testing.T) {
 	)
 	check := func(existing, flags, want string, entries ...string) {
 		t.Helper()
-		args := append(strings.Fields(flags), aclsAnd(t, existing), "--log", logOfChecks(t, append(entries, servedRead)...))
+		args := append(strings.Fields(flags), writeACLsWithRead(t, existing), "--log", writeAuthorizerLog(t, append(entries, servedRead)...))
 		if code, rows, errs := suggestRows(t, args...); code != 0 || rows != want {
 			t.Errorf("suggest %s for %q = status %d and %q, want 0 and %q\n%s", flags, entries, code, rows, want, errs)
 		}

@@ -34,7 +34,7 @@ const (
 	configMapHead = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: grants}\ndata:\n"
 )
 
-// repository is the files beside grant.sh. A change replaces OLD by NEW in them.
+// repository holds the files next to grant.sh, by name. Tests change them by replacing text, such as OLD by NEW.
 type repository map[string]string
 
 func (files repository) writeTo(t *testing.T, dir string, replacements ...string) string {
@@ -166,7 +166,7 @@ func TestAChangeThatIsNotUnderstoodIsInconclusive(t *testing.T) {
 	}
 }
 
-func TestAChangeWithoutBearingPasses(t *testing.T) {
+func TestAChangeThatCannotAffectAccessPasses(t *testing.T) {
 	t.Parallel()
 	files := repository{
 		"README.md":                grantAnn + "OLD\n",
@@ -191,7 +191,7 @@ func TestAChangeWithoutBearingPasses(t *testing.T) {
 	expectACLs(t, files.diff(t, "OLD", "NEW"), 0, "unread.sh:1")
 }
 
-func TestAFileThatCannotBeReadAnyMoreIsNoRevocation(t *testing.T) {
+func TestAFileThatBecomesUnreadableIsNotReportedAsARevocation(t *testing.T) {
 	t.Parallel()
 	diff := repository{"s.sh": grantAnn + "OLD\n"}.diff(t, "OLD", "$T", "orders", "refunds")
 	for flags, status := range map[string]int{"": 2, " --exclude s.sh": 1, " --exclude **/s.*": 1, " --exclude other": 2} {
@@ -204,7 +204,7 @@ func TestAFileThatCannotBeReadAnyMoreIsNoRevocation(t *testing.T) {
 
 func TestUnreadFilesKeepTrafficFromPassing(t *testing.T) {
 	t.Parallel()
-	log := " --log " + logOfChecks(t, "User:shop Allowed WRITE 10.2.0.1 Topic:LITERAL:orders Produce DefaultAllow")
+	log := " --log " + writeAuthorizerLog(t, "User:shop Allowed WRITE 10.2.0.1 Topic:LITERAL:orders Produce DefaultAllow")
 	clients := " --connections " + snapshotFile(t, "", "User:shop 10.1.0.5 kgo")
 	for _, traffic := range []string{log, clients} {
 		expectACLs(t, repository{"compose.yaml": composeBroker}.diff(t)+traffic, 0)
@@ -246,7 +246,7 @@ func TestADeletedGrantComesWithTheCommandThatRemovesIt(t *testing.T) {
 	expectACLs(t, "diff "+repository{}.writeTo(t, t.TempDir())+" "+removed.writeTo(t, t.TempDir()), 0)
 }
 
-func TestLintDoesNotPassWhatItDidNotRead(t *testing.T) {
+func TestLintDoesNotPassWithUnreadFiles(t *testing.T) {
 	t.Parallel()
 	watching := strings.Replace(strimziCluster, "name: prod", "name: prod, namespace: kafka", 1) + "  entityOperator: {userOperator: {}}\n"
 	userIn := func(namespace string) string {

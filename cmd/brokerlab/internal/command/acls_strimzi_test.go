@@ -18,7 +18,7 @@ func TestEveryStrimziOutputKeepsCredentialsOrWarns(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, command := range []string{"export", "fold", "expand"} {
-			code, out, errout := runIn(t, "acls", command, "--acls", file, "--to", "strimzi")
+			code, out, errout := runBrokerlab(t, "acls", command, "--acls", file, "--to", "strimzi")
 			kept, warned := strings.Contains(out, "scram-sha-512"), strings.Contains(errout, "no KafkaUser")
 			if code != 0 || kept != (text == user) || warned == kept {
 				t.Errorf("%s of %s = %d, %s%s", command, name, code, out, errout)

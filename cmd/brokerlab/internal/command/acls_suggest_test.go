@@ -11,7 +11,7 @@ import (
 
 const exampleACLs, exampleLog = "../../../../examples/acls/acls.txt", "../../../../examples/acls/kafka-authorizer.log"
 
-func denialOf(level, principal, operation, resource, request string) string {
+func denialLogLine(level, principal, operation, resource, request string) string {
 	return "[2026-03-02 09:15:04,120] " + level + " Principal = " + principal + " is Denied operation = " + operation + " from host = 10.0.0.7 on resource = " +
 		resource + " for request = " + request + " with resourceRefCount = 1 based on rule DefaultDeny (kafka.authorizer.logger)"
 }
@@ -19,7 +19,7 @@ func denialOf(level, principal, operation, resource, request string) string {
 func TestSuggestWritesACleanFileInEveryFormat(t *testing.T) {
 	t.Parallel()
 	for _, format := range aclfile.Formats() {
-		code, out, errs := runIn(t, "acls", "suggest", "--log", exampleLog, "--to", string(format))
+		code, out, errs := runBrokerlab(t, "acls", "suggest", "--log", exampleLog, "--to", string(format))
 		if code != 0 || !strings.Contains(errs, "3 ACLs to add") {
 			t.Fatalf("suggest --to %s: status %d\n%s", format, code, errs)
 		}
@@ -41,14 +41,14 @@ func TestSuggestChecksItsInput(t *testing.T) {
 	checkACLCommand(t, "suggest --super-users User:billing"+log, 0, "0 ACLs to add")
 	checkACLCommand(t, "suggest", 2, "log")
 
-	denied := " --to ksm-csv --log " + fileOfLines(t, "denied.log", denialOf("INFO", "User:ann", "READ", "Group:LITERAL:g", "JoinGroup"))
+	denied := " --to ksm-csv --log " + fileOfLines(t, "denied.log", denialLogLine("INFO", "User:ann", "READ", "Group:LITERAL:g", "JoinGroup"))
 	checkACLCommand(t, "suggest"+denied, 2, "kafka.authorizer.logger=DEBUG", "!KafkaPrincipal")
 	checkACLCommand(t, "suggest --include-denied"+denied, 0, "User:ann,Group,LITERAL,g,Read,Allow,*", "ACLs may be missing")
 	deny := fileOfLines(t, "acls.csv", aclCSVHeader, "User:*,Topic,LITERAL,orders,Read,Deny,*")
 	checkACLCommand(t, "suggest "+deny+log, 1, "a DENY overrides", "!orders,Read,Allow")
 }
 
-func TestSuggestLeavesOutOnlyWhatTheFormatCannotExpress(t *testing.T) {
+func TestSuggestOmitsOnlyACLsThatTheFormatCannotExpress(t *testing.T) {
 	t.Parallel()
 	produce := lintLogLine("Allowed", "Produce", "WRITE", "Topic:LITERAL:t")
 	log := " --log " + fileOfLines(t, "a.log", produce, strings.Replace(produce, "User:ann", "User:Bob", 1))
@@ -67,24 +67,24 @@ func TestExplainReadsTheDenialsOfALog(t *testing.T) {
 		t.Helper()
 		checkACLCommand(t, "explain "+acls+flags+" --log "+fileOfLines(t, "a.log", line), status, texts...)
 	}
-	idempotent := denialOf("INFO", "User:ann", "IDEMPOTENT_WRITE", "Cluster:LITERAL:kafka-cluster", "InitProducerId")
+	idempotent := denialLogLine("INFO", "User:ann", "IDEMPOTENT_WRITE", "Cluster:LITERAL:kafka-cluster", "InitProducerId")
 	f("", idempotent, 0, "the request succeeds", "!--add")
 	f(" --kafka-version 2.7", idempotent, 1, "--operation IDEMPOTENTWRITE --cluster")
-	f("", denialOf("TRACE", "User:ann", "CREATE", "Cluster:LITERAL:kafka-cluster", "CreateTopics"), 0, "harmless", "!--add")
-	f("", denialOf("INFO", "User:ann", "WRITE", "Topic:LITERAL:t", "Produce"), 0, "ALLOWED", "today's ACLs")
-	f("", denialOf("INFO", "User:ann", "WRITE", "Topic:LITERAL:u", "Produce"), 1, "a DENY overrides", "!--add")
+	f("", denialLogLine("TRACE", "User:ann", "CREATE", "Cluster:LITERAL:kafka-cluster", "CreateTopics"), 0, "harmless", "!--add")
+	f("", denialLogLine("INFO", "User:ann", "WRITE", "Topic:LITERAL:t", "Produce"), 0, "ALLOWED", "today's ACLs")
+	f("", denialLogLine("INFO", "User:ann", "WRITE", "Topic:LITERAL:u", "Produce"), 1, "a DENY overrides", "!--add")
 	const deny = "MatchingAcl(acl=StandardAcl[resourceType=TOPIC, resourceName=t, patternType=LITERAL, principal=User:*, host=*, operation=READ, permissionType=DENY])"
-	f("", strings.Replace(denialOf("INFO", "User:ann", "READ", "Topic:LITERAL:t", "Fetch"), "DefaultDeny", deny, 1), 1,
+	f("", strings.Replace(denialLogLine("INFO", "User:ann", "READ", "Topic:LITERAL:t", "Fetch"), "DefaultDeny", deny, 1), 1,
 		"not among these ACLs", "--operation READ --topic t", "!remove or narrow")
-	f("", denialOf("INFO", "User:ann", "READ", "Group:LITERAL:*", "JoinGroup"), 1, "no ACL for a name", "!--add")
-	f(" --format json", denialOf("INFO", "User:ann", "READ", "Topic:LITERAL:t", "Fetch"), 1, `"count": 1`, `"fails": true`, `"fix": "kafka-acls.sh`)
+	f("", denialLogLine("INFO", "User:ann", "READ", "Group:LITERAL:*", "JoinGroup"), 1, "no ACL for a name", "!--add")
+	f(" --format json", denialLogLine("INFO", "User:ann", "READ", "Topic:LITERAL:t", "Fetch"), 1, `"count": 1`, `"fails": true`, `"fix": "kafka-acls.sh`)
 }
 
 func TestTheFixForADenialKeepsAClientsNameAsOneWord(t *testing.T) {
 	t.Parallel()
 	const name = `it's  $(echo a) "b"; \`
-	log := fileOfLines(t, "a.log", denialOf("INFO", "User:CN=a b", "READ", "Group:LITERAL:"+name, "JoinGroup"))
-	_, out, _ := runIn(t, "acls", "explain", exampleACLs, "--log", log)
+	log := fileOfLines(t, "a.log", denialLogLine("INFO", "User:CN=a b", "READ", "Group:LITERAL:"+name, "JoinGroup"))
+	_, out, _ := runBrokerlab(t, "acls", "explain", exampleACLs, "--log", log)
 	_, arguments, _ := strings.Cut(out, "kafka-acls.sh")
 	printed, err := exec.CommandContext(t.Context(), "sh", "-c", `printf '%s\n'`+arguments).Output()
 	if words := strings.Split(string(printed), "\n"); err != nil || !slices.Contains(words, name) || !slices.Contains(words, "User:CN=a b") {
@@ -92,7 +92,7 @@ func TestTheFixForADenialKeepsAClientsNameAsOneWord(t *testing.T) {
 	}
 }
 
-func TestExplainSaysWhatItsAnswerAssumes(t *testing.T) {
+func TestExplainStatesItsAssumptions(t *testing.T) {
 	t.Parallel()
 	explain := "explain " + fileOfLines(t, "acls.csv", aclCSVHeader, "User:ann,Topic,LITERAL,t,Write,Allow,*") + " --principal User:ann --host 10.0.0.7"
 	checkACLCommand(t, explain+" --operation IdempotentWrite --cluster --kafka-version 2.8", 1, "still succeeds")

@@ -73,11 +73,11 @@ func TestLongACLToolsAgreeWithKafkaAcrossAnUpgrade(t *testing.T) {
 	more := fileOfLines(t, "more.csv", aclCSVHeader, "User:a,Topic,LITERAL,t,Read,Allow,10.0.0.0/8")
 	checkACLCommand(t, "import --yes --acls "+more+live, 1, "cannot be created at metadata.version 4.3-IV0", "1 refused")
 
-	if code, out, errs := runIn(t, "features", "--bootstrap-server", server, "upgrade", "--metadata", "4.4"); code != 0 {
+	if code, out, errs := runBrokerlab(t, "features", "--bootstrap-server", server, "upgrade", "--metadata", "4.4"); code != 0 {
 		t.Fatalf("upgrade metadata.version: %s%s", out, errs)
 	}
 	gomega.NewWithT(t).Eventually(func() string {
-		_, _, errs := runIn(t, "acls", "import", "--acls", more, "--bootstrap-server", server)
+		_, _, errs := runBrokerlab(t, "acls", "import", "--acls", more, "--bootstrap-server", server)
 		return errs
 	}).WithTimeout(time.Minute).Should(gomega.BeEmpty())
 	checkACLCommand(t, "import --yes --acls "+more+live, 0, "1 created", "!warning")

@@ -30,7 +30,7 @@ func fileOfLines(t *testing.T, name string, lines ...string) string {
 // checkACLCommand runs an acls command. Its output, however it is wrapped, must have each text, and none of those that start with "!".
 func checkACLCommand(t *testing.T, line string, status int, texts ...string) {
 	t.Helper()
-	code, out, errs := runIn(t, append([]string{"acls"}, strings.Fields(line)...)...)
+	code, out, errs := runBrokerlab(t, append([]string{"acls"}, strings.Fields(line)...)...)
 	if code != status {
 		t.Errorf("%s: status %d, want %d\n%s%s", line, code, status, out, errs)
 	}
@@ -74,7 +74,7 @@ func TestExplainBatchUsesEachRowsListener(t *testing.T) {
 			"listener.name.a.ssl.client.auth=required", "listener.name.a.ssl.principal.mapping.rules=RULE:^CN=([^,]*).*$/$1/") + " --batch "
 	const header = "principal,host,operation,resourceType,resourceName"
 	batch := fileOfLines(t, "batch.csv", header+",listener", `"CN=ann, O=x",::1,Read,Topic,t,A`, `"CN=ann, O=x",::1,Read,Topic,t,`)
-	code, out, errs := runIn(t, strings.Fields("acls "+explain+batch+" --listener b --format json")...)
+	code, out, errs := runBrokerlab(t, strings.Fields("acls "+explain+batch+" --listener b --format json")...)
 	var answers []acls.JSONExplanation
 	if err := json.Unmarshal([]byte(out), &answers); err != nil || code != 1 || len(answers) != 2 || !strings.Contains(errs, "no authorizer.class.name") {
 		t.Fatalf("status %d, %v\n%s%s", code, err, out, errs)
@@ -124,7 +124,7 @@ func TestLintTextShowsAFewFindingsOfEachKind(t *testing.T) {
 	lint := "lint --kafka-version 3.9 --acls " + fileOfLines(t, "acls.csv", append(lines, "User:a,Topic,LITERAL,t,Write,Allow,localhost")...)
 	checkACLCommand(t, lint, 1, "User:u9 ", "!User:u10 ", "localhost", "1 host-name, 5000 range-inactive", "the other 4990")
 	for _, flags := range []string{" --all", " --format json"} {
-		if _, out, _ := runIn(t, strings.Fields("acls "+lint+flags)...); strings.Count(out, "range-inactive") != n {
+		if _, out, _ := runBrokerlab(t, strings.Fields("acls "+lint+flags)...); strings.Count(out, "range-inactive") != n {
 			t.Errorf("%s shows %d findings, want %d", flags, strings.Count(out, "range-inactive"), n)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestABenchThatCannotBeMeantSaysWhy(t *testing.T) {
+func TestBenchExplainsAnInvalidCommandLine(t *testing.T) {
 	saved := filepath.Join(t.TempDir(), "saved.json")
 	if err := os.WriteFile(saved, []byte(`{"schema":"brokerlab/bench-connections/v0"}`), 0o600); err != nil {
 		t.Fatal(err)

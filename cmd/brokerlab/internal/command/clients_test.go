@@ -16,6 +16,8 @@ import (
 
 const pushTime = 1_790_000_000_000
 
+// pushedConfiguration builds a configuration from space-separated key=value pairs. A key that ends with * has its
+// default value.
 func pushedConfiguration(words string) protocol.DescribeClientConfigsResponseConfiguration {
 	k := protocol.DescribeClientConfigsResponseConfiguration{Bytes: int32(len(words)), FirstPushed: pushTime, LastPushed: pushTime, Pushes: 1, Open: true}
 	for word := range strings.FieldsSeq(words) {
@@ -34,17 +36,18 @@ func pushingClient(id int64, clientID string, configurations ...protocol.Describ
 	}
 }
 
-// keeper is a broker that keeps three clients, one of them ambiguous; it hands them out page by page.
-func keeper(t *testing.T, asked *[]*protocol.DescribeClientConfigsRequest) *admintest.Cluster {
+// startConfigStore starts a fake broker that stores the configurations of three clients, one of them ambiguous. It
+// returns one client per page, and appends each request to requests.
+func startConfigStore(t *testing.T, requests *[]*protocol.DescribeClientConfigsRequest) *admintest.Cluster {
 	t.Helper()
 	clients := []protocol.DescribeClientConfigsResponseClient{
 		pushingClient(3, "orders-1", pushedConfiguration("acks=all linger.ms=5 client.id=orders-1 retries*=2147483647")),
 		pushingClient(5, "orders-2", pushedConfiguration("acks=all linger.ms=0 client.id=orders-2")),
 		pushingClient(8, "", pushedConfiguration("acks=1 linger.ms=5 client.id="), pushedConfiguration("acks=all linger.ms=5 client.id=")),
 	}
-	return admintest.Start(t, answering(1, protocol.DefaultDescribeClientConfigsKey, func(req kmsg.Request) kmsg.Response {
+	return admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeClientConfigsKey, func(req kmsg.Request) kmsg.Response {
 		r := req.(*protocol.DescribeClientConfigsRequest)
-		*asked = append(*asked, r)
+		*requests = append(*requests, r)
 		resp := protocol.NewPtrDescribeClientConfigsResponse()
 		resp.NodeID, resp.Time = 1, pushTime+90_000
 		next := slices.IndexFunc(clients, func(c protocol.DescribeClientConfigsResponseClient) bool { return c.ID > r.AfterID })
@@ -61,7 +64,7 @@ func keeper(t *testing.T, asked *[]*protocol.DescribeClientConfigsRequest) *admi
 func TestClientsAreListedPageByPage(t *testing.T) {
 	t.Parallel()
 	var asked []*protocol.DescribeClientConfigsRequest
-	c := keeper(t, &asked)
+	c := startConfigStore(t, &asked)
 	got := run(t, "brokerlab", "clients", "list", "--bootstrap-server", c.Addr(0), "--principal", "User:orders", "--client-address", "10.1.0.0/16")
 	want := `NODE  PRINCIPAL    CLIENT-ID  ADDRESS   LISTENER  SOFTWARE       CONNS  VARIANTS  BYTES  PUSHED
 1     User:orders  orders-1   10.1.0.4  SSL       franz-go/1.22  2      1         59 B   1m30s ago
@@ -76,10 +79,10 @@ func TestClientsAreListedPageByPage(t *testing.T) {
 	}
 }
 
-func TestClientsShowWhatWasSet(t *testing.T) {
+func TestClientsShowPrintsTheKeysThatWereSet(t *testing.T) {
 	t.Parallel()
 	var asked []*protocol.DescribeClientConfigsRequest
-	c := keeper(t, &asked)
+	c := startConfigStore(t, &asked)
 	got := run(t, "brokerlab", "clients", "show", "--bootstrap-server", c.Addr(0))
 	for _, want := range []string{
 		"    acks       all       string  set\n", "1 key with the default value (--all shows them)\n", "AMBIGUOUS: 2 configurations came from clients with the same identity\n",
@@ -103,10 +106,10 @@ func TestClientsShowWhatWasSet(t *testing.T) {
 	}
 }
 
-func TestClientsDifferByKey(t *testing.T) {
+func TestClientsDiffReportsDifferingKeys(t *testing.T) {
 	t.Parallel()
 	var asked []*protocol.DescribeClientConfigsRequest
-	c := keeper(t, &asked)
+	c := startConfigStore(t, &asked)
 	got := run(t, "brokerlab", "clients", "diff", "--bootstrap-server", c.Addr(0))
 	want := `User:orders  franz-go: 4 instances, 3 keys differ
   KEY        VALUE         INSTANCES  WHO
@@ -131,7 +134,7 @@ func TestClientsDifferByKey(t *testing.T) {
 func TestClientsAreLinted(t *testing.T) {
 	t.Parallel()
 	var asked []*protocol.DescribeClientConfigsRequest
-	c := keeper(t, &asked)
+	c := startConfigStore(t, &asked)
 	got := run(t, "brokerlab", "clients", "lint", "--bootstrap-server", c.Addr(0))
 	if got.code != 1 || !strings.Contains(got.out, "  acks=1\n") || !strings.Contains(got.out, "(Kafka's default: all)") || !strings.HasSuffix(got.out, "Findings: 3 in 3 clients.\n") {
 		t.Errorf("clients lint = %d\n%s", got.code, got.out)
@@ -146,7 +149,7 @@ func TestHostileConfigurationsAreShownSafely(t *testing.T) {
 		},
 	})
 	hostile.Connections, hostile.More = -7, -1
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
 		return &protocol.DescribeClientConfigsResponse{NodeID: 1, NextID: -3, Clients: []protocol.DescribeClientConfigsResponseClient{hostile, {}}}
 	}))
 	for _, words := range [][]string{{"list"}, {"show"}, {"show", "--all"}, {"diff"}, {"lint"}, {"list", "--format", "json"}, {"show", "--format", "json"}, {"diff", "--format", "json"}} {
@@ -174,8 +177,8 @@ func TestAWideListLinksConnectionsToConfigurations(t *testing.T) {
 	first, second := pushedConfiguration("acks=all"), pushedConfiguration("acks=1")
 	first.ConnectionID = "a"
 	for _, c := range []struct {
-		kept []protocol.DescribeClientConfigsResponseConfiguration
-		want []string // of the connections a and b
+		stored []protocol.DescribeClientConfigsResponseConfiguration
+		want   []string // the links of the connections a and b
 	}{
 		{nil, []string{"", ""}},
 		{
@@ -187,7 +190,7 @@ func TestAWideListLinksConnectionsToConfigurations(t *testing.T) {
 			[]string{"8 B pushed 1m30s ago over this connection", "AMBIGUOUS: one of 2 configurations, see brokerlab clients show"},
 		},
 	} {
-		broker := answering(1, protocol.DefaultDescribeConnectionsKey, func(req kmsg.Request) kmsg.Response {
+		broker := brokerWithAPI(1, protocol.DefaultDescribeConnectionsKey, func(req kmsg.Request) kmsg.Response {
 			if _, configs := req.(*protocol.DescribeClientConfigsRequest); !configs {
 				resp := protocol.NewPtrDescribeConnectionsResponse()
 				resp.NodeID, resp.Connections = 1, []protocol.DescribeConnectionsResponseConnection{open("a"), open("b")}
@@ -195,8 +198,8 @@ func TestAWideListLinksConnectionsToConfigurations(t *testing.T) {
 			}
 			resp := protocol.NewPtrDescribeClientConfigsResponse()
 			resp.NodeID, resp.Time = 1, pushTime+90_000
-			if c.kept != nil {
-				resp.Clients = []protocol.DescribeClientConfigsResponseClient{pushingClient(3, clientID, c.kept...)}
+			if c.stored != nil {
+				resp.Clients = []protocol.DescribeClientConfigsResponseClient{pushingClient(3, clientID, c.stored...)}
 			}
 			return resp
 		})
@@ -209,12 +212,12 @@ func TestAWideListLinksConnectionsToConfigurations(t *testing.T) {
 			}
 		}
 		if want := strings.Join(c.want, "\n"); strings.Join(links, "\n") != strings.TrimSpace(want) {
-			t.Errorf("connections list --wide with %d configurations =\n%s%s, want the links\n%s", len(c.kept), got.out, got.errout, want)
+			t.Errorf("connections list --wide with %d configurations =\n%s%s, want the links\n%s", len(c.stored), got.out, got.errout, want)
 		}
 	}
 }
 
-func TestJavaProducersAreNotComparedWithConsumersAndNoClientIsNamedAsSuch(t *testing.T) {
+func TestClientsDiffSeparatesJavaClientKindsAndNotesAnEmptyResult(t *testing.T) {
 	var clients []protocol.DescribeClientConfigsResponseClient
 	for i, pushed := range []string{"buffer.memory=1 acks=all", "buffer.memory=1 acks=1", "fetch.min.bytes=1", "application.id=a", "retries=1"} {
 		c := pushingClient(int64(i+1), "orders", pushedConfiguration(pushed))
@@ -222,7 +225,7 @@ func TestJavaProducersAreNotComparedWithConsumersAndNoClientIsNamedAsSuch(t *tes
 		clients = append(clients, c)
 	}
 	server := func(has []protocol.DescribeClientConfigsResponseClient) string {
-		return admintest.Start(t, answering(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
+		return admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeClientConfigsKey, func(kmsg.Request) kmsg.Response {
 			resp := protocol.NewPtrDescribeClientConfigsResponse()
 			resp.Clients = has
 			return resp

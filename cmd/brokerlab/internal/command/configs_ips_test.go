@@ -9,8 +9,8 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// An address has one rate, in whatever spelling of Java's it is set, described and deleted.
-func TestRatesOfAddressesAreFoundInEverySpelling(t *testing.T) {
+// An address has one rate quota, whichever of Java's notations is used to set, describe or delete it.
+func TestIPQuotasAreFoundInEveryAddressNotation(t *testing.T) {
 	t.Parallel()
 	server := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"}).Addr("PLAINTEXT").String()
 	for _, c := range []struct{ args, out, err string }{

@@ -45,7 +45,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 
 	properties := writeProperties(t, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "client.id=operator",
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="alice" password="secret";`)
-	var got ran
+	var got commandResult
 	deadline := time.Now().Add(30 * time.Second)
 	for { // until the broker has admitted the silent socket
 		got = run(t, "brokerlab", "connections", "list", "--bootstrap-server", inside.String(), "--command-config", properties)
@@ -111,7 +111,7 @@ func TestARealBrokerListsTheCallerAndASilentSocket(t *testing.T) {
 	}
 }
 
-func TestAMovedKeyIsFollowed(t *testing.T) {
+func TestAPIKeyFlagReachesAReassignedListAPI(t *testing.T) {
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "list.client.connections.api.key=20093"})
 	for _, command := range []string{"brokerlab connections list", "kafka-client-connections.sh --list"} {
 		args := append(strings.Fields(command), "--bootstrap-server", b.Addr("PLAINTEXT").String())

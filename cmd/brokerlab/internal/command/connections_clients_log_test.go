@@ -45,7 +45,7 @@ func TestARequestLogListsEachApplication(t *testing.T) {
 	expectConnections(t, line+" --client-address 10.0.0", 2, "invalid IP address")
 }
 
-func TestNamesFromARequestLogStayTextWithinTheWidthOfATable(t *testing.T) {
+func TestRequestLogNamesAreEscapedAndFitTheTable(t *testing.T) {
 	t.Parallel()
 	name := strings.Repeat("x", 300) + "\x1b[2J\nprincipal"
 	got := run(t, "brokerlab", "connections", "clients", "--log", fileOfLines(t, "request.log", completedRequest("alice", name, kmsg.Metadata, 12, "")))
@@ -99,7 +99,7 @@ func TestAnUpgradePassesOnlyIfTheLogsShowNoRefusedRequest(t *testing.T) {
 	expectConnections(t, "clients --upgrade-to 4.4.0", 2, "--upgrade-to needs --log")
 }
 
-func TestARequestOfNodesDoesNotHideAProducerOrAGroupMember(t *testing.T) {
+func TestAnInterNodeRequestDoesNotHideAProducerOrAGroupMember(t *testing.T) {
 	t.Parallel()
 	line := "clients --format json --log " + fileOfLines(t, "request.log",
 		completedRequest("alice", "shop", kmsg.Produce, 7, `"topicData":[{"name":"orders"}]`), completedRequest("alice", "shop", kmsg.Vote, 0, ""),

@@ -15,9 +15,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// mix is a broker of three with its connections of 900 producers and 40 consumers, all in group g. Producer 7 has two more than its
-// fellows, and consumers have their coordinator at broker 1, which describes the group.
-func mix(node int32) *admintest.Broker {
+// brokerWithClients returns one of three fake brokers, with the connections of 900 producers and of 40 consumers in
+// group g. Producer 7 leaks one connection on each broker. Broker 1 is the bootstrap server and the group's
+// coordinator.
+func brokerWithClients(node int32) *admintest.Broker {
 	var rows []protocol.DescribeConnectionsResponseConnection
 	add := func(id, address string, times int) {
 		for range times {
@@ -28,7 +29,8 @@ func mix(node int32) *admintest.Broker {
 		}
 	}
 	group := kmsg.DescribeGroupsResponseGroup{Group: "g", State: "Stable", ProtocolType: "consumer"}
-	extra := map[int32]int{1: 1}[node] // bootstrap, and of consumers the coordinator
+	// broker 1 also has the bootstrap connections, and the consumers' coordinator connections
+	extra := map[int32]int{1: 1}[node]
 	for i := range 900 {
 		leak := 0
 		if i == 7 {
@@ -58,7 +60,7 @@ func mix(node int32) *admintest.Broker {
 				return resp
 			case *kmsg.FindCoordinatorResponse:
 				resp.NodeID, resp.Host, resp.Port = 1, "", 0
-				for _, key := range req.(*kmsg.FindCoordinatorRequest).CoordinatorKeys { //nolint:forcetypeassert // its answer's
+				for _, key := range req.(*kmsg.FindCoordinatorRequest).CoordinatorKeys { //nolint:forcetypeassert // the request matches its response type
 					resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: 1})
 				}
 				return resp
@@ -68,16 +70,18 @@ func mix(node int32) *admintest.Broker {
 	}
 }
 
-// How many connections should 900 producers and 40 consumers make to three brokers (confluent-kafka-dotnet, issue 1645)?
-func TestEachClientIsHeldAgainstWhatOneOfItsKindMakes(t *testing.T) {
+// The command computes how many connections 900 producers and 40 consumers should have to three brokers, and finds the
+// excess.
+func TestEachClientIsComparedWithTheExpectedMaximumForItsKind(t *testing.T) {
 	t.Parallel()
-	c := admintest.Start(t, mix(1), mix(2), mix(3))
+	c := admintest.Start(t, brokerWithClients(1), brokerWithClients(2), brokerWithClients(3))
 	got := run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--limit", "3", "--format", "json")
 	var doc inspect.JSONPerClient
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil {
 		t.Fatalf("%v in %+v", err, got)
 	}
-	// Each producer makes 3 and 1 to find the cluster, each consumer one more; the leak is one at each broker.
+	// A producer has one connection per broker and one for bootstrap. A consumer has one more, to its coordinator. The
+	// leak adds one per broker.
 	want := inspect.JSONClientSum{Clients: 940, Actual: 900*4 + 40*5 + 3, Bound: 900*4 + 40*5, Excess: 3}
 	if got.code != 0 || doc.Sum != want || doc.Brokers != 3 || len(doc.Clients) != 3 {
 		t.Errorf("clients = exit status %d, %+v on %d brokers, %q, want %+v", got.code, doc.Sum, doc.Brokers, got.errout, want)
@@ -101,10 +105,10 @@ func TestEachClientIsHeldAgainstWhatOneOfItsKindMakes(t *testing.T) {
 	}
 }
 
-func TestWhereGroupsCannotBeAskedEveryClientMayHaveWhatAConsumerMay(t *testing.T) {
+func TestClientsGetTheConsumerBoundIfGroupsCannotBeListed(t *testing.T) {
 	t.Parallel()
 	id := "x"
-	l := &listing{wide: []protocol.DescribeConnectionsResponseConnection{
+	l := &fakeConnections{wide: []protocol.DescribeConnectionsResponseConnection{
 		{ConnectionID: "a", ClientAddress: "10.0.0.1", ClientID: &id, SoftwareName: "kgo"},
 		{ConnectionID: "b", ClientAddress: "10.0.0.1", ClientID: &id, SoftwareName: "my-own"},
 	}}
@@ -125,11 +129,11 @@ func TestWhereGroupsCannotBeAskedEveryClientMayHaveWhatAConsumerMay(t *testing.T
 	}
 }
 
-// On three real brokers behind one answer, with a client of each kind.
+// Two real brokers form a fake cluster. Their only clients are those that forward the requests.
 func TestARealClientStaysWithinItsBound(t *testing.T) {
 	t.Parallel()
-	_, one := lone(t, 1)
-	_, two := lone(t, 2)
+	_, one := startStandaloneBroker(t, 1)
+	_, two := startStandaloneBroker(t, 2)
 	c := admintest.Start(t, one, two)
 	got := run(t, "brokerlab", "connections", "clients", "--bootstrap-server", c.Addr(0), "--format", "json")
 	var doc inspect.JSONPerClient

@@ -20,8 +20,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
-// silentClients connects n times to a listener and waits until the broker lists them.
-func silentClients(t *testing.T, bootstrap, listener string, n int) []net.Conn {
+// connectSilentClients opens n connections to listener that send nothing, and waits until the broker lists them under
+// the listener CLIENT.
+func connectSilentClients(t *testing.T, bootstrap, listener string, n int) []net.Conn {
 	t.Helper()
 	var d net.Dialer
 	conns := make([]net.Conn, n)
@@ -53,39 +54,40 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 		"listener.security.protocol.map=CLIENT:PLAINTEXT,INSIDE:PLAINTEXT", "inter.broker.listener.name=INSIDE",
 	})
 	inside, client := b.Addr("INSIDE").String(), b.Addr("CLIENT").String()
-	conns := silentClients(t, inside, client, 4)
-	shut := func(args ...string) ran {
+	conns := connectSilentClients(t, inside, client, 4)
+	runClose := func(args ...string) commandResult {
 		return run(t, append([]string{"brokerlab", "connections", "close", "--bootstrap-server", inside}, args...)...)
 	}
-	open := func() int {
+	countOpen := func() int {
 		return strings.Count(run(t, "brokerlab", "connections", "list", "--bootstrap-server", inside, "--listener", "CLIENT").out, "\n") - 1
 	}
 
-	got := shut("--all")
-	for end := time.Now().Add(10 * time.Second); strings.Contains(got.out, "INSIDE") && time.Now().Before(end); { // of a command before, which is on its way out
-		got = shut("--all")
+	got := runClose("--all")
+	// an earlier command's connection may still be closing
+	for end := time.Now().Add(10 * time.Second); strings.Contains(got.out, "INSIDE") && time.Now().Before(end); {
+		got = runClose("--all")
 	}
 	if got.code != 0 || strings.Count(got.out, "would be closed") != 4 || strings.Contains(got.out, "INSIDE") || got.errout != "brokerlab: 4 connections would be closed: --yes closes them\n" {
 		t.Errorf("close --all = %+v, want the four clients' and none of its own", got)
 	}
-	if n := open(); n != 4 {
+	if n := countOpen(); n != 4 {
 		t.Errorf("%d are open without --yes, want 4", n)
 	}
 
-	got = shut("--listener", "client", "--limit", "1", "--yes")
-	if got.code != 0 || strings.Count(got.out, "  closed\n") != 1 || got.errout != "brokerlab: 1 connection closed\n" || open() != 3 {
-		t.Errorf("close --limit 1 = %+v, and %d are open", got, open())
+	got = runClose("--listener", "client", "--limit", "1", "--yes")
+	if got.code != 0 || strings.Count(got.out, "  closed\n") != 1 || got.errout != "brokerlab: 1 connection closed\n" || countOpen() != 3 {
+		t.Errorf("close --limit 1 = %+v, and %d are open", got, countOpen())
 	}
 
 	var doc inspect.JSONClosing
-	got = shut("--protocol", "plaintext", "--client-address", "127.0.0.0/8", "--limit", "2", "--format", "json", "--yes")
-	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || !doc.Closed || len(doc.Connections) != 2 || doc.Connections[0].Outcome != "closed" || got.errout != "" || open() != 1 {
+	got = runClose("--protocol", "plaintext", "--client-address", "127.0.0.0/8", "--limit", "2", "--format", "json", "--yes")
+	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || !doc.Closed || len(doc.Connections) != 2 || doc.Connections[0].Outcome != "closed" || got.errout != "" || countOpen() != 1 {
 		t.Fatalf("as JSON = %v, %+v, want two closed", err, got)
 	}
-	if got = shut("--id", doc.Connections[0].ConnectionID, "--yes"); got.code != 1 || !strings.Contains(got.errout, "no broker has an open connection "+doc.Connections[0].ConnectionID) {
+	if got = runClose("--id", doc.Connections[0].ConnectionID, "--yes"); got.code != 1 || !strings.Contains(got.errout, "no broker has an open connection "+doc.Connections[0].ConnectionID) {
 		t.Errorf("close of what is closed = %+v, want exit 1 and that there is none", got)
 	}
-	if got = shut("--software", "nobody", "--yes"); got.code != 0 || got.errout != "brokerlab: no connection matches\n" {
+	if got = runClose("--software", "nobody", "--yes"); got.code != 0 || got.errout != "brokerlab: no connection matches\n" {
 		t.Errorf("close of nothing = %+v", got)
 	}
 	closed := 0
@@ -106,17 +108,18 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 	}
 }
 
-// What is closed is what was shown: each broker is told the ids of its own, in pieces, and what has gone meanwhile is told apart.
+// The command closes exactly the connections that it listed. Each broker gets its own connection IDs, in batches. A
+// connection that has closed in the meantime is reported as such.
 func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	t.Parallel()
 	const many = observe.CloseAtOnce + 3
-	var mu sync.Mutex // guards told
-	told := map[int32][]*protocol.CloseConnectionsRequest{}
+	var mu sync.Mutex // guards requests
+	requests := map[int32][]*protocol.CloseConnectionsRequest{}
 	broker := func(node int32, n int) *admintest.Broker {
-		return answering(node, protocol.DefaultCloseConnectionsKey, func(req kmsg.Request) kmsg.Response {
+		return brokerWithAPI(node, protocol.DefaultCloseConnectionsKey, func(req kmsg.Request) kmsg.Response {
 			r, resp := req.(*protocol.CloseConnectionsRequest), protocol.NewPtrCloseConnectionsResponse()
 			mu.Lock()
-			told[node] = append(told[node], r)
+			requests[node] = append(requests[node], r)
 			mu.Unlock()
 			resp.NodeID = node
 			if r.ValidateOnly {
@@ -128,7 +131,7 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 				return resp
 			}
 			for _, id := range r.ConnectionIDs {
-				if id != "1-7" { // it has gone
+				if id != "1-7" { // this one has closed in the meantime
 					resp.Connections = append(resp.Connections, protocol.CloseConnectionsResponseConnection{ConnectionID: id})
 				}
 			}
@@ -140,13 +143,13 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	if got.code != 0 || !strings.Contains(got.errout, fmt.Sprint("brokerlab: ", many, " connections closed")) || strings.Count(got.out, "gone before") != 1 || strings.Contains(got.out, "\x1b") {
 		t.Errorf("close = %d %s", got.code, got.errout)
 	}
-	if len(told[1]) != 3 || len(told[1][1].ConnectionIDs) != observe.CloseAtOnce || len(told[1][2].ConnectionIDs) != 3 || len(told[2]) != 2 || !slices.Equal(told[2][1].ConnectionIDs, []string{"2-0"}) {
-		t.Errorf("told to close: %d and %d times", len(told[1]), len(told[2]))
+	if len(requests[1]) != 3 || len(requests[1][1].ConnectionIDs) != observe.CloseAtOnce || len(requests[1][2].ConnectionIDs) != 3 || len(requests[2]) != 2 || !slices.Equal(requests[2][1].ConnectionIDs, []string{"2-0"}) {
+		t.Errorf("told to close: %d and %d times", len(requests[1]), len(requests[2]))
 	}
-	if r := told[1][1]; r.ValidateOnly || r.All || r.PrincipalFilter != nil {
+	if r := requests[1][1]; r.ValidateOnly || r.All || r.PrincipalFilter != nil {
 		t.Errorf("told to close %+v, want nothing but ids", r)
 	}
-	// The longest idle come first, over all brokers.
+	// The connections that have been idle longest come first, across all brokers.
 	got = run(t, "brokerlab", "connections", "close", "--bootstrap-server", c.Addr(0), "--all", "--limit", "2", "--format", "json")
 	var doc inspect.JSONClosing
 	if err := json.Unmarshal([]byte(got.out), &doc); err != nil || len(doc.Connections) != 2 || doc.Connections[0].IdleMillis != (many-1)*10 || doc.Closed || doc.Connections[0].Outcome != "would be closed" {

@@ -16,7 +16,7 @@ import (
 func TestAnOutcomeThatNoBrokerConfirmedIsUnknown(t *testing.T) {
 	t.Parallel()
 	broker := func(node int32, n int, closing func(*protocol.CloseConnectionsResponse)) *admintest.Broker {
-		return answering(node, protocol.DefaultCloseConnectionsKey, func(req kmsg.Request) kmsg.Response {
+		return brokerWithAPI(node, protocol.DefaultCloseConnectionsKey, func(req kmsg.Request) kmsg.Response {
 			resp := protocol.NewPtrCloseConnectionsResponse()
 			resp.NodeID = node
 			for i := range n {

@@ -20,8 +20,8 @@ type (
 	closedRow = protocol.DescribeClosedConnectionsResponseConnection
 )
 
-// connectionsOf runs a connections command, and returns its output and errors with single spaces.
-func connectionsOf(t *testing.T, server, args string) string {
+// runConnections runs a connections command, and returns its output and errors with single spaces.
+func runConnections(t *testing.T, server, args string) string {
 	t.Helper()
 	got := run(t, append(strings.Fields("brokerlab connections "+args), "--bootstrap-server", server)...)
 	if got.code != 0 || strings.ContainsAny(got.out, "\x1b\r") {
@@ -41,7 +41,7 @@ func connectionsOf(t *testing.T, server, args string) string {
 func wantPrinted(t *testing.T, server string, want map[string][]string) {
 	t.Helper()
 	for args, parts := range want {
-		got := connectionsOf(t, server, args)
+		got := runConnections(t, server, args)
 		for _, part := range parts {
 			if !strings.Contains(got, part) {
 				t.Errorf("%s prints\n%swant %q in it", args, got, part)
@@ -71,7 +71,7 @@ func TestAnAddressWithOnlyRefusalsHasARow(t *testing.T) {
 		sendFrom(t, "127.0.9.1", server, "")
 	}
 	testenv.Eventually(t, "50 refusals", func() bool {
-		return strings.Contains(connectionsOf(t, server, "list --group-by subnet"), "\n127.0.9.0/24 0 0 0 - 50\n")
+		return strings.Contains(runConnections(t, server, "list --group-by subnet"), "\n127.0.9.0/24 0 0 0 - 50\n")
 	})
 	wantPrinted(t, server, map[string][]string{
 		"list --group-by address --sort refused:desc":             {"REFUSED/MIN\n127.0.9.1 0 0 0 - 50\n"},
@@ -99,7 +99,7 @@ func TestEveryViewOfAFailedConnectionShowsItsCause(t *testing.T) {
 	sendFrom(t, "127.0.8.1", login, plain("alice"))
 	sendFrom(t, "127.0.8.2", login, plain("\x1b[2J "+strings.Repeat("日本", 500)))
 	sendFrom(t, "127.0.8.3", login, "PROXY TCP4 10.1.0.1 10.2.0.1 5000 9092\r\n")
-	testenv.Eventually(t, "three failures", func() bool { return strings.Count(connectionsOf(t, server, "list --closed"), "\ncause ") == 3 })
+	testenv.Eventually(t, "three failures", func() bool { return strings.Count(runConnections(t, server, "list --closed"), "\ncause ") == 3 })
 	lines := []string{
 		"\ncause wrong_password: PLAIN: the password does not match\nclaims unverified user \"alice\"\n",
 		`claims unverified user "\x1b[2J 日本`, "…\"\n", "\ncause proxy_header: Kafka does not support the PROXY protocol header (v1)",
@@ -111,14 +111,14 @@ func TestEveryViewOfAFailedConnectionShowsItsCause(t *testing.T) {
 		"list --closed --group-by cause": {"\nwrong_password 1 0 ", "\nunknown_user 1 0 ", "\nproxy_header 1 0 "},
 	})
 	for _, args := range []string{"list --closed --principal User:alice", "list --closed --group-by principal", "list --group-by principal"} {
-		if got := connectionsOf(t, server, args); strings.Contains(got, "alice") {
+		if got := runConnections(t, server, args); strings.Contains(got, "alice") {
 			t.Errorf("%s shows a claimed name:\n%s", args, got)
 		}
 	}
 }
 
 // startWithHistory serves l, whose history is complete since that time.
-func startWithHistory(t *testing.T, l *listing, completeSince int64) string {
+func startWithHistory(t *testing.T, l *fakeConnections, completeSince int64) string {
 	t.Helper()
 	b := l.broker(1)
 	handle := b.Handle
@@ -132,17 +132,17 @@ func startWithHistory(t *testing.T, l *listing, completeSince int64) string {
 	return admintest.Start(t, b).Addr(0)
 }
 
-func secondsAgo(n int64) int64 { return gonePast - 1000*n }
+func secondsAgo(n int64) int64 { return responseTime - 1000*n }
 
-func TestACountThatTheHistoryMayHaveCutIsALowerBound(t *testing.T) {
+func TestACountFromAnIncompleteHistoryIsALowerBound(t *testing.T) {
 	t.Parallel()
 	const long = "2001:db8:1111:2222:3333:4444:5555:6666"
 	gone := []closedRow{{ClientAddress: long, Reason: "per_ip_limit", ClosedAt: secondsAgo(1)}}
-	wantPrinted(t, startWithHistory(t, &listing{gone: gone}, secondsAgo(60)), map[string][]string{
+	wantPrinted(t, startWithHistory(t, &fakeConnections{closed: gone}, secondsAgo(60)), map[string][]string{
 		"list --group-by address":               {long + " 0 ≥0 ≥0 - ≥1\n", "the rates are complete since"},
 		"list --group-by address --format json": {`"exactness": "lower bound"`},
 	})
-	wantPrinted(t, startWithHistory(t, &listing{gone: gone}, secondsAgo(61)), map[string][]string{
+	wantPrinted(t, startWithHistory(t, &fakeConnections{closed: gone}, secondsAgo(61)), map[string][]string{
 		"list --group-by address":                        {long + " 0 0 0 - 1\n"},
 		"list --closed --group-by address":               {long + " ≥0 ≥1 - 1s per_ip_limit\n", "the counts are complete since"},
 		"list --closed --group-by address --format json": {`"exactness": "lower bound"`},
@@ -151,8 +151,8 @@ func TestACountThatTheHistoryMayHaveCutIsALowerBound(t *testing.T) {
 
 func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
 	t.Parallel()
-	gone := []closedRow{{ConnectionID: "a", Reason: "tls_failed", ClosedAt: gonePast}, {ConnectionID: "b", Reason: "idle", ClosedAt: gonePast}}
-	wantPrinted(t, startWithHistory(t, &listing{gone: gone}, 0), map[string][]string{
+	gone := []closedRow{{ConnectionID: "a", Reason: "tls_failed", ClosedAt: responseTime}, {ConnectionID: "b", Reason: "idle", ClosedAt: responseTime}}
+	wantPrinted(t, startWithHistory(t, &fakeConnections{closed: gone}, 0), map[string][]string{
 		"list --closed":                  {"\ncause unknown: this version of the broker does not report it\n"},
 		"list --closed --format json":    {`"cause": "unknown"`, `"failure": null`},
 		"list --closed --group-by cause": {"\nunknown 1 ", "\n- 1 "},
@@ -161,15 +161,15 @@ func TestACauseThatAnOlderBrokerDoesNotReportIsUnknown(t *testing.T) {
 
 // leakAndChurn has a client that leaks, one that replaces its connections, one that shrinks, and an application that replaces
 // whole clients.
-func leakAndChurn() *listing {
-	l := new(listing)
+func leakAndChurn() *fakeConnections {
+	l := new(fakeConnections)
 	add := func(id, address string, opened, closed int64) {
-		name := strconv.Itoa(len(l.wide) + len(l.gone))
+		name := strconv.Itoa(len(l.wide) + len(l.closed))
 		if closed < 0 {
 			l.wide = append(l.wide, openRow{ConnectionID: name, ClientID: &id, ClientAddress: address, ConnectedSince: secondsAgo(opened)})
 			return
 		}
-		l.gone = append(l.gone, closedRow{
+		l.closed = append(l.closed, closedRow{
 			ConnectionID: name, ClientID: new(protocol.Truncate(id)), ClientAddress: address, ConnectedSince: secondsAgo(opened), ClosedAt: secondsAgo(closed),
 		})
 	}

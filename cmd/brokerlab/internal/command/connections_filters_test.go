@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestAPrintedValueThatIsNoFilterIsRefusedWithTheRightOne(t *testing.T) {
+func TestADisplayedValueThatIsNotAValidFilterIsRefusedWithAHint(t *testing.T) {
 	t.Parallel()
 	const versioned, name = " --software apache-kafka-java/4.4.0", "use --software apache-kafka-java"
-	server := startWithHistory(t, new(listing), 0)
+	server := startWithHistory(t, new(fakeConnections), 0)
 	for args, want := range map[string]string{
 		"connections close" + versioned:                     name,
 		"clients list" + versioned:                          name,

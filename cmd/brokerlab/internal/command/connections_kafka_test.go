@@ -44,7 +44,7 @@ func startKafkaLab(tb testing.TB, config, java, nodes string) *kafkaLab {
 	if err = errors.Join(err, kafkahome.CheckJava()); err != nil {
 		tb.Skip("missing dependency:", err)
 	}
-	file, name := labFile(tb, fmt.Sprintf(`
+	file, name := writeLabFile(tb, fmt.Sprintf(`
 nodes:
   kafka1:
     kind: kafka
@@ -56,14 +56,14 @@ subnets:
 `, config, java, nodes))
 	k := &kafkaLab{tb: tb}
 	k.command("lab", "up", file)
-	k.Lab = checked(netlab.Open(name, netlab.Options{}))
+	k.Lab = must(netlab.Open(name, netlab.Options{}))
 	tb.Cleanup(func() { _ = k.Close() })
-	k.node, k.office = checked(k.Node("kafka1")), checked(k.Subnet("office"))
-	k.pid = strconv.Itoa(checked(k.node.Status(tb.Context())).PID)
+	k.node, k.office = must(k.Node("kafka1")), must(k.Subnet("office"))
+	k.pid = strconv.Itoa(must(k.node.Status(tb.Context())).PID)
 	return k
 }
 
-func checked[T any](v T, err error) T {
+func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
 	}
@@ -79,11 +79,12 @@ func (k *kafkaLab) command(args ...string) []byte {
 	return out.Bytes()
 }
 
-// group is clients of a listener that is named after its protocol. Those without a user are silent, except on PLAINTEXT.
+// group returns clients for the listener that is named after protocol. Clients without a user send nothing, except on
+// PLAINTEXT.
 func (k *kafkaLab) group(protocol fleet.Protocol, user string, v6 bool, count int) fleet.Group {
 	g := fleet.Group{
 		Name: fmt.Sprint(protocol, user, v6), Count: count, Protocol: protocol, Listener: string(protocol), Source: k.office.In(v6),
-		Target:   netip.AddrPortFrom(k.node.Addr(v6), checked(k.node.Port(string(protocol)))),
+		Target:   netip.AddrPortFrom(k.node.Addr(v6), must(k.node.Port(string(protocol)))),
 		Software: "test-" + user + "-client", SoftwareVersion: "1.0", Principal: "User:" + user,
 	}
 	switch {
@@ -98,14 +99,14 @@ func (k *kafkaLab) group(protocol fleet.Protocol, user string, v6 bool, count in
 			}
 		}
 	default:
-		pem := string(checked(os.ReadFile(k.UserPEM(user))))
+		pem := string(must(os.ReadFile(k.UserPEM(user))))
 		g.TLS.Certificate, g.TLS.Key = pem, pem
 	}
 	return g
 }
 
-// mix is ten clients, half of them over IPv6.
-func (k *kafkaLab) mix() (groups []fleet.Group) {
+// mixedGroups returns ten clients of several protocols, half of them over IPv6.
+func (k *kafkaLab) mixedGroups() (groups []fleet.Group) {
 	for _, v6 := range []bool{false, true} {
 		groups = append(groups, k.group(fleet.Plaintext, "", v6, 2), k.group(fleet.SSL, "alice", v6, 1),
 			k.group(fleet.SASLSSL, "bob", v6, 1), k.group(fleet.SSL, "", v6, 1))
@@ -115,7 +116,7 @@ func (k *kafkaLab) mix() (groups []fleet.Group) {
 
 func (k *kafkaLab) connect(groups ...fleet.Group) *fleet.Fleet {
 	k.tb.Helper()
-	f := checked(fleet.Open(k.tb.Context(), fleet.Plan{Groups: groups, Parallel: 64, Timeout: 2 * time.Minute}))
+	f := must(fleet.Open(k.tb.Context(), fleet.Plan{Groups: groups, Parallel: 64, Timeout: 2 * time.Minute}))
 	k.tb.Cleanup(func() { _ = f.Close() })
 	if err := f.FirstError(); err != nil {
 		k.tb.Fatal(err)
@@ -156,7 +157,8 @@ func (k *kafkaLab) list(flags ...string) map[socketPair]listedRow {
 	return rows
 }
 
-// disagreements compares clients with their rows, and removes those from rows. agent: the rows have the agent's fields.
+// disagreements compares each client with its row, and removes that row from rows. agent means that the rows have the
+// Java agent's fields.
 func disagreements(clients []fleet.Record, rows map[socketPair]listedRow, agent bool) (found []string) {
 	for i := range clients {
 		c := &clients[i]
@@ -192,12 +194,12 @@ func TestApacheKafkaIsListedByItsProcessAndInAMixedLab(t *testing.T) {
 	const jmx = " -Dcom.sun.management.jmxremote."
 	k := startKafkaLab(t, "listener.name.sasl_plaintext.max.connections: 1",
 		"-XX:TieredStopAtLevel=1"+jmx+"port=9999"+jmx+"authenticate=false"+jmx+"ssl=false", "broker1: {kind: broker}")
-	f := k.connect(k.mix()...)
+	f := k.connect(k.mixedGroups()...)
 	k.awaitAgreement(f.Up(), false, "--pid", k.pid)
 	k.awaitAgreement(f.Up(), true, "--pid", k.pid, "--attach")
 	k.awaitAgreement(f.Up(), true, "--lab", k.Name())
 	k.checkConnectTimes(f.Up())
-	limits := squeezed(string(k.command("limits", "show", "--lab", k.Name(), "--node", "kafka1")))
+	limits := collapseSpaces(string(k.command("limits", "show", "--lab", k.Name(), "--node", "kafka1")))
 	if !strings.Contains(limits, "max.connections SASL_PLAINTEXT 1 0 1 static\n") || !strings.Contains(limits, " SASL_SSL 2 0 of 4096 ") {
 		t.Errorf("limits show --lab has not the limits and the usage of kafka1:\n%s", limits)
 	}
@@ -219,7 +221,7 @@ func TestApacheKafkaIsListedByItsProcessAndInAMixedLab(t *testing.T) {
 
 	// The listener admits one connection. Its acceptor holds the second, and the third stays in the accept queue.
 	k.connect(k.group(fleet.SASLPlaintext, "", false, 3))
-	jmxClient := checked(k.office.Dial(t.Context(), k.office.Addr(0), netip.AddrPortFrom(k.node.Addr(false), 9999)))
+	jmxClient := must(k.office.Dial(t.Context(), k.office.Addr(0), netip.AddrPortFrom(k.node.Addr(false), 9999)))
 	defer jmxClient.Close()
 	gomega.NewWithT(t).Eventually(func() string {
 		got := run(t, strings.Fields("brokerlab connections "+attach+" --listener SASL_PLAINTEXT")...)
@@ -236,7 +238,7 @@ func TestApacheKafkaIsListedByItsProcessAndInAMixedLab(t *testing.T) {
 // checkConnectTimes compares the connect times of a list of the lab with the clients' records.
 func (k *kafkaLab) checkConnectTimes(clients []fleet.Record) {
 	k.tb.Helper()
-	counted := strings.HasPrefix(checked(k.Inspect(k.tb.Context())).Kernel, "full") // otherwise there is no eBPF
+	counted := strings.HasPrefix(must(k.Inspect(k.tb.Context())).Kernel, "full") // otherwise there is no eBPF
 	rows := k.list("--lab", k.Name())
 	for i := range clients {
 		c := &clients[i]
@@ -257,7 +259,7 @@ func BenchmarkListKafka(b *testing.B) {
 	if listed := len(k.list("--pid", k.pid, "--attach")); listed != 10_000 {
 		b.Fatalf("%d connections are listed, want 10000", listed)
 	}
-	producer := checked(kgo.NewClient(kgo.SeedBrokers("kafka1:9092"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("load"), kgo.ProducerLinger(0),
+	producer := must(kgo.NewClient(kgo.SeedBrokers("kafka1:9092"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("load"), kgo.ProducerLinger(0),
 		kgo.UnknownTopicRetries(-1),
 		kgo.Dialer(func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return k.office.Dial(ctx, k.office.Addr(0), netip.AddrPortFrom(k.node.Addr(false), 9092))

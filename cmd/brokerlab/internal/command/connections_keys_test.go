@@ -8,8 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// lines returns the lines of a command's output with single spaces, joined by "|".
-func lines(text string) string {
+// joinedLines returns the lines of a command's output with single spaces, joined by "|".
+func joinedLines(text string) string {
 	var all []string
 	for line := range strings.Lines(text) {
 		all = append(all, strings.Join(strings.Fields(line), " "))
@@ -17,7 +17,7 @@ func lines(text string) string {
 	return strings.Join(all, "|")
 }
 
-func TestConnectionsAreSelectedGroupedAndSortedByWhatTheTablesShow(t *testing.T) {
+func TestConnectionsAreSelectedGroupedAndSortedByDisplayedValues(t *testing.T) {
 	t.Parallel()
 	long := "User:CN=" + strings.Repeat("payments-", 12) + "eu"
 	described := func(id, principal, address, version, serial string, until int64) protocol.DescribeConnectionsResponseConnection {
@@ -27,10 +27,10 @@ func TestConnectionsAreSelectedGroupedAndSortedByWhatTheTablesShow(t *testing.T)
 		}
 		return c
 	}
-	l := &listing{wide: []protocol.DescribeConnectionsResponseConnection{
+	l := &fakeConnections{wide: []protocol.DescribeConnectionsResponseConnection{
 		described("none", "User:a", "10.0.0.1", "1.0", "", 0), described("late", "User:a", "10.0.0.2", "1.0", "2748", 2000),
 		described("soon", long, "10.0.0.2", "1.0.1", "340282366920938463463374607431768211455", 1000), described("too", "User:a", "10.0.0.2", "1.0", "", 0),
-	}, gone: []protocol.DescribeClosedConnectionsResponseConnection{
+	}, closed: []protocol.DescribeClosedConnectionsResponseConnection{
 		{ConnectionID: "x", SoftwareName: "app", SoftwareVersion: "1.0", Reason: "client_closed"},
 		{ConnectionID: "y", SoftwareName: "app", SoftwareVersion: "2.0", Reason: "client_reset"},
 	}}
@@ -50,7 +50,7 @@ func TestConnectionsAreSelectedGroupedAndSortedByWhatTheTablesShow(t *testing.T)
 		"--group-by address,":                                       `invalid key ""`,
 	} {
 		got := run(t, strings.Fields("brokerlab connections list --bootstrap-server "+server+" "+args)...)
-		if !strings.Contains(lines(got.out+got.errout), want) {
+		if !strings.Contains(joinedLines(got.out+got.errout), want) {
 			t.Errorf("list %s =\n%s%swant %q", args, got.out, got.errout, want)
 		}
 	}

@@ -21,8 +21,8 @@ import (
 
 const nobodyID = 65534
 
-// holdingProcess starts a process that holds a listener, and a connection from 127.0.0.1 that has sent six bytes.
-func holdingProcess(t *testing.T, as *syscall.Credential) (pid string, client net.Conn, _ error) {
+// startSocketHolder starts a process that holds a listener, and a connection from 127.0.0.1 that has sent six bytes.
+func startSocketHolder(t *testing.T, as *syscall.Credential) (pid string, client net.Conn, _ error) {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -60,7 +60,7 @@ func expectConnections(t *testing.T, line string, code int, texts ...string) {
 	expectOutput(t, line, got, code, texts...)
 }
 
-func expectOutput(t *testing.T, line string, got ran, code int, texts ...string) {
+func expectOutput(t *testing.T, line string, got commandResult, code int, texts ...string) {
 	t.Helper()
 	all := strings.Join(strings.Fields(got.out+got.errout), " ")
 	ok := got.code == code
@@ -73,9 +73,9 @@ func expectOutput(t *testing.T, line string, got ran, code int, texts ...string)
 	}
 }
 
-func TestTheKernelListsAProcessAndRefusesWhatItCannotKnow(t *testing.T) {
+func TestListByPIDUsesTheKernelAndRefusesFieldsThatItLacks(t *testing.T) {
 	t.Parallel()
-	pid, client, err := holdingProcess(t, nil)
+	pid, client, err := startSocketHolder(t, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,12 +120,12 @@ func TestWithoutRootOnlyTheUsersOwnProcessesAreListed(t *testing.T) {
 	testenv.NeedRoot(t)
 	t.Parallel()
 	nobody := &syscall.Credential{Uid: nobodyID, Gid: nobodyID}
-	ofRoot, _, rootErr := holdingProcess(t, nil)
-	own, _, ownErr := holdingProcess(t, nobody)
+	ofRoot, _, rootErr := startSocketHolder(t, nil)
+	own, _, ownErr := startSocketHolder(t, nobody)
 	var contained string
 	containedErr := netns.Temporary(func() (err error) {
 		if err = netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}); err == nil {
-			contained, _, err = holdingProcess(t, nobody)
+			contained, _, err = startSocketHolder(t, nobody)
 		}
 		return err
 	})
@@ -139,7 +139,7 @@ func TestWithoutRootOnlyTheUsersOwnProcessesAreListed(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "/proc/self/fd/3", strings.Fields("connections list --pid "+line)...)
 		cmd.ExtraFiles, cmd.Dir, cmd.SysProcAttr = []*os.File{binary}, "/", &syscall.SysProcAttr{Credential: nobody}
 		out, _ := cmd.CombinedOutput()
-		expectOutput(t, line, ran{code: cmd.ProcessState.ExitCode(), out: string(out)}, code, texts...)
+		expectOutput(t, line, commandResult{code: cmd.ProcessState.ExitCode(), out: string(out)}, code, texts...)
 	}
 	asNobody(ofRoot, 1, "as root or as the user of that process")
 	asNobody(own, 0, "ESTAB", "6 B 0 B")

@@ -102,20 +102,20 @@ func TestSnapshotsAreReadAsOneCluster(t *testing.T) {
 		{"list @recorded @other", 1, "give them separately"},
 	} {
 		got := run(t, strings.Fields("brokerlab connections "+strings.ReplaceAll(c.args, "@", "--snapshot "+dir))...)
-		if text := strings.ReplaceAll(got.out+got.errout, dir, ""); got.code != c.code || !strings.Contains(lines(text), c.want) {
+		if text := strings.ReplaceAll(got.out+got.errout, dir, ""); got.code != c.code || !strings.Contains(joinedLines(text), c.want) {
 			t.Errorf("%s = exit %d\n%swant %d and %q", c.args, got.code, text, c.code, c.want)
 		}
 	}
 }
 
-func TestASavedListKeepsItsFieldsAndIsNoSnapshotAfterwards(t *testing.T) {
+func TestSnapshotOutputKeepsItsFieldsAndIsRefusedAsInput(t *testing.T) {
 	t.Parallel()
-	again := func(saved string) ran {
+	again := func(saved string) commandResult {
 		var out, errout bytes.Buffer
 		env := cli.Env{Stdin: strings.NewReader(saved), Stdout: &out, Stderr: &errout}
-		return ran{Run(t.Context(), strings.Fields("brokerlab connections list --snapshot - --format json"), env), out.String(), errout.String()}
+		return commandResult{Run(t.Context(), strings.Fields("brokerlab connections list --snapshot - --format json"), env), out.String(), errout.String()}
 	}
-	rows := func(r ran) []map[string]any {
+	rows := func(r commandResult) []map[string]any {
 		var document struct{ Connections []map[string]any }
 		if err := json.Unmarshal([]byte(r.out), &document); err != nil || len(document.Connections) == 0 {
 			t.Fatalf("no connections in %+v: %v", r, err)

@@ -19,8 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// terminal is a pseudo-terminal: what is written to tty is read from screen.
-func terminal(t *testing.T) (screen, tty *os.File) {
+// openPTY opens a pseudo-terminal. Output that is written to tty can be read from screen.
+func openPTY(t *testing.T) (screen, tty *os.File) {
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
@@ -47,7 +47,7 @@ func terminal(t *testing.T) (screen, tty *os.File) {
 func watchOnScreen(t *testing.T, args string, want ...string) []string {
 	t.Helper()
 	const width, height = 100, 30
-	screen, tty := terminal(t)
+	screen, tty := openPTY(t)
 	fd := int(tty.Fd())
 	before, err := unix.IoctlGetTermios(fd, unix.TCGETS)
 	if err != nil || unix.IoctlSetWinsize(fd, unix.TIOCSWINSZ, &unix.Winsize{Row: height, Col: width}) != nil {
@@ -93,24 +93,24 @@ func watchOnScreen(t *testing.T, args string, want ...string) []string {
 	return lines
 }
 
-func TestWatchScreensShowClientTextAsText(t *testing.T) {
+func TestWatchScreensEscapeClientText(t *testing.T) {
 	t.Parallel()
 	evil := "User:\x1b[31m\u009b2J" + strings.Repeat("x", 300)
-	l := &listing{rows: []protocol.ListClientConnectionsResponseConnection{
-		row("a", evil, "10.0.0.1", 1, "x/1", 1), row("b", "User:bob", "10.0.0.1", 1, "x/1", 1), row("c", "User:bob", "10.0.0.1", 1, "x/1", 1),
+	l := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{
+		connectionRow("a", evil, "10.0.0.1", 1, "x/1", 1), connectionRow("b", "User:bob", "10.0.0.1", 1, "x/1", 1), connectionRow("c", "User:bob", "10.0.0.1", 1, "x/1", 1),
 	}}
 	c := admintest.Start(t, l.broker(1))
 	watchOnScreen(t, "connections watch --group-by principal --bootstrap-server "+c.Addr(0), "3 connections", "limits not known", `User:bob 2 User:\x1b[31m`)
 }
 
-func TestWatchScreensShowAFullListenerAndWhoWaits(t *testing.T) {
+func TestWatchScreensShowAFullListenerAndWaitingConnections(t *testing.T) {
 	t.Parallel()
 	b := admintest.Real(t, []string{
 		"listeners=A://127.0.0.1:0,B://127.0.0.1:0,CLIENTS://127.0.0.1:0,INSIDE://127.0.0.1:0", "inter.broker.listener.name=INSIDE",
 		"listener.security.protocol.map=A:PLAINTEXT,B:PLAINTEXT,CLIENTS:PLAINTEXT,INSIDE:PLAINTEXT",
 		"max.connections=100", "listener.name.clients.max.connections=2", "max.connections.per.ip=90",
 	})
-	hold(t, b.Addr("CLIENTS").String(), 50)
+	openConnections(t, b.Addr("CLIENTS").String(), 50)
 	for _, command := range []string{"limits", "connections"} {
 		watchOnScreen(t, command+" watch --bootstrap-server "+b.Addr("INSIDE").String(),
 			"TREND 1 CLIENTS 2 2/2 listener 48 ", " FULL ██", "1 A 0 3/100 broker 0 ")
@@ -121,8 +121,8 @@ func TestWatchScreensOfALargeClusterKeepTheirHeadingAndNameMissingBrokers(t *tes
 	t.Parallel()
 	limits, counts := []*admintest.Broker{}, []*admintest.Broker{}
 	for node := int32(1); node <= 30; node++ {
-		limits = append(limits, answering(node, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(node) }))
-		counts = append(counts, exactly(10, 10).broker(node))
+		limits = append(limits, brokerWithAPI(node, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListenerResponse(node) }))
+		counts = append(counts, exactCounts(10, 10).broker(node))
 	}
 	for command, brokers := range map[string][]*admintest.Broker{"limits": limits, "kernel": counts} {
 		c := admintest.Start(t, append(brokers, &admintest.Broker{NodeID: 31, Down: true})...)
@@ -135,7 +135,7 @@ func TestWatchScreensOfALargeClusterKeepTheirHeadingAndNameMissingBrokers(t *tes
 
 func TestWatchingLimitsLeavesOutThoseThatAreNotSet(t *testing.T) {
 	t.Parallel()
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(1) }))
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListenerResponse(1) }))
 	lines := watchOnScreen(t, "limits watch --bootstrap-server "+c.Addr(0), "127.0.0.5 1.5s", "SSL 2 2/2 listener 10 ≤7 FULL", "INSIDE 11 11/10 listener - -")
 	if strings.Contains(strings.Join(lines, "\n"), "max.connection.creation.rate") {
 		t.Error("the screen shows a limit that is not set")

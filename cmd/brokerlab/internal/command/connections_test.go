@@ -17,48 +17,49 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// ran is what a command line did.
-type ran struct {
+// commandResult holds the exit status and the output of a command line.
+type commandResult struct {
 	code        int
 	out, errout string
 }
 
-func run(t *testing.T, args ...string) ran {
+// run runs a command line in this process. args[0] is the program name.
+func run(t *testing.T, args ...string) commandResult {
 	t.Helper()
 	var out, errout bytes.Buffer
 	code := Run(t.Context(), args, cli.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errout})
-	return ran{code, out.String(), errout.String()}
+	return commandResult{code, out.String(), errout.String()}
 }
 
-// listing is a broker that answers both lists with these connections, and remembers the latest request.
-type listing struct {
-	rows []protocol.ListClientConnectionsResponseConnection
-	wide []protocol.DescribeConnectionsResponseConnection
-	gone []protocol.DescribeClosedConnectionsResponseConnection
-	code int16
-	why  string
-	last kmsg.Request
+// fakeConnections holds the open and closed connections that a fake broker returns, and records the latest request.
+type fakeConnections struct {
+	rows        []protocol.ListClientConnectionsResponseConnection
+	wide        []protocol.DescribeConnectionsResponseConnection
+	closed      []protocol.DescribeClosedConnectionsResponseConnection
+	errorCode   int16
+	kernelWhy   string
+	lastRequest kmsg.Request
 }
 
-// gonePast is when such a broker answers about closed connections.
-const gonePast = 1_790_000_100_000
+// responseTime is the time in the responses of fake brokers, in Unix milliseconds.
+const responseTime = 1_790_000_100_000
 
-func (l *listing) broker(node int32) *admintest.Broker {
+func (f *fakeConnections) broker(node int32) *admintest.Broker {
 	return &admintest.Broker{
 		NodeID: node,
 		Keys:   []int16{protocol.DefaultListClientConnectionsKey, protocol.DefaultDescribeConnectionsKey, protocol.DefaultDescribeClosedKey},
 		Handle: func(req kmsg.Request) kmsg.Response {
-			l.last = req
+			f.lastRequest = req
 			switch resp := req.ResponseKind().(type) {
 			case *protocol.ListClientConnectionsResponse:
-				resp.ErrorCode, resp.Connections = l.code, l.rows
+				resp.ErrorCode, resp.Connections = f.errorCode, f.rows
 				return resp
 			case *protocol.DescribeConnectionsResponse:
-				resp.ErrorCode, resp.Connections, resp.KernelSource, resp.KernelWhy = l.code, l.wide, "full", l.why
+				resp.ErrorCode, resp.Connections, resp.KernelSource, resp.KernelWhy = f.errorCode, f.wide, "full", f.kernelWhy
 				return resp
 			case *protocol.DescribeClosedConnectionsResponse:
-				resp.ErrorCode, resp.Connections, resp.NodeID, resp.Time = l.code, l.gone, node, gonePast
-				resp.Sequence, resp.Capacity = int64(len(l.gone)), 4
+				resp.ErrorCode, resp.Connections, resp.NodeID, resp.Time = f.errorCode, f.closed, node, responseTime
+				resp.Sequence, resp.Capacity = int64(len(f.closed)), 4
 				return resp
 			}
 			return nil
@@ -66,7 +67,7 @@ func (l *listing) broker(node int32) *admintest.Broker {
 	}
 }
 
-func row(id, principal, address string, port int32, software string, since int64) protocol.ListClientConnectionsResponseConnection {
+func connectionRow(id, principal, address string, port int32, software string, since int64) protocol.ListClientConnectionsResponseConnection {
 	kind, _, _ := strings.Cut(principal, ":")
 	name, version, _ := strings.Cut(software, "/")
 	return protocol.ListClientConnectionsResponseConnection{
@@ -75,16 +76,16 @@ func row(id, principal, address string, port int32, software string, since int64
 	}
 }
 
-func TestConnectionsListIsKIP1329sTable(t *testing.T) {
-	one := &listing{rows: []protocol.ListClientConnectionsResponseConnection{
-		row("10.0.0.1:9092-10.0.0.5:54321-2-0", "User:alice", "10.0.0.5", 54321, "apache-kafka-java/4.4.0", 1_790_000_000_999),
-		row("0:0:0:0:0:0:0:1:9092-0:0:0:0:0:0:0:1:45272-2-1", "", "0:0:0:0:0:0:0:1", 45272, "", 0),
+func TestConnectionsListPrintsTheTableOfKIP1329(t *testing.T) {
+	one := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{
+		connectionRow("10.0.0.1:9092-10.0.0.5:54321-2-0", "User:alice", "10.0.0.5", 54321, "apache-kafka-java/4.4.0", 1_790_000_000_999),
+		connectionRow("0:0:0:0:0:0:0:1:9092-0:0:0:0:0:0:0:1:45272-2-1", "", "0:0:0:0:0:0:0:1", 45272, "", 0),
 	}}
-	two := &listing{rows: []protocol.ListClientConnectionsResponseConnection{
-		row("10.0.0.2:9092-10.0.0.5:1-0-0", "User:CN=bob, O=x", "10.0.0.5", 1, "librdkafka/2.16.0", 1_790_000_000_000),
+	two := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{
+		connectionRow("10.0.0.2:9092-10.0.0.5:1-0-0", "User:CN=bob, O=x", "10.0.0.5", 1, "librdkafka/2.16.0", 1_790_000_000_000),
 	}}
 	c := admintest.Start(t, two.broker(2), one.broker(1))
-	//nolint:dupword // columns
+	//nolint:dupword // adjacent columns have the same value
 	want := strings.Join([]string{
 		"NODE  CONNECTION-ID                                   PRINCIPAL         CLIENT-ADDRESS   PORT   LISTENER  PROTOCOL  SOFTWARE                 CONNECTED-SINCE",
 		"1     0:0:0:0:0:0:0:1:9092-0:0:0:0:0:0:0:1:45272-2-1  -                 0:0:0:0:0:0:0:1  45272  SASL_SSL  SASL_SSL  -                        -",
@@ -97,7 +98,7 @@ func TestConnectionsListIsKIP1329sTable(t *testing.T) {
 		{"/opt/kafka/bin/kafka-client-connections.sh", "--bootstrap-server", "127.0.0.1:1, " + c.Addr(1), "--list"},
 	} {
 		table := want
-		if args[0] != "brokerlab" { // the KIP's table does not name brokers
+		if args[0] != "brokerlab" { // the KIP's table has no NODE column
 			table = regexp.MustCompile(`(?m)^.{6}`).ReplaceAllString(want, "")
 		}
 		if got := run(t, args...); got.code != 0 || got.out != table || got.errout != "" {
@@ -106,8 +107,8 @@ func TestConnectionsListIsKIP1329sTable(t *testing.T) {
 	}
 }
 
-func TestConnectionsListOfNothingIsItsHeader(t *testing.T) {
-	c := admintest.Start(t, new(listing).broker(1))
+func TestEmptyConnectionsListPrintsOnlyTheHeader(t *testing.T) {
+	c := admintest.Start(t, new(fakeConnections).broker(1))
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0))
 	want := "CONNECTION-ID  PRINCIPAL  CLIENT-ADDRESS  PORT  LISTENER  PROTOCOL  SOFTWARE  CONNECTED-SINCE\n"
 	if got.code != 0 || got.out != want || got.errout != "" {
@@ -119,9 +120,9 @@ func TestConnectionsListOfNothingIsItsHeader(t *testing.T) {
 	}
 }
 
-func TestConnectionsListPrintsWhatCameBackAndFails(t *testing.T) {
-	ok := &listing{rows: []protocol.ListClientConnectionsResponseConnection{row("a", "User:alice", "10.0.0.5", 1, "", 1)}}
-	denied := &listing{code: kerr.ClusterAuthorizationFailed.Code}
+func TestConnectionsListPrintsPartialResultsAndFails(t *testing.T) {
+	ok := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{connectionRow("a", "User:alice", "10.0.0.5", 1, "", 1)}}
+	denied := &fakeConnections{errorCode: kerr.ClusterAuthorizationFailed.Code}
 	c := admintest.Start(t, ok.broker(1), denied.broker(2), &admintest.Broker{NodeID: 3, Down: true}, &admintest.Broker{NodeID: 4})
 	for _, format := range []string{"table", "json"} {
 		got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--format", format)
@@ -136,10 +137,10 @@ func TestConnectionsListPrintsWhatCameBackAndFails(t *testing.T) {
 	}
 }
 
-func TestNamesOfClientsCannotSteerTheTerminal(t *testing.T) {
+func TestControlCharactersInClientNamesAreEscaped(t *testing.T) {
 	evil := "User:\x1b[2J\nroot\t\u202e\u200bx\xff\\\u009b\x7f\U000e0041"
-	l := &listing{
-		rows: []protocol.ListClientConnectionsResponseConnection{row("a", evil, "10.0.0.5", 1, "s\x1b/1\r", 1)},
+	l := &fakeConnections{
+		rows: []protocol.ListClientConnectionsResponseConnection{connectionRow("a", evil, "10.0.0.5", 1, "s\x1b/1\r", 1)},
 		wide: []protocol.DescribeConnectionsResponseConnection{{
 			ConnectionID: "a", Principal: evil, ClientID: &evil,
 			TLS: &protocol.DescribeConnectionsResponseTLS{PeerSubject: evil, ServerName: evil},
@@ -170,27 +171,27 @@ func TestNamesOfClientsCannotSteerTheTerminal(t *testing.T) {
 }
 
 func TestFiltersArePassedOnWhenGiven(t *testing.T) {
-	l := new(listing)
+	l := new(fakeConnections)
 	c := admintest.Start(t, l.broker(1))
 	run(t, "kafka-client-connections.sh", "--list", "--bootstrap-server="+c.Addr(0), "--principal", "", "--client-address", "::1", "--listener", "ssl")
-	r, ok := l.last.(*protocol.ListClientConnectionsRequest)
+	r, ok := l.lastRequest.(*protocol.ListClientConnectionsRequest)
 	if !ok || r.PrincipalFilter == nil || *r.PrincipalFilter != "" || *r.ClientAddressFilter != "::1" || *r.ListenerFilter != "ssl" {
-		t.Errorf("request = %+v", l.last)
+		t.Errorf("request = %+v", l.lastRequest)
 	}
 	run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--listener", "SSL")
-	if r, ok = l.last.(*protocol.ListClientConnectionsRequest); !ok || r.PrincipalFilter != nil || r.ClientAddressFilter != nil || *r.ListenerFilter != "SSL" {
-		t.Errorf("request = %+v", l.last)
+	if r, ok = l.lastRequest.(*protocol.ListClientConnectionsRequest); !ok || r.PrincipalFilter != nil || r.ClientAddressFilter != nil || *r.ListenerFilter != "SSL" {
+		t.Errorf("request = %+v", l.lastRequest)
 	}
 	run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--wide", "--client-address", "10.0.0.0/8", "--software", "x", "--protocol", "SSL")
-	w, ok := l.last.(*protocol.DescribeConnectionsRequest)
+	w, ok := l.lastRequest.(*protocol.DescribeConnectionsRequest)
 	if !ok || *w.AddressFilter != "10.0.0.0/8" || *w.SoftwareFilter != "x" || *w.ProtocolFilter != "SSL" || w.PrincipalFilter != nil || !w.Kernel {
-		t.Errorf("request = %+v", l.last)
+		t.Errorf("request = %+v", l.lastRequest)
 	}
 }
 
-func TestWideNamesTheSourceOfEveryFact(t *testing.T) {
+func TestWideListNamesTheSourceOfEveryField(t *testing.T) {
 	client := "app"
-	l := &listing{wide: []protocol.DescribeConnectionsResponseConnection{
+	l := &fakeConnections{wide: []protocol.DescribeConnectionsResponseConnection{
 		{
 			ConnectionID: "10.0.0.1:9092-10.0.0.5:54321-2-0", Principal: "User:alice", ClientAddress: "10.0.0.5", ClientPort: 54321,
 			ListenerName: "SASL_SSL", SecurityProtocol: "SASL_SSL", SoftwareName: "apache-kafka-java", SoftwareVersion: "4.4.0",
@@ -202,7 +203,7 @@ func TestWideNamesTheSourceOfEveryFact(t *testing.T) {
 			Kernel: &protocol.DescribeConnectionsResponseKernel{State: "ESTAB", Protocol: "tls", RTTMicros: 250, BytesIn: 2100, BytesOut: 100},
 		},
 		{ConnectionID: "b", State: protocol.StateHandshaking, ListenerName: "SSL", SecurityProtocol: "SSL"},
-	}, why: "not privileged"}
+	}, kernelWhy: "not privileged"}
 	c := admintest.Start(t, l.broker(1))
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--wide")
 	want := `node 1    10.0.0.1:9092-10.0.0.5:54321-2-0  User:alice
@@ -238,8 +239,8 @@ node 1    b  -
 	}
 }
 
-func TestWrongCommandLinesSayWhatIsWrong(t *testing.T) {
-	c := admintest.Start(t, new(listing).broker(1))
+func TestInvalidCommandLinesAreExplained(t *testing.T) {
+	c := admintest.Start(t, new(fakeConnections).broker(1))
 	properties := filepath.Join(t.TempDir(), "client.properties")
 	if err := os.WriteFile(properties, []byte("security.protocol=TLS\nrequest.timeout.ms=x\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -270,8 +271,8 @@ func TestWrongCommandLinesSayWhatIsWrong(t *testing.T) {
 	}
 }
 
-func TestPropertiesThatMeanNothingAreWarnedOf(t *testing.T) {
-	c := admintest.Start(t, new(listing).broker(1))
+func TestUnsupportedClientPropertiesCauseAWarning(t *testing.T) {
+	c := admintest.Start(t, new(fakeConnections).broker(1))
 	properties := filepath.Join(t.TempDir(), "client.properties")
 	if err := os.WriteFile(properties, []byte("my.key=1\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -282,9 +283,9 @@ func TestPropertiesThatMeanNothingAreWarnedOf(t *testing.T) {
 	}
 }
 
-// Every example of --help is a command line that works against a broker on port 9092.
-func TestExamplesWorkAsTheyStand(t *testing.T) {
-	c := admintest.Start(t, new(listing).broker(1))
+// Every example in --help works against a broker, once localhost:9092 is replaced by its address.
+func TestHelpExamplesWork(t *testing.T) {
+	c := admintest.Start(t, new(fakeConnections).broker(1))
 	for _, name := range [][]string{{"brokerlab", "connections", "list"}, {"brokerlab", "connections", "watch"}, {"kafka-client-connections.sh"}} {
 		help := run(t, append(name, "--help")...)
 		_, examples, ok := strings.Cut(help.out, "Examples:\n")
@@ -305,13 +306,13 @@ func TestExamplesWorkAsTheyStand(t *testing.T) {
 }
 
 func TestNodeNarrowsTheList(t *testing.T) {
-	one, two := new(listing), new(listing)
+	one, two := new(fakeConnections), new(fakeConnections)
 	c := admintest.Start(t, one.broker(1), two.broker(2))
 	if got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--node", "2"); got.code != 0 {
 		t.Errorf("list = %+v", got)
 	}
-	if one.last != nil || two.last == nil {
-		t.Errorf("broker 1 got %v, broker 2 %v", one.last, two.last)
+	if one.lastRequest != nil || two.lastRequest == nil {
+		t.Errorf("broker 1 got %v, broker 2 %v", one.lastRequest, two.lastRequest)
 	}
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--node", "3")
 	if got.code != 1 || !strings.Contains(got.errout, "broker 3: the cluster has no such broker") {

@@ -15,14 +15,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-func happened(name string, at, took int64, limit, scope, source, exactness string) protocol.DescribeConnectionTimelineResponseEvent {
+func timelineEvent(name string, at, took int64, limit, scope, source, exactness string) protocol.DescribeConnectionTimelineResponseEvent {
 	return protocol.DescribeConnectionTimelineResponseEvent{Name: name, At: at, Micros: took, Limit: limit, Scope: scope, CountedBy: source, Exactness: exactness}
 }
 
 const timelineStart = 1_790_000_000_000_000
 
-// waitedFor is a broker that knows one open connection, which waited for a rate and a slot, and a refused socket.
-func waitedFor() *protocol.DescribeConnectionTimelineResponse {
+// sampleTimelines returns a response with a refused socket, and an open connection that waited for a rate limit and for
+// a slot.
+func sampleTimelines() *protocol.DescribeConnectionTimelineResponse {
 	const ms, start = 1000, timelineStart
 	return &protocol.DescribeConnectionTimelineResponse{
 		NodeID: 1, Time: start + 4000*ms, Matched: 9, CompleteSince: start / ms,
@@ -30,21 +31,21 @@ func waitedFor() *protocol.DescribeConnectionTimelineResponse {
 			{
 				ClientAddress: "10.0.0.7", ClientPort: 7, ListenerName: "SSL", SecurityProtocol: "SSL", State: "refused", Reason: "per_ip_rate", ClosedBy: "broker",
 				Events: []protocol.DescribeConnectionTimelineResponseEvent{
-					happened("accepted", start, 0, "", "", "broker", "exact"),
-					happened("closed", start+1000*ms, 1000*ms, "connection_creation_rate", "address", "broker", "exact"),
+					timelineEvent("accepted", start, 0, "", "", "broker", "exact"),
+					timelineEvent("closed", start+1000*ms, 1000*ms, "connection_creation_rate", "address", "broker", "exact"),
 				},
 			},
 			{
 				ConnectionID: "10.0.0.1:9093-10.0.0.7:8-0-3", Principal: "User:alice", ClientAddress: "10.0.0.7", ClientPort: 8, ListenerName: "SSL",
 				SecurityProtocol: "SSL", SoftwareName: "librdkafka", SoftwareVersion: "2.3", ClientID: new("orders"), State: "open",
 				Events: []protocol.DescribeConnectionTimelineResponseEvent{
-					happened("established", start, 0, "", "", "kernel", "rounded"),
-					happened("accepted", start+200*ms, 0, "", "", "broker", "exact"),
-					happened("waited for rate", start+1000*ms, 800*ms, "max.connection.creation.rate", "", "broker", "exact"),
-					happened("waited for slot", start+3000*ms, 2000*ms, "max.ssl.connections", "broker", "broker", "exact"),
-					happened("admitted", start+3000*ms, 0, "", "", "broker", "exact"),
-					happened("tls done", start+3002*ms, 0, "", "", "broker", "exact"),
-					happened("last active", start+3002*ms+5, 998*ms, "", "", "broker", "exact"),
+					timelineEvent("established", start, 0, "", "", "kernel", "rounded"),
+					timelineEvent("accepted", start+200*ms, 0, "", "", "broker", "exact"),
+					timelineEvent("waited for rate", start+1000*ms, 800*ms, "max.connection.creation.rate", "", "broker", "exact"),
+					timelineEvent("waited for slot", start+3000*ms, 2000*ms, "max.ssl.connections", "broker", "broker", "exact"),
+					timelineEvent("admitted", start+3000*ms, 0, "", "", "broker", "exact"),
+					timelineEvent("tls done", start+3002*ms, 0, "", "", "broker", "exact"),
+					timelineEvent("last active", start+3002*ms+5, 998*ms, "", "", "broker", "exact"),
 				},
 			},
 		},
@@ -54,9 +55,9 @@ func waitedFor() *protocol.DescribeConnectionTimelineResponse {
 func TestATimelineIsDrawnToScale(t *testing.T) {
 	t.Parallel()
 	var asked *protocol.DescribeConnectionTimelineRequest
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeTimelineKey, func(req kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeTimelineKey, func(req kmsg.Request) kmsg.Response {
 		asked = req.(*protocol.DescribeConnectionTimelineRequest)
-		return waitedFor()
+		return sampleTimelines()
 	}))
 	got := run(t, "brokerlab", "connections", "timeline", "--bootstrap-server", c.Addr(0), "--client-address", "10.0.0.0/24", "--limit", "2")
 	want := `10.0.0.7:7 to SSL (SSL) of broker 1, -, refused
@@ -99,9 +100,9 @@ from 2026-09-21T14:13:20.000Z
 	}
 }
 
-func TestAConnectionThatNoBrokerKnowsIsSaidToBeUnknown(t *testing.T) {
+func TestTimelineReportsAnUnknownConnection(t *testing.T) {
 	t.Parallel()
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeTimelineKey, func(kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeTimelineKey, func(kmsg.Request) kmsg.Response {
 		return &protocol.DescribeConnectionTimelineResponse{NodeID: 1, CompleteSince: 1_790_000_000_000}
 	}))
 	got := run(t, "brokerlab", "connections", "timeline", "gone", "--bootstrap-server", c.Addr(0))
@@ -115,7 +116,7 @@ func TestHostileTimelinesStayWithinTheTerminal(t *testing.T) {
 	evil := "\x1b[2J\r\n" + strings.Repeat("w ", 100) + strings.Repeat("ü", 300)
 	hostile := &protocol.DescribeConnectionTimelineResponse{NodeID: 1, Time: math.MinInt64, Matched: math.MaxInt64}
 	for _, at := range []int64{0, math.MinInt64, math.MaxInt64, 5} {
-		e := happened(evil, at, math.MinInt64, evil, evil, evil, evil)
+		e := timelineEvent(evil, at, math.MinInt64, evil, evil, evil, evil)
 		named := e
 		named.Name = protocol.EventClosed
 		waited := e
@@ -123,10 +124,10 @@ func TestHostileTimelinesStayWithinTheTerminal(t *testing.T) {
 		hostile.Connections = append(hostile.Connections, protocol.DescribeConnectionTimelineResponseConnection{
 			ConnectionID: evil, Principal: evil, ClientAddress: evil, ClientPort: -5, ListenerName: evil, SecurityProtocol: evil, SoftwareName: evil,
 			ClientID: &evil, State: evil, Reason: evil, ClosedBy: evil, ClosedFor: evil,
-			Events: []protocol.DescribeConnectionTimelineResponseEvent{e, happened("x", math.MaxInt64, 1, "", "", "", ""), waited, named},
+			Events: []protocol.DescribeConnectionTimelineResponseEvent{e, timelineEvent("x", math.MaxInt64, 1, "", "", "", ""), waited, named},
 		}, protocol.DescribeConnectionTimelineResponseConnection{})
 	}
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeTimelineKey, func(kmsg.Request) kmsg.Response { return hostile }))
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeTimelineKey, func(kmsg.Request) kmsg.Response { return hostile }))
 	got := run(t, "brokerlab", "connections", "timeline", "x", "--bootstrap-server", c.Addr(0))
 	if got.code != 0 || strings.ContainsAny(got.out+got.errout, "\x1b\r") {
 		t.Errorf("timeline = %+v", got)

@@ -15,26 +15,26 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/inspect"
 )
 
-// lineBuffer is an output that another goroutine may read.
+// lineBuffer is a buffer that one goroutine can write while another reads its lines.
 type lineBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
+	mu  sync.Mutex
+	buf bytes.Buffer
 }
 
 func (l *lineBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.b.Write(p)
+	return l.buf.Write(p)
 }
 
 func (l *lineBuffer) lines() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return strings.Split(strings.TrimSuffix(l.b.String(), "\n"), "\n")
+	return strings.Split(strings.TrimSuffix(l.buf.String(), "\n"), "\n")
 }
 
-// hold opens n connections to addr, and closes them when it is called.
-func hold(t *testing.T, addr string, n int) (closeAll func()) {
+// openConnections opens n connections to addr. They stay open until closeAll is called or the test ends.
+func openConnections(t *testing.T, addr string, n int) (closeAll func()) {
 	t.Helper()
 	var d net.Dialer
 	conns := make([]net.Conn, n)
@@ -53,7 +53,7 @@ func hold(t *testing.T, addr string, n int) (closeAll func()) {
 	}
 }
 
-func TestARealBrokerIsWatchedWhileConnectionsComeAndGo(t *testing.T) {
+func TestWatchCountsOpensAndClosesOnARealBroker(t *testing.T) {
 	t.Parallel()
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"})
 	addr := b.Addr("PLAINTEXT").String()
@@ -81,10 +81,10 @@ func TestARealBrokerIsWatchedWhileConnectionsComeAndGo(t *testing.T) {
 		}
 		return opened, closed, open
 	}
-	wait := func(what string, holds func() bool) {
+	wait := func(what string, condition func() bool) {
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
-		for deadline := time.Now().Add(30 * time.Second); !holds(); <-tick.C {
+		for deadline := time.Now().Add(30 * time.Second); !condition(); <-tick.C {
 			if time.Now().After(deadline) {
 				t.Fatalf("%s: not within 30 s: %v %v", what, out.lines(), errout.lines())
 			}
@@ -94,11 +94,11 @@ func TestARealBrokerIsWatchedWhileConnectionsComeAndGo(t *testing.T) {
 	wait("watched", func() bool { return len(out.lines()) > 2 })
 	_, _, own = sums()
 	before, _, _ := sums()
-	closeAll := hold(t, addr, 50)
+	closeAll := openConnections(t, addr, 50)
 	wait("50 opened", func() bool { opened, _, open := sums(); return opened-before >= 50 && open >= own+50 })
 	closeAll()
 	wait("50 closed", func() bool { _, closed, open := sums(); return closed >= 50 && open <= own })
-	hold(t, addr, 30)() // most of them between two looks
+	openConnections(t, addr, 30)() // most of these open and close between two samples
 	wait("30 opened and closed", func() bool { opened, closed, _ := sums(); return opened-before >= 80 && closed >= 80 })
 	stop()
 	if got := <-code; got != 0 {
@@ -110,11 +110,11 @@ func TestARealBrokerIsWatchedWhileConnectionsComeAndGo(t *testing.T) {
 	}
 }
 
-func TestARealBrokerTellsWhyConnectionsEnded(t *testing.T) {
+func TestARealBrokerReportsCloseReasons(t *testing.T) {
 	t.Parallel()
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0"})
 	addr := b.Addr("PLAINTEXT").String()
-	hold(t, addr, 3)()
+	openConnections(t, addr, 3)()
 	var d net.Dialer
 	c, err := d.DialContext(t.Context(), "tcp", addr)
 	if err != nil {
@@ -124,7 +124,7 @@ func TestARealBrokerTellsWhyConnectionsEnded(t *testing.T) {
 	if _, err := c.Write([]byte{0xff, 0xff, 0xff, 0xff}); err != nil {
 		t.Fatal(err)
 	}
-	list := func(args ...string) ran {
+	list := func(args ...string) commandResult {
 		return run(t, append([]string{"brokerlab", "connections", "list", "--bootstrap-server", addr, "--closed"}, args...)...)
 	}
 	var doc inspect.JSONClosed

@@ -1,2 +1,3 @@
-// Package command builds the tree of brokerlab's commands and runs one command line. The subcommands live in sibling packages.
+// Package command builds the tree of brokerlab's commands and runs a command line. The subcommands are in sibling
+// packages.
 package command

@@ -13,13 +13,14 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// newDocs prints the references in docs/ from the code, so that they cannot drift from it. Hidden: it is for the makefile.
+// newDocs returns the hidden command docs, which the Makefile uses. It generates the reference pages in docs/ from the
+// code, so that they stay in sync with it.
 func newDocs(env cli.Env) *cobra.Command {
 	c := &cobra.Command{Use: "docs", Short: "Generate the reference pages in docs/", Hidden: true}
 	c.AddCommand(
 		&cobra.Command{
 			Use: "commands", Short: "Print docs/commands.md", Args: cobra.NoArgs,
-			RunE: func(c *cobra.Command, _ []string) error { return commandReference(env.Stdout, c.Root()) },
+			RunE: func(c *cobra.Command, _ []string) error { return writeCommandReference(env.Stdout, c.Root()) },
 		},
 		&cobra.Command{
 			Use: "config", Short: "Print docs/config.md", Args: cobra.NoArgs,
@@ -29,16 +30,16 @@ func newDocs(env cli.Env) *cobra.Command {
 	return c
 }
 
-// commandReference writes the help of root and of all that is below it.
-func commandReference(w io.Writer, root *cobra.Command) error {
+// writeCommandReference writes the help of root and of all its subcommands as a Markdown page.
+func writeCommandReference(w io.Writer, root *cobra.Command) error {
 	_, err := fmt.Fprint(w, "# Commands\n\nThe help of every command. `make docs` generates this page from the code.\n")
 	if err != nil {
 		return err
 	}
-	return describe(w, root)
+	return writeCommandHelp(w, root)
 }
 
-func describe(w io.Writer, c *cobra.Command) error {
+func writeCommandHelp(w io.Writer, c *cobra.Command) error {
 	if c.Hidden || c.Name() == "help" || c.Name() == "completion" {
 		return nil
 	}
@@ -58,7 +59,7 @@ func describe(w io.Writer, c *cobra.Command) error {
 		fmt.Fprintf(w, "\n```\n%s\n```\n", strings.TrimRight(flags, "\n"))
 	}
 	for _, sub := range c.Commands() {
-		if err := describe(w, sub); err != nil {
+		if err := writeCommandHelp(w, sub); err != nil {
 			return err
 		}
 	}

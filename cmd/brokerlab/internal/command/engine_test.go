@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAnEngineThatCannotBeMeantExitsWithTwo(t *testing.T) {
+func TestEngineWithInvalidFlagsExitsWithTwo(t *testing.T) {
 	for want, args := range map[string]string{
 		"invalid --nodes 0 (allowed: 1 to 1000)":                     "--nodes 0",
 		`--listen: invalid address "9192"`:                           "--listen 9192",

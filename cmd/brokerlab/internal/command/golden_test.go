@@ -18,9 +18,9 @@ import (
 
 var updateGolden = flag.Bool("golden", false, "write the golden files from the output")
 
-// fixedValues are the values of fields by name. Row i of a list gets value i, counted around.
+// fixedValues returns the values for response fields, by field name. Row i of a list gets value i, modulo their number.
 func fixedValues(node int32) map[string][]any {
-	const now = gonePast
+	const now = responseTime
 	return map[string][]any{
 		"NodeID": {node}, "ErrorCode": {0}, "ErrorMessage": {""}, "ThrottleMillis": {0}, "Version": {0}, "Time": {now}, "CompleteSince": {0},
 		"NextCursor": {0}, "Cursor": {0}, "More": {0}, "Pending": {0}, "Capacity": {4096}, "Sequence": {3, 2, 1}, "Matched": {3},

@@ -36,7 +36,7 @@ func TestHelpFitsATerminal(t *testing.T) {
 	check(root)
 }
 
-func TestAWrongCommandLineExitsWithTwoAndSaysWhereTheRightOneIs(t *testing.T) {
+func TestAnInvalidCommandLineExitsWithTwoAndPointsToHelp(t *testing.T) {
 	for _, test := range []struct {
 		args []string
 		want string
@@ -66,7 +66,7 @@ func TestFiltersThatNoConnectionCanMatchAreRefused(t *testing.T) {
 	}
 }
 
-func TestAListenerThatHangsUpIsAskedForItsProtocol(t *testing.T) {
+func TestAListenerThatHangsUpCausesACommandConfigHint(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

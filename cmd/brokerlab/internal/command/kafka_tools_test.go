@@ -18,7 +18,7 @@ import (
 	"github.com/brokerlab/brokerlab/cmd/brokerlab/internal/cli"
 )
 
-// toolRun is one command line of testdata/kafka-tools.golden and what was printed.
+// toolRun holds one command line of testdata/kafka-tools.golden, with its output and exit status.
 type toolRun struct {
 	line           string
 	stdout, stderr []string
@@ -55,7 +55,7 @@ func readToolRuns(t *testing.T, path string) []toolRun {
 	return all
 }
 
-// splitShell splits a command line whose only quotes are single ones.
+// splitShell splits a command line into words. It supports only single quotes.
 func splitShell(line string) []string {
 	var words []string
 	for _, w := range regexp.MustCompile(`(?:[^\s']|'[^']*')+`).FindAllString(line, -1) {
@@ -64,8 +64,9 @@ func splitShell(line string) []string {
 	return words
 }
 
-// plainLines are the lines that count, in an order of their own where Kafka's is that of a hash.
-func plainLines(lines []string) []string {
+// normalizeLines drops empty lines and sorts the rest. It also sorts the lists within a line that Kafka prints in hash
+// order.
+func normalizeLines(lines []string) []string {
 	var out []string
 	operations := regexp.MustCompile(`only supports operations \[(.*)\]`)
 	for _, l := range lines {
@@ -88,8 +89,8 @@ func plainLines(lines []string) []string {
 	return out
 }
 
-// What Kafka's own tools print is what ours print: the same lines, on the same streams, with the same status.
-func TestKafkasCommandLinesPrintWhatKafkasToolsPrint(t *testing.T) {
+// brokerlab's versions of Kafka's tools print the same lines on the same streams, and exit with the same status.
+func TestKafkaScriptsMatchTheOutputOfKafkasTools(t *testing.T) {
 	b := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://127.0.0.1:0",
 		"log.dirs=" + t.TempDir(),
@@ -98,7 +99,7 @@ func TestKafkasCommandLinesPrintWhatKafkasToolsPrint(t *testing.T) {
 	})
 	server := b.Addr("PLAINTEXT").String()
 	if other := os.Getenv("BROKERLAB_TEST_KAFKA"); other != "" {
-		server = other // a new Kafka, to see whether the tools agree about it as well
+		server = other // a fresh Apache Kafka cluster, to check the tools against it too
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(server))
 	if err != nil {
@@ -110,13 +111,13 @@ func TestKafkasCommandLinesPrintWhatKafkasToolsPrint(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range readToolRuns(t, "testdata/kafka-tools.golden") {
-		want.stdout, want.stderr = plainLines(want.stdout), plainLines(want.stderr)
+		want.stdout, want.stderr = normalizeLines(want.stdout), normalizeLines(want.stderr)
 		got := runTool(t, want.line, server)
 		if len(want.stderr) == 0 && !slices.ContainsFunc(got.stderr, func(line string) bool { return !strings.Contains(line, "does not enforce it") }) {
 			got.stderr = want.stderr // Kafka enforces every quota
 		}
 		if strings.Contains(want.line, "--describe") && os.Getenv("BROKERLAB_TEST_KAFKA") != "" {
-			got = settled(t, want, got, server) // Kafka shows what was altered only once it has taken effect
+			got = rerunUntilEqual(t, want, got, server) // Kafka shows a change only after it has taken effect
 		}
 		if diff := cmp.Diff(want, got, cmp.AllowUnexported(toolRun{})); diff != "" {
 			t.Errorf("%s (-Kafka +ours)\n%s", want.line, diff)
@@ -124,8 +125,9 @@ func TestKafkasCommandLinesPrintWhatKafkasToolsPrint(t *testing.T) {
 	}
 }
 
-// settled runs a line again, for a few seconds, until it prints what is wanted.
-func settled(t *testing.T, want, got toolRun, server string) toolRun {
+// rerunUntilEqual reruns a command line for up to five seconds, until its result equals want. It returns the last
+// result.
+func rerunUntilEqual(t *testing.T, want, got toolRun, server string) toolRun {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -135,7 +137,7 @@ func settled(t *testing.T, want, got toolRun, server string) toolRun {
 	return got
 }
 
-// runTool runs a line of the file against server.
+// runTool runs a command line of the golden file against server.
 func runTool(t *testing.T, line, server string) toolRun {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
@@ -146,5 +148,5 @@ func runTool(t *testing.T, line, server string) toolRun {
 }
 
 func toolLines(text, server string) []string {
-	return plainLines(strings.Split(strings.ReplaceAll(text, server, "BS"), "\n"))
+	return normalizeLines(strings.Split(strings.ReplaceAll(text, server, "BS"), "\n"))
 }

@@ -39,8 +39,9 @@ func needSeeding(t *testing.T) {
 	}
 }
 
-// foreign is a program that is not ours: it has accepted two clients, of which one has spoken.
-func foreign(t *testing.T) (port string) {
+// startForeignServer listens like a program that is not a broker. It accepts two connections, one of which has sent
+// data.
+func startForeignServer(t *testing.T) (port string) {
 	t.Helper()
 	var lc net.ListenConfig
 	l, err := lc.Listen(t.Context(), "tcp", "[::]:0")
@@ -69,14 +70,14 @@ func foreign(t *testing.T) (port string) {
 		if _, err := conn.Write([]byte("before")); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := server.Read(make([]byte, 6)); err != nil { // has arrived
+		if _, err := server.Read(make([]byte, 6)); err != nil { // wait until the data has arrived
 			t.Fatal(err)
 		}
 	}
 	return port
 }
 
-func decoded[T any](t *testing.T, got ran) T {
+func decodeJSON[T any](t *testing.T, got commandResult) T {
 	t.Helper()
 	var v T
 	if err := json.Unmarshal([]byte(got.out), &v); err != nil {
@@ -87,9 +88,9 @@ func decoded[T any](t *testing.T, got ran) T {
 
 func TestKernelShowCountsAForeignProgramsPort(t *testing.T) {
 	needSeeding(t)
-	port := foreign(t)
+	port := startForeignServer(t)
 	got := run(t, "brokerlab", "kernel", "show", "--port", port, "--format", "json")
-	counts := decoded[[]lab.KernelCounts](t, got)
+	counts := decodeJSON[[]lab.KernelCounts](t, got)
 	if got.code != 0 || len(counts) != 1 {
 		t.Fatalf("show = %+v, want one count", got)
 	}
@@ -110,9 +111,9 @@ func TestKernelShowCountsAForeignProgramsPort(t *testing.T) {
 	}
 }
 
-func TestKernelShowWithoutBPFSaysAtEveryNumberThatItIsALowerBound(t *testing.T) {
+func TestKernelShowWithoutBPFMarksEveryCountAsALowerBound(t *testing.T) {
 	t.Setenv(kernel.EnvOff, "bpf")
-	port := foreign(t)
+	port := startForeignServer(t)
 	got := run(t, "brokerlab", "kernel", "show", "--port", port)
 	if got.code != 0 || !strings.HasPrefix(got.out, "polled from the kernel's socket table: lower bound (") {
 		t.Fatalf("show = %+v, want its source first", got)
@@ -132,7 +133,7 @@ func TestKernelShowWithoutBPFSaysAtEveryNumberThatItIsALowerBound(t *testing.T) 
 	}
 }
 
-func TestKernelShowSaysThatNobodyListens(t *testing.T) {
+func TestKernelShowReportsAPortWithoutAListener(t *testing.T) {
 	t.Setenv(kernel.EnvOff, "bpf")
 	got := run(t, "brokerlab", "kernel", "show", "--port", "1")
 	if got.code != 0 || !strings.Contains(got.out, "nothing listens on port 1 in this network namespace") {
@@ -140,7 +141,7 @@ func TestKernelShowSaysThatNobodyListens(t *testing.T) {
 	}
 }
 
-func TestKernelCommandsRefuseWhatTheyCannotDo(t *testing.T) {
+func TestKernelCommandsRefuseInvalidInput(t *testing.T) {
 	for _, args := range [][]string{
 		{"show"},
 		{"show", "--port", "9092", "--bootstrap-server", "localhost:9092"},
@@ -169,9 +170,9 @@ func TestKernelCommandsRefuseWhatTheyCannotDo(t *testing.T) {
 	}
 }
 
-func TestKernelWatchPrintsALineACount(t *testing.T) {
+func TestKernelWatchPrintsOneLinePerSample(t *testing.T) {
 	t.Setenv(kernel.EnvOff, "bpf")
-	port := foreign(t)
+	port := startForeignServer(t)
 	got := run(t, "brokerlab", "kernel", "watch", "--port", port, "--count", "3", "--interval", "1ms")
 	lines := strings.Split(strings.TrimSpace(got.out), "\n")
 	if got.code != 0 || len(lines) != 3 {
@@ -213,7 +214,7 @@ func TestKernelWatchRefreshesATerminalInPlace(t *testing.T) {
 	if err = terminal.Close(); code != 0 || err != nil {
 		t.Fatalf("watch = %d, %q, %v", code, errout.String(), err)
 	}
-	// Writes reach this side one by one; EIO follows the last, as the terminal is closed.
+	// Read until EIO, which follows the last write because the terminal is closed. The writes may arrive separately.
 	shown, err := io.ReadAll(master)
 	screen := []byte(cli.Refresh + "polled from")
 	if !errors.Is(err, unix.EIO) || !bytes.HasPrefix(shown, screen) || bytes.Count(shown, screen) != 2 {
@@ -221,7 +222,7 @@ func TestKernelWatchRefreshesATerminalInPlace(t *testing.T) {
 	}
 }
 
-func TestKernelWatchEndsWellWhenInterrupted(t *testing.T) {
+func TestKernelWatchSucceedsWhenInterrupted(t *testing.T) {
 	t.Setenv(kernel.EnvOff, "bpf")
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
@@ -232,31 +233,31 @@ func TestKernelWatchEndsWellWhenInterrupted(t *testing.T) {
 	}
 }
 
-// counted is a broker that answers what the kernel counts.
-type counted struct {
-	kernel protocol.DescribeKernelResponse
-	conns  []protocol.DescribeConnectionsResponseConnection
-	asked  atomic.Int64 // times that its connections were listed
-	change func(c *counted, asked int64, r *protocol.DescribeKernelResponse)
+// fakeKernelCounts holds the kernel counts and the connections that a fake broker returns.
+type fakeKernelCounts struct {
+	kernel       protocol.DescribeKernelResponse
+	conns        []protocol.DescribeConnectionsResponseConnection
+	listRequests atomic.Int64 // the number of DescribeConnections requests so far
+	modify       func(c *fakeKernelCounts, listRequests int64, r *protocol.DescribeKernelResponse)
 }
 
-func (c *counted) broker(node int32) *admintest.Broker {
+func (f *fakeKernelCounts) broker(node int32) *admintest.Broker {
 	return &admintest.Broker{
 		NodeID: node,
 		Keys:   []int16{protocol.DefaultDescribeConnectionsKey, protocol.DefaultDescribeKernelKey},
 		Handle: func(req kmsg.Request) kmsg.Response {
 			switch resp := req.ResponseKind().(type) {
 			case *protocol.DescribeKernelResponse:
-				*resp = c.kernel
+				*resp = f.kernel
 				resp.NodeID = node
 				resp.Ports = slices.Clone(resp.Ports)
-				if c.change != nil {
-					c.change(c, c.asked.Load(), resp)
+				if f.modify != nil {
+					f.modify(f, f.listRequests.Load(), resp)
 				}
 				return resp
 			case *protocol.DescribeConnectionsResponse:
-				c.asked.Add(1)
-				resp.NodeID, resp.Connections = node, c.conns
+				f.listRequests.Add(1)
+				resp.NodeID, resp.Connections = node, f.conns
 				return resp
 			}
 			return nil
@@ -264,9 +265,10 @@ func (c *counted) broker(node int32) *admintest.Broker {
 	}
 }
 
-// exactly is a broker with one listener, of which the kernel counts n connections; listed of them are listed.
-func exactly(n int64, listed int) *counted {
-	c := &counted{kernel: protocol.DescribeKernelResponse{
+// exactCounts returns the data for a fake broker with one listener. The kernel counts n connections on it, and the
+// broker lists listed connections.
+func exactCounts(n int64, listed int) *fakeKernelCounts {
+	c := &fakeKernelCounts{kernel: protocol.DescribeKernelResponse{
 		Mode: broker.KernelModeFull, Exactness: broker.KernelExact,
 		Ports: []protocol.DescribeKernelResponsePort{{
 			Port: 9092, ListenerName: "SSL", Backlog: 50,
@@ -286,8 +288,8 @@ func exactly(n int64, listed int) *counted {
 	return c
 }
 
-func TestKernelShowAsksEveryBrokerOfACluster(t *testing.T) {
-	c := admintest.Start(t, exactly(10, 10).broker(1), &admintest.Broker{NodeID: 2, Down: true})
+func TestKernelShowQueriesEveryBrokerOfACluster(t *testing.T) {
+	c := admintest.Start(t, exactCounts(10, 10).broker(1), &admintest.Broker{NodeID: 2, Down: true})
 	got := run(t, "brokerlab", "kernel", "show", "--bootstrap-server", c.Addr(0), "--listener", "ssl")
 	if got.code != 1 || !strings.Contains(got.errout, "broker 2 (") {
 		t.Errorf("show = %+v, want the error of broker 2 and exit status 1", got)
@@ -304,27 +306,27 @@ func TestKernelShowAsksEveryBrokerOfACluster(t *testing.T) {
 		t.Errorf("show printed\n%s\nwant it to say that one prefix is left out", got.out)
 	}
 	got = run(t, "brokerlab", "kernel", "show", "--bootstrap-server", c.Addr(0), "--listener", "other", "--format", "json")
-	counts := decoded[[]lab.KernelCounts](t, got)
+	counts := decodeJSON[[]lab.KernelCounts](t, got)
 	if len(counts) != 2 || *counts[0].Node != 1 || len(counts[0].Report.Ports) != 0 || *counts[1].Node != 2 || counts[1].Error == "" {
 		t.Errorf("show of another listener = %+v, want no port, and the error of broker 2", counts)
 	}
 }
 
-func reconcileOf(t *testing.T, c *counted, args ...string) ran {
+func runReconcile(t *testing.T, c *fakeKernelCounts, args ...string) commandResult {
 	t.Helper()
 	cluster := admintest.Start(t, c.broker(1))
 	return run(t, append([]string{"brokerlab", "kernel", "reconcile", "--bootstrap-server", cluster.Addr(0), "--pause", "1ms"}, args...)...)
 }
 
-func TestReconcileIsContentWhenEverythingIsExplained(t *testing.T) {
-	if got := reconcileOf(t, exactly(3, 3)); got.code != 0 || !strings.Contains(got.out, "kernel side is exact (full)") {
+func TestReconcilePassesWhenEverythingIsExplained(t *testing.T) {
+	if got := runReconcile(t, exactCounts(3, 3)); got.code != 0 || !strings.Contains(got.out, "kernel side is exact (full)") {
 		t.Errorf("equal = %+v, want exit status 0", got)
 	}
-	c := exactly(9, 3)
+	c := exactCounts(9, 3)
 	p := &c.kernel.Ports[0]
 	p.AcceptQueue, p.Closing, p.Broker.Held, p.Broker.Queued = 3, 1, 1, 1
-	got := reconcileOf(t, c, "--format", "json")
-	r := decoded[[]reconcile.Broker](t, got)
+	got := runReconcile(t, c, "--format", "json")
+	r := decodeJSON[[]reconcile.Broker](t, got)
 	if got.code != 0 || len(r) != 1 || !r[0].Explained {
 		t.Fatalf("known classes = %+v, want exit status 0", got)
 	}
@@ -335,40 +337,40 @@ func TestReconcileIsContentWhenEverythingIsExplained(t *testing.T) {
 }
 
 func TestReconcileFailsOnALastingDifference(t *testing.T) {
-	got := reconcileOf(t, exactly(4, 3))
+	got := runReconcile(t, exactCounts(4, 3))
 	if got.code != 1 || !strings.Contains(got.out, "UNEXPLAINED on SSL: 1 in the kernel only, 0 in the broker only") {
 		t.Errorf("a leak = %+v, want exit status 1 and its name", got)
 	}
-	ghost := exactly(3, 4)
+	ghost := exactCounts(3, 4)
 	ghost.conns[2].Kernel = nil
-	got = reconcileOf(t, ghost)
+	got = runReconcile(t, ghost)
 	if got.code != 1 || !strings.Contains(got.out, "listed, but unknown to the kernel: c2 from 10.1.0.5:1002") {
 		t.Errorf("a ghost = %+v, want exit status 1 and its name", got)
 	}
 }
 
-func TestReconcileForgivesWhatIsGoneWhenReadAgain(t *testing.T) {
-	c := exactly(3, 3)
-	c.change = func(_ *counted, asked int64, r *protocol.DescribeKernelResponse) {
+func TestReconcileIgnoresATransientDifference(t *testing.T) {
+	c := exactCounts(3, 3)
+	c.modify = func(_ *fakeKernelCounts, asked int64, r *protocol.DescribeKernelResponse) {
 		if asked < 2 {
 			r.Ports[0].Gauge.Established++
 		}
 	}
-	if got := reconcileOf(t, c); got.code != 0 || c.asked.Load() != 2 {
-		t.Errorf("a difference seen once = %+v after %d readings, want exit status 0 after 2", got, c.asked.Load())
+	if got := runReconcile(t, c); got.code != 0 || c.listRequests.Load() != 2 {
+		t.Errorf("a difference seen once = %+v after %d readings, want exit status 0 after 2", got, c.listRequests.Load())
 	}
 }
 
-func TestReconcileNeedsAKernelThatCounts(t *testing.T) {
-	c := exactly(3, 3)
+func TestReconcileNeedsKernelAccounting(t *testing.T) {
+	c := exactCounts(3, 3)
 	c.kernel.Mode, c.kernel.Exactness, c.kernel.Why = broker.KernelModeOff, broker.KernelUnavailable, "kernel.accounting=off"
-	if got := reconcileOf(t, c); got.code != 2 || !strings.Contains(got.errout, "kernel.accounting=auto") {
+	if got := runReconcile(t, c); got.code != 2 || !strings.Contains(got.errout, "kernel.accounting=auto") {
 		t.Errorf("without counts = %+v, want exit status 2 and what to do", got)
 	}
 }
 
-// countedBroker is a real broker whose sockets the kernel counts.
-func countedBroker(t *testing.T) *broker.Broker {
+// startCountedBroker starts a real broker with kernel accounting.
+func startCountedBroker(t *testing.T) *broker.Broker {
 	t.Helper()
 	source, err := kernelsource.Local(kernelsource.Auto, kernelsource.Options{})
 	if err != nil {
@@ -383,7 +385,7 @@ func countedBroker(t *testing.T) *broker.Broker {
 }
 
 func TestReconcileExplainsARealBroker(t *testing.T) {
-	b := countedBroker(t)
+	b := startCountedBroker(t)
 	for _, listener := range []string{"PLAINTEXT", "INSIDE", "INSIDE"} { // silent ones
 		var d net.Dialer
 		conn, err := d.DialContext(t.Context(), "tcp", b.Addr(listener).String())
@@ -393,12 +395,12 @@ func TestReconcileExplainsARealBroker(t *testing.T) {
 		t.Cleanup(func() { _ = conn.Close() })
 	}
 	got := run(t, "brokerlab", "kernel", "reconcile", "--bootstrap-server", b.Addr("PLAINTEXT").String(), "--format", "json")
-	r := decoded[[]reconcile.Broker](t, got)
+	r := decodeJSON[[]reconcile.Broker](t, got)
 	if got.code != 0 || len(r) != 1 || !r[0].Explained || len(r[0].Listeners) != 2 {
 		t.Fatalf("reconcile = %+v, want two listeners, explained", got)
 	}
 	got = run(t, "brokerlab", "kernel", "show", "--bootstrap-server", b.Addr("PLAINTEXT").String(), "--listener", "INSIDE", "--format", "json")
-	counts := decoded[[]lab.KernelCounts](t, got)
+	counts := decodeJSON[[]lab.KernelCounts](t, got)
 	if p := counts[0].Report.Ports; len(p) != 1 || p[0].Established != 2 {
 		t.Errorf("show = %+v, want the two clients of INSIDE", counts)
 	}
@@ -415,7 +417,7 @@ func TestReconcileExplainsARealBrokerUnderChurn(t *testing.T) {
 
 func reconcileUnderChurn(t *testing.T) {
 	t.Helper()
-	b := countedBroker(t)
+	b := startCountedBroker(t)
 	stop := make(chan struct{})
 	var churn sync.WaitGroup
 	for i := range 3 {
@@ -432,7 +434,7 @@ func reconcileUnderChurn(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if i == 0 { // a reset
+				if i == 0 { // close with a reset
 					_ = conn.(*net.TCPConn).SetLinger(0)
 				}
 				_ = conn.Close()
@@ -449,9 +451,9 @@ func reconcileUnderChurn(t *testing.T) {
 	churn.Wait()
 }
 
-func TestDoctorsExitStatusSaysWhetherAllWorks(t *testing.T) {
+func TestDoctorExitStatusReflectsMissingFeatures(t *testing.T) {
 	got := run(t, "brokerlab", "doctor", "--format", "json")
-	d := decoded[lab.Diagnosis](t, got)
+	d := decodeJSON[lab.Diagnosis](t, got)
 	missing := slices.ContainsFunc(d.Features, func(f lab.Finding) bool { return !f.Works })
 	if want := map[bool]int{false: 0, true: cli.StatusDegraded}[missing]; got.code != want || len(d.Features) != len(kernel.Features())+3 { // and links, ipv6 and lab
 		t.Errorf("doctor = %d of %d features, want %d of %d", got.code, len(d.Features), want, len(kernel.Features())+3)

@@ -31,7 +31,7 @@ func TestEveryCommandWithBootstrapServerAlsoTakesALab(t *testing.T) {
 	}
 }
 
-func TestALabThatIsNotUpIsNeverTakenForAFinding(t *testing.T) {
+func TestAMissingLabExitsWithTwoAndPrintsNoResult(t *testing.T) {
 	for _, line := range []string{"acls lint", "acls --list", "features describe", "cluster show", "kernel reconcile"} {
 		if got := run(t, strings.Fields("brokerlab "+line+" --lab no-such-lab")...); got.code != 2 || got.out != "" {
 			t.Errorf("%s = %+v, want exit status 2 and no result", line, got)
@@ -40,12 +40,12 @@ func TestALabThatIsNotUpIsNeverTakenForAFinding(t *testing.T) {
 }
 
 func TestFiltersOfTheDefaultListNeedNoOtherFlag(t *testing.T) {
-	l := new(listing)
+	l := new(fakeConnections)
 	c := admintest.Start(t, l.broker(1))
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--software", "kgo", "--client-address", "10.0.0.0/8")
-	req, ok := l.last.(*protocol.DescribeConnectionsRequest)
+	req, ok := l.lastRequest.(*protocol.DescribeConnectionsRequest)
 	if got.code != 0 || !strings.HasPrefix(got.out, "CONNECTION-ID") || !ok || !strings.Contains(string(req.AppendTo(nil)), "10.0.0.0/8") {
-		t.Errorf("list = %+v after %T, want the default table from a request with the filters", got, l.last)
+		t.Errorf("list = %+v after %T, want the default table from a request with the filters", got, l.lastRequest)
 	}
 }
 

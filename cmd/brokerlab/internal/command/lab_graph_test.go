@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestBrokersAreDrawnBeforeTheirEngine(t *testing.T) {
+func TestGraphLinksProxyBrokersToTheirEngine(t *testing.T) {
 	for text, want := range map[string]map[string][]string{
 		"\nbrokers: 2": {
 			"mermaid": {"n1 -. engine .-> n3\n", "n2 -. engine .-> n3\n"},
@@ -17,9 +17,9 @@ func TestBrokersAreDrawnBeforeTheirEngine(t *testing.T) {
 		},
 		"\nbrokers: 2\nengine: kafka": {"mermaid": {"n1 -. engine .-> n3\n", "n2 -. engine .-> n4\n"}},
 	} {
-		file, _ := labFile(t, text)
+		file, _ := writeLabFile(t, text)
 		for format, lines := range want {
-			code, out, errs := commandLine(t, "", "lab", "graph", file, "--format", format)
+			code, out, errs := runWithStdin(t, "", "lab", "graph", file, "--format", format)
 			for _, line := range lines {
 				if code != 0 || !strings.Contains(out, line) {
 					t.Errorf("lab graph of %q --format %s = %d %s\n%s, want a line %q", text, format, code, errs, out, line)
@@ -29,7 +29,7 @@ func TestBrokersAreDrawnBeforeTheirEngine(t *testing.T) {
 	}
 }
 
-const drawn = `
+const graphLab = `
 nodes:
   b1: {kind: broker, addresses: [192.0.2.1, "2001:db8::1"], listeners: ["SSL://:9093", "IN://192.0.2.1:9094"], config: {listener.security.protocol.map: "SSL:SSL,IN:SASL_SSL"}, expose: [29192]}
   web: {kind: exec, cmd: [true], addresses: [192.0.2.2]}
@@ -40,7 +40,7 @@ subnets:
 `
 
 func TestALabIsDrawnWithItsSubnetsNodesAndPorts(t *testing.T) {
-	file, name := labFile(t, drawn)
+	file, name := writeLabFile(t, graphLab)
 	for format, want := range map[string]string{
 		"mermaid": `---
 title: lab NAME
@@ -75,35 +75,35 @@ graph LR
 }
 `,
 	} {
-		code, out, errs := commandLine(t, "", "lab", "graph", file, "--format", format)
+		code, out, errs := runWithStdin(t, "", "lab", "graph", file, "--format", format)
 		want = strings.ReplaceAll(want, "NAME", name)
 		if diff := cmp.Diff(want, out); code != 0 || diff != "" {
 			t.Errorf("lab graph --format %s = %d %s (-want +got):\n%s", format, code, errs, diff)
 		}
 	}
-	if _, out, _ := commandLine(t, "", "lab", "graph", file, "--wide"); strings.Count(out, "--- router\n") != 203 {
+	if _, out, _ := runWithStdin(t, "", "lab", "graph", file, "--wide"); strings.Count(out, "--- router\n") != 203 {
 		t.Errorf("lab graph --wide does not draw all 203 subnets:\n%s", out)
 	}
 }
 
-func TestWhatCannotBeDrawnSaysWhy(t *testing.T) {
-	file, _ := labFile(t, "nodes: {b: {kind: brokr}}")
-	if code, _, errs := commandLine(t, "", "lab", "graph", file); code != 2 || !strings.Contains(errs, "brokr") {
+func TestGraphExplainsInvalidInput(t *testing.T) {
+	file, _ := writeLabFile(t, "nodes: {b: {kind: brokr}}")
+	if code, _, errs := runWithStdin(t, "", "lab", "graph", file); code != 2 || !strings.Contains(errs, "brokr") {
 		t.Errorf("lab graph of a wrong file = %d %s, want 2 and the problem", code, errs)
 	}
-	if code, _, errs := commandLine(t, "", "lab", "graph", file, "--format", "png"); code != 2 || !strings.Contains(errs, "want mermaid or dot") {
+	if code, _, errs := runWithStdin(t, "", "lab", "graph", file, "--format", "png"); code != 2 || !strings.Contains(errs, "want mermaid or dot") {
 		t.Errorf("lab graph --format png = %d %s, want 2 and the formats", code, errs)
 	}
 }
 
 func TestALabThatIsUpIsDrawnByItsName(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, oneProgram)
-	if code, out, errs := commandLine(t, "", "lab", "up", file); code != 0 {
+	file, name := writeLabFile(t, oneProgramLab)
+	if code, out, errs := runWithStdin(t, "", "lab", "up", file); code != 0 {
 		t.Fatalf("lab up = %d, %s%s", code, out, errs)
 	}
-	_, want, _ := commandLine(t, "", "lab", "graph", file)
-	if code, got, errs := commandLine(t, "", "lab", "graph", name); code != 0 || got != want {
+	_, want, _ := runWithStdin(t, "", "lab", "graph", file)
+	if code, got, errs := runWithStdin(t, "", "lab", "graph", name); code != 0 || got != want {
 		t.Errorf("lab graph of the lab = %d %s%s, want that of its file: %s", code, got, errs, want)
 	}
 }

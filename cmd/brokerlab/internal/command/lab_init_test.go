@@ -10,7 +10,7 @@ func TestLabInitWritesAnExampleAndKeepsEditedFiles(t *testing.T) {
 	t.Chdir(t.TempDir())
 	want := func(code int, text string, args ...string) {
 		t.Helper()
-		got, stdout, stderr := commandLine(t, "", append([]string{"lab"}, args...)...)
+		got, stdout, stderr := runWithStdin(t, "", append([]string{"lab"}, args...)...)
 		if got != code || !strings.Contains(stdout+stderr, text) {
 			t.Errorf("lab %v = %d, %s%s, want %d and %q", args, got, stdout, stderr, code, text)
 		}
@@ -43,7 +43,7 @@ func TestLabInitWritesAnExampleAndKeepsEditedFiles(t *testing.T) {
 
 func TestLabInitChecksItsOutputBeforeItReadsACLs(t *testing.T) {
 	t.Chdir(t.TempDir())
-	code, _, stderr := commandLine(t, "", "lab", "init", "--from-acls", "none", "--properties", "none", "-o", "missing/lab.yaml")
+	code, _, stderr := runWithStdin(t, "", "lab", "init", "--from-acls", "none", "--properties", "none", "-o", "missing/lab.yaml")
 	if code != 2 || !strings.Contains(stderr, "the directory missing does not exist") {
 		t.Errorf("lab init = %d, %s, want 2 and the directory", code, stderr)
 	}
@@ -51,14 +51,14 @@ func TestLabInitChecksItsOutputBeforeItReadsACLs(t *testing.T) {
 
 func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	t.Chdir(t.TempDir())
-	file, acls := snapshotFile(t, `"total":3,`, "User:a 10.1.0.5 kgo", "User:b 10.1.0.5 brokerlab"), readACLsFile(t, "ALLOW User:a t 10.0.0.0/8")
+	file, acls := snapshotFile(t, `"total":3,`, "User:a 10.1.0.5 kgo", "User:b 10.1.0.5 brokerlab"), writeReadACLs(t, "ALLOW User:a t 10.0.0.0/8")
 	content, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := func(code int, text string, args ...string) {
 		t.Helper()
-		got, stdout, stderr := commandLine(t, string(content), append([]string{"lab", "init", "--from-connections"}, args...)...)
+		got, stdout, stderr := runWithStdin(t, string(content), append([]string{"lab", "init", "--from-connections"}, args...)...)
 		if got != code || !strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), text) {
 			t.Errorf("lab init --from-connections %v = %d, %s%s, want %d and %q", args, got, stdout, stderr, code, text)
 		}
@@ -76,7 +76,7 @@ func TestLabInitTakesASnapshotWithOrWithoutACLs(t *testing.T) {
 	want(2, "repeat it for each", file, file)
 	want(2, "is an input and would be replaced", file, "-o", file, "--force")
 	want(2, "no client connections to reproduce connections of brokerlab's own", snapshotFile(t, "", "User:b 10.1.0.5 brokerlab"))
-	want(2, "no ACLs to reproduce", file, "--from-acls", readACLsFile(t))
+	want(2, "no ACLs to reproduce", file, "--from-acls", writeReadACLs(t))
 	want(2, "only one of", "-", "--from-acls", "-")
 	want(2, "--max-clients is 0", file, "--max-clients", "0")
 	want(2, "are about ACLs", file, "--kafka-version", "3.9.1")

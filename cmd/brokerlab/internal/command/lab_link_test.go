@@ -13,7 +13,7 @@ import (
 
 func TestLabLinkShowsAndChangesLinks(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, "subnets: {dc: {cidr: 10.1.0.0/24}, wan: {cidr: 10.2.0.0/24, link: {rtt: 80ms, jitter: 5ms}}}")
+	file, name := writeLabFile(t, "subnets: {dc: {cidr: 10.1.0.0/24}, wan: {cidr: 10.2.0.0/24, link: {rtt: 80ms, jitter: 5ms}}}")
 	for _, step := range []struct {
 		args []string
 		code int
@@ -29,12 +29,12 @@ func TestLabLinkShowsAndChangesLinks(t *testing.T) {
 		{[]string{"link", name, "dc", "--rtt", "1ms"}, 1, "add link: {}"},
 		{[]string{"link", name, "lan"}, 1, `no subnet "lan"`},
 	} {
-		code, stdout, stderr := commandLine(t, "", append([]string{"lab"}, step.args...)...)
+		code, stdout, stderr := runWithStdin(t, "", append([]string{"lab"}, step.args...)...)
 		if got := strings.Join(strings.Fields(stdout+stderr), " "); code != step.code || !strings.Contains(got, step.want) {
 			t.Errorf("lab %v = %d, %s, want %d and %q", step.args, code, got, step.code, step.want)
 		}
 	}
-	_, stdout, _ := commandLine(t, "", "lab", "link", name, "--format", "json")
+	_, stdout, _ := runWithStdin(t, "", "lab", "link", name, "--format", "json")
 	var links []netlab.LinkStatus
 	want := topology.Link{RTT: 80 * time.Millisecond, Jitter: 5 * time.Millisecond, LossPercent: 0.5, IdleTimeout: 350 * time.Second}
 	if err := json.Unmarshal([]byte(stdout), &links); err != nil || len(links) != 1 || links[0].Link != want {
@@ -42,9 +42,9 @@ func TestLabLinkShowsAndChangesLinks(t *testing.T) {
 	}
 }
 
-func TestDoctorSaysWhetherLinksWork(t *testing.T) {
+func TestDoctorReportsWhetherLinksWork(t *testing.T) {
 	testenv.NeedRoot(t)
-	if _, stdout, _ := commandLine(t, "", "doctor"); !strings.Contains(strings.Join(strings.Fields(stdout), " "), " links works ") {
+	if _, stdout, _ := runWithStdin(t, "", "doctor"); !strings.Contains(strings.Join(strings.Fields(stdout), " "), " links works ") {
 		t.Errorf("doctor printed\n%s\nwant links to work", stdout)
 	}
 }

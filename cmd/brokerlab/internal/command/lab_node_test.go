@@ -15,74 +15,74 @@ import (
 	"github.com/brokerlab/brokerlab/netlab"
 )
 
-const oneProgram = `
+const oneProgramLab = `
 nodes:
   web: {kind: exec, cmd: "trap 'echo ends; exit' TERM; echo begins; while :; do sleep 0.05; done"}
 subnets: {four: {cidr: 10.1.0.0/24}}
 `
 
-func TestANodeIsStoppedStartedKilledAndRestartedAndItsLogKeepsAllOfIt(t *testing.T) {
+func TestNodeLogSpansStopStartKillAndRestart(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, oneProgram)
+	file, name := writeLabFile(t, oneProgramLab)
 	for _, step := range []struct {
-		begun  int // how often the program has begun, and set its trap, before the step
+		starts int // how many times the program must have started, and set its trap, before the step
 		args   string
 		code   int
-		stdout string // a part of it
-		stderr string // a part of it
+		stdout string // a substring
+		stderr string // a substring
 	}{
 		{args: "up FILE"},
-		{begun: 1, args: "stop NAME web", stdout: "Node web of lab NAME: stopped (exit status 0)\n"},
+		{starts: 1, args: "stop NAME web", stdout: "Node web of lab NAME: stopped (exit status 0)\n"},
 		{args: "inspect NAME", stdout: "stopped (exit status 0)"},
 		{args: "stop NAME web", stdout: "stopped"},
 		{args: "start FILE web", stdout: "Node web of lab NAME: running, pid "},
 		{args: "start NAME web", stdout: "running"},
-		{begun: 2, args: "kill NAME web", stdout: "Node web of lab NAME: killed (signal: killed)\n"},
+		{starts: 2, args: "kill NAME web", stdout: "Node web of lab NAME: killed (signal: killed)\n"},
 		{args: "restart NAME web", stdout: "running"},
-		{begun: 3, args: "restart NAME web", stdout: "running"},
+		{starts: 3, args: "restart NAME web", stdout: "running"},
 		{args: "kill NAME nobody", code: 1, stderr: `lab NAME has no node "nobody" (there are: `},
 		{args: "kill NAME four", code: 1, stderr: `lab NAME has no node "four"`},
 		{args: "logs NAME nobody", code: 1, stderr: `lab NAME has no node "nobody"`},
 		{args: "logs NAME web --tail 0"},
 	} {
-		if step.begun > 0 {
-			becomes(t, func() string {
-				_, log, _ := commandLine(t, "", "lab", "logs", name, "web")
+		if step.starts > 0 {
+			waitForText(t, func() string {
+				_, log, _ := runWithStdin(t, "", "lab", "logs", name, "web")
 				return strconv.Itoa(strings.Count(log, "begins"))
-			}, strconv.Itoa(step.begun))
+			}, strconv.Itoa(step.starts))
 		}
 		args := strings.Fields(strings.NewReplacer("FILE", file, "NAME", name).Replace("lab " + step.args))
-		code, stdout, stderr := commandLine(t, "", args...)
+		code, stdout, stderr := runWithStdin(t, "", args...)
 		expand := strings.NewReplacer("NAME", name).Replace
 		if code != step.code || !strings.Contains(stdout, expand(step.stdout)) || !strings.Contains(stderr, expand(step.stderr)) {
 			t.Errorf("lab %s = %d, want %d, %q and %q:\n%s%s", step.args, code, step.code, step.stdout, step.stderr, stdout, stderr)
 		}
 	}
-	// The program may not have printed yet when it already runs.
-	becomes(t, func() string {
-		_, log, _ := commandLine(t, "", "lab", "logs", name, "web")
+	// The program may be running but not have printed anything yet.
+	waitForText(t, func() string {
+		_, log, _ := runWithStdin(t, "", "lab", "logs", name, "web")
 		return log
 	}, strings.Join([]string{"begins", "ends", "begins", "begins", "ends", "begins", ""}, "\n"))
-	if _, log, _ := commandLine(t, "", "lab", "logs", file, "web", "--tail", "2"); log != "ends\nbegins\n" {
+	if _, log, _ := runWithStdin(t, "", "lab", "logs", file, "web", "--tail", "2"); log != "ends\nbegins\n" {
 		t.Errorf("logs --tail 2 = %q, want the last two lines", log)
 	}
 }
 
 func TestLogsAreFollowedUntilTheLabIsGone(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, oneProgram)
-	if code, out, errs := commandLine(t, "", "lab", "up", file); code != 0 {
+	file, name := writeLabFile(t, oneProgramLab)
+	if code, out, errs := runWithStdin(t, "", "lab", "up", file); code != 0 {
 		t.Fatalf("lab up = %d, %s%s", code, out, errs)
 	}
 	followed, ended := &sharedBuffer{}, make(chan int, 1)
 	go func() {
 		ended <- Run(context.WithoutCancel(t.Context()), []string{"brokerlab", "lab", "logs", name, "web", "-f"}, cli.Env{Stdout: followed, Stderr: io.Discard})
 	}()
-	becomes(t, followed.String, "begins\n")
-	if code, out, errs := commandLine(t, "", "lab", "restart", name, "web"); code != 0 {
+	waitForText(t, followed.String, "begins\n")
+	if code, out, errs := runWithStdin(t, "", "lab", "restart", name, "web"); code != 0 {
 		t.Fatalf("lab restart = %d, %s%s", code, out, errs)
 	}
-	becomes(t, followed.String, "begins\nends\nbegins\n")
+	waitForText(t, followed.String, "begins\nends\nbegins\n")
 	if err := netlab.Down(t.Context(), name, netlab.Options{}); err != nil {
 		t.Fatal(err)
 	}
@@ -91,8 +91,8 @@ func TestLogsAreFollowedUntilTheLabIsGone(t *testing.T) {
 	}
 }
 
-// becomes waits until text gives want.
-func becomes(t *testing.T, text func() string, want string) {
+// waitForText polls text until it returns want, for up to 20 seconds.
+func waitForText(t *testing.T, text func() string, want string) {
 	t.Helper()
 	deadline := time.Now().Add(20 * time.Second)
 	got := text()
@@ -104,7 +104,7 @@ func becomes(t *testing.T, text func() string, want string) {
 	}
 }
 
-// sharedBuffer is written by one goroutine and read by another.
+// sharedBuffer is a buffer that one goroutine can write while another reads it.
 type sharedBuffer struct {
 	mu  sync.Mutex // guards buf
 	buf bytes.Buffer

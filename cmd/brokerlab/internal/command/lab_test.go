@@ -28,15 +28,16 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// commandLine runs a command line and gives its exit status and what it printed.
-func commandLine(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
+// runWithStdin runs brokerlab with the given standard input, and returns its exit status and output.
+func runWithStdin(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	var out, err bytes.Buffer
-	if len(args) > 1 && args[0] == "lab" && args[1] == "exec" { // it replaces its process
+	// lab exec replaces its process, so it needs a child process
+	if len(args) > 1 && args[0] == "lab" && args[1] == "exec" {
 		cmd := exec.CommandContext(t.Context(), "/proc/self/exe", args...)
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &err
-		if failed := cmd.Run(); cmd.ProcessState == nil {
-			t.Fatal(failed)
+		if runErr := cmd.Run(); cmd.ProcessState == nil {
+			t.Fatal(runErr)
 		}
 		return cmd.ProcessState.ExitCode(), out.String(), err.String()
 	}
@@ -44,8 +45,9 @@ func commandLine(t *testing.T, stdin string, args ...string) (code int, stdout, 
 	return code, out.String(), err.String()
 }
 
-// labFile writes a lab file of one broker under a name of its own.
-func labFile(tb testing.TB, text string) (path, name string) {
+// writeLabFile writes text as a lab file with a unique lab name. If the test runs as root, its cleanup takes the lab
+// down and checks for leaks.
+func writeLabFile(tb testing.TB, text string) (path, name string) {
 	tb.Helper()
 	name = fmt.Sprintf("cmd%d-%d", os.Getpid(), time.Now().UnixNano()%1e9)
 	path = filepath.Join(tb.TempDir(), "lab.yaml")
@@ -66,15 +68,15 @@ func labFile(tb testing.TB, text string) (path, name string) {
 	return path, name
 }
 
-const oneBroker = `
+const oneBrokerLab = `
 nodes: {broker1: {kind: broker}}
 subnets: {four: {cidr: 10.1.0.0/24}, six: {cidr: "fd00:1::/64"}}
 `
 
 func TestALabsBrokerServesAllProtocolsToBothFamilies(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, oneBroker)
-	code, out, errs := commandLine(t, "", "lab", "up", file)
+	file, name := writeLabFile(t, oneBrokerLab)
+	code, out, errs := runWithStdin(t, "", "lab", "up", file)
 	if code != 0 || !strings.Contains(out, "broker1:9095") {
 		t.Fatalf("lab up = %d, %s%s", code, out, errs)
 	}
@@ -92,7 +94,7 @@ func TestALabsBrokerServesAllProtocolsToBothFamilies(t *testing.T) {
 			if listener == "PLAINTEXT" {
 				user = "User:ANONYMOUS"
 			}
-			code, out, errs := commandLine(t, "", "lab", "exec", name, subnet, "--", self, "connections", "list",
+			code, out, errs := runWithStdin(t, "", "lab", "exec", name, subnet, "--", self, "connections", "list",
 				"--bootstrap-server", "broker1:"+port, "--command-config", lab.Properties(listener, "alice"))
 			if code != 0 || !strings.Contains(out, user) || !strings.Contains(out, source) || !strings.Contains(out, listener) {
 				t.Errorf("list over %s from %s = %d, want %s from %s:\n%s%s", listener, subnet, code, user, source, out, errs)
@@ -100,7 +102,7 @@ func TestALabsBrokerServesAllProtocolsToBothFamilies(t *testing.T) {
 		}
 	}
 	for _, listener := range []string{"SSL", "SASL_SSL"} {
-		code, out, errs := commandLine(t, "", "lab", "exec", name, "four", "--", self, "connections", "list",
+		code, out, errs := runWithStdin(t, "", "lab", "exec", name, "four", "--", self, "connections", "list",
 			"--bootstrap-server", "broker1:"+map[string]string{"SSL": "9093", "SASL_SSL": "9095"}[listener],
 			"--command-config", lab.PKCS12Properties(listener, "alice"))
 		if code != 0 || !strings.Contains(out, "User:alice") {
@@ -113,15 +115,15 @@ func TestALabsBrokerServesAllProtocolsToBothFamilies(t *testing.T) {
 	}
 }
 
-func TestLabCommandsTellWhatTheyDid(t *testing.T) {
+func TestLabCommandsPrintTheirResults(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, oneBroker)
+	file, name := writeLabFile(t, oneBrokerLab)
 	for _, step := range []struct {
 		args   []string
 		stdin  string
 		code   int
-		stdout string // a part of it
-		stderr string // a part of it
+		stdout string // a substring
+		stderr string // a substring
 	}{
 		{args: []string{"validate", file}, stdout: "1 node, 2 subnets"},
 		{args: []string{"inspect", file}, code: 1, stderr: "no such lab"},
@@ -143,12 +145,13 @@ func TestLabCommandsTellWhatTheyDid(t *testing.T) {
 		{args: []string{"down", file}, stdout: "Lab " + name + " is gone."},
 		{args: []string{"down", name}, stdout: "Lab " + name + " is not there."},
 	} {
-		code, stdout, stderr := commandLine(t, step.stdin, append([]string{"lab"}, step.args...)...)
+		code, stdout, stderr := runWithStdin(t, step.stdin, append([]string{"lab"}, step.args...)...)
 		if code != step.code || !strings.Contains(stdout, step.stdout) || !strings.Contains(stderr, step.stderr) {
 			t.Errorf("lab %v = %d, want %d, %q and %q:\n%s%s", step.args, code, step.code, step.stdout, step.stderr, stdout, stderr)
 		}
 		for line := range strings.Lines(stdout) {
-			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > textfmt.HelpWidth && !strings.Contains(line, file) { // the test's folder is long
+			// the path of the test's directory is long
+			if utf8.RuneCountInString(strings.TrimRight(line, "\n")) > textfmt.HelpWidth && !strings.Contains(line, file) {
 				t.Errorf("lab %v prints a line of more than %d columns: %s", step.args, textfmt.HelpWidth, line)
 			}
 		}
@@ -157,11 +160,11 @@ func TestLabCommandsTellWhatTheyDid(t *testing.T) {
 
 func TestInspectPrintsOneJSONDocument(t *testing.T) {
 	testenv.NeedRoot(t)
-	file, name := labFile(t, oneBroker)
-	if code, out, errs := commandLine(t, "", "lab", "up", file); code != 0 {
+	file, name := writeLabFile(t, oneBrokerLab)
+	if code, out, errs := runWithStdin(t, "", "lab", "up", file); code != 0 {
 		t.Fatalf("lab up = %d, %s%s", code, out, errs)
 	}
-	code, out, _ := commandLine(t, "", "lab", "inspect", "--format", "json", name)
+	code, out, _ := runWithStdin(t, "", "lab", "inspect", "--format", "json", name)
 	var st netlab.Status
 	if err := json.Unmarshal([]byte(out), &st); err != nil || code != 0 {
 		t.Fatalf("lab inspect = %d, %v\n%s", code, err, out)
@@ -178,10 +181,10 @@ func TestInspectPrintsOneJSONDocument(t *testing.T) {
 	}
 }
 
-func TestWrongLabFileEndsWithTwo(t *testing.T) {
-	file, _ := labFile(t, "nodes: {b: {kind: brokr}}")
+func TestInvalidLabFileExitsWithTwo(t *testing.T) {
+	file, _ := writeLabFile(t, "nodes: {b: {kind: brokr}}")
 	for _, verb := range []string{"validate", "up"} {
-		code, _, errs := commandLine(t, "", "lab", verb, file)
+		code, _, errs := runWithStdin(t, "", "lab", verb, file)
 		if code != 2 || !strings.Contains(errs, file+`:2:13: unknown kind "brokr": did you mean "broker"?`) {
 			t.Errorf("lab %s = %d, %s, want 2 and the place", verb, code, errs)
 		}

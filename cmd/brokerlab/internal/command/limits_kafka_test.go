@@ -25,8 +25,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// squeezed is text with single spaces between its columns.
-func squeezed(text string) string { return regexp.MustCompile(` +`).ReplaceAllString(text, " ") }
+// collapseSpaces replaces each run of spaces in text by one space.
+func collapseSpaces(text string) string { return regexp.MustCompile(` +`).ReplaceAllString(text, " ") }
 
 func TestKey93IsNotSentToABrokerWithTheStreamsAPIs(t *testing.T) {
 	t.Parallel()
@@ -104,7 +104,7 @@ func TestLongLimitsOfKafkaAreShownWithoutAnErrorInItsLog(t *testing.T) {
 			pid, log := startLimitedKafka(t, version, server, apps)
 			show := func(args ...string) string {
 				got := run(t, append([]string{"brokerlab", "limits", "show", "--bootstrap-server", server}, args...)...)
-				return squeezed(got.out + got.errout)
+				return collapseSpaces(got.out + got.errout)
 			}
 			g := gomega.NewWithT(t)
 			g.Eventually(show).WithTimeout(2 * time.Minute).WithPolling(time.Second).Should(gomega.ContainSubstring("max.connections APPS 3 - - static\n"))

@@ -17,13 +17,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// answering is a fake broker that answers one request of our own.
-func answering(node int32, key int16, answer func(kmsg.Request) kmsg.Response) *admintest.Broker {
-	return &admintest.Broker{NodeID: node, Keys: []int16{key}, Handle: answer}
+// brokerWithAPI returns a fake broker that supports one of brokerlab's APIs and serves it with handle.
+func brokerWithAPI(node int32, key int16, handle func(kmsg.Request) kmsg.Response) *admintest.Broker {
+	return &admintest.Broker{NodeID: node, Keys: []int16{key}, Handle: handle}
 }
 
-// An address that may have no connection is closed before a byte; whoever runs into a limit shall not look for TLS alone.
-func TestWhoIsClosedAtOnceIsToldOfTheLimitOfAddresses(t *testing.T) {
+// The broker closes a connection from an address with a limit of 0 without sending a byte. The error must name that
+// limit as a possible cause, and not only TLS or SASL.
+func TestAnImmediateCloseHintsAtThePerIPLimit(t *testing.T) {
 	t.Parallel()
 	b := admintest.Real(t, []string{"listeners=PLAINTEXT://127.0.0.1:0", "max.connections.per.ip=0", "max.connections.per.ip.overrides=127.0.0.2:1"})
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", b.Addr("PLAINTEXT").String())
@@ -41,8 +42,8 @@ func TestAnAddressWithItsOwnLimitDoesNotUseTheDefault(t *testing.T) {
 	}
 }
 
-// fullListener is a broker whose listener SSL is full: 127.0.0.5 waits for a slot.
-func fullListener(node int32) *protocol.DescribeLimitsResponse {
+// fullListenerResponse returns the limits of a broker whose listener SSL is full, with 127.0.0.5 waiting for a slot.
+func fullListenerResponse(node int32) *protocol.DescribeLimitsResponse {
 	limit := func(name, listener, scope string, value int64, source, by string, inUse float64) protocol.DescribeLimitsResponseLimit {
 		unit := "connections"
 		if strings.Contains(name, "rate") {
@@ -53,7 +54,7 @@ func fullListener(node int32) *protocol.DescribeLimitsResponse {
 		}
 	}
 	return &protocol.DescribeLimitsResponse{
-		NodeID: node, Time: gonePast, AddressCount: 3,
+		NodeID: node, Time: responseTime, AddressCount: 3,
 		Limits: []protocol.DescribeLimitsResponseLimit{
 			limit("max.connections", "", "broker", 10, "static", "max.connections", 4),
 			limit("max.connection.creation.rate", "", "broker", protocol.NoLimit, "default", "", 0.25),
@@ -65,7 +66,7 @@ func fullListener(node int32) *protocol.DescribeLimitsResponse {
 			{
 				ListenerName: "SSL", SecurityProtocol: "SSL", Connections: 2, TLS: true, BlockedOneMinute: 0.5,
 				AcceptQueue: protocol.DescribeLimitsResponseQueue{Length: 3, Backlog: 50, Overflows: 7, CountedBy: "kernel", Exactness: "exact"},
-				Held:        &protocol.DescribeLimitsResponseHeld{Address: "127.0.0.5", Since: gonePast - 1500, WaitsFor: "max.connections", Scope: "listener"},
+				Held:        &protocol.DescribeLimitsResponseHeld{Address: "127.0.0.5", Since: responseTime - 1500, WaitsFor: "max.connections", Scope: "listener"},
 				Throttled:   6, Queued: 1, Next: protocol.DescribeLimitsResponseNext{Outcome: "waits for a slot", Limit: "max.connections", Scope: "listener"},
 			},
 			{
@@ -81,9 +82,9 @@ func fullListener(node int32) *protocol.DescribeLimitsResponse {
 	}
 }
 
-func TestLimitsAreShownWithWhoSetThemAndWhoWaits(t *testing.T) {
+func TestLimitsAreShownWithTheirSourceAndWaitingConnections(t *testing.T) {
 	t.Parallel()
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(1) }))
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListenerResponse(1) }))
 	got := run(t, "brokerlab", "limits", "show", "--bootstrap-server", c.Addr(0))
 	//nolint:dupword // a table
 	want := `broker 1, 2026-09-21T14:15:00Z: counted by the broker, exact; accept queues by the kernel
@@ -119,9 +120,9 @@ ADDRESS          OPEN  MAX        RATE   MAX RATE   NEXT CONNECTION
 	}
 }
 
-func TestLimitsAsJSONHaveNullForWhatIsNoNumberAndNoLimit(t *testing.T) {
+func TestLimitsJSONHasNullForNaNAndUnsetLimits(t *testing.T) {
 	t.Parallel()
-	c := admintest.Start(t, answering(2, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListener(2) }),
+	c := admintest.Start(t, brokerWithAPI(2, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return fullListenerResponse(2) }),
 		&admintest.Broker{NodeID: 3})
 	got := run(t, "brokerlab", "limits", "show", "--bootstrap-server", c.Addr(0), "--format", "json")
 	var doc inspect.JSONLimits
@@ -143,12 +144,12 @@ func TestLimitsAsJSONHaveNullForWhatIsNoNumberAndNoLimit(t *testing.T) {
 	}
 }
 
-func TestLimitsAreWatchedALineForEachListener(t *testing.T) {
+func TestLimitsWatchPrintsOneLinePerListener(t *testing.T) {
 	t.Parallel()
 	var asked []*protocol.DescribeLimitsRequest
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeLimitsKey, func(req kmsg.Request) kmsg.Response {
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeLimitsKey, func(req kmsg.Request) kmsg.Response {
 		asked = append(asked, req.(*protocol.DescribeLimitsRequest))
-		return fullListener(1)
+		return fullListenerResponse(1)
 	}))
 	got := run(t, "brokerlab", "limits", "watch", "--bootstrap-server", c.Addr(0), "--interval", "1ms", "--count", "2", "--listener", "ssl", "--client-address", "10.0.0.0/8", "--addresses", "4")
 	lines := strings.Split(strings.TrimSpace(got.out), "\n")
@@ -171,7 +172,8 @@ func TestLimitsAreWatchedALineForEachListener(t *testing.T) {
 	}
 }
 
-// What a broker says may be anything: it never steers the terminal, is never wider than one and always JSON.
+// A broker may send any values. The output must still have no control characters, fit a terminal, and be valid JSON
+// where requested.
 func TestHostileLimitsStayWithinTheTerminal(t *testing.T) {
 	t.Parallel()
 	evil := "\x1b[2J\r" + strings.Repeat("ü", 200)
@@ -187,7 +189,7 @@ func TestHostileLimitsStayWithinTheTerminal(t *testing.T) {
 		})
 		hostile.Addresses = append(hostile.Addresses, protocol.DescribeLimitsResponseAddress{Address: evil, Max: 1, Rate: 1, MaxSetBy: evil, InUseRate: f, Next: next})
 	}
-	c := admintest.Start(t, answering(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return hostile }))
+	c := admintest.Start(t, brokerWithAPI(1, protocol.DefaultDescribeLimitsKey, func(kmsg.Request) kmsg.Response { return hostile }))
 	for _, args := range []string{"show", "watch --count 1", "show --format json", "watch --count 1 --format json"} {
 		got := run(t, append([]string{"brokerlab", "limits"}, append(strings.Fields(args), "--bootstrap-server", c.Addr(0))...)...)
 		if got.code != 0 || strings.ContainsAny(got.out+got.errout, "\x1b\r") {
@@ -207,7 +209,7 @@ func TestHostileLimitsStayWithinTheTerminal(t *testing.T) {
 	}
 }
 
-func TestWrongCommandLinesAboutLimitsAreRefusedBeforeABrokerIsAsked(t *testing.T) {
+func TestInvalidLimitsFlagsAreRefusedBeforeAnyRequest(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"limits show --addresses 0":                     "--addresses",
@@ -230,14 +232,14 @@ func TestWrongCommandLinesAboutLimitsAreRefusedBeforeABrokerIsAsked(t *testing.T
 	}
 }
 
-func TestABrokersRefusalOfLimitsIsItsError(t *testing.T) {
+func TestLimitsCloseAndTimelineReportABrokersErrorResponse(t *testing.T) {
 	t.Parallel()
 	for key, args := range map[int16]string{
 		protocol.DefaultDescribeLimitsKey:   "limits show",
 		protocol.DefaultCloseConnectionsKey: "connections close --all --yes",
 		protocol.DefaultDescribeTimelineKey: "connections timeline x",
 	} {
-		c := admintest.Start(t, answering(1, key, func(req kmsg.Request) kmsg.Response {
+		c := admintest.Start(t, brokerWithAPI(1, key, func(req kmsg.Request) kmsg.Response {
 			code, text := kerr.ClusterAuthorizationFailed.Code, new("Cluster authorization failed.")
 			switch resp := req.ResponseKind().(type) {
 			case *protocol.DescribeLimitsResponse:

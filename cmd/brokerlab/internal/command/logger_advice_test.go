@@ -29,8 +29,8 @@ func checkLoggerAdvice(t *testing.T, where, text, restore string) {
 func TestAdviceOfALoggerWarnsOfCredentialsAndRestoresTheLevel(t *testing.T) {
 	t.Parallel()
 	empty := " --log " + fileOfLines(t, "empty.log")
-	denials := " --log " + logOfChecks(t, "User:x Denied READ 10.9.0.1 Topic:LITERAL:t Fetch DefaultDeny")
-	allowed := " --log " + logOfChecks(t, fetchOfA)
+	denials := " --log " + writeAuthorizerLog(t, "User:x Denied READ 10.9.0.1 Topic:LITERAL:t Fetch DefaultDeny")
+	allowed := " --log " + writeAuthorizerLog(t, fetchOfA)
 	request := completedRequest("alice", "shop", kmsg.Produce, 2, "")
 	requests := " --log 1=" + fileOfLines(t, "request.log", request)
 	deprecated := " --log " + fileOfLines(t, "deprecated.log", strings.Replace(request, `"correlationId"`, `"requestApiVersionDeprecated":true,"correlationId"`, 1))
@@ -53,7 +53,7 @@ func TestAdviceOfALoggerWarnsOfCredentialsAndRestoresTheLevel(t *testing.T) {
 		{"acls diff --help", restoreAuthorizer},
 		{"connections clients --help", restoreRequests},
 	} {
-		_, out, errs := runIn(t, strings.Fields(test.line)...)
+		_, out, errs := runBrokerlab(t, strings.Fields(test.line)...)
 		checkLoggerAdvice(t, test.line, out+errs, test.restore)
 		if times := strings.Count(out+errs, test.restore); times > 1 {
 			t.Errorf("%s gives the advice %d times, want once", test.line, times)
@@ -66,7 +66,7 @@ func TestTheHelpOfLabLogsWarnsOfCredentialsAndRestoresTheLevel(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("labs need Linux")
 	}
-	_, out, _ := runIn(t, "lab", "logs", "--help")
+	_, out, _ := runBrokerlab(t, "lab", "logs", "--help")
 	checkLoggerAdvice(t, "lab logs --help", out, restoreRequests)
 }
 

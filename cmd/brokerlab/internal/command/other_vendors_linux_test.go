@@ -135,13 +135,13 @@ func TestNoCommandSendsItsOwnRequestsToAnotherVendor(t *testing.T) {
 }
 
 // runAgainst runs a command against the mock. A last word in capitals says what else the command needs.
-func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) ran {
+func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) commandResult {
 	t.Helper()
 	server := " --bootstrap-server " + vendor.Addr() + " "
 	if rest, ok := strings.CutSuffix(args, "UNTIL_STOPPED"); ok {
 		defer startCommand(t, path+server+rest)()
 		testenv.Eventually(t, "the command's requests", func() bool { return vendor.Requests() >= 8 })
-		return ran{}
+		return commandResult{}
 	}
 	if rest, ok := strings.CutSuffix(args, "WITH_WORKER"); ok {
 		defer startCommand(t, "brokerlab fleet worker --topic fleet"+server)()
@@ -151,10 +151,10 @@ func runAgainst(t *testing.T, vendor *vendormock.Broker, path, args string) ran 
 		server = overTLS(t, vendor.Addr())
 		args = rest
 	}
-	output := checked(os.Create(t.TempDir() + "/output")) // not a buffer: the command's workers write to it too
+	output := must(os.Create(t.TempDir() + "/output")) // not a buffer: the command's workers write to it too
 	defer output.Close()
 	code := Run(t.Context(), strings.Fields(path+server+args), cli.Env{Stdin: strings.NewReader(""), Stdout: output, Stderr: output})
-	return ran{code: code, out: string(checked(os.ReadFile(output.Name())))}
+	return commandResult{code: code, out: string(must(os.ReadFile(output.Name())))}
 }
 
 // overTLS puts a TLS listener in front of an address, and returns the flags that connect to it.
@@ -162,7 +162,7 @@ func overTLS(t *testing.T, address string) string {
 	t.Helper()
 	certified := httptest.NewTLSServer(nil) // it has a certificate for 127.0.0.1
 	certified.Close()
-	l := checked(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: certified.TLS.Certificates}))
+	l := must(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: certified.TLS.Certificates}))
 	t.Cleanup(func() { l.Close() })
 	forward := func(to, from net.Conn) {
 		_, _ = io.Copy(to, from)

@@ -66,7 +66,8 @@ func Run(ctx context.Context, args []string, env cli.Env) int {
 	return code
 }
 
-// newRoot is the command for name: a link named like one of Kafka's scripts is that script.
+// newRoot returns the root command for the program name. If name is that of one of Kafka's scripts, as when the binary
+// is called through a link, the root is that script's command.
 func newRoot(env cli.Env, name string) *cobra.Command {
 	if script, ok := scripts()[name]; ok {
 		return finish(script(env), env)
@@ -82,11 +83,11 @@ connection limits, and reproduce an ACL setup. Add --target kafka to do them wit
 sudo, in a user namespace, but the kernel's counts are then lower bounds.
 
 Exit status: 0 on success, 1 on failure, 2 for an invalid command line, unless a command's help says otherwise.`,
-		Version: version(),
+		Version: versionLine(),
 		Example: rootExample,
 	}
-	for _, add := range commands() {
-		root.AddCommand(add(env))
+	for _, newCommand := range commands() {
+		root.AddCommand(newCommand(env))
 	}
 	groupCommands(root)
 	cli.OfferLab(root)
@@ -124,7 +125,7 @@ func finish(c *cobra.Command, env cli.Env) *cobra.Command {
 	return c
 }
 
-// commands lists the subcommands: those that only talk to brokers, and those of this system.
+// commands returns the constructors of the top-level subcommands: the portable ones, and those of [systemCommands].
 func commands() []func(cli.Env) *cobra.Command {
 	return append([]func(cli.Env) *cobra.Command{
 		acls.New, inspect.NewClients, inspect.NewCluster, kafkatools.NewConfigs, inspect.NewConnections, kafkatools.NewFeatures,
@@ -140,7 +141,7 @@ func newLimits(env cli.Env) *cobra.Command {
 	return c
 }
 
-// scripts maps the name of one of Kafka's scripts to the command that a link of that name is.
+// scripts maps the name of each supported Kafka script to the constructor of its command.
 func scripts() map[string]func(cli.Env) *cobra.Command {
 	return map[string]func(cli.Env) *cobra.Command{
 		"kafka-acls.sh":               kafkatools.NewACLsScript,

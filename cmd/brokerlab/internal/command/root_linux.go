@@ -20,7 +20,7 @@ const rootExample = `  # Run the specs of a suite; run --list shows all
   brokerlab lab init --acls acls.txt --properties server.properties --output lab.yaml
   sudo brokerlab check lab.yaml`
 
-// systemCommands are the subcommands that need Linux.
+// systemCommands returns the constructors of the subcommands that need Linux.
 func systemCommands() []func(cli.Env) *cobra.Command {
 	return []func(cli.Env) *cobra.Command{
 		serve.NewBroker, serve.NewEngine,

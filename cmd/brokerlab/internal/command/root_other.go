@@ -15,7 +15,7 @@ const rootExample = `  # The three jobs need Linux; brokerlab run --help says ho
   brokerlab limits show --bootstrap-server localhost:9092
   brokerlab acls lint --bootstrap-server localhost:9092`
 
-// systemCommands stand for the subcommands that need Linux, and say so.
+// systemCommands returns stubs for the subcommands that need Linux. Each explains that it cannot run here.
 func systemCommands() []func(cli.Env) *cobra.Command {
 	var all []func(cli.Env) *cobra.Command
 	for _, c := range [][2]string{
@@ -34,7 +34,8 @@ func systemCommands() []func(cli.Env) *cobra.Command {
 	return all
 }
 
-// needsLinux is a command that cannot run here. It takes any arguments, so that every use of it gets the same answer.
+// needsLinux returns a stub for a command that cannot run on this system. It accepts any arguments, so that every use
+// of it gets the same error.
 func needsLinux(name, short string) *cobra.Command {
 	return &cobra.Command{
 		Use:                name,

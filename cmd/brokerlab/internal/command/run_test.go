@@ -30,7 +30,7 @@ func TestRunListsItsSpecsWithoutRunningThem(t *testing.T) {
 	}
 }
 
-func TestRunThatMakesNoSenseExitsWithTwo(t *testing.T) {
+func TestRunWithInvalidArgumentsExitsWithTwo(t *testing.T) {
 	for _, test := range []struct {
 		args []string
 		want string
@@ -61,7 +61,7 @@ func TestRunThatMakesNoSenseExitsWithTwo(t *testing.T) {
 	}
 }
 
-func TestRunListsWhatItWouldSkipAgainstATarget(t *testing.T) {
+func TestRunListsTheSpecsThatItWouldSkipForATarget(t *testing.T) {
 	got := run(t, "brokerlab", "run", "--list", "--format", "json", "--target", "kafka", "listing", "limits", "acl")
 	var promises []runner.Promise
 	if err := json.Unmarshal([]byte(got.out), &promises); err != nil {
@@ -109,7 +109,7 @@ func TestTheDemoHasOneSpecOfEachFeature(t *testing.T) {
 	}
 }
 
-func TestTheShardsOfARunAreTheWholeRun(t *testing.T) {
+func TestShardsTogetherCoverTheWholeRun(t *testing.T) {
 	list := func(args ...string) []runner.Promise {
 		t.Helper()
 		got := run(t, append([]string{"brokerlab", "run", "--list", "--format", "json"}, args...)...)

@@ -53,14 +53,14 @@ func startUI(tb testing.TB, args ...string) (url string, stop func()) {
 
 func fetchPage(tb testing.TB, url string) string {
 	tb.Helper()
-	resp := checked(http.DefaultClient.Do(checked(http.NewRequestWithContext(tb.Context(), http.MethodGet, url, http.NoBody))))
+	resp := must(http.DefaultClient.Do(must(http.NewRequestWithContext(tb.Context(), http.MethodGet, url, http.NoBody))))
 	defer resp.Body.Close()
-	return string(checked(io.ReadAll(resp.Body)))
+	return string(must(io.ReadAll(resp.Body)))
 }
 
 func freeAddress(tb testing.TB) string {
 	tb.Helper()
-	l := checked(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+	l := must(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
 	defer l.Close()
 	return l.Addr().String()
 }
@@ -104,21 +104,22 @@ func (p livePage) do(script string) {
 	browsertest.Eval[bool](p.Browser, "{"+script+"}; true")
 }
 
-// shows waits until the element has the text.
-func (p livePage) shows(selector, text string) {
+// waitForText waits until the element has the text.
+func (p livePage) waitForText(selector, text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text))
 }
 
-// reloadFor is shows for a page that does not refresh. On a busy machine the broker may be stale when it first loads.
-func (p livePage) reloadFor(selector, text string) {
+// reloadUntilText is waitForText for a page that does not refresh itself. On a busy machine, the broker's data may be
+// stale when the page first loads.
+func (p livePage) reloadUntilText(selector, text string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`!window.left && document.readyState == "complete" &&
 		(document.querySelector(%q).textContent.includes(%q) || (window.left = true, location.reload()))`, selector, text))
 }
 
-// counts waits for the first cells of a listener's row: its limit, the broker's count, and so on.
-func (p livePage) counts(broker, listener, pattern string) {
+// waitForCounts waits for the first cells of a listener's row: its limit, the broker's count, and so on.
+func (p livePage) waitForCounts(broker, listener, pattern string) {
 	p.t.Helper()
 	p.Wait(fmt.Sprintf(`new RegExp(%q).test([...document.querySelectorAll('[id="broker-%s"] [data-listener=%q] .n')].map(c => c.innerText).join(" "))`,
 		"^"+pattern+"( |$)", broker, listener))
@@ -153,14 +154,14 @@ func (p livePage) column(title string) []string {
 		i = [...t.rows[0].cells].findIndex(c => c.innerText == %q); [...t.tBodies[0].rows].map(r => r.cells[i].innerText) }`, title))
 }
 
-// refreshed waits until the page has shown a later sample.
-func (p livePage) refreshed() {
+// waitForRefresh waits until the page has shown a later sample.
+func (p livePage) waitForRefresh() {
 	p.t.Helper()
 	p.do(`window.before = document.getElementById("top").innerText`)
 	p.Wait(`document.getElementById("top").innerText != window.before`)
 }
 
-func (p livePage) fits(name string) {
+func (p livePage) checkFitsAllWidths(name string) {
 	p.t.Helper()
 	const height = 900
 	for _, width := range browsertest.Widths() {
@@ -189,33 +190,33 @@ func TestThePageFiltersSortsAndPagesTheConnectionsOfARealBroker(t *testing.T) {
 	brokerProcess(t, inside, properties...)
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(protocol.DefaultPushConfigKey, 0)
-	cl := checked(kgo.NewClient(kgo.SeedBrokers(clients), kgo.ClientID(hostile+"\u202e"), kgo.SoftwareNameAndVersion("orders", "1.2"),
+	cl := must(kgo.NewClient(kgo.SeedBrokers(clients), kgo.ClientID(hostile+"\u202e"), kgo.SoftwareNameAndVersion("orders", "1.2"),
 		kgo.MaxVersions(versions), kgo.ConnIdleTimeout(10*testenv.Timeout)))
 	defer cl.Close()
 	push := protocol.NewPtrPushConfigRequest()
 	push.Configs = []protocol.PushConfigRequestConfig{{Key: "acks", Value: "all", IsDefault: true}, {Key: "client.rack", Value: hostile}}
-	checked(cl.SeedBrokers()[0].Request(t.Context(), push))
-	hold(t, clients, 59)
+	must(cl.SeedBrokers()[0].Request(t.Context(), push))
+	openConnections(t, clients, 59)
 	url, _ := startUI(t, "--bootstrap-server", inside)
 	p := openPage(t, url+"?listener=inside")
-	p.counts("broker 1", "CLIENTS", "62 60")
-	p.counts("broker 1", "All listeners", "100 61")
-	p.shows(".rows", "this page")
+	p.waitForCounts("broker 1", "CLIENTS", "62 60")
+	p.waitForCounts("broker 1", "All listeners", "100 61")
+	p.waitForText(".rows", "this page")
 	own := p.column("Port")
 
 	checkSortingAndPaging(p)
 	checkFilters(p)
 
 	p.filter("software", "orders")
-	p.refreshed()
+	p.waitForRefresh()
 	if got := p.column("Client ID"); !slices.Equal(got, []string{hostile + `\u202e`}) {
 		t.Errorf("the client IDs are %q, want the client's as text", got)
 	}
 	p.click(".rows a[href$=timeline]")
-	p.reloadFor("#config", "client.rack"+hostile)
-	p.shows("#timeline", "first request")
+	p.reloadUntilText("#config", "client.rack"+hostile)
+	p.waitForText("#timeline", "first request")
 	p.Wait("!window.injected && !document.images.length")
-	p.fits("ui-connection")
+	p.checkFitsAllWidths("ui-connection")
 
 	p.Open(url+"?listener=INSIDE", 1400)
 	if got := p.column("Port"); len(own) != 1 || !slices.Equal(got, own) {
@@ -228,26 +229,26 @@ func TestThePageFollowsABrokerThatFillsStopsAndRestarts(t *testing.T) {
 	t.Parallel()
 	clients, inside, properties := limitedBroker(t)
 	kill := brokerProcess(t, inside, properties...)
-	hold(t, clients, 60)
+	openConnections(t, clients, 60)
 	url, stop := startUI(t, "--bootstrap-server", inside)
 	p := openPage(t, url)
-	p.counts("broker 1", "CLIENTS", "62 60")
+	p.waitForCounts("broker 1", "CLIENTS", "62 60")
 	checkLiveChange(p, clients)
 
 	p.Open(url, 1400)
 	kill()
-	p.shows("#alerts", "broker 1 is stale")
-	p.shows("#alerts", "connection refused")
-	p.counts("broker 1", "CLIENTS", "62 62")
-	p.shows("#range", "of 63 connections")
-	p.fits("ui-stale")
+	p.waitForText("#alerts", "broker 1 is stale")
+	p.waitForText("#alerts", "connection refused")
+	p.waitForCounts("broker 1", "CLIENTS", "62 62")
+	p.waitForText("#range", "of 63 connections")
+	p.checkFitsAllWidths("ui-stale")
 	brokerProcess(t, inside, properties...)
-	p.counts("broker 1", "CLIENTS", "62 0")
+	p.waitForCounts("broker 1", "CLIENTS", "62 0")
 	p.Wait(`!document.querySelector(".stale, .alert")`)
-	p.fits("ui-recovered")
+	p.checkFitsAllWidths("ui-recovered")
 
 	stop()
-	p.shows("#notice", "brokerlab does not respond")
+	p.waitForText("#notice", "brokerlab does not respond")
 	p.CheckFits("ui-lost")
 	p.Open("about:blank", 1400)
 	for _, text := range p.TakeErrors() {
@@ -261,13 +262,13 @@ func checkSortingAndPaging(p livePage) {
 	p.filter("listener", "CLIENTS")
 	p.click(`th a[href*="sort=port"]`)
 	p.click(`th a[href*="sort=port%3Adesc"]`)
-	p.shows("#range", "1–50 of 60 connections")
+	p.waitForText("#range", "1–50 of 60 connections")
 	listed := p.column("Port")
 	p.click("#next")
-	p.shows("#range", "51–60 of 60 connections")
+	p.waitForText("#range", "51–60 of 60 connections")
 	var ports []int
 	for _, port := range append(listed, p.column("Port")...) {
-		ports = append(ports, -checked(strconv.Atoi(port)))
+		ports = append(ports, -must(strconv.Atoi(port)))
 	}
 	if !slices.IsSorted(ports) || len(slices.Compact(ports)) != 60 {
 		p.t.Errorf("the two pages have the ports %v (negated), want 60 in descending order", ports)
@@ -276,51 +277,51 @@ func checkSortingAndPaging(p livePage) {
 
 func checkFilters(p livePage) {
 	p.filter("principal", "alice")
-	p.shows("#problem", `--principal: "alice" has no type: did you mean User:alice?`)
-	p.fits("ui-bad-filter")
+	p.waitForText("#problem", `--principal: "alice" has no type: did you mean User:alice?`)
+	p.checkFitsAllWidths("ui-bad-filter")
 	p.filter("listener", "nope")
-	p.shows("#problem", "the listeners are CLIENTS, INSIDE")
+	p.waitForText("#problem", "the listeners are CLIENTS, INSIDE")
 	p.filter("client-address", "10.0.0.0/8")
 	p.Wait(`document.getElementById("range").innerText == "0 connections"`)
 	p.filter("client-address", "127.0.0.0/8", "group-by", "listener")
 	if names, counts := p.column("Listener"), p.column("Connections"); fmt.Sprint(names, counts) != "[CLIENTS INSIDE] [60 1]" {
 		p.t.Errorf("the groups are %v with %v connections, want CLIENTS with 60 and INSIDE with 1", names, counts)
 	}
-	p.fits("ui-groups")
+	p.checkFitsAllWidths("ui-groups")
 	p.click(".rows td a")
-	p.shows("#range", "of 60 connections")
+	p.waitForText("#range", "of 60 connections")
 }
 
 // checkLiveChange fills the listener while the user types and has text selected.
 func checkLiveChange(p livePage, clients string) {
 	p.do(`const input = document.forms.filters.principal; input.focus(); input.value = "User:al"; scrollTo(0, 300)`)
-	refused := checked((&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}).DialContext(p.t.Context(), "tcp", clients))
+	refused := must((&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}).DialContext(p.t.Context(), "tcp", clients))
 	defer refused.Close()
-	p.counts("broker 1", "CLIENTS", `62 60 \S+ 0 1`)
-	hold(p.t, clients, 5)
-	p.shows("#alerts .full", "CLIENTS on broker 1 is full")
-	p.shows("#alerts .full", "listener.name.clients.max.connections=62")
-	p.counts("broker 1", "CLIENTS", `62 62 (-|≥?65) 3`) // the kernel's count needs privileges
+	p.waitForCounts("broker 1", "CLIENTS", `62 60 \S+ 0 1`)
+	openConnections(p.t, clients, 5)
+	p.waitForText("#alerts .full", "CLIENTS on broker 1 is full")
+	p.waitForText("#alerts .full", "listener.name.clients.max.connections=62")
+	p.waitForCounts("broker 1", "CLIENTS", `62 62 (-|≥?65) 3`) // the kernel's count needs privileges
 	p.Wait(`document.activeElement.value == "User:al" && scrollY >= 300`)
 	p.do(`getSelection().selectAllChildren(document.querySelector(".rows tbody tr")); window.selected = getSelection().toString()`)
-	p.shows("#notice", "paused")
-	p.refreshed()
+	p.waitForText("#notice", "paused")
+	p.waitForRefresh()
 	p.Wait(`selected && getSelection().toString() == selected`)
 	p.do(`getSelection().removeAllRanges(); document.activeElement.value = ""`)
 	p.Wait(`document.getElementById("notice").hidden`)
-	p.fits("ui-full")
+	p.checkFitsAllWidths("ui-full")
 	p.filter("closed", "true", "client-address", "127.0.0.9")
-	p.shows("#range", "1 closed connection")
-	p.fits("ui-closed")
+	p.waitForText("#range", "1 closed connection")
+	p.checkFitsAllWidths("ui-closed")
 	p.click(".rows a[href$=config]")
-	p.reloadFor("#config", "no configuration from this client")
-	p.shows("#timeline", "per_ip_limit")
+	p.reloadUntilText("#config", "no configuration from this client")
+	p.waitForText("#timeline", "per_ip_limit")
 }
 
 func TestThePageShowsTheBrokersThatRespondBesideThoseThatDoNot(t *testing.T) {
 	t.Parallel()
-	_, face := lone(t, 1)
-	cluster := admintest.Start(t, face, &admintest.Broker{NodeID: 2, Down: true}, hanging(t, 3))
+	_, face := startStandaloneBroker(t, 1)
+	cluster := admintest.Start(t, face, &admintest.Broker{NodeID: 2, Down: true}, hangingBroker(t, 3))
 	url, _ := startUI(t, "--bootstrap-server", cluster.Addr(0))
 	testenv.Eventually(t, "the page has broker 1, and names the others", func() bool {
 		page := fetchPage(t, url)
@@ -329,9 +330,9 @@ func TestThePageShowsTheBrokersThatRespondBesideThoseThatDoNot(t *testing.T) {
 	})
 }
 
-func TestThePageOfAProcessSaysWhatTheKernelDoesNotKnow(t *testing.T) {
+func TestThePageOfAProcessNamesTheFieldsThatTheKernelLacks(t *testing.T) {
 	t.Parallel()
-	pid, client, err := holdingProcess(t, nil)
+	pid, client, err := startSocketHolder(t, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -349,7 +350,7 @@ func TestThePageOfAProcessSaysWhatTheKernelDoesNotKnow(t *testing.T) {
 	} {
 		testenv.Eventually(t, query+" shows "+want, func() bool { return strings.Contains(fetchPage(t, url+query), want) })
 	}
-	if err := syscall.Kill(checked(strconv.Atoi(pid)), syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(must(strconv.Atoi(pid)), syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the process is stale", func() bool {
@@ -381,7 +382,7 @@ func TestThePageOfSnapshotsIsNotLiveAndShowsGrowth(t *testing.T) {
 	}
 }
 
-func TestUIRefusesWhatItCannotServeAndItsExampleWorks(t *testing.T) {
+func TestUIRefusesInvalidFlagsAndItsExampleWorks(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"":                                     "2 --bootstrap-server, --lab or --pid is required",
@@ -410,26 +411,26 @@ func TestUIRefusesWhatItCannotServeAndItsExampleWorks(t *testing.T) {
 func TestOneBrokerOfALabHangsAndTheOthersStayCurrent(t *testing.T) {
 	testenv.Long(t, "it stops and restarts brokers of a lab")
 	testenv.NeedRoot(t)
-	file, name := labFile(t, "brokers: 3\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
+	file, name := writeLabFile(t, "brokers: 3\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
 	lab := &kafkaLab{tb: t}
 	lab.command("lab", "up", file)
-	opened := checked(netlab.Open(name, netlab.Options{}))
+	opened := must(netlab.Open(name, netlab.Options{}))
 	defer opened.Close()
 	url, _ := startUI(t, "--lab", name)
 	p := openPage(t, url)
 	const current = `document.querySelectorAll(".broker:not(.stale)").length == `
 	p.Wait(current + "3")
-	p.shows("#range", "connections")
-	hung := checked(os.FindProcess(checked(checked(opened.Node("broker1")).Status(t.Context())).PID))
+	p.waitForText("#range", "connections")
+	hung := must(os.FindProcess(must(must(opened.Node("broker1")).Status(t.Context())).PID))
 	defer hung.Signal(syscall.SIGCONT) //nolint:errcheck // it may have ended
 	if err := hung.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
-	p.shows("#alerts", "broker1 is stale")
-	p.refreshed()
+	p.waitForText("#alerts", "broker1 is stale")
+	p.waitForRefresh()
 	p.Wait(current + "2")
-	p.counts("broker1", "All listeners", "none [1-9][0-9]*")
-	p.fits("ui-lab-hung")
+	p.waitForCounts("broker1", "All listeners", "none [1-9][0-9]*")
+	p.checkFitsAllWidths("ui-lab-hung")
 	lab.command("lab", "kill", name, "broker1")
 	lab.command("lab", "start", name, "broker1")
 	p.Wait(current + "3")
@@ -439,49 +440,49 @@ func TestOneBrokerOfALabHangsAndTheOthersStayCurrent(t *testing.T) {
 	p.Wait(current + "3")
 }
 
-func TestThePageOfApacheKafkaShowsWhatEachSourceKnows(t *testing.T) {
+func TestThePageOfApacheKafkaShowsTheFieldsOfEachSource(t *testing.T) {
 	testenv.Long(t, "it starts Apache Kafka")
 	k := startKafkaLab(t, "listener.name.ssl.max.connections: 4", "", "")
-	k.connect(k.mix()...)
+	k.connect(k.mixedGroups()...)
 	url, _ := startUI(t, "--pid", k.pid, "--attach")
 	p := openPage(t, url)
-	p.counts("broker 1", "SSL", "- 4 4 0 -")
+	p.waitForCounts("broker 1", "SSL", "- 4 4 0 -")
 	p.filter("principal", "User:bob")
-	p.shows("#range", "2 connections")
-	p.fits("ui-kafka-pid")
-	p.shows(".rows .links", "details")
+	p.waitForText("#range", "2 connections")
+	p.checkFitsAllWidths("ui-kafka-pid")
+	p.waitForText(".rows .links", "details")
 	p.click(".rows .links a")
-	p.shows("#facts", "User:bob")
-	p.shows("#timeline", "Apache Kafka keeps no timeline")
-	p.fits("ui-kafka-connection")
+	p.waitForText("#facts", "User:bob")
+	p.waitForText("#timeline", "Apache Kafka keeps no timeline")
+	p.checkFitsAllWidths("ui-kafka-connection")
 
 	url, _ = startUI(t, "--lab", k.Name())
 	p.Open(url, 1400)
-	p.shows("#alerts .full", "SSL on kafka1 is full")
+	p.waitForText("#alerts .full", "SSL on kafka1 is full")
 	k.connect(k.group(fleet.SSL, "", false, 3))
-	p.counts("kafka1", "SSL", "4 4 7 3 -")
-	p.fits("ui-kafka-lab")
+	p.waitForCounts("kafka1", "SSL", "4 4 7 3 -")
+	p.checkFitsAllWidths("ui-kafka-lab")
 }
 
 func TestThePageNamesTheSubnetsOfALabThatWasBuiltAgain(t *testing.T) {
 	testenv.Long(t, "it builds a lab twice")
 	testenv.NeedRoot(t)
-	file, name := labFile(t, "brokers: 1\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
+	file, name := writeLabFile(t, "brokers: 1\nsubnets: {office: {cidr: 10.1.0.0/24}}\n")
 	lab := &kafkaLab{tb: t}
 	lab.command("lab", "up", file)
 	url, _ := startUI(t, "--lab", name)
 	shows := func(text string) {
 		t.Helper()
-		opened := checked(netlab.Open(name, netlab.Options{}))
+		opened := must(netlab.Open(name, netlab.Options{}))
 		defer opened.Close()
-		office := checked(opened.Subnet("office"))
-		client := checked(office.Dialer(office.Addr(0))(t.Context(), "tcp", "broker1:9092"))
+		office := must(opened.Subnet("office"))
+		client := must(office.Dialer(office.Addr(0))(t.Context(), "tcp", "broker1:9092"))
 		defer client.Close()
 		testenv.Eventually(t, "the page has the group "+text, func() bool { return strings.Contains(fetchPage(t, url+"?group-by=subnet"), text) })
 	}
 	shows("10.1.0.0/24 office")
 	lab.command("lab", "down", name)
-	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(checked(os.ReadFile(file))), "10.1.0.0", "10.7.0.0")), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(strings.ReplaceAll(string(must(os.ReadFile(file))), "10.1.0.0", "10.7.0.0")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	lab.command("lab", "up", file)

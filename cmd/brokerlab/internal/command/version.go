@@ -13,16 +13,16 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-// build is what this binary is and where it runs: what a report of a fault needs.
-type build struct {
+// buildInfo describes this binary and the system that it runs on, for bug reports.
+type buildInfo struct {
 	Version  string `json:"version"`
-	Commit   string `json:"commit,omitempty"`   // of the source, where the binary was built in its repository
-	Time     string `json:"time,omitempty"`     // of the commit
-	Modified bool   `json:"modified,omitempty"` // the source differed from the commit
+	Commit   string `json:"commit,omitempty"`   // the Git commit, if the binary was built in its repository
+	Time     string `json:"time,omitempty"`     // the time of the commit
+	Modified bool   `json:"modified,omitempty"` // the work tree had uncommitted changes
 	Go       string `json:"go"`
 	OS       string `json:"os"`
 	Arch     string `json:"arch"`
-	Kernel   string `json:"kernel,omitempty"` // that runs now
+	Kernel   string `json:"kernel,omitempty"` // the running kernel
 }
 
 func newVersion(env cli.Env) *cobra.Command {
@@ -34,7 +34,7 @@ func newVersion(env cli.Env) *cobra.Command {
 		Example: "  brokerlab version\n  brokerlab version --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			b := thisBuild()
+			b := readBuildInfo()
 			if f == cli.FormatJSON {
 				return cli.PrintJSON(env.Stdout, b)
 			}
@@ -45,8 +45,8 @@ func newVersion(env cli.Env) *cobra.Command {
 	return c
 }
 
-func thisBuild() build {
-	b := build{Version: target.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+func readBuildInfo() buildInfo {
+	b := buildInfo{Version: target.SoftwareVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			switch s.Key {
@@ -66,8 +66,8 @@ func thisBuild() build {
 	return b
 }
 
-// commit is the commit for people.
-func (b build) commit() string {
+// commitText formats the commit for display.
+func (b buildInfo) commitText() string {
 	switch {
 	case b.Commit == "":
 		return "unknown"
@@ -77,14 +77,14 @@ func (b build) commit() string {
 	return b.Commit
 }
 
-func (b build) print(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "brokerlab %s\ncommit    %s\ngo        %s %s/%s\nkernel    %s\n", b.Version, b.commit(), b.Go, b.OS, b.Arch, b.Kernel)
+func (b buildInfo) print(w io.Writer) error {
+	_, err := fmt.Fprintf(w, "brokerlab %s\ncommit    %s\ngo        %s %s/%s\nkernel    %s\n", b.Version, b.commitText(), b.Go, b.OS, b.Arch, b.Kernel)
 	return err
 }
 
-// version is the build in one line, for --version.
-func version() string {
-	b := thisBuild()
+// versionLine returns the one-line description of the build for --version.
+func versionLine() string {
+	b := readBuildInfo()
 	text := b.Version
 	if b.Commit != "" {
 		text += " " + b.Commit[:min(12, len(b.Commit))]

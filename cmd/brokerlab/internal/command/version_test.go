@@ -9,9 +9,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/target"
 )
 
-func TestVersionTellsWhatAFaultReportNeeds(t *testing.T) {
+func TestVersionPrintsTheDetailsForABugReport(t *testing.T) {
 	got := run(t, "brokerlab", "version", "--format", "json")
-	var b build
+	var b buildInfo
 	if err := json.Unmarshal([]byte(got.out), &b); err != nil || got.code != 0 {
 		t.Fatalf("version = exit %d, %v, %s%s", got.code, err, got.out, got.errout)
 	}
@@ -24,8 +24,8 @@ func TestVersionTellsWhatAFaultReportNeeds(t *testing.T) {
 			t.Errorf("version prints %q, want %q in it", got.out, want)
 		}
 	}
-	dirty := build{Version: "1", Commit: "abc", Modified: true}
-	if got := dirty.commit(); got != "abc, modified" {
+	dirty := buildInfo{Version: "1", Commit: "abc", Modified: true}
+	if got := dirty.commitText(); got != "abc, modified" {
 		t.Errorf("commit = %q, want abc, modified", got)
 	}
 }

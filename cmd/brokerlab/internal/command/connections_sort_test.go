@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// ids are the first fields of a table's lines.
-func ids(out string) []string {
+// firstColumn returns the first field of each line of a table, without the heading.
+func firstColumn(out string) []string {
 	var all []string
 	for line := range strings.Lines(out) {
 		all = append(all, strings.Fields(line)[0])
@@ -22,11 +22,11 @@ func ids(out string) []string {
 	return all[1:]
 }
 
-func TestTheListIsSortedThenCutAndSaysSo(t *testing.T) {
+func TestListIsSortedBeforeItIsLimitedAndNotesTheLimit(t *testing.T) {
 	t.Parallel()
-	l := &listing{rows: []protocol.ListClientConnectionsResponseConnection{
-		row("a", "User:bob", "10.0.0.10", 3, "x/1", 30), row("b", "User:alice", "10.0.0.9", 2, "x/1", 20),
-		row("c", "User:alice", "0:0:0:0:0:0:0:1", 10, "", 10),
+	l := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{
+		connectionRow("a", "User:bob", "10.0.0.10", 3, "x/1", 30), connectionRow("b", "User:alice", "10.0.0.9", 2, "x/1", 20),
+		connectionRow("c", "User:alice", "0:0:0:0:0:0:0:1", 10, "", 10),
 	}}
 	c := admintest.Start(t, l.broker(1))
 	for sort, want := range map[string]string{
@@ -37,12 +37,12 @@ func TestTheListIsSortedThenCutAndSaysSo(t *testing.T) {
 		if sort == "" {
 			got = run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0))
 		}
-		if order := strings.Join(ids(got.out), ""); got.code != 0 || order != want || got.errout != "" {
+		if order := strings.Join(firstColumn(got.out), ""); got.code != 0 || order != want || got.errout != "" {
 			t.Errorf("--sort %s = %s, want %s (%+v)", sort, order, want, got)
 		}
 	}
 	got := run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--sort", "port:desc", "--limit", "2")
-	if !slices.Equal(ids(got.out), []string{"c", "a"}) || !strings.Contains(got.errout, "2 of 3 connections") {
+	if !slices.Equal(firstColumn(got.out), []string{"c", "a"}) || !strings.Contains(got.errout, "2 of 3 connections") {
 		t.Errorf("--limit 2 = %+v", got)
 	}
 	got = run(t, "brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0), "--limit", "1", "--format", "json")
@@ -55,13 +55,13 @@ func TestTheListIsSortedThenCutAndSaysSo(t *testing.T) {
 	}
 }
 
-func TestWideAndClosedHaveColumnsOfTheirOwnToSortBy(t *testing.T) {
+func TestWideAndClosedListsHaveTheirOwnSortKeys(t *testing.T) {
 	t.Parallel()
-	l := &listing{
+	l := &fakeConnections{
 		wide: []protocol.DescribeConnectionsResponseConnection{{ConnectionID: "a", BytesIn: 1}, {ConnectionID: "b", BytesIn: 7}},
-		gone: []protocol.DescribeClosedConnectionsResponseConnection{
-			{Sequence: 1, ConnectionID: "a", Reason: "idle", ConnectedSince: 1, ClosedAt: gonePast - 9000},
-			{Sequence: 2, ConnectionID: "b", Reason: "killed", ConnectedSince: gonePast - 9000, ClosedAt: gonePast - 8000},
+		closed: []protocol.DescribeClosedConnectionsResponseConnection{
+			{Sequence: 1, ConnectionID: "a", Reason: "idle", ConnectedSince: 1, ClosedAt: responseTime - 9000},
+			{Sequence: 2, ConnectionID: "b", Reason: "killed", ConnectedSince: responseTime - 9000, ClosedAt: responseTime - 8000},
 		},
 	}
 	c := admintest.Start(t, l.broker(1))
@@ -79,7 +79,7 @@ func TestWideAndClosedHaveColumnsOfTheirOwnToSortBy(t *testing.T) {
 	}
 }
 
-func TestWrongOrdersAndGroupsAreRefusedBeforeAnyoneIsAsked(t *testing.T) {
+func TestInvalidSortAndGroupKeysAreRefusedBeforeAnyRequest(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"list --sort rtt":                              `unknown column "rtt"`,
@@ -104,14 +104,14 @@ func TestWrongOrdersAndGroupsAreRefusedBeforeAnyoneIsAsked(t *testing.T) {
 	}
 }
 
-func TestTablesAreCutToAHundredColumns(t *testing.T) {
+func TestTablesAreTruncatedToAHundredColumns(t *testing.T) {
 	t.Parallel()
 	evil := "User:\x1b[2J" + strings.Repeat("ü", 300)
-	l := &listing{
-		rows: []protocol.ListClientConnectionsResponseConnection{row("a", evil, "2001:db8:1111:2222:3333:4444:5555:6666", 1, "x", 1)},
-		gone: []protocol.DescribeClosedConnectionsResponseConnection{{
+	l := &fakeConnections{
+		rows: []protocol.ListClientConnectionsResponseConnection{connectionRow("a", evil, "2001:db8:1111:2222:3333:4444:5555:6666", 1, "x", 1)},
+		closed: []protocol.DescribeClosedConnectionsResponseConnection{{
 			ConnectionID: "a", Principal: evil, ClientAddress: "2001:db8:1111:2222:3333:4444:5555:6666", ClientPort: 54321, ListenerName: strings.Repeat("L", 40),
-			Reason: "evicted_max_ssl_connections", ConnectedSince: 1, ClosedAt: gonePast - 1, BytesIn: 1 << 40, BytesOut: 1 << 40, SoftwareName: "s\r",
+			Reason: "evicted_max_ssl_connections", ConnectedSince: 1, ClosedAt: responseTime - 1, BytesIn: 1 << 40, BytesOut: 1 << 40, SoftwareName: "s\r",
 		}},
 	}
 	c := admintest.Start(t, l.broker(1))
@@ -132,24 +132,24 @@ func TestTablesAreCutToAHundredColumns(t *testing.T) {
 	}
 }
 
-func TestGroupsCountWhatIsOpenAndWhatHappenedInTheLastMinute(t *testing.T) {
+func TestGroupsCountOpenConnectionsAndEventsOfTheLastMinute(t *testing.T) {
 	t.Parallel()
 	const second = 1000
-	l := &listing{
+	l := &fakeConnections{
 		rows: []protocol.ListClientConnectionsResponseConnection{
-			row("a", "User:bob", "10.0.0.1", 1, "x/1", gonePast-90*second), row("b", "User:bob", "10.0.0.200", 1, "x/1", gonePast-10*second),
-			row("c", "User:alice", "2001:db8:0:1:0:0:0:1", 1, "", gonePast-90*second),
+			connectionRow("a", "User:bob", "10.0.0.1", 1, "x/1", responseTime-90*second), connectionRow("b", "User:bob", "10.0.0.200", 1, "x/1", responseTime-10*second),
+			connectionRow("c", "User:alice", "2001:db8:0:1:0:0:0:1", 1, "", responseTime-90*second),
 		},
-		gone: []protocol.DescribeClosedConnectionsResponseConnection{
-			{ConnectionID: "old", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: gonePast - 99*second, ClosedAt: gonePast - 61*second},
-			{ConnectionID: "d", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: gonePast - 90*second, ClosedAt: gonePast - 30*second},
-			{ConnectionID: "e", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: gonePast - 20*second, ClosedAt: gonePast - 18*second},
-			{ConnectionID: "f", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: gonePast - 20*second, ClosedAt: gonePast - 17*second},
-			{ConnectionID: "", Principal: "", ClientAddress: "10.0.0.9", ConnectedSince: gonePast, ClosedAt: gonePast, Reason: "per_ip_limit"},
+		closed: []protocol.DescribeClosedConnectionsResponseConnection{
+			{ConnectionID: "old", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: responseTime - 99*second, ClosedAt: responseTime - 61*second},
+			{ConnectionID: "d", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: responseTime - 90*second, ClosedAt: responseTime - 30*second},
+			{ConnectionID: "e", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: responseTime - 20*second, ClosedAt: responseTime - 18*second},
+			{ConnectionID: "f", Principal: "User:bob", ClientAddress: "10.0.0.3", ConnectedSince: responseTime - 20*second, ClosedAt: responseTime - 17*second},
+			{ConnectionID: "", Principal: "", ClientAddress: "10.0.0.9", ConnectedSince: responseTime, ClosedAt: responseTime, Reason: "per_ip_limit"},
 		},
 	}
 	c := admintest.Start(t, l.broker(1))
-	list := func(args ...string) ran {
+	list := func(args ...string) commandResult {
 		return run(t, append([]string{"brokerlab", "connections", "list", "--bootstrap-server", c.Addr(0)}, args...)...)
 	}
 	for by, want := range map[string]string{
@@ -168,7 +168,7 @@ User:alice  1            0           0           -                -
 		}
 	}
 	if got := list("--group-by", "subnet", "--subnet-prefix", "25,48", "--sort", "group:desc", "--limit", "1"); got.code != 0 ||
-		!slices.Equal(ids(got.out), []string{"2001:db8::/48"}) || !strings.Contains(got.errout, "1 of 3 groups") {
+		!slices.Equal(firstColumn(got.out), []string{"2001:db8::/48"}) || !strings.Contains(got.errout, "1 of 3 groups") {
 		t.Errorf("--subnet-prefix 25,48 = %+v", got)
 	}
 	var doc inspect.JSONGroups
@@ -179,10 +179,11 @@ User:alice  1            0           0           -                -
 	}
 }
 
-// A broker that only has KIP-1329's request still counts; what it cannot know is a dash.
+// Groups are counted even if a broker supports only KIP-1329's request. The values that it cannot provide are shown as
+// dashes.
 func TestGroupsWorkWithoutBrokerlabsOwnRequests(t *testing.T) {
 	t.Parallel()
-	l := &listing{rows: []protocol.ListClientConnectionsResponseConnection{row("a", "User:bob", "10.0.0.1", 1, "x/1", 1)}}
+	l := &fakeConnections{rows: []protocol.ListClientConnectionsResponseConnection{connectionRow("a", "User:bob", "10.0.0.1", 1, "x/1", 1)}}
 	b := l.broker(1)
 	b.Keys = b.Keys[:1]
 	c := admintest.Start(t, b)

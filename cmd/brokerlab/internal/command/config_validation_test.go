@@ -10,15 +10,15 @@ import (
 )
 
 func TestValidateWarnsOfAMisspelledConfig(t *testing.T) {
-	file, _ := labFile(t, "nodes: {b: {kind: broker, config: {max.conections: 50}}}")
-	code, out, errs := commandLine(t, "", "lab", "validate", file)
+	file, _ := writeLabFile(t, "nodes: {b: {kind: broker, config: {max.conections: 50}}}")
+	code, out, errs := runWithStdin(t, "", "lab", "validate", file)
 	if code != 0 || !strings.Contains(out, "1 node") || !strings.Contains(errs, file+":2: max.conections: unknown property; did you mean max.connections?") {
 		t.Errorf("lab validate = %d, %s%s, want 0 and a warning", code, out, errs)
 	}
 }
 
 func TestABadConfigValueIsRefusedBeforeAnythingIsBuilt(t *testing.T) {
-	file, _ := labFile(t, "nodes: {b: {kind: broker, config: {max.connections: many}}}")
+	file, _ := writeLabFile(t, "nodes: {b: {kind: broker, config: {max.connections: many}}}")
 	for _, c := range []struct {
 		args  []string
 		where string
@@ -27,14 +27,14 @@ func TestABadConfigValueIsRefusedBeforeAnythingIsBuilt(t *testing.T) {
 		{[]string{"lab", "up", file}, file + ":2"},
 		{[]string{"bench", "connections", "--target", "broker", "--set", "max.connections=many"}, "--set"},
 	} {
-		code, _, errs := commandLine(t, "", c.args...)
+		code, _, errs := runWithStdin(t, "", c.args...)
 		if code != 2 || !strings.Contains(errs, c.where+": max.connections: many: Not a number") {
 			t.Errorf("%v = %d, %s, want 2 and the place", c.args, code, errs)
 		}
 	}
 }
 
-func TestToolsReadEveryFormatAndTakeNothingFromThisMachine(t *testing.T) {
+func TestToolsReadEveryConfigFormatAndIgnoreTheLocalEnvironment(t *testing.T) {
 	t.Setenv("BOSS", "alice")
 	const (
 		acls    = "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`:\n\t(principal=User:a, host=*, operation=READ, permissionType=ALLOW)\n"
@@ -55,15 +55,15 @@ func TestToolsReadEveryFormatAndTakeNothingFromThisMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 		args := append(strings.Fields("acls explain --acls - --host 10.0.0.1 --operation Write --topic orders "+c.flag), "--principal", "User:"+c.who, "--properties", file)
-		if _, out, errs := commandLine(t, acls, args...); !strings.Contains(out+errs, c.want) {
+		if _, out, errs := runWithStdin(t, acls, args...); !strings.Contains(out+errs, c.want) {
 			t.Errorf("%q %s: %s%s, want %s", c.text, c.flag, out, errs, c.want)
 		}
 	}
-	if _, out, errs := commandLine(t, acls, "lab", "init", "--from-acls", "-", "--properties", file, "--service", "a"); !strings.Contains(out, "User:bob;") {
+	if _, out, errs := runWithStdin(t, acls, "lab", "init", "--from-acls", "-", "--properties", file, "--service", "a"); !strings.Contains(out, "User:bob;") {
 		t.Errorf("lab init = %s%s, want the super user of service a", out, errs)
 	}
-	lab, _ := labFile(t, "nodes: {x: {kind: broker, config-file: "+file+", config-service: b}}")
-	if code, _, errs := commandLine(t, "", "lab", "validate", lab); code != 0 {
+	lab, _ := writeLabFile(t, "nodes: {x: {kind: broker, config-file: "+file+", config-service: b}}")
+	if code, _, errs := runWithStdin(t, "", "lab", "validate", lab); code != 0 {
 		t.Errorf("lab validate = %d, %s", code, errs)
 	}
 }
@@ -74,7 +74,7 @@ func TestBrokerRefusesAFileOfAnotherKind(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The bad override keeps a broker from starting if the file is ever accepted.
-	code, _, errs := commandLine(t, "", "broker", "-c", file, "-o", "num.io.threads=0")
+	code, _, errs := runWithStdin(t, "", "broker", "-c", file, "-o", "num.io.threads=0")
 	if code != 2 || !strings.Contains(errs, "it seems to be an environment file") {
 		t.Errorf("broker = %d, %s, want 2 and the kind of the file", code, errs)
 	}

@@ -80,7 +80,7 @@ func TestEscapeSequencesReachScriptsButNoTerminalOrError(t *testing.T) {
 	} {
 		expectOutput(t, add, run(t, line(add)...), 0)
 		expectOutput(t, list, run(t, line(list)...), 0, name)
-		screen, tty := terminal(t)
+		screen, tty := openPTY(t)
 		Run(t.Context(), line(list), cli.Env{Stdout: tty, Stderr: tty})
 		_, _ = tty.WriteString("\x00")
 		if got, _ := bufio.NewReader(screen).ReadString(0); !strings.Contains(got, escaped) || strings.Contains(got, name) {

@@ -9,8 +9,8 @@ import (
 	"github.com/goccy/go-yaml"
 )
 
-// The example for CI is copied, not run: its commands must at least be ours.
-func TestTheCommandsOfTheActionsExampleAreOurs(t *testing.T) {
+// Nothing runs the GitHub Actions example, so check at least that brokerlab accepts its command lines.
+func TestCommandsOfTheGitHubActionsExampleAreValid(t *testing.T) {
 	text, err := os.ReadFile("../../../../docs/github-actions.yml")
 	if err != nil {
 		t.Fatal(err)
@@ -27,8 +27,8 @@ func TestTheCommandsOfTheActionsExampleAreOurs(t *testing.T) {
 	}
 	n := 0
 	for _, step := range workflow.Jobs["suites"].Steps {
-		_, line, ours := strings.Cut(step.Run, "sudo brokerlab ")
-		if !ours {
+		_, line, isBrokerlab := strings.Cut(step.Run, "sudo brokerlab ")
+		if !isBrokerlab {
 			continue
 		}
 		n++
@@ -37,7 +37,7 @@ func TestTheCommandsOfTheActionsExampleAreOurs(t *testing.T) {
 		if got := run(t, append(append([]string{"brokerlab"}, args...), "--help")...); got.code != 0 {
 			t.Errorf("brokerlab %s --help = exit %d %s, want 0", line, got.code, got.errout)
 		}
-		if args[0] == "run" { // the flags are checked, and nothing runs
+		if args[0] == "run" { // --list validates the flags without running any spec
 			if got := run(t, append(append([]string{"brokerlab"}, args...), "--list")...); got.code != 0 {
 				t.Errorf("brokerlab %s --list = exit %d %s, want 0", line, got.code, got.errout)
 			}
