@@ -54,7 +54,7 @@ type jsonLoss struct {
 	After        string   `json:"after,omitempty"`
 }
 
-// jsonAtRisk describes a client address from which some principals lose a permission.
+// jsonAtRisk describes a client address without a known principal, from which some principals lose a permission.
 type jsonAtRisk struct {
 	Address     string   `json:"address"`
 	Connections int      `json:"connections"`

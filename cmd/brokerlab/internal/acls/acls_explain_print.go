@@ -174,7 +174,7 @@ type JSONExplanation struct {
 	// the decision from Kafka 4.4 on; set for an older version if a CIDR ACL would decide
 	From44     *JSONDecision      `json:"from44,omitempty"`
 	Notes      []string           `json:"notes,omitempty"`
-	Candidates []jsonCandidate    `json:"candidates,omitempty"` // omitted when --batch prints a table
+	Candidates []jsonCandidate    `json:"candidates,omitempty"` // omitted for a CSV file of --batch
 	More       int                `json:"more,omitempty"`
 	Logged     *aclexplain.Logged `json:"logged,omitempty"`
 }
