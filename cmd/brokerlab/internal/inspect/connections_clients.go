@@ -148,7 +148,7 @@ type JSONPerClient struct {
 	Brokers int               `json:"brokers"`
 	Clients []jsonClientCount `json:"clients,omitzero"`
 	Groups  []jsonClientGroup `json:"groups,omitzero"` // replaces Clients with --group-by
-	Total   *int              `json:"total,omitempty"` // the number of rows before --limit, if it left some out
+	Total   *int              `json:"total,omitempty"` // the number of groups before --limit, if it left some out
 	Sum     JSONClientSum     `json:"sum"`             // the totals of all clients, before --limit
 	Errors  []cli.JSONError   `json:"errors"`
 }
