@@ -20,7 +20,7 @@ type behaviourFlags struct {
 	records   string
 }
 
-// addFlags adds them to c, which supports the behaviours that choices lists.
+// addFlags adds the flags to c. choices lists the behaviours that c supports.
 func (o *behaviourFlags) addFlags(c *cobra.Command, choices string) {
 	f := c.Flags()
 	f.StringVar(&o.behaviour, "behaviour", string(fleet.Idle), "the `behaviour` of clients: "+choices)
