@@ -351,8 +351,8 @@ func TestReconcileFailsOnALastingDifference(t *testing.T) {
 
 func TestReconcileIgnoresATransientDifference(t *testing.T) {
 	c := exactCounts(3, 3)
-	c.modify = func(_ *fakeKernelCounts, asked int64, r *protocol.DescribeKernelResponse) {
-		if asked < 2 {
+	c.modify = func(_ *fakeKernelCounts, listRequests int64, r *protocol.DescribeKernelResponse) {
+		if listRequests < 2 {
 			r.Ports[0].Gauge.Established++
 		}
 	}
