@@ -46,7 +46,7 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 		NodeID: b.cfg.NodeID, Log: b.log, Panics: b.panics,
 		Remote: &upstream.Config{
 			Seeds: b.cfg.Engine.Servers, TLS: client.Security.TLS, SASL: client.SASL,
-			Hidden: b.cfg.isHiddenTopic, Changed: b.engineChanged,
+			Hidden: b.cfg.isHiddenTopic, OnVersionsChanged: b.engineChanged,
 		},
 	})
 	if err != nil {
@@ -56,7 +56,7 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 	if id := b.cfg.ClusterID; id != "" && id != clusterID {
 		return "", fmt.Errorf("cluster.id is %s, but the cluster at %s=%v is %s", id, engineServersKey, b.cfg.Engine.Servers, clusterID)
 	}
-	if session := cmp.Or(b.cfg.Session, defaultSession); b.engine.Kafka() && b.cfg.Metadata == b.cfg.Engine && session <= defaultSession {
+	if session := cmp.Or(b.cfg.Session, defaultSession); b.engine.IsKafka() && b.cfg.Metadata == b.cfg.Engine && session <= defaultSession {
 		b.log.WarnContext(ctx, "broker.session.timeout.ms is too short for a leader election of the metadata topic: this broker may be fenced "+
 			"briefly when a Kafka broker fails; use 30000",
 			slog.Int64(sessionKey, session.Milliseconds()))
@@ -68,7 +68,7 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 // advertises.
 func (b *Broker) engineChanged() {
 	if s := b.handler.server.Load(); s != nil {
-		s.Renew()
+		s.RefreshAPIs()
 		b.log.Info("the engine's API versions changed: advertising the new versions")
 	}
 }
@@ -76,7 +76,7 @@ func (b *Broker) engineChanged() {
 // imageChanged is called for each new metadata image. It notifies the API server, which applies changed broker configs.
 func (b *Broker) imageChanged(*metadata.Image) {
 	if s := b.handler.server.Load(); s != nil {
-		s.Changed()
+		s.NotifyMetadataChanged()
 	}
 }
 

@@ -81,7 +81,7 @@ func classifyKey(key, value, rest, listener string, prefixed bool, listeners, co
 		switch {
 		case name == "sasl.jaas.config" && mechanism == "":
 			return keyUsed, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
-		case supported, slices.Contains(engine.Obeys(), key), isRemoteClientKey(key), strings.HasPrefix(key, "config.providers"):
+		case supported, slices.Contains(engine.SupportedConfigNames(), key), isRemoteClientKey(key), strings.HasPrefix(key, "config.providers"):
 			return keyUsed, ""
 		}
 		return classifyUnreadKey(key), unenforcedWarning(key, value)

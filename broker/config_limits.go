@@ -91,7 +91,7 @@ func (c *Config) quotaConfig(values dynamicconfig.Values, listeners []*boundList
 	}
 	for _, l := range listeners {
 		config.Listeners[l.Name] = quota.ListenerConfig{
-			MaxConnections: int(values.IntOf(l.Name, dynamicconfig.MaxConnections)), CreationRate: int(values.IntOf(l.Name, dynamicconfig.ConnectionRate)),
+			MaxConnections: int(values.IntForListener(l.Name, dynamicconfig.MaxConnections)), CreationRate: int(values.IntForListener(l.Name, dynamicconfig.ConnectionRate)),
 		}
 	}
 	return config

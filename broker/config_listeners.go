@@ -302,8 +302,8 @@ func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 		}
 		return
 	}
-	modules, err := sasl.JAAS(jaasConfig.value)
-	want := sasl.ModuleOf(mechanism)
+	modules, err := sasl.ParseJAAS(jaasConfig.value)
+	want := sasl.LoginModuleFor(mechanism)
 	switch {
 	case err != nil:
 		l.addProblem(key, "%s", sasl.WithoutSecrets(err.Error()))

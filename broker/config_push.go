@@ -80,7 +80,7 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 		}
 	}
 	var policy configpush.Policy
-	err := api.Guarded(func() error {
+	err := api.CatchPanic(func() error {
 		if policy = newPolicy(); policy == nil {
 			return errors.New("the policy's constructor returned nil")
 		}
@@ -90,7 +90,7 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 		return policy, nil
 	}
 	if policy != nil {
-		err = errors.Join(err, api.Guarded(policy.Close))
+		err = errors.Join(err, api.CatchPanic(policy.Close))
 	}
 	return nil, fmt.Errorf("%s: configure %s: %w", configPolicyKey, name, err)
 }
@@ -111,7 +111,7 @@ func (b *Broker) policyProperties(values map[string]string) map[string]string {
 // connectPolicyObserver gives the policy access to the open connections, if it implements [configpush.Observer].
 func (b *Broker) connectPolicyObserver() {
 	if observer, ok := b.policy.(configpush.Observer); ok {
-		if err := api.Guarded(func() error { observer.Observe(b.api.OpenFor); return nil }); err != nil {
+		if err := api.CatchPanic(func() error { observer.Observe(b.api.AuthenticatedConnections); return nil }); err != nil {
 			b.log.Error("the client config policy cannot observe connections", slog.Any("error", err))
 		}
 	}
@@ -134,7 +134,7 @@ func (b *Broker) closePolicy(ctx context.Context) error {
 			return fmt.Errorf("the client config policy was not closed because it is still processing a push: %w", err)
 		}
 	}
-	if err := api.Guarded(b.policy.Close); err != nil {
+	if err := api.CatchPanic(b.policy.Close); err != nil {
 		return fmt.Errorf("close the client config policy: %w", err)
 	}
 	return nil

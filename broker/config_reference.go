@@ -62,7 +62,7 @@ const otherPropertiesSection = "\n## Other Kafka properties\n\n" +
 // writeEngineProperties writes the section on the properties that the broker passes to its engine without reading them.
 func writeEngineProperties(b *strings.Builder) {
 	b.WriteString("\n## Topics and groups\n\nTopic defaults and limits for groups and transactions. They have the same meaning as in Kafka.\n\n")
-	for _, name := range engine.Obeys() {
+	for _, name := range engine.SupportedConfigNames() {
 		if _, readByBroker := lookupProperty(name); readByBroker {
 			continue
 		}

@@ -100,6 +100,6 @@ func affectsBroker(key string) bool {
 	_, rest, _ := kafkaconfig.SplitListener(key)
 	name, _ := splitMechanism(rest)
 	_, readByBroker := lookupProperty(name)
-	return readByBroker && key != "sasl.jaas.config" || refusalReason(rest, "any") != "" || slices.Contains(engine.Obeys(), key) || isRemoteClientKey(key) ||
+	return readByBroker && key != "sasl.jaas.config" || refusalReason(rest, "any") != "" || slices.Contains(engine.SupportedConfigNames(), key) || isRemoteClientKey(key) ||
 		strings.HasPrefix(key, "config.providers")
 }

@@ -44,7 +44,7 @@ func openDataDir(path, clusterID string, nodeID int32) (*dataDir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock log directory %s: %w", path, err)
 	}
-	datadir.RemoveLeftovers(path)
+	datadir.RemoveTempFiles(path)
 	d := &dataDir{path: path, lock: lock, clusterID: clusterID}
 	if err := d.readOrCreateMeta(nodeID); err != nil {
 		return nil, errors.Join(err, d.unlock())
@@ -90,7 +90,7 @@ func checkNoForeignFiles(path string) error {
 		switch e.Name() {
 		case metaFile, metaFile + ".tmp", ".lock", "data", "metadata", policyDir, "lost+found":
 		default:
-			if target, ok := datadir.Leftover(e.Name()); ok && target == metaFile {
+			if target, ok := datadir.TempFileTarget(e.Name()); ok && target == metaFile {
 				continue
 			}
 			return fmt.Errorf("log directory %s contains %s, which brokerlab did not create (is this a Kafka directory?): set log.dirs to a "+

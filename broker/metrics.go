@@ -220,9 +220,9 @@ func collectAuthenticationMetrics(out chan<- prometheus.Metric, counts *network.
 	}
 	labels := []string{"listener", counts.Listener.Name}
 	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total", "Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), labels...)
-	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "Successful SASL re-authentications.", float64(sasl.Again), labels...)
+	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "Successful SASL re-authentications.", float64(sasl.ReauthSucceeded), labels...)
 	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total", "Failed SASL authentications and TLS handshakes.", float64(failed), labels...)
-	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "Failed SASL re-authentications.", float64(sasl.FailedAgain), labels...)
+	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "Failed SASL re-authentications.", float64(sasl.ReauthFailed), labels...)
 }
 
 // collectIdleMetrics sends the idle fraction of each network thread, and their average.

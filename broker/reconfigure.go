@@ -131,7 +131,7 @@ func (r *reconfiguration) planLimits(change api.Alteration, merged dynamicconfig
 	r.ipOverrides, r.overridesErr = b.nextIPOverrides(merged)
 	r.limits = b.cfg.quotaConfig(merged, r.next, r.ipOverrides)
 	if r.overridesErr != nil {
-		r.overridesErrMessage = change.Unapplied(dynamicconfig.PerIPOverrides)
+		r.overridesErrMessage = change.UnappliedMessage(dynamicconfig.PerIPOverrides)
 	}
 }
 

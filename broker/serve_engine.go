@@ -86,7 +86,7 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	metadata := ""
 	if cfg.Metadata != "" {
 		metadata, err = serve("metadata log", engine.HostOptions{
-			Nodes: 1, Alone: true, Listen: cfg.Metadata, Options: engine.Options{Dir: dir.subdir("metadata"), SyncWrites: true},
+			Nodes: 1, MetadataLogOnly: true, Listen: cfg.Metadata, Options: engine.Options{Dir: dir.subdir("metadata"), SyncWrites: true},
 		})
 	}
 	bootstrap := ""

@@ -62,7 +62,7 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 		}
 		return map[string]string{"username": user, "password": password}, nil
 	case inline != "":
-		modules, err := sasl.JAAS(inline)
+		modules, err := sasl.ParseJAAS(inline)
 		if err != nil {
 			return nil, errors.New(sasl.WithoutSecrets(err.Error()))
 		}
@@ -71,7 +71,7 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 		}
 		return findCredentials(modules, mechanism)
 	case r.jaas == nil:
-		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE", sasl.ModuleOf(mechanism), sasl.JAASProperty)
+		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE", sasl.LoginModuleFor(mechanism), sasl.JAASProperty)
 	}
 	modules, err := r.jaas.Section("KafkaClient")
 	if err != nil {
@@ -90,7 +90,7 @@ func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]s
 	supportsMechanism := mechanism == sasl.Plain || slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
 	for _, m := range modules {
 		if !supportsMechanism || m.Class != sasl.PlainLoginModule && m.Class != sasl.ScramLoginModule {
-			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.ModuleOf(mechanism))
+			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.LoginModuleFor(mechanism))
 		}
 	}
 	for _, m := range modules {

@@ -168,7 +168,7 @@ func (c *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 	var missing []string
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.Internal(*t.Topic) && c.server.opts.Engine.Kafka() {
+		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.IsInternalTopic(*t.Topic) && c.server.opts.Engine.IsKafka() {
 			continue
 		}
 		if kafkaconfig.CheckTopicName(*t.Topic) == "" && !c.server.isHidden(*t.Topic) {
@@ -197,7 +197,7 @@ func (c *call) autoCreateTopics(names []string) {
 		switch err := kerr.ErrorForCode(t.ErrorCode); t.ErrorCode {
 		case 0:
 			opts.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)), slog.String("connection", c.conn.ID()))
-			if engine.Internal(t.Topic) {
+			if engine.IsInternalTopic(t.Topic) {
 				opts.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics", slog.String("topic", t.Topic))
 			}
 		case kerr.TopicAlreadyExists.Code:

@@ -68,7 +68,7 @@ func offsetFetch() forwardHooks[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchRespo
 func (c *call) shouldOmitOffsets(t *kmsg.OffsetFetchResponseGroupTopic) bool {
 	name, known := c.resourceName(reflect.ValueOf(*t), acl.Topic)
 	if !known {
-		return c.server.opts.Engine.Remote()
+		return c.server.opts.Engine.IsRemote()
 	}
 	return !c.isAuthorizedQuietly(acl.Describe, acl.Topic, name)
 }
@@ -123,7 +123,7 @@ func (c *call) authorizeGroupTopics(g *kmsg.OffsetFetchRequestGroup) {
 		name, named := c.resourceName(reflect.ValueOf(t), acl.Topic)
 		code := kerr.TopicAuthorizationFailed.Code
 		switch {
-		case !named && c.server.opts.Engine.Remote() && c.server.opts.Authorizer != nil:
+		case !named && c.server.opts.Engine.IsRemote() && c.server.opts.Authorizer != nil:
 			code = kerr.UnknownTopicID.Code
 		case !named, c.checkPermission(acl.Describe, acl.Topic, name, max(len(t.Partitions), 1), true):
 			kept = append(kept, t)

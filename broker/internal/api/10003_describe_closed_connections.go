@@ -41,7 +41,7 @@ func describeClosedConnections(
 		return resp, nil
 	}
 	closed, latest, completeSince := c.server.opts.Closed(uint64(req.AfterSequence))
-	resp.Incarnation, resp.Sequence, resp.Capacity, resp.Time = c.server.incarnation, int64(latest), network.ClosedKept, time.Now().UnixMilli()
+	resp.Incarnation, resp.Sequence, resp.Capacity, resp.Time = c.server.incarnation, int64(latest), network.ClosedHistorySize, time.Now().UnixMilli()
 	if !completeSince.IsZero() {
 		resp.CompleteSince = completeSince.UnixMilli()
 	}

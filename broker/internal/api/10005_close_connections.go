@@ -204,7 +204,7 @@ func (r *closeRequesters) add(id, requester string) {
 		return // keep the first requester
 	}
 	r.byConnectionID[id] = requester
-	if len(r.ids) < network.ClosedKept {
+	if len(r.ids) < network.ClosedHistorySize {
 		r.ids = append(r.ids, id)
 		return
 	}

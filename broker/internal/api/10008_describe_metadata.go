@@ -23,8 +23,8 @@ func describeClusterMetadata(_ context.Context, c *call, req *protocol.DescribeM
 	resp.NodeID, resp.ClusterID, resp.Time = opts.NodeID, opts.ClusterID, time.Now().UnixMilli()
 	resp.Offset, resp.End = image.Offset(), max(status.End, image.Offset())
 	resp.Connected, resp.Fenced = status.Connected, status.Fenced
-	if !status.Since.IsZero() {
-		resp.Since = status.Since.UnixMilli()
+	if !status.LastContact.IsZero() {
+		resp.Since = status.LastContact.UnixMilli()
 	}
 	resp.Level = image.Feature(feature.MetadataVersion)
 	if req.WithHash {

@@ -29,7 +29,7 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 					return denied(*t.Topic, [16]byte{})
 				}
 				name, known := c.server.opts.Engine.TopicName(t.TopicID)
-				if !known && c.server.opts.Engine.Remote() {
+				if !known && c.server.opts.Engine.IsRemote() {
 					refuse(unknownTopicIDResult(t.TopicID))
 					return true
 				}

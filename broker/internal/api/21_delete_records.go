@@ -36,13 +36,13 @@ func deleteRecords() forwardHooks[*kmsg.DeleteRecordsRequest, *kmsg.DeleteRecord
 func (c *call) rejectInternalTopics(req *kmsg.DeleteRecordsRequest) bool {
 	refused := kmsg.NewPtrDeleteRecordsResponse()
 	req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteRecordsRequestTopic) bool {
-		if !engine.Internal(t.Topic) {
+		if !engine.IsInternalTopic(t.Topic) {
 			return false
 		}
 		rejected := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			code := kerr.InvalidTopicException.Code
-			if p.Partition < 0 || int(p.Partition) >= c.server.opts.Engine.Partitions(t.Topic) {
+			if p.Partition < 0 || int(p.Partition) >= c.server.opts.Engine.PartitionCount(t.Topic) {
 				code = kerr.UnknownTopicOrPartition.Code
 			}
 			rejected.Partitions = append(rejected.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: code})

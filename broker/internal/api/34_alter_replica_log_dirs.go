@@ -36,7 +36,7 @@ func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 					codes[p] = kerr.ClusterAuthorizationFailed.Code
 				case !isLogDir:
 					codes[p] = kerr.LogDirNotFound.Code
-				case index < 0 || int(index) >= c.server.opts.Engine.Partitions(t.Topic):
+				case index < 0 || int(index) >= c.server.opts.Engine.PartitionCount(t.Topic):
 					codes[p] = kerr.UnknownTopicOrPartition.Code
 				default:
 					codes[p] = 0

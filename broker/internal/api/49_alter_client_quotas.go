@@ -134,7 +134,7 @@ func (a *quotaAlteration) buildRecords(image *metadata.Image) (records []metadat
 	}
 	const maxRecords = 10_000
 	if len(records) > maxRecords {
-		return nil, &engine.RefusedError{Key: kmsg.AlterClientQuotas.Int16(), Code: kerr.PolicyViolation.Code, Why: "Request parameters do not satisfy the configured policy."}
+		return nil, &engine.RefusedError{Key: kmsg.AlterClientQuotas.Int16(), Code: kerr.PolicyViolation.Code, Reason: "Request parameters do not satisfy the configured policy."}
 	}
 	return records, nil
 }

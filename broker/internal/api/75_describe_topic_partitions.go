@@ -18,7 +18,7 @@ func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest
 	return forwardHooks[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse]{
 		topicFields: []string{"Topics.Topic"},
 		authorize: func(c *call, req *kmsg.DescribeTopicPartitionsRequest) bool {
-			return c.server.opts.Authorizer == nil && !c.server.opts.Engine.Remote() || c.authorizeTopicPage(req)
+			return c.server.opts.Authorizer == nil && !c.server.opts.Engine.IsRemote() || c.authorizeTopicPage(req)
 		},
 		after: func(c *call, _ *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) {
 			brokers := c.brokerView()

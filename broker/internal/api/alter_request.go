@@ -284,8 +284,8 @@ func (s *Server) configHasEffect(name string) bool {
 		return false
 	case known.Security:
 		return true
-	case slices.Contains(engine.Obeys(), known.Name) && known.Listener == "" && known.Name != "log.cleaner.backoff.ms":
-		return !s.opts.Engine.Kafka()
+	case slices.Contains(engine.SupportedConfigNames(), known.Name) && known.Listener == "" && known.Name != "log.cleaner.backoff.ms":
+		return !s.opts.Engine.IsKafka()
 	}
 	switch known.Name {
 	case dynamicconfig.MaxConnections, dynamicconfig.ConnectionRate, dynamicconfig.MaxPerIP, dynamicconfig.PerIPOverrides, dynamicconfig.MaxSSL,
@@ -342,7 +342,7 @@ func (s *Server) validateForSharedEngine(current, next *brokerConfigs) error {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(next.perBroker)) {
-		if oldValue, wasSet := current.perBroker[name]; (!wasSet || oldValue != next.perBroker[name]) && engine.Uses(name) {
+		if oldValue, wasSet := current.perBroker[name]; (!wasSet || oldValue != next.perBroker[name]) && engine.UsesConfig(name) {
 			return invalidRequest("Cannot set %s for one broker: brokerlab engine has one value for all brokers. Set it as a cluster-wide default.", name)
 		}
 	}

@@ -254,7 +254,7 @@ func (c *call) partialDenialMessage(kind acl.ResourceType) string {
 
 // clusterAuthorizationError returns the error for an ACL request whose client lacks the permission on the cluster.
 func clusterAuthorizationError() error {
-	return &engine.RefusedError{Code: kerr.ClusterAuthorizationFailed.Code, Why: authorizationMessage(acl.Cluster)}
+	return &engine.RefusedError{Code: kerr.ClusterAuthorizationFailed.Code, Reason: authorizationMessage(acl.Cluster)}
 }
 
 // isAuthorized reports whether the client may perform op on a resource that the request names. A denial is logged at

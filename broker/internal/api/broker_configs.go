@@ -42,9 +42,9 @@ type Alteration struct {
 	stored *brokerConfigs // the new configs by level; nil when only the key stores are reloaded
 }
 
-// Unapplied returns the message that Kafka logs when it cannot apply the stored config name. The message gives the
+// UnappliedMessage returns the message that Kafka logs when it cannot apply the stored config name. The message gives the
 // config's level and all configs at that level.
-func (a Alteration) Unapplied(name string) string {
+func (a Alteration) UnappliedMessage(name string) string {
 	if a.stored == nil {
 		return "Configs could not be applied: [" + name + "]"
 	}
@@ -176,7 +176,7 @@ func (b *brokerConfigs) dynamicValues() map[string]string {
 }
 
 // allValues returns every config that is set, with dynamic values overriding static ones.
-func (b *brokerConfigs) allValues() dynamicconfig.Values { return b.levels().Whole() }
+func (b *brokerConfigs) allValues() dynamicconfig.Values { return b.levels().Merged() }
 
 // Config returns the effective value of a broker config. Dynamic values override static ones, and Kafka's default
 // applies if there is neither. If listener (upper case) is not "", a value with that listener's prefix takes
@@ -195,7 +195,7 @@ func (s *Server) prepare(current, next *brokerConfigs, named map[string]bool) (P
 	if err := change.Check(); err != nil {
 		return Prepared{}, invalidRequest("%s", err)
 	}
-	err := engine.CheckBrokerConfigs(engine.Obeyed(change.Next))
+	err := engine.CheckBrokerConfigs(engine.FilterSupportedConfigs(change.Next))
 	if err != nil {
 		return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable("engine: "+err.Error()))
 	}
@@ -245,7 +245,7 @@ func (s *Server) sendConfigsToEngine(b *brokerConfigs) {
 	s.engineConfigsStale = errors.Is(err, link.ErrUnavailable)
 	switch {
 	case s.engineConfigsStale:
-		time.AfterFunc(time.Second, s.Changed)
+		time.AfterFunc(time.Second, s.NotifyMetadataChanged)
 	case err != nil && s.ctx.Err() == nil:
 		s.opts.Log.Error("the engine keeps its previous configs", slog.Any("error", err))
 	}

@@ -222,7 +222,7 @@ func (c *call) handleError(req kmsg.Request, err error) {
 		return
 	case errors.As(err, &refused):
 		c.server.opts.Log.Debug("request refused", slog.String("connection", c.conn.ID()), slog.Any("error", err))
-		c.respond(errorResponse(req, refused.Code, refused.Why))
+		c.respond(errorResponse(req, refused.Code, refused.Reason))
 		return
 	case errors.As(err, &known):
 		c.respondError(req, known, "")

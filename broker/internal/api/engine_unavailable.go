@@ -72,7 +72,7 @@ func (c *call) unavailableError(req kmsg.Request, sent bool) *kerr.Error {
 		case r.Acks == 0:
 			return nil
 		// brokerlab's engine has all leaders in one process, so they never move
-		case sent || !c.server.opts.Engine.Kafka():
+		case sent || !c.server.opts.Engine.IsKafka():
 			return kerr.RequestTimedOut
 		}
 		return kerr.NotLeaderForPartition
@@ -116,7 +116,7 @@ func shareUnavailableError(epoch int32) *kerr.Error {
 
 // respondCachedMetadata responds to a Metadata request with the last known topics.
 func (c *call) respondCachedMetadata(req *kmsg.MetadataRequest) {
-	resp, err := c.server.opts.Engine.Recall(req)
+	resp, err := c.server.opts.Engine.CachedMetadata(req)
 	if err != nil {
 		c.handleError(req, err)
 		return
@@ -129,11 +129,11 @@ func (c *call) respondCachedMetadata(req *kmsg.MetadataRequest) {
 func (c *call) cachedCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 	if req.Version < firstBatchedFindCoordinatorVersion {
-		resp.NodeID = c.server.opts.Engine.RecallCoordinator(req.CoordinatorType, req.CoordinatorKey)
+		resp.NodeID = c.server.opts.Engine.CachedCoordinator(req.CoordinatorType, req.CoordinatorKey)
 	}
 	for _, key := range req.CoordinatorKeys {
 		coordinator := kmsg.NewFindCoordinatorResponseCoordinator()
-		coordinator.Key, coordinator.NodeID = key, c.server.opts.Engine.RecallCoordinator(req.CoordinatorType, key)
+		coordinator.Key, coordinator.NodeID = key, c.server.opts.Engine.CachedCoordinator(req.CoordinatorType, key)
 		resp.Coordinators = append(resp.Coordinators, coordinator)
 	}
 	c.setCoordinatorAddresses(resp)
@@ -148,7 +148,7 @@ func (c *call) cachedCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 func (c *call) holdProduce(req *kmsg.ProduceRequest, sent bool, code *kerr.Error) {
 	remaining := time.Until(c.received.Add(min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, maxProduceHold)))
 	retry, heldBytes, size := c.retry, &c.server.heldProduceBytes, int64(len(c.body))
-	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.Kafka() || sent && !isIdempotent(req) || countProduceParts(req) > maxHeldParts {
+	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || sent && !isIdempotent(req) || countProduceParts(req) > maxHeldParts {
 		c.failProduce(req, code)
 		return
 	}
@@ -158,7 +158,7 @@ func (c *call) holdProduce(req *kmsg.ProduceRequest, sent bool, code *kerr.Error
 		return
 	}
 	time.AfterFunc(minRetryInterval, func() {
-		c.server.opts.Engine.WhenBack(remaining-minRetryInterval, func() {
+		c.server.opts.Engine.WhenAvailable(remaining-minRetryInterval, func() {
 			defer c.recoverPanic()
 			heldBytes.Add(-size)
 			if c.server.opts.Engine.Available() != nil {
@@ -183,7 +183,7 @@ func countProduceParts(req *kmsg.ProduceRequest) int {
 // capped at maxUnavailableFetchWait.
 func (c *call) waitForEngine(maxWaitMillis int32, next func()) {
 	wait := min(max(time.Duration(maxWaitMillis)*time.Millisecond, 0), maxUnavailableFetchWait)
-	c.server.opts.Engine.WhenBack(wait, func() {
+	c.server.opts.Engine.WhenAvailable(wait, func() {
 		defer c.recoverPanic()
 		next()
 	})

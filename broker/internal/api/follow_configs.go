@@ -5,9 +5,9 @@ import (
 	"maps"
 )
 
-// Changed notifies the server of a new metadata image. It does not block. A background goroutine then applies any
+// NotifyMetadataChanged notifies the server of a new metadata image. It does not block. A background goroutine then applies any
 // broker configs that were altered through another broker.
-func (s *Server) Changed() {
+func (s *Server) NotifyMetadataChanged() {
 	select {
 	case s.metadataChanged <- struct{}{}:
 	default:

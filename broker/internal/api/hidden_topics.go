@@ -20,7 +20,7 @@ func (s *Server) isHidden(topic string) bool { return s.opts.Hidden != nil && s.
 // removeHiddenTopics removes the hidden topics from a request before it goes to the engine, and records errors for
 // them. It returns false if it has sent the response, because nothing is left to forward.
 func (c *call) removeHiddenTopics(req kmsg.Request) bool {
-	if c.server.opts.Hidden == nil || !c.server.opts.Engine.Remote() {
+	if c.server.opts.Hidden == nil || !c.server.opts.Engine.IsRemote() {
 		return true // an embedded engine has no hidden topics
 	}
 	v := reflect.ValueOf(req).Elem()

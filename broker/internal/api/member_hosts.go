@@ -58,7 +58,7 @@ func valueOr(value *string, fallback string) string {
 // recordMemberHost records the client's address as the host of a group member, if the engine is remote and the
 // response's error code is 0.
 func (c *call) recordMemberHost(code int16, group, member string) {
-	if code == 0 && member != "" && c.server.opts.Engine.Remote() {
+	if code == 0 && member != "" && c.server.opts.Engine.IsRemote() {
 		c.server.memberHosts.record(group, member, "/"+network.JavaAddr(c.conn.Remote().Addr()))
 	}
 }
@@ -66,7 +66,7 @@ func (c *call) recordMemberHost(code int16, group, member string) {
 // setMemberHosts replaces the hosts of a group's members with the recorded ones if the engine is remote. Such an engine
 // reports the broker's address for every member.
 func setMemberHosts[M any](c *call, group string, groupMembers []M, fields func(*M) (member string, host *string)) {
-	if !c.server.opts.Engine.Remote() {
+	if !c.server.opts.Engine.IsRemote() {
 		return
 	}
 	for i := range groupMembers {

@@ -29,13 +29,13 @@ type authCounters struct{ succeeded, reauthSucceeded, failed, reauthFailed atomi
 
 // Authentications holds the SASL authentication counts of a listener since the broker was created. Succeeded and Failed
 // count the first authentication of a connection. The other two fields count re-authentications.
-type Authentications struct{ Succeeded, Failed, Again, FailedAgain uint64 }
+type Authentications struct{ Succeeded, Failed, ReauthSucceeded, ReauthFailed uint64 }
 
 // Authentications returns the counts for the named listener. They are all 0 if no client has tried to authenticate.
 func (s *Server) Authentications(listener string) Authentications {
 	if value, ok := s.metrics.sasl.Load(listener); ok {
 		a := value.(*authCounters)
-		return Authentications{Succeeded: a.succeeded.Load(), Failed: a.failed.Load(), Again: a.reauthSucceeded.Load(), FailedAgain: a.reauthFailed.Load()}
+		return Authentications{Succeeded: a.succeeded.Load(), Failed: a.failed.Load(), ReauthSucceeded: a.reauthSucceeded.Load(), ReauthFailed: a.reauthFailed.Load()}
 	}
 	return Authentications{}
 }

@@ -30,7 +30,7 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	header, body, err := wire.ParseHeader(frame, s.isFlexible)
 	entry := s.apis.Load().byKey[keyProduce]
-	if err != nil || header.Key != keyProduce || entry == nil || !entry.supportsVersion(header.Version) || !s.opts.Engine.Kafka() {
+	if err != nil || header.Key != keyProduce || entry == nil || !entry.supportsVersion(header.Version) || !s.opts.Engine.IsKafka() {
 		return
 	}
 	c := s.newCall(conn)
@@ -118,7 +118,7 @@ func (c *call) sendProduce(req *kmsg.ProduceRequest, onResponse func(kmsg.Respon
 // because that Produce has completed.
 func (c *call) sendPipelined(req *kmsg.ProduceRequest, onResponse func(kmsg.Response)) bool {
 	client := c.engineClient()
-	return client != nil && client.Follow(req, func(resp kmsg.Response, err error) {
+	return client != nil && client.SendPipelined(req, func(resp kmsg.Response, err error) {
 		defer c.recoverPanic()
 		c.runInTurn(func() {
 			if err != nil {

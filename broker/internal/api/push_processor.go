@@ -51,7 +51,7 @@ type pushProcessor struct {
 	metrics  *pushMetrics
 	maxBytes atomic.Int64 // client.config.max.bytes
 	// Rate limits for the log lines about pushes that timed out, failed or were too large.
-	timeoutLog, failureLog, tooLargeLog network.Complaint
+	timeoutLog, failureLog, tooLargeLog network.LogLimiter
 	started                             time.Time
 
 	queue       chan *pushJob
@@ -203,7 +203,7 @@ func (p *pushProcessor) callPolicy(batch []*pushJob) []error {
 	errs := make([]error, len(batch))
 	if p.batcher == nil {
 		job := batch[0] // without a batcher, a batch has one push
-		errs[0] = Guarded(func() error { return p.policy.Process(job.ctx, job.push) })
+		errs[0] = CatchPanic(func() error { return p.policy.Process(job.ctx, job.push) })
 		return errs
 	}
 	all := make([]*configpush.Push, len(batch))
@@ -213,7 +213,7 @@ func (p *pushProcessor) callPolicy(batch []*pushJob) []error {
 	last := slices.MaxFunc(all, func(a, b *configpush.Push) int { return a.Deadline.Compare(b.Deadline) })
 	ctx, cancel := context.WithDeadline(p.ctx, last.Deadline)
 	defer cancel()
-	failed := Guarded(func() error {
+	failed := CatchPanic(func() error {
 		results := p.batcher.ProcessAll(ctx, all)
 		if len(results) != len(all) {
 			return fmt.Errorf("the policy was given %d pushes and returned %d results", len(all), len(results))
@@ -258,8 +258,8 @@ type policyPanicError struct {
 
 func (e *policyPanicError) Error() string { return fmt.Sprintf("panic: %v\n%s", e.value, e.stack) }
 
-// Guarded calls f, which runs third-party policy code, and returns a panic as an error.
-func Guarded(f func() error) (err error) {
+// CatchPanic calls f, which runs third-party policy code, and returns a panic as an error.
+func CatchPanic(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &policyPanicError{v, debug.Stack()}
@@ -270,7 +270,7 @@ func Guarded(f func() error) (err error) {
 
 // reconfigure passes the broker's current properties to the policy and logs any error.
 func (p *pushProcessor) reconfigure(properties map[string]string) {
-	if err := Guarded(func() error { return p.policy.Reconfigure(properties) }); err != nil {
+	if err := CatchPanic(func() error { return p.policy.Reconfigure(properties) }); err != nil {
 		p.log.Error("cannot reconfigure the client config policy", slog.Any("error", err))
 	}
 }
@@ -311,8 +311,8 @@ func (p *pushProcessor) recordTooLarge(c *call, entries []configpush.Entry, size
 
 // logRateLimited logs a message unless limiter has admitted too many in the current second. Any client that can connect
 // can push, and could otherwise flood the log.
-func (p *pushProcessor) logRateLimited(limiter *network.Complaint, level slog.Level, message string, attrs ...slog.Attr) {
-	shouldLog, suppressed := limiter.Admit(int64(time.Since(p.started)))
+func (p *pushProcessor) logRateLimited(limiter *network.LogLimiter, level slog.Level, message string, attrs ...slog.Attr) {
+	shouldLog, suppressed := limiter.Allow(int64(time.Since(p.started)))
 	if !shouldLog {
 		return
 	}
@@ -334,8 +334,8 @@ func (sess *session) allowPush(now time.Time) bool {
 	return true
 }
 
-// OpenFor iterates over the authenticated connections of one client, or of all clients if client is nil.
-func (s *Server) OpenFor(client *configpush.Identity) iter.Seq[configpush.Context] {
+// AuthenticatedConnections iterates over the authenticated connections of one client, or of all clients if client is nil.
+func (s *Server) AuthenticatedConnections(client *configpush.Identity) iter.Seq[configpush.Context] {
 	return func(yield func(configpush.Context) bool) {
 		for conn := range s.opts.Connections() {
 			if client != nil && (conn.Remote().Addr() != client.Address || conn.Listener().Name != client.Listener) {

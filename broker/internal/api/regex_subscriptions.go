@@ -87,7 +87,7 @@ func (s *regexSubscriptions) store(key string, m *regexSubscription) {
 // c.nextSubscription until the engine accepts it.
 func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	authorizer := c.server.opts.Authorizer
-	if authorizer == nil && !c.server.opts.Engine.Remote() {
+	if authorizer == nil && !c.server.opts.Engine.IsRemote() {
 		return // there are no ACLs and no hidden topics
 	}
 	if req.MemberEpoch < 0 {
@@ -150,7 +150,7 @@ func (c *call) authorizedTopicsRegex(pattern *regexp.Regexp) string {
 // subscription of a member that is leaving or has no regular expression.
 func (c *call) commitSubscription(req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) {
 	switch {
-	case c.server.opts.Authorizer == nil && !c.server.opts.Engine.Remote():
+	case c.server.opts.Authorizer == nil && !c.server.opts.Engine.IsRemote():
 	case resp.ErrorCode == 0 || req.MemberEpoch < 0:
 		c.server.subscriptions.store(memberKey(req), c.nextSubscription)
 	default: // after an error, the subscription is unchanged or the member rejoins

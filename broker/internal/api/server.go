@@ -138,7 +138,7 @@ func New(ctx context.Context, opts Options) *Server {
 	s := &Server{opts: opts, metrics: newMetrics(), incarnation: time.Now().UnixNano(), metadataChanged: make(chan struct{}, 1)}
 	s.fullFetch = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	s.Renew()
+	s.RefreshAPIs()
 	if opts.Authorizer != nil {
 		s.authorizerMetrics = newAuthorizerMetrics(opts.Authorizer)
 	}
@@ -158,8 +158,8 @@ type apiSet struct {
 	ranges []kmsg.ApiVersionsResponseApiKey // for ApiVersions responses, sorted by API key
 }
 
-// Renew rebuilds the set of served APIs from the versions that the engine currently supports.
-func (s *Server) Renew() {
+// RefreshAPIs rebuilds the set of served APIs from the versions that the engine currently supports.
+func (s *Server) RefreshAPIs() {
 	apis := supportedAPIs(apiTable(s.opts), s.opts.Engine.Versions())
 	s.apis.Store(&apiSet{byKey: apis, ranges: advertisedVersions(apis)})
 }

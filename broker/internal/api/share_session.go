@@ -93,7 +93,7 @@ func (c *call) authorizeShareSession(req *kmsg.ShareFetchRequest) bool {
 		case authorized[id]:
 			allowed = true
 		case !known: // an embedded engine reports unknown IDs itself
-			allowed = !c.server.opts.Engine.Remote()
+			allowed = !c.server.opts.Engine.IsRemote()
 		case !requested[id]: // added by an earlier request, so it has not been checked above
 			allowed = c.checkPermission(acl.Read, acl.Topic, name, len(partitions), true)
 		}

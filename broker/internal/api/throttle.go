@@ -42,7 +42,9 @@ func (c *call) capFetch(req kmsg.Request, maxBytes, minBytes *int32) {
 }
 
 // countsPartialBatches reports whether [partialBatchBytes] applies. An upstream Kafka sends its partial batches itself.
-func (c *call) countsPartialBatches() bool { return c.quotaBurst > 0 && !c.server.opts.Engine.Kafka() }
+func (c *call) countsPartialBatches() bool {
+	return c.quotaBurst > 0 && !c.server.opts.Engine.IsKafka()
+}
 
 // partialBatchBytes returns how much larger Kafka's response to req would be. The engine stops at a whole batch. Kafka fills
 // the size limits with the start of the next one, which the client discards but the quota counts.

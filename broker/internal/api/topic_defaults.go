@@ -11,7 +11,7 @@ import (
 
 // hasSharedEngine reports whether the engine is a separate brokerlab engine process, not the embedded engine or Apache
 // Kafka.
-func (s *Server) hasSharedEngine() bool { return s.opts.Engine.Remote() && !s.opts.Engine.Kafka() }
+func (s *Server) hasSharedEngine() bool { return s.opts.Engine.IsRemote() && !s.opts.Engine.IsKafka() }
 
 // applyTopicDefaults replaces each -1 (default) in req with this broker's num.partitions or default.replication.factor,
 // because brokerlab engine does not have these configs.

@@ -55,7 +55,7 @@ func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
 
 // unknownTopicIDs returns up to maxUnknownTopicIDs topic IDs in req whose names are unknown.
 func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
-	if !c.server.opts.Engine.Remote() {
+	if !c.server.opts.Engine.IsRemote() {
 		return nil // all topics of an embedded engine are known immediately
 	}
 	addIfUnknown := func(id [16]byte) {
@@ -99,7 +99,7 @@ func forEachTopicID(v reflect.Value, visit func([16]byte)) {
 // UNKNOWN_TOPIC_ID for them. It returns the request's Topics field.
 func (c *call) removeUnknownTopicIDs(req kmsg.Request) (field reflect.Value) {
 	field = reflect.ValueOf(req).Elem().FieldByName("Topics")
-	if !c.server.opts.Engine.Remote() {
+	if !c.server.opts.Engine.IsRemote() {
 		return field // an embedded engine reports unknown IDs itself
 	}
 	removed := c.removeElements(req, permission{resourceType: acl.Topic, field: "Topics"}, field, func(_ string, known bool, _ reflect.Value) bool { return !known })

@@ -155,7 +155,7 @@ func (c Change) checkThreadCounts() error {
 	}
 	for _, listener := range c.keptListeners() {
 		const name = "num.network.threads"
-		if err := checkThreadCountChange(name, c.Now.IntOf(listener, name), c.Next.IntOf(listener, name)); err != nil {
+		if err := checkThreadCountChange(name, c.Now.IntForListener(listener, name), c.Next.IntForListener(listener, name)); err != nil {
 			return err
 		}
 	}

@@ -18,8 +18,8 @@ type Levels struct {
 	PerBroker   map[string]string // dynamic configs of this broker
 }
 
-// Whole returns every config that is set, with dynamic values overriding static ones.
-func (l Levels) Whole() Values { return Merge(l.Static, l.ClusterWide, l.PerBroker) }
+// Merged returns every config that is set, with dynamic values overriding static ones.
+func (l Levels) Merged() Values { return Merge(l.Static, l.ClusterWide, l.PerBroker) }
 
 // level holds the values of one level and the config source that Kafka reports for it.
 type level struct {

@@ -80,7 +80,7 @@ func parseCSVMap(name, text string) (entries [][2]string, err error) {
 // Kafka, it checks both values of a listener if either has changed. It also checks max.ssl.connections.
 func (c Change) checkConnectionLimits() error {
 	for _, listener := range c.keptListeners() {
-		listenerValue := func(v Values, name string) int64 { return v.IntOf(listener, name) }
+		listenerValue := func(v Values, name string) int64 { return v.IntForListener(listener, name) }
 		if listenerValue(c.Now, MaxConnections) == listenerValue(c.Next, MaxConnections) && listenerValue(c.Now, ConnectionRate) == listenerValue(c.Next, ConnectionRate) {
 			continue
 		}

@@ -109,8 +109,10 @@ func Prefix(listener string) string { return "listener.name." + strings.ToLower(
 // Int returns the value of a validated numeric config, or 0 if it is not a number.
 func (v Values) Int(name string) int64 { return parseInt(v.Get(name)) }
 
-// IntOf is [Values.GetForListener] for a validated numeric config.
-func (v Values) IntOf(listener, name string) int64 { return parseInt(v.GetForListener(listener, name)) }
+// IntForListener is [Values.GetForListener] for a validated numeric config.
+func (v Values) IntForListener(listener, name string) int64 {
+	return parseInt(v.GetForListener(listener, name))
+}
 
 func parseInt(text string) int64 {
 	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // validated earlier

@@ -21,7 +21,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// CheckBrokerConfigs validates broker properties for the engine. Each name must be one of [Obeys].
+// CheckBrokerConfigs validates broker properties for the engine. Each name must be one of [SupportedConfigNames].
 func CheckBrokerConfigs(values map[string]string) error {
 	validators := brokerConfigValidators()
 	var errs []error
@@ -41,8 +41,8 @@ func CheckBrokerConfigs(values map[string]string) error {
 	return errors.Join(errs...)
 }
 
-// Obeyed returns the properties whose names are in [Obeys].
-func Obeyed(properties map[string]string) map[string]string {
+// FilterSupportedConfigs returns the properties whose names are in [SupportedConfigNames].
+func FilterSupportedConfigs(properties map[string]string) map[string]string {
 	out := map[string]string{}
 	for name := range brokerConfigValidators() {
 		if value, ok := properties[name]; ok {
@@ -56,8 +56,8 @@ func Obeyed(properties map[string]string) map[string]string {
 // backoff is always set to 100 years; a larger value would overflow. retention.go does the cleaner's work.
 func kfakeConfigs(levels dynamicconfig.Levels) map[string]string {
 	const century = 100 * 365 * 24 * time.Hour
-	whole := levels.Whole()
-	values := Obeyed(whole)
+	whole := levels.Merged()
+	values := FilterSupportedConfigs(whole)
 	values[maxSessionConfig] = whole.Get(maxSessionConfig) // kfake's default is lower than Kafka's
 	for name, value := range values {
 		values[name] = strings.TrimSpace(value)
@@ -117,7 +117,7 @@ func (e *Engine) SetDynamicConfigs(ctx context.Context, d DynamicConfigs) error 
 // applyConfigs validates, saves and applies broker configs. They replace all of kfake's broker configs, including any
 // that it saved in an earlier run.
 func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) error {
-	if err := CheckBrokerConfigs(Obeyed(levels.Whole())); err != nil {
+	if err := CheckBrokerConfigs(FilterSupportedConfigs(levels.Merged())); err != nil {
 		return err
 	}
 	if err := datadir.WriteJSON(e.configs.path, levels.ClusterWide); err != nil {

@@ -14,7 +14,7 @@ import (
 
 // Client sends the requests of one client connection to the engine. It holds a pooled connection only while it needs
 // one. Its methods are safe for concurrent use, but it allows only one request in flight, except through
-// [Client.Follow].
+// [Client.SendPipelined].
 type Client struct {
 	engine        *Engine
 	node          int32 // on a [Host], the node that the client is connected to
@@ -115,11 +115,11 @@ func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Respon
 	}()
 }
 
-// Follow sends a Produce request behind the one in flight, on the same upstream connection. It fails if that connection
+// SendPipelined sends a Produce request behind the one in flight, on the same upstream connection. It fails if that connection
 // fails, so it can never overtake the earlier request. It returns false if it sent nothing, for example because the
 // earlier request has completed. done is then not called, and the caller should use [Client.Do] after the earlier
 // response.
-func (c *Client) Follow(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
+func (c *Client) SendPipelined(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
 	conn := c.pool.acquireForPipelining(c)
 	if conn == nil {
 		return false

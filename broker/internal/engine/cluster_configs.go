@@ -18,9 +18,9 @@ import (
 
 const clusterConfigsFile = "engine.cluster_configs.json"
 
-// Uses reports whether a broker config matters to the engine, because it acts on it or topics or groups inherit from
+// UsesConfig reports whether a broker config matters to the engine, because it acts on it or topics or groups inherit from
 // it.
-func Uses(name string) bool {
+func UsesConfig(name string) bool {
 	inherits := func(r kafkaconfig.ResourceConfig) bool { return r.Synonym == name }
 	return brokerConfigValidators()[name] != nil || slices.ContainsFunc(kafkaconfig.Topic(), inherits) || slices.ContainsFunc(kafkaconfig.Group(), inherits)
 }
@@ -29,8 +29,8 @@ func Uses(name string) bool {
 // already. The caller must hold e.configs.changeMu.
 func (e *Engine) sendClusterConfigs(ctx context.Context, all map[string]string) error {
 	values := maps.Clone(all)
-	maps.DeleteFunc(values, func(name, _ string) bool { return !Uses(name) })
-	if e.Kafka() || e.configs.sent != nil && maps.Equal(*e.configs.sent, values) {
+	maps.DeleteFunc(values, func(name, _ string) bool { return !UsesConfig(name) })
+	if e.IsKafka() || e.configs.sent != nil && maps.Equal(*e.configs.sent, values) {
 		return nil
 	}
 	e.configs.sent = nil
@@ -50,7 +50,7 @@ func (e *Engine) handleClusterConfigs(req *kmsg.AlterConfigsRequest) kmsg.Respon
 	}
 	values := map[string]string{}
 	for _, c := range req.Resources[0].Configs {
-		if c.Value != nil && Uses(c.Name) {
+		if c.Value != nil && UsesConfig(c.Name) {
 			values[c.Name] = *c.Value
 		}
 	}

@@ -15,8 +15,8 @@ import (
 // configValidator checks a value as Kafka's ConfigDef does. It returns an error message, or "" if the value is valid.
 type configValidator func(value string) string
 
-// Obeys returns the sorted names of the broker properties that the engine acts on.
-func Obeys() []string {
+// SupportedConfigNames returns the sorted names of the broker properties that the engine acts on.
+func SupportedConfigNames() []string {
 	names := make([]string, 0, len(brokerConfigValidators()))
 	for name := range brokerConfigValidators() {
 		names = append(names, name)
@@ -149,7 +149,7 @@ func checkOptions(o *Options) error {
 	if o.DefaultPartitions < 0 || o.DefaultPartitions > maxNewPartitions {
 		errs = append(errs, fmt.Errorf("invalid default partition count %d (allowed: 1 to %d)", o.DefaultPartitions, maxNewPartitions))
 	}
-	errs = append(errs, CheckBrokerConfigs(Obeyed(o.BrokerConfigs)))
+	errs = append(errs, CheckBrokerConfigs(FilterSupportedConfigs(o.BrokerConfigs)))
 	return errors.Join(errs...)
 }
 

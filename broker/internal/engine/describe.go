@@ -41,7 +41,7 @@ func planMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 
 // correctTopic marks an internal topic, sorts the partitions and fills in the replicas that clients chose.
 func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
-	t.IsInternal = Internal(link.Deref(t.Topic))
+	t.IsInternal = IsInternalTopic(link.Deref(t.Topic))
 	t.ErrorCode = correctInvalidNameCode(t.ErrorCode, t.Topic)
 	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
 	id, _ := e.topics.id(link.Deref(t.Topic)) // versions before 10 have no ID
@@ -131,7 +131,7 @@ func planDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsReq
 // correctDescribedTopic corrects a topic of a DescribeTopicPartitions response, much like [Engine.correctTopic]. It
 // also replaces null lists of eligible leader replicas with empty ones, because Java's admin client fails on null.
 func (e *Engine) correctDescribedTopic(t *kmsg.DescribeTopicPartitionsResponseTopic) {
-	t.IsInternal = t.ErrorCode == 0 && Internal(link.Deref(t.Topic))
+	t.IsInternal = t.ErrorCode == 0 && IsInternalTopic(link.Deref(t.Topic))
 	t.ErrorCode = correctInvalidNameCode(t.ErrorCode, t.Topic)
 	for i := range t.Partitions {
 		p := &t.Partitions[i]

@@ -38,7 +38,7 @@ type Options struct {
 	// MaxPartitions limits the total number of partitions, because each one with records holds two file descriptors. 0
 	// means an eighth of the process's descriptor limit, or no limit without Dir.
 	MaxPartitions int
-	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those in [Obeys].
+	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those in [SupportedConfigNames].
 	BrokerConfigs map[string]string
 	// Dynamic overrides BrokerConfigs from the start, so that retention never runs with an outdated static value.
 	Dynamic DynamicConfigs
@@ -287,8 +287,8 @@ func (e *Engine) TopicChanges() uint64 {
 // TopicNames returns the names of all topics, in no particular order.
 func (e *Engine) TopicNames() []string { return e.topics.allNames() }
 
-// Partitions returns a topic's partition count, or 0 if the topic is unknown.
-func (e *Engine) Partitions(topic string) int { return e.topics.partitionCount(topic) }
+// PartitionCount returns a topic's partition count, or 0 if the topic is unknown.
+func (e *Engine) PartitionCount(topic string) int { return e.topics.partitionCount(topic) }
 
 // LogDir returns the log directory that is reported to clients, or "" for an upstream cluster.
 func (e *Engine) LogDir() string {

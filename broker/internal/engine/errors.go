@@ -9,13 +9,13 @@ import (
 // RefusedError means that the engine rejected a whole request. The API layer returns Code in a response of the
 // request's type.
 type RefusedError struct {
-	Key  int16
-	Code int16 // a Kafka error code
-	Why  string
+	Key    int16
+	Code   int16 // a Kafka error code
+	Reason string
 }
 
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("request with key %d refused: %s: %s", e.Key, kerr.TypedErrorForCode(e.Code).Message, e.Why)
+	return fmt.Sprintf("request with key %d refused: %s: %s", e.Key, kerr.TypedErrorForCode(e.Code).Message, e.Reason)
 }
 
 // AcksError means that a Produce with acks=0 failed. It names the first failed partition. Kafka closes the client's

@@ -25,7 +25,7 @@ func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 	if req.Group != "" && (req.ProtocolType == "" || len(req.Protocols) == 0) {
 		resp, _ := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
-		configs, session := e.configs.get().Whole(), int64(req.SessionTimeoutMillis)
+		configs, session := e.configs.get().Merged(), int64(req.SessionTimeoutMillis)
 		if session < configs.Int("group.min.session.timeout.ms") || session > configs.Int(maxSessionConfig) { // Kafka checks this first
 			resp.ErrorCode = kerr.InvalidSessionTimeout.Code
 		}

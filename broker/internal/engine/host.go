@@ -34,10 +34,10 @@ type HostOptions struct {
 	// Nodes is the number of nodes. Their IDs are 1, 2 …
 	Nodes int
 	// Listen is the bootstrap address, as host:port. The nodes listen on the ports that follow it, or on any free ports
-	// if the port is 0. With [HostOptions.Alone], the single node listens on this address itself, and announces that it serves only
+	// if the port is 0. With [HostOptions.MetadataLogOnly], the single node listens on this address itself, and announces that it serves only
 	// the brokers' metadata log.
-	Listen string
-	Alone  bool
+	Listen          string
+	MetadataLogOnly bool
 	// Advertised is the host name in the nodes' advertised addresses. It defaults to the host of Listen.
 	Advertised string
 	// Refuse builds the error response for a request that was rejected as a whole. If it is nil, the connection is
@@ -72,7 +72,7 @@ func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	h := &Host{log: o.Log, refuse: o.Refuse, metadataLogOnly: o.Alone, conns: map[net.Conn]struct{}{}}
+	h := &Host{log: o.Log, refuse: o.Refuse, metadataLogOnly: o.MetadataLogOnly, conns: map[net.Conn]struct{}{}}
 	err := h.bind(ctx, &o)
 	if err == nil {
 		o.NodeID = int32(o.Nodes)
@@ -100,7 +100,7 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("address %q: %w", o.Listen, err)
-	case o.Nodes < 1 || o.Nodes > maxNodes || o.Alone && o.Nodes != 1:
+	case o.Nodes < 1 || o.Nodes > maxNodes || o.MetadataLogOnly && o.Nodes != 1:
 		return fmt.Errorf("invalid node count %d (allowed: 1 to %d)", o.Nodes, maxNodes)
 	case port != 0 && int(port)+o.Nodes >= 1<<16:
 		return fmt.Errorf("address %q: the nodes need the next %d ports, which would exceed 65535", o.Listen, o.Nodes)
@@ -113,7 +113,7 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 		return fmt.Errorf("address %q: cannot advertise a wildcard address: set a host to advertise", o.Listen)
 	}
 	count := 1 + o.Nodes
-	if o.Alone {
+	if o.MetadataLogOnly {
 		count = 1
 	}
 	for i := range count {
@@ -127,7 +127,7 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 		}
 		h.listeners = append(h.listeners, l)
 		h.listenerNodes = append(h.listenerNodes, int32(max(i, 1)))
-		if i > 0 || o.Alone {
+		if i > 0 || o.MetadataLogOnly {
 			bound, _ := l.Addr().(*net.TCPAddr)
 			o.nodeAddrs = append(o.nodeAddrs, nodeAddr(net.JoinHostPort(advertised, strconv.Itoa(bound.Port))))
 		}
@@ -355,7 +355,7 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 	case res := <-results:
 		var refused *RefusedError
 		if errors.As(res.err, &refused) && h.refuse != nil {
-			res.resp, res.err = h.refuse(req, refused.Code, refused.Why), nil
+			res.resp, res.err = h.refuse(req, refused.Code, refused.Reason), nil
 		}
 		if res.err != nil {
 			return nil, res.err

@@ -146,7 +146,7 @@ func TestAMalformedRequestClosesOnlyItsConnection(t *testing.T) {
 func TestListenRejectsInvalidAddressesAndNodeCounts(t *testing.T) {
 	for _, o := range []HostOptions{
 		{Nodes: 0, Listen: "127.0.0.1:0"},
-		{Nodes: 2, Listen: "127.0.0.1:0", Alone: true},
+		{Nodes: 2, Listen: "127.0.0.1:0", MetadataLogOnly: true},
 		{Nodes: 1, Listen: "127.0.0.1"},
 		{Nodes: 1, Listen: "0.0.0.0:0"},
 		{Nodes: 3, Listen: "127.0.0.1:65533"},

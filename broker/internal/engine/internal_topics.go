@@ -12,9 +12,9 @@ const (
 	ShareGroupState  = "__share_group_state"
 )
 
-// Internal reports whether a name is that of one of Kafka's internal topics. As in Kafka, such a topic can be created and read, but
+// IsInternalTopic reports whether a name is that of one of Kafka's internal topics. As in Kafka, such a topic can be created and read, but
 // clients cannot append or delete records.
-func Internal(topic string) bool {
+func IsInternalTopic(topic string) bool {
 	return topic == ConsumerOffsets || topic == TransactionState || topic == ShareGroupState
 }
 

@@ -102,7 +102,7 @@ func (l *testLog) fetchAll(maxBytes int32) []kmsg.FetchResponseTopicPartition {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.IsolationLevel = 12, maxBytes, readCommitted
 	topic := kmsg.FetchRequestTopic{Topic: "t"}
-	for n := range int32(l.e.Partitions("t")) {
+	for n := range int32(l.e.PartitionCount("t")) {
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.PartitionMaxBytes = n, 1<<20
 		topic.Partitions = append(topic.Partitions, p)

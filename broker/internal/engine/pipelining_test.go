@@ -24,7 +24,7 @@ func TestPipeliningNeedsARequestInFlight(t *testing.T) {
 	done := make(chan error, 1)
 	answered := func(_ kmsg.Response, err error) { done <- err }
 	for range 3 {
-		if client.Follow(produceOfSize(10), answered) {
+		if client.SendPipelined(produceOfSize(10), answered) {
 			t.Fatal("Follow = true with nothing in flight, want false")
 		}
 		client.Do(produceOfSize(10), answered)
@@ -87,7 +87,7 @@ func TestAnUnreadPipelinedRequestDoesNotTimeOutTheConnection(t *testing.T) {
 	done := make(chan error, 2)
 	answered := func(_ kmsg.Response, err error) { done <- err }
 	client.Do(produceOfSize(10), answered)
-	follows := client.Follow(produceOfSize(48<<20), answered) // more than the socket buffers hold
+	follows := client.SendPipelined(produceOfSize(48<<20), answered) // more than the socket buffers hold
 	close(followed)
 	time.AfterFunc(13*time.Second, func() { close(resume) }) // TCP_USER_TIMEOUT is 10 s
 	if !follows {

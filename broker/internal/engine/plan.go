@@ -91,7 +91,7 @@ func (e *Engine) planRequest(req kmsg.Request) (requestPlan, error) {
 
 // refuse returns the [*RefusedError] that rejects req as a whole.
 func refuse(req kmsg.Request, code *kerr.Error, reason string) error {
-	return &RefusedError{Key: req.Key(), Code: code.Code, Why: reason}
+	return &RefusedError{Key: req.Key(), Code: code.Code, Reason: reason}
 }
 
 // countElements counts the list elements of a message at all depths. Above maxElements, the count may be incomplete.

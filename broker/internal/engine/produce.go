@@ -62,7 +62,7 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 		} else {
 			t.TopicID, _ = e.topics.id(t.Topic) // not sent, but producerWindows needs it
 		}
-		if Internal(t.Topic) {
+		if IsInternalTopic(t.Topic) {
 			refused = append(refused, e.refuseInternalTopic(&t, ids[t.Topic]))
 			continue
 		}

@@ -27,7 +27,7 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	e.topics.hidden = o.Remote.Hidden
 	e.versions.Store(new(map[int16]VersionRange{}))
 	cluster := upstream.Start(ctx, o.NodeID, o.Remote, o.Log, o.Panics, upstream.Observer{
-		Versions: func(versions *kmsg.ApiVersionsResponse) { e.updateVersions(versions, o.Remote.Changed) },
+		Versions: func(versions *kmsg.ApiVersionsResponse) { e.updateVersions(versions, o.Remote.OnVersionsChanged) },
 		Topics:   e.topics.replaceAll,
 	})
 	e.backend, e.remote = cluster, cluster
@@ -52,11 +52,11 @@ func (e *Engine) updateVersions(versions *kmsg.ApiVersionsResponse, onChange fun
 	}
 }
 
-// Remote reports whether the backend is an upstream cluster. Responses then name all of its nodes, not only NodeID.
-func (e *Engine) Remote() bool { return e.remote != nil }
+// IsRemote reports whether the backend is an upstream cluster. Responses then name all of its nodes, not only NodeID.
+func (e *Engine) IsRemote() bool { return e.remote != nil }
 
-// Kafka reports whether the backend is Apache Kafka, whose responses are not corrected.
-func (e *Engine) Kafka() bool { return e.remote != nil && e.remote.IsKafka() }
+// IsKafka reports whether the backend is Apache Kafka, whose responses are not corrected.
+func (e *Engine) IsKafka() bool { return e.remote != nil && e.remote.IsKafka() }
 
 // ClusterID returns the ID of the upstream cluster, and "" for an embedded engine.
 func (e *Engine) ClusterID() string {
@@ -82,9 +82,9 @@ func (e *Engine) Available() error {
 	return e.remote.Available()
 }
 
-// Recall responds to a Metadata request from the last known topics while the upstream node is unreachable, as a
+// CachedMetadata responds to a Metadata request from the last known topics while the upstream node is unreachable, as a
 // partitioned Kafka broker does. An unknown topic gets LEADER_NOT_AVAILABLE, so that clients retry.
-func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+func (e *Engine) CachedMetadata(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	plan, err := e.planRequest(req)
 	if err != nil {
 		return nil, err
@@ -97,12 +97,12 @@ func (e *Engine) Recall(req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, erro
 	return r, nil
 }
 
-// RecallCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
-func (e *Engine) RecallCoordinator(coordinatorType int8, key string) int32 {
+// CachedCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
+func (e *Engine) CachedCoordinator(coordinatorType int8, key string) int32 {
 	return e.remote.CachedCoordinator(coordinatorType, key)
 }
 
-// WhenBack calls callback on a new goroutine when the upstream node is reachable, or after timeout at the latest.
-func (e *Engine) WhenBack(timeout time.Duration, callback func()) {
+// WhenAvailable calls callback on a new goroutine when the upstream node is reachable, or after timeout at the latest.
+func (e *Engine) WhenAvailable(timeout time.Duration, callback func()) {
 	e.remote.WhenAvailable(timeout, callback)
 }

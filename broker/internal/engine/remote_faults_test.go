@@ -125,7 +125,7 @@ func longPoll() kmsg.Request {
 func TestRequestsFailDuringAnUpstreamOutageAndSucceedAfterIt(t *testing.T) {
 	dir := t.TempDir()
 	open := func(listen string) (*Host, error) {
-		h, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "test-cluster", Dir: dir}, Nodes: 1, Alone: true, Listen: listen})
+		h, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "test-cluster", Dir: dir}, Nodes: 1, MetadataLogOnly: true, Listen: listen})
 		if err == nil {
 			h.metadataLogOnly = false // keep the single address, to restart on it, but serve topics
 			go func() { _ = h.Serve() }()
@@ -479,7 +479,7 @@ func TestSASLSessionsAreRenewedBeforeTheyExpire(t *testing.T) {
 		return nil, nil, false
 	})
 	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: cluster.ListenAddrs(), SASL: scram.Auth{User: "us", Pass: "secret"}.AsSha256Mechanism()})
-	if !proxy.Kafka() {
+	if !proxy.IsKafka() {
 		t.Error("Kafka() = false before a cluster that is not ours")
 	}
 	client := proxy.Client(link.Caller{}.Addr, "c")
@@ -516,7 +516,7 @@ func TestVersionsChangeAfterAnUpstreamUpgrade(t *testing.T) {
 	old := start(0, kversion.V3_0_0())
 	addr := old.ListenAddrs()[0]
 	changed := make(chan struct{}, 1)
-	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: []string{addr}, Changed: func() { changed <- struct{}{} }})
+	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: []string{addr}, OnVersionsChanged: func() { changed <- struct{}{} }})
 	before := proxy.Versions()
 	if _, ok := before[kmsg.ConsumerGroupHeartbeat.Int16()]; ok || before[kmsg.Fetch.Int16()].Max != 12 {
 		t.Errorf("Versions() before Kafka 3.0 = %v, want no ConsumerGroupHeartbeat, and Fetch up to 12", before)

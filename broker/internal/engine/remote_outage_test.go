@@ -119,7 +119,7 @@ func TestMetadataIsServedFromTheCachedTopics(t *testing.T) {
 	recalled := func(topics ...kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTopic {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version, req.Topics = 12, topics
-		resp, err := proxy.Recall(req)
+		resp, err := proxy.CachedMetadata(req)
 		if err != nil {
 			t.Fatalf("Recall(%+v) = %v", topics, err)
 		}
@@ -180,7 +180,7 @@ func TestLeadersComeFromOtherNodesWhileTheUpstreamNodeIsDown(t *testing.T) {
 		}
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = 12
-		resp, unknown := proxy.Recall(req)
+		resp, unknown := proxy.CachedMetadata(req)
 		if unknown != nil {
 			t.Fatal(unknown)
 		}
@@ -201,7 +201,7 @@ func TestLeadersComeFromOtherNodesWhileTheUpstreamNodeIsDown(t *testing.T) {
 	}
 	// The hash of "d" is 100, that of "g" 103.
 	testenv.Eventually(t, "coordinators are found by their partition", func() bool {
-		return proxy.RecallCoordinator(0, "d") == 0 && proxy.RecallCoordinator(0, "g") == 1
+		return proxy.CachedCoordinator(0, "d") == 0 && proxy.CachedCoordinator(0, "g") == 1
 	})
 }
 
@@ -210,7 +210,7 @@ func TestAWaiterForTheUpstreamNodeIsCalledOnce(t *testing.T) {
 	dialer := &gatedDialer{}
 	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: dialer.dial})
 	woken := make(chan string, 10)
-	wait := func(who string, most time.Duration) { proxy.WhenBack(most, func() { woken <- who }) }
+	wait := func(who string, most time.Duration) { proxy.WhenAvailable(most, func() { woken <- who }) }
 	wait("at once", time.Hour)
 	if got := <-woken; got != "at once" {
 		t.Errorf("woken %s, want who came while the engine was there", got)

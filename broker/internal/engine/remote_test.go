@@ -49,9 +49,9 @@ func openProxyEngine(tb testing.TB, node int32, r upstream.Config) *Engine {
 func TestAProxyLearnsTheUpstreamNodesAndVersions(t *testing.T) {
 	h := startHost(t, 3)
 	proxy := openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
-	if !proxy.Remote() || proxy.Kafka() || proxy.ClusterID() != "test-cluster" || fmt.Sprint(proxy.Nodes()) != "[1 2 3]" {
+	if !proxy.IsRemote() || proxy.IsKafka() || proxy.ClusterID() != "test-cluster" || fmt.Sprint(proxy.Nodes()) != "[1 2 3]" {
 		t.Errorf("Remote, Kafka, ClusterID, Nodes = %t, %t, %q, %v, want true, false, test-cluster, [1 2 3]",
-			proxy.Remote(), proxy.Kafka(), proxy.ClusterID(), proxy.Nodes())
+			proxy.IsRemote(), proxy.IsKafka(), proxy.ClusterID(), proxy.Nodes())
 	}
 	if len(proxy.Versions()) < 40 {
 		t.Errorf("Versions() has %d APIs, want those of the data plane", len(proxy.Versions()))
@@ -86,8 +86,8 @@ func TestRecordsPassThroughAProxy(t *testing.T) {
 			got++
 		})
 	}
-	if id, ok := proxy.TopicID("t"); !ok || id == [16]byte{} || proxy.Partitions("t") != 1 {
-		t.Errorf("TopicID(t) = %v, %t, Partitions = %d, want an id and 1", id, ok, proxy.Partitions("t"))
+	if id, ok := proxy.TopicID("t"); !ok || id == [16]byte{} || proxy.PartitionCount("t") != 1 {
+		t.Errorf("TopicID(t) = %v, %t, Partitions = %d, want an id and 1", id, ok, proxy.PartitionCount("t"))
 	}
 }
 
@@ -96,7 +96,7 @@ func TestAProxySeesTopicChangesMadeThroughAnother(t *testing.T) {
 	one, two := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}}), openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
 	createTopic(t, one, "t", 3)
 	testenv.Eventually(t, "the other face sees the topic", func() bool { _, ok := two.TopicID("t"); return ok })
-	if got := two.Partitions("t"); got != 3 {
+	if got := two.PartitionCount("t"); got != 3 {
 		t.Errorf("Partitions(t) = %d, want 3", got)
 	}
 	gone := kmsg.NewPtrDeleteTopicsRequest()
@@ -159,7 +159,7 @@ func TestOpenLogsWhyItIsWaitingForTheUpstreamCluster(t *testing.T) {
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}()
-	log, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "log"}, Nodes: 1, Alone: true, Listen: "127.0.0.1:0"})
+	log, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "log"}, Nodes: 1, MetadataLogOnly: true, Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func checkInterval(values map[string]string) time.Duration {
 func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r := &retention{engine: e, log: log}
-	tick := time.NewTicker(checkInterval(e.configs.get().Whole()))
+	tick := time.NewTicker(checkInterval(e.configs.get().Merged()))
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer e.panics.Stop()

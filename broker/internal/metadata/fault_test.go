@@ -74,7 +74,7 @@ func TestPartitionedBrokerKeepsItsImageIsFencedAndRejoins(t *testing.T) {
 			testenv.Eventually(t, "broker 1 fences broker 2", func() bool { got, _ := a.Image().Broker(2); return got.Fenced })
 			testenv.Eventually(t, "broker 2 says that it is cut off", func() bool { return !b.Status().Connected })
 			status := b.Status()
-			if status.Err == nil || !status.Fenced || status.Since.IsZero() {
+			if status.Err == nil || !status.Fenced || status.LastContact.IsZero() {
 				t.Errorf("status of a broker that is cut off = %+v", status)
 			}
 			if got, ok := b.Image().Broker(1); !ok {

@@ -11,12 +11,12 @@ import (
 
 // Status describes a store's connection to its log, and its progress in applying it.
 type Status struct {
-	Offset    int64     // offset of the next entry to apply
-	End       int64     // the log's end offset when it was last read
-	Connected bool      // the last read, write and heartbeat all succeeded
-	Since     time.Time // when the log last responded
-	Err       error     // the failure, if Connected is false
-	Fenced    bool      // see [Store.Fenced]
+	Offset      int64     // offset of the next entry to apply
+	End         int64     // the log's end offset when it was last read
+	Connected   bool      // the last read, write and heartbeat all succeeded
+	LastContact time.Time // when the log last responded
+	Err         error     // the failure, if Connected is false
+	Fenced      bool      // see [Store.Fenced]
 }
 
 // Status returns the store's current status. It does not include [Image.Hash], which can be slow to compute.
@@ -24,7 +24,7 @@ func (s *Store) Status() Status {
 	s.health.mu.Lock()
 	defer s.health.mu.Unlock()
 	offset := s.Image().offset
-	status := Status{Offset: offset, End: max(offset, s.health.end), Connected: true, Since: s.health.lastContact, Fenced: s.Fenced()}
+	status := Status{Offset: offset, End: max(offset, s.health.end), Connected: true, LastContact: s.health.lastContact, Fenced: s.Fenced()}
 	for _, err := range s.health.errs {
 		if err != nil && status.Err == nil {
 			status.Connected, status.Err = false, err

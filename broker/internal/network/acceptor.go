@@ -51,7 +51,7 @@ type listener struct {
 	accepted, admitted, ended, descriptorPauses atomic.Uint64
 	handshakes, handshakeFailures               atomic.Uint64
 	refused, closed                             [reasonCount]atomic.Uint64
-	logLimiters                                 [reasonCount]Complaint
+	logLimiters                                 [reasonCount]LogLimiter
 	// Only the acceptor's goroutine uses the fields below.
 	nextLoop     int // round-robin counter, used modulo the number of loops
 	lastPauseLog time.Time

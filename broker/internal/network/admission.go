@@ -109,7 +109,7 @@ func (l *listener) refuse(ctx context.Context, socket acceptedSocket, cause erro
 		return
 	}
 	l.closeRefused(&socket, reason)
-	shouldLog, suppressed := l.logLimiters[reason].Admit(l.server.clock.now())
+	shouldLog, suppressed := l.logLimiters[reason].Allow(l.server.clock.now())
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Uint64("not_logged", suppressed))
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// ClosedKept is the number of closed connections that a server keeps in its history.
-const ClosedKept = 4096
+// ClosedHistorySize is the number of closed connections that a server keeps in its history.
+const ClosedHistorySize = 4096
 
 // Closed is the record of a closed connection or of a refused socket. It holds no reference to the [Conn].
 type Closed struct {
@@ -59,11 +59,11 @@ func (r *closedRing) add(c *Closed, release func()) {
 	defer r.mu.Unlock()
 	release()
 	if r.entries == nil {
-		r.entries = make([]Closed, ClosedKept)
+		r.entries = make([]Closed, ClosedHistorySize)
 	}
 	r.sequence++
 	c.Sequence = r.sequence
-	r.entries[(r.sequence-1)%ClosedKept] = *c
+	r.entries[(r.sequence-1)%ClosedHistorySize] = *c
 }
 
 // after implements [Server.ClosedConnections].
@@ -71,18 +71,18 @@ func (r *closedRing) after(sequence uint64) (records []Closed, latest uint64, co
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	first := sequence
-	if r.sequence > ClosedKept {
-		completeSince = r.entries[r.sequence%ClosedKept].At
-		first = max(first, r.sequence-ClosedKept)
+	if r.sequence > ClosedHistorySize {
+		completeSince = r.entries[r.sequence%ClosedHistorySize].At
+		first = max(first, r.sequence-ClosedHistorySize)
 	}
 	for s := first; s < r.sequence; s++ {
-		records = append(records, r.entries[s%ClosedKept])
+		records = append(records, r.entries[s%ClosedHistorySize])
 	}
 	return records, r.sequence, completeSince
 }
 
 // ClosedConnections returns copies of the records whose sequence number is greater than after, oldest first. Only the
-// last [ClosedKept] records are available. latest is the number of connections closed since the server was created. The
+// last [ClosedHistorySize] records are available. latest is the number of connections closed since the server was created. The
 // history has every connection that closed later than completeSince, which is the zero time until a record has been
 // overwritten.
 func (s *Server) ClosedConnections(after uint64) (records []Closed, latest uint64, completeSince time.Time) {

@@ -12,18 +12,18 @@ func TestClosedRingKeepsTheLatestRecordsInOrder(t *testing.T) {
 		t.Errorf("after(0) of nothing = %d entries, %d", len(all), latest)
 	}
 	const more = 10
-	for i := range ClosedKept + more {
+	for i := range ClosedHistorySize + more {
 		r.add(&Closed{index: int32(i)}, func() {})
 	}
 	for _, test := range []struct{ after, first uint64 }{
-		{0, more + 1}, {more, more + 1}, {more + 5, more + 6}, {ClosedKept + more, 0}, {1 << 40, 0},
+		{0, more + 1}, {more, more + 1}, {more + 5, more + 6}, {ClosedHistorySize + more, 0}, {1 << 40, 0},
 	} {
 		all, latest, complete := r.after(test.after)
 		if complete.IsZero() {
 			t.Errorf("after(%d) has forgotten nothing, want the time of the oldest", test.after)
 		}
-		if latest != ClosedKept+more {
-			t.Errorf("after(%d) counts %d, want %d", test.after, latest, ClosedKept+more)
+		if latest != ClosedHistorySize+more {
+			t.Errorf("after(%d) counts %d, want %d", test.after, latest, ClosedHistorySize+more)
 		}
 		want := 0
 		if test.first > 0 {
@@ -39,7 +39,7 @@ func TestClosedRingKeepsTheLatestRecordsInOrder(t *testing.T) {
 			}
 		}
 	}
-	if len(r.entries) != ClosedKept {
+	if len(r.entries) != ClosedHistorySize {
 		t.Errorf("the ring has grown to %d", len(r.entries))
 	}
 }
@@ -47,7 +47,7 @@ func TestClosedRingKeepsTheLatestRecordsInOrder(t *testing.T) {
 // Bounds the memory of a full history, excluding its strings.
 func TestClosedRingUsesLittleMemory(t *testing.T) {
 	t.Parallel()
-	if size := unsafe.Sizeof(Closed{}) * ClosedKept; size > 1<<20+1<<19 {
+	if size := unsafe.Sizeof(Closed{}) * ClosedHistorySize; size > 1<<20+1<<19 {
 		t.Errorf("the ring takes %d bytes", size)
 	}
 }

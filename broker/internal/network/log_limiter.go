@@ -9,18 +9,18 @@ import (
 // a disk.
 const maxLogLinesPerSecond = 100
 
-// Complaint limits the rate of log lines about one kind of failure. The zero value is ready to use. It is safe for
+// LogLimiter limits the rate of log lines about one kind of failure. The zero value is ready to use. It is safe for
 // concurrent use.
-type Complaint struct {
+type LogLimiter struct {
 	mu          sync.Mutex
 	windowStart int64 // start of the current one-second window, on the caller's clock
 	logged      int
 	suppressed  uint64
 }
 
-// Admit reports whether a failure may be logged now. If so, it also returns the number of failures suppressed since the
+// Allow reports whether a failure may be logged now. If so, it also returns the number of failures suppressed since the
 // last logged one. now is in nanoseconds, on any monotonic clock.
-func (c *Complaint) Admit(now int64) (shouldLog bool, suppressed uint64) {
+func (c *LogLimiter) Allow(now int64) (shouldLog bool, suppressed uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now-c.windowStart >= int64(time.Second) {

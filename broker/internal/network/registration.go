@@ -202,7 +202,7 @@ func (l *loop) logClose(c *Conn, reason Reason, err error) {
 	suppressed := uint64(0)
 	if failed {
 		var shouldLog bool
-		if shouldLog, suppressed = l.listener.logLimiters[reason].Admit(l.server.clock.now()); !shouldLog {
+		if shouldLog, suppressed = l.listener.logLimiters[reason].Allow(l.server.clock.now()); !shouldLog {
 			return
 		}
 	}

@@ -34,7 +34,7 @@ func TestJAASMatchesKafkasParser(t *testing.T) {
 		if c.Error != nil && strings.Contains(*c.Error, "\uffff") {
 			continue // Java reads a backslash at the end of the text as the noncharacter U+FFFF
 		}
-		got, err := sasl.JAAS(c.Text)
+		got, err := sasl.ParseJAAS(c.Text)
 		switch {
 		case (err != nil) != (c.Error != nil):
 			t.Errorf("JAAS(%q) = %v, %v, want %v, error %v", c.Text, got, err, c.Modules, c.Error)

@@ -20,8 +20,8 @@ const (
 	ScramLoginModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
 )
 
-// ModuleOf returns the login module of a supported mechanism.
-func ModuleOf(mechanism string) string {
+// LoginModuleFor returns the login module of a supported mechanism.
+func LoginModuleFor(mechanism string) string {
 	if mechanism == Plain {
 		return PlainLoginModule
 	}
@@ -47,9 +47,9 @@ func PlainUsers(modules []LoginModule) map[string]string {
 	return users
 }
 
-// JAAS parses the value of a sasl.jaas.config property as Kafka does, with Kafka's error messages. The value is a
+// ParseJAAS parses the value of a sasl.jaas.config property as Kafka does, with Kafka's error messages. The value is a
 // sequence of login modules, each with a class, a control flag, options and a closing semicolon.
-func JAAS(text string) ([]LoginModule, error) {
+func ParseJAAS(text string) ([]LoginModule, error) {
 	t := &tokenizer{in: []rune(text)}
 	var modules []LoginModule
 	for t.next(); t.kind != tokenEOF; t.next() {

@@ -561,7 +561,7 @@ func scramLogin(t *testing.T, session *sasl.Session) {
 
 func TestUsersOfAPlainLoginModule(t *testing.T) {
 	t.Parallel()
-	modules, err := sasl.JAAS(`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="x" user_admin="x" "user_with space"="y";
+	modules, err := sasl.ParseJAAS(`org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="x" user_admin="x" "user_with space"="y";
 		com.example.Other required user_eve="z";`)
 	if err != nil {
 		t.Fatal(err)
@@ -606,7 +606,7 @@ func FuzzJAAS(f *testing.F) {
 	f.Add(`org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b\"\101" /* c */ x='y';`)
 	f.Add("a required b=c;//\nd optional;")
 	f.Fuzz(func(t *testing.T, text string) {
-		modules, err := sasl.JAAS(text)
+		modules, err := sasl.ParseJAAS(text)
 		if err != nil {
 			return
 		}

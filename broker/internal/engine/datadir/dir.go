@@ -58,7 +58,7 @@ func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) 
 	if err = checkCluster(path, clusterID); err != nil {
 		return nil, errors.Join(err, d.Release())
 	}
-	RemoveLeftovers(path)
+	RemoveTempFiles(path)
 	if err = d.prepare(durable, log); err != nil {
 		return nil, errors.Join(fmt.Errorf("recover data directory %s: %w", path, err), d.Release())
 	}

@@ -41,7 +41,7 @@ func WriteJSON(path string, v any) error {
 	return WriteFile(path, raw)
 }
 
-// WriteFile replaces a file atomically and durably. A kill may leave a temporary file beside it: see [RemoveLeftovers].
+// WriteFile replaces a file atomically and durably. A kill may leave a temporary file beside it: see [RemoveTempFiles].
 func WriteFile(path string, data []byte) error {
 	dir := filepath.Dir(path)
 	if err := renameio.WriteFile(path, data, 0o600, renameio.WithTempDir(dir)); err != nil {
@@ -50,9 +50,9 @@ func WriteFile(path string, data []byte) error {
 	return syncDir(dir) // renameio syncs only the file
 }
 
-// Leftover reports whether name is a temporary file of [WriteFile], and returns the name of the file that it was to
+// TempFileTarget reports whether name is a temporary file of [WriteFile], and returns the name of the file that it was to
 // replace.
-func Leftover(name string) (target string, ok bool) {
+func TempFileTarget(name string) (target string, ok bool) {
 	stem := strings.TrimRight(name, "0123456789")
 	target, hidden := strings.CutPrefix(stem, ".")
 	const minDigits = 12 // renameio appends a random int64, which is longer than the counter or date on a user's copy
@@ -60,12 +60,12 @@ func Leftover(name string) (target string, ok bool) {
 	return target, hidden && known && len(name)-len(stem) >= minDigits
 }
 
-// RemoveLeftovers removes the temporary files that killed processes left in a locked directory. It ignores errors,
+// RemoveTempFiles removes the temporary files that killed processes left in a locked directory. It ignores errors,
 // because such a file only wastes space.
-func RemoveLeftovers(dir string) {
+func RemoveTempFiles(dir string) {
 	entries, _ := os.ReadDir(dir)
 	for _, e := range entries {
-		if _, ok := Leftover(e.Name()); ok {
+		if _, ok := TempFileTarget(e.Name()); ok {
 			_ = os.Remove(filepath.Join(dir, e.Name()))
 		}
 	}

@@ -21,7 +21,7 @@ func TestRemoveTempFilesRemovesOnlyTheFilesOfWriteFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	RemoveLeftovers(dir)
+	RemoveTempFiles(dir)
 	if _, err = os.Stat(pending.Name()); err == nil {
 		t.Errorf("%s was not removed", pending.Name())
 	}

@@ -38,8 +38,8 @@ type Config struct {
 	SASL sasl.Mechanism
 	// Hidden reports whether a topic is hidden from clients. If it is nil, no topic is hidden.
 	Hidden func(topic string) bool
-	// Changed is called on a new goroutine when the API versions that the engine can serve have changed.
-	Changed func()
+	// OnVersionsChanged is called on a new goroutine when the API versions that the engine can serve have changed.
+	OnVersionsChanged func()
 
 	// MetadataTimeout is how long a Metadata request may take before the cluster counts as unreachable; 0 means 15 s.
 	MetadataTimeout time.Duration
