@@ -62,7 +62,7 @@ type result struct {
 func run(t *testing.T, stdin, name string, args ...string) result {
 	t.Helper()
 	// Not the test's context: clean-ups run commands, too, and then it has ended.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), kit.Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), kit.Timeout)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, name, args...)
@@ -134,7 +134,7 @@ func startIn(t *testing.T, dir string, args ...string) *process {
 }
 
 // said is the last that p said.
-func (p *process) said() string { return kit.Last(p.log.String(), kit.Told) }
+func (p *process) said() string { return kit.LastLines(p.log.String(), kit.LogTailLines) }
 
 // stop sends sig and waits for the end.
 func (p *process) stop(t *testing.T, sig syscall.Signal) {

@@ -119,7 +119,7 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 		}
 	}
 	if err = errors.Join(err, json.Unmarshal(out, &result)); err != nil {
-		t.Fatalf("run = %v, want exit 0:\n%s\n%.2000s", err, kit.Last(log.String(), kit.Told), out)
+		t.Fatalf("run = %v, want exit 0:\n%s\n%.2000s", err, kit.LastLines(log.String(), kit.LogTailLines), out)
 	}
 	steps, values := result.Scenarios[0].Steps, map[string][]float64{}
 	for i, step := range steps[:len(steps)-1] {

@@ -91,7 +91,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 			shell.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 			out, err := shell.CombinedOutput()
 			if err != nil {
-				t.Fatalf("%v; the last of it:\n%s", err, kit.Last(string(out), kit.Told))
+				t.Fatalf("%v; the last of it:\n%s", err, kit.LastLines(string(out), kit.LogTailLines))
 			}
 			for _, w := range want {
 				if !strings.Contains(string(out), w) {

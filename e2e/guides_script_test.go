@@ -35,7 +35,7 @@ func guideScript(blocks []guideBlock, dir string) string {
 	script.WriteString("exec 19>&2; BASH_XTRACEFD=19; set -x\n")
 	for i, b := range blocks {
 		commands := negated.ReplaceAllString(b.commands, "if $1; then exit 1; fi")
-		commands = timeout.ReplaceAllString(commands, fmt.Sprintf("timeout %.0f bash -c ", kit.Patience.Seconds()))
+		commands = timeout.ReplaceAllString(commands, fmt.Sprintf("timeout %.0f bash -c ", kit.Timeout.Seconds()))
 		switch {
 		case b.hidden:
 			script.WriteString(commands)

@@ -81,7 +81,7 @@ func runGuide(t *testing.T, page, bin string) {
 	if len(blocks) == 0 {
 		t.Fatal("no commands")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Timeout)
 	defer cancel()
 	dir := t.TempDir()
 	// A file, not a pipe: a failed guide may leave a process that holds its output open.
@@ -100,12 +100,12 @@ func runGuide(t *testing.T, page, bin string) {
 		if err != nil {
 			continue // hidden, or not reached
 		}
-		last = kit.Last(string(out), kit.Told)
+		last = kit.LastLines(string(out), kit.LogTailLines)
 		if missing := missingLines(b.output, string(out)); len(missing) > 0 && failure == nil {
 			t.Errorf("%sthe guide shows %q, but the output ends with:\n%s", b.commands, missing, last)
 		}
 	}
 	if failure != nil {
-		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.Last(read(t, trace.Name()), kit.Told), last)
+		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.LastLines(read(t, trace.Name()), kit.LogTailLines), last)
 	}
 }

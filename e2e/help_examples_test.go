@@ -97,12 +97,12 @@ func section(help, name string) string {
 
 func pasteExamples(t *testing.T, bin, name, examples string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), kit.Timeout)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash", "-euxo", "pipefail", "-c", examples)
 	shell.Dir = t.TempDir()
 	shell.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	if out, err := shell.CombinedOutput(); err != nil {
-		t.Errorf("examples of %s: %v\n%s", name, err, kit.Last(string(out), kit.Told))
+		t.Errorf("examples of %s: %v\n%s", name, err, kit.LastLines(string(out), kit.LogTailLines))
 	}
 }

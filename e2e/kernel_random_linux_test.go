@@ -180,7 +180,7 @@ func (w *randomWorld) connect() {
 		polled[i] = unix.PollFd{Fd: int32(l.fd), Events: unix.POLLIN}
 	}
 	must(w.t, uninterrupted(func() error {
-		_, failed := unix.Poll(polled, int(kit.Patience.Milliseconds()))
+		_, failed := unix.Poll(polled, int(kit.Timeout.Milliseconds()))
 		return failed
 	}))
 	l := w.listeners[slices.IndexFunc(polled, func(p unix.PollFd) bool { return p.Revents != 0 })]

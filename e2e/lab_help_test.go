@@ -32,11 +32,11 @@ func TestTheHelpExamplesOfLabWorkInAnEmptyDirectory(t *testing.T) {
 	}
 	for _, help := range helps {
 		examples := section(help, "Examples")
-		ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
+		ctx, cancel := context.WithTimeout(t.Context(), kit.Timeout)
 		shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", "sudo() { \"$@\"; }\n"+examples)
 		shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 		if out, err := shell.CombinedOutput(); err != nil || examples == "" {
-			t.Errorf("the examples of\n%s\n= %v: %s", help, err, kit.Last(string(out), kit.Told))
+			t.Errorf("the examples of\n%s\n= %v: %s", help, err, kit.LastLines(string(out), kit.LogTailLines))
 		}
 		cancel()
 	}

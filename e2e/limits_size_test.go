@@ -47,7 +47,7 @@ func decodeRun(t *testing.T, document any, args ...string) int {
 		t.Fatal(err)
 	}
 	if err := json.Unmarshal(out, document); err != nil {
-		t.Fatalf("%s: %v\n%s", args, err, kit.Last(stderr.String(), kit.Told))
+		t.Fatalf("%s: %v\n%s", args, err, kit.LastLines(stderr.String(), kit.LogTailLines))
 	}
 	noLab(t, cmd.Process.Pid)
 	return cmd.ProcessState.ExitCode()

@@ -74,7 +74,7 @@ func recordDuring(t *testing.T, signal syscall.Signal, code int, during func(), 
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "recording.json")
 	p := start(t, append([]string{"connections", "record", "--output", file}, args...)...)
-	if !kit.Within(kit.Patience, func() bool { return strings.Contains(p.log.String(), "recording;") }) {
+	if !kit.WaitFor(kit.Timeout, func() bool { return strings.Contains(p.log.String(), "recording;") }) {
 		t.Fatalf("the recording did not start:\n%s", p.log)
 	}
 	during()
@@ -83,7 +83,7 @@ func recordDuring(t *testing.T, signal syscall.Signal, code int, during func(), 
 	}
 	select {
 	case <-p.done:
-	case <-time.After(kit.Patience):
+	case <-time.After(kit.Timeout):
 		t.Fatalf("the recording did not end on %v:\n%s", signal, p.log)
 	}
 	if p.cmd.ProcessState.ExitCode() != code {

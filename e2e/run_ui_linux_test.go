@@ -61,7 +61,7 @@ func (r *watchedRun) shows(t *testing.T, texts ...string) {
 	t.Helper()
 	for _, text := range texts {
 		var page string
-		if !kit.Within(2*time.Minute, func() bool { page = r.page(t); return page == "" || strings.Contains(page, text) }) || page == "" {
+		if !kit.WaitFor(2*time.Minute, func() bool { page = r.page(t); return page == "" || strings.Contains(page, text) }) || page == "" {
 			t.Fatalf("page = %q, want %q in it", page, text)
 		}
 	}

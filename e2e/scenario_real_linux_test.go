@@ -151,7 +151,7 @@ func TestARealGroupEndsWithItsRunnerAndLabDownRemovesTheRest(t *testing.T) {
 		t.Fatal(err)
 	}
 	var words []string
-	found := kit.Within(2*time.Minute, func() bool {
+	found := kit.WaitFor(2*time.Minute, func() bool {
 		text, _ := os.ReadFile(note)
 		words = strings.Fields(string(text))
 		return len(words) == 2
@@ -162,7 +162,7 @@ func TestARealGroupEndsWithItsRunnerAndLabDownRemovesTheRest(t *testing.T) {
 		t.Fatalf("the lab and the process = %q, want both", words)
 	}
 	pid, _ := strconv.Atoi(words[1])
-	if !kit.Within(time.Minute, func() bool {
+	if !kit.WaitFor(time.Minute, func() bool {
 		stat, _ := os.ReadFile("/proc/" + words[1] + "/stat")
 		return syscall.Kill(pid, 0) != nil || strings.Contains(string(stat), ") Z ")
 	}) {

@@ -96,7 +96,7 @@ nodes:
 		running.Go(func() {
 			var out []byte
 			if out, errs[i] = exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); errs[i] != nil {
-				t.Logf("%s on %s: %v: %.200s", c.name, version, errs[i], kit.Last(string(out), 1))
+				t.Logf("%s on %s: %v: %.200s", c.name, version, errs[i], kit.LastLines(string(out), 1))
 			}
 		})
 	}
@@ -113,7 +113,7 @@ func TestTheClientsThatAnUpgradeCheckNamesAreThoseThatFailAfterIt(t *testing.T) 
 	needRoot(t)
 	const target = "4.4.0"
 	clients := agedClients(t)
-	before, log, took := workOn(t, "3.9.1", clients, kit.Patience)
+	before, log, took := workOn(t, "3.9.1", clients, kit.Timeout)
 	after, newLog, _ := workOn(t, target, clients, max(3*took, time.Minute))
 
 	r := brokerlab(t, "connections", "clients", "--log", writeFile(t, t.TempDir(), "kafka.log", log), "--upgrade-to", target, "--format", "json")

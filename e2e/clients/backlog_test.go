@@ -74,9 +74,9 @@ func (b *broker) newBacklog(topic string, options ...kgo.Opt) *backlog {
 		b.t.Fatalf("create topic %s: %v", topic, err)
 	}
 	r := b.request(pair{"PLAINTEXT", "IPv4"}, "consume", topic)
-	r.Count, r.TimeoutMS = 0, kit.Patience.Milliseconds()
+	r.Count, r.TimeoutMS = 0, kit.Timeout.Milliseconds()
 	producer, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.Bootstrap), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(100_000), kgo.TransactionTimeout(kit.Patience))...)
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(100_000), kgo.TransactionTimeout(kit.Timeout))...)
 	if err != nil {
 		b.t.Fatal(err)
 	}

@@ -159,7 +159,7 @@ func startBroker(t *testing.T, w *workshop, more ...string) *broker {
 	t.Cleanup(func() {
 		b.stop(syscall.SIGTERM)
 		if t.Failed() {
-			t.Logf("the last that the broker said:\n%s", kit.Last(b.log.String(), kit.Told))
+			t.Logf("the last that the broker said:\n%s", kit.LastLines(b.log.String(), kit.LogTailLines))
 		}
 	})
 	b.admin = b.operator()
@@ -195,7 +195,7 @@ func (b *broker) operator() *kadm.Client {
 
 // ctx is for what a broker is asked for: it fails where a quiet broker would be long done.
 func (b *broker) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(b.t.Context()), kit.Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(b.t.Context()), kit.Timeout)
 	b.t.Cleanup(cancel)
 	return ctx
 }
@@ -217,10 +217,10 @@ func (b *broker) start() {
 		_ = cmd.Wait()
 		close(done)
 	}(b.cmd, b.done)
-	served := kit.Within(kit.Patience, func() bool {
+	served := kit.WaitFor(kit.Timeout, func() bool {
 		select {
 		case <-b.done:
-			b.t.Fatalf("the broker ended: %s", kit.Last(b.log.String(), 10))
+			b.t.Fatalf("the broker ended: %s", kit.LastLines(b.log.String(), 10))
 		default:
 		}
 		if *kafka {
@@ -230,7 +230,7 @@ func (b *broker) start() {
 		return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
 	})
 	if !served {
-		b.t.Fatalf("the broker does not serve: %s", kit.Last(b.log.String(), 10))
+		b.t.Fatalf("the broker does not serve: %s", kit.LastLines(b.log.String(), 10))
 	}
 }
 
@@ -362,7 +362,7 @@ func (b *broker) software(p pair) string {
 func (b *broker) counted(what string, ok func() bool) {
 	b.t.Helper()
 	if *kafka {
-		kit.Within(time.Second, func() bool { return false })
+		kit.WaitFor(time.Second, func() bool { return false })
 		return
 	}
 	kit.Eventually(b.t, what, ok)

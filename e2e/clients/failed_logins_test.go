@@ -97,7 +97,7 @@ func startKafkaForLogins(t *testing.T, version string) (*auditedKafka, []loginAt
 		{name: "plaintext on a TLS port", port: ssl.port, cause: "handshake", remedy: "TLS"},
 		{name: "TLS on a PLAINTEXT port", port: plaintext.port, tls: trusted, cause: "receive", remedy: "TLS"},
 		{name: "TLS on a SASL_PLAINTEXT port", port: saslPort, tls: trusted, cause: "receive", remedy: "TLS"},
-		{name: "unknown CA", port: ssl.port, tls: trusting(t, w.pki.Stranger), cause: "handshake", remedy: "CA"},
+		{name: "unknown CA", port: ssl.port, tls: trusting(t, w.pki.UntrustedCA), cause: "handshake", remedy: "CA"},
 		{name: "no client certificate", port: ssl.port, tls: trusted, cause: "handshake", remedy: "certificate"},
 	}
 }

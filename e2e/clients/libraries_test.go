@@ -86,8 +86,8 @@ func TestAdminCallsOfLibrariesAreAnsweredAsByKafka(t *testing.T) {
 			}
 			p := start(t, l.program(t, w), r)
 			_ = p.stdin.Close()
-			if !kit.Within(3*kit.Patience, p.ended) {
-				t.Fatalf("the program has not ended; it came to %d lines; stderr: %s", len(p.seen()), kit.Last(p.stderr.String(), 5))
+			if !kit.WaitFor(3*kit.Timeout, p.ended) {
+				t.Fatalf("the program has not ended; it came to %d lines; stderr: %s", len(p.seen()), kit.LastLines(p.stderr.String(), 5))
 			}
 			got := map[string]json.RawMessage{}
 			var steps []string
@@ -121,7 +121,7 @@ func TestAdminCallsOfLibrariesAreAnsweredAsByKafka(t *testing.T) {
 				delete(want, step)
 			}
 			for step := range want {
-				t.Errorf("%s: the program never came to it; stderr: %s", step, kit.Last(p.stderr.String(), 5))
+				t.Errorf("%s: the program never came to it; stderr: %s", step, kit.LastLines(p.stderr.String(), 5))
 			}
 		})
 	}
@@ -304,12 +304,12 @@ func (m member) has() []int {
 
 func (m member) wait(t *testing.T, what string, ok func(has []int) bool) {
 	t.Helper()
-	if !kit.Within(kit.Patience, func() bool { return ok(m.has()) }) {
+	if !kit.WaitFor(kit.Timeout, func() bool { return ok(m.has()) }) {
 		var said []string
 		for _, l := range m.seen() {
 			said = append(said, l.raw)
 		}
-		t.Fatalf("%s: not within %v; it told %s; stderr: %s", what, kit.Patience, strings.Join(said, " "), kit.Last(m.stderr.String(), 5))
+		t.Fatalf("%s: not within %v; it told %s; stderr: %s", what, kit.Timeout, strings.Join(said, " "), kit.LastLines(m.stderr.String(), 5))
 	}
 }
 

@@ -143,7 +143,7 @@ func (p *running) send(t *testing.T, r request) {
 // that were not returned before. It returns false when neither came in time.
 func (p *running) answer(limit time.Duration) ([]*line, bool) {
 	var found []*line
-	ok := kit.Within(limit, func() bool {
+	ok := kit.WaitFor(limit, func() bool {
 		over := p.ended()
 		lines := p.seen()[p.answered:]
 		i := slices.IndexFunc(lines, func(l *line) bool { return l.Done })

@@ -86,7 +86,7 @@ func startPushJVM(t *testing.T, w *workshop, version string) *pushJVM {
 	must(t, err)
 	cmd.Stderr = cmd.Stdout
 	must(t, cmd.Start())
-	watchdog := time.AfterFunc(2*kit.Patience, func() { _ = cmd.Process.Kill() })
+	watchdog := time.AfterFunc(2*kit.Timeout, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() {
 		watchdog.Stop()
 		_ = cmd.Wait() // the end of the test's context kills it
@@ -117,7 +117,7 @@ func (j *pushJVM) run(t *testing.T, kind string, settings ...string) pushRun {
 		}
 		r.log = append(r.log, text)
 	}
-	t.Fatalf("the JVM ended: %v\n%s", j.out.Err(), strings.Join(r.log[max(0, len(r.log)-2*kit.Told):], "\n"))
+	t.Fatalf("the JVM ended: %v\n%s", j.out.Err(), strings.Join(r.log[max(0, len(r.log)-2*kit.LogTailLines):], "\n"))
 	return r
 }
 

@@ -272,7 +272,7 @@ func (f *pushFixture) failures(t *testing.T) {
 		{"Connection refused", []string{"test.idle=", fmt.Sprint("bootstrap.servers=127.0.0.1:", kit.FreePort())}},
 		{closes + ": the broker closed the connection", []string{"test.idle=", "security.protocol=PLAINTEXT", "bootstrap.servers=" + closes}},
 		{"SaslAuthenticationException", []string{"test.idle=", jaas(scram, "wrong")}},
-		{"Cert", []string{"test.idle=", "ssl.truststore.location=" + f.w.pki.Stranger}},
+		{"Cert", []string{"test.idle=", "ssl.truststore.location=" + f.w.pki.UntrustedCA}},
 		{"enable.config.push must be of type BOOLEAN", []string{"enable.config.push=maybe"}},
 		{"config.push.timeout.ms must be at least 1", []string{"config.push.timeout.ms=0"}},
 		{"config.push.api.key must be 1 to 32767", []string{"config.push.api.key=0"}},

@@ -74,7 +74,7 @@ func (c *connectWorker) call(t *testing.T, method, path string, config map[strin
 	if config != nil {
 		must(t, json.NewEncoder(&body).Encode(config))
 	}
-	rest := http.Client{Timeout: kit.Patience}
+	rest := http.Client{Timeout: kit.Timeout}
 	c.await(t, fmt.Sprint(method, " ", path, " returns ", status), func() bool {
 		r, err := http.NewRequestWithContext(t.Context(), method, c.url+path, bytes.NewReader(body.Bytes()))
 		must(t, err)

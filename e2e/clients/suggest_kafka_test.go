@@ -101,7 +101,7 @@ func startAuditedKafka(t *testing.T, w *workshop, version string, users []string
 	t.Cleanup(func() {
 		_ = cmd.Wait() // the end of the test's context kills it
 		if t.Failed() {
-			t.Logf("the end of Kafka's log:\n%s", kit.Last(k.log.String(), kit.Told))
+			t.Logf("the end of Kafka's log:\n%s", kit.LastLines(k.log.String(), kit.LogTailLines))
 		}
 	})
 	kit.Eventually(t, "Kafka starts", func() bool { return strings.Contains(k.log.String(), "Kafka Server started") })

@@ -73,7 +73,7 @@ func TestLongConsumerGroupsToolShowsANewGroupUnderSuggestedACLs(t *testing.T) {
 			// The columns are group, topic, partition, committed offset, end offset and lag.
 			row := regexp.MustCompile(`(?m)^` + name + ` +` + name + ` +0 +1 +1 +0 `)
 			if !row.MatchString(out) {
-				t.Fatalf("kafka-consumer-groups does not show the lag of %s:\n%s", name, kit.Last(out, kit.Told))
+				t.Fatalf("kafka-consumer-groups does not show the lag of %s:\n%s", name, kit.LastLines(out, kit.LogTailLines))
 			}
 		}
 	}

@@ -186,7 +186,7 @@ func (a *application) try(t *testing.T, k *auditedKafka, command []string) (deni
 		Op: a.op, Bootstrap: k.address, Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", User: a.name, Password: password,
 		Topic: a.name, Group: a.name, TxID: a.name, ClientID: a.name, Count: records, TimeoutMS: 120_000,
 	})
-	ended := kit.Within(kit.Patience, func() bool {
+	ended := kit.WaitFor(kit.Timeout, func() bool {
 		done := p.ended() || slices.ContainsFunc(p.seen(), func(l *line) bool { return l.Done })
 		_, denial, _ = strings.Cut(k.log.String()[from:], "Principal = User:"+a.name+" is Denied ")
 		// The log of a denial may reach the test after the error that it caused.
@@ -202,7 +202,7 @@ func (a *application) try(t *testing.T, k *auditedKafka, command []string) (deni
 		said.WriteString(l.raw + "\n")
 	}
 	if !ended || !slices.ContainsFunc(p.seen(), func(l *line) bool { return l.OK }) || strings.Contains(said.String(), `"error"`) {
-		problem = "\n" + said.String() + kit.Last(p.stderr.String(), kit.Told)
+		problem = "\n" + said.String() + kit.LastLines(p.stderr.String(), kit.LogTailLines)
 	}
 	return denial, problem
 }

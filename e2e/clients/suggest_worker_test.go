@@ -47,7 +47,7 @@ func startWorker(t *testing.T, command []string, config string, clusters ...*tri
 	t.Cleanup(func() {
 		<-p.done
 		if t.Failed() {
-			t.Logf("the end of the worker's log:\n%s", kit.Last(p.log.String(), kit.Told))
+			t.Logf("the end of the worker's log:\n%s", kit.LastLines(p.log.String(), kit.LogTailLines))
 		}
 	})
 	return p
@@ -83,7 +83,7 @@ func (p *worker) await(t *testing.T, what string, ok func() bool) {
 		if p.ended() {
 			t.Fatalf("the worker ended, want: %s", what)
 		}
-		return kit.Within(time.Second, ok) // the logs are too long to read at every poll
+		return kit.WaitFor(time.Second, ok) // the logs are too long to read at every poll
 	})
 }
 

@@ -56,7 +56,7 @@ func survive(t *testing.T, w *workshop, known, got *result, command []string, p 
 	}
 	s.rounds(3)
 	if known.Software != "" { // told with its first request: some of its connections may not have come to that
-		kit.Within(time.Minute, func() bool { return b.software(p) != "" || *kafka })
+		kit.WaitFor(time.Minute, func() bool { return b.software(p) != "" || *kafka })
 	}
 	got.software(b.software(p))
 	got.atOnce(open())
@@ -153,8 +153,8 @@ func (*survivor) wait(d time.Duration) {
 func (s *survivor) rounds(n int) {
 	s.t.Helper()
 	now := time.Now()
-	if !kit.Within(kit.Patience, func() bool { return s.p.oks(now) >= n || s.ended() }) || s.ended() {
-		s.t.Fatalf("%d more rounds went well, want %d; stderr: %s", s.p.oks(now), n, kit.Last(s.p.stderr.String(), 5))
+	if !kit.WaitFor(kit.Timeout, func() bool { return s.p.oks(now) >= n || s.ended() }) || s.ended() {
+		s.t.Fatalf("%d more rounds went well, want %d; stderr: %s", s.p.oks(now), n, kit.LastLines(s.p.stderr.String(), 5))
 	}
 }
 
@@ -164,7 +164,7 @@ func (s *survivor) ended() bool { return s.p.ended() }
 func (s *survivor) resumes(name string, began time.Time, seen trouble) bool {
 	s.t.Helper()
 	over := time.Now()
-	seen.Works = kit.Within(kit.Patience, func() bool { return s.p.oks(over) > 0 || s.ended() }) && !s.ended()
+	seen.Works = kit.WaitFor(kit.Timeout, func() bool { return s.p.oks(over) > 0 || s.ended() }) && !s.ended()
 	seen.ResumedMS = time.Since(over).Milliseconds()
 	for _, l := range s.p.errors(began, time.Now()) {
 		seen.Said = append(seen.Said, l.said())
@@ -190,7 +190,7 @@ func (s *survivor) reauthenticate(b *broker, listener string, can bool) {
 		return b.metric("kafka_network_socketserver_expiredconnectionskilledcount_value", listener)
 	}
 	began := time.Now()
-	kit.Within(kit.Patience, func() bool {
+	kit.WaitFor(kit.Timeout, func() bool {
 		happened := again()+killed() > 1 && (again() > 0 || !can)
 		return time.Since(began) > 7*time.Second && (*kafka || happened) || s.ended()
 	})

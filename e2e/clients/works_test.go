@@ -141,7 +141,7 @@ func (b *broker) tryRefusals(t *testing.T, known, got *result, program *program)
 	})
 
 	stranger := b.request(pair{"SSL", "IPv4"}, "metadata", "")
-	stranger.CA, stranger.TimeoutMS = b.w.pki.Stranger, 8000
+	stranger.CA, stranger.TimeoutMS = b.w.pki.UntrustedCA, 8000
 	try("certificate", stranger, regexp.MustCompile(`(?i)certificate|ssl|tls|x509|PKIX`), func() int {
 		return b.metric("brokerlab_tls_handshakes_total", `listener="SSL"`, `result="failure"`)
 	})

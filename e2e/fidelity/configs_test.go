@@ -131,7 +131,7 @@ func (p *peer) own(t *testing.T, kind kmsg.ConfigResourceType, resource, name st
 func (p *peer) settled(t *testing.T, kind kmsg.ConfigResourceType, resource, name, want string) {
 	t.Helper()
 	var is string
-	if !kit.Within(time.Minute, func() bool {
+	if !kit.WaitFor(time.Minute, func() bool {
 		var has bool
 		if is, has = p.own(t, kind, resource, name); !has {
 			is = "-"

@@ -374,7 +374,7 @@ func (p *peer) grace() time.Duration {
 func (p *peer) log() string { return p.said.String() }
 
 // tail is the last that the process has said.
-func (p *peer) tail() string { return kit.Last(p.log(), kit.Told) }
+func (p *peer) tail() string { return kit.LastLines(p.log(), kit.LogTailLines) }
 
 // address is where a listener is, by its name: that of its protocol where nobody said otherwise.
 func (p *peer) address(listener string) string {

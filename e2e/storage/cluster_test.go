@@ -80,8 +80,8 @@ func (p *process) stop(t *testing.T, sig syscall.Signal) {
 	}
 	select {
 	case <-p.done:
-	case <-time.After(kit.Patience):
-		t.Fatalf("brokerlab %s still runs %v after signal %d", p.args[0], kit.Patience, sig)
+	case <-time.After(kit.Timeout):
+		t.Fatalf("brokerlab %s still runs %v after signal %d", p.args[0], kit.Timeout, sig)
 	}
 	if sig == syscall.SIGTERM && !p.cmd.ProcessState.Success() {
 		t.Fatalf("brokerlab %s after SIGTERM: %v, want exit status 0", p.args[0], p.cmd.ProcessState)
@@ -129,7 +129,7 @@ func newCluster(t *testing.T, m mode, dir string, engineConfigs, brokerConfigs [
 				p.stop(t, syscall.SIGKILL)
 			}
 			if t.Failed() {
-				t.Logf("end of the log of brokerlab %s:\n%s", p.args[0], kit.Last(p.log.String(), kit.Told))
+				t.Logf("end of the log of brokerlab %s:\n%s", p.args[0], kit.LastLines(p.log.String(), kit.LogTailLines))
 			}
 		}
 	})

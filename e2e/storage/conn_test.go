@@ -37,7 +37,7 @@ func (c *conn) send(req kmsg.Request) error {
 		c.socket = socket
 	}
 	c.correlation++
-	err := c.socket.SetDeadline(time.Now().Add(kit.Patience))
+	err := c.socket.SetDeadline(time.Now().Add(kit.Timeout))
 	if err == nil {
 		_, err = c.socket.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, c.correlation))
 	}

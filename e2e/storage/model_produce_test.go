@@ -293,7 +293,7 @@ func (m *model) deleteRecords() {
 func (m *model) awaitRetention() {
 	m.note("wait for retention")
 	late := func(p *partition) bool { return p.start < min(p.expiredUpTo(), m.lastStable(p)) }
-	if !kit.Within(settleTime, func() bool {
+	if !kit.WaitFor(settleTime, func() bool {
 		m.sync(m.partitions...)
 		return !slices.ContainsFunc(m.partitions, late)
 	}) {

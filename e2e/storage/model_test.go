@@ -281,7 +281,7 @@ func (m *model) pauseWithin(latency time.Duration) {
 func (m *model) try(req kmsg.Request) (resp kmsg.Response) {
 	m.t.Helper()
 	var err error
-	if !kit.Within(settleTime, func() bool {
+	if !kit.WaitFor(settleTime, func() bool {
 		if resp, err = m.conn.roundTrip(req); err != nil {
 			return false
 		}

@@ -180,7 +180,7 @@ func (m *model) observeMarker(p *partition, producerID int64, o outcome) *transa
 
 // finish waits for the markers of a transaction that has ended.
 func (m *model) finish(x *transaction) {
-	if !kit.Within(settleTime, func() bool {
+	if !kit.WaitFor(settleTime, func() bool {
 		m.sync(x.partitions...)
 		return len(x.unmarked()) == 0
 	}) {

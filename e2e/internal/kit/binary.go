@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 )
 
-// Binary returns the path of the brokerlab under test: BROKERLAB_BINARY, or else one that it builds in dir.
+// Binary returns the path of the brokerlab binary under test. That is BROKERLAB_BINARY if it is set. Otherwise Binary
+// builds brokerlab in dir.
 func Binary(dir string) (string, error) {
 	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
 		return filepath.Abs(path)

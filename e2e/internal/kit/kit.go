@@ -1,5 +1,5 @@
-// Package kit is what the black-box tests have in common: certificates, ports, what a process has said, and waiting. It knows
-// nothing of brokerlab, as they do.
+// Package kit has the helpers that the black-box tests share: certificates, free ports, process logs and polling. Like
+// those tests, it imports no brokerlab code.
 package kit
 
 import (
@@ -11,12 +11,13 @@ import (
 	"time"
 )
 
-// Patience is how long a thing may take that a quiet machine does at once. It is long, as a test that waits for it fails then,
-// and a machine may have much else to do.
-const Patience = 5 * time.Minute
+// Timeout limits the wait for something that is immediate on an idle machine. It is long because the machine may be
+// busy, and because a test normally waits this long only when it is about to fail.
+const Timeout = 5 * time.Minute
 
-// Told is how many lines of what a process said a failed test prints: its own message must be found beside them.
-const Told = 25
+// LogTailLines is the number of lines of a process's output that a failed test prints. More lines would bury the test's
+// own message.
+const LogTailLines = 25
 
 // RunsLong reports whether this run includes the long tests.
 func RunsLong() bool { return os.Getenv("BROKERLAB_LONG") == "1" }
@@ -29,20 +30,20 @@ func Long(tb testing.TB, reason string) {
 	}
 }
 
-// Eventually polls until ok says so, and fails tb with what it waited for when that takes longer than [Patience].
-func Eventually(tb testing.TB, what string, ok func() bool) {
+// Eventually polls until condition returns true. After [Timeout] it fails tb with the description.
+func Eventually(tb testing.TB, description string, condition func() bool) {
 	tb.Helper()
-	if !Within(Patience, ok) {
-		tb.Fatalf("%s: not within %v", what, Patience)
+	if !WaitFor(Timeout, condition) {
+		tb.Fatalf("%s: not within %v", description, Timeout)
 	}
 }
 
-// Within polls until ok says so or the time is over, and returns whether it said so.
-func Within(limit time.Duration, ok func() bool) bool {
+// WaitFor polls until condition returns true or the timeout expires, and reports whether the condition was met.
+func WaitFor(timeout time.Duration, condition func() bool) bool {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(limit); ; <-tick.C {
-		if ok() {
+	for deadline := time.Now().Add(timeout); ; <-tick.C {
+		if condition() {
 			return true
 		}
 		if time.Now().After(deadline) {
@@ -51,28 +52,29 @@ func Within(limit time.Duration, ok func() bool) bool {
 	}
 }
 
-// Log keeps what running processes say, for a test to read. Its zero value is empty and ready for use, by any goroutine.
+// Log collects the output of running processes for a test to read. The zero value is ready for use, and Log is safe for
+// concurrent use.
 type Log struct {
-	mu sync.Mutex
-	b  bytes.Buffer
+	mu  sync.Mutex
+	buf bytes.Buffer
 }
 
-// Write adds to the log.
+// Write appends p to the log.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.b.Write(p)
+	return l.buf.Write(p)
 }
 
-// String is all that was said so far.
+// String returns everything that has been written so far.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.b.String()
+	return l.buf.String()
 }
 
-// Last returns the last n lines of a text.
-func Last(text string, n int) string {
+// LastLines returns the last n lines of text.
+func LastLines(text string, n int) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }

@@ -14,80 +14,83 @@ import (
 	"time"
 )
 
-// PKI is a certificate authority with a broker's and a client's certificate, as PEM files in one folder, and another authority
-// that vouched for nobody. The broker is localhost, 127.0.0.1 and ::1; the client is CN=carol,O=organization.
+// PKI holds the paths of the PEM files of a test CA, and of a broker certificate and a client certificate that it
+// signed. UntrustedCA is a second CA that has signed neither. The broker certificate is valid for localhost, 127.0.0.1
+// and ::1. The client's subject is CN=carol,O=organization.
 type PKI struct {
-	CA, Stranger string
-	// Server has key and chain in one file, as Kafka wants a PEM key store, and so has ClientStore.
+	CA, UntrustedCA string
+	// Server and ClientStore each have the key and the certificate in one file, as Kafka requires of a PEM key store.
 	Server, ClientStore string
-	// Client and ClientKey are the client's certificate and its key, apart.
+	// Client and ClientKey are the client's certificate and key in separate files.
 	Client, ClientKey string
 }
 
-// NewPKI writes the files to dir, for a client of an organization. They are good for a day.
+// NewPKI creates the certificates and writes them to dir. The client's subject has the given organization. The
+// certificates are valid for one day.
 func NewPKI(dir, organization string) (PKI, error) {
-	in := func(name string) string { return filepath.Join(dir, name) }
-	made := PKI{
-		CA: in("ca.pem"), Stranger: in("stranger.pem"), Server: in("server.pem"),
-		ClientStore: in("client-store.pem"), Client: in("client.pem"), ClientKey: in("client.key"),
+	inDir := func(name string) string { return filepath.Join(dir, name) }
+	pki := PKI{
+		CA: inDir("ca.pem"), UntrustedCA: inDir("stranger.pem"), Server: inDir("server.pem"),
+		ClientStore: inDir("client-store.pem"), Client: inDir("client.pem"), ClientKey: inDir("client.key"),
 	}
-	authority := func(name string) *x509.Certificate {
+	caTemplate := func(name string) *x509.Certificate {
 		return &x509.Certificate{
 			Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		}
 	}
-	ca, err := issue(authority(organization), nil)
+	ca, err := issueCertificate(caTemplate(organization), nil)
 	if err != nil {
-		return made, err
+		return pki, err
 	}
-	stranger, err := issue(authority("stranger"), nil)
+	untrusted, err := issueCertificate(caTemplate("stranger"), nil)
 	if err != nil {
-		return made, err
+		return pki, err
 	}
-	server, err := issue(&x509.Certificate{
+	server, err := issueCertificate(&x509.Certificate{
 		Subject: pkix.Name{CommonName: "broker"}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}, ca)
 	if err != nil {
-		return made, err
+		return pki, err
 	}
-	client, err := issue(&x509.Certificate{
+	client, err := issueCertificate(&x509.Certificate{
 		Subject:  pkix.Name{CommonName: "carol", Organization: []string{organization}},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, ca)
 	if err != nil {
-		return made, err
+		return pki, err
 	}
 	for path, text := range map[string]string{
-		made.CA: ca.chain, made.Stranger: stranger.chain, made.Server: server.keyText + server.chain,
-		made.ClientStore: client.keyText + client.chain, made.Client: client.chain, made.ClientKey: client.keyText,
+		pki.CA: ca.certPEM, pki.UntrustedCA: untrusted.certPEM, pki.Server: server.keyPEM + server.certPEM,
+		pki.ClientStore: client.keyPEM + client.certPEM, pki.Client: client.certPEM, pki.ClientKey: client.keyPEM,
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			return made, err
+			return pki, err
 		}
 	}
-	return made, nil
+	return pki, nil
 }
 
-// issued is a certificate with its key, and both as PEM.
-type issued struct {
-	key            *ecdsa.PrivateKey
-	certificate    *x509.Certificate
-	keyText, chain string
+// keyPair holds a certificate and its private key, both parsed and PEM-encoded.
+type keyPair struct {
+	key             *ecdsa.PrivateKey
+	certificate     *x509.Certificate
+	keyPEM, certPEM string
 }
 
-// issue makes a certificate like template that by signed, or it itself where by is nil.
-func issue(template *x509.Certificate, by *issued) (*issued, error) {
+// issueCertificate creates a key and a certificate from template, signed by issuer. If issuer is nil, the certificate
+// is self-signed.
+func issueCertificate(template *x509.Certificate, issuer *keyPair) (*keyPair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
 	template.SerialNumber = big.NewInt(time.Now().UnixNano())
 	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
-	if by == nil {
-		by = &issued{key: key, certificate: template}
+	if issuer == nil {
+		issuer = &keyPair{key: key, certificate: template}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, by.certificate, key.Public(), by.key)
+	der, err := x509.CreateCertificate(rand.Reader, template, issuer.certificate, key.Public(), issuer.key)
 	if err != nil {
 		return nil, err
 	}
@@ -99,9 +102,9 @@ func issue(template *x509.Certificate, by *issued) (*issued, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &issued{key, certificate, pemOf("PRIVATE KEY", private), pemOf("CERTIFICATE", der)}, nil
+	return &keyPair{key, certificate, encodePEM("PRIVATE KEY", private), encodePEM("CERTIFICATE", der)}, nil
 }
 
-func pemOf(kind string, der []byte) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
+func encodePEM(blockType string, der []byte) string {
+	return string(pem.EncodeToMemory(&pem.Block{Type: blockType, Bytes: der}))
 }

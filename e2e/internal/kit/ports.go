@@ -11,33 +11,34 @@ import (
 	"syscall"
 )
 
-// The range that ports are taken from. The kernel takes the ports of clients above it, and the guides have theirs below, so that
-// a broker finds its port free when it starts again, and so does a guide that a test runs beside.
+// FreePort takes ports from this range. The kernel's ephemeral ports are above it and the ports of the guides are below
+// it. So a restarted broker finds its port still free, and so does a guide that another test runs at the same time.
 const (
 	firstPort = 30_000
 	portCount = 2700
 	blockSize = 100
 )
 
-// Packages run side by side, and a port that is free now need not be when a broker starts: each process claims blocks of the range.
-var ports struct { //nolint:gochecknoglobals // ports are the machine's, and so are a process's
+// Test packages run in parallel processes, so a port that is free now may be taken before a broker binds it. To prevent
+// that, each process claims its own blocks of the range, and ports records them.
+var ports struct { //nolint:gochecknoglobals // ports belong to the machine, so claims on them are per process
 	sync.Mutex
-	claims []*os.File // of the blocks that are ours; a lock on each, which ends with the process
-	mine   []int
+	claims []*os.File // one locked file per claimed block; the locks end with the process
+	owned  []int
 	next   int
 }
 
-// FreePort returns a port that nobody listens on, at no address of this machine, and that no other process of these tests is given.
-// It gives the same one again only after all others that the process could have.
+// FreePort returns a port that is not in use on any address of this machine, and that no other test process gets. It
+// returns the same port again only after it has gone through all ports that this process can claim.
 func FreePort() int {
 	ports.Lock()
 	defer ports.Unlock()
 	var listen net.ListenConfig
 	for range 2 * portCount {
-		if ports.next == len(ports.mine) && !claimBlock() {
+		if ports.next == len(ports.owned) && !claimBlock() {
 			ports.next = 0
 		}
-		port := ports.mine[ports.next]
+		port := ports.owned[ports.next]
 		ports.next++
 		l, err := listen.Listen(context.Background(), "tcp", ":"+strconv.Itoa(port))
 		if err == nil && l.Close() == nil {
@@ -47,14 +48,14 @@ func FreePort() int {
 	panic(fmt.Sprintf("there is no free port from %d to %d", firstPort, firstPort+portCount))
 }
 
-// claimBlock adds a block that no process has to those of this one, and says whether there was one.
+// claimBlock claims a block of ports that no process holds yet, and reports whether it found one.
 func claimBlock() bool {
-	folder := filepath.Join(os.TempDir(), "brokerlab-test-ports-"+strconv.Itoa(os.Getuid()))
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	dir := filepath.Join(os.TempDir(), "brokerlab-test-ports-"+strconv.Itoa(os.Getuid()))
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		panic(fmt.Sprintf("claim ports: %v", err))
 	}
 	for first := firstPort; first < firstPort+portCount; first += blockSize {
-		f, err := os.OpenFile(filepath.Join(folder, strconv.Itoa(first)), os.O_CREATE|os.O_RDONLY, 0o600)
+		f, err := os.OpenFile(filepath.Join(dir, strconv.Itoa(first)), os.O_CREATE|os.O_RDONLY, 0o600)
 		if err != nil {
 			panic(fmt.Sprintf("claim ports: %v", err))
 		}
@@ -64,11 +65,11 @@ func claimBlock() bool {
 		}
 		ports.claims = append(ports.claims, f)
 		for port := range blockSize {
-			ports.mine = append(ports.mine, first+port)
+			ports.owned = append(ports.owned, first+port)
 		}
 		return true
 	}
-	if len(ports.mine) == 0 {
+	if len(ports.owned) == 0 {
 		panic(fmt.Sprintf("other processes hold all ports from %d to %d", firstPort, firstPort+portCount))
 	}
 	return false

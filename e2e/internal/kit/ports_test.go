@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-const portsEnv = "BROKERLAB_KIT_PORTS" // makes the test a process that takes ports and holds them until its input ends
+const portsEnv = "BROKERLAB_KIT_PORTS" // if set, the test takes ports and holds them until stdin is closed
 
 func TestProcessesAreNeverGivenTheSamePort(t *testing.T) {
 	if os.Getenv(portsEnv) != "" {
@@ -21,31 +21,31 @@ func TestProcessesAreNeverGivenTheSamePort(t *testing.T) {
 		return
 	}
 	t.Parallel()
-	other := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
-	other.Env = append(os.Environ(), portsEnv+"=1")
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^"+t.Name()+"$")
+	child.Env = append(os.Environ(), portsEnv+"=1")
 	out := &Log{}
-	other.Stdout, other.Stderr = out, out
-	hold, err := other.StdinPipe()
+	child.Stdout, child.Stderr = out, out
+	stdin, err := child.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := other.Start(); err != nil {
+	if err := child.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _, _ = hold.Close(), other.Wait() }()
+	defer func() { _, _ = stdin.Close(), child.Wait() }()
 	Eventually(t, "the other process has its ports", func() bool { return strings.Contains(out.String(), "done") })
-	var theirs []int
+	var childPorts []int
 	for line := range strings.Lines(out.String()) {
 		var port int
 		if n, _ := fmt.Sscanf(line, "port %d", &port); n == 1 {
-			theirs = append(theirs, port)
+			childPorts = append(childPorts, port)
 		}
 	}
-	if len(theirs) != 2*blockSize {
-		t.Fatalf("the other process took %d ports, want %d", len(theirs), 2*blockSize)
+	if len(childPorts) != 2*blockSize {
+		t.Fatalf("the other process took %d ports, want %d", len(childPorts), 2*blockSize)
 	}
 	for range 2 * blockSize {
-		if port := FreePort(); slices.Contains(theirs, port) {
+		if port := FreePort(); slices.Contains(childPorts, port) {
 			t.Fatalf("port %d was given to two processes", port)
 		}
 	}
