@@ -16,19 +16,20 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// hostsFile has a line for each host of the table of KIP-1276 and of its neighbours: the host in JSON, and what Kafka once said.
+// hostsFile has one line for each host in the table of KIP-1276 and for variations of those hosts. A line has the host
+// as a JSON string and Kafka's recorded response.
 const hostsFile = "../../broker/testdata/acl-hosts.txt"
 
-// generatedHosts is how many hosts are made up.
-const generatedHosts = 2000
+// generatedHostCount is the number of random hosts to compare.
+const generatedHostCount = 2000
 
-// foreignDigit tells whether a host has a digit that is not ASCII.
-func foreignDigit(host string) bool {
+// hasArabicDigit reports whether host contains an Arabic-Indic digit. Java accepts such digits and brokerlab does not.
+func hasArabicDigit(host string) bool {
 	return strings.ContainsFunc(host, func(r rune) bool { return r >= '٠' && r <= '٩' })
 }
 
-// tableHosts are the hosts of the table.
-func tableHosts(t *testing.T) []string {
+// readTableHosts returns the hosts in hostsFile.
+func readTableHosts(t *testing.T) []string {
 	t.Helper()
 	f, err := os.Open(hostsFile)
 	if err != nil {
@@ -50,8 +51,9 @@ func tableHosts(t *testing.T) []string {
 	return hosts
 }
 
-// madeUpHosts are hosts that are valid, invalid, and nearly the one or the other. The same seed makes the same ones.
-func madeUpHosts(count int) []string {
+// generateHosts returns count distinct ACL hosts: valid ones, invalid ones and near misses. The seed is fixed, so every
+// run gets the same hosts.
+func generateHosts(count int) []string {
 	r := rand.New(rand.NewPCG(1276, 44))
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	octet := func() string {
@@ -66,7 +68,7 @@ func madeUpHosts(count int) []string {
 			return strconv.Itoa(r.IntN(256))
 		}
 	}
-	dotted := func() string {
+	ipv4 := func() string {
 		groups := make([]string, 4)
 		if r.IntN(15) == 0 {
 			groups = make([]string, 1+r.IntN(6))
@@ -90,7 +92,7 @@ func madeUpHosts(count int) []string {
 			return fmt.Sprintf("%x", r.IntN(65536))
 		}
 	}
-	sixes := func() string {
+	ipv6 := func() string {
 		n := 8
 		if r.IntN(3) > 0 {
 			n = 1 + r.IntN(9)
@@ -106,9 +108,9 @@ func madeUpHosts(count int) []string {
 		}
 		switch r.IntN(12) {
 		case 0:
-			text = strings.TrimSuffix(text, ":") + ":" + dotted()
+			text = strings.TrimSuffix(text, ":") + ":" + ipv4()
 		case 1:
-			text = pick("::ffff:", "::FFFF:", "0:0:0:0:0:ffff:", "::ffff:0:", "::", "64:ff9b::", "::fffe:") + dotted()
+			text = pick("::ffff:", "::FFFF:", "0:0:0:0:0:ffff:", "::ffff:0:", "::", "64:ff9b::", "::fffe:") + ipv4()
 		case 2:
 			text = pick("::ffff:", "0::ffff:", "0:0:0:0:0:ffff:") + group() + ":" + group()
 		}
@@ -120,18 +122,18 @@ func madeUpHosts(count int) []string {
 		}
 		return text
 	}
-	length := func(most int) string {
+	prefixLength := func(maxBits int) string {
 		switch r.IntN(10) {
 		case 0:
 			return pick("33", "129", "-1", "+8", "-0", "", "00", "008", "08", "1e1", "0x8", "8a", "abc", "2147483647", "2147483648", "-2147483648",
 				"99999999999999999999", " 8", "8 ", "8/8", "/8", "255.0.0.0", "ffff::", "*", "8.0", "8\t", "8\n", "1_0")
 		case 1:
-			return fmt.Sprintf("%0*d", 1+r.IntN(6), r.IntN(most+4))
+			return fmt.Sprintf("%0*d", 1+r.IntN(6), r.IntN(maxBits+4))
 		default:
-			return strconv.Itoa(r.IntN(most + 1))
+			return strconv.Itoa(r.IntN(maxBits + 1))
 		}
 	}
-	noise := func(host string) string {
+	addNoise := func(host string) string {
 		if host == "" || r.IntN(9) > 0 {
 			return host
 		}
@@ -155,21 +157,21 @@ func madeUpHosts(count int) []string {
 		var host string
 		switch r.IntN(20) {
 		case 0:
-			host = dotted()
+			host = ipv4()
 		case 1:
-			host = sixes()
+			host = ipv6()
 		case 2:
 			host = pick("*", "**", "localhost", "example.com", "a.b", "User:a", "10.0.0.*", "10.0.0.1-9", "host-"+strconv.Itoa(r.IntN(1000)),
 				strings.Repeat("x", 1+r.IntN(300)), strings.Repeat("é", 1+r.IntN(40)))
 		case 3:
-			host = pick("a", "bad", "10", "10.0", "*", "", "1a", "0x0a.0.0.1") + "/" + length(32)
+			host = pick("a", "bad", "10", "10.0", "*", "", "1a", "0x0a.0.0.1") + "/" + prefixLength(32)
 		case 4, 5, 6, 7, 8, 9, 10, 11:
-			host = dotted() + "/" + length(32)
+			host = ipv4() + "/" + prefixLength(32)
 		default:
-			host = sixes() + "/" + length(128)
+			host = ipv6() + "/" + prefixLength(128)
 		}
-		host = noise(host)
-		if !seen[host] && !foreignDigit(host) {
+		host = addNoise(host)
+		if !seen[host] && !hasArabicDigit(host) {
 			seen[host] = true
 			hosts = append(hosts, host)
 		}
@@ -177,9 +179,10 @@ func madeUpHosts(count int) []string {
 	return hosts
 }
 
-// judged is what became of a rule with a host: how its creation was answered, how often it is listed (all hosts, and its own
-// as a filter), and how often it is removed by its host.
-type judged struct {
+// hostOutcome records how a broker handled an ACL with one host. Code and Text are the CreateAcls result. Listed counts
+// the ACL's appearances in the principal's ACL list. Found is the result of DescribeAcls with the host as its filter,
+// and Removed is the result of DeleteAcls with that filter.
+type hostOutcome struct {
 	Code    int16
 	Text    string
 	Listed  int
@@ -187,28 +190,29 @@ type judged struct {
 	Removed string
 }
 
-// judgeHosts creates a rule with each host, lists them, finds some by their host and removes all by theirs.
-func judgeHosts(t *testing.T, p *peer, hosts []string, principal string) map[string]judged {
+// tryHosts creates an ACL for each host, lists the ACLs, looks up every eighth by its host, and deletes each by its
+// host. It returns the outcomes by host.
+func tryHosts(t *testing.T, p *brokerProcess, hosts []string, principal string) map[string]hostOutcome {
 	t.Helper()
-	byHost := map[string]judged{}
+	byHost := map[string]hostOutcome{}
 	version := int16(0)
 	for chunk := range slices.Chunk(hosts, (len(hosts)+2)/3) {
 		version++
-		var rules []rule
+		var acls []aclCreation
 		for _, host := range chunk {
-			r := parseRule(t, "allow READ Topic hosts", principal)
+			r := parseACL(t, "allow READ Topic hosts", principal)
 			r.Host = host
-			rules = append(rules, r)
+			acls = append(acls, r)
 		}
-		for i, result := range p.createRules(t, version, rules...) {
-			byHost[chunk[i]] = judged{Code: result.ErrorCode, Text: text(result.ErrorMessage)}
+		for i, result := range p.createACLs(t, version, acls...) {
+			byHost[chunk[i]] = hostOutcome{Code: result.ErrorCode, Text: stringOrNull(result.ErrorMessage)}
 		}
 	}
-	p.settle(t)
+	p.awaitACLChanges(t)
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.Version, req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 3, 1, 1, 1, 1
 	req.Principal = &principal
-	for _, resource := range p.root(t, req).(*kmsg.DescribeACLsResponse).Resources {
+	for _, resource := range p.requestAsRoot(t, req).(*kmsg.DescribeACLsResponse).Resources {
 		for _, a := range resource.ACLs {
 			j := byHost[a.Host]
 			j.Listed++
@@ -220,7 +224,7 @@ func judgeHosts(t *testing.T, p *peer, hosts []string, principal string) map[str
 			continue
 		}
 		j := byHost[host]
-		j.Found = strings.Join(p.describeRules(t, func(req *kmsg.DescribeACLsRequest) {
+		j.Found = strings.Join(p.describeACLs(t, func(req *kmsg.DescribeACLsRequest) {
 			req.Version, req.Host, req.Principal = int16(1+i%3), &host, &principal
 		}), "; ")
 		byHost[host] = j
@@ -229,15 +233,15 @@ func judgeHosts(t *testing.T, p *peer, hosts []string, principal string) map[str
 		remove := kmsg.NewPtrDeleteACLsRequest()
 		remove.Version = 3
 		for _, host := range chunk {
-			filter := everyRule()
+			filter := matchAllFilter()
 			filter.Host, filter.Principal = &host, &principal
 			remove.Filters = append(remove.Filters, filter)
 		}
-		for i, result := range p.root(t, remove).(*kmsg.DeleteACLsResponse).Results {
+		for i, result := range p.requestAsRoot(t, remove).(*kmsg.DeleteACLsResponse).Results {
 			j := byHost[chunk[i]]
-			j.Removed = fmt.Sprintf("%d %s", result.ErrorCode, text(result.ErrorMessage))
+			j.Removed = fmt.Sprintf("%d %s", result.ErrorCode, stringOrNull(result.ErrorMessage))
 			for _, match := range result.MatchingACLs {
-				j.Removed += fmt.Sprintf(" %d %s %s %s", match.ErrorCode, text(match.ErrorMessage), match.Principal, match.Host)
+				j.Removed += fmt.Sprintf(" %d %s %s %s", match.ErrorCode, stringOrNull(match.ErrorMessage), match.Principal, match.Host)
 			}
 			byHost[chunk[i]] = j
 		}
@@ -245,34 +249,35 @@ func judgeHosts(t *testing.T, p *peer, hosts []string, principal string) map[str
 	return byHost
 }
 
-// Below 4.4-IV1 a host with a slash is refused, whatever it is; a cluster that is raised takes ranges at once.
-func TestRangesWaitForTheirLevelAlike(t *testing.T) {
+// Below metadata.version 4.4-IV1, every host that contains a slash is rejected. After an upgrade, the cluster accepts
+// CIDR ranges immediately.
+func TestCIDRRangesNeedTheSameMetadataVersionAsInKafka(t *testing.T) {
 	kit.Long(t, "it starts an Apache Kafka of its own")
-	b := pair(t, "metadata.version=4.3-IV0")
-	hosts := append(tableHosts(t), madeUpHosts(100)...)
-	hosts = slices.DeleteFunc(hosts, foreignDigit)
+	b := newPair(t, "metadata.version=4.3-IV0")
+	hosts := append(readTableHosts(t), generateHosts(100)...)
+	hosts = slices.DeleteFunc(hosts, hasArabicDigit)
 	for _, level := range []int16{30, 31, 32} {
-		b.compare(t, fmt.Sprintf("acl/hosts/level-%d", level), func(t *testing.T, p *peer) any {
+		b.compare(t, fmt.Sprintf("acl/hosts/level-%d", level), func(t *testing.T, p *brokerProcess) any {
 			req := kmsg.NewPtrUpdateFeaturesRequest()
 			update := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 			update.Feature, update.MaxVersionLevel, update.UpgradeType = "metadata.version", level, 1
 			req.Version, req.TimeoutMillis, req.FeatureUpdates = 1, 60_000, append(req.FeatureUpdates, update)
-			if resp := p.root(t, req).(*kmsg.UpdateFeaturesResponse); resp.ErrorCode != 0 {
-				t.Fatalf("%s: to level %d: error %d %s", p.name, level, resp.ErrorCode, text(resp.ErrorMessage))
+			if resp := p.requestAsRoot(t, req).(*kmsg.UpdateFeaturesResponse); resp.ErrorCode != 0 {
+				t.Fatalf("%s: to level %d: error %d %s", p.name, level, resp.ErrorCode, stringOrNull(resp.ErrorMessage))
 			}
-			return judgeHosts(t, p, hosts, fmt.Sprintf("User:level-%d", level))
+			return tryHosts(t, p, hosts, fmt.Sprintf("User:level-%d", level))
 		})
 	}
 }
 
-func TestHostsOfRulesAreJudgedAlike(t *testing.T) {
-	b := authority(t)
-	table := tableHosts(t)
-	foreign := slices.DeleteFunc(slices.Clone(table), func(host string) bool { return !foreignDigit(host) })
-	table = slices.DeleteFunc(table, foreignDigit)
-	b.compare(t, "acl/hosts/table", func(t *testing.T, p *peer) any { return judgeHosts(t, p, table, "User:table") })
-	b.compare(t, "acl/hosts/other-digits", func(t *testing.T, p *peer) any { return judgeHosts(t, p, foreign, "User:digits") })
-	b.compare(t, "acl/hosts/generated", func(t *testing.T, p *peer) any {
-		return judgeHosts(t, p, madeUpHosts(generatedHosts), "User:generated")
+func TestACLHostsAreValidatedLikeKafka(t *testing.T) {
+	b := aclPair(t)
+	table := readTableHosts(t)
+	foreign := slices.DeleteFunc(slices.Clone(table), func(host string) bool { return !hasArabicDigit(host) })
+	table = slices.DeleteFunc(table, hasArabicDigit)
+	b.compare(t, "acl/hosts/table", func(t *testing.T, p *brokerProcess) any { return tryHosts(t, p, table, "User:table") })
+	b.compare(t, "acl/hosts/other-digits", func(t *testing.T, p *brokerProcess) any { return tryHosts(t, p, foreign, "User:digits") })
+	b.compare(t, "acl/hosts/generated", func(t *testing.T, p *brokerProcess) any {
+		return tryHosts(t, p, generateHosts(generatedHostCount), "User:generated")
 	})
 }

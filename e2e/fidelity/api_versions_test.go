@@ -9,41 +9,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func apiVersions(version int16, name, software string) *kmsg.ApiVersionsRequest {
+func apiVersionsRequest(version int16, name, software string) *kmsg.ApiVersionsRequest {
 	r := kmsg.NewPtrApiVersionsRequest()
 	r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = version, name, software
 	return r
 }
 
-// apis is a view of an answer to ApiVersions with its APIs by key and name, its features by name and of its epoch that there is one.
-func (p *peer) apis(resp *kmsg.ApiVersionsResponse) any {
+// apiVersionsView returns the view of an ApiVersions response. It indexes APIs by key and name, and features by name.
+// Of the features epoch it keeps only whether there is one.
+func (p *brokerProcess) apiVersionsView(resp *kmsg.ApiVersionsResponse) any {
 	v, _ := p.view(resp).(map[string]any)
 	table := map[string]any{}
 	for _, k := range resp.ApiKeys {
 		table[fmt.Sprintf("%d %s", k.ApiKey, kmsg.NameForKey(k.ApiKey))] = map[string]any{"min": k.MinVersion, "max": k.MaxVersion}
 	}
 	v["ApiKeys"] = table
-	v["SupportedFeatures"], v["FinalizedFeatures"] = byName(v["SupportedFeatures"]), byName(v["FinalizedFeatures"])
+	v["SupportedFeatures"], v["FinalizedFeatures"] = indexByName(v["SupportedFeatures"]), indexByName(v["FinalizedFeatures"])
 	v["FinalizedFeaturesEpoch"] = resp.FinalizedFeaturesEpoch > 0
 	return v
 }
 
-// answered is what came of a request: the view of its answer, or how the connection ended.
-func (c *conn) answered(req kmsg.Request, leave ...string) any {
-	resp, end := c.exchange(req, patience)
-	if end != "" {
-		return end
+// responseView sends req and returns the view of the response. If there is no response, it returns how the connection
+// ended.
+func (c *conn) responseView(req kmsg.Request, omit ...string) any {
+	resp, failure := c.exchange(req, responseTimeout)
+	if failure != "" {
+		return failure
 	}
 	if a, ok := resp.(*kmsg.ApiVersionsResponse); ok {
-		return c.peer.apis(a)
+		return c.broker.apiVersionsView(a)
 	}
-	return c.peer.view(resp, leave...)
+	return c.broker.view(resp, omit...)
 }
 
-// brief is answered without the table of APIs and features.
-func (c *conn) brief(req kmsg.Request) any {
-	seen := c.answered(req)
-	if v, ok := seen.(map[string]any); ok && v["ApiKeys"] != nil {
+// briefResponseView is like responseView, but leaves the features and the full API table out of an ApiVersions
+// response.
+func (c *conn) briefResponseView(req kmsg.Request) any {
+	observed := c.responseView(req)
+	if v, ok := observed.(map[string]any); ok && v["ApiKeys"] != nil {
 		apis, _ := v["ApiKeys"].(map[string]any)
 		brief := map[string]any{"ErrorCode": v["ErrorCode"], "ThrottleMillis": v["ThrottleMillis"], "APIs": len(apis) > 1}
 		if len(apis) == 1 {
@@ -51,78 +54,80 @@ func (c *conn) brief(req kmsg.Request) any {
 		}
 		return brief
 	}
-	return seen
+	return observed
 }
 
-// shaped sends ApiVersions of a version with a body of another's shape, and reads the answer in the shape of v0, which is what
-// one of a version that is not known gets.
-func (c *conn) shaped(version int16, body []byte) any {
-	c.correlation++
+// sendRawAPIVersions sends an ApiVersions header of any version, followed by body. It decodes the response as v0, which
+// is the format that a broker uses for a version that it does not support.
+func (c *conn) sendRawAPIVersions(version int16, body []byte) any {
+	c.correlationID++
 	name := "f"
-	if end := c.frame(append(header(18, version, c.correlation, &name, version >= 3), body...)); end != "" {
+	if failure := c.sendFrame(append(requestHeader(18, version, c.correlationID, &name, version >= 3), body...)); failure != "" {
 		return "the end"
 	}
-	resp, end := c.receive(apiVersions(0, "", ""), patience)
-	if end != "" {
+	resp, failure := c.receive(apiVersionsRequest(0, "", ""), responseTimeout)
+	if failure != "" {
 		return "the end"
 	}
 	a, _ := resp.(*kmsg.ApiVersionsResponse)
-	return c.peer.apis(a)
+	return c.broker.apiVersionsView(a)
 }
 
-func eachProtocol() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
+func securityProtocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-func TestApiVersionsIsAnsweredAlike(t *testing.T) {
-	b := shared(t)
-	for _, listener := range eachProtocol() {
+func TestApiVersionsResponsesMatchKafka(t *testing.T) {
+	b := sharedPair(t)
+	for _, listener := range securityProtocols() {
 		for _, moment := range []string{"at first", "after authentication"} {
-			as := how{noSASL: moment == "at first"}
-			if !as.noSASL && !strings.HasPrefix(listener, "SASL") {
+			opts := dialOptions{noSASL: moment == "at first"}
+			if !opts.noSASL && !strings.HasPrefix(listener, "SASL") {
 				continue
 			}
 			area := "api versions/" + listener + "/" + moment + "/"
 			for version := range int16(6) {
-				b.compare(t, fmt.Sprintf("%sv%d", area, version), func(t *testing.T, p *peer) any {
-					return p.dial(t, listener, as).answered(apiVersions(version, "fidelity", "1.0"))
+				b.compare(t, fmt.Sprintf("%sv%d", area, version), func(t *testing.T, p *brokerProcess) any {
+					return p.dial(t, listener, opts).responseView(apiVersionsRequest(version, "fidelity", "1.0"))
 				})
 			}
 			for _, version := range []int16{-32768, -1, 6, 7, 100, 32767} {
-				b.compare(t, fmt.Sprintf("%sunknown v%d", area, version), func(t *testing.T, p *peer) any {
-					c := p.dial(t, listener, as)
-					seen := []any{c.shaped(version, nil)}
-					if seen[0] == "the end" {
-						return seen
+				b.compare(t, fmt.Sprintf("%sunknown v%d", area, version), func(t *testing.T, p *brokerProcess) any {
+					c := p.dial(t, listener, opts)
+					observed := []any{c.sendRawAPIVersions(version, nil)}
+					if observed[0] == "the end" {
+						return observed
 					}
-					// And the connection is as it was: a version that is known is answered.
-					return append(seen, c.shaped(version, []byte{2, 'a', 2, 'b', 0}), c.brief(apiVersions(3, "fidelity", "1.0")))
+					// The connection must still work afterwards, so a supported version gets a response.
+					return append(observed, c.sendRawAPIVersions(version, []byte{2, 'a', 2, 'b', 0}), c.briefResponseView(apiVersionsRequest(3, "fidelity", "1.0")))
 				})
 			}
 			for _, version := range []int16{3, 4, 5} {
-				b.compare(t, fmt.Sprintf("%ssoftware v%d", area, version), func(t *testing.T, p *peer) any {
-					seen := map[string]any{}
+				b.compare(t, fmt.Sprintf("%ssoftware v%d", area, version), func(t *testing.T, p *brokerProcess) any {
+					observed := map[string]any{}
 					for _, name := range softwareNames() {
 						for _, software := range []string{"1.0", "", "-", "1.0 beta"} {
-							c := p.dial(t, listener, as)
-							seen[fmt.Sprintf("%q %q", name, software)] = []any{c.brief(apiVersions(version, name, software)), c.brief(apiVersions(version, "good", "1"))}
+							c := p.dial(t, listener, opts)
+							observed[fmt.Sprintf("%q %q", name, software)] = []any{c.briefResponseView(apiVersionsRequest(version, name, software)), c.briefResponseView(apiVersionsRequest(version, "good", "1"))}
 							c.close()
 						}
-						if listener != "PLAINTEXT" && len(seen) > 8 {
-							break // the rules are the same; what differs is what the connection does after
+						if listener != "PLAINTEXT" && len(observed) > 8 {
+							// validation is the same on every listener; only the connection's state afterwards can
+							// differ
+							break
 						}
 					}
-					return seen
+					return observed
 				})
 			}
-			b.compare(t, area+"cluster and node of v5", func(t *testing.T, p *peer) any {
-				seen := map[string]any{}
-				for name, change := range clusterAndNode() {
-					req := apiVersions(5, "fidelity", "1")
+			b.compare(t, area+"cluster and node of v5", func(t *testing.T, p *brokerProcess) any {
+				observed := map[string]any{}
+				for name, change := range clusterAndNodeVariants() {
+					req := apiVersionsRequest(5, "fidelity", "1")
 					change(req)
-					c := p.dial(t, listener, as)
-					seen[name] = []any{c.brief(req), c.brief(apiVersions(5, "fidelity", "1"))}
+					c := p.dial(t, listener, opts)
+					observed[name] = []any{c.briefResponseView(req), c.briefResponseView(apiVersionsRequest(5, "fidelity", "1"))}
 					c.close()
 				}
-				return seen
+				return observed
 			})
 		}
 	}
@@ -134,7 +139,7 @@ func softwareNames() []string {
 	}
 }
 
-func clusterAndNode() map[string]func(*kmsg.ApiVersionsRequest) {
+func clusterAndNodeVariants() map[string]func(*kmsg.ApiVersionsRequest) {
 	set := func(cluster string, node int32) func(*kmsg.ApiVersionsRequest) {
 		return func(r *kmsg.ApiVersionsRequest) {
 			if cluster != "null" {

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	decisionSets = 50  // sets of rules
-	decisionsOf  = 410 // questions to each, a few of them twice: 20,000 in all
+	decisionSets  = 50  // the number of ACL sets
+	queriesPerSet = 410 // a few are duplicates, which leaves about 20,000 distinct queries in all
 )
 
-// plainRule is a rule in the words of Kafka, as format jsonl of brokerlab has it.
-type plainRule struct {
+// jsonACL is an ACL with Kafka's field names, as in brokerlab's jsonl format.
+type jsonACL struct {
 	ResourceType   string `json:"resourceType"`
 	Name           string `json:"name"`
 	PatternType    string `json:"patternType"`
@@ -32,22 +32,22 @@ type plainRule struct {
 	PermissionType string `json:"permissionType"`
 }
 
-// question asks whether somebody may do something.
-type question struct{ principal, address, operation, resourceType, name string }
+// accessQuery holds the inputs of one authorization decision.
+type accessQuery struct{ principal, address, operation, resourceType, name string }
 
-func (q question) String() string {
+func (q accessQuery) String() string {
 	return fmt.Sprintf("%s from %s: %s %s %s", q.principal, q.address, q.operation, q.resourceType, q.name)
 }
 
-// decisionSet is what one authorizer knows and is asked.
+// decisionSet holds the settings and ACLs of one authorizer, and the queries for it to decide.
 type decisionSet struct {
 	superUsers, allowEveryone string
-	rules                     []plainRule
-	questions                 []question
+	acls                      []jsonACL
+	queries                   []accessQuery
 }
 
-// operationsOf are the operations that each type of resource has a meaning for.
-var operationsOf = map[string][]string{
+// operationsByResourceType lists the operations that apply to each resource type.
+var operationsByResourceType = map[string][]string{
 	"TOPIC":            {"READ", "WRITE", "CREATE", "DESCRIBE", "DELETE", "ALTER", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
 	"GROUP":            {"READ", "DESCRIBE", "DELETE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
 	"CLUSTER":          {"CREATE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE", "ALTER", "DESCRIBE"},
@@ -56,8 +56,9 @@ var operationsOf = map[string][]string{
 	"USER":             {"CREATE_TOKENS", "DESCRIBE_TOKENS"},
 }
 
-// madeUpSet makes rules that overlap, nest and contradict each other, and questions near their edges.
-func madeUpSet(r *rand.Rand) decisionSet {
+// generateDecisionSet returns random ACLs that overlap, nest and contradict each other, and queries near their
+// boundaries.
+func generateDecisionSet(r *rand.Rand) decisionSet {
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	principal := func() string {
 		return pick("User:a", "User:a", "User:a", "User:b", "User:A", "User:c:d", "Group:a", "User:CN=x,O=y", "User:root", "User:b ")
@@ -65,11 +66,11 @@ func madeUpSet(r *rand.Rand) decisionSet {
 	name := func() string {
 		return pick("a", "ab", "abc", "abcd", "abx", "b", "ba", "A", "a.b", "a,b", "hardcode", "*a", "é", "abcdefghijklmnopqrstuvwxyz")
 	}
-	// Addresses are near each other, so that ranges of all lengths hold some and not others.
-	four := func() string {
+	// The addresses are close together, so that CIDR ranges of every length contain some of them and not others.
+	ipv4 := func() string {
 		return fmt.Sprintf("%d.%d.%d.%d", 10+r.IntN(2), r.IntN(3)*127, r.IntN(3), []int{0, 1, 7, 8, 127, 128, 254, 255}[r.IntN(8)])
 	}
-	six := func() string {
+	ipv6 := func() string {
 		return fmt.Sprintf("%s:%x:0:0:0:%x", pick("2001:db8:0", "2001:db8:1", "fe80:0:0", "0:0:0"), r.IntN(3), []int{0, 1, 7, 8, 0xff, 0x100, 0xffff}[r.IntN(7)])
 	}
 	host := func() string {
@@ -77,19 +78,19 @@ func madeUpSet(r *rand.Rand) decisionSet {
 		case 0, 1:
 			return "*"
 		case 2:
-			return four()
+			return ipv4()
 		case 3:
-			return six()
+			return ipv6()
 		case 4:
 			return pick("2001:db8::1", "localhost", "10.0.0.0/33", "::ffff:10.0.0.0/104", "10.0.0.0/", "bad/path", "010.000.0.1", "::/0", "0.0.0.0/0",
 				"[fe80::1%1]/64", "fe80::%2/10", "::1", "10.0.0.*", "*/0", "::10.0.0.0/104", "010.0.0.0/08", "2001:DB8::/+32")
 		case 5, 6, 7, 8:
-			return fmt.Sprintf("%s/%d", four(), []int{0, 1, 7, 8, 9, 15, 16, 23, 24, 25, 29, 30, 31, 32}[r.IntN(14)])
+			return fmt.Sprintf("%s/%d", ipv4(), []int{0, 1, 7, 8, 9, 15, 16, 23, 24, 25, 29, 30, 31, 32}[r.IntN(14)])
 		default:
-			return fmt.Sprintf("%s/%d", six(), []int{0, 1, 16, 32, 47, 48, 49, 64, 112, 120, 121, 127, 128}[r.IntN(13)])
+			return fmt.Sprintf("%s/%d", ipv6(), []int{0, 1, 16, 32, 47, 48, 49, 64, 112, 120, 121, 127, 128}[r.IntN(13)])
 		}
 	}
-	types := ordered(operationsOf)
+	types := sortedKeys(operationsByResourceType)
 	kind := func() string {
 		if r.IntN(2) == 0 {
 			return "TOPIC"
@@ -101,36 +102,36 @@ func madeUpSet(r *rand.Rand) decisionSet {
 		allowEveryone: pick("false", "true"),
 	}
 	for range []int{0, 2, 5, 12, 30, 80, 250}[r.IntN(7)] {
-		rule := plainRule{kind(), name(), "LITERAL", principal(), host(), "", "ALLOW"}
-		rule.Operation = pick(append(operationsOf[rule.ResourceType], "ALL", "READ", "DESCRIBE", "WRITE", "ALTER_CONFIGS")...)
+		acl := jsonACL{kind(), name(), "LITERAL", principal(), host(), "", "ALLOW"}
+		acl.Operation = pick(append(operationsByResourceType[acl.ResourceType], "ALL", "READ", "DESCRIBE", "WRITE", "ALTER_CONFIGS")...)
 		switch r.IntN(6) {
 		case 0:
-			rule.Name = "*"
+			acl.Name = "*"
 		case 1, 2:
-			rule.PatternType = "PREFIXED"
-			rule.Name = rule.Name[:1+r.IntN(len(rule.Name))]
-			if !strings.HasPrefix(name(), rule.Name) {
-				rule.Name = pick("a", "ab", "abc", "*", "b")
+			acl.PatternType = "PREFIXED"
+			acl.Name = acl.Name[:1+r.IntN(len(acl.Name))]
+			if !strings.HasPrefix(name(), acl.Name) {
+				acl.Name = pick("a", "ab", "abc", "*", "b")
 			}
 		}
-		if rule.ResourceType == "CLUSTER" {
-			rule.Name, rule.PatternType = "kafka-cluster", pick("LITERAL", "LITERAL", "LITERAL", "PREFIXED")
+		if acl.ResourceType == "CLUSTER" {
+			acl.Name, acl.PatternType = "kafka-cluster", pick("LITERAL", "LITERAL", "LITERAL", "PREFIXED")
 		}
-		if rule.ResourceType == "USER" && rule.Name != "*" {
-			rule.Name = pick("User:a", "User:b", "User:")
+		if acl.ResourceType == "USER" && acl.Name != "*" {
+			acl.Name = pick("User:a", "User:b", "User:")
 		}
 		if r.IntN(6) == 0 {
-			rule.Principal = pick("User:*", "User:*", "Group:*")
+			acl.Principal = pick("User:*", "User:*", "Group:*")
 		}
 		if r.IntN(5) == 0 {
-			rule.PermissionType = "DENY"
+			acl.PermissionType = "DENY"
 		}
-		s.rules = append(s.rules, rule)
+		s.acls = append(s.acls, acl)
 	}
-	for range decisionsOf {
-		q := question{principal(), four(), "", kind(), name()}
+	for range queriesPerSet {
+		q := accessQuery{principal(), ipv4(), "", kind(), name()}
 		if r.IntN(3) == 0 {
-			q.address = six()
+			q.address = ipv6()
 		}
 		switch r.IntN(40) {
 		case 0:
@@ -144,39 +145,41 @@ func madeUpSet(r *rand.Rand) decisionSet {
 		case "USER":
 			q.name = pick("User:a", "User:b")
 		}
-		q.operation = pick(operationsOf[q.resourceType]...)
-		s.questions = append(s.questions, q)
+		q.operation = pick(operationsByResourceType[q.resourceType]...)
+		s.queries = append(s.queries, q)
 	}
 	return s
 }
 
-// decided is an answer: what, and by which rule, as Kafka's authorizer logs it.
-type decided struct {
+// decision holds an authorizer's result and the rule that decided it, in the format of Kafka's authorizer log.
+type decision struct {
 	Allowed bool
 	Rule    string
 }
 
-// Kafka's own class, without a broker, and the offline command of ours, which goes by the broker's index.
-func TestDecisionsAreThoseOfKafkasAuthorizer(t *testing.T) {
+// This test needs no broker. It compares Kafka's StandardAuthorizer class with brokerlab acls explain, which uses the
+// same ACL index as the broker.
+func TestAuthorizerDecisionsMatchKafka(t *testing.T) {
 	needKafka(t)
 	r := rand.New(rand.NewPCG(11, 290))
 	sets := make([]decisionSet, decisionSets)
 	for i := range sets {
-		sets[i] = madeUpSet(r)
+		sets[i] = generateDecisionSet(r)
 	}
-	kafka := askKafkasAuthorizer(t, sets)
-	ours := map[string]decided{}
+	kafka := decideWithKafka(t, sets)
+	brokerlab := map[string]decision{}
 	for i := range sets {
-		for q, answer := range askOurAuthorizer(t, sets[i]) {
-			ours[fmt.Sprintf("%d: %s", i, q)] = answer
+		for q, answer := range decideWithBrokerlab(t, sets[i]) {
+			brokerlab[fmt.Sprintf("%d: %s", i, q)] = answer
 		}
 	}
-	theList.judge(t, "authorize/decisions", ours, kafka)
-	t.Logf("%d decisions, %d of them allowed", len(kafka), len(slices.DeleteFunc(ordered(kafka), func(q string) bool { return !kafka[q].Allowed })))
+	knownDifferences.check(t, "authorize/decisions", brokerlab, kafka)
+	t.Logf("%d decisions, %d of them allowed", len(kafka), len(slices.DeleteFunc(sortedKeys(kafka), func(q string) bool { return !kafka[q].Allowed })))
 }
 
-// authorizeJava is the command that runs e2e/java/Authorize.java. Kafka's authorizer logs on standard output.
-func authorizeJava(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
+// authorizeJavaCommand returns the command that runs e2e/java/Authorize.java, with Kafka's authorizer log on standard
+// output.
+func authorizeJavaCommand(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	log4j := filepath.Join(t.TempDir(), "log4j2.properties")
 	if err := os.WriteFile(log4j, []byte(`status=off
@@ -191,7 +194,7 @@ logger.authorizer.appenderRef.out.ref=out
 `), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	classes, err := theClasses()
+	classes, err := javaClassPath()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,28 +202,28 @@ logger.authorizer.appenderRef.out.ref=out
 	return exec.CommandContext(ctx, "java", append(all, args...)...)
 }
 
-func askKafkasAuthorizer(t *testing.T, sets []decisionSet) map[string]decided {
+func decideWithKafka(t *testing.T, sets []decisionSet) map[string]decision {
 	t.Helper()
 	var in bytes.Buffer
 	for _, s := range sets {
 		fmt.Fprintf(&in, "new\t%s\t%s\n", s.superUsers, s.allowEveryone)
-		for _, r := range s.rules {
+		for _, r := range s.acls {
 			fmt.Fprintf(&in, "acl\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.ResourceType, r.Name, r.PatternType, r.Principal, r.Host, r.Operation, r.PermissionType)
 		}
-		for _, q := range s.questions {
+		for _, q := range s.queries {
 			fmt.Fprintf(&in, "ask\t%s\t%s\t%s\t%s\t%s\n", q.principal, q.address, q.operation, q.resourceType, q.name)
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	cmd := authorizeJava(ctx, t)
+	cmd := authorizeJavaCommand(ctx, t)
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = &in, &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("ask Kafka's authorizer: %v\n%s", err, stderr.Bytes())
 	}
-	answers := map[string]decided{}
+	decisions := map[string]decision{}
 	lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 	next := func() string {
 		if len(lines) == 0 {
@@ -231,43 +234,43 @@ func askKafkasAuthorizer(t *testing.T, sets []decisionSet) map[string]decided {
 		return line
 	}
 	for i, s := range sets {
-		for _, q := range s.questions {
+		for _, q := range s.queries {
 			_, rule, ok := strings.Cut(next(), " based on rule ")
 			if !ok {
 				t.Fatal("Kafka's authorizer did not log a decision")
 			}
-			answers[fmt.Sprintf("%d: %s", i, q)] = decided{next() == "ALLOWED", rule}
+			decisions[fmt.Sprintf("%d: %s", i, q)] = decision{next() == "ALLOWED", rule}
 		}
 	}
-	return answers
+	return decisions
 }
 
-func askOurAuthorizer(t *testing.T, s decisionSet) map[string]decided {
+func decideWithBrokerlab(t *testing.T, s decisionSet) map[string]decision {
 	t.Helper()
 	dir := t.TempDir()
-	var rules, questions bytes.Buffer
-	encoder := json.NewEncoder(&rules)
-	for _, r := range s.rules {
+	var acls, queries bytes.Buffer
+	encoder := json.NewEncoder(&acls)
+	for _, r := range s.acls {
 		if err := encoder.Encode(r); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w := csv.NewWriter(&questions)
+	w := csv.NewWriter(&queries)
 	if err := w.Write([]string{"principal", "host", "operation", "resourceType", "resourceName"}); err != nil {
 		t.Fatal(err)
 	}
-	for _, q := range s.questions {
+	for _, q := range s.queries {
 		if err := w.Write([]string{q.principal, q.address, q.operation, q.resourceType, q.name}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	w.Flush()
-	for name, content := range map[string]*bytes.Buffer{"rules.jsonl": &rules, "questions.csv": &questions} {
+	for name, content := range map[string]*bytes.Buffer{"rules.jsonl": &acls, "questions.csv": &queries} {
 		if err := os.WriteFile(filepath.Join(dir, name), content.Bytes(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	path, err := theBinary()
+	path, err := brokerlabBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -288,12 +291,12 @@ func askOurAuthorizer(t *testing.T, s decisionSet) map[string]decided {
 		Allowed bool
 		Rule    string
 	}
-	if code := cmd.ProcessState.ExitCode(); code > 1 || json.Unmarshal(out, &all) != nil || len(all) != len(s.questions) {
+	if code := cmd.ProcessState.ExitCode(); code > 1 || json.Unmarshal(out, &all) != nil || len(all) != len(s.queries) {
 		t.Fatalf("%s: %v\n%s", strings.Join(args, " "), err, stderr.Bytes())
 	}
-	answers := map[string]decided{}
-	for i, q := range s.questions {
-		answers[q.String()] = decided(all[i])
+	decisions := map[string]decision{}
+	for i, q := range s.queries {
+		decisions[q.String()] = decision(all[i])
 	}
-	return answers
+	return decisions
 }

@@ -19,35 +19,36 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// requestsFile has lines "API version {fields as kmsg names them}", each with lines of rules under it, indented, by which its
-// sender asks; "-" is none.
+// requestsFile has lines of the form "API version {fields, named as in kmsg}". Each indented line below such a line is
+// one set of ACLs with which the request is sent. A "-" stands for no ACLs.
 const requestsFile = "../../broker/testdata/authorize.txt"
 
-// asked is one request of the table with one set of rules.
-type asked struct {
-	api, body, rules string
-	version          int16
-	user             string // who asks: nobody else has these rules
+// tableRequest is one request of requestsFile with one set of ACLs.
+type tableRequest struct {
+	api, body, acls string
+	version         int16
+	user            string // sends the request; each set of ACLs has its own user
 }
 
-// said names it in an answer.
-func (a asked) said(version int16) string {
-	return fmt.Sprintf("v%d %s [%s]", version, a.body, a.rules)
+// label returns the key of this request in a case's result.
+func (r tableRequest) label(version int16) string {
+	return fmt.Sprintf("v%d %s [%s]", version, r.body, r.acls)
 }
 
-// perQuestion are names of topics that a request makes or removes: each question has its own.
-var perQuestion = regexp.MustCompile(`\b(gone|fresh2?)\b`)
+// perRequestTopics matches the names of topics that a request creates or deletes. Each request gets its own suffix for
+// them.
+var perRequestTopics = regexp.MustCompile(`\b(gone|fresh2?)\b`)
 
-// readRequests reads the table, without requests about rules, which have cases of their own.
-func readRequests(t *testing.T) []asked {
+// readRequests parses requestsFile. It skips the ACL APIs, which have their own cases.
+func readRequests(t *testing.T) []tableRequest {
 	t.Helper()
 	f, err := os.Open(requestsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	var all []asked
-	var now asked
+	var requests []tableRequest
+	var current tableRequest
 	scanner := bufio.NewScanner(f)
 	scanner.Buffer(nil, 1<<20)
 	for scanner.Scan() {
@@ -56,58 +57,58 @@ func readRequests(t *testing.T) []asked {
 		case line == "" || strings.HasPrefix(line, "#"):
 		case !strings.HasPrefix(line, " "):
 			words := strings.SplitN(line, " ", 3)
-			now = asked{api: words[0], body: words[2]}
-			if _, err := fmt.Sscan(words[1], &now.version); err != nil {
+			current = tableRequest{api: words[0], body: words[2]}
+			if _, err := fmt.Sscan(words[1], &current.version); err != nil {
 				t.Fatal(line, err)
 			}
-		case !strings.HasSuffix(now.api, "ACLs"):
-			one := now
-			n := len(all)
-			one.user = fmt.Sprintf("u%d", n)
-			own := func(name string) string { return fmt.Sprintf("%s-%d", name, n) }
-			one.body = perQuestion.ReplaceAllStringFunc(one.body, own)
-			if one.rules = perQuestion.ReplaceAllStringFunc(strings.TrimSpace(line), own); one.rules == "-" {
-				one.rules = ""
+		case !strings.HasSuffix(current.api, "ACLs"):
+			entry := current
+			n := len(requests)
+			entry.user = fmt.Sprintf("u%d", n)
+			uniqueName := func(name string) string { return fmt.Sprintf("%s-%d", name, n) }
+			entry.body = perRequestTopics.ReplaceAllStringFunc(entry.body, uniqueName)
+			if entry.acls = perRequestTopics.ReplaceAllStringFunc(strings.TrimSpace(line), uniqueName); entry.acls == "-" {
+				entry.acls = ""
 			}
-			all = append(all, one)
+			requests = append(requests, entry)
 		}
 	}
-	return all
+	return requests
 }
 
-// rulesOf are the rules of who asks.
-func (a asked) rulesOf(t *testing.T) []rule {
+// parseACLs returns the ACLs with which the request is sent. They are for the request's user unless they name another.
+func (r tableRequest) parseACLs(t *testing.T) []aclCreation {
 	t.Helper()
-	var rules []rule
-	for one := range strings.SplitSeq(a.rules, ";") {
-		words := strings.Fields(one)
+	var acls []aclCreation
+	for text := range strings.SplitSeq(r.acls, ";") {
+		words := strings.Fields(text)
 		if len(words) == 0 {
 			continue
 		}
 		if len(words) > 4 {
 			words[4] = "User:" + words[4]
 		}
-		rules = append(rules, parseRule(t, strings.Join(words, " "), "User:"+a.user))
+		acls = append(acls, parseACL(t, strings.Join(words, " "), "User:"+r.user))
 	}
-	return rules
+	return acls
 }
 
-// request makes the request for a peer: ids of topics are those of their names there; "id:one" as a name is by id alone, and
-// records are a batch that is "plain" or "transactional".
-func (a asked) request(t *testing.T, p *peer, version int16) kmsg.Request {
+// build returns the request for broker p, with that broker's topic IDs. A topic name such as "id:one" is sent as an ID
+// without a name. The records "plain" and "transactional" become a batch of that kind.
+func (r tableRequest) build(t *testing.T, p *brokerProcess, version int16) kmsg.Request {
 	t.Helper()
-	req := requestOf(t, a.api)
+	req := newRequest(t, r.api)
 	req.SetVersion(version)
 	var fields any
-	if err := json.Unmarshal([]byte(a.body), &fields); err != nil {
-		t.Fatalf("%s %s: %v", a.api, a.body, err)
+	if err := json.Unmarshal([]byte(r.body), &fields); err != nil {
+		t.Fatalf("%s %s: %v", r.api, r.body, err)
 	}
-	fill(t, reflect.ValueOf(req).Elem(), fields)
-	p.identify(reflect.ValueOf(req).Elem())
+	setFromJSON(t, reflect.ValueOf(req).Elem(), fields)
+	p.fillIDsAndRecords(reflect.ValueOf(req).Elem())
 	return req
 }
 
-func requestOf(t *testing.T, api string) kmsg.Request {
+func newRequest(t *testing.T, api string) kmsg.Request {
 	t.Helper()
 	for key := range int16(200) {
 		if kmsg.NameForKey(key) == api {
@@ -118,8 +119,9 @@ func requestOf(t *testing.T, api string) kmsg.Request {
 	return nil
 }
 
-// fill sets fields of kmsg to values of JSON, and all others to their defaults. encoding/json would want names for numbers.
-func fill(t *testing.T, v reflect.Value, from any) {
+// setFromJSON sets the fields of a kmsg struct from decoded JSON, and leaves the other fields at their defaults.
+// encoding/json cannot be used, because it expects names for kmsg's enums and the table has numbers.
+func setFromJSON(t *testing.T, v reflect.Value, from any) {
 	t.Helper()
 	if v.Kind() == reflect.Pointer {
 		v.Set(reflect.New(v.Type().Elem()))
@@ -135,12 +137,12 @@ func fill(t *testing.T, v reflect.Value, from any) {
 			if !field.IsValid() {
 				t.Fatalf("%s has no field %s", v.Type(), name)
 			}
-			fill(t, field, value)
+			setFromJSON(t, field, value)
 		}
 	case []any:
 		v.Set(reflect.MakeSlice(v.Type(), len(from), len(from)))
 		for i := range from {
-			fill(t, v.Index(i), from[i])
+			setFromJSON(t, v.Index(i), from[i])
 		}
 	case float64:
 		if v.CanFloat() {
@@ -159,26 +161,26 @@ func fill(t *testing.T, v reflect.Value, from any) {
 	}
 }
 
-// identify puts ids of topics and batches of records into a request.
-func (p *peer) identify(v reflect.Value) {
+// fillIDsAndRecords puts the broker's topic IDs and real record batches into a request.
+func (p *brokerProcess) fillIDsAndRecords(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
-			p.identify(v.Index(i))
+			p.fillIDsAndRecords(v.Index(i))
 		}
 	case reflect.Struct:
 		if records := v.FieldByName("Records"); records.IsValid() {
-			records.SetBytes(batchOf(string(records.Bytes())))
+			records.SetBytes(singleRecordBatch(string(records.Bytes())))
 		}
-		p.identifyTopic(v)
+		p.fillTopicID(v)
 		for _, field := range v.Fields() {
-			p.identify(field)
+			p.fillIDsAndRecords(field)
 		}
 	default:
 	}
 }
 
-func (p *peer) identifyTopic(v reflect.Value) {
+func (p *brokerProcess) fillTopicID(v reflect.Value) {
 	id, name := v.FieldByName("TopicID"), v.FieldByName("Topic")
 	if !id.IsValid() {
 		return
@@ -196,21 +198,22 @@ func (p *peer) identifyTopic(v reflect.Value) {
 	case !name.IsNil():
 		text = name.Elem().String()
 	}
-	bare, alone := strings.CutPrefix(text, "id:")
-	known := p.topicID(bare)
+	topic, idOnly := strings.CutPrefix(text, "id:")
+	known := p.topicID(topic)
 	if known == ([16]byte{}) && text != "" {
 		known = [16]byte{1, 2, 3}
 	}
-	if alone || name.Kind() == reflect.String {
+	if idOnly || name.Kind() == reflect.String {
 		id.Set(reflect.ValueOf(known))
 	}
-	if alone {
+	if idOnly {
 		name.SetZero()
 	}
 }
 
-// batchOf is a batch of one record: "plain", "transactional", or nothing.
-func batchOf(kind string) []byte {
+// singleRecordBatch returns an encoded batch with one record. kind is "plain" or "transactional". An empty kind gives
+// nil.
+func singleRecordBatch(kind string) []byte {
 	if kind == "" {
 		return nil
 	}
@@ -229,22 +232,23 @@ func batchOf(kind string) []byte {
 	return b
 }
 
-// readOnly are the APIs whose requests change nothing, so that each is sent in every version that both have.
-var readOnly = []string{
+// readOnlyAPIs lists the APIs whose requests change nothing, so they can be sent in every version that both brokers
+// support.
+var readOnlyAPIs = []string{
 	"Fetch", "ListOffsets", "Metadata", "OffsetFetch", "FindCoordinator", "DescribeGroups", "ListGroups", "DescribeConfigs", "DescribeLogDirs",
 	"OffsetForLeaderEpoch", "DescribeCluster", "DescribeProducers", "DescribeTransactions", "ListTransactions", "ConsumerGroupDescribe",
 	"DescribeTopicPartitions", "ListConfigResources", "DescribeClientQuotas", "DescribeQuorum", "ShareGroupDescribe", "DescribeShareGroupOffsets",
 }
 
-// versions are those of an API that both peers have.
-func (b *both) versions(t *testing.T) map[int16][2]int16 {
+// commonVersions returns, by API key, the lowest and the highest version that both brokers and kmsg support.
+func (b *brokerPair) commonVersions(t *testing.T) map[int16][2]int16 {
 	t.Helper()
 	common := map[int16][2]int16{}
-	for i, p := range b.peers() {
+	for i, p := range b.brokers() {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "fidelity", "1"
-		seen := map[int16][2]int16{}
-		for _, key := range p.root(t, req).(*kmsg.ApiVersionsResponse).ApiKeys {
+		next := map[int16][2]int16{}
+		for _, key := range p.requestAsRoot(t, req).(*kmsg.ApiVersionsResponse).ApiKeys {
 			known := kmsg.RequestForKey(key.ApiKey)
 			if known == nil {
 				continue
@@ -254,91 +258,94 @@ func (b *both) versions(t *testing.T) map[int16][2]int16 {
 				if ok {
 					low, high = max(low, other[0]), min(high, other[1])
 				}
-				seen[key.ApiKey] = [2]int16{low, high}
+				next[key.ApiKey] = [2]int16{low, high}
 			}
 		}
-		common = seen
+		common = next
 	}
 	return common
 }
 
-// different are fields that are another thing each time: ids of members and producers, times, sizes and where records are.
-var different = []string{
+// volatileFields lists the response fields that differ from run to run, such as member and producer IDs, timestamps,
+// sizes and offsets.
+var volatileFields = []string{
 	"MemberID", "ProducerID", "ProducerEpoch", "StartTimestamp", "Timestamp", "LogAppendTime", "BaseOffset", "HighWatermark", "LastStableOffset",
 	"EndOffset", "Offset", "LogEndOffset", "Size", "TotalBytes", "UsableBytes", "LogDir", "Epoch", "RecordBatches", "AbortedTransactions", "LastTimestamp",
 	"Nodes", "CurrentVoters", "Observers", "HeartbeatIntervalMillis", "StateTimestamp", "Documentation",
 }
 
-// What many principals with one set of rights each are answered: for each API one case.
-func TestRequestsAreAuthorizedAlike(t *testing.T) {
-	b := authority(t)
-	questions := readRequests(t)
-	if len(questions) > plainUsers {
-		t.Fatalf("%d questions, and users for %d", len(questions), plainUsers)
+// This test sends each request as a principal with its own set of ACLs, and compares the responses. Each API is one
+// case.
+func TestRequestsAreAuthorizedLikeKafka(t *testing.T) {
+	b := aclPair(t)
+	entries := readRequests(t)
+	if len(entries) > plainUserCount {
+		t.Fatalf("%d questions, and users for %d", len(entries), plainUserCount)
 	}
-	versions := b.versions(t)
-	var rules []rule
-	for _, q := range questions {
-		rules = append(rules, q.rulesOf(t)...)
+	versions := b.commonVersions(t)
+	var acls []aclCreation
+	for _, q := range entries {
+		acls = append(acls, q.parseACLs(t)...)
 	}
-	b.prepare(t, func(p *peer) {
-		p.putRules(t, rules...)
-		p.makeTopics(t, 1, "one", "two")
-		p.coordinators(t)
+	b.prepare(t, func(p *brokerProcess) {
+		p.mustCreateACLs(t, acls...)
+		p.createTopics(t, 1, "one", "two")
+		p.awaitCoordinators(t)
 		p.commitOffsets(t)
 		p.beginTransactions(t)
 	})
 	var apis []string
-	for _, q := range questions {
+	for _, q := range entries {
 		if !slices.Contains(apis, q.api) {
 			apis = append(apis, q.api)
 		}
 	}
 	for _, api := range apis {
-		b.compare(t, "authorize/requests/"+api, func(t *testing.T, p *peer) any {
-			seen := map[string]any{}
-			key := requestOf(t, api).Key()
-			for _, q := range questions {
+		b.compare(t, "authorize/requests/"+api, func(t *testing.T, p *brokerProcess) any {
+			observed := map[string]any{}
+			key := newRequest(t, api).Key()
+			for _, q := range entries {
 				if q.api != api {
 					continue
 				}
 				low, high := q.version, q.version
-				if slices.Contains(readOnly, api) {
+				if slices.Contains(readOnlyAPIs, api) {
 					high = max(q.version, versions[key][1])
 					if !strings.Contains(q.body, "id:") {
 						low = min(q.version, versions[key][0])
 					}
 					if api == "Metadata" {
-						low = max(low, min(q.version, 4)) // older ones make the topics that they name
+						low = max(low, min(q.version, 4)) // older versions would auto-create the topics that they name
 					}
 				}
 				if strings.Contains(q.body, "gone-") {
-					p.makeTopics(t, 1, strings.Replace(q.user, "u", "gone-", 1))
+					p.createTopics(t, 1, strings.Replace(q.user, "u", "gone-", 1))
 				}
 				for version := low; version <= high; version++ {
-					resp, err := p.request(t, q.user, q.request(t, p, version))
+					resp, err := p.requestAs(t, q.user, q.build(t, p, version))
 					if err != nil {
-						seen[q.said(version)] = err.Error()
+						observed[q.label(version)] = err.Error()
 						continue
 					}
-					seen[q.said(version)] = sortedAll(withoutInternal(p.view(resp, different...)))
+					observed[q.label(version)] = sortAllLists(withoutInternalTopics(p.view(resp, volatileFields...)))
 				}
 				if api == "DeleteGroups" || api == "OffsetDelete" {
 					p.commitOffsets(t)
 				}
 			}
-			return seen
+			return observed
 		})
 	}
-	b.prepare(t, func(p *peer) { p.clearRules(t) })
+	b.prepare(t, func(p *brokerProcess) { p.clearACLs(t) })
 }
 
-// withoutInternal leaves Kafka's internal topics out of a view: brokerlab keeps offsets and transactions elsewhere.
-func withoutInternal(view any) any {
+// withoutInternalTopics removes Kafka's internal topics from a view, because brokerlab stores offsets and transactions
+// elsewhere.
+func withoutInternalTopics(view any) any {
 	switch v := view.(type) {
 	case map[string]any:
 		for name := range v {
-			v[name] = withoutInternal(v[name])
+			v[name] = withoutInternalTopics(v[name])
 		}
 	case []any:
 		kept := []any{}
@@ -348,7 +355,7 @@ func withoutInternal(view any) any {
 				return slices.Contains([]any{"__consumer_offsets", "__transaction_state", "__share_group_state"}, fields[field])
 			}
 			if !internal("Topic") && !internal("Name") {
-				kept = append(kept, withoutInternal(element))
+				kept = append(kept, withoutInternalTopics(element))
 			}
 		}
 		return kept
@@ -356,36 +363,37 @@ func withoutInternal(view any) any {
 	return view
 }
 
-// sortedAll puts every list of a view in an order of its own.
-func sortedAll(view any) any {
+// sortAllLists sorts every list in a view.
+func sortAllLists(view any) any {
 	switch v := view.(type) {
 	case map[string]any:
 		for name := range v {
-			v[name] = sortedAll(v[name])
+			v[name] = sortAllLists(v[name])
 		}
 	case []any:
 		for i := range v {
-			v[i] = sortedAll(v[i])
+			v[i] = sortAllLists(v[i])
 		}
-		return sorted(v)
+		return sortList(v)
 	}
 	return view
 }
 
-// coordinators asks who coordinates groups and transactions until somebody does: Kafka makes its internal topics then.
-func (p *peer) coordinators(t *testing.T) {
+// awaitCoordinators repeats FindCoordinator until there is a group, a transaction and a share coordinator. These
+// requests make Kafka create its internal topics.
+func (p *brokerProcess) awaitCoordinators(t *testing.T) {
 	t.Helper()
 	for kind := range int8(3) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.Version, req.CoordinatorType, req.CoordinatorKeys = 6, kind, []string{"g1:AAAAAAAAAAAAAAAAAAAAAA:0"}
 		kit.Eventually(t, "there is a coordinator", func() bool {
-			return p.root(t, req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0
+			return p.requestAsRoot(t, req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0
 		})
 	}
 }
 
-// commitOffsets makes the groups g1 and g2, which have offsets of both topics.
-func (p *peer) commitOffsets(t *testing.T) {
+// commitOffsets creates the groups g1 and g2 by committing offsets for the topics "one" and "two".
+func (p *brokerProcess) commitOffsets(t *testing.T) {
 	t.Helper()
 	for _, group := range []string{"g1", "g2"} {
 		req := kmsg.NewPtrOffsetCommitRequest()
@@ -398,31 +406,31 @@ func (p *peer) commitOffsets(t *testing.T) {
 			req.Topics = append(req.Topics, topic)
 		}
 		kit.Eventually(t, group+" has offsets", func() bool {
-			return p.root(t, req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
+			return p.requestAsRoot(t, req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0
 		})
 	}
 }
 
-// beginTransactions begins the transactions x1 and x2, with both topics.
-func (p *peer) beginTransactions(t *testing.T) {
+// beginTransactions begins the transactions x1 and x2, and adds the topics "one" and "two" to each.
+func (p *brokerProcess) beginTransactions(t *testing.T) {
 	t.Helper()
 	for _, id := range []string{"x1", "x2"} {
 		begin := kmsg.NewPtrInitProducerIDRequest()
 		begin.Version, begin.TransactionalID, begin.TransactionTimeoutMillis, begin.ProducerID, begin.ProducerEpoch = 4, &id, 600_000, -1, -1
-		var made *kmsg.InitProducerIDResponse
+		var producer *kmsg.InitProducerIDResponse
 		kit.Eventually(t, id+" has a producer", func() bool {
-			made = p.root(t, begin).(*kmsg.InitProducerIDResponse)
-			return made.ErrorCode == 0
+			producer = p.requestAsRoot(t, begin).(*kmsg.InitProducerIDResponse)
+			return producer.ErrorCode == 0
 		})
 		add := kmsg.NewPtrAddPartitionsToTxnRequest()
-		add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch = 3, id, made.ProducerID, made.ProducerEpoch
+		add.Version, add.TransactionalID, add.ProducerID, add.ProducerEpoch = 3, id, producer.ProducerID, producer.ProducerEpoch
 		for _, name := range []string{"one", "two"} {
 			topic := kmsg.NewAddPartitionsToTxnRequestTopic()
 			topic.Topic, topic.Partitions = name, []int32{0}
 			add.Topics = append(add.Topics, topic)
 		}
 		kit.Eventually(t, id+" is begun", func() bool {
-			return p.root(t, add).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode == 0
+			return p.requestAsRoot(t, add).(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode == 0
 		})
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// wireTopics and wireGroups are names that begin with each other.
+// wireTopics and wireGroups are resource names, many of which are prefixes of each other.
 var (
 	wireTopics = []string{"w", "wa", "wab", "wabc", "wabx", "wb", "wba", "w.b", "w-1", "w-12", "W", "wA", "wabcdefghijklmnop"}
 	wireGroups = []string{"w", "wa", "wab", "wabc", "*wa", "*", "w b", "é", "w.b", "W", "hardcode"}
 )
 
-// wireHost is the host of a rule that may hold for a client on the loopback interface.
-func wireHost(r *rand.Rand) string {
+// randomLoopbackHost returns a random ACL host that may match a client on the loopback interface.
+func randomLoopbackHost(r *rand.Rand) string {
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	switch r.IntN(5) {
 	case 0:
@@ -32,10 +32,11 @@ func wireHost(r *rand.Rand) string {
 	}
 }
 
-// wireRule is a rule about one of these names, a prefix of one, all of them, or the cluster.
-func wireRule(r *rand.Rand, principal string) rule {
+// randomWireACL returns a random ACL for the cluster, or for a literal name, a prefix or the wildcard of wireTopics or
+// wireGroups.
+func randomWireACL(r *rand.Rand, principal string) aclCreation {
 	c := kmsg.NewCreateACLsRequestCreation()
-	c.Principal, c.Host, c.ResourcePatternType, c.PermissionType = principal, wireHost(r), kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLPermissionTypeAllow
+	c.Principal, c.Host, c.ResourcePatternType, c.PermissionType = principal, randomLoopbackHost(r), kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLPermissionTypeAllow
 	switch r.IntN(5) {
 	case 0:
 		c.ResourceType, c.ResourceName = kmsg.ACLResourceTypeCluster, "kafka-cluster"
@@ -59,43 +60,46 @@ func wireRule(r *rand.Rand, principal string) rule {
 	return c
 }
 
-// The bits of authorized operations are decisions, too: some hundred in an answer, from a real address.
-func TestOperationsAreAuthorizedAlikeFromRealAddresses(t *testing.T) {
-	authorizedAlike(t, authority(t), "authorize/operations", 430)
+// Each bit of an authorized operations field is an authorizer decision. So one response checks hundreds of decisions
+// for a real client address.
+func TestAuthorizedOperationsFromRealAddressesMatchKafka(t *testing.T) {
+	compareAuthorizedOperations(t, aclPair(t), "authorize/operations", 430)
 }
 
-// Where everyone may do what no rule is about, one rule about it changes that, whoever it is for.
-func TestWhatNoRuleIsAboutIsAllowedAlike(t *testing.T) {
+// With allow.everyone.if.no.acl.found, a resource without ACLs is open to everyone. Its first ACL ends that, whichever
+// principal the ACL is for.
+func TestAllowEveryoneIfNoACLFoundMatchesKafka(t *testing.T) {
 	kit.Long(t, "it starts an Apache Kafka of its own")
-	authorizedAlike(t, pair(t, "allow.everyone.if.no.acl.found=true"), "authorize/everyone", 431)
+	compareAuthorizedOperations(t, newPair(t, "allow.everyone.if.no.acl.found=true"), "authorize/everyone", 431)
 }
 
-// authorizedAlike compares what users may do by rules that are drawn.
-func authorizedAlike(t *testing.T, b *both, name string, seed uint64) {
+// compareAuthorizedOperations creates random ACLs and compares the operations that each user may perform from several
+// addresses.
+func compareAuthorizedOperations(t *testing.T, b *brokerPair, name string, seed uint64) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(seed, 1276))
 	const first, users = 900, 30
-	rules := []rule{parseRule(t, "allow DESCRIBE Topic w~", "User:*"), parseRule(t, "allow DESCRIBE Group *", "User:*")}
-	who := []string{"ANONYMOUS"}
+	acls := []aclCreation{parseACL(t, "allow DESCRIBE Topic w~", "User:*"), parseACL(t, "allow DESCRIBE Group *", "User:*")}
+	principals := []string{"ANONYMOUS"}
 	for i := range users {
-		who = append(who, fmt.Sprintf("u%d", first+i))
+		principals = append(principals, fmt.Sprintf("u%d", first+i))
 	}
-	for _, user := range who {
+	for _, user := range principals {
 		for range []int{1, 4, 15, 50}[r.IntN(4)] {
-			rules = append(rules, wireRule(r, "User:"+user))
+			acls = append(acls, randomWireACL(r, "User:"+user))
 		}
 	}
 	for range 6 {
-		rules = append(rules, wireRule(r, "User:*"))
+		acls = append(acls, randomWireACL(r, "User:*"))
 	}
-	b.prepare(t, func(p *peer) {
-		p.putRules(t, rules...)
-		p.makeTopics(t, 2, wireTopics...)
-		p.coordinators(t)
+	b.prepare(t, func(p *brokerProcess) {
+		p.mustCreateACLs(t, acls...)
+		p.createTopics(t, 2, wireTopics...)
+		p.awaitCoordinators(t)
 	})
-	b.compare(t, name, func(t *testing.T, p *peer) any {
-		seen := map[string]any{}
-		for i, user := range who {
+	b.compare(t, name, func(t *testing.T, p *brokerProcess) any {
+		observed := map[string]any{}
+		for i, user := range principals {
 			for _, from := range []string{"127.0.0.1", "127.0.0.9", "127.9.0.1", "::1"} {
 				listener := "SASL_PLAINTEXT"
 				switch {
@@ -106,88 +110,91 @@ func authorizedAlike(t *testing.T, b *both, name string, seed uint64) {
 				case user == "ANONYMOUS":
 					listener = "PLAINTEXT"
 				}
-				c := p.dial(t, listener, how{from: from, user: user})
-				seen[user+" from "+from] = operations(t, c, i)
+				c := p.dial(t, listener, dialOptions{sourceIP: from, user: user})
+				observed[user+" from "+from] = queryAuthorizedOperations(t, c, i)
 				c.close()
 			}
 		}
-		return seen
+		return observed
 	})
-	b.prepare(t, func(p *peer) { p.clearRules(t) })
+	b.prepare(t, func(p *brokerProcess) { p.clearACLs(t) })
 }
 
-// operations asks what a connection may do to each topic, group and the cluster, in a version that its number chooses.
-func operations(t *testing.T, c *conn, number int) map[string]any {
+// queryAuthorizedOperations returns views of the responses that list the operations that c may perform on each topic,
+// each group and the cluster. index selects the request versions.
+func queryAuthorizedOperations(t *testing.T, c *conn, index int) map[string]any {
 	t.Helper()
-	seen := map[string]any{}
+	observed := map[string]any{}
 	metadata := kmsg.NewPtrMetadataRequest()
-	metadata.Version, metadata.IncludeTopicAuthorizedOperations, metadata.IncludeClusterAuthorizedOperations = int16(8+number%6), true, true
+	metadata.Version, metadata.IncludeTopicAuthorizedOperations, metadata.IncludeClusterAuthorizedOperations = int16(8+index%6), true, true
 	describe := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	describe.ResponsePartitionLimit = 1000
 	for _, name := range append([]string{"nosuch"}, wireTopics...) {
-		one, other := kmsg.NewMetadataRequestTopic(), kmsg.NewDescribeTopicPartitionsRequestTopic()
-		one.Topic, other.Topic = &name, name
-		metadata.Topics, describe.Topics = append(metadata.Topics, one), append(describe.Topics, other)
+		metadataTopic, describeTopic := kmsg.NewMetadataRequestTopic(), kmsg.NewDescribeTopicPartitionsRequestTopic()
+		metadataTopic.Topic, describeTopic.Topic = &name, name
+		metadata.Topics, describe.Topics = append(metadata.Topics, metadataTopic), append(describe.Topics, describeTopic)
 	}
-	seen["metadata"] = sortedAll(c.peer.view(c.ask(t, metadata)))
-	seen["partitions"] = sortedAll(c.peer.view(c.ask(t, describe)))
+	observed["metadata"] = sortAllLists(c.broker.view(c.mustExchange(t, metadata)))
+	observed["partitions"] = sortAllLists(c.broker.view(c.mustExchange(t, describe)))
 	groups := kmsg.NewPtrDescribeGroupsRequest()
-	groups.Version, groups.Groups, groups.IncludeAuthorizedOperations = int16(3+number%3), wireGroups, true
-	seen["groups"] = sortedAll(c.peer.view(c.ask(t, groups)))
+	groups.Version, groups.Groups, groups.IncludeAuthorizedOperations = int16(3+index%3), wireGroups, true
+	observed["groups"] = sortAllLists(c.broker.view(c.mustExchange(t, groups)))
 	cluster := kmsg.NewPtrDescribeClusterRequest()
-	cluster.Version, cluster.IncludeClusterAuthorizedOperations = int16(number%3), true
-	seen["cluster"] = c.peer.view(c.ask(t, cluster))
-	return seen
+	cluster.Version, cluster.IncludeClusterAuthorizedOperations = int16(index%3), true
+	observed["cluster"] = c.broker.view(c.mustExchange(t, cluster))
+	return observed
 }
 
-// An idempotent producer needs WRITE on some topic: Kafka's authorizeByResourceType.
-func TestProducersAreAuthorizedByAnyTopicAlike(t *testing.T) {
-	b := authority(t)
+// An idempotent producer needs WRITE on at least one topic. Kafka checks that in authorizeByResourceType.
+func TestIdempotentProducersAreAuthorizedLikeKafka(t *testing.T) {
+	b := aclPair(t)
 	r := rand.New(rand.NewPCG(679, 1276))
 	const users = 400
-	var rules []rule
+	var acls []aclCreation
 	for i := range users {
 		principal := fmt.Sprintf("User:u%d", i)
 		for range 1 + r.IntN(5) {
-			one := wireRule(r, principal)
-			one.ResourceType, one.Operation = kmsg.ACLResourceTypeTopic, []kmsg.ACLOperation{2, 3, 4, 4, 4}[r.IntN(5)]
-			if one.ResourceName == "kafka-cluster" {
-				one.ResourceName = []string{"hardcode", "hard", "w"}[r.IntN(3)]
+			acl := randomWireACL(r, principal)
+			acl.ResourceType, acl.Operation = kmsg.ACLResourceTypeTopic, []kmsg.ACLOperation{2, 3, 4, 4, 4}[r.IntN(5)]
+			if acl.ResourceName == "kafka-cluster" {
+				acl.ResourceName = []string{"hardcode", "hard", "w"}[r.IntN(3)]
 			}
-			if one.PermissionType = kmsg.ACLPermissionTypeAllow; r.IntN(2) == 0 {
-				one.PermissionType = kmsg.ACLPermissionTypeDeny
+			if acl.PermissionType = kmsg.ACLPermissionTypeAllow; r.IntN(2) == 0 {
+				acl.PermissionType = kmsg.ACLPermissionTypeDeny
 			}
-			rules = append(rules, one)
+			acls = append(acls, acl)
 		}
 	}
-	b.prepare(t, func(p *peer) {
-		p.putRules(t, rules...)
-		kit.Eventually(t, "there are ids for producers", func() bool { return producerID(t, p.dial(t, "SASL_PLAINTEXT", how{}), 5).ErrorCode == 0 })
+	b.prepare(t, func(p *brokerProcess) {
+		p.mustCreateACLs(t, acls...)
+		kit.Eventually(t, "there are ids for producers", func() bool {
+			return initIdempotentProducer(t, p.dial(t, "SASL_PLAINTEXT", dialOptions{}), 5).ErrorCode == 0
+		})
 	})
-	b.compare(t, "authorize/any-topic", func(t *testing.T, p *peer) any {
-		seen := map[string]any{}
+	b.compare(t, "authorize/any-topic", func(t *testing.T, p *brokerProcess) any {
+		observed := map[string]any{}
 		for i := range users {
 			user := fmt.Sprintf("u%d", i)
 			for _, from := range []string{"127.0.0.1", "127.9.0.1"} {
-				c := p.dial(t, "SASL_PLAINTEXT", how{from: from, user: user})
-				seen[user+" from "+from] = p.view(producerID(t, c, int16(i%6)), "ProducerID")
+				c := p.dial(t, "SASL_PLAINTEXT", dialOptions{sourceIP: from, user: user})
+				observed[user+" from "+from] = p.view(initIdempotentProducer(t, c, int16(i%6)), "ProducerID")
 				c.close()
 			}
 		}
-		return seen
+		return observed
 	})
-	b.prepare(t, func(p *peer) { p.clearRules(t) })
+	b.prepare(t, func(p *brokerProcess) { p.clearACLs(t) })
 }
 
-// producerID asks for an idempotent producer's id.
-func producerID(t *testing.T, c *conn, version int16) *kmsg.InitProducerIDResponse {
+// initIdempotentProducer sends InitProducerId without a transactional ID and returns the response.
+func initIdempotentProducer(t *testing.T, c *conn, version int16) *kmsg.InitProducerIDResponse {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version, req.TransactionTimeoutMillis, req.ProducerID, req.ProducerEpoch = version, 60_000, -1, -1
-	return c.ask(t, req).(*kmsg.InitProducerIDResponse)
+	return c.mustExchange(t, req).(*kmsg.InitProducerIDResponse)
 }
 
-// hasIPv6 tells whether the machine has ::1.
+// hasIPv6 reports whether the machine has the address ::1.
 func hasIPv6() bool {
 	l, err := net.Listen("tcp", "[::1]:0")
 	return err == nil && l.Close() == nil

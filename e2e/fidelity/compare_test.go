@@ -17,14 +17,15 @@ import (
 	"testing"
 )
 
-// view makes of an answer, or anything else, what [both.compare] compares: the same structure without versions and unknown
-// tags, and without the fields named in leave. What is different on each peer is put as what it stands for: a topic's
-// id of makeTopics as its name, its ports. Bytes are quoted text.
-func (p *peer) view(v any, leave ...string) any {
-	return p.viewed(reflect.ValueOf(v), append(leave, "Version", "UnknownTags"))
+// view converts a response, or any other value, into the form that [brokerPair.compare] compares. The view has the same
+// structure, without versions, unknown tags and the fields named in omit. Values that differ between the brokers become
+// placeholders: the ID of a topic from createTopics becomes its name, and a port becomes its listener's name. Bytes
+// become quoted text.
+func (p *brokerProcess) view(v any, omit ...string) any {
+	return p.viewValue(reflect.ValueOf(v), append(omit, "Version", "UnknownTags"))
 }
 
-func (p *peer) viewed(v reflect.Value, leave []string) any {
+func (p *brokerProcess) viewValue(v reflect.Value, omit []string) any {
 	switch v.Kind() {
 	case reflect.Invalid:
 		return nil
@@ -32,25 +33,25 @@ func (p *peer) viewed(v reflect.Value, leave []string) any {
 		if v.IsNil() {
 			return nil
 		}
-		return p.viewed(v.Elem(), leave)
+		return p.viewValue(v.Elem(), omit)
 	case reflect.Struct:
 		fields := map[string]any{}
 		for field, value := range v.Fields() {
-			if !field.IsExported() || slices.Contains(leave, field.Name) {
+			if !field.IsExported() || slices.Contains(omit, field.Name) {
 				continue
 			}
 			switch {
 			case field.Name == "Port" && value.CanInt():
 				fields[field.Name] = p.portName(int(value.Int()))
 			default:
-				fields[field.Name] = p.viewed(value, leave)
+				fields[field.Name] = p.viewValue(value, omit)
 			}
 		}
 		return fields
 	case reflect.Map:
 		fields := map[string]any{}
 		for key, value := range v.Seq2() {
-			fields[fmt.Sprint(key)] = p.viewed(value, leave)
+			fields[fmt.Sprint(key)] = p.viewValue(value, omit)
 		}
 		return fields
 	case reflect.Array:
@@ -66,11 +67,11 @@ func (p *peer) viewed(v reflect.Value, leave []string) any {
 		}
 		all := make([]any, v.Len())
 		for i := range v.Len() {
-			all[i] = p.viewed(v.Index(i), leave)
+			all[i] = p.viewValue(v.Index(i), omit)
 		}
 		return all
 	case reflect.String:
-		return noise.ReplaceAllString(v.String(), "Request Request(...) needs $1 permission.")
+		return requestInDenial.ReplaceAllString(v.String(), "Request Request(...) needs $1 permission.")
 	default:
 		if s, ok := reflect.TypeAssert[fmt.Stringer](v); ok {
 			return s.String()
@@ -79,7 +80,7 @@ func (p *peer) viewed(v reflect.Value, leave []string) any {
 	return v.Interface()
 }
 
-func (p *peer) portName(port int) any {
+func (p *brokerProcess) portName(port int) any {
 	for name, known := range p.ports {
 		if port == known {
 			return "(port of " + name + ")"
@@ -88,7 +89,7 @@ func (p *peer) portName(port int) any {
 	return port
 }
 
-func (p *peer) idName(id [16]byte) string {
+func (p *brokerProcess) idName(id [16]byte) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if name, ok := p.topics[id]; ok {
@@ -103,20 +104,21 @@ func (p *peer) idName(id [16]byte) string {
 	return "(another id)"
 }
 
-// sorted puts a list of a view in an order of its own, for answers that have none.
-func sorted(list any) any {
+// sortList sorts a list of a view. It is for responses whose order is unspecified.
+func sortList(list any) any {
 	all, ok := list.([]any)
 	if !ok {
 		return list
 	}
 	slices.SortFunc(all, func(a, b any) int {
-		return cmp.Or(strings.Compare(calledOf(a), calledOf(b)), strings.Compare(jsonOf(a), jsonOf(b)))
+		return cmp.Or(strings.Compare(elementName(a), elementName(b)), strings.Compare(toJSON(a), toJSON(b)))
 	})
 	return all
 }
 
-// calledOf is what an element is called, so that two that differ in other fields are compared with each other.
-func calledOf(v any) string {
+// elementName returns the identifying fields of a list element. Sorting by them lines up corresponding elements of the
+// two brokers, even if their other fields differ.
+func elementName(v any) string {
 	fields, ok := v.(map[string]any)
 	if !ok {
 		return ""
@@ -130,48 +132,48 @@ func calledOf(v any) string {
 	return strings.Join(names, " ")
 }
 
-// sortedIn sorts the lists under these field names, wherever they are in a view.
-func sortedIn(view any, names ...string) any {
+// sortListsNamed sorts the lists that have these field names, at any depth of a view.
+func sortListsNamed(view any, fieldNames ...string) any {
 	switch v := view.(type) {
 	case map[string]any:
 		for name, value := range v {
-			v[name] = sortedIn(value, names...)
-			if slices.Contains(names, name) {
-				v[name] = sorted(v[name])
+			v[name] = sortListsNamed(value, fieldNames...)
+			if slices.Contains(fieldNames, name) {
+				v[name] = sortList(v[name])
 			}
 		}
 	case []any:
 		for i := range v {
-			v[i] = sortedIn(v[i], names...)
+			v[i] = sortListsNamed(v[i], fieldNames...)
 		}
 	}
 	return view
 }
 
-func jsonOf(v any) string {
+func toJSON(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // a case returned what is no JSON
+		panic(err) // a case returned a value that cannot be encoded as JSON
 	}
 	return string(b)
 }
 
-// difference is a field that the peers do not agree in.
-type difference struct{ path, ours, kafka string }
+// difference is a field whose value differs between the two brokers.
+type difference struct{ path, brokerlab, kafka string }
 
 func (d difference) String() string {
-	return fmt.Sprintf("%s: brokerlab %s, Kafka %s", d.path, d.ours, d.kafka)
+	return fmt.Sprintf("%s: brokerlab %s, Kafka %s", d.path, d.brokerlab, d.kafka)
 }
 
-// differ compares two values as JSON, field by field, and counts the fields.
-func differ(ours, kafka any, fields *atomic.Int64) []difference {
+// findDifferences compares two values as JSON, field by field. It adds the number of compared fields to fields.
+func findDifferences(brokerlab, kafka any, fields *atomic.Int64) []difference {
 	var out []difference
 	var walk func(path string, a, b any)
 	walk = func(path string, a, b any) {
 		switch a := a.(type) {
 		case map[string]any:
 			if b, ok := b.(map[string]any); ok {
-				for _, key := range keysOf(a, b) {
+				for _, key := range unionOfKeys(a, b) {
 					av, inA := a[key]
 					bv, inB := b[key]
 					at := path + "." + key
@@ -183,7 +185,7 @@ func differ(ours, kafka any, fields *atomic.Int64) []difference {
 						walk(at, av, bv)
 					} else {
 						fields.Add(1)
-						out = append(out, difference{at, orNothing(av, inA), orNothing(bv, inB)})
+						out = append(out, difference{at, jsonOrNothing(av, inA), jsonOrNothing(bv, inB)})
 					}
 				}
 				return
@@ -194,9 +196,9 @@ func differ(ours, kafka any, fields *atomic.Int64) []difference {
 					at := fmt.Sprintf("%s[%d]", path, i)
 					switch {
 					case i >= len(a):
-						out = append(out, difference{at, "nothing", jsonOf(b[i])})
+						out = append(out, difference{at, "nothing", toJSON(b[i])})
 					case i >= len(b):
-						out = append(out, difference{at, jsonOf(a[i]), "nothing"})
+						out = append(out, difference{at, toJSON(a[i]), "nothing"})
 					default:
 						walk(at, a[i], b[i])
 					}
@@ -205,21 +207,22 @@ func differ(ours, kafka any, fields *atomic.Int64) []difference {
 			}
 		}
 		fields.Add(1)
-		if x, y := jsonOf(a), jsonOf(b); x != y {
+		if x, y := toJSON(a), toJSON(b); x != y {
 			out = append(out, difference{path, x, y})
 		}
 	}
-	walk("", generic(ours), generic(kafka))
+	walk("", toGenericJSON(brokerlab), toGenericJSON(kafka))
 	return out
 }
 
-// noise is how Kafka spells a request in its refusals: it has connections and objects' addresses in it.
-var noise = regexp.MustCompile(`^Request Request\(.*\) needs (\w+) permission\.$`)
+// requestInDenial matches Kafka's authorization error that prints the whole request. That text contains connection IDs
+// and object addresses, so view shortens it.
+var requestInDenial = regexp.MustCompile(`^Request Request\(.*\) needs (\w+) permission\.$`)
 
 var plainKey = regexp.MustCompile(`^\w+$`)
 
-func keysOf(a, b map[string]any) []string {
-	keys := ordered(a)
+func unionOfKeys(a, b map[string]any) []string {
+	keys := sortedKeys(a)
 	for key := range b {
 		if _, ok := a[key]; !ok {
 			keys = append(keys, key)
@@ -229,17 +232,17 @@ func keysOf(a, b map[string]any) []string {
 	return keys
 }
 
-func orNothing(v any, there bool) string {
-	if !there {
+func jsonOrNothing(v any, present bool) string {
+	if !present {
 		return "nothing"
 	}
-	return jsonOf(v)
+	return toJSON(v)
 }
 
-// generic is a value as encoding/json would read it.
-func generic(v any) any {
+// toGenericJSON encodes v as JSON and decodes it into maps, slices and scalars.
+func toGenericJSON(v any) any {
 	var out any
-	d := json.NewDecoder(strings.NewReader(jsonOf(v)))
+	d := json.NewDecoder(strings.NewReader(toJSON(v)))
 	d.UseNumber()
 	if err := d.Decode(&out); err != nil {
 		panic(err)
@@ -247,33 +250,33 @@ func generic(v any) any {
 	return out
 }
 
-// list is differences.txt, and what has become of it.
-type list struct {
-	lines                 []*allowed
+// allowlist holds the lines of differences.txt, and counts how this run has used them.
+type allowlist struct {
+	lines                 []*allowlistLine
 	problems              []string
 	cases, fields, listed atomic.Int64
-	incomplete            atomic.Bool // something was skipped or did not come to its comparison
+	incomplete            atomic.Bool // a case was skipped or ended before its comparison
 
-	mu sync.Mutex // guards the lines' counts
+	mu sync.Mutex // guards the counters of the lines
 }
 
-// allowed is a line of differences.txt: case | path | reason, or case | path | brokerlab's value | Kafka's | reason, in which
-// * stands for any text.
-type allowed struct {
-	number                               int
-	pattern, path, why                   string
-	caseLike, pathLike, oursLike, kafkas *regexp.Regexp
-	casesSeen, timesHit                  int
+// allowlistLine is one line of differences.txt. Its form is "case | path | reason" or "case | path | brokerlab's value
+// | Kafka's value | reason". A * matches any text.
+type allowlistLine struct {
+	number                                               int
+	pattern, path, reason                                string
+	caseRegexp, pathRegexp, brokerlabRegexp, kafkaRegexp *regexp.Regexp
+	casesSeen, timesHit                                  int
 }
 
-func (a *allowed) allows(name string, d difference) bool {
-	return a.caseLike.MatchString(name) && a.pathLike.MatchString(d.path) && a.oursLike.MatchString(d.ours) && a.kafkas.MatchString(d.kafka)
+func (l *allowlistLine) allows(name string, d difference) bool {
+	return l.caseRegexp.MatchString(name) && l.pathRegexp.MatchString(d.path) && l.brokerlabRegexp.MatchString(d.brokerlab) && l.kafkaRegexp.MatchString(d.kafka)
 }
 
-var theList = readList("differences.txt")
+var knownDifferences = readAllowlist("differences.txt")
 
-func readList(name string) *list {
-	l := &list{}
+func readAllowlist(name string) *allowlist {
+	l := &allowlist{}
 	f, err := os.Open(name)
 	if err != nil {
 		l.problems = append(l.problems, err.Error())
@@ -294,50 +297,51 @@ func readList(name string) *list {
 			l.problems = append(l.problems, fmt.Sprintf("%s:%d: want case | path | reason, or case | path | brokerlab | Kafka | reason", name, number))
 			continue
 		}
-		l.lines = append(l.lines, &allowed{
-			number: number, pattern: parts[0], path: parts[1], why: parts[4],
-			caseLike: globbed(parts[0]), pathLike: globbed(parts[1]), oursLike: globbed(parts[2]), kafkas: globbed(parts[3]),
+		l.lines = append(l.lines, &allowlistLine{
+			number: number, pattern: parts[0], path: parts[1], reason: parts[4],
+			caseRegexp: compileGlob(parts[0]), pathRegexp: compileGlob(parts[1]), brokerlabRegexp: compileGlob(parts[2]), kafkaRegexp: compileGlob(parts[3]),
 		})
 	}
 	return l
 }
 
-func globbed(pattern string) *regexp.Regexp {
+func compileGlob(pattern string) *regexp.Regexp {
 	return regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(pattern)), `\*`, ".*") + "$")
 }
 
-// judge compares what was seen in a case and fails t for each difference that no line allows.
-func (l *list) judge(t *testing.T, name string, ours, kafka any) {
+// check compares the results of a case, and fails t if there are differences that no line allows.
+func (l *allowlist) check(t *testing.T, name string, brokerlab, kafka any) {
 	t.Helper()
-	const told = 30
-	unlisted := l.unlisted(name, ours, kafka)
-	for _, d := range unlisted[:min(told, len(unlisted))] {
+	const maxReported = 30
+	unlisted := l.unlisted(name, brokerlab, kafka)
+	for _, d := range unlisted[:min(maxReported, len(unlisted))] {
 		t.Errorf("%s: %v", name, d)
 	}
-	if len(unlisted) > told {
-		t.Errorf("%s: and %d more", name, len(unlisted)-told)
+	if len(unlisted) > maxReported {
+		t.Errorf("%s: and %d more", name, len(unlisted)-maxReported)
 	}
 }
 
-// odd tells of the differences that no line allows, without holding anything against the list or the case.
-func (l *list) odd(name string, ours, kafka any) []string {
-	var told []string
-	for _, d := range differ(ours, kafka, new(atomic.Int64)) {
-		if !slices.ContainsFunc(l.lines, func(line *allowed) bool { return line.allows(name, d) }) {
-			told = append(told, d.String())
+// peekUnlisted describes the differences that no line allows. Unlike unlisted, it updates no counters.
+func (l *allowlist) peekUnlisted(name string, brokerlab, kafka any) []string {
+	var unlisted []string
+	for _, d := range findDifferences(brokerlab, kafka, new(atomic.Int64)) {
+		if !slices.ContainsFunc(l.lines, func(line *allowlistLine) bool { return line.allows(name, d) }) {
+			unlisted = append(unlisted, d.String())
 		}
 	}
-	return told
+	return unlisted
 }
 
-// unlisted compares what was seen in a case and returns the differences that no line allows.
-func (l *list) unlisted(name string, ours, kafka any) []difference {
-	found := differ(ours, kafka, &l.fields)
+// unlisted compares the results of a case and returns the differences that no line allows. It counts the case and each
+// use of a line.
+func (l *allowlist) unlisted(name string, brokerlab, kafka any) []difference {
+	found := findDifferences(brokerlab, kafka, &l.fields)
 	l.cases.Add(1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, line := range l.lines {
-		if line.caseLike.MatchString(name) {
+		if line.caseRegexp.MatchString(name) {
 			line.casesSeen++
 		}
 	}
@@ -356,23 +360,23 @@ func (l *list) unlisted(name string, ours, kafka any) []difference {
 	})
 }
 
-// gone are the lines that allow what did not happen. Whether a line with a pattern of cases has anything to do is known only
-// when the whole of the package has run.
-func (l *list) gone(whole bool) []string {
+// staleLines returns a message for each malformed line, and for each line whose difference did not occur. A line whose
+// case name has a wildcard can be judged only after a full run of the package.
+func (l *allowlist) staleLines(fullRun bool) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := slices.Clone(l.problems)
-	whole = whole && !l.incomplete.Load()
+	fullRun = fullRun && !l.incomplete.Load()
 	for _, line := range l.lines {
-		decided := whole || line.casesSeen > 0 && !strings.Contains(line.pattern, "*") && !l.incomplete.Load()
+		decided := fullRun || line.casesSeen > 0 && !strings.Contains(line.pattern, "*") && !l.incomplete.Load()
 		if !decided || line.timesHit > 0 {
 			continue
 		}
-		what := "does not differ any more"
+		problem := "does not differ any more"
 		if line.casesSeen == 0 {
-			what = "is no case's"
+			problem = "is no case's"
 		}
-		out = append(out, fmt.Sprintf("differences.txt:%d: %s | %s %s: take the line out", line.number, line.pattern, line.path, what))
+		out = append(out, fmt.Sprintf("differences.txt:%d: %s | %s %s: take the line out", line.number, line.pattern, line.path, problem))
 	}
 	return out
 }

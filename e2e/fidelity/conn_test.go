@@ -29,31 +29,32 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// how a client connects. The zero value goes as far as its listener's protocol asks: TLS, and SASL as root.
-type how struct {
-	from      string // its address, where the kernel is not to choose
-	user      string // of SASL; "" is root
-	password  string // "" is the user's name
-	mechanism string // "" is PLAIN
-	carol     bool   // shows carol's certificate over TLS
-	noSASL    bool   // stops after TLS
-	bare      bool   // stops after TCP
+// dialOptions controls how a client connects. With the zero value, the client does all that the listener's protocol
+// requires: the TLS handshake, and a SASL login as root.
+type dialOptions struct {
+	sourceIP   string // "" lets the kernel choose
+	user       string // the SASL user; "" means root
+	password   string // "" means the user's name
+	mechanism  string // "" means PLAIN
+	clientCert bool   // present carol's certificate in the TLS handshake
+	noSASL     bool   // skip the SASL login
+	tcpOnly    bool   // skip both the TLS handshake and the SASL login
 }
 
-// conn is a connection that sends whatever it is told to. It is for one goroutine at a time.
+// conn is a client connection that can send any bytes, including malformed requests. It is not safe for concurrent use.
 type conn struct {
 	net.Conn
-	peer        *peer
-	correlation int32
-	once        sync.Once
+	broker        *brokerProcess
+	correlationID int32
+	closeOnce     sync.Once
 }
 
-// dial connects, and fails t where that does not work. The connection is closed with t.
-func (p *peer) dial(t *testing.T, listener string, as how) *conn {
+// dial connects to a listener, and fails t on an error. The connection is closed when t ends.
+func (p *brokerProcess) dial(t *testing.T, listener string, opts dialOptions) *conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), responseTimeout)
 	defer cancel()
-	c, err := p.connect(ctx, listener, as)
+	c, err := p.connect(ctx, listener, opts)
 	if err != nil {
 		t.Fatalf("%s: connect to %s: %v", p.name, listener, err)
 	}
@@ -61,24 +62,24 @@ func (p *peer) dial(t *testing.T, listener string, as how) *conn {
 	return c
 }
 
-// connect is dial for who wants the error.
-func (p *peer) connect(ctx context.Context, listener string, as how) (*conn, error) {
-	dialer := net.Dialer{Timeout: patience}
-	if as.from != "" {
-		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(as.from)}
+// connect is like dial, but returns the error, and the caller must close the connection.
+func (p *brokerProcess) connect(ctx context.Context, listener string, opts dialOptions) (*conn, error) {
+	dialer := net.Dialer{Timeout: responseTimeout}
+	if opts.sourceIP != "" {
+		dialer.LocalAddr = &net.TCPAddr{IP: net.ParseIP(opts.sourceIP)}
 	}
 	socket, err := dialer.DialContext(ctx, "tcp", p.address(listener))
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: socket, peer: p}
+	c := &conn{Conn: socket, broker: p}
 	protocol := p.protocol(listener)
-	if as.bare {
+	if opts.tcpOnly {
 		return c, nil
 	}
 	if strings.HasSuffix(protocol, "SSL") {
 		host, _, _ := net.SplitHostPort(p.address(listener))
-		config, err := p.tls(host, as.carol)
+		config, err := p.clientTLSConfig(host, opts.clientCert)
 		if err != nil {
 			c.close()
 			return nil, err
@@ -90,8 +91,8 @@ func (p *peer) connect(ctx context.Context, listener string, as how) (*conn, err
 			return nil, err
 		}
 	}
-	if strings.HasPrefix(protocol, "SASL") && !as.noSASL {
-		if err := c.login(ctx, as); err != nil {
+	if strings.HasPrefix(protocol, "SASL") && !opts.noSASL {
+		if err := c.login(ctx, opts); err != nil {
 			c.close()
 			return nil, err
 		}
@@ -99,15 +100,16 @@ func (p *peer) connect(ctx context.Context, listener string, as how) (*conn, err
 	return c, nil
 }
 
-// tls is the TLS of a client that trusts the authority, and shows carol's certificate where it is to.
-func (p *peer) tls(host string, carol bool) (*tls.Config, error) {
+// clientTLSConfig returns a client configuration that trusts the broker's CA. If clientCert is set, the client presents
+// carol's certificate.
+func (p *brokerProcess) clientTLSConfig(host string, clientCert bool) (*tls.Config, error) {
 	ca, err := os.ReadFile(p.pki.CA)
 	if err != nil {
 		return nil, err
 	}
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: host}
 	config.RootCAs.AppendCertsFromPEM(ca)
-	if carol {
+	if clientCert {
 		pair, err := tls.LoadX509KeyPair(p.pki.Client, p.pki.ClientKey)
 		if err != nil {
 			return nil, err
@@ -117,30 +119,30 @@ func (p *peer) tls(host string, carol bool) (*tls.Config, error) {
 	return config, nil
 }
 
-// login authenticates as a client would.
-func (c *conn) login(ctx context.Context, as how) error {
-	if as.user == "" {
-		as.user = "root"
+// login authenticates with SaslHandshake and SaslAuthenticate requests, like a normal client.
+func (c *conn) login(ctx context.Context, opts dialOptions) error {
+	if opts.user == "" {
+		opts.user = "root"
 	}
-	if as.password == "" {
-		as.password = as.user
+	if opts.password == "" {
+		opts.password = opts.user
 	}
 	var mechanism sasl.Mechanism
-	switch as.mechanism {
+	switch opts.mechanism {
 	case "", "PLAIN":
-		mechanism = plain.Auth{User: as.user, Pass: as.password}.AsMechanism()
+		mechanism = plain.Auth{User: opts.user, Pass: opts.password}.AsMechanism()
 	case "SCRAM-SHA-256":
-		mechanism = scram.Auth{User: as.user, Pass: as.password}.AsSha256Mechanism()
+		mechanism = scram.Auth{User: opts.user, Pass: opts.password}.AsSha256Mechanism()
 	case "SCRAM-SHA-512":
-		mechanism = scram.Auth{User: as.user, Pass: as.password}.AsSha512Mechanism()
+		mechanism = scram.Auth{User: opts.user, Pass: opts.password}.AsSha512Mechanism()
 	default:
-		return fmt.Errorf("mechanism %s is not there", as.mechanism)
+		return fmt.Errorf("mechanism %s is not there", opts.mechanism)
 	}
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
 	handshake.Version, handshake.Mechanism = 1, mechanism.Name()
-	resp, end := c.exchange(handshake, patience)
-	if end != "" {
-		return errors.New("SaslHandshake: " + end)
+	resp, failure := c.exchange(handshake, responseTimeout)
+	if failure != "" {
+		return errors.New("SaslHandshake: " + failure)
 	}
 	if code := resp.(*kmsg.SASLHandshakeResponse).ErrorCode; code != 0 {
 		return fmt.Errorf("SaslHandshake: error %d", code)
@@ -152,48 +154,49 @@ func (c *conn) login(ctx context.Context, as how) error {
 	for done := false; !done; {
 		authenticate := kmsg.NewPtrSASLAuthenticateRequest()
 		authenticate.Version, authenticate.SASLAuthBytes = 2, token
-		resp, end := c.exchange(authenticate, patience)
-		if end != "" {
-			return errors.New("SaslAuthenticate: " + end)
+		resp, failure := c.exchange(authenticate, responseTimeout)
+		if failure != "" {
+			return errors.New("SaslAuthenticate: " + failure)
 		}
-		answer := resp.(*kmsg.SASLAuthenticateResponse)
-		if answer.ErrorCode != 0 {
-			return fmt.Errorf("SaslAuthenticate: error %d: %s", answer.ErrorCode, text(answer.ErrorMessage))
+		authResp := resp.(*kmsg.SASLAuthenticateResponse)
+		if authResp.ErrorCode != 0 {
+			return fmt.Errorf("SaslAuthenticate: error %d: %s", authResp.ErrorCode, stringOrNull(authResp.ErrorMessage))
 		}
-		if done, token, err = session.Challenge(answer.SASLAuthBytes); err != nil {
+		if done, token, err = session.Challenge(authResp.SASLAuthBytes); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// close hangs up; the peer may have done so before.
-func (c *conn) close() { c.once.Do(func() { _ = c.Close() }) }
+// close closes the connection. It may be called more than once, or after the broker has closed its side.
+func (c *conn) close() { c.closeOnce.Do(func() { _ = c.Close() }) }
 
-// bytes sends b as it is. It returns "" or how it failed.
-func (c *conn) bytes(b []byte) string {
-	_ = c.SetWriteDeadline(time.Now().Add(patience))
+// sendBytes writes b unchanged. It returns "" on success, and otherwise a description of the failure.
+func (c *conn) sendBytes(b []byte) string {
+	_ = c.SetWriteDeadline(time.Now().Add(responseTimeout))
 	_, err := c.Write(b)
-	return ending(err)
+	return describeIOError(err)
 }
 
-// frame sends body behind its size.
-func (c *conn) frame(body []byte) string {
-	return c.bytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
+// sendFrame writes body with its size prefix.
+func (c *conn) sendFrame(body []byte) string {
+	return c.sendBytes(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 }
 
-// send sends a request with its header, and returns "" or how that failed.
+// send writes req with its header. It returns "" on success, and otherwise a description of the failure.
 func (c *conn) send(req kmsg.Request) string {
-	c.correlation++
-	return c.bytes(kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity")).AppendRequest(nil, req, c.correlation))
+	c.correlationID++
+	return c.sendBytes(kmsg.NewRequestFormatter(kmsg.FormatterClientID("fidelity")).AppendRequest(nil, req, c.correlationID))
 }
 
-// read reads one frame without its size. The second result is "" or how the connection ended instead: [ending].
-func (c *conn) read(within time.Duration) ([]byte, string) {
-	_ = c.SetReadDeadline(time.Now().Add(within))
+// readFrame reads one frame and returns it without the size prefix. The second result is "" on success, and otherwise
+// describes the failure; see [describeIOError].
+func (c *conn) readFrame(timeout time.Duration) ([]byte, string) {
+	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	var size [4]byte
 	if _, err := io.ReadFull(c, size[:]); err != nil {
-		return nil, ending(err)
+		return nil, describeIOError(err)
 	}
 	n := binary.BigEndian.Uint32(size[:])
 	if n > 1<<28 {
@@ -201,21 +204,22 @@ func (c *conn) read(within time.Duration) ([]byte, string) {
 	}
 	b := make([]byte, n)
 	if _, err := io.ReadFull(c, b); err != nil {
-		return nil, ending(err)
+		return nil, describeIOError(err)
 	}
 	return b, ""
 }
 
-// receive reads the answer to a request that was sent last. The second result is "" or what came instead.
-func (c *conn) receive(req kmsg.Request, within time.Duration) (kmsg.Response, string) {
-	b, end := c.read(within)
-	if end == "timeout" && within >= patience {
-		c.peer.timeouts.Add(1)
+// receive reads the response to req, which must be the last request sent. The second result is "" on success, and
+// otherwise describes the failure.
+func (c *conn) receive(req kmsg.Request, timeout time.Duration) (kmsg.Response, string) {
+	b, failure := c.readFrame(timeout)
+	if failure == "timeout" && timeout >= responseTimeout {
+		c.broker.timeouts.Add(1)
 	}
-	if end != "" {
-		return nil, end
+	if failure != "" {
+		return nil, failure
 	}
-	if len(b) < 4 || int32(binary.BigEndian.Uint32(b)) != c.correlation {
+	if len(b) < 4 || int32(binary.BigEndian.Uint32(b)) != c.correlationID {
 		return nil, fmt.Sprintf("an answer to another request: %x", b[:min(len(b), 16)])
 	}
 	resp := req.ResponseKind()
@@ -231,7 +235,7 @@ func (c *conn) receive(req kmsg.Request, within time.Duration) (kmsg.Response, s
 		return nil, fmt.Sprintf("an answer that cannot be read: %v: %x", err, b[:min(len(b), 64)])
 	}
 	if timedOut(reflect.ValueOf(resp)) {
-		c.peer.timeouts.Add(1)
+		c.broker.timeouts.Add(1)
 	}
 	return resp, ""
 }
@@ -258,38 +262,38 @@ func timedOut(v reflect.Value) bool {
 	return false
 }
 
-// exchange sends a request and reads its answer. The second result is "" or what came instead.
-func (c *conn) exchange(req kmsg.Request, within time.Duration) (kmsg.Response, string) {
-	if end := c.send(req); end != "" {
-		return nil, end
+// exchange sends req and reads its response. The second result is "" on success, and otherwise describes the failure.
+func (c *conn) exchange(req kmsg.Request, timeout time.Duration) (kmsg.Response, string) {
+	if failure := c.send(req); failure != "" {
+		return nil, failure
 	}
-	return c.receive(req, within)
+	return c.receive(req, timeout)
 }
 
-// ask is exchange for an answer that has to come.
-func (c *conn) ask(t *testing.T, req kmsg.Request) kmsg.Response {
+// mustExchange is like exchange, but fails t if there is no response.
+func (c *conn) mustExchange(t *testing.T, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	resp, end := c.exchange(req, patience)
-	if end != "" {
-		t.Fatalf("%s: %s v%d: %s", c.peer.name, kmsg.NameForKey(req.Key()), req.GetVersion(), end)
+	resp, failure := c.exchange(req, responseTimeout)
+	if failure != "" {
+		t.Fatalf("%s: %s v%d: %s", c.broker.name, kmsg.NameForKey(req.Key()), req.GetVersion(), failure)
 	}
 	return resp
 }
 
-// ended says how the connection ends within a time in which nothing should come: "EOF", "reset", "timeout", an alert, or
-// what came.
-func (c *conn) ended(within time.Duration) string {
-	_ = c.SetReadDeadline(time.Now().Add(within))
+// awaitClose waits for the broker to close the connection, and describes the outcome: "EOF", "reset", "timeout", a TLS
+// alert, or the bytes that arrived instead.
+func (c *conn) awaitClose(timeout time.Duration) string {
+	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	var b [64]byte
 	n, err := c.Read(b[:])
 	if n > 0 {
 		return fmt.Sprintf("%d bytes: %x", n, b[:n])
 	}
-	return ending(err)
+	return describeIOError(err)
 }
 
-// ending names how reading or writing ended: "" where it did not.
-func ending(err error) string {
+// describeIOError returns a short name for a read or write error, or "" for nil.
+func describeIOError(err error) string {
 	if err == nil {
 		return ""
 	}
@@ -311,9 +315,10 @@ func ending(err error) string {
 	return err.Error()
 }
 
-// request sends req as a user of PLAIN, over a connection to SASL_PLAINTEXT that is kept for the next request, and returns its
-// answer. The error is what came instead; the connection is given up then.
-func (p *peer) request(t *testing.T, user string, req kmsg.Request) (kmsg.Response, error) {
+// requestAs sends req as a PLAIN user over the SASL_PLAINTEXT listener and returns the response. It keeps the
+// connection for the user's next request. If there is no response, it closes the connection and returns an error that
+// describes why.
+func (p *brokerProcess) requestAs(t *testing.T, user string, req kmsg.Request) (kmsg.Response, error) {
 	t.Helper()
 	p.mu.Lock()
 	c := p.sessions[user]
@@ -321,14 +326,14 @@ func (p *peer) request(t *testing.T, user string, req kmsg.Request) (kmsg.Respon
 	p.mu.Unlock()
 	if c == nil {
 		var err error
-		if c, err = p.connect(t.Context(), "SASL_PLAINTEXT", how{user: user}); err != nil {
+		if c, err = p.connect(t.Context(), "SASL_PLAINTEXT", dialOptions{user: user}); err != nil {
 			t.Fatalf("%s: connect as %s: %v", p.name, user, err)
 		}
 	}
-	resp, end := c.exchange(req, patience)
-	if end != "" {
+	resp, failure := c.exchange(req, responseTimeout)
+	if failure != "" {
 		c.close()
-		return nil, errors.New(end)
+		return nil, errors.New(failure)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -339,43 +344,44 @@ func (p *peer) request(t *testing.T, user string, req kmsg.Request) (kmsg.Respon
 	return resp, nil
 }
 
-// root is request for an answer that root has to get.
-func (p *peer) root(t *testing.T, req kmsg.Request) kmsg.Response {
+// requestAsRoot sends req as the super user root, and fails t if there is no response.
+func (p *brokerProcess) requestAsRoot(t *testing.T, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	resp, err := p.request(t, "root", req)
+	resp, err := p.requestAs(t, "root", req)
 	if err != nil {
 		t.Fatalf("%s: %s v%d: %v", p.name, kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
 	return resp
 }
 
-// scram gives users a password of both SCRAM mechanisms: their names.
-func (p *peer) scram(t *testing.T, users ...string) {
+// createSCRAMUsers gives each user credentials for both SCRAM mechanisms, and waits until the users can log in. Each
+// password is the user's name.
+func (p *brokerProcess) createSCRAMUsers(t *testing.T, users ...string) {
 	t.Helper()
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for i, user := range users {
-		one := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
-		one.Name, one.Iterations, one.Salt = user, 4096, []byte("salt of "+user)
-		for one.Mechanism = 1; one.Mechanism <= 2; one.Mechanism++ {
+		upsertion := kmsg.NewAlterUserSCRAMCredentialsRequestUpsertion()
+		upsertion.Name, upsertion.Iterations, upsertion.Salt = user, 4096, []byte("salt of "+user)
+		for upsertion.Mechanism = 1; upsertion.Mechanism <= 2; upsertion.Mechanism++ {
 			var err error
-			if one.Mechanism == 1 {
-				one.SaltedPassword, err = pbkdf2.Key(sha256.New, user, one.Salt, 4096, sha256.Size)
+			if upsertion.Mechanism == 1 {
+				upsertion.SaltedPassword, err = pbkdf2.Key(sha256.New, user, upsertion.Salt, 4096, sha256.Size)
 			} else {
-				one.SaltedPassword, err = pbkdf2.Key(sha512.New, user, one.Salt, 4096, sha512.Size)
+				upsertion.SaltedPassword, err = pbkdf2.Key(sha512.New, user, upsertion.Salt, 4096, sha512.Size)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{one}
-			resp := p.root(t, req).(*kmsg.AlterUserSCRAMCredentialsResponse)
+			req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{upsertion}
+			resp := p.requestAsRoot(t, req).(*kmsg.AlterUserSCRAMCredentialsResponse)
 			if code := resp.Results[0].ErrorCode; code != 0 {
 				t.Fatalf("%s: make SCRAM user %s: error %d", p.name, users[i], code)
 			}
 		}
 	}
-	for _, user := range users { // Kafka's broker learns of them after its controller
+	for _, user := range users { // a Kafka broker learns of the users after the controller does
 		kit.Eventually(t, user+" can log in", func() bool {
-			c, err := p.connect(t.Context(), "SASL_PLAINTEXT", how{user: user, mechanism: "SCRAM-SHA-512"})
+			c, err := p.connect(t.Context(), "SASL_PLAINTEXT", dialOptions{user: user, mechanism: "SCRAM-SHA-512"})
 			if err == nil {
 				c.close()
 			}
@@ -384,31 +390,32 @@ func (p *peer) scram(t *testing.T, users ...string) {
 	}
 }
 
-// makeTopics makes topics of n partitions and waits until metadata has them. Their ids are known to [peer.view].
-func (p *peer) makeTopics(t *testing.T, n int32, names ...string) {
+// createTopics creates topics and waits until Metadata lists all their partitions. It records the topic IDs for
+// [brokerProcess.view].
+func (p *brokerProcess) createTopics(t *testing.T, partitions int32, names ...string) {
 	t.Helper()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.Version, create.TimeoutMillis = 7, 60_000
 	for _, name := range names {
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, n, 1
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, 1
 		create.Topics = append(create.Topics, topic)
 	}
-	for _, topic := range p.root(t, create).(*kmsg.CreateTopicsResponse).Topics {
+	for _, topic := range p.requestAsRoot(t, create).(*kmsg.CreateTopicsResponse).Topics {
 		if topic.ErrorCode != 0 && topic.ErrorCode != 36 {
-			t.Fatalf("%s: create topic %s: error %d %s", p.name, topic.Topic, topic.ErrorCode, text(topic.ErrorMessage))
+			t.Fatalf("%s: create topic %s: error %d %s", p.name, topic.Topic, topic.ErrorCode, stringOrNull(topic.ErrorMessage))
 		}
 	}
-	ask := kmsg.NewPtrMetadataRequest()
-	ask.Version = 12
+	metadata := kmsg.NewPtrMetadataRequest()
+	metadata.Version = 12
 	for _, name := range names {
 		topic := kmsg.NewMetadataRequestTopic()
 		topic.Topic = new(name)
-		ask.Topics = append(ask.Topics, topic)
+		metadata.Topics = append(metadata.Topics, topic)
 	}
 	kit.Eventually(t, "the topics are there", func() bool {
-		for _, topic := range p.root(t, ask).(*kmsg.MetadataResponse).Topics {
-			if topic.ErrorCode != 0 || len(topic.Partitions) != int(n) {
+		for _, topic := range p.requestAsRoot(t, metadata).(*kmsg.MetadataResponse).Topics {
+			if topic.ErrorCode != 0 || len(topic.Partitions) != int(partitions) {
 				return false
 			}
 			for _, partition := range topic.Partitions {
@@ -424,8 +431,8 @@ func (p *peer) makeTopics(t *testing.T, n int32, names ...string) {
 	})
 }
 
-// topicID is the id of a topic of makeTopics.
-func (p *peer) topicID(name string) [16]byte {
+// topicID returns the ID of a topic that createTopics created, or the zero ID for any other name.
+func (p *brokerProcess) topicID(name string) [16]byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for id, known := range p.topics {
@@ -436,8 +443,8 @@ func (p *peer) topicID(name string) [16]byte {
 	return [16]byte{}
 }
 
-// text is what a pointer to a string says, "null" where it is nil.
-func text(s *string) string {
+// stringOrNull returns *s, or "null" if s is nil.
+func stringOrNull(s *string) string {
 	if s == nil {
 		return "null"
 	}

@@ -1,7 +1,8 @@
-// Package fidelity runs each of its cases against brokerlab and against Apache Kafka, both started here from the same
-// server.properties, and compares what a client of each is answered, field by field.
+// Package fidelity runs each of its cases against brokerlab and against Apache Kafka, and compares the responses field
+// by field. It starts both brokers from the same server.properties.
 //
-// A case is a function of one peer that returns what it saw. What differs and may is in differences.txt, each with its reason;
-// any other difference fails, and so does a listed one that is not there any more. Where there is no Kafka (`make kafka` gets
-// it) or no Java, the cases are skipped and say so. Nothing of ours is imported.
+// A case is a function that takes one broker and returns what a client observed. differences.txt lists the allowed
+// differences, each with its reason. An unlisted difference fails the tests, and so does a listed one that no longer
+// occurs. The cases are skipped, with a message, if Java or Kafka is missing; `make kafka` fetches Kafka. The package
+// imports no brokerlab code.
 package fidelity

@@ -10,59 +10,63 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// The upgrade types of UpdateFeatures.
+// These are the upgrade types of UpdateFeatures.
 const (
 	upgrade         = 1
 	safeDowngrade   = 2
 	unsafeDowngrade = 3
 )
 
-// feature is an update of one feature as an UpdateFeatures carries it.
-func feature(name string, level int16, kind int8) kmsg.UpdateFeaturesRequestFeatureUpdate {
+// featureUpdate returns the UpdateFeatures entry for one feature.
+func featureUpdate(name string, level int16, kind int8) kmsg.UpdateFeaturesRequestFeatureUpdate {
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, kind
 	u.AllowDowngrade = kind == safeDowngrade || kind == unsafeDowngrade
 	return u
 }
 
-// updateFeatures is a request of a version; v0 knows neither upgrade types nor validation.
-func updateFeatures(version int16, validate bool, updates ...kmsg.UpdateFeaturesRequestFeatureUpdate) *kmsg.UpdateFeaturesRequest {
+// updateFeaturesRequest returns an UpdateFeatures request of the given version. Version 0 has neither upgrade types nor
+// validate-only.
+func updateFeaturesRequest(version int16, validate bool, updates ...kmsg.UpdateFeaturesRequestFeatureUpdate) *kmsg.UpdateFeaturesRequest {
 	r := kmsg.NewPtrUpdateFeaturesRequest()
 	r.Version, r.ValidateOnly, r.TimeoutMillis, r.FeatureUpdates = version, validate, 60_000, updates
 	return r
 }
 
-// seenByRoot is the view of root's answer, or what came instead of one.
-func (p *peer) seenByRoot(t *testing.T, req kmsg.Request) any {
+// rootResponseView sends req as root and returns the view of the response. If there is no response, it returns how the
+// connection ended.
+func (p *brokerProcess) rootResponseView(t *testing.T, req kmsg.Request) any {
 	t.Helper()
-	resp, err := p.request(t, "root", req)
+	resp, err := p.requestAs(t, "root", req)
 	if err != nil {
 		return err.Error()
 	}
 	return p.view(resp)
 }
 
-// features are those that ApiVersions tells of, by name, and whether they have an epoch.
-func (p *peer) features(t *testing.T) any {
+// featuresView returns the supported and finalized features from ApiVersions, indexed by name, and whether they have an
+// epoch.
+func (p *brokerProcess) featuresView(t *testing.T) any {
 	t.Helper()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "fidelity", "1"
-	resp, _ := p.root(t, req).(*kmsg.ApiVersionsResponse)
+	resp, _ := p.requestAsRoot(t, req).(*kmsg.ApiVersionsResponse)
 	return map[string]any{
-		"supported": byName(p.view(resp.SupportedFeatures)), "finalized": byName(p.view(resp.FinalizedFeatures)),
+		"supported": indexByName(p.view(resp.SupportedFeatures)), "finalized": indexByName(p.view(resp.FinalizedFeatures)),
 		"has an epoch": resp.FinalizedFeaturesEpoch > 0,
 	}
 }
 
-// byName makes a table of a view's list by the first of its Name, Feature and ResourceName fields that an element has.
-func byName(list any) any {
+// indexByName turns a list of a view into a map. An element's key is the first that it has of the fields Name, Feature
+// and ResourceName.
+func indexByName(list any) any {
 	all, ok := list.([]any)
 	if !ok {
 		return list
 	}
 	table := map[string]any{}
-	for _, one := range all {
-		fields, _ := one.(map[string]any)
+	for _, element := range all {
+		fields, _ := element.(map[string]any)
 		key := "?"
 		for _, name := range []string{"Name", "Feature", "ResourceName"} {
 			if s, ok := fields[name].(string); ok {
@@ -72,18 +76,19 @@ func byName(list any) any {
 		}
 		for ; table[key] != nil; key += " again" {
 		}
-		table[key] = one
+		table[key] = element
 	}
 	return table
 }
 
-// finalized returns once p tells a level of a feature: Kafka's broker learns of it after its controller has answered.
-func (p *peer) finalized(t *testing.T, name string, level int16) {
+// awaitFeatureLevel waits until p reports a feature as finalized at level, because a Kafka broker learns of an update
+// only after the controller has responded.
+func (p *brokerProcess) awaitFeatureLevel(t *testing.T, name string, level int16) {
 	t.Helper()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "fidelity", "1"
 	kit.Eventually(t, fmt.Sprintf("%s has %s at %d", p.name, name, level), func() bool {
-		resp, _ := p.root(t, req).(*kmsg.ApiVersionsResponse)
+		resp, _ := p.requestAsRoot(t, req).(*kmsg.ApiVersionsResponse)
 		return slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 			return f.Name == name && f.MaxVersionLevel == level
 		}) || level == 0 && !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
@@ -92,66 +97,68 @@ func (p *peer) finalized(t *testing.T, name string, level int16) {
 	})
 }
 
-// validations compares what becomes of each level and each kind of update of a feature, without making one.
-func (b *both) validations(t *testing.T, area string) {
+// compareFeatureValidation tries each level and upgrade type for each feature, and compares the results. The requests
+// are validate-only, so nothing changes.
+func (b *brokerPair) compareFeatureValidation(t *testing.T, area string) {
 	t.Helper()
 	levels := []int16{-1, 0, 1, 2, 6, 7, 29, 30, 31, 32, 33, 34, 32767}
 	for _, name := range []string{
 		"metadata.version", "kraft.version", "group.version", "transaction.version", "share.version", "streams.version",
 		"eligible.leader.replicas.version", "nosuch", "", "METADATA.VERSION",
 	} {
-		b.compare(t, area+"/"+name, func(t *testing.T, p *peer) any {
-			seen := map[string]any{}
+		b.compare(t, area+"/"+name, func(t *testing.T, p *brokerProcess) any {
+			observed := map[string]any{}
 			for _, level := range levels {
 				for _, kind := range []int8{0, upgrade, safeDowngrade, unsafeDowngrade, 4} {
-					version := 1 + (level^int16(kind))&1 // both are asked, in turns
-					seen[fmt.Sprintf("%d type %d v%d", level, kind, version)] = p.seenByRoot(t, updateFeatures(version, true, feature(name, level, kind)))
+					version := 1 + (level^int16(kind))&1 // alternate between v1 and v2
+					observed[fmt.Sprintf("%d type %d v%d", level, kind, version)] = p.rootResponseView(t, updateFeaturesRequest(version, true, featureUpdate(name, level, kind)))
 				}
 			}
-			return seen
+			return observed
 		})
 	}
 }
 
-// What a new cluster of 4.4 may go to.
-func TestFeatureUpdatesAreJudgedAlike(t *testing.T) {
-	b := shared(t)
-	b.compare(t, "features/new cluster", func(t *testing.T, p *peer) any { return p.features(t) })
-	b.validations(t, "features/validate")
+// This test compares the feature updates that a new 4.4 cluster accepts.
+func TestFeatureUpdatesAreValidatedLikeKafka(t *testing.T) {
+	b := sharedPair(t)
+	b.compare(t, "features/new cluster", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
+	b.compareFeatureValidation(t, "features/validate")
 	for name, req := range map[string]*kmsg.UpdateFeaturesRequest{
-		"nothing":          updateFeatures(2, true),
-		"nothing v1":       updateFeatures(1, true),
-		"nothing v0":       updateFeatures(0, false),
-		"twice the same":   updateFeatures(2, true, feature("metadata.version", 33, upgrade), feature("metadata.version", 33, upgrade)),
-		"twice, one bad":   updateFeatures(2, true, feature("metadata.version", 33, upgrade), feature("metadata.version", 99, upgrade)),
-		"good then bad":    updateFeatures(1, true, feature("metadata.version", 33, upgrade), feature("nosuch", 1, upgrade)),
-		"bad then good":    updateFeatures(1, true, feature("nosuch", 1, upgrade), feature("metadata.version", 33, upgrade)),
-		"twice, first bad": updateFeatures(2, true, feature("metadata.version", 99, upgrade), feature("metadata.version", 33, upgrade)),
-		"two bad":          updateFeatures(1, true, feature("nosuch", 1, upgrade), feature("other", 1, upgrade)),
-		"five bad":         updateFeatures(1, true, feature("a", 1, upgrade), feature("nosuch", 1, upgrade), feature("zz", 1, upgrade), feature("metadata", 1, upgrade), feature("group", 1, upgrade)),
-		"two good v1":      updateFeatures(1, true, feature("share.version", 2, upgrade), feature("metadata.version", 33, upgrade)),
-		"the same level 2": updateFeatures(1, true, feature("metadata.version", 33, safeDowngrade)),
-		"the same level 3": updateFeatures(1, true, feature("metadata.version", 33, unsafeDowngrade)),
-		"v0 present level": updateFeatures(0, false, feature("metadata.version", 33, safeDowngrade)),
-		"v0 unknown":       updateFeatures(0, false, feature("nosuch", 1, upgrade)),
-		"v0 too high":      updateFeatures(0, false, feature("metadata.version", 99, upgrade)),
-		"v0 downgrade":     updateFeatures(0, false, feature("metadata.version", 31, safeDowngrade)),
+		"nothing":          updateFeaturesRequest(2, true),
+		"nothing v1":       updateFeaturesRequest(1, true),
+		"nothing v0":       updateFeaturesRequest(0, false),
+		"twice the same":   updateFeaturesRequest(2, true, featureUpdate("metadata.version", 33, upgrade), featureUpdate("metadata.version", 33, upgrade)),
+		"twice, one bad":   updateFeaturesRequest(2, true, featureUpdate("metadata.version", 33, upgrade), featureUpdate("metadata.version", 99, upgrade)),
+		"good then bad":    updateFeaturesRequest(1, true, featureUpdate("metadata.version", 33, upgrade), featureUpdate("nosuch", 1, upgrade)),
+		"bad then good":    updateFeaturesRequest(1, true, featureUpdate("nosuch", 1, upgrade), featureUpdate("metadata.version", 33, upgrade)),
+		"twice, first bad": updateFeaturesRequest(2, true, featureUpdate("metadata.version", 99, upgrade), featureUpdate("metadata.version", 33, upgrade)),
+		"two bad":          updateFeaturesRequest(1, true, featureUpdate("nosuch", 1, upgrade), featureUpdate("other", 1, upgrade)),
+		"five bad":         updateFeaturesRequest(1, true, featureUpdate("a", 1, upgrade), featureUpdate("nosuch", 1, upgrade), featureUpdate("zz", 1, upgrade), featureUpdate("metadata", 1, upgrade), featureUpdate("group", 1, upgrade)),
+		"two good v1":      updateFeaturesRequest(1, true, featureUpdate("share.version", 2, upgrade), featureUpdate("metadata.version", 33, upgrade)),
+		"the same level 2": updateFeaturesRequest(1, true, featureUpdate("metadata.version", 33, safeDowngrade)),
+		"the same level 3": updateFeaturesRequest(1, true, featureUpdate("metadata.version", 33, unsafeDowngrade)),
+		"v0 present level": updateFeaturesRequest(0, false, featureUpdate("metadata.version", 33, safeDowngrade)),
+		"v0 unknown":       updateFeaturesRequest(0, false, featureUpdate("nosuch", 1, upgrade)),
+		"v0 too high":      updateFeaturesRequest(0, false, featureUpdate("metadata.version", 99, upgrade)),
+		"v0 downgrade":     updateFeaturesRequest(0, false, featureUpdate("metadata.version", 31, safeDowngrade)),
 	} {
-		b.compare(t, "features/one request/"+name, func(t *testing.T, p *peer) any { return p.seenByRoot(t, req) })
+		b.compare(t, "features/one request/"+name, func(t *testing.T, p *brokerProcess) any { return p.rootResponseView(t, req) })
 	}
-	b.compare(t, "features/denied", func(t *testing.T, p *peer) any {
-		resp, err := p.request(t, "alice", updateFeatures(2, true, feature("metadata.version", 33, upgrade)))
+	b.compare(t, "features/denied", func(t *testing.T, p *brokerProcess) any {
+		resp, err := p.requestAs(t, "alice", updateFeaturesRequest(2, true, featureUpdate("metadata.version", 33, upgrade)))
 		if err != nil {
 			return err.Error()
 		}
-		return p.view(resp, "ErrorMessage") // Kafka's prints the request's internals
+		return p.view(resp, "ErrorMessage") // Kafka's message prints the internals of the request
 	})
 }
 
-// A cluster that came from 4.3: the gate of ranges of addresses is shut, is opened by an upgrade, and may not be shut again.
-func TestAnUpgradeFromThreeOpensTheGateForRanges(t *testing.T) {
+// A cluster at metadata.version 4.3 rejects CIDR ranges in ACLs. An upgrade enables them, and no downgrade can disable
+// them again.
+func TestAnUpgradeFrom43EnablesCIDRRangesLikeKafka(t *testing.T) {
 	kit.Long(t, "it starts an Apache Kafka of its own")
-	b := pair(t, "metadata.version=4.3-IV0")
+	b := newPair(t, "metadata.version=4.3-IV0")
 	acl := func(host string) *kmsg.CreateACLsRequest {
 		r := kmsg.NewPtrCreateACLsRequest()
 		r.Version = 3
@@ -179,63 +186,63 @@ func TestAnUpgradeFromThreeOpensTheGateForRanges(t *testing.T) {
 		return r
 	}
 	step := func(name string, reqs ...kmsg.Request) {
-		b.compare(t, "features/from 4.3/"+name, func(t *testing.T, p *peer) any {
-			var seen []any
+		b.compare(t, "features/from 4.3/"+name, func(t *testing.T, p *brokerProcess) any {
+			var observed []any
 			for i, req := range reqs {
 				if _, reads := req.(*kmsg.DescribeACLsRequest); reads && (i == 0 || reqs[i-1].Key() != req.Key()) {
-					p.settle(t) // rules are the controller's, and only then a broker's
+					p.awaitACLChanges(t) // ACL changes reach the broker after the controller
 				}
-				seen = append(seen, sortedIn(p.seenByRoot(t, req), "Resources", "ACLs", "MatchingACLs"))
+				observed = append(observed, sortListsNamed(p.rootResponseView(t, req), "Resources", "ACLs", "MatchingACLs"))
 			}
-			return seen
+			return observed
 		})
 	}
 	level := func(level int16) {
-		for _, p := range b.peers() {
-			p.finalized(t, "metadata.version", level)
+		for _, p := range b.brokers() {
+			p.awaitFeatureLevel(t, "metadata.version", level)
 		}
 	}
 	hosts := []kmsg.Request{
 		acl("10.0.0.0/8"), acl("::/0"), acl("10.0.0.1"), acl("*"), acl("10.0.0.0/33"), acl("a/b"), acl("/"), acl("fe80::1%1/64"), acl("10.1.0.0/8"),
 	}
 
-	b.compare(t, "features/from 4.3/features before", func(t *testing.T, p *peer) any { return p.features(t) })
+	b.compare(t, "features/from 4.3/features before", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 	step("ranges before", hosts...)
 	step("rules before", describe(""), describe("10.0.0.0/8"), drop("10.0.0.0/8"))
-	b.validations(t, "features/from 4.3/validate")
-	step("a downgrade that loses something", updateFeatures(2, false, feature("metadata.version", 29, safeDowngrade)))
-	step("unsafe", updateFeatures(1, false, feature("metadata.version", 29, unsafeDowngrade)))
-	step("good and bad at once", updateFeatures(1, false, feature("metadata.version", 33, upgrade), feature("nosuch", 1, upgrade)))
-	step("validated upgrade", updateFeatures(2, true, feature("metadata.version", 33, upgrade)))
-	b.compare(t, "features/from 4.3/features after refusals", func(t *testing.T, p *peer) any { return p.features(t) })
+	b.compareFeatureValidation(t, "features/from 4.3/validate")
+	step("a downgrade that loses something", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 29, safeDowngrade)))
+	step("unsafe", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 29, unsafeDowngrade)))
+	step("good and bad at once", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("nosuch", 1, upgrade)))
+	step("validated upgrade", updateFeaturesRequest(2, true, featureUpdate("metadata.version", 33, upgrade)))
+	b.compare(t, "features/from 4.3/features after refusals", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 
-	step("upgrade to 31", updateFeatures(0, false, feature("metadata.version", 31, upgrade)))
+	step("upgrade to 31", updateFeaturesRequest(0, false, featureUpdate("metadata.version", 31, upgrade)))
 	level(31)
 	step("ranges at 31", hosts...)
-	step("safe downgrade to 30", updateFeatures(1, false, feature("metadata.version", 30, safeDowngrade)))
+	step("safe downgrade to 30", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 30, safeDowngrade)))
 	level(30)
-	step("upgrade to 32", updateFeatures(1, false, feature("metadata.version", 32, upgrade)))
+	step("upgrade to 32", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 32, upgrade)))
 	level(32)
 	step("ranges at 32", hosts...)
 	step("rules at 32", describe(""), describe("10.0.0.0/8"))
-	b.compare(t, "features/from 4.3/features at 32", func(t *testing.T, p *peer) any { return p.features(t) })
-	b.validations(t, "features/from 4.3/validate at 32")
-	step("safe downgrade across ranges", updateFeatures(1, false, feature("metadata.version", 31, safeDowngrade)))
-	step("unsafe downgrade across ranges", updateFeatures(2, false, feature("metadata.version", 31, unsafeDowngrade)))
-	step("without ranges it is no better", drop("10.0.0.0/8"), drop("::/0"), drop("10.1.0.0/8"), updateFeatures(2, false, feature("metadata.version", 31, unsafeDowngrade)))
-	step("upgrade to 33 and share.version", updateFeatures(1, false, feature("metadata.version", 33, upgrade), feature("share.version", 2, upgrade)))
+	b.compare(t, "features/from 4.3/features at 32", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
+	b.compareFeatureValidation(t, "features/from 4.3/validate at 32")
+	step("safe downgrade across ranges", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 31, safeDowngrade)))
+	step("unsafe downgrade across ranges", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
+	step("without ranges it is no better", drop("10.0.0.0/8"), drop("::/0"), drop("10.1.0.0/8"), updateFeaturesRequest(2, false, featureUpdate("metadata.version", 31, unsafeDowngrade)))
+	step("upgrade to 33 and share.version", updateFeaturesRequest(1, false, featureUpdate("metadata.version", 33, upgrade), featureUpdate("share.version", 2, upgrade)))
 	level(33)
-	step("back to 32", updateFeatures(2, false, feature("metadata.version", 32, unsafeDowngrade)))
+	step("back to 32", updateFeaturesRequest(2, false, featureUpdate("metadata.version", 32, unsafeDowngrade)))
 	step("others up and down",
-		updateFeatures(1, false, feature("share.version", 1, safeDowngrade)), updateFeatures(1, false, feature("transaction.version", 1, safeDowngrade)),
-		updateFeatures(1, false, feature("group.version", 0, safeDowngrade)), updateFeatures(1, false, feature("eligible.leader.replicas.version", 0, safeDowngrade)),
-		updateFeatures(1, false, feature("streams.version", 0, safeDowngrade)), updateFeatures(1, false, feature("kraft.version", 1, upgrade)))
-	for _, p := range b.peers() {
-		p.finalized(t, "streams.version", 0)
-		p.finalized(t, "kraft.version", 1)
+		updateFeaturesRequest(1, false, featureUpdate("share.version", 1, safeDowngrade)), updateFeaturesRequest(1, false, featureUpdate("transaction.version", 1, safeDowngrade)),
+		updateFeaturesRequest(1, false, featureUpdate("group.version", 0, safeDowngrade)), updateFeaturesRequest(1, false, featureUpdate("eligible.leader.replicas.version", 0, safeDowngrade)),
+		updateFeaturesRequest(1, false, featureUpdate("streams.version", 0, safeDowngrade)), updateFeaturesRequest(1, false, featureUpdate("kraft.version", 1, upgrade)))
+	for _, p := range b.brokers() {
+		p.awaitFeatureLevel(t, "streams.version", 0)
+		p.awaitFeatureLevel(t, "kraft.version", 1)
 	}
-	b.compare(t, "features/from 4.3/features after", func(t *testing.T, p *peer) any { return p.features(t) })
+	b.compare(t, "features/from 4.3/features after", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 	b.restart(t, "metadata.version=4.3-IV0")
-	b.compare(t, "features/from 4.3/features after a restart", func(t *testing.T, p *peer) any { return p.features(t) })
+	b.compare(t, "features/from 4.3/features after a restart", func(t *testing.T, p *brokerProcess) any { return p.featuresView(t) })
 	step("a range after a restart", acl("192.168.0.0/16"), describe("192.168.0.0/16"))
 }

@@ -11,17 +11,17 @@ import (
 )
 
 // awaitGroups waits until the group coordinator has loaded.
-func (p *peer) awaitGroups(t *testing.T) {
+func (p *brokerProcess) awaitGroups(t *testing.T) {
 	t.Helper()
 	kit.Eventually(t, "the group coordinator is ready", func() bool {
-		found := p.root(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "none"}).(*kmsg.FindCoordinatorResponse)
-		beat := p.root(t, &kmsg.HeartbeatRequest{Version: 4, Group: "none", MemberID: "none"}).(*kmsg.HeartbeatResponse)
+		found := p.requestAsRoot(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "none"}).(*kmsg.FindCoordinatorResponse)
+		beat := p.requestAsRoot(t, &kmsg.HeartbeatRequest{Version: 4, Group: "none", MemberID: "none"}).(*kmsg.HeartbeatResponse)
 		return found.ErrorCode == 0 && beat.ErrorCode == kerr.UnknownMemberID.Code
 	})
 }
 
-// joining is the first JoinGroup request of a static member with two assignors.
-func joining(group, userData string) *kmsg.JoinGroupRequest {
+// joinGroupRequest returns the first JoinGroup request of a static member with two assignors.
+func joinGroupRequest(group, userData string) *kmsg.JoinGroupRequest {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}, UserData: []byte(userData)}
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.InstanceID, req.ProtocolType = 9, group, new("a"), "consumer"
@@ -33,91 +33,91 @@ func joining(group, userData string) *kmsg.JoinGroupRequest {
 }
 
 // joinAndSync makes the only member of a group join and take an assignment.
-func (p *peer) joinAndSync(t *testing.T, req *kmsg.JoinGroupRequest) map[string]any {
+func (p *brokerProcess) joinAndSync(t *testing.T, req *kmsg.JoinGroupRequest) map[string]any {
 	t.Helper()
-	joined := p.root(t, req).(*kmsg.JoinGroupResponse)
+	joined := p.requestAsRoot(t, req).(*kmsg.JoinGroupResponse)
 	sync := kmsg.NewPtrSyncGroupRequest()
 	sync.Version, sync.Group, sync.Generation, sync.MemberID, sync.InstanceID = 4, req.Group, joined.Generation, joined.MemberID, req.InstanceID
 	if !joined.SkipAssignment {
 		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: req.Protocols[0].Metadata}}
 	}
 	return map[string]any{
-		"error": joined.ErrorCode, "generation": joined.Generation, "protocol": joined.Protocol, "skip": joined.SkipAssignment, "synced": p.view(p.root(t, sync)),
+		"error": joined.ErrorCode, "generation": joined.Generation, "protocol": joined.Protocol, "skip": joined.SkipAssignment, "synced": p.view(p.requestAsRoot(t, sync)),
 	}
 }
 
-// listedGroup is a group's row in ListGroups, or nil.
-func (p *peer) listedGroup(t *testing.T, version int16, group string) any {
+// listedGroup returns a group's row in the ListGroups response, or nil if the group is not listed.
+func (p *brokerProcess) listedGroup(t *testing.T, version int16, group string) any {
 	t.Helper()
-	for _, g := range p.root(t, &kmsg.ListGroupsRequest{Version: version}).(*kmsg.ListGroupsResponse).Groups {
-		if g.Group == group {
-			return p.view(g)
+	for _, f := range p.requestAsRoot(t, &kmsg.ListGroupsRequest{Version: version}).(*kmsg.ListGroupsResponse).Groups {
+		if f.Group == group {
+			return p.view(f)
 		}
 	}
 	return nil
 }
 
-func TestGroupsAreAlike(t *testing.T) {
+func TestGroupsBehaveLikeKafka(t *testing.T) {
 	const topic = "groups.t"
-	b := shared(t)
-	b.prepare(t, func(p *peer) {
-		p.makeTopics(t, 1, topic)
+	b := sharedPair(t)
+	b.prepare(t, func(p *brokerProcess) {
+		p.createTopics(t, 1, topic)
 		p.awaitGroups(t)
 	})
-	b.compare(t, "groups/static member restarts", func(t *testing.T, p *peer) any {
-		var seen []any
+	b.compare(t, "groups/static member restarts", func(t *testing.T, p *brokerProcess) any {
+		var observed []any
 		for _, userData := range []string{"first", "second", "third"} {
-			seen = append(seen, p.joinAndSync(t, joining("groups.static", userData)))
+			observed = append(observed, p.joinAndSync(t, joinGroupRequest("groups.static", userData)))
 		}
-		moved := joining("groups.static", "")
+		moved := joinGroupRequest("groups.static", "")
 		moved.Protocols[0].Metadata = (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)
-		seen = append(seen, p.joinAndSync(t, moved))
-		other := joining("groups.static", "fourth")
+		observed = append(observed, p.joinAndSync(t, moved))
+		other := joinGroupRequest("groups.static", "fourth")
 		other.Protocols = other.Protocols[1:]
-		return append(seen, p.joinAndSync(t, other))
+		return append(observed, p.joinAndSync(t, other))
 	})
-	b.compare(t, "groups/order of checks", func(t *testing.T, p *peer) any {
+	b.compare(t, "groups/order of checks", func(t *testing.T, p *brokerProcess) any {
 		var codes []int16
 		for _, session := range []int32{300, 6000, 1_800_000, 1_800_001} {
 			req := &kmsg.JoinGroupRequest{Version: 2, Group: "groups.checks", ProtocolType: "consumer", SessionTimeoutMillis: session}
-			codes = append(codes, p.root(t, req).(*kmsg.JoinGroupResponse).ErrorCode)
+			codes = append(codes, p.requestAsRoot(t, req).(*kmsg.JoinGroupResponse).ErrorCode)
 		}
 		return codes
 	})
-	b.compare(t, "groups/consumer protocol", func(t *testing.T, p *peer) any {
+	b.compare(t, "groups/consumer protocol", func(t *testing.T, p *brokerProcess) any {
 		const group = "groups.consumer"
-		var seen []any
+		var observed []any
 		for _, epoch := range []int32{0, -1} {
 			beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 			beat.Version, beat.Group, beat.MemberID, beat.MemberEpoch, beat.RebalanceTimeoutMillis = 1, group, "member", epoch, 60_000
 			beat.SubscribedTopicNames, beat.Topics = []string{topic}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-			p.root(t, beat)
-			var g kmsg.ConsumerGroupDescribeResponseGroup
+			p.requestAsRoot(t, beat)
+			var f kmsg.ConsumerGroupDescribeResponseGroup
 			kit.Eventually(t, "the target assignment is computed", func() bool {
-				g = p.root(t, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
-				return epoch < 0 || g.AssignmentEpoch == g.Epoch
+				f = p.requestAsRoot(t, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group}}).(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
+				return epoch < 0 || f.AssignmentEpoch == f.Epoch
 			})
-			seen = append(seen, map[string]any{
-				"listed v0": p.listedGroup(t, 0, group), "assignor": g.AssignorName, "Epoch": g.Epoch, "behind": g.Epoch - g.AssignmentEpoch,
+			observed = append(observed, map[string]any{
+				"listed v0": p.listedGroup(t, 0, group), "assignor": f.AssignorName, "Epoch": f.Epoch, "behind": f.Epoch - f.AssignmentEpoch,
 			})
 		}
-		return append(seen, p.listedGroup(t, 5, group))
+		return append(observed, p.listedGroup(t, 5, group))
 	})
-	b.compare(t, "groups/share", func(t *testing.T, p *peer) any {
+	b.compare(t, "groups/share", func(t *testing.T, p *brokerProcess) any {
 		for _, epoch := range []int32{0, -1} {
-			p.root(t, &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "groups.share", MemberID: "member", MemberEpoch: epoch, SubscribedTopicNames: []string{"nosuch"}})
+			p.requestAsRoot(t, &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "groups.share", MemberID: "member", MemberEpoch: epoch, SubscribedTopicNames: []string{"nosuch"}})
 		}
 		return map[string]any{"listed": p.listedGroup(t, 5, "groups.share")}
 	})
 }
 
-func TestTheFirstRebalanceIsCompared(t *testing.T) {
+func TestTheFirstRebalanceIsComparedWithKafka(t *testing.T) {
 	kit.Long(t, "it starts an Apache Kafka with a rebalance delay")
-	b := pair(t, "group.initial.rebalance.delay.ms=10000")
-	b.compare(t, "groups/first rebalance", func(t *testing.T, p *peer) any {
+	b := newPair(t, "group.initial.rebalance.delay.ms=10000")
+	b.compare(t, "groups/first rebalance", func(t *testing.T, p *brokerProcess) any {
 		p.awaitGroups(t)
 		begin := time.Now()
-		p.joinAndSync(t, joining("g", ""))
+		p.joinAndSync(t, joinGroupRequest("g", ""))
 		return map[string]bool{"waits": time.Since(begin) >= 10*time.Second}
 	})
 }

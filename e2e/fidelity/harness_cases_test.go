@@ -6,25 +6,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The harness itself: every way in works on both peers.
-func TestEveryProtocolLeadsIn(t *testing.T) {
-	b := shared(t)
-	b.compare(t, "harness/protocols", func(t *testing.T, p *peer) any {
-		p.scram(t, "sam")
-		seen := map[string]any{}
-		for name, as := range map[string]struct {
+// This test checks the harness itself: every protocol and SASL mechanism works on both brokers.
+func TestClientsConnectOverEveryProtocol(t *testing.T) {
+	b := sharedPair(t)
+	b.compare(t, "harness/protocols", func(t *testing.T, p *brokerProcess) any {
+		p.createSCRAMUsers(t, "sam")
+		observed := map[string]any{}
+		for name, opts := range map[string]struct {
 			listener string
-			how      how
+			how      dialOptions
 		}{
-			"plaintext": {"PLAINTEXT", how{}}, "ssl": {"SSL", how{}}, "mutual": {"SSL", how{carol: true}},
-			"plain": {"SASL_PLAINTEXT", how{user: "alice"}}, "plain over TLS": {"SASL_SSL", how{user: "alice"}},
-			"scram 256": {"SASL_SSL", how{user: "sam", mechanism: "SCRAM-SHA-256"}},
-			"scram 512": {"SASL_PLAINTEXT", how{user: "sam", mechanism: "SCRAM-SHA-512"}},
+			"plaintext": {"PLAINTEXT", dialOptions{}}, "ssl": {"SSL", dialOptions{}}, "mutual": {"SSL", dialOptions{clientCert: true}},
+			"plain": {"SASL_PLAINTEXT", dialOptions{user: "alice"}}, "plain over TLS": {"SASL_SSL", dialOptions{user: "alice"}},
+			"scram 256": {"SASL_SSL", dialOptions{user: "sam", mechanism: "SCRAM-SHA-256"}},
+			"scram 512": {"SASL_PLAINTEXT", dialOptions{user: "sam", mechanism: "SCRAM-SHA-512"}},
 		} {
 			req := kmsg.NewPtrDescribeClusterRequest()
 			req.Version = 1
-			seen[name] = p.view(p.dial(t, as.listener, as.how).ask(t, req))
+			observed[name] = p.view(p.dial(t, opts.listener, opts.how).mustExchange(t, req))
 		}
-		return seen
+		return observed
 	})
 }

@@ -14,23 +14,24 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// both is brokerlab and Kafka, which run with the same properties.
-type both struct {
-	ours, kafka *peer
+// brokerPair holds a brokerlab broker and a Kafka broker that run with the same properties.
+type brokerPair struct {
+	brokerlab, kafka *brokerProcess
 	// stalled is set once Kafka has timed out. It may still be working on that request, so its state is unknown.
 	stalled atomic.Bool
 }
 
-// pair starts brokerlab and Kafka, both at once, and ends them with t. Properties are lines of server.properties. They come
-// over those that every pair has (see [defaults]): "key=" takes one of those away. A line "ours:key=value" or
-// "kafka:key=value" is for one of the two. The ports of listeners that are 0 are filled in. metadata.version is the level at
-// which Kafka's storage is formatted.
+// newPair starts brokerlab and Kafka in parallel, and stops them when t ends. The properties are lines of
+// server.properties that override [brokerProcess.defaultProperties], and "key=" removes a default. A line
+// "ours:key=value" applies only to brokerlab, and "kafka:key=value" only to Kafka. Listeners with port 0 get free
+// ports. metadata.version sets the level at which Kafka's storage is formatted.
 //
-// A pair is for what others must not see, or what needs properties of its own; cases that can share use [shared].
-func pair(t *testing.T, properties ...string) *both {
+// Use newPair for cases that need their own properties, or whose changes would affect other cases. Otherwise use
+// [sharedPair].
+func newPair(t *testing.T, properties ...string) *brokerPair {
 	t.Helper()
 	needKafka(t)
-	b, err := startBoth(t.TempDir(), properties)
+	b, err := startPair(t.TempDir(), properties)
 	t.Cleanup(func() { b.stop(t) })
 	if err != nil {
 		t.Fatal(err)
@@ -38,69 +39,70 @@ func pair(t *testing.T, properties ...string) *both {
 	return b
 }
 
-// shared is the one pair that all cases use that leave it as they found it, or use names of their own. TestMain ends it.
-func shared(t *testing.T) *both {
+// sharedPair returns the pair for all cases that undo their changes or use resource names of their own. TestMain stops
+// it.
+func sharedPair(t *testing.T) *brokerPair {
 	t.Helper()
-	return theShared.get(t)
+	return sharedBrokers.get(t)
 }
 
-var theShared kept
+var sharedBrokers lazyPair
 
-// kept is a pair that is started when it is first asked for and lives until TestMain ends it. After a timeout of Kafka, the next
+// lazyPair holds a pair that starts on first use and runs until TestMain stops it. After Kafka has timed out, the next
 // test gets a new pair.
-type kept struct {
+type lazyPair struct {
 	mu         sync.Mutex // guards the fields below
 	properties []string
-	both       *both
+	pair       *brokerPair
 	dir        string
 	err        error
 }
 
-func (k *kept) get(t *testing.T) *both {
+func (l *lazyPair) get(t *testing.T) *brokerPair {
 	t.Helper()
 	needKafka(t)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.both != nil && k.both.stalled.Load() {
-		if err := k.end(); err != nil {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pair != nil && l.pair.stalled.Load() {
+		if err := l.stop(); err != nil {
 			t.Error(err)
 		}
-		k.both = nil
+		l.pair = nil
 	}
-	if k.both == nil && k.err == nil {
-		if k.dir, k.err = os.MkdirTemp("", "brokerlab-fidelity-"); k.err == nil { //nolint:usetesting // it outlives the test
-			k.both, k.err = startBoth(k.dir, k.properties)
+	if l.pair == nil && l.err == nil {
+		if l.dir, l.err = os.MkdirTemp("", "brokerlab-fidelity-"); l.err == nil { //nolint:usetesting // it outlives the test
+			l.pair, l.err = startPair(l.dir, l.properties)
 		}
 	}
-	if k.err != nil {
-		t.Fatal(k.err)
+	if l.err != nil {
+		t.Fatal(l.err)
 	}
-	return k.both
+	return l.pair
 }
 
-func (k *kept) end() error {
-	if k.both == nil {
+func (l *lazyPair) stop() error {
+	if l.pair == nil {
 		return nil
 	}
-	defer func() { _ = os.RemoveAll(k.dir) }()
-	return k.both.each((*peer).stop)
+	defer func() { _ = os.RemoveAll(l.dir) }()
+	return l.pair.inParallel((*brokerProcess).stop)
 }
 
-func startBoth(dir string, properties []string) (*both, error) {
-	b := &both{ours: newPeer("ours", dir), kafka: newPeer("kafka", dir)}
-	err := b.each(func(p *peer) error { return p.start(properties) })
+func startPair(dir string, properties []string) (*brokerPair, error) {
+	b := &brokerPair{brokerlab: newBrokerProcess("ours", dir), kafka: newBrokerProcess("kafka", dir)}
+	err := b.inParallel(func(p *brokerProcess) error { return p.start(properties) })
 	return b, err
 }
 
-// each does something to both peers at the same time.
-func (b *both) each(do func(*peer) error) error {
+// inParallel calls do for both brokers at the same time. If a call fails, it returns that error with the broker's name.
+func (b *brokerPair) inParallel(do func(*brokerProcess) error) error {
 	var group sync.WaitGroup
 	var errs [2]error
-	for i, p := range b.peers() {
+	for i, p := range b.brokers() {
 		group.Go(func() { errs[i] = do(p) })
 	}
 	group.Wait()
-	for i, p := range b.peers() {
+	for i, p := range b.brokers() {
 		if errs[i] != nil {
 			return fmt.Errorf("%s: %w", p.name, errs[i])
 		}
@@ -108,61 +110,62 @@ func (b *both) each(do func(*peer) error) error {
 	return nil
 }
 
-func (b *both) peers() []*peer { return []*peer{b.ours, b.kafka} }
+func (b *brokerPair) brokers() []*brokerProcess { return []*brokerProcess{b.brokerlab, b.kafka} }
 
-// restart stops both peers in order and starts them again on the same data and ports, with other properties than they had:
-// all that pair would be given.
-func (b *both) restart(t *testing.T, properties ...string) {
+// restart shuts both brokers down and starts them again with the same data and ports. The properties replace the
+// earlier ones, and have the same form as for newPair.
+func (b *brokerPair) restart(t *testing.T, properties ...string) {
 	t.Helper()
 	b.stop(t)
-	if err := b.each(func(p *peer) error { return p.start(properties) }); err != nil {
+	if err := b.inParallel(func(p *brokerProcess) error { return p.start(properties) }); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func (b *both) stop(t *testing.T) {
+func (b *brokerPair) stop(t *testing.T) {
 	t.Helper()
-	if err := b.each((*peer).stop); err != nil {
+	if err := b.inParallel((*brokerProcess).stop); err != nil {
 		t.Error(err)
 	}
 	if t.Failed() {
-		for _, p := range b.peers() {
-			t.Logf("the end of what %s said:\n%s", p.name, p.tail())
+		for _, p := range b.brokers() {
+			t.Logf("the end of what %s said:\n%s", p.name, p.logTail())
 		}
 	}
 }
 
-// compare runs a case as a subtest of t: run is called with each peer, for both at the same time, and what it returns, as
-// JSON, is compared. Name is the case's in differences.txt, so it has to be one of a kind: area/what. What must differ has to be
-// taken out or put in order by run; [peer.view] does so for answers.
+// compare runs a case as a subtest of t. It calls run for both brokers in parallel and compares the results as JSON.
+// name identifies the case in differences.txt, so it must be unique; its form is area/case. run must remove or sort
+// anything that always differs, as [brokerProcess.view] does for responses.
 //
-// If Kafka times out, the case has no reference result. It fails with that reason and t ends, since later cases depend on its state.
-func (b *both) compare(t *testing.T, name string, run func(t *testing.T, p *peer) any) {
+// If Kafka times out, the case has no reference result. It fails with that reason and t ends, since later cases depend
+// on its state.
+func (b *brokerPair) compare(t *testing.T, name string, run func(t *testing.T, p *brokerProcess) any) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
-		var seen [2]any
+		var observed [2]any
 		var done [2]bool
 		before := b.timeouts()
 		t.Run("seen", func(t *testing.T) {
-			for i, p := range b.peers() {
+			for i, p := range b.brokers() {
 				t.Run(p.name, func(t *testing.T) {
 					t.Parallel()
-					seen[i] = run(t, p)
+					observed[i] = run(t, p)
 					done[i] = true
 				})
 			}
 		})
 		complete := done == [2]bool{true, true}
-		if b.kafkaTimedOut(before) && (!complete || len(theList.odd(name, seen[0], seen[1])) > 0) {
+		if b.kafkaTimedOut(before) && (!complete || len(knownDifferences.peekUnlisted(name, observed[0], observed[1])) > 0) {
 			b.stalled.Store(true)
-			theList.incomplete.Store(true)
+			knownDifferences.incomplete.Store(true)
 			t.Fatalf("%s: %s", name, referenceTimedOut)
 		}
 		if !complete {
-			theList.incomplete.Store(true)
+			knownDifferences.incomplete.Store(true)
 			return
 		}
-		theList.judge(t, name, seen[0], seen[1])
+		knownDifferences.check(t, name, observed[0], observed[1])
 	})
 	if b.stalled.Load() {
 		t.FailNow()
@@ -174,18 +177,20 @@ const referenceTimedOut = "the reference (Apache Kafka) timed out, so nothing wa
 	"check whether other work is using the CPU"
 
 // timeouts returns how many requests have timed out so far, at brokerlab and at Kafka.
-func (b *both) timeouts() [2]int64 { return [2]int64{b.ours.timeouts.Load(), b.kafka.timeouts.Load()} }
+func (b *brokerPair) timeouts() [2]int64 {
+	return [2]int64{b.brokerlab.timeouts.Load(), b.kafka.timeouts.Load()}
+}
 
 // kafkaTimedOut reports whether more requests have timed out at Kafka than at brokerlab since before. A case may provoke a timeout
 // at both.
-func (b *both) kafkaTimedOut(before [2]int64) bool {
+func (b *brokerPair) kafkaTimedOut(before [2]int64) bool {
 	now := b.timeouts()
 	return now[1]-before[1] > now[0]-before[0]
 }
 
-// prepare runs a step between cases, such as set-up or clean-up, on each peer. If the step ends t because Kafka timed out, prepare
-// reports that as the cause.
-func (b *both) prepare(t *testing.T, step func(*peer)) {
+// prepare runs a step between cases, such as set-up or clean-up, on each broker. If the step ends t because Kafka timed
+// out, prepare reports that as the cause.
+func (b *brokerPair) prepare(t *testing.T, step func(*brokerProcess)) {
 	t.Helper()
 	before, finished := b.timeouts(), false
 	defer func() {
@@ -194,7 +199,7 @@ func (b *both) prepare(t *testing.T, step func(*peer)) {
 			t.Error(referenceTimedOut)
 		}
 	}()
-	for _, p := range b.peers() {
+	for _, p := range b.brokers() {
 		step(p)
 	}
 	finished = true
@@ -202,31 +207,32 @@ func (b *both) prepare(t *testing.T, step func(*peer)) {
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// Tests run one after another, so that Kafka gets the CPU that it needs. Only the two peers of a case run in parallel.
+	// Tests run one after another, so that Kafka gets the CPU that it needs. Only the two brokers of a case run in
+	// parallel.
 	if err := flag.Set("test.parallel", "2"); err != nil {
 		panic(err)
 	}
 	begun := time.Now()
 	code := m.Run()
-	for _, k := range []*kept{&theShared, &theAuthority} {
-		if err := k.end(); err != nil {
+	for _, k := range []*lazyPair{&sharedBrokers, &aclBrokers} {
+		if err := k.stop(); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = max(code, 1)
 		}
 	}
 	_ = os.RemoveAll(binaryDir)
 	_ = os.RemoveAll(classesDir)
-	whole := code == 0 && kit.RunsLong() && flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
-	if gone := theList.gone(whole); len(gone) > 0 {
-		for _, line := range gone {
+	fullRun := code == 0 && kit.RunsLong() && flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
+	if stale := knownDifferences.staleLines(fullRun); len(stale) > 0 {
+		for _, line := range stale {
 			fmt.Fprintln(os.Stderr, line)
 		}
 		code = max(code, 1)
 	}
 	fmt.Fprintf(os.Stderr, "fidelity: brokerlab and Kafka %s: %d cases, %d fields compared, %d differ and are listed, %d s\n",
-		kafkaVersion, theList.cases.Load(), theList.fields.Load(), theList.listed.Load(), int(time.Since(begun).Seconds()))
+		kafkaVersion, knownDifferences.cases.Load(), knownDifferences.fields.Load(), knownDifferences.listed.Load(), int(time.Since(begun).Seconds()))
 	os.Exit(code)
 }
 
-// ordered are the keys of a map, in order.
-func ordered[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }
+// sortedKeys returns the keys of m in sorted order.
+func sortedKeys[M ~map[string]V, V any](m M) []string { return slices.Sorted(maps.Keys(m)) }

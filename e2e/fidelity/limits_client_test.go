@@ -15,104 +15,111 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What a guest sees, as a class. No time is part of it: a class is told by what else was seen before it and after it.
+// These are the states that a client can observe. They contain no times, so the cases compare only the order of events.
 const (
-	served  = "served"         // its request was answered
-	waiting = "waits"          // it asks, and nothing comes while others are answered
-	open    = "open"           // it asks nothing, and nothing comes while others are answered
-	eof     = "ended (EOF)"    // the broker ended its stream
-	rst     = "ended (RST)"    // the broker reset it
-	gone    = "ended"          // one of the two: which one is a race between what it sent and the end
-	denied  = "TCP refused"    // nobody listens
-	unasked = "unasked answer" // bytes that it did not ask for
+	stateServed  = "served"      // its request got a response
+	stateWaiting = "waits"       // it sent a request, and gets no response while other clients do
+	stateOpen    = "open"        // it sent no request, and the connection is still open
+	stateEOF     = "ended (EOF)" // the broker closed the connection with a FIN
+	stateReset   = "ended (RST)" // the broker reset the connection
+	// EOF or reset: which one depends on a race between the client's data and the close
+	stateClosed      = "ended"
+	stateRefused     = "TCP refused"    // nothing listens on the port
+	stateUnsolicited = "unasked answer" // the broker sent bytes without a request
 )
 
 const (
-	// bound is for what has to come at some time. Nothing depends on how soon it does.
-	bound = patience
-	// silence is for how long nothing may come to a guest of which it is said that it waits.
-	silence = 500 * time.Millisecond
+	// eventTimeout limits the wait for an event that must happen eventually. No result depends on how soon it happens.
+	eventTimeout = responseTimeout
+	// quietPeriod is how long a client must get no response to count as waiting.
+	quietPeriod = 500 * time.Millisecond
 )
 
-// guest is a client: a TCP connection, and what is spoken in it over a listener of TLS. One goroutine uses it.
-type guest struct {
-	name    string
-	tcp     *net.TCPConn
-	stream  net.Conn // tcp, or TLS over it
-	pending chan string
-	came    time.Time
-	shaken  bool // it has asked once, so TLS has begun
-	end     string
+// limitClient is a client in a case about limits: a TCP connection, with TLS on top if the listener requires it. It is
+// not safe for concurrent use.
+type limitClient struct {
+	name             string
+	tcp              *net.TCPConn
+	stream           net.Conn // tcp itself, or a TLS connection over it
+	pending          chan string
+	connectedAt      time.Time
+	handshakeStarted bool // the client has sent a request, so any TLS handshake has begun
+	endState         string
 }
 
-// call connects to address from source, which may be empty. The error is how it failed, as a class.
-func call(ctx context.Context, address, source string) (*net.TCPConn, string) {
-	d := net.Dialer{Timeout: bound}
+// dialTCP connects to address from the IP address source, which may be empty. The second result is "" on success, and
+// otherwise the state that describes the failure.
+func dialTCP(ctx context.Context, address, source string) (*net.TCPConn, string) {
+	d := net.Dialer{Timeout: eventTimeout}
 	if source != "" {
 		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(source), 0))
 	}
 	c, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, ends(err)
+		return nil, stateFromError(err)
 	}
 	return c.(*net.TCPConn), ""
 }
 
-// ends is how a connection ended, as a class, or "" where it is only silent.
-func ends(err error) string {
+// stateFromError returns the state that describes how a connection ended. It returns "" for a timeout, because the
+// connection is then still open.
+func stateFromError(err error) string {
 	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return ""
 	}
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return eof
+		return stateEOF
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return rst
+		return stateReset
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return denied
+		return stateRefused
 	}
-	return ending(err)
+	return describeIOError(err)
 }
 
-// ask sends a request that any listener answers, before an authentication too, after the handshake where there is one to do,
-// and leaves it to a goroutine to wait for the answer.
-func (g *guest) ask() {
-	if g.pending != nil || g.end != "" {
+// sendRequest starts a goroutine that does the TLS handshake, if any, sends ApiVersions and waits for the response.
+// Every listener accepts that request, even before authentication. sendRequest does nothing if a request is pending or
+// the connection has ended.
+func (c *limitClient) sendRequest() {
+	if c.pending != nil || c.endState != "" {
 		return
 	}
 	pending := make(chan string, 1)
-	g.pending, g.shaken = pending, true
-	c := &conn{Conn: g.stream}
+	c.pending, c.handshakeStarted = pending, true
+	wire := &conn{Conn: c.stream}
 	go func() {
 		req := kmsg.NewPtrApiVersionsRequest()
-		_ = g.tcp.SetDeadline(time.Time{})
-		if shaking, ok := g.stream.(*tls.Conn); ok { // a time-out of a write would be for ever
-			if err := shaking.Handshake(); err != nil {
-				pending <- ends(err)
+		_ = c.tcp.SetDeadline(time.Time{})
+		// shake hands without a deadline: a write timeout would break the TLS connection for good
+		if tlsConn, ok := c.stream.(*tls.Conn); ok {
+			if err := tlsConn.Handshake(); err != nil {
+				pending <- stateFromError(err)
 				return
 			}
 		}
-		if _, end := c.exchange(req, 3*bound); end != "" {
-			pending <- map[string]string{"EOF": eof, "reset": rst}[end]
+		if _, failure := wire.exchange(req, 3*eventTimeout); failure != "" {
+			pending <- map[string]string{"EOF": stateEOF, "reset": stateReset}[failure]
 			return
 		}
-		pending <- served
+		pending <- stateServed
 	}()
 }
 
-// answer is what becomes of a guest that asks, "" where that is nothing within a time.
-func (g *guest) answer(within time.Duration) string {
-	if g.end != "" {
-		return g.end
+// awaitResponse sends a request unless one is pending, and returns the resulting state. It returns "" if nothing
+// happens within the timeout.
+func (c *limitClient) awaitResponse(timeout time.Duration) string {
+	if c.endState != "" {
+		return c.endState
 	}
-	g.ask()
-	timer := time.NewTimer(within)
+	c.sendRequest()
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
-	case got := <-g.pending:
-		g.pending = nil
-		if got != served {
-			g.end = got
+	case got := <-c.pending:
+		c.pending = nil
+		if got != stateServed {
+			c.endState = got
 		}
 		return got
 	case <-timer.C:
@@ -120,58 +127,58 @@ func (g *guest) answer(within time.Duration) string {
 	}
 }
 
-// look is what becomes of a guest that asks nothing, "" where that is nothing within a time.
-func (g *guest) look(within time.Duration) string {
-	if g.end != "" || g.pending != nil {
-		return g.answer(within)
+// poll returns the client's state without sending a request. It returns "" if nothing happens within the timeout.
+func (c *limitClient) poll(timeout time.Duration) string {
+	if c.endState != "" || c.pending != nil {
+		return c.awaitResponse(timeout)
 	}
-	from := net.Conn(g.tcp)
-	if g.shaken {
-		from = g.stream
+	from := net.Conn(c.tcp)
+	if c.handshakeStarted {
+		from = c.stream
 	}
-	_ = g.tcp.SetReadDeadline(time.Now().Add(within))
+	_ = c.tcp.SetReadDeadline(time.Now().Add(timeout))
 	n, err := from.Read(make([]byte, 1))
 	if n > 0 {
-		return unasked
+		return stateUnsolicited
 	}
-	g.end = ends(err)
-	return g.end
+	c.endState = stateFromError(err)
+	return c.endState
 }
 
-// leave ends the connection from the guest's side, in order.
-func (g *guest) leave() {
-	_ = g.tcp.Close()
-	g.end = "left"
+// close closes the connection from the client's side in the normal way.
+func (c *limitClient) close() {
+	_ = c.tcp.Close()
+	c.endState = "left"
 }
 
-// abort ends it by a RST.
-func (g *guest) abort() {
-	_ = g.tcp.SetLinger(0)
-	g.leave()
+// reset closes the connection with an RST.
+func (c *limitClient) reset() {
+	_ = c.tcp.SetLinger(0)
+	c.close()
 }
 
-// names are those of guests, in order.
-func names(guests []*guest) string {
-	all := make([]string, len(guests))
-	for i, g := range guests {
-		all[i] = g.name
+// joinNames returns the sorted names of the clients, separated by spaces.
+func joinNames(clients []*limitClient) string {
+	all := make([]string, len(clients))
+	for i, client := range clients {
+		all[i] = client.name
 	}
 	slices.Sort(all)
 	return strings.Join(all, " ")
 }
 
-// tapedConn keeps what is written to it and has nothing to read.
-type tapedConn struct {
+// recordingConn is a connection that records what is written to it and returns EOF on reads.
+type recordingConn struct {
 	net.Conn
 	written []byte
 }
 
-func (c *tapedConn) Write(b []byte) (int, error) {
+func (c *recordingConn) Write(b []byte) (int, error) {
 	c.written = append(c.written, b...)
 	return len(b), nil
 }
 
-func (*tapedConn) Read([]byte) (int, error)         { return 0, io.EOF }
-func (*tapedConn) Close() error                     { return nil }
-func (*tapedConn) SetDeadline(time.Time) error      { return nil }
-func (*tapedConn) SetWriteDeadline(time.Time) error { return nil }
+func (*recordingConn) Read([]byte) (int, error)         { return 0, io.EOF }
+func (*recordingConn) Close() error                     { return nil }
+func (*recordingConn) SetDeadline(time.Time) error      { return nil }
+func (*recordingConn) SetWriteDeadline(time.Time) error { return nil }

@@ -11,204 +11,205 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// window is that of the rates: nobody is held for longer.
-const window = 4 * time.Second
+// quotaWindow is quota.window.size.seconds in the rate cases. No connection is delayed for longer than that.
+const quotaWindow = 4 * time.Second
 
-// ratesOf are properties of a pair for cases about rates. Kafka holds nobody for longer than a window; theirs are long enough
-// to see on a busy machine that somebody is held.
-func ratesOf() []string {
-	return hall("quota.window.num=2", "quota.window.size.seconds="+strconv.Itoa(int(window/time.Second)), "listener.name.zero.max.connection.creation.rate=0")
+// rateProperties returns the properties for the rate cases. Kafka delays a connection for at most one window, so the
+// windows are long enough to observe a delay on a busy machine.
+func rateProperties() []string {
+	return limitProperties("quota.window.num=2", "quota.window.size.seconds="+strconv.Itoa(int(quotaWindow/time.Second)), "listener.name.zero.max.connection.creation.rate=0")
 }
 
-// crowd is how many come before a rate of 1 a second is set: enough that the next is held for a window.
-const crowd = 12
+// burstSize is the number of clients that connect before a case sets a rate of 1 per second. It is enough to delay the
+// next client for a whole window.
+const burstSize = 12
 
 func rateCases() []limitCase {
 	const fast = 1_000_000
 	return []limitCase{
-		{name: "rates/the broker's rate counts all listeners but the brokers', and holds whoever comes to any other", run: func(g *ground) {
-			g.enter("a", "R1", "", crowd/2)
-			g.enter("b", "R2", "", crowd/2)
-			g.set("listener.name.r1.max.connection.creation.rate=1000", "listener.name.r2.max.connection.creation.rate=1000",
+		{name: "rates/the broker's rate counts all listeners but the brokers', and holds whoever comes to any other", run: func(f *limitFixture) {
+			f.connectServed("a", "R1", "", burstSize/2)
+			f.connectServed("b", "R2", "", burstSize/2)
+			f.setConfigs("listener.name.r1.max.connection.creation.rate=1000", "listener.name.r2.max.connection.creation.rate=1000",
 				"listener.name.plaintext.max.connection.creation.rate=1000", "max.connection.creation.rate=1")
-			held := []*guest{g.come("held", "R1", ""), g.come("held too", "R2", "")}
-			for _, one := range held {
-				one.ask()
+			held := []*limitClient{f.connect("held", "R1", ""), f.connect("held too", "R2", "")}
+			for _, client := range held {
+				client.sendRequest()
 			}
-			g.serves(g.come("broker", "PLAINTEXT", ""))
-			g.waits(held...)
-			g.serves(held...)
+			f.expectServed(f.connect("broker", "PLAINTEXT", ""))
+			f.expectWaiting(held...)
+			f.expectServed(held...)
 		}},
-		{name: "rates/a listener's rate counts whom it let in before it was set, holds the next and lets it in", run: func(g *ground) {
-			in := g.enter("a", "R1", "", crowd)
-			g.set("listener.name.r1.max.connection.creation.rate=1")
-			held := g.come("held", "R1", "")
-			g.waits(held)
-			g.serves(g.come("other", "R2", ""))
-			g.serves(in...)
-			g.serves(held)
-			g.waits(g.come("next", "R1", ""))
+		{name: "rates/a listener's rate counts whom it let in before it was set, holds the next and lets it in", run: func(f *limitFixture) {
+			admitted := f.connectServed("a", "R1", "", burstSize)
+			f.setConfigs("listener.name.r1.max.connection.creation.rate=1")
+			held := f.connect("held", "R1", "")
+			f.expectWaiting(held)
+			f.expectServed(f.connect("other", "R2", ""))
+			f.expectServed(admitted...)
+			f.expectServed(held)
+			f.expectWaiting(f.connect("next", "R1", ""))
 		}},
-		{name: "rates/a rate that is taken away lets go of nobody who is held, and holds nobody after", run: func(g *ground) {
-			g.enter("a", "R2", "", crowd)
-			g.set("listener.name.r2.max.connection.creation.rate=1")
-			held, behind := g.come("held", "R2", ""), g.come("behind", "R2", "")
-			behind.ask()
-			held.ask()
-			g.quiet()
-			g.set("listener.name.r2.max.connection.creation.rate")
-			g.waits(held, behind)
-			g.serves(held, behind)
-			g.serves(g.enter("b", "R2", "", crowd)...)
+		{name: "rates/a rate that is taken away lets go of nobody who is held, and holds nobody after", run: func(f *limitFixture) {
+			f.connectServed("a", "R2", "", burstSize)
+			f.setConfigs("listener.name.r2.max.connection.creation.rate=1")
+			held, behind := f.connect("held", "R2", ""), f.connect("behind", "R2", "")
+			behind.sendRequest()
+			held.sendRequest()
+			f.waitQuietPeriod()
+			f.setConfigs("listener.name.r2.max.connection.creation.rate")
+			f.expectWaiting(held, behind)
+			f.expectServed(held, behind)
+			f.expectServed(f.connectServed("b", "R2", "", burstSize)...)
 		}},
-		{name: "rates/the broker's rate is that of each listener without its own, the brokers' too", run: func(g *ground) {
-			g.enter("b", "PLAINTEXT", "", crowd)
-			g.set("listener.name.r3.max.connection.creation.rate=1000", "max.connection.creation.rate=1")
-			held := g.come("held", "PLAINTEXT", "")
-			g.waits(held)
-			g.serves(held)
+		{name: "rates/the broker's rate is that of each listener without its own, the brokers' too", run: func(f *limitFixture) {
+			f.connectServed("b", "PLAINTEXT", "", burstSize)
+			f.setConfigs("listener.name.r3.max.connection.creation.rate=1000", "max.connection.creation.rate=1")
+			held := f.connect("held", "PLAINTEXT", "")
+			f.expectWaiting(held)
+			f.expectServed(held)
 		}},
-		{name: "rates/a rate of 0 in the file holds everybody, from the first on", run: func(g *ground) {
-			first := g.come("first", "ZERO", "")
-			g.waits(first)
-			g.serves(first)
-			second := g.come("second", "ZERO", "")
-			g.waits(second)
-			g.serves(second)
+		{name: "rates/a rate of 0 in the file holds everybody, from the first on", run: func(f *limitFixture) {
+			first := f.connect("first", "ZERO", "")
+			f.expectWaiting(first)
+			f.expectServed(first)
+			second := f.connect("second", "ZERO", "")
+			f.expectWaiting(second)
+			f.expectServed(second)
 		}},
-		{name: "rates/who is held for a rate waits for a slot too, for the longer of the two", run: func(g *ground) {
-			in := g.enter("a", "R3", "", crowd)
-			g.set("listener.name.r3.max.connection.creation.rate=1", fmt.Sprintf("listener.name.r3.max.connections=%d", crowd))
-			held := g.come("held", "R3", "")
-			held.ask()
-			in[0].leave()
-			g.waits(held)
-			g.serves(held)
-			g.set("listener.name.r3.max.connection.creation.rate")
-			w := g.come("w", "R3", "")
-			g.waits(w)
-			in[1].leave()
-			g.serves(w)
+		{name: "rates/who is held for a rate waits for a slot too, for the longer of the two", run: func(f *limitFixture) {
+			admitted := f.connectServed("a", "R3", "", burstSize)
+			f.setConfigs("listener.name.r3.max.connection.creation.rate=1", fmt.Sprintf("listener.name.r3.max.connections=%d", burstSize))
+			held := f.connect("held", "R3", "")
+			held.sendRequest()
+			admitted[0].close()
+			f.expectWaiting(held)
+			f.expectServed(held)
+			f.setConfigs("listener.name.r3.max.connection.creation.rate")
+			w := f.connect("w", "R3", "")
+			f.expectWaiting(w)
+			admitted[1].close()
+			f.expectServed(w)
 		}},
-		{name: "rates/who comes too fast from its address is held without a slot, and ended, and others are served meanwhile", run: func(g *ground) {
+		{name: "rates/who comes too fast from its address is held without a slot, and ended, and others are served meanwhile", run: func(f *limitFixture) {
 			const from = "127.0.1.2"
-			g.rate(from, fast)
-			in := g.enter("a", "EXT", from, crowd)
-			g.rate(from, 1)
-			g.set(fmt.Sprintf("listener.name.ext.max.connections=%d", crowd+1))
-			silent, asking := g.come("silent", "EXT", from), g.come("asking", "EXT", from)
-			asking.ask()
-			g.waits(asking)
-			g.stays(silent)
-			other := g.come("other", "EXT", "127.0.1.3")
-			g.serves(other)
-			g.leaves(eof, silent)
-			g.leaves(gone, asking)
-			g.serves(in...)
-			g.set("listener.name.ext.max.connections")
-			g.rate(from, 0)
-			g.serves(g.come("after", "EXT", from))
+			f.setIPRate(from, fast)
+			admitted := f.connectServed("a", "EXT", from, burstSize)
+			f.setIPRate(from, 1)
+			f.setConfigs(fmt.Sprintf("listener.name.ext.max.connections=%d", burstSize+1))
+			silent, asking := f.connect("silent", "EXT", from), f.connect("asking", "EXT", from)
+			asking.sendRequest()
+			f.expectWaiting(asking)
+			f.expectOpen(silent)
+			other := f.connect("other", "EXT", "127.0.1.3")
+			f.expectServed(other)
+			f.expectClosed(stateEOF, silent)
+			f.expectClosed(stateClosed, asking)
+			f.expectServed(admitted...)
+			f.setConfigs("listener.name.ext.max.connections")
+			f.setIPRate(from, 0)
+			f.expectServed(f.connect("after", "EXT", from))
 		}},
-		{name: "rates/who is held for its address's rate is ended in time although the acceptor waits for a slot", run: func(g *ground) {
+		{name: "rates/who is held for its address's rate is ended in time although the acceptor waits for a slot", run: func(f *limitFixture) {
 			const from = "127.0.1.12"
-			g.rate(from, fast)
-			in := g.enter("a", "R1", from, crowd)
-			g.rate(from, 1)
-			g.set(fmt.Sprintf("listener.name.r1.max.connections=%d", crowd))
-			in[0].leave()
-			held := g.come("held", "R1", from)
-			g.waits(held)
-			g.serves(g.come("b", "R1", "127.0.1.3"))
-			w := g.come("w", "R1", "127.0.1.3")
-			g.waits(w)
-			got := held.answer(2 * window)
-			if got == eof || got == rst {
-				got = gone
+			f.setIPRate(from, fast)
+			admitted := f.connectServed("a", "R1", from, burstSize)
+			f.setIPRate(from, 1)
+			f.setConfigs(fmt.Sprintf("listener.name.r1.max.connections=%d", burstSize))
+			admitted[0].close()
+			held := f.connect("held", "R1", from)
+			f.expectWaiting(held)
+			f.expectServed(f.connect("b", "R1", "127.0.1.3"))
+			w := f.connect("w", "R1", "127.0.1.3")
+			f.expectWaiting(w)
+			got := held.awaitResponse(2 * quotaWindow)
+			if got == stateEOF || got == stateReset {
+				got = stateClosed
 			}
-			g.say("held, after two windows", map[bool]string{true: "open", false: got}[got == ""])
-			in[1].leave()
-			g.serves(w)
-			g.leaves(gone, held)
+			f.record("held, after two windows", map[bool]string{true: "open", false: got}[got == ""])
+			admitted[1].close()
+			f.expectServed(w)
+			f.expectClosed(stateClosed, held)
 		}},
-		{name: "rates/an address's rate counts all listeners, the brokers' too, and holds over TLS", run: func(g *ground) {
+		{name: "rates/an address's rate counts all listeners, the brokers' too, and holds over TLS", run: func(f *limitFixture) {
 			const from = "127.0.1.4"
-			g.rate(from, fast)
-			g.enter("a", "EXT", from, crowd/3)
-			g.enter("b", "PLAINTEXT", from, crowd/3)
-			g.enter("c", "SSL", from, crowd/3)
-			g.rate(from, 1)
-			broker, plain, secure := g.come("held broker", "PLAINTEXT", from), g.come("held", "TWO", from), g.come("held over TLS", "SASL_SSL", from)
-			g.waits(broker, plain, secure)
-			g.leaves(gone, broker, plain, secure)
+			f.setIPRate(from, fast)
+			f.connectServed("a", "EXT", from, burstSize/3)
+			f.connectServed("b", "PLAINTEXT", from, burstSize/3)
+			f.connectServed("c", "SSL", from, burstSize/3)
+			f.setIPRate(from, 1)
+			broker, plain, secure := f.connect("held broker", "PLAINTEXT", from), f.connect("held", "TWO", from), f.connect("held over TLS", "SASL_SSL", from)
+			f.expectWaiting(broker, plain, secure)
+			f.expectClosed(stateClosed, broker, plain, secure)
 		}},
-		{name: "rates/the default rate is for addresses without their own, and an own one goes over it", run: func(g *ground) {
-			const one, two = "127.0.1.5", "127.0.1.6"
-			g.rate("127.0.0.1", fast)
-			g.rate("", fast)
-			g.enter("a", "EXT", one, crowd)
-			g.rate(two, fast)
-			g.enter("b", "EXT", two, crowd)
-			g.rate("", 1)
-			g.waits(g.come("by the default", "EXT", one))
-			g.serves(g.come("by its own", "EXT", two))
-			g.rate(two, 0)
-			g.waits(g.come("by the default now", "EXT", two))
-			g.rate(one, fast)
-			g.serves(g.come("by its own now", "EXT", one))
-			g.rate("", 0)
-			g.serves(g.come("by none", "EXT", two))
-			g.serves(g.come("by its own still", "EXT", one))
+		{name: "rates/the default rate is for addresses without their own, and an own one goes over it", run: func(f *limitFixture) {
+			const addr1, addr2 = "127.0.1.5", "127.0.1.6"
+			f.setIPRate("127.0.0.1", fast)
+			f.setIPRate("", fast)
+			f.connectServed("a", "EXT", addr1, burstSize)
+			f.setIPRate(addr2, fast)
+			f.connectServed("b", "EXT", addr2, burstSize)
+			f.setIPRate("", 1)
+			f.expectWaiting(f.connect("by the default", "EXT", addr1))
+			f.expectServed(f.connect("by its own", "EXT", addr2))
+			f.setIPRate(addr2, 0)
+			f.expectWaiting(f.connect("by the default now", "EXT", addr2))
+			f.setIPRate(addr1, fast)
+			f.expectServed(f.connect("by its own now", "EXT", addr1))
+			f.setIPRate("", 0)
+			f.expectServed(f.connect("by none", "EXT", addr2))
+			f.expectServed(f.connect("by its own still", "EXT", addr1))
 		}},
-		{name: "rates/an address is meant however it is written, and IPv4 over a listener of both families", run: func(g *ground) {
-			g.rate("0:0:0:0:0:0:0:1", fast)
-			g.enter("a", "V6", "", crowd)
-			g.rate("0:0:0:0:0:0:0:1", 1)
-			g.waits(g.come("held", "V6", ""), g.come("held over both families", "ANY", ""))
+		{name: "rates/an address is meant however it is written, and IPv4 over a listener of both families", run: func(f *limitFixture) {
+			f.setIPRate("0:0:0:0:0:0:0:1", fast)
+			f.connectServed("a", "V6", "", burstSize)
+			f.setIPRate("0:0:0:0:0:0:0:1", 1)
+			f.expectWaiting(f.connect("held", "V6", ""), f.connect("held over both families", "ANY", ""))
 			const from = "127.0.1.7"
-			any4 := net.JoinHostPort("127.0.0.1", strconv.Itoa(g.p.ports["ANY"]))
-			g.rate(from, fast)
-			for i := range crowd {
-				g.serves(g.comeTo(fmt.Sprintf("b%d", i), "ANY", any4, from))
+			any4 := net.JoinHostPort("127.0.0.1", strconv.Itoa(f.broker.ports["ANY"]))
+			f.setIPRate(from, fast)
+			for i := range burstSize {
+				f.expectServed(f.connectTo(fmt.Sprintf("b%d", i), "ANY", any4, from))
 			}
-			g.rate(from, 1)
-			g.waits(g.comeTo("held of IPv4", "ANY", any4, from), g.come("held at another", "EXT", from))
+			f.setIPRate(from, 1)
+			f.expectWaiting(f.connectTo("held of IPv4", "ANY", any4, from), f.connect("held at another", "EXT", from))
 		}},
-		{name: "rates/who comes too fast and has its maximum is held", run: func(g *ground) {
+		{name: "rates/who comes too fast and has its maximum is held", run: func(f *limitFixture) {
 			const from = "127.0.1.8"
-			g.rate(from, fast)
-			g.enter("a", "EXT", from, crowd)
-			g.set(fmt.Sprintf("max.connections.per.ip=%d", crowd), "max.connections.per.ip.overrides="+everybody)
-			g.leaves(eof, g.come("over", "EXT", from))
-			g.rate(from, 1)
-			held := g.come("held", "EXT", from)
-			g.waits(held)
-			g.leaves(gone, held)
+			f.setIPRate(from, fast)
+			f.connectServed("a", "EXT", from, burstSize)
+			f.setConfigs(fmt.Sprintf("max.connections.per.ip=%d", burstSize), "max.connections.per.ip.overrides="+loopbackOverride)
+			f.expectClosed(stateEOF, f.connect("over", "EXT", from))
+			f.setIPRate(from, 1)
+			held := f.connect("held", "EXT", from)
+			f.expectWaiting(held)
+			f.expectClosed(stateClosed, held)
 		}},
-		{name: "rates/a rate that is nearly none is none: everybody is held", run: func(g *ground) {
+		{name: "rates/a rate that is nearly none is none: everybody is held", run: func(f *limitFixture) {
 			const from = "127.0.1.9"
-			g.rate(from, 1e-7)
-			held := g.come("held", "EXT", from)
-			g.waits(held)
-			g.leaves(gone, held)
+			f.setIPRate(from, 1e-7)
+			held := f.connect("held", "EXT", from)
+			f.expectWaiting(held)
+			f.expectClosed(stateClosed, held)
 		}},
-		{name: "rates/who is held for less is ended before who is held for longer", run: func(g *ground) {
-			const one, two = "127.0.1.10", "127.0.1.11"
-			g.rate(one, fast)
-			g.rate(two, fast)
+		{name: "rates/who is held for less is ended before who is held for longer", run: func(f *limitFixture) {
+			const addr1, addr2 = "127.0.1.10", "127.0.1.11"
+			f.setIPRate(addr1, fast)
+			f.setIPRate(addr2, fast)
 			begun := time.Now()
-			g.enter("b", "EXT", two, crowd)
-			g.rate(two, 1)
+			f.connectServed("b", "EXT", addr2, burstSize)
+			f.setIPRate(addr2, 1)
 			// 14 connections at 2 a second take 7 s, of which one window counts as past: the last is held until 3 s after the first.
-			g.enter("a", "EXT", one, crowd+1)
-			g.rate(one, 2)
-			short, long := g.come("short", "EXT", one), g.come("long", "EXT", two)
-			g.waits(short, long)
-			g.within("seeing whether short waits", g.entered, 3*time.Second)
-			g.within("seeing whether long waits", begun, 5*time.Second) // later it is held for less than a window
+			f.connectServed("a", "EXT", addr1, burstSize+1)
+			f.setIPRate(addr1, 2)
+			short, long := f.connect("short", "EXT", addr1), f.connect("long", "EXT", addr2)
+			f.expectWaiting(short, long)
+			f.checkDuration("seeing whether short waits", f.burstStart, 3*time.Second)
+			f.checkDuration("seeing whether long waits", begun, 5*time.Second) // later it is held for less than a window
 			first := "nobody"
-			g.until(func() bool {
-				// Where both have ended since the last look, they ended together.
-				s, l := short.answer(time.Millisecond), long.answer(time.Millisecond)
+			f.waitFor(func() bool {
+				// If both have ended since the last poll, they count as having ended together.
+				s, l := short.awaitResponse(time.Millisecond), long.awaitResponse(time.Millisecond)
 				switch {
 				case s != "" && l == "":
 					first = "the short one first"
@@ -217,20 +218,20 @@ func rateCases() []limitCase {
 				}
 				return first != "nobody"
 			})
-			g.say("ended", first)
+			f.record("ended", first)
 		}},
-		{name: "rates/what is refused as a rate of an address, and what is taken", run: quotaTable},
+		{name: "rates/what is refused as a rate of an address, and what is taken", run: tryIPQuotaValues},
 	}
 }
 
-// quotaTable tries what may be said of rates of addresses, and what may not.
-func quotaTable(g *ground) {
+// tryIPQuotaValues records the responses to valid and invalid requests for per-IP rate quotas.
+func tryIPQuotaValues(f *limitFixture) {
 	type part struct {
 		kind string
 		name *string
 	}
 	named := func(kind, name string) part { return part{kind, &name} }
-	ask := func(key string, value float64, remove bool, parts ...part) string {
+	validate := func(key string, value float64, remove bool, parts ...part) string {
 		req := kmsg.NewPtrAlterClientQuotasRequest()
 		req.Version = 1
 		req.ValidateOnly = true
@@ -244,27 +245,27 @@ func quotaTable(g *ground) {
 		op.Key, op.Value, op.Remove = key, value, remove
 		entry.Ops = append(entry.Ops, op)
 		req.Entries = append(req.Entries, entry)
-		entries := g.desk.ask(g.t, req).(*kmsg.AlterClientQuotasResponse).Entries
+		entries := f.control.mustExchange(f.t, req).(*kmsg.AlterClientQuotasResponse).Entries
 		if len(entries) != 1 {
 			return fmt.Sprintf("%d entries", len(entries))
 		}
-		return inWords(entries[0].ErrorCode, entries[0].ErrorMessage)
+		return formatError(entries[0].ErrorCode, entries[0].ErrorMessage)
 	}
 	const key = "connection_creation_rate"
 	for _, name := range []string{
 		"127.0.1.20", "::1", "[::1]", "0:0:0:0:0:0:0:1", "::ffff:127.0.1.20", "127.1", "2130706433", "localhost", "127.0.0.0/8", "*", " 127.0.1.20", "127.0.1.20 ",
 		"", "no-such-host.invalid", "127.0.1.256", "fe80::1%lo", "0x7f.1", "127.0.1.20:5", "1.2.3",
 	} {
-		g.told(fmt.Sprintf("address %q", name), ask(key, 5, false, named("ip", name)))
-		g.told(fmt.Sprintf("removed from address %q", name), ask(key, 0, true, named("ip", name)))
+		f.recordResult(fmt.Sprintf("address %q", name), validate(key, 5, false, named("ip", name)))
+		f.recordResult(fmt.Sprintf("removed from address %q", name), validate(key, 0, true, named("ip", name)))
 	}
 	for _, value := range []float64{0, -1, -1e-9, 1e-9, 1e-7, 0.5, 1, 1.0000001, 4.9999999, 5.0000001, 2147483647, 2147483648, 1e300, math.NaN(), math.Inf(1), math.Inf(-1)} {
-		g.told(fmt.Sprintf("value %v", value), ask(key, value, false, named("ip", "127.0.1.21")))
-		g.told(fmt.Sprintf("value %v of the default", value), ask(key, value, false, part{"ip", nil}))
+		f.recordResult(fmt.Sprintf("value %v", value), validate(key, value, false, named("ip", "127.0.1.21")))
+		f.recordResult(fmt.Sprintf("value %v of the default", value), validate(key, value, false, part{"ip", nil}))
 	}
 	for _, name := range []string{"producer_byte_rate", "request_percentage", "controller_mutation_rate", "foo", "", "Connection_Creation_Rate"} {
-		g.told(fmt.Sprintf("key %q", name), ask(name, 5, false, named("ip", "127.0.1.22")))
-		g.told(fmt.Sprintf("key %q removed", name), ask(name, 5, true, named("ip", "127.0.1.22")))
+		f.recordResult(fmt.Sprintf("key %q", name), validate(name, 5, false, named("ip", "127.0.1.22")))
+		f.recordResult(fmt.Sprintf("key %q removed", name), validate(name, 5, true, named("ip", "127.0.1.22")))
 	}
 	for title, parts := range map[string][]part{
 		"nobody": {}, "an unknown type": {named("foo", "x")}, "another case": {named("IP", "127.0.1.23")}, "no type": {named("", "x")},
@@ -274,8 +275,8 @@ func quotaTable(g *ground) {
 		"all addresses of all users": {part{"ip", nil}, part{"user", nil}}, "an address twice": {named("ip", "127.0.1.23"), named("ip", "127.0.1.24")},
 		"an address and all": {named("ip", "127.0.1.23"), part{"ip", nil}}, "an address and an unknown type": {named("ip", "127.0.1.23"), named("foo", "x")},
 	} {
-		g.told("of "+title, ask(key, 5, false, parts...))
-		g.told("removed from "+title, ask(key, 5, true, parts...))
+		f.recordResult("of "+title, validate(key, 5, false, parts...))
+		f.recordResult("removed from "+title, validate(key, 5, true, parts...))
 	}
 	for title, parts := range map[string][]part{"ip": {part{"ip", nil}}, "user": {part{"user", nil}}, "ip and user": {part{"ip", nil}, part{"user", nil}}, "ip twice": {part{"ip", nil}, part{"ip", nil}}, "foo": {part{"foo", nil}}, "none": {part{"", nil}}, "IP": {part{"IP", nil}}} {
 		req := kmsg.NewPtrDescribeClientQuotasRequest()
@@ -285,7 +286,7 @@ func quotaTable(g *ground) {
 			component.EntityType, component.MatchType = p.kind, 1
 			req.Components = append(req.Components, component)
 		}
-		answer := g.desk.ask(g.t, req).(*kmsg.DescribeClientQuotasResponse)
-		g.told("described "+title, strings.TrimSpace(fmt.Sprintf("%s %d", inWords(answer.ErrorCode, answer.ErrorMessage), len(answer.Entries))))
+		resp := f.control.mustExchange(f.t, req).(*kmsg.DescribeClientQuotasResponse)
+		f.recordResult("described "+title, strings.TrimSpace(fmt.Sprintf("%s %d", formatError(resp.ErrorCode, resp.ErrorMessage), len(resp.Entries))))
 	}
 }

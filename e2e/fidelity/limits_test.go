@@ -8,8 +8,9 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// hall is the listeners of a pair for cases about limits. PLAINTEXT is the one between brokers, and the desk's.
-func hall(more ...string) []string {
+// limitProperties returns the listeners and other common properties for the cases about limits, followed by more.
+// PLAINTEXT is the inter-broker listener, and the control connection uses it too.
+func limitProperties(more ...string) []string {
 	listeners, protocols := []string{"PLAINTEXT://127.0.0.1:0"}, []string{"PLAINTEXT:PLAINTEXT", "NEW:PLAINTEXT"}
 	for _, l := range []string{
 		"EXT", "TWO", "THREE", "ZERO", "R1", "R2", "R3", "SSL", "SASL_PLAINTEXT", "SASL_SSL", "V6://[::1]", "ANY://[::]",
@@ -30,8 +31,8 @@ func hall(more ...string) []string {
 	}, more...)
 }
 
-// TestLimits is about connections that are too many or come too fast: who waits, who is ended, and how. Its cases run one
-// after another: they measure time, and most limits apply to a whole broker.
+// TestLimits compares connection limits and rates: which connections wait, which are closed, and how. Its cases run one
+// after another, because they measure time and most limits apply to a whole broker.
 func TestLimits(t *testing.T) {
 	kit.Long(t, "it waits at limits for minutes")
 	needKafka(t)
@@ -40,13 +41,13 @@ func TestLimits(t *testing.T) {
 		cases      []limitCase
 	}{
 		"places": {
-			hall(measured(t), "listener.name.zero.max.connections=0", "listener.name.three.max.connections=3"),
+			limitProperties(metricsListenerProperty(t), "listener.name.zero.max.connections=0", "listener.name.three.max.connections=3"),
 			slices.Concat(slotCases(), addressCases(), unfinishedCases(), metricCases()),
 		},
-		"rates": {ratesOf(), rateCases()},
-		"idle":  {idleOf(), idleCases()},
-		"life":  {lifeOf(), lifeCases()},
+		"rates": {rateProperties(), rateCases()},
+		"idle":  {idleProperties(), idleCases()},
+		"life":  {lifecycleProperties(), lifecycleCases()},
 	} {
-		t.Run(name, func(t *testing.T) { runLimits(t, pair(t, group.properties...), group.cases) })
+		t.Run(name, func(t *testing.T) { runLimits(t, newPair(t, group.properties...), group.cases) })
 	}
 }

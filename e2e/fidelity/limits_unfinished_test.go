@@ -7,158 +7,160 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Cases of connections that are not, or not yet, what their listener is for.
+// unfinishedCases returns the cases about connections that have not completed their TLS handshake or login, or that
+// speak the wrong protocol.
 func unfinishedCases() []limitCase {
 	return []limitCase{
-		{name: "unfinished/a handshake that does not begin holds a slot, until its client leaves", run: func(g *ground) {
-			g.set("listener.name.ssl.max.connections=2")
-			silent := []*guest{g.come("silent", "SSL", ""), g.come("silent too", "SSL", "")}
-			w := g.come("w", "SSL", "")
-			g.waits(w)
-			g.stays(silent...)
-			silent[1].leave()
-			g.serves(w)
+		{name: "unfinished/a handshake that does not begin holds a slot, until its client leaves", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ssl.max.connections=2")
+			silent := []*limitClient{f.connect("silent", "SSL", ""), f.connect("silent too", "SSL", "")}
+			w := f.connect("w", "SSL", "")
+			f.expectWaiting(w)
+			f.expectOpen(silent...)
+			silent[1].close()
+			f.expectServed(w)
 		}},
-		{name: "unfinished/half a handshake holds a slot, and gives it back by a reset", run: func(g *ground) {
-			g.set("listener.name.sasl_ssl.max.connections=1")
-			half := g.come("half", "SASL_SSL", "")
-			_, _ = half.tcp.Write(clientHello(g)[:60])
-			w := g.come("w", "SASL_SSL", "")
-			g.waits(w)
-			g.stays(half)
-			half.abort()
-			g.serves(w)
+		{name: "unfinished/half a handshake holds a slot, and gives it back by a reset", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.sasl_ssl.max.connections=1")
+			half := f.connect("half", "SASL_SSL", "")
+			_, _ = half.tcp.Write(clientHello(f)[:60])
+			w := f.connect("w", "SASL_SSL", "")
+			f.expectWaiting(w)
+			f.expectOpen(half)
+			half.reset()
+			f.expectServed(w)
 		}},
-		{name: "unfinished/a handshake that stops after its first message holds a slot", run: func(g *ground) {
-			g.set("listener.name.ssl.max.connections=1")
-			half := g.come("half", "SSL", "")
-			_, _ = half.tcp.Write(clientHello(g))
-			w := g.come("w", "SSL", "")
-			g.waits(w)
-			half.leave()
-			g.serves(w)
+		{name: "unfinished/a handshake that stops after its first message holds a slot", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ssl.max.connections=1")
+			half := f.connect("half", "SSL", "")
+			_, _ = half.tcp.Write(clientHello(f))
+			w := f.connect("w", "SSL", "")
+			f.expectWaiting(w)
+			half.close()
+			f.expectServed(w)
 		}},
-		{name: "unfinished/who speaks no TLS is ended, and its slot is free", run: func(g *ground) {
-			g.set("listener.name.ssl.max.connections=1")
-			plain := g.come("plain", "SSL", "")
-			w := g.come("w", "SSL", "")
+		{name: "unfinished/who speaks no TLS is ended, and its slot is free", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ssl.max.connections=1")
+			plain := f.connect("plain", "SSL", "")
+			w := f.connect("w", "SSL", "")
 			_, _ = plain.tcp.Write([]byte("\x00\x00\x00\x0a\x00\x12\x00\x00\x00\x00\x00\x01\xff\xff"))
-			g.serves(w)
-			g.say("plain", endOf(plain, true), gone)
+			f.expectServed(w)
+			f.record("plain", drainUntilClosed(plain, true), stateClosed)
 		}},
-		{name: "unfinished/who fails to verify the broker is ended, and its slot is free", run: func(g *ground) {
-			g.set("listener.name.ssl.max.connections=1")
-			doubting := g.come("doubting", "SSL", "")
-			w := g.come("w", "SSL", "")
-			err := tls.Client(doubting.tcp, &tls.Config{ServerName: "nobody.invalid", MinVersion: tls.VersionTLS12}).HandshakeContext(g.ctx)
+		{name: "unfinished/who fails to verify the broker is ended, and its slot is free", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ssl.max.connections=1")
+			distrusting := f.connect("doubting", "SSL", "")
+			w := f.connect("w", "SSL", "")
+			err := tls.Client(distrusting.tcp, &tls.Config{ServerName: "nobody.invalid", MinVersion: tls.VersionTLS12}).HandshakeContext(f.ctx)
 			if err == nil {
-				g.t.Errorf("%s: a handshake with another name = nil, want an error", g.p.name)
+				f.t.Errorf("%s: a handshake with another name = nil, want an error", f.broker.name)
 			}
-			g.serves(w)
-			g.say("doubting", endOf(doubting, true), gone)
+			f.expectServed(w)
+			f.record("doubting", drainUntilClosed(distrusting, true), stateClosed)
 		}},
-		{name: "unfinished/who speaks TLS to a plaintext listener is ended, and its slot is free", run: func(g *ground) {
-			g.set("listener.name.ext.max.connections=1")
-			lost := g.come("lost", "EXT", "")
-			w := g.come("w", "EXT", "")
-			_, _ = lost.tcp.Write(clientHello(g))
-			g.serves(w)
-			g.say("lost", endOf(lost, true), gone)
+		{name: "unfinished/who speaks TLS to a plaintext listener is ended, and its slot is free", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ext.max.connections=1")
+			wrongProtocol := f.connect("lost", "EXT", "")
+			w := f.connect("w", "EXT", "")
+			_, _ = wrongProtocol.tcp.Write(clientHello(f))
+			f.expectServed(w)
+			f.record("lost", drainUntilClosed(wrongProtocol, true), stateClosed)
 		}},
-		{name: "unfinished/who does not authenticate holds a slot, and a failure frees it", run: func(g *ground) {
-			g.set("listener.name.sasl_plaintext.max.connections=2")
-			in := g.enter("a", "SASL_PLAINTEXT", "", 1) // asks ApiVersions alone
-			failing := g.come("failing", "SASL_PLAINTEXT", "")
-			w := g.come("w", "SASL_PLAINTEXT", "")
-			g.waits(w)
-			c := &conn{Conn: failing.tcp, peer: g.p}
-			if err := c.login(g.ctx, how{user: "alice", password: "wrong"}); err == nil {
-				g.t.Errorf("%s: a wrong password is taken", g.p.name)
+		{name: "unfinished/who does not authenticate holds a slot, and a failure frees it", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.sasl_plaintext.max.connections=2")
+			admitted := f.connectServed("a", "SASL_PLAINTEXT", "", 1) // sends only ApiVersions
+			failing := f.connect("failing", "SASL_PLAINTEXT", "")
+			w := f.connect("w", "SASL_PLAINTEXT", "")
+			f.expectWaiting(w)
+			c := &conn{Conn: failing.tcp, broker: f.broker}
+			if err := c.login(f.ctx, dialOptions{user: "alice", password: "wrong"}); err == nil {
+				f.t.Errorf("%s: a wrong password is taken", f.broker.name)
 			}
-			g.serves(w)
-			g.leaves(eof, failing)
-			g.stays(in...)
+			f.expectServed(w)
+			f.expectClosed(stateEOF, failing)
+			f.expectOpen(admitted...)
 		}},
-		{name: "unfinished/a request before its authentication frees a slot", run: func(g *ground) {
-			g.set("listener.name.sasl_plaintext.max.connections=1")
-			early := g.come("early", "SASL_PLAINTEXT", "")
-			w := g.come("w", "SASL_PLAINTEXT", "")
-			c := &conn{Conn: early.tcp, peer: g.p}
+		{name: "unfinished/a request before its authentication frees a slot", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.sasl_plaintext.max.connections=1")
+			early := f.connect("early", "SASL_PLAINTEXT", "")
+			w := f.connect("w", "SASL_PLAINTEXT", "")
+			c := &conn{Conn: early.tcp, broker: f.broker}
 			c.send(kmsg.NewPtrMetadataRequest())
-			g.serves(w)
-			g.leaves(eof, early)
+			f.expectServed(w)
+			f.expectClosed(stateEOF, early)
 		}},
-		{name: "unfinished/a frame that is too large or malformed frees a slot", run: func(g *ground) {
-			g.set("listener.name.ext.max.connections=1")
-			large := g.come("large", "EXT", "")
-			w := g.come("w", "EXT", "")
+		{name: "unfinished/a frame that is too large or malformed frees a slot", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ext.max.connections=1")
+			large := f.connect("large", "EXT", "")
+			w := f.connect("w", "EXT", "")
 			_, _ = large.tcp.Write([]byte{0x7f, 0xff, 0xff, 0xff})
-			g.serves(w)
-			g.leaves(gone, large)
-			v := g.come("v", "EXT", "")
+			f.expectServed(w)
+			f.expectClosed(stateClosed, large)
+			v := f.connect("v", "EXT", "")
 			_, _ = w.tcp.Write([]byte{0, 0, 0, 10, 0x7f, 0xff, 0, 0, 0, 0, 0, 1, 0xff, 0xff})
-			g.serves(v)
-			g.leaves(gone, w)
+			f.expectServed(v)
+			f.expectClosed(stateClosed, w)
 		}},
-		{name: "unfinished/a client of TLS that is one too many is told the end of TLS, and those without a handshake go too", run: func(g *ground) {
-			in := g.enter("a", "SSL", "", 6)
+		{name: "unfinished/a client of TLS that is one too many is told the end of TLS, and those without a handshake go too", run: func(f *limitFixture) {
+			admitted := f.connectServed("a", "SSL", "", 6)
 			for _, i := range []int{5, 3, 1, 0, 2, 4} {
-				g.serves(in[i])
+				f.expectServed(admitted[i])
 			}
-			silent := g.come("silent", "SSL", "")
-			g.accepted()
-			for _, one := range in[:1] {
-				g.serves(one)
+			silent := f.connect("silent", "SSL", "")
+			f.awaitAccepted()
+			for _, client := range admitted[:1] {
+				f.expectServed(client)
 			}
-			g.set("listener.name.plaintext.max.connections=1000", "max.connections=7")
-			g.evicts(1, "a5, "+eof, append(in, silent)...)
-			for _, one := range in[:5] {
-				g.serves(one)
+			f.setConfigs("listener.name.plaintext.max.connections=1000", "max.connections=7")
+			f.expectEvicted(1, "a5, "+stateEOF, append(admitted, silent)...)
+			for _, client := range admitted[:5] {
+				f.expectServed(client)
 			}
-			g.set("max.connections=6")
-			g.evicts(1, "silent, "+eof, append(in[:5:5], silent)...)
+			f.setConfigs("max.connections=6")
+			f.expectEvicted(1, "silent, "+stateEOF, append(admitted[:5:5], silent)...)
 		}},
-		{name: "unfinished/who waits for a slot of TLS and has sent its first message is served when it has one", run: func(g *ground) {
-			g.set("listener.name.ssl.max.connections=1")
-			first := g.enter("a", "SSL", "", 1)
-			w := g.come("w", "SSL", "")
-			g.waits(w)
-			first[0].leave()
-			g.serves(w)
+		{name: "unfinished/who waits for a slot of TLS and has sent its first message is served when it has one", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.ssl.max.connections=1")
+			first := f.connectServed("a", "SSL", "", 1)
+			w := f.connect("w", "SSL", "")
+			f.expectWaiting(w)
+			first[0].close()
+			f.expectServed(w)
 		}},
-		{name: "unfinished/the broker's limit counts TLS from its connection on, and one without a handshake is in the way of all", run: func(g *ground) {
-			g.set("listener.name.plaintext.max.connections=1000", "max.connections=9")
-			in := g.enter("a", "EXT", "", 5)
-			silent := []*guest{g.come("silent", "SSL", ""), g.come("silent too", "SASL_SSL", ""), g.come("silent as well", "SASL_PLAINTEXT", "")}
-			g.accepted()
-			g.quiet()
-			w := g.come("w", "TWO", "")
-			g.waits(w)
-			silent[0].leave()
-			g.serves(w)
-			g.serves(in...)
-			g.stays(silent[1:]...)
+		{name: "unfinished/the broker's limit counts TLS from its connection on, and one without a handshake is in the way of all", run: func(f *limitFixture) {
+			f.setConfigs("listener.name.plaintext.max.connections=1000", "max.connections=9")
+			admitted := f.connectServed("a", "EXT", "", 5)
+			silent := []*limitClient{f.connect("silent", "SSL", ""), f.connect("silent too", "SASL_SSL", ""), f.connect("silent as well", "SASL_PLAINTEXT", "")}
+			f.awaitAccepted()
+			f.waitQuietPeriod()
+			w := f.connect("w", "TWO", "")
+			f.expectWaiting(w)
+			silent[0].close()
+			f.expectServed(w)
+			f.expectServed(admitted...)
+			f.expectOpen(silent[1:]...)
 		}},
 	}
 }
 
-// endOf is how a connection ends, whatever is sent to it before.
-func endOf(one *guest, anyEnd bool) string {
-	_ = one.tcp.SetReadDeadline(time.Now().Add(bound))
+// drainUntilClosed discards the data that a client receives, and returns how its connection ends. With mergeEOFAndRST,
+// both of those count as stateClosed.
+func drainUntilClosed(client *limitClient, mergeEOFAndRST bool) string {
+	_ = client.tcp.SetReadDeadline(time.Now().Add(eventTimeout))
 	for b := make([]byte, 4096); ; {
-		if _, err := one.tcp.Read(b); err != nil {
-			one.end = ends(err)
-			if anyEnd && (one.end == eof || one.end == rst) {
-				one.end = gone
+		if _, err := client.tcp.Read(b); err != nil {
+			client.endState = stateFromError(err)
+			if mergeEOFAndRST && (client.endState == stateEOF || client.endState == stateReset) {
+				client.endState = stateClosed
 			}
-			return orSilent(one.end)
+			return orTimeout(client.endState)
 		}
 	}
 }
 
-// clientHello is the first message of a handshake, as it is on the wire.
-func clientHello(g *ground) []byte {
-	tape := &tapedConn{}
-	_ = tls.Client(tape, &tls.Config{ServerName: "localhost", MinVersion: tls.VersionTLS12}).HandshakeContext(g.ctx)
-	return tape.written
+// clientHello returns a TLS ClientHello as it appears on the wire.
+func clientHello(f *limitFixture) []byte {
+	recorder := &recordingConn{}
+	_ = tls.Client(recorder, &tls.Config{ServerName: "localhost", MinVersion: tls.VersionTLS12}).HandshakeContext(f.ctx)
+	return recorder.written
 }

@@ -5,5 +5,8 @@ import (
 	"syscall"
 )
 
-// dieWithUs has the kernel end a process when this one is killed, which then cleans up nothing.
-func dieWithUs(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+// killOnParentExit makes the kernel kill the command when the test process dies, because a killed test runs no
+// cleanups.
+func killOnParentExit(cmd *exec.Cmd) {
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+}

@@ -4,5 +4,5 @@ package fidelity
 
 import "os/exec"
 
-// dieWithUs does nothing: only Linux can.
-func dieWithUs(*exec.Cmd) {}
+// killOnParentExit does nothing, because only Linux supports it.
+func killOnParentExit(*exec.Cmd) {}

@@ -27,15 +27,15 @@ type tenant struct {
 	clientID string
 }
 
-func (p *peer) tenant(t *testing.T, user, clientID string) tenant {
+func (p *brokerProcess) dialTenant(t *testing.T, user, clientID string) tenant {
 	t.Helper()
-	return tenant{p.dial(t, "SASL_PLAINTEXT", how{user: user}), clientID}
+	return tenant{p.dial(t, "SASL_PLAINTEXT", dialOptions{user: user}), clientID}
 }
 
 func (c tenant) post(t *testing.T, req kmsg.Request) {
 	t.Helper()
-	c.correlation++
-	if failed := c.bytes(kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, c.correlation)); failed != "" {
+	c.correlationID++
+	if failed := c.sendBytes(kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, c.correlationID)); failed != "" {
 		t.Fatalf("send: %s", failed)
 	}
 }
@@ -53,115 +53,116 @@ func (c tenant) call(t *testing.T, req kmsg.Request) (resp kmsg.Response, thrott
 }
 
 // throttleOf sends req over a connection of its own.
-func (p *peer) throttleOf(t *testing.T, user, clientID string, req kmsg.Request) int32 {
+func (p *brokerProcess) throttleOf(t *testing.T, user, clientID string, req kmsg.Request) int32 {
 	t.Helper()
-	c := p.tenant(t, user, clientID)
+	c := p.dialTenant(t, user, clientID)
 	defer c.close()
 	_, millis := c.call(t, req)
 	return millis
 }
 
-// repeat calls done until it returns true.
-func repeat(t *testing.T, what string, done func() bool) {
+// pollUntil calls done until it returns true.
+func pollUntil(t *testing.T, description string, done func() bool) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(quotaWait); !done(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for %s", what)
+			t.Fatalf("timed out waiting for %s", description)
 		}
 	}
 }
 
-var markers atomic.Int64
+var markerQuotaCount atomic.Int64
 
-// limit alters quotas and waits until they act. Kafka applies changes in batches, in no order within one. So limit waits
-// for two marker quotas in turn: the second is in a later batch.
-func (p *peer) limit(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
+// setQuotas alters quotas and waits until the broker has applied them. Kafka applies changes in batches, in no
+// particular order within a batch. So setQuotas waits for two marker quotas in turn, because the second must be in a
+// later batch.
+func (p *brokerProcess) setQuotas(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
 	t.Helper()
 	alter := func(entries ...kmsg.AlterClientQuotasRequestEntry) {
-		for _, e := range p.root(t, quotas(false, entries...)).(*kmsg.AlterClientQuotasResponse).Entries {
+		for _, e := range p.requestAsRoot(t, alterQuotasRequest(false, entries...)).(*kmsg.AlterClientQuotasResponse).Entries {
 			if e.ErrorCode != 0 {
-				t.Fatalf("alter quotas: %s", text(e.ErrorMessage))
+				t.Fatalf("alter quotas: %s", stringOrNull(e.ErrorMessage))
 			}
 		}
 	}
 	alter(entries...)
 	for range 2 {
-		id := fmt.Sprint("marker-", markers.Add(1))
-		marker := []part{{"user", new("broker")}, {"client-id", &id}}
-		alter(quota(map[string]float64{produceRate: 100}, marker...))
-		repeat(t, "a quota to act", func() bool { return p.throttleOf(t, "broker", id, sized("quota-none", 1000)) > 0 })
-		alter(quota(map[string]float64{produceRate: math.Inf(-1)}, marker...))
+		id := fmt.Sprint("marker-", markerQuotaCount.Add(1))
+		marker := []quotaEntityPart{{"user", new("broker")}, {"client-id", &id}}
+		alter(quotaEntry(map[string]float64{produceRate: 100}, marker...))
+		pollUntil(t, "a quota to act", func() bool { return p.throttleOf(t, "broker", id, produceRequestOfSize("quota-none", 1000)) > 0 })
+		alter(quotaEntry(map[string]float64{produceRate: math.Inf(-1)}, marker...))
 	}
 }
 
-// lift removes the byte rates of the entities of entries, and waits until none is described.
-func (p *peer) lift(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
+// removeQuotas removes the byte rates of the entities of entries, and waits until none is described.
+func (p *brokerProcess) removeQuotas(t *testing.T, entries ...kmsg.AlterClientQuotasRequestEntry) {
 	t.Helper()
 	removals := make([]kmsg.AlterClientQuotasRequestEntry, len(entries))
 	for i, e := range entries {
-		removals[i] = quota(map[string]float64{produceRate: math.Inf(-1), consumeRate: math.Inf(-1)})
+		removals[i] = quotaEntry(map[string]float64{produceRate: math.Inf(-1), consumeRate: math.Inf(-1)})
 		removals[i].Entity = e.Entity
 	}
-	p.limit(t, removals...)
-	repeat(t, "the quotas to be removed", func() bool {
-		return len(p.root(t, quotasOf(false, sought{"user", 0, new("broker")})).(*kmsg.DescribeClientQuotasResponse).Entries) == 0
+	p.setQuotas(t, removals...)
+	pollUntil(t, "the quotas to be removed", func() bool {
+		return len(p.requestAsRoot(t, describeQuotasRequest(false, quotaFilterPart{"user", 0, new("broker")})).(*kmsg.DescribeClientQuotasResponse).Entries) == 0
 	})
 }
 
-// sized is a Produce of one record with a value of size bytes.
-func sized(topic string, size int) *kmsg.ProduceRequest {
+// produceRequestOfSize returns a Produce of one record with a value of size bytes.
+func produceRequestOfSize(topic string, size int) *kmsg.ProduceRequest {
 	record := kmsg.Record{Value: make([]byte, size)}
 	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	now := time.Now().UnixMilli()
-	req := producing(topic, 0, nil, -1, -1)
-	req.Topics[0].Partitions[0].Records = summed(kmsg.RecordBatch{
+	req := produceRequest(topic, 0, nil, -1, -1)
+	req.Topics[0].Partitions[0].Records = encodeBatch(kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 		NumRecords: 1, Records: record.AppendTo(nil),
 	})
 	return req
 }
 
-// fill writes a batch of each size.
-func (p *peer) fill(t *testing.T, topic string, sizes ...int) {
+// produceBatches writes a batch of each size.
+func (p *brokerProcess) produceBatches(t *testing.T, topic string, sizes ...int) {
 	t.Helper()
 	for _, size := range sizes {
-		repeat(t, "a leader of "+topic, func() bool {
-			return p.root(t, sized(topic, size)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+		pollUntil(t, "a leader of "+topic, func() bool {
+			return p.requestAsRoot(t, produceRequestOfSize(topic, size)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 		})
 	}
 }
 
-func (p *peer) fetching(topic string, version int16, offset int64) *kmsg.FetchRequest {
+func (p *brokerProcess) fetchRequest(topic string, version int16, offset int64) *kmsg.FetchRequest {
 	req, partition := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.MaxBytes, partition.FetchOffset, partition.PartitionMaxBytes = version, 1<<20, offset, 1<<20
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: p.topicID(topic), Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	return req
 }
 
-// eachClientOfRoot gives every client ID of root 1,000 bytes per second.
-func eachClientOfRoot(name string) kmsg.AlterClientQuotasRequestEntry {
-	return quota(map[string]float64{name: 1000}, part{"user", new("root")}, part{"client-id", nil})
+// rootClientQuota gives every client ID of root 1,000 bytes per second.
+func rootClientQuota(name string) kmsg.AlterClientQuotasRequestEntry {
+	return quotaEntry(map[string]float64{name: 1000}, quotaEntityPart{"user", new("root")}, quotaEntityPart{"client-id", nil})
 }
 
-func TestQuotaEntitiesApplyInTheSameOrder(t *testing.T) {
-	b := shared(t)
-	anyUser, anyClient := part{"user", nil}, part{"client-id", nil}
+func TestQuotaEntitiesHaveTheSamePrecedenceAsInKafka(t *testing.T) {
+	b := sharedPair(t)
+	anyUser, anyClient := quotaEntityPart{"user", nil}, quotaEntityPart{"client-id", nil}
 	// The users have no ACLs for the topic: a denied Produce counts too.
-	large, small := sized("quota-none", 20_000), sized("quota-none", 1)
+	large, small := produceRequestOfSize("quota-none", 20_000), produceRequestOfSize("quota-none", 1)
 	for first := range 8 {
-		b.compare(t, fmt.Sprint("quotas/order/from entity ", first+1), func(t *testing.T, p *peer) any {
+		b.compare(t, fmt.Sprint("quotas/order/from entity ", first+1), func(t *testing.T, p *brokerProcess) any {
 			name, other, id := fmt.Sprint("u", first), fmt.Sprint("u", first+8), fmt.Sprint("order ", first, " ü/*")
-			user, client := part{"user", &name}, part{"client-id", &id}
+			user, client := quotaEntityPart{"user", &name}, quotaEntityPart{"client-id", &id}
 			var entries []kmsg.AlterClientQuotasRequestEntry
-			for i, entity := range [][]part{{user, client}, {user, anyClient}, {user}, {anyUser, client}, {anyUser, anyClient}, {anyUser}, {client}, {anyClient}} {
+			for i, entity := range [][]quotaEntityPart{{user, client}, {user, anyClient}, {user}, {anyUser, client}, {anyUser, anyClient}, {anyUser}, {client}, {anyClient}} {
 				if i >= first {
-					entries = append(entries, quota(map[string]float64{produceRate: float64(1000 + 50*i)}, entity...))
+					entries = append(entries, quotaEntry(map[string]float64{produceRate: float64(1000 + 50*i)}, entity...))
 				}
 			}
-			p.limit(t, entries...)
-			defer p.lift(t, entries...)
+			p.setQuotas(t, entries...)
+			defer p.removeQuotas(t, entries...)
 			return map[string]any{
 				"throttle time":                 p.throttleOf(t, name, id, large),
 				"shared with another client ID": p.throttleOf(t, name, id+" too", small) > 0,
@@ -172,42 +173,42 @@ func TestQuotaEntitiesApplyInTheSameOrder(t *testing.T) {
 	}
 }
 
-func TestANewQuotaCountsEarlierTrafficAlike(t *testing.T) {
-	b := shared(t)
+func TestANewQuotaCountsEarlierTrafficLikeKafka(t *testing.T) {
+	b := sharedPair(t)
 	rate := map[string]float64{produceRate: 1000}
 	for i, kind := range []string{"user", "user and client ID"} {
-		b.compare(t, "quotas/earlier traffic/"+kind, func(t *testing.T, p *peer) any {
+		b.compare(t, "quotas/earlier traffic/"+kind, func(t *testing.T, p *brokerProcess) any {
 			name, id := fmt.Sprint("u", i), "earlier "+kind
 			entry := func(user string) kmsg.AlterClientQuotasRequestEntry {
-				return quota(rate, []part{{"user", &user}, {"client-id", &id}}[:i+1]...)
+				return quotaEntry(rate, []quotaEntityPart{{"user", &user}, {"client-id", &id}}[:i+1]...)
 			}
-			p.limit(t, entry("somebody else"))
-			defer p.lift(t, entry("somebody else"))
-			before := p.throttleOf(t, name, id, sized("quota-none", 200_000))
-			p.limit(t, entry(name))
-			defer p.lift(t, entry(name))
-			return map[string]any{"throttled before": before > 0, "throttled after": p.throttleOf(t, name, id, sized("quota-none", 1)) > 0}
+			p.setQuotas(t, entry("somebody else"))
+			defer p.removeQuotas(t, entry("somebody else"))
+			before := p.throttleOf(t, name, id, produceRequestOfSize("quota-none", 200_000))
+			p.setQuotas(t, entry(name))
+			defer p.removeQuotas(t, entry(name))
+			return map[string]any{"throttled before": before > 0, "throttled after": p.throttleOf(t, name, id, produceRequestOfSize("quota-none", 1)) > 0}
 		})
 	}
 }
 
-func TestProducersAreThrottledAlike(t *testing.T) {
-	b := shared(t)
-	b.compare(t, "quotas/produce", func(t *testing.T, p *peer) any {
+func TestProducersAreThrottledLikeKafka(t *testing.T) {
+	b := sharedPair(t)
+	b.compare(t, "quotas/produce", func(t *testing.T, p *brokerProcess) any {
 		const topic = "quota-produce"
-		p.makeTopics(t, 1, topic)
-		p.fill(t, topic, 1)
-		p.limit(t, eachClientOfRoot(produceRate))
-		defer p.lift(t, eachClientOfRoot(produceRate))
-		seen := map[string]any{}
+		p.createTopics(t, 1, topic)
+		p.produceBatches(t, topic, 1)
+		p.setQuotas(t, rootClientQuota(produceRate))
+		defer p.removeQuotas(t, rootClientQuota(produceRate))
+		observed := map[string]any{}
 		for version := int16(3); version <= 13; version++ {
-			req := sized(topic, 11_000)
+			req := produceRequestOfSize(topic, 11_000)
 			req.Version, req.Topics[0].TopicID = version, p.topicID(topic)
-			resp, millis := p.tenant(t, "root", fmt.Sprint("v", version)).call(t, req)
-			seen[fmt.Sprint("v", version)] = []any{millis, resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode}
+			resp, millis := p.dialTenant(t, "root", fmt.Sprint("v", version)).call(t, req)
+			observed[fmt.Sprint("v", version)] = []any{millis, resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode}
 		}
 		for _, acks := range []int16{0, 1} {
-			c, req, began := p.tenant(t, "root", fmt.Sprint("acks ", acks)), sized(topic, 10_400), time.Now()
+			c, req, began := p.dialTenant(t, "root", fmt.Sprint("acks ", acks)), produceRequestOfSize(topic, 10_400), time.Now()
 			req.Version, req.Acks = 3, acks // a version from before KIP-219
 			if acks == 0 {
 				c.post(t, req)
@@ -215,59 +216,59 @@ func TestProducersAreThrottledAlike(t *testing.T) {
 				c.call(t, req)
 			}
 			_, millis := c.call(t, &kmsg.ApiVersionsRequest{Version: 2})
-			seen[c.clientID] = map[string]any{"the next request waits": time.Since(began) > 400*time.Millisecond, "its throttle time": millis}
+			observed[c.clientID] = map[string]any{"the next request waits": time.Since(began) > 400*time.Millisecond, "its throttle time": millis}
 		}
-		return seen
+		return observed
 	})
 }
 
-func TestConsumersAreThrottledAlike(t *testing.T) {
-	b := shared(t)
-	b.compare(t, "quotas/fetch", func(t *testing.T, p *peer) any {
+func TestConsumersAreThrottledLikeKafka(t *testing.T) {
+	b := sharedPair(t)
+	b.compare(t, "quotas/fetch", func(t *testing.T, p *brokerProcess) any {
 		const large, many = "quota-large", "quota-many"
-		p.makeTopics(t, 1, large, many)
-		p.fill(t, large, 14_000)
-		p.fill(t, many, 4000, 4000, 4000, 4000, 4000)
-		p.limit(t, eachClientOfRoot(consumeRate))
-		defer p.lift(t, eachClientOfRoot(consumeRate))
-		seen := map[string]any{}
+		p.createTopics(t, 1, large, many)
+		p.produceBatches(t, large, 14_000)
+		p.produceBatches(t, many, 4000, 4000, 4000, 4000, 4000)
+		p.setQuotas(t, rootClientQuota(consumeRate))
+		defer p.removeQuotas(t, rootClientQuota(consumeRate))
+		observed := map[string]any{}
 		for version := int16(4); version <= 18; version++ {
-			id, req := fmt.Sprint("v", version), p.fetching(large, version, 0)
-			req.SessionEpoch = 0 // asks for a session
-			resp, _ := p.tenant(t, "root", id).call(t, req)
-			seen[id] = p.view(resp)
-			seen[id+": the empty response was not counted"] = p.throttleOf(t, "root", id, p.fetching(large, version, 1))
+			id, req := fmt.Sprint("v", version), p.fetchRequest(large, version, 0)
+			req.SessionEpoch = 0 // requests a new fetch session
+			resp, _ := p.dialTenant(t, "root", id).call(t, req)
+			observed[id] = p.view(resp)
+			observed[id+": the empty response was not counted"] = p.throttleOf(t, "root", id, p.fetchRequest(large, version, 1))
 		}
-		follower := p.fetching(large, 12, 0)
+		follower := p.fetchRequest(large, 12, 0)
 		follower.ReplicaID = 2
-		seen["follower"] = p.throttleOf(t, "root", "follower", follower)
+		observed["follower"] = p.throttleOf(t, "root", "follower", follower)
 
-		c, req, began := p.tenant(t, "root", "capped"), p.fetching(many, 12, 0), time.Now()
+		c, req, began := p.dialTenant(t, "root", "capped"), p.fetchRequest(many, 12, 0), time.Now()
 		req.MinBytes, req.MaxWaitMillis = 1<<20, 20_000
 		var records []byte
-		repeat(t, "records", func() bool {
+		pollUntil(t, "records", func() bool {
 			resp, _ := c.call(t, req)
 			if topics := resp.(*kmsg.FetchResponse).Topics; len(topics) > 0 {
 				records = topics[0].Partitions[0].RecordBatches
 			}
 			return len(records) > 0
 		})
-		seen["whole batches in one window"] = len(records) / int(12+binary.BigEndian.Uint32(records[8:]))
-		seen["MinBytes is capped"] = time.Since(began) < 20*time.Second
-		return seen
+		observed["whole batches in one window"] = len(records) / int(12+binary.BigEndian.Uint32(records[8:]))
+		observed["MinBytes is capped"] = time.Since(began) < 20*time.Second
+		return observed
 	})
 }
 
-func TestShareConsumersAreThrottledAlike(t *testing.T) {
-	b := shared(t)
-	b.compare(t, "quotas/share fetch", func(t *testing.T, p *peer) any {
+func TestShareConsumersAreThrottledLikeKafka(t *testing.T) {
+	b := sharedPair(t)
+	b.compare(t, "quotas/share fetch", func(t *testing.T, p *brokerProcess) any {
 		const topic, group, member = "quota-share", "quota-share", "AAAAAAAAAAAAAAAAAAAAAQ"
-		p.makeTopics(t, 1, topic)
-		p.limit(t, eachClientOfRoot(consumeRate))
-		defer p.lift(t, eachClientOfRoot(consumeRate))
-		c := p.tenant(t, "root", "share")
+		p.createTopics(t, 1, topic)
+		p.setQuotas(t, rootClientQuota(consumeRate))
+		defer p.removeQuotas(t, rootClientQuota(consumeRate))
+		c := p.dialTenant(t, "root", "share")
 		join := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: group, MemberID: member, SubscribedTopicNames: []string{topic}}
-		repeat(t, "an assignment", func() bool {
+		pollUntil(t, "an assignment", func() bool {
 			c.call(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: group})
 			resp, _ := c.call(t, join)
 			beat := resp.(*kmsg.ShareGroupHeartbeatResponse)
@@ -284,8 +285,8 @@ func TestShareConsumersAreThrottledAlike(t *testing.T) {
 			return resp.(*kmsg.ShareFetchResponse)
 		}
 		asked := &req.Topics[0].Partitions[0]
-		repeat(t, "a record", func() bool {
-			p.fill(t, topic, 1) // the group starts at the latest offset
+		pollUntil(t, "a record", func() bool {
+			p.produceBatches(t, topic, 1) // the group starts at the latest offset
 			for _, got := range fetch().Topics {
 				for _, r := range got.Partitions[0].AcquiredRecords {
 					asked.AcknowledgementBatches = append(asked.AcknowledgementBatches,
@@ -294,7 +295,7 @@ func TestShareConsumersAreThrottledAlike(t *testing.T) {
 			}
 			return len(asked.AcknowledgementBatches) > 0
 		})
-		p.fill(t, topic, 12_000)
+		p.produceBatches(t, topic, 12_000)
 		req.MaxWaitMillis = 10_000
 		throttled := fetch()
 		asked.AcknowledgementBatches, req.MaxWaitMillis = nil, 200

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// respond has p receive a CreateAcls response with these error codes.
-func respond(t *testing.T, p *peer, codes ...int16) {
+// receiveResponse makes a connection of p receive a CreateAcls response with these error codes.
+func receiveResponse(t *testing.T, p *brokerProcess, codes ...int16) {
 	t.Helper()
 	req, resp := kmsg.NewPtrCreateACLsRequest(), kmsg.NewPtrCreateACLsResponse()
 	req.Version, resp.Version = 1, 1
@@ -24,7 +24,7 @@ func respond(t *testing.T, p *peer, codes ...int16) {
 		defer server.Close()
 		_, _ = server.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 	}()
-	if _, end := (&conn{Conn: client, peer: p}).receive(req, patience); end != "" {
+	if _, end := (&conn{Conn: client, broker: p}).receive(req, responseTimeout); end != "" {
 		t.Fatalf("receive: %s", end)
 	}
 }
@@ -32,8 +32,8 @@ func respond(t *testing.T, p *peer, codes ...int16) {
 func TestATimeoutOfKafkaAloneIsRecognized(t *testing.T) {
 	timeout, refused := kerr.RequestTimedOut.Code, kerr.PolicyViolation.Code
 	for name, c := range map[string]struct {
-		ours, kafka int16
-		want        bool
+		brokerlab, kafka int16
+		want             bool
 	}{
 		"Kafka times out":     {refused, timeout, true},
 		"brokerlab times out": {timeout, refused, false},
@@ -41,11 +41,11 @@ func TestATimeoutOfKafkaAloneIsRecognized(t *testing.T) {
 		"another error":       {0, refused, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := &both{ours: newPeer("ours", ""), kafka: newPeer("kafka", "")}
-			respond(t, b.kafka, timeout) // in an earlier case
+			b := &brokerPair{brokerlab: newBrokerProcess("ours", ""), kafka: newBrokerProcess("kafka", "")}
+			receiveResponse(t, b.kafka, timeout) // in an earlier case
 			before := b.timeouts()
-			respond(t, b.ours, 0, c.ours)
-			respond(t, b.kafka, 0, c.kafka)
+			receiveResponse(t, b.brokerlab, 0, c.brokerlab)
+			receiveResponse(t, b.kafka, 0, c.kafka)
 			if got := b.kafkaTimedOut(before); got != c.want {
 				t.Errorf("kafkaTimedOut = %v, want %v", got, c.want)
 			}

@@ -11,29 +11,30 @@ import (
 )
 
 // initProducer gets a producer ID. id is nil for a producer without transactions.
-func (p *peer) initProducer(t *testing.T, id *string) (producer int64, epoch int16) {
+func (p *brokerProcess) initProducer(t *testing.T, id *string) (producer int64, epoch int16) {
 	t.Helper()
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version, req.TransactionalID, req.TransactionTimeoutMillis = 4, id, 600_000
 	kit.Eventually(t, "the transaction coordinator is ready", func() bool {
-		p.root(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "any"})
-		resp := p.root(t, req).(*kmsg.InitProducerIDResponse)
+		p.requestAsRoot(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: "any"})
+		resp := p.requestAsRoot(t, req).(*kmsg.InitProducerIDResponse)
 		producer, epoch = resp.ProducerID, resp.ProducerEpoch
 		return resp.ErrorCode == 0
 	})
 	return producer, epoch
 }
 
-// transaction is how a transactional ID is described once its markers are written, and which ListTransactions filters match it.
-func (p *peer) transaction(t *testing.T, id string) any {
+// transactionView waits until a transaction's markers are written. It returns how the transactional ID is described,
+// and which ListTransactions filters match it.
+func (p *brokerProcess) transactionView(t *testing.T, id string) any {
 	t.Helper()
 	var state kmsg.DescribeTransactionsResponseTransactionState
 	kit.Eventually(t, "the markers are written", func() bool {
-		state = p.root(t, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
+		state = p.requestAsRoot(t, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
 		return !strings.HasPrefix(state.State, "Prepare")
 	})
 	lists := func(duration int64, states ...string) bool {
-		rows := p.root(t, &kmsg.ListTransactionsRequest{Version: 1, StateFilters: states, DurationFilterMillis: duration}).(*kmsg.ListTransactionsResponse).TransactionStates
+		rows := p.requestAsRoot(t, &kmsg.ListTransactionsRequest{Version: 1, StateFilters: states, DurationFilterMillis: duration}).(*kmsg.ListTransactionsResponse).TransactionStates
 		return slices.ContainsFunc(rows, func(r kmsg.ListTransactionsResponseTransactionState) bool {
 			return r.TransactionalID == id && r.TransactionState == state.State
 		})
@@ -44,32 +45,32 @@ func (p *peer) transaction(t *testing.T, id string) any {
 	}
 }
 
-func TestTransactionsAreDescribedAlike(t *testing.T) {
+func TestTransactionsAreDescribedLikeKafka(t *testing.T) {
 	const topic = "transactions.t"
-	b := shared(t)
-	b.prepare(t, func(p *peer) { p.makeTopics(t, 2, topic) })
-	b.compare(t, "transactions/outcome", func(t *testing.T, p *peer) any {
+	b := sharedPair(t)
+	b.prepare(t, func(p *brokerProcess) { p.createTopics(t, 2, topic) })
+	b.compare(t, "transactions/outcome", func(t *testing.T, p *brokerProcess) any {
 		id := "transactions.id"
 		producer, epoch := p.initProducer(t, &id)
-		seen := []any{p.transaction(t, id)}
+		observed := []any{p.transactionView(t, id)}
 		for _, step := range []struct{ write, commit bool }{{true, true}, {false, false}, {true, false}} {
 			if step.write {
 				kit.Eventually(t, "the record is written", func() bool {
-					return p.root(t, producing(topic, 0, &id, producer, epoch)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+					return p.requestAsRoot(t, produceRequest(topic, 0, &id, producer, epoch)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 				})
-				seen = append(seen, p.transaction(t, id))
+				observed = append(observed, p.transactionView(t, id))
 			}
 			end := &kmsg.EndTxnRequest{Version: 5, TransactionalID: id, ProducerID: producer, ProducerEpoch: epoch, Commit: step.commit}
-			epoch = p.root(t, end).(*kmsg.EndTxnResponse).ProducerEpoch
-			seen = append(seen, p.transaction(t, id))
+			epoch = p.requestAsRoot(t, end).(*kmsg.EndTxnResponse).ProducerEpoch
+			observed = append(observed, p.transactionView(t, id))
 		}
 		p.initProducer(t, &id)
-		return append(seen, p.transaction(t, id))
+		return append(observed, p.transactionView(t, id))
 	})
-	b.compare(t, "transactions/producers", func(t *testing.T, p *peer) any {
+	b.compare(t, "transactions/producers", func(t *testing.T, p *brokerProcess) any {
 		producer, epoch := p.initProducer(t, nil)
-		p.root(t, producing(topic, 1, nil, producer, epoch))
+		p.requestAsRoot(t, produceRequest(topic, 1, nil, producer, epoch))
 		req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{1}}}}
-		return map[string]int{"idempotent producers": len(p.root(t, req).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0].ActiveProducers)}
+		return map[string]int{"idempotent producers": len(p.requestAsRoot(t, req).(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0].ActiveProducers)}
 	})
 }

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// lateness says, for each broker, which step of an attempt missed its wall-clock window. It is empty for a broker that was on time.
-type lateness struct{ ours, kafka string }
+// lateness holds, for each broker, the step of an attempt that missed its wall-clock window. A field is empty if its
+// broker was on time.
+type lateness struct{ brokerlab, kafka string }
 
-// attempts is how often a case is tried that misses a wall-clock window. Nothing else is retried.
-const attempts = 4
+// maxAttempts is how often a case is tried that misses a wall-clock window. Nothing else is retried.
+const maxAttempts = 4
 
-// reporter is the part of [testing.T] that [onTime] uses.
+// reporter is the part of [testing.T] that [retryUntilOnTime] uses.
 type reporter interface {
 	Helper()
 	Logf(format string, args ...any)
@@ -20,24 +21,24 @@ type reporter interface {
 	Skipf(format string, args ...any)
 }
 
-// onTime repeats attempt until both brokers are on time, and reports whether they were. It does not look at results, so a
+// retryUntilOnTime repeats attempt until both brokers are on time, and reports whether they were. It does not look at results, so a
 // difference is never retried. If only brokerlab is late, the case fails. If Kafka is late too, the machine is the cause and there
 // is no reference, so the case is skipped.
-func onTime(t reporter, attempt func(n int) lateness) bool {
+func retryUntilOnTime(t reporter, attempt func(n int) lateness) bool {
 	t.Helper()
 	var last lateness
 	kafkaLate := ""
-	for n := range attempts {
+	for n := range maxAttempts {
 		if last = attempt(n); last == (lateness{}) {
 			return true
 		}
-		t.Logf("attempt %d missed its time window: brokerlab %q, Kafka %q", n+1, last.ours, last.kafka)
+		t.Logf("attempt %d missed its time window: brokerlab %q, Kafka %q", n+1, last.brokerlab, last.kafka)
 		if last.kafka != "" {
 			kafkaLate = last.kafka
 		}
 	}
 	if kafkaLate == "" {
-		t.Errorf("brokerlab was too slow in all %d attempts and Kafka in none: %s", attempts, last.ours)
+		t.Errorf("brokerlab was too slow in all %d attempts and Kafka in none: %s", maxAttempts, last.brokerlab)
 		return false
 	}
 	t.Skipf("not compared: this machine is too slow for the reference (Apache Kafka): %s", kafkaLate)
@@ -61,20 +62,20 @@ func (o *outcome) Errorf(string, ...any) { *o = "failed" }
 func (o *outcome) Skipf(string, ...any)  { *o = "skipped" }
 
 func TestOnlyALateAttemptIsRetried(t *testing.T) {
-	ours, kafka, both := lateness{ours: "late"}, lateness{kafka: "late"}, lateness{"late", "late"}
+	brokerlab, kafka, both := lateness{brokerlab: "late"}, lateness{kafka: "late"}, lateness{"late", "late"}
 	for name, c := range map[string]struct {
 		attempts []lateness
 		want     outcome
 	}{
 		"on time":                {[]lateness{{}}, "compared"},
-		"late once":              {[]lateness{ours, {}}, "compared"},
-		"only brokerlab is late": {[]lateness{ours, ours, ours, ours}, "failed"},
+		"late once":              {[]lateness{brokerlab, {}}, "compared"},
+		"only brokerlab is late": {[]lateness{brokerlab, brokerlab, brokerlab, brokerlab}, "failed"},
 		"only Kafka is late":     {[]lateness{kafka, kafka, kafka, kafka}, "skipped"},
-		"both are late":          {[]lateness{both, ours, both, ours}, "skipped"},
+		"both are late":          {[]lateness{both, brokerlab, both, brokerlab}, "skipped"},
 	} {
 		var got outcome
 		made := 0
-		if onTime(&got, func(n int) lateness { made++; return c.attempts[n] }) {
+		if retryUntilOnTime(&got, func(n int) lateness { made++; return c.attempts[n] }) {
 			got = "compared"
 		}
 		if got != c.want || made != len(c.attempts) {
