@@ -1,4 +1,4 @@
-// Franz is franz-go's client as a program of the tests of clients.
+// Franz is the client test program for franz-go.
 package main
 
 import (
@@ -89,15 +89,15 @@ func admin(ctx context.Context, r contract.Request) (contract.Fields, error) {
 }
 
 func records(r contract.Request, prefix string) []*kgo.Record {
-	made := make([]*kgo.Record, r.Count)
-	for i := range made {
-		made[i] = &kgo.Record{Topic: r.Topic, Value: []byte(prefix + r.Value(i))}
+	batch := make([]*kgo.Record, r.Count)
+	for i := range batch {
+		batch[i] = &kgo.Record{Topic: r.Topic, Value: []byte(prefix + r.Value(i))}
 	}
-	return made
+	return batch
 }
 
 func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	c, err := connect(r) // idempotent, and acknowledged by all, by default
+	c, err := connect(r) // idempotence and acks=all are the defaults
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	return seen.Fields(), nil
 }
 
-// session is one client that produces and consumes, as franz-go's may.
+// session is a single client, because a franz-go client can both produce and consume.
 type session struct {
 	c     *kgo.Client
 	topic string
@@ -201,7 +201,7 @@ func (s *session) Close() {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(2 * time.Second): // it waits to leave its group at a broker that may be gone
+	case <-time.After(2 * time.Second): // Close waits to leave the group, and the broker may be down
 	}
 }
 

@@ -1,4 +1,4 @@
-// Kcat is the command kcat, which is librdkafka's, as a program of the tests of clients.
+// Kcat is the client test program for kcat, the command-line client built on librdkafka.
 package main
 
 import (
@@ -26,7 +26,7 @@ func main() {
 	})
 }
 
-// version is kcat's own and that of its library.
+// version returns the versions of kcat and librdkafka.
 func version() string {
 	out, err := exec.CommandContext(context.Background(), "kcat", "-V").CombinedOutput()
 	if err != nil {
@@ -39,7 +39,7 @@ func version() string {
 	return fmt.Sprintf("%s (librdkafka %s)", m[1], m[2])
 }
 
-// command makes a command line. kcat reads no file of settings that somebody may have.
+// command returns a kcat command line for the request. It keeps kcat from reading the user's configuration file.
 func command(r contract.Request, args ...string) []string {
 	c := []string{"kcat", "-F", "/dev/null", "-b", r.Bootstrap, "-X", "security.protocol=" + r.Protocol}
 	if r.ClientID != "" {
@@ -57,9 +57,9 @@ func command(r contract.Request, args ...string) []string {
 	return append(c, args...)
 }
 
-// told finds the error in what kcat says, and why it came about: that stands in its library's log.
-func told(text string) string {
-	var found, why string
+// findError returns the error in kcat's output, with its cause from librdkafka's log lines.
+func findError(text string) string {
+	var found, cause string
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		switch {
@@ -67,32 +67,32 @@ func told(text string) string {
 			found = strings.TrimPrefix(line, "% ")
 		case strings.HasPrefix(line, "%3|"), strings.HasPrefix(line, "%4|"), strings.HasPrefix(line, "%6|"):
 			if parts := strings.SplitN(line, "]: ", 2); len(parts) == 2 {
-				why = parts[1]
+				cause = parts[1]
 			}
 		}
 	}
-	if found == "" || why == "" {
-		return found + why
+	if found == "" || cause == "" {
+		return found + cause
 	}
-	return found + " (" + why + ")"
+	return found + " (" + cause + ")"
 }
 
 func metadata(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	seconds := strconv.Itoa(max(1, r.TimeoutMS/1000-1))
-	out, _, err := pipe.Run(ctx, "", told, command(r, "-L", "-J", "-m", seconds)...)
+	out, _, err := pipe.Run(ctx, "", findError, command(r, "-L", "-J", "-m", seconds)...)
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var resp struct {
 		Brokers []any `json:"brokers"`
 	}
-	if err := json.Unmarshal([]byte(out), &answer); err != nil {
+	if err := json.Unmarshal([]byte(out), &resp); err != nil {
 		return nil, err
 	}
-	return contract.Fields{"brokers": len(answer.Brokers)}, nil
+	return contract.Fields{"brokers": len(resp.Brokers)}, nil
 }
 
-func lines(r contract.Request, prefix string) string {
+func recordLines(r contract.Request, prefix string) string {
 	var b strings.Builder
 	for i := range r.Count {
 		fmt.Fprintf(&b, "%s%s\n", prefix, r.Value(i))
@@ -102,23 +102,23 @@ func lines(r contract.Request, prefix string) string {
 
 func produce(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	timeout := "message.timeout.ms=" + strconv.Itoa(max(1000, r.TimeoutMS-2000))
-	if _, _, err := pipe.Run(ctx, lines(r, ""), told, command(r, "-P", "-t", r.Topic, "-X", "enable.idempotence=true", "-X", timeout)...); err != nil {
+	if _, _, err := pipe.Run(ctx, recordLines(r, ""), findError, command(r, "-P", "-t", r.Topic, "-X", "enable.idempotence=true", "-X", timeout)...); err != nil {
 		return nil, err
 	}
 	return contract.Fields{"produced": r.Count, "idempotent": true}, nil
 }
 
-// block is how much kcat reads at once: it sees no line before a block is full.
-const block = 1024
+// blockSize is the number of bytes that kcat reads at a time. It sees no line until a block is full.
+const blockSize = 1024
 
-// transact has kcat commit at the end of its input, and abort when it is interrupted before that. It does not say when records
-// have been sent: the end of the partition does.
+// transact runs kcat twice. kcat commits at the end of its input, and aborts if it is interrupted before that. It does
+// not report when records have been sent, so transact polls the partition's end offset before it interrupts.
 func transact(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	c := command(r, "-P", "-t", r.Topic, "-X", "transactional.id="+r.TxID)
-	if _, _, err := pipe.Run(ctx, lines(r, ""), told, c...); err != nil {
+	if _, _, err := pipe.Run(ctx, recordLines(r, ""), findError, c...); err != nil {
 		return nil, fmt.Errorf("commit: %w", err)
 	}
-	committed, err := end(ctx, r)
+	committed, err := endOffset(ctx, r)
 	if err != nil {
 		return nil, err
 	}
@@ -127,21 +127,21 @@ func transact(ctx context.Context, r contract.Request) (contract.Fields, error) 
 		return nil, err
 	}
 	defer p.Kill()
-	for line := range strings.Lines(lines(r, contract.Aborted)) {
-		if wrong := p.Write(pipe.Padded(strings.TrimSpace(line), block)); wrong != nil {
-			return nil, wrong
+	for line := range strings.Lines(recordLines(r, contract.Aborted)) {
+		if writeErr := p.Write(pipe.PadLine(strings.TrimSpace(line), blockSize)); writeErr != nil {
+			return nil, writeErr
 		}
 	}
 	for sent := committed; sent < committed+r.Count; {
-		if p.Ended() {
-			return nil, errors.New(told(p.Said()))
+		if p.Exited() {
+			return nil, errors.New(findError(p.TakeStderr()))
 		}
-		if sent, err = end(ctx, r); err != nil {
+		if sent, err = endOffset(ctx, r); err != nil {
 			return nil, err
 		}
 	}
 	p.Signal(syscall.SIGINT)
-	p.End() // it looks at the signal when its read ends
+	p.CloseStdin() // kcat checks for the signal only when its read returns
 	select {
 	case <-p.Done():
 	case <-ctx.Done():
@@ -150,9 +150,9 @@ func transact(ctx context.Context, r contract.Request) (contract.Fields, error) 
 	return contract.Fields{"committed": r.Count, "aborted": r.Count}, nil
 }
 
-// end returns the end of the topic's only partition.
-func end(ctx context.Context, r contract.Request) (int, error) {
-	out, _, err := pipe.Run(ctx, "", told, command(r, "-Q", "-t", r.Topic+":0:-1", "-X", "isolation.level=read_uncommitted")...)
+// endOffset returns the end offset of the topic's only partition.
+func endOffset(ctx context.Context, r contract.Request) (int, error) {
+	out, _, err := pipe.Run(ctx, "", findError, command(r, "-Q", "-t", r.Topic+":0:-1", "-X", "isolation.level=read_uncommitted")...)
 	if err != nil {
 		return 0, err
 	}
@@ -165,7 +165,7 @@ func end(ctx context.Context, r contract.Request) (int, error) {
 
 func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	// read_committed is librdkafka's default.
-	out, _, err := pipe.Run(ctx, "", told, command(r, "-G", r.Group, "-q", "-c", strconv.Itoa(r.Count), "-X", "auto.offset.reset=earliest", r.Topic)...)
+	out, _, err := pipe.Run(ctx, "", findError, command(r, "-G", r.Group, "-q", "-c", strconv.Itoa(r.Count), "-X", "auto.offset.reset=earliest", r.Topic)...)
 	if err != nil {
 		return nil, err
 	}
@@ -179,10 +179,10 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 func open(_ context.Context, r contract.Request) (contract.Session, error) {
 	s, err := pipe.Open(
 		command(r, "-P", "-E", "-t", r.Topic, "-X", "linger.ms=0", "-X", "enable.idempotence=true"),
-		command(r, "-G", r.Group, "-E", "-u", "-q", "-X", "auto.offset.reset=earliest", r.Topic), told)
+		command(r, "-G", r.Group, "-E", "-u", "-q", "-X", "auto.offset.reset=earliest", r.Topic), findError)
 	if err != nil {
 		return nil, err
 	}
-	s.Pad = block
+	s.Pad = blockSize
 	return s, nil
 }

@@ -1,4 +1,4 @@
-// Sarama is IBM's sarama as a program of the tests of clients.
+// Sarama is the client test program for IBM's sarama.
 package main
 
 import (
@@ -55,7 +55,7 @@ func configure(r contract.Request) (*sarama.Config, error) {
 	return c, nil
 }
 
-// conversation is what sarama wants somebody else to know about SCRAM.
+// conversation implements sarama.SCRAMClient, which sarama leaves to its users.
 type conversation struct {
 	hash scram.HashGeneratorFcn
 	*scram.ClientConversation
@@ -70,8 +70,9 @@ func (c *conversation) Begin(user, password, authzID string) error {
 	return nil
 }
 
-// while runs f and gives up, not it, when ctx has ended: sarama's calls take no context.
-func while(ctx context.Context, f func() error) error {
+// runUntilDone runs f and returns its error, or returns early when ctx ends and leaves f running. It is needed because
+// sarama's calls take no context.
+func runUntilDone(ctx context.Context, f func() error) error {
 	ended := make(chan error, 1)
 	go func() { ended <- f() }()
 	select {
@@ -122,14 +123,15 @@ func admin(_ context.Context, r contract.Request) (contract.Fields, error) {
 }
 
 func records(r contract.Request, prefix string) []*sarama.ProducerMessage {
-	made := make([]*sarama.ProducerMessage, r.Count)
-	for i := range made {
-		made[i] = &sarama.ProducerMessage{Topic: r.Topic, Value: sarama.StringEncoder(prefix + r.Value(i))}
+	messages := make([]*sarama.ProducerMessage, r.Count)
+	for i := range messages {
+		messages[i] = &sarama.ProducerMessage{Topic: r.Topic, Value: sarama.StringEncoder(prefix + r.Value(i))}
 	}
-	return made
+	return messages
 }
 
-// send sends records. What sarama says of several is only how many failed; the first of them says why.
+// send sends records. sarama's error for several records has only the number of failures, so send returns the first
+// record's error.
 func send(p sarama.SyncProducer, records []*sarama.ProducerMessage) error {
 	err := p.SendMessages(records)
 	if all, ok := errors.AsType[sarama.ProducerErrors](err); ok && len(all) > 0 {
@@ -179,7 +181,7 @@ func transact(_ context.Context, r contract.Request) (contract.Fields, error) {
 	return contract.Fields{"committed": r.Count, "aborted": r.Count}, nil
 }
 
-// handler gives the values that a group's member reads to a channel.
+// handler sends the values that a group member consumes to a channel.
 type handler struct {
 	values chan string
 	joined chan struct{}
@@ -212,27 +214,27 @@ func (h *handler) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.Consu
 	}
 }
 
-// member reads a topic as a member of a group until ctx ends, and tells errors to a channel.
-func member(ctx context.Context, g sarama.ConsumerGroup, topic string, h *handler) <-chan error {
+// startMember consumes a topic as a member of a group until ctx ends. It returns a channel that receives the errors.
+func startMember(ctx context.Context, g sarama.ConsumerGroup, topic string, h *handler) <-chan error {
 	failed := make(chan error, 100)
-	tell := func(err error) {
+	report := func(err error) {
 		if err == nil || errors.Is(err, sarama.ErrClosedConsumerGroup) {
 			return
 		}
 		select {
 		case failed <- err:
-		default: // nobody has asked for a while
+		default: // drop the error if the channel is full
 		}
 	}
 	go func() {
 		for err := range g.Errors() {
-			tell(err)
+			report(err)
 		}
 	}()
 	go func() {
 		for ctx.Err() == nil {
 			err := g.Consume(ctx, []string{topic}, h)
-			tell(err)
+			report(err)
 			if errors.Is(err, sarama.ErrClosedConsumerGroup) {
 				return
 			}
@@ -254,7 +256,7 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	h := &handler{values: make(chan string), joined: make(chan struct{})}
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
-	failed := member(inner, g, r.Topic, h)
+	failed := startMember(inner, g, r.Topic, h)
 	var seen contract.Seen
 	for seen.Count < r.Count {
 		select {
@@ -269,7 +271,7 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	return seen.Fields(), nil
 }
 
-// session is a producer and a member of a group.
+// session is a producer and a group consumer.
 type session struct {
 	topic  string
 	p      sarama.SyncProducer
@@ -285,8 +287,8 @@ func open(ctx context.Context, r contract.Request) (contract.Session, error) {
 		return nil, err
 	}
 	s := &session{topic: r.Topic, h: &handler{values: make(chan string, 10_000), joined: make(chan struct{})}}
-	err = while(ctx, func() error {
-		p, err := sarama.NewSyncProducer(r.Seeds(), config) //nolint:govet // shadow: the error of this function alone
+	err = runUntilDone(ctx, func() error {
+		p, err := sarama.NewSyncProducer(r.Seeds(), config) //nolint:govet // shadow: this error is local to the closure
 		if err != nil {
 			return fmt.Errorf("producer: %w", err)
 		}
@@ -302,12 +304,12 @@ func open(ctx context.Context, r contract.Request) (contract.Session, error) {
 		return nil, err
 	}
 	inner, cancel := context.WithCancel(context.Background())
-	s.cancel, s.failed = cancel, member(inner, s.g, r.Topic, s.h) //nolint:contextcheck // it outlives the round that opened it
+	s.cancel, s.failed = cancel, startMember(inner, s.g, r.Topic, s.h) //nolint:contextcheck // the consumer outlives the round that opened it
 	return s, nil
 }
 
 func (s *session) Round(ctx context.Context, value string) error {
-	err := while(ctx, func() error {
+	err := runUntilDone(ctx, func() error {
 		_, _, err := s.p.SendMessage(&sarama.ProducerMessage{Topic: s.topic, Value: sarama.StringEncoder(value)})
 		return err
 	})

@@ -5,20 +5,20 @@ import (
 	"sync"
 )
 
-// logger keeps the last line of a log.
+// logger keeps the last line that kafka-go has logged.
 type logger struct {
 	mu   sync.Mutex
 	text string
 }
 
-// Printf is what kafka-go wants of a logger.
+// Printf implements kafka.Logger.
 func (l *logger) Printf(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.text = fmt.Sprintf(format, args...)
 }
 
-// explain adds to err what the log said last, and forgets it.
+// explain appends the last log line to err, and then clears that line.
 func (l *logger) explain(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,4 +1,4 @@
-// Segmentio is segmentio's kafka-go as a program of the tests of clients.
+// Segmentio is the client test program for segmentio's kafka-go.
 package main
 
 import (
@@ -58,11 +58,11 @@ func client(r contract.Request) (*kafka.Client, func(), error) {
 }
 
 func metadata(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	c, end, err := client(r)
+	c, closeIdle, err := client(r)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
+	defer closeIdle()
 	m, err := c.Metadata(ctx, &kafka.MetadataRequest{})
 	if err != nil {
 		return nil, err
@@ -71,14 +71,14 @@ func metadata(ctx context.Context, r contract.Request) (contract.Fields, error) 
 }
 
 func admin(ctx context.Context, r contract.Request) (contract.Fields, error) {
-	c, end, err := client(r)
+	c, closeIdle, err := client(r)
 	if err != nil {
 		return nil, err
 	}
-	defer end()
-	made, err := c.CreateTopics(ctx, &kafka.CreateTopicsRequest{Topics: []kafka.TopicConfig{{Topic: r.Topic, NumPartitions: 1, ReplicationFactor: 1}}})
+	defer closeIdle()
+	created, err := c.CreateTopics(ctx, &kafka.CreateTopicsRequest{Topics: []kafka.TopicConfig{{Topic: r.Topic, NumPartitions: 1, ReplicationFactor: 1}}})
 	if err == nil {
-		err = made.Errors[r.Topic]
+		err = created.Errors[r.Topic]
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create: %w", err)
@@ -90,9 +90,9 @@ func admin(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	if len(m.Topics) != 1 || m.Topics[0].Error != nil || len(m.Topics[0].Partitions) != 1 {
 		return nil, fmt.Errorf("describe: %+v", m.Topics)
 	}
-	gone, err := c.DeleteTopics(ctx, &kafka.DeleteTopicsRequest{Topics: []string{r.Topic}})
+	deleted, err := c.DeleteTopics(ctx, &kafka.DeleteTopicsRequest{Topics: []string{r.Topic}})
 	if err == nil {
-		err = gone.Errors[r.Topic]
+		err = deleted.Errors[r.Topic]
 	}
 	if err != nil {
 		return nil, fmt.Errorf("delete: %w", err)
@@ -130,7 +130,8 @@ func transact(context.Context, contract.Request) (contract.Fields, error) {
 	return nil, contract.UnsupportedError{Why: "its writer has no transactions"}
 }
 
-// reader makes a reader and its log, in which is why a call failed: calls wait until they succeed.
+// reader returns a new reader and its error log. The reader's calls retry until they succeed, so only the log has the
+// cause of a failure.
 func reader(r contract.Request) (*kafka.Reader, *logger, error) {
 	config, err := r.TLS()
 	if err != nil {
@@ -168,7 +169,7 @@ func consume(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	return seen.Fields(), nil
 }
 
-// session is a writer and a reader in a group.
+// session is a writer and a group reader.
 type session struct {
 	w    *kafka.Writer
 	r    *kafka.Reader

@@ -1,5 +1,6 @@
-// Tools are Apache Kafka's command-line tools as a program of the tests of clients: the classes that Kafka's scripts start. Its
-// arguments are the folder with Kafka's jar files and an archive of classes, made of them, that has a virtual machine start sooner.
+// Tools is the client test program for Apache Kafka's command-line tools. It runs the classes that Kafka's scripts
+// start. Its arguments are the directory with Kafka's jars, and a class data sharing archive of them that makes the JVM
+// start faster.
 package main
 
 import (
@@ -52,8 +53,8 @@ func (t tools) version() string {
 	return ""
 }
 
-// logging is what Kafka's own file for its tools says: warnings, to standard error.
-const logging = `status=error
+// log4jConfig logs warnings and errors to standard error, like Kafka's own configuration for its tools.
+const log4jConfig = `status=error
 appender.stderr.type=Console
 appender.stderr.name=stderr
 appender.stderr.target=SYSTEM_ERR
@@ -63,8 +64,8 @@ rootLogger.level=warn
 rootLogger.appenderRef.stderr.ref=stderr
 `
 
-// properties writes a client.properties.
-func (t tools) properties(r contract.Request, more ...string) (string, error) {
+// writeProperties writes a client.properties for the request and returns its path.
+func (t tools) writeProperties(r contract.Request, more ...string) (string, error) {
 	lines := append([]string{"security.protocol=" + r.Protocol, "client.id=" + r.ClientID}, more...)
 	if r.Encrypted() {
 		lines = append(lines, "ssl.truststore.type=PEM", "ssl.truststore.location="+r.CA)
@@ -78,7 +79,7 @@ func (t tools) properties(r contract.Request, more ...string) (string, error) {
 			if err != nil {
 				return "", err
 			}
-			//nolint:gosec // a folder of its own
+			//nolint:gosec // the directory is this program's own
 			if err := os.WriteFile(store, append(key, chain...), 0o600); err != nil {
 				return "", err
 			}
@@ -97,14 +98,14 @@ func (t tools) properties(r contract.Request, more ...string) (string, error) {
 	return path, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600)
 }
 
-// command makes the command line of a tool, with options that have it start fast.
+// command returns the command line of a tool, with JVM options for a fast start.
 func (t tools) command(class string, r contract.Request, args ...string) ([]string, error) {
-	path, err := t.properties(r)
+	path, err := t.writeProperties(r)
 	if err != nil {
 		return nil, err
 	}
 	log := filepath.Join(t.dir, "log4j2.properties")
-	if err := os.WriteFile(log, []byte(logging), 0o600); err != nil {
+	if err := os.WriteFile(log, []byte(log4jConfig), 0o600); err != nil {
 		return nil, err
 	}
 	return append([]string{
@@ -119,9 +120,9 @@ func (t tools) run(ctx context.Context, stdin, class string, r contract.Request,
 	if err != nil {
 		return "", err
 	}
-	out, said, err := pipe.Run(ctx, stdin, told, c...)
-	if err == nil && said != "" && out == "" {
-		err = errors.New(said) // some end with 0 whatever happens
+	out, errText, err := pipe.Run(ctx, stdin, findError, c...)
+	if err == nil && errText != "" && out == "" {
+		err = errors.New(errText) // some tools exit with status 0 even after an error
 	}
 	if err != nil {
 		return out, fmt.Errorf("%s: %w", class[strings.LastIndexByte(class, '.')+1:], err)
@@ -131,8 +132,9 @@ func (t tools) run(ctx context.Context, stdin, class string, r contract.Request,
 
 var exception = regexp.MustCompile(`(?:org\.apache\.kafka|java)\.[\w.]*\.(\w+Exception: .*)`)
 
-// told finds the exception, or the error, in what a tool says. The last is the cause.
-func told(text string) string {
+// findError returns the last exception in a tool's output, which is the root cause. Without one it returns the first
+// error line, or else the last warning.
+func findError(text string) string {
 	found, warned := "", ""
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -161,8 +163,8 @@ func (t tools) metadata(ctx context.Context, r contract.Request) (contract.Field
 	return contract.Fields{"brokers": strings.Count(out, " -> (")}, nil
 }
 
-// admin takes each tool for administrators once: it makes a topic with a config, a rule and a limit, looks at each, and takes
-// all away again.
+// admin exercises the admin tools. It creates a topic, a topic config and an ACL, describes each, lists the groups, and
+// deletes the ACL and the topic.
 func (t tools) admin(ctx context.Context, r contract.Request) (contract.Fields, error) {
 	for _, step := range []struct {
 		class, want string
@@ -202,21 +204,21 @@ func (t tools) produce(ctx context.Context, r contract.Request) (contract.Fields
 	if err != nil {
 		return nil, err
 	}
-	// It ends with 0 whatever becomes of the records, and says so on standard error.
+	// The producer exits with status 0 even if records fail, and reports failures only on standard error.
 	p, err := pipe.Start(c...)
 	if err != nil {
 		return nil, err
 	}
 	defer p.Kill()
 	_ = p.Write(strings.TrimSuffix(b.String(), "\n"))
-	p.End()
+	p.CloseStdin()
 	select {
 	case <-p.Done():
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if said := told(p.Said()); said != "" {
-		return nil, fmt.Errorf("ConsoleProducer: %s", said)
+	if errText := findError(p.TakeStderr()); errText != "" {
+		return nil, fmt.Errorf("ConsoleProducer: %s", errText)
 	}
 	return contract.Fields{"produced": r.Count, "idempotent": true}, nil
 }
@@ -254,7 +256,7 @@ func (t tools) open(_ context.Context, r contract.Request) (contract.Session, er
 	if err != nil {
 		return nil, err
 	}
-	return pipe.Open(producer, consumer, told)
+	return pipe.Open(producer, consumer, findError)
 }
 
 func describe(err error) (string, *bool) {

@@ -1,5 +1,5 @@
-// Package contract is what every program in Go shares: it reads the request, runs what it asks for within its time, and prints
-// lines of JSON. README.md in the folder of programs has the words.
+// Package contract has the code that all Go client programs share. It reads the request, runs the requested operation
+// with its timeout, and prints lines of JSON. README.md in the programs directory defines the format.
 package contract
 
 import (
@@ -20,10 +20,10 @@ import (
 	"time"
 )
 
-// Aborted begins the value of a record whose transaction is aborted.
+// Aborted is the prefix of the values of records in aborted transactions.
 const Aborted = "aborted-"
 
-// Request is what a program is asked for.
+// Request is the JSON object that a program reads from standard input.
 type Request struct {
 	Op        string `json:"op"`
 	Bootstrap string `json:"bootstrap"`
@@ -46,22 +46,22 @@ type Request struct {
 	DefaultIsolation bool `json:"default_isolation"`
 }
 
-// Seeds are the addresses of Bootstrap.
+// Seeds returns the addresses in Bootstrap.
 func (r Request) Seeds() []string { return strings.Split(r.Bootstrap, ",") }
 
-// Value is what record i of an operation carries.
+// Value returns the value of record i of an operation, padded with spaces to Size bytes.
 func (r Request) Value(i int) string {
 	v := r.ClientID + "-" + strconv.Itoa(i)
 	return v + strings.Repeat(" ", max(0, r.Size-len(v)))
 }
 
-// Encrypted says whether the protocol is one over TLS.
+// Encrypted reports whether the protocol uses TLS.
 func (r Request) Encrypted() bool { return strings.HasSuffix(r.Protocol, "SSL") }
 
-// Authenticated says whether the protocol is one with SASL.
+// Authenticated reports whether the protocol uses SASL.
 func (r Request) Authenticated() bool { return strings.HasPrefix(r.Protocol, "SASL") }
 
-// Pause is how long to wait between two rounds of a loop.
+// Pause returns the time to wait between two rounds of a loop.
 func (r Request) Pause() time.Duration {
 	if r.PauseMS == nil {
 		return 100 * time.Millisecond
@@ -69,7 +69,7 @@ func (r Request) Pause() time.Duration {
 	return time.Duration(*r.PauseMS) * time.Millisecond
 }
 
-// TLS makes a configuration of the PEM files, nil where the protocol is not encrypted.
+// TLS returns a configuration built from the request's PEM files, or nil if the protocol does not use TLS.
 func (r Request) TLS() (*tls.Config, error) {
 	if !r.Encrypted() {
 		return nil, nil
@@ -90,41 +90,42 @@ func (r Request) TLS() (*tls.Config, error) {
 	return config, nil
 }
 
-// Fields are what a line of output says.
+// Fields holds the JSON fields of one output line.
 type Fields = map[string]any
 
-// UnsupportedError says why a client has no such operation.
+// UnsupportedError reports that a client lacks an operation. Why is the reason.
 type UnsupportedError struct{ Why string }
 
 func (e UnsupportedError) Error() string { return e.Why }
 
-// Op does one operation, and returns what its line of success says beside "ok".
+// Op performs one operation. On success it returns the fields to print in addition to "ok".
 type Op func(context.Context, Request) (Fields, error)
 
-// Session is a producer and a consumer that a loop sends records through.
+// Session is the producer and the consumer that the loop operation uses.
 type Session interface {
-	// Round sends value and returns when it was read again, or why not.
+	// Round produces value and waits until the consumer has read it back.
 	Round(ctx context.Context, value string) error
 	// Close ends the session. It is called once.
 	Close()
 }
 
-// Client is what a program can do. An operation that is nil is one that the client does not have.
+// Client holds a client library's implementation of each operation. A nil operation is reported as unsupported.
 type Client struct {
 	Name     string
-	Version  string // of the library
+	Version  string // the library's version
 	Metadata Op
 	Admin    Op
 	Produce  Op
 	Transact Op
 	Consume  Op
-	// Open makes the session of a loop.
+	// Open creates the session for the loop operation.
 	Open func(context.Context, Request) (Session, error)
-	// Describe puts an error into words: its class, and whether the library takes it for one to retry. Nil is "error".
+	// Describe returns an error's class, and whether the library considers it retriable. If Describe is nil or returns
+	// no class, the class is "timeout" or "error".
 	Describe func(error) (class string, retriable *bool)
 }
 
-// Dependency returns the version that this program was built with of a module.
+// Dependency returns the version of a module that this program was built with.
 func Dependency(path string) string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -138,89 +139,91 @@ func Dependency(path string) string {
 	return "unknown"
 }
 
-// Close closes what has nothing more to say.
+// Close closes c and ignores the error.
 func Close(c io.Closer) { _ = c.Close() }
 
-// Main does what standard input asks for.
+// Main reads one request from standard input, performs it with c, and prints the result.
 func Main(c Client) {
-	out := &printer{to: os.Stdout, client: c}
+	program := &runner{out: os.Stdout, client: c}
 	in := bufio.NewReader(os.Stdin)
 	line, err := in.ReadString('\n')
 	if err != nil && line == "" {
-		out.fail(fmt.Errorf("read the request: %w", err))
+		program.fail(fmt.Errorf("read the request: %w", err))
 		return
 	}
 	var r Request
 	if err := json.Unmarshal([]byte(line), &r); err != nil {
-		out.fail(fmt.Errorf("read the request: %w", err))
+		program.fail(fmt.Errorf("read the request: %w", err))
 		return
 	}
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(r.TimeoutMS)*time.Millisecond)
 	defer cancel()
-	out.run(ctx, r, in)
-	out.print(Fields{"done": true, "ms": time.Since(began).Milliseconds()})
+	program.run(ctx, r, in)
+	program.print(Fields{"done": true, "ms": time.Since(began).Milliseconds()})
 }
 
-type printer struct {
+// runner performs a request with a client and prints the output lines.
+type runner struct {
 	mu     sync.Mutex
-	to     io.Writer
+	out    io.Writer
 	client Client
 }
 
-func (p *printer) run(ctx context.Context, r Request, in io.Reader) {
-	c := p.client
+func (rn *runner) run(ctx context.Context, r Request, in io.Reader) {
+	c := rn.client
 	ops := map[string]Op{"metadata": c.Metadata, "admin": c.Admin, "produce": c.Produce, "transact": c.Transact, "consume": c.Consume}
 	switch op, known := ops[r.Op]; {
 	case r.Op == "version":
-		p.print(Fields{"name": c.Name, "version": c.Version})
+		rn.print(Fields{"name": c.Name, "version": c.Version})
 	case r.Op == "loop" && c.Open != nil:
-		p.loop(ctx, r, in)
+		rn.loop(ctx, r, in)
 	case op != nil:
-		fields, err := within(ctx, r, op)
+		fields, err := runUntilDeadline(ctx, r, op)
 		if err != nil {
-			p.fail(err)
+			rn.fail(err)
 			return
 		}
 		line := Fields{"ok": true}
 		maps.Copy(line, fields)
-		p.print(line)
+		rn.print(line)
 	case known || r.Op == "loop":
-		p.print(Fields{"unsupported": "the client has no such call"})
+		rn.print(Fields{"unsupported": "the client has no such call"})
 	default:
-		p.fail(fmt.Errorf("there is no op %q", r.Op))
+		rn.fail(fmt.Errorf("there is no op %q", r.Op))
 	}
 }
 
-// within runs op and leaves it behind where it does not heed its context.
-func within(ctx context.Context, r Request, op Op) (Fields, error) {
-	type end struct {
+// runUntilDeadline runs op. If op has not returned one second after ctx ends, it is abandoned.
+func runUntilDeadline(ctx context.Context, r Request, op Op) (Fields, error) {
+	type result struct {
 		fields Fields
 		err    error
 	}
-	ended := make(chan end, 1)
+	done := make(chan result, 1)
 	go func() {
 		fields, err := op(ctx, r)
-		ended <- end{fields, err}
+		done <- result{fields, err}
 	}()
 	select {
-	case e := <-ended:
+	case e := <-done:
 		return e.fields, e.err
 	case <-ctx.Done():
 	}
 	select {
-	case e := <-ended: // it says more than that its time is over
+	case e := <-done: // the operation's own error is more informative than a timeout
 		return e.fields, e.err
 	case <-time.After(time.Second):
 		return nil, fmt.Errorf("%s: %w", r.Op, ctx.Err())
 	}
 }
 
-// roundTime bounds one round of a loop.
-const roundTime = 10 * time.Second
+// roundTimeout limits one round of a loop.
+const roundTimeout = 10 * time.Second
 
-// loop sends records round after round. After an error the session goes on, unless it could not be opened.
-func (p *printer) loop(ctx context.Context, r Request, in io.Reader) {
+// loop runs rounds until standard input ends or ctx expires. It keeps the session after an error, unless the session
+// could not be opened or reports that it is dead.
+func (rn *runner) loop(ctx context.Context, r Request, in io.Reader) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -234,10 +237,10 @@ func (p *printer) loop(ctx context.Context, r Request, in io.Reader) {
 		}
 	}()
 	for n := 0; ctx.Err() == nil; n++ {
-		round, done := context.WithTimeout(ctx, roundTime)
+		round, done := context.WithTimeout(ctx, roundTimeout)
 		err := func() (err error) {
 			if s == nil {
-				if s, err = p.client.Open(round, r); err != nil {
+				if s, err = rn.client.Open(round, r); err != nil {
 					s = nil
 					return err
 				}
@@ -247,11 +250,11 @@ func (p *printer) loop(ctx context.Context, r Request, in io.Reader) {
 		done()
 		switch {
 		case err == nil:
-			p.print(Fields{"ok": true, "n": n})
+			rn.print(Fields{"ok": true, "n": n})
 		case ctx.Err() != nil:
 			return
 		default:
-			p.fail(err)
+			rn.fail(err)
 			if reopen, ok := s.(interface{ Dead() bool }); ok && reopen.Dead() {
 				s.Close()
 				s = nil
@@ -264,17 +267,17 @@ func (p *printer) loop(ctx context.Context, r Request, in io.Reader) {
 	}
 }
 
-func (p *printer) fail(err error) {
+func (rn *runner) fail(err error) {
 	if u, ok := errors.AsType[UnsupportedError](err); ok {
-		p.print(Fields{"unsupported": u.Why})
+		rn.print(Fields{"unsupported": u.Why})
 		return
 	}
 	line := Fields{"error": "error", "text": err.Error()}
 	if errors.Is(err, context.DeadlineExceeded) {
 		line["error"] = "timeout"
 	}
-	if p.client.Describe != nil {
-		class, retriable := p.client.Describe(err)
+	if rn.client.Describe != nil {
+		class, retriable := rn.client.Describe(err)
 		if class != "" {
 			line["error"] = class
 		}
@@ -282,15 +285,15 @@ func (p *printer) fail(err error) {
 			line["retriable"] = *retriable
 		}
 	}
-	p.print(line)
+	rn.print(line)
 }
 
-func (p *printer) print(line Fields) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (rn *runner) print(line Fields) {
+	rn.mu.Lock()
+	defer rn.mu.Unlock()
 	b, err := json.Marshal(line)
 	if err != nil {
 		b = []byte(`{"error":"error","text":"a line that is no JSON"}`)
 	}
-	fmt.Fprintf(p.to, "%s\n", b)
+	fmt.Fprintf(rn.out, "%s\n", b)
 }

@@ -1,5 +1,5 @@
-// Package pipe drives clients that are commands: one that sends each line of its standard input as a record, and one that prints
-// each record as a line.
+// Package pipe drives command-line clients: a producer that sends each line of its standard input as a record, and a
+// consumer that prints each record as a line.
 package pipe
 
 import (
@@ -17,51 +17,53 @@ import (
 	"time"
 )
 
-// Run runs a command to its end and returns what it printed on standard output, and what told picks out of what it said on either
-// stream. That is its error, too, where it failed. What runs when ctx ends is asked to stop, and killed if it does not.
-func Run(ctx context.Context, stdin string, told func(string) string, command ...string) (out, said string, err error) {
+// Run runs a command until it exits. It returns the standard output, and the error text that findError extracts from
+// both output streams. If the command fails, the returned error has that text. When ctx ends, the command gets SIGTERM,
+// and is killed if it does not exit.
+func Run(ctx context.Context, stdin string, findError func(string) string, command ...string) (out, errText string, err error) {
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // the client is what is run
+	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running the client is the purpose of this package
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &stdout, &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 3 * time.Second
 	err = cmd.Run()
-	said = told(stderr.String() + "\n" + stdout.String())
+	errText = findError(stderr.String() + "\n" + stdout.String())
 	switch {
 	case err == nil:
-		return stdout.String(), said, nil
+		return stdout.String(), errText, nil
 	case ctx.Err() != nil:
-		return stdout.String(), said, timedOut(ctx, said)
-	case said == "":
-		return stdout.String(), said, err
+		return stdout.String(), errText, timeoutError(ctx, errText)
+	case errText == "":
+		return stdout.String(), errText, err
 	}
-	return stdout.String(), said, errors.New(said)
+	return stdout.String(), errText, errors.New(errText)
 }
 
-// timedOut returns the error of ctx, followed by the client's error output if there is any.
-func timedOut(ctx context.Context, output string) error {
+// timeoutError returns the error of ctx, followed by the client's error output if there is any.
+func timeoutError(ctx context.Context, output string) error {
 	if output == "" {
 		return ctx.Err()
 	}
 	return fmt.Errorf("%w; output: %s", ctx.Err(), output)
 }
 
-// Process is a command that goes on.
+// Process is a command that runs in the background.
 type Process struct {
 	cmd   *exec.Cmd
 	stdin io.WriteCloser
-	Lines chan string // of its standard output
+	Lines chan string // receives the lines of its standard output
 	done  chan struct{}
 
 	mu     sync.Mutex
 	stderr []string
 }
 
-// Start starts a command. Its standard input is a pipe.
+// Start starts a command with a pipe as its standard input.
 func Start(command ...string) (*Process, error) {
-	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // the client is what is run, and it outlives the call
+	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // running the client is the purpose, and it outlives the call
 	p := &Process{cmd: cmd, Lines: make(chan string, 10_000), done: make(chan struct{})}
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // nobody else would end it
+	// nothing else would stop it if this program dies
+	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	stdin, err := p.cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -83,7 +85,7 @@ func Start(command ...string) (*Process, error) {
 		for s := bufio.NewScanner(stdout); s.Scan(); {
 			select {
 			case p.Lines <- s.Text():
-			default: // nobody reads what a producer prints
+			default: // drop the line: nothing reads a producer's output
 			}
 		}
 	})
@@ -102,23 +104,23 @@ func Start(command ...string) (*Process, error) {
 	return p, nil
 }
 
-// Write writes a line to its standard input.
+// Write writes a line to the process's standard input.
 func (p *Process) Write(line string) error {
 	_, err := io.WriteString(p.stdin, line+"\n")
 	return err
 }
 
-// End closes its standard input.
-func (p *Process) End() { _ = p.stdin.Close() }
+// CloseStdin closes the process's standard input.
+func (p *Process) CloseStdin() { _ = p.stdin.Close() }
 
-// Signal sends it a signal.
+// Signal sends a signal to the process.
 func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// Done is closed when it has ended.
+// Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Ended says whether it has ended.
-func (p *Process) Ended() bool {
+// Exited reports whether the process has exited.
+func (p *Process) Exited() bool {
 	select {
 	case <-p.done:
 		return true
@@ -127,14 +129,14 @@ func (p *Process) Ended() bool {
 	}
 }
 
-// Kill ends it.
+// Kill kills the process and waits for it to exit.
 func (p *Process) Kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.done
 }
 
-// Said returns what it wrote to standard error since it was asked last.
-func (p *Process) Said() string {
+// TakeStderr returns the text that the process has written to standard error since the previous call.
+func (p *Process) TakeStderr() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	text := strings.Join(p.stderr, "\n")
@@ -142,18 +144,18 @@ func (p *Process) Said() string {
 	return text
 }
 
-// Session is a producer and a consumer that go on; it is a session of a loop.
+// Session is a running producer and consumer. It implements contract.Session.
 type Session struct {
 	producer, consumer *Process
-	told               func(string) string
+	findError          func(string) string
 
-	// Pad is the length that lines for the producer are filled up to with blanks: one that reads blocks of its input sees no
-	// line before a block is full.
+	// Pad is the block size to which the producer's input lines are padded with spaces, or 0. A producer that reads its
+	// input in blocks sees no line until a block is full.
 	Pad int
 }
 
-// Open starts the two commands. The function picks out of what they say on standard error what is an error.
-func Open(producer, consumer []string, told func(string) string) (*Session, error) {
+// Open starts the two commands. findError extracts the error text from their standard error.
+func Open(producer, consumer []string, findError func(string) string) (*Session, error) {
 	c, err := Start(consumer...)
 	if err != nil {
 		return nil, err
@@ -163,13 +165,13 @@ func Open(producer, consumer []string, told func(string) string) (*Session, erro
 		c.Kill()
 		return nil, err
 	}
-	return &Session{producer: p, consumer: c, told: told}, nil
+	return &Session{producer: p, consumer: c, findError: findError}, nil
 }
 
-// Round sends value and returns when it was printed, or why not.
+// Round sends value to the producer and waits until the consumer prints it.
 func (s *Session) Round(ctx context.Context, value string) error {
-	if err := s.producer.Write(Padded(value, s.Pad)); err != nil {
-		return fmt.Errorf("produce: it has ended: %s", s.told(s.producer.Said()))
+	if err := s.producer.Write(PadLine(value, s.Pad)); err != nil {
+		return fmt.Errorf("produce: it has ended: %s", s.findError(s.producer.TakeStderr()))
 	}
 	for {
 		select {
@@ -178,32 +180,33 @@ func (s *Session) Round(ctx context.Context, value string) error {
 				return nil
 			}
 		case <-s.producer.Done():
-			return fmt.Errorf("produce: it has ended: %s", s.told(s.producer.Said()))
+			return fmt.Errorf("produce: it has ended: %s", s.findError(s.producer.TakeStderr()))
 		case <-s.consumer.Done():
-			return fmt.Errorf("consume: it has ended: %s", s.told(s.consumer.Said()))
+			return fmt.Errorf("consume: it has ended: %s", s.findError(s.consumer.TakeStderr()))
 		case <-ctx.Done():
-			if said := s.told(s.producer.Said()); said != "" {
-				return fmt.Errorf("produce: %w", timedOut(ctx, said))
+			if errText := s.findError(s.producer.TakeStderr()); errText != "" {
+				return fmt.Errorf("produce: %w", timeoutError(ctx, errText))
 			}
-			return fmt.Errorf("consume: %w", timedOut(ctx, s.told(s.consumer.Said())))
+			return fmt.Errorf("consume: %w", timeoutError(ctx, s.findError(s.consumer.TakeStderr())))
 		}
 	}
 }
 
-// Padded is a line that takes whole blocks of n bytes with its end; n of 0 leaves it as it is.
-func Padded(line string, n int) string {
+// PadLine appends spaces so that the line and its newline fill whole blocks of n bytes. If n is 0, it returns the line
+// unchanged.
+func PadLine(line string, n int) string {
 	if n == 0 {
 		return line
 	}
 	return line + strings.Repeat(" ", (n-(len(line)+1)%n)%n)
 }
 
-// Dead says whether one of the two has ended, so that both are to be started again.
-func (s *Session) Dead() bool { return s.producer.Ended() || s.consumer.Ended() }
+// Dead reports whether the producer or the consumer has exited, in which case both must be restarted.
+func (s *Session) Dead() bool { return s.producer.Exited() || s.consumer.Exited() }
 
-// Close ends both: the consumer leaves its group where it has time for that.
+// Close stops both commands. The consumer gets three seconds to leave its group before it is killed.
 func (s *Session) Close() {
-	s.producer.End()
+	s.producer.CloseStdin()
 	s.consumer.Signal(syscall.SIGTERM)
 	for _, p := range []*Process{s.producer, s.consumer} {
 		select {
