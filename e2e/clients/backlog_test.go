@@ -25,8 +25,8 @@ const (
 // A backlog is larger than one Fetch response, so the broker has to cut responses short. Clients must still get every record once
 // and in order, and no aborted one.
 func TestEveryClientReadsABacklogExactly(t *testing.T) {
-	w := readyWorkshop(t)
-	b := startBroker(t, w)
+	env := buildAll(t)
+	b := startBroker(t, env)
 	plain := b.newBacklog("backlog")
 	plain.write("", backlogRecords)
 	mixed := b.newBacklog("transactions", kgo.TransactionalID("backlog"))
@@ -35,20 +35,20 @@ func TestEveryClientReadsABacklogExactly(t *testing.T) {
 		mixed.transact(kgo.TryCommit, abortedRecords/4) // last, so that a consumer must pass all aborted records
 	}
 
-	for _, c := range list() {
+	for _, c := range allClients() {
 		t.Run(c.name, func(t *testing.T) {
-			if *only == "" && !*matrix && !slices.Contains([]string{"kafka-clients", "kcat", "confluent-kafka"}, c.name) {
+			if *onlyFlag == "" && !*matrixFlag && !slices.Contains([]string{"kafka-clients", "kcat", "confluent-kafka"}, c.name) {
 				kit.Long(t, "it reads 130 MB")
 			}
-			p := &program{command: c.program(t, w), serves: c.serves}
+			p := &program{command: c.commandOrSkip(t, env), reusable: c.reusable}
 			read := func(t *testing.T, from *backlog, defaultIsolation bool) {
 				t.Helper()
 				r := from.request
 				r.Group, r.DefaultIsolation = r.Topic+"-"+c.name, defaultIsolation
-				from.check(t, p.ask(t, r))
+				from.check(t, p.run(t, r))
 			}
 			// The program outlives a subtest only if this test has started it.
-			p.ask(t, request{Op: "version", TimeoutMS: 60_000})
+			p.run(t, request{Op: "version", TimeoutMS: 60_000})
 			t.Run("default settings", func(t *testing.T) { read(t, plain, true) })
 			t.Run("read_committed", func(t *testing.T) {
 				if c.noReadCommitted != "" {
@@ -73,7 +73,7 @@ func (b *broker) newBacklog(topic string, options ...kgo.Opt) *backlog {
 	if _, err := b.admin.CreateTopic(b.ctx(), backlogPartitions, 1, nil, topic); err != nil {
 		b.t.Fatalf("create topic %s: %v", topic, err)
 	}
-	r := b.request(pair{"PLAINTEXT", "IPv4"}, "consume", topic)
+	r := b.newRequest(transport{"PLAINTEXT", "IPv4"}, "consume", topic)
 	r.Count, r.TimeoutMS = 0, kit.Timeout.Milliseconds()
 	producer, err := kgo.NewClient(append(options, kgo.SeedBrokers(r.Bootstrap), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(100_000), kgo.TransactionTimeout(kit.Timeout))...)
@@ -124,10 +124,10 @@ func (l *backlog) transact(end kgo.TransactionEndTry, n int) {
 	}
 }
 
-func (l *backlog) check(t *testing.T, got *line) {
+func (l *backlog) check(t *testing.T, got *outputLine) {
 	t.Helper()
 	if !got.OK {
-		t.Fatalf("consume %s: %s%s", l.request.Topic, got.said(), got.Unsupported)
+		t.Fatalf("consume %s: %s%s", l.request.Topic, got.errorText(), got.Unsupported)
 	}
 	if got.Consumed != l.request.Count || got.Aborted != 0 {
 		t.Fatalf("consumed %d records, %d of them aborted; want %d and 0", got.Consumed, got.Aborted, l.request.Count)
@@ -139,14 +139,14 @@ func (l *backlog) check(t *testing.T, got *line) {
 	}
 }
 
-// backlogs prints the section of docs/clients.md about this test.
-func backlogs(p *printer) {
+// printBacklogSection prints the section of docs/clients.md about this test.
+func printBacklogSection(p *printer) {
 	p.text("## Reading a backlog")
 	p.text("`TestEveryClientReadsABacklogExactly` has each client read %d records of %d bytes from %d partitions as a group member, with its "+
 		"default fetch sizes and isolation level. The values and their order are compared per partition. The client then reads a topic with "+
 		"%d aborted records with `read_committed`, and must see none of them. `make test-more` runs kafka-clients, kcat and confluent-kafka; "+
 		"`make test-long` runs all clients. Not checked with `read_committed`:", backlogRecords, recordSize, backlogPartitions, abortedRecords)
-	for _, c := range list() {
+	for _, c := range allClients() {
 		if c.noReadCommitted != "" {
 			p.item("%s: %s.", c.name, c.noReadCommitted)
 		}

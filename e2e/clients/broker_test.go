@@ -23,34 +23,35 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// families are the address families, by the names that the page has for them.
-func families() []string { return []string{"IPv4", "IPv6"} }
+// ipFamilies returns the IP versions, named as in docs/clients.md.
+func ipFamilies() []string { return []string{"IPv4", "IPv6"} }
 
 func protocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-// pair is one way to reach a broker.
-type pair struct{ protocol, family string }
+// transport is one way to connect to a broker: a security protocol and an IP version.
+type transport struct{ protocol, family string }
 
-func (p pair) String() string { return p.protocol + "/" + p.family }
+func (tr transport) String() string { return tr.protocol + "/" + tr.family }
 
-// listener is the name of the listener of a pair: PLAINTEXT, PLAINTEXT6, …
-func (p pair) listener() string {
-	if p.family == "IPv6" {
-		return p.protocol + "6"
+// listener returns the name of the transport's listener, such as PLAINTEXT or PLAINTEXT6.
+func (tr transport) listener() string {
+	if tr.family == "IPv6" {
+		return tr.protocol + "6"
 	}
-	return p.protocol
+	return tr.protocol
 }
 
-func (p pair) host() string {
-	if p.family == "IPv6" {
+func (tr transport) host() string {
+	if tr.family == "IPv6" {
 		return "::1"
 	}
 	return "127.0.0.1"
 }
 
-// mechanism is the SASL mechanism that a pair is tried with, so that each is tried with each protocol or family.
-func (p pair) mechanism() string {
-	switch p.String() {
+// mechanism returns the SASL mechanism to use with the transport. The mechanisms are spread over the transports, so
+// that each is tested.
+func (tr transport) mechanism() string {
+	switch tr.String() {
 	case "SASL_PLAINTEXT/IPv6":
 		return "SCRAM-SHA-256"
 	case "SASL_SSL/IPv4":
@@ -59,13 +60,13 @@ func (p pair) mechanism() string {
 	return "PLAIN"
 }
 
-// pairs are all ways there are on this machine.
-func pairs() []pair {
-	var all []pair
+// transports returns all transports that this machine supports.
+func transports() []transport {
+	var all []transport
 	for _, protocol := range protocols() {
-		for _, family := range families() {
+		for _, family := range ipFamilies() {
 			if family != "IPv6" || hasIPv6() {
-				all = append(all, pair{protocol, family})
+				all = append(all, transport{protocol, family})
 			}
 		}
 	}
@@ -81,15 +82,16 @@ func hasIPv6() bool {
 	return true
 }
 
-// broker is a running `brokerlab broker` with a listener for each pair, one called ADMIN that is spared by limits, and one called
-// OTHER for a second client whose connections are not to be taken for those of the first.
+// broker is a running `brokerlab broker`, or Apache Kafka with -kafka. It has a listener for each transport and two
+// more. ADMIN is for the test's own admin client, which the limits spare. OTHER is for a second client, so that its
+// connections are counted separately from the first client's.
 type broker struct {
-	t     *testing.T
-	w     *workshop
-	dir   string
-	port  map[string]int // by listener
-	admin *kadm.Client
-	http  string // host:port of its metrics
+	t              *testing.T
+	env            *buildEnv
+	dir            string
+	port           map[string]int // by listener
+	admin          *kadm.Client
+	metricsAddress string // the host:port of the metrics listener
 
 	cmd  *exec.Cmd
 	log  *kit.Log
@@ -97,19 +99,19 @@ type broker struct {
 }
 
 const (
-	password = "a-secret" // of every user
-	operator = "127.0.0.9"
+	password = "a-secret" // every user has this password
+	adminIP  = "127.0.0.9"
 )
 
-// startBroker starts a broker, with more lines in its properties, and waits until it answers.
-func startBroker(t *testing.T, w *workshop, more ...string) *broker {
+// startBroker starts a broker with more lines added to its properties, and waits until it is ready.
+func startBroker(t *testing.T, env *buildEnv, more ...string) *broker {
 	t.Helper()
-	b := &broker{t: t, w: w, dir: t.TempDir(), port: map[string]int{}, log: &kit.Log{}}
+	b := &broker{t: t, env: env, dir: t.TempDir(), port: map[string]int{}, log: &kit.Log{}}
 	listeners, mapping := []string{}, []string{"ADMIN:SASL_PLAINTEXT", "OTHER:PLAINTEXT"}
 	names := map[string]string{"ADMIN": "127.0.0.1", "OTHER": "127.0.0.1"}
-	for _, p := range pairs() {
-		names[p.listener()] = p.host()
-		mapping = append(mapping, p.listener()+":"+p.protocol)
+	for _, tr := range transports() {
+		names[tr.listener()] = tr.host()
+		mapping = append(mapping, tr.listener()+":"+tr.protocol)
 	}
 	sasl := []string{}
 	for name, host := range names {
@@ -124,11 +126,11 @@ func startBroker(t *testing.T, w *workshop, more ...string) *broker {
 			}
 		}
 	}
-	b.http = net.JoinHostPort("127.0.0.1", strconv.Itoa(kit.FreePort()))
+	b.metricsAddress = net.JoinHostPort("127.0.0.1", strconv.Itoa(kit.FreePort()))
 	var others []string
-	if *kafka {
+	if *kafkaFlag {
 		controller := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
-		others = append(kafkaOnly(), "controller.quorum.bootstrap.servers="+controller)
+		others = append(kafkaOnlyProperties(), "controller.quorum.bootstrap.servers="+controller)
 		listeners = append(listeners, "CONTROLLER://"+controller)
 		mapping = append(mapping, "CONTROLLER:SASL_PLAINTEXT")
 	}
@@ -138,8 +140,8 @@ func startBroker(t *testing.T, w *workshop, more ...string) *broker {
 		"listener.security.protocol.map=" + strings.Join(mapping, ","),
 		"inter.broker.listener.name=ADMIN",
 		"log.dirs=" + b.dir + "/data",
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + w.pki.Server,
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + w.pki.CA,
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + env.pki.Server,
+		"ssl.truststore.type=PEM", "ssl.truststore.location=" + env.pki.CA,
 		"ssl.client.auth=requested",
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
 		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -147,13 +149,13 @@ func startBroker(t *testing.T, w *workshop, more ...string) *broker {
 		"allow.everyone.if.no.acl.found=true",
 		"group.initial.rebalance.delay.ms=0",
 		"kernel.accounting=off",
-		"metrics.listener=" + b.http,
+		"metrics.listener=" + b.metricsAddress,
 	}, slices.Concat(sasl, others, more)...)
 	if err := os.WriteFile(b.dir+"/server.properties", []byte(strings.Join(config, "\n")+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if *kafka {
-		formatKafka(t, b.dir)
+	if *kafkaFlag {
+		formatKafkaStorage(t, b.dir)
 	}
 	b.start()
 	t.Cleanup(func() {
@@ -162,14 +164,15 @@ func startBroker(t *testing.T, w *workshop, more ...string) *broker {
 			t.Logf("the last that the broker said:\n%s", kit.LastLines(b.log.String(), kit.LogTailLines))
 		}
 	})
-	b.admin = b.operator()
+	b.admin = b.newAdminClient()
 	return b
 }
 
-// operator is a client of an administrator that no limit hits. It comes from an address of its own.
-func (b *broker) operator() *kadm.Client {
+// newAdminClient returns a super user's client, and gives alice her SCRAM credentials with it. The client connects from
+// adminIP, so that per-IP limits can spare it.
+func (b *broker) newAdminClient() *kadm.Client {
 	b.t.Helper()
-	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(operator)}}
+	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(adminIP)}}
 	c, err := kgo.NewClient(kgo.SeedBrokers(net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port["ADMIN"]))), kgo.Dialer(dialer.DialContext),
 		kgo.SASL(plain.Auth{User: "admin", Pass: password}.AsMechanism()))
 	if err != nil {
@@ -181,7 +184,7 @@ func (b *broker) operator() *kadm.Client {
 	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
 		users = append(users, kadm.UpsertSCRAM{User: "alice", Mechanism: m, Iterations: 4096, Password: password})
 	}
-	for _, u := range users { // the two of one user cannot be altered in one request
+	for _, u := range users { // one request cannot alter two credentials of the same user
 		altered, err := a.AlterUserSCRAMs(b.ctx(), nil, []kadm.UpsertSCRAM{u})
 		if err == nil {
 			err = altered.Error()
@@ -193,18 +196,18 @@ func (b *broker) operator() *kadm.Client {
 	return a
 }
 
-// ctx is for what a broker is asked for: it fails where a quiet broker would be long done.
+// ctx returns a context for requests to the broker. It expires after kit.Timeout, and also works in cleanups.
 func (b *broker) ctx() context.Context {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(b.t.Context()), kit.Timeout)
 	b.t.Cleanup(cancel)
 	return ctx
 }
 
-// start starts the process and returns when it serves.
+// start starts the broker's process and waits until it is ready.
 func (b *broker) start() {
 	b.t.Helper()
-	command := []string{b.w.broker, "broker", "--config", b.dir + "/server.properties"}
-	if *kafka {
+	command := []string{b.env.brokerBinary, "broker", "--config", b.dir + "/server.properties"}
+	if *kafkaFlag {
 		command = kafkaCommand(b.t, "kafka.Kafka", b.dir+"/server.properties")
 		b.log = &kit.Log{}
 	}
@@ -217,24 +220,24 @@ func (b *broker) start() {
 		_ = cmd.Wait()
 		close(done)
 	}(b.cmd, b.done)
-	served := kit.WaitFor(kit.Timeout, func() bool {
+	ready := kit.WaitFor(kit.Timeout, func() bool {
 		select {
 		case <-b.done:
 			b.t.Fatalf("the broker ended: %s", kit.LastLines(b.log.String(), 10))
 		default:
 		}
-		if *kafka {
+		if *kafkaFlag {
 			return strings.Contains(b.log.String(), "Kafka Server started")
 		}
-		answer, err := http.Get("http://" + b.http + "/healthz")
-		return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
+		resp, err := http.Get("http://" + b.metricsAddress + "/healthz")
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
-	if !served {
+	if !ready {
 		b.t.Fatalf("the broker does not serve: %s", kit.LastLines(b.log.String(), 10))
 	}
 }
 
-// stop sends a signal and waits for the end.
+// stop sends sig and waits for the process to exit.
 func (b *broker) stop(sig syscall.Signal) {
 	b.t.Helper()
 	if err := b.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -248,69 +251,69 @@ func (b *broker) stop(sig syscall.Signal) {
 	}
 }
 
-// request makes a request that reaches b by a pair, as alice where there is SASL.
-func (b *broker) request(p pair, op, topic string) request {
+// newRequest returns a request for a client program that connects to b over the transport tr. With SASL, the user is alice.
+func (b *broker) newRequest(tr transport, op, topic string) request {
 	r := request{
-		Op: op, Bootstrap: net.JoinHostPort(p.host(), strconv.Itoa(b.port[p.listener()])), Protocol: p.protocol, Topic: topic,
+		Op: op, Bootstrap: net.JoinHostPort(tr.host(), strconv.Itoa(b.port[tr.listener()])), Protocol: tr.protocol, Topic: topic,
 		Group: "g-" + topic, TxID: "tx-" + topic, Count: 5, TimeoutMS: 60_000, ClientID: "c-" + topic, PauseMS: 100,
 	}
-	if strings.HasSuffix(p.protocol, "SSL") {
-		r.CA = b.w.pki.CA
-		r.Size = 20_000 // more than a record of TLS holds
+	if strings.HasSuffix(tr.protocol, "SSL") {
+		r.CA = b.env.pki.CA
+		r.Size = 20_000 // larger than one TLS record
 	}
-	if p.String() == "SSL/IPv4" {
-		r.Cert, r.Key = b.w.pki.Client, b.w.pki.ClientKey
+	if tr.String() == "SSL/IPv4" {
+		r.Cert, r.Key = b.env.pki.Client, b.env.pki.ClientKey
 	}
-	if strings.HasPrefix(p.protocol, "SASL") {
-		r.Mechanism, r.User, r.Password = p.mechanism(), "alice", password
+	if strings.HasPrefix(tr.protocol, "SASL") {
+		r.Mechanism, r.User, r.Password = tr.mechanism(), "alice", password
 	}
 	return r
 }
 
-// topics makes topics of one partition.
-func (b *broker) topics(names ...string) {
+// createTopics creates topics with one partition each.
+func (b *broker) createTopics(names ...string) {
 	b.t.Helper()
-	made, err := b.admin.CreateTopics(b.ctx(), 1, 1, nil, names...)
+	created, err := b.admin.CreateTopics(b.ctx(), 1, 1, nil, names...)
 	if err == nil {
-		err = made.Error()
+		err = created.Error()
 	}
 	if err != nil {
 		b.t.Fatalf("create topics %v: %v", names, err)
 	}
 }
 
-// set alters configs of the broker.
-func (b *broker) set(pairs ...string) {
+// setConfigs sets dynamic configs of the broker, given as key=value.
+func (b *broker) setConfigs(settings ...string) {
 	b.t.Helper()
 	var configs []kadm.AlterConfig
-	for _, p := range pairs {
+	for _, p := range settings {
 		name, value, _ := strings.Cut(p, "=")
 		configs = append(configs, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
 	}
-	answers, err := b.admin.AlterBrokerConfigs(b.ctx(), configs, 1)
+	results, err := b.admin.AlterBrokerConfigs(b.ctx(), configs, 1)
 	if err != nil {
-		b.t.Fatalf("set %v: %v", pairs, err)
+		b.t.Fatalf("set %v: %v", settings, err)
 	}
-	for _, a := range answers {
-		if a.Err != nil {
-			b.t.Fatalf("set %v: %v %s", pairs, a.Err, a.ErrMessage)
+	for _, result := range results {
+		if result.Err != nil {
+			b.t.Fatalf("set %v: %v %s", settings, result.Err, result.ErrMessage)
 		}
 	}
 }
 
-// metric sums the series of a name whose labels have all of some texts, such as listener="SSL". A broker of Apache Kafka tells
-// nothing this way: 0.
-func (b *broker) metric(name string, labels ...string) int {
+// sumMetric returns the sum of the series of a metric that have all the given labels, such as listener="SSL". It
+// returns 0 for Apache Kafka, which serves no metrics page.
+func (b *broker) sumMetric(name string, labels ...string) int {
 	b.t.Helper()
-	if *kafka {
+	if *kafkaFlag {
 		return 0
 	}
-	answer, err := http.Get("http://" + b.http + "/metrics")
+	resp, err := http.Get("http://" + b.metricsAddress + "/metrics")
 	if err != nil {
 		b.t.Fatalf("read metrics: %v", err)
 	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		b.t.Fatalf("read metrics: %v", err)
 	}
@@ -335,35 +338,37 @@ lines:
 	return int(sum)
 }
 
-// software is what clients of a listener say they are, other than "unknown".
-func (b *broker) software(p pair) string {
+// clientSoftware returns the software name and version that a client on the transport's listener has reported. It
+// returns "" if no client has reported any, and for Apache Kafka.
+func (b *broker) clientSoftware(tr transport) string {
 	b.t.Helper()
-	if *kafka {
+	if *kafkaFlag {
 		return ""
 	}
-	answer, err := http.Get("http://" + b.http + "/metrics")
+	resp, err := http.Get("http://" + b.metricsAddress + "/metrics")
 	if err != nil {
 		b.t.Fatalf("read metrics: %v", err)
 	}
-	defer answer.Body.Close()
-	text, _ := io.ReadAll(answer.Body)
+	defer resp.Body.Close()
+	text, _ := io.ReadAll(resp.Body)
 	series := regexp.MustCompile(`metrics_connections\{([^}]*)\} [1-9]`)
 	name, version := regexp.MustCompile(`clientsoftwarename="([^"]*)"`), regexp.MustCompile(`clientsoftwareversion="([^"]*)"`)
 	for _, m := range series.FindAllStringSubmatch(string(text), -1) {
 		n, v := name.FindStringSubmatch(m[1]), version.FindStringSubmatch(m[1])
-		if strings.Contains(m[1], `listener="`+p.listener()+`"`) && n != nil && v != nil && n[1] != "unknown" {
+		if strings.Contains(m[1], `listener="`+tr.listener()+`"`) && n != nil && v != nil && n[1] != "unknown" {
 			return n[1] + " " + v[1]
 		}
 	}
 	return ""
 }
 
-// counted waits until a metric says so. What cannot be counted, as in Apache Kafka, is given a second.
-func (b *broker) counted(what string, ok func() bool) {
+// awaitMetric waits until a condition on the broker's metrics holds. Apache Kafka's metrics are not read, so there it
+// waits one second instead.
+func (b *broker) awaitMetric(description string, condition func() bool) {
 	b.t.Helper()
-	if *kafka {
+	if *kafkaFlag {
 		kit.WaitFor(time.Second, func() bool { return false })
 		return
 	}
-	kit.Eventually(b.t, what, ok)
+	kit.Eventually(b.t, description, condition)
 }

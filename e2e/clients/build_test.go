@@ -15,26 +15,29 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// unavailableError says why a client cannot be had on this machine. Its tests are skipped with it.
-type unavailableError struct{ why string }
+// unavailableError reports that a client cannot be built or installed on this machine. Its tests are skipped with that
+// reason.
+type unavailableError struct{ reason string }
 
-func (e unavailableError) Error() string { return e.why }
+func (e unavailableError) Error() string { return e.reason }
 
-// workshop is where programs are built: one folder a run, and one that outlives runs for what registries gave.
-type workshop struct {
+// buildEnv holds the directories and the results of building the client programs. It has a temporary directory for each
+// run, and a lasting one for downloaded packages.
+type buildEnv struct {
 	// dir is removed after the run.
 	dir string
-	// kept is build/clients of the tree: virtual environments, node modules.
-	kept string
-	// programs is the folder of the programs' sources.
-	programs string
+	// cacheDir is build/clients in the source tree. It keeps the Python virtual environment and the Node modules
+	// between runs.
+	cacheDir string
+	// sourceDir is the directory with the programs' sources.
+	sourceDir string
 
-	// broker is the path of the brokerlab under test, pki what its brokers and clients trust each other by.
-	broker string
-	pki    kit.PKI
+	// brokerBinary is the path of the brokerlab under test. pki has the certificates that its brokers and clients use.
+	brokerBinary string
+	pki          kit.PKI
 
-	// built has each client that this run tries, by name.
-	built map[string]built
+	// builds has the build result of each client that this run tests, by name.
+	builds map[string]buildResult
 
 	goOnce sync.Once
 	goErr  error
@@ -43,23 +46,23 @@ type workshop struct {
 	registryErr  error
 }
 
-// built is the result of a client's build: its command line, or why there is none.
-type built struct {
+// buildResult holds a client's command line, or the error that prevented its build.
+type buildResult struct {
 	command []string
 	err     error
 }
 
-// command returns the command line of a client, or why there is none.
-func (w *workshop) command(c client) ([]string, error) {
-	b, ok := w.built[c.name]
+// command returns the command line of a client, or the error that prevented its build.
+func (env *buildEnv) command(c client) ([]string, error) {
+	b, ok := env.builds[c.name]
 	if !ok {
-		return nil, unavailableError{c.leftOut()}
+		return nil, unavailableError{c.skipReason()}
 	}
 	return slices.Clone(b.command), b.err
 }
 
-// tree is the root of the source tree.
-func tree() string {
+// repoRoot returns the root of the source tree.
+func repoRoot() string {
 	dir, err := filepath.Abs("../..")
 	if err != nil {
 		panic(err)
@@ -80,8 +83,8 @@ func runBuild(dir string, environment []string, command ...string) (string, erro
 	return out.String(), nil
 }
 
-// need returns an unavailableError unless all of these commands are on the path.
-func need(commands ...string) error {
+// requireCommands returns an unavailableError unless all of the commands are in PATH.
+func requireCommands(commands ...string) error {
 	for _, c := range commands {
 		if _, err := exec.LookPath(c); err != nil {
 			return unavailableError{c + " is not installed"}
@@ -90,24 +93,24 @@ func need(commands ...string) error {
 	return nil
 }
 
-// goProgram builds programs/go/<name>. The module is one of its own: what it needs is not what brokerlab needs. Arguments follow
-// the program's name on its command line.
-func goProgram(name string, arguments ...string) func(*workshop) ([]string, error) {
-	return func(w *workshop) ([]string, error) {
-		if err := need("go"); err != nil {
+// goProgram returns a function that builds programs/go/<name>. That is a separate module, so that its dependencies do
+// not become brokerlab's. The arguments are appended to the program's command line.
+func goProgram(name string, arguments ...string) func(*buildEnv) ([]string, error) {
+	return func(env *buildEnv) ([]string, error) {
+		if err := requireCommands("go"); err != nil {
 			return nil, err
 		}
-		module := filepath.Join(w.programs, "go")
-		w.goOnce.Do(func() {
+		module := filepath.Join(env.sourceDir, "go")
+		env.goOnce.Do(func() {
 			out, err := runBuild(module, nil, "go", "mod", "download")
 			if err != nil {
-				w.goErr = unavailableError{"cannot download its Go modules: " + lastLine(out)}
+				env.goErr = unavailableError{"cannot download its Go modules: " + lastLine(out)}
 			}
 		})
-		if w.goErr != nil {
-			return nil, w.goErr
+		if env.goErr != nil {
+			return nil, env.goErr
 		}
-		binary := filepath.Join(w.dir, name)
+		binary := filepath.Join(env.dir, name)
 		if _, err := runBuild(module, []string{"CGO_ENABLED=0"}, "go", "build", "-o", binary, "./"+name); err != nil {
 			return nil, err
 		}
@@ -115,12 +118,12 @@ func goProgram(name string, arguments ...string) func(*workshop) ([]string, erro
 	}
 }
 
-// kafkaVersion is the release whose clients and tools are tried.
+// kafkaVersion is the release of Apache Kafka whose clients and tools are tested.
 const kafkaVersion = "4.4.0"
 
-// kafkaLibs returns the folder with the jar files of that release: where make kafka puts them.
+// kafkaLibs returns the directory with the jars of kafkaVersion, which make kafka fetches.
 func kafkaLibs() (string, error) {
-	dirs := []string{filepath.Join(tree(), "build", "kafka")}
+	dirs := []string{filepath.Join(repoRoot(), "build", "kafka")}
 	if cache, err := os.UserCacheDir(); err == nil {
 		dirs = append(dirs, filepath.Join(cache, "brokerlab", "kafka"))
 	}
@@ -136,66 +139,67 @@ func kafkaLibs() (string, error) {
 	return "", unavailableError{"Apache Kafka " + kafkaVersion + " is not in " + strings.Join(dirs, " or ") + ": make kafka fetches it"}
 }
 
-// java are options that have a virtual machine start fast and stay small.
-func java() []string {
+// javaCommand returns the start of a java command line, with options for a fast start and a small heap.
+func javaCommand() []string {
 	return []string{"java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"}
 }
 
-// javaProgram compiles programs/java against a release of Kafka.
-func javaProgram(w *workshop) ([]string, error) {
-	if err := need("javac", "java"); err != nil {
+// javaProgram compiles programs/java against the jars of kafkaVersion.
+func javaProgram(env *buildEnv) ([]string, error) {
+	if err := requireCommands("javac", "java"); err != nil {
 		return nil, err
 	}
 	libs, err := kafkaLibs()
 	if err != nil {
 		return nil, err
 	}
-	classes := filepath.Join(w.dir, "java")
-	if _, err := runBuild(filepath.Join(w.programs, "java"), nil, "javac", "-d", classes, "-cp", libs+"/*", "Client.java"); err != nil {
+	classes := filepath.Join(env.dir, "java")
+	if _, err := runBuild(filepath.Join(env.sourceDir, "java"), nil, "javac", "-d", classes, "-cp", libs+"/*", "Client.java"); err != nil {
 		return nil, err
 	}
-	log := filepath.Join(w.programs, "java", "log4j2.properties")
-	return append(java(), "-Dlog4j2.configurationFile="+log, "-cp", classes+":"+libs+"/*", "Client"), nil
+	log := filepath.Join(env.sourceDir, "java", "log4j2.properties")
+	return append(javaCommand(), "-Dlog4j2.configurationFile="+log, "-cp", classes+":"+libs+"/*", "Client"), nil
 }
 
-// kafkaTools builds the program that runs Kafka's command-line tools.
-func kafkaTools(w *workshop) ([]string, error) {
-	if err := need("java"); err != nil {
+// kafkaToolsProgram builds the program that runs Kafka's command-line tools.
+func kafkaToolsProgram(env *buildEnv) ([]string, error) {
+	if err := requireCommands("java"); err != nil {
 		return nil, err
 	}
 	libs, err := kafkaLibs()
 	if err != nil {
 		return nil, err
 	}
-	// The archive holds what a tool loads that looks for a broker, here for one that is not there.
-	archive, config := filepath.Join(w.dir, "tools.jsa"), filepath.Join(w.dir, "tools.properties")
+	// Run one tool against a port without a broker, to record the classes that it loads in a class data sharing
+	// archive.
+	archive, config := filepath.Join(env.dir, "tools.jsa"), filepath.Join(env.dir, "tools.properties")
 	if err := os.WriteFile(config, []byte("default.api.timeout.ms=500\nrequest.timeout.ms=400\n"), 0o600); err != nil {
 		return nil, err
 	}
-	command := append(java(), "-XX:ArchiveClassesAtExit="+archive, "-Xlog:disable", "-cp", libs+"/*", "org.apache.kafka.tools.TopicCommand",
+	command := append(javaCommand(), "-XX:ArchiveClassesAtExit="+archive, "-Xlog:disable", "-cp", libs+"/*", "org.apache.kafka.tools.TopicCommand",
 		"--bootstrap-server", "127.0.0.1:1", "--command-config", config, "--list")
-	if out, err := runBuild(w.dir, nil, command...); err == nil {
+	if out, err := runBuild(env.dir, nil, command...); err == nil {
 		return nil, fmt.Errorf("kafka-topics found a broker on port 1: %s", out)
 	}
-	return goProgram("tools", libs, archive)(w)
+	return goProgram("tools", libs, archive)(env)
 }
 
-// kcat builds the program that runs kcat.
-func kcat(w *workshop) ([]string, error) {
-	if need("kcat") != nil {
+// kcatProgram builds the program that runs kcat.
+func kcatProgram(env *buildEnv) ([]string, error) {
+	if requireCommands("kcat") != nil {
 		return nil, unavailableError{"kcat is not installed: make deps installs it"}
 	}
-	return goProgram("kcat")(w)
+	return goProgram("kcat")(env)
 }
 
-// lastLine is what a tool that failed said last, which is mostly why.
+// lastLine returns the last line of a failed tool's output, which usually has the reason.
 func lastLine(text string) string {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	return strings.TrimSpace(lines[len(lines)-1])
 }
 
-// unavailable returns why err says that a client cannot be had.
-func unavailable(err error) (string, bool) {
+// unavailableReason reports whether err is an unavailableError, and returns its reason.
+func unavailableReason(err error) (string, bool) {
 	u, ok := errors.AsType[unavailableError](err)
-	return u.why, ok
+	return u.reason, ok
 }

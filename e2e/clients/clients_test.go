@@ -14,160 +14,164 @@ import (
 )
 
 var (
-	matrix = flag.Bool("matrix", false, "test every client over every protocol and IP version (10 minutes)")
-	update = flag.Bool("update", false, "write docs/clients.md and testdata/results.json from this run")
-	kafka  = flag.Bool("kafka", false, "test Apache Kafka instead of brokerlab, and compare the results with docs/clients.md")
-	page   = flag.Bool("page", false, "write docs/clients.md from testdata/results.json")
-	over   = flag.String("over", "", "test only these `pairs`, such as SSL/IPv6, separated by commas")
-	only   = flag.String("only", "", "run only these `clients`, separated by commas")
+	matrixFlag = flag.Bool("matrix", false, "test every client over every protocol and IP version (10 minutes)")
+	updateFlag = flag.Bool("update", false, "write docs/clients.md and testdata/results.json from this run")
+	kafkaFlag  = flag.Bool("kafka", false, "test Apache Kafka instead of brokerlab, and compare the results with docs/clients.md")
+	pageFlag   = flag.Bool("page", false, "write docs/clients.md from testdata/results.json")
+	overFlag   = flag.String("over", "", "test only these `pairs`, such as SSL/IPv6, separated by commas")
+	onlyFlag   = flag.String("only", "", "run only these `clients`, separated by commas")
 )
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	side := "8" // most of the time is spent waiting for what clients do next
-	if *kafka {
-		side = "2" // a virtual machine for each broker
+	parallel := "8" // the tests mostly wait for clients
+	if *kafkaFlag {
+		parallel = "2" // each broker is a JVM
 	}
-	if err := flag.Set("test.parallel", side); err != nil {
+	if err := flag.Set("test.parallel", parallel); err != nil {
 		panic(err)
 	}
 	code := m.Run()
-	_ = os.RemoveAll(workshopDir)
+	_ = os.RemoveAll(buildDir)
 	os.Exit(code)
 }
 
-// tried are the pairs that this run tries: of those a client must work over, and of those over which it must survive.
-func tried(c client) (works, survives []pair) {
-	if *over != "" {
-		chosen := slices.DeleteFunc(pairs(), func(p pair) bool { return !slices.Contains(strings.Split(*over, ","), p.String()) })
+// selectTransports returns the transports over which this run tests a client's operations, and those over which it
+// tests its recovery.
+func selectTransports(c client) (forOperations, forRecovery []transport) {
+	if *overFlag != "" {
+		chosen := slices.DeleteFunc(transports(), func(tr transport) bool { return !slices.Contains(strings.Split(*overFlag, ","), tr.String()) })
 		return chosen, chosen
 	}
-	if *matrix {
-		return pairs(), pairs()
+	if *matrixFlag {
+		return transports(), transports()
 	}
-	for _, p := range pairs() {
-		switch p.String() {
+	for _, tr := range transports() {
+		switch tr.String() {
 		case "PLAINTEXT/IPv4":
-			works = append(works, p)
+			forOperations = append(forOperations, tr)
 		case "SASL_SSL/IPv6":
-			if c.patience > 1 {
-				works = nil // one pair must do
+			if c.timeoutFactor > 1 {
+				forOperations = nil // a slow client is tested over one transport only
 			}
-			works = append(works, p)
+			forOperations = append(forOperations, tr)
 		case "SASL_PLAINTEXT/IPv4":
-			survives = append(survives, p)
+			forRecovery = append(forRecovery, tr)
 		}
 	}
-	return works, survives
+	return forOperations, forRecovery
 }
 
-// workshopDir holds the programs of this run. TestMain removes it.
-var workshopDir string
+// buildDir holds the programs of this run. TestMain removes it.
+var buildDir string
 
-// theWorkshop builds the broker and every client that this run tries, once and one after another.
-var theWorkshop = sync.OnceValues(func() (*workshop, error) {
+// buildOnce builds the broker and every client that this run tests, one after another. Later calls return the same
+// result.
+var buildOnce = sync.OnceValues(func() (*buildEnv, error) {
 	var err error
-	if workshopDir, err = os.MkdirTemp("", "brokerlab-clients-"); err != nil {
+	if buildDir, err = os.MkdirTemp("", "brokerlab-clients-"); err != nil {
 		return nil, err
 	}
-	w := &workshop{
-		dir: workshopDir, kept: filepath.Join(tree(), "build", "clients"), programs: filepath.Join(tree(), "e2e", "clients", "programs"),
-		built: map[string]built{},
+	env := &buildEnv{
+		dir: buildDir, cacheDir: filepath.Join(repoRoot(), "build", "clients"), sourceDir: filepath.Join(repoRoot(), "e2e", "clients", "programs"),
+		builds: map[string]buildResult{},
 	}
-	if w.broker, err = kit.Binary(w.dir); err != nil {
+	if env.brokerBinary, err = kit.Binary(env.dir); err != nil {
 		return nil, err
 	}
-	if w.pki, err = kit.NewPKI(w.dir, "clients"); err != nil {
+	if env.pki, err = kit.NewPKI(env.dir, "clients"); err != nil {
 		return nil, err
 	}
-	for _, c := range list() {
-		if c.leftOut() == "" {
-			command, failed := c.build(w)
-			w.built[c.name] = built{command, failed}
+	for _, c := range allClients() {
+		if c.skipReason() == "" {
+			command, failed := c.build(env)
+			env.builds[c.name] = buildResult{command, failed}
 		}
 	}
-	return w, nil
+	return env, nil
 })
 
-// readyWorkshop returns when everything is built. Every test calls it before it starts a broker, so no build runs beside a client.
-func readyWorkshop(t *testing.T) *workshop {
+// buildAll returns when everything is built. Every test calls it before it starts a broker, so that no build competes
+// with a client for CPU time.
+func buildAll(t *testing.T) *buildEnv {
 	t.Helper()
-	w, err := theWorkshop()
+	env, err := buildOnce()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return w
+	return env
 }
 
-// Every client does what the committed page says of it over each pair that is tried, and goes on after each trouble.
-func TestEveryClientDoesWhatThePageSays(t *testing.T) {
+// Each client must behave as docs/clients.md records over each selected transport, and must recover from each
+// disruption.
+func TestEveryClientBehavesAsDocumented(t *testing.T) {
 	t.Parallel()
-	w, run := readyWorkshop(t), &results{}
+	env, run := buildAll(t), &runResults{}
 	t.Cleanup(func() {
 		name := "results.json"
-		if *kafka {
+		if *kafkaFlag {
 			name = "results-kafka.json"
 		}
-		run.write(t, filepath.Join(w.kept, name))
+		run.write(t, filepath.Join(env.cacheDir, name))
 		switch {
-		case *update && *kafka:
-			run.updateKafka(t)
-		case *update:
+		case *updateFlag && *kafkaFlag:
+			run.updateKafkaResults(t)
+		case *updateFlag:
 			run.update(t)
 		}
 	})
 	before := readResults(t)
-	for _, c := range list() {
-		if *only != "" && !slices.Contains(strings.Split(*only, ","), c.name) {
+	for _, c := range allClients() {
+		if *onlyFlag != "" && !slices.Contains(strings.Split(*onlyFlag, ","), c.name) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			if why := c.leftOut(); why != "" {
-				t.Skip(why)
+			if reason := c.skipReason(); reason != "" {
+				t.Skip(reason)
 			}
-			command, err := w.command(c)
-			if why, missing := unavailable(err); missing {
-				t.Skipf("missing dependency: %s: %s", c.name, why)
+			command, err := env.command(c)
+			if reason, missing := unavailableReason(err); missing {
+				t.Skipf("missing dependency: %s: %s", c.name, reason)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			said := (&program{command: command}).ask(t, request{Op: "version", TimeoutMS: 60_000})
-			if said.Version == "" {
-				t.Fatalf("%s version = %+v, want a line with its version", c.name, said)
+			version := (&program{command: command}).run(t, request{Op: "version", TimeoutMS: 60_000})
+			if version.Version == "" {
+				t.Fatalf("%s version = %+v, want a line with its version", c.name, version)
 			}
-			got := run.client(c, said)
-			known := before.find(c.name)
-			works, survives := tried(c)
+			got := run.addClient(c, version)
+			recorded := before.find(c.name)
+			forOperations, forRecovery := selectTransports(c)
 			t.Run("works", func(t *testing.T) {
 				t.Parallel()
-				b, program := startBroker(t, w), &program{command: command, serves: c.serves}
-				for _, p := range works {
-					b.tryPair(t, c, known, got, program, p)
+				b, program := startBroker(t, env), &program{command: command, reusable: c.reusable}
+				for _, tr := range forOperations {
+					b.tryOperations(t, c, recorded, got, program, tr)
 				}
-				b.tryRefusals(t, known, got, program)
-				if !*update {
-					got.compareCells(t, known, works)
+				b.tryRefusals(t, recorded, got, program)
+				if !*updateFlag {
+					got.compareOperations(t, recorded, forOperations)
 				}
 			})
 			t.Run("survives being idle", func(t *testing.T) {
 				t.Parallel()
-				idle(t, w, got, command, primary())
-				if !*update {
-					got.compareTroubles(t, known, primary(), "idle")
+				runIdleTimeout(t, env, got, command, primaryTransport())
+				if !*updateFlag {
+					got.compareRecoveries(t, recorded, primaryTransport(), "idle")
 				}
 			})
-			for _, p := range survives {
-				t.Run("survives "+p.String(), func(t *testing.T) {
-					if first, ok := known.Cells[p.String()]["metadata"]; ok && !first.Works {
+			for _, tr := range forRecovery {
+				t.Run("survives "+tr.String(), func(t *testing.T) {
+					if first, ok := recorded.Cells[tr.String()]["metadata"]; ok && !first.Works {
 						t.Skip("docs/clients.md records that the client cannot connect over this protocol and IP version")
 					}
 					t.Parallel()
-					survive(t, w, known, got, command, p)
-					if !*update {
-						got.compareTroubles(t, known, p, "slot", "reauth", "evicted", "restart", "eof")
-						got.compareSoftware(t, known)
+					runDisruptions(t, env, recorded, got, command, tr)
+					if !*updateFlag {
+						got.compareRecoveries(t, recorded, tr, "slot", "reauth", "evicted", "restart", "eof")
+						got.compareSoftware(t, recorded)
 					}
 				})
 			}
@@ -175,36 +179,36 @@ func TestEveryClientDoesWhatThePageSays(t *testing.T) {
 	}
 }
 
-// The page is what the committed results make of it.
-func TestThePageIsMadeOfTheResults(t *testing.T) {
-	if *page {
+// docs/clients.md must equal the page that is generated from testdata/results.json.
+func TestThePageMatchesTheCommittedResults(t *testing.T) {
+	if *pageFlag {
 		readResults(t).writePage(t)
 	}
-	if *update {
+	if *updateFlag {
 		t.Skip("-update is rewriting the page")
 	}
-	got, err := os.ReadFile(filepath.Join(tree(), "docs", "clients.md"))
+	got, err := os.ReadFile(filepath.Join(repoRoot(), "docs", "clients.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := readResults(t).page(); string(got) != want {
+	if want := readResults(t).renderPage(); string(got) != want {
 		t.Errorf("docs/clients.md is out of date with testdata/results.json: run go test ./e2e/clients -run ^TestThePage -page")
 	}
 }
 
-// The page has each client of the list, and no other.
-func TestThePageHasEachClientOfTheList(t *testing.T) {
-	if *update {
+// The committed results, and so the page, must have exactly the clients of allClients.
+func TestThePageCoversEveryClient(t *testing.T) {
+	if *updateFlag {
 		t.Skip("-update is rewriting the page")
 	}
-	var listed, there []string
-	for _, c := range list() {
+	var listed, recorded []string
+	for _, c := range allClients() {
 		listed = append(listed, c.name)
 	}
 	for _, r := range readResults(t).Clients {
-		there = append(there, r.Client)
+		recorded = append(recorded, r.Client)
 	}
-	if fmt.Sprint(there) != fmt.Sprint(listed) {
-		t.Errorf("clients in testdata/results.json = %v, want those of the list, %v", there, listed)
+	if fmt.Sprint(recorded) != fmt.Sprint(listed) {
+		t.Errorf("clients in testdata/results.json = %v, want those of the list, %v", recorded, listed)
 	}
 }

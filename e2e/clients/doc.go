@@ -1,12 +1,14 @@
-// Package clients runs real clients of many languages against the built broker, and prints docs/clients.md from what they did.
+// Package clients runs real Kafka clients in several languages against the built broker, and generates docs/clients.md
+// from the results.
 //
-// Each client is a small program below programs, in its own language and module. It reads one JSON object, a line, from its
-// standard input, does what that says, and prints JSON lines (programs/README.md has the words). The list of them is in
-// list_test.go: name, how it is built, how it is run. What cannot be built here, because a registry is not reached or a tool
-// is not installed, is skipped with the reason.
+// Each client is a small program below programs, with its own dependencies. It reads a request as one line of JSON from
+// standard input, performs it, and prints lines of JSON; programs/README.md defines the format. list_test.go lists the
+// clients and how each is built and run. A client that cannot be built, because a registry is unreachable or a tool is
+// missing, is skipped with that reason.
 //
-// A client gets brokers of its own, so that what it costs can be counted: one that works, for each protocol and family, and
-// then one for each trouble: refused by ACLs, closed at accept, waiting for a slot, evicted, asked to authenticate again,
-// restarted. What is seen goes to build/clients/results.json. With -matrix every protocol and family is tried, else one of
-// each kind; with -update the page and testdata/results.json are written anew from the run.
+// Each client gets its own brokers, so that its connections can be counted. One broker tests the client's operations
+// over each security protocol and IP version, and its errors when it is denied. Others test its recovery from
+// disruptions: a full listener, an expired SASL session, an idle timeout, eviction, a restart, and connections that are
+// closed at accept. The results go to build/clients/results.json. With -matrix every protocol and IP version is tested,
+// and otherwise a sample. With -update the run rewrites docs/clients.md and testdata/results.json.
 package clients

@@ -50,10 +50,10 @@ func TestLongFailedLoginsAreCountedByAddressPortAndCause(t *testing.T) {
 			}
 			t.Run("default level", func(t *testing.T) {
 				log := saveLog(t, "logins-"+version, k.logged(), "kafka.authorizer.logger")
-				checkFailedLogins(t, k.w, log, want)
+				checkFailedLogins(t, k.env, log, want)
 			})
 			t.Run("authorizer at DEBUG", func(t *testing.T) {
-				checkFailedLogins(t, k.w, saveLog(t, "logins-debug-"+version, k.logged()), want)
+				checkFailedLogins(t, k.env, saveLog(t, "logins-debug-"+version, k.logged()), want)
 			})
 		})
 	}
@@ -62,17 +62,17 @@ func TestLongFailedLoginsAreCountedByAddressPortAndCause(t *testing.T) {
 // startKafkaForLogins starts a node with a listener for each protocol, and returns the usual mistakes of its clients.
 func startKafkaForLogins(t *testing.T, version string) (*auditedKafka, []loginAttempt) {
 	t.Helper()
-	w := readyWorkshop(t)
+	env := buildAll(t)
 	plaintext := kafkaListener{protocol: "PLAINTEXT", port: kit.FreePort()}
 	ssl := kafkaListener{protocol: "SSL", port: kit.FreePort(), settings: []string{
-		"ssl.keystore.type=PEM", "ssl.keystore.location=" + w.pki.Server,
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + w.pki.CA, "ssl.client.auth=required",
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + env.pki.Server,
+		"ssl.truststore.type=PEM", "ssl.truststore.location=" + env.pki.CA, "ssl.client.auth=required",
 	}}
 	saslSSL := kafkaListener{protocol: "SASL_SSL", port: kit.FreePort(), settings: []string{
 		"listener.name.sasl_ssl.sasl.enabled.mechanisms=SCRAM-SHA-256",
 		"listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 	}}
-	k := startAuditedKafka(t, w, version, []string{"alice"}, plaintext, ssl, saslSSL)
+	k := startAuditedKafka(t, env, version, []string{"alice"}, plaintext, ssl, saslSSL)
 	saslPort := int(netip.MustParseAddrPort(k.address).Port())
 
 	credential := kadm.UpsertSCRAM{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: password}
@@ -81,7 +81,7 @@ func startKafkaForLogins(t *testing.T, version string) (*auditedKafka, []loginAt
 	must(t, altered.Error())
 	k.resetTopics(t, "orders", 1, "orders") // a broker that has this topic has the earlier credential too
 
-	trusted := trusting(t, w.pki.CA)
+	trusted := trusting(t, env.pki.CA)
 	right := scram.Auth{User: "alice", Pass: password}
 	correct := loginAttempt{port: saslSSL.port, tls: trusted, mechanism: right.AsSha256Mechanism()}
 	_, err = correct.try(t, "127.0.0.1")
@@ -97,7 +97,7 @@ func startKafkaForLogins(t *testing.T, version string) (*auditedKafka, []loginAt
 		{name: "plaintext on a TLS port", port: ssl.port, cause: "handshake", remedy: "TLS"},
 		{name: "TLS on a PLAINTEXT port", port: plaintext.port, tls: trusted, cause: "receive", remedy: "TLS"},
 		{name: "TLS on a SASL_PLAINTEXT port", port: saslPort, tls: trusted, cause: "receive", remedy: "TLS"},
-		{name: "unknown CA", port: ssl.port, tls: trusting(t, w.pki.UntrustedCA), cause: "handshake", remedy: "CA"},
+		{name: "unknown CA", port: ssl.port, tls: trusting(t, env.pki.UntrustedCA), cause: "handshake", remedy: "CA"},
 		{name: "no client certificate", port: ssl.port, tls: trusted, cause: "handshake", remedy: "certificate"},
 	}
 }
@@ -154,9 +154,9 @@ func (a *loginAttempt) mustFail(t *testing.T, k *auditedKafka, address string) f
 }
 
 // checkFailedLogins expects want to be sorted by address.
-func checkFailedLogins(t *testing.T, w *workshop, log string, want []failedLogin) {
+func checkFailedLogins(t *testing.T, env *buildEnv, log string, want []failedLogin) {
 	t.Helper()
-	out, _ := w.brokerlab(t, 0, "connections", "clients", "--log", log, "--format", "json")
+	out, _ := env.brokerlab(t, 0, "connections", "clients", "--log", log, "--format", "json")
 	var report struct{ FailedLogins []failedLogin }
 	must(t, json.Unmarshal([]byte(out), &report))
 	if len(report.FailedLogins) != len(want) {

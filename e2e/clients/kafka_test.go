@@ -9,31 +9,34 @@ import (
 	"testing"
 )
 
-// With -kafka the broker is Apache Kafka's. It has what a broker of KRaft needs beside, and no metrics that are read here.
+// With -kafka the tests run against Apache Kafka. It needs additional properties for KRaft, and its metrics are not
+// read.
 
-// cellsOfKafka are by client, pair and operation whether it worked with a broker of Apache Kafka, as far as that was tried.
-type cellsOfKafka map[string]map[string]map[string]bool
+// kafkaResults records whether an operation worked against Apache Kafka, by client, transport and operation. It has
+// only the combinations that were tested.
+type kafkaResults map[string]map[string]map[string]bool
 
-// committedOfKafka is where they are kept. With -kafka and -update a run adds what it tried.
-const committedOfKafka = "testdata/kafka.json"
+// kafkaResultsFile stores the kafkaResults. A run with -kafka and -update adds its results to the file.
+const kafkaResultsFile = "testdata/kafka.json"
 
-func readCellsOfKafka(t *testing.T) cellsOfKafka {
+func readKafkaResults(t *testing.T) kafkaResults {
 	t.Helper()
-	content, err := os.ReadFile(committedOfKafka)
+	content, err := os.ReadFile(kafkaResultsFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cells := cellsOfKafka{}
+	cells := kafkaResults{}
 	if err := json.Unmarshal(content, &cells); err != nil {
-		t.Fatalf("read %s: %v", committedOfKafka, err)
+		t.Fatalf("read %s: %v", kafkaResultsFile, err)
 	}
 	return cells
 }
 
-// refuses tells whether operations were tried, and none of them worked: all that a client has over a pair, where none is named.
-func (k cellsOfKafka) refuses(client string, p pair, ops ...string) bool {
+// allFailed reports whether at least one of ops was tested against Kafka over tr, and none of them worked. Without ops,
+// it considers all of the client's operations.
+func (k kafkaResults) allFailed(client string, tr transport, ops ...string) bool {
 	tried := 0
-	for op, works := range k[client][p.String()] {
+	for op, works := range k[client][tr.String()] {
 		if len(ops) > 0 && !slices.Contains(ops, op) {
 			continue
 		}
@@ -45,12 +48,12 @@ func (k cellsOfKafka) refuses(client string, p pair, ops ...string) bool {
 	return tried > 0
 }
 
-// updateKafka writes what a run saw of Apache Kafka.
-func (r *results) updateKafka(t *testing.T) {
+// updateKafkaResults adds the results of a run against Apache Kafka to kafkaResultsFile, and regenerates the page.
+func (r *runResults) updateKafkaResults(t *testing.T) {
 	t.Helper()
-	cells := readCellsOfKafka(t)
+	cells := readKafkaResults(t)
 	for _, c := range r.Clients {
-		for p, ops := range c.Cells {
+		for tr, ops := range c.Cells {
 			seen := map[string]bool{}
 			for op, cell := range ops {
 				if cell.Unsupported == "" {
@@ -60,15 +63,15 @@ func (r *results) updateKafka(t *testing.T) {
 			if cells[c.Client] == nil {
 				cells[c.Client] = map[string]map[string]bool{}
 			}
-			cells[c.Client][p] = seen
+			cells[c.Client][tr] = seen
 		}
 	}
-	writeJSON(t, committedOfKafka, cells)
+	writeJSON(t, kafkaResultsFile, cells)
 	readResults(t).writePage(t)
 }
 
-// kafkaOnly is what Apache Kafka's properties have beside those of ours.
-func kafkaOnly() []string {
+// kafkaOnlyProperties returns the properties that Apache Kafka needs in addition to brokerlab's.
+func kafkaOnlyProperties() []string {
 	return []string{
 		"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "sasl.mechanism.controller.protocol=PLAIN",
 		"sasl.mechanism.inter.broker.protocol=PLAIN",
@@ -81,19 +84,19 @@ func kafkaOnly() []string {
 	}
 }
 
-// kafkaCommand is the command line of a class of Apache Kafka's.
+// kafkaCommand returns the command line that runs a main class of Apache Kafka.
 func kafkaCommand(t *testing.T, class string, args ...string) []string {
 	t.Helper()
 	libs, err := kafkaLibs()
 	if err != nil {
 		t.Skipf("missing dependency: %v", err)
 	}
-	log := filepath.Join(tree(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
-	return append(append(java(), "-Xmx512m", "-Dlog4j2.configurationFile="+log, "-cp", libs+"/*", class), args...)
+	log := filepath.Join(repoRoot(), "e2e", "clients", "testdata", "kafka-log4j2.properties")
+	return append(append(javaCommand(), "-Xmx512m", "-Dlog4j2.configurationFile="+log, "-cp", libs+"/*", class), args...)
 }
 
-// formatKafka makes the folder for the data of a broker of Apache Kafka.
-func formatKafka(t *testing.T, dir string) {
+// formatKafkaStorage formats the data directory of an Apache Kafka broker.
+func formatKafkaStorage(t *testing.T, dir string) {
 	t.Helper()
 	c := kafkaCommand(t, "kafka.tools.StorageTool", "format", "-t", "MkU3OEVBNTcwNTJENDM2Qg", "-c", dir+"/server.properties", "--standalone")
 	if out, err := exec.Command(c[0], c[1:]...).CombinedOutput(); err != nil {

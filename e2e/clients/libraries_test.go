@@ -17,20 +17,21 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// library is a client whose program knows more operations than the contract asks for: manage, member, and codecs.
+// library is a client whose program supports more than the common contract: the operations manage and member, and
+// compression codecs.
 type library struct {
 	client
-	static   bool     // whether its members can be static
-	protocol []string // of groups
+	static         bool     // supports static group membership
+	groupProtocols []string // the group protocols that it supports
 }
 
 func libraries() []library {
 	var found []library
-	for _, c := range list() {
-		l := library{client: c, static: true, protocol: []string{"classic"}}
+	for _, c := range allClients() {
+		l := library{client: c, static: true, groupProtocols: []string{"classic"}}
 		switch c.name {
 		case "confluent-kafka":
-			l.protocol = append(l.protocol, "consumer")
+			l.groupProtocols = append(l.groupProtocols, "consumer")
 		case "kafkajs":
 			l.static = false
 		case "aiokafka", "kafka-python":
@@ -42,15 +43,16 @@ func libraries() []library {
 	return found
 }
 
-// program returns the command line of a client, or skips t with the reason why there is none.
-func (c client) program(t *testing.T, w *workshop) []string {
+// commandOrSkip returns the command line of the client's program. It skips t if this run leaves the client out or the
+// client is unavailable.
+func (c client) commandOrSkip(t *testing.T, env *buildEnv) []string {
 	t.Helper()
-	if why := c.leftOut(); why != "" {
-		t.Skipf("%s: %s", c.name, why)
+	if reason := c.skipReason(); reason != "" {
+		t.Skipf("%s: %s", c.name, reason)
 	}
-	command, err := w.command(c)
-	if why, missing := unavailable(err); missing {
-		t.Skipf("missing dependency: %s: %s", c.name, why)
+	command, err := env.command(c)
+	if reason, missing := unavailableReason(err); missing {
+		t.Skipf("missing dependency: %s: %s", c.name, reason)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -58,51 +60,51 @@ func (c client) program(t *testing.T, w *workshop) []string {
 	return command
 }
 
-// asAdmin has r come from the operator's user, who may do all.
-func (b *broker) asAdmin(op, topic string) request {
-	r := b.request(pair{"SASL_PLAINTEXT", "IPv4"}, op, topic)
+// newAdminRequest returns a request that runs as the super user admin.
+func (b *broker) newAdminRequest(op, topic string) request {
+	r := b.newRequest(transport{"SASL_PLAINTEXT", "IPv4"}, op, topic)
 	r.Mechanism, r.User, r.TimeoutMS = "PLAIN", "admin", 120_000
 	return r
 }
 
-// Every call that a library's administrator has is answered as Kafka 4.4.0 answered it. With -kafka and -update a run writes down what
-// Kafka answers.
-func TestAdminCallsOfLibrariesAreAnsweredAsByKafka(t *testing.T) {
+// Every call of a library's admin client must get the same result as it did from Kafka 4.4.0. A run with -kafka and
+// -update records Kafka's results.
+func TestAdminCallsOfLibrariesGetKafkasResponses(t *testing.T) {
 	t.Parallel()
-	w := readyWorkshop(t)
-	b := startBroker(t, w)
-	if *kafka { // or it has no coordinator of transactions yet
-		b.topics("first")
-		if got := once(t, libraries()[0].program(t, w), b.asAdmin("transact", "first")); got.Error != "" {
+	env := buildAll(t)
+	b := startBroker(t, env)
+	if *kafkaFlag { // Kafka has no transaction coordinator before the first transaction
+		b.createTopics("first")
+		if got := runOnce(t, libraries()[0].commandOrSkip(t, env), b.newAdminRequest("transact", "first")); got.Error != "" {
 			t.Fatalf("transact = %s", got.raw)
 		}
 	}
 	for _, l := range libraries() {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
-			r := b.asAdmin("manage", "m-"+l.name)
-			if r.PauseMS = 0; *kafka {
+			r := b.newAdminRequest("manage", "m-"+l.name)
+			if r.PauseMS = 0; *kafkaFlag {
 				r.PauseMS, r.TimeoutMS = 1500, 400_000
 			}
-			p := start(t, l.program(t, w), r)
+			p := startProgram(t, l.commandOrSkip(t, env), r)
 			_ = p.stdin.Close()
-			if !kit.WaitFor(3*kit.Timeout, p.ended) {
-				t.Fatalf("the program has not ended; it came to %d lines; stderr: %s", len(p.seen()), kit.LastLines(p.stderr.String(), 5))
+			if !kit.WaitFor(3*kit.Timeout, p.hasExited) {
+				t.Fatalf("the program has not ended; it came to %d lines; stderr: %s", len(p.output()), kit.LastLines(p.stderr.String(), 5))
 			}
 			got := map[string]json.RawMessage{}
 			var steps []string
-			for _, answer := range p.seen() {
-				if answer.Step == "" {
-					if !answer.Done {
-						t.Errorf("manage ended with %s", answer.raw)
+			for _, out := range p.output() {
+				if out.Step == "" {
+					if !out.Done {
+						t.Errorf("manage ended with %s", out.raw)
 					}
 					continue
 				}
-				steps = append(steps, answer.Step)
-				got[answer.Step] = json.RawMessage(answer.raw)
+				steps = append(steps, out.Step)
+				got[out.Step] = json.RawMessage(out.raw)
 			}
 			file := filepath.Join("testdata", "manage-"+l.name+".json")
-			if *kafka && *update {
+			if *kafkaFlag && *updateFlag {
 				writeJSON(t, file, got)
 				return
 			}
@@ -115,7 +117,7 @@ func TestAdminCallsOfLibrariesAreAnsweredAsByKafka(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, step := range steps {
-				if g, k := compact(t, got[step]), compact(t, want[step]); g != k {
+				if g, k := canonicalJSON(t, got[step]), canonicalJSON(t, want[step]); g != k {
 					t.Errorf("%s\n got %s\nwant %s, as Kafka answers", step, g, k)
 				}
 				delete(want, step)
@@ -138,8 +140,8 @@ func writeJSON(t *testing.T, path string, v any) {
 	}
 }
 
-// compact is a JSON value without blanks, its keys in order.
-func compact(t *testing.T, raw json.RawMessage) string {
+// canonicalJSON returns a JSON value without whitespace and with sorted keys.
+func canonicalJSON(t *testing.T, raw json.RawMessage) string {
 	t.Helper()
 	if raw == nil {
 		return "nothing"
@@ -155,23 +157,24 @@ func compact(t *testing.T, raw json.RawMessage) string {
 	return string(content)
 }
 
-// What one library writes with any codec, each reads; what is larger than max.message.bytes is refused by name.
+// Each library must read what every library has written with any codec. A record larger than max.message.bytes must be
+// rejected with an error that names the cause.
 func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 	t.Parallel()
-	w := readyWorkshop(t)
-	b := startBroker(t, w)
-	b.topics("codecs", "large")
+	env := buildAll(t)
+	b := startBroker(t, env)
+	b.createTopics("codecs", "large")
 	const codecs, each = "none,gzip,snappy,lz4,zstd", 3
 	written := 0
 	for _, l := range libraries() {
-		command, err := w.command(l.client)
+		command, err := env.command(l.client)
 		if err != nil {
-			continue // its own part below says why
+			continue // the library's subtest below reports the reason
 		}
-		r := b.asAdmin("produce", "codecs")
+		r := b.newAdminRequest("produce", "codecs")
 		r.Compression, r.Size, r.Count = codecs, 300, each
 		want := each * (1 + strings.Count(codecs, ","))
-		if got := once(t, command, r); got.Produced != want {
+		if got := runOnce(t, command, r); got.Produced != want {
 			t.Fatalf("%s wrote %s, want %d records", l.name, got.raw, want)
 		}
 		written += want
@@ -179,185 +182,186 @@ func TestLibrariesReadWhatTheOthersCompress(t *testing.T) {
 	for _, l := range libraries() {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
-			command := l.program(t, w)
-			r := b.asAdmin("consume", "codecs")
+			command := l.commandOrSkip(t, env)
+			r := b.newAdminRequest("consume", "codecs")
 			r.Group, r.Count = "g-"+l.name, written
-			if got := once(t, command, r); got.Consumed != written {
+			if got := runOnce(t, command, r); got.Consumed != written {
 				t.Errorf("read %s, want %d records", got.raw, written)
 			}
-			large := b.asAdmin("produce", "large")
+			large := b.newAdminRequest("produce", "large")
 			large.Count, large.Size = 1, 1_000_000
-			if got := once(t, command, large); got.Produced != 1 {
+			if got := runOnce(t, command, large); got.Produced != 1 {
 				t.Errorf("a record of %d bytes: %s, want it to be written", large.Size, got.raw)
 			}
 			large.Size = 1_100_000
-			if got := once(t, command, large); !regexp.MustCompile(`(?i)too.?large`).MatchString(got.Error) {
+			if got := runOnce(t, command, large); !regexp.MustCompile(`(?i)too.?large`).MatchString(got.Error) {
 				t.Errorf("a record of %d bytes: %s, want it to be refused as too large", large.Size, got.raw)
 			}
 		})
 	}
 }
 
-// Two members of a group share its partitions, and the one that stays gets all of them back.
-func TestMembersOfLibrariesShareAndHandBack(t *testing.T) {
+// Two members of a group share its partitions. When one leaves, the other gets all of them back.
+func TestGroupMembersOfLibrariesRebalanceOnJoinAndLeave(t *testing.T) {
 	t.Parallel()
-	w := readyWorkshop(t)
-	b := startBroker(t, w)
+	env := buildAll(t)
+	b := startBroker(t, env)
 	for _, l := range libraries() {
-		for _, protocol := range l.protocol {
+		for _, protocol := range l.groupProtocols {
 			t.Run(l.name+" "+protocol, func(t *testing.T) {
 				t.Parallel()
-				command := l.program(t, w)
-				r := b.groupOfFour(t, l.name+"-"+protocol)
+				command := l.commandOrSkip(t, env)
+				r := b.newMemberRequest(t, l.name+"-"+protocol)
 				r.GroupProtocol = protocol
 				first := startMember(t, command, r)
-				first.wait(t, "the first member has all", func(has []int) bool { return len(has) == 4 })
+				first.awaitAssignment(t, "the first member has all", func(partitions []int) bool { return len(partitions) == 4 })
 				second := startMember(t, command, r)
-				second.wait(t, "the second member has half", func(has []int) bool { return len(has) == 2 })
-				first.wait(t, "the first member keeps half", func(has []int) bool { return len(has) == 2 })
-				if all := append(first.has(), second.has()...); len(slices.Compact(slices.Sorted(slices.Values(all)))) != 4 {
+				second.awaitAssignment(t, "the second member has half", func(partitions []int) bool { return len(partitions) == 2 })
+				first.awaitAssignment(t, "the first member keeps half", func(partitions []int) bool { return len(partitions) == 2 })
+				if all := append(first.partitions(), second.partitions()...); len(slices.Compact(slices.Sorted(slices.Values(all)))) != 4 {
 					t.Errorf("they have %v, want each of four partitions once", all)
 				}
-				second.end(t)
-				first.wait(t, "the first member has all again", func(has []int) bool { return len(has) == 4 })
-				first.end(t)
+				second.stop(t)
+				first.awaitAssignment(t, "the first member has all again", func(partitions []int) bool { return len(partitions) == 4 })
+				first.stop(t)
 			})
 		}
 	}
 }
 
-// A static member that is killed and comes back has its partitions again, and the others notice nothing.
-func TestAStaticMemberOfALibraryComesBackUnnoticed(t *testing.T) {
+// A static member that is killed and restarted gets its partitions back, and the other member sees no change.
+func TestAStaticMemberOfALibraryRejoinsWithoutARebalance(t *testing.T) {
 	t.Parallel()
-	w := readyWorkshop(t)
-	b := startBroker(t, w)
+	env := buildAll(t)
+	b := startBroker(t, env)
 	for _, l := range libraries() {
 		if !l.static {
 			continue
 		}
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
-			command := l.program(t, w)
-			r := b.groupOfFour(t, "static-"+l.name)
+			command := l.commandOrSkip(t, env)
+			r := b.newMemberRequest(t, "static-"+l.name)
 			r.InstanceID = "one"
 			one := startMember(t, command, r)
-			one.wait(t, "the first member has all", func(has []int) bool { return len(has) == 4 })
+			one.awaitAssignment(t, "the first member has all", func(partitions []int) bool { return len(partitions) == 4 })
 			r.InstanceID = "two"
 			two := startMember(t, command, r)
-			two.wait(t, "the second member has half", func(has []int) bool { return len(has) == 2 })
-			one.wait(t, "the first member keeps half", func(has []int) bool { return len(has) == 2 })
-			had, changes := two.has(), len(one.seen())
+			two.awaitAssignment(t, "the second member has half", func(partitions []int) bool { return len(partitions) == 2 })
+			one.awaitAssignment(t, "the first member keeps half", func(partitions []int) bool { return len(partitions) == 2 })
+			had, changes := two.partitions(), len(one.output())
 			if err := two.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
 			<-two.done
 			again := startMember(t, command, r)
-			again.wait(t, "the second member is back", func(has []int) bool { return len(has) == 2 })
-			if got := again.has(); !slices.Equal(got, had) {
+			again.awaitAssignment(t, "the second member is back", func(partitions []int) bool { return len(partitions) == 2 })
+			if got := again.partitions(); !slices.Equal(got, had) {
 				t.Errorf("back it has %v, want what it had, %v", got, had)
 			}
-			if got := len(one.seen()); got != changes {
+			if got := len(one.output()); got != changes {
 				t.Errorf("the other member saw %d changes, want the %d from before", got, changes)
 			}
 		})
 	}
 }
 
-// groupOfFour makes a topic of four partitions, and the request of a member that reads it.
-func (b *broker) groupOfFour(t *testing.T, name string) request {
+// newMemberRequest creates a topic with four partitions, and returns the request for a group member that consumes it.
+func (b *broker) newMemberRequest(t *testing.T, name string) request {
 	t.Helper()
-	made, err := b.admin.CreateTopics(b.ctx(), 4, 1, nil, name)
+	created, err := b.admin.CreateTopics(b.ctx(), 4, 1, nil, name)
 	if err == nil {
-		err = made.Error()
+		err = created.Error()
 	}
 	if err != nil {
 		t.Fatalf("create topic %s: %v", name, err)
 	}
-	r := b.asAdmin("member", name)
+	r := b.newAdminRequest("member", name)
 	r.TimeoutMS = 600_000
 	return r
 }
 
-// member is a program that is a member of a group.
-type member struct{ *running }
+// member is a running client program that is a member of a consumer group.
+type member struct{ *process }
 
 func startMember(t *testing.T, command []string, r request) member {
 	t.Helper()
-	return member{start(t, command, r)}
+	return member{startProgram(t, command, r)}
 }
 
-// has returns the partitions that a member has by what it told.
-func (m member) has() []int {
-	has := []int{}
-	for _, l := range m.seen() {
+// partitions returns the member's current partitions, derived from the changes that it has printed.
+func (m member) partitions() []int {
+	partitions := []int{}
+	for _, l := range m.output() {
 		for _, p := range l.Partitions {
 			if l.Change == "assigned" {
-				has = append(has, p)
+				partitions = append(partitions, p)
 			} else {
-				has = slices.DeleteFunc(has, func(other int) bool { return other == p })
+				partitions = slices.DeleteFunc(partitions, func(other int) bool { return other == p })
 			}
 		}
 	}
-	slices.Sort(has)
-	return has
+	slices.Sort(partitions)
+	return partitions
 }
 
-func (m member) wait(t *testing.T, what string, ok func(has []int) bool) {
+func (m member) awaitAssignment(t *testing.T, description string, ok func(partitions []int) bool) {
 	t.Helper()
-	if !kit.WaitFor(kit.Timeout, func() bool { return ok(m.has()) }) {
-		var said []string
-		for _, l := range m.seen() {
-			said = append(said, l.raw)
+	if !kit.WaitFor(kit.Timeout, func() bool { return ok(m.partitions()) }) {
+		var output []string
+		for _, l := range m.output() {
+			output = append(output, l.raw)
 		}
-		t.Fatalf("%s: not within %v; it told %s; stderr: %s", what, kit.Timeout, strings.Join(said, " "), kit.LastLines(m.stderr.String(), 5))
+		t.Fatalf("%s: not within %v; it told %s; stderr: %s", description, kit.Timeout, strings.Join(output, " "), kit.LastLines(m.stderr.String(), 5))
 	}
 }
 
-// A broker's name may have addresses of both families where it listens in one only: every client comes to try the other.
-func TestANameOfBothFamiliesIsReachedByTheOneThatListens(t *testing.T) {
+// A broker's host name may resolve to an IPv4 and an IPv6 address while the broker listens on only one. Every client
+// must fall back to that one.
+func TestClientsTryBothAddressesOfADualStackName(t *testing.T) {
 	t.Parallel()
-	if err := need("unshare", "mount"); err != nil || os.Geteuid() != 0 {
+	if err := requireCommands("unshare", "mount"); err != nil || os.Geteuid() != 0 {
 		t.Skipf("a private hosts file needs root, unshare and mount: %v", err)
 	}
 	if !hasIPv6() {
 		t.Skip("this machine has no IPv6 loopback address")
 	}
-	w := readyWorkshop(t)
-	b := startBroker(t, w)
+	env := buildAll(t)
+	b := startBroker(t, env)
 	hosts := filepath.Join(t.TempDir(), "hosts")
 	if err := os.WriteFile(hosts, []byte("127.0.0.1 localhost\n::1 both.test six.test\n127.0.0.1 both.test\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	apart := func(command []string) []string {
+	withHostsFile := func(command []string) []string {
 		return append([]string{"unshare", "--mount", "sh", "-c", `mount --bind "$0" /etc/hosts && exec "$@"`, hosts}, command...)
 	}
-	if out, err := exec.Command("unshare", apart([]string{"true"})[1:]...).CombinedOutput(); err != nil {
+	if out, err := exec.Command("unshare", withHostsFile([]string{"true"})[1:]...).CombinedOutput(); err != nil {
 		t.Skipf("cannot mount a private hosts file: %s", lastLine(string(out)))
 	}
-	for _, c := range list() {
+	for _, c := range allClients() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			command := apart(c.program(t, w))
+			command := withHostsFile(c.commandOrSkip(t, env))
 			names := map[string]string{"both.test": "IPv4"}
-			if c.name == "kafkajs" { // which cannot read an address in brackets
+			if c.name == "kafkajs" { // kafkajs cannot parse an address in brackets, so test IPv6 by name
 				names["six.test"] = "IPv6"
 			}
 			for name, family := range names {
-				r := b.request(pair{"PLAINTEXT", family}, "metadata", "")
+				r := b.newRequest(transport{"PLAINTEXT", family}, "metadata", "")
 				r.TimeoutMS = 120_000
-				r.Bootstrap = fmt.Sprintf("%s:%d", name, b.port[pair{"PLAINTEXT", family}.listener()])
-				got := once(t, command, r)
+				r.Bootstrap = fmt.Sprintf("%s:%d", name, b.port[transport{"PLAINTEXT", family}.listener()])
+				got := runOnce(t, command, r)
 				if got.Error != "" {
-					t.Errorf("metadata from %s, which listens in %s = %s, want an answer", name, family, got.said())
+					t.Errorf("metadata from %s, which listens in %s = %s, want an answer", name, family, got.errorText())
 				}
-				t.Logf("%s answered after %d ms", name, got.took())
+				t.Logf("%s answered after %d ms", name, got.elapsedMS())
 			}
 		})
 	}
 }
 
-// The recorded answers are of clients that are listed.
-func TestRecordedAnswersAreOfListedLibraries(t *testing.T) {
+// Every library must have a file with the recorded results of its admin calls against Kafka.
+func TestEveryLibraryHasRecordedKafkaResponses(t *testing.T) {
 	t.Parallel()
 	for _, l := range libraries() {
 		if _, err := os.Stat(filepath.Join("testdata", "manage-"+l.name+".json")); errors.Is(err, fs.ErrNotExist) {
@@ -366,8 +370,8 @@ func TestRecordedAnswersAreOfListedLibraries(t *testing.T) {
 	}
 }
 
-// once runs a program for one request.
-func once(t *testing.T, command []string, r request) *line {
+// runOnce starts a program, sends it one request, and returns the result line.
+func runOnce(t *testing.T, command []string, r request) *outputLine {
 	t.Helper()
-	return (&program{command: command}).ask(t, r)
+	return (&program{command: command}).run(t, r)
 }

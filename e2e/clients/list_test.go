@@ -7,31 +7,31 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// client is one real client: how it is made here, and what to know of it beside what the run finds out.
+// client describes one real client: how to build its program, and the facts about it that a run does not discover.
 type client struct {
-	// Name is the key of the client in results; also the name of its subtest.
+	// name is the client's key in the results, and the name of its subtest.
 	name string
-	// Language is what people who use it write in.
+	// language is the language in which the client's users write.
 	language string
-	// Build makes the program and returns its command line. What cannot be had here is an unavailableError.
-	build func(*workshop) ([]string, error)
-	// Patience is how many times longer than others it may take for an operation, 0 is once: a client that starts many
-	// processes for one.
-	patience int
-	// Long is whether only make test-long tries the client, unless it is named or the run is the whole matrix.
+	// build builds the program and returns its command line. It returns an unavailableError if a dependency is missing.
+	build func(*buildEnv) ([]string, error)
+	// timeoutFactor multiplies the timeout of an operation; 0 means 1. It is for a client that starts several processes
+	// per operation.
+	timeoutFactor int
+	// long marks a client that only make test-long tests, unless -only names it or -matrix is set.
 	long bool
-	// NoReadCommitted is why the client cannot hide aborted records; "" where it can.
+	// noReadCommitted is the reason why the client cannot hide aborted records, or "" if it can.
 	noReadCommitted string
-	// Serves is whether its program goes on with another request after one.
-	serves bool
+	// reusable is set if one process of the program can handle several requests.
+	reusable bool
 }
 
-// leftOut is why this run does not try a client; "" where it does.
-func (c client) leftOut() string {
+// skipReason returns why this run does not test the client, or "" if it does.
+func (c client) skipReason() string {
 	switch {
-	case *only != "" && !slices.Contains(strings.Split(*only, ","), c.name):
+	case *onlyFlag != "" && !slices.Contains(strings.Split(*onlyFlag, ","), c.name):
 		return "not named by -only"
-	case *only != "" || *matrix:
+	case *onlyFlag != "" || *matrixFlag:
 		return ""
 	case c.long && !kit.RunsLong():
 		return "long test (each client needs several brokers): run make test-long, or set BROKERLAB_LONG=1"
@@ -39,12 +39,12 @@ func (c client) leftOut() string {
 	return ""
 }
 
-// list has every client there is. To add one, write its program (programs/README.md) and a line here.
-func list() []client {
+// allClients returns every client. To add one, write its program (see programs/README.md) and add a line here.
+func allClients() []client {
 	return []client{
-		{name: "kafka-clients", language: "Java", build: javaProgram, serves: true},
-		{name: "kafka-tools", language: "command line", build: kafkaTools, patience: 4, long: true},
-		{name: "kcat", language: "command line", build: kcat},
+		{name: "kafka-clients", language: "Java", build: javaProgram, reusable: true},
+		{name: "kafka-tools", language: "command line", build: kafkaToolsProgram, timeoutFactor: 4, long: true},
+		{name: "kcat", language: "command line", build: kcatProgram},
 		{name: "franz-go", language: "Go", build: goProgram("franz")},
 		{name: "sarama", language: "Go", build: goProgram("sarama"), long: true},
 		{

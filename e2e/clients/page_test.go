@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// primary is the pair whose troubles the page tells in full.
-func primary() pair { return pair{"SASL_PLAINTEXT", "IPv4"} }
+// primaryTransport returns the transport for which the page describes each disruption in full.
+func primaryTransport() transport { return transport{"SASL_PLAINTEXT", "IPv4"} }
 
-// page prints docs/clients.md.
-func (r *results) page() string {
+// renderPage returns the text of docs/clients.md.
+func (r *runResults) renderPage() string {
 	p := &printer{}
 	p.text("# Client compatibility")
 	p.text("This page records what real Kafka clients can do with a standalone brokerlab broker, and how they react to limits, restarts " +
@@ -21,12 +21,12 @@ func (r *results) page() string {
 		"The test programs are in `e2e/clients/programs`.")
 	p.text("Every combination that fails here was also run against Apache Kafka %s. \"Also with Kafka\" means that it fails there too, "+
 		"so the cause is in the client. To repeat the comparison, run `go test ./e2e/clients -kafka -only CLIENT`.", kafkaVersion)
-	r.operations(p)
-	r.pairs(p)
-	backlogs(p)
-	r.survivors(p)
+	r.printOperations(p)
+	r.printTransports(p)
+	printBacklogSection(p)
+	r.printRecovery(p)
 	for _, c := range r.Clients {
-		c.section(p, r.kafka)
+		c.printSection(p, r.kafka)
 	}
 	return strings.TrimRight(p.b.String(), "\n") + "\n"
 }
@@ -58,32 +58,32 @@ func (p *printer) wrap(first, indent, text string) {
 	p.b.WriteString(line + "\n")
 }
 
-// row prints a row of a table.
+// row prints a table row.
 func (p *printer) row(cells ...string) { p.b.WriteString("| " + strings.Join(cells, " | ") + " |\n") }
 
-// head prints the head of a table.
-func (p *printer) head(cells ...string) {
+// header prints a table's header row and the separator below it.
+func (p *printer) header(cells ...string) {
 	p.row(cells...)
 	p.b.WriteString(strings.Repeat("|---", len(cells)) + "|\n")
 }
 
-// operations prints which client can do what.
-func (r *results) operations(p *printer) {
+// printOperations prints the table of the operations that each client supports.
+func (r *runResults) printOperations(p *printer) {
 	p.text("## Operations")
-	p.head("client", "version", "metadata", "admin", "produce", "idempotent", "transactions", "group", "CIDR ACL", "software name")
+	p.header("client", "version", "metadata", "admin", "produce", "idempotent", "transactions", "group", "CIDR ACL", "software name")
 	for _, c := range r.Clients {
 		cells := []string{c.Client, c.Version}
 		for _, op := range operations() {
-			cells = append(cells, c.word(op))
+			cells = append(cells, c.operationSummary(op))
 			if op == "produce" {
-				cells = append(cells, yes(c.Idempotent))
+				cells = append(cells, yesNo(c.Idempotent))
 			}
 		}
-		says := "none"
+		software := "none"
 		if c.Software != "" {
-			says = "`" + c.Software + "`"
+			software = "`" + c.Software + "`"
 		}
-		p.row(append(cells, says)...)
+		p.row(append(cells, software)...)
 	}
 	p.blank()
 	p.item("**admin** creates, describes and deletes a topic. Kafka's tools also manage configs, ACLs and groups.")
@@ -95,15 +95,15 @@ func (r *results) operations(p *printer) {
 	p.blank()
 }
 
-func yes(is bool) string {
-	if is {
+func yesNo(value bool) string {
+	if value {
 		return "yes"
 	}
 	return "no"
 }
 
-// word tells of an operation over all pairs.
-func (r *result) word(op string) string {
+// operationSummary returns the table cell that sums up an operation over all transports.
+func (r *clientResult) operationSummary(op string) string {
 	works, fails := 0, 0
 	for _, ops := range r.Cells {
 		switch c, ok := ops[op]; {
@@ -127,28 +127,28 @@ func (r *result) word(op string) string {
 	return "some"
 }
 
-// pairs prints which client works over which protocol and family.
-func (r *results) pairs(p *printer) {
+// printTransports prints the table of the security protocols and IP versions over which each client works.
+func (r *runResults) printTransports(p *printer) {
 	p.text("## Protocols and IP versions")
 	head := []string{"client"}
-	for _, x := range pairs() {
-		name := x.protocol + " " + x.family
-		if strings.HasPrefix(x.protocol, "SASL") {
-			name += ", " + x.mechanism()
+	for _, tr := range transports() {
+		name := tr.protocol + " " + tr.family
+		if strings.HasPrefix(tr.protocol, "SASL") {
+			name += ", " + tr.mechanism()
 		}
 		head = append(head, name)
 	}
-	p.head(head...)
+	p.header(head...)
 	for _, c := range r.Clients {
 		cells := []string{c.Client}
-		for _, x := range pairs() {
-			works, all := c.over(x)
+		for _, tr := range transports() {
+			works, all := c.countWorking(tr)
 			switch {
 			case all == 0:
 				cells = append(cells, "?")
 			case works == all:
 				cells = append(cells, "yes")
-			case works == 0 && r.kafka.refuses(c.Client, x):
+			case works == 0 && r.kafka.allFailed(c.Client, tr):
 				cells = append(cells, "fails, also with Kafka")
 			case works == 0:
 				cells = append(cells, "fails")
@@ -162,9 +162,9 @@ func (r *results) pairs(p *printer) {
 	p.text("The bootstrap address is `127.0.0.1:port` or `[::1]:port`. Over SSL and IPv4 the client presents a certificate.")
 }
 
-// over counts the operations that a client has, and those that work over a pair.
-func (r *result) over(x pair) (works, all int) {
-	for _, c := range r.Cells[x.String()] {
+// countWorking returns how many of the client's operations work over a transport, and how many it supports.
+func (r *clientResult) countWorking(tr transport) (works, all int) {
+	for _, c := range r.Cells[tr.String()] {
 		if c.Unsupported != "" {
 			continue
 		}
@@ -176,8 +176,9 @@ func (r *result) over(x pair) (works, all int) {
 	return works, all
 }
 
-// troubles are what a client is put through, in this order, with the words of the page.
-func troubles() [][2]string {
+// disruptions returns the key and the page title of each event from which a client must recover, in the order of the
+// page.
+func disruptions() [][2]string {
 	return [][2]string{
 		{"slot", "Listener is full (`max.connections`)"},
 		{"reauth", "SASL session expires (`connections.max.reauth.ms`)"},
@@ -188,26 +189,26 @@ func troubles() [][2]string {
 	}
 }
 
-// survivors prints which client goes on after which trouble.
-func (r *results) survivors(p *printer) {
+// printRecovery prints the table of the disruptions from which each client recovers.
+func (r *runResults) printRecovery(p *printer) {
 	p.text("## Recovery")
 	p.text("A producer and a group consumer exchange records in a loop during each of these events.")
 	head := []string{"client"}
-	for _, t := range troubles() {
+	for _, t := range disruptions() {
 		head = append(head, t[1])
 	}
-	p.head(head...)
+	p.header(head...)
 	for _, c := range r.Clients {
 		cells := []string{c.Client}
-		for _, t := range troubles() {
-			works, all, again := 0, 0, 0
+		for _, t := range disruptions() {
+			works, all, times := 0, 0, 0
 			for _, seen := range c.Troubles {
 				if s, ok := seen[t[0]]; ok {
 					all++
 					if s.Works {
 						works++
 					}
-					again += s.Times
+					times += s.Times
 				}
 			}
 			word := "recovers"
@@ -218,7 +219,7 @@ func (r *results) survivors(p *printer) {
 				word = "does not recover"
 			case works < all:
 				word = fmt.Sprintf("recovers over %d of %d protocols", works, all)
-			case t[0] == "reauth" && again > 0:
+			case t[0] == "reauth" && times > 0:
 				word = "re-authenticates"
 			case t[0] == "reauth":
 				word = "reconnects"
@@ -232,78 +233,79 @@ func (r *results) survivors(p *printer) {
 		"Times are ranges because they depend on the machine. In quoted errors, PORT, TIME and N replace values that vary.")
 }
 
-// section prints all that is known of a client.
-func (r *result) section(p *printer, kafka cellsOfKafka) {
+// printSection prints the section with the details of one client.
+func (r *clientResult) printSection(p *printer, kafka kafkaResults) {
 	p.text("## %s", r.Client)
-	p.text("%s, `%s` %s.", capital(r.Language), r.Library, r.Version)
-	p.item("Connections opened per operation: %s. A producer and a group consumer together keep %d open.", r.opens(), r.AtOnce)
-	p.item("Bootstrap `[::1]:port`: %s", r.brackets())
+	p.text("%s, `%s` %s.", capitalize(r.Language), r.Library, r.Version)
+	p.item("Connections opened per operation: %s. A producer and a group consumer together keep %d open.", r.formatOpens(), r.AtOnce)
+	p.item("Bootstrap `[::1]:port`: %s", r.ipv6BootstrapSummary())
 	for _, op := range operations() {
-		if why := r.unsupported(op); why != "" {
-			p.item("%s not supported: %s.", operationName(op), why)
+		if reason := r.unsupported(op); reason != "" {
+			p.item("%s not supported: %s.", operationName(op), reason)
 		}
 	}
-	r.remarks(p, kafka)
+	r.printRemarks(p, kafka)
 	p.blank()
-	p.head("event", "client behaviour")
-	for _, t := range troubles() {
-		for _, x := range pairs() {
-			switch seen, ok := r.Troubles[x.String()][t[0]]; {
-			case ok && x == primary():
-				p.row(t[1], seen.words(t[0]))
+	p.header("event", "client behaviour")
+	for _, t := range disruptions() {
+		for _, tr := range transports() {
+			switch seen, ok := r.Troubles[tr.String()][t[0]]; {
+			case ok && tr == primaryTransport():
+				p.row(t[1], seen.describe(t[0]))
 			case ok && !seen.Works:
-				p.row(t[1]+", over "+x.String(), seen.words(t[0]))
+				p.row(t[1]+", over "+tr.String(), seen.describe(t[0]))
 			}
 		}
 	}
 	for _, t := range refusals() {
 		if seen, ok := r.Refusals[t[0]]; ok {
-			p.row(t[1], seen.words())
+			p.row(t[1], seen.describe())
 		}
 	}
 	p.blank()
 }
 
-// remarks prints the operations that failed or had a notable result. A remark that several pairs share is printed once.
-func (r *result) remarks(p *printer, kafka cellsOfKafka) {
+// printRemarks prints the operations that failed or had a notable result. A remark that several transports share is
+// printed once.
+func (r *clientResult) printRemarks(p *printer, kafka kafkaResults) {
 	var order []remark
 	over := map[remark][]string{}
-	for _, x := range pairs() {
-		for _, one := range r.remarksOver(kafka, x) {
+	for _, tr := range transports() {
+		for _, one := range r.remarksOver(kafka, tr) {
 			if over[one] == nil {
 				order = append(order, one)
 			}
-			over[one] = append(over[one], x.String())
+			over[one] = append(over[one], tr.String())
 		}
 	}
 	for _, one := range order {
 		where := strings.Join(over[one], ", ")
-		if len(over[one]) == len(pairs()) {
+		if len(over[one]) == len(transports()) {
 			where = "every protocol"
 		}
 		p.item("%s over %s%s", one.subject, where, one.result)
 	}
 }
 
-// remark is a sentence about an operation, without the pairs that it applies to.
+// remark is a sentence about an operation, without the transports that it applies to.
 type remark struct{ subject, result string }
 
-func (r *result) remarksOver(kafka cellsOfKafka, x pair) []remark {
+func (r *clientResult) remarksOver(kafka kafkaResults, tr transport) []remark {
 	failure := func(said string, ops ...string) string {
-		if kafka.refuses(r.Client, x, ops...) {
-			return ", also with Kafka: " + quote(said)
+		if kafka.allFailed(r.Client, tr, ops...) {
+			return ", also with Kafka: " + formatCode(said)
 		}
-		return ": " + quote(said)
+		return ": " + formatCode(said)
 	}
-	if works, all := r.over(x); works == 0 && all > 0 {
-		return []remark{{"Every operation fails", failure(r.Cells[x.String()]["metadata"].Said)}}
+	if works, all := r.countWorking(tr); works == 0 && all > 0 {
+		return []remark{{"Every operation fails", failure(r.Cells[tr.String()]["metadata"].Said)}}
 	}
 	var found []remark
 	for _, op := range operations() {
-		switch c := r.Cells[x.String()][op]; {
+		switch c := r.Cells[tr.String()][op]; {
 		case c.Said == "":
 		case c.Works:
-			found = append(found, remark{operationName(op), ": " + quote(c.Said)})
+			found = append(found, remark{operationName(op), ": " + formatCode(c.Said)})
 		default:
 			found = append(found, remark{operationName(op) + " fails", failure(c.Said, op)})
 		}
@@ -313,10 +315,10 @@ func (r *result) remarksOver(kafka cellsOfKafka, x pair) []remark {
 
 // operationName is the name of an operation on the page.
 func operationName(op string) string {
-	return cmp.Or(map[string]string{"transact": "Transactions", "refused": "CIDR ACL"}[op], capital(op))
+	return cmp.Or(map[string]string{"transact": "Transactions", "refused": "CIDR ACL"}[op], capitalize(op))
 }
 
-func (r *result) unsupported(op string) string {
+func (r *clientResult) unsupported(op string) string {
 	for _, ops := range r.Cells {
 		if c := ops[op]; c.Unsupported != "" {
 			return c.Unsupported
@@ -325,8 +327,8 @@ func (r *result) unsupported(op string) string {
 	return ""
 }
 
-// opens tells how many connections each operation takes.
-func (r *result) opens() string {
+// formatOpens lists the number of connections that each operation opens.
+func (r *clientResult) formatOpens() string {
 	var parts []string
 	for _, op := range operations() {
 		if n, ok := r.Opens[op]; ok {
@@ -336,15 +338,15 @@ func (r *result) opens() string {
 	return strings.Join(parts, ", ")
 }
 
-// brackets tells whether an IPv6 bootstrap in brackets works, and otherwise over which protocols it does not.
-func (r *result) brackets() string {
+// ipv6BootstrapSummary describes over which protocols an IPv6 bootstrap address in brackets works.
+func (r *clientResult) ipv6BootstrapSummary() string {
 	var works, fails []string
-	for _, x := range pairs() {
-		if c, ok := r.Cells[x.String()]["metadata"]; ok && x.family == "IPv6" {
+	for _, tr := range transports() {
+		if c, ok := r.Cells[tr.String()]["metadata"]; ok && tr.family == "IPv6" {
 			if c.Works {
-				works = append(works, x.protocol)
+				works = append(works, tr.protocol)
 			} else {
-				fails = append(fails, x.protocol)
+				fails = append(fails, tr.protocol)
 			}
 		}
 	}
@@ -370,9 +372,9 @@ func refusals() [][2]string {
 	}
 }
 
-// words describes a refusal.
-func (s refusal) words() string {
-	text := "Fails " + roughly(s.MS)
+// describe describes a refusal.
+func (s refusal) describe() string {
+	text := "Fails " + formatDurationRange(s.MS)
 	if s.Times > 1 {
 		text += fmt.Sprintf(", after %d connection attempts", s.Times)
 	}
@@ -383,11 +385,11 @@ func (s refusal) words() string {
 	if s.Retriable != nil && *s.Retriable {
 		text += " The error is marked retriable."
 	}
-	return text + " " + reported(s.Said)
+	return text + " " + formatClientError(s.Said)
 }
 
-// words describes how a client behaved during an event.
-func (s trouble) words(name string) string {
+// describe describes how a client behaved during an event.
+func (s recovery) describe(name string) string {
 	var parts []string
 	switch {
 	case name == "reauth" && s.Times > 0:
@@ -406,37 +408,37 @@ func (s trouble) words(name string) string {
 	case !s.Works:
 		parts = append(parts, "Does not recover.")
 	case name != "reauth" && name != "idle":
-		parts = append(parts, "Recovers "+roughly(s.ResumedMS)+".")
+		parts = append(parts, "Recovers "+formatDurationRange(s.ResumedMS)+".")
 	case name == "idle" || s.Times == 0:
 		parts = append(parts, "The client reconnects.")
 	}
 	if len(s.Said) == 0 {
 		return strings.Join(append(parts, "No error."), " ")
 	}
-	parts = append(parts, reported(slices.MinFunc(s.Said, func(a, b string) int { return len(a) - len(b) })))
+	parts = append(parts, formatClientError(slices.MinFunc(s.Said, func(a, b string) int { return len(a) - len(b) })))
 	if len(s.Said) > 1 {
 		parts = append(parts, fmt.Sprintf("(and %d more)", len(s.Said)-1))
 	}
 	return strings.Join(parts, " ")
 }
 
-// stopped matches the error of a test program that stopped a command-line client at its timeout. The group is the client's output.
-var stopped = regexp.MustCompile(`^timeout: (?:\w+: )?context deadline exceeded(?:; output: (.*))?$`)
+// timeoutPattern matches the error of a test program that stopped a command-line client at its timeout. The group is the client's output.
+var timeoutPattern = regexp.MustCompile(`^timeout: (?:\w+: )?context deadline exceeded(?:; output: (.*))?$`)
 
-// reported quotes a client's error, without what the test program added to it.
-func reported(said string) string {
-	switch m := stopped.FindStringSubmatch(said); {
+// formatClientError quotes a client's error, without what the test program added to it.
+func formatClientError(message string) string {
+	switch m := timeoutPattern.FindStringSubmatch(message); {
 	case m == nil:
-		return "Error: " + quote(said)
+		return "Error: " + formatCode(message)
 	case m[1] == "":
 		return "The test's timeout expires with no error from the client."
 	default:
-		return "The test's timeout expires. Error: " + quote(m[1])
+		return "The test's timeout expires. Error: " + formatCode(m[1])
 	}
 }
 
-// roughly is the range that a duration falls in.
-func roughly(ms int64) string {
+// formatDurationRange returns the range that a duration in milliseconds falls in.
+func formatDurationRange(ms int64) string {
 	switch {
 	case ms < 2500:
 		return "within 2.5 s"
@@ -448,12 +450,12 @@ func roughly(ms int64) string {
 	return "after 25 s or more"
 }
 
-// quote is a text as code, on one line.
-func quote(text string) string {
+// formatCode formats text as Markdown code that fits in a table cell. It truncates long text.
+func formatCode(text string) string {
 	if runes := []rune(text); len(runes) > 200 {
 		text = string(runes[:200]) + "…"
 	}
 	return "`" + strings.ReplaceAll(strings.ReplaceAll(text, "`", "'"), "|", "¦") + "`"
 }
 
-func capital(text string) string { return strings.ToUpper(text[:1]) + text[1:] }
+func capitalize(text string) string { return strings.ToUpper(text[:1]) + text[1:] }

@@ -16,7 +16,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// request is one line of JSON for a program; programs/README.md says what the fields mean.
+// request is one line of JSON input for a client program. programs/README.md describes the fields.
 type request struct {
 	Op        string `json:"op"`
 	Bootstrap string `json:"bootstrap,omitempty"`
@@ -38,16 +38,16 @@ type request struct {
 
 	DefaultIsolation bool `json:"default_isolation,omitempty"`
 
-	// What only some programs know.
+	// Only some programs support the following fields.
 	Compression   string `json:"compression,omitempty"`
 	GroupProtocol string `json:"group_protocol,omitempty"`
 	InstanceID    string `json:"instance_id,omitempty"`
 }
 
-// line is one line that a program printed, with when it came.
-type line struct {
-	at          time.Time
-	total       int64             // ms, by the last line
+// outputLine is one line of JSON that a program printed, and the time at which it arrived.
+type outputLine struct {
+	receivedAt  time.Time
+	totalMS     int64             // the duration of the whole request, from its last line
 	OK          bool              `json:"ok"`
 	N           int               `json:"n"`
 	Error       string            `json:"error"`
@@ -63,17 +63,17 @@ type line struct {
 	Consumed    int               `json:"consumed"`
 	Aborted     int               `json:"aborted"`
 	Idempotent  *bool             `json:"idempotent"`
-	Change      string            `json:"change"`     // of a member's partitions: assigned, revoked, lost
-	Partitions  []int             `json:"partitions"` // that changed
+	Change      string            `json:"change"`     // of a member's partitions: assigned, revoked or lost
+	Partitions  []int             `json:"partitions"` // the partitions that changed
 	Digests     map[string]string `json:"digests"`    // of the consumed values, per stream
-	raw         string            // as it was printed
+	raw         string            // the line as it was printed
 }
 
-// took is how many milliseconds the operation took, by the program's own clock.
-func (l *line) took() int64 { return l.total }
+// elapsedMS returns the duration of the operation in milliseconds, as the program measured it.
+func (l *outputLine) elapsedMS() int64 { return l.totalMS }
 
-// said is the error of a line in a few words.
-func (l *line) said() string {
+// errorText returns the line's error class and text on one line.
+func (l *outputLine) errorText() string {
 	text := strings.Join(strings.Fields(l.Text), " ")
 	if l.Error != "" && l.Error != "error" && !strings.HasPrefix(text, l.Error) {
 		text = l.Error + ": " + text
@@ -81,24 +81,25 @@ func (l *line) said() string {
 	return text
 }
 
-// running is a program that runs. Its lines come in as they are printed.
-type running struct {
+// process is a running client program. It collects the program's output lines as they arrive.
+type process struct {
 	cmd    *exec.Cmd
 	stdin  io.WriteCloser
 	stderr *kit.Log
-	done   chan struct{} // closed when it has ended
+	done   chan struct{} // closed when the program has exited
 
-	answered int // lines that answer has returned
+	consumed int // the number of lines that awaitResult has returned
 
-	mu    sync.Mutex
-	lines []*line
-	bad   string // a line that is no JSON
+	mu          sync.Mutex
+	lines       []*outputLine
+	invalidLine string // the latest line that was not valid JSON
 }
 
-// start runs a program with one request. Its standard input stays open until end; it is killed when t ends.
-func start(t *testing.T, command []string, r request) *running {
+// startProgram starts a program and sends it one request. Its standard input stays open until stop is called. The
+// program is killed when t ends.
+func startProgram(t *testing.T, command []string, r request) *process {
 	t.Helper()
-	p := &running{stderr: &kit.Log{}, done: make(chan struct{})}
+	p := &process{stderr: &kit.Log{}, done: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	p.cmd = exec.CommandContext(ctx, command[0], command[1:]...)
 	p.cmd.Stderr, p.cmd.WaitDelay = p.stderr, time.Second
@@ -127,45 +128,45 @@ func start(t *testing.T, command []string, r request) *running {
 	return p
 }
 
-// send gives the program a request.
-func (p *running) send(t *testing.T, r request) {
+// send writes a request to the program's standard input.
+func (p *process) send(t *testing.T, r request) {
 	t.Helper()
 	b, err := json.Marshal(r)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := p.stdin.Write(append(b, '\n')); err != nil {
-		t.Logf("write the request: %v", err) // it has ended, and says why
+		t.Logf("write the request: %v", err) // the program has exited, and its output has the reason
 	}
 }
 
-// answer waits for the next line that says that a request is done, or for the program's end, and returns the lines up to there
-// that were not returned before. It returns false when neither came in time.
-func (p *running) answer(limit time.Duration) ([]*line, bool) {
-	var found []*line
-	ok := kit.WaitFor(limit, func() bool {
-		over := p.ended()
-		lines := p.seen()[p.answered:]
-		i := slices.IndexFunc(lines, func(l *line) bool { return l.Done })
-		if i < 0 && !over {
+// awaitResult waits for the next "done" line or for the program's exit, and returns the new lines up to that point. It
+// returns false if the timeout expires first.
+func (p *process) awaitResult(timeout time.Duration) ([]*outputLine, bool) {
+	var found []*outputLine
+	ok := kit.WaitFor(timeout, func() bool {
+		exited := p.hasExited()
+		lines := p.output()[p.consumed:]
+		i := slices.IndexFunc(lines, func(l *outputLine) bool { return l.Done })
+		if i < 0 && !exited {
 			return false
 		}
 		if i < 0 {
 			i = len(lines) - 1
 		}
 		found = lines[:i+1]
-		p.answered += len(found)
+		p.consumed += len(found)
 		return true
 	})
 	if len(found) > 0 {
 		for _, l := range found {
-			l.total = int64(found[len(found)-1].MS)
+			l.totalMS = int64(found[len(found)-1].MS)
 		}
 	}
 	return found, ok
 }
 
-func (p *running) ended() bool {
+func (p *process) hasExited() bool {
 	select {
 	case <-p.done:
 		return true
@@ -174,12 +175,12 @@ func (p *running) ended() bool {
 	}
 }
 
-func (p *running) read(from io.Reader) {
+func (p *process) read(from io.Reader) {
 	for s := bufio.NewScanner(from); s.Scan(); {
-		l := &line{at: time.Now(), raw: s.Text()}
+		l := &outputLine{receivedAt: time.Now(), raw: s.Text()}
 		if err := json.Unmarshal(s.Bytes(), l); err != nil {
 			p.mu.Lock()
-			p.bad = s.Text()
+			p.invalidLine = s.Text()
 			p.mu.Unlock()
 			continue
 		}
@@ -189,38 +190,38 @@ func (p *running) read(from io.Reader) {
 	}
 }
 
-// seen returns the lines so far.
-func (p *running) seen() []*line {
+// output returns the lines that the program has printed so far.
+func (p *process) output() []*outputLine {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.lines)
 }
 
-// oks counts the rounds of a loop that went well after a time.
-func (p *running) oks(after time.Time) int {
+// successesAfter counts the successful rounds of a loop operation since the given time.
+func (p *process) successesAfter(after time.Time) int {
 	n := 0
-	for _, l := range p.seen() {
-		if l.OK && l.at.After(after) {
+	for _, l := range p.output() {
+		if l.OK && l.receivedAt.After(after) {
 			n++
 		}
 	}
 	return n
 }
 
-// errors returns what rounds between two times failed with, each text once, in order.
-func (p *running) errors(after, before time.Time) []*line {
-	var found []*line
-	for _, l := range p.seen() {
-		if l.Error != "" && l.at.After(after) && l.at.Before(before) &&
-			!slices.ContainsFunc(found, func(o *line) bool { return o.said() == l.said() }) {
+// errorsBetween returns the error lines that arrived between two times, in order and without repeated texts.
+func (p *process) errorsBetween(after, before time.Time) []*outputLine {
+	var found []*outputLine
+	for _, l := range p.output() {
+		if l.Error != "" && l.receivedAt.After(after) && l.receivedAt.Before(before) &&
+			!slices.ContainsFunc(found, func(o *outputLine) bool { return o.errorText() == l.errorText() }) {
 			found = append(found, l)
 		}
 	}
 	return found
 }
 
-// end closes standard input and waits for the program's end; it is killed after a while.
-func (p *running) end(t *testing.T) {
+// stop closes the program's standard input and waits for it to exit. It kills the program after a minute.
+func (p *process) stop(t *testing.T) {
 	t.Helper()
 	_ = p.stdin.Close()
 	select {
@@ -231,60 +232,62 @@ func (p *running) end(t *testing.T) {
 	}
 }
 
-// program is a client's program, by its command line.
+// program runs requests with a client's command line, and starts processes as needed.
 type program struct {
-	command []string
-	serves  bool
-	running *running // the one that serves, nil where none does yet
+	command  []string
+	reusable bool
+	process  *process // the process to reuse for the next request, or nil
 }
 
-// generous is the timeout, in ms, of an operation that must work. It is never retried, so the timeout allows for a busy machine.
-const generous = 120_000
+// longTimeoutMS is the timeout of an operation that must succeed. Such an operation is never retried, so the timeout
+// allows for a busy machine.
+const longTimeoutMS = 120_000
 
-// refused is ask for an operation that the broker must refuse. Some clients report the reason only when their timeout expires, so
-// that timeout is short, and a busy machine may use it up before the broker has responded. Only then is the request repeated, once,
-// with a generous timeout: a success or an early error is final. named reports whether an error is the expected one. before, if
-// not nil, runs ahead of each attempt.
-func (p *program) refused(t *testing.T, r request, named func(*line) bool, before func()) *line {
+// runExpectingRefusal is like run, for an operation that the broker must refuse. Some clients report the reason only
+// when their timeout expires, so that timeout is short, and a busy machine may use it up before the broker has
+// responded. Only then is the request repeated, once, with a long timeout: a success or an early error is final.
+// isExpected reports whether an error is the expected one. before, if not nil, runs ahead of each attempt.
+func (p *program) runExpectingRefusal(t *testing.T, r request, isExpected func(*outputLine) bool, before func()) *outputLine {
 	t.Helper()
-	attempt := func() *line {
+	attempt := func() *outputLine {
 		if before != nil {
 			before()
 		}
-		return p.ask(t, r)
+		return p.run(t, r)
 	}
 	l := attempt()
-	timedOut := l.took() >= r.TimeoutMS*3/4 // some programs give their client less than the whole timeout
-	if l.Error == "" || named(l) || !timedOut {
+	timedOut := l.elapsedMS() >= r.TimeoutMS*3/4 // some programs give their client less than the whole timeout
+	if l.Error == "" || isExpected(l) || !timedOut {
 		return l
 	}
-	t.Logf("%s used up its timeout of %d ms with %q: repeating it with %d ms", r.Op, r.TimeoutMS, l.said(), generous)
-	r.TimeoutMS, r.Group = generous, r.Group+"-again"
+	t.Logf("%s used up its timeout of %d ms with %q: repeating it with %d ms", r.Op, r.TimeoutMS, l.errorText(), longTimeoutMS)
+	r.TimeoutMS, r.Group = longTimeoutMS, r.Group+"-again"
 	return attempt()
 }
 
-// ask has the program do one request and returns the line that tells how it went: the first error, else the last of its lines. An
-// end without such a line is an error of the program, told as class "crash".
-func (p *program) ask(t *testing.T, r request) *line {
+// run has the program perform one request, and returns the result line. That is the first error or "unsupported" line,
+// or else the last line before "done". If there is no such line, the result has the error class "crash". If the program
+// does not finish in time, it has the class "hang".
+func (p *program) run(t *testing.T, r request) *outputLine {
 	t.Helper()
-	if p.running == nil || p.running.ended() {
-		p.running = start(t, p.command, r)
-		if !p.serves {
-			_ = p.running.stdin.Close()
+	if p.process == nil || p.process.hasExited() {
+		p.process = startProgram(t, p.command, r)
+		if !p.reusable {
+			_ = p.process.stdin.Close()
 		}
 	} else {
-		p.running.send(t, r)
+		p.process.send(t, r)
 	}
-	lines, ok := p.running.answer(time.Duration(r.TimeoutMS)*time.Millisecond*2 + 60*time.Second)
-	said, state := lastLine(p.running.stderr.String()), p.running
-	if !p.serves || !ok {
-		p.running = nil
+	lines, ok := p.process.awaitResult(time.Duration(r.TimeoutMS)*time.Millisecond*2 + 60*time.Second)
+	stderr, proc := lastLine(p.process.stderr.String()), p.process
+	if !p.reusable || !ok {
+		p.process = nil
 	}
 	if !ok {
-		_ = state.cmd.Process.Kill()
-		return &line{Error: "hang", Text: "it did not end: " + said}
+		_ = proc.cmd.Process.Kill()
+		return &outputLine{Error: "hang", Text: "it did not end: " + stderr}
 	}
-	var last *line
+	var last *outputLine
 	for _, l := range lines {
 		if l.Error != "" || l.Unsupported != "" {
 			return l
@@ -294,7 +297,7 @@ func (p *program) ask(t *testing.T, r request) *line {
 		}
 	}
 	if last == nil {
-		return &line{Error: "crash", Text: fmt.Sprintf("no line of its own: %s %s", state.bad, said)}
+		return &outputLine{Error: "crash", Text: fmt.Sprintf("no line of its own: %s %s", proc.invalidLine, stderr)}
 	}
 	return last
 }

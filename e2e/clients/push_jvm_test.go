@@ -27,7 +27,7 @@ type pushJVM struct {
 	hold func(*testing.T)
 }
 
-// pushRun is what the JVM saw of one client.
+// pushRun holds the JVM's observations of one client.
 type pushRun struct {
 	Delay       int    // milliseconds in the reporter
 	Interrupted bool   // the caller's flag after the reporter
@@ -40,15 +40,15 @@ type pushRun struct {
 }
 
 // mavenJar returns a jar that programs/jars.xml lists. The server's libraries do not include kafka-streams.
-func mavenJar(t *testing.T, w *workshop, module, version string) string {
+func mavenJar(t *testing.T, env *buildEnv, module, version string) string {
 	t.Helper()
-	jar := filepath.Join(w.kept, "jars", module+"-"+version+".jar")
+	jar := filepath.Join(env.cacheDir, "jars", module+"-"+version+".jar")
 	if _, err := os.Stat(jar); err == nil {
 		return jar
 	}
-	err := w.install("jars")
-	if why, missing := unavailable(err); missing {
-		t.Skipf("missing dependency: %s: %s", module, why)
+	err := env.install("jars")
+	if reason, missing := unavailableReason(err); missing {
+		t.Skipf("missing dependency: %s: %s", module, reason)
 	}
 	must(t, err)
 	_, err = os.Stat(jar)
@@ -56,25 +56,25 @@ func mavenJar(t *testing.T, w *workshop, module, version string) string {
 	return jar
 }
 
-func startPushJVM(t *testing.T, w *workshop, version string) *pushJVM {
+func startPushJVM(t *testing.T, env *buildEnv, version string) *pushJVM {
 	t.Helper()
 	current, err := kafkaLibs()
 	libs := filepath.Join(current, "..", "..", version, "libs")
 	jars := libs + "/*"
 	if version == doubleReporters { // make kafka does not fetch it, and any release has the logger
-		libs, jars = current, mavenJar(t, w, "kafka-clients", version)+":"+current+"/*"
+		libs, jars = current, mavenJar(t, env, "kafka-clients", version)+":"+current+"/*"
 	}
-	if _, missing := os.Stat(libs); err != nil || missing != nil || need("java", "javac") != nil {
+	if _, missing := os.Stat(libs); err != nil || missing != nil || requireCommands("java", "javac") != nil {
 		t.Skipf("missing dependency: Java and Apache Kafka %s", version)
 	}
 	dir := t.TempDir()
-	classpath := strings.Join([]string{dir, dir + "/push.jar", mavenJar(t, w, "kafka-streams", version), jars}, ":")
-	_, err = runBuild(dir, nil, w.broker, "clients", "jar", "--output", "push.jar")
+	classpath := strings.Join([]string{dir, dir + "/push.jar", mavenJar(t, env, "kafka-streams", version), jars}, ":")
+	_, err = runBuild(dir, nil, env.brokerBinary, "clients", "jar", "--output", "push.jar")
 	must(t, err)
 	_, err = runBuild(".", nil, "javac", "-J-XX:TieredStopAtLevel=1", "--release", "11", "-proc:none", "-d", dir, "-cp", classpath, "testdata/push/Push.java")
 	must(t, err)
 	must(t, os.WriteFile(dir+"/hosts", []byte("127.0.0.1 localhost\n127.0.0.2 twice\n127.0.0.1 twice\n"), 0o600))
-	command := append(java(), "-Djdk.net.hosts.file="+dir+"/hosts", "-Dlog4j2.configurationFile=testdata/push/log4j2.properties",
+	command := append(javaCommand(), "-Djdk.net.hosts.file="+dir+"/hosts", "-Dlog4j2.configurationFile=testdata/push/log4j2.properties",
 		"-Dlog4j.configuration=file:testdata/push/log4j.properties", "-cp", classpath, "Push")
 	if strings.HasPrefix(version, "4.") { // Log4j 2 would take it for a request to read the old format
 		command = slices.DeleteFunc(command, func(arg string) bool { return strings.HasPrefix(arg, "-Dlog4j.") })
@@ -121,17 +121,17 @@ func (j *pushJVM) run(t *testing.T, kind string, settings ...string) pushRun {
 	return r
 }
 
-// said returns the lines of the reporter, and the warnings and errors that Kafka logged on its thread.
-func (r *pushRun) said() []string {
+// messages returns the lines of the reporter, and the warnings and errors that Kafka logged on its thread.
+func (r *pushRun) messages() []string {
 	return slices.DeleteFunc(slices.Clone(r.log), func(l string) bool {
 		return !strings.Contains(l, "] brokerlab.ConfigPush ") && (strings.HasPrefix(l, "INFO") || !strings.Contains(l, "[brokerlab-config-push]"))
 	})
 }
 
-// mustSay checks that the reporter logged exactly one line for each text.
-func (r *pushRun) mustSay(t *testing.T, want ...string) {
+// mustHaveLogged checks that the reporter logged exactly one line for each text.
+func (r *pushRun) mustHaveLogged(t *testing.T, want ...string) {
 	t.Helper()
-	if got := r.said(); !slices.EqualFunc(got, want, strings.Contains) {
+	if got := r.messages(); !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("log = %q, want lines with %q", got, want)
 	}
 }
@@ -164,7 +164,7 @@ func (b *broker) plaintext() string { return fmt.Sprint("127.0.0.1:", b.port["PL
 // pushes returns the stored clients whose ID starts with prefix, sorted by ID.
 func (b *broker) pushes(t *testing.T, prefix string) []storedPush {
 	t.Helper()
-	out, err := runBuild(b.dir, nil, b.w.broker, "clients", "show", "--all", "--format", "json", "--bootstrap-server", b.plaintext())
+	out, err := runBuild(b.dir, nil, b.env.brokerBinary, "clients", "show", "--all", "--format", "json", "--bootstrap-server", b.plaintext())
 	must(t, err)
 	var doc struct{ Clients []storedPush }
 	must(t, json.Unmarshal([]byte(out), &doc))
@@ -186,14 +186,14 @@ func (b *broker) onePush(t *testing.T, prefix string) *storedPush {
 func (b *broker) pushSettings(protocol, id string, more ...string) []string {
 	settings := []string{
 		fmt.Sprint("bootstrap.servers=localhost:", b.port[protocol]), "security.protocol=" + protocol, "config.push.timeout.ms=120000",
-		"ssl.truststore.type=PEM", "ssl.truststore.location=" + b.w.pki.CA,
+		"ssl.truststore.type=PEM", "ssl.truststore.location=" + b.env.pki.CA,
 	}
 	if id != "" {
 		settings = append(settings, "client.id="+id)
 	}
 	switch protocol {
 	case "SSL":
-		settings = append(settings, "ssl.keystore.type=PEM", "ssl.keystore.location="+b.w.pki.ClientStore)
+		settings = append(settings, "ssl.keystore.type=PEM", "ssl.keystore.location="+b.env.pki.ClientStore)
 	case "SASL_SSL":
 		settings = append(settings, "sasl.mechanism=SCRAM-SHA-512", jaas("org.apache.kafka.common.security.scram.ScramLoginModule", password))
 	}

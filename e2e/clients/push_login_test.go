@@ -20,18 +20,18 @@ func (r *pushRun) logins() int {
 
 func (f *pushFixture) loginOnCaller(t *testing.T) {
 	r := f.run(t, "static", f.pushSettings("SASL_SSL", "static", "sasl.mechanism=PLAIN", jaas("Push$HolderLogin", password))...)
-	r.mustSay(t, pushed)
+	r.mustHaveLogged(t, pushed)
 	r = f.run(t, "consumer", f.pushSettings("SASL_SSL", "woken", "test.idle=", "test.interrupt=", "sasl.mechanism=PLAIN", jaas("Push$WaitingLogin", password))...)
 	if !r.Interrupted {
-		t.Errorf("the login took the interrupt flag, log = %q", r.said())
+		t.Errorf("the login took the interrupt flag, log = %q", r.messages())
 	}
 }
 
 func (f *pushFixture) sharedLogin(t *testing.T) {
 	for _, kind := range []string{"producer", "consumer", "admin", "streams"} {
 		r := f.run(t, kind, slices.Concat(f.pushSettings("SASL_SSL", "oauth", "application.id=oauth", "state.dir="+t.TempDir()), oauthLogin)...)
-		if r.logins() != 1 || len(r.said()) == 0 {
-			t.Errorf("%s: logins = %d, log = %q, want one login and an attempt to push", kind, r.logins(), r.said())
+		if r.logins() != 1 || len(r.messages()) == 0 {
+			t.Errorf("%s: logins = %d, log = %q, want one login and an attempt to push", kind, r.logins(), r.messages())
 		}
 	}
 }
@@ -62,7 +62,7 @@ func (f *pushFixture) sensitiveKeys(t *testing.T) {
 		a.apikey a.api_key a.basic.auth.b a.key`)
 	const similar = "a.keys, key.a, a.bootstrap.servers, a.ssl"
 	r := f.run(t, "consumer", f.pushSettings("PLAINTEXT", "keys", "test.idle=", "config.push.allowed.keys="+strings.Join(secret, ",")+","+similar)...)
-	r.mustSay(t, "not pushed: ["+strings.Join(secret, ", ")+"]", "does not define: ["+similar+"]")
+	r.mustHaveLogged(t, "not pushed: ["+strings.Join(secret, ", ")+"]", "does not define: ["+similar+"]")
 }
 
 // closingServer ends each connection without a response and without a reset.

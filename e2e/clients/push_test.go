@@ -45,9 +45,9 @@ func TestLongOlderJavaClientsPushWithTheJar(t *testing.T) { //nolint:tparallel /
 
 func runPushPlan(t *testing.T, version string) {
 	t.Helper()
-	w := readyWorkshop(t)
-	f := &pushFixture{startPushJVM(t, w, version), startBroker(t, w, storePolicy), version}
-	f.topics("push")
+	env := buildAll(t)
+	f := &pushFixture{startPushJVM(t, env, version), startBroker(t, env, storePolicy), version}
+	f.createTopics("push")
 	for _, protocol := range []string{"SSL", "SASL_SSL"} {
 		t.Run("each client pushes once over "+protocol, func(t *testing.T) { f.eachPushesOnce(t, protocol) })
 		t.Run("Streams pushes once over "+protocol, func(t *testing.T) { f.streamsPushesOnce(t, protocol) })
@@ -68,9 +68,9 @@ func runPushPlan(t *testing.T, version string) {
 	t.Run("another vendor gets a push only with a named key", f.otherVendors)
 	t.Run("a named key reaches a broker that has moved it", f.movedKey)
 	t.Run("a broker without a policy gets no push", func(t *testing.T) {
-		tap := startTap(t, startBroker(t, w).plaintext())
+		tap := startTap(t, startBroker(t, env).plaintext())
 		r := f.run(t, "admin", "bootstrap.servers="+tap.address, "config.push.timeout.ms=120000")
-		r.mustSay(t, notOffered)
+		r.mustHaveLogged(t, notOffered)
 		if keys := tap.apiKeys(0); !slices.Equal(keys, []int{18}) {
 			t.Errorf("requests = %v, want only ApiVersions", keys)
 		}
@@ -79,16 +79,16 @@ func runPushPlan(t *testing.T, version string) {
 
 func TestLongThePushLeavesClientsOfApacheKafkaWorking(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
-	w := readyWorkshop(t)
-	k := startAuditedKafka(t, w, kafkaVersion, []string{"alice"})
+	env := buildAll(t)
+	k := startAuditedKafka(t, env, kafkaVersion, []string{"alice"})
 	k.resetTopics(t, "push", 1, "push")
 	for _, version := range []string{"3.7.2", "3.9.1", kafkaVersion} {
 		t.Run(version, func(t *testing.T) {
-			j := startPushJVM(t, w, version)
+			j := startPushJVM(t, env, version)
 			for _, kind := range []string{"producer", "consumer", "admin", "streams"} {
 				r := j.run(t, kind, "bootstrap.servers="+k.address, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "state.dir="+t.TempDir(),
 					jaas("org.apache.kafka.common.security.plain.PlainLoginModule", password), "config.push.timeout.ms=120000", "application.id=app-"+version)
-				r.mustSay(t, slices.Repeat([]string{notOffered}, map[bool]int{false: 1, true: 2}[kind == "streams"])...) // and the processor's client
+				r.mustHaveLogged(t, slices.Repeat([]string{notOffered}, map[bool]int{false: 1, true: 2}[kind == "streams"])...) // and the processor's client
 			}
 		})
 	}
@@ -96,11 +96,11 @@ func TestLongThePushLeavesClientsOfApacheKafkaWorking(t *testing.T) {
 
 func TestLongThePushWaitsFiveSecondsAndSharesThemBetweenServers(t *testing.T) {
 	kit.Long(t, "it waits for deadlines")
-	w := readyWorkshop(t)
-	j, b, hangs := startPushJVM(t, w, kafkaVersion), startBroker(t, w, storePolicy), startTap(t, "").address
+	env := buildAll(t)
+	j, b, hangs := startPushJVM(t, env, kafkaVersion), startBroker(t, env, storePolicy), startTap(t, "").address
 	j.mustGiveUp(t, 4500, 5000, "bootstrap.servers="+hangs+","+startTap(t, "").address+","+startTap(t, "").address)
 	r := j.run(t, "consumer", "test.idle=", "client.id=second", "config.push.timeout.ms=10000", "bootstrap.servers="+hangs+","+b.plaintext())
-	r.mustSay(t, pushed)
+	r.mustHaveLogged(t, pushed)
 	b.onePush(t, "second")
 }
 
@@ -118,7 +118,7 @@ func (f *pushFixture) eachPushesOnce(t *testing.T, protocol string) {
 			kit.Eventually(t, "the connection of the push closes", func() bool { return !f.onePush(t, id).Configurations[0].Open })
 		}
 		r := f.run(t, kind, f.pushSettings(protocol, id, "test.hold=")...)
-		r.mustSay(t, pushed)
+		r.mustHaveLogged(t, pushed)
 		if r.ThreadStays || r.Interrupted {
 			t.Errorf("%s: thread stays = %v, interrupted = %v, want neither", kind, r.ThreadStays, r.Interrupted)
 		}
@@ -130,7 +130,7 @@ func (f *pushFixture) streamsPushesOnce(t *testing.T, protocol string) {
 	id := "streams-" + protocol
 	r := f.run(t, "streams", f.pushSettings(protocol, id, "application.id="+id, "num.stream.threads=2", "state.dir="+t.TempDir(),
 		"heartbeat.interval.ms=100", "fetch.max.wait.ms=50")...)
-	r.mustSay(t, pushed, pushed)
+	r.mustHaveLogged(t, pushed, pushed)
 	all := f.pushes(t, id)
 	if len(all) != 2 || all[0].ClientID != id || all[1].ClientID != id+"-own" {
 		t.Fatalf("pushes = %+v, want those of Streams and of its processor's own client", all)
@@ -192,7 +192,7 @@ func (f *pushFixture) effectiveValues(t *testing.T) {
 func (f *pushFixture) sendsNothing(t *testing.T) {
 	for _, kind := range []string{"producer", "admin", "streams"} {
 		r := f.run(t, kind, f.pushSettings("PLAINTEXT", "off", "test.idle=", "enable.config.push=FALSE", "application.id=off", "state.dir="+t.TempDir())...)
-		r.mustSay(t)
+		r.mustHaveLogged(t)
 	}
 	if all := f.pushes(t, "off"); len(all) > 0 {
 		t.Errorf("pushes = %+v, want none", all)
@@ -205,10 +205,10 @@ func (f *pushFixture) sendsNothing(t *testing.T) {
 		"config.push.allowed.keys=sasl.jaas.config": {"not pushed: [sasl.jaas.config]"},
 	} {
 		r := f.run(t, "consumer", "test.idle=", "bootstrap.servers="+tap.address, setting)
-		r.mustSay(t, lines...)
+		r.mustHaveLogged(t, lines...)
 	}
 	r := f.run(t, "admin", "test.idle=", "bootstrap.controllers="+startTap(t, "").address)
-	r.mustSay(t)
+	r.mustHaveLogged(t)
 	if sent := tap.sent(); len(sent) > 0 {
 		t.Errorf("connections = %q, want none", sent)
 	}
@@ -222,14 +222,14 @@ func (f *pushFixture) capture(t *testing.T) {
 		r := f.run(t, "consumer", f.pushSettings("PLAINTEXT", id, "test.every.key=", "bootstrap.servers="+tap.address, "client.rack="+value,
 			jaas("org.apache.kafka.common.security.plain.PlainLoginModule", secret), "ssl.key.password="+secret, "ssl.keystore.location=/"+secret,
 			"sasl.oauthbearer.token.endpoint.url=https://"+secret, "basic.auth.user.info=ann:"+secret, "custom.setting="+secret)...)
-		r.mustSay(t, "client.rack", "custom.setting", pushed)
+		r.mustHaveLogged(t, "client.rack", "custom.setting", pushed)
 		if keys := tap.apiKeys(first); !slices.Equal(keys, []int{18, 95}) {
 			t.Errorf("requests of the first connection = %v, want ApiVersions and PushConfig", keys)
 		}
 		capture := tap.sent()[first]
 		for _, text := range []string{secret, "StringDeserializer", tap.address} {
-			if strings.Contains(capture+strings.Join(r.said(), "\n"), text) {
-				t.Errorf("the push or the log has %q:\n%q\n%q", text, capture, r.said())
+			if strings.Contains(capture+strings.Join(r.messages(), "\n"), text) {
+				t.Errorf("the push or the log has %q:\n%q\n%q", text, capture, r.messages())
 			}
 		}
 		entries := f.onePush(t, id).Configurations[0].Entries
@@ -250,13 +250,13 @@ func (f *pushFixture) sizeLimits(t *testing.T) {
 		return f.run(t, "consumer", f.pushSettings("SASL_SSL", id, "config.push.allowed.keys=client.rack", "client.rack="+rack)...)
 	}
 	r := sized("size-fits", 10240)
-	r.mustSay(t, pushed)
+	r.mustHaveLogged(t, pushed)
 	r = sized("size-over", 10241)
-	r.mustSay(t, "10241 bytes, and the limit is 10240")
-	f.set("client.config.max.bytes=5000")
+	r.mustHaveLogged(t, "10241 bytes, and the limit is 10240")
+	f.setConfigs("client.config.max.bytes=5000")
 	r = sized("size-refused", 5001)
-	f.set("client.config.max.bytes=10240")
-	r.mustSay(t, "the broker returned error 137")
+	f.setConfigs("client.config.max.bytes=10240")
+	r.mustHaveLogged(t, "the broker returned error 137")
 	if got := f.onePush(t, "size-").Configurations[0].Bytes; got != 10240 {
 		t.Errorf("bytes = %d, want 10240", got)
 	}
@@ -272,7 +272,7 @@ func (f *pushFixture) failures(t *testing.T) {
 		{"Connection refused", []string{"test.idle=", fmt.Sprint("bootstrap.servers=127.0.0.1:", kit.FreePort())}},
 		{closes + ": the broker closed the connection", []string{"test.idle=", "security.protocol=PLAINTEXT", "bootstrap.servers=" + closes}},
 		{"SaslAuthenticationException", []string{"test.idle=", jaas(scram, "wrong")}},
-		{"Cert", []string{"test.idle=", "ssl.truststore.location=" + f.w.pki.UntrustedCA}},
+		{"Cert", []string{"test.idle=", "ssl.truststore.location=" + f.env.pki.UntrustedCA}},
 		{"enable.config.push must be of type BOOLEAN", []string{"enable.config.push=maybe"}},
 		{"config.push.timeout.ms must be at least 1", []string{"config.push.timeout.ms=0"}},
 		{"config.push.api.key must be 1 to 32767", []string{"config.push.api.key=0"}},
@@ -281,16 +281,16 @@ func (f *pushFixture) failures(t *testing.T) {
 		{"Struct", []string{"test.hide=org.apache.kafka.common.protocol.types.Struct"}},
 	} {
 		r := f.run(t, "consumer", f.pushSettings("SASL_SSL", "failing", c.settings...)...)
-		r.mustSay(t, c.want)
+		r.mustHaveLogged(t, c.want)
 		if r.ThreadStays {
 			t.Errorf("%s: the thread stays", c.want)
 		}
 	}
 	// Kafka's message for this JAAS config quotes the second word of the password.
 	r := f.run(t, "consumer", f.pushSettings("SASL_SSL", "failing", "test.fails=", "sasl.jaas.config="+scram+` required password=a hunter2;`)...)
-	r.mustSay(t, "IllegalArgumentException")
-	if all := f.pushes(t, "failing"); len(all) > 0 || strings.Contains(strings.Join(r.said(), ""), "hunter2") {
-		t.Errorf("pushes = %+v, log = %q, want no push and no password", all, r.said())
+	r.mustHaveLogged(t, "IllegalArgumentException")
+	if all := f.pushes(t, "failing"); len(all) > 0 || strings.Contains(strings.Join(r.messages(), ""), "hunter2") {
+		t.Errorf("pushes = %+v, log = %q, want no push and no password", all, r.messages())
 	}
 }
 
@@ -309,7 +309,7 @@ func (j *pushJVM) mustGiveUp(t *testing.T, leastMs, deadlineMs int, settings ...
 	var delays []int
 	for range 5 {
 		r := j.run(t, "consumer", append(settings, "test.idle=")...)
-		r.mustSay(t, fmt.Sprintf("no response within %d ms", deadlineMs))
+		r.mustHaveLogged(t, fmt.Sprintf("no response within %d ms", deadlineMs))
 		delays = append(delays, r.Delay)
 		if r.Delay < leastMs {
 			break
@@ -325,16 +325,16 @@ func (f *pushFixture) otherAddresses(t *testing.T) {
 	// The name twice has two addresses, and the broker listens on the second.
 	servers := fmt.Sprintf("bootstrap.servers=unknown:1, 127.0.0.1:%d,PLAINTEXT://twice:%d", kit.FreePort(), f.port["PLAINTEXT"])
 	r := f.run(t, "consumer", f.pushSettings("PLAINTEXT", "third", "test.idle=", servers)...)
-	r.mustSay(t, pushed)
+	r.mustHaveLogged(t, pushed)
 	if hasIPv6() {
 		r = f.run(t, "consumer", f.pushSettings("PLAINTEXT", "six", "test.idle=", fmt.Sprint("bootstrap.servers=[::1]:", f.port["PLAINTEXT6"]))...)
-		r.mustSay(t, pushed)
+		r.mustHaveLogged(t, pushed)
 	}
 }
 
 func (f *pushFixture) undisturbed(t *testing.T) {
 	with := f.run(t, "consumer", f.pushSettings("SSL", "calm", "test.idle=", "test.interrupt=")...)
-	with.mustSay(t, pushed)
+	with.mustHaveLogged(t, pushed)
 	without := f.run(t, "consumer", f.pushSettings("SSL", "calm", "test.idle=", "metric.reporters=org.apache.kafka.common.metrics.JmxReporter")...)
 	if !with.Interrupted || with.Beans != without.Beans || !strings.Contains(with.Beans, "consumer-metrics") {
 		t.Errorf("interrupted = %v, beans = %s, want true, %s", with.Interrupted, with.Beans, without.Beans)
@@ -346,7 +346,7 @@ func (f *pushFixture) undisturbed(t *testing.T) {
 
 func (f *pushFixture) lint(t *testing.T) {
 	lint := func(id string) (string, error) {
-		return runBuild(f.dir, nil, f.w.broker, "clients", "lint", "--bootstrap-server", f.plaintext(), "--client-id", id)
+		return runBuild(f.dir, nil, f.env.brokerBinary, "clients", "lint", "--bootstrap-server", f.plaintext(), "--client-id", id)
 	}
 	f.run(t, "consumer", f.pushSettings("SASL_SSL", "hasty", "group.id=hasty", "max.poll.interval.ms=1000")...)
 	if out, err := lint("hasty"); err == nil || !strings.Contains(out, "max.poll.interval.ms=1000") {

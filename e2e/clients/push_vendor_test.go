@@ -61,9 +61,9 @@ func (f *pushFixture) otherVendors(t *testing.T) {
 }
 
 func (f *pushFixture) movedKey(t *testing.T) {
-	moved := startBroker(t, f.w, storePolicy, "push.config.api.key=200")
+	moved := startBroker(t, f.env, storePolicy, "push.config.api.key=200")
 	r := f.run(t, "consumer", moved.pushSettings("PLAINTEXT", "moved", "test.idle=", "config.push.api.key=200")...)
-	r.mustSay(t, pushed)
+	r.mustHaveLogged(t, pushed)
 	moved.onePush(t, "moved")
 }
 

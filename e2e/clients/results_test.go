@@ -14,170 +14,173 @@ import (
 	"testing"
 )
 
-// results are what a run saw. Clients stand in the order of the list.
-type results struct {
+// runResults holds the results of a run, with the clients in the order of allClients.
+type runResults struct {
 	mu      sync.Mutex
-	Clients []*result `json:"clients"`
-	kafka   cellsOfKafka
+	Clients []*clientResult `json:"clients"`
+	kafka   kafkaResults
 }
 
-// result is what a run saw of one client. What has a method is guarded by mu.
-type result struct {
+// clientResult holds the results of one client. The record and compare methods lock mu, because a client's subtests run
+// in parallel.
+type clientResult struct {
 	mu       sync.Mutex
 	Client   string `json:"client"`
 	Language string `json:"language"`
 	Library  string `json:"library"`
 	Version  string `json:"version"`
-	// Software is the name and version that it gives the broker, empty where it gives none.
+	// Software is the name and version that the client sends to the broker, or empty if it sends none.
 	Software   string `json:"software"`
 	Idempotent bool   `json:"idempotent"`
-	// Cells has by pair, then by operation, how it went.
-	Cells map[string]map[string]cell `json:"cells"`
-	// Opens has by operation how many connections it opened over the first pair, and AtOnce how many a producer and a
-	// consumer in a group have open.
+	// Cells has the result of each operation, by transport and then by operation.
+	Cells map[string]map[string]operationResult `json:"cells"`
+	// Opens has the number of connections that each operation opened over PLAINTEXT and IPv4. AtOnce is the number that
+	// a producer and a group consumer keep open together.
 	Opens  map[string]int `json:"opens"`
 	AtOnce int            `json:"at_once"`
-	// Refusals has by what was refused what the client said.
+	// Refusals has the client's error for each kind of refusal.
 	Refusals map[string]refusal `json:"refusals"`
-	// Troubles has by pair, then by trouble, how it fared.
-	Troubles map[string]map[string]trouble `json:"troubles"`
+	// Troubles has the client's recovery from each disruption, by transport and then by disruption.
+	Troubles map[string]map[string]recovery `json:"troubles"`
 }
 
-// cell is how one operation went.
-type cell struct {
+// operationResult is the result of one operation over one transport.
+type operationResult struct {
 	Works bool `json:"works"`
-	// Unsupported says why the client has no such operation.
+	// Unsupported is the reason why the client lacks the operation.
 	Unsupported string `json:"unsupported,omitempty"`
-	// Said is the error, or what is to be remarked.
+	// Said is the error text, or a remark about an operation that worked.
 	Said string `json:"said,omitempty"`
 }
 
-func cellOf(l *line) cell {
-	return cell{Works: l.Error == "" && l.Unsupported == "", Unsupported: l.Unsupported, Said: steady(l.said())}
+func newOperationResult(l *outputLine) operationResult {
+	return operationResult{Works: l.Error == "" && l.Unsupported == "", Unsupported: l.Unsupported, Said: normalizeError(l.errorText())}
 }
 
-// refusal is what a client says that was refused.
+// refusal records the error that a client reports when a request or connection is refused. Said is the error text.
 type refusal struct {
 	Said string `json:"said"`
-	// Told is whether its words say what was refused.
+	// Told is set if the error text names the cause.
 	Told bool `json:"told"`
-	// Class is the error's class or code, Retriable what the library says of it.
+	// Class is the error's class or code. Retriable is set if the library reports whether the error can be retried.
 	Class     string `json:"class,omitempty"`
 	Retriable *bool  `json:"retriable,omitempty"`
-	// MS is how long it took to say so, and Times how often it tried.
+	// MS is the time in milliseconds until the client reported the error. Times is the number of its connection
+	// attempts.
 	MS    int64 `json:"ms"`
 	Times int   `json:"times,omitempty"`
 }
 
-// trouble is how a client fared in one.
-type trouble struct {
-	// Works is whether it went on when the trouble was over.
+// recovery records how a client behaved during and after one disruption.
+type recovery struct {
+	// Works is set if the client resumed after the disruption.
 	Works bool `json:"works"`
-	// ResumedMS is how long after the end of the trouble the first round went well.
+	// ResumedMS is the time in milliseconds from the end of the disruption to the first successful round.
 	ResumedMS int64 `json:"resumed_ms"`
-	// Said are the errors that it told of meanwhile, each once.
+	// Said lists the distinct errors that the client reported during the disruption.
 	Said []string `json:"said,omitempty"`
-	// Times is how often it happened: evictions, re-authentications, connections that were closed at accept.
+	// Times counts the events of the disruption, such as evictions, re-authentications or connections closed at accept.
 	Times int `json:"times,omitempty"`
-	// Killed is how many connections were closed because their sessions had ended.
+	// Killed is the number of connections that the broker closed because their SASL sessions had expired.
 	Killed int `json:"killed,omitempty"`
 }
 
-// client makes the entry of a client.
-func (r *results) client(c client, said *line) *result {
+// addClient adds an entry for a client and returns it. version is the program's response to the version operation.
+func (r *runResults) addClient(c client, version *outputLine) *clientResult {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	made := &result{
-		Client: c.name, Language: c.language, Library: said.Name, Version: said.Version, Opens: map[string]int{}, Cells: map[string]map[string]cell{},
-		Refusals: map[string]refusal{}, Troubles: map[string]map[string]trouble{},
+	created := &clientResult{
+		Client: c.name, Language: c.language, Library: version.Name, Version: version.Version, Opens: map[string]int{}, Cells: map[string]map[string]operationResult{},
+		Refusals: map[string]refusal{}, Troubles: map[string]map[string]recovery{},
 	}
-	r.Clients = append(r.Clients, made)
+	r.Clients = append(r.Clients, created)
 	r.sort()
-	return made
+	return created
 }
 
-// sort puts clients into the order of the list.
-func (r *results) sort() {
-	place := map[string]int{}
-	for i, c := range list() {
-		place[c.name] = i
+// sort puts the clients into the order of allClients.
+func (r *runResults) sort() {
+	index := map[string]int{}
+	for i, c := range allClients() {
+		index[c.name] = i
 	}
-	slices.SortFunc(r.Clients, func(a, b *result) int { return place[a.Client] - place[b.Client] })
+	slices.SortFunc(r.Clients, func(a, b *clientResult) int { return index[a.Client] - index[b.Client] })
 }
 
-// find returns the entry of a client, an empty one where there is none.
-func (r *results) find(name string) *result {
+// find returns the entry of a client, or an empty entry if there is none.
+func (r *runResults) find(name string) *clientResult {
 	for _, c := range r.Clients {
 		if c.Client == name {
 			return c
 		}
 	}
-	return &result{}
+	return &clientResult{}
 }
 
-func (r *result) note(p pair, op string, c cell, opened int) {
+func (r *clientResult) recordOperation(tr transport, op string, c operationResult, opened int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Cells[p.String()] == nil {
-		r.Cells[p.String()] = map[string]cell{}
+	if r.Cells[tr.String()] == nil {
+		r.Cells[tr.String()] = map[string]operationResult{}
 	}
-	r.Cells[p.String()][op] = c
-	if p.String() == "PLAINTEXT/IPv4" && opened >= 0 && c.Unsupported == "" {
+	r.Cells[tr.String()][op] = c
+	if tr.String() == "PLAINTEXT/IPv4" && opened >= 0 && c.Unsupported == "" {
 		r.Opens[op] = opened
 	}
 }
 
-// refusal notes what a client said; told matches words that say what was refused, nil where none can. It fails t if the
-// operation succeeded.
-func (r *result) refusal(t *testing.T, what string, l *line, told *regexp.Regexp, times int) {
+// recordRefusal records the error with which a client reported a refusal. causePattern matches an error text that names
+// the cause; it is nil if no client can know the cause. recordRefusal fails t if the operation succeeded.
+func (r *clientResult) recordRefusal(t *testing.T, name string, l *outputLine, causePattern *regexp.Regexp, times int) {
 	t.Helper()
 	if l.Error == "" {
-		t.Errorf("%s, refusal %q: the operation returned %s, want an error", r.Client, what, l.raw)
+		t.Errorf("%s, refusal %q: the operation returned %s, want an error", r.Client, name, l.raw)
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	seen := refusal{Said: steady(l.said()), Class: l.Error, Retriable: l.Retriable, MS: l.took(), Times: max(times, 0)}
-	seen.Told = told == nil || told.MatchString(l.said())
-	r.Refusals[what] = seen
+	seen := refusal{Said: normalizeError(l.errorText()), Class: l.Error, Retriable: l.Retriable, MS: l.elapsedMS(), Times: max(times, 0)}
+	seen.Told = causePattern == nil || causePattern.MatchString(l.errorText())
+	r.Refusals[name] = seen
 }
 
-func (r *result) trouble(p pair, name string, seen trouble) {
+func (r *clientResult) recordRecovery(tr transport, name string, seen recovery) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.Troubles[p.String()] == nil {
-		r.Troubles[p.String()] = map[string]trouble{}
+	if r.Troubles[tr.String()] == nil {
+		r.Troubles[tr.String()] = map[string]recovery{}
 	}
 	for i, s := range seen.Said {
-		seen.Said[i] = steady(s)
+		seen.Said[i] = normalizeError(s)
 	}
 	slices.Sort(seen.Said)
 	seen.Said = slices.Compact(seen.Said)
-	r.Troubles[p.String()][name] = seen
+	r.Troubles[tr.String()][name] = seen
 }
 
-func (r *result) software(says string) {
+func (r *clientResult) recordSoftware(software string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if says != "" {
-		r.Software = says
+	if software != "" {
+		r.Software = software
 	}
 }
 
-func (r *result) atOnce(n int) {
+func (r *clientResult) recordOpenConnections(n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.AtOnce = max(r.AtOnce, n)
 }
 
-func (r *result) idempotent(is bool) {
+func (r *clientResult) recordIdempotent(idempotent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.Idempotent = is
+	r.Idempotent = idempotent
 }
 
-// steady takes out of a text what differs from run to run: ports, process and connection ids, folders, times.
-func steady(text string) string {
+// normalizeError replaces the parts of an error text that vary between runs, such as ports, long IDs, directories and
+// times. It also truncates long text.
+func normalizeError(text string) string {
 	for _, r := range []struct{ of, by string }{
 		{`(127\.0\.0\.1|\[::1\]|::1|localhost)([:/ ]+)\d+`, "$1${2}PORT"},
 		{`/tmp/\S*/`, "/…/"},
@@ -195,61 +198,63 @@ func steady(text string) string {
 	return text
 }
 
-// compareCells fails t where a pair went otherwise than the page says. A client of another version is compared with the page, too:
-// the page then wants to be made anew.
-func (r *result) compareCells(t *testing.T, known *result, tried []pair) {
+// compareOperations fails t if an operation's result over a tested transport differs from the recorded one, or if a
+// refusal no longer names its cause. It compares another version of the client in the same way, so a change in that
+// version requires regenerating the page.
+func (r *clientResult) compareOperations(t *testing.T, recorded *clientResult, tried []transport) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if known.Version != "" && r.Version != known.Version {
-		t.Logf("%s is %s here, the page is of %s", r.Client, r.Version, known.Version)
+	if recorded.Version != "" && r.Version != recorded.Version {
+		t.Logf("%s is %s here, the page is of %s", r.Client, r.Version, recorded.Version)
 	}
-	for _, p := range tried {
+	for _, tr := range tried {
 		for _, op := range operations() {
-			got, want := r.Cells[p.String()][op], known.Cells[p.String()][op]
+			got, want := r.Cells[tr.String()][op], recorded.Cells[tr.String()][op]
 			if got.Works != want.Works || got.Unsupported != want.Unsupported {
-				t.Errorf("%s %s over %v = %+v, want what the page says, %+v", r.Client, op, p, got, want)
+				t.Errorf("%s %s over %v = %+v, want what the page says, %+v", r.Client, op, tr, got, want)
 			}
 		}
 	}
-	for what, want := range known.Refusals {
-		if got, ok := r.Refusals[what]; ok && want.Told && !got.Told {
-			t.Errorf("%s, refused a %s, said %q, and the page has %q", r.Client, what, got.Said, want.Said)
+	for name, want := range recorded.Refusals {
+		if got, ok := r.Refusals[name]; ok && want.Told && !got.Told {
+			t.Errorf("%s, refused a %s, said %q, and the page has %q", r.Client, name, got.Said, want.Said)
 		}
 	}
 }
 
-// compareTroubles fails t where a client fared otherwise than the page says in these troubles: those of the part that calls it,
-// as the other parts of a client run at the same time.
-func (r *result) compareTroubles(t *testing.T, known *result, p pair, names ...string) {
+// compareRecoveries fails t if the client's recovery from one of the named disruptions differs from the recorded one. A
+// subtest must name only its own disruptions, because the client's other subtests are still running.
+func (r *clientResult) compareRecoveries(t *testing.T, recorded *clientResult, tr transport, names ...string) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range names {
-		got, tried := r.Troubles[p.String()][name]
-		want, ok := known.Troubles[p.String()][name]
+		got, tried := r.Troubles[tr.String()][name]
+		want, ok := recorded.Troubles[tr.String()][name]
 		switch {
-		case !tried: // an earlier one was not survived, and says so
+		case !tried: // the client did not recover from an earlier disruption, which has been reported
 		case !ok:
-			t.Errorf("%s over %v: the page says nothing of %s", r.Client, p, name)
-		case got.Works != want.Works || !*kafka && name == "reauth" && (got.Times > 0) != (want.Times > 0):
-			t.Errorf("%s over %v: %s = %+v, want what the page says, %+v", r.Client, p, name, got, want)
+			t.Errorf("%s over %v: the page says nothing of %s", r.Client, tr, name)
+		case got.Works != want.Works || !*kafkaFlag && name == "reauth" && (got.Times > 0) != (want.Times > 0):
+			t.Errorf("%s over %v: %s = %+v, want what the page says, %+v", r.Client, tr, name, got, want)
 		}
 	}
 }
 
-// compareSoftware fails t where a client says that it is something else than the page has.
-func (r *result) compareSoftware(t *testing.T, known *result) {
+// compareSoftware fails t if the client's software name and version differ from the recorded ones, although the
+// library's version is the same.
+func (r *clientResult) compareSoftware(t *testing.T, recorded *clientResult) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !*kafka && r.Version == known.Version && r.Software != known.Software {
-		t.Errorf("%s says that it is %q, the page has %q", r.Client, r.Software, known.Software)
+	if !*kafkaFlag && r.Version == recorded.Version && r.Software != recorded.Software {
+		t.Errorf("%s says that it is %q, the page has %q", r.Client, r.Software, recorded.Software)
 	}
 }
 
-// write writes what the run saw, as JSON.
-func (r *results) write(t *testing.T, path string) {
+// write saves the results as JSON.
+func (r *runResults) write(t *testing.T, path string) {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -265,14 +270,14 @@ func (r *results) write(t *testing.T, path string) {
 	}
 }
 
-// update writes the committed results and the page. Clients that could not be had keep what is known of them, and so do pairs
-// that were not tried.
-func (r *results) update(t *testing.T) {
+// update rewrites resultsFile and the page. Clients that did not run keep their recorded results. So do transports that
+// were not tested, unless the client's version has changed.
+func (r *runResults) update(t *testing.T) {
 	t.Helper()
-	known := readResults(t)
-	r.kafka = known.kafka
-	for _, c := range list() {
-		got, old := r.find(c.name), known.find(c.name)
+	recorded := readResults(t)
+	r.kafka = recorded.kafka
+	for _, c := range allClients() {
+		got, old := r.find(c.name), recorded.find(c.name)
 		switch {
 		case got.Client == "" && old.Client == "":
 			t.Logf("%s: nothing is known of it yet, and it was not run", c.name)
@@ -280,23 +285,23 @@ func (r *results) update(t *testing.T) {
 			t.Logf("%s: not run, the page keeps what is known of it", c.name)
 			r.Clients = append(r.Clients, old)
 		case got.Version == old.Version:
-			got.complete(old)
+			got.fillFrom(old)
 		}
 	}
 	r.sort()
-	r.write(t, committed)
+	r.write(t, resultsFile)
 	r.writePage(t)
 }
 
-func (r *results) writePage(t *testing.T) {
+func (r *runResults) writePage(t *testing.T) {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(tree(), "docs", "clients.md"), []byte(r.page()), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(repoRoot(), "docs", "clients.md"), []byte(r.renderPage()), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// complete adds what is known from before and was not tried now.
-func (r *result) complete(old *result) {
+// fillFrom copies from old the results that this run did not produce.
+func (r *clientResult) fillFrom(old *clientResult) {
 	if len(r.Cells) == 0 {
 		r.Idempotent = old.Idempotent
 	}
@@ -306,24 +311,24 @@ func (r *result) complete(old *result) {
 	if r.Software == "" {
 		r.Software = old.Software
 	}
-	for p, cells := range old.Cells {
-		if r.Cells[p] != nil {
-			fill(r.Cells[p], cells)
+	for tr, cells := range old.Cells {
+		if r.Cells[tr] != nil {
+			copyMissing(r.Cells[tr], cells)
 		}
 	}
-	for p, troubles := range old.Troubles {
-		if r.Troubles[p] != nil {
-			fill(r.Troubles[p], troubles)
+	for tr, troubles := range old.Troubles {
+		if r.Troubles[tr] != nil {
+			copyMissing(r.Troubles[tr], troubles)
 		}
 	}
-	fill(r.Cells, old.Cells)
-	fill(r.Troubles, old.Troubles)
-	fill(r.Refusals, old.Refusals)
-	fill(r.Opens, old.Opens)
+	copyMissing(r.Cells, old.Cells)
+	copyMissing(r.Troubles, old.Troubles)
+	copyMissing(r.Refusals, old.Refusals)
+	copyMissing(r.Opens, old.Opens)
 }
 
-// fill adds what is missing.
-func fill[V any](to, from map[string]V) {
+// copyMissing copies the entries of from whose keys are missing in to.
+func copyMissing[V any](to, from map[string]V) {
 	for k, v := range from {
 		if _, ok := to[k]; !ok {
 			to[k] = v
@@ -331,13 +336,13 @@ func fill[V any](to, from map[string]V) {
 	}
 }
 
-// committed is the file of the results that the page is made of.
-const committed = "testdata/results.json"
+// resultsFile holds the committed results from which the page is generated.
+const resultsFile = "testdata/results.json"
 
-func readResults(t *testing.T) *results {
+func readResults(t *testing.T) *runResults {
 	t.Helper()
-	r := &results{kafka: readCellsOfKafka(t)}
-	b, err := os.ReadFile(committed)
+	r := &runResults{kafka: readKafkaResults(t)}
+	b, err := os.ReadFile(resultsFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return r
 	}
@@ -345,12 +350,12 @@ func readResults(t *testing.T) *results {
 		t.Fatal(err)
 	}
 	if err := json.Unmarshal(b, r); err != nil {
-		t.Fatalf("read %s: %v", committed, err)
+		t.Fatalf("read %s: %v", resultsFile, err)
 	}
 	return r
 }
 
-// appendFile adds text to a file.
+// appendFile appends text to an existing file.
 func appendFile(t *testing.T, path, text string) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0o600)

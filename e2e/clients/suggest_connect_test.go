@@ -14,9 +14,9 @@ import (
 
 func TestLongConnectCreatesConnectorsUnderSuggestedACLs(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka, and Kafka Connect twice")
-	w := readyWorkshop(t)
-	command := workerCommand(t, w, "org.apache.kafka.connect.cli.ConnectDistributed", "connect-file")
-	k := startTrial(t, w, "connect")
+	env := buildAll(t)
+	command := workerCommand(t, env, "org.apache.kafka.connect.cli.ConnectDistributed", "connect-file")
+	k := startTrial(t, env, "connect")
 	k.addTopicAndGroup(t, "other")
 
 	c := startConnect(t, k, command)

@@ -20,7 +20,7 @@ import (
 
 // auditedKafka is an Apache Kafka node that logs every decision of its authorizer. It allows everything until resources get ACLs.
 type auditedKafka struct {
-	w       *workshop
+	env     *buildEnv
 	dir     string
 	address string
 	log     *kit.Log
@@ -47,7 +47,7 @@ func releaseLibs(t *testing.T, version string) string {
 	t.Helper()
 	current, err := kafkaLibs()
 	libs := filepath.Join(current, "..", "..", version, "libs")
-	if _, missing := os.Stat(libs); err != nil || missing != nil || need("java") != nil {
+	if _, missing := os.Stat(libs); err != nil || missing != nil || requireCommands("java") != nil {
 		t.Skipf("missing dependency: Java and Apache Kafka %s", version)
 	}
 	return libs
@@ -60,16 +60,16 @@ type kafkaListener struct {
 	settings []string
 }
 
-func startAuditedKafka(t *testing.T, w *workshop, version string, users []string, more ...kafkaListener) *auditedKafka {
+func startAuditedKafka(t *testing.T, env *buildEnv, version string, users []string, more ...kafkaListener) *auditedKafka {
 	t.Helper()
 	libs := releaseLibs(t, version)
-	k := &auditedKafka{w: w, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort()), log: &kit.Log{}}
+	k := &auditedKafka{env: env, dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", kit.FreePort()), log: &kit.Log{}}
 	controller := fmt.Sprint("127.0.0.1:", kit.FreePort())
 	var accounts strings.Builder
 	for _, user := range append(users, "admin") {
 		fmt.Fprintf(&accounts, " user_%s=%q", user, password)
 	}
-	settings := kafkaOnly()
+	settings := kafkaOnlyProperties()
 	listeners := []string{"SASL_PLAINTEXT://" + k.address, "CONTROLLER://" + controller}
 	for _, l := range more {
 		listeners = append(listeners, fmt.Sprint(l.protocol, "://127.0.0.1:", l.port))
@@ -84,7 +84,7 @@ func startAuditedKafka(t *testing.T, w *workshop, version string, users []string
 		"allow.everyone.if.no.acl.found=true", "group.initial.rebalance.delay.ms=0", "log.cleaner.dedupe.buffer.size=2097152", "log.dirs="+k.dir+"/data")...)
 	k.write(t, "admin.properties", loginSettings("", "admin")...)
 	const layout = "[%d] %p %m (%c)%n"
-	options := append(java(), "-Xmx512m", "-cp", libs+"/*",
+	options := append(javaCommand(), "-Xmx512m", "-cp", libs+"/*",
 		"-Dlog4j2.configurationFile="+k.write(t, "log4j2.properties", "appender.out.type=Console", "appender.out.name=out",
 			"appender.out.layout.type=PatternLayout", "appender.out.layout.pattern="+layout, "rootLogger.level=info", "rootLogger.appenderRef.out.ref=out",
 			"logger.audit.name=kafka.authorizer.logger", "logger.audit.level=debug"))
@@ -126,10 +126,10 @@ func loginSettings(prefix, user string) []string {
 }
 
 // brokerlab runs the binary, which must exit with the given status.
-func (w *workshop) brokerlab(t *testing.T, status int, args ...string) (stdout, stderr string) {
+func (env *buildEnv) brokerlab(t *testing.T, status int, args ...string) (stdout, stderr string) {
 	t.Helper()
 	var messages bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), w.broker, args...)
+	cmd := exec.CommandContext(t.Context(), env.brokerBinary, args...)
 	cmd.Stderr = &messages
 	out, err := cmd.Output()
 	if got := cmd.ProcessState.ExitCode(); got != status {
@@ -141,7 +141,7 @@ func (w *workshop) brokerlab(t *testing.T, status int, args ...string) (stdout, 
 // acls runs brokerlab acls and returns its standard output.
 func (k *auditedKafka) acls(t *testing.T, args ...string) string {
 	t.Helper()
-	out, _ := k.w.brokerlab(t, 0, append([]string{"acls"}, args...)...)
+	out, _ := k.env.brokerlab(t, 0, append([]string{"acls"}, args...)...)
 	return out
 }
 

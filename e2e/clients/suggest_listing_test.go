@@ -9,24 +9,24 @@ import (
 
 func TestLongClientsWorkUnderSuggestedACLsAfterANewTopicAndGroup(t *testing.T) {
 	kit.Long(t, "it runs several clients twice on Apache Kafka")
-	w := readyWorkshop(t)
+	env := buildAll(t)
 	existing := []string{""}
 	applications := []application{
 		// The producers run first, so their lists of all topics lack __consumer_offsets. Only the request log then shows
 		// that they asked for all.
-		{name: "jsproducer", client: "kafkajs", op: "produce", topics: existing, want: "Topic NAME Write"},
-		{name: "saramaproducer", client: "sarama", op: "produce", topics: existing, want: "Topic NAME Write"},
-		{name: "jsconsumer", client: "kafkajs", op: "consume", topics: existing, want: consumerACLs},
-		{name: "saramaconsumer", client: "sarama", op: "consume", topics: existing, want: consumerACLs},
+		{name: "jsproducer", clientName: "kafkajs", op: "produce", topics: existing, want: "Topic NAME Write"},
+		{name: "saramaproducer", clientName: "sarama", op: "produce", topics: existing, want: "Topic NAME Write"},
+		{name: "jsconsumer", clientName: "kafkajs", op: "consume", topics: existing, want: consumerACLs},
+		{name: "saramaconsumer", clientName: "sarama", op: "consume", topics: existing, want: consumerACLs},
 		{name: "creator", op: "create", want: "Topic NAME Create, Topic NAME DescribeConfigs"},
 	}
 	var users []string
 	commands := map[string][]string{}
 	for _, a := range applications {
 		users = append(users, a.name)
-		commands[a.name] = a.build(t, w)
+		commands[a.name] = a.build(t, env)
 	}
-	k := startTrial(t, w, users...)
+	k := startTrial(t, env, users...)
 	k.resetTopics(t, "other", 0, "other-a", "other-b", "other-c")
 	for _, a := range applications {
 		a.mustWork(t, k.auditedKafka, commands[a.name])
@@ -62,7 +62,7 @@ func TestLongClientsWorkUnderSuggestedACLsAfterANewTopicAndGroup(t *testing.T) {
 
 func TestLongConsumerGroupsToolShowsANewGroupUnderSuggestedACLs(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
-	k := startTrial(t, readyWorkshop(t), "monitor")
+	k := startTrial(t, buildAll(t), "monitor")
 	command := kafkaCommand(t, "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
 		"--describe", "--all-groups", "--timeout", "120000", "--bootstrap-server", k.address,
 		"--command-config", k.write(t, "monitor.properties", loginSettings("", "monitor")...))

@@ -9,11 +9,11 @@ import (
 
 func TestLongMirrorMakerFollowsNewGroupsAndTopicsUnderSuggestedACLs(t *testing.T) {
 	kit.Long(t, "it starts two clusters of Apache Kafka, and MirrorMaker 2 four times")
-	w := readyWorkshop(t)
-	command := workerCommand(t, w, "org.apache.kafka.connect.mirror.MirrorMaker", "connect-mirror", "connect-mirror-client")
+	env := buildAll(t)
+	command := workerCommand(t, env, "org.apache.kafka.connect.mirror.MirrorMaker", "connect-mirror", "connect-mirror-client")
 	// The users differ, so the ACLs that MirrorMaker copies give it no permission on the target.
-	source := startTrial(t, w, "reader")
-	target := startTrial(t, w, "writer")
+	source := startTrial(t, env, "reader")
+	target := startTrial(t, env, "writer")
 	config := source.write(t, "mm2.properties", mirrorSettings(source, target)...)
 	mustMirror := func(p *worker, topic, group string) {
 		value := "for " + group

@@ -12,11 +12,11 @@ import (
 // application is a real client whose ACLs brokerlab acls suggest derives. Its name is its user, its group, its transactional ID, and
 // the start of the names of its topics.
 type application struct {
-	name, op string
-	client   string   // of the list; "" for testdata/applications
-	topics   []string // the suffixes of those that it does not create
-	flags    []string // of suggest
-	want     string   // its ACLs, with NAME for its name
+	name, op   string
+	clientName string   // a name from allClients; "" for testdata/applications
+	topics     []string // the suffixes of the topics that it does not create itself
+	flags      []string // for acls suggest
+	want       string   // its ACLs, with NAME for its name
 
 	closedCluster bool // the cluster resource has an ACL already, so Kafka checks and logs topics
 }
@@ -28,16 +28,16 @@ const (
 
 func librdkafkaApplications() []application {
 	return []application{
-		{name: "rdproducer", client: "confluent-kafka", op: "produce", want: producerACLs},
-		{name: "rdconsumer", client: "confluent-kafka", op: "consume", topics: []string{""}, want: consumerACLs},
+		{name: "rdproducer", clientName: "confluent-kafka", op: "produce", want: producerACLs},
+		{name: "rdconsumer", clientName: "confluent-kafka", op: "consume", topics: []string{""}, want: consumerACLs},
 	}
 }
 
 func javaApplications() []application {
 	return []application{
-		{name: "producer", client: "kafka-clients", op: "produce", want: producerACLs},
-		{name: "transactional", client: "kafka-clients", op: "transact", topics: []string{""}, want: "Topic NAME Write, TransactionalId NAME Write"},
-		{name: "consumer", client: "kafka-clients", op: "consume", topics: []string{""}, want: consumerACLs},
+		{name: "producer", clientName: "kafka-clients", op: "produce", want: producerACLs},
+		{name: "transactional", clientName: "kafka-clients", op: "transact", topics: []string{""}, want: "Topic NAME Write, TransactionalId NAME Write"},
+		{name: "consumer", clientName: "kafka-clients", op: "consume", topics: []string{""}, want: consumerACLs},
 		{
 			name: "streams", op: "streams", topics: []string{"", "-out"}, flags: []string{"--prefix", "transactional-id:streams-"},
 			want: "Group NAME Read, Topic NAME Read, Topic NAME-all-repartition Create, Topic NAME-all-repartition Delete, " +
@@ -50,13 +50,13 @@ func javaApplications() []application {
 	}
 }
 
-func TestSuggestedACLsAreEnoughAndEachIsNeeded(t *testing.T) { //nolint:tparallel // each subtest replaces the ACLs of one Kafka
+func TestSuggestedACLsAreSufficientAndEachIsNeeded(t *testing.T) { //nolint:tparallel // each subtest replaces the ACLs of one Kafka
 	kit.Long(t, "it starts Apache Kafka")
 	t.Parallel()
 	proveSuggestions(t, kafkaVersion, librdkafkaApplications())
 }
 
-func TestLongSuggestedACLsAreEnoughForEveryApplication(t *testing.T) {
+func TestLongSuggestedACLsAreSufficientForEveryApplication(t *testing.T) {
 	kit.Long(t, "it runs Java applications many times on two releases of Apache Kafka")
 	t.Parallel()
 	for version, applications := range map[string][]application{
@@ -85,21 +85,21 @@ func onEveryResource(user, operation string) (rows []string) {
 // proveSuggestions runs each application without restrictions, then with the suggested ACLs, and on the current release without each.
 func proveSuggestions(t *testing.T, version string, applications []application) {
 	t.Helper()
-	w := readyWorkshop(t)
+	env := buildAll(t)
 	var users []string
 	commands := map[string][]string{}
 	for _, a := range applications {
 		users = append(users, a.name)
-		if commands[a.client] == nil {
-			commands[a.client] = a.build(t, w)
+		if commands[a.clientName] == nil {
+			commands[a.clientName] = a.build(t, env)
 		}
 	}
-	k := startAuditedKafka(t, w, version, users)
+	k := startAuditedKafka(t, env, version, users)
 	for _, a := range applications {
 		if a.closedCluster {
 			k.setACLs(t, closingACLs()[0])
 		}
-		a.mustWork(t, k, commands[a.client])
+		a.mustWork(t, k, commands[a.clientName])
 	}
 	log := saveLog(t, "applications-"+version, k.logged())
 	for _, a := range applications {
@@ -111,14 +111,14 @@ func proveSuggestions(t *testing.T, version string, applications []application) 
 			if missing := strings.Fields(k.acls(t, append(suggest, k.live()...)...)); len(missing) != 1 {
 				t.Errorf("after the import, suggest = %q, want only a header", missing)
 			}
-			a.mustWork(t, k, commands[a.client])
+			a.mustWork(t, k, commands[a.clientName])
 			for i := 0; i < len(rows) && version == kafkaVersion; i++ {
 				if strings.Contains(rows[i], ",DescribeConfigs,") {
 					continue // for the result of CreateTopics: no log shows whether a client reads it, and Kafka logs no denial
 				}
 				t.Run("without "+rows[i], func(t *testing.T) {
 					k.setACLs(t, slices.Concat(closingACLs(), rows[:i], rows[i+1:])...)
-					if denial, _ := a.try(t, k, commands[a.client]); denial == "" {
+					if denial, _ := a.try(t, k, commands[a.clientName]); denial == "" {
 						t.Error("no request was denied")
 					} else {
 						t.Log(denial)
@@ -143,12 +143,12 @@ func (a *application) checkACLs(t *testing.T, rows []string) {
 }
 
 // build returns the command line of the application's program.
-func (a *application) build(t *testing.T, w *workshop) []string {
+func (a *application) build(t *testing.T, env *buildEnv) []string {
 	t.Helper()
-	if a.client != "" {
-		command, err := w.command(client{name: a.client})
-		if why, missing := unavailable(err); missing {
-			t.Skipf("missing dependency: %s: %s", a.client, why)
+	if a.clientName != "" {
+		command, err := env.command(client{name: a.clientName})
+		if reason, missing := unavailableReason(err); missing {
+			t.Skipf("missing dependency: %s: %s", a.clientName, reason)
 		}
 		must(t, err)
 		return command
@@ -156,10 +156,10 @@ func (a *application) build(t *testing.T, w *workshop) []string {
 	libs, err := kafkaLibs()
 	must(t, err) // the Java client was built with them
 	dir := t.TempDir()
-	classpath := dir + ":" + mavenJar(t, w, "kafka-streams", kafkaVersion) + ":" + libs + "/*"
+	classpath := dir + ":" + mavenJar(t, env, "kafka-streams", kafkaVersion) + ":" + libs + "/*"
 	_, err = runBuild(".", nil, "javac", "-proc:none", "-d", dir, "-cp", classpath, "testdata/applications/Applications.java")
 	must(t, err)
-	return append(java(), "-Dlog4j2.configurationFile="+filepath.Join(w.programs, "java", "log4j2.properties"), "-cp", classpath, "Applications")
+	return append(javaCommand(), "-Dlog4j2.configurationFile="+filepath.Join(env.sourceDir, "java", "log4j2.properties"), "-cp", classpath, "Applications")
 }
 
 func (a *application) mustWork(t *testing.T, k *auditedKafka, command []string) {
@@ -178,19 +178,19 @@ func (a *application) try(t *testing.T, k *auditedKafka, command []string) (deni
 		topics = append(topics, a.name+suffix)
 	}
 	k.resetTopics(t, a.name, records, topics...)
-	if a.client == "" {
+	if a.clientName == "" {
 		command = append(slices.Clone(command), t.TempDir()) // the state of Streams
 	}
 	from := len(k.log.String())
-	p := start(t, command, request{
+	p := startProgram(t, command, request{
 		Op: a.op, Bootstrap: k.address, Protocol: "SASL_PLAINTEXT", Mechanism: "PLAIN", User: a.name, Password: password,
 		Topic: a.name, Group: a.name, TxID: a.name, ClientID: a.name, Count: records, TimeoutMS: 120_000,
 	})
 	ended := kit.WaitFor(kit.Timeout, func() bool {
-		done := p.ended() || slices.ContainsFunc(p.seen(), func(l *line) bool { return l.Done })
+		done := p.hasExited() || slices.ContainsFunc(p.output(), func(l *outputLine) bool { return l.Done })
 		_, denial, _ = strings.Cut(k.log.String()[from:], "Principal = User:"+a.name+" is Denied ")
 		// The log of a denial may reach the test after the error that it caused.
-		return strings.Contains(denial, "\n") || done && !slices.ContainsFunc(p.seen(), func(l *line) bool {
+		return strings.Contains(denial, "\n") || done && !slices.ContainsFunc(p.output(), func(l *outputLine) bool {
 			return strings.Contains(strings.ToLower(l.raw), "authoriz")
 		})
 	})
@@ -198,10 +198,10 @@ func (a *application) try(t *testing.T, k *auditedKafka, command []string) (deni
 	<-p.done
 	denial, _, _ = strings.Cut(denial, "\n")
 	var said strings.Builder
-	for _, l := range p.seen() {
+	for _, l := range p.output() {
 		said.WriteString(l.raw + "\n")
 	}
-	if !ended || !slices.ContainsFunc(p.seen(), func(l *line) bool { return l.OK }) || strings.Contains(said.String(), `"error"`) {
+	if !ended || !slices.ContainsFunc(p.output(), func(l *outputLine) bool { return l.OK }) || strings.Contains(said.String(), `"error"`) {
 		problem = "\n" + said.String() + kit.LastLines(p.stderr.String(), kit.LogTailLines)
 	}
 	return denial, problem

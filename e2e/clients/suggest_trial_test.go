@@ -36,9 +36,9 @@ type trial struct {
 	authorizerLog, bothLogs string
 }
 
-func startTrial(t *testing.T, w *workshop, users ...string) *trial {
+func startTrial(t *testing.T, env *buildEnv, users ...string) *trial {
 	t.Helper()
-	k := &trial{auditedKafka: startAuditedKafka(t, w, kafkaVersion, users)}
+	k := &trial{auditedKafka: startAuditedKafka(t, env, kafkaVersion, users)}
 	for _, user := range users {
 		k.open = append(k.open, onEveryResource(user, "All")...)
 	}
@@ -78,7 +78,7 @@ type suggestion struct {
 func (k *trial) suggest(t *testing.T, log string, flags ...string) suggestion {
 	t.Helper()
 	args := []string{"acls", "suggest", "--to", "ksm-csv", "--super-users", "User:admin", "--log", log}
-	out, stderr := k.w.brokerlab(t, 0, append(args, flags...)...)
+	out, stderr := k.env.brokerlab(t, 0, append(args, flags...)...)
 	return suggestion{rows: strings.Fields(out)[1:], stderr: stderr}
 }
 
@@ -98,7 +98,7 @@ func (k *trial) checkDiff(t *testing.T, log string, s suggestion, status int) {
 	t.Helper()
 	before := k.writeACLs(t, "open.csv", k.open)
 	after := k.writeACLs(t, "suggested.csv", s.rows)
-	k.w.brokerlab(t, status, "acls", "diff", before, after, "--log", log, "--super-users", "User:admin", "--kafka-version", kafkaVersion)
+	k.env.brokerlab(t, status, "acls", "diff", before, after, "--log", log, "--super-users", "User:admin", "--kafka-version", kafkaVersion)
 }
 
 // restrict replaces the cluster's ACLs by the suggestion for its authorizer log.

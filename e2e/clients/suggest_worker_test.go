@@ -18,18 +18,18 @@ const connectVersion = "3.9.1"
 type worker struct {
 	cmd      *exec.Cmd
 	log      kit.Log
-	done     chan struct{} // closed when it has ended
+	done     chan struct{} // closed when the process has exited
 	clusters []*trial
 }
 
 // workerCommand returns the command line of a main class, with further modules from programs/jars.xml.
-func workerCommand(t *testing.T, w *workshop, class string, modules ...string) []string {
+func workerCommand(t *testing.T, env *buildEnv, class string, modules ...string) []string {
 	t.Helper()
 	classpath := []string{releaseLibs(t, connectVersion) + "/*"}
 	for _, module := range modules {
-		classpath = append(classpath, mavenJar(t, w, module, connectVersion))
+		classpath = append(classpath, mavenJar(t, env, module, connectVersion))
 	}
-	return append(java(), "-Xmx512m", "-Dlog4j.configuration=file:testdata/applications/worker-log4j.properties",
+	return append(javaCommand(), "-Xmx512m", "-Dlog4j.configuration=file:testdata/applications/worker-log4j.properties",
 		"-cp", strings.Join(classpath, ":"), class)
 }
 
@@ -53,7 +53,7 @@ func startWorker(t *testing.T, command []string, config string, clusters ...*tri
 	return p
 }
 
-func (p *worker) ended() bool {
+func (p *worker) hasExited() bool {
 	select {
 	case <-p.done:
 		return true
@@ -80,7 +80,7 @@ func (p *worker) await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	kit.Eventually(t, what, func() bool {
 		p.mustBeAuthorized(t)
-		if p.ended() {
+		if p.hasExited() {
 			t.Fatalf("the worker ended, want: %s", what)
 		}
 		return kit.WaitFor(time.Second, ok) // the logs are too long to read at every poll
@@ -91,6 +91,6 @@ func (p *worker) await(t *testing.T, what string, ok func() bool) {
 func (p *worker) stop(t *testing.T) {
 	t.Helper()
 	must(t, p.cmd.Process.Signal(syscall.SIGTERM))
-	kit.Eventually(t, "the worker stops", p.ended)
+	kit.Eventually(t, "the worker stops", p.hasExited)
 	p.mustBeAuthorized(t)
 }

@@ -1,0 +1,149 @@
+package clients
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// operations returns the operations that are tested over each transport, in the order of the page's columns.
+func operations() []string {
+	return []string{"metadata", "admin", "produce", "transact", "consume", "refused"}
+}
+
+// authorizationError matches the errors with which clients report a denied topic or group.
+var authorizationError = regexp.MustCompile(`(?i)authoriz|not authorized|\b(29|30)\b`)
+
+// tryOperations runs each operation over tr, and records its result and the number of connections that it opened.
+func (b *broker) tryOperations(t *testing.T, c client, recorded, got *clientResult, program *program, tr transport) {
+	t.Helper()
+	name := strings.ToLower(strings.ReplaceAll(tr.String(), "/", "-"))
+	topic := "t-" + name
+	b.createTopics(topic)
+	opened := func() int {
+		return b.sumMetric("kafka_server_socket_server_metrics_connection_creation_total", `listener="`+tr.listener()+`"`)
+	}
+	try := func(op string, r request) *outputLine {
+		r.TimeoutMS = longTimeoutMS * int64(max(1, c.timeoutFactor))
+		if recorded, ok := recorded.Cells[tr.String()][op]; ok && !recorded.Works {
+			r.TimeoutMS = 8000 // a short timeout is enough to confirm a known failure
+		}
+		before := opened()
+		l := program.run(t, r)
+		got.recordOperation(tr, op, newOperationResult(l), opened()-before)
+		return l
+	}
+	try("metadata", b.newRequest(tr, "metadata", topic))
+	try("admin", b.newRequest(tr, "admin", "a-"+name))
+	transacted := try("transact", b.newRequest(tr, "transact", topic))
+	produced := try("produce", b.newRequest(tr, "produce", topic))
+	if produced.Idempotent != nil {
+		got.recordIdempotent(*produced.Idempotent)
+	}
+	consume := b.newRequest(tr, "consume", topic)
+	if transacted.Unsupported == "" {
+		consume.Count *= 2
+	}
+	if l := try("consume", consume); l.Error == "" && l.Aborted > 0 {
+		got.recordOperation(tr, "consume", operationResult{Works: true, Said: fmt.Sprintf("read %d records of an aborted transaction", l.Aborted)}, -1)
+	}
+	got.recordOperation(tr, "refused", b.tryCIDRRanges(t, recorded, program, tr), -1)
+}
+
+// tryCIDRRanges has the client produce to two topics. One denies the CIDR range of the client's own IP version, and
+// must give an error. The other denies the range of the other IP version, and must accept the records.
+func (b *broker) tryCIDRRanges(t *testing.T, recorded *clientResult, program *program, tr transport) operationResult {
+	t.Helper()
+	ranges := map[string]string{"IPv4": "127.0.0.0/8", "IPv6": "::1/128"}
+	topics := map[string]string{}
+	for family, block := range ranges {
+		topics[family] = fmt.Sprintf("not-from-%s-%s", strings.ToLower(family), strings.ToLower(tr.listener()))
+		b.createTopics(topics[family])
+		b.createACLs(kadm.NewACLs().Topics(topics[family]).Allow("User:*").AllowHosts("*").Operations(kadm.OpAll))
+		b.createACLs(kadm.NewACLs().Topics(topics[family]).Deny("User:*").DenyHosts(block).Operations(kadm.OpAll))
+	}
+	seen := operationResult{Works: true}
+	for family, topic := range topics {
+		r := b.newRequest(tr, "produce", topic)
+		produce, ok := recorded.Cells[tr.String()]["produce"]
+		var l *outputLine
+		switch {
+		case ok && !produce.Works:
+			r.TimeoutMS = 20_000
+			l = program.run(t, r)
+		case family != tr.family:
+			r.TimeoutMS = longTimeoutMS
+			l = program.run(t, r)
+		default:
+			r.TimeoutMS = 20_000
+			remark := recorded.Cells[tr.String()]["refused"].Said // some clients are known to report another error
+			l = program.runExpectingRefusal(t, r, func(l *outputLine) bool {
+				return authorizationError.MatchString(l.errorText()) || remark != "" && strings.HasSuffix(remark, normalizeError(l.errorText()))
+			}, nil)
+		}
+		switch {
+		case family != tr.family && l.Error != "":
+			return operationResult{Said: "denied from outside the CIDR range: " + normalizeError(l.errorText())}
+		case family == tr.family && l.Error == "":
+			return operationResult{Said: "allowed from inside the denied CIDR range"}
+		case family == tr.family && !authorizationError.MatchString(l.errorText()):
+			seen.Said = "not an authorization error: " + normalizeError(l.errorText())
+		}
+	}
+	return seen
+}
+
+// createACLs creates ACLs with literal resource patterns.
+func (b *broker) createACLs(acls *kadm.ACLBuilder) {
+	b.t.Helper()
+	created, err := b.admin.CreateACLs(b.ctx(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
+	if err != nil {
+		b.t.Fatalf("create ACLs: %v", err)
+	}
+	for _, m := range created {
+		if m.Err != nil {
+			b.t.Fatalf("create ACLs: %v %s", m.Err, m.ErrMessage)
+		}
+	}
+}
+
+// tryRefusals records the errors that a client reports when it lacks permissions, has a wrong password, or does not
+// trust the broker's certificate.
+func (b *broker) tryRefusals(t *testing.T, recorded, got *clientResult, program *program) {
+	t.Helper()
+	plaintext := transport{"PLAINTEXT", "IPv4"}
+	b.createTopics("refused", "open")
+	b.createACLs(kadm.NewACLs().Topics("refused").Allow("User:*").AllowHosts("*").Operations(kadm.OpDescribe))
+	b.createACLs(kadm.NewACLs().Groups("g-closed", "g-closed-again").Deny("User:*").DenyHosts("*").Operations(kadm.OpAll))
+	try := func(name string, r request, causePattern *regexp.Regexp, times func() int) {
+		previous, ok := recorded.Refusals[name]
+		before := 0
+		l := program.runExpectingRefusal(t, r, func(l *outputLine) bool { return ok && !previous.Told || causePattern.MatchString(l.errorText()) }, func() { before = times() })
+		got.recordRefusal(t, name, l, causePattern, times()-before)
+	}
+	uncounted := func() int { return 0 }
+
+	for name, op := range map[string]string{"write": "produce", "read": "consume"} {
+		r := b.newRequest(plaintext, op, "refused")
+		r.TimeoutMS = 20_000
+		try(name, r, authorizationError, uncounted)
+	}
+	group := b.newRequest(plaintext, "consume", "open")
+	group.Group, group.TimeoutMS = "g-closed", 20_000
+	try("group", group, authorizationError, uncounted)
+
+	wrong := b.newRequest(transport{"SASL_PLAINTEXT", "IPv4"}, "metadata", "")
+	wrong.Password, wrong.TimeoutMS = "wrong", 8000
+	try("password", wrong, regexp.MustCompile(`(?i)authenticat|sasl|password|credential`), func() int {
+		return b.sumMetric("kafka_server_socket_server_metrics_failed_authentication_total", `listener="SASL_PLAINTEXT"`)
+	})
+
+	untrusted := b.newRequest(transport{"SSL", "IPv4"}, "metadata", "")
+	untrusted.CA, untrusted.TimeoutMS = b.env.pki.UntrustedCA, 8000
+	try("certificate", untrusted, regexp.MustCompile(`(?i)certificate|ssl|tls|x509|PKIX`), func() int {
+		return b.sumMetric("brokerlab_tls_handshakes_total", `listener="SSL"`, `result="failure"`)
+	})
+}
