@@ -22,7 +22,7 @@ type record struct {
 	timestamp  int64
 }
 
-// batchHeader says who sends a batch.
+// batchHeader identifies the producer of a batch.
 type batchHeader struct {
 	producerID    int64
 	epoch         int16

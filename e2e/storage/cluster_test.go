@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// binary is the path of the brokerlab under test.
+// binary is the path of the brokerlab under test. TestMain sets it.
 var binary string
 
 func TestMain(m *testing.M) {
@@ -88,7 +88,7 @@ func (p *process) stop(t *testing.T, sig syscall.Signal) {
 	}
 }
 
-// mode says which process stores the data.
+// mode selects the process that stores the data.
 type mode string
 
 const (
@@ -98,17 +98,17 @@ const (
 
 // cluster is one broker and, in shared mode, its engine.
 type cluster struct {
-	t         *testing.T
-	address   string     // of the broker
-	processes []*process // in the order in which they start: the one that stores the data is first, the broker last
+	t             *testing.T
+	brokerAddress string
+	processes     []*process // in the order in which they start: the one that stores the data is first, the broker last
 }
 
 // newCluster prepares a cluster that stores its data in dir. The process that stores it gets engineConfigs, the broker
 // brokerConfigs. Its processes are killed when the test ends.
 func newCluster(t *testing.T, m mode, dir string, engineConfigs, brokerConfigs []string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, address: loopback(kit.FreePort())}
-	broker := []string{"broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://" + c.address, "-o", "kernel.accounting=off"}
+	c := &cluster{t: t, brokerAddress: loopback(kit.FreePort())}
+	broker := []string{"broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://" + c.brokerAddress, "-o", "kernel.accounting=off"}
 	broker = append(broker, overrides(brokerConfigs)...)
 	if m == embedded {
 		broker = append(broker, overrides(append([]string{"log.dirs=" + dir}, engineConfigs...))...)
@@ -168,7 +168,7 @@ func (c *cluster) start() {
 				c.t.Fatalf("brokerlab %s did not start: %v", p.args[0], p.cmd.ProcessState)
 			}
 		}
-		return ready(c.address)
+		return ready(c.brokerAddress)
 	})
 }
 

@@ -116,7 +116,7 @@ func (w *wireBatch) is(b *batch) bool {
 	return bytes.Equal(w.raw[producerBytes:], b.raw[producerBytes:])
 }
 
-// markerOutcome returns what a control batch says.
+// markerOutcome returns the transaction outcome that a control batch records.
 func (w *wireBatch) markerOutcome() outcome {
 	var r kmsg.Record
 	if r.ReadFrom(w.Records) == nil && len(r.Key) == 4 && r.Key[3] == 1 {

@@ -45,12 +45,12 @@ type batch struct {
 
 func (b *batch) end() int64 { return b.offset + b.count }
 
-// partition is what a partition must contain.
+// partition is the model of one partition. It holds the batches that the broker must have.
 type partition struct {
 	topic      *topic
 	index      int32
 	start, end int64
-	batches    []*batch // from the one that contains start
+	batches    []*batch // begins with the batch that contains the offset start
 
 	// The requests whose effect the broker has not shown yet.
 	pending      *batch

@@ -89,7 +89,7 @@ func newModel(t *testing.T, mode mode, seed uint64, total *tally) *model {
 	t.Helper()
 	c := newCluster(t, mode, t.TempDir(), []string{"log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=50"}, nil)
 	m := &model{
-		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), mode: mode, cluster: c, conn: conn{address: c.address}, tally: total,
+		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), mode: mode, cluster: c, conn: conn{address: c.brokerAddress}, tally: total,
 		facts: map[string]*fact{}, latency: map[int16]time.Duration{},
 		producers: []*producer{
 			{name: "idempotent-a"},
@@ -115,8 +115,8 @@ func (m *model) uses() bool { return m.seed%2 == 1 || m.random.IntN(3) > 0 }
 
 // step is a kind of step, with its weight among ordinary steps and among those that a kill interrupts.
 type step struct {
-	do                  func()
-	weight, killsWeight int
+	do                 func()
+	weight, killWeight int
 }
 
 func (m *model) run() {
@@ -139,7 +139,7 @@ func (m *model) run() {
 	} {
 		if i == 0 || m.uses() {
 			ordinary = append(ordinary, slices.Repeat([]func(){s.do}, s.weight)...)
-			interrupted = append(interrupted, slices.Repeat([]func(){s.do}, s.killsWeight)...)
+			interrupted = append(interrupted, slices.Repeat([]func(){s.do}, s.killWeight)...)
 		}
 	}
 	for round := range restartsPerSeed {

@@ -114,7 +114,7 @@ func openStored(t *testing.T, m mode, dir string) *stored {
 		"listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
 	})
 	broker := s.processes[len(s.processes)-1]
-	broker.args = append(broker.args, "-o", "listeners=PLAINTEXT://"+s.address+",SASL_PLAINTEXT://"+s.saslAddress)
+	broker.args = append(broker.args, "-o", "listeners=PLAINTEXT://"+s.brokerAddress+",SASL_PLAINTEXT://"+s.saslAddress)
 	s.start()
 	s.connect()
 	t.Cleanup(s.conn.close)
@@ -123,8 +123,8 @@ func openStored(t *testing.T, m mode, dir string) *stored {
 
 func (s *stored) connect() {
 	s.conn.close()
-	s.conn = conn{address: s.address}
-	s.admin = kadm.NewClient(s.client(kgo.SeedBrokers(s.address)))
+	s.conn = conn{address: s.brokerAddress}
+	s.admin = kadm.NewClient(s.client(kgo.SeedBrokers(s.brokerAddress)))
 }
 
 func (s *stored) client(options ...kgo.Opt) *kgo.Client {
@@ -190,7 +190,7 @@ func (s *stored) check(m mode, records map[string][]string) {
 }
 
 func (s *stored) pushedConfigs() string {
-	out, _ := exec.Command(binary, "clients", "show", "--bootstrap-server", s.address, "--client-id", clientID).CombinedOutput()
+	out, _ := exec.Command(binary, "clients", "show", "--bootstrap-server", s.brokerAddress, "--client-id", clientID).CombinedOutput()
 	return string(out)
 }
 

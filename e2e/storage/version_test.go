@@ -48,7 +48,7 @@ func laterVersion(name string, raw []byte) []byte {
 	return raw
 }
 
-func TestADirectoryOfAnUnknownVersionIsRefusedUnchanged(t *testing.T) {
+func TestADataDirectoryOfAnUnknownVersionIsRejectedAndLeftUnchanged(t *testing.T) {
 	for _, file := range []string{
 		"meta.properties", "metadata/meta.json", "data/meta.json", "data/topics.json", "data/seq_windows.json",
 		"data/groups.log", "data/pids.log", "data/partitions/plain-0/snapshot.json", "data/partitions/plain-0/0.idx",
