@@ -82,7 +82,7 @@ func newReviewJob(t *testing.T) reviewJob {
 	return j
 }
 
-func (j reviewJob) file(name string) string { return read(j.t, filepath.Join(j.temporary, name)) }
+func (j reviewJob) file(name string) string { return readFile(j.t, filepath.Join(j.temporary, name)) }
 
 func (j reviewJob) shell(script string, env ...string) error {
 	cmd := exec.CommandContext(j.t.Context(), "bash", "-e", "-c", script)
@@ -119,7 +119,7 @@ func (j reviewJob) step(prefix string, overrides ...string) error {
 			}
 		}
 	}
-	if err := yaml.Unmarshal([]byte(read(j.t, "../docs/github-actions-acls.yml")), &workflow); err != nil {
+	if err := yaml.Unmarshal([]byte(readFile(j.t, "../docs/github-actions-acls.yml")), &workflow); err != nil {
 		j.t.Fatal(err)
 	}
 	expressions := strings.NewReplacer("${{ github.token }}", "token", "${{ github.event.number }}", "7")
@@ -171,7 +171,7 @@ func TestTheReviewWorkflowComparesABranchWithItsBase(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			j := newReviewJob(t)
-			j.prepare(`ln -s "$BINARY" "$RUNNER_TEMP/brokerlab"`, "BINARY="+path(t))
+			j.prepare(`ln -s "$BINARY" "$RUNNER_TEMP/brokerlab"`, "BINARY="+binaryPath(t))
 			j.prepare(reviewRepository, "BASE="+c.base, "CHANGE="+c.change)
 			err := j.step("Compare", "ACL_FLAGS="+c.flags)
 			summary := j.file("summary")

@@ -8,13 +8,13 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-func TestABenchLeavesABrokerItsLastDescriptors(t *testing.T) {
+func TestABenchStopsBeforeABrokerRunsOutOfDescriptors(t *testing.T) {
 	for _, kind := range []string{"broker", "kafka"} {
 		t.Run(kind, func(t *testing.T) {
 			if kind == "kafka" {
 				kit.Long(t, "it starts Apache Kafka")
 			}
-			l := upBenchLabOf(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, open-files: 600}}
+			l := upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, open-files: 600}}
 subnets: {clients: {cidr: 10.1.0.0/24}}
 `, kind))
 			v := l.bench(t, "--listener", "PLAINTEXT", "--steps", "100,1000").Verdict
@@ -24,9 +24,9 @@ subnets: {clients: {cidr: 10.1.0.0/24}}
 			}
 			// No client waits only because the ramp stopped, so this must not pass.
 			brokerlab(t, "bench", "connections", "--lab", l.name, "--steps", "1000", "--settle", "0", "--junit", "",
-				"--assert", "waiting=0", "--assert", "connected>100").want(t, 2)
+				"--assert", "waiting=0", "--assert", "connected>100").expect(t, 2)
 			brokerlab(t, "limits", "size", "--lab", l.name, "--listener", "SSL", "--memory", "1GiB", "--settle", "1ms").
-				want(t, 1, "600 file descriptors")
+				expect(t, 1, "600 file descriptors")
 			if v = l.bench(t, "--steps", "10").Verdict; v.Kind != "max" {
 				t.Errorf("verdict of a later run = %+v, want a broker that still serves", v)
 			}

@@ -15,15 +15,15 @@ func TestAGatedBenchChecksALiveRunAndThenItsSavedResult(t *testing.T) {
 	dir := t.TempDir()
 	saved, junit := filepath.Join(dir, "run.json"), filepath.Join(dir, "junit.xml")
 	gate := []string{"bench", "connections", "--junit", junit}
-	p := finish(t, append(slices.Clone(gate), "--target", "broker", "--config", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
+	p := runLong(t, append(slices.Clone(gate), "--target", "broker", "--config", "max.ssl.connections=20", "--listener", "SSL", "--steps", "10,50",
 		"--timeout", "3s", "--settle", "0", "--save", saved, "--assert", "limit=20", "--assert", "limit=max.ssl.connections",
 		"--assert", "connected=20", "--assert", "broker.connections=20", "--assert", "waiting=30", "--assert", "refused=0", "--assert", "admission.p99>2s")...)
-	if code := p.cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(read(t, junit), `tests="7" disabled="0" errors="0" failures="0"`) {
-		t.Fatalf("the gated bench = exit %d, want 0 and seven passed checks\n%s\n%s", code, p.said(), read(t, junit))
+	if code := p.cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(readFile(t, junit), `tests="7" disabled="0" errors="0" failures="0"`) {
+		t.Fatalf("the gated bench = exit %d, want 0 and seven passed checks\n%s\n%s", code, p.logTail(), readFile(t, junit))
 	}
 	gate = append(gate, "--compare", saved, "--assert", "limit=20", "--assert")
-	brokerlab(t, append(gate, "admission.p99<2s")...).want(t, 1, "FAILED", "never finished")
-	brokerlab(t, append(gate, "admission.p99<1h")...).want(t, 2, "NOT MEASURED", "at least")
+	brokerlab(t, append(gate, "admission.p99<2s")...).expect(t, 1, "FAILED", "never finished")
+	brokerlab(t, append(gate, "admission.p99<1h")...).expect(t, 2, "NOT MEASURED", "at least")
 }
 
 func TestAGatedBenchThatIsInterruptedIsNotMeasured(t *testing.T) {
@@ -33,7 +33,7 @@ func TestAGatedBenchThatIsInterruptedIsNotMeasured(t *testing.T) {
 		"--assert", "connected>=0", "--junit", junit)
 	kit.Eventually(t, "the bench begins", func() bool { return strings.Contains(p.log.String(), "connecting:") })
 	p.stop(t, syscall.SIGINT)
-	if code := p.cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(read(t, junit), "interrupted") {
-		t.Errorf("an interrupted gate = exit %d, want 2\n%s\n%s", code, p.said(), read(t, junit))
+	if code := p.cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(readFile(t, junit), "interrupted") {
+		t.Errorf("an interrupted gate = exit %d, want 2\n%s\n%s", code, p.logTail(), readFile(t, junit))
 	}
 }

@@ -20,13 +20,13 @@ type benchLab struct{ name string }
 // resumes a TLS session only on the thread that created it.
 func upBenchLab(t *testing.T, kind, more string) benchLab {
 	t.Helper()
-	return upBenchLabOf(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
+	return upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, num.network.threads: 1}}}
 subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
 %s`, kind, more))
 }
 
-// upBenchLabOf brings up a lab with a node "broker" of kind, and the subnets "clients" and "office".
-func upBenchLabOf(t *testing.T, kind, dir, text string) benchLab {
+// upBenchLabFromText brings up a lab with a node "broker" of kind, and the subnets "clients" and "office".
+func upBenchLabFromText(t *testing.T, kind, dir, text string) benchLab {
 	t.Helper()
 	needRoot(t)
 	if kind == "kafka" {
@@ -35,8 +35,8 @@ func upBenchLabOf(t *testing.T, kind, dir, text string) benchLab {
 	l := benchLab{fmt.Sprintf("verdict-%d-%d", os.Getpid(), kit.FreePort())}
 	file := writeFile(t, dir, "lab.yaml", "name: "+l.name+"\n"+text)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", l.name) })
-	if p := finish(t, "lab", "up", file); p.cmd.ProcessState.ExitCode() != 0 {
-		t.Fatalf("lab up:\n%s", p.said())
+	if p := runLong(t, "lab", "up", file); p.cmd.ProcessState.ExitCode() != 0 {
+		t.Fatalf("lab up:\n%s", p.logTail())
 	}
 	return l
 }
@@ -44,7 +44,7 @@ func upBenchLabOf(t *testing.T, kind, dir, text string) benchLab {
 // run runs a command of the binary in the office network.
 func (l benchLab) run(t *testing.T, args ...string) result {
 	t.Helper()
-	return brokerlab(t, append([]string{"lab", "exec", l.name, "office", "--", path(t)}, args...)...)
+	return brokerlab(t, append([]string{"lab", "exec", l.name, "office", "--", binaryPath(t)}, args...)...)
 }
 
 // configure sets a config or quota of an entity until the test ends.
@@ -55,7 +55,7 @@ func (l benchLab) configure(t *testing.T, setting string, entity ...string) {
 		return l.run(t, slices.Concat([]string{"configs", "--bootstrap-server", "broker:9092"}, entity, args)...)
 	}
 	alter := func(set bool, args ...string) {
-		configs(append([]string{"--alter"}, args...)...).want(t, 0)
+		configs(append([]string{"--alter"}, args...)...).expect(t, 0)
 		kit.Eventually(t, "the broker has applied the change of "+key, func() bool {
 			r := configs("--describe")
 			return r.code == 0 && strings.Contains(r.stdout, key+"=") == set
@@ -66,15 +66,15 @@ func (l benchLab) configure(t *testing.T, setting string, entity ...string) {
 }
 
 // bench measures the listener SSL from the clients' network.
-func (l benchLab) bench(t *testing.T, args ...string) benched {
+func (l benchLab) bench(t *testing.T, args ...string) benchResult {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "run.json")
 	if !slices.Contains(args, "--listener") {
 		args = append([]string{"--listener", "SSL"}, args...)
 	}
-	p := finish(t, append([]string{"bench", "connections", "--lab", l.name, "--subnet", "clients", "--settle", "0", "--save", file}, args...)...)
+	p := runLong(t, append([]string{"bench", "connections", "--lab", l.name, "--subnet", "clients", "--settle", "0", "--save", file}, args...)...)
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		t.Fatalf("bench connections = exit %d\n%s", code, p.said())
+		t.Fatalf("bench connections = exit %d\n%s", code, p.logTail())
 	}
 	return readBench(t, file)
 }
@@ -139,20 +139,20 @@ func TestABenchUsesAndStatesTheTLSParametersOfALab(t *testing.T) {
 				}
 			}
 			bench := []string{"bench", "connections", "--lab", l.name, "--listener"}
-			brokerlab(t, append(bench, "SSL", "--tls-key-type", "ecdsa-p256")...).want(t, 2, "is rsa-2048")
-			brokerlab(t, append(bench, "PLAINTEXT", "--tls-session-resumption")...).want(t, 2, "need a TLS listener")
+			brokerlab(t, append(bench, "SSL", "--tls-key-type", "ecdsa-p256")...).expect(t, 2, "is rsa-2048")
+			brokerlab(t, append(bench, "PLAINTEXT", "--tls-session-resumption")...).expect(t, 2, "need a TLS listener")
 		})
 	}
 }
 
-func TestAClientOfTheWrongProtocolIsToldWhatTheListenerWants(t *testing.T) {
+func TestAWrongProtocolErrorNamesTheListenersProtocol(t *testing.T) {
 	for _, kind := range []string{"broker", "kafka"} {
 		t.Run(kind, func(t *testing.T) {
 			if kind == "kafka" {
 				kit.Long(t, "it starts Apache Kafka")
 			}
 			l := upBenchLab(t, kind, "")
-			l.run(t, "bench", "connections", "--yes", "--bootstrap-server", "broker:9094").want(t, 1, "this listener wants SASL", "--command-config")
+			l.run(t, "bench", "connections", "--yes", "--bootstrap-server", "broker:9094").expect(t, 1, "this listener wants SASL", "--command-config")
 			for _, command := range []string{
 				"bench connections --yes", "acls lint", "acls --list", "configs --describe --entity-type brokers --entity-name 1", "connections list",
 				"connections watch", "limits show", "features describe", "cluster show",
@@ -167,10 +167,10 @@ func TestAClientOfTheWrongProtocolIsToldWhatTheListenerWants(t *testing.T) {
 }
 
 // A terminal sends Ctrl-C to the whole process group.
-func TestABenchThatGetsCtrlCWhileWarmingUpSaysInterrupted(t *testing.T) {
+func TestCtrlCDuringWarmUpReportsTheBenchAsInterrupted(t *testing.T) {
 	b := startBroker(t)
 	log := &kit.Log{}
-	cmd := exec.CommandContext(t.Context(), path(t), "bench", "connections", "--bootstrap-server", b.address("PLAINTEXT"), "--rate", "5")
+	cmd := exec.CommandContext(t.Context(), binaryPath(t), "bench", "connections", "--bootstrap-server", b.address("PLAINTEXT"), "--rate", "5")
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

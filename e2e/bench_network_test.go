@@ -58,7 +58,7 @@ func onBothBrokers(t *testing.T, test func(t *testing.T, kind string)) {
 func TestABenchDoesNotMistakeLatencyForALimit(t *testing.T) {
 	onBothBrokers(t, func(t *testing.T, kind string) {
 		t.Helper()
-		l := upBenchLabOf(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3}}}
+		l := upBenchLabFromText(t, kind, t.TempDir(), fmt.Sprintf(`nodes: {broker: {kind: %s, config: {node.id: 1, quota.window.num: 3}}}
 subnets: {clients: {cidr: 10.1.0.0/29, link: {rtt: 80ms}}, office: {cidr: 10.2.0.0/24}}
 `, kind))
 		l.checkVerdicts(t, []verdictCase{
@@ -96,7 +96,7 @@ func TestABenchMeasuresABrokerThroughALoadBalancer(t *testing.T) {
 		t.Helper()
 		dir := t.TempDir()
 		writeFile(t, dir, "lb.cfg", benchBalancer)
-		l := upBenchLabOf(t, kind, dir, fmt.Sprintf(`nodes:
+		l := upBenchLabFromText(t, kind, dir, fmt.Sprintf(`nodes:
   broker: {kind: %s, config: {node.id: 1, quota.window.num: 3, advertised.listeners: "SSL://lb:9092,SASL_PLAINTEXT://lb:7000"}}
   lb: {kind: exec, addresses: [192.0.2.20], cmd: [haproxy, -db, -f, lb.cfg], ports: [9092, 7000]}
 subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
@@ -126,6 +126,6 @@ subnets: {clients: {cidr: 10.1.0.0/29}, office: {cidr: 10.2.0.0/24}}
 func TestABenchRefusesThePIDOfAnotherServer(t *testing.T) {
 	target, other := startBroker(t), startBroker(t)
 	bench := []string{"bench", "connections", "--bootstrap-server", target.address("PLAINTEXT"), "--max", "5", "--settle", "0", "--pid"}
-	brokerlab(t, append(bench, strconv.Itoa(other.cmd.Process.Pid))...).want(t, 2, "--pid", "does not serve "+target.address("PLAINTEXT"))
-	brokerlab(t, append(bench, strconv.Itoa(target.cmd.Process.Pid))...).want(t, 0, "all 5 connections are up")
+	brokerlab(t, append(bench, strconv.Itoa(other.cmd.Process.Pid))...).expect(t, 2, "--pid", "does not serve "+target.address("PLAINTEXT"))
+	brokerlab(t, append(bench, strconv.Itoa(target.cmd.Process.Pid))...).expect(t, 0, "all 5 connections are up")
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// benched is what these tests read of a saved run.
-type benched struct {
+// benchResult holds the fields of a saved benchmark run that these tests check.
+type benchResult struct {
 	Target struct {
 		Product                      string
 		Servers, Listeners, Programs []string
@@ -42,73 +42,74 @@ type benched struct {
 	}
 }
 
-func readBench(t *testing.T, file string) benched {
+func readBench(t *testing.T, file string) benchResult {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var b benched
+	var b benchResult
 	if err := json.Unmarshal(text, &b); err != nil {
 		t.Fatal(err)
 	}
 	return b
 }
 
-// finish runs the binary under test to its end, for as long as starts of Apache Kafka take on a machine that is busy with other things.
-func finish(t *testing.T, args ...string) *process {
+// runLong runs the binary under test until it exits. Its timeout of ten minutes allows for starting Apache Kafka on a
+// busy machine.
+func runLong(t *testing.T, args ...string) *process {
 	t.Helper()
-	return finishIn(t, "", args...)
+	return runLongIn(t, "", args...)
 }
 
-// finishIn is finish in a working directory.
-func finishIn(t *testing.T, dir string, args ...string) *process {
+// runLongIn is like runLong, with dir as the working directory.
+func runLongIn(t *testing.T, dir string, args ...string) *process {
 	t.Helper()
 	p := startIn(t, dir, args...)
 	select {
 	case <-p.done:
 	case <-time.After(10 * time.Minute):
-		t.Fatalf("brokerlab %s has not ended:\n%s", args[0], p.said())
+		t.Fatalf("brokerlab %s has not ended:\n%s", args[0], p.logTail())
 	}
 	return p
 }
 
-// noLab fails the test if a lab of a bench of this process is there.
-func noLab(t *testing.T, pid int) {
+// expectNoBenchLab fails the test if a temporary lab of the bench process pid still exists.
+func expectNoBenchLab(t *testing.T, pid int) {
 	t.Helper()
 	if left, _ := filepath.Glob(fmt.Sprintf("/run/brokerlab/bench-%d-*", pid)); len(left) > 0 {
 		t.Errorf("%v is there, want the lab removed", left)
 	}
 }
 
-func TestABenchBringsUpWhatItMeasuresAndRemovesIt(t *testing.T) {
+func TestABenchCreatesAndRemovesItsOwnLab(t *testing.T) {
 	needRoot(t)
-	folder := t.TempDir()
-	p := finish(t, "bench", "connections", "--target", "broker", "--config", "max.connections=20", "--listener", "SSL", "--steps", "10,50",
-		"--timeout", "3s", "--settle", "0", "--save", filepath.Join(folder, "run.json"))
-	b := readBench(t, filepath.Join(folder, "run.json"))
+	dir := t.TempDir()
+	p := runLong(t, "bench", "connections", "--target", "broker", "--config", "max.connections=20", "--listener", "SSL", "--steps", "10,50",
+		"--timeout", "3s", "--settle", "0", "--save", filepath.Join(dir, "run.json"))
+	b := readBench(t, filepath.Join(dir, "run.json"))
 	if b.Target.Product != "broker" || b.Verdict.Kind != "limit" || len(b.Steps) == 0 {
-		t.Errorf("the bench saved %+v, want a run of the broker that ended at the limit\n%s", b, p.said())
+		t.Errorf("the bench saved %+v, want a run of the broker that ended at the limit\n%s", b, p.logTail())
 	}
-	noLab(t, p.cmd.Process.Pid)
+	expectNoBenchLab(t, p.cmd.Process.Pid)
 }
 
-func TestABenchLaysKafkaBesideTheBroker(t *testing.T) {
+func TestABenchComparesKafkaWithBrokerlab(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
 	needRoot(t)
 	needKafka(t, "4.4.0")
-	folder := t.TempDir()
-	p := finish(t, "bench", "connections", "--target", "broker", "--target", "kafka", "--max", "50", "--timeout", "60s", "--settle", "0",
-		"--save", filepath.Join(folder, "run.json"), "--report", filepath.Join(folder, "run.html"))
+	dir := t.TempDir()
+	p := runLong(t, "bench", "connections", "--target", "broker", "--target", "kafka", "--max", "50", "--timeout", "60s", "--settle", "0",
+		"--save", filepath.Join(dir, "run.json"), "--report", filepath.Join(dir, "run.html"))
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 || !strings.Contains(p.log.String(), "kafka:4.4.0/broker") {
-		t.Fatalf("bench connections of both = exit %d\n%s", code, p.said())
+		t.Fatalf("bench connections of both = exit %d\n%s", code, p.logTail())
 	}
 	for name, product := range map[string]string{"run-broker.json": "broker", "run-kafka-4.4.0.json": "kafka:4.4.0"} {
-		if b := readBench(t, filepath.Join(folder, name)); b.Target.Product != product || len(b.Steps) != 1 || b.Steps[0].Connections != 50 {
+		if b := readBench(t, filepath.Join(dir, name)); b.Target.Product != product || len(b.Steps) != 1 || b.Steps[0].Connections != 50 {
 			t.Errorf("%s is %+v, want 50 connections of %s", name, b, product)
 		}
 	}
-	page, err := os.ReadFile(filepath.Join(folder, "run.html"))
+	page, err := os.ReadFile(filepath.Join(dir, "run.html"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,7 +124,7 @@ func TestABenchThatIsInterruptedRemovesItsLab(t *testing.T) {
 	kit.Eventually(t, "the bench begins", func() bool { return strings.Contains(p.log.String(), "connecting:") })
 	p.stop(t, syscall.SIGINT)
 	if code := p.cmd.ProcessState.ExitCode(); code != 1 {
-		t.Errorf("an interrupted bench = exit %d, want 1\n%s", code, p.said())
+		t.Errorf("an interrupted bench = exit %d, want 1\n%s", code, p.logTail())
 	}
-	noLab(t, p.cmd.Process.Pid)
+	expectNoBenchLab(t, p.cmd.Process.Pid)
 }

@@ -36,7 +36,7 @@ func startWorkerBench(t *testing.T, configs ...string) *workerBench {
 	return b
 }
 
-// workerRun is what these tests read of a saved run.
+// workerRun holds the fields of a saved run that these tests check.
 type workerRun struct {
 	Load struct {
 		Remote    bool
@@ -117,7 +117,7 @@ func TestAWorkerThatPausesOrDiesGivesNoPassAndIsNotBlamedOnTheBroker(t *testing.
 		if r.Verdict.Kind != c.kind || r.Verdict.Side != "client" {
 			t.Errorf("verdict %+v, want %q on the clients' side", r.Verdict, c.kind)
 		}
-		brokerlab(t, "bench", "connections", "--compare", b.saved, "--assert", "connected>0", "--junit", "").want(t, 2)
+		brokerlab(t, "bench", "connections", "--compare", b.saved, "--assert", "connected>0", "--junit", "").expect(t, 2)
 	}
 }
 
@@ -134,6 +134,6 @@ func TestABenchRefusesLoadFlagsThatItCannotHonour(t *testing.T) {
 		{"--every", "5s"},
 	} {
 		line := []string{"bench", "connections", "--bootstrap-server", target, "--max", "5", "--assert", "connected=5", "--junit", ""}
-		brokerlab(t, append(line, args...)...).want(t, 2)
+		brokerlab(t, append(line, args...)...).expect(t, 2)
 	}
 }

@@ -21,11 +21,12 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	// On however few cores: what runs beside something else waits for most of its time.
+	// Use this parallelism even on few cores, because the parallel tests spend most of their time waiting.
 	if err := flag.Set("test.parallel", "3"); err != nil {
 		panic(err)
 	}
-	// Under nohup or in the background, the programs that tests start would also ignore these. They do not inherit a handler.
+	// Under nohup or in the background these signals are ignored, and the programs that tests start would inherit that.
+	// Installing a handler prevents it, because handlers are not inherited.
 	for _, sig := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
 		if signal.Ignored(sig) {
 			signal.Notify(make(chan os.Signal, 1), sig)
@@ -34,8 +35,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// binary is the path of the brokerlab under test.
-var binary = sync.OnceValues(func() (string, error) {
+// buildBinary returns the path of the brokerlab under test. That is BROKERLAB_BINARY if it is set. Otherwise the first
+// call builds brokerlab.
+var buildBinary = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("BROKERLAB_BINARY"); path != "" {
 		return filepath.Abs(path)
 	}
@@ -52,16 +54,16 @@ var binary = sync.OnceValues(func() (string, error) {
 	return path, nil
 })
 
-// result is what a finished command left.
+// result holds the output and exit status of a finished command.
 type result struct {
 	stdout, stderr string
 	code           int
 }
 
-// run runs name with args to its end. It fails t only where the command could not be run at all.
+// run runs a command until it exits. It fails t only if the command cannot be run at all.
 func run(t *testing.T, stdin, name string, args ...string) result {
 	t.Helper()
-	// Not the test's context: clean-ups run commands, too, and then it has ended.
+	// Ignore the cancellation of the test's context, because cleanups run commands after it has been cancelled.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), kit.Timeout)
 	defer cancel()
 	var stdout, stderr bytes.Buffer
@@ -74,22 +76,23 @@ func run(t *testing.T, stdin, name string, args ...string) result {
 	return result{stdout: stdout.String(), stderr: stderr.String(), code: cmd.ProcessState.ExitCode()}
 }
 
-// brokerlab runs the binary under test to its end.
+// brokerlab runs the binary under test until it exits.
 func brokerlab(t *testing.T, args ...string) result {
 	t.Helper()
-	return run(t, "", path(t), args...)
+	return run(t, "", binaryPath(t), args...)
 }
 
-func path(t *testing.T) string {
+// binaryPath returns the path of the brokerlab under test, and fails t if it cannot be built.
+func binaryPath(t *testing.T) string {
 	t.Helper()
-	p, err := binary()
+	p, err := buildBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p
 }
 
-// mustRun is run for a command that has to succeed; it returns its standard output.
+// mustRun is like run, but fails t unless the exit status is 0. It returns the standard output.
 func mustRun(t *testing.T, stdin, name string, args ...string) string {
 	t.Helper()
 	r := run(t, stdin, name, args...)
@@ -99,23 +102,23 @@ func mustRun(t *testing.T, stdin, name string, args ...string) string {
 	return r.stdout
 }
 
-// process is a command that goes on while the test does.
+// process is a command that runs in the background during a test.
 type process struct {
 	cmd  *exec.Cmd
 	log  *kit.Log
 	done chan struct{}
 }
 
-// start starts the binary under test and stops it with the test.
+// start starts the binary under test in the background, and stops it when the test ends.
 func start(t *testing.T, args ...string) *process {
 	t.Helper()
 	return startIn(t, "", args...)
 }
 
-// startIn is start in a working directory.
+// startIn is like start, with dir as the working directory.
 func startIn(t *testing.T, dir string, args ...string) *process {
 	t.Helper()
-	p := &process{cmd: exec.Command(path(t), args...), log: &kit.Log{}, done: make(chan struct{})}
+	p := &process{cmd: exec.Command(binaryPath(t), args...), log: &kit.Log{}, done: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, p.log, p.log
 	if err := p.cmd.Start(); err != nil {
 		t.Fatalf("start brokerlab %s: %v", args[0], err)
@@ -127,16 +130,16 @@ func startIn(t *testing.T, dir string, args ...string) *process {
 	t.Cleanup(func() {
 		p.stop(t, syscall.SIGTERM)
 		if t.Failed() {
-			t.Logf("the last that brokerlab %s said:\n%s", args[0], p.said())
+			t.Logf("the last that brokerlab %s said:\n%s", args[0], p.logTail())
 		}
 	})
 	return p
 }
 
-// said is the last that p said.
-func (p *process) said() string { return kit.LastLines(p.log.String(), kit.LogTailLines) }
+// logTail returns the last lines of the process's output.
+func (p *process) logTail() string { return kit.LastLines(p.log.String(), kit.LogTailLines) }
 
-// stop sends sig and waits for the end.
+// stop sends sig and waits for the process to exit.
 func (p *process) stop(t *testing.T, sig syscall.Signal) {
 	t.Helper()
 	select {
@@ -155,7 +158,7 @@ func (p *process) stop(t *testing.T, sig syscall.Signal) {
 	}
 }
 
-// writeFile writes text to name in dir and returns the path.
+// writeFile writes text to the file name in dir, and returns its path.
 func writeFile(t *testing.T, dir, name, text string) string {
 	t.Helper()
 	p := filepath.Join(dir, name)
@@ -165,7 +168,7 @@ func writeFile(t *testing.T, dir, name, text string) string {
 	return p
 }
 
-// needKcat skips t where kcat is not installed.
+// needKcat skips t if kcat is not installed.
 func needKcat(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("kcat"); err != nil {
@@ -173,7 +176,7 @@ func needKcat(t *testing.T) {
 	}
 }
 
-// needRoot skips t where it does not run as root.
+// needRoot skips t unless the tests run as root.
 func needRoot(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {

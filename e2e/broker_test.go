@@ -11,7 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// broker is a running `brokerlab broker` with one listener of each protocol on 127.0.0.1.
+// broker is a running `brokerlab broker` with a listener for each security protocol on 127.0.0.1.
 type broker struct {
 	*process
 	pki  kit.PKI
@@ -21,15 +21,15 @@ type broker struct {
 
 func protocols() []string { return []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} }
 
-// startBroker starts a broker, with more lines in its properties, and waits until it answers.
+// startBroker starts a broker with more lines added to its properties, and waits until it accepts connections.
 func startBroker(t *testing.T, more ...string) *broker {
 	t.Helper()
 	dir := t.TempDir()
-	made, err := kit.NewPKI(dir, "e2e")
+	pki, err := kit.NewPKI(dir, "e2e")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &broker{dir: dir, pki: made, port: map[string]int{}}
+	b := &broker{dir: dir, pki: pki, port: map[string]int{}}
 	var listeners []string
 	for _, protocol := range protocols() {
 		b.port[protocol] = kit.FreePort()
@@ -55,12 +55,13 @@ func startBroker(t *testing.T, more ...string) *broker {
 	}
 	properties := writeFile(t, dir, "server.properties", strings.Join(append(config, more...), "\n")+"\n")
 	b.process = start(t, "broker", "--config", properties)
-	b.wait(t)
+	b.awaitReady(t)
 	return b
 }
 
-// wait returns when b accepts connections; it binds all its listeners before it serves any.
-func (b *broker) wait(t *testing.T) {
+// awaitReady waits until b accepts connections. Checking one listener is enough, because the broker binds all listeners
+// before it serves any.
+func (b *broker) awaitReady(t *testing.T) {
 	t.Helper()
 	kit.Eventually(t, "the broker answers on "+b.address("SASL_SSL"), func() bool {
 		c, err := net.Dial("tcp", b.address("SASL_SSL"))
@@ -72,15 +73,15 @@ func (b *broker) address(protocol string) string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(b.port[protocol]))
 }
 
-// restart kills b, as a crash would, and starts it again.
+// restart kills b with SIGKILL, to imitate a crash, and starts it again.
 func (b *broker) restart(t *testing.T) {
 	t.Helper()
 	b.stop(t, syscall.SIGKILL)
 	b.process = start(t, "broker", "--config", b.dir+"/server.properties")
-	b.wait(t)
+	b.awaitReady(t)
 }
 
-// scramProperties writes a client.properties for SASL_SSL as a user with a SCRAM-SHA-512 password.
+// scramProperties writes a client properties file that logs in over SASL_SSL with SCRAM-SHA-512, and returns its path.
 func (b *broker) scramProperties(t *testing.T, user, password string) string {
 	t.Helper()
 	return writeFile(t, b.dir, user+"-scram.properties", strings.Join([]string{
@@ -89,7 +90,8 @@ func (b *broker) scramProperties(t *testing.T, user, password string) string {
 	}, "\n")+"\n")
 }
 
-// clientProperties writes a client.properties for protocol as PLAIN's alice, or as carol's certificate where mTLS is true.
+// clientProperties writes a client properties file for protocol, and returns its path. With SASL, the client logs in as
+// alice with PLAIN. If mTLS is set, it presents carol's certificate.
 func (b *broker) clientProperties(t *testing.T, protocol string, mTLS bool) string {
 	t.Helper()
 	lines := []string{"security.protocol=" + protocol, "ssl.truststore.type=PEM", "ssl.truststore.location=" + b.pki.CA}
@@ -103,8 +105,8 @@ func (b *broker) clientProperties(t *testing.T, protocol string, mTLS bool) stri
 	return writeFile(t, b.dir, strings.ToLower(protocol)+"-client.properties", strings.Join(lines, "\n")+"\n")
 }
 
-// kcat returns the arguments by which kcat reaches b over protocol.
-func (b *broker) kcat(protocol string, more ...string) []string {
+// kcatArgs returns the arguments with which kcat connects to b over protocol, followed by more.
+func (b *broker) kcatArgs(protocol string, more ...string) []string {
 	args := []string{"-b", b.address(protocol), "-X", "security.protocol=" + protocol, "-X", "ssl.ca.location=" + b.pki.CA}
 	if strings.HasPrefix(protocol, "SASL") {
 		args = append(args, "-X", "sasl.mechanisms=PLAIN", "-X", "sasl.username=alice", "-X", "sasl.password=alice-secret")

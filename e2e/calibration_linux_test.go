@@ -42,7 +42,7 @@ type situation struct {
 	stalls bool
 }
 
-// behaviour is what the kernel and a group showed.
+// behaviour holds the measurements of one group, from the kernel and from the group itself.
 type behaviour struct {
 	working               int
 	connections, attempts float64
@@ -104,7 +104,7 @@ func (s *situation) measure(t *testing.T, samples int) map[string]behaviour {
 	needEveryFeature(t)
 	needRealLibraries(t)
 	var log kit.Log
-	cmd := exec.Command(path(t), "run", "--wait", "no", "--format", "json", writeFile(t, t.TempDir(), "calibration.yaml", s.file(samples)))
+	cmd := exec.Command(binaryPath(t), "run", "--wait", "no", "--format", "json", writeFile(t, t.TempDir(), "calibration.yaml", s.file(samples)))
 	cmd.Stderr = &log
 	out, err := cmd.Output() // each step has a timeout
 	var result struct {

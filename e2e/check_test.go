@@ -12,16 +12,17 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// reproduced writes the lab file that examples/acls comes to, under a name of this test's own.
-func reproduced(t *testing.T, name string) string {
+// initExampleLab generates a lab file from examples/acls and returns its path. Each test passes its own name for the
+// file.
+func initExampleLab(t *testing.T, name string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name+".yaml")
-	mustRun(t, "", path(t), "lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", "../examples/acls/server.properties", "-o", file)
+	mustRun(t, "", binaryPath(t), "lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", "../examples/acls/server.properties", "-o", file)
 	return file
 }
 
-// checked is what brokerlab check --format json prints.
-type checked struct {
+// checkReport is the output of brokerlab check --format json.
+type checkReport struct {
 	Results []struct {
 		Principal, From, Resource, Operation, Expected, Seen, Rule, Outcome, Why, Request string
 		Line                                                                              int
@@ -29,27 +30,27 @@ type checked struct {
 	Totals map[string]int
 }
 
-func TestCheckAsksForEveryDecisionOfALabAndLeavesNothing(t *testing.T) {
+func TestCheckTestsEveryExpectationAndRemovesItsLab(t *testing.T) {
 	needRoot(t)
-	file, folder := reproduced(t, "check-right"), t.TempDir()
-	t.Cleanup(func() { brokerlab(t, "lab", "down", "check-right") }) // where a command fails
-	r := brokerlab(t, "check", file, "--format", "json", "--report-dir", folder)
+	file, dir := initExampleLab(t, "check-right"), t.TempDir()
+	t.Cleanup(func() { brokerlab(t, "lab", "down", "check-right") }) // in case the command fails and leaves the lab up
+	r := brokerlab(t, "check", file, "--format", "json", "--report-dir", dir)
 	if r.code != 0 {
 		t.Fatalf("check = %d, want 0\n%s%s", r.code, r.stdout, r.stderr)
 	}
-	var doc checked
+	var doc checkReport
 	if err := json.Unmarshal([]byte(r.stdout), &doc); err != nil {
 		t.Fatal(err)
 	}
-	cells := len(regexp.MustCompile(`: (allow|deny)\b`).FindAllString(read(t, file), -1))
-	if len(doc.Results) != cells || doc.Totals["kept"]+doc.Totals["unproven"] != cells || doc.Totals["kept"] < cells*9/10 {
-		t.Errorf("results = %d, %v, want %d, nearly all kept", len(doc.Results), doc.Totals, cells)
+	expectations := len(regexp.MustCompile(`: (allow|deny)\b`).FindAllString(readFile(t, file), -1))
+	if len(doc.Results) != expectations || doc.Totals["kept"]+doc.Totals["unproven"] != expectations || doc.Totals["kept"] < expectations*9/10 {
+		t.Errorf("results = %d, %v, want %d, nearly all kept", len(doc.Results), doc.Totals, expectations)
 	}
 	requests := map[string]bool{}
-	for _, one := range doc.Results {
-		requests[one.Request] = true
-		if one.Outcome == "unproven" && one.Why == "" || one.Outcome == "kept" && (one.Seen != one.Expected || one.Rule == "") {
-			t.Errorf("result = %+v", one)
+	for _, res := range doc.Results {
+		requests[res.Request] = true
+		if res.Outcome == "unproven" && res.Why == "" || res.Outcome == "kept" && (res.Seen != res.Expected || res.Rule == "") {
+			t.Errorf("result = %+v", res)
 		}
 	}
 	for _, want := range []string{"Fetch", "Produce", "Metadata", "CreateTopics", "DeleteRecords", "CreatePartitions", "JoinGroup", "DescribeGroups", "InitProducerId", "DescribeAcls", "CreateAcls"} {
@@ -58,7 +59,7 @@ func TestCheckAsksForEveryDecisionOfALabAndLeavesNothing(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{"report.html": "User:billing", "junit.xml": "READ on Topic:orders from 10.20.30.1", "report.json": `"suite": "User:billing"`} {
-		if text := read(t, filepath.Join(folder, name)); !strings.Contains(text, want) {
+		if text := readFile(t, filepath.Join(dir, name)); !strings.Contains(text, want) {
 			t.Errorf("%s has no %q", name, want)
 		}
 	}
@@ -67,11 +68,11 @@ func TestCheckAsksForEveryDecisionOfALabAndLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
+func TestCheckReportsAWrongExpectationWithTheDecidingACL(t *testing.T) {
 	needRoot(t)
-	file := reproduced(t, "check-wrong")
+	file := initExampleLab(t, "check-wrong")
 	t.Cleanup(func() { brokerlab(t, "lab", "down", "check-wrong") })
-	text, line, aclLine := read(t, file), 0, 0
+	text, line, aclLine := readFile(t, file), 0, 0
 	lines := strings.Split(text, "\n")
 	for i := range lines {
 		if strings.Contains(lines[i], `"User:billing", host: 10.20.30.0/24, operation: READ, resource: "Topic:orders"`) {
@@ -84,8 +85,8 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 	if err := os.WriteFile(file, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	folder := t.TempDir()
-	r := brokerlab(t, "check", file, "--report-dir", folder)
+	dir := t.TempDir()
+	r := brokerlab(t, "check", file, "--report-dir", dir)
 	if r.code != 1 || line == 0 {
 		t.Fatalf("check = %d, want 1\n%s%s", r.code, r.stdout, r.stderr)
 	}
@@ -101,7 +102,7 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 			t.Errorf("check prints no %q:\n%s", want, r.stdout)
 		}
 	}
-	if junit := read(t, filepath.Join(folder, "junit.xml")); !strings.Contains(junit, `failures="1"`) {
+	if junit := readFile(t, filepath.Join(dir, "junit.xml")); !strings.Contains(junit, `failures="1"`) {
 		t.Errorf("junit.xml has no one failure:\n%.600s", junit)
 	}
 	if _, err := os.Lstat("/run/brokerlab/check-wrong"); err == nil {
@@ -109,7 +110,7 @@ func TestCheckFindsAWrongExpectationAndSaysWhichRuleDecides(t *testing.T) {
 	}
 }
 
-func TestCheckAndInitRefuseWrongInputAndSayAllThatIsWrong(t *testing.T) {
+func TestCheckAndInitReportEveryErrorInTheirInput(t *testing.T) {
 	dir := t.TempDir()
 	bad := writeFile(t, dir, "bad.yaml", "name: x\nnodes: {b: {kind: broker}}\nsubnets: {s: {cidr: 10.1.0.0/24}}\nexpect:\n- {principal: alice, from: 10.9.0.1, resource: 'Topic:t', operations: {REED: allow}}\n")
 	r := brokerlab(t, "check", bad)
@@ -126,7 +127,7 @@ func TestCheckAndInitRefuseWrongInputAndSayAllThatIsWrong(t *testing.T) {
 	if r = brokerlab(t, "lab", "init", "--from-acls", empty, "--properties", "../examples/acls/server.properties"); r.code != 2 {
 		t.Errorf("lab init of no rules = %d, want 2", r.code)
 	}
-	file := reproduced(t, "there")
+	file := initExampleLab(t, "there")
 	r = brokerlab(t, "lab", "init", "--from-acls", "../examples/acls/acls.txt", "--properties", "../examples/acls/server.properties", "-o", file)
 	if r.code != 2 || !strings.Contains(r.stderr, "already exists: use --force to replace it") {
 		t.Errorf("lab init over a file = %d, %s, want 2", r.code, r.stderr)
@@ -141,7 +142,7 @@ func TestInitJoinsACLFilesAndQuotesTheCommandThatItPrints(t *testing.T) {
 	more := writeFile(t, dir, "more.csv", "KafkaPrincipal,ResourceType,PatternType,ResourceName,Operation,PermissionType,Host\nUser:*,Topic,LITERAL,news,Read,Allow,*\n")
 	args := []string{"lab", "init", "--from-acls", "../examples/acls/acls.txt", "--from-acls", more, "--properties", "../examples/acls/server.properties", "--force", "-o"}
 	file := filepath.Join(dir, "my lab (1).yaml")
-	if out := mustRun(t, "", path(t), append(args, file)...); !strings.Contains(out, "15 ACLs") || !strings.Contains(out, "brokerlab check '"+file+"'") {
+	if out := mustRun(t, "", binaryPath(t), append(args, file)...); !strings.Contains(out, "15 ACLs") || !strings.Contains(out, "brokerlab check '"+file+"'") {
 		t.Errorf("lab init prints %s, want 15 ACLs and a quoted path", out)
 	}
 	if r := brokerlab(t, append(args, more)...); r.code != 2 || !strings.Contains(r.stderr, "is an input") {
@@ -155,7 +156,7 @@ func TestInitDoesNotGuessAValueFromAConfigProvider(t *testing.T) {
 	if r := brokerlab(t, args...); r.code != 2 || !strings.Contains(r.stderr, "--set super.users=") {
 		t.Errorf("lab init = %d, %s, want 2 and the key", r.code, r.stderr)
 	}
-	if out := mustRun(t, "", path(t), append(args, "--override", "super.users=User:boss")...); !strings.Contains(out, `"User:boss;User:lab-admin"`) {
+	if out := mustRun(t, "", binaryPath(t), append(args, "--override", "super.users=User:boss")...); !strings.Contains(out, `"User:boss;User:lab-admin"`) {
 		t.Errorf("the lab file lacks the overridden super user:\n%s", out)
 	}
 }
@@ -170,7 +171,7 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 		return brokerlab(t, "acls", "--bootstrap-server", server, "--add", "--allow-principal", "User:ann", "--operation", "Read", "--topic", "orders").code == 0
 	})
 	file := filepath.Join(dir, "live.yaml")
-	mustRun(t, "", path(t), "lab", "init", "--bootstrap-server", server, "--properties", properties, "-o", file)
+	mustRun(t, "", binaryPath(t), "lab", "init", "--bootstrap-server", server, "--properties", properties, "-o", file)
 	for _, test := range []struct {
 		flags []string
 		code  int
@@ -185,10 +186,10 @@ func TestCheckOfAClusterPassesOnlyIfItProvedSomething(t *testing.T) {
 			t.Errorf("check %v = %d, want %d and %q:\n%s%s", test.flags, r.code, test.code, test.want, r.stdout, r.stderr)
 		}
 	}
-	head, _, _ := strings.Cut(read(t, file), "expect:")
+	head, _, _ := strings.Cut(readFile(t, file), "expect:")
 	other := writeFile(t, dir, "other.yaml", strings.Replace(head, "User:ann", "User:ANONYMOUS", 1)+
 		"expect: [{principal: 'User:ANONYMOUS', from: 203.0.113.1, resource: 'Topic:orders', operations: {DESCRIBE: allow}}]\n")
-	out := mustRun(t, "", path(t), "check", other, "--bootstrap-server", server, "--report-dir", dir)
+	out := mustRun(t, "", binaryPath(t), "check", other, "--bootstrap-server", server, "--report-dir", dir)
 	if !strings.Contains(out, "0 of 1 ACLs exercised") || !strings.Contains(out, "the cluster does not have this ACL") || !strings.Contains(out, "came from 127.0.0.1") {
 		t.Errorf("check credits an ACL that the cluster lacks, or hides its address:\n%s", out)
 	}

@@ -10,7 +10,7 @@ import (
 
 func itoa(port uint16) string { return strconv.Itoa(int(port)) }
 
-func TestAWrongConfigNamesAllItsProblemsAndNeverStarts(t *testing.T) {
+func TestAnInvalidConfigPreventsTheStartAndListsAllErrors(t *testing.T) {
 	dir := t.TempDir()
 	properties := writeFile(t, dir, "server.properties", strings.Join([]string{
 		"node.id=one",
@@ -31,7 +31,7 @@ func TestAWrongConfigNamesAllItsProblemsAndNeverStarts(t *testing.T) {
 	}
 }
 
-func TestAnUnknownKeyIsAWarningThatSuggestsTheNearest(t *testing.T) {
+func TestAnUnknownKeyGivesAWarningWithASuggestion(t *testing.T) {
 	dir := t.TempDir()
 	properties := writeFile(t, dir, "server.properties", "node.id=1\nlisteners=PLAINTEXT://127.0.0.1:0\nnum.netwrok.threads=2\n")
 	r := brokerlab(t, "broker", "--config", properties, "--strict")
@@ -73,7 +73,7 @@ func TestARealKRaftConfigStarts(t *testing.T) {
 	})
 }
 
-func TestAnEmptyFileStartsNoOpenBroker(t *testing.T) {
+func TestABrokerRefusesAnEmptyConfigFile(t *testing.T) {
 	if r := brokerlab(t, "broker", "--config", writeFile(t, t.TempDir(), "server.properties", "# nothing\n")); r.code != 2 || !strings.Contains(r.stderr, "is empty") {
 		t.Errorf("broker = %d, %s, want 2 and the cause", r.code, r.stderr)
 	}

@@ -34,7 +34,7 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 	name := fmt.Sprintf("inspect%d", os.Getpid())
 	file := writeFile(t, t.TempDir(), "lab.yaml", "name: "+name+inspectedLab)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", name) })
-	mustRun(t, "", path(t), "lab", "up", file)
+	mustRun(t, "", binaryPath(t), "lab", "up", file)
 	check := func(command string, code int, want string) {
 		t.Helper()
 		r := brokerlab(t, append(strings.Fields(command), "--lab", name)...)
@@ -44,7 +44,7 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 	}
 
 	var limits struct{ Brokers []struct{ NodeID int } }
-	out := mustRun(t, "", path(t), "limits", "show", "--lab", file, "--node", "broker1,broker2", "--format", "json")
+	out := mustRun(t, "", binaryPath(t), "limits", "show", "--lab", file, "--node", "broker1,broker2", "--format", "json")
 	if err := json.Unmarshal([]byte(out), &limits); err != nil || !slices.Equal(limits.Brokers, []struct{ NodeID int }{{1}, {2}}) {
 		t.Errorf("limits show = %s, %v, want brokers 1 and 2", out, err)
 	}
@@ -81,14 +81,14 @@ func TestConnectionsAndLimitsQueryALabFromTheHost(t *testing.T) {
 		t.Errorf("limits show --node 7 = exit %d %q, want 1 and nothing about credentials", r.code, r.stderr)
 	}
 
-	mustRun(t, "", path(t), "lab", "stop", name, "broker1")
+	mustRun(t, "", binaryPath(t), "lab", "stop", name, "broker1")
 	check("connections list --node broker2", 0, "User:admin")
 	check("connections list --node broker1,broker2", 1, "broker 1")
-	mustRun(t, "", path(t), "lab", "stop", name, "tls")
+	mustRun(t, "", binaryPath(t), "lab", "stop", name, "tls")
 	check("limits show --node tls", 1, "tls: stopped")
 }
 
-func TestTheLabFlagRefusesWhatItCannotDo(t *testing.T) {
+func TestTheLabFlagRejectsInvalidUseAndNeedsRoot(t *testing.T) {
 	for command, want := range map[string]string{
 		"connections list --lab x --bootstrap-server 127.0.0.1:1":   "cannot be used together",
 		"limits show --node broker1 --bootstrap-server 127.0.0.1:1": "node names need --lab",
@@ -99,7 +99,7 @@ func TestTheLabFlagRefusesWhatItCannotDo(t *testing.T) {
 			t.Errorf("%s = exit %d %q, want 2 and %q", command, r.code, r.stderr, want)
 		}
 	}
-	binary, err := os.Open(path(t)) // another user may not be allowed to enter its directory
+	binary, err := os.Open(binaryPath(t)) // another user may not be allowed to enter its directory
 	if err != nil {
 		t.Fatal(err)
 	}

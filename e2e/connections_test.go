@@ -12,20 +12,20 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// hold runs a client until the test ends.
-func hold(t *testing.T, name string, args ...string) {
+// runInBackground runs a client until the test ends.
+func runInBackground(t *testing.T, name string, args ...string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	if err := cmd.Start(); err != nil {
 		t.Fatalf("start %s: %v", name, err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // the context of the test has ended it
+	t.Cleanup(func() { _ = cmd.Wait() }) // the cancellation of the test's context has killed it
 }
 
-func TestTheScriptsLinkTakesTheKIPsCommandLine(t *testing.T) {
+func TestTheClientConnectionsScriptAcceptsTheKIPsFlags(t *testing.T) {
 	b := startBroker(t)
 	link := filepath.Join(t.TempDir(), "kafka-client-connections.sh")
-	if err := os.Symlink(path(t), link); err != nil {
+	if err := os.Symlink(binaryPath(t), link); err != nil {
 		t.Fatal(err)
 	}
 	silent, err := net.Dial("tcp", b.address("SSL"))

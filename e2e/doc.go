@@ -1,3 +1,3 @@
-// Package e2e tests brokerlab from outside: the built binary, real clients, and nothing of ours imported. Set
-// BROKERLAB_BINARY to test a binary that is built already; otherwise it is built once a run.
+// Package e2e has black-box tests that run the built brokerlab binary and real clients. It imports no brokerlab code.
+// Set BROKERLAB_BINARY to test an existing binary. Otherwise the tests build one, once per run.
 package e2e

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// examples are the files of examples/, each with what its commands print.
-func examples() map[string][]string {
+// exampleOutputs maps each lab file in examples/ to texts that its commands must print.
+func exampleOutputs() map[string][]string {
 	return map[string][]string{
 		"dual-stack.yaml": {"10.1.0.1", "2001:db8:1:0:0:0:0:1", "10.2.0.1", "2001:db8:2:0:0:0:0:1"},
 		"exec.yaml":       {"200\n200\n"},
@@ -45,7 +45,8 @@ func examples() map[string][]string {
 	}
 }
 
-// The head of each example has the commands to try it with, up to taking it down: they are run as they stand there.
+// Each example begins with a comment that has the commands to try it, ending with the lab's removal. This test runs
+// those commands unchanged.
 func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
@@ -54,7 +55,7 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	bin := t.TempDir()
-	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	command := regexp.MustCompile(`(?m)^# {3}(.*)$`)
@@ -63,12 +64,12 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 		name := filepath.Base(file)
 		seen = append(seen, name)
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // no two share the name of a lab or a port of this machine; most of their time is waiting
-			want := examples()[name]
+			t.Parallel() // the examples share no lab name or host port, and they mostly wait
+			want := exampleOutputs()[name]
 			if len(want) == 0 {
 				t.Fatal("nobody says what its commands print")
 			}
-			text := read(t, file)
+			text := readFile(t, file)
 			if strings.Contains(text, "python3") {
 				needProgram(t, "python3")
 			}
@@ -79,12 +80,12 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 				kit.Long(t, "it starts Apache Kafka")
 				needKafka(t, version)
 			}
-			t.Cleanup(func() { brokerlab(t, "lab", "down", file) }) // where a command fails
+			t.Cleanup(func() { brokerlab(t, "lab", "down", file) }) // in case a command fails and leaves the lab up
 			script := &strings.Builder{}
 			for _, m := range command.FindAllStringSubmatch(text, -1) {
 				script.WriteString(m[1] + "\n")
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // Java is slow on a machine that does much else
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute) // Java is slow on a busy machine
 			defer cancel()
 			shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script.String())
 			shell.Dir = ".."
@@ -105,14 +106,14 @@ func TestTheCommandsOfTheExamplesWork(t *testing.T) {
 			}
 		})
 	}
-	for name := range examples() {
+	for name := range exampleOutputs() {
 		if !slices.Contains(seen, name) {
 			t.Errorf("examples/%s is gone", name)
 		}
 	}
 }
 
-// needProgram skips t where a program that an example runs as a node is missing.
+// needProgram skips t if a program that an example runs as a node is missing.
 func needProgram(t *testing.T, name string) {
 	t.Helper()
 	if _, err := exec.LookPath(name); err != nil {
@@ -120,7 +121,7 @@ func needProgram(t *testing.T, name string) {
 	}
 }
 
-// kafkaVersions are the versions of Apache Kafka that an example or a guide names.
+// kafkaVersions returns the versions of Apache Kafka that an example or a guide uses.
 func kafkaVersions(text string) []string {
 	var all []string
 	for _, m := range regexp.MustCompile(`(?:[ {]version: |restart .*--(?:kafka-)?version |kafka (?:path|fetch) |--target kafka:)(\d+\.\d+(?:\.\d+)?)`).FindAllStringSubmatch(text, -1) {
@@ -130,7 +131,7 @@ func kafkaVersions(text string) []string {
 	return slices.Compact(all)
 }
 
-// needKafka skips t where a version of Apache Kafka, or the Java that runs it, is not on this machine.
+// needKafka skips t if that version of Apache Kafka or Java is not installed.
 func needKafka(t *testing.T, version string) {
 	t.Helper()
 	if r := brokerlab(t, "kafka", "path", version); r.code != 0 {

@@ -22,7 +22,7 @@ func guides(t *testing.T) (pages []string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pages = append(pages, slices.DeleteFunc(found, func(page string) bool { return len(guideBlocks(read(t, page))) == 0 })...)
+		pages = append(pages, slices.DeleteFunc(found, func(page string) bool { return len(guideBlocks(readFile(t, page))) == 0 })...)
 	}
 	if len(pages) < 10 {
 		t.Fatalf("pages with commands = %v, want the whole manual", pages)
@@ -38,7 +38,7 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 	guides := guides(t)
 	long := regexp.MustCompile(`(?m)^<!-- long: (.+) -->$`)
 	bin := t.TempDir()
-	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	// The test is root already, and the real sudo would not search this PATH.
@@ -46,13 +46,13 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := regexp.MustCompile(`\b(?:1[89]|2\d)\d{3}\b`)
-	user := map[string]string{}
+	portOwner := map[string]string{}
 	for _, guide := range guides {
-		for _, p := range port.FindAllString(read(t, guide), -1) {
-			if other := user[p]; other != "" && other != guide {
+		for _, p := range port.FindAllString(readFile(t, guide), -1) {
+			if other := portOwner[p]; other != "" && other != guide {
 				t.Errorf("%s and %s both use port %s, and run side by side", other, guide, p)
 			}
-			user[p] = guide
+			portOwner[p] = guide
 		}
 	}
 	for _, guide := range guides {
@@ -61,16 +61,16 @@ func TestTheCommandsOfTheGuidesWork(t *testing.T) {
 			name = filepath.Dir(example)
 		}
 		t.Run(name, func(t *testing.T) {
-			t.Parallel() // no two share a port or the name of a lab; most of their time is waiting
-			if mark := long.FindStringSubmatch(read(t, guide)); mark != nil {
+			t.Parallel() // the guides share no lab name or port, and they mostly wait
+			if mark := long.FindStringSubmatch(readFile(t, guide)); mark != nil {
 				kit.Long(t, mark[1])
 			}
-			for _, block := range guideBlocks(read(t, guide)) { // not the prose, which may name releases that the test does not run
+			for _, block := range guideBlocks(readFile(t, guide)) { // not the prose, which may name releases that the test does not run
 				for _, version := range kafkaVersions(block.commands) {
 					needKafka(t, version)
 				}
 			}
-			runGuide(t, read(t, guide), bin)
+			runGuide(t, readFile(t, guide), bin)
 		})
 	}
 }
@@ -106,6 +106,6 @@ func runGuide(t *testing.T, page, bin string) {
 		}
 	}
 	if failure != nil {
-		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.LastLines(read(t, trace.Name()), kit.LogTailLines), last)
+		t.Errorf("%v; the last commands:\n%s\nthe output of the last shown block:\n%s", failure, kit.LastLines(readFile(t, trace.Name()), kit.LogTailLines), last)
 	}
 }

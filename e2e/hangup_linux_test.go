@@ -20,7 +20,7 @@ func startPiped(t *testing.T, args ...string) (*exec.Cmd, *os.File) {
 	t.Helper()
 	reader, writer, err := os.Pipe()
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), path(t), args...)
+	cmd := exec.CommandContext(t.Context(), binaryPath(t), args...)
 	cmd.Stdout, cmd.Stderr = writer, writer
 	must(t, errors.Join(cmd.Start(), writer.Close()))
 	t.Cleanup(func() { _, _ = cmd.Wait(), reader.Close() })
@@ -41,7 +41,7 @@ func TestABrokerStopsCleanlyWithoutTheReaderOfItsLog(t *testing.T) {
 			return err == nil && c.Close() == nil
 		})
 		must(t, cmd.Process.Signal(syscall.SIGPIPE)) // as a closed socket raises it
-		mustRun(t, "", path(t), "connections", "list", "--bootstrap-server", address)
+		mustRun(t, "", binaryPath(t), "connections", "list", "--bootstrap-server", address)
 		must(t, errors.Join(reader.Close(), cmd.Process.Signal(signal)))
 		if err := cmd.Wait(); err != nil || mustRun(t, "", "find", dir, "-name", "engine.clean") == "" {
 			t.Errorf("the broker after %v = %v, want exit status 0 and engine.clean", signal, err)
@@ -69,7 +69,7 @@ steps:
 			began, err := os.ReadFile(filepath.Join(dir, "began"))
 			must(t, err)
 			pid, lab, _ := strings.Cut(strings.TrimSpace(string(began)), " ")
-			t.Cleanup(func() { mustRun(t, "", path(t), "lab", "down", filepath.Base(lab)) })
+			t.Cleanup(func() { mustRun(t, "", binaryPath(t), "lab", "down", filepath.Base(lab)) })
 			if c.closePipe {
 				must(t, reader.Close())
 			}

@@ -13,8 +13,9 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// notPasted lists the commands whose examples need more than a broker and a shell, and what.
-func notPasted() map[string]string {
+// skippedHelpExamples lists the commands whose help examples need more than a broker and a shell. Each value names the
+// requirement, and usually the guide or test that covers the command.
+func skippedHelpExamples() map[string]string {
 	return map[string]string{
 		"brokerlab broker":               "a server.properties; broker.md",
 		"brokerlab clients":              "clients that tell their configs; config-push.md",
@@ -35,13 +36,13 @@ func notPasted() map[string]string {
 	}
 }
 
-// What --help gives as an example works as it is pasted, in an empty directory, but for the broker's address.
-func TestTheExamplesOfHelpWork(t *testing.T) {
+// The examples in --help must work in an empty directory as they are printed. Only the broker's address is replaced.
+func TestTheHelpExamplesWork(t *testing.T) {
 	needKcat(t)
-	b := startBroker(t, authorized()...)
-	mustRun(t, "x\n", "kcat", b.kcat("PLAINTEXT", "-P", "-t", "orders")...)
+	b := startBroker(t, authorizerProperties()...)
+	mustRun(t, "x\n", "kcat", b.kcatArgs("PLAINTEXT", "-P", "-t", "orders")...)
 	bin := t.TempDir()
-	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	needsLab := regexp.MustCompile(`(?m)^ *sudo .* --lab .*$`) // the tests of --lab cover these
@@ -49,17 +50,17 @@ func TestTheExamplesOfHelpWork(t *testing.T) {
 	var paste func(command []string)
 	paste = func(command []string) {
 		name := strings.Join(command, " ")
-		if _, ok := notPasted()[name]; ok {
+		if _, ok := skippedHelpExamples()[name]; ok {
 			return
 		}
-		help := mustRun(t, "", path(t), append(command[1:], "--help")...)
-		commands := section(help, "Available Commands")
+		help := mustRun(t, "", binaryPath(t), append(command[1:], "--help")...)
+		commands := helpSection(help, "Available Commands")
 		if len(command) == 1 { // its commands are in groups, and its examples have a test of their own
-			_, commands, _ = strings.Cut(help, section(help, "Examples"))
-		} else if examples := section(help, "Examples"); examples != "" {
+			_, commands, _ = strings.Cut(help, helpSection(help, "Examples"))
+		} else if examples := helpSection(help, "Examples"); examples != "" {
 			pasted++
 			examples = needsLab.ReplaceAllString(examples, "")
-			pasteExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.address("PLAINTEXT")))
+			runHelpExamples(t, bin, name, strings.ReplaceAll(examples, "localhost:9092", b.address("PLAINTEXT")))
 		}
 		for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z][a-z-]*) `).FindAllStringSubmatch(commands, -1) {
 			if m[1] != "help" && m[1] != "completion" {
@@ -74,28 +75,28 @@ func TestTheExamplesOfHelpWork(t *testing.T) {
 	}
 }
 
-func TestTheThreeJobsOfRootHelpWorkAndTheirFilesBelongToTheSudoUser(t *testing.T) {
+func TestTheRootHelpExamplesWorkAndTheSudoUserOwnsTheirFiles(t *testing.T) {
 	kit.Long(t, "it runs a spec, a benchmark and a check")
 	needRoot(t)
 	bin := t.TempDir()
-	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	const sudo = `chown 1234 .; sudo() { SUDO_UID=1234 SUDO_GID=1234 "$@" --report "out/$2"; }` + "\n"
 	const owners = `
 		test -f out/run/report.html -a -f out/bench -a -f out/check/junit.xml
 		test -z "$(find out ! -uid 1234)"`
-	pasteExamples(t, bin, "brokerlab", sudo+section(mustRun(t, "", path(t), "--help"), "Examples")+owners)
+	runHelpExamples(t, bin, "brokerlab", sudo+helpSection(mustRun(t, "", binaryPath(t), "--help"), "Examples")+owners)
 }
 
-// section is a part of what --help prints.
-func section(help, name string) string {
+// helpSection returns the section of a --help text that has the given heading.
+func helpSection(help, name string) string {
 	_, rest, _ := strings.Cut(help, "\n"+name+":\n")
 	text, _, _ := strings.Cut(rest, "\n\n")
 	return text
 }
 
-func pasteExamples(t *testing.T, bin, name, examples string) {
+func runHelpExamples(t *testing.T, bin, name, examples string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Timeout)
 	defer cancel()

@@ -19,7 +19,7 @@ type incident struct {
 
 func readIncident(t *testing.T, file string) incident {
 	t.Helper()
-	return incident{strings.TrimSuffix(filepath.Base(file), ".yaml"), regexp.MustCompile(`(?m)(^|\s)#.*$`).ReplaceAllString(read(t, file), "")}
+	return incident{strings.TrimSuffix(filepath.Base(file), ".yaml"), regexp.MustCompile(`(?m)(^|\s)#.*$`).ReplaceAllString(readFile(t, file), "")}
 }
 
 func incidents(t *testing.T) []incident {
@@ -64,7 +64,7 @@ func (i incident) run(t *testing.T, flags ...string) {
 	i.needDependencies(t)
 	dir := t.TempDir()
 	for _, args := range [][]string{{"lab", "init", "--example", i.name}, append([]string{"run", i.name + ".yaml", "--wait", "no"}, flags...)} {
-		if code := finishIn(t, dir, args...).cmd.ProcessState.ExitCode(); code != 0 {
+		if code := runLongIn(t, dir, args...).cmd.ProcessState.ExitCode(); code != 0 {
 			t.Fatalf("%v = exit %d, want 0", args, code)
 		}
 	}
@@ -72,7 +72,7 @@ func (i incident) run(t *testing.T, flags ...string) {
 
 // go test passes if -run matches nothing, so a renamed incident would silently leave make test.
 func TestTheQuickIncidentsOfTheMakefileExist(t *testing.T) {
-	list := regexp.MustCompile(`(?m)^QUICK_INCIDENTS := (.+)$`).FindStringSubmatch(read(t, "../Makefile"))
+	list := regexp.MustCompile(`(?m)^QUICK_INCIDENTS := (.+)$`).FindStringSubmatch(readFile(t, "../Makefile"))
 	if list == nil {
 		t.Fatal("the Makefile has no QUICK_INCIDENTS")
 	}
@@ -132,9 +132,9 @@ func TestIncidentsPassWithRealLibraries(t *testing.T) {
 }
 
 func TestIncidentsAreValidAndDocumented(t *testing.T) {
-	page := read(t, "../docs/scenarios.md")
+	page := readFile(t, "../docs/scenarios.md")
 	for _, i := range incidents(t) {
-		mustRun(t, "", path(t), "lab", "validate", "../examples/incidents/"+i.name+".yaml")
+		mustRun(t, "", binaryPath(t), "lab", "validate", "../examples/incidents/"+i.name+".yaml")
 		onKafka := "yes"
 		switch {
 		case i.hasKafkaNodes():

@@ -15,7 +15,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// needEveryFeature skips t where brokerlab doctor misses something.
+// needEveryFeature skips t if brokerlab doctor reports a missing feature.
 func needEveryFeature(t *testing.T) {
 	t.Helper()
 	switch r := brokerlab(t, "doctor"); r.code {
@@ -30,7 +30,7 @@ func needEveryFeature(t *testing.T) {
 // brokerAt starts a broker behind a command prefix, waits until it responds at address, and returns its process ID.
 func brokerAt(t *testing.T, prefix []string, address string, properties ...string) (pid string) {
 	t.Helper()
-	line := slices.Concat(prefix, []string{path(t), "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://" + address})
+	line := slices.Concat(prefix, []string{binaryPath(t), "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://" + address})
 	for _, p := range properties {
 		line = append(line, "-o", p)
 	}
@@ -40,7 +40,7 @@ func brokerAt(t *testing.T, prefix []string, address string, properties ...strin
 	return strconv.Itoa(cmd.Process.Pid)
 }
 
-func TestListenersOnOnePortAreCountedApart(t *testing.T) {
+func TestListenersOnOnePortAreCountedSeparately(t *testing.T) {
 	for mode, off := range map[string]string{"full": "", "sock_diag": "bpf"} {
 		t.Run(mode, func(t *testing.T) {
 			ownNetwork(t)
@@ -58,7 +58,7 @@ func TestListenersOnOnePortAreCountedApart(t *testing.T) {
 				rows[1].Listener != "SIX" || rows[1].Address != "::1" || rows[1].Established != 8 {
 				t.Errorf("show = %+v, want the command's own connections on PLAINTEXT, and 8 on SIX", c)
 			}
-			mustRun(t, "", path(t), "kernel", "reconcile", "--bootstrap-server", "127.0.0.1:9092")
+			mustRun(t, "", binaryPath(t), "kernel", "reconcile", "--bootstrap-server", "127.0.0.1:9092")
 			kit.Eventually(t, "only the clients are left", func() bool { return kernelShow(t, env, "--port", "9092").Report.Ports[0].Established == 18 })
 			if c := kernelShow(t, env, "--pid", other); len(c.Report.Ports) != 1 || c.Report.Ports[0].Established != 10 {
 				t.Errorf("show --pid = %+v, want the 10 connections of that process's listener", c)
@@ -79,7 +79,7 @@ func TestABrokerInAContainerIsCountedByItsProcess(t *testing.T) {
 		c := kernelShow(t, fromOutside(), "--port", "19192", "--pid", pid)
 		return c.Report.Exactness == "exact" && c.Report.Ports[0].Established == 7
 	})
-	reconcile := []string{"-n", path(t), "kernel", "reconcile", "--bootstrap-server", "127.0.0.1:19192", "--format", "json", "--pid", pid}
+	reconcile := []string{"-n", binaryPath(t), "kernel", "reconcile", "--bootstrap-server", "127.0.0.1:19192", "--format", "json", "--pid", pid}
 	var compared []struct {
 		Exactness string
 		Listeners []struct{ Matched int }
@@ -110,7 +110,7 @@ func TestInACgroupNamespaceOnlyItsOwnListenersAreExact(t *testing.T) {
 	ownNetwork(t)
 	needEveryFeature(t)
 	box := newContainer(t)
-	doctor := append(box.inNamespace(), path(t), "doctor")
+	doctor := append(box.inNamespace(), binaryPath(t), "doctor")
 	if r := run(t, "", doctor[0], doctor[1:]...); r.code != 3 || !strings.Contains(r.stdout, "only a part of the cgroup hierarchy") ||
 		!strings.Contains(r.stdout, "counted here by: polling the socket table") {
 		t.Errorf("doctor = %+v, want it to say that it sees a part of the cgroups", r)
@@ -146,7 +146,7 @@ func TestInACgroupNamespaceOnlyItsOwnListenersAreExact(t *testing.T) {
 			t.Errorf("show of a broker inside = %+v, want it exact", c)
 		}
 	}
-	unseen := append(box.onlyMounted(), path(t), "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://127.0.0.1:0", "-o", "kernel.accounting=require")
+	unseen := append(box.onlyMounted(), binaryPath(t), "broker", "-o", "node.id=1", "-o", "listeners=PLAINTEXT://127.0.0.1:0", "-o", "kernel.accounting=require")
 	if r := run(t, "", unseen[0], unseen[1:]...); r.code != 2 || !strings.Contains(r.stderr, "this process is outside it") {
 		t.Errorf("a broker outside the mounted part = %+v, want exit status 2 and why", r)
 	}

@@ -76,7 +76,7 @@ func (h labHost) mustRun(t *testing.T, args ...string) string {
 	return mustRun(t, "", h[0], slices.Concat(h[1:], args)...)
 }
 
-// twinLab is what the tests read of lab inspect.
+// twinLab holds the fields of the output of lab inspect that these tests check.
 type twinLab struct {
 	State    string
 	OwnerPID int
@@ -88,7 +88,7 @@ type twinLab struct {
 
 func (h labHost) inspect(t *testing.T) (lab twinLab) {
 	t.Helper()
-	must(t, json.Unmarshal([]byte(h.mustRun(t, path(t), "lab", "inspect", "twin", "--format", "json")), &lab))
+	must(t, json.Unmarshal([]byte(h.mustRun(t, binaryPath(t), "lab", "inspect", "twin", "--format", "json")), &lab))
 	return lab
 }
 
@@ -97,16 +97,16 @@ nodes: {job: {kind: exec, cmd: [sleep, "3600"]}}
 subnets: {dc: {cidr: 10.1.0.0/24}}
 `
 
-func TestALabLeavesItsNamesakeInAnotherContainerAlone(t *testing.T) {
+func TestLabsOfTheSameNameInTwoContainersAreIndependent(t *testing.T) {
 	tree := sharedTree(t)
 	file := writeFile(t, t.TempDir(), "twin.yaml", twinFile)
 	first := newLabHost(t, tree, t.TempDir())
 	second := newLabHost(t, tree, t.TempDir())
-	first.mustRun(t, path(t), "lab", "up", file)
+	first.mustRun(t, binaryPath(t), "lab", "up", file)
 	want := fmt.Sprint(first.inspect(t))
 	inSecond := func(args ...string) {
 		t.Helper()
-		second.mustRun(t, append([]string{path(t), "lab"}, args...)...)
+		second.mustRun(t, append([]string{binaryPath(t), "lab"}, args...)...)
 		if got := fmt.Sprint(first.inspect(t)); got != want {
 			t.Fatalf("the first container's lab after lab %v in the second = %s, want %s", args, got, want)
 		}
@@ -120,7 +120,7 @@ func TestALabLeavesItsNamesakeInAnotherContainerAlone(t *testing.T) {
 	inSecond("up", file) // removes the remains first
 	inSecond("down", "--all")
 
-	first.mustRun(t, path(t), "lab", "down", "twin")
+	first.mustRun(t, binaryPath(t), "lab", "down", "twin")
 	if left := tree.below(); len(left) > 0 {
 		t.Errorf("cgroups after both labs are down = %v, want none", left)
 	}
@@ -149,7 +149,7 @@ func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
 			first := newLabHost(t, tree, runs[0])
 			second := newLabHost(t, tree, runs[1])
 			log := &kit.Log{}
-			waiting := first.command("sh", "-c", c.firstPID, "sh", path(t), "run", file, "--report-dir", t.TempDir())
+			waiting := first.command("sh", "-c", c.firstPID, "sh", binaryPath(t), "run", file, "--report-dir", t.TempDir())
 			waiting.Stdout = log
 			waiting.Stderr = log
 			must(t, waiting.Start())
@@ -158,7 +158,7 @@ func TestTwoContainersRunTheSameScenarioSideBySide(t *testing.T) {
 				return err == nil
 			})
 
-			second.mustRun(t, path(t), "run", file, "--report-dir", t.TempDir())
+			second.mustRun(t, binaryPath(t), "run", file, "--report-dir", t.TempDir())
 			writeFile(t, dir, "go", "")
 			if err := waiting.Wait(); err != nil {
 				t.Errorf("the first run = %v, want exit 0\n%s", err, log)

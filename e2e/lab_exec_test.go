@@ -21,8 +21,8 @@ func smallLab(t *testing.T, launcher ...string) (name string) {
 nodes: {web: {kind: exec, cmd: "cat /sys/class/net/eth0/address; exec sleep infinity"}}
 subnets: {office: {cidr: 10.9.0.0/24}}
 `)
-	t.Cleanup(func() { mustRun(t, "", path(t), "lab", "down", name) })
-	mustRun(t, "", "env", append(launcher, path(t), "lab", "up", file)...)
+	t.Cleanup(func() { mustRun(t, "", binaryPath(t), "lab", "down", name) })
+	mustRun(t, "", "env", append(launcher, binaryPath(t), "lab", "up", file)...)
 	return name
 }
 
@@ -32,7 +32,7 @@ const labMAC = "02:62:6c:00:00:02"
 // startScript runs a shell script by lab exec, and returns its output after the first line, which must be its process ID.
 func startScript(t *testing.T, lab, script string) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), path(t), "lab", "exec", lab, "office", "--", "sh", "-c", script)
+	cmd := exec.CommandContext(t.Context(), binaryPath(t), "lab", "exec", lab, "office", "--", "sh", "-c", script)
 	pipe, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -72,10 +72,10 @@ func TestLabExecLeavesSignalsAndExitStatusToTheProgram(t *testing.T) {
 			t.Errorf("lab exec = %v, want death by %v", err, signal)
 		}
 	}
-	mustRun(t, "", "env", "--ignore-signal=HUP,INT", path(t), "lab", "exec", lab, "office", "--", "sh", "-c", "kill -HUP $$; kill -INT $$")
+	mustRun(t, "", "env", "--ignore-signal=HUP,INT", binaryPath(t), "lab", "exec", lab, "office", "--", "sh", "-c", "kill -HUP $$; kill -INT $$")
 
 	cmd, _ = startScript(t, lab, "echo $$; exec sleep infinity")
-	mustRun(t, "", path(t), "lab", "down", lab)
+	mustRun(t, "", binaryPath(t), "lab", "down", lab)
 	if err := cmd.Wait(); err == nil || err.Error() != "signal: killed" {
 		t.Errorf("lab exec after lab down = %v, want it killed", err)
 	}
@@ -84,7 +84,7 @@ func TestLabExecLeavesSignalsAndExitStatusToTheProgram(t *testing.T) {
 func TestProgramsInALabSeeItsInterfacesInSysfs(t *testing.T) {
 	lab := smallLab(t)
 	inside := func(place, script string) string {
-		return mustRun(t, "", path(t), "lab", "exec", lab, place, "--", "sh", "-c", script)
+		return mustRun(t, "", binaryPath(t), "lab", "exec", lab, place, "--", "sh", "-c", script)
 	}
 	const mounts = `awk '$5 ~ "^/sys/" {print $5}' /proc/self/mountinfo | sort | xargs -r stat -f -c '%n %T'`
 	const sysfs = `grep -c ' /sys ' /proc/self/mountinfo; ls /sys/class/net`
@@ -109,11 +109,11 @@ func TestProgramsInALabSeeItsInterfacesInSysfs(t *testing.T) {
 
 func TestALabBuiltInAnotherMountNamespaceCanBeEntered(t *testing.T) {
 	lab := smallLab(t, "unshare", "--mount")
-	if got := mustRun(t, "", path(t), "lab", "exec", lab, "office", "--", "cat", "/sys/class/net/eth0/address"); got != labMAC+"\n" {
+	if got := mustRun(t, "", binaryPath(t), "lab", "exec", lab, "office", "--", "cat", "/sys/class/net/eth0/address"); got != labMAC+"\n" {
 		t.Errorf("address of eth0 = %q, want %s", got, labMAC)
 	}
-	mustRun(t, "", path(t), "lab", "cut", lab, "office", "web")
-	status := mustRun(t, "", path(t), "lab", "inspect", lab, "--format", "json")
+	mustRun(t, "", binaryPath(t), "lab", "cut", lab, "office", "web")
+	status := mustRun(t, "", binaryPath(t), "lab", "inspect", lab, "--format", "json")
 	_, netns, _ := strings.Cut(status, `"netns": "`)
 	netns, _, _ = strings.Cut(netns, `"`)
 	if _, err := os.Stat(netns); err != nil || !strings.Contains(status, `"cuts"`) {

@@ -16,22 +16,22 @@ func TestTheHelpExamplesOfLabWorkInAnEmptyDirectory(t *testing.T) {
 	needRoot(t)
 	needKcat(t)
 	bin := t.TempDir()
-	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		brokerlab(t, "lab", "down", "one-broker")
 		brokerlab(t, "lab", "down", "wan")
 	})
-	helps := []string{mustRun(t, "", path(t), "lab", "--help")}
-	for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z]+) `).FindAllStringSubmatch(section(helps[0], "Available Commands"), -1) {
-		helps = append(helps, mustRun(t, "", path(t), "lab", m[1], "--help"))
+	helps := []string{mustRun(t, "", binaryPath(t), "lab", "--help")}
+	for _, m := range regexp.MustCompile(`(?m)^ {2}([a-z]+) `).FindAllStringSubmatch(helpSection(helps[0], "Available Commands"), -1) {
+		helps = append(helps, mustRun(t, "", binaryPath(t), "lab", m[1], "--help"))
 	}
 	if len(helps) < 15 {
 		t.Fatalf("found %d commands in\n%s", len(helps), helps[0])
 	}
 	for _, help := range helps {
-		examples := section(help, "Examples")
+		examples := helpSection(help, "Examples")
 		ctx, cancel := context.WithTimeout(t.Context(), kit.Timeout)
 		shell := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", "sudo() { \"$@\"; }\n"+examples)
 		shell.Dir, shell.Env = t.TempDir(), append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))

@@ -22,13 +22,13 @@ nodes:
     config: {authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer, allow.everyone.if.no.acl.found: true}
 `, name, port))
 	t.Cleanup(func() { brokerlab(t, "lab", "down", name) })
-	brokerlab(t, "lab", "up", lab).want(t, 0, "logs (authorizer) are removed with the lab", "lab logs "+name+" broker")
+	brokerlab(t, "lab", "up", lab).expect(t, 0, "logs (authorizer) are removed with the lab", "lab logs "+name+" broker")
 	mustRun(t, "record", "kcat", "-P", "-b", fmt.Sprint("127.0.0.1:", port), "-t", "orders")
-	log := mustRun(t, "", path(t), "lab", "logs", name, "broker")
+	log := mustRun(t, "", binaryPath(t), "lab", "logs", name, "broker")
 	if want := "Cluster:LITERAL:kafka-cluster for request = Metadata"; !strings.Contains(log, want) {
 		t.Errorf("the log lacks the check that created the topic, %q:\n%s", want, log)
 	}
-	got := strings.Join(strings.Fields(mustRun(t, log, path(t), "connections", "clients", "--log", "-")), " ")
+	got := strings.Join(strings.Fields(mustRun(t, log, binaryPath(t), "connections", "clients", "--log", "-")), " ")
 	for _, want := range []string{"principal User:ANONYMOUS", "produces orders", " 0 not understood"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("connections clients --log = %q, want %q in it", got, want)

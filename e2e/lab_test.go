@@ -8,21 +8,21 @@ import (
 	"testing"
 )
 
-func TestTheQuickstartLabComesUpAndLeavesNothing(t *testing.T) {
+func TestTheQuickstartLabComesUpAndIsRemovedCompletely(t *testing.T) {
 	needRoot(t)
 	lab := "../examples/quickstart.yaml"
-	mustRun(t, "", path(t), "lab", "validate", lab)
+	mustRun(t, "", binaryPath(t), "lab", "validate", lab)
 	t.Cleanup(func() { brokerlab(t, "lab", "down", lab) })
-	mustRun(t, "", path(t), "lab", "up", lab)
-	mustRun(t, "", path(t), "lab", "up", lab) // again changes nothing
-	if out := mustRun(t, "", path(t), "lab", "inspect", lab, "--format", "json"); !json.Valid([]byte(out)) {
+	mustRun(t, "", binaryPath(t), "lab", "up", lab)
+	mustRun(t, "", binaryPath(t), "lab", "up", lab) // a second up changes nothing
+	if out := mustRun(t, "", binaryPath(t), "lab", "inspect", lab, "--format", "json"); !json.Valid([]byte(out)) {
 		t.Errorf("inspect --format json is not JSON:\n%s", out)
 	}
-	mustRun(t, "", path(t), "lab", "down", lab)
+	mustRun(t, "", binaryPath(t), "lab", "down", lab)
 	if left, err := filepath.Glob("/run/brokerlab/quickstart*"); err != nil || len(left) > 0 {
 		t.Errorf("after down: %v, %v; want nothing left", left, err)
 	}
-	if mounts := read(t, "/proc/mounts"); strings.Contains(mounts, "brokerlab/quickstart") {
+	if mounts := readFile(t, "/proc/mounts"); strings.Contains(mounts, "brokerlab/quickstart") {
 		t.Errorf("after down, mounts are left:\n%s", mounts)
 	}
 }
@@ -33,11 +33,11 @@ func TestEveryExampleLabIsValid(t *testing.T) {
 		t.Fatalf("examples = %v, %v", files, err)
 	}
 	for _, f := range files {
-		mustRun(t, "", path(t), "lab", "validate", f)
+		mustRun(t, "", binaryPath(t), "lab", "validate", f)
 	}
 }
 
-func TestALabFileWithMistakesNamesEachWithItsPlace(t *testing.T) {
+func TestValidateReportsEachErrorInALabFileWithItsLine(t *testing.T) {
 	f := writeFile(t, t.TempDir(), "bad.yaml", "name: bad\nnodes:\n  b:\n    kind: brokr\nsubnets:\n  office:\n    cidr: 10.1.0.5/24\n")
 	r := brokerlab(t, "lab", "validate", f)
 	if r.code == 0 {

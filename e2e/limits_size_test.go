@@ -22,8 +22,8 @@ func smallHeap() []string {
 	return []string{"--target", "kafka", "--heap", "128m", "--set", "log.cleaner.dedupe.buffer.size=2000000", "--listener", "SSL"}
 }
 
-// sized is what these tests read of the result of limits size.
-type sized struct {
+// sizeResult holds the fields of the result of limits size that these tests check.
+type sizeResult struct {
 	Ceiling, Proposal        int
 	RunsOut, Key, NoProposal string
 	Base                     struct{ HeapBytes int }
@@ -40,7 +40,7 @@ func decodeRun(t *testing.T, document any, args ...string) int {
 	t.Helper()
 	needRoot(t)
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), path(t), append(args, "--format", "json")...)
+	cmd := exec.CommandContext(t.Context(), binaryPath(t), append(args, "--format", "json")...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited {
@@ -49,13 +49,13 @@ func decodeRun(t *testing.T, document any, args ...string) int {
 	if err := json.Unmarshal(out, document); err != nil {
 		t.Fatalf("%s: %v\n%s", args, err, kit.LastLines(stderr.String(), kit.LogTailLines))
 	}
-	noLab(t, cmd.Process.Pid)
+	expectNoBenchLab(t, cmd.Process.Pid)
 	return cmd.ProcessState.ExitCode()
 }
 
-func size(t *testing.T, wantStatus int, args ...string) sized {
+func runLimitsSize(t *testing.T, wantStatus int, args ...string) sizeResult {
 	t.Helper()
-	var z sized
+	var z sizeResult
 	if status := decodeRun(t, &z, append([]string{"limits", "size"}, args...)...); status != wantStatus {
 		t.Fatalf("limits size %s = exit %d, want %d: %+v", args, status, wantStatus, z)
 	}
@@ -76,13 +76,13 @@ func fillHeap(t *testing.T, ceiling int, target ...string) int {
 	return v.Connections
 }
 
-func within(share float64, got, want int) bool {
+func isWithinFraction(share float64, got, want int) bool {
 	return math.Abs(float64(got-want)) <= share*float64(want)
 }
 
-func checkCeiling(t *testing.T, z *sized, filled int) {
+func checkCeiling(t *testing.T, z *sizeResult, filled int) {
 	t.Helper()
-	if z.RunsOut != "heap" || !within(0.15, z.Ceiling, filled) {
+	if z.RunsOut != "heap" || !isWithinFraction(0.15, z.Ceiling, filled) {
 		t.Errorf("predicted that %s runs out at %d connections; the heap was full at %d", z.RunsOut, z.Ceiling, filled)
 	}
 	if z.Proposal < filled/2 || z.Proposal >= filled {
@@ -93,7 +93,7 @@ func checkCeiling(t *testing.T, z *sized, filled int) {
 func TestASmallHeapFillsWhereItWasPredicted(t *testing.T) {
 	needKafka(t, "4.4.0")
 	page := filepath.Join(t.TempDir(), "size.html")
-	z := size(t, 0, append(smallHeap(), "--settle", "1ms", "--report", page)...)
+	z := runLimitsSize(t, 0, append(smallHeap(), "--settle", "1ms", "--report", page)...)
 	if z.Key != "listener.name.ssl.max.connections" || len(z.Points) < 3 || z.Points[0].HeapBytes != z.Base.HeapBytes {
 		t.Errorf("result = %+v, want the listener's limit and points from the idle heap on", z)
 	}
@@ -113,10 +113,10 @@ func TestHeapsFillWhereTheyWerePredicted(t *testing.T) {
 			needKafka(t, c[0])
 			target := []string{"--target", "kafka:" + c[0], "--heap", c[1], "--listener", c[2]}
 			start := time.Now()
-			first := size(t, 0, target...)
+			first := runLimitsSize(t, 0, target...)
 			took := time.Since(start)
-			second := size(t, 0, target...)
-			agree := func(a, b int) bool { return within(0.10, min(a, b), max(a, b)) }
+			second := runLimitsSize(t, 0, target...)
+			agree := func(a, b int) bool { return isWithinFraction(0.10, min(a, b), max(a, b)) }
 			if !agree(first.Ceiling, second.Ceiling) || !agree(first.Proposal, second.Proposal) {
 				t.Errorf("two runs differ: %+v and %+v", first, second)
 			}
@@ -133,7 +133,7 @@ func TestAProposalHoldsUnderTwiceTheClientsAndARestart(t *testing.T) {
 	needKafka(t, "4.4.0")
 	for _, target := range []string{"brokerlab --memory 96MiB", "kafka --heap 256m", "kafka --heap 512m"} {
 		t.Run(target, func(t *testing.T) {
-			z := size(t, 0, strings.Fields("--verify --listener SSL --target "+target)...)
+			z := runLimitsSize(t, 0, strings.Fields("--verify --listener SSL --target "+target)...)
 			v := z.Verification
 			if v.Outcome != "passed" || v.Clients != 2*z.Proposal || len(v.Phases) != 2 {
 				t.Fatalf("verification of %d = %+v", z.Proposal, v)
@@ -161,7 +161,7 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 				kit.Long(t, "it starts Apache Kafka")
 				needKafka(t, "4.4.0")
 			}
-			if z := size(t, 2, append(args, "--settle", "1ms")...); z.Proposal != 0 || z.NoProposal == "" {
+			if z := runLimitsSize(t, 2, append(args, "--settle", "1ms")...); z.Proposal != 0 || z.NoProposal == "" {
 				t.Errorf("result = %+v, want no proposal and the reason", z)
 			}
 		})
@@ -169,8 +169,8 @@ func TestABrokerThatDoesNotFitGetsNoProposal(t *testing.T) {
 }
 
 func TestSizingNeverRestartsARunningBroker(t *testing.T) {
-	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").want(t, 2, "--target")
-	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").want(t, 2, "--target")
+	brokerlab(t, "limits", "size", "--lab", "absent", "--verify").expect(t, 2, "--target")
+	brokerlab(t, "limits", "size", "--bootstrap-server", "127.0.0.1:1", "--pid", "1", "--verify").expect(t, 2, "--target")
 }
 
 func TestAGateDoesNotPassOnAJVMThatStallsAndHidesItsHeap(t *testing.T) {
@@ -185,20 +185,20 @@ func TestAGateDoesNotPassOnAJVMThatStallsAndHidesItsHeap(t *testing.T) {
 
 func TestALabBrokerThatRanOutOfMemoryPassesNoLaterGate(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka")
-	l := upBenchLabOf(t, "kafka", t.TempDir(), `subnets: {clients: {cidr: 10.1.0.0/24}}
+	l := upBenchLabFromText(t, "kafka", t.TempDir(), `subnets: {clients: {cidr: 10.1.0.0/24}}
 nodes: {broker: {kind: kafka, env: {KAFKA_HEAP_OPTS: -Xmx64m}, config: {log.cleaner.dedupe.buffer.size: 2000000}}}
 `)
 	gate := func() result {
 		return brokerlab(t, "bench", "connections", "--lab", l.name, "--steps", "10", "--settle", "0", "--junit", "", "--assert", "connected=10")
 	}
-	gate().want(t, 0)
+	gate().expect(t, 0)
 	// Kafka allocates a buffer for a request as soon as it has the size: here, 96 MiB.
 	brokerlab(t, "lab", "exec", l.name, "clients", "--", "bash", "-c", `exec 3<>/dev/tcp/broker/9092; printf '\x06\0\0\0' >&3`)
 	kit.Eventually(t, "the gate refuses the broker", func() bool { return gate().code == 2 })
-	if p := finish(t, "lab", "restart", l.name, "broker"); p.cmd.ProcessState.ExitCode() != 0 {
-		t.Fatalf("lab restart:\n%s", p.said())
+	if p := runLong(t, "lab", "restart", l.name, "broker"); p.cmd.ProcessState.ExitCode() != 0 {
+		t.Fatalf("lab restart:\n%s", p.logTail())
 	}
-	gate().want(t, 0)
+	gate().expect(t, 0)
 }
 
 func TestAFullHeapFailsAStepWhoseConditionsHold(t *testing.T) {

@@ -99,7 +99,7 @@ func (r longRepository) expect(wantStatus int, wantParts string, args ...string)
 		must(r.t, err)
 	}
 	status := cmd.ProcessState.ExitCode()
-	parts := strings.Fields(read(r.t, log))
+	parts := strings.Fields(readFile(r.t, log))
 	if status != wantStatus || !slices.Equal(parts, strings.Fields(wantParts)) {
 		r.t.Fatalf("test-long.sh %v = exit %d after %v, want exit %d after [%s]\n%s", args, status, parts, wantStatus, wantParts, out)
 	}

@@ -13,7 +13,7 @@ func onMachine(t *testing.T, change string, args ...string) result {
 	t.Helper()
 	needRoot(t)
 	script := "mount -t tmpfs none /run\nip link set lo up\n" + change + "\nexec \"$@\""
-	prefix := []string{"-mn", "env", "BROKERLAB_WAIT=no", "sh", "-ec", script, "sh", path(t)}
+	prefix := []string{"-mn", "env", "BROKERLAB_WAIT=no", "sh", "-ec", script, "sh", binaryPath(t)}
 	return run(t, "", "unshare", append(prefix, args...)...)
 }
 
@@ -49,7 +49,7 @@ func specOn(t *testing.T, change, focus string) (int, specResult) {
 	got := onMachine(t, change, "run", "--focus", focus, "--report", dir)
 	t.Log(got.stdout, got.stderr)
 	var report struct{ Specs []specResult }
-	if err := json.Unmarshal([]byte(read(t, filepath.Join(dir, "report.json"))), &report); err != nil || len(report.Specs) != 1 {
+	if err := json.Unmarshal([]byte(readFile(t, filepath.Join(dir, "report.json"))), &report); err != nil || len(report.Specs) != 1 {
 		t.Fatalf("report.json = %+v, %v, want one spec", report, err)
 	}
 	return got.code, report.Specs[0]
@@ -57,7 +57,7 @@ func specOn(t *testing.T, change, focus string) (int, specResult) {
 
 const quickIPv4Spec = "client.config.max.bytes"
 
-func TestWhereNoLabCanStartDoctorAndRunGiveTheNextStep(t *testing.T) {
+func TestDoctorAndRunGiveTheNextStepIfNoLabCanStart(t *testing.T) {
 	for name, c := range map[string]struct{ change, step string }{
 		"read-only cgroups": {`for m in $(findmnt -nt cgroup2 -o TARGET); do mount -o remount,bind,ro "$m"; done`, "cgroup2"},
 		"read-only sysctls": {"mount --bind -o ro /proc/sys /proc/sys", "/proc/sys"},
@@ -79,7 +79,7 @@ func TestWhereNoLabCanStartDoctorAndRunGiveTheNextStep(t *testing.T) {
 }
 
 func TestABrokerThatExitsAtStartFailsTheSpec(t *testing.T) {
-	t.Setenv("REAL_BINARY", path(t))
+	t.Setenv("REAL_BINARY", binaryPath(t))
 	t.Setenv("BROKEN_BINARY", writeFile(t, t.TempDir(), "broken", `#!/bin/sh
 [ "$1" != broker ] || exit 1
 exec "$REAL_BINARY" "$@"

@@ -14,65 +14,65 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// What a broker in use serves under /metrics is what docs/metrics.md says: name, type and labels.
-func TestEachSeriesOfALiveBrokerIsOnThePageOfMetrics(t *testing.T) {
+// The series that a busy broker serves at /metrics must have the names, types and labels that docs/metrics.md lists.
+func TestTheMetricsOfALiveBrokerMatchTheDocs(t *testing.T) {
 	needKcat(t)
 	b := startBroker(t)
 	b.stop(t, syscall.SIGTERM)
 	port := strconv.Itoa(kit.FreePort())
 	b.process = start(t, "broker", "--config", b.dir+"/server.properties", "-o", "metrics.listener=127.0.0.1:"+port,
 		"-o", "authorizer.class.name=brokerlab", "-o", "allow.everyone.if.no.acl.found=true", "-o", "client.config.policy.class.name=log")
-	b.wait(t)
-	mustRun(t, "", path(t), "configs", "--bootstrap-server", b.address("PLAINTEXT"), "--alter", "--entity-type", "clients", "--entity-default",
+	b.awaitReady(t)
+	mustRun(t, "", binaryPath(t), "configs", "--bootstrap-server", b.address("PLAINTEXT"), "--alter", "--entity-type", "clients", "--entity-default",
 		"--add-config", "producer_byte_rate=1000000,consumer_byte_rate=1000000")
 	for _, protocol := range protocols() {
-		mustRun(t, "one\n", "kcat", b.kcat(protocol, "-P", "-t", "counted")...)
+		mustRun(t, "one\n", "kcat", b.kcatArgs(protocol, "-P", "-t", "counted")...)
 	}
-	mustRun(t, "", "kcat", b.kcat("PLAINTEXT", "-C", "-t", "counted", "-c", "1")...)
+	mustRun(t, "", "kcat", b.kcatArgs("PLAINTEXT", "-C", "-t", "counted", "-c", "1")...)
 	mustRun(t, "", "../examples/push_config.py", b.address("PLAINTEXT"), "pusher", "acks=all")
-	page, text := documented(t), read(t, "../docs/metrics.md")
-	live := scrape(t, "http://127.0.0.1:"+port+"/metrics")
+	documented, text := readDocumentedMetrics(t), readFile(t, "../docs/metrics.md")
+	live := scrapeMetrics(t, "http://127.0.0.1:"+port+"/metrics")
 	for name, got := range live {
 		if strings.Contains(text, "| `"+strings.TrimPrefix(name, "kafka_network_")+"` | `") {
 			continue // an alias, which package broker compares with its series
 		}
-		want, ok := page[name]
+		want, ok := documented[name]
 		if !ok {
 			t.Errorf("%s is not on the page", name)
 			continue
 		}
-		// Series of a listener are described under one heading, with their labels above the table.
+		// want.labels is nil if the page describes the labels in prose. They are not compared then.
 		if want.kind != got.kind || (want.labels != nil && !slices.Equal(got.labels, want.labels)) {
 			t.Errorf("%s is %v, the page says %v", name, got, want)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(page)) {
-		lost := name == "brokerlab_kernel_lost_total" // absent while nothing was lost
-		late := strings.Contains(name, "authentication_total")
-		exact := strings.HasPrefix(name, "brokerlab_kernel_")            // only with the privileges
-		open := name == "kafka_server_socket_server_metrics_connections" // only of clients that are connected
-		if _, ok := live[name]; !ok && !lost && !late && !exact && !open {
+	for _, name := range slices.Sorted(maps.Keys(documented)) {
+		lost := name == "brokerlab_kernel_lost_total" // absent until something is lost
+		authentication := strings.Contains(name, "authentication_total")
+		kernel := strings.HasPrefix(name, "brokerlab_kernel_")           // these need privileges
+		open := name == "kafka_server_socket_server_metrics_connections" // exists only while clients are connected
+		if _, ok := live[name]; !ok && !lost && !authentication && !kernel && !open {
 			t.Errorf("the page has %s, the broker has not", name)
 		}
 	}
 }
 
-type described struct {
+type metricDescription struct {
 	kind   string
 	labels []string
 }
 
-// documented reads the tables of the page.
-func documented(t *testing.T) map[string]described {
+// readDocumentedMetrics parses the tables of docs/metrics.md, and returns the metrics by name.
+func readDocumentedMetrics(t *testing.T) map[string]metricDescription {
 	t.Helper()
 	names := regexp.MustCompile("`([a-z_]+)`")
-	found := map[string]described{}
-	for line := range strings.Lines(read(t, "../docs/metrics.md")) {
+	found := map[string]metricDescription{}
+	for line := range strings.Lines(readFile(t, "../docs/metrics.md")) {
 		cells := strings.Split(line, "|")
 		if len(cells) < 5 || !strings.HasPrefix(line, "| `") {
 			continue
 		}
-		d := described{kind: strings.TrimSpace(cells[2])}
+		d := metricDescription{kind: strings.TrimSpace(cells[2])}
 		if text := strings.TrimSpace(cells[3]); text == "" || strings.HasPrefix(text, "`") && !strings.Contains(strings.ReplaceAll(text, "`, `", ""), " ") {
 			d.labels = []string{}
 			for _, m := range names.FindAllStringSubmatch(text, -1) {
@@ -87,8 +87,8 @@ func documented(t *testing.T) map[string]described {
 	return found
 }
 
-// scrape reads the series that are brokerlab's, by name.
-func scrape(t *testing.T, url string) map[string]described {
+// scrapeMetrics fetches a metrics page, and returns the kafka_ and brokerlab_ metrics by name.
+func scrapeMetrics(t *testing.T, url string) map[string]metricDescription {
 	t.Helper()
 	resp, err := http.Get(url)
 	if err != nil {
@@ -102,10 +102,10 @@ func scrape(t *testing.T, url string) map[string]described {
 	kind := regexp.MustCompile(`^# TYPE ((?:kafka|brokerlab)_\S+) (\S+)`)
 	sample := regexp.MustCompile(`^((?:kafka|brokerlab)_[a-z_]+)(?:\{(.*)\})? `)
 	label := regexp.MustCompile(`([a-z_]+)="(?:[^"\\]|\\.)*"`)
-	found := map[string]described{}
+	found := map[string]metricDescription{}
 	for line := range strings.Lines(string(body)) {
 		if m := kind.FindStringSubmatch(line); m != nil {
-			found[m[1]] = described{kind: m[2]}
+			found[m[1]] = metricDescription{kind: m[2]}
 		}
 		if m := sample.FindStringSubmatch(line); m != nil {
 			labels := []string{}
@@ -113,7 +113,7 @@ func scrape(t *testing.T, url string) map[string]described {
 				labels = append(labels, l[1])
 			}
 			slices.Sort(labels)
-			found[m[1]] = described{kind: found[m[1]].kind, labels: labels}
+			found[m[1]] = metricDescription{kind: found[m[1]].kind, labels: labels}
 		}
 	}
 	return found

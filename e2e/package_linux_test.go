@@ -19,7 +19,7 @@ func buildPackage(t *testing.T, format string) string {
 		t.Skip("missing dependency: dpkg-deb")
 	}
 	var problems strings.Builder
-	cmd := exec.CommandContext(t.Context(), "../scripts/package.sh", t.TempDir(), path(t), format) // no timeout: it may compile nfpm
+	cmd := exec.CommandContext(t.Context(), "../scripts/package.sh", t.TempDir(), binaryPath(t), format) // no timeout: it may compile nfpm
 	cmd.Stderr = &problems
 	file, err := cmd.Output()
 	if err != nil {
@@ -37,17 +37,17 @@ func packagedBinary(t *testing.T) string {
 	return filepath.Join(root, "usr", "bin", "brokerlab")
 }
 
-// packageLayout is where a format has its files.
+// packageLayout holds the paths at which a package format installs its files.
 type packageLayout struct{ binary, license, thirdParty, bash, zsh, fish string }
 
 // check compares the files below root with the binary under test.
 func (l packageLayout) check(t *testing.T, root string) {
 	t.Helper()
 	program := filepath.Join(root, l.binary)
-	mustRun(t, "", "cmp", program, path(t))
+	mustRun(t, "", "cmp", program, binaryPath(t))
 	mustRun(t, "", "cmp", filepath.Join(root, l.license), "../LICENSE")
 	for shell, file := range map[string]string{"bash": l.bash, "zsh": l.zsh, "fish": l.fish} {
-		if read(t, filepath.Join(root, file)) != mustRun(t, "", program, "completion", shell) {
+		if readFile(t, filepath.Join(root, file)) != mustRun(t, "", program, "completion", shell) {
 			t.Errorf("%s is not the completion for %s", file, shell)
 		}
 	}
@@ -63,7 +63,7 @@ func (l packageLayout) check(t *testing.T, root string) {
 	for _, module := range info.Deps {
 		wanted = append(wanted, "== "+module.Path+" "+module.Version+": ")
 	}
-	texts := read(t, filepath.Join(root, l.thirdParty))
+	texts := readFile(t, filepath.Join(root, l.thirdParty))
 	for _, want := range wanted {
 		if !strings.Contains(texts, want) {
 			t.Errorf("%s lacks %q", l.thirdParty, want)
@@ -105,14 +105,14 @@ func TestPackagesHaveTheBinaryCompletionsAndAllLicenses(t *testing.T) {
 			binary: "brokerlab", license: "LICENSE", thirdParty: "THIRD-PARTY-LICENSES",
 			bash: "completions/brokerlab.bash", zsh: "completions/brokerlab.zsh", fish: "completions/brokerlab.fish",
 		}
-		version := strings.Fields(mustRun(t, "", path(t), "version"))[1]
+		version := strings.Fields(mustRun(t, "", binaryPath(t), "version"))[1]
 		layout.check(t, filepath.Join(root, "brokerlab-"+version+"-linux-"+runtime.GOARCH))
 	})
 }
 
 func TestPackagingRefusesBadInputAndWritesNothing(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "dist")
-	for _, args := range [][]string{{out}, {out, "absent"}, {out, "../LICENSE"}, {out, path(t), "deb", "zip"}} {
+	for _, args := range [][]string{{out}, {out, "absent"}, {out, "../LICENSE"}, {out, binaryPath(t), "deb", "zip"}} {
 		got := run(t, "", "../scripts/package.sh", args...)
 		if _, err := os.Stat(out); got.code != 2 || err == nil {
 			t.Errorf("package.sh %v = %+v, want exit status 2 and no directory", args, got)

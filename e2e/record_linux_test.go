@@ -33,14 +33,14 @@ func upRecordedLab(t *testing.T, kind string) (name string) {
 	needKcat(t)
 	name = fmt.Sprintf("record%s%d", kind, os.Getpid())
 	t.Cleanup(func() { brokerlab(t, "lab", "down", name) })
-	mustRun(t, "", path(t), "lab", "up", writeFile(t, t.TempDir(), "lab.yaml", fmt.Sprintf(recordedLab, name, kind)))
+	mustRun(t, "", binaryPath(t), "lab", "up", writeFile(t, t.TempDir(), "lab.yaml", fmt.Sprintf(recordedLab, name, kind)))
 	return name
 }
 
 // kcatAsAlice returns the start of a kcat command line.
 func kcatAsAlice(t *testing.T, lab string) string {
 	t.Helper()
-	properties := read(t, "/run/brokerlab/"+lab+"/properties/sasl_plaintext/alice.properties")
+	properties := readFile(t, "/run/brokerlab/"+lab+"/properties/sasl_plaintext/alice.properties")
 	login := regexp.MustCompile(`(?s)sasl.mechanism=(\S+).*password="([^"]+)"`).FindStringSubmatch(properties)
 	if login == nil {
 		t.Fatal("alice's properties have no mechanism and password")
@@ -89,7 +89,7 @@ func recordDuring(t *testing.T, signal syscall.Signal, code int, during func(), 
 	if p.cmd.ProcessState.ExitCode() != code {
 		t.Fatalf("record = exit %d, want %d\n%s", p.cmd.ProcessState.ExitCode(), code, p.log)
 	}
-	if err := json.Unmarshal([]byte(read(t, file)), &saved); err != nil {
+	if err := json.Unmarshal([]byte(readFile(t, file)), &saved); err != nil {
 		t.Fatal(err)
 	}
 	return file, saved, p.log.String()
@@ -112,11 +112,11 @@ func diffNarrowed(t *testing.T, recording string) result {
 	return brokerlab(t, "acls", "diff", acls("*"), acls("10.1.0.5"), "--allow-everyone=false", "--kafka-version", "4.4", "--connections", recording)
 }
 
-func TestARecordingCountsShortConnectionsBesideLastingOnes(t *testing.T) {
+func TestARecordingCountsShortAndLongLivedConnections(t *testing.T) {
 	t.Parallel()
 	lab := upRecordedLab(t, "broker")
 	in := func(subnet, script string) {
-		mustRun(t, "", path(t), "lab", "exec", lab, subnet, "--", "bash", "-c", script)
+		mustRun(t, "", binaryPath(t), "lab", "exec", lab, subnet, "--", "bash", "-c", script)
 	}
 	start(t, "lab", "exec", lab, "storm", "--", "bash", "-c", "exec 3<>/dev/tcp/broker1/9092; exec sleep 600")
 	awaitClient(t, lab, "10.3.0.5", "User:ANONYMOUS")
@@ -139,8 +139,8 @@ func TestARecordingCountsShortConnectionsBesideLastingOnes(t *testing.T) {
 	}
 
 	file, saved, _ = recordDuring(t, syscall.SIGTERM, 1, func() {
-		mustRun(t, "", path(t), "lab", "stop", lab, "broker1")
-		mustRun(t, "", path(t), "lab", "start", lab, "broker1")
+		mustRun(t, "", binaryPath(t), "lab", "stop", lab, "broker1")
+		mustRun(t, "", binaryPath(t), "lab", "start", lab, "broker1")
 	}, "--lab", lab, "--interval", "1h")
 	if r := diffNarrowed(t, file); len(saved.Errors) == 0 || r.code != 2 || !strings.Contains(strings.Join(strings.Fields(r.stdout+r.stderr), " "), "lacks connections") {
 		t.Errorf("after a restart, errors = %v and acls diff = exit %d, want one and 2\n%s%s", saved.Errors, r.code, r.stdout, r.stderr)
@@ -153,13 +153,13 @@ func TestARecordingOfKafkaShowsAJobThatAnACLChangeLocksOut(t *testing.T) {
 	lab := upRecordedLab(t, "kafka")
 	kcat := kcatAsAlice(t, lab)
 	in := func(subnet, script string) {
-		mustRun(t, "", path(t), "lab", "exec", lab, subnet, "--", "bash", "-c", script)
+		mustRun(t, "", binaryPath(t), "lab", "exec", lab, subnet, "--", "bash", "-c", script)
 	}
 	in("service", "echo first | "+kcat+" -P -t orders")
 	start(t, "lab", "exec", lab, "service", "--", "bash", "-c", "exec "+kcat+" -C -t orders")
 	awaitClient(t, lab, "10.1.0.5", "User:alice")
 	var listed struct{ Processes []struct{ PID int } }
-	if err := json.Unmarshal([]byte(mustRun(t, "", path(t), "connections", "list", "--lab", lab, "--format", "json")), &listed); err != nil {
+	if err := json.Unmarshal([]byte(mustRun(t, "", binaryPath(t), "connections", "list", "--lab", lab, "--format", "json")), &listed); err != nil {
 		t.Fatal(err)
 	}
 	pid := strconv.Itoa(listed.Processes[0].PID)
@@ -181,7 +181,7 @@ func TestARecordingOfKafkaShowsAJobThatAnACLChangeLocksOut(t *testing.T) {
 			t.Errorf("%v: acls diff = exit %d, want no pass, and the job's address\n%s%s", selection, r.code, r.stdout, r.stderr)
 		}
 	}
-	_, saved, _ := recordDuring(t, syscall.SIGHUP, 1, func() { mustRun(t, "", path(t), "lab", "stop", lab, "broker1") }, "--pid", pid, "--attach")
+	_, saved, _ := recordDuring(t, syscall.SIGHUP, 1, func() { mustRun(t, "", binaryPath(t), "lab", "stop", lab, "broker1") }, "--pid", pid, "--attach")
 	if len(saved.Errors) == 0 || saved.opens("10.1.0.5", "User:alice") == 0 {
 		t.Errorf("after the broker ended, recording = %+v, want an error and what was seen before", saved)
 	}

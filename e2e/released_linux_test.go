@@ -37,8 +37,8 @@ func TestIncidentsOfReleasesStillPass(t *testing.T) {
 			t.Skip("examples/incidents has the same scenario, which TestIncidentsPass runs")
 		}
 		i.needDependencies(t)
-		if p := finish(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
-			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.said())
+		if p := runLong(t, "run", file); p.cmd.ProcessState.ExitCode() != 0 {
+			t.Errorf("run %s = exit %d, want 0\n%s", file, p.cmd.ProcessState.ExitCode(), p.logTail())
 		}
 	})
 }
@@ -47,7 +47,7 @@ func TestLabFilesOfReleasesStayValid(t *testing.T) {
 	for _, pattern := range []string{"*.yaml", "*/*.yaml"} {
 		eachReleased(t, pattern, func(t *testing.T, file string) {
 			t.Helper()
-			brokerlab(t, "lab", "validate", file).want(t, 0)
+			brokerlab(t, "lab", "validate", file).expect(t, 0)
 		})
 	}
 }
@@ -62,7 +62,7 @@ func TestSnapshotsOfReleasesBecomeOnePlainClientPerConnection(t *testing.T) {
 	}
 	eachReleased(t, "snapshot*.json", func(t *testing.T, file string) {
 		t.Helper()
-		_, clients, _ := strings.Cut(mustRun(t, "", path(t), "lab", "init", "--from-connections", file), "\nclients:\n  ")
+		_, clients, _ := strings.Cut(mustRun(t, "", binaryPath(t), "lab", "init", "--from-connections", file), "\nclients:\n  ")
 		clients, _, _ = strings.Cut(clients, "\n\n")
 		if diff := cmp.Diff(want, strings.Split(clients, "\n  ")); diff != "" {
 			t.Errorf("the groups of lab init --from-connections (-want +got):\n%s", diff)
@@ -75,7 +75,7 @@ func TestSavedBenchmarksOfReleasesKeepTheirFigures(t *testing.T) {
 		t.Helper()
 		compare := []string{"bench", "connections", "--compare", file}
 		wantOutputOfRelease(t, filepath.Join(filepath.Dir(file), "bench-numbers.json"), append(compare, "--numbers")...)
-		brokerlab(t, append(compare, "--baseline", file, "--junit", "", "--assert", "limit=20", "--assert", "waiting=30")...).want(t, 0)
+		brokerlab(t, append(compare, "--baseline", file, "--junit", "", "--assert", "limit=20", "--assert", "waiting=30")...).expect(t, 0)
 	})
 }
 
@@ -92,7 +92,7 @@ func wantOutputOfRelease(t *testing.T, file string, args ...string) {
 	t.Helper()
 	var got, want any
 	must(t, json.Unmarshal([]byte(brokerlab(t, args...).stdout), &got))
-	must(t, json.Unmarshal([]byte(read(t, file)), &want))
+	must(t, json.Unmarshal([]byte(readFile(t, file)), &want))
 	if !includes(got, want) {
 		t.Errorf("%v lacks something that the release printed (-release +now):\n%s", args, cmp.Diff(want, got))
 	}

@@ -40,7 +40,7 @@ func (u *ordinaryUser) checkACLs(t *testing.T, target string) {
 	t.Helper()
 	u.shell(t, 0, initACLLab)
 	u.shell(t, 0, "brokerlab check lab.yaml --report report --format json >check.json --target "+target)
-	var doc checked
+	var doc checkReport
 	u.decode(t, "check.json", &doc)
 	u.decode(t, "report/report.json", new(any))
 	if len(doc.Results) == 0 || doc.Totals["kept"] != len(doc.Results) {
@@ -83,7 +83,7 @@ func TestWithoutRootTheBenchmarkFindsTheLimit(t *testing.T) {
 func TestWithoutRootLimitsSizeProposesALimit(t *testing.T) {
 	asUserOnBothBrokers(t, func(u *ordinaryUser, target string) {
 		u.shell(t, 0, "brokerlab limits size --memory 2GiB --listener SSL --connections 300 --format json >size.json --target "+target)
-		var z sized
+		var z sizeResult
 		u.decode(t, "size.json", &z)
 		if z.Proposal == 0 {
 			t.Errorf("limits size = %+v, want a proposal", z)
@@ -188,7 +188,7 @@ func TestWithoutRootLinksNeedAccessToTheTUNDevice(t *testing.T) {
 	}
 }
 
-func TestWithoutRootWhatNeedsRootNeverPasses(t *testing.T) {
+func TestWithoutRootFeaturesThatNeedRootFailWithAReason(t *testing.T) {
 	u := newOrdinaryUser(t)
 	u.shell(t, 0, initACLLab+"; brokerlab lab init --example librdkafka-storm")
 	u.writeScenario(t, pollersHead+`  - {for: 100ms, assert: {kernel.served: "<= 100"}}`)

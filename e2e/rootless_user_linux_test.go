@@ -33,7 +33,7 @@ func newOrdinaryUser(t *testing.T) *ordinaryUser {
 	must(t, os.Chmod(dir, 0o755))
 	const unusedIDs = 1_500_000_000
 	u := &ordinaryUser{id: strconv.Itoa(unusedIDs + os.Getpid()), dir: dir, home: filepath.Join(dir, "home")}
-	mustRun(t, "", "install", "-D", path(t), filepath.Join(dir, "bin", "brokerlab"))
+	mustRun(t, "", "install", "-D", binaryPath(t), filepath.Join(dir, "bin", "brokerlab"))
 	mustRun(t, "", "install", "-d", "-o", u.id, u.home)
 	mustRun(t, "", "install", "-d", "-m", "1777", filepath.Join(dir, "tmp"))
 	if out, err := u.command("unshare", "-Urnpf", "--mount-proc", "true").CombinedOutput(); err != nil {
@@ -55,7 +55,7 @@ func (u *ordinaryUser) installKafka(t *testing.T) {
 	needKafka(t, "4.4.0")
 	releases := filepath.Join(u.dir, "kafka")
 	must(t, os.Mkdir(releases, 0o755))
-	release := strings.TrimSpace(mustRun(t, "", path(t), "kafka", "path", "4.4.0"))
+	release := strings.TrimSpace(mustRun(t, "", binaryPath(t), "kafka", "path", "4.4.0"))
 	mustRun(t, "", "cp", "-RL", "--no-preserve=mode", release, filepath.Join(releases, "4.4.0"))
 }
 
@@ -97,7 +97,7 @@ func (u *ordinaryUser) decode(t *testing.T, name string, document any) {
 	if owner := mustRun(t, "", "stat", "--printf", "%u:%g", file); owner != u.id+":"+u.id {
 		t.Errorf("owner of %s = %s, want %s", name, owner, u.id)
 	}
-	must(t, json.Unmarshal([]byte(read(t, file)), document))
+	must(t, json.Unmarshal([]byte(readFile(t, file)), document))
 }
 
 // processes returns the status files of the user's processes that have not exited.

@@ -14,10 +14,10 @@ const kafkaWithoutCIDR = "3.9.1"
 // listACLSpecs maps the name of each spec of the acl suite to why kafkaWithoutCIDR skips it, or to "".
 func listACLSpecs(t *testing.T) map[string]string {
 	t.Helper()
-	p := finish(t, "run", "acl", "--list", "--format", "json", "--target", "kafka:"+kafkaWithoutCIDR)
+	p := runLong(t, "run", "acl", "--list", "--format", "json", "--target", "kafka:"+kafkaWithoutCIDR)
 	var specs []struct{ Name, Skips string }
 	if err := json.Unmarshal([]byte(p.log.String()), &specs); err != nil || len(specs) == 0 {
-		t.Fatalf("run acl --list = %v, want specs\n%s", err, p.said())
+		t.Fatalf("run acl --list = %v, want specs\n%s", err, p.logTail())
 	}
 	skips := map[string]string{}
 	for _, s := range specs {
@@ -48,9 +48,9 @@ func TestTheACLSpecsWithExactHostsPassOnKafka3(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// A run in which no spec passed does not exit 0, so a skip fails too.
-			p := finish(t, "run", "acl", "--wait", "no", "--target", "kafka:"+kafkaWithoutCIDR, "--focus", name)
+			p := runLong(t, "run", "acl", "--wait", "no", "--target", "kafka:"+kafkaWithoutCIDR, "--focus", name)
 			if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-				t.Errorf("run acl = exit %d, want 0\n%s", code, p.said())
+				t.Errorf("run acl = exit %d, want 0\n%s", code, p.logTail())
 			}
 		})
 	}

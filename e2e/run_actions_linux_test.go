@@ -22,7 +22,7 @@ func workflowSteps(t *testing.T, file, job string) []workflowStep {
 	var workflow struct {
 		Jobs map[string]struct{ Steps []workflowStep }
 	}
-	if err := yaml.Unmarshal([]byte(read(t, "../docs/"+file)), &workflow); err != nil {
+	if err := yaml.Unmarshal([]byte(readFile(t, "../docs/"+file)), &workflow); err != nil {
 		t.Fatal(err)
 	}
 	return workflow.Jobs[job].Steps
@@ -76,7 +76,7 @@ func TestTheActionsExampleWorksOutsideThisTree(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if junit := read(t, filepath.Join(root, "report", "junit.xml")); !strings.Contains(junit, `classname="configpush" status="passed"`) {
+	if junit := readFile(t, filepath.Join(root, "report", "junit.xml")); !strings.Contains(junit, `classname="configpush" status="passed"`) {
 		t.Errorf("junit.xml has no passed spec:\n%s", junit)
 	}
 }

@@ -18,9 +18,9 @@ func passesOnKafka(t *testing.T, version string, args ...string) (passed []strin
 	needRoot(t)
 	needKafka(t, version)
 	dir := t.TempDir()
-	p := finish(t, append([]string{"run", "listing", "--target", "kafka:" + version, "--report-dir", dir}, args...)...)
+	p := runLong(t, append([]string{"run", "listing", "--target", "kafka:" + version, "--report-dir", dir}, args...)...)
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		t.Fatalf("run listing on Kafka %s = exit %d, want 0\n%s", version, code, p.said())
+		t.Fatalf("run listing on Kafka %s = exit %d, want 0\n%s", version, code, p.logTail())
 	}
 	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	if err != nil {

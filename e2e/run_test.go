@@ -10,16 +10,16 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// A pipeline must be able to tell what was kept from what could not be tried.
-func TestARunExitsWithThreeWhereTheKernelLacksAFeature(t *testing.T) {
+// A CI pipeline must be able to distinguish specs that passed from specs that could not run.
+func TestARunExitsWithThreeIfTheKernelLacksAFeature(t *testing.T) {
 	needRoot(t)
-	folder := t.TempDir()
+	dir := t.TempDir()
 	t.Setenv("BROKERLAB_KERNEL_OFF", "accounting")
-	got := brokerlab(t, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report-dir", folder)
+	got := brokerlab(t, "run", "accounting", "--shard", "1/2", "--scale", "0.05", "--report-dir", dir)
 	if got.code != 3 || !strings.Contains(got.stderr, "this kernel lacks a required feature") {
 		t.Fatalf("run without kernel accounting = exit %d %q, want 3\n%s", got.code, got.stderr, got.stdout)
 	}
-	text, err := os.ReadFile(filepath.Join(folder, "report.json"))
+	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,18 +44,19 @@ func TestARunExitsWithThreeWhereTheKernelLacksAFeature(t *testing.T) {
 	}
 }
 
-// A promise is worth something if Kafka, where it has the feature, keeps it too: a few of each suite.
+// A spec is only meaningful if Apache Kafka also passes it, provided that Kafka has the feature. This test runs a few
+// specs of each suite.
 func TestApacheKafkaPassesTheSpecsOfItsFeatures(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka for each spec")
 	needRoot(t)
 	needKafka(t, "4.4.0")
-	folder := t.TempDir()
-	p := finish(t, "run", "--target", "kafka", "--label-filter", "kafka || configpush", "--scale", "0.1", "--report-dir", folder)
-	said := strings.Join(strings.Fields(p.log.String()), " ")
+	dir := t.TempDir()
+	p := runLong(t, "run", "--target", "kafka", "--label-filter", "kafka || configpush", "--scale", "0.1", "--report-dir", dir)
+	output := strings.Join(strings.Fields(p.log.String()), " ")
 	if code := p.cmd.ProcessState.ExitCode(); code != 0 {
-		t.Fatalf("run --target kafka = exit %d, want 0\n%s", code, p.said())
+		t.Fatalf("run --target kafka = exit %d, want 0\n%s", code, p.logTail())
 	}
-	text, err := os.ReadFile(filepath.Join(folder, "report.json"))
+	text, err := os.ReadFile(filepath.Join(dir, "report.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,24 +70,24 @@ func TestApacheKafkaPassesTheSpecsOfItsFeatures(t *testing.T) {
 	if report.Target != "Apache Kafka 4.4.0" {
 		t.Errorf("the report is of %q", report.Target)
 	}
-	kept, skipped := map[string]int{}, 0
+	passed, skipped := map[string]int{}, 0
 	for _, s := range report.Specs {
 		switch {
 		case s.State == "passed":
-			kept[s.Suite]++
+			passed[s.Suite]++
 		case s.Suite != "configpush" || s.Lacks != "target" || !strings.HasPrefix(s.Message, "Apache Kafka 4.4.0 has no configuration push"):
 			t.Errorf("%s of suite %s was %s: %s (%s)", s.Name, s.Suite, s.State, s.Message, s.Lacks)
 		default:
 			skipped++
-			if !strings.Contains(said, "skipped: "+s.Message) {
-				t.Errorf("no line says why %s was skipped:\n%s", s.Name, said)
+			if !strings.Contains(output, "skipped: "+s.Message) {
+				t.Errorf("no line says why %s was skipped:\n%s", s.Name, output)
 			}
 		}
 	}
-	if kept["limits"] == 0 || kept["acl"] == 0 || kept["accounting"] == 0 || skipped == 0 {
-		t.Errorf("kept %v, skipped %d: want some of each", kept, skipped)
+	if passed["limits"] == 0 || passed["acl"] == 0 || passed["accounting"] == 0 || skipped == 0 {
+		t.Errorf("kept %v, skipped %d: want some of each", passed, skipped)
 	}
-	junit, err := os.ReadFile(filepath.Join(folder, "junit.xml"))
+	junit, err := os.ReadFile(filepath.Join(dir, "junit.xml"))
 	if err != nil {
 		t.Fatal(err)
 	}

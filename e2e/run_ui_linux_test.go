@@ -26,8 +26,8 @@ type watchedRun struct {
 func startWatchedRun(t *testing.T, args ...string) *watchedRun {
 	t.Helper()
 	needRoot(t)
-	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
-	r := &watchedRun{cmd: exec.CommandContext(t.Context(), path(t), append([]string{"run", "--ui"}, args...)...)}
+	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the lock that serializes runs
+	r := &watchedRun{cmd: exec.CommandContext(t.Context(), binaryPath(t), append([]string{"run", "--ui"}, args...)...)}
 	r.cmd.Stdout, r.cmd.Stderr = &r.stdout, &r.stderr
 	r.cmd.Cancel = func() error { return r.cmd.Process.Signal(syscall.SIGTERM) }
 	must(t, r.cmd.Start())

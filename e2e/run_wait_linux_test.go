@@ -22,10 +22,10 @@ func TestARunNamesTheRunThatItWaitsForAndCanSkipTheWait(t *testing.T) {
     assert: {connected: 5, dropped: 0}
 `))
 	kit.Eventually(t, "the first run has its lab", func() bool { _, err := os.Stat(filepath.Join(dir, "began")); return err == nil })
-	other := fmt.Sprintf("PID %d (%s run … first.yaml)", first.cmd.Process.Pid, filepath.Base(path(t)))
+	other := fmt.Sprintf("PID %d (%s run … first.yaml)", first.cmd.Process.Pid, filepath.Base(binaryPath(t)))
 	file := writeFile(t, dir, "second.yaml", scenarioHead+connectApps)
 
-	second := &watchedRun{cmd: exec.CommandContext(t.Context(), path(t), "run", "--ui", file)}
+	second := &watchedRun{cmd: exec.CommandContext(t.Context(), binaryPath(t), "run", "--ui", file)}
 	second.cmd.Stderr, second.cmd.Cancel = &second.stderr, func() error { return second.cmd.Process.Signal(syscall.SIGTERM) }
 	must(t, second.cmd.Start())
 	t.Cleanup(func() { _ = second.cmd.Wait() })
@@ -41,8 +41,8 @@ func TestARunNamesTheRunThatItWaitsForAndCanSkipTheWait(t *testing.T) {
 		"no":    {0, "can change the timing of both: " + other},
 	} {
 		got := brokerlab(t, "run", "--wait", wait, file)
-		if said := strings.Join(strings.Fields(got.stderr), " "); got.code != want.code || !strings.Contains(said, want.text) {
-			t.Errorf("run --wait %s = exit %d, %q, want exit %d and %q", wait, got.code, said, want.code, want.text)
+		if output := strings.Join(strings.Fields(got.stderr), " "); got.code != want.code || !strings.Contains(output, want.text) {
+			t.Errorf("run --wait %s = exit %d, %q, want exit %d and %q", wait, got.code, output, want.code, want.text)
 		}
 	}
 	second.shows(t, "Waiting for another run on this machine to finish: "+other+". Waited ")

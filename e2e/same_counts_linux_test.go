@@ -43,7 +43,7 @@ func onTerminal(t *testing.T, args ...string) (screen func() string) {
 	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", n), os.O_RDWR|unix.O_NOCTTY, 0)
 	must(t, err)
 	defer tty.Close()
-	cmd := exec.Command(path(t), args...)
+	cmd := exec.Command(binaryPath(t), args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
 	background(t, cmd)
 	var drawn kit.Log
@@ -71,7 +71,7 @@ func expectSameCounts(t *testing.T, config, limit string, own int, flags ...stri
 	// Both tools connect while there is room.
 	screen := onTerminal(t, "limits", "watch", "--lab", lab, "--interval", "100ms")
 	server, ui := start(t, "ui", "--lab", lab, "--interval", "200ms"), &watchedRun{}
-	g.Eventually(func() string { ui.url = pageURL.FindString(server.said()); return ui.url }).ShouldNot(gomega.BeEmpty())
+	g.Eventually(func() string { ui.url = pageURL.FindString(server.logTail()); return ui.url }).ShouldNot(gomega.BeEmpty())
 	ui.shows(t, "All listeners")
 	g.Eventually(screen).Should(gomega.ContainSubstring(fmt.Sprintf(" SSL %d %[1]d/5 ", own)))
 	writeFile(t, dir, "ready", "")

@@ -21,7 +21,7 @@ const lowLimit, roomAtLowLimit = 512, 348
 func smallExample(t *testing.T, clients int, steps string) string {
 	t.Helper()
 	smaller := strings.NewReplacer(": 100000", ": "+strconv.Itoa(clients), "brokers: 6", "brokers: 3", "count: 200", "count: 4")
-	return writeFile(t, t.TempDir(), "small.yaml", smaller.Replace(read(t, "../examples/scale/100k-clients.yaml"))+steps)
+	return writeFile(t, t.TempDir(), "small.yaml", smaller.Replace(readFile(t, "../examples/scale/100k-clients.yaml"))+steps)
 }
 
 // startWithLowLimit starts a scenario under lowLimit, in a process group of its own as a shell does.
@@ -33,8 +33,8 @@ func startWithLowLimit(t *testing.T, args ...string) *process {
 func startWithLimit(t *testing.T, limit int, args ...string) *process {
 	t.Helper()
 	needRoot(t)
-	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the turn of the suites
-	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh", path(t), "run"}, args...)
+	t.Setenv("TMPDIR", t.TempDir()) // these few clients need not wait for the lock that serializes runs
+	args = append([]string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "sh", binaryPath(t), "run"}, args...)
 	p := &process{cmd: exec.Command("sh", args...), log: &kit.Log{}, done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.SysProcAttr = p.log, p.log, &syscall.SysProcAttr{Setpgid: true}
 	if err := p.cmd.Start(); err != nil {
@@ -54,14 +54,14 @@ func expectEnd(t *testing.T, p *process, code int, texts ...string) {
 	select {
 	case <-p.done:
 	case <-time.After(45 * time.Minute):
-		t.Fatalf("the run has not ended:\n%s", p.said())
+		t.Fatalf("the run has not ended:\n%s", p.logTail())
 	}
 	if got := p.cmd.ProcessState.ExitCode(); got != code {
-		t.Fatalf("run = exit %d, want %d:\n%s", got, code, p.said())
+		t.Fatalf("run = exit %d, want %d:\n%s", got, code, p.logTail())
 	}
 	for _, text := range texts {
 		if !strings.Contains(strings.Join(strings.Fields(p.log.String()), " "), text) {
-			t.Errorf("the output lacks %q:\n%s", text, p.said())
+			t.Errorf("the output lacks %q:\n%s", text, p.logTail())
 		}
 	}
 	if left, _ := filepath.Glob(fmt.Sprintf("/run/brokerlab/spec-%d-*", p.cmd.Process.Pid)); len(left) > 0 {
@@ -75,7 +75,7 @@ func awaitWorkers(t *testing.T, p *process) []int {
 	for !strings.Contains(p.log.String(), "✓ 1.") {
 		select {
 		case <-p.done:
-			t.Fatalf("the run ended early:\n%s", p.said())
+			t.Fatalf("the run ended early:\n%s", p.logTail())
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
@@ -105,11 +105,11 @@ func TestTheExampleWith100000ClientsPasses(t *testing.T) {
 	needRoot(t)
 	needEveryFeature(t)
 	t.Chdir(t.TempDir())
-	mustRun(t, "", path(t), "lab", "init", "--example", "100k-clients")
+	mustRun(t, "", binaryPath(t), "lab", "init", "--example", "100k-clients")
 	expectEnd(t, start(t, "run", "100k-clients.yaml"), 0, "100000 in clients, list and socket table")
 }
 
-func TestWorkersFillTheBrokersToTheRoomThatTheRunnerStates(t *testing.T) {
+func TestWorkersFillTheBrokersToTheCapacityThatTheRunnerStates(t *testing.T) {
 	kit.Long(t, "it fills several brokers")
 	needRoot(t)
 	needEveryFeature(t)
@@ -122,7 +122,7 @@ func TestWorkersFillTheBrokersToTheRoomThatTheRunnerStates(t *testing.T) {
   - {disconnect: apps, until: {broker.connections: 0}, assert: {connected: 0}}
 `, roomAtLowLimit, all-roomAtLowLimit))
 	expectEnd(t, startWithLowLimit(t, file), 0, "worker processes: 4,", fmt.Sprintf("%d in clients, list and socket table", all))
-	sockets := read(t, filepath.Join(filepath.Dir(file), "sockets"))
+	sockets := readFile(t, filepath.Join(filepath.Dir(file), "sockets"))
 	for _, prefix := range []string{"10.8.0.", "10.8.1.", "10.8.2.", "10.8.3.", "[fd00:8::", "[fd00:8:0:1:", "[fd00:8:0:2:", "[fd00:8:0:3:"} {
 		if n := strings.Count(sockets, prefix); n != roomAtLowLimit/8 && n != roomAtLowLimit/8+1 {
 			t.Errorf("broker2 has %d clients from %s, want an eighth of %d", n, prefix, roomAtLowLimit)
@@ -147,7 +147,7 @@ steps: [{connect: apps, until: {connected: 100}}]
 	_, advice, _ := strings.Cut(refused.log.String(), "ulimit -n ")
 	limit, err := strconv.Atoi(strings.TrimSpace(advice))
 	if err != nil {
-		t.Fatalf("the refusal advises no limit:\n%s", refused.said())
+		t.Fatalf("the refusal advises no limit:\n%s", refused.logTail())
 	}
 	expectEnd(t, startWithLimit(t, limit, file), 0, "1 passed")
 }
@@ -214,20 +214,20 @@ func TestCtrlCEndsTheWorkersAndTheLab(t *testing.T) {
 
 func TestALostWorkerMakesAScenarioInconclusive(t *testing.T) {
 	dir := t.TempDir()
-	text, _, _ := strings.Cut(read(t, smallExample(t, 400, "")), "  - name: clients, brokers")
+	text, _, _ := strings.Cut(readFile(t, smallExample(t, 400, "")), "  - name: clients, brokers")
 	p := startWithLowLimit(t, "--report-dir", dir, writeFile(t, dir, "lost.yaml", text+"  - {for: 10m, assert: {dropped: 0}}\n"))
 	if err := syscall.Kill(awaitWorkers(t, p)[0], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	expectEnd(t, p, 2, "INCONCLUSIVE", "is lost, with its 200 clients")
 	saved, _ := filepath.Glob(filepath.Join(dir, "failed", "*", "clients.json"))
-	if len(saved) != 1 || strings.Count(read(t, saved[0]), `"group": "apps"`) != 200 {
+	if len(saved) != 1 || strings.Count(readFile(t, saved[0]), `"group": "apps"`) != 200 {
 		t.Errorf("the evidence %v lacks the 200 records of the other worker", saved)
 	}
 }
 
 // The broker still lists five clients that have vanished, and five others wait for their slots.
-func TestMismatchesFailsWhereTheTotalsAgree(t *testing.T) {
+func TestMismatchesFailsEvenIfTheTotalsAgree(t *testing.T) {
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "ghosts.yaml", `name: test
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.max.connections: 5}}}
 subnets: {dc: {cidr: 10.1.0.0/24}}

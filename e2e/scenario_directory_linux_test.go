@@ -26,7 +26,7 @@ steps:
 `)
 	reports := t.TempDir()
 	got := brokerlab(t, "run", dir, "--wait", "no", "--format", "json", "--report", reports, "--var", "pods=4", "--var", "pods=5", "--var", "text="+text)
-	got.want(t, 1)
+	got.expect(t, 1)
 	var result struct {
 		Skipped     []struct{ File string }
 		Comparisons []struct{ Rows [][]string }
@@ -36,10 +36,10 @@ steps:
 	g.Expect(result.Comparisons).To(gomega.ConsistOf(gomega.HaveField("Rows", gomega.ContainElements(
 		[]string{"   attempts", "✓ 4 (= 4)", "✓ 5 (= 5)"}, []string{"   connected >= 99%", "✓ 100%", "✗ 80%"},
 	))))
-	g.Expect(read(t, filepath.Join(dir, "text-4"))).To(gomega.Equal(text))
+	g.Expect(readFile(t, filepath.Join(dir, "text-4"))).To(gomega.Equal(text))
 
 	var junit reporters.JUnitTestSuites
-	document := read(t, filepath.Join(reports, "junit.xml"))
+	document := readFile(t, filepath.Join(reports, "junit.xml"))
 	g.Expect(xml.Unmarshal([]byte(document), &junit)).To(gomega.Succeed())
 	g.Expect(len(document)).To(gomega.BeNumerically("<", 10_000))
 	cases := junit.TestSuites[0].TestCases

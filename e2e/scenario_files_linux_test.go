@@ -81,7 +81,7 @@ func TestAFalseAssertionOfEachKindFailsAScenario(t *testing.T) {
 	})
 }
 
-func TestAScenarioDoesNotPassOnWhatHasEnded(t *testing.T) {
+func TestAScenarioDoesNotPassOnDeadConnectionsOrFailedPrograms(t *testing.T) {
 	expectScenarios(t, 1, "failed", []scenarioCase{
 		{
 			"old-connections", connectApps + "  - cut: [dc, broker1]\n  - {restart: broker1, until: {connected: 5, kernel.established: 5}, timeout: 200ms}\n",
@@ -133,8 +133,8 @@ func TestAScenarioRunsOnApacheKafka(t *testing.T) {
 	kit.Long(t, "it starts Apache Kafka twice")
 	needRoot(t)
 	needKafka(t, "4.4.0")
-	if p := finish(t, "run", "--target", "kafka", "testdata/scenarios/kafka.yaml"); p.cmd.ProcessState.ExitCode() != 0 {
-		t.Errorf("run --target kafka = exit %d, want 0\n%s", p.cmd.ProcessState.ExitCode(), p.said())
+	if p := runLong(t, "run", "--target", "kafka", "testdata/scenarios/kafka.yaml"); p.cmd.ProcessState.ExitCode() != 0 {
+		t.Errorf("run --target kafka = exit %d, want 0\n%s", p.cmd.ProcessState.ExitCode(), p.logTail())
 	}
 }
 
@@ -162,7 +162,7 @@ steps:
 	}
 }
 
-func TestPeaksOfTwoBrokersAreNotTakenForOneInstant(t *testing.T) {
+func TestPeaksOfTwoBrokersAreNotAssumedToCoincide(t *testing.T) {
 	kit.Long(t, "it starts a cluster")
 	needEveryFeature(t)
 	code, r := runScenarios(t, writeFile(t, t.TempDir(), "a.yaml", `name: test

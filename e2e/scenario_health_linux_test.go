@@ -19,16 +19,17 @@ const (
 	startGroup   = "  - {connect: a, until: {working: 1}, timeout: 2m}\n"
 )
 
-// suffering is a scenario in which an application suffers. Its model and its library must end with the same status.
-type suffering struct {
+// healthCase is a scenario that makes an application unhealthy. Its model and its library must end with the same
+// status.
+type healthCase struct {
 	name, file string
 	status     int
 	words      []string // of the message, or of the last step's notes
 	quick      bool     // make test-more runs the model
 }
 
-func sufferings() []suffering {
-	return []suffering{
+func healthCases() []healthCase {
+	return []healthCase{
 		{
 			name: "a producer on half its quota", status: 1, words: []string{"producer_byte_rate=500000", "Produce of partition", "at broker1"}, quick: true,
 			file: "nodes: {broker1: {kind: broker, config: {quota.window.num: 2}}}\n" + plainSubnet +
@@ -78,7 +79,7 @@ func sufferings() []suffering {
 	}
 }
 
-func (c *suffering) run(t *testing.T, flags ...string) {
+func (c *healthCase) run(t *testing.T, flags ...string) {
 	t.Helper()
 	code, r := runScenarios(t, append(flags, writeFile(t, t.TempDir(), "s.yaml", healthHead+c.file))...)
 	s := r.Scenarios[0]
@@ -91,8 +92,8 @@ func (c *suffering) run(t *testing.T, flags ...string) {
 	}
 }
 
-func TestAModelShowsThatAnApplicationSuffers(t *testing.T) {
-	for _, c := range sufferings() {
+func TestAModelShowsAnUnhealthyApplication(t *testing.T) {
+	for _, c := range healthCases() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			if !c.quick {
@@ -103,10 +104,10 @@ func TestAModelShowsThatAnApplicationSuffers(t *testing.T) {
 	}
 }
 
-func TestALibraryShowsThatAnApplicationSuffers(t *testing.T) {
+func TestALibraryShowsAnUnhealthyApplication(t *testing.T) {
 	kit.Long(t, "it runs the libraries through outages")
 	needRealLibraries(t)
-	for _, c := range sufferings() {
+	for _, c := range healthCases() {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			c.run(t, "--real")
@@ -114,7 +115,7 @@ func TestALibraryShowsThatAnApplicationSuffers(t *testing.T) {
 	}
 }
 
-func TestAModelThatCannotFollowItsLibraryPointsToIt(t *testing.T) {
+func TestAModelThatCannotImitateItsLibrarySuggestsTheRealFlag(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "s.yaml", healthHead+singleBroker+plainSubnet+
 		"clients: {a: {count: 1, app: java-consumer, topic: t, properties: {request.timeout.ms: 400}}}\n"+
 		"steps: [{connect: a, for: 1s, assert: {working: 1}}]\n")
@@ -139,7 +140,7 @@ func TestTheReportChartsWorkingAndDelayOfModels(t *testing.T) {
 			}
 		}
 	}
-	if err := json.Unmarshal([]byte(read(t, filepath.Join(dir, "report.json"))), &report); err != nil {
+	if err := json.Unmarshal([]byte(readFile(t, filepath.Join(dir, "report.json"))), &report); err != nil {
 		t.Fatal(err)
 	}
 	charts := report.Specs[0].Timelines
@@ -150,7 +151,7 @@ func TestTheReportChartsWorkingAndDelayOfModels(t *testing.T) {
 	if !slices.Contains(working, struct{ Value float64 }{1}) || working[len(working)-1].Value != 0 || delay[len(delay)-1].Value < 2 {
 		t.Errorf("working = %v and delay = %v, want a fall from 1 to 0 and a rise to 2 s", working, delay)
 	}
-	if page := read(t, filepath.Join(dir, "report.html")); !strings.Contains(page, charts[1].Name) || !strings.Contains(page, charts[2].Name) {
+	if page := readFile(t, filepath.Join(dir, "report.html")); !strings.Contains(page, charts[1].Name) || !strings.Contains(page, charts[2].Name) {
 		t.Errorf("report.html lacks the chart %q or %q", charts[1].Name, charts[2].Name)
 	}
 }
@@ -162,7 +163,7 @@ func TestApplicationsWithoutACPUMakeAFailureInconclusive(t *testing.T) {
 	file := writeFile(t, t.TempDir(), "s.yaml", healthHead+singleBroker+plainSubnet+
 		"clients: {a: {count: 150, app: java-producer, topic: t, listener: SSL, user: alice, every: 100ms, real: true}}\n"+
 		"steps: [{connect: a, until: {working: 150}, timeout: 3m, assert: {delay.max: '< 2s'}}]\n")
-	cmd := exec.CommandContext(t.Context(), "taskset", "--cpu-list", "0", path(t), "run", "--wait", "no", file)
+	cmd := exec.CommandContext(t.Context(), "taskset", "--cpu-list", "0", binaryPath(t), "run", "--wait", "no", file)
 	out, _ := cmd.CombinedOutput()
 	if code := cmd.ProcessState.ExitCode(); code != 2 || !strings.Contains(string(out), "no CPU") {
 		t.Errorf("run = exit %d, want 2 and the lack of CPU time:\n%s", code, out)

@@ -129,7 +129,7 @@ func TestTheExamplesOfOwnProgramsSurviveARestart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			if code := finishIn(t, dir, "lab", "init", "--example", name).cmd.ProcessState.ExitCode(); code != 0 {
+			if code := runLongIn(t, dir, "lab", "init", "--example", name).cmd.ProcessState.ExitCode(); code != 0 {
 				t.Fatalf("lab init = exit %d", code)
 			}
 			source := filepath.Join(dir, "franz_go_producer.go")

@@ -34,7 +34,7 @@ func TestAConfigStepIsAppliedAfterClientsHaveEvictedTheRunner(t *testing.T) {
 	}
 }
 
-func TestTheRunnerNeverEvictsAClientNorLeavesItItsSlot(t *testing.T) {
+func TestTheRunnerNeitherEvictsAClientNorGivesUpItsSlot(t *testing.T) {
 	kit.Long(t, "it waits for the runner's timeouts")
 	file := writeFile(t, t.TempDir(), "both.yaml", `name: both
 nodes: {broker1: {kind: broker, config: {max.connections: 30, inter.broker.listener.name: SSL}}}
@@ -52,7 +52,7 @@ steps:
 }
 
 // The change that lets the clients in can evict the runner before its response, so either config step may be the one that ends the run.
-func TestARunnerThatNoListenerAdmitsSaysSoAtOnce(t *testing.T) {
+func TestARunnerThatNoListenerAdmitsReportsItImmediately(t *testing.T) {
 	kit.Long(t, "it waits for the runner's timeouts")
 	file := writeFile(t, t.TempDir(), "evicting.yaml", evictingHead+`  - {config: {broker1: {listener.name.ssl.max.connections: 9}}, until: {connected: 9}}
   - config: {broker1: {max.connections: 50}}

@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-func TestRealJavaGroupsPushTheirConfigsIfTheyAsk(t *testing.T) {
+func TestRealJavaGroupsPushTheirConfigsIfEnabled(t *testing.T) {
 	kit.Long(t, "it starts several JVMs")
 	needRealLibraries(t)
 	file := func(config, enable string) string {
@@ -24,9 +24,9 @@ steps:
 `)
 	}
 	pushed := file("client.config.policy.class.name: store", "true")
-	writeFile(t, filepath.Dir(pushed), "s.yaml", read(t, pushed)+`  - exec:
+	writeFile(t, filepath.Dir(pushed), "s.yaml", readFile(t, pushed)+`  - exec:
       in: dc
-      cmd: `+path(t)+` clients show --bootstrap-server broker1:9095 --command-config $BROKERLAB_LAB_DIR/properties/sasl_ssl/admin.properties | xargs
+      cmd: `+binaryPath(t)+` clients show --bootstrap-server broker1:9095 --command-config $BROKERLAB_LAB_DIR/properties/sasl_ssl/admin.properties | xargs
     output: '^node 1 User:alice client-id asks 10.1.0.[78] .* linger.ms 7 long set .*client-id asks 10.1.0.[78] .* linger.ms 7 long set[^q]*$'
 `)
 	expectReal(t, 0, []string{"1 passed"}, pushed)

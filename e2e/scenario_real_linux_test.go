@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// needLibrdkafka points brokerlab at the Python of make client-libraries, unless BROKERLAB_PYTHON names one.
-// usePython names the Python of make client-libraries, unless the caller has named another. Parallel tests cannot call it.
+// usePython sets BROKERLAB_PYTHON to the Python of make client-libraries, unless it is set already. Parallel tests
+// cannot call it.
 func usePython(t *testing.T) {
 	t.Helper()
 	python, err := filepath.Abs(cmp.Or(os.Getenv("BROKERLAB_PYTHON"), "../build/clients/venv/bin/python"))
@@ -47,7 +47,7 @@ func needRealLibraries(t *testing.T) {
 
 func realCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	path, err := binary()
+	path, err := buildBinary()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -110,11 +110,11 @@ steps:
 `))
 	g.Expect(code).To(gomega.Equal(0))
 	for name, inStepTwo := range map[string]string{"report.html": "Step 2: ", "report.json": "Step 2: ", "junit.xml": `<system-out>✓ 2\. [^<]*`} {
-		g.Expect(read(t, filepath.Join(dir, name))).To(gomega.And(
+		g.Expect(readFile(t, filepath.Join(dir, name))).To(gomega.And(
 			gomega.MatchRegexp(inStepTwo+"held: 6 of 9 clients have not started yet"),
 			gomega.ContainSubstring("6 of 9 clients of group held, not started by the end"),
 			gomega.ContainSubstring("all.refused = 0 in step 2 (no evidence: 0 of 0 attempts)"),
 			gomega.Not(gomega.ContainSubstring("of group all"))), name)
 	}
-	g.Expect(read(t, filepath.Join(dir, "report.html"))).To(gomega.ContainSubstring("<span>passed, but not everything was checked</span>"))
+	g.Expect(readFile(t, filepath.Join(dir, "report.html"))).To(gomega.ContainSubstring("<span>passed, but not everything was checked</span>"))
 }

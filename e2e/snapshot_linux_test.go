@@ -45,7 +45,7 @@ steps:
 func runAndList(t *testing.T, scenario string, args ...string) (string, map[string]int) {
 	t.Helper()
 	dir := t.TempDir()
-	step := fmt.Sprintf("  - exec: {in: broker1, cmd: '%s connections list --lab $BROKERLAB_LAB --wide --format json >snapshot.json'}\n    timeout: 2m\n", path(t))
+	step := fmt.Sprintf("  - exec: {in: broker1, cmd: '%s connections list --lab $BROKERLAB_LAB --wide --format json >snapshot.json'}\n    timeout: 2m\n", binaryPath(t))
 	if code, r := runScenarios(t, append(args, writeFile(t, dir, "scenario.yaml", scenario+step))...); code != 0 {
 		t.Fatalf("run = exit %d, %+v, of:\n%s", code, r, scenario)
 	}
@@ -57,7 +57,7 @@ func runAndList(t *testing.T, scenario string, args ...string) (string, map[stri
 			SASL                                                                                    struct{ Mechanism string }
 		}
 	}
-	if err := json.Unmarshal([]byte(read(t, file)), &list); err != nil {
+	if err := json.Unmarshal([]byte(readFile(t, file)), &list); err != nil {
 		t.Fatal(err)
 	}
 	population := map[string]int{}
@@ -79,7 +79,7 @@ func roundTrip(t *testing.T, nodes string, args ...string) {
 	if total != 28 {
 		t.Fatalf("the snapshot has %d connections of clients, want 28: %v", total, want)
 	}
-	scenario := mustRun(t, "", path(t), "lab", "init", "--from-connections", snapshot)
+	scenario := mustRun(t, "", binaryPath(t), "lab", "init", "--from-connections", snapshot)
 	if _, got := runAndList(t, scenario, args...); !maps.Equal(got, want) {
 		t.Errorf("after the replayed restart the connections are\n%v\nwant\n%v", got, want)
 	}

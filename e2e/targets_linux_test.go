@@ -52,8 +52,8 @@ func TestABenchRunsTheKafkaOfAnArchive(t *testing.T) {
 	}
 	t.Setenv("BROKERLAB_KAFKA_DIR", filepath.Join(dir, "cache")) // no release was fetched there
 	saved := filepath.Join(dir, "run.json")
-	p := finish(t, "bench", "connections", "--target", "kafka:"+archive, "--heap", "384m", "--max", "10", "--timeout", "60s", "--settle", "0", "--save", saved)
+	p := runLong(t, "bench", "connections", "--target", "kafka:"+archive, "--heap", "384m", "--max", "10", "--timeout", "60s", "--settle", "0", "--save", saved)
 	if b := readBench(t, saved); b.Target.Product != "kafka:4.4.0" || len(b.Steps) != 1 || b.Steps[0].Connections != 10 {
-		t.Errorf("the bench saved %+v, want 10 connections of kafka:4.4.0\n%s", b, p.said())
+		t.Errorf("the bench saved %+v, want 10 connections of kafka:4.4.0\n%s", b, p.logTail())
 	}
 }

@@ -35,7 +35,7 @@ func agedClients(t *testing.T) []agedClient {
 	}
 	// The libraries of 3.9.1 come last, for SLF4J and for the current client.
 	needKafka(t, "3.9.1")
-	libs := strings.TrimSpace(mustRun(t, "", path(t), "kafka", "path", "3.9.1")) + "/libs/*"
+	libs := strings.TrimSpace(mustRun(t, "", binaryPath(t), "kafka", "path", "3.9.1")) + "/libs/*"
 	java := func(version string) string {
 		if version != "3.9.1" {
 			install("mvn -q -B dependency:copy -Dartifact=org.apache.kafka:kafka-clients:" + version + " -DoutputDirectory=" + dir + "/" + version)
@@ -85,7 +85,7 @@ nodes:
       offsets.topic.num.partitions: 1
 `, name, version, server, sasl))
 	defer brokerlab(t, "lab", "down", name)
-	mustRun(t, "", path(t), "lab", "up", lab)
+	mustRun(t, "", binaryPath(t), "lab", "up", lab)
 	mustRun(t, "first", "kcat", "-P", "-b", fmt.Sprint("127.0.0.1:", server), "-t", "orders")
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -105,7 +105,7 @@ nodes:
 	for i, c := range clients {
 		worked[c.name] = errs[i] == nil
 	}
-	return worked, mustRun(t, "", path(t), "lab", "logs", name, "kafka"), time.Since(started)
+	return worked, mustRun(t, "", binaryPath(t), "lab", "logs", name, "kafka"), time.Since(started)
 }
 
 func TestTheClientsThatAnUpgradeCheckNamesAreThoseThatFailAfterIt(t *testing.T) {
@@ -142,7 +142,7 @@ func TestTheClientsThatAnUpgradeCheckNamesAreThoseThatFailAfterIt(t *testing.T) 
 		}
 	}
 	// Kafka closes the connection of a refused request and does not log it as completed.
-	if r := run(t, newLog, path(t), "connections", "clients", "--log", "-", "--upgrade-to", target); r.code != 0 {
+	if r := run(t, newLog, binaryPath(t), "connections", "clients", "--log", "-", "--upgrade-to", target); r.code != 0 {
 		t.Errorf("clients --upgrade-to with the log of %s = exit %d, want 0\n%s%s", target, r.code, r.stdout, r.stderr)
 	}
 }

@@ -34,7 +34,7 @@ func must(t *testing.T, err error) {
 func ownNetwork(t *testing.T) (pid string) {
 	t.Helper()
 	needRoot(t)
-	path(t)                // a build needs the machine's network
+	binaryPath(t)          // a build needs the machine's network
 	runtime.LockOSThread() //nolint:forbidigo // a namespace belongs to a thread
 	before, err := os.Open("/proc/thread-self/ns/net")
 	must(t, err)
@@ -108,7 +108,7 @@ type kernelRow struct {
 // kernelShow runs kernel show behind a command prefix.
 func kernelShow(t *testing.T, prefix []string, args ...string) (c kernelCount) {
 	t.Helper()
-	line := slices.Concat(prefix, []string{path(t), "kernel", "show", "--format", "json"}, args)
+	line := slices.Concat(prefix, []string{binaryPath(t), "kernel", "show", "--format", "json"}, args)
 	var counts []kernelCount
 	must(t, json.Unmarshal([]byte(mustRun(t, "", line[0], line[1:]...)), &counts))
 	return counts[0]
@@ -125,7 +125,7 @@ type kernelWatch struct {
 
 func startKernelWatch(t *testing.T, prefix []string, args ...string) *kernelWatch {
 	t.Helper()
-	line := slices.Concat(prefix, []string{path(t), "kernel", "watch", "--format", "json", "--interval", "50ms"}, args)
+	line := slices.Concat(prefix, []string{binaryPath(t), "kernel", "watch", "--format", "json", "--interval", "50ms"}, args)
 	w, cmd := &kernelWatch{}, exec.Command(line[0], line[1:]...)
 	cmd.Stderr = &w.log
 	out, err := cmd.StdoutPipe()
@@ -148,8 +148,8 @@ func startKernelWatch(t *testing.T, prefix []string, args ...string) *kernelWatc
 func (w *kernelWatch) after(t *testing.T, since time.Time) (c kernelCount) {
 	t.Helper()
 	kit.Eventually(t, "kernel watch prints", func() bool {
-		if said := w.log.String(); said != "" {
-			t.Fatalf("kernel watch: %s", said)
+		if output := w.log.String(); output != "" {
+			t.Fatalf("kernel watch: %s", output)
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -28,14 +28,14 @@ func TestLoadOnTheInterBrokerListenerNeedsConsentToEvictOtherClients(t *testing.
 		must(t, uninterrupted(func() (err error) { n, err = unix.Poll(clients, 0); return err }))
 		return n
 	}
-	brokerlab(t, slices.Concat(bench, []string{"5"})...).want(t, 0, "all 5 connections are up")
-	brokerlab(t, slices.Concat(bench, []string{"25"})...).want(t, 2, "max.connections=30", "--allow-eviction")
+	brokerlab(t, slices.Concat(bench, []string{"5"})...).expect(t, 0, "all 5 connections are up")
+	brokerlab(t, slices.Concat(bench, []string{"25"})...).expect(t, 2, "max.connections=30", "--allow-eviction")
 	brokerlab(t, "fleet", "run", "--bootstrap-server", target, "--topic", "fleet", "--target", target, "--connections", "25", "--yes", "--wait", "1s").
-		want(t, 2, "--allow-eviction")
+		expect(t, 2, "--allow-eviction")
 	if n := evicted(); n != 0 {
 		t.Fatalf("%d clients were disconnected without --allow-eviction", n)
 	}
-	brokerlab(t, slices.Concat(bench, []string{"25", "--allow-eviction"})...).want(t, 0, "all 25 connections are up")
+	brokerlab(t, slices.Concat(bench, []string{"25", "--allow-eviction"})...).expect(t, 0, "all 25 connections are up")
 	kit.Eventually(t, "the broker has disconnected other clients", func() bool { return evicted() > 0 })
 }
 
@@ -48,15 +48,15 @@ func TestABenchNamesTheDescriptorLimitOfABrokerWithALargeReserve(t *testing.T) {
 		t.Skipf("the descriptor limit is below %d", files)
 	}
 	address := "127.0.0.1:" + strconv.Itoa(kit.FreePort())
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(files), path(t), "broker", "-o", "node.id=1",
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -n "$0" && exec "$@"`, strconv.Itoa(files), binaryPath(t), "broker", "-o", "node.id=1",
 		"-o", "listeners=PLAINTEXT://"+address, "-o", "log.dirs="+t.TempDir(), "-o", "kernel.accounting=off")
 	background(t, cmd)
 	kit.Eventually(t, "the broker listens", func() bool {
 		c, err := net.Dial("tcp", address)
 		return err == nil && c.Close() == nil
 	})
-	p := finish(t, "bench", "connections", "--bootstrap-server", address, "--pid", strconv.Itoa(cmd.Process.Pid), "--steps", strconv.Itoa(files), "--settle", "0")
+	p := runLong(t, "bench", "connections", "--bootstrap-server", address, "--pid", strconv.Itoa(cmd.Process.Pid), "--steps", strconv.Itoa(files), "--settle", "0")
 	if !strings.Contains(p.log.String(), "of its 19,200 file descriptors") {
-		t.Errorf("the verdict does not name the descriptor limit:\n%s", p.said())
+		t.Errorf("the verdict does not name the descriptor limit:\n%s", p.logTail())
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/e2e/internal/kit"
 )
 
-// consoleProducer stands in for Kafka's script where it is not installed: it takes the same options, and sends through kcat
-// only if the properties file is there and names the same brokers.
+// consoleProducer stands in for kafka-console-producer.sh if that is not installed. It takes the same options and
+// produces with kcat, but only if the properties file exists and names the same brokers.
 const consoleProducer = `#!/bin/bash -eu
 [ "$1 $3 $5" = "--bootstrap-server --producer.config --topic" ]
 grep -qxF "bootstrap.servers=$2" "$4"
@@ -32,10 +32,10 @@ subnets:
   four: {cidr: 10.9.0.0/24}
 users: {alice: {}, bob: {}}
 `)
-	t.Cleanup(func() { mustRun(t, "", path(t), "lab", "down", file) })
-	mustRun(t, "", path(t), "lab", "up", file)
+	t.Cleanup(func() { mustRun(t, "", binaryPath(t), "lab", "down", file) })
+	mustRun(t, "", binaryPath(t), "lab", "up", file)
 	bin := t.TempDir()
-	if err := os.Symlink(path(t), filepath.Join(bin, "brokerlab")); err != nil {
+	if err := os.Symlink(binaryPath(t), filepath.Join(bin, "brokerlab")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := exec.LookPath("kafka-console-producer.sh"); err != nil {
@@ -44,19 +44,19 @@ users: {alice: {}, bob: {}}
 			t.Fatal(err)
 		}
 	}
-	if under := mustRun(t, "", "env", "SUDO_USER=nobody", path(t), "lab", "inspect", file); strings.Count(under, " sudo ") != 6 {
+	if under := mustRun(t, "", "env", "SUDO_USER=nobody", binaryPath(t), "lab", "inspect", file); strings.Count(under, " sudo ") != 6 {
 		t.Errorf("under sudo, inspect does not print six commands with sudo:\n%s", under)
 	}
-	if labs := mustRun(t, "", path(t), "__complete", "lab", "down", "e2e-past"); !strings.HasPrefix(labs, "e2e-paste\n") {
+	if labs := mustRun(t, "", binaryPath(t), "__complete", "lab", "down", "e2e-past"); !strings.HasPrefix(labs, "e2e-paste\n") {
 		t.Errorf("lab down completes to %q, want the running lab", labs)
 	}
-	out := mustRun(t, "", "env", "SUDO_USER=", path(t), "lab", "inspect", file, "--wide")
+	out := mustRun(t, "", "env", "SUDO_USER=", binaryPath(t), "lab", "inspect", file, "--wide")
 	_, lines, ok := strings.Cut(out, "\nTo paste:\n")
 	if !ok {
 		t.Fatalf("inspect prints nothing to paste:\n%s", out)
 	}
 	commands := 0
-	for line := range strings.Lines(strings.ReplaceAll(lines, " \\\n", " ")) { // a command may go on in the next line
+	for line := range strings.Lines(strings.ReplaceAll(lines, " \\\n", " ")) { // join continuation lines
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "#") {
 			continue
@@ -67,12 +67,12 @@ users: {alice: {}, bob: {}}
 			t.Errorf("%s: exit %d, printed %q\n%s", line, r.code, r.stdout, r.stderr)
 		}
 	}
-	if want := 3 * 5; commands != want { // three a listener: four, and one exposed
+	if want := 3 * 5; commands != want { // three commands for each of the four listeners and the exposed one
 		t.Errorf("inspect prints %d commands, want %d:\n%s", commands, want, lines)
 	}
 }
 
-func TestPlacesOfALabFindNodesByName(t *testing.T) {
+func TestNodesAndSubnetsResolveNodeNames(t *testing.T) {
 	needRoot(t)
 	file := writeFile(t, t.TempDir(), "names.yaml", `
 name: e2e-names
@@ -81,16 +81,16 @@ nodes:
   web: {kind: exec, cmd: "sleep infinity"}
 subnets: {four: {cidr: 10.9.0.0/24}, six: {cidr: "fd00:9::/64"}}
 `)
-	t.Cleanup(func() { mustRun(t, "", path(t), "lab", "down", file) })
-	mustRun(t, "", path(t), "lab", "up", file)
-	for _, place := range []string{"b1", "web", "four", "six"} {
+	t.Cleanup(func() { mustRun(t, "", binaryPath(t), "lab", "down", file) })
+	mustRun(t, "", binaryPath(t), "lab", "up", file)
+	for _, from := range []string{"b1", "web", "four", "six"} {
 		for _, name := range []string{"b1", "web"} {
-			mustRun(t, "", path(t), "lab", "exec", file, place, "--", "getent", "hosts", name)
+			mustRun(t, "", binaryPath(t), "lab", "exec", file, from, "--", "getent", "hosts", name)
 		}
-		// Names lead somewhere: this is the command's own connection to the broker.
-		got := mustRun(t, "", path(t), "lab", "exec", file, place, "--", path(t), "connections", "list", "--bootstrap-server", "b1:9092")
+		// The name must also be reachable. The listed connection is the command's own.
+		got := mustRun(t, "", binaryPath(t), "lab", "exec", file, from, "--", binaryPath(t), "connections", "list", "--bootstrap-server", "b1:9092")
 		if !strings.Contains(got, "PLAINTEXT") {
-			t.Errorf("from %s: %s, want a connection", place, got)
+			t.Errorf("from %s: %s, want a connection", from, got)
 		}
 	}
 }
