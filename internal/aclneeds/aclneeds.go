@@ -15,11 +15,11 @@ func Of[O, R ~int8](operation O, resource R) Permission {
 	return Permission{int8(operation), int8(resource)}
 }
 
-// Request is one way to use an API. It is served in full if it passes all its checks.
+// Request describes one way to use an API. Kafka serves it in full if all its checks pass.
 type Request struct {
 	Key        int16
-	API        string // as in Kafka's authorizer log
-	Variant    string // what sets it apart from the API's other rows; may be ""
+	API        string // the name in Kafka's authorizer log
+	Variant    string // distinguishes this row from the API's other rows; may be ""
 	Controller bool   // with KRaft, the active controller makes and logs some or all of the checks
 	Checks     []Check
 }
