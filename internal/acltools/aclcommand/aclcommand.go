@@ -1,5 +1,5 @@
-// Package aclcommand says what a command line of kafka-acls.sh means (AclCommand.java), for brokerlab's own kafka-acls.sh and for
-// the scripts that it reads. It does no I/O.
+// Package aclcommand interprets a kafka-acls.sh command line as AclCommand.java does. It serves brokerlab's own
+// kafka-acls.sh and the scripts that brokerlab reads. It does no I/O.
 package aclcommand
 
 import (
@@ -50,7 +50,8 @@ func (r Change) Filters() []acl.Filter {
 	return filters
 }
 
-// Plan checks the command line, with Kafka's messages. It returns the pattern type and what --add or --remove changes.
+// Plan validates the command line, with Kafka's error messages. It returns the pattern type and the changes that --add
+// or --remove requests.
 func (o Args) Plan() (acl.PatternType, []Change, error) {
 	given := o.Has
 	patterns := o.or("resource-pattern-type", "literal")
@@ -74,8 +75,8 @@ func (o Args) Plan() (acl.PatternType, []Change, error) {
 	switch {
 	case actions != 1:
 		err = errors.New("Command must include exactly one action: --list, --add, --remove. ") //nolint:staticcheck // Kafka's text
-	case clash(given) != nil:
-		err = clash(given)
+	case checkConflicts(given) != nil:
+		err = checkConflicts(given)
 	case given("principal") && !o.Has("list"):
 		err = errors.New("The --principal option is only available if --list is set") //nolint:staticcheck // Kafka's text
 	case o.Has("producer") && len(o["topic"]) == 0:
@@ -90,12 +91,12 @@ func (o Args) Plan() (acl.PatternType, []Change, error) {
 	if err != nil || o.Has("list") {
 		return kind, nil, errors.Join(err, checkPrincipals(o["principal"]))
 	}
-	rules, err := o.rules(kind)
-	return kind, rules, err
+	changes, err := o.changes(kind)
+	return kind, changes, err
 }
 
-// clash refuses flags that exclude each other (AclCommandOptions.checkArgs).
-func clash(given func(string) bool) error {
+// checkConflicts rejects mutually exclusive flags, as AclCommandOptions.checkArgs does.
+func checkConflicts(given func(string) bool) error {
 	for _, row := range [][]string{
 		{"list", "producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"},
 		{"producer", "operation", "deny-principal", "deny-host"},
@@ -110,9 +111,9 @@ func clash(given func(string) bool) error {
 	return nil
 }
 
-// checkPrincipals refuses what has no type and name.
-func checkPrincipals(all []string) error {
-	for _, p := range all {
+// checkPrincipals rejects any principal that does not have the form type:name.
+func checkPrincipals(principals []string) error {
+	for _, p := range principals {
 		if p = strings.TrimSpace(p); !strings.Contains(p, ":") {
 			return IllegalArgumentError("expected a string in format principalType:principalName but got " + p)
 		}
@@ -120,13 +121,13 @@ func checkPrincipals(all []string) error {
 	return nil
 }
 
-// Resources are those that the command line names.
+// Resources returns the resource patterns that the command line names, without duplicates.
 func (o Args) Resources(kind acl.PatternType) []acl.Pattern {
-	var all []acl.Pattern
+	var resources []acl.Pattern
 	add := func(t acl.ResourceType, names []string) {
 		for _, name := range names {
-			if p := (acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: kind}); !slices.Contains(all, p) {
-				all = append(all, p)
+			if p := (acl.Pattern{Type: t, Name: strings.TrimSpace(name), Kind: kind}); !slices.Contains(resources, p) {
+				resources = append(resources, p)
 			}
 		}
 	}
@@ -138,17 +139,17 @@ func (o Args) Resources(kind acl.PatternType) []acl.Pattern {
 	add(acl.TransactionalID, o["transactional-id"])
 	add(acl.DelegationToken, o["delegation-token"])
 	add(acl.User, o["user-principal"])
-	return all
+	return resources
 }
 
-// rules are those to add or to remove.
-func (o Args) rules(kind acl.PatternType) ([]Change, error) {
+// changes returns the ACLs to add or remove, grouped by resource.
+func (o Args) changes(kind acl.PatternType) ([]Change, error) {
 	if err := checkPrincipals(slices.Concat(o["allow-principal"], o["deny-principal"])); err != nil {
 		return nil, err
 	}
-	var plain []acl.Operation
+	var explicitOps []acl.Operation
 	for _, text := range o.or("operation", "All") {
-		plain = append(plain, parseOperation(text))
+		explicitOps = append(explicitOps, parseOperation(text))
 	}
 	resources := o.Resources(kind)
 	if len(resources) == 0 {
@@ -157,28 +158,29 @@ func (o Args) rules(kind acl.PatternType) ([]Change, error) {
 	if o.Has("idempotent") && kind != acl.Literal {
 		resources = append(resources, acl.Pattern{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal})
 	}
-	var all []Change
+	var changes []Change
 	for _, r := range resources {
-		ops := plain
+		ops := explicitOps
 		if o.Has("producer") || o.Has("consumer") {
-			ops = o.shortcut(r.Type)
+			ops = o.roleOperations(r.Type)
 		}
 		if len(ops) == 0 {
 			continue
 		}
-		entries := o.entries(r, ops)
+		entries := o.bindings(r, ops)
 		if err := checkOperations(r.Type, entries); err != nil {
 			return nil, err
 		}
 		if o.Has("add") && len(entries) == 0 {
 			return nil, errors.New("You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.") //nolint:revive,staticcheck // Kafka's text
 		}
-		all = append(all, Change{r, entries})
+		changes = append(changes, Change{r, entries})
 	}
-	return all, nil
+	return changes, nil
 }
 
-// parseOperation reads an operation as Kafka's tool does, regardless of case but without anything between its words.
+// parseOperation parses an operation name as Kafka's tool does: case-insensitively, and without "_" or "-" between its
+// words.
 func parseOperation(text string) acl.Operation {
 	op, err := acl.ParseOperation(strings.TrimSpace(text))
 	if err != nil || strings.ContainsAny(text, "_-") {
@@ -187,8 +189,8 @@ func parseOperation(text string) acl.Operation {
 	return op
 }
 
-// shortcut are the operations that --producer and --consumer stand for.
-func (o Args) shortcut(t acl.ResourceType) []acl.Operation {
+// roleOperations returns the operations that --producer and --consumer imply for a resource type.
+func (o Args) roleOperations(t acl.ResourceType) []acl.Operation {
 	var ops []acl.Operation
 	if o.Has("producer") {
 		switch t {
@@ -215,9 +217,10 @@ func (o Args) shortcut(t acl.ResourceType) []acl.Operation {
 	return ops
 }
 
-// entries are the rules of one resource: each principal of a kind with each operation and each host of that kind.
-func (o Args) entries(r acl.Pattern, ops []acl.Operation) []acl.Binding {
-	var all []acl.Binding
+// bindings returns the ACLs for one resource: every combination of principal, operation and host, first for Allow and
+// then for Deny.
+func (o Args) bindings(resource acl.Pattern, ops []acl.Operation) []acl.Binding {
+	var bindings []acl.Binding
 	add := func(permission acl.Permission, principals, hosts []string) {
 		if len(hosts) == 0 {
 			hosts = []string{"*"}
@@ -225,9 +228,9 @@ func (o Args) entries(r acl.Pattern, ops []acl.Operation) []acl.Binding {
 		for _, p := range principals {
 			for _, op := range ops {
 				for _, host := range hosts {
-					b := acl.Binding{Pattern: r, Principal: strings.TrimSpace(p), Host: strings.TrimSpace(host), Operation: op, Permission: permission}
-					if !slices.Contains(all, b) {
-						all = append(all, b)
+					b := acl.Binding{Pattern: resource, Principal: strings.TrimSpace(p), Host: strings.TrimSpace(host), Operation: op, Permission: permission}
+					if !slices.Contains(bindings, b) {
+						bindings = append(bindings, b)
 					}
 				}
 			}
@@ -235,21 +238,21 @@ func (o Args) entries(r acl.Pattern, ops []acl.Operation) []acl.Binding {
 	}
 	add(acl.Allow, o["allow-principal"], o["allow-host"])
 	add(acl.Deny, o["deny-principal"], o["deny-host"])
-	return all
+	return bindings
 }
 
-// checkOperations refuses operations that mean nothing on resources of type t.
+// checkOperations rejects operations that resources of type t do not support.
 func checkOperations(t acl.ResourceType, entries []acl.Binding) error {
-	meant := append(slices.Clone(acl.Operations(t)), acl.All)
+	supported := append(slices.Clone(acl.Operations(t)), acl.All)
 	for _, b := range entries {
-		if slices.Contains(meant, b.Operation) {
+		if slices.Contains(supported, b.Operation) {
 			continue
 		}
 		if b.Operation == acl.AnyOperation {
 			return IllegalArgumentError("operation must not be ANY")
 		}
-		names := make([]string, len(meant))
-		for i, op := range meant {
+		names := make([]string, len(supported))
+		for i, op := range supported {
 			names[i] = op.String()
 		}
 		return fmt.Errorf("ResourceType %s only supports operations [%s]", t, strings.Join(names, ", "))

@@ -79,8 +79,9 @@ func alternativeNote(row aclneeds.Request, check aclneeds.Check) string {
 
 // Override is a permission on the cluster that makes Kafka skip the ACLs of topics.
 type Override struct {
-	Text       string
-	Principals []string // those who have it from some address, without super users; may include [audit.SomebodyElse]
+	Text string
+	// the principals, other than super users, that have it from some address; may include [audit.SomebodyElse]
+	Principals []string
 }
 
 // Overrides returns those that the selected part of a matrix does not show in its cells for topics.

@@ -20,7 +20,7 @@ func shopExplainer(t *testing.T) *Explainer {
 
 const batch = "principal,host,operation,resourceType,resourceName\nUser:ann,10.1.0.4,Read,Group,my shop\nUser:ann,10.1.0.5,Read,Group,my shop\n"
 
-func TestABatchGivesTheSameAnswersHoweverItIsSaved(t *testing.T) {
+func TestBatchGivesTheSameResultsInEveryFileFormat(t *testing.T) {
 	t.Parallel()
 	e := shopExplainer(t)
 	for how, text := range map[string]string{

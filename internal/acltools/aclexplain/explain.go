@@ -1,5 +1,6 @@
-// Package aclexplain answers whether a client may send a request: it finds the client's principal on a listener, evaluates the
-// ACLs under the Kafka version, and reports when another version would decide differently.
+// Package aclexplain explains whether a client may send a request. It finds the client's principal on a listener,
+// evaluates the ACLs as the selected Kafka version does, and reports when another version would decide differently. It
+// also lints ACLs and settings.
 package aclexplain
 
 import (

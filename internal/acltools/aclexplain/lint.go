@@ -33,7 +33,7 @@ type Finding struct {
 
 	Subject string // the ACL as text, or the key of the setting
 	File    string
-	Line    int // 0 if the place is not known
+	Line    int // 0 if the line is unknown
 }
 
 // IsRemark reports whether the finding is information that does not count.
@@ -64,7 +64,7 @@ type linter struct {
 	*aclsource.Setup
 	LintResult
 
-	cluster *audit.Policy // with only the ACLs on the cluster
+	cluster *audit.Policy // a policy with only the ACLs on the cluster resource
 }
 
 func (l *linter) note(text string) { l.Notes = append(l.Notes, text) }

@@ -20,11 +20,11 @@ type ReviewOptions struct {
 	Progress  func(done, of int)
 }
 
-// Verdict is the findings of a review, and what keeps their absence from being a pass.
+// Verdict holds the findings of a review, and the reasons why a lack of findings would not count as a pass.
 type Verdict struct {
 	LintResult
 
-	Unproven []string // they are among the notes too
+	Unproven []string // those reasons; they also appear in the notes
 }
 
 // LintReview checks the new side of a review. If there is an old side, what that has too does not count.

@@ -142,7 +142,7 @@ func TestAnAllowIsCancelledAlthoughItsImpliedDescribeRemains(t *testing.T) {
 	expect(t, "", "", "", "User:ann,Topic,LITERAL,t,All,Allow,*", "User:*,Topic,LITERAL,t,Write,Deny,*")
 }
 
-func TestNamesThatWereMeantAsSomethingElse(t *testing.T) {
+func TestLintFindsStrayQuotesVariablesAndListsInNames(t *testing.T) {
 	const variable, list = "the variable's value", "one ACL for each name"
 	for name, want := range map[string]string{
 		"'CN=shop,O=Example'": "User:CN=shop,O=Example", `CN=shop,O=Example"`: "User:CN=shop,O=Example", "CN=shop'": "User:CN=shop",

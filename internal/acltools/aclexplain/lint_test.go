@@ -171,7 +171,7 @@ func TestOtherPrincipalTypesAreFindingsOnlyWithKafkasOwnClasses(t *testing.T) {
 	}
 }
 
-func TestWithoutAuthenticationEveryClientIsSaidToBeAnonymous(t *testing.T) {
+func TestWithoutAuthenticationEveryClientIsReportedAsAnonymous(t *testing.T) {
 	r, _ := lint(t, kafka44, []string{"listeners=PLAINTEXT://localhost:9092"}, read("*"))
 	if r.Count() != 1 || !strings.Contains(r.Findings[0].Text, "every client is User:ANONYMOUS") {
 		t.Errorf("findings = %+v", r.Findings)

@@ -11,11 +11,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// Identity is the principal that a client gets, and how it gets it.
+// Identity holds the principal that a client gets, and how it was derived.
 type Identity struct {
 	Principal string   // Type:name
-	Subject   string   // of the client's certificate, as Kafka prints it; "" if a principal was given
-	Listeners []string // on which the client gets the principal; none if no listener was considered
+	Subject   string   // the subject of the client's certificate, as Kafka prints it; "" if a principal was given
+	Listeners []string // the listeners on which the client gets the principal; empty if no listener was considered
 	Notes     []string
 }
 

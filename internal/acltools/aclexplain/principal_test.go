@@ -17,7 +17,7 @@ func config(t *testing.T, properties ...string) *serverconfig.Config {
 	return c
 }
 
-func TestSubjectsArePutInKafkasForm(t *testing.T) {
+func TestSubjectsAreConvertedToKafkasForm(t *testing.T) {
 	const email = "1.2.840.113549.1.9.1=#160d61406578616d706c652e636f6d,CN=ann,O=Example"
 	for given, want := range map[string]struct{ subject, note string }{
 		"CN=ann, OU=Apps, O=Example":                    {"CN=ann,OU=Apps,O=Example", ""},

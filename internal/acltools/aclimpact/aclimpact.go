@@ -1,7 +1,8 @@
-// Package aclimpact finds whom a change of ACLs and settings affects: the clients of a snapshot, and the requests of a log.
+// Package aclimpact finds the clients in a snapshot, and the requests in a log, that a change of ACLs and settings
+// affects.
 //
-// [audit.Diff] says where decisions change. Each loss is then confirmed by the authorizer, with the client's own principal and
-// address. A connection whose principal is not known is never counted as checked.
+// [audit.Diff] finds the decisions that change. The authorizer then confirms each lost permission with the client's own
+// principal and address. A connection whose principal is unknown never counts as checked.
 package aclimpact
 
 import (
@@ -16,13 +17,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/snapshot"
 )
 
-// Result is the impact of a change on a snapshot. The counts are of connections.
+// Result is the impact of a change on a snapshot. Its numbers count connections.
 type Result struct {
 	Checked, Losing int
 	Groups          []*Group // the largest first
 
-	NotChecked int // those without a known principal, and NoZone
-	NoZone     int // from a link-local address whose zone decides what is lost and is not in the snapshot
+	NotChecked int // connections without a known principal, plus NoZone
+	// connections from a link-local address whose zone would decide the result but is not in the snapshot
+	NoZone int
 	// AtRisk are the addresses without a known principal from which some principal loses a permission, those outside the new hosts first.
 	AtRisk []Address
 	// Absent are the principals that lose a permission from some address and have no checked connection.
@@ -31,7 +33,7 @@ type Result struct {
 	Unproven []string
 }
 
-// Group is the clients of one principal that lose the same permissions.
+// Group holds the clients of one principal that lose the same permissions.
 type Group struct {
 	Principal   string
 	Connections int
@@ -40,7 +42,7 @@ type Group struct {
 	Losses []audit.Change
 }
 
-// Client is the connections with one address and one software.
+// Client counts the connections with the same address and software.
 type Client struct {
 	Address           netip.Addr
 	Software, Version string

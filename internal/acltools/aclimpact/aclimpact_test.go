@@ -62,7 +62,7 @@ func reported(r *Result) map[string]map[string]bool {
 	return all
 }
 
-func TestLossesAreThoseOfTheAuthorizer(t *testing.T) {
+func TestLossesMatchTheAuthorizersDecisions(t *testing.T) {
 	t.Parallel()
 	s := &snapshot.Snapshot{}
 	for _, who := range []string{"User:a", "User:b", "User:root", "User:unnamed", "Group:g", ""} {

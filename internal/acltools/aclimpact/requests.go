@@ -29,7 +29,7 @@ type Request struct {
 	acltraffic.Need
 
 	Effect string
-	Reason acl.Reason // of the new decision
+	Reason acl.Reason // the reason for the new decision
 	Doubt  string     // why the effect is [Unknown]
 }
 

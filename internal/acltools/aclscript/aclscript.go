@@ -25,10 +25,10 @@ import (
 
 // Command is a call of kafka-acls with --add or --remove.
 type Command struct {
-	Line    int             // of the command, or of the outermost function call that gives arguments to it
-	Words   []string        // after kafka-acls
-	Args    aclcommand.Args // unknown values of connection options are as the script writes them
-	Prefix  string          // the words before kafka-acls, such as "docker exec kafka"; they may have a password
+	Line    int             // the line of the command, or of the outermost function call that passes arguments to it
+	Words   []string        // the words after kafka-acls
+	Args    aclcommand.Args // connection options with unknown values keep the script's text
+	Prefix  string          // the words before kafka-acls, such as "docker exec kafka"; may contain a password
 	Changes []aclcommand.Change
 	Guess   string // why a removal may not take effect
 }

@@ -250,7 +250,7 @@ func TestCommandAfterAnEndlessWaitIsRefused(t *testing.T) {
 	wantAllRead(t, "f() { while true; do nc k && return; done; }; f; GRANT t")
 }
 
-func TestRoundsOfAllLoopsShareALimit(t *testing.T) {
+func TestIterationsOfAllLoopsShareALimit(t *testing.T) {
 	wantAllRefused(t, "$n is not known", `n=0; f() { for ((j = 0; j < 4000; j++)); do ((n++)); done; }; for i in {1..6}; do f; done; GRANT t$n`)
 }
 

@@ -77,25 +77,25 @@ func (r *realShell) read(name string) string {
 	return string(text)
 }
 
-// world is one choice of all that the reader cannot know.
-type world struct {
-	bits  int    // the statuses of probe
-	value string // of unknown variables, arguments and output
+// environment is one choice of values for everything that the reader cannot know.
+type environment struct {
+	bits  int    // the exit statuses of the command probe
+	value string // the value of unknown variables, arguments and command output
 	unset bool   // unknown variables and arguments are missing
 }
 
-func worldOf(n int) world {
-	first := []world{{bits: 0, value: "prod"}, {bits: 0xff, unset: true}, {bits: 0b011010, value: "a b"}}
+func nthEnvironment(n int) environment {
+	first := []environment{{bits: 0, value: "prod"}, {bits: 0xff, unset: true}, {bits: 0b011010, value: "a b"}}
 	if n < len(first) {
 		return first[n]
 	}
 	random := rand.New(rand.NewPCG(uint64(n), 0))
 	values := []string{"", "prod", "a", "b", "yes", "1", "a b"}
-	return world{bits: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
+	return environment{bits: random.IntN(1 << 8), value: values[random.IntN(len(values))], unset: random.IntN(4) == 0}
 }
 
 // start returns the environment and the arguments of a script. What the reader says that it assumed to be unset is unset.
-func (w world) start(o aclscript.Options, assumed []string) (env, args []string) {
+func (w environment) start(o aclscript.Options, assumed []string) (env, args []string) {
 	for _, name := range []string{"A", "B", "C", "X", "STAGE"} {
 		mayBeSet := o.AnyUnknown || slices.Contains(o.Unknown, name) || !slices.Contains(assumed, name)
 		if mayBeSet && !w.unset {
@@ -123,7 +123,7 @@ type outcome struct {
 	failed bool
 }
 
-func (r *realShell) run(text string, w world, env, args []string) outcome {
+func (r *realShell) run(text string, w environment, env, args []string) outcome {
 	r.write("script", text)
 	r.write("calls", "")
 	r.write("bits", fmt.Sprintln(w.bits))

@@ -46,7 +46,7 @@ func soleSubstitution(c *syntax.CallExpr) *syntax.CmdSubst {
 // callAny follows each meaning that the name of a command may have.
 func (s *shell) callAny(bodies []*syntax.Stmt, words []word) {
 	switch {
-	case s.gone: // an expansion has failed
+	case s.jumped: // an expansion has failed
 	case len(bodies) > 1:
 		end := s.newJunction()
 		others := s.newJunction()

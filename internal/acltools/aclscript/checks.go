@@ -45,14 +45,14 @@ var exitWithError = regexp.MustCompile(`^exit [1-9]\d?$`)
 // leaveAfterSetup follows a path that leaves a function or a shell because a setup command has failed. Unless the script
 // then ends with an error, it expects that failure, and the commands up to the target are in doubt.
 func (s *shell) leaveAfterSetup(target *junction, failureEndsScript bool) {
-	if s.gone || s.unexpected == 0 || !s.setupFailed {
+	if s.jumped || s.failedLine == 0 || !s.setupFailed {
 		return
 	}
 	s.setupAnswers++
 	if failureEndsScript && s.status.ok == no {
 		s.checked = true
 	} else {
-		target.line = cmp.Or(target.line, s.unexpected)
+		target.line = cmp.Or(target.line, s.failedLine)
 	}
 }
 

@@ -62,7 +62,7 @@ func TestTrapMustKeepTheStatusOfAFailedCheck(t *testing.T) {
 	)
 }
 
-func TestSetupCommandMayFailIfTheScriptAsks(t *testing.T) {
+func TestSetupCommandMayFailIfTheScriptTestsItsStatus(t *testing.T) {
 	wantAllRefused(t, "depends on line 1",
 		`f() { cd /prod || return; GRANT t; }; f; echo done`,
 		`sh -ec 'cd /prod || false; GRANT t'; echo done`,

@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// child is a shell that gets its script on the command line.
+// child describes a child shell that gets its script on the command line.
 type child struct {
 	prefix []string // all the words before the script
-	flags  []string // those of the shell
+	flags  []string // the child shell's own flags
 	script word
-	args   []word // $0 and those after it
-	direct bool   // this shell starts it, so it inherits the exported variables
+	args   []word // $0 and the following arguments
+	direct bool   // the current shell starts it directly, so it inherits the exported variables
 }
 
 var (
@@ -87,7 +87,7 @@ func (s *shell) childShell(c child) {
 
 func (s *shell) childState(direct bool) *state {
 	started := newState()
-	started.unexpected = s.unexpected
+	started.failedLine = s.failedLine
 	started.anySet = s.anySet || !direct
 	if !direct {
 		return started

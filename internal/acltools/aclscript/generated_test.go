@@ -61,10 +61,10 @@ const (
 	different verdict = "different"
 )
 
-// compare runs a script that is read in several worlds. In each, bash must make the calls that were read, with the same arguments.
+// compare runs an accepted script in several environments. In each, bash must make the calls that were read, with the same arguments.
 // It may leave calls out only if the script ends with an error, and only those after a check that the reader assumes to pass.
 func (r *realShell) compare(text string, o aclscript.Options) (result verdict, details string) {
-	const leastWorlds, mostWorlds = 3, 8
+	const minEnvironments, maxEnvironments = 3, 8
 	script, err := aclscript.ReadWith("script", text, o)
 	if err != nil {
 		if strings.Contains(err.Error(), "runtime error") {
@@ -77,8 +77,8 @@ func (r *realShell) compare(text string, o aclscript.Options) (result verdict, d
 		read = append(read, fmt.Sprintf("%q", c.Words))
 	}
 	result = stopped
-	for n := 0; n < leastWorlds || result == stopped && n < mostWorlds; n++ {
-		w := worldOf(n)
+	for n := 0; n < minEnvironments || result == stopped && n < maxEnvironments; n++ {
+		w := nthEnvironment(n)
 		env, args := w.start(o, script.Assumed)
 		run := r.run(text, w, env, args)
 		reachedCheck := isPrefix(read[:script.BeforeChecks], run.calls)

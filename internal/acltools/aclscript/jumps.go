@@ -84,14 +84,14 @@ func (s *shell) takeStatus(args []word) {
 // leave jumps because the script says so. A script that answers a failure with success, as in "cd x || exit 0", expects it.
 func (s *shell) leave(target *junction) {
 	if s.status.ok == yes {
-		s.unexpected = 0
+		s.failedLine = 0
 	}
 	s.jump(target)
 }
 
 // fail ends the running process with an error.
 func (s *shell) fail() {
-	if s.gone {
+	if s.jumped {
 		return
 	}
 	if s.doubt() > 0 {
@@ -100,7 +100,7 @@ func (s *shell) fail() {
 		s.noteMayEnd()
 		s.forkFailure(s.process.end)
 	}
-	s.gone = true
+	s.jumped = true
 	s.process.endedAt = s.line
 }
 
@@ -133,16 +133,16 @@ func (s *shell) noteMayEnd() { s.mayEnd = cmp.Or(s.mayEnd, s.line) }
 
 // failByMistake is fail for an error that the script's author may not have seen.
 func (s *shell) failByMistake(reason string) {
-	if !s.gone && s.doubt() == 0 {
+	if !s.jumped && s.doubt() == 0 {
 		s.warn("bash stops here, because %s", reason)
-		s.process.mistake = reason
+		s.process.accidentalExit = reason
 	}
 	s.fail()
 }
 
 // handleFailure applies the ERR trap and set -e to the status of the last command.
 func (s *shell) handleFailure() {
-	if s.gone || s.status.ok == yes {
+	if s.jumped || s.status.ok == yes {
 		return
 	}
 	s.runTraps(s.process.errorTraps, runningTrap{cause: failure()})

@@ -114,7 +114,7 @@ func (s *shell) kafkaACLs(command []string, tool int) {
 // isRetry reports whether a command repeats the last one after a failure.
 func (s *shell) isRetry(prefix, words []string) bool {
 	commands := s.report.Commands
-	if s.unexpected == 0 || len(commands) == 0 {
+	if s.failedLine == 0 || len(commands) == 0 {
 		return false
 	}
 	last := commands[len(commands)-1]

@@ -95,7 +95,7 @@ func (s *shell) repeat(round func()) {
 		linesRead := s.linesRead
 		round()
 		s.line = line
-		if s.gone {
+		if s.jumped {
 			return
 		}
 		endless := linesRead == s.linesRead && reflect.DeepEqual(before, s.state)
@@ -113,7 +113,7 @@ func (s *shell) repeat(round func()) {
 
 // noteHang follows a path that waits forever.
 func (s *shell) noteHang() {
-	if s.unexpected == 0 {
+	if s.failedLine == 0 {
 		s.hangsAt = cmp.Or(s.hangsAt, s.line)
 	}
 }
@@ -123,12 +123,12 @@ func (s *shell) repeatAnyNumber(round func()) {
 	line := s.line
 	inDoubt := s.newJunction()
 	inDoubt.line = cmp.Or(s.doubt(), line)
-	for !s.gone {
+	for !s.jumped {
 		before := s.copyState()
 		round()
 		s.line = line
 		s.state = mergeStates(s.state, before)
-		s.gone = reflect.DeepEqual(before, s.state)
+		s.jumped = reflect.DeepEqual(before, s.state)
 	}
 	s.arrive(inDoubt)
 }

@@ -21,7 +21,7 @@ var (
 func (p *state) narrow(test *syntax.Stmt, passed bool) {
 	_, isClause := test.Cmd.(*syntax.TestClause)
 	isTest := isClause || startsWith(test, "[") || startsWith(test, "test")
-	if p.gone || !isTest {
+	if p.jumped || !isTest {
 		return
 	}
 	text := written(test)

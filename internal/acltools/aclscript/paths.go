@@ -35,7 +35,7 @@ func (s *shell) doubt() int {
 			return j.line
 		}
 	}
-	return s.unexpected
+	return s.failedLine
 }
 
 // reasonForDoubt describes the line that [shell.doubt] returns, and says what to change.
@@ -59,14 +59,14 @@ func (s *shell) arrivals() (n int) {
 
 // fork sends a copy of the current path to a junction.
 func (s *shell) fork(j *junction) {
-	if s.gone {
+	if s.jumped {
 		return
 	}
 	j.arrivals++
 	other := s.copyState()
 	other.scopes = other.scopes[:j.scopes]
 	j.waiting = mergeStates(other, j.waiting)
-	if s.unexpected == 0 {
+	if s.failedLine == 0 {
 		j.line = cmp.Or(j.line, s.line)
 	}
 }
@@ -74,7 +74,7 @@ func (s *shell) fork(j *junction) {
 // jump sends the current path to a junction. Nothing runs until the reader arrives where a path waits.
 func (s *shell) jump(j *junction) {
 	s.fork(j)
-	s.gone = true
+	s.jumped = true
 }
 
 // jumpIf jumps if the last command succeeded (yes), or if it failed (no). Unless that is known, the path goes both ways.
@@ -86,15 +86,15 @@ func (s *shell) jumpIf(ok truth, j *junction) {
 		}
 		return
 	}
-	before := s.unexpected
+	before := s.failedLine
 	suppose := func(outcome truth) {
 		s.status = status{ok: outcome}
-		s.unexpected = before
+		s.failedLine = before
 		if last.presumed && outcome != last.ok {
-			s.unexpected = cmp.Or(before, s.line)
+			s.failedLine = cmp.Or(before, s.line)
 		}
 		if before == 0 {
-			s.setupFailed = s.unexpected > 0 && last.ofSetup
+			s.setupFailed = s.failedLine > 0 && last.ofSetup
 		}
 	}
 	suppose(ok)

@@ -8,19 +8,20 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// state is what one path through the script knows. The slices in its variables, functions and args are never changed in place.
+// state holds the shell's state on one path through the script. The slices in its variables, functions and args are
+// never changed in place.
 type state struct {
 	scopes    []scope                   // the global variables, and then those of each running function
 	args      []word                    // $1 and those after it
 	functions map[string][]*syntax.Stmt // the bodies that a name may have; a nil body means that it may not be a function
-	options   map[string]truth          // of set and shopt, by their long names
-	status    status                    // of the last command
+	options   map[string]truth          // the options of set and shopt, by their long names
+	status    status                    // the status of the last command
 	anySet    bool                      // a variable that is in no scope may be set, so its default does not apply
 	required  []string                  // variables that are in no scope, and that a check has found to be set
 
-	gone        bool // the path has jumped, and statements are skipped
-	unexpected  int  // the line of kafka-acls or a setup command that has failed on this path, or 0
-	setupFailed bool // it was a setup command
+	jumped      bool // the path has jumped, and statements are skipped
+	failedLine  int  // the line of a kafka-acls or setup command that has failed on this path, or 0
+	setupFailed bool // the failed command was a setup command
 }
 
 func newState() *state {
@@ -46,15 +47,15 @@ func (s *shell) copyState() *state {
 
 // mergeStates returns what is known if either path was taken. It may change a, and b may be nil.
 func mergeStates(a, b *state) *state {
-	if b == nil || b.gone {
+	if b == nil || b.jumped {
 		return a
 	}
-	if a.gone {
+	if a.jumped {
 		return b
 	}
 	a.status = mergedStatus(a, b)
-	a.unexpected = min(a.unexpected, b.unexpected)
-	a.setupFailed = a.unexpected > 0 && (a.setupFailed || b.setupFailed)
+	a.failedLine = min(a.failedLine, b.failedLine)
+	a.setupFailed = a.failedLine > 0 && (a.setupFailed || b.setupFailed)
 	a.required = inBoth(a.required, b.required)
 	a.anySet = a.anySet || b.anySet
 	if !slices.Equal(a.args, b.args) {
@@ -74,10 +75,10 @@ func mergeStates(a, b *state) *state {
 
 // mergedStatus presumes the status of the expected path, if only one of the two is expected.
 func mergedStatus(a, b *state) status {
-	if a.unexpected > 0 {
+	if a.failedLine > 0 {
 		a, b = b, a
 	}
-	onlyOneExpected := a.unexpected == 0 && b.unexpected > 0
+	onlyOneExpected := a.failedLine == 0 && b.failedLine > 0
 	if onlyOneExpected && a.status.ok != maybe && a.status != b.status {
 		return status{ok: a.status.ok, presumed: true, ofSetup: a.status.ofSetup || b.setupFailed}
 	}

@@ -11,7 +11,7 @@ func (s *shell) statements(stmts []*syntax.Stmt) {
 }
 
 func (s *shell) statement(stmt *syntax.Stmt) {
-	if s.gone {
+	if s.jumped {
 		return
 	}
 	checkDepth()

@@ -10,16 +10,16 @@ import (
 // process is a running shell or subshell.
 type process struct {
 	// checksPass is set if a failed check ends the script with an error. The paths of such failures are assumed not to be taken.
-	checksPass bool
-	end        *junction
-	failed     *junction // the end for those paths, which puts no command in doubt
-	endedAt    int       // the line at which the last path left, or 0 if a path reached the end of the text
-	mistake    string    // why it ends there, if the author may not have meant that
+	checksPass     bool
+	end            *junction
+	failed         *junction // where the paths with a failed check end; they put no command in doubt
+	endedAt        int       // the line at which the last path left, or 0 if a path reached the end of the text
+	accidentalExit string    // why the shell exits at endedAt, if the author may not have intended that
 
 	traps           []trap
-	errorTraps      []trap // those for ERR
-	exitTraps       []trap // those for EXIT
-	failureHiddenAt int    // the line at which a trap may answer a failure with the status 0
+	errorTraps      []trap // the traps for ERR
+	exitTraps       []trap // the traps for EXIT
+	failureHiddenAt int    // the line at which a trap may turn a failure into exit status 0
 }
 
 // failures returns where a path goes that ends the process with an error.
@@ -48,16 +48,16 @@ func (s *shell) runProcess(p *process, stmts []*syntax.Stmt) status {
 	}
 
 	s.statements(stmts)
-	if !s.gone {
+	if !s.jumped {
 		p.endedAt = 0
 	}
 	s.arrive(p.end)
 	s.arrive(p.failed)
 	result := s.status
-	if s.gone || len(p.traps) > 0 { // only a signal ends it, or a trap may change its status
+	if s.jumped || len(p.traps) > 0 { // only a signal ends it, or a trap may change its status
 		result = unknownStatus()
 	}
-	s.gone = false
+	s.jumped = false
 	if p.checksPass && s.reliesOnCheck(firstCommand) {
 		s.refuseIfTrapHidesFailure()
 	}

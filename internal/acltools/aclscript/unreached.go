@@ -17,8 +17,8 @@ func (s *shell) checkUnreached(file *syntax.File, p *process) {
 		uncalled := uncalledEnd.After(stmt.Pos())
 		afterEnd := p.endedAt > 0 && s.line >= p.endedAt
 		switch {
-		case afterEnd && !uncalled && p.mistake != "":
-			s.refuse("whether this command runs depends on line %d, where bash stops because %s: correct that line", p.endedAt, p.mistake)
+		case afterEnd && !uncalled && p.accidentalExit != "":
+			s.refuse("whether this command runs depends on line %d, where bash stops because %s: correct that line", p.endedAt, p.accidentalExit)
 		case afterEnd && !uncalled:
 			s.refuse("whether this command runs depends on line %d, where the script ends: remove one of the two", p.endedAt)
 		case len(s.report.Commands)+len(s.report.problems) == 0:

@@ -1,9 +1,13 @@
-// Package aclsource loads everything that decides access: ACLs from files or from a live cluster, the broker properties and
-// the Kafka version. It never runs a file.
+// Package aclsource loads everything that decides access: ACLs from files or from a live cluster, the broker properties
+// and the Kafka version. It never runs a file.
 //
-// Each part of a file ends in one of four ways. It is evaluated, as ACLs or settings. It has no bearing on access, which package
-// filekind must know from its kind. It is a gap, where ACLs may be that were not read. Or it is a passage, which may bear on access
-// and is compared only as text. [LoadReview] reports a [Doubt] for each gap and passage that a change touches.
+// Each part of a file falls into one of four classes:
+//   - It is evaluated, as ACLs or settings.
+//   - It does not affect access. Package filekind must know that from the file's kind.
+//   - It is a gap: it may hold ACLs that were not read.
+//   - It is a passage: it may affect access, and is compared only as text.
+//
+// [LoadReview] reports a [Doubt] for each gap and passage that a change touches.
 package aclsource
 
 import (
@@ -25,54 +29,55 @@ import (
 	"github.com/brokerlab/brokerlab/internal/serverconfig"
 )
 
-// Options say where a setup comes from. At most one of Files and Cluster may be set.
+// Options selects the sources of a [Setup]. At most one of Files and Cluster may be set.
 type Options struct {
 	Files   []string  // files and directories; "-" is Stdin
-	Format  string    // of all files; "" detects each file's format
-	Exclude []string  // patterns of the files in directories to leave out
+	Format  string    // the format of all files; "" detects each file's format
+	Exclude []string  // patterns for files to skip in directories
 	Stdin   io.Reader // read only for "-"
 
-	Cluster     *kgo.Client // the caller closes it, and bounds the requests with the context
+	Cluster     *kgo.Client // the caller closes it, and sets a timeout through the context
 	ClusterName string      // for messages, usually the bootstrap servers
 
-	Properties    string   // path of a broker's configuration; "" takes that in Files, if any
-	Service       string   // which broker of Properties, if it has several
+	Properties    string   // path of a broker's configuration; "" uses the one among Files, if any
+	Service       string   // selects a broker if Properties defines several
 	Overrides     []string // KEY=VALUE; they replace values of Properties
 	SuperUsers    string   // added to super.users
 	AllowEveryone bool     // sets allow.everyone.if.no.acl.found
 	KafkaVersion  string   // the value of --kafka-version, or ""
 
-	// CopyOnly is for callers that do not evaluate the ACLs. A live cluster is then not asked for its version.
+	// CopyOnly is for callers that do not evaluate the ACLs. The version of a live cluster is then not requested.
 	CopyOnly bool
 	// IgnoreSettings does not look for settings in Files.
 	IgnoreSettings bool
-	// Review is for callers that report [Setup.Unread] and [Setup.Unclear]. A directory's files are then no reason for an error.
+	// Review is for callers that report [Setup.Unread] and [Setup.Unclear]. Problems with the files of a directory then
+	// cause no error.
 	Review bool
 
-	optionalService  bool              // Service is not an error without settings
+	optionalService  bool              // Service may be set even if there are no settings
 	propertiesInside bool              // Properties is relative to Files, even if the working directory has such a file
-	replacesSettings bool              // a change names its new settings, so those in Files do not count
+	replacesSettings bool              // a change specifies its new settings, so the settings in Files are ignored
 	otherSide        []string          // the files that Files are compared with
-	leftOut          map[string]string // why paths below the directory count as absent
+	leftOut          map[string]string // for each path below the directory that is treated as absent, the reason
 }
 
 // Setup is everything that decides access.
 type Setup struct {
 	From    string        // the files, or the cluster's name
 	ACLs    []acl.Binding // as stored, in the order of the files; evaluate them through [Setup.Policy]
-	Entries []Entry       // the same ACLs with their places
+	Entries []Entry       // the same ACLs with their files and lines
 
 	Read, ReadInPart, Skipped []File   // see [Setup.Summary]
 	Unread                    []string // for each file that may have more ACLs than were read: where and why
 	Uncertain                 []string // why ACLs may allow more than the files would, so that they must not be copied to a cluster
-	Unclear                   error    // why the files give no settings, although they have a broker
+	Unclear                   error    // why the files yield no settings, although they define a broker
 	SettingsFrom              string   // the file that Config is from, or ""
 
 	KafkaUsers aclfile.KafkaUsers // the other fields of Strimzi files
 
 	Config        *serverconfig.Config // never nil; Kafka's defaults without properties
-	SuperUsers    map[string]struct{}  // those of Config and of the options
-	AllowEveryone bool                 // by Config or by the options
+	SuperUsers    map[string]struct{}  // from Config and from the options
+	AllowEveryone bool                 // set by Config or by the options
 	Version       kafkaversion.Version
 	Warnings      []string // for standard error
 

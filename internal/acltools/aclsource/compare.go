@@ -258,9 +258,9 @@ func (c *comparison) comparePassages(p *pair) {
 			switch {
 			case !areVersions && !mayHidePermissions:
 			case own.line == 0 && p.changed:
-				c.doubtFile(in, own.weight, p.describe()+": "+own.what)
+				c.doubtFile(in, own.weight, p.describe()+": "+own.description)
 			case own.line > 0 && !others[own.text]:
-				c.doubtFile(in, own.weight, in.place(own.line)+" differs: "+own.what)
+				c.doubtFile(in, own.weight, in.place(own.line)+" differs: "+own.description)
 			}
 		}
 	}

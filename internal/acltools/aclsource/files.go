@@ -13,11 +13,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Entry is an ACL and its place. File is "" and Line is 0 for the ACLs of a cluster.
+// Entry is an ACL with its file and line. File is "" and Line is 0 for the ACLs of a cluster.
 type Entry struct {
 	aclfile.Entry
 
-	File string // as it was given; "-" is standard input
+	File string // the path as it was given; "-" is standard input
 }
 
 // Bindings returns the ACLs of entries.
@@ -36,22 +36,22 @@ type reader struct {
 	options      Options
 	format       aclfile.Format
 	set          *aclfile.Set
-	inputs       []*input            // also those that are skipped
-	byName       map[string][]*input // those and the entries of ConfigMaps, by the last part of their location
+	inputs       []*input            // includes the skipped files
+	byName       map[string][]*input // the inputs and the entries of ConfigMaps, by base name
 	hasDirectory bool
 	mayBeSeveral bool // the files may be for several clusters
 	warned       map[string]bool
 
-	candidates []candidate // for the broker's settings
+	candidates []candidate // the brokers that could supply the settings
 	processes  []*process
-	project    string // of the first container that adds ACLs
+	project    string // the project of the first container that adds ACLs
 	kubernetes kubernetes
 	targets    map[string]bool // see [reader.bearingTargets]
 
-	destinations []destination // of the commands of scripts
+	destinations []destination // the clusters that the commands in scripts are sent to
 	granted      map[acl.Binding]bool
 	removals     []*removal
-	comparisons  int // of removals with ACLs
+	comparisons  int // how many times a removal's filter was compared with an ACL
 }
 
 // newReader finds and loads the files.

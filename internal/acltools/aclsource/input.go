@@ -59,12 +59,13 @@ type gap struct {
 	hasPassage bool
 }
 
-// passage is a text that may bear on access, and is not evaluated. A change is understood only if the passages stay the same.
+// passage is text that may affect access but is not evaluated. A change is fully understood only if the passages stay
+// the same.
 type passage struct {
-	line   int    // 0 stands for the whole file
-	what   string // for messages, so without any value
-	text   string // is compared, and never shown
-	weight Weight
+	line        int    // 0 stands for the whole file
+	description string // shown in messages, so it contains no values
+	text        string // only compared, never shown
+	weight      Weight
 }
 
 // file returns the file that has this text.
@@ -109,7 +110,7 @@ func (in *input) addRole(role string) {
 // addPassage adds a text that is on a line of the file.
 func (in *input) addPassage(line int, weight Weight, what, text string) {
 	file := in.file()
-	file.passages = append(file.passages, passage{line: max(line, 1), what: what, text: in.relative(text), weight: weight})
+	file.passages = append(file.passages, passage{line: max(line, 1), description: what, text: in.relative(text), weight: weight})
 }
 
 // addWhole makes all of the text one passage.
@@ -119,7 +120,7 @@ func (in *input) addWhole(weight Weight, what string) {
 		in.addPassage(in.linesAbove+1, weight, what, in.location+"="+string(in.text))
 		return
 	}
-	in.passages = append(in.passages, passage{what: what, weight: weight})
+	in.passages = append(in.passages, passage{description: what, weight: weight})
 }
 
 // relative removes the directory from the paths in a text, so that it is the same on both sides of a change.

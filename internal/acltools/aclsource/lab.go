@@ -23,7 +23,7 @@ func labList(listed []topology.ACL, positions []topology.Position, path string) 
 	var all []Entry
 	var errs []error
 	for i := range listed {
-		b, err := binding(&listed[i])
+		b, err := toBinding(&listed[i])
 		all, errs = append(all, Entry{Entry: aclfile.Entry{Binding: b}}), append(errs, err)
 		if i < len(positions) {
 			all[i].File, all[i].Line = positions[i].File, positions[i].Line
@@ -36,8 +36,8 @@ func labList(listed []topology.ACL, positions []topology.Position, path string) 
 	return all, errors.Join(errs...)
 }
 
-// binding is a lab file's rule in the authorizer's words.
-func binding(a *topology.ACL) (acl.Binding, error) {
+// toBinding converts an ACL of a lab file to the authorizer's type.
+func toBinding(a *topology.ACL) (acl.Binding, error) {
 	t, errT := acl.ParseResourceType(a.Resource.Type)
 	op, errO := acl.ParseOperation(a.Operation)
 	kind, errK := acl.ParsePatternType(a.Pattern)

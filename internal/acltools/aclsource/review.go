@@ -11,9 +11,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/acltools/gitbase"
 )
 
-// Change is what differs after a change.
+// Change holds the inputs that a proposed change replaces.
 type Change struct {
-	Files                    []string // none if the ACLs stay
+	Files                    []string // empty if the ACLs do not change
 	Properties, KafkaVersion string
 	Overrides                []string
 }

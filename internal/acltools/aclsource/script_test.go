@@ -304,7 +304,7 @@ func TestACLOfAFunctionHasTheLineOfItsCall(t *testing.T) {
 	}
 }
 
-func TestScriptsWithAnUnknownServerAreSaidOnceToBeOneCluster(t *testing.T) {
+func TestScriptsWithAnUnknownServerGetOneNoteThatOneClusterIsAssumed(t *testing.T) {
 	script := strings.Repeat(strings.Replace(grant, "k:9092", "$SERVER", 1)+"--topic t\n", 2)
 	tree(t, "a.sh", script, "b.sh", script, "c.sh", script)
 	for path, want := range map[string]int{"a.sh": 0, ".": 1} {

@@ -15,12 +15,12 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// candidate is a broker of a file, which may give the settings.
+// candidate is a broker defined in a file, whose settings may be used.
 type candidate struct {
 	*input
 
 	broker string         // its name, if the file has several
-	node   *topology.Node // of a lab file
+	node   *topology.Node // set for a lab file
 }
 
 var errController = errors.New("it is the configuration of a KRaft controller")

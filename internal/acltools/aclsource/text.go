@@ -15,7 +15,7 @@ func Text(b acl.Binding) string {
 	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, patternText(b.Pattern))
 }
 
-// patternText is the resources of an ACL, as in [Text].
+// patternText formats the resource pattern of an ACL, as [Text] does.
 func patternText(p acl.Pattern) string {
 	text := p.Type.String() + " " + textfmt.Shown(p.Name)
 	if p.Kind == acl.Prefixed {

@@ -165,7 +165,7 @@ func TestKafkaUserThatStopsBeingAppliedIsADoubt(t *testing.T) {
 	wantRefusal(t, "the first user is at a:1", ".")
 }
 
-func TestSettingsThatAreNotEvaluatedChangeASecurityKey(t *testing.T) {
+func TestChangeToAnUnevaluatedSettingChangesASecurityKey(t *testing.T) {
 	const trust = compose + "      KAFKA_SSL_TRUSTSTORE_FILENAME: a.jks\n"
 	old := strings.NewReplacer("/v1", "/v1beta1", "[{name: a, port: 9093, type: internal,", "{external: {type: nodeport,", "}}]", "}}}").Replace(kafkaCR)
 	for _, c := range [][3]string{

@@ -1,8 +1,10 @@
-// Package acltraffic says what the checks in Kafka's authorizer log mean. The commands suggest, diff, lint and explain share it.
+// Package acltraffic interprets the checks in Kafka's authorizer log. The commands suggest, diff, lint and explain
+// share it.
 //
-// A [Traffic] turns checks into needs. The two differ, because Kafka has fallbacks and filters responses. It also knows what the
-// logs could not have shown. A [Judge] says whether a set of ACLs meets a need, a [Proposer] which ACL would, and [Suggest] collects
-// the least ACLs for all needs.
+// A [Traffic] turns logged checks into needs: the permissions that a client requires. The two differ, because Kafka has
+// fallbacks and filters responses. A Traffic also records what the logs could not have shown. A [Judge] decides whether
+// a set of ACLs meets a need, a [Proposer] finds an ACL that would, and [Suggest] collects a minimal set of ACLs for
+// all needs.
 package acltraffic
 
 import (

@@ -192,7 +192,7 @@ func TestALogWithoutAllowedRequestsProvesNothing(t *testing.T) {
 	f("1 log line", textOf(fetch)+textOf(fetch)[:100])
 }
 
-func TestWhatOnlyAControllerLogsNeedsItsLog(t *testing.T) {
+func TestControllerChecksRequireTheControllersLog(t *testing.T) {
 	f := func(want bool, acls string, op acl.Operation, kind acl.ResourceType) {
 		t.Helper()
 		q := acl.Query{Principal: "User:ann", Client: netip.MustParseAddr("10.0.0.7"), Operation: op, Type: kind}

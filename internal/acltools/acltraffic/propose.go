@@ -42,7 +42,7 @@ type Proposal struct {
 // Refusal says why no ACL is proposed.
 type Refusal struct {
 	Reason  string
-	Subject string // the request, or the ACL that is in its way
+	Subject string // the request, or the ACL that blocks it
 }
 
 // Proposer is the one source of the ACLs that brokerlab advises for logged requests.

@@ -14,11 +14,13 @@ const maxSuggested = 200_000
 
 // Options select the traffic, and shape the ACLs.
 type Options struct {
-	Principals    []string // nil for all. One that is named gets ACLs even if the log shows it as a super user
+	// nil selects all. A principal that is named here gets ACLs even if the log shows it as a super user
+	Principals    []string
 	IncludeDenied bool
-	Prefixes      []acl.Pattern          // prefixes and wildcards; the first that covers a name replaces it
-	Bits          map[int]int            // the length of a host range, by that of an address (32 or 128); nil for the host *
-	Keeps         func(acl.Binding) bool // whether the output can express an ACL; nil for all
+	Prefixes      []acl.Pattern // prefixes and wildcards; the first that covers a name replaces it
+	// the CIDR prefix length for hosts, by address length (32 or 128); nil uses the host *
+	Bits  map[int]int
+	Keeps func(acl.Binding) bool // reports whether the output format can express an ACL; nil accepts all
 }
 
 // Suggestion is the result of [Suggest].

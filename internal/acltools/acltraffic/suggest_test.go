@@ -29,7 +29,7 @@ func checkSuggestion(t *testing.T, o Options, existing, want, note string, entri
 	return s
 }
 
-func TestSuggestGrantsTheLeast(t *testing.T) {
+func TestSuggestGrantsMinimalPermissions(t *testing.T) {
 	f := func(want, note string, entries ...string) {
 		t.Helper()
 		for range 2 {

@@ -1,7 +1,7 @@
-// Package filekind tells from a file's name and text what it is, and so how it can bear on access to Kafka.
+// Package filekind classifies a file by its name and text, to decide whether it can affect access to Kafka.
 //
-// A file has no bearing only if its kind is known: one that nothing here recognizes is [Unknown]. Keywords work in one direction.
-// They can show that a file of a harmless kind is about access after all, but their absence shows nothing.
+// A file counts as harmless only if its kind is recognized. Any other file is [Unknown]. Keywords work in one
+// direction: they can show that a file of a harmless kind concerns access after all, but their absence shows nothing.
 package filekind
 
 import (

@@ -27,7 +27,7 @@ var (
 		`|kafka-delegation-tokens|\buser (create|delete|update)\b`)
 )
 
-// WithoutComments empties the lines that are a comment in the usual languages.
+// WithoutComments blanks the lines that are comments in common languages.
 func WithoutComments(text string) string {
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {

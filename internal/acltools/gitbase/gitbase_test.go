@@ -80,7 +80,7 @@ func wantFiles(t *testing.T, directory string, want files) {
 	}
 }
 
-func TestTheCopyIsThePathAsTheRevisionHasIt(t *testing.T) {
+func TestCopyMatchesThePathAtTheRevision(t *testing.T) {
 	old := files{"acls": "old"}
 	for name, c := range map[string]struct {
 		script, path, shown string
@@ -117,7 +117,7 @@ func TestTheCopyIsThePathAsTheRevisionHasIt(t *testing.T) {
 	}
 }
 
-func TestAFileComesWithTheFilesThatItMayName(t *testing.T) {
+func TestFileIsCopiedWithTheFilesItMayReferTo(t *testing.T) {
 	inRepository(t, "put app/.env A=1; ln -s ../kafka/acls app/compose.yml; commit; put app/.env A=2; rm -r other")
 	directory := filepath.Dir(openHead(t, "app/compose.yml").Path)
 	wantFiles(t, directory, files{".env": "A=1", "compose.yml": "-> ../kafka/acls"})
@@ -164,7 +164,7 @@ for key in filter.x.smudge filter.x.clean diff.x.textconv core.fsmonitor; do git
 	shell(t, "git ls-files; test -e ../ran") // plain git does run it
 }
 
-func TestWhatCannotBeCopiedIsRefusedWithItsReason(t *testing.T) {
+func TestUncopyablePathIsRefusedWithAReason(t *testing.T) {
 	const (
 		partial   = `put kafka/acls new; commit; git config uploadpack.allowFilter true; git clone -qn "file://$PWD" ../clone --filter=`
 		submodule = "git clone -q . sub; git add sub; rm -rf sub; mkdir sub; "
