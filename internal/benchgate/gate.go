@@ -10,19 +10,19 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/connbench"
 )
 
-// Options are the command line's flags as they were typed.
+// Options holds the command-line flags, unparsed.
 type Options struct {
 	Assertions   []string
 	Baseline     string   // the file of a saved run, or ""
 	Tolerances   []string // PERCENT, FIGURE=PERCENT or FIGURE=off
 	AllowChanges []string // settings in which a run may differ from the baseline
-	IdleClients  bool     // the runs are yet to be measured, without --behaviour
+	IdleClients  bool     // the runs have not been measured yet, and will have no --behaviour
 }
 
-// Gate is the checks that runs have to pass.
+// Gate holds the checks that runs must pass.
 type Gate struct {
 	conditions []condition.Condition
-	baseline   *baseline // nil without one
+	baseline   *baseline // nil if no baseline was given
 	idle       bool
 }
 

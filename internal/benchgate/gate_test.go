@@ -92,7 +92,7 @@ func check(t *testing.T, o *Options, r *connbench.Result) *Report {
 	return g.Check([]connbench.Named{{Name: "run", Result: r}})
 }
 
-func save(t *testing.T, r *connbench.Result) string {
+func saveBaseline(t *testing.T, r *connbench.Result) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "baseline.json")
 	text, err := json.Marshal(r)
@@ -276,16 +276,16 @@ func TestABaselineWithOtherTLSParametersIsNotComparable(t *testing.T) {
 		"unrecorded and the default": {nil, usual, passed, "tls: not checked"},
 		"unrecorded and another":     {nil, with("rsa-2048", "x25519", false, 38), unmeasured, "not recorded in the baseline"},
 	} {
-		got := check(t, &Options{Baseline: save(t, run(t, c.baseline))}, run(t, c.run))
+		got := check(t, &Options{Baseline: saveBaseline(t, run(t, c.baseline))}, run(t, c.run))
 		if got.Outcome != c.want || !strings.Contains(got.Checks[0].Note, c.note) {
 			t.Errorf("%s: %+v, want %s with %q", name, got, c.want, c.note)
 		}
 	}
 }
 
-func TestARampThatWasCutOffCannotBeABaseline(t *testing.T) {
+func TestInterruptedRampCannotBeABaseline(t *testing.T) {
 	for name, c := range map[string]change{"the target ended": ended(connbench.EndGone), "it stopped short": stoppedByTheBenchmark} {
-		if _, err := New(&Options{Baseline: save(t, run(t, c))}); err == nil {
+		if _, err := New(&Options{Baseline: saveBaseline(t, run(t, c))}); err == nil {
 			t.Errorf("%s: New() = nil, want an error", name)
 		}
 	}
@@ -293,7 +293,7 @@ func TestARampThatWasCutOffCannotBeABaseline(t *testing.T) {
 
 func TestAllMistakesInTheOptionsAreRefusedTogether(t *testing.T) {
 	_, err := New(&Options{
-		Assertions: []string{"rat>1", "limit=max.ssl.connection"}, Baseline: save(t, run(t, ended(connbench.EndInterrupted))),
+		Assertions: []string{"rat>1", "limit=max.ssl.connection"}, Baseline: saveBaseline(t, run(t, ended(connbench.EndInterrupted))),
 		Tolerances: []string{"25", "NaN%", "-1%", "off", "respons.p99=5%", "waiting=5%"}, AllowChanges: []string{"limit"},
 	})
 	for _, want := range []string{

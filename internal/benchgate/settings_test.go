@@ -35,7 +35,7 @@ func TestABaselineIsComparableUnlessItsHeapOrLoadIsKnownToDiffer(t *testing.T) {
 		"active clients":             {nil, func(r *connbench.Result) { r.Load.Behaviour = "produce" }, nil, unmeasured},
 		"clients on other computers": {nil, func(r *connbench.Result) { r.Load.Remote = true }, nil, unmeasured},
 	} {
-		options := &Options{Baseline: save(t, run(t, complete, kafka, c.baseline)), AllowChanges: c.allowed}
+		options := &Options{Baseline: saveBaseline(t, run(t, complete, kafka, c.baseline)), AllowChanges: c.allowed}
 		if got := check(t, options, run(t, complete, kafka, c.run)); got.Outcome != c.want {
 			t.Errorf("%s: the gate is %s, want %s: %+v", name, got.Outcome, c.want, got.Checks[0])
 		}

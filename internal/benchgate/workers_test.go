@@ -19,7 +19,7 @@ func TestARunThatAWorkerEndedNeitherPassesNorFails(t *testing.T) {
 	}
 }
 
-func TestASaturatedWorkerSpoilsTimesAndNotCounts(t *testing.T) {
+func TestSaturatedWorkerInvalidatesTimesButNotCounts(t *testing.T) {
 	r := tenClients()
 	r.Steps[0].Workers = []connbench.WorkerLoad{{Name: "north"}}
 	if got := outcomeOf(t, r, "rate>1/s"); got != condition.Passed {
