@@ -38,12 +38,12 @@ func (c *Condition) String() string {
 // Outcome is how a check ended.
 type Outcome string
 
-// The outcomes.
+// The outcomes of checking a condition.
 const (
 	Passed      Outcome = "passed"
 	Failed      Outcome = "failed"
 	NotMeasured Outcome = "not measured"
-	NoEvidence  Outcome = "no evidence" // it holds for an [Observation.Empty]
+	NoEvidence  Outcome = "no evidence" // the condition holds, but only for an [Observation.Empty]
 )
 
 // Worst returns failed if any outcome is, else the first that is not passed, else passed. Each report has its own word for what
@@ -58,12 +58,12 @@ func Worst[O ~string](outcomes ...O) O {
 	return worst
 }
 
-// Result is the outcome of a condition and what it rests on.
+// Result holds the outcome of a condition and the observation behind it.
 type Result struct {
 	Outcome  Outcome
-	Observed string // for people; "" without an observation
+	Observed string // the observed value, formatted for display; "" without an observation
 	Note     string // the source of the value, or why the condition was not measured
-	Gap      *Gap   // that keeps the condition from being measured, if one does
+	Gap      *Gap   // the gap that prevented a measurement, if any
 }
 
 // Check evaluates c.

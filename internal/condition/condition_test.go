@@ -27,7 +27,7 @@ func parse(t *testing.T, text string) Condition {
 	return c
 }
 
-func TestConditionsAreReadAsPeopleWriteThem(t *testing.T) {
+func TestParseAcceptsCommonNotations(t *testing.T) {
 	for _, c := range []struct {
 		text, prefix, metric string
 		op                   Op
@@ -54,7 +54,7 @@ func TestConditionsAreReadAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestAPairOfAFileIsTheSameCondition(t *testing.T) {
+func TestParsePairGivesTheSameConditionAsParse(t *testing.T) {
 	for pair, want := range map[[2]string]string{
 		{"admission.p99", "< 45s"}: "admission.p99 < 45s", {"orders.connected", "500"}: "orders.connected = 500",
 	} {
@@ -64,7 +64,7 @@ func TestAPairOfAFileIsTheSameCondition(t *testing.T) {
 	}
 }
 
-func TestMistakesAreRefusedWithTheRemedy(t *testing.T) {
+func TestInvalidConditionsAreRefusedWithARemedy(t *testing.T) {
 	for text, want := range map[string]string{
 		"admision.p99<10s":          "did you mean admission.p99?",
 		"Connected=1":               "did you mean connected?",

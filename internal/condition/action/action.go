@@ -1,5 +1,5 @@
-// Package action says what each action of a scenario does. The parser, the plan and the runner ask for a trait instead of listing
-// actions, so a new action is not missed in one of them.
+// Package action describes the traits of each scenario action. The parser, the plan and the runner test for a trait
+// instead of listing actions, so that none of them can miss a new action.
 package action
 
 import (

@@ -144,7 +144,7 @@ func (a *App) state(now Instant) state {
 		if a.isOverdue(now, l.oldest()) {
 			return notWorking
 		}
-		worst = max(worst, l.shows(a.group.work))
+		worst = max(worst, l.shows(a.group.workSince))
 	}
 	return worst
 }

@@ -15,7 +15,7 @@ type Spec struct {
 
 	Consumer bool
 	Every    time.Duration
-	// Patience is how long a request may be unfinished in an application that works.
+	// Patience is how long a request may stay unfinished before its application no longer counts as working.
 	Patience time.Duration
 	// FetchWait is how long a broker holds an empty fetch. If it is above 0, a consumer always has a fetch under way. Otherwise it
 	// fetches when a commit is due.
@@ -27,18 +27,18 @@ type Spec struct {
 	Heartbeat time.Duration
 }
 
-// Group is the applications of a client group. It and its applications are safe for concurrent use.
+// Group tracks the applications of a client group. It and its applications are safe for concurrent use.
 type Group struct {
 	spec Spec
 
-	mu        sync.Mutex // guards what follows, and the applications
-	apps      []*App
-	report    Report
-	responses Instant // operations that began before are not counted
-	work      Instant // and those that began before this do not show who works
-	failure   note    // the latest error that an application saw
-	warning   note    // the latest that a library retried
-	gapsRead  int     // how many of the gaps of Owners it has reported, or has not been running for
+	mu             sync.Mutex // guards the fields below, and the applications
+	apps           []*App
+	report         Report
+	responsesSince Instant // when [Group.ForgetResponses] was last called; see [Group.predatesChange]
+	workSince      Instant // operations that began before this time do not show whether an application works
+	failure        note    // the latest error that an application saw
+	warning        note    // the latest error that a library retried
+	gapsRead       int     // how many gaps of Owners the group has reported, or has skipped because it was not running
 }
 
 // note is a text, and when it was reported.
@@ -64,7 +64,7 @@ func (g *Group) Add(index int) *App {
 func (g *Group) ForgetResponses(now Instant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.responses = now
+	g.responsesSince = now
 	r := &g.report
 	r.Responses = 0
 	r.Errors = 0
@@ -77,7 +77,7 @@ func (g *Group) ForgetResponses(now Instant) {
 func (g *Group) ForgetWork(now Instant) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.work = now
+	g.workSince = now
 }
 
 // Outcome is how an operation ended for the application.
@@ -129,8 +129,8 @@ func (g *Group) Records(now, began Instant, n int) {
 
 // predatesChange reports whether a result may be a broker's decision from before [Group.ForgetResponses].
 func (g *Group) predatesChange(now, began Instant, outcome Outcome) bool {
-	wasUnderWay := began < g.responses && now-g.responses <= g.spec.Patience
-	wasStuck := outcome == OK && g.responses-began > g.spec.Patience // so it is the change that has let it through
+	wasUnderWay := began < g.responsesSince && now-g.responsesSince <= g.spec.Patience
+	wasStuck := outcome == OK && g.responsesSince-began > g.spec.Patience // so it is the change that has let it through
 	return wasUnderWay && !wasStuck && outcome != GaveUp
 }
 

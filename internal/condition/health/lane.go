@@ -5,24 +5,25 @@ import (
 	"slices"
 )
 
-// lane is the requests of one kind that an application sends to one broker: the records or the fetches of a partition, or its commits.
+// lane tracks the requests of one kind that an application sends to one broker: the records or the fetches of a
+// partition, or its commits.
 type lane struct {
-	began       Instant // of the latest operation that has ended; 0: none
-	ok          bool    // it succeeded
-	succeeded   Instant // when one last did
-	failedSince Instant // when the first was due of those that have failed since; 0: none
+	began       Instant // when the latest finished operation began; 0 if there is none
+	ok          bool    // that operation succeeded
+	succeeded   Instant // when an operation last succeeded
+	failedSince Instant // when the first operation that has failed since then was due; 0 if none has failed
 
-	// A producer's records, by when they were due, in that order.
+	// For a producer: the due times of its unacknowledged records, in ascending order.
 	waiting []Instant
-	lost    []Instant // they have failed, and no later record has succeeded
+	lost    []Instant // records that have failed, with no later record succeeding
 
-	// A consumer's commits or fetches.
-	due    Instant // of the next one, or of the one that is under way
-	served Instant // what was due until then has succeeded
-	owned  bool    // a consumer that subscribes has the partition
+	// For a consumer: its commits or fetches.
+	due    Instant // when the next operation, or the one in progress, is due
+	served Instant // all operations due until this time have succeeded
+	owned  bool    // the partition is assigned to this subscribing consumer
 
 	broker    string
-	successor string // the leader since a change that came while the lane waited for broker
+	successor string // the new leader, if leadership changed while the lane was waiting for broker
 }
 
 // settle keeps the result of the operation that began last.

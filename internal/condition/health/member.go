@@ -71,7 +71,7 @@ func (a *App) heartbeat(now, began Instant, ok bool) {
 	}
 	l.due = now + a.group.spec.Heartbeat
 	a.idleSince = cmp.Or(a.idleSince, now)
-	if a.heard <= a.group.work && began > a.group.work {
+	if a.heard <= a.group.workSince && began > a.group.workSince {
 		a.heard = now
 	}
 }
@@ -79,7 +79,7 @@ func (a *App) heartbeat(now, began Instant, ok bool) {
 // isHeard reports whether a member has had a heartbeat since [Group.ForgetWork], and the time to act on the assignment in it.
 func (a *App) isHeard(now Instant) bool {
 	const toAct = 500 * time.Millisecond
-	return a.heard > a.group.work && now-a.heard > toAct
+	return a.heard > a.group.workSince && now-a.heard > toAct
 }
 
 // awaitsShare reports whether a member without partitions may still get some. Another has to give them up first, at its next heartbeat.

@@ -10,11 +10,11 @@ func (a *App) Sent(partition int, at Instant) {
 	}
 }
 
-// Result is the end of a partition's records.
+// Result reports that some records of a partition have been acknowledged or have failed.
 type Result struct {
 	Partition int
-	Through   Instant // the records are those that were sent until then
-	Began     Instant // of the request, or when the application sent the last of them
+	Through   Instant // the result covers the records sent until this time
+	Began     Instant // when the request began, or when the application sent the last of these records
 	OK        bool
 }
 

@@ -4,21 +4,21 @@ import (
 	"time"
 )
 
-// Report is what a group's applications did since the previous report, and their state now.
+// Report holds the activity of a group's applications since the previous report, and their current state.
 type Report struct {
-	// Working is the applications whose latest request to each leader since [Group.ForgetWork] succeeded, with none overdue. Undecided is
-	// those that have neither all these results nor anything overdue.
+	// Working counts the applications whose latest request to each leader since [Group.ForgetWork] succeeded, with none
+	// overdue. Undecided counts those that still lack some of these results, but have nothing overdue.
 	Working, Undecided int
-	// Responses counts the records, commits and fetches that a broker has answered. Errors is what the application saw fail, with or
-	// without a response.
+	// Responses counts the records, commits and fetches that got a response from a broker. Errors counts the failures
+	// that the applications saw, with or without a response.
 	Responses, Errors, Denied, Records int
 	// Rebalances counts the assignments that the members of a consumer group have received.
 	Rebalances int
 	// LastError is the latest of those errors.
 	LastError string
 
-	Delays  []time.Duration // of the records and commits that succeeded
-	Waiting []time.Duration // the ages of those that have not
+	Delays  []time.Duration // the delays of the records and commits that succeeded
+	Waiting []time.Duration // the ages of those that have not succeeded yet
 	GivenUp []time.Duration // the ages of those that were overdue or had failed when their application was stopped
 
 	Details
