@@ -1,6 +1,6 @@
-// Package arch keeps the shape of the tree: its tests parse the sources and fail when a package imports what it must not
-// know, lacks the comment that says what it is, or registers one fact in two places. The rules are those of ARCHITECTURE.md.
+// Package arch enforces the rules of ARCHITECTURE.md. Its tests parse the sources and fail if, for example, a package
+// has a forbidden import, a package comment is missing, or a spec is focused.
 //
-// The files are parsed in the test itself: a test that asked `go list` would be cached wrongly, since the test cache does
-// not see what a child process reads.
+// The tests parse the files themselves. A test that ran `go list` would be cached incorrectly, because the test cache
+// does not see the files that a child process reads.
 package arch

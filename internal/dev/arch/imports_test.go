@@ -6,52 +6,54 @@ import (
 	"testing"
 )
 
-// below returns the folders of internal that broker and netlab may import. They import only each other.
-func below() []string {
+// lowerPackages returns the directories of internal that broker and netlab may import. They import only each other.
+func lowerPackages() []string {
 	return prefixed("aclneeds", "condition", "javaprops", "kafkaagent", "kafkaconfig", "nonblock", "principal", "rootless", "serverconfig",
 		"testenv", "textfmt", "texttable", "tlsparams")
 }
 
-// above returns the folders of internal that build on broker, bpf and netlab.
-func above() []string {
+// upperPackages returns the directories of internal that build on broker, bpf and netlab.
+func upperPackages() []string {
 	return prefixed("acltools", "benchgate", "dev", "kafkaversion", "kernel", "kernelsource", "labclient", "labconfig", "observe", "reconcile",
 		"scenariofile", "snapshot", "webui")
 }
 
-func prefixed(folders ...string) []string {
-	for i := range folders {
-		folders[i] = "internal/" + folders[i]
+func prefixed(dirs ...string) []string {
+	for i := range dirs {
+		dirs[i] = "internal/" + dirs[i]
 	}
-	return folders
+	return dirs
 }
 
-// parts says what each part may import of this module besides itself. A part is the longest prefix that matches a folder.
-func parts() map[string][]string {
+// allowedImports maps each part of the module to the other parts that it may import. A directory belongs to the part
+// that is its longest matching prefix.
+func allowedImports() map[string][]string {
 	product := []string{"broker", "bpf", "netlab", "kernelcount", "scenarios", "internal"}
 	all := map[string][]string{
 		"cmd":         {"*"},
 		"scenarios":   product,
-		"broker":      below(),
-		"netlab":      below(),
+		"broker":      lowerPackages(),
+		"netlab":      lowerPackages(),
 		"bpf":         {},
 		"kernelcount": {"broker", "internal/kernelsource"},
 		"e2e":         {},
-		"examples":    {"scenarios"}, // as a module of somebody else has it
+		"examples":    {"scenarios"}, // the examples show how another module would use brokerlab
 	}
-	for _, dir := range below() {
-		all[dir] = below()
+	for _, dir := range lowerPackages() {
+		all[dir] = lowerPackages()
 	}
-	for _, dir := range above() {
+	for _, dir := range upperPackages() {
 		all[dir] = product
 	}
 	// A program that embeds the broker links these two.
-	all["internal/kernel"] = append(below(), "bpf")
-	all["internal/kernelsource"] = append(below(), "broker", "bpf", "netlab", "internal/kernel")
+	all["internal/kernel"] = append(lowerPackages(), "bpf")
+	all["internal/kernelsource"] = append(lowerPackages(), "broker", "bpf", "netlab", "internal/kernel")
 	return all
 }
 
-// Packages that are arithmetic, or that programs of others build upon: they import the standard library and what is named here.
-func pure() map[string][]string {
+// purePackages returns the packages that only compute, or that other programs build on. Each may import only the
+// standard library and the packages listed for it.
+func purePackages() map[string][]string {
 	return map[string][]string{
 		"broker/acl":     {"github.com/gaissmai/bart", module + "/internal/aclneeds"},
 		"broker/quota":   {},
@@ -66,9 +68,9 @@ func pure() map[string][]string {
 	}
 }
 
-func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
-	for _, f := range tree(t) {
-		part, allowed := partOf(f.dir)
+func TestPackagesFollowTheImportRules(t *testing.T) {
+	for _, f := range parseModule(t) {
+		part, allowed := findPart(f.dir)
 		if part == "" {
 			if f.dir != "." {
 				t.Errorf("%s/%s belongs to no part: name it in below(), above() or parts()", f.dir, f.name)
@@ -78,14 +80,14 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 		if slices.Contains(allowed, "*") {
 			continue
 		}
-		for _, dir := range f.imports() {
-			ok := under(dir, part)
+		for _, dir := range f.moduleImports() {
+			ok := isUnder(dir, part)
 			for _, a := range allowed {
-				ok = ok || under(dir, a)
+				ok = ok || isUnder(dir, a)
 			}
 			// A test may use the helpers for tests, and probe the kernel.
-			ok = ok || f.test && !under(f.dir, "e2e") && (dir == "internal/testenv" || dir == "internal/kernel")
-			ok = ok || f.test && dir == "internal/dev/browsertest"
+			ok = ok || f.isTest && !isUnder(f.dir, "e2e") && (dir == "internal/testenv" || dir == "internal/kernel")
+			ok = ok || f.isTest && dir == "internal/dev/browsertest"
 			if !ok {
 				t.Errorf("%s/%s imports %s, which %s must not know", f.dir, f.name, dir, part)
 			}
@@ -93,9 +95,9 @@ func TestPartsImportOnlyWhatTheyMayKnow(t *testing.T) {
 	}
 }
 
-func partOf(dir string) (part string, allowed []string) {
-	for p, a := range parts() {
-		if under(dir, p) && len(p) > len(part) {
+func findPart(dir string) (part string, allowed []string) {
+	for p, a := range allowedImports() {
+		if isUnder(dir, p) && len(p) > len(part) {
 			part, allowed = p, a
 		}
 	}
@@ -103,9 +105,9 @@ func partOf(dir string) (part string, allowed []string) {
 }
 
 func TestPurePackagesImportOnlyTheStandardLibrary(t *testing.T) {
-	for _, f := range tree(t) {
-		allowed, isPure := pure()[f.dir]
-		if !isPure || f.test {
+	for _, f := range parseModule(t) {
+		allowed, isPure := purePackages()[f.dir]
+		if !isPure || f.isTest {
 			continue
 		}
 		for _, spec := range f.ast.Imports {
@@ -117,12 +119,12 @@ func TestPurePackagesImportOnlyTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// A database is big, and one thing that a broker keeps is in one.
-func TestOnlyTheStoreOfPushesHasADatabase(t *testing.T) {
-	for _, f := range tree(t) {
+// The database is a large dependency, and only the store of pushed configs needs it.
+func TestOnlyTheConfigPushStoreImportsADatabase(t *testing.T) {
+	for _, f := range parseModule(t) {
 		for _, spec := range f.ast.Imports {
 			path := importPath(spec)
-			if f.dir != "broker/configpush/store" && (strings.HasPrefix(path, "modernc.org/") || path == "database/sql" && !f.test) {
+			if f.dir != "broker/configpush/store" && (strings.HasPrefix(path, "modernc.org/") || path == "database/sql" && !f.isTest) {
 				t.Errorf("%s/%s imports %s: only broker/configpush/store does", f.dir, f.name, path)
 			}
 		}
@@ -130,21 +132,21 @@ func TestOnlyTheStoreOfPushesHasADatabase(t *testing.T) {
 }
 
 func TestOnlyNetnsLocksThreads(t *testing.T) {
-	for _, f := range tree(t) {
-		if f.test || under(f.dir, "netlab/netns") {
+	for _, f := range parseModule(t) {
+		if f.isTest || isUnder(f.dir, "netlab/netns") {
 			continue
 		}
-		if calls(f.ast, "runtime", "LockOSThread") {
+		if callsFunction(f.ast, "runtime", "LockOSThread") {
 			t.Errorf("%s/%s locks a thread: only netlab/netns does", f.dir, f.name)
 		}
 	}
 }
 
 // Logic that two commands need belongs below internal.
-func TestCommandPackagesShareOnlyWhatIsMeantForIt(t *testing.T) {
+func TestCommandPackagesImportOnlyTheSharedCommandPackages(t *testing.T) {
 	const commands = "cmd/brokerlab/internal/"
-	for _, f := range tree(t) {
-		for _, dir := range f.imports() {
+	for _, f := range parseModule(t) {
+		for _, dir := range f.moduleImports() {
 			name, isCommand := strings.CutPrefix(dir, commands)
 			shared := slices.Contains([]string{"cli", "examples", "memory"}, name) || f.dir == commands+"acls" && name == "kafkatools"
 			if isCommand && !shared && strings.HasPrefix(f.dir, commands) && f.dir != commands+"command" {
@@ -152,7 +154,7 @@ func TestCommandPackagesShareOnlyWhatIsMeantForIt(t *testing.T) {
 			}
 		}
 		for _, spec := range f.ast.Imports {
-			if strings.HasPrefix(importPath(spec), "github.com/spf13/") && !under(f.dir, "cmd") {
+			if strings.HasPrefix(importPath(spec), "github.com/spf13/") && !isUnder(f.dir, "cmd") {
 				t.Errorf("%s/%s imports %s: only cmd knows flags", f.dir, f.name, importPath(spec))
 			}
 		}

@@ -18,30 +18,30 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// api is what the contract of one NN_name.go says.
-type api struct {
-	key      int16
-	name     string
-	does     string
-	versions string
-	needs    string
-	errors   string // of ours alone
-	differs  string
+// contract holds the documentation of one API, taken from the doc comment of its handler in NN_name.go.
+type contract struct {
+	key         int16
+	name        string
+	summary     string
+	versions    string
+	needs       string
+	errors      string // used only for APIs that Kafka does not have
+	differences string
 }
 
-// ours tells whether the message is none that Kafka has.
-func (a *api) ours() bool {
-	_, ok := protocol.DefaultKeys().Names()[a.key]
+// isExtension reports whether the API is one that Apache Kafka does not have.
+func (c *contract) isExtension() bool {
+	_, ok := protocol.DefaultKeys().Names()[c.key]
 	return ok
 }
 
-// readContracts reads the contracts, in the order of their keys.
-func readContracts(root string) ([]api, error) {
+// readContracts reads the contracts of all API handlers, sorted by API key.
+func readContracts(root string) ([]contract, error) {
 	files, err := filepath.Glob(filepath.Join(root, "broker", "internal", "api", "[0-9]*_*.go"))
 	if err != nil {
 		return nil, err
 	}
-	var all []api
+	var all []contract
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
@@ -52,60 +52,62 @@ func readContracts(root string) ([]api, error) {
 		}
 		all = append(all, a)
 	}
-	slices.SortFunc(all, func(a, b api) int { return cmp.Compare(a.key, b.key) })
+	slices.SortFunc(all, func(a, b contract) int { return cmp.Compare(a.key, b.key) })
 	return all, nil
 }
 
-func readContract(file string) (api, error) {
+// readContract reads the contract in one handler file. For an API that Kafka does not have, it also checks that the
+// contract lists every error that the file uses.
+func readContract(file string) (contract, error) {
 	number, _, _ := strings.Cut(filepath.Base(file), "_")
 	key, err := strconv.ParseInt(number, 10, 16)
 	if err != nil {
-		return api{}, err
+		return contract{}, err
 	}
 	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 	if err != nil {
-		return api{}, err
+		return contract{}, err
 	}
-	a := api{key: int16(key), name: kmsg.NameForKey(int16(key))}
-	if own, ok := protocol.DefaultKeys().Names()[a.key]; ok {
-		a.name = own
+	a := contract{key: int16(key), name: kmsg.NameForKey(int16(key))}
+	if name, ok := protocol.DefaultKeys().Names()[a.key]; ok {
+		a.name = name
 	}
 	for _, d := range parsed.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok || !strings.Contains(f.Doc.Text(), "\nVersions: ") {
 			continue
 		}
-		a.read(f.Name.Name, f.Doc.Text())
+		a.parseDoc(f.Name.Name, f.Doc.Text())
 	}
-	if a.does == "" || a.versions == "" || a.needs == "" || a.differs == "" {
-		return api{}, fmt.Errorf("incomplete contract %+v: it needs a summary, Versions, Needs and Differs from Kafka", a)
+	if a.summary == "" || a.versions == "" || a.needs == "" || a.differences == "" {
+		return contract{}, fmt.Errorf("incomplete contract %+v: it needs a summary, Versions, Needs and Differs from Kafka", a)
 	}
-	if a.ours() {
+	if a.isExtension() {
 		for _, name := range errorNames(parsed) {
 			if !strings.Contains(a.errors, name) {
-				return api{}, fmt.Errorf("the handler returns %s, which is missing from Errors: %q", name, a.errors)
+				return contract{}, fmt.Errorf("the handler returns %s, which is missing from Errors: %q", name, a.errors)
 			}
 		}
 	}
 	return a, nil
 }
 
-// read takes the parts of a contract out of its text.
-func (a *api) read(function, text string) {
-	about, rest, _ := strings.Cut(text, "\nVersions: ")
-	a.does = strings.TrimSuffix(strings.Join(strings.Fields(strings.TrimPrefix(about, function+" ")), " "), ".")
-	parts := map[string]*string{"Versions": &a.versions, "Needs": &a.needs, "Errors": &a.errors, "Differs from Kafka": &a.differs}
-	var at *string
+// parseDoc fills in the contract from the doc comment of the handler named function.
+func (c *contract) parseDoc(function, text string) {
+	summary, rest, _ := strings.Cut(text, "\nVersions: ")
+	c.summary = strings.TrimSuffix(strings.Join(strings.Fields(strings.TrimPrefix(summary, function+" ")), " "), ".")
+	parts := map[string]*string{"Versions": &c.versions, "Needs": &c.needs, "Errors": &c.errors, "Differs from Kafka": &c.differences}
+	var current *string
 	for line := range strings.SplitSeq("Versions: "+rest, "\n") {
 		if heading, value, ok := strings.Cut(line, ": "); ok && parts[heading] != nil {
-			at, line = parts[heading], value
+			current, line = parts[heading], value
 		}
-		*at = strings.TrimSpace(*at + " " + line)
+		*current = strings.TrimSpace(*current + " " + line)
 	}
-	a.versions = strings.TrimSuffix(a.versions, ".")
+	c.versions = strings.TrimSuffix(c.versions, ".")
 }
 
-// errorNames are Kafka's names of the errors that a file uses.
+// errorNames returns Kafka's names for the kerr errors that file uses.
 func errorNames(file *ast.File) []string {
 	var names []string
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -114,15 +116,15 @@ func errorNames(file *ast.File) []string {
 			return true
 		}
 		if pkg, ok := sel.X.(*ast.Ident); ok && pkg.Name == "kerr" && sel.Sel.Name != "Error" {
-			names = append(names, kafkaName(sel.Sel.Name))
+			names = append(names, upperSnakeCase(sel.Sel.Name))
 		}
 		return true
 	})
 	return names
 }
 
-// kafkaName is InvalidRequest as INVALID_REQUEST.
-func kafkaName(camel string) string {
+// upperSnakeCase converts a name such as InvalidRequest to INVALID_REQUEST.
+func upperSnakeCase(camel string) string {
 	var b strings.Builder
 	for i, r := range camel {
 		if i > 0 && unicode.IsUpper(r) {
@@ -147,30 +149,30 @@ they need.
 |---|---|---|---|---|---|---|
 `
 
-// writeTables writes the page up to the schemas.
-func writeTables(b *strings.Builder, apis []api, standalone, shared offered) {
+// writeTables writes the tables of APIs and differences, followed by the introduction to the schemas.
+func writeTables(b *strings.Builder, apis []contract, standalone, shared offered) {
 	b.WriteString(intro)
 	for i := range apis {
 		a := &apis[i]
 		name := a.name
-		if a.ours() {
+		if a.isExtension() {
 			name = fmt.Sprintf("[%s](#%s-key-%d)", name, strings.ToLower(name), a.key)
 		}
 		fmt.Fprintf(b, "| %d | %s | %s | %s | %s | %s | %s |\n",
-			a.key, name, standalone.versions(a), shared.versions(a), a.versions, cell(a.does), cell(strings.TrimSuffix(a.needs, ".")))
+			a.key, name, standalone.versions(a), shared.versions(a), a.versions, escapeCell(a.summary), escapeCell(strings.TrimSuffix(a.needs, ".")))
 	}
 	b.WriteString("\n## Differences from Kafka\n\nAPIs that are not listed have no known difference of their own.\n" +
 		"[differences.md](differences.md) covers the broker as a whole.\n\n| API | difference |\n|---|---|\n")
 	for i := range apis {
 		a := &apis[i]
-		if text := a.differs; !strings.HasPrefix(text, "nothing known.") && !a.ours() {
-			fmt.Fprintf(b, "| %s | %s |\n", a.name, cell(text))
+		if text := a.differences; !strings.HasPrefix(text, "nothing known.") && !a.isExtension() {
+			fmt.Fprintf(b, "| %s | %s |\n", a.name, escapeCell(text))
 		}
 	}
-	b.WriteString(schemas)
+	b.WriteString(schemasIntro)
 }
 
-const schemas = `
+const schemasIntro = `
 ## APIs that Kafka does not have
 
 ListClientConnections is from KIP-1329 and PushConfig from KIP-1324. ` + "`list.client.connections.api.key` and\n`push.config.api.key`" +
@@ -185,5 +187,5 @@ Go programs can use ` + "`broker/admin`" + `. Other clients can encode the messa
 - An unsupported version is handled as in Kafka. A denied request gets CLUSTER_AUTHORIZATION_FAILED (31).
 `
 
-// cell is text inside a table.
-func cell(text string) string { return regexp.MustCompile(`\|`).ReplaceAllString(text, `\|`) }
+// escapeCell escapes the vertical bars in text, for use in a Markdown table cell.
+func escapeCell(text string) string { return regexp.MustCompile(`\|`).ReplaceAllString(text, `\|`) }

@@ -15,19 +15,19 @@ import (
 )
 
 func main() {
-	if err := write(context.Background(), os.Stdout, "."); err != nil {
+	if err := writeReference(context.Background(), os.Stdout, "."); err != nil {
 		_, _ = os.Stderr.WriteString("reference: " + err.Error() + "\n")
 		os.Exit(1) //nolint:forbidigo // this is main
 	}
 }
 
-// write prints the reference of the tree at root.
-func write(ctx context.Context, w io.Writer, root string) error {
+// writeReference writes the reference page for the repository at root.
+func writeReference(ctx context.Context, w io.Writer, root string) error {
 	apis, err := readContracts(root)
 	if err != nil {
 		return err
 	}
-	messages, err := readMessages(root)
+	messages, err := readProtocolTypes(root)
 	if err != nil {
 		return err
 	}
@@ -42,8 +42,8 @@ func write(ctx context.Context, w io.Writer, root string) error {
 	page := &strings.Builder{}
 	writeTables(page, apis, standalone, shared)
 	for i := range apis {
-		if apis[i].ours() {
-			err = errors.Join(err, messages.describe(page, &apis[i]))
+		if apis[i].isExtension() {
+			err = errors.Join(err, messages.writeSchemas(page, &apis[i]))
 		}
 	}
 	if err != nil {

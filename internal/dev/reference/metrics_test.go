@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// docs/metrics.md names each series of the code, with its type, and no other.
-func TestThePageOfMetricsIsTheCodes(t *testing.T) {
+// docs/metrics.md must list exactly the metrics that the code defines, each with its type.
+func TestMetricsPageMatchesTheCode(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../docs/metrics.md")
 	if err != nil {
@@ -28,23 +28,24 @@ func TestThePageOfMetricsIsTheCodes(t *testing.T) {
 			documented[name[1]] = m[2]
 		}
 	}
-	if coded := series(t, "../../../broker"); !maps.Equal(coded, documented) {
-		for name, kind := range coded {
+	if inCode := findMetrics(t, "../../../broker"); !maps.Equal(inCode, documented) {
+		for name, kind := range inCode {
 			if documented[name] != kind {
 				t.Errorf("docs/metrics.md has %s as %q, the code as %q", name, documented[name], kind)
 			}
 		}
 		for name := range documented {
-			if coded[name] == "" {
+			if inCode[name] == "" {
 				t.Errorf("docs/metrics.md has %s, the code has not", name)
 			}
 		}
 	}
 }
 
-// series finds the names of the code's series with their types: the first argument of a function called gauge or counter, behind
-// what that function puts before it, and names given in options.
-func series(t *testing.T, dir string) map[string]string {
+// findMetrics returns the type of each metric that the code in dir defines, by name. It takes names from the string
+// arguments of functions called gauge or counter, and from option structs such as GaugeOpts. If a file builds names by
+// concatenation, their prefix is added.
+func findMetrics(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	found := map[string]string{}
 	err := filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
@@ -57,20 +58,20 @@ func series(t *testing.T, dir string) map[string]string {
 		}
 		prefix := ""
 		ast.Inspect(file, func(n ast.Node) bool {
-			if sum, ok := n.(*ast.BinaryExpr); ok && ours(text(sum.X)) {
-				prefix = text(sum.X)
+			if sum, ok := n.(*ast.BinaryExpr); ok && isMetricName(stringLiteral(sum.X)) {
+				prefix = stringLiteral(sum.X)
 			}
 			return true
 		})
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CallExpr:
-				kind := nameOf(n.Fun)
+				kind := identName(n.Fun)
 				if kind != "gauge" && kind != "counter" {
 					return true
 				}
 				for _, arg := range n.Args {
-					if name := text(arg); ours(name) {
+					if name := stringLiteral(arg); isMetricName(name) {
 						found[name] = kind
 						break
 					} else if name != "" && prefix != "" {
@@ -79,10 +80,10 @@ func series(t *testing.T, dir string) map[string]string {
 					}
 				}
 			case *ast.CompositeLit:
-				kind, isOptions := strings.CutSuffix(nameOf(n.Type), "Opts")
+				kind, isOptions := strings.CutSuffix(identName(n.Type), "Opts")
 				for _, e := range n.Elts {
-					if kv, ok := e.(*ast.KeyValueExpr); ok && isOptions && ours(text(kv.Value)) {
-						found[text(kv.Value)] = strings.ToLower(kind)
+					if kv, ok := e.(*ast.KeyValueExpr); ok && isOptions && isMetricName(stringLiteral(kv.Value)) {
+						found[stringLiteral(kv.Value)] = strings.ToLower(kind)
 					}
 				}
 			}
@@ -96,8 +97,8 @@ func series(t *testing.T, dir string) map[string]string {
 	return found
 }
 
-// text is a string literal's.
-func text(e ast.Expr) string {
+// stringLiteral returns the value of e if e is a string literal, and "" otherwise.
+func stringLiteral(e ast.Expr) string {
 	lit, ok := e.(*ast.BasicLit)
 	if !ok || lit.Kind != token.STRING {
 		return ""
@@ -109,6 +110,6 @@ func text(e ast.Expr) string {
 	return s
 }
 
-func ours(name string) bool {
+func isMetricName(name string) bool {
 	return strings.HasPrefix(name, "kafka_") || strings.HasPrefix(name, "brokerlab_")
 }

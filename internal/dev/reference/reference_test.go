@@ -8,10 +8,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *testing.T) {
+func TestReferenceListsAPIsAndTheFieldsOfExtensionMessages(t *testing.T) {
 	t.Parallel()
 	var page strings.Builder
-	if err := write(t.Context(), &page, "../../.."); err != nil {
+	if err := writeReference(t.Context(), &page, "../../.."); err != nil {
 		t.Fatal(err)
 	}
 	for key, name := range protocol.DefaultKeys().Names() {
@@ -22,7 +22,7 @@ func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *test
 	for _, want := range []string{
 		"| 0 | Produce | 3-13 | 3-13 | 3-13 |", "| 2 | ListOffsets | 1-10 | 1-10 | 1-11 |", "| 18 | ApiVersions |",
 		"| &emsp;`TLS` | struct or absent |", "| &emsp;&emsp;`CipherSuite` | string | IANA name |", // nested twice
-		"| `Group` | struct | all ports together", "| &emsp;`ServedMax` | int64 |", // a struct inside
+		"| `Group` | struct | all ports together", "| &emsp;`ServedMax` | int64 |", // a nested struct
 		"| `Cursor` | bytes or null |", "INVALID_REQUEST for an address filter",
 	} {
 		if !strings.Contains(page.String(), want) {
@@ -31,10 +31,10 @@ func TestTheReferenceHasEveryFileOfTheTableAndEveryFieldOfOurOwnMessages(t *test
 	}
 }
 
-func TestKafkasNamesOfErrorsAreMadeOfGos(t *testing.T) {
+func TestGoErrorNamesConvertToKafkaNames(t *testing.T) {
 	t.Parallel()
 	for camel, want := range map[string]string{"InvalidRequest": "INVALID_REQUEST", "UnknownServerError": "UNKNOWN_SERVER_ERROR"} {
-		if got := kafkaName(camel); got != want {
+		if got := upperSnakeCase(camel); got != want {
 			t.Errorf("kafkaName(%q) = %q, want %q", camel, got, want)
 		}
 	}

@@ -11,16 +11,16 @@ import (
 	"strings"
 )
 
-// messages is package protocol as its sources have it.
-type messages struct {
-	docs    map[string]string            // of each struct
-	notes   map[string]map[string]string // of each field of each struct
-	types   map[string]map[string]string // the same, where a field is a struct of the package
-	methods map[string]*ast.FuncDecl     // the method fields of each struct
+// protocolTypes holds the structs that were parsed from the sources of package protocol.
+type protocolTypes struct {
+	structDocs    map[string]string            // doc comments, by struct name
+	fieldDocs     map[string]map[string]string // field comments, by struct and field name
+	fieldTypes    map[string]map[string]string // the type names of fields, by struct and field name
+	fieldsMethods map[string]*ast.FuncDecl     // each struct's method named "fields"
 }
 
-func readMessages(root string) (*messages, error) {
-	m := &messages{docs: map[string]string{}, notes: map[string]map[string]string{}, types: map[string]map[string]string{}, methods: map[string]*ast.FuncDecl{}}
+func readProtocolTypes(root string) (*protocolTypes, error) {
+	p := &protocolTypes{structDocs: map[string]string{}, fieldDocs: map[string]map[string]string{}, fieldTypes: map[string]map[string]string{}, fieldsMethods: map[string]*ast.FuncDecl{}}
 	files, err := filepath.Glob(filepath.Join(root, "broker", "protocol", "*.go"))
 	if err != nil {
 		return nil, err
@@ -31,49 +31,51 @@ func readMessages(root string) (*messages, error) {
 			return nil, err
 		}
 		for _, d := range parsed.Decls {
-			m.take(d)
+			p.addDecl(d)
 		}
 	}
-	return m, nil
+	return p, nil
 }
 
-func (m *messages) take(d ast.Decl) {
+func (p *protocolTypes) addDecl(d ast.Decl) {
 	switch d := d.(type) {
 	case *ast.FuncDecl:
 		if d.Name.Name == "fields" && d.Recv != nil {
 			if star, ok := d.Recv.List[0].Type.(*ast.StarExpr); ok {
-				m.methods[nameOf(star.X)] = d
+				p.fieldsMethods[identName(star.X)] = d
 			}
 		}
 	case *ast.GenDecl:
 		for _, spec := range d.Specs {
 			if t, ok := spec.(*ast.TypeSpec); ok {
 				if s, ok := t.Type.(*ast.StructType); ok {
-					m.takeStruct(t.Name.Name, d.Doc.Text(), s)
+					p.addStruct(t.Name.Name, d.Doc.Text(), s)
 				}
 			}
 		}
 	}
 }
 
-func (m *messages) takeStruct(name, doc string, s *ast.StructType) {
-	m.docs[name], m.notes[name], m.types[name] = plain(doc), map[string]string{}, map[string]string{}
+func (p *protocolTypes) addStruct(name, doc string, s *ast.StructType) {
+	p.structDocs[name], p.fieldDocs[name], p.fieldTypes[name] = commentToText(doc), map[string]string{}, map[string]string{}
 	for _, f := range s.Fields.List {
-		note := strings.TrimSpace(plain(f.Doc.Text()) + " " + plain(f.Comment.Text()))
+		note := strings.TrimSpace(commentToText(f.Doc.Text()) + " " + commentToText(f.Comment.Text()))
 		for _, n := range f.Names {
-			m.notes[name][n.Name], m.types[name][n.Name] = note, nameOf(f.Type)
+			p.fieldDocs[name][n.Name], p.fieldTypes[name][n.Name] = note, identName(f.Type)
 		}
 	}
 }
 
-// plain is a comment as one line, without its links and in the protocol's words.
-func plain(text string) string {
+// commentToText converts a Go comment to one line of text for the page. It removes the brackets of doc links and
+// replaces nil with null.
+func commentToText(text string) string {
 	text = regexp.MustCompile(`\bnil\b`).ReplaceAllString(text, "null")
 	text = regexp.MustCompile(`\[(\w[\w.]*)\]`).ReplaceAllString(text, "$1")
 	return strings.Join(strings.Fields(text), " ")
 }
 
-func nameOf(e ast.Expr) string {
+// identName returns the name of an identifier or the last part of a selector, and "" for any other expression.
+func identName(e ast.Expr) string {
 	switch e := e.(type) {
 	case *ast.Ident:
 		return e.Name
@@ -83,62 +85,64 @@ func nameOf(e ast.Expr) string {
 	return ""
 }
 
-// describe writes the part of the page that shows the request and the response of a.
-func (m *messages) describe(b *strings.Builder, a *api) error {
+// writeSchemas writes the section that shows the request and response of an API.
+func (p *protocolTypes) writeSchemas(b *strings.Builder, a *contract) error {
 	fmt.Fprintf(b, "\n### %s, key %d\n\n%s\n\n- Versions: %s\n- Needs: %s\n- Errors: %s\n",
-		a.name, a.key, upperFirst(a.does)+".", a.versions, a.needs, a.errors)
-	for _, of := range []string{"Request", "Response"} {
-		name := a.name + of
-		if m.docs[name] == "" {
+		a.name, a.key, upperFirst(a.summary)+".", a.versions, a.needs, a.errors)
+	for _, suffix := range []string{"Request", "Response"} {
+		name := a.name + suffix
+		if p.structDocs[name] == "" {
 			return fmt.Errorf("package protocol has no documented struct %s", name)
 		}
-		fmt.Fprintf(b, "\n**%s.** %s\n\n| field | type | description |\n|---|---|---|\n", of, upperFirst(m.about(name))+".")
-		if err := m.rows(b, name, 0); err != nil {
+		fmt.Fprintf(b, "\n**%s.** %s\n\n| field | type | description |\n|---|---|---|\n", suffix, upperFirst(p.structSummary(name))+".")
+		if err := p.writeFieldRows(b, name, 0); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// rows writes the fields of a struct in wire order, those of the structs in it indented below their field.
-func (m *messages) rows(b *strings.Builder, name string, depth int) error {
-	method := m.methods[name]
+// writeFieldRows writes one table row for each field of a struct, in wire order. The fields of a nested struct are
+// indented below their parent field.
+func (p *protocolTypes) writeFieldRows(b *strings.Builder, name string, depth int) error {
+	method := p.fieldsMethods[name]
 	if method == nil {
 		return errors.New("the struct has no fields method")
 	}
 	for _, statement := range method.Body.List {
-		field, wire, inner := step(statement)
+		field, wire, inner := parseFieldStatement(statement)
 		if wire == "tags" {
 			continue
 		}
 		if wire == "struct" {
-			inner = m.types[name][field]
+			inner = p.fieldTypes[name][field]
 		}
-		note := m.notes[name][field]
+		note := p.fieldDocs[name][field]
 		if inner != "" && note == "" {
-			note = m.about(inner)
+			note = p.structSummary(inner)
 		}
 		if field == "" || wire == "" || note == "" {
 			return fmt.Errorf("field %q (%s) of %s has no known wire type or no comment", field, wire, name)
 		}
-		fmt.Fprintf(b, "| %s`%s` | %s | %s |\n", strings.Repeat("&emsp;", depth), field, wire, cell(note))
+		fmt.Fprintf(b, "| %s`%s` | %s | %s |\n", strings.Repeat("&emsp;", depth), field, wire, escapeCell(note))
 		if inner == "" {
 			continue
 		}
-		if err := m.rows(b, inner, depth+1); err != nil {
+		if err := p.writeFieldRows(b, inner, depth+1); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// about is the doc of a struct without its name.
-func (m *messages) about(name string) string {
-	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(m.docs[name], name+" "), "is "), ".")
+// structSummary returns a struct's doc comment without the leading "Name is" and the final period.
+func (p *protocolTypes) structSummary(name string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(p.structDocs[name], name+" "), "is "), ".")
 }
 
-// step reads one statement of a method fields: the field, how it travels, and the struct inside it, if there is one.
-func step(s ast.Stmt) (field, wire, inner string) {
+// parseFieldStatement parses one statement of a "fields" method. It returns the field's name, its wire type and, if the
+// statement names one, the type of the nested struct.
+func parseFieldStatement(s ast.Stmt) (field, wire, inner string) {
 	e, ok := s.(*ast.ExprStmt)
 	if !ok {
 		return "", "", ""
@@ -147,34 +151,34 @@ func step(s ast.Stmt) (field, wire, inner string) {
 	if !ok {
 		return "", "", ""
 	}
-	verb := nameOf(call.Fun)
-	types := map[string]string{
+	callee := identName(call.Fun)
+	wireTypes := map[string]string{
 		"bool": "bool", "int8": "int8", "int16": "int16", "int32": "int32", "int64": "int64", "uint64": "uint64", "float64": "float64", "string": "string",
 		"nullableString": "string or null", "nullableBytes": "bytes or null", "tags": "tags", "array": "[]", "nullable": "struct or absent",
 		"tagsWithString": "string, tagged field 0", "tagsWithStruct": "struct, tagged field 0", "repeated": "string", "clientAddress": "string",
 	}
-	if verb == "fields" { // a struct inside
+	if callee == "fields" { // a nested struct
 		if sel, ok := call.Fun.(*ast.SelectorExpr); ok {
-			return nameOf(sel.X), "struct", ""
+			return identName(sel.X), "struct", ""
 		}
 	}
 	for _, arg := range call.Args {
 		switch arg := arg.(type) {
-		case *ast.UnaryExpr: // where the field is
-			field = nameOf(arg.X)
-		case *ast.Ident: // a function for elements that are no structs
+		case *ast.UnaryExpr: // the address of the field
+			field = identName(arg.X)
+		case *ast.Ident: // the codec function for array elements that are not structs
 			if arg.Name == "stringField" {
 				return field, "[]string", ""
 			}
-		case *ast.SelectorExpr: // the method of the struct inside
+		case *ast.SelectorExpr: // a method expression such as (*T).fields, which names the nested struct
 			if paren, ok := arg.X.(*ast.ParenExpr); ok {
 				if star, ok := paren.X.(*ast.StarExpr); ok {
-					inner = nameOf(star.X)
+					inner = identName(star.X)
 				}
 			}
 		}
 	}
-	return field, types[verb], inner
+	return field, wireTypes[callee], inner
 }
 
 func upperFirst(s string) string { return strings.ToUpper(s[:1]) + s[1:] }

@@ -20,7 +20,7 @@ type offered map[int16]int16
 
 // versions returns the part of a's versions that the broker serves. The lowest is the contract's: like Kafka, the broker
 // advertises Produce from version 0 and serves it from 3.
-func (o offered) versions(a *api) string {
+func (o offered) versions(a *contract) string {
 	highest, ok := o[a.key]
 	lowest, _, _ := strings.Cut(a.versions, "-")
 	switch text := strconv.Itoa(int(highest)); {

@@ -13,18 +13,19 @@ import (
 
 const module = "github.com/brokerlab/brokerlab"
 
-// file is one parsed source file; dir is its folder below the root with slashes, "." for the root.
-type file struct {
+// sourceFile is a parsed Go file. dir is its slash-separated directory relative to the module root, or "." for the
+// root.
+type sourceFile struct {
 	dir, name string
 	ast       *ast.File
-	test      bool
+	isTest    bool
 }
 
-// imports lists what f imports of this module, as folders below the root.
-func (f file) imports() []string {
+// moduleImports returns the packages of this module that f imports, as directories relative to the module root.
+func (f sourceFile) moduleImports() []string {
 	var dirs []string
 	for _, spec := range f.ast.Imports {
-		if dir, ours := strings.CutPrefix(importPath(spec), module+"/"); ours {
+		if dir, inModule := strings.CutPrefix(importPath(spec), module+"/"); inModule {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -39,11 +40,11 @@ func importPath(spec *ast.ImportSpec) string {
 	return path
 }
 
-// tree parses every Go file of the module, generated ones too.
-func tree(t *testing.T) []file {
+// parseModule parses every Go file of the module, including generated files.
+func parseModule(t *testing.T) []sourceFile {
 	t.Helper()
 	const root = "../../.."
-	var files []file
+	var files []sourceFile
 	fset := token.NewFileSet()
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -66,9 +67,9 @@ func tree(t *testing.T) []file {
 		if err != nil {
 			return err
 		}
-		files = append(files, file{
+		files = append(files, sourceFile{
 			dir: filepath.ToSlash(filepath.Dir(rel)), name: filepath.Base(rel),
-			ast: parsed, test: strings.HasSuffix(path, "_test.go"),
+			ast: parsed, isTest: strings.HasSuffix(path, "_test.go"),
 		})
 		return nil
 	})
@@ -81,5 +82,5 @@ func tree(t *testing.T) []file {
 	return files
 }
 
-// under tells whether dir is root or below it.
-func under(dir, root string) bool { return dir == root || strings.HasPrefix(dir, root+"/") }
+// isUnder reports whether dir is root or a directory below it.
+func isUnder(dir, root string) bool { return dir == root || strings.HasPrefix(dir, root+"/") }

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-func TestEveryPackageHasOneCommentThatSaysWhatItIs(t *testing.T) {
+func TestEveryPackageHasExactlyOnePackageComment(t *testing.T) {
 	comments, packages := map[string][]string{}, map[string]string{}
-	for _, f := range tree(t) {
-		if f.test {
+	for _, f := range parseModule(t) {
+		if f.isTest {
 			continue
 		}
 		packages[f.dir] = f.ast.Name.Name
@@ -31,10 +31,10 @@ func TestSuitesHaveNoSuiteLevelNodes(t *testing.T) {
 		"BeforeSuite", "AfterSuite", "SynchronizedBeforeSuite", "SynchronizedAfterSuite",
 		"ReportBeforeSuite", "ReportAfterSuite",
 	}
-	for _, f := range tree(t) {
-		// runner runs suites from the binary, and stage's RunSuite under go test.
-		runs := under(f.dir, "scenarios/runner") || f.dir == "scenarios/stage"
-		if !under(f.dir, "scenarios") || runs || f.test {
+	for _, f := range parseModule(t) {
+		// The runner runs the suites in the binary, and stage.RunSuite runs them under go test.
+		isRunner := isUnder(f.dir, "scenarios/runner") || f.dir == "scenarios/stage"
+		if !isUnder(f.dir, "scenarios") || isRunner || f.isTest {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
@@ -42,7 +42,7 @@ func TestSuitesHaveNoSuiteLevelNodes(t *testing.T) {
 			if !ok {
 				return true
 			}
-			if name := calledName(call); slices.Contains(nodes, name) {
+			if name := calleeName(call); slices.Contains(nodes, name) {
 				t.Errorf("%s/%s has a %s: only the runner has suite-level nodes", f.dir, f.name, name)
 			}
 			return true
@@ -53,17 +53,17 @@ func TestSuitesHaveNoSuiteLevelNodes(t *testing.T) {
 // A focused or pending spec would let a suite pass without running it.
 func TestNoSpecIsFocusedOrPending(t *testing.T) {
 	marks := []string{"FIt", "FDescribe", "FContext", "FWhen", "FSpecify", "XIt", "PIt", "XDescribe", "PDescribe", "XContext", "PContext"}
-	for _, f := range tree(t) {
+	for _, f := range parseModule(t) {
 		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok && slices.Contains(marks, calledName(call)) {
-				t.Errorf("%s/%s has a spec marked %s", f.dir, f.name, calledName(call))
+			if call, ok := n.(*ast.CallExpr); ok && slices.Contains(marks, calleeName(call)) {
+				t.Errorf("%s/%s has a spec marked %s", f.dir, f.name, calleeName(call))
 			}
 			return true
 		})
 	}
 }
 
-func calledName(call *ast.CallExpr) string {
+func calleeName(call *ast.CallExpr) string {
 	switch fun := call.Fun.(type) {
 	case *ast.Ident:
 		return fun.Name
@@ -73,8 +73,8 @@ func calledName(call *ast.CallExpr) string {
 	return ""
 }
 
-// calls tells whether f calls pkg.name.
-func calls(f *ast.File, pkg, name string) bool {
+// callsFunction reports whether f calls pkg.name.
+func callsFunction(f *ast.File, pkg, name string) bool {
 	found := false
 	ast.Inspect(f, func(n ast.Node) bool {
 		call, ok := n.(*ast.CallExpr)
