@@ -27,7 +27,7 @@ type File struct {
 	Entries  []Entry  // in the file's order, repeated keys included
 	Warnings []string // each begins with "file:line: "
 
-	last map[string]int // index in Entries by key
+	last map[string]int // for each key, the index of its last entry in Entries
 }
 
 // Entry is one key and its value, with escapes resolved. As in Java, the value keeps its trailing spaces: see [Trim].

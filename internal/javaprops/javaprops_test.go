@@ -47,7 +47,7 @@ func parse(t *testing.T, text string) *javaprops.File {
 	return f
 }
 
-func TestWhereIsTheFirstLineOfTheEntryThatHolds(t *testing.T) {
+func TestWhereReturnsTheFirstLineOfTheEffectiveEntry(t *testing.T) {
 	t.Parallel()
 	f := parse(t, "# comment\r\na=1\rb=x\\\r\n  y\n\nc=3\na=2\n")
 	for key, want := range map[string]string{"a": "f:7", "b": "f:3", "c": "f:6", "absent": "f"} {

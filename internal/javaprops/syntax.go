@@ -10,9 +10,9 @@ import (
 // blanks are the white space within a line.
 const blanks = " \t\f"
 
-// logicalLine is a line joined with those that continue it.
+// logicalLine is a line joined with its continuation lines.
 type logicalLine struct {
-	number int // of its first line, counted from 1
+	number int // the number of its first line, counted from 1
 	text   []byte
 }
 
