@@ -21,7 +21,7 @@ const (
 	waitingThread = readyThread + "?" // it does not watch /tmp yet
 )
 
-// Options are the choices of [Connect].
+// Options configures [Connect].
 type Options struct {
 	Attach  bool          // load the agent if the JVM has none
 	Tool    string        // "jattach" or "jcmd"; "" takes the first of them that is installed

@@ -103,7 +103,7 @@ func TestJavaagentNeedsNoAttachAndLetsTheJVMExit(t *testing.T) {
 	wantListError(t, a, fs.ErrClosed)
 }
 
-func TestAStoppedJVMTimesOutAndAnswersLater(t *testing.T) {
+func TestStoppedJVMTimesOutAndRespondsLater(t *testing.T) {
 	e := startLookalike(t, javaagent())
 	a, impatient := connect(t, e.pid, Options{}), connect(t, e.pid, Options{Timeout: 50 * time.Millisecond})
 	resume := stop(t, e)

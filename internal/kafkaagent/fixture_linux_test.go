@@ -66,10 +66,10 @@ log4j.appender.out=org.apache.log4j.ConsoleAppender
 log4j.appender.out.layout=org.apache.log4j.SimpleLayout
 `
 
-// kafka is a combined broker and controller.
+// kafka is a test fixture: an Apache Kafka process that is both broker and controller.
 type kafka struct {
-	version, java string   // of Kafka; the program
-	options       []string // of the JVM
+	version, java string   // the Kafka version and the java executable
+	options       []string // JVM options
 	isolated      bool     // it runs as nobody in its own mount, PID and network namespaces
 
 	pid          int

@@ -2,12 +2,13 @@ package kafkaagent
 
 import "net/netip"
 
-// Listing is what one Kafka process knows of its connections. Its strings come from clients and may hold control characters.
+// Listing holds the connections that one Kafka process knows. Its strings come from clients and may contain control
+// characters.
 type Listing struct {
 	NodeID       int32      `json:"nodeId"`
 	KafkaVersion string     `json:"kafkaVersion"` // "" when unknown
 	JavaVersion  string     `json:"javaVersion"`
-	Listeners    []Listener `json:"listeners"` // in a combined process, those of the controller too
+	Listeners    []Listener `json:"listeners"` // in a combined process, includes the controller's listeners
 	Channels     []Channel  `json:"channels"`  // in no order
 
 	// Incomplete is set when a network thread changed its table during every attempt to copy it: channels may be missing.

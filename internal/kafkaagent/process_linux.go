@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// process is one process, held by its directory in /proc. Once it has exited every read fails, whoever gets its PID next.
+// process is a handle on a process, through its open directory in /proc. After the process exits, every read fails,
+// even if its PID is reused.
 type process struct {
 	pid       int
 	dir       *os.File
-	innerPID  string // in its own PID namespace
+	innerPID  string // the PID in the process's own PID namespace
 	namespace string // inode number of that namespace
-	uid, gid  int    // effective
+	uid, gid  int    // the effective IDs
 	groups    []uint32
 }
 

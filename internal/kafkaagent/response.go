@@ -17,7 +17,7 @@ const (
 	maxLines         = 1_000_000
 )
 
-// line is one line of a response. It has one field, and End or Failure is the last.
+// line is one line of the agent's response. Exactly one field is set, and the last line has End or Failure.
 type line struct {
 	Listener *Listener `json:"listener"`
 	Channel  *Channel  `json:"channel"`
