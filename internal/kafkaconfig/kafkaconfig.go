@@ -1,7 +1,7 @@
-// Package kafkaconfig is the table of all broker configs of Apache Kafka 4.4.0:
-// what exists, of which type, with which default, and how it may be altered
-// while a broker runs; and of proposals that brokerlab knows. The rows were printed by Kafka's own classes
-// (testdata/Dump.java); whether brokerlab has a use for one is not said here.
+// Package kafkaconfig holds the tables of Apache Kafka 4.4.0's broker, topic and group configs, and validates values as
+// Kafka does. The broker table has each config's type, default and update mode, and also includes the proposed configs
+// that brokerlab implements. Its other rows were generated from Kafka's own classes by testdata/Dump.java. The tables
+// do not record which configs brokerlab uses.
 package kafkaconfig
 
 import (
@@ -16,7 +16,7 @@ import (
 	"sync"
 )
 
-// Type is the type of a config's value, by Kafka's name.
+// Type is Kafka's name for the type of a config value.
 type Type string
 
 // The types of Kafka's ConfigDef that brokers use.
@@ -32,35 +32,35 @@ const (
 	Password Type = "PASSWORD"
 )
 
-// Mode tells how a config can be altered while a broker runs.
+// Mode is a config's update mode: whether and at which scope it can be altered while a broker runs.
 type Mode string
 
-// The update modes, by the names of Kafka's documentation.
+// The update modes, named as in Kafka's documentation.
 const (
 	ReadOnly    Mode = "read-only"
 	PerBroker   Mode = "per-broker"
 	ClusterWide Mode = "cluster-wide"
 )
 
-// Config is one row of the table.
+// Config describes one broker config.
 type Config struct {
 	Name string `json:"name"`
 	Type Type   `json:"type"`
-	// Default is the default in the form of a properties file; nil is null, or
-	// no default at all when Required.
+	// Default is the default value as it would appear in a properties file. Nil means null or, if Required is set, that
+	// there is no default.
 	Default  *string `json:"default"`
 	Required bool    `json:"required"`
 	// Importance is HIGH, MEDIUM or LOW.
 	Importance string `json:"importance"`
-	// Valid is Kafka's description of valid values, "" when any of the type is.
+	// Valid is Kafka's description of the valid values. It is "" if every value of the type is valid.
 	Valid string `json:"valid"`
-	// Min and Max bound a number.
+	// Min and Max are the inclusive bounds of a numeric config. Nil means unbounded.
 	Min *float64 `json:"min"`
 	Max *float64 `json:"max"`
-	// Choices are the only valid values; with AnyCase in any case.
+	// Choices lists the valid values, if they are restricted. If AnyCase is set, they are compared case-insensitively.
 	Choices []string `json:"choices"`
 	AnyCase bool     `json:"anyCase"`
-	// Unique refuses a list with an empty or a repeated entry.
+	// Unique marks a list that must have no empty or duplicate entries.
 	Unique   bool `json:"unique"`
 	NonEmpty bool `json:"nonEmpty"`
 	// Doc is the first sentence of Kafka's documentation.
@@ -75,11 +75,10 @@ type Config struct {
 	OnlyDynamic bool `json:"onlyDynamic"`
 }
 
-// Sensitive tells whether the value must never be shown.
+// Sensitive reports whether the value must never be shown.
 func (c Config) Sensitive() bool { return c.Type == Password }
 
-// PerListener tells whether Kafka reads the config with a listener.name.<name>.
-// prefix too.
+// PerListener reports whether Kafka also reads the config with the prefix listener.name.<name>.
 func (c Config) PerListener() bool {
 	switch c.Name {
 	case "connections.max.reauth.ms", "max.connection.creation.rate", "max.connections", "num.network.threads",
@@ -96,8 +95,7 @@ func (c Config) NeedsRestart() bool {
 	return security && c.Mode != ReadOnly && !c.Security
 }
 
-// PerMechanism tells whether the config may have a SASL mechanism between the
-// listener prefix and its name.
+// PerMechanism reports whether the config may have a SASL mechanism between the listener prefix and its name.
 func (c Config) PerMechanism() bool {
 	switch c.Name {
 	case "connections.max.reauth.ms", "sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class",
@@ -107,8 +105,8 @@ func (c Config) PerMechanism() bool {
 	return false
 }
 
-// proposed are the configs of KIP-1015 and KIP-1324, the rows that Kafka 4.4.0 does not have.
-func proposed() []Config {
+// proposedConfigs returns the configs of KIP-1015 and KIP-1324, which Kafka 4.4.0 does not have.
+func proposedConfigs() []Config {
 	return []Config{{
 		Name: "max.ssl.connections", Type: Int, Default: new("2147483647"), Importance: "MEDIUM", Valid: "[0,...]", Min: new(0.0), Mode: ClusterWide,
 		Doc: "The maximum number of TLS connections that the broker allows at any time (KIP-1015)",
@@ -128,25 +126,26 @@ var source []byte
 var table = sync.OnceValue(func() map[string]Config {
 	var rows []Config
 	if err := json.Unmarshal(source, &rows); err != nil {
-		panic(fmt.Sprintf("embedded table of Kafka's configs: %v", err)) // a test reads it
+		// a test parses the embedded table, so this cannot happen in a release
+		panic(fmt.Sprintf("embedded table of Kafka's configs: %v", err))
 	}
 	m := make(map[string]Config, len(rows))
 	for i := range rows {
 		m[rows[i].Name] = rows[i]
 	}
-	for _, c := range proposed() {
+	for _, c := range proposedConfigs() {
 		m[c.Name] = c
 	}
 	return m
 })
 
-// Lookup finds a config by its name without prefixes.
+// Lookup returns the broker config with this name, which must have no listener or mechanism prefix.
 func Lookup(name string) (Config, bool) {
 	c, ok := table()[name]
 	return c, ok
 }
 
-// All lists the table in order of name.
+// All iterates over the broker configs, sorted by name.
 func All() iter.Seq[Config] {
 	return func(yield func(Config) bool) {
 		for _, name := range slices.Sorted(maps.Keys(table())) {
@@ -157,15 +156,15 @@ func All() iter.Seq[Config] {
 	}
 }
 
-// Resolved is a key of a properties file taken apart.
+// Resolved is a property key split into its config and its prefixes.
 type Resolved struct {
 	Config
-	Listener  string // lower case, "" without a prefix
-	Mechanism string // lower case, "" without one
+	Listener  string // as in the key, where Kafka expects lower case; "" without a listener prefix
+	Mechanism string // as in the key, where Kafka expects lower case; "" without a mechanism prefix
 }
 
-// Resolve takes the prefixes off a key and finds its config: ok is false for
-// a name that Kafka does not know, or that it does not read with that prefix.
+// Resolve strips the prefixes from key and looks up its config. ok is false if Kafka does not know the config, or does
+// not read it with these prefixes.
 func Resolve(key string) (r Resolved, ok bool) {
 	listener, rest, prefixed := SplitListener(key)
 	if !prefixed {
@@ -180,8 +179,8 @@ func Resolve(key string) (r Resolved, ok bool) {
 	return Resolved{Config: c, Listener: listener, Mechanism: mechanism}, known && c.PerMechanism()
 }
 
-// SplitListener takes the prefix off listener.name.<listener>.<rest>. ok is
-// false, and rest the whole key, for a key without one.
+// SplitListener splits a key of the form listener.name.<listener>.<rest>. For any other key, ok is false and rest is
+// the whole key.
 func SplitListener(key string) (listener, rest string, ok bool) {
 	after, ok := strings.CutPrefix(key, "listener.name.")
 	if !ok {
@@ -194,8 +193,7 @@ func SplitListener(key string) (listener, rest string, ok bool) {
 	return listener, rest, true
 }
 
-// SplitList reads the value of a LIST: entries without the blanks around their
-// commas; an empty value has none.
+// SplitList splits a LIST value at its commas and trims each entry. It returns nil for an empty value.
 func SplitList(value string) []string {
 	value = strings.TrimSpace(value)
 	if value == "" {
@@ -208,23 +206,23 @@ func SplitList(value string) []string {
 	return parts
 }
 
-// InvalidError is a value that Kafka refuses; its text is Kafka's.
+// InvalidError reports a value that Kafka rejects, with Kafka's message.
 type InvalidError struct {
 	Name, Value, Why string
-	whole            string // the lists' texts have another form
+	message          string // if set, replaces the whole message; Kafka's errors for lists have a different form
 }
 
 func (e *InvalidError) Error() string {
-	if e.whole != "" {
-		return e.whole
+	if e.message != "" {
+		return e.message
 	}
 	return fmt.Sprintf("Invalid value %s for configuration %s: %s", e.Value, e.Name, e.Why)
 }
 
-// Check validates a value as Kafka's ConfigDef does. The error is an
-// [*InvalidError]. Classes are not looked for.
+// Check validates a value as Kafka's ConfigDef does, but does not check that a class exists. The error is an
+// [*InvalidError].
 func (c Config) Check(value string) error {
-	invalid := func(why string) error { return &InvalidError{Name: c.Name, Value: value, Why: why} }
+	invalid := func(reason string) error { return &InvalidError{Name: c.Name, Value: value, Why: reason} }
 	trimmed := strings.TrimSpace(value)
 	switch c.Type {
 	case Boolean:
@@ -244,7 +242,7 @@ func (c Config) Check(value string) error {
 	return nil
 }
 
-// Canonical prints a valid value as Kafka prints what it has read of it.
+// Canonical returns a valid value in the form that Kafka prints after parsing it.
 func (c Config) Canonical(value string) string {
 	trimmed := strings.TrimSpace(value)
 	switch c.Type {
@@ -270,53 +268,53 @@ func (c Config) Canonical(value string) string {
 func (c Config) checkNumber(value string) error {
 	var n float64
 	var err error
-	read := strings.TrimSpace(value)
+	normalized := strings.TrimSpace(value)
 	if c.Type == Double {
-		n, err = strconv.ParseFloat(read, 64)
-		read = FormatDouble(n)
+		n, err = strconv.ParseFloat(normalized, 64)
+		normalized = FormatDouble(n)
 	} else {
 		bits := map[Type]int{Short: 16, Int: 32, Long: 64}[c.Type]
-		var whole int64
-		whole, err = strconv.ParseInt(read, 10, bits)
-		n, read = float64(whole), strconv.FormatInt(whole, 10)
+		var integer int64
+		integer, err = strconv.ParseInt(normalized, 10, bits)
+		n, normalized = float64(integer), strconv.FormatInt(integer, 10)
 	}
 	if err != nil {
 		return &InvalidError{Name: c.Name, Value: value, Why: "Not a number of type " + string(c.Type)}
 	}
-	number := func(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
-	invalid := func(why string) error { return &InvalidError{Name: c.Name, Value: read, Why: why} }
+	format := func(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
+	invalid := func(reason string) error { return &InvalidError{Name: c.Name, Value: normalized, Why: reason} }
 	switch {
 	case c.Name == "compression.gzip.level" && n != -1 && (n < 1 || n > 9):
 		return invalid("Value must be between 1 and 9 or equal to -1")
 	case c.Min != nil && n < *c.Min:
-		return invalid("Value must be at least " + number(*c.Min))
+		return invalid("Value must be at least " + format(*c.Min))
 	case c.Max != nil && n > *c.Max:
-		return invalid("Value must be no more than " + number(*c.Max))
+		return invalid("Value must be no more than " + format(*c.Max))
 	}
 	return nil
 }
 
 func (c Config) checkList(value string) error {
 	entries := SplitList(value)
-	whole := func(format string) error {
-		return &InvalidError{Name: c.Name, Value: value, whole: fmt.Sprintf(format, c.Name)}
+	invalid := func(format string) error {
+		return &InvalidError{Name: c.Name, Value: value, message: fmt.Sprintf(format, c.Name)}
 	}
 	if c.NonEmpty && len(entries) == 0 {
 		valid := "any non-empty value"
 		if len(c.Choices) > 0 {
 			valid = "[" + strings.Join(c.Choices, ", ") + "]"
 		}
-		return whole("Configuration '%s' must not be empty. Valid values include: " + valid)
+		return invalid("Configuration '%s' must not be empty. Valid values include: " + valid)
 	}
 	if !c.Unique {
 		return nil
 	}
 	if len(entries) != len(slices.Compact(slices.Sorted(slices.Values(entries)))) {
-		return whole("Configuration '%s' values must not be duplicated.")
+		return invalid("Configuration '%s' values must not be duplicated.")
 	}
 	for _, e := range entries {
 		if e == "" {
-			return whole("Configuration '%s' values must not be empty.")
+			return invalid("Configuration '%s' values must not be empty.")
 		}
 		if err := c.checkChoice(e); err != nil {
 			return err
@@ -329,12 +327,12 @@ func (c Config) checkChoice(value string) error {
 	if len(c.Choices) == 0 || slices.Contains(c.Choices, value) {
 		return nil
 	}
-	why := "String must be one of: "
+	reason := "String must be one of: "
 	if c.AnyCase {
 		if slices.ContainsFunc(c.Choices, func(s string) bool { return strings.EqualFold(s, value) }) {
 			return nil
 		}
-		why = "String must be one of (case insensitive): "
+		reason = "String must be one of (case insensitive): "
 	}
-	return &InvalidError{Name: c.Name, Value: value, Why: why + strings.Join(c.Choices, ", ")}
+	return &InvalidError{Name: c.Name, Value: value, Why: reason + strings.Join(c.Choices, ", ")}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// The texts are what Kafka 4.4.0's ConfigDef said to the same values.
-func TestCheckSaysWhatKafkaSays(t *testing.T) {
+// The expected messages are those that Kafka 4.4.0's ConfigDef returned for the same values.
+func TestCheckReturnsKafkasErrorMessages(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, value, want string }{
 		{"listeners", "", "Configuration 'listeners' must not be empty. Valid values include: any non-empty value"},
@@ -73,12 +73,12 @@ func TestEveryDefaultIsValid(t *testing.T) {
 			t.Errorf("default of %s: %v", c.Name, err)
 		}
 	}
-	if n != 385 { // three are none of Kafka 4.4.0's
+	if n != 385 { // includes three proposed configs that Kafka 4.4.0 does not have
 		t.Errorf("All lists %d configs, want 385", n)
 	}
 }
 
-func TestResolveTakesPrefixesOff(t *testing.T) {
+func TestResolveStripsPrefixes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		key, name, listener, mechanism string
@@ -102,7 +102,7 @@ func TestResolveTakesPrefixesOff(t *testing.T) {
 	}
 }
 
-func TestModesAreThoseOfKafka(t *testing.T) {
+func TestUpdateModesMatchKafka(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]kafkaconfig.Mode{
 		"node.id": kafkaconfig.ReadOnly, "max.connections": kafkaconfig.ClusterWide, "ssl.keystore.location": kafkaconfig.PerBroker,
@@ -119,7 +119,7 @@ func TestModesAreThoseOfKafka(t *testing.T) {
 	}
 }
 
-func TestValuesArePrintedAsJavaReadThem(t *testing.T) {
+func TestCanonicalFormatsValuesAsKafkaDoes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, value, want string }{
 		{"log.cleaner.io.max.bytes.per.second", "1e6", "1000000.0"},

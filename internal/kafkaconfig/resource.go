@@ -10,32 +10,33 @@ import (
 	"sync"
 )
 
-// ResourceConfig is a config of topics or of groups, as Kafka 4.4.0 answered
-// DescribeConfigs about one that has nothing of its own.
+// ResourceConfig describes a topic or group config, as Kafka 4.4.0's DescribeConfigs returned it for a resource without
+// overrides.
 type ResourceConfig struct {
 	Name string `json:"name"`
 	Type Type   `json:"type"`
-	// Default is the value when neither the resource nor the broker has one;
-	// nil is null.
+	// Default applies if neither the resource nor the broker sets a value. Nil means null.
 	Default *string `json:"default"`
-	// Synonym is the broker's config that it falls back to, "" when there is none.
+	// Synonym is the broker config that this config falls back to, or "" if there is none.
 	Synonym string `json:"synonym"`
-	// Min, Max, Choices and Unique are those of [Config].
+	// Min, Max, Choices and Unique have the same meaning as in [Config], except that Unique ignores duplicates instead
+	// of rejecting them.
 	Min     *float64 `json:"min"`
 	Max     *float64 `json:"max"`
 	Choices []string `json:"choices"`
 	Unique  bool     `json:"unique"`
-	// Doc says what the config is about.
+	// Doc is a short description of the config.
 	Doc string `json:"doc"`
 }
 
-// Check validates a value as Kafka's controller does: entries of a list that come again are none. The error is an [*InvalidError].
+// Check validates a value as Kafka's controller does, which ignores duplicate list entries. The error is an
+// [*InvalidError].
 func (r ResourceConfig) Check(value string) error {
 	c := Config{Name: r.Name, Type: r.Type, Min: r.Min, Max: r.Max, Choices: r.Choices}
 	if r.Type == List && r.Unique {
 		for _, e := range SplitList(value) {
 			if e == "" {
-				return &InvalidError{Name: r.Name, Value: value, whole: fmt.Sprintf("Configuration '%s' values must not be empty.", r.Name)}
+				return &InvalidError{Name: r.Name, Value: value, message: fmt.Sprintf("Configuration '%s' values must not be empty.", r.Name)}
 			}
 			if err := c.checkChoice(e); err != nil {
 				return err
@@ -48,33 +49,34 @@ func (r ResourceConfig) Check(value string) error {
 	}
 	switch r.Name {
 	case "leader.replication.throttled.replicas", "follower.replication.throttled.replicas":
-		return r.checkThrottled(value)
+		return r.checkThrottledReplicas(value)
 	case "share.auto.offset.reset":
-		return r.checkReset(strings.TrimSpace(value))
+		return r.checkOffsetReset(strings.TrimSpace(value))
 	}
 	return nil
 }
 
-// Canonical prints a valid value as Kafka describes it: of a list each entry once.
+// Canonical returns a valid value in the form that DescribeConfigs returns. If Unique is set, it removes duplicate list
+// entries.
 func (r ResourceConfig) Canonical(value string) string {
 	value = Config{Name: r.Name, Type: r.Type}.Canonical(value)
 	if r.Type != List || !r.Unique {
 		return value
 	}
-	var once []string
+	var unique []string
 	for _, e := range SplitList(value) {
-		if !slices.Contains(once, e) {
-			once = append(once, e)
+		if !slices.Contains(unique, e) {
+			unique = append(unique, e)
 		}
 	}
-	return strings.Join(once, ",")
+	return strings.Join(unique, ",")
 }
 
-// checkThrottled wants the replicas whose replication is throttled: partition:broker, or all.
-func (r ResourceConfig) checkThrottled(value string) error {
+// checkThrottledReplicas accepts a list of partition:broker pairs, or "*" for all replicas.
+func (r ResourceConfig) checkThrottledReplicas(value string) error {
 	entries := SplitList(value)
 	for _, e := range entries {
-		if !throttled().MatchString(e) && strings.TrimSpace(strings.Join(entries, "")) != "*" {
+		if !replicaPattern().MatchString(e) && strings.TrimSpace(strings.Join(entries, "")) != "*" {
 			return &InvalidError{
 				Name: r.Name, Value: "[" + strings.Join(entries, ", ") + "]",
 				Why: r.Name + " must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...",
@@ -86,19 +88,19 @@ func (r ResourceConfig) checkThrottled(value string) error {
 
 //nolint:gochecknoglobals // compiled once
 var (
-	throttled = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A(\d+:\d+)?\z`) })
-	duration  = sync.OnceValue(func() *regexp.Regexp {
+	replicaPattern  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\A(\d+:\d+)?\z`) })
+	durationPattern = sync.OnceValue(func() *regexp.Regexp {
 		return regexp.MustCompile(`(?i)\A[-+]?P([-+]?[0-9]+D)?(T([-+]?[0-9]+H)?([-+]?[0-9]+M)?([-+]?[0-9]+([.,][0-9]{0,9})?S)?)?\z`)
 	})
 )
 
-// checkReset wants a place to begin at: an end, or so long ago.
-func (r ResourceConfig) checkReset(value string) error {
+// checkOffsetReset accepts earliest, latest, or by_duration: followed by a non-negative ISO 8601 duration.
+func (r ResourceConfig) checkOffsetReset(value string) error {
 	if value == "earliest" || value == "latest" {
 		return nil
 	}
-	ago, by := strings.CutPrefix(value, "by_duration:")
-	if by && duration().MatchString(ago) && strings.ContainsAny(ago, "0123456789") && !strings.Contains(ago, "-") {
+	duration, byDuration := strings.CutPrefix(value, "by_duration:")
+	if byDuration && durationPattern().MatchString(duration) && strings.ContainsAny(duration, "0123456789") && !strings.Contains(duration, "-") {
 		return nil
 	}
 	return &InvalidError{Name: r.Name, Value: value, Why: "Invalid value `" + value + "` for configuration " + r.Name +
@@ -113,19 +115,20 @@ var groupSource []byte
 
 //nolint:gochecknoglobals // immutable tables, read once
 var (
-	topicTable = sync.OnceValue(func() []ResourceConfig { return resources(topicSource) })
-	groupTable = sync.OnceValue(func() []ResourceConfig { return resources(groupSource) })
+	topicTable = sync.OnceValue(func() []ResourceConfig { return parseResourceConfigs(topicSource) })
+	groupTable = sync.OnceValue(func() []ResourceConfig { return parseResourceConfigs(groupSource) })
 )
 
-// Topic lists the configs of topics in order of name.
+// Topic returns the topic configs, sorted by name.
 func Topic() []ResourceConfig { return slices.Clone(topicTable()) }
 
-// Group lists the configs of groups in order of name.
+// Group returns the group configs, sorted by name.
 func Group() []ResourceConfig { return slices.Clone(groupTable()) }
 
-func resources(source []byte) (rows []ResourceConfig) {
+func parseResourceConfigs(source []byte) (rows []ResourceConfig) {
 	if err := json.Unmarshal(source, &rows); err != nil {
-		panic(fmt.Sprintf("embedded table of Kafka's configs: %v", err)) // a test reads it
+		// a test parses the embedded tables, so this cannot happen in a release
+		panic(fmt.Sprintf("embedded table of Kafka's configs: %v", err))
 	}
 	return rows
 }

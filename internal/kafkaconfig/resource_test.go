@@ -8,10 +8,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-func TestConfigsOfTopicsAndGroupsFallBackToKnownOnes(t *testing.T) {
+func TestSynonymsOfTopicAndGroupConfigsAreBrokerConfigs(t *testing.T) {
 	t.Parallel()
-	// What Kafka's ConfigDef of brokers does not have: groups' own configs, and lists that brokers keep as strings.
-	own := func(name string) bool {
+	// These synonyms are exempt from the check, because Kafka's broker ConfigDef does not define them.
+	isExempt := func(name string) bool {
 		return strings.HasPrefix(name, "errors.deadletterqueue.") || strings.HasPrefix(name, "share.") || name == "max.decompressed.message.bytes"
 	}
 	for kind, rows := range map[string][]kafkaconfig.ResourceConfig{"topic": kafkaconfig.Topic(), "group": kafkaconfig.Group()} {
@@ -24,7 +24,7 @@ func TestConfigsOfTopicsAndGroupsFallBackToKnownOnes(t *testing.T) {
 		for _, row := range rows {
 			known, ok := kafkaconfig.Lookup(row.Synonym)
 			switch {
-			case row.Synonym == "", own(row.Synonym):
+			case row.Synonym == "", isExempt(row.Synonym):
 			case !ok:
 				t.Errorf("%s config %s falls back to %s, which is none of the broker's", kind, row.Name, row.Synonym)
 			case known.Default != nil && row.Default != nil && *known.Default != *row.Default:
@@ -34,8 +34,8 @@ func TestConfigsOfTopicsAndGroupsFallBackToKnownOnes(t *testing.T) {
 	}
 }
 
-// The texts are what Kafka 4.4.0's controller said to the same values of a topic or a group.
-func TestConfigsOfTopicsAndGroupsAreCheckedAsKafkaChecksThem(t *testing.T) {
+// The expected messages are those that Kafka 4.4.0's controller returned for the same topic and group values.
+func TestTopicAndGroupConfigsAreValidatedAsInKafka(t *testing.T) {
 	t.Parallel()
 	throttled := func(list string) string {
 		const name = "leader.replication.throttled.replicas"
@@ -89,7 +89,7 @@ func TestConfigsOfTopicsAndGroupsAreCheckedAsKafkaChecksThem(t *testing.T) {
 	}
 }
 
-func TestTopicNamesAreKafkas(t *testing.T) {
+func TestTopicNamesAreValidatedAsInKafka(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]bool{
 		"": false, ".": false, "..": false, "...": true, "a.b_c-D9": true, "a b": false, "ä": false,
