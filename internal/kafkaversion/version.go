@@ -37,7 +37,7 @@ const (
 type Version struct {
 	Name   string // "4.4", "3.9.1", or "before 4.4" when only that is known
 	CIDR   bool   // CIDR hosts match addresses
-	Known  bool   // false: the default was assumed
+	Known  bool   // false if the default was assumed
 	Source string // where the version comes from
 
 	// MetadataVersion is the finalized level of a live cluster; 0 for files and for clusters without that feature.

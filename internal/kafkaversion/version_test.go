@@ -117,7 +117,7 @@ func TestNewBrokerAtOldMetadataVersionMatchesCIDRButRefusesToCreateIt(t *testing
 	}
 }
 
-func TestTheReleaseThatAFileNamesComesAfterTheFlag(t *testing.T) {
+func TestFlagTakesPrecedenceOverTheReleaseInAFile(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ flag, version, metadata, want string }{
 		{"", "4.4.0", "3.9", "Kafka 4.4.0 (from f:3)"},
