@@ -1,10 +1,10 @@
-// Package kernel finds out what this kernel, with these privileges, allows.
+// Package kernel detects which kernel features this process can use with its privileges.
 //
-// Every [Feature] is tried: programs are loaded and attached, sockets made, namespaces entered. A version is never asked,
-// because distributions move features between versions and containers take them away. What does not work is an
-// [*Error] that says what is missing, what for, and how to get it.
+// Each [Feature] is probed by using it, for example by loading and attaching BPF programs, or by creating a socket or a
+// namespace. The kernel version is never checked, because distributions backport features and containers remove them. A
+// feature that does not work yields an [*Error] that states what is missing, what it is needed for, and how to get it.
 //
-// Each feature can be forced off ([Set]), so that what happens without it can be tried where it is there.
+// Each feature can be forced off with a [Set], so that the fallbacks can be tested on a kernel that has the feature.
 package kernel
 
 import (
@@ -17,30 +17,30 @@ import (
 	"strings"
 )
 
-// Feature is something that a kernel may have, by the name under which it can be forced off.
+// Feature names an optional kernel feature. [ParseSet] accepts these names.
 type Feature string
 
 // Features.
 const (
-	BTF        Feature = "btf"        // the kernel describes its own types
-	BPF        Feature = "bpf"        // BPF maps and programs may be made
+	BTF        Feature = "btf"        // the kernel provides its BTF type information
+	BPF        Feature = "bpf"        // BPF maps and programs can be created
 	Cgroup2    Feature = "cgroup2"    // the whole cgroup2 hierarchy is mounted
 	Accounting Feature = "accounting" // connections can be counted exactly: all programs load and attach
-	Seeding    Feature = "seeding"    // connections from before can be counted
+	Seeding    Feature = "seeding"    // connections that existed before counting began can be counted
 	Listing    Feature = "listing"    // counted connections can be listed
 	SockDiag   Feature = "sock_diag"  // the socket table can be read
-	Namespaces Feature = "namespaces" // network namespaces can be made
-	Repair     Feature = "repair"     // a client can vanish without FIN or RST
-	Files      Feature = "files"      // many connections fit into one process
+	Namespaces Feature = "namespaces" // network namespaces can be created
+	Repair     Feature = "repair"     // TCP_REPAIR works, so a client can vanish without FIN or RST
+	Files      Feature = "files"      // the descriptor limit allows many connections in one process
 )
 
-// row is a feature: what it is for, how to get it, and how to find out.
-type row struct {
-	feature Feature
-	serves  string
-	get     string
-	probe   func(context.Context) error
-	need    []capability
+// featureInfo describes a feature: its purpose, how to get it, how to probe it, and the capabilities that it requires.
+type featureInfo struct {
+	feature      Feature
+	purpose      string
+	remedy       string
+	probe        func(context.Context) error
+	capabilities []capability
 }
 
 const (
@@ -48,10 +48,10 @@ const (
 	getHierarchy  = "mount its root: mount -t cgroup2 none /sys/fs/cgroup; in a container, use the host's cgroup namespace: --cgroupns=host"
 )
 
-// table has the features in the order in which they depend on each other.
-func table() []row {
+// featureTable returns all features. Each comes after the features that it depends on.
+func featureTable() []featureInfo {
 	bpf := []capability{capBPF, capPerfmon, capNetAdmin}
-	return []row{
+	return []featureInfo{
 		{
 			SockDiag, "connection counts as lower bounds, without privileges",
 			"use a kernel with CONFIG_INET_DIAG (modprobe tcp_diag)", probeSockDiag, nil,
@@ -75,26 +75,26 @@ func table() []row {
 		{Repair, "clients that disappear without FIN or RST", "run as root (CAP_NET_ADMIN)", probeRepair, []capability{capNetAdmin}},
 		{
 			Files, "thousands of connections in one process",
-			fmt.Sprintf("raise the limit of open files to %d: ulimit -n, or LimitNOFILE= of the service", wantFiles), probeFiles, nil,
+			fmt.Sprintf("raise the limit of open files to %d: ulimit -n, or LimitNOFILE= of the service", minDescriptors), probeDescriptors, nil,
 		},
 	}
 }
 
-// Features lists all of them.
+// Features returns all features.
 func Features() []Feature {
 	var names []Feature
-	for _, r := range table() {
+	for _, r := range featureTable() {
 		names = append(names, r.feature)
 	}
 	return names
 }
 
-// Error says that a feature does not work.
+// Error reports that a feature does not work.
 type Error struct {
 	Feature Feature
-	Serves  string // what it is for
-	Get     string // how to get it; "" if it was forced off
-	Err     error  // what happened
+	Serves  string // what the feature is needed for
+	Get     string // how to get the feature; "" if it was forced off
+	Err     error  // the cause
 }
 
 func (e *Error) Error() string {
@@ -107,15 +107,15 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-// ErrForcedOff says that the feature is in a [Set] of those not to be used.
+// ErrForcedOff is the cause of an [*Error] for a feature that a [Set] disables.
 var ErrForcedOff = errors.New("forced off")
 
-// Explain makes an [*Error] of what happened when a feature was used; nil stays nil.
+// Explain wraps err, which occurred while f was used, in an [*Error]. It returns nil if err is nil.
 func Explain(f Feature, err error) error {
 	if err == nil {
 		return nil
 	}
-	for _, r := range table() {
+	for _, r := range featureTable() {
 		if r.feature == f {
 			return r.explain(err)
 		}
@@ -127,10 +127,10 @@ func Explain(f Feature, err error) error {
 var errUserNamespace = errors.New("eBPF is not available in a user namespace")
 
 // explain finds the cause of an error of the feature, and the next step.
-func (r row) explain(err error) *Error {
-	e := &Error{Feature: r.feature, Serves: r.serves, Get: r.get, Err: privileged(err, r.need...)}
+func (r featureInfo) explain(err error) *Error {
+	e := &Error{Feature: r.feature, Serves: r.purpose, Get: r.remedy, Err: wrapPrivilegeError(err, r.capabilities...)}
 	switch {
-	case slices.Contains(r.need, capBPF) && inUserNamespace():
+	case slices.Contains(r.capabilities, capBPF) && inUserNamespace():
 		e.Err = errUserNamespace
 		e.Get = "run with sudo on the host"
 	case errors.Is(err, ErrPartialHierarchy):
@@ -139,13 +139,13 @@ func (r row) explain(err error) *Error {
 	return e
 }
 
-// Set is a set of features that are not to be used. The zero value is empty.
+// Set holds the features that are forced off. The zero value is empty.
 type Set map[Feature]bool
 
-// EnvOff is the environment variable that forces features off, as [ParseSet] reads it.
+// EnvOff is the environment variable that forces features off. Its value has the format of [ParseSet].
 const EnvOff = "BROKERLAB_KERNEL_OFF"
 
-// ParseSet reads names separated by commas.
+// ParseSet parses a comma-separated list of feature names.
 func ParseSet(s string) (Set, error) {
 	set := Set{}
 	for name := range strings.SplitSeq(s, ",") {
@@ -154,14 +154,14 @@ func ParseSet(s string) (Set, error) {
 			continue
 		}
 		if !slices.Contains(Features(), Feature(name)) {
-			return nil, fmt.Errorf("unknown kernel feature %q: want one of %s", name, join(Features()))
+			return nil, fmt.Errorf("unknown kernel feature %q: want one of %s", name, joinFeatures(Features()))
 		}
 		set[Feature(name)] = true
 	}
 	return set, nil
 }
 
-func join(features []Feature) string {
+func joinFeatures(features []Feature) string {
 	names := make([]string, 0, len(features))
 	for _, f := range features {
 		names = append(names, string(f))
@@ -169,7 +169,7 @@ func join(features []Feature) string {
 	return strings.Join(names, ", ")
 }
 
-// FromEnv reads [EnvOff].
+// FromEnv parses the environment variable [EnvOff].
 func FromEnv() (Set, error) {
 	set, err := ParseSet(os.Getenv(EnvOff))
 	if err != nil {
@@ -178,8 +178,8 @@ func FromEnv() (Set, error) {
 	return set, nil
 }
 
-// needs says what a feature is built on.
-func needs(f Feature) []Feature {
+// dependencies returns the features that f depends on, directly or indirectly.
+func dependencies(f Feature) []Feature {
 	switch f {
 	case Accounting:
 		return []Feature{BTF, BPF, Cgroup2}
@@ -190,9 +190,9 @@ func needs(f Feature) []Feature {
 	}
 }
 
-// Has tells whether a feature, or one that it is built on, is forced off.
+// Has reports whether f, or a feature that f depends on, is forced off.
 func (s Set) Has(f Feature) bool {
-	return s[f] || slices.ContainsFunc(needs(f), func(n Feature) bool { return s[n] })
+	return s[f] || slices.ContainsFunc(dependencies(f), func(n Feature) bool { return s[n] })
 }
 
 // Check returns an [*Error] if a feature is forced off.
@@ -203,22 +203,23 @@ func (s Set) Check(f Feature) error {
 	return &Error{Feature: f, Err: ErrForcedOff}
 }
 
-// String lists the names.
-func (s Set) String() string { return join(slices.Sorted(maps.Keys(s))) }
+// String returns the sorted feature names, separated by commas.
+func (s Set) String() string { return joinFeatures(slices.Sorted(maps.Keys(s))) }
 
-// Status is what was found out about one feature.
+// Status is the result of probing one feature.
 type Status struct {
 	Feature Feature
 	Serves  string
-	Err     error // nil: it works
+	Err     error // nil if the feature works
 	Get     string
 }
 
-// Probe tries all features but those forced off, which count as missing. It takes well under a second.
+// Probe probes every feature. Features that are forced off are reported as missing without a probe. It takes well under
+// a second.
 func Probe(ctx context.Context, off Set) []Status {
-	var found []Status
-	for _, r := range table() {
-		s := Status{Feature: r.feature, Serves: r.serves}
+	var statuses []Status
+	for _, r := range featureTable() {
+		s := Status{Feature: r.feature, Serves: r.purpose}
 		switch {
 		case off.Has(r.feature):
 			s.Err, s.Get = ErrForcedOff, "unset "+EnvOff
@@ -229,17 +230,17 @@ func Probe(ctx context.Context, off Set) []Status {
 				s.Get = explained.Get
 			}
 		}
-		found = append(found, s)
+		statuses = append(statuses, s)
 	}
-	return found
+	return statuses
 }
 
-// Require returns nil if a feature works and is not forced off, else an [*Error].
+// Require returns nil if f works and is not forced off. Otherwise it returns an [*Error].
 func Require(ctx context.Context, f Feature, off Set) error {
 	if err := off.Check(f); err != nil {
 		return err
 	}
-	for _, r := range table() {
+	for _, r := range featureTable() {
 		if r.feature == f {
 			return Explain(f, r.probe(ctx))
 		}
@@ -247,24 +248,25 @@ func Require(ctx context.Context, f Feature, off Set) error {
 	return &Error{Feature: f, Err: errors.ErrUnsupported}
 }
 
-// privileged replaces err by the capabilities that this process lacks, if it lacks any: kernel and libraries answer with all
-// sorts of texts then.
-func privileged(err error, need ...capability) error {
+// wrapPrivilegeError returns an error that names the required capabilities that this process lacks, because the kernel
+// and the libraries report missing privileges with many different messages. If no capability is missing, it returns err
+// unchanged.
+func wrapPrivilegeError(err error, required ...capability) error {
 	if err == nil {
 		return nil
 	}
-	lacks := lacking(need)
-	if len(lacks) == 0 {
+	missing := missingCapabilities(required)
+	if len(missing) == 0 {
 		return err
 	}
-	return &privilegeError{lacks, err}
+	return &privilegeError{missing, err}
 }
 
 type privilegeError struct {
-	lacks []string
-	err   error
+	missing []string
+	err     error
 }
 
-func (e *privilegeError) Error() string { return "this process lacks " + strings.Join(e.lacks, ", ") }
+func (e *privilegeError) Error() string { return "this process lacks " + strings.Join(e.missing, ", ") }
 
 func (e *privilegeError) Unwrap() error { return e.err }

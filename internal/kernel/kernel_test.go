@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func TestEveryFeatureCanBeForcedOffAndTakesAlongWhatIsBuiltOnIt(t *testing.T) {
+func TestForcingAFeatureOffAlsoDisablesItsDependents(t *testing.T) {
 	for f, also := range map[Feature][]Feature{
 		SockDiag: nil, BTF: {Accounting, Seeding, Listing}, BPF: {Accounting, Seeding, Listing},
 		Cgroup2: {Accounting, Seeding, Listing}, Accounting: {Seeding, Listing}, Seeding: nil, Listing: nil,
@@ -59,10 +59,10 @@ func TestUnknownFeaturesAreRefusedWithTheirNames(t *testing.T) {
 	}
 }
 
-func TestEveryFeatureSaysWhatItIsForAndHowToGetIt(t *testing.T) {
-	for _, r := range table() {
-		if r.serves == "" || r.get == "" || r.probe == nil {
-			t.Errorf("%s: for %q, get it by %q", r.feature, r.serves, r.get)
+func TestEveryFeatureHasAPurposeAndARemedy(t *testing.T) {
+	for _, r := range featureTable() {
+		if r.purpose == "" || r.remedy == "" || r.probe == nil {
+			t.Errorf("%s: for %q, get it by %q", r.feature, r.purpose, r.remedy)
 		}
 	}
 	if err := Explain(SockDiag, nil); err != nil {
@@ -74,7 +74,7 @@ func TestEveryFeatureSaysWhatItIsForAndHowToGetIt(t *testing.T) {
 	}
 }
 
-// unprivilegedEnv marks the copy of a test that has no privileges.
+// unprivilegedEnv is set in the child process that reruns a test without privileges.
 const unprivilegedEnv = "KERNEL_TEST_UNPRIVILEGED"
 
 func TestWithoutPrivilegesTheErrorsNameTheCapabilities(t *testing.T) {
@@ -103,7 +103,7 @@ func TestWithoutPrivilegesTheErrorsNameTheCapabilities(t *testing.T) {
 	}
 }
 
-func TestInAUserNamespaceTheErrorsOfEBPFNameIt(t *testing.T) {
+func TestEBPFErrorsInAUserNamespaceNameItAsTheCause(t *testing.T) {
 	if os.Getenv(unprivilegedEnv) != "" {
 		for _, f := range []Feature{Accounting, Seeding, Listing} {
 			if err := Require(t.Context(), f, nil); !errors.Is(err, errUserNamespace) {
@@ -125,8 +125,8 @@ func TestInAUserNamespaceTheErrorsOfEBPFNameIt(t *testing.T) {
 	}
 }
 
-func TestProbingLeavesNothingOpen(t *testing.T) {
-	Probe(t.Context(), nil) // what a first time opens for good
+func TestProbeLeaksNoDescriptors(t *testing.T) {
+	Probe(t.Context(), nil) // the first call may open descriptors that stay open for the life of the process
 	testenv.NoLeakedFiles(t)
 	for _, s := range Probe(t.Context(), nil) {
 		t.Logf("%-12s %v", s.Feature, s.Err)

@@ -17,8 +17,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/rootless"
 )
 
-// wantFiles is how many open files a fleet of the size that the suites use needs.
-const wantFiles = 20000
+// minDescriptors is the descriptor limit that the suites' fleets of clients need.
+const minDescriptors = 20000
 
 func probeSockDiag(context.Context) error {
 	c, err := sockdiag.Open()
@@ -66,16 +66,17 @@ func probeListing(context.Context) error {
 	return errors.Join(c.Listing(), c.Close())
 }
 
-// probeSeeding seeds a connection of its own: kernels exist that load the program and refuse what it does.
+// probeSeeding seeds a test connection. Loading the program is not enough, because some kernels load it and then refuse
+// its operations.
 func probeSeeding(ctx context.Context) error {
 	c, _, err := Load(sockacct.Options{NoListing: true})
 	if err != nil {
 		return err
 	}
-	return errors.Join(seedOne(ctx, c), c.Close())
+	return errors.Join(seedTestConnection(ctx, c), c.Close())
 }
 
-func seedOne(ctx context.Context, c *sockacct.Counter) error {
+func seedTestConnection(ctx context.Context, c *sockacct.Counter) error {
 	if err := c.Seeding(); err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func seedOne(ctx context.Context, c *sockacct.Counter) error {
 	if err != nil {
 		return fmt.Errorf("open a test connection: %w", err)
 	}
-	defer l.Close() //nolint:errcheck // nobody else knows it
+	defer l.Close() //nolint:errcheck // only this probe uses the listener
 	d := net.Dialer{}
 	conn, err := d.DialContext(ctx, "tcp", l.Addr().String())
 	if err != nil {
@@ -94,7 +95,7 @@ func seedOne(ctx context.Context, c *sockacct.Counter) error {
 	return seedPort(c, l.Addr())
 }
 
-// seedPort seeds the one connection of a port.
+// seedPort watches the port of addr, and checks that seeding counts its single connection.
 func seedPort(c *sockacct.Counter, addr net.Addr) error {
 	netns, err := sockacct.NetnsCookie()
 	if err != nil {
@@ -119,7 +120,7 @@ func seedPort(c *sockacct.Counter, addr net.Addr) error {
 	return nil
 }
 
-// probeNamespaces starts a process that does nothing in a namespace of its own.
+// probeNamespaces runs the command true in a new network namespace.
 func probeNamespaces(ctx context.Context) error {
 	c := exec.CommandContext(ctx, "true")
 	c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
@@ -138,12 +139,12 @@ func probeRepair(context.Context) error {
 	return errors.Join(err, unix.Close(fd))
 }
 
-func probeFiles(context.Context) error {
+func probeDescriptors(context.Context) error {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return err
 	}
-	if limit.Max < wantFiles {
+	if limit.Max < minDescriptors {
 		return fmt.Errorf("this process is limited to %d file descriptors", limit.Max)
 	}
 	return nil
@@ -156,10 +157,10 @@ func inUserNamespace() bool {
 	return unix.Stat("/proc/self/ns/user", &ns) == nil && ns.Ino != initial
 }
 
-// capability is one that something needs.
+// capability is a Linux capability, as in capabilities(7).
 type capability uint
 
-// Capabilities.
+// The capabilities that features require.
 const (
 	capBPF      capability = unix.CAP_BPF
 	capPerfmon  capability = unix.CAP_PERFMON
@@ -180,20 +181,21 @@ func (c capability) String() string {
 	}
 }
 
-// lacking names those that this process does not have.
-func lacking(need []capability) []string {
+// missingCapabilities returns the names of the required capabilities that this process lacks. It returns nil if capget
+// fails.
+func missingCapabilities(required []capability) []string {
 	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 	var data [2]unix.CapUserData
 	if err := unix.Capget(&header, &data[0]); err != nil {
 		return nil
 	}
 	has := func(c capability) bool { return data[c/32].Effective&(1<<(c%32)) != 0 }
-	var lacks []string
-	for _, c := range need {
-		// Before Linux 5.8 there were no CAP_BPF and CAP_PERFMON: CAP_SYS_ADMIN included them, and it does still.
+	var missing []string
+	for _, c := range required {
+		// CAP_SYS_ADMIN includes CAP_BPF and CAP_PERFMON, which were split from it in Linux 5.8.
 		if !has(c) && (c == capNetAdmin || !has(capSysAdmin)) {
-			lacks = append(lacks, c.String())
+			missing = append(missing, c.String())
 		}
 	}
-	return lacks
+	return missing
 }

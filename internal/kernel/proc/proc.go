@@ -21,20 +21,21 @@ type PID int
 // Thread is the calling thread, for the counters of its network namespace. The goroutine must be locked to it.
 func Thread() PID { return PID(unix.Gettid()) }
 
-// CPU is the CPU time of all its threads, to the nanosecond.
+// CPU returns the CPU time of all threads of the process, with nanosecond resolution.
 func (p PID) CPU() (time.Duration, error) {
-	const ofProcess = 2 // CPUCLOCK_SCHED of linux/posix-timers.h: what the scheduler gave it
+	const cpuClockSched = 2 // CPUCLOCK_SCHED in linux/posix-timers.h: the run time that the scheduler has accounted
 	var t unix.Timespec
-	if err := unix.ClockGettime(int32(^int(p)<<3|ofProcess), &t); err != nil {
+	if err := unix.ClockGettime(int32(^int(p)<<3|cpuClockSched), &t); err != nil {
 		return 0, fmt.Errorf("read the CPU time of process %d: %w", p, err)
 	}
 	return time.Duration(t.Nano()), nil
 }
 
-// Memory is resident memory in bytes.
+// Memory holds the resident memory of a process, in bytes.
 type Memory struct {
 	Resident, Peak int64
-	Growing        int64 // without mapped files: they are the program's, not the connections'
+	// anonymous and shared memory; mapped files are left out because they belong to the program, not to its connections
+	Growing int64
 }
 
 // Read reads one thing about p from /proc. what names it in the error.
@@ -49,13 +50,13 @@ func Read[T any](p PID, what string, read func(procfs.Proc) (T, error)) (value T
 	return value, nil
 }
 
-// Memory fails once the process has ended.
+// Memory returns the resident memory of the process. It fails once the process has exited.
 func (p PID) Memory() (Memory, error) {
 	s, err := Read(p, "memory", procfs.Proc.NewStatus)
 	if err == nil && s.VmRSS == 0 {
 		err = fmt.Errorf("read the memory of process %d: it has ended", p)
 	}
-	// Shared memory is where some of Java's collectors have the heap.
+	// Shared memory is included because some Java garbage collectors keep the heap there.
 	return Memory{Resident: int64(s.VmRSS), Peak: int64(s.VmHWM), Growing: int64(s.RssAnon + s.RssShmem)}, err
 }
 
@@ -78,7 +79,7 @@ func (p PID) LargestMapping() (int64, error) {
 	return most, nil
 }
 
-// Unlimited stands for any higher descriptor limit.
+// Unlimited is reported in place of any higher descriptor limit.
 const Unlimited = math.MaxInt32
 
 // Files returns the number of open file descriptors, and their limit.
@@ -144,7 +145,7 @@ func (p PID) Network() (uint32, error) {
 // IsJava reports whether the process is a JVM.
 func (p PID) IsJava() bool { return p.Program() == "java" }
 
-// Alive is nil while the process runs.
+// Alive returns nil if the process exists, and an error otherwise.
 func (p PID) Alive() error {
 	err := unix.Kill(int(p), 0)
 	if errors.Is(err, unix.EPERM) {

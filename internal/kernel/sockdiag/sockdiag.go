@@ -1,7 +1,7 @@
-// Package sockdiag asks the kernel for its TCP sockets over netlink, as ss(8) does. It needs no privileges.
+// Package sockdiag lists the kernel's TCP sockets over netlink, as ss(8) does. It needs no privileges.
 //
-// A [Conn] belongs to one network namespace: the one of the thread that opened it. A dump is a walk, not a snapshot: a socket
-// that opens or closes meanwhile may be in it or not.
+// A [Conn] belongs to the network namespace of the thread that opened it. A dump is not an atomic snapshot: it may or
+// may not include a socket that opens or closes during the dump.
 package sockdiag
 
 import (
@@ -18,7 +18,7 @@ import (
 // State is a TCP state.
 type State uint8
 
-// States, as the kernel numbers them.
+// The TCP states, with the kernel's numbers.
 const (
 	Established State = iota + 1
 	SynSent
@@ -34,7 +34,7 @@ const (
 	NewSynRecv
 )
 
-// String is the state as ss(8) prints it.
+// String returns the name that ss(8) prints for the state.
 func (s State) String() string {
 	switch s {
 	case Established:
@@ -75,13 +75,15 @@ func Set(states ...State) States {
 	return set
 }
 
-// Connected is every state between the end of the handshake and the end of the socket.
+// Connected returns the states between the end of the handshake and the end of the connection. TIME-WAIT is not
+// included.
 func Connected() States { return Set(Established, CloseWait, FinWait1, FinWait2, Closing, LastAck) }
 
-// Ending is every state in which this side has closed or shut down and TCP has not ended yet.
+// Ending returns the states in which the local side has closed or shut down the socket, but the connection has not
+// ended yet.
 func Ending() States { return Set(FinWait1, FinWait2, Closing, LastAck) }
 
-// Has tells whether state is one of s.
+// Has reports whether s contains state.
 func (s States) Has(state State) bool { return s&Set(state) != 0 }
 
 // Origin is how a connected socket came to be.
@@ -96,32 +98,34 @@ const (
 
 // Socket is one TCP socket.
 type Socket struct {
-	Local, Remote netip.AddrPort // IPv4 as such, on a dual-stack socket too
+	Local, Remote netip.AddrPort // IPv4-mapped addresses of a dual-stack socket are unmapped
 	State         State
 	Cookie        uint64 // SO_COOKIE
-	Inode         uint32 // 0: no file belongs to it (yet): it is in an accept queue, or was closed
-	IPv6          bool   // its family is AF_INET6, whatever its addresses are
+	Inode         uint32 // 0 if the socket has no file, because it is still in an accept queue or has been closed
+	IPv6          bool   // the socket's family is AF_INET6, even if its addresses are IPv4
 	Origin        Origin
 	Cgroup        uint64 // the ID of its cgroup2 directory; 0 before Linux 5.8
 
-	// Of a listener: connections that wait to be accepted, the most that may, and packets dropped for that or any other reason.
+	// Queue, Backlog and Drops are set only for a listener. They are the length of its accept queue, the capacity of
+	// that queue, and the packets that it dropped because the queue was full or for any other reason.
 	Queue, Backlog, Drops uint32
 
-	// As ss(8) shows them: the end of a stream counts as one byte.
+	// BytesIn and BytesOut are counted as in ss(8): a FIN counts as one byte.
 	BytesIn, BytesOut uint64
 	RTT               time.Duration
-	Idle              time.Duration // since payload was last sent or received, or else since the handshake
+	// time since payload was last sent or received, or since the handshake if there was none
+	Idle time.Duration
 }
 
-// Conn is an open netlink socket. Safe for concurrent use; dumps run one after another.
+// Conn is an open netlink socket. It is safe for concurrent use, and dumps are serialized.
 type Conn struct {
 	mu  sync.Mutex
 	fd  int
 	seq uint32
 }
 
-// answerTimeout bounds the wait for the kernel's next message.
-const answerTimeout = 10 * time.Second
+// responseTimeout is how long a dump waits for the kernel's next message.
+const responseTimeout = 10 * time.Second
 
 // Open opens a connection in the network namespace of the calling thread.
 func Open() (*Conn, error) {
@@ -129,7 +133,7 @@ func Open() (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
 	}
-	tv := unix.NsecToTimeval(answerTimeout.Nanoseconds())
+	tv := unix.NsecToTimeval(responseTimeout.Nanoseconds())
 	if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv); err != nil {
 		return nil, errors.Join(fmt.Errorf("open sock_diag: %w", err), unix.Close(fd))
 	}
@@ -150,9 +154,9 @@ func (c *Conn) Close() error {
 
 // Layout of the messages; see linux/inet_diag.h and linux/netlink.h.
 const (
-	requestLen = unix.SizeofNlMsghdr + 56 // inet_diag_req_v2
-	answerLen  = 72                       // inet_diag_msg
-	bufferLen  = 1 << 16
+	requestLen  = unix.SizeofNlMsghdr + 56 // inet_diag_req_v2
+	responseLen = 72                       // inet_diag_msg
+	bufferLen   = 1 << 16
 
 	attrInfo    = 2  // INET_DIAG_INFO: struct tcp_info
 	attrMemory  = 7  // INET_DIAG_SKMEMINFO: an array of u32
@@ -169,8 +173,8 @@ const (
 	infoResent  = 208
 )
 
-// Dump returns the sockets in one of the states whose local port is port; 0 is every port. IPv4 and IPv6 are asked one after
-// the other.
+// Dump returns the sockets that have this local port and are in one of the states. Port 0 matches every port. IPv4
+// sockets are dumped first, then IPv6 sockets.
 func (c *Conn) Dump(port uint16, states States) ([]Socket, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -190,15 +194,15 @@ func (c *Conn) Dump(port uint16, states States) ([]Socket, error) {
 func (c *Conn) dump(sockets []Socket, family uint8, port uint16, states States) ([]Socket, error) {
 	c.seq++
 	request := make([]byte, requestLen)
-	e := binary.NativeEndian
-	e.PutUint32(request[0:], requestLen)
-	e.PutUint16(request[4:], unix.SOCK_DIAG_BY_FAMILY)
-	e.PutUint16(request[6:], unix.NLM_F_REQUEST|unix.NLM_F_DUMP)
-	e.PutUint32(request[8:], c.seq)
+	endian := binary.NativeEndian
+	endian.PutUint32(request[0:], requestLen)
+	endian.PutUint16(request[4:], unix.SOCK_DIAG_BY_FAMILY)
+	endian.PutUint16(request[6:], unix.NLM_F_REQUEST|unix.NLM_F_DUMP)
+	endian.PutUint32(request[8:], c.seq)
 	body := request[unix.SizeofNlMsghdr:]
 	body[0], body[1] = family, unix.IPPROTO_TCP
 	body[2] = 1<<(attrInfo-1) | 1<<(attrMemory-1)
-	e.PutUint32(body[4:], uint32(states))
+	endian.PutUint32(body[4:], uint32(states))
 	binary.BigEndian.PutUint16(body[8:], port)
 	if err := unix.Sendto(c.fd, request, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return nil, err
@@ -221,18 +225,19 @@ func (c *Conn) dump(sockets []Socket, family uint8, port uint16, states States) 
 
 var errTruncated = errors.New("truncated netlink message")
 
-// parse appends the sockets in a batch of messages; done tells that it was the last one of the dump numbered seq.
+// parse appends the sockets in a batch of netlink messages. done reports whether the batch ends the dump with sequence
+// number seq.
 func parse(sockets []Socket, b []byte, seq uint32) (_ []Socket, done bool, _ error) {
-	e := binary.NativeEndian
+	endian := binary.NativeEndian
 	for len(b) >= unix.SizeofNlMsghdr {
-		size := int(e.Uint32(b))
+		size := int(endian.Uint32(b))
 		if size < unix.SizeofNlMsghdr || size > len(b) {
 			return sockets, false, errTruncated
 		}
-		kind, body := e.Uint16(b[4:]), b[unix.SizeofNlMsghdr:size]
-		fresh := e.Uint32(b[8:]) == seq // else it belongs to a dump that was given up
+		kind, body := endian.Uint16(b[4:]), b[unix.SizeofNlMsghdr:size]
+		isCurrent := endian.Uint32(b[8:]) == seq // other messages belong to an earlier, abandoned dump
 		b = b[min(align(size), len(b)):]
-		if !fresh {
+		if !isCurrent {
 			continue
 		}
 		switch kind {
@@ -242,15 +247,15 @@ func parse(sockets []Socket, b []byte, seq uint32) (_ []Socket, done bool, _ err
 			if len(body) < 4 {
 				return sockets, false, errTruncated
 			}
-			if code := int32(e.Uint32(body)); code != 0 {
+			if code := int32(endian.Uint32(body)); code != 0 {
 				return sockets, false, unix.Errno(-code)
 			}
 		case unix.SOCK_DIAG_BY_FAMILY:
-			s, whole, err := parseSocket(body)
+			s, isLive, err := parseSocket(body)
 			if err != nil {
 				return sockets, false, err
 			}
-			if whole {
+			if isLive {
 				sockets = append(sockets, s)
 			}
 		}
@@ -260,65 +265,65 @@ func parse(sockets []Socket, b []byte, seq uint32) (_ []Socket, done bool, _ err
 
 func align(n int) int { return (n + unix.NLMSG_ALIGNTO - 1) &^ (unix.NLMSG_ALIGNTO - 1) }
 
-// parseSocket reads one message. whole is false for what is left of a connection that ended: the kernel shows those in TIME-WAIT
-// under the state that they ended in, FIN-WAIT-2, but they have no socket any more.
-func parseSocket(b []byte) (s Socket, whole bool, _ error) {
-	if len(b) < answerLen {
+// parseSocket parses one inet_diag_msg. isLive is false for a timewait entry that the kernel reports in state
+// FIN-WAIT-2. Such an entry has no tcp_info, because its full socket is gone.
+func parseSocket(b []byte) (s Socket, isLive bool, _ error) {
+	if len(b) < responseLen {
 		return s, false, errTruncated
 	}
-	e := binary.NativeEndian
+	endian := binary.NativeEndian
 	s.State, s.IPv6 = State(b[1]), b[0] == unix.AF_INET6
-	s.Local = address(b[0], b[8:24], b[4:6])
-	s.Remote = address(b[0], b[24:40], b[6:8])
-	s.Cookie = uint64(e.Uint32(b[44:])) | uint64(e.Uint32(b[48:]))<<32
-	s.Queue, s.Backlog, s.Inode = e.Uint32(b[56:]), e.Uint32(b[60:]), e.Uint32(b[68:])
+	s.Local = parseAddrPort(b[0], b[8:24], b[4:6])
+	s.Remote = parseAddrPort(b[0], b[24:40], b[6:8])
+	s.Cookie = uint64(endian.Uint32(b[44:])) | uint64(endian.Uint32(b[48:]))<<32
+	s.Queue, s.Backlog, s.Inode = endian.Uint32(b[56:]), endian.Uint32(b[60:]), endian.Uint32(b[68:])
 	unacked := s.Backlog
 	if s.State != Listen {
-		s.Queue, s.Backlog = 0, 0 // bytes there
+		s.Queue, s.Backlog = 0, 0 // in other states, these fields count bytes
 	}
-	for b = b[answerLen:]; len(b) >= unix.SizeofNlAttr; {
-		size := int(e.Uint16(b))
+	for b = b[responseLen:]; len(b) >= unix.SizeofNlAttr; {
+		size := int(endian.Uint16(b))
 		if size < unix.SizeofNlAttr || size > len(b) {
 			return s, false, errTruncated
 		}
 		value := b[unix.SizeofNlAttr:size]
-		switch e.Uint16(b[2:]) {
+		switch endian.Uint16(b[2:]) {
 		case attrInfo:
-			whole = true
+			isLive = true
 			s.readInfo(value, unacked)
 		case attrCgroup:
 			if len(value) >= 8 {
-				s.Cgroup = e.Uint64(value)
+				s.Cgroup = endian.Uint64(value)
 			}
 		case attrMemory:
 			if len(value) >= 4*(memoryDrops+1) && s.State == Listen {
-				s.Drops = e.Uint32(value[4*memoryDrops:])
+				s.Drops = endian.Uint32(value[4*memoryDrops:])
 			}
 		}
 		b = b[min(align(size), len(b)):]
 	}
-	return s, whole || s.State != FinWait2, nil
+	return s, isLive || s.State != FinWait2, nil
 }
 
 // readInfo reads a struct tcp_info. unacked is how many bytes are written and not yet acknowledged.
 func (s *Socket) readInfo(info []byte, unacked uint32) {
-	e := binary.NativeEndian
+	endian := binary.NativeEndian
 	if len(info) < infoRecv+8 {
 		return
 	}
-	s.RTT = time.Duration(e.Uint32(info[infoRTT:])) * time.Microsecond
-	s.Idle = time.Duration(min(e.Uint32(info[infoLastOut:]), e.Uint32(info[infoLastIn:]))) * time.Millisecond
-	s.BytesOut, s.BytesIn = e.Uint64(info[infoAcked:]), e.Uint64(info[infoRecv:])
+	s.RTT = time.Duration(endian.Uint32(info[infoRTT:])) * time.Microsecond
+	s.Idle = time.Duration(min(endian.Uint32(info[infoLastOut:]), endian.Uint32(info[infoLastIn:]))) * time.Millisecond
+	s.BytesOut, s.BytesIn = endian.Uint64(info[infoAcked:]), endian.Uint64(info[infoRecv:])
 	if len(info) < infoResent+8 || !Connected().Has(s.State) {
 		return
 	}
 	// What was sent is acknowledged or in flight. Only an outgoing socket has its SYN in that sum.
-	sent, unsent := e.Uint64(info[infoSent:])-e.Uint64(info[infoResent:]), e.Uint32(info[infoUnsent:])
+	sent, unsent := endian.Uint64(info[infoSent:])-endian.Uint64(info[infoResent:]), endian.Uint32(info[infoUnsent:])
 	if Ending().Has(s.State) && unsent == 0 {
 		sent++ // the FIN
 	}
 	sum := s.BytesOut
-	if e.Uint32(info[infoUnacked:]) != 0 {
+	if endian.Uint32(info[infoUnacked:]) != 0 {
 		sum += uint64(unacked - unsent)
 	}
 	switch sum {
@@ -329,7 +334,7 @@ func (s *Socket) readInfo(info []byte, unacked uint32) {
 	}
 }
 
-func address(family uint8, addr, port []byte) netip.AddrPort {
+func parseAddrPort(family uint8, addr, port []byte) netip.AddrPort {
 	ip := netip.AddrFrom16([16]byte(addr)).Unmap()
 	if family == unix.AF_INET {
 		ip = netip.AddrFrom4([4]byte(addr[:4]))

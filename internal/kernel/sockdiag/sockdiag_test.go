@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func open(t *testing.T) *Conn {
+func mustOpen(t *testing.T) *Conn {
 	t.Helper()
 	c, err := Open()
 	if err != nil {
@@ -25,8 +25,8 @@ func open(t *testing.T) *Conn {
 	return c
 }
 
-func TestDumpShowsBothFamiliesOfAPort(t *testing.T) {
-	c := open(t)
+func TestDumpReturnsIPv4AndIPv6SocketsOfAPort(t *testing.T) {
+	c := mustOpen(t)
 	l, err := net.Listen("tcp", "[::]:0")
 	if err != nil {
 		t.Skip(err)
@@ -82,7 +82,7 @@ func TestDumpShowsBothFamiliesOfAPort(t *testing.T) {
 }
 
 func TestDumpOfAClosedConnFails(t *testing.T) {
-	c := open(t)
+	c := mustOpen(t)
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestDumpOfAClosedConnFails(t *testing.T) {
 	}
 }
 
-// Whatever arrives, parse ends, and never reads beyond it.
+// parse must terminate and stay within its input, whatever the input is.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte{}, uint32(1))
 	f.Add(make([]byte, 200), uint32(0))
