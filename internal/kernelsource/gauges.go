@@ -19,7 +19,7 @@ func (o *Observer) Gauges(ctx context.Context) (broker.KernelReport, error) {
 func (v *view) gauges() (r broker.KernelReport, ok bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.closed || v.table != nil || len(v.drift) > 0 {
+	if v.closed || v.poller != nil || len(v.drift) > 0 {
 		return r, false, nil
 	}
 	r.Mode = broker.KernelModeFull
@@ -28,7 +28,7 @@ func (v *view) gauges() (r broker.KernelReport, ok bool, err error) {
 		if unread != nil {
 			return r, false, unread
 		}
-		r.Ports = append(r.Ports, kernelPort(&p))
+		r.Ports = append(r.Ports, toKernelPort(&p))
 	}
 	if r.Lost, err = v.hub.counter.Lost(); err != nil {
 		return r, false, err

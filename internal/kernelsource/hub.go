@@ -14,32 +14,34 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 )
 
-// upkeepEvery is how often ports that nobody watches are forgotten and, without BPF, the socket table is polled.
-const upkeepEvery = time.Second
+// maintenanceInterval is how often the hub forgets unwatched ports and, without BPF, polls the socket table.
+const maintenanceInterval = time.Second
 
-// After so many of them addresses without connections are swept, and counts are compared with a list of the connections.
+// These are the periods of the less frequent maintenance tasks, in ticks of maintenanceInterval: removing client
+// addresses that have no connections, and checking the counts against a list of the connections.
 const (
-	sweepEvery = 10
-	auditEvery = 30
+	ticksPerSweep      = 10
+	ticksPerDriftCheck = 30
 )
 
-// hub is the counting of one process, shared by the views on it. Safe for concurrent use.
+// hub holds the BPF counter that all views of one process share. It is safe for concurrent use.
 type hub struct {
-	counter *sockacct.Counter // nil: the socket table is polled
-	why     string            // there is no counter
-	subtree *kernel.Subtree   // the cgroups that the counter sees; nil: all
-	log     *slog.Logger
+	counter        *sockacct.Counter // nil if the views poll the socket table instead
+	fallbackReason string            // why counter is nil
+	subtree        *kernel.Subtree   // the cgroups that the counter sees; nil means all
+	log            *slog.Logger
 
 	stop chan struct{}
 	done sync.WaitGroup
 
-	mu     sync.Mutex
-	ports  map[sockacct.Listener]*portUse
-	groups uint32 // the last one given out
-	views  map[*view]struct{}
+	mu          sync.Mutex
+	ports       map[sockacct.Listener]*portUse
+	lastGroupID uint32 // the most recently assigned group ID
+	views       map[*view]struct{}
 }
 
-// portUse says who watches a listener or a whole port. It outlives its last watcher until there are no connections any more.
+// portUse counts the watchers of a listener or whole port. It outlives the last watcher until all connections have
+// closed.
 type portUse struct {
 	group    uint32
 	watchers int
@@ -57,12 +59,12 @@ func newHub(o Options) (*hub, error) {
 		ports: map[sockacct.Listener]*portUse{}, views: map[*view]struct{}{},
 	}
 	if err := h.load(o); err != nil {
-		h.why = err.Error()
+		h.fallbackReason = err.Error()
 		if err := o.Without.Check(kernel.SockDiag); err != nil {
-			return nil, fmt.Errorf("no way to count connections is available: %w; %s", err, h.why)
+			return nil, fmt.Errorf("no way to count connections is available: %w; %s", err, h.fallbackReason)
 		}
 	}
-	h.done.Go(h.upkeep)
+	h.done.Go(h.runMaintenance)
 	return h, nil
 }
 
@@ -96,49 +98,51 @@ func (h *hub) close() error {
 	return h.counter.Close()
 }
 
-func (h *hub) upkeep() {
-	tick := time.NewTicker(upkeepEvery)
+func (h *hub) runMaintenance() {
+	tick := time.NewTicker(maintenanceInterval)
 	defer tick.Stop()
 	for n := 1; ; n++ {
 		select {
 		case <-h.stop:
 			return
 		case <-tick.C:
-			h.poll()
-			h.forget()
-			if n%sweepEvery == 0 {
-				h.sweep()
+			h.pollViews()
+			h.forgetUnwatched()
+			if n%ticksPerSweep == 0 {
+				h.sweepAddresses()
 			}
-			if n%auditEvery == 0 {
-				h.audit()
+			if n%ticksPerDriftCheck == 0 {
+				h.checkDrift()
 			}
 		}
 	}
 }
 
-// audit looks for counts that are wrong for good: none was ever seen, and the marks would prove nothing after one.
-func (h *hub) audit() {
+// checkDrift looks for counts that permanently differ from the kernel's list of sockets. Such drift has never been
+// observed, but it would make the high-water marks unreliable.
+func (h *hub) checkDrift() {
 	if h.counter == nil || h.counter.Listing() != nil {
 		return
 	}
-	for _, v := range h.all() {
-		drift, err := h.counter.Drift(v.netns, v.within)
+	for _, v := range h.allViews() {
+		drift, err := h.counter.Drift(v.netns, v.inNetns)
 		if err != nil {
-			h.log.Debug("compare counts with sockets", slog.Any("error", err)) // the namespace may just have gone
+			// the namespace may just have been deleted
+			h.log.Debug("compare counts with sockets", slog.Any("error", err))
 			continue
 		}
 		v.setDrift(drift)
 	}
 }
 
-func (h *hub) all() []*view {
+func (h *hub) allViews() []*view {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Collect(maps.Keys(h.views))
 }
 
-// sweep makes room for new client addresses.
-func (h *hub) sweep() {
+// sweepAddresses removes client addresses without connections from the BPF map, to make room for new ones.
+func (h *hub) sweepAddresses() {
 	if h.counter == nil {
 		return
 	}
@@ -147,17 +151,18 @@ func (h *hub) sweep() {
 	}
 }
 
-// poll lets the views look at the socket table.
-func (h *hub) poll() {
-	for _, v := range h.all() {
+// pollViews has each view poll the socket table, if it needs to.
+func (h *hub) pollViews() {
+	for _, v := range h.allViews() {
 		if err := v.poll(); err != nil {
 			h.log.Warn("poll the socket table", slog.Any("error", err))
 		}
 	}
 }
 
-// forget stops counting listeners without watchers and without connections. Who watches a whole port watches its listeners too.
-func (h *hub) forget() {
+// forgetUnwatched stops counting listeners that have no watchers and no connections. A watcher of a whole port counts
+// as a watcher of every listener on that port.
+func (h *hub) forgetUnwatched() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for l, use := range h.ports {
@@ -177,9 +182,11 @@ func wholePort(l sockacct.Listener) sockacct.Listener {
 	return sockacct.Listener{Netns: l.Netns, Port: l.Port}
 }
 
-// watch counts listeners in a group, and returns that group; 0 asks for the group of one that is known, or a new one. A listener
-// that is known keeps its counts and group; its marks start anew unless somebody else watches it, so that a broker that was started
-// again does not inherit those of the one before.
+// watch adds a watcher to each listener, and returns the group that new listeners join. If group is 0, it uses the
+// group of a listener that is already counted, or else a new group.
+//
+// A listener that is already counted keeps its counts and group. Its high-water marks are reset unless it has another
+// watcher, so that a restarted broker does not inherit the marks of its previous run.
 func (h *hub) watch(listeners []sockacct.Listener, group uint32) (uint32, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -189,8 +196,8 @@ func (h *hub) watch(listeners []sockacct.Listener, group uint32) (uint32, error)
 		}
 	}
 	if group == 0 {
-		h.groups++
-		group = h.groups
+		h.lastGroupID++
+		group = h.lastGroupID
 	}
 	for i, l := range listeners {
 		if err := h.watchOne(l, group); err != nil {
@@ -201,6 +208,8 @@ func (h *hub) watch(listeners []sockacct.Listener, group uint32) (uint32, error)
 	return group, nil
 }
 
+// watchOne adds a watcher to l. If l is still counted but had no watchers, its high-water marks are reset. The caller
+// holds h.mu.
 func (h *hub) watchOne(l sockacct.Listener, group uint32) error {
 	use := h.ports[l]
 	if use == nil {
@@ -232,7 +241,7 @@ func (h *hub) unwatchLocked(listeners []sockacct.Listener) {
 	}
 }
 
-// counted returns what the counter counts in a namespace, in order.
+// counted returns the listeners and ports that the counter counts in a namespace, sorted by port and address.
 func (h *hub) counted(netns uint64) []sockacct.Listener {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -240,10 +249,11 @@ func (h *hub) counted(netns uint64) []sockacct.Listener {
 	return slices.DeleteFunc(all, func(l sockacct.Listener) bool { return l.Netns != netns })
 }
 
-// view makes a view on the network namespace where within runs its argument. within must stay valid until the view is closed.
-func (h *hub) view(within func(func() error) error) (*view, error) {
-	v := &view{hub: h, within: within, rows: map[sockacct.Listener]*row{}}
-	err := within(func() (err error) {
+// newView creates a view of a network namespace. inNetns runs a function in that namespace, and must stay valid until
+// the view is closed.
+func (h *hub) newView(inNetns func(func() error) error) (*view, error) {
+	v := &view{hub: h, inNetns: inNetns, rows: map[sockacct.Listener]*counterRow{}}
+	err := inNetns(func() (err error) {
 		if v.netns, err = sockacct.NetnsCookie(); err != nil && h.counter != nil {
 			return err
 		}
@@ -254,7 +264,7 @@ func (h *hub) view(within func(func() error) error) (*view, error) {
 		return nil, fmt.Errorf("inspect the network namespace: %w", err)
 	}
 	if h.counter == nil {
-		v.table = newTable(v.diag, h.why)
+		v.poller = newTablePoller(v.diag, h.fallbackReason)
 	}
 	h.mu.Lock()
 	h.views[v] = struct{}{}
@@ -262,7 +272,7 @@ func (h *hub) view(within func(func() error) error) (*view, error) {
 	return v, nil
 }
 
-func (h *hub) drop(v *view) {
+func (h *hub) removeView(v *view) {
 	h.mu.Lock()
 	delete(h.views, v)
 	h.mu.Unlock()

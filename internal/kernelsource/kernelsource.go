@@ -1,15 +1,16 @@
-// Package kernelsource answers a broker's questions about its own sockets ([broker.KernelSource]) from the kernel's counts.
+// Package kernelsource implements [broker.KernelSource], which gives a broker the kernel's counts of its sockets.
 //
-// There are two ways to count. BPF programs ([sockacct]) see every state change and the first bytes of each connection: their
-// numbers are exact, and each report says if something was lost. Without the privileges for that, or where the programs
-// cannot see a listener's cgroup, the kernel's socket table is polled ([sockdiag]): what lives shorter than the time between two
-// polls is missed, nothing is known about TLS or about what was served, and each report says so. Single connections that the
-// programs cannot follow are added to their counts from the socket table, which makes those a lower bound too.
+// There are two ways to count. BPF programs ([sockacct]) see every state change and the first bytes of each connection.
+// Their counts are exact, and each report states whether events were lost. Without the necessary privileges, or if the
+// programs cannot see a listener's cgroup, the package polls the kernel's socket table ([sockdiag]). Polling misses
+// connections that open and close between two polls, and it yields no TLS or served counts. Each report states these
+// limits. Individual connections that the programs cannot track are added from the socket table, which also makes the
+// counts a lower bound.
 //
-// [Local] counts in the broker's own process and network namespace. [Serve] counts for many brokers,
-// each in a namespace of its own, in the process that owns their lab; [Dial] is the broker's end of that. Loading the programs
-// once costs each connection of the machine less than loading them in every broker. [Observe] counts the
-// listeners of other programs, and [OpenSockets] lists the connections that one process has accepted.
+// [Local] counts in the broker's own process and network namespace. [Serve] runs in a lab's owner process and counts
+// for many brokers, each in its own namespace. The brokers connect to it with [Dial]. Loading the programs once adds
+// less overhead to each connection on the machine than loading them in every broker. [Observe] counts the listeners of
+// other programs, and [OpenSockets] lists the connections that one process has accepted.
 package kernelsource
 
 import (
@@ -23,30 +24,30 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel"
 )
 
-// Mode is what a broker wants: the values of kernel.accounting.
+// Mode is a value of the broker config kernel.accounting.
 type Mode string
 
 // Modes.
 const (
-	Auto    Mode = "auto"    // BPF where it works, else the socket table
-	Require Mode = "require" // BPF, or an error
-	Off     Mode = "off"     // nothing is counted
+	Auto    Mode = "auto"    // use BPF if it works, otherwise the socket table
+	Require Mode = "require" // use BPF or fail
+	Off     Mode = "off"     // count nothing
 )
 
 // labPrefix precedes the path of a lab owner's socket in kernel.accounting.
 const labPrefix = "lab:"
 
-// Options of all sources. The zero value is right for a broker.
+// Options configures any of the sources. The zero value is suitable for a broker.
 type Options struct {
-	// Without names features that are not used although the kernel has them, to try what degrades; nil asks the environment
-	// ([kernel.EnvOff]).
+	// Without lists features that must not be used even if the kernel has them, in order to test the fallbacks. If it
+	// is nil, the set is read from the environment variable [kernel.EnvOff].
 	Without kernel.Set
-	// Log takes what goes wrong between two reports; nil drops it.
+	// Log receives errors that occur in the background, between reports. If it is nil, they are discarded.
 	Log *slog.Logger
-	// WholeHierarchy polls the socket table unless the programs see every cgroup. It is for counting other programs over time:
-	// a listener could come and go in an unseen cgroup between two checks.
+	// WholeHierarchy falls back to the socket table unless the BPF programs see every cgroup. Set it when counting
+	// other programs over time, because a listener could open and close in an unseen cgroup between two checks.
 	WholeHierarchy bool
-	CountOpens     bool // for [Observer.Opens]
+	CountOpens     bool // count the opens per client address, for [Observer.Opens]
 }
 
 func (o *Options) log() *slog.Logger {
@@ -56,7 +57,7 @@ func (o *Options) log() *slog.Logger {
 	return o.Log
 }
 
-// Open makes the source that a value of kernel.accounting asks for: auto, require, off or lab:<socket>.
+// Open creates the source for a value of kernel.accounting: auto, require, off or lab:<socket>.
 func Open(setting string, o Options) (broker.KernelSource, error) {
 	if socket, ok := strings.CutPrefix(setting, labPrefix); ok {
 		return Dial(socket, nil)
@@ -64,75 +65,75 @@ func Open(setting string, o Options) (broker.KernelSource, error) {
 	return Local(Mode(setting), o)
 }
 
-// Local counts the sockets of the network namespace of this process.
+// Local returns a source that counts the sockets in this process's network namespace.
 func Local(mode Mode, o Options) (broker.KernelSource, error) {
 	switch mode {
 	case Off:
-		return off{}, nil
+		return disabledSource{}, nil
 	case Auto, Require:
 	default:
 		return nil, fmt.Errorf("kernel.accounting: invalid value %q: use auto, require, off or lab:<socket>", mode)
 	}
-	l, err := newLocal(mode, here, o)
+	l, err := newLocal(mode, inCurrentNetns, o)
 	if err != nil {
 		return nil, err
 	}
 	return l, nil
 }
 
-func newLocal(mode Mode, within func(func() error) error, o Options) (*local, error) {
+func newLocal(mode Mode, inNetns func(func() error) error, o Options) (*local, error) {
 	h, err := newHub(o)
 	if err != nil {
 		return nil, err
 	}
 	if mode == Require && h.counter == nil {
-		return nil, errors.Join(fmt.Errorf("kernel.accounting=require: %s", h.why), h.close())
+		return nil, errors.Join(fmt.Errorf("kernel.accounting=require: %s", h.fallbackReason), h.close())
 	}
-	v, err := h.view(within)
+	v, err := h.newView(inNetns)
 	if err != nil {
 		return nil, errors.Join(err, h.close())
 	}
 	return &local{view: v, hub: h}, nil
 }
 
-// here runs f where it is: in the network namespace of the process, which is that of every thread that a goroutine may find
-// itself on.
-func here(f func() error) error { return f() }
+// inCurrentNetns runs f without switching namespaces. Every thread that a goroutine can be scheduled on is in the
+// process's network namespace.
+func inCurrentNetns(f func() error) error { return f() }
 
-// local is a hub with one view.
+// local is a source that owns a hub with a single view.
 type local struct {
 	*view
-	hub   *hub
-	leave func() error // lets go of another process's network namespace; may be nil
+	hub          *hub
+	releaseNetns func() error // releases another process's network namespace; may be nil
 }
 
 func (l *local) Close() error {
 	err := errors.Join(l.view.Close(), l.hub.close())
-	if l.leave != nil {
-		err = errors.Join(err, l.leave())
+	if l.releaseNetns != nil {
+		err = errors.Join(err, l.releaseNetns())
 	}
 	return err
 }
 
-// off answers for nobody who counts.
-type off struct{}
+// disabledSource is the source for kernel.accounting=off. It counts nothing.
+type disabledSource struct{}
 
-func (off) Watch([]uint16) error { return nil }
+func (disabledSource) Watch([]uint16) error { return nil }
 
-func (off) Report(context.Context) (broker.KernelReport, error) {
+func (disabledSource) Report(context.Context) (broker.KernelReport, error) {
 	return broker.KernelReport{
 		Mode: broker.KernelModeOff, Exactness: broker.KernelUnavailable, Why: "kernel.accounting=off",
 	}, nil
 }
 
-func (off) Sockets(context.Context, uint16) ([]broker.KernelSocket, error) {
+func (disabledSource) Sockets(context.Context, uint16) ([]broker.KernelSocket, error) {
 	return nil, errors.New("kernel.accounting=off: sockets are not counted")
 }
 
-func (off) Close() error { return nil }
+func (disabledSource) Close() error { return nil }
 
 var (
-	_ broker.KernelSource         = off{}
+	_ broker.KernelSource         = disabledSource{}
 	_ broker.KernelListenerSource = (*local)(nil)
 	_ broker.KernelListenerSource = (*Client)(nil)
 )

@@ -18,8 +18,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// owner serves kernel counts at a socket until stop is called or the test ends.
-func owner(t *testing.T, socket string, o Options) (stop func()) {
+// startOwner serves kernel counts on a Unix socket until stop is called or the test ends.
+func startOwner(t *testing.T, socket string, o Options) (stop func()) {
 	t.Helper()
 	lis, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket})
 	if err != nil {
@@ -43,7 +43,7 @@ func owner(t *testing.T, socket string, o Options) (stop func()) {
 	return stop
 }
 
-func dials(t *testing.T, socket string, n *node) *Client {
+func mustDial(t *testing.T, socket string, n *testNetns) *Client {
 	t.Helper()
 	var file *os.File
 	if n != nil {
@@ -53,33 +53,33 @@ func dials(t *testing.T, socket string, n *node) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { closes(t, c) })
+	t.Cleanup(func() { mustClose(t, c) })
 	return c
 }
 
 func TestOneOwnerCountsForBrokersInManyNamespaces(t *testing.T) {
-	needFull(t)
+	needAccounting(t)
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
-	owner(t, socket, Options{})
+	startOwner(t, socket, Options{})
 	var clients []*Client
-	var nodes []*node
+	var nodes []*testNetns
 	var listeners []*net.TCPListener
 	for range 3 {
-		n := newNode(t)
-		l, port := n.bindTo(t, ":9092")
-		c := dials(t, socket, n)
-		watches(t, c, port)
+		n := newTestNetns(t)
+		l, port := n.listenOn(t, ":9092")
+		c := mustDial(t, socket, n)
+		mustWatch(t, c, port)
 		clients, nodes, listeners = append(clients, c), append(nodes, n), append(listeners, l)
 	}
 	for i, n := range nodes {
 		for range i + 1 {
-			client, server := n.join(t, listeners[i])
-			says(t, client, hello)
-			says(t, server, "x")
+			client, server := n.connect(t, listeners[i])
+			mustWrite(t, client, tlsClientHello)
+			mustWrite(t, server, "x")
 		}
 	}
 	for i, c := range clients {
-		r := becomes(t, c, "as many as were made here", func(r broker.KernelReport) bool {
+		r := awaitReport(t, c, "as many as were made here", func(r broker.KernelReport) bool {
 			return r.Group.TLS == int64(i+1) && r.Group.Served == int64(i+1)
 		})
 		if r.Exactness != broker.KernelExact || r.Ports[0].Port != 9092 || r.Ports[0].Backlog == 0 || r.Ports[0].Sources[0].Count != int64(i+1) {
@@ -92,110 +92,110 @@ func TestOneOwnerCountsForBrokersInManyNamespaces(t *testing.T) {
 	}
 }
 
-func TestABrokerThatStartsAgainKeepsCountsAndBeginsItsMarksAnew(t *testing.T) {
-	needFull(t)
+func TestRestartedBrokerKeepsCountsAndResetsHighWaterMarks(t *testing.T) {
+	needAccounting(t)
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
-	owner(t, socket, Options{})
-	n := newNode(t)
-	l, port := n.bindTo(t, ":9092")
-	first := dials(t, socket, n)
-	watches(t, first, port)
+	startOwner(t, socket, Options{})
+	n := newTestNetns(t)
+	l, port := n.listenOn(t, ":9092")
+	first := mustDial(t, socket, n)
+	mustWatch(t, first, port)
 	var served []*net.TCPConn
 	for range 3 {
-		_, server := n.join(t, l)
-		says(t, server, "x")
+		_, server := n.connect(t, l)
+		mustWrite(t, server, "x")
 		served = append(served, server)
 	}
-	becomes(t, first, "three", func(r broker.KernelReport) bool { return r.Group.ServedMax == 3 })
-	n.join(t, l) // never served, and stays
-	witness := dials(t, socket, n)
-	watches(t, witness, port)
-	if r := reports(t, witness); r.Group.ServedMax != 3 {
+	awaitReport(t, first, "three", func(r broker.KernelReport) bool { return r.Group.ServedMax == 3 })
+	n.connect(t, l) // this connection is never served and stays open
+	otherWatcher := mustDial(t, socket, n)
+	mustWatch(t, otherWatcher, port)
+	if r := mustReport(t, otherWatcher); r.Group.ServedMax != 3 {
 		t.Errorf("a second watcher's mark = %d, want 3: looking disturbs nobody", r.Group.ServedMax)
 	}
-	closes(t, witness)
+	mustClose(t, otherWatcher)
 	for _, conn := range served {
-		closes(t, conn)
+		mustClose(t, conn)
 	}
-	closes(t, first) // as a killed broker does
-	// The owner notices in its own time that the first has gone.
+	mustClose(t, first) // as if the broker had been killed
+	// The owner notices the first client's disconnect asynchronously.
 	deadline := time.Now().Add(30 * time.Second)
 	for {
-		second := dials(t, socket, n)
-		if r := reports(t, second); len(r.Ports) != 0 {
+		second := mustDial(t, socket, n)
+		if r := mustReport(t, second); len(r.Ports) != 0 {
 			t.Fatalf("ports = %v before Watch, want none", r.Ports)
 		}
-		watches(t, second, port)
-		r := reports(t, second)
+		mustWatch(t, second, port)
+		r := mustReport(t, second)
 		if r.Group.ServedMax == 0 && r.Group.Opened == 4 {
 			break
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("group = %+v, want four opened and a mark of 0", r.Group)
 		}
-		closes(t, second)
+		mustClose(t, second)
 	}
 }
 
 func TestAClientSurvivesItsOwnersRestart(t *testing.T) {
-	needFull(t)
+	needAccounting(t)
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
-	stop := owner(t, socket, Options{})
-	n := newNode(t)
-	l, port := n.bind(t)
-	c := dials(t, socket, n)
-	watches(t, c, port)
-	n.join(t, l)
-	becomes(t, c, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
+	stop := startOwner(t, socket, Options{})
+	n := newTestNetns(t)
+	l, port := n.listen(t)
+	c := mustDial(t, socket, n)
+	mustWatch(t, c, port)
+	n.connect(t, l)
+	awaitReport(t, c, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
 	stop()
 	if _, err := c.Report(t.Context()); err == nil {
 		t.Error("Report() without an owner = nil error")
 	}
-	owner(t, socket, Options{})
-	becomes(t, c, "the same one, seeded", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
+	startOwner(t, socket, Options{})
+	awaitReport(t, c, "the same one, seeded", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
 }
 
 func TestAnOwnerWithoutBPFPollsTheNodesSocketTable(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
-	owner(t, socket, Options{Without: kernel.Set{kernel.Accounting: true}})
-	n := newNode(t)
-	l, port := n.bind(t)
-	c := dials(t, socket, n)
-	watches(t, c, port)
-	n.join(t, l)
-	r := becomes(t, c, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
+	startOwner(t, socket, Options{Without: kernel.Set{kernel.Accounting: true}})
+	n := newTestNetns(t)
+	l, port := n.listen(t)
+	c := mustDial(t, socket, n)
+	mustWatch(t, c, port)
+	n.connect(t, l)
+	r := awaitReport(t, c, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
 	if r.Mode != broker.KernelModeSockDiag || r.Exactness != broker.KernelLowerBound {
 		t.Errorf("report = %s, %s, want sock_diag, a lower bound", r.Mode, r.Exactness)
 	}
 }
 
-// What a client must not be able to send; the owner refuses each and goes on.
+// The owner rejects each invalid message and keeps serving other clients.
 func TestHostileClientsAreRefused(t *testing.T) {
 	testenv.NeedRoot(t) // the owner enters its clients' namespaces
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
-	owner(t, socket, Options{Without: kernel.Set{kernel.Accounting: true}})
+	startOwner(t, socket, Options{Without: kernel.Set{kernel.Accounting: true}})
 	own, err := os.Open("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closes(t, own)
+	defer mustClose(t, own)
 	uts, err := os.Open("/proc/self/ns/uts")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closes(t, uts)
+	defer mustClose(t, uts)
 	file, err := os.Open("/dev/null")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer closes(t, file)
+	defer mustClose(t, file)
 	frame := func(s string) []byte { return append(binary.BigEndian.AppendUint32(nil, uint32(len(s))), s...) }
 	helloFrame := frame(`{"version":1,"op":"hello"}`)
 	for name, tt := range map[string]struct {
 		first  []byte
 		files  []*os.File
 		then   []byte
-		answer string // in what comes back; "" is nothing
+		answer string // expected substring of the response
 	}{
 		"no namespace":       {helloFrame, nil, nil, "want one"},
 		"two namespaces":     {helloFrame, []*os.File{own, own}, nil, "want one"},
@@ -214,7 +214,7 @@ func TestHostileClientsAreRefused(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer closes(t, conn)
+			defer mustClose(t, conn)
 			var fds []int
 			for _, f := range tt.files {
 				fds = append(fds, int(f.Fd()))
@@ -226,7 +226,7 @@ func TestHostileClientsAreRefused(t *testing.T) {
 			if _, _, err := conn.WriteMsgUnix(tt.first, rights, nil); err != nil {
 				t.Fatal(err)
 			}
-			// Whoever is refused may find the connection closed already.
+			// The owner may already have closed the connection of a rejected client.
 			_, _ = conn.Write(tt.then)
 			_ = conn.CloseWrite()
 			got, _ := io.ReadAll(conn)
@@ -235,13 +235,13 @@ func TestHostileClientsAreRefused(t *testing.T) {
 			}
 		})
 	}
-	c := dials(t, socket, nil)
+	c := mustDial(t, socket, nil)
 	if _, err := c.Report(t.Context()); err != nil {
 		t.Errorf("after all of them Report() = %v", err)
 	}
 }
 
-// Whatever arrives, reading a frame ends and takes no more memory than came.
+// readFrame must return without a panic for any input.
 func FuzzReadFrame(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x02{}"))
 	f.Add([]byte("\xff\xff\xff\xff"))

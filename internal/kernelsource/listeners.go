@@ -39,10 +39,10 @@ func portsOf(watched []sockacct.Listener) []uint16 {
 	return slices.Compact(ports)
 }
 
-// listeners are the listening sockets of a namespace, by port.
-type listeners map[uint16][]sockdiag.Socket
+// listenersByPort holds the listening sockets of a network namespace, by port.
+type listenersByPort map[uint16][]sockdiag.Socket
 
-func listenersOf(diag *sockdiag.Conn) (listeners, error) {
+func dumpListeners(diag *sockdiag.Conn) (listenersByPort, error) {
 	sockets, err := diag.Dump(0, sockdiag.Set(sockdiag.Listen))
 	if err != nil {
 		return nil, err
@@ -50,8 +50,8 @@ func listenersOf(diag *sockdiag.Conn) (listeners, error) {
 	return byPort(sockets), nil
 }
 
-func byPort(sockets []sockdiag.Socket) listeners {
-	all := listeners{}
+func byPort(sockets []sockdiag.Socket) listenersByPort {
+	all := listenersByPort{}
 	for i := range sockets {
 		all[sockets[i].Local.Port()] = append(all[sockets[i].Local.Port()], sockets[i])
 	}
@@ -60,7 +60,7 @@ func byPort(sockets []sockdiag.Socket) listeners {
 
 // acceptor returns the address of the listener that would accept the connection of s now, or the zero Addr. As in the kernel, a
 // specific address comes before a wildcard, and an accepted socket has the family of its listener.
-func (l listeners) acceptor(s *sockdiag.Socket) netip.Addr {
+func (l listenersByPort) acceptor(s *sockdiag.Socket) netip.Addr {
 	var wildcard netip.Addr
 	local, candidates := s.Local.Addr(), l[s.Local.Port()]
 	for i := range candidates {
@@ -75,8 +75,9 @@ func (l listeners) acceptor(s *sockdiag.Socket) netip.Addr {
 	return wildcard
 }
 
-// fill adds the accept queues of the listeners that p counts.
-func (l listeners) fill(p *broker.KernelPort, rows []sockacct.Listener) {
+// addAcceptQueues adds to p the number of listening sockets that it covers, and their accept queue lengths and
+// backlogs.
+func (l listenersByPort) addAcceptQueues(p *broker.KernelPort, rows []sockacct.Listener) {
 	for _, s := range l.of(p, rows) {
 		p.Listening++
 		p.AcceptQueue += int64(s.Queue)
@@ -85,7 +86,7 @@ func (l listeners) fill(p *broker.KernelPort, rows []sockacct.Listener) {
 }
 
 // of returns the listeners that p counts. A whole port leaves out those that have a row of their own.
-func (l listeners) of(p *broker.KernelPort, rows []sockacct.Listener) (own []*sockdiag.Socket) {
+func (l listenersByPort) of(p *broker.KernelPort, rows []sockacct.Listener) (own []*sockdiag.Socket) {
 	for i := range l[p.Port] {
 		s := &l[p.Port][i]
 		var row netip.Addr

@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-func needFull(t *testing.T) {
+func needAccounting(t *testing.T) {
 	t.Helper()
 	testenv.NeedRoot(t)
 	if err := kernel.Require(t.Context(), kernel.Accounting, nil); err != nil {
@@ -26,23 +26,23 @@ func needFull(t *testing.T) {
 }
 
 func TestABrokersPortsAreCountedExactlyAsOneGroup(t *testing.T) {
-	needFull(t)
+	needAccounting(t)
 	s := localSource(t, Require)
-	var here *node
-	la, a := here.bind(t)
-	lb, b := here.bind(t)
-	watches(t, s, b, a)
-	for range 2 { // a second time changes nothing
-		watches(t, s, a)
+	var host *testNetns
+	la, a := host.listen(t)
+	lb, b := host.listen(t)
+	mustWatch(t, s, b, a)
+	for range 2 { // watching a port again changes nothing
+		mustWatch(t, s, a)
 	}
-	c1, s1 := here.join(t, la)
-	c2, s2 := here.join(t, lb)
-	_, _ = here.join(t, lb)
-	says(t, c1, hello)
-	says(t, c2, request0)
-	says(t, s1, "answer")
-	says(t, s2, "answer")
-	r := becomes(t, s, "one TLS, one plaintext, one undecided", func(r broker.KernelReport) bool {
+	c1, s1 := host.connect(t, la)
+	c2, s2 := host.connect(t, lb)
+	_, _ = host.connect(t, lb)
+	mustWrite(t, c1, tlsClientHello)
+	mustWrite(t, c2, plaintextRequest)
+	mustWrite(t, s1, "answer")
+	mustWrite(t, s2, "answer")
+	r := awaitReport(t, s, "one TLS, one plaintext, one undecided", func(r broker.KernelReport) bool {
 		return r.Group.TLS == 1 && r.Group.Plaintext == 1 && r.Group.Undecided == 1 && r.Group.Served == 2
 	})
 	if r.Mode != broker.KernelModeFull || r.Exactness != broker.KernelExact || r.Why != "" || len(r.Lost) != 0 {
@@ -66,7 +66,7 @@ func TestABrokersPortsAreCountedExactlyAsOneGroup(t *testing.T) {
 	if err != nil || len(sockets) != 1 {
 		t.Fatalf("Sockets() = %v, %v, want one", sockets, err)
 	}
-	if k := sockets[0]; k.Protocol != "tls" || k.State != "ESTAB" || k.BytesIn != 6 || k.Cookie != cookieOf(t, s1) ||
+	if k := sockets[0]; k.Protocol != "tls" || k.State != "ESTAB" || k.BytesIn != 6 || k.Cookie != socketCookie(t, s1) ||
 		k.Remote.String() != c1.LocalAddr().String() {
 		t.Errorf("socket = %+v, want the client %s", k, c1.LocalAddr())
 	}
@@ -75,7 +75,7 @@ func TestABrokersPortsAreCountedExactlyAsOneGroup(t *testing.T) {
 	}
 }
 
-func cookieOf(t *testing.T, conn *net.TCPConn) uint64 {
+func socketCookie(t *testing.T, conn *net.TCPConn) uint64 {
 	t.Helper()
 	raw, err := conn.SyscallConn()
 	if err != nil {
@@ -89,34 +89,34 @@ func cookieOf(t *testing.T, conn *net.TCPConn) uint64 {
 	return cookie
 }
 
-func TestConnectionsFromBeforeAreSeeded(t *testing.T) {
-	needFull(t)
+func TestPreexistingConnectionsAreSeeded(t *testing.T) {
+	needAccounting(t)
 	if err := kernel.Require(t.Context(), kernel.Seeding, nil); err != nil {
 		t.Skip(err)
 	}
-	var here *node
-	l, port := here.bind(t)
-	here.join(t, l)
+	var host *testNetns
+	l, port := host.listen(t)
+	host.connect(t, l)
 	s := localSource(t, Require)
-	watches(t, s, port)
-	if r := reports(t, s); r.Ports[0].Established != 1 || r.Ports[0].Seeded != 1 || r.Exactness != broker.KernelExact {
+	mustWatch(t, s, port)
+	if r := mustReport(t, s); r.Ports[0].Established != 1 || r.Ports[0].Seeded != 1 || r.Exactness != broker.KernelExact {
 		t.Errorf("report = %+v, want one seeded connection, exact", r)
 	}
 }
 
-func TestWithoutSeedingConnectionsFromBeforeComeFromTheSocketTable(t *testing.T) {
-	needFull(t)
-	var here *node
-	l, port := here.bind(t)
-	here.join(t, l)
+func TestWithoutSeedingPreexistingConnectionsComeFromTheSocketTable(t *testing.T) {
+	needAccounting(t)
+	var host *testNetns
+	l, port := host.listen(t)
+	host.connect(t, l)
 	for name, without := range map[string][]kernel.Feature{
 		"with listing":    {kernel.Seeding},
 		"without listing": {kernel.Seeding, kernel.Listing},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := localSource(t, Require, without...)
-			watches(t, s, port)
-			r := reports(t, s)
+			mustWatch(t, s, port)
+			r := mustReport(t, s)
 			if p := r.Ports[0]; r.Exactness != broker.KernelLowerBound || p.Established != 1 || p.Seeded != 1 || len(p.Sources) != 1 {
 				t.Errorf("report = %+v, want the connection and its source, as a lower bound", r)
 			}
@@ -128,18 +128,18 @@ func TestWithoutSeedingConnectionsFromBeforeComeFromTheSocketTable(t *testing.T)
 			}
 		})
 	}
-	// A broker watches before it listens: nothing can be missing.
+	// A port that had no connections when it was first watched has exact counts. This is a broker's case.
 	s := localSource(t, Require, kernel.Seeding)
-	_, fresh := here.bind(t)
-	watches(t, s, fresh)
-	if r := reports(t, s); r.Exactness != broker.KernelExact {
+	_, fresh := host.listen(t)
+	mustWatch(t, s, fresh)
+	if r := mustReport(t, s); r.Exactness != broker.KernelExact {
 		t.Errorf("report = %s (%s), want exact", r.Exactness, r.Why)
 	}
 }
 
 func TestForcedOffAccountingFallsBackToTheSocketTable(t *testing.T) {
 	s := localSource(t, Auto, kernel.Accounting)
-	pollsTheSocketTable(t, s, "forced off")
+	checkPollsSocketTable(t, s, "forced off")
 	if _, err := Local(Require, Options{Without: kernel.Set{kernel.BPF: true}}); err == nil || !strings.Contains(err.Error(), "forced off") {
 		t.Errorf("Local(require) without BPF = %v, want an error that says so", err)
 	}
@@ -148,17 +148,17 @@ func TestForcedOffAccountingFallsBackToTheSocketTable(t *testing.T) {
 	}
 }
 
-func pollsTheSocketTable(t *testing.T, s broker.KernelSource, why string) {
+func checkPollsSocketTable(t *testing.T, s broker.KernelSource, wantReason string) {
 	t.Helper()
-	var here *node
-	l, port := here.bind(t)
-	here.join(t, l)
-	watches(t, s, port)
-	c2, s2 := here.join(t, l)
-	says(t, c2, hello)
-	r := becomes(t, s, "two", func(r broker.KernelReport) bool { return r.Ports[0].Established == 2 && r.Ports[0].BytesIn == 6 })
-	if r.Mode != broker.KernelModeSockDiag || r.Exactness != broker.KernelLowerBound || !strings.Contains(r.Why, why) {
-		t.Errorf("report = %s, %s, %q, want sock_diag, a lower bound, because %s", r.Mode, r.Exactness, r.Why, why)
+	var host *testNetns
+	l, port := host.listen(t)
+	host.connect(t, l)
+	mustWatch(t, s, port)
+	c2, s2 := host.connect(t, l)
+	mustWrite(t, c2, tlsClientHello)
+	r := awaitReport(t, s, "two", func(r broker.KernelReport) bool { return r.Ports[0].Established == 2 && r.Ports[0].BytesIn == 6 })
+	if r.Mode != broker.KernelModeSockDiag || r.Exactness != broker.KernelLowerBound || !strings.Contains(r.Why, wantReason) {
+		t.Errorf("report = %s, %s, %q, want sock_diag, a lower bound, because %s", r.Mode, r.Exactness, r.Why, wantReason)
 	}
 	p := r.Ports[0]
 	if p.Seeded != 1 || p.Opened != 1 || p.Unknown != 2 || p.TLS != 0 || p.ServedMax != 0 || p.Backlog == 0 {
@@ -171,20 +171,20 @@ func pollsTheSocketTable(t *testing.T, s broker.KernelSource, why string) {
 	if err != nil || len(sockets) != 2 || sockets[0].Protocol != "unknown" || sockets[0].State != "ESTAB" {
 		t.Errorf("Sockets() = %v, %v, want two", sockets, err)
 	}
-	closes(t, c2)
-	closes(t, s2)
-	becomes(t, s, "one closed", func(r broker.KernelReport) bool {
+	mustClose(t, c2)
+	mustClose(t, s2)
+	awaitReport(t, s, "one closed", func(r broker.KernelReport) bool {
 		return r.Ports[0].Established == 1 && r.Ports[0].Closed == 1 && r.Ports[0].BytesIn >= 6
 	})
 }
 
-// unprivilegedEnv marks the copy of this test that has no privileges.
+// unprivilegedEnv is set in the child process that reruns a test without privileges.
 const unprivilegedEnv = "KERNELSOURCE_TEST_UNPRIVILEGED"
 
 func TestWithoutPrivilegesTheSocketTableIsPolled(t *testing.T) {
 	if os.Getenv(unprivilegedEnv) != "" {
 		s := localSource(t, Auto)
-		pollsTheSocketTable(t, s, "CAP_BPF")
+		checkPollsSocketTable(t, s, "CAP_BPF")
 		if _, err := Local(Require, Options{}); err == nil {
 			t.Error("Local(require) = nil error without privileges")
 		}
@@ -201,21 +201,21 @@ func TestWithoutPrivilegesTheSocketTableIsPolled(t *testing.T) {
 	}
 }
 
-func TestDriftIsSaidInTheReport(t *testing.T) {
-	needFull(t)
+func TestDriftIsReported(t *testing.T) {
+	needAccounting(t)
 	s := localSource(t, Require)
-	var here *node
-	l, port := here.bind(t)
-	watches(t, s, port)
-	here.join(t, l)
-	becomes(t, s, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
+	var host *testNetns
+	l, port := host.listen(t)
+	mustWatch(t, s, port)
+	host.connect(t, l)
+	awaitReport(t, s, "one", func(r broker.KernelReport) bool { return r.Group.Established == 1 })
 	v := s.(*local).view
-	v.hub.audit()
-	if r := reports(t, s); r.Exactness != broker.KernelExact || len(r.Lost) > 0 {
+	v.hub.checkDrift()
+	if r := mustReport(t, s); r.Exactness != broker.KernelExact || len(r.Lost) > 0 {
 		t.Errorf("after an audit = %s, lost %v, want nothing found", r.Exactness, r.Lost)
 	}
 	v.setDrift([]sockacct.Drift{{Port: port, Established: 3, Listed: 1}, {Port: 1, Established: 9}})
-	r := reports(t, s)
+	r := mustReport(t, s)
 	if r.Lost["drift"] != 2 || r.Exactness != broker.KernelLowerBound || !strings.Contains(r.Why, "permanently differ by 2") {
 		t.Errorf("report = %s (%s), lost %v, want a drift of 2", r.Exactness, r.Why, r.Lost)
 	}
@@ -236,7 +236,7 @@ func TestTheAcceptQueueAndItsOverflowsAreReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	port := uint16(name.(*unix.SockaddrInet4).Port)
-	watches(t, s, port)
+	mustWatch(t, s, port)
 	const backlog = 2
 	if err = unix.Listen(server, backlog); err != nil {
 		t.Fatal(err)
@@ -251,7 +251,7 @@ func TestTheAcceptQueueAndItsOverflowsAreReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := becomes(t, s, "a full queue that overflows", func(r broker.KernelReport) bool {
+	r := awaitReport(t, s, "a full queue that overflows", func(r broker.KernelReport) bool {
 		return r.Ports[0].AcceptQueue == backlog+1 && r.Ports[0].Overflows > 0
 	})
 	if p := r.Ports[0]; p.Backlog != backlog || p.Established != backlog+1 {
@@ -259,10 +259,10 @@ func TestTheAcceptQueueAndItsOverflowsAreReported(t *testing.T) {
 	}
 }
 
-func TestOffAnswersThatNobodyCounts(t *testing.T) {
+func TestModeOffReportsCountsAsUnavailable(t *testing.T) {
 	s := localSource(t, Off)
-	watches(t, s, 9092)
-	r := reports(t, s)
+	mustWatch(t, s, 9092)
+	r := mustReport(t, s)
 	if r.Mode != broker.KernelModeOff || r.Exactness != broker.KernelUnavailable || r.Why == "" {
 		t.Errorf("report = %+v, want off, unavailable, and why", r)
 	}
@@ -271,14 +271,14 @@ func TestOffAnswersThatNobodyCounts(t *testing.T) {
 	}
 }
 
-func TestOpenTakesTheValuesOfKernelAccounting(t *testing.T) {
+func TestOpenAcceptsTheValuesOfKernelAccounting(t *testing.T) {
 	for _, setting := range []string{"auto", "off"} {
 		s, err := Open(setting, Options{})
 		if err != nil {
 			t.Errorf("Open(%q) = %v", setting, err)
 			continue
 		}
-		closes(t, s)
+		mustClose(t, s)
 	}
 	for _, setting := range []string{"", "on", "AUTO", "lab:/nowhere/at/all"} {
 		if s, err := Open(setting, Options{}); err == nil {
@@ -287,12 +287,12 @@ func TestOpenTakesTheValuesOfKernelAccounting(t *testing.T) {
 	}
 }
 
-func TestAClosedSourceAnswersWithErrors(t *testing.T) {
+func TestClosedSourceReturnsErrors(t *testing.T) {
 	s, err := Local(Auto, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	closes(t, s)
+	mustClose(t, s)
 	if _, err := s.Report(t.Context()); err == nil {
 		t.Error("Report() = nil error")
 	}

@@ -17,7 +17,7 @@ func (o *Observer) ResetMarks() error {
 	v := o.source.view
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.table != nil {
+	if v.poller != nil {
 		return nil
 	}
 	for _, l := range v.watched {

@@ -12,11 +12,11 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// Target names listeners of another program.
+// Target selects listeners of another program.
 type Target struct {
-	PID     int        // of a process in their network namespace; 0 is that of this process
-	Address netip.Addr // that they are bound to; the zero Addr is any
-	Ports   []uint16   // none: the listeners that process PID holds
+	PID     int        // a process in the listeners' network namespace; 0 selects this process's namespace
+	Address netip.Addr // the address that the listeners are bound to; the zero Addr matches any
+	Ports   []uint16   // if empty, all listeners of process PID are selected
 }
 
 // Observer counts the listeners of another program. Safe for concurrent use.
@@ -46,7 +46,7 @@ func Observe(t Target, o Options) (*Observer, error) {
 }
 
 func (o *Observer) watch() error {
-	listening, err := listenersOf(o.source.diag)
+	listening, err := dumpListeners(o.source.diag)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (o *Observer) watch() error {
 }
 
 // watchHeld counts the listeners that the target's process has open.
-func (o *Observer) watchHeld(listening listeners, only netip.Addr) error {
+func (o *Observer) watchHeld(listening listenersByPort, only netip.Addr) error {
 	held, err := socketInodes(o.target.PID)
 	if err != nil {
 		return err

@@ -13,13 +13,13 @@ func (o *Observer) Opens() ([]sockacct.Source, error) {
 	v := o.source.view
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.table != nil {
-		return nil, fmt.Errorf("short connections cannot be counted without eBPF: %s", v.table.why)
+	if v.poller != nil {
+		return nil, fmt.Errorf("short connections cannot be counted without eBPF: %s", v.poller.fallbackReason)
 	}
 	counts, err := v.hub.counter.Opens()
 	lost, unknown := v.hub.counter.Lost()
-	if lost["sources"] > 0 || lost["connections"] > v.refused {
+	if lost["sources"] > 0 || lost["connections"] > v.seedRefusals {
 		err = fmt.Errorf("the kernel lost opens: it has room for %d pairs of listener and address, or lacked memory", sockacct.DefaultMaxSources)
 	}
-	return append(counts, v.before...), errors.Join(err, unknown)
+	return append(counts, v.preexisting...), errors.Join(err, unknown)
 }

@@ -7,20 +7,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel"
 )
 
-func TestOpensIncludeEachConnectionFromBeforeOnce(t *testing.T) {
-	needFull(t)
+func TestOpensCountEachPreexistingConnectionOnce(t *testing.T) {
+	needAccounting(t)
 	for name, without := range map[string]kernel.Set{"seeded": {}, "as before Linux 6.12": {kernel.Seeding: true}, "no eBPF": {kernel.Accounting: true}} {
 		t.Run(name, func(t *testing.T) {
-			var here *node
-			l, port := here.bind(t)
-			early, _ := here.join(t, l)
+			var host *testNetns
+			l, port := host.listen(t)
+			early, _ := host.connect(t, l)
 			o, err := Observe(Target{Ports: []uint16{port}}, Options{CountOpens: true, Without: without})
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer closes(t, o)
-			closes(t, early)
-			here.join(t, l)
+			defer mustClose(t, o)
+			mustClose(t, early)
+			host.connect(t, l)
 			counts, err := o.Opens()
 			var n int64
 			for _, c := range counts {

@@ -30,7 +30,7 @@ type overflowBounds struct {
 // listenOverflows reads ListenOverflows of the view's namespace.
 func (v *view) listenOverflows() (int64, error) {
 	var text []byte
-	err := v.within(func() (err error) {
+	err := v.inNetns(func() (err error) {
 		text, err = os.ReadFile("/proc/" + ownProcess + "/net/netstat")
 		return err
 	})
@@ -47,9 +47,9 @@ func (v *view) listenOverflows() (int64, error) {
 }
 
 // listening returns the listening sockets of the namespace, and updates their bounds. Without ListenOverflows, drops are the bound.
-func (v *view) listening() (listeners, error) {
+func (v *view) listening() (listenersByPort, error) {
 	before, errBefore := v.listenOverflows()
-	all, err := listenersOf(v.diag)
+	all, err := dumpListeners(v.diag)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (v *view) listening() (listeners, error) {
 }
 
 // fill adds the overflows to a report, and qualifies them. A count of 0 is exact.
-func (b *overflowBounds) fill(r *broker.KernelReport, listening listeners) {
+func (b *overflowBounds) fill(r *broker.KernelReport, listening listenersByPort) {
 	rows := make([]sockacct.Listener, len(r.Ports))
 	for i := range r.Ports {
 		rows[i] = sockacct.Listener{Addr: r.Ports[i].Address, Port: r.Ports[i].Port}

@@ -11,8 +11,9 @@ import (
 // errNotWatched is the answer to a peek at a network namespace in which nothing is counted, such as that of a stopped broker.
 var errNotWatched = errors.New("no listener of the network namespace is counted")
 
-// Peek returns what the owner at the Unix socket already counts in the network namespace at path, without the counts by client
-// address. Unlike [Client.Watch] it changes nothing: a watcher would keep the high-water marks from restarting with their broker.
+// Peek returns the counts that the lab owner at the Unix socket already keeps for the network namespace at path. The
+// report omits the counts per client address. Unlike [Client.Watch], Peek registers no watcher, because a watcher would
+// prevent the high-water marks from being reset when their broker restarts.
 func Peek(ctx context.Context, socket, path string) (broker.KernelReport, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -20,21 +21,21 @@ func Peek(ctx context.Context, socket, path string) (broker.KernelReport, error)
 	}
 	c := &Client{socket: socket, netns: file}
 	defer c.Close() //nolint:errcheck // only read
-	r, err := c.call(ctx, &request{Op: opPeek})
+	resp, err := c.call(ctx, &request{Op: opPeek})
 	if err != nil {
 		return broker.KernelReport{}, err
 	}
-	if r.Report == nil {
+	if resp.Report == nil {
 		return broker.KernelReport{}, errNotWatched
 	}
-	return *r.Report, nil
+	return *resp.Report, nil
 }
 
 // peek returns the report of the view that watches the most listeners of a network namespace.
 func (h *hub) peek(ctx context.Context, netns uint64) (*broker.KernelReport, error) {
 	var widest *view
 	most := 0
-	for _, v := range h.all() {
+	for _, v := range h.allViews() {
 		if v.netns != netns {
 			continue
 		}

@@ -10,23 +10,23 @@ import (
 )
 
 func TestPeekReportsWhatAnotherClientWatchesAndWatchesNothing(t *testing.T) {
-	needFull(t)
+	needAccounting(t)
 	socket := filepath.Join(t.TempDir(), "kernel.sock")
-	owner(t, socket, Options{})
-	n, other := newNode(t), newNode(t)
-	path := func(n *node) string { return fmt.Sprintf("/proc/self/fd/%d", n.file.Fd()) }
-	l, port := n.bindTo(t, ":9092")
-	c := dials(t, socket, n)
-	watches(t, c, port)
-	client, _ := n.join(t, l)
-	says(t, client, hello)
-	becomes(t, c, "one TLS connection", func(r broker.KernelReport) bool { return r.Group.TLS == 1 })
+	startOwner(t, socket, Options{})
+	n, other := newTestNetns(t), newTestNetns(t)
+	path := func(n *testNetns) string { return fmt.Sprintf("/proc/self/fd/%d", n.file.Fd()) }
+	l, port := n.listenOn(t, ":9092")
+	c := mustDial(t, socket, n)
+	mustWatch(t, c, port)
+	client, _ := n.connect(t, l)
+	mustWrite(t, client, tlsClientHello)
+	awaitReport(t, c, "one TLS connection", func(r broker.KernelReport) bool { return r.Group.TLS == 1 })
 
 	r, err := Peek(t.Context(), socket, path(n))
 	if err != nil || r.Group.TLS != 1 || r.Exactness != broker.KernelExact {
 		t.Errorf("Peek() = %+v, %v, want exactly one TLS connection", r, err)
 	}
-	other.bindTo(t, ":9092")
+	other.listenOn(t, ":9092")
 	for range 2 {
 		if r, err = Peek(t.Context(), socket, path(other)); err == nil || !strings.Contains(err.Error(), errNotWatched.Error()) {
 			t.Errorf("Peek() of a namespace without a watcher = %+v, %v, want %v", r, err, errNotWatched)

@@ -37,7 +37,7 @@ func inProcess(pid int, o Options) (*local, error) {
 	if err != nil {
 		return nil, errors.Join(err, leave())
 	}
-	l.leave = leave
+	l.releaseNetns = leave
 	return l, nil
 }
 
@@ -46,14 +46,14 @@ func inProcess(pid int, o Options) (*local, error) {
 func enter(pid int) (within func(func() error) error, leave func() error, _ error) {
 	nothing := func() error { return nil }
 	if pid == 0 || pid == os.Getpid() {
-		return here, nothing, nil
+		return inCurrentNetns, nothing, nil
 	}
 	theirs, err := namespaceOf(strconv.Itoa(pid))
 	if err != nil {
 		return nil, nil, fmt.Errorf("find process %d: %w", pid, err)
 	}
 	if own, _ := namespaceOf(ownProcess); own == theirs {
-		return here, nothing, nil
+		return inCurrentNetns, nothing, nil
 	}
 	ns, err := netns.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
 	if err == nil {

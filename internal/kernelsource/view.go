@@ -15,28 +15,28 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 )
 
-// view is what one broker sees: the listeners or whole ports that it watches in one network namespace. It reports from the hub's
-// counter while that sees all of them, and from the socket table otherwise. Safe for concurrent use.
+// view reports on the listeners or whole ports that one broker watches in one network namespace. It uses the hub's BPF
+// counter as long as the counter can see all of them, and the socket table otherwise. It is safe for concurrent use.
 type view struct {
-	hub    *hub
-	netns  uint64
-	within func(func() error) error
-	diag   *sockdiag.Conn
+	hub     *hub
+	netns   uint64
+	inNetns func(func() error) error
+	diag    *sockdiag.Conn
 
 	mu      sync.Mutex
 	closed  bool
-	watched []sockacct.Listener // in order
-	table   *table              // nil: the counter counts
+	watched []sockacct.Listener // sorted by port and address
+	poller  *tablePoller        // nil while the BPF counter is used
 
 	overflows overflowBounds
 
-	// While the counter counts:
-	group    uint32 // of listeners to come
-	rows     map[sockacct.Listener]*row
-	unseeded error             // why connections from before are not followed
-	before   []sockacct.Source // those connections, one each
-	refused  uint64            // how often the kernel refused to seed one
-	drift    []sockacct.Drift  // as the last audit found
+	// The remaining fields apply only while the BPF counter is used.
+	group        uint32 // the counter group that newly watched listeners join
+	rows         map[sockacct.Listener]*counterRow
+	seedErr      error             // why pre-existing connections could not be seeded
+	preexisting  []sockacct.Source // one entry for each pre-existing connection that is not tracked
+	seedRefusals uint64            // how many times the kernel refused to seed a connection
+	drift        []sockacct.Drift  // the result of the last drift check
 }
 
 var errClosed = errors.New("kernel source is closed")
@@ -65,13 +65,13 @@ func (v *view) watch(addr netip.Addr, ports []uint16) error {
 	if len(added) == 0 {
 		return nil
 	}
-	if v.table == nil {
+	if v.poller == nil {
 		if err := v.count(added); err != nil {
 			return err
 		}
 	}
-	if v.table != nil { // count may have fallen back to it
-		if err := v.table.watch(added); err != nil {
+	if v.poller != nil { // count may have fallen back to it
+		if err := v.poller.watch(added); err != nil {
 			return err
 		}
 	}
@@ -87,10 +87,10 @@ func byPortAndAddress(a, b sockacct.Listener) int {
 
 // checkListeners falls back to the socket table if the counter cannot count a listener that watched includes now.
 func (v *view) checkListeners(watched []sockacct.Listener) error {
-	if v.table != nil {
+	if v.poller != nil {
 		return nil
 	}
-	all, err := listenersOf(v.diag)
+	all, err := dumpListeners(v.diag)
 	if err != nil {
 		return err
 	}
@@ -109,13 +109,13 @@ func (v *view) checkListeners(watched []sockacct.Listener) error {
 }
 
 // fallBack starts over with the socket table, for good.
-func (v *view) fallBack(why string) error {
-	t := newTable(v.diag, why)
+func (v *view) fallBack(reason string) error {
+	t := newTablePoller(v.diag, reason)
 	if err := t.watch(v.watched); err != nil {
 		return err
 	}
 	v.hub.unwatch(v.watched)
-	v.table = t
+	v.poller = t
 	return nil
 }
 
@@ -126,8 +126,8 @@ func (v *view) poll() error {
 	switch {
 	case v.closed:
 		return nil
-	case v.table != nil:
-		_, err := v.table.poll()
+	case v.poller != nil:
+		_, err := v.poller.poll()
 		return err
 	case v.hub.subtree != nil:
 		return v.checkListeners(v.watched)
@@ -135,7 +135,7 @@ func (v *view) poll() error {
 	return nil
 }
 
-// Report returns the counts of what is watched.
+// Report returns the counts of the watched listeners and ports.
 func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 	if err := ctx.Err(); err != nil {
 		return broker.KernelReport{}, err
@@ -153,16 +153,16 @@ func (v *view) Report(ctx context.Context) (broker.KernelReport, error) {
 		return broker.KernelReport{}, err
 	}
 	var r broker.KernelReport
-	if v.table != nil {
-		r, err = v.table.report(v.watched)
+	if v.poller != nil {
+		r, err = v.poller.report(v.watched)
 	} else {
-		r, err = v.report()
+		r, err = v.reportFromCounter()
 	}
 	v.overflows.fill(&r, listening)
 	return r, err
 }
 
-// Sockets lists the connections of what is watched on one port.
+// Sockets lists the connections of the watched listeners on one port.
 func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -174,8 +174,8 @@ func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket,
 		return nil, errClosed
 	case !slices.ContainsFunc(v.watched, func(l sockacct.Listener) bool { return l.Port == port }):
 		return nil, fmt.Errorf("list sockets of port %d: %w", port, sockacct.ErrNotWatched)
-	case v.table != nil:
-		return v.table.sockets(port)
+	case v.poller != nil:
+		return v.poller.sockets(port)
 	}
 	all, err := v.list(v.watched)
 	if err != nil {
@@ -199,7 +199,7 @@ func (v *view) Sockets(ctx context.Context, port uint16) ([]broker.KernelSocket,
 	return sockets, nil
 }
 
-// Close ends the view; the counting of its ports ends when their last connection has.
+// Close closes the view. The hub keeps counting the view's ports until their last connection has closed.
 func (v *view) Close() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -207,14 +207,14 @@ func (v *view) Close() error {
 		return nil
 	}
 	v.closed = true
-	v.hub.drop(v)
-	if v.table == nil {
+	v.hub.removeView(v)
+	if v.poller == nil {
 		v.hub.unwatch(v.watched)
 	}
 	return v.diag.Close()
 }
 
-func add(g *broker.KernelGauge, p *broker.KernelPort) {
+func addToGauge(g *broker.KernelGauge, p *broker.KernelPort) {
 	g.Established += p.Established
 	g.TLS += p.TLS
 	g.Plaintext += p.Plaintext

@@ -11,13 +11,13 @@ import (
 	"github.com/brokerlab/brokerlab/broker"
 )
 
-// protocolVersion changes when one side could misread the other.
+// protocolVersion must be increased for any change that one side could misread.
 const protocolVersion = 1
 
-// Frames are a length (four bytes, big endian) and a JSON document. Neither side trusts a length.
+// A frame is a four-byte big-endian length followed by a JSON document. Each side limits the length that it accepts.
 const (
-	maxRequest  = 1 << 20   // watching every port there is fits
-	maxResponse = 256 << 20 // a million sockets fit
+	maxRequest  = 1 << 20   // enough for a request that watches all 65535 ports
+	maxResponse = 256 << 20 // enough for a million sockets
 )
 
 // Operations.
@@ -26,7 +26,7 @@ const (
 	opWatch   = "watch"
 	opReport  = "report"
 	opSockets = "sockets"
-	opPeek    = "peek" // the report of another client in the same network namespace
+	opPeek    = "peek" // returns the report of another client in the same network namespace
 )
 
 type request struct {
@@ -57,16 +57,16 @@ func writeFrame(w io.Writer, v any) error {
 	return err
 }
 
-func readFrame(r io.Reader, most uint32, v any) error {
+func readFrame(r io.Reader, maxSize uint32, v any) error {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return err
 	}
 	n := binary.BigEndian.Uint32(size[:])
-	if n > most {
-		return fmt.Errorf("%w: %d bytes, at most %d", errTooLong, n, most)
+	if n > maxSize {
+		return fmt.Errorf("%w: %d bytes, at most %d", errTooLong, n, maxSize)
 	}
-	// Read as it comes: a length alone takes no memory.
+	// Grow the buffer as data arrives, so that a large length field alone allocates no memory.
 	b, err := io.ReadAll(io.LimitReader(r, int64(n)))
 	if err != nil {
 		return err

@@ -11,12 +11,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 )
 
-// table counts by polling the socket table: everything in it is a lower bound. Its view's mutex guards it.
-type table struct {
-	diag    *sockdiag.Conn
-	why     string // BPF programs do not count
-	rows    map[sockacct.Listener]*polled
-	origins map[uint64]origin // of the connected sockets of the last poll, by cookie
+// tablePoller counts connections by polling the socket table, so all its counts are lower bounds. Its view's mutex
+// guards it.
+type tablePoller struct {
+	diag           *sockdiag.Conn
+	fallbackReason string // why the BPF programs are not used
+	rows           map[sockacct.Listener]*polledConns
+	origins        map[uint64]origin // the origin of each connected socket in the last poll, by cookie
 }
 
 // origin is where a connected socket came from. The socket table does not say that at every poll, so it is remembered.
@@ -30,13 +31,13 @@ func (o origin) belongsTo(l sockacct.Listener) bool {
 	return includes(l, o.listener) && (o.kind == sockdiag.Accepted || o.kind == sockdiag.UnknownOrigin && o.listener.IsValid())
 }
 
-func newTable(diag *sockdiag.Conn, why string) *table {
-	return &table{diag: diag, why: why, rows: map[sockacct.Listener]*polled{}}
+func newTablePoller(diag *sockdiag.Conn, reason string) *tablePoller {
+	return &tablePoller{diag: diag, fallbackReason: reason, rows: map[sockacct.Listener]*polledConns{}}
 }
 
-func (t *table) watch(added []sockacct.Listener) error {
+func (t *tablePoller) watch(added []sockacct.Listener) error {
 	for _, l := range added {
-		t.rows[l] = &polled{}
+		t.rows[l] = &polledConns{}
 	}
 	_, err := t.poll()
 	for _, l := range added {
@@ -49,7 +50,7 @@ func (t *table) watch(added []sockacct.Listener) error {
 }
 
 // poll updates the rows, and returns who listens.
-func (t *table) poll() (listeners, error) {
+func (t *tablePoller) poll() (listenersByPort, error) {
 	watched := slices.Collect(maps.Keys(t.rows))
 	var sockets []sockdiag.Socket
 	for _, port := range portsOf(watched) {
@@ -59,7 +60,7 @@ func (t *table) poll() (listeners, error) {
 		}
 		sockets = append(sockets, more...)
 	}
-	listening, err := listenersOf(t.diag)
+	listening, err := dumpListeners(t.diag)
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +86,10 @@ func (t *table) poll() (listeners, error) {
 	return listening, nil
 }
 
-func (t *table) report(watched []sockacct.Listener) (broker.KernelReport, error) {
+func (t *tablePoller) report(watched []sockacct.Listener) (broker.KernelReport, error) {
 	r := broker.KernelReport{
 		Mode: broker.KernelModeSockDiag, Exactness: broker.KernelLowerBound,
-		Why: "the socket table is polled, so short connections are missed, and TLS and served counts are unknown: " + t.why,
+		Why: "the socket table is polled, so short connections are missed, and TLS and served counts are unknown: " + t.fallbackReason,
 	}
 	listening, err := t.poll()
 	if err != nil {
@@ -98,14 +99,14 @@ func (t *table) report(watched []sockacct.Listener) (broker.KernelReport, error)
 		k, bySource := broker.KernelPort{Port: l.Port, Address: l.Addr}, map[netip.Addr]int64{}
 		t.rows[l].addTo(&k, bySource)
 		k.Sources = sourcesOf(bySource)
-		listening.fill(&k, watched)
-		add(&r.Group, &k)
+		listening.addAcceptQueues(&k, watched)
+		addToGauge(&r.Group, &k)
 		r.Ports = append(r.Ports, k)
 	}
 	return r, nil
 }
 
-func (t *table) sockets(port uint16) ([]broker.KernelSocket, error) {
+func (t *tablePoller) sockets(port uint16) ([]broker.KernelSocket, error) {
 	if _, err := t.poll(); err != nil {
 		return nil, err
 	}
@@ -114,7 +115,7 @@ func (t *table) sockets(port uint16) ([]broker.KernelSocket, error) {
 		if l.Port != port {
 			continue
 		}
-		for _, s := range p.now {
+		for _, s := range p.current {
 			sockets = append(sockets, broker.KernelSocket{
 				Cookie: s.Cookie, Remote: s.Remote, BytesIn: s.BytesIn, BytesOut: s.BytesOut,
 				RTTMicros: uint32(s.RTT.Microseconds()), State: s.State.String(), Protocol: sockacct.Unknown.String(),
@@ -124,48 +125,48 @@ func (t *table) sockets(port uint16) ([]broker.KernelSocket, error) {
 	return sockets, nil
 }
 
-type traffic struct{ in, out uint64 }
+type byteCounts struct{ in, out uint64 }
 
-// polled is what repeated looks at a set of connections saw so far.
-type polled struct {
-	now                    map[uint64]*sockdiag.Socket // by cookie
+// polledConns tracks a set of connections across polls.
+type polledConns struct {
+	current                map[uint64]*sockdiag.Socket // the connections of the last poll, by cookie
 	opened, closed, seeded uint64
-	bytes                  traffic // of those that are gone, as they were last seen
+	closedBytes            byteCounts // bytes of the closed connections, as of the last poll that saw each
 }
 
-func (p *polled) update(sockets []sockdiag.Socket) {
+func (p *polledConns) update(sockets []sockdiag.Socket) {
 	now := make(map[uint64]*sockdiag.Socket, len(sockets))
 	for i := range sockets {
 		now[sockets[i].Cookie] = &sockets[i]
 	}
 	for cookie := range now {
-		if p.now[cookie] == nil {
+		if p.current[cookie] == nil {
 			p.opened++
 		}
 	}
-	for cookie, gone := range p.now {
+	for cookie, previous := range p.current {
 		if now[cookie] == nil {
 			p.closed++
-			p.bytes.in += gone.BytesIn
-			p.bytes.out += gone.BytesOut
+			p.closedBytes.in += previous.BytesIn
+			p.closedBytes.out += previous.BytesOut
 		}
 	}
-	p.now = now
+	p.current = now
 }
 
 // begin takes the connections seen so far for ones that were there before counting began.
-func (p *polled) begin() { p.seeded, p.opened = p.opened, 0 }
+func (p *polledConns) begin() { p.seeded, p.opened = p.opened, 0 }
 
 // addTo adds the connections to k, and to the counts by client address.
-func (p *polled) addTo(k *broker.KernelPort, bySource map[netip.Addr]int64) {
-	k.Established += int64(len(p.now))
-	k.Unknown += int64(len(p.now))
+func (p *polledConns) addTo(k *broker.KernelPort, bySource map[netip.Addr]int64) {
+	k.Established += int64(len(p.current))
+	k.Unknown += int64(len(p.current))
 	k.Opened += p.opened
 	k.Closed += p.closed
 	k.Seeded += p.seeded
-	k.BytesIn += p.bytes.in
-	k.BytesOut += p.bytes.out
-	for _, s := range p.now {
+	k.BytesIn += p.closedBytes.in
+	k.BytesOut += p.closedBytes.out
+	for _, s := range p.current {
 		k.BytesIn += s.BytesIn
 		k.BytesOut += s.BytesOut
 		bySource[s.Remote.Addr()]++

@@ -19,24 +19,26 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/netns"
 )
 
-// Time limits of the owner's end, so that a client that stops in the middle holds nothing.
+// Limits of the server. The timeouts keep a stalled client from holding resources.
 const (
 	helloTimeout = 10 * time.Second
 	writeTimeout = 30 * time.Second
 	maxClients   = 4096
 )
 
-// Serve counts for the brokers that connect to lis ([Dial]), each in its own network namespace, until ctx is done or lis is
-// closed; then everything it began is ended. Only root and the user of this process may connect.
+// Serve counts connections for the brokers that connect to lis with [Dial], each in its own network namespace. It runs
+// until ctx is done or lis is closed, and stops all its goroutines before it returns. Only root and this process's user
+// may connect.
 //
-// The programs are loaded before the first client is accepted: a broker that has connected, and watches its ports before it
-// listens, is counted from its first connection on. Without privileges socket tables are polled, and reports say so.
+// Serve loads the BPF programs before it accepts the first client. A broker that connects and watches its ports before
+// it listens is therefore counted from its first connection. Without privileges, Serve polls the socket tables, and its
+// reports state that.
 func Serve(ctx context.Context, lis *net.UnixListener, o Options) error {
 	h, err := newHub(o)
 	if err != nil {
 		return err
 	}
-	s := &server{hub: h, log: o.log(), places: make(chan struct{}, maxClients)}
+	s := &server{hub: h, log: o.log(), clientSlots: make(chan struct{}, maxClients)}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(ctx, func() { _ = lis.Close() })
 	err = s.accept(ctx, lis)
@@ -50,10 +52,10 @@ func Serve(ctx context.Context, lis *net.UnixListener, o Options) error {
 }
 
 type server struct {
-	hub     *hub
-	log     *slog.Logger
-	clients sync.WaitGroup
-	places  chan struct{}
+	hub         *hub
+	log         *slog.Logger
+	clients     sync.WaitGroup
+	clientSlots chan struct{}
 }
 
 func (s *server) accept(ctx context.Context, lis *net.UnixListener) error {
@@ -63,17 +65,17 @@ func (s *server) accept(ctx context.Context, lis *net.UnixListener) error {
 			return err
 		}
 		select {
-		case s.places <- struct{}{}:
+		case s.clientSlots <- struct{}{}:
 		default:
 			s.log.Warn("too many clients of kernel counts", slog.Int("at_most", maxClients))
 			_ = conn.Close()
 			continue
 		}
 		s.clients.Go(func() {
-			defer func() { <-s.places }()
+			defer func() { <-s.clientSlots }()
 			stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 			defer stop()
-			if err := s.serve(ctx, conn); err != nil && ctx.Err() == nil {
+			if err := s.serveClient(ctx, conn); err != nil && ctx.Err() == nil {
 				s.log.Warn("client of kernel counts", slog.Any("error", err))
 			}
 			_ = conn.Close()
@@ -81,9 +83,9 @@ func (s *server) accept(ctx context.Context, lis *net.UnixListener) error {
 	}
 }
 
-// serve answers one client until it leaves.
-func (s *server) serve(ctx context.Context, conn *net.UnixConn) error {
-	if err := allowed(conn); err != nil {
+// serveClient handles one client's requests until the client disconnects.
+func (s *server) serveClient(ctx context.Context, conn *net.UnixConn) error {
+	if err := checkPeerUser(conn); err != nil {
 		return err
 	}
 	_ = conn.SetDeadline(time.Now().Add(helloTimeout))
@@ -97,7 +99,7 @@ func (s *server) serve(ctx context.Context, conn *net.UnixConn) error {
 		return errors.Join(err, writeFrame(conn, response{Version: protocolVersion, Error: err.Error()}))
 	}
 	defer ns.Close() //nolint:errcheck // only entered
-	v, err := s.hub.view(ns.Do)
+	v, err := s.hub.newView(ns.Do)
 	if err != nil {
 		return errors.Join(err, writeFrame(conn, response{Version: protocolVersion, Error: err.Error()}))
 	}
@@ -107,44 +109,45 @@ func (s *server) serve(ctx context.Context, conn *net.UnixConn) error {
 	}
 	for {
 		_ = conn.SetDeadline(time.Time{})
-		var q request
-		if err := readFrame(conn, maxRequest, &q); err != nil {
+		var req request
+		if err := readFrame(conn, maxRequest, &req); err != nil {
 			if errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) {
 				return nil
 			}
 			return err
 		}
 		_ = conn.SetDeadline(time.Now().Add(writeTimeout))
-		if err := writeFrame(conn, answer(ctx, v, &q)); err != nil {
+		if err := writeFrame(conn, handleRequest(ctx, v, &req)); err != nil {
 			return err
 		}
 	}
 }
 
-func answer(ctx context.Context, v *view, q *request) response {
-	r := response{Version: protocolVersion}
+func handleRequest(ctx context.Context, v *view, req *request) response {
+	resp := response{Version: protocolVersion}
 	var err error
-	switch q.Op {
+	switch req.Op {
 	case opWatch:
-		err = v.watch(q.Address, q.Ports)
+		err = v.watch(req.Address, req.Ports)
 	case opReport:
 		report, reportErr := v.Report(ctx)
-		r.Report, err = &report, reportErr
+		resp.Report, err = &report, reportErr
 	case opPeek:
-		r.Report, err = v.hub.peek(ctx, v.netns)
+		resp.Report, err = v.hub.peek(ctx, v.netns)
 	case opSockets:
-		r.Sockets, err = v.Sockets(ctx, q.Port)
+		resp.Sockets, err = v.Sockets(ctx, req.Port)
 	default:
-		err = fmt.Errorf("unknown operation %q", q.Op)
+		err = fmt.Errorf("unknown operation %q", req.Op)
 	}
 	if err != nil {
-		r.Report, r.Error = nil, err.Error()
+		resp.Report, resp.Error = nil, err.Error()
 	}
-	return r
+	return resp
 }
 
-// allowed lets root and the own user in: whoever may name a namespace has this process enter it.
-func allowed(conn *net.UnixConn) error {
+// checkPeerUser returns an error unless the peer is root or this process's user. The check matters because this process
+// enters any network namespace that a client sends.
+func checkPeerUser(conn *net.UnixConn) error {
 	raw, err := conn.SyscallConn()
 	if err != nil {
 		return err
@@ -163,7 +166,7 @@ func allowed(conn *net.UnixConn) error {
 	return nil
 }
 
-// readHello reads the first request and the descriptor that came with it.
+// readHello reads the first request and returns the network namespace descriptor that is attached to it.
 func readHello(conn *net.UnixConn) (*os.File, error) {
 	// The descriptor comes with the frame's first byte.
 	first, oob := make([]byte, 1), make([]byte, unix.CmsgSpace(4*4))
@@ -171,7 +174,7 @@ func readHello(conn *net.UnixConn) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := received(oob[:oobn])
+	files, err := parseDescriptors(oob[:oobn])
 	if err != nil {
 		return nil, err
 	}
@@ -179,15 +182,15 @@ func readHello(conn *net.UnixConn) (*os.File, error) {
 		closeAll(files)
 		return nil, fmt.Errorf("hello with %d descriptors, want one: a network namespace", len(files))
 	}
-	var q request
-	if err = readFrame(io.MultiReader(bytes.NewReader(first), conn), maxRequest, &q); err == nil {
+	var req request
+	if err = readFrame(io.MultiReader(bytes.NewReader(first), conn), maxRequest, &req); err == nil {
 		switch {
-		case q.Version != protocolVersion:
-			err = fmt.Errorf("version %d of the protocol, want %d: broker and lab owner are different releases", q.Version, protocolVersion)
-		case q.Op != opHello:
-			err = fmt.Errorf("first request is %q, want %q", q.Op, opHello)
+		case req.Version != protocolVersion:
+			err = fmt.Errorf("version %d of the protocol, want %d: broker and lab owner are different releases", req.Version, protocolVersion)
+		case req.Op != opHello:
+			err = fmt.Errorf("first request is %q, want %q", req.Op, opHello)
 		default:
-			err = isNetns(files[0])
+			err = checkNetns(files[0])
 		}
 	}
 	if err != nil {
@@ -197,7 +200,8 @@ func readHello(conn *net.UnixConn) (*os.File, error) {
 	return files[0], nil
 }
 
-func received(oob []byte) ([]*os.File, error) {
+// parseDescriptors returns the descriptors in the SCM_RIGHTS control messages of oob.
+func parseDescriptors(oob []byte) ([]*os.File, error) {
 	messages, err := unix.ParseSocketControlMessage(oob)
 	if err != nil {
 		return nil, err
@@ -221,8 +225,8 @@ func closeAll(files []*os.File) {
 	}
 }
 
-// isNetns refuses whatever else a client could send.
-func isNetns(f *os.File) error {
+// checkNetns returns an error unless f is a network namespace.
+func checkNetns(f *os.File) error {
 	kind, err := unix.IoctlRetInt(int(f.Fd()), unix.NS_GET_NSTYPE)
 	if err != nil || kind != unix.CLONE_NEWNET {
 		return errors.New("the file descriptor is not a network namespace")

@@ -17,20 +17,20 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// node is a network namespace of the test's own.
-type node struct {
+// testNetns is a network namespace that belongs to one test. A nil *testNetns stands for the process's own namespace.
+type testNetns struct {
 	work chan func()
 	file *os.File
 }
 
-func newNode(t *testing.T) *node {
+func newTestNetns(t *testing.T) *testNetns {
 	t.Helper()
 	testenv.NeedRoot(t)
-	n := &node{work: make(chan func())}
+	n := &testNetns{work: make(chan func())}
 	ready := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread() //nolint:forbidigo // never unlocked: the thread ends with the goroutine
-		ready <- n.enter()
+		ready <- n.unshare()
 		for f := range n.work {
 			f()
 		}
@@ -40,12 +40,12 @@ func newNode(t *testing.T) *node {
 	}
 	t.Cleanup(func() {
 		close(n.work)
-		closes(t, n.file)
+		mustClose(t, n.file)
 	})
 	return n
 }
 
-func (n *node) enter() error {
+func (n *testNetns) unshare() error {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (n *node) enter() error {
 	return netlink.LinkSetUp(lo)
 }
 
-// do runs f in the namespace; on a nil node, where the process is.
-func (n *node) do(f func() error) error {
+// do runs f in the namespace.
+func (n *testNetns) do(f func() error) error {
 	if n == nil {
 		return f()
 	}
@@ -71,13 +71,13 @@ func (n *node) do(f func() error) error {
 	return <-result
 }
 
-// bind makes a listener on every address.
-func (n *node) bind(t *testing.T) (l *net.TCPListener, port uint16) {
+// listen listens on a free port of the wildcard address.
+func (n *testNetns) listen(t *testing.T) (l *net.TCPListener, port uint16) {
 	t.Helper()
-	return n.bindTo(t, ":0")
+	return n.listenOn(t, ":0")
 }
 
-func (n *node) bindTo(t *testing.T, address string) (l *net.TCPListener, port uint16) {
+func (n *testNetns) listenOn(t *testing.T, address string) (l *net.TCPListener, port uint16) {
 	t.Helper()
 	var bound net.Listener
 	err := n.do(func() (err error) {
@@ -94,8 +94,8 @@ func (n *node) bindTo(t *testing.T, address string) (l *net.TCPListener, port ui
 	return l, uint16(addr.Port)
 }
 
-// join connects a client and lets the server accept it.
-func (n *node) join(t *testing.T, l *net.TCPListener) (client net.Conn, server *net.TCPConn) {
+// connect dials l over loopback, accepts the connection and returns both ends.
+func (n *testNetns) connect(t *testing.T, l *net.TCPListener) (client net.Conn, server *net.TCPConn) {
 	t.Helper()
 	addr, _ := l.Addr().(*net.TCPAddr)
 	err := n.do(func() (err error) {
@@ -115,19 +115,19 @@ func (n *node) join(t *testing.T, l *net.TCPListener) (client net.Conn, server *
 	return client, server
 }
 
-func says(t *testing.T, conn net.Conn, what string) {
+func mustWrite(t *testing.T, conn net.Conn, payload string) {
 	t.Helper()
-	if _, err := conn.Write([]byte(what)); err != nil {
+	if _, err := conn.Write([]byte(payload)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 const (
-	hello    = "\x16\x03\x01\x02\x00\x01"
-	request0 = "\x00\x00\x00\x14\x00\x12"
+	tlsClientHello   = "\x16\x03\x01\x02\x00\x01"
+	plaintextRequest = "\x00\x00\x00\x14\x00\x12"
 )
 
-func closes(t *testing.T, c interface{ Close() error }) {
+func mustClose(t *testing.T, c interface{ Close() error }) {
 	t.Helper()
 	if err := c.Close(); err != nil {
 		t.Error(err)
@@ -144,18 +144,18 @@ func localSource(t *testing.T, mode Mode, without ...kernel.Feature) broker.Kern
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { closes(t, s) })
+	t.Cleanup(func() { mustClose(t, s) })
 	return s
 }
 
-func watches(t *testing.T, s broker.KernelSource, ports ...uint16) {
+func mustWatch(t *testing.T, s broker.KernelSource, ports ...uint16) {
 	t.Helper()
 	if err := s.Watch(ports); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func reports(t *testing.T, s broker.KernelSource) broker.KernelReport {
+func mustReport(t *testing.T, s broker.KernelSource) broker.KernelReport {
 	t.Helper()
 	r, err := s.Report(t.Context())
 	if err != nil {
@@ -164,18 +164,18 @@ func reports(t *testing.T, s broker.KernelSource) broker.KernelReport {
 	return r
 }
 
-// becomes polls reports until one is right.
-func becomes(t *testing.T, s broker.KernelSource, what string, right func(broker.KernelReport) bool) broker.KernelReport {
+// awaitReport polls s until a report matches, and returns that report. It fails the test after 30 seconds.
+func awaitReport(t *testing.T, s broker.KernelSource, description string, matches func(broker.KernelReport) bool) broker.KernelReport {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	for {
 		r, err := s.Report(t.Context())
-		if err == nil && right(r) {
+		if err == nil && matches(r) {
 			return r
 		}
 		if ctx.Err() != nil {
-			t.Fatalf("%s: still %+v, %v", what, r, err)
+			t.Fatalf("%s: still %+v, %v", description, r, err)
 		}
 		<-time.After(5 * time.Millisecond)
 	}

@@ -13,30 +13,30 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kernel/sockdiag"
 )
 
-// row is what a view keeps beside the counter's numbers of one listener or whole port.
-type row struct {
-	open       traffic // of the connections that the counter follows, when they were last listed
-	reported   traffic
-	unfollowed polled // connections that the counter does not follow
+// counterRow holds a view's own data about one listener or whole port, in addition to the counts of the BPF counter.
+type counterRow struct {
+	openBytes     byteCounts // bytes of the open connections that the counter tracks, as of the last listing
+	reportedBytes byteCounts
+	unfollowed    polledConns // connections that the counter does not track
 }
 
-func (v *view) row(l sockacct.Listener) *row {
+func (v *view) rowFor(l sockacct.Listener) *counterRow {
 	if v.rows[l] == nil {
-		v.rows[l] = &row{}
+		v.rows[l] = &counterRow{}
 	}
 	return v.rows[l]
 }
 
 // count has the counter count listeners, or falls back to the socket table.
 func (v *view) count(added []sockacct.Listener) error {
-	if err := v.checkListeners(added); err != nil || v.table != nil {
+	if err := v.checkListeners(added); err != nil || v.poller != nil {
 		return err
 	}
 	group, err := v.hub.watch(added, v.group)
 	if err != nil {
 		return err
 	}
-	if err := v.seed(added); err != nil || v.table != nil {
+	if err := v.seed(added); err != nil || v.poller != nil {
 		v.hub.unwatch(added)
 		return err
 	}
@@ -51,7 +51,7 @@ func (v *view) seed(added []sockacct.Listener) error {
 		return err // there are none for a broker, which watches before it listens
 	}
 	unseeded := v.trySeed()
-	v.unseeded = cmp.Or(unseeded, v.unseeded)
+	v.seedErr = cmp.Or(unseeded, v.seedErr)
 	if v.hub.counter.Listing() != nil {
 		if unseeded == nil {
 			return nil
@@ -62,9 +62,9 @@ func (v *view) seed(added []sockacct.Listener) error {
 		return err
 	}
 	for _, l := range added {
-		v.row(l).unfollowed.begin()
-		for _, s := range v.row(l).unfollowed.now {
-			v.before = append(v.before, sockacct.Source{Port: l.Port, Addr: s.Remote.Addr(), Count: 1})
+		v.rowFor(l).unfollowed.begin()
+		for _, s := range v.rowFor(l).unfollowed.current {
+			v.preexisting = append(v.preexisting, sockacct.Source{Port: l.Port, Addr: s.Remote.Addr(), Count: 1})
 		}
 	}
 	return nil
@@ -82,11 +82,11 @@ func (v *view) trySeed() error {
 			return v.hub.subtree.Err()
 		}
 	}
-	if err := v.hub.counter.Seed(v.within); err != nil {
+	if err := v.hub.counter.Seed(v.inNetns); err != nil {
 		return err
 	}
 	lost, err := v.hub.counter.Lost()
-	if v.refused = lost["connections"]; err == nil && v.refused > 0 {
+	if v.seedRefusals = lost["connections"]; err == nil && v.seedRefusals > 0 {
 		return errors.New("the kernel refused to follow them, as Linux before 6.12 does")
 	}
 	return err
@@ -97,7 +97,7 @@ func (v *view) list(watched []sockacct.Listener) ([]sockacct.Socket, error) {
 	var sockets []sockacct.Socket
 	var err error
 	if v.hub.counter.Listing() == nil {
-		sockets, err = v.hub.counter.Sockets(v.within)
+		sockets, err = v.hub.counter.Sockets(v.inNetns)
 	} else {
 		sockets, err = v.listFromTable(watched)
 	}
@@ -112,7 +112,7 @@ func (v *view) listFromTable(watched []sockacct.Listener) ([]sockacct.Socket, er
 	if err != nil {
 		return nil, err
 	}
-	listening, err := listenersOf(v.diag)
+	listening, err := dumpListeners(v.diag)
 	if err != nil {
 		return nil, err
 	}
@@ -137,11 +137,11 @@ func (v *view) follow(watched []sockacct.Listener) error {
 	if err != nil {
 		return err
 	}
-	open, unfollowed := map[sockacct.Listener]traffic{}, map[sockacct.Listener][]sockdiag.Socket{}
+	open, unfollowed := map[sockacct.Listener]byteCounts{}, map[sockacct.Listener][]sockdiag.Socket{}
 	for i := range sockets {
 		s := &sockets[i]
 		if l := s.CountedFor(); s.Counted && covers(watched, l) {
-			open[l] = traffic{open[l].in + s.BytesIn, open[l].out + s.BytesOut}
+			open[l] = byteCounts{open[l].in + s.BytesIn, open[l].out + s.BytesOut}
 			continue
 		}
 		l := sockacct.Listener{Netns: v.netns, Port: s.Local.Port()}
@@ -153,8 +153,8 @@ func (v *view) follow(watched []sockacct.Listener) error {
 		})
 	}
 	for _, l := range v.countedFor(watched) {
-		r := v.row(l)
-		r.open = open[l]
+		r := v.rowFor(l)
+		r.openBytes = open[l]
 		r.unfollowed.update(unfollowed[l])
 	}
 	return nil
@@ -165,7 +165,8 @@ func (v *view) countedFor(watched []sockacct.Listener) []sockacct.Listener {
 	return slices.DeleteFunc(v.hub.counted(v.netns), func(l sockacct.Listener) bool { return !covers(watched, l) })
 }
 
-func (v *view) report() (broker.KernelReport, error) {
+// reportFromCounter builds a report from the BPF counter. The caller holds v.mu.
+func (v *view) reportFromCounter() (broker.KernelReport, error) {
 	r := broker.KernelReport{Mode: broker.KernelModeFull, Ports: make([]broker.KernelPort, 0, len(v.watched))}
 	if err := v.follow(v.watched); err != nil {
 		return r, err
@@ -174,23 +175,23 @@ func (v *view) report() (broker.KernelReport, error) {
 	if err != nil {
 		return r, err
 	}
-	listening, err := listenersOf(v.diag)
+	listening, err := dumpListeners(v.diag)
 	if err != nil {
 		return r, err
 	}
 	counted := v.countedFor(v.watched)
 	for _, l := range counted {
-		var k broker.KernelPort
-		if k, err = v.reportOne(l, sources, &r.Group); err != nil {
+		var port broker.KernelPort
+		if port, err = v.reportListener(l, sources, &r.Group); err != nil {
 			return r, err
 		}
-		listening.fill(&k, counted)
+		listening.addAcceptQueues(&port, counted)
 		split := slices.ContainsFunc(counted, func(c sockacct.Listener) bool { return c != l && wholePort(c) == l })
-		if split && k.Listening == 0 && k.Opened+k.Seeded == 0 {
-			continue // the rows of its listeners are the whole port
+		if split && port.Listening == 0 && port.Opened+port.Seeded == 0 {
+			continue // all of the port's counts are in the rows of its individual listeners
 		}
-		add(&r.Group, &k)
-		r.Ports = append(r.Ports, k)
+		addToGauge(&r.Group, &port)
+		r.Ports = append(r.Ports, port)
 	}
 	if r.Lost, err = v.hub.counter.Lost(); err != nil {
 		return r, err
@@ -202,50 +203,53 @@ func (v *view) report() (broker.KernelReport, error) {
 	return r, nil
 }
 
-// reportOne returns the counts of one entry of the counter, and raises the marks of all to those of its group. There are several
-// groups only where watchers of one namespace share ports; then the highest marks are shown.
-func (v *view) reportOne(l sockacct.Listener, sources []sockacct.Source, all *broker.KernelGauge) (broker.KernelPort, error) {
-	p, err := v.hub.counter.Listener(l)
+// reportListener returns the counts of one listener or whole port, and raises the high-water marks in total to those of
+// its group. A view has several groups only if watchers in one namespace share ports. The report then shows the highest
+// marks.
+func (v *view) reportListener(l sockacct.Listener, sources []sockacct.Source, total *broker.KernelGauge) (broker.KernelPort, error) {
+	counts, err := v.hub.counter.Listener(l)
 	if err != nil {
 		return broker.KernelPort{}, err
 	}
-	group, err := v.hub.counter.Group(p.Group)
+	group, err := v.hub.counter.Group(counts.Group)
 	if err != nil {
 		return broker.KernelPort{}, err
 	}
-	all.ServedMax, all.ServedTLSMax = max(all.ServedMax, group.ServedMax), max(all.ServedTLSMax, group.ServedTLSMax)
+	total.ServedMax, total.ServedTLSMax = max(total.ServedMax, group.ServedMax), max(total.ServedTLSMax, group.ServedTLSMax)
 
-	k, r, bySource := kernelPort(&p), v.row(l), map[netip.Addr]int64{}
+	port, row, bySource := toKernelPort(&counts), v.rowFor(l), map[netip.Addr]int64{}
 	for _, s := range sources {
 		if s.Netns == l.Netns && s.Port == l.Port && s.Listener == l.Addr {
 			bySource[s.Addr] = s.Count
 		}
 	}
-	k.BytesIn, k.BytesOut = p.ClosedBytesIn+r.open.in, p.ClosedBytesOut+r.open.out
-	r.unfollowed.addTo(&k, bySource)
-	k.Sources = sourcesOf(bySource)
-	// A connection that closed since it was listed counts twice, until the next report: never let a total fall.
-	k.BytesIn, k.BytesOut = max(k.BytesIn, r.reported.in), max(k.BytesOut, r.reported.out)
-	r.reported = traffic{k.BytesIn, k.BytesOut}
-	return k, nil
+	port.BytesIn, port.BytesOut = counts.ClosedBytesIn+row.openBytes.in, counts.ClosedBytesOut+row.openBytes.out
+	row.unfollowed.addTo(&port, bySource)
+	port.Sources = sourcesOf(bySource)
+	// A connection that closed after it was listed is counted twice until the next report. Do not let the totals
+	// decrease when that is corrected.
+	port.BytesIn, port.BytesOut = max(port.BytesIn, row.reportedBytes.in), max(port.BytesOut, row.reportedBytes.out)
+	row.reportedBytes = byteCounts{port.BytesIn, port.BytesOut}
+	return port, nil
 }
 
-func (v *view) exactness(lost map[string]uint64) (exactness, why string) {
+// exactness reports whether the counts are exact or a lower bound and, for a lower bound, explains why.
+func (v *view) exactness(lost map[string]uint64) (exactness, explanation string) {
 	var reasons []string
 	before, later := v.unfollowed()
 	if before > 0 {
 		reasons = append(reasons, fmt.Sprintf("%d connections existed before counting began and are taken from the socket table, "+
-			"without TLS and served counts: %v", before, cmp.Or(v.unseeded, errors.New("they are counted for their whole port"))))
+			"without TLS and served counts: %v", before, cmp.Or(v.seedErr, errors.New("they are counted for their whole port"))))
 	}
 	if later > 0 {
 		reasons = append(reasons, fmt.Sprintf("the BPF programs missed %d connections, which are taken from the socket table", later))
 	}
-	for what, n := range lost {
-		if what == "drift" {
+	for kind, n := range lost {
+		if kind == "drift" {
 			reasons = append(reasons, fmt.Sprintf("counts and sockets permanently differ by %d: events were lost, so high-water marks are unreliable", n))
 			continue
 		}
-		reasons = append(reasons, fmt.Sprintf("%d %s lost", n, what))
+		reasons = append(reasons, fmt.Sprintf("%d %s lost", n, kind))
 	}
 	if err := v.hub.counter.Listing(); err != nil {
 		reasons = append(reasons, fmt.Sprintf("bytes of open connections are taken from the socket table: %v", err))
@@ -265,7 +269,8 @@ func (v *view) unfollowed() (before, later uint64) {
 	return before, later
 }
 
-// StartUpGap is how many connections were there before their port was watched and are not followed by the BPF programs.
+// StartUpGap returns the number of connections that existed before their port was watched and that the BPF programs do
+// not track.
 func (v *view) StartUpGap() int64 {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -281,7 +286,7 @@ func (v *view) setDrift(drift []sockacct.Drift) {
 	})
 }
 
-func kernelPort(p *sockacct.Port) broker.KernelPort {
+func toKernelPort(p *sockacct.Port) broker.KernelPort {
 	return broker.KernelPort{
 		Port: p.Port, Address: p.Addr, Established: p.Established,
 		TLS: p.TLS, Plaintext: p.Plaintext, Undecided: p.Undecided, Unknown: p.Unknown,
