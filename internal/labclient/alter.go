@@ -163,7 +163,7 @@ func components(q *topology.Quota) (all []kmsg.DescribeClientQuotasRequestCompon
 	return all
 }
 
-// SCRAM is the credentials of one SCRAM mechanism for the passwords of users.
+// SCRAM describes the credentials to create for users with one SCRAM mechanism.
 type SCRAM struct {
 	SHA512     bool // otherwise SHA-256
 	Iterations int32
