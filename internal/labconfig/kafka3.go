@@ -30,7 +30,8 @@ var kafka3JSON []byte
 var kafka3 = sync.OnceValue(func() *differences {
 	var d differences
 	if err := json.Unmarshal(kafka3JSON, &d); err != nil {
-		panic(fmt.Sprintf("embedded table of Kafka 3's configs: %v", err)) // a test reads it
+		// a test parses the embedded table, so this cannot happen in a release
+		panic(fmt.Sprintf("embedded table of Kafka 3's configs: %v", err))
 	}
 	return &d
 })

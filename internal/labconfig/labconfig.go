@@ -1,5 +1,5 @@
-// Package labconfig checks the broker properties of a lab's nodes before the lab is built. It joins netlab, which knows what
-// each node is told, and broker, which knows what is valid.
+// Package labconfig validates the broker properties of a lab's nodes before the lab is built. It takes each node's
+// properties from netlab, and the validation rules from broker.
 package labconfig
 
 import (

@@ -71,7 +71,7 @@ func TestABadValueThatOnlyKafkaReadsIsAWarningForBrokerlab(t *testing.T) {
 	}
 }
 
-func TestWhatANodeCanUsePassesInSilence(t *testing.T) {
+func TestValidPropertiesCauseNoWarnings(t *testing.T) {
 	t.Parallel()
 	for kind, properties := range map[string][]string{
 		"broker": {"max.connections.per.ip.overrides: 'only-in-the-lab.invalid:5'", "ssl.keystore.location: /made/later.pem", "super.users: ''"},

@@ -1,5 +1,6 @@
-// Package configset reads the broker configs that a command gets as KEY=VALUE, and says which runs they ask for. A key with several
-// values is compared: there is a run for each combination. Every other key applies to all runs.
+// Package configset parses the broker configs that a command gets as KEY=VALUE, and expands them into runs. Keys with
+// several values are compared: there is one run for each combination of their values. Every other key applies to all
+// runs.
 package configset
 
 import (
@@ -58,7 +59,7 @@ func (s Set) String() string {
 	return strings.Join(texts, ", ")
 }
 
-// Map has the last value of each key. It is never nil.
+// Map returns the last value of each key. The result is never nil.
 func (s Set) Map() map[string]string {
 	values := map[string]string{}
 	for _, c := range s {
