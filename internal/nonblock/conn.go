@@ -10,101 +10,103 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Conn is a TCP connection whose goroutines wait as those of any other, and whose own methods make their calls as this package does.
+// Conn is a TCP connection whose Read, Write, Splice and WriteBuffers use this package's raw system calls. Its
+// goroutines still wait in Go's network poller, as for any other connection.
 type Conn struct {
 	*net.TCPConn
 
 	raw syscall.RawConn
 }
 
-// New is conn in this form; what is no plain TCP connection stays what it is.
+// New wraps a *net.TCPConn in a [Conn]. It returns any other connection unchanged.
 func New(conn net.Conn) net.Conn {
-	t, ok := conn.(*net.TCPConn)
+	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
 		return conn
 	}
-	raw, err := t.SyscallConn()
+	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return conn
 	}
-	return &Conn{t, raw}
+	return &Conn{tcp, raw}
 }
 
-// Read is [net.Conn]'s.
+// Read implements [net.Conn].
 func (c *Conn) Read(p []byte) (n int, err error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	if n, err = c.wait(c.raw.Read, func(fd int) (int, error) { return Read(fd, p) }); n == 0 && err == nil {
+	if n, err = c.callWhenReady(c.raw.Read, func(fd int) (int, error) { return Read(fd, p) }); n == 0 && err == nil {
 		err = io.EOF
 	}
 	return n, err
 }
 
-// Write is [net.Conn]'s.
+// Write implements [net.Conn].
 func (c *Conn) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		var n int
-		n, err = c.wait(c.raw.Write, func(fd int) (int, error) { return Write(fd, p[written:]) })
+		n, err = c.callWhenReady(c.raw.Write, func(fd int) (int, error) { return Write(fd, p[written:]) })
 		written += n
 	}
 	return written, err
 }
 
-// Splice moves up to n bytes that have arrived into an empty pipe, and waits for the first.
+// Splice moves up to n received bytes into a pipe, which must be empty. It blocks until at least one byte is available.
 func (c *Conn) Splice(pipe, n int) (moved int, err error) {
-	if moved, err = c.wait(c.raw.Read, func(fd int) (int, error) { return Splice(fd, pipe, n) }); moved == 0 && err == nil {
+	if moved, err = c.callWhenReady(c.raw.Read, func(fd int) (int, error) { return Splice(fd, pipe, n) }); moved == 0 && err == nil {
 		err = io.ErrUnexpectedEOF
 	}
 	return moved, err
 }
 
-// WriteBuffers writes all of some pieces in order; it changes the list.
-func (c *Conn) WriteBuffers(pieces net.Buffers) error {
-	for len(pieces) > 0 {
-		list := vector(pieces)
-		if len(list) == 0 {
+// WriteBuffers writes all buffers in order, using writev(2). It may modify the slice.
+func (c *Conn) WriteBuffers(buffers net.Buffers) error {
+	for len(buffers) > 0 {
+		iovecs := toIovecs(buffers)
+		if len(iovecs) == 0 {
 			return nil
 		}
-		n, err := c.wait(c.raw.Write, func(fd int) (int, error) {
-			return result(unix.RawSyscall(unix.SYS_WRITEV, uintptr(fd), uintptr(unsafe.Pointer(&list[0])), uintptr(len(list)))) //nolint:gosec // the kernel is told how much there is
+		n, err := c.callWhenReady(c.raw.Write, func(fd int) (int, error) {
+			return syscallResult(unix.RawSyscall(unix.SYS_WRITEV, uintptr(fd), uintptr(unsafe.Pointer(&iovecs[0])), uintptr(len(iovecs)))) //nolint:gosec // the length is passed with the pointer
 		})
 		if err != nil {
 			return err
 		}
-		pieces = rest(pieces, n)
+		buffers = skipBytes(buffers, n)
 	}
 	return nil
 }
 
-// vector is the beginning of a list of pieces as the kernel takes it.
-func vector(pieces net.Buffers) []unix.Iovec {
-	const most = 64
-	list := make([]unix.Iovec, 0, min(len(pieces), most))
-	for _, p := range pieces {
-		if len(p) > 0 && len(list) < most {
+// toIovecs converts the first 64 non-empty buffers to iovecs.
+func toIovecs(buffers net.Buffers) []unix.Iovec {
+	const maxIovecs = 64
+	iovecs := make([]unix.Iovec, 0, min(len(buffers), maxIovecs))
+	for _, p := range buffers {
+		if len(p) > 0 && len(iovecs) < maxIovecs {
 			v := unix.Iovec{Base: &p[0]}
 			v.SetLen(len(p))
-			list = append(list, v)
+			iovecs = append(iovecs, v)
 		}
 	}
-	return list
+	return iovecs
 }
 
-// rest is what is left of pieces after n bytes.
-func rest(pieces net.Buffers, n int) net.Buffers {
-	for len(pieces) > 0 && n >= len(pieces[0]) {
-		n -= len(pieces[0])
-		pieces = pieces[1:]
+// skipBytes returns buffers without its first n bytes. It may modify the slice.
+func skipBytes(buffers net.Buffers, n int) net.Buffers {
+	for len(buffers) > 0 && n >= len(buffers[0]) {
+		n -= len(buffers[0])
+		buffers = buffers[1:]
 	}
 	if n > 0 {
-		pieces[0] = pieces[0][n:]
+		buffers[0] = buffers[0][n:]
 	}
-	return pieces
+	return buffers
 }
 
-// wait makes a call once the descriptor is ready for it. n is not negative.
-func (*Conn) wait(ready func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
+// callWhenReady runs call, retries it after EINTR, and waits for the descriptor after EAGAIN. ready is the Read or
+// Write method of a syscall.RawConn. n is never negative.
+func (*Conn) callWhenReady(ready func(func(uintptr) bool) error, call func(fd int) (int, error)) (n int, err error) {
 	var callErr error
 	err = ready(func(fd uintptr) bool {
 		n, callErr = call(int(fd))

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// pair is the two ends of a connection.
-func pair(t *testing.T) (near, far *Conn) {
+// newConnPair returns both ends of a loopback connection.
+func newConnPair(t *testing.T) (client, server *Conn) {
 	t.Helper()
-	keep := func(conn net.Conn, err error) *Conn {
+	wrap := func(conn net.Conn, err error) *Conn {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -25,11 +25,11 @@ func pair(t *testing.T) (near, far *Conn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	return keep(new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())), keep(l.Accept())
+	return wrap(new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())), wrap(l.Accept())
 }
 
-func TestMorePiecesThanTheKernelTakesAtOnceArriveInOrder(t *testing.T) {
-	near, far := pair(t)
+func TestWriteBuffersKeepsOrderAcrossSeveralWritevCalls(t *testing.T) {
+	near, far := newConnPair(t)
 	var pieces net.Buffers
 	for i := range 300 {
 		pieces = append(pieces, bytes.Repeat([]byte{byte(i)}, i*i), nil)
@@ -43,8 +43,8 @@ func TestMorePiecesThanTheKernelTakesAtOnceArriveInOrder(t *testing.T) {
 	}
 }
 
-func TestADeadlineEndsAWait(t *testing.T) {
-	near, _ := pair(t)
+func TestDeadlineInterruptsABlockedCall(t *testing.T) {
+	near, _ := newConnPair(t)
 	if err := near.SetDeadline(time.Now().Add(50 * time.Millisecond)); err != nil {
 		t.Fatal(err)
 	}

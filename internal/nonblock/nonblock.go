@@ -9,33 +9,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Read is read(2).
+// Read calls read(2).
 func Read(fd int, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	return result(unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the kernel is told how much there is
+	return syscallResult(unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the length is passed with the pointer
 }
 
-// Write is write(2).
+// Write calls write(2).
 func Write(fd int, p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	return result(unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the kernel is told how much there is
+	return syscallResult(unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))) //nolint:gosec // the length is passed with the pointer
 }
 
-// Splice is splice(2) of what two descriptors have at their present places.
+// Splice calls splice(2) without blocking, at the current offsets of both descriptors.
 func Splice(from, to, n int) (int, error) {
-	return result(unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(n), unix.SPLICE_F_NONBLOCK))
+	return syscallResult(unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(n), unix.SPLICE_F_NONBLOCK))
 }
 
-// Look is epoll_wait(2) without waiting.
+// Look calls epoll_pwait(2) with a zero timeout, so it never blocks.
 func Look(epoll int, events []unix.EpollEvent) (int, error) {
-	return result(unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)) //nolint:gosec // the kernel is told how much there is
+	return syscallResult(unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)) //nolint:gosec // the length is passed with the pointer
 }
 
-func result(n, _ uintptr, err unix.Errno) (int, error) {
+// syscallResult converts the results of a raw system call to a count and an error. The count is -1 on error.
+func syscallResult(n, _ uintptr, err unix.Errno) (int, error) {
 	if err != 0 {
 		return -1, err
 	}

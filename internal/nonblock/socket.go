@@ -12,7 +12,7 @@ import (
 // Send is send(2) with MSG_NOSIGNAL.
 func Send(fd int, p []byte) (int, error) {
 	data := unsafe.Pointer(unsafe.SliceData(p)) //nolint:gosec // the call has its length
-	return result(unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(data), uintptr(len(p)), unix.MSG_NOSIGNAL, 0, 0))
+	return syscallResult(unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(data), uintptr(len(p)), unix.MSG_NOSIGNAL, 0, 0))
 }
 
 // Bind is bind(2).
@@ -30,7 +30,7 @@ func withAddress(call uintptr, fd int, a netip.AddrPort) error {
 	} else {
 		address, size = unsafe.Pointer(&unix.RawSockaddrInet6{Family: unix.AF_INET6, Port: port, Addr: a.Addr().As16()}), unix.SizeofSockaddrInet6 //nolint:gosec // with its size
 	}
-	_, err := result(unix.RawSyscall(call, uintptr(fd), uintptr(address), size))
+	_, err := syscallResult(unix.RawSyscall(call, uintptr(fd), uintptr(address), size))
 	return err
 }
 
@@ -39,7 +39,7 @@ func Accept(listening int) (fd int, peer netip.AddrPort, err error) {
 	var v6 unix.RawSockaddrInet6
 	size := uint32(unix.SizeofSockaddrInet6)
 	to, room := unsafe.Pointer(&v6), unsafe.Pointer(&size) //nolint:gosec // the call has its size
-	fd, err = result(unix.RawSyscall6(unix.SYS_ACCEPT4, uintptr(listening), uintptr(to), uintptr(room), unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0, 0))
+	fd, err = syscallResult(unix.RawSyscall6(unix.SYS_ACCEPT4, uintptr(listening), uintptr(to), uintptr(room), unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0, 0))
 	addr := netip.AddrFrom16(v6.Addr)
 	if v6.Family == unix.AF_INET {
 		addr = netip.AddrFrom4((*unix.RawSockaddrInet4)(to).Addr)
@@ -58,7 +58,7 @@ func networkOrder(port uint16) uint16 {
 func Enable(fd, level, option int) error {
 	one := int32(1)
 	value := unsafe.Pointer(&one) //nolint:gosec // the call has its size
-	_, err := result(unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), uintptr(level), uintptr(option), uintptr(value), unsafe.Sizeof(one), 0))
+	_, err := syscallResult(unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), uintptr(level), uintptr(option), uintptr(value), unsafe.Sizeof(one), 0))
 	return err
 }
 
@@ -66,6 +66,6 @@ func Enable(fd, level, option int) error {
 func Option[T int32 | uint64 | unix.TCPInfo](fd, level, option int) (value T, err error) {
 	size := uint32(unsafe.Sizeof(value))
 	to, room := unsafe.Pointer(&value), unsafe.Pointer(&size) //nolint:gosec // the call has its size
-	_, err = result(unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), uintptr(level), uintptr(option), uintptr(to), uintptr(room), 0))
+	_, err = syscallResult(unix.RawSyscall6(unix.SYS_GETSOCKOPT, uintptr(fd), uintptr(level), uintptr(option), uintptr(to), uintptr(room), 0))
 	return value, err
 }
