@@ -12,10 +12,11 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// LimitOf finds a limit of the broker, or of a listener when that is not ""; nil where there is none.
-func LimitOf(a *protocol.DescribeLimitsResponse, name, listener string) *protocol.DescribeLimitsResponseLimit {
-	for i := range a.Limits {
-		if l := &a.Limits[i]; l.Name == name && l.ListenerName == listener {
+// LimitOf returns the named limit of a listener, or of the whole broker if listener is "". It returns nil if there is
+// no such limit.
+func LimitOf(resp *protocol.DescribeLimitsResponse, name, listener string) *protocol.DescribeLimitsResponseLimit {
+	for i := range resp.Limits {
+		if l := &resp.Limits[i]; l.Name == name && l.ListenerName == listener {
 			return l
 		}
 	}

@@ -54,7 +54,7 @@ func TestAListenerIsFullAtEveryLimitThatBlocksIt(t *testing.T) {
 	}
 }
 
-func TestASocketThatIsHeldForALimitCountsAsWaiting(t *testing.T) {
+func TestSocketHeldByALimitCountsAsWaiting(t *testing.T) {
 	for _, tt := range []struct {
 		configs         string
 		sockets, queues [4]int

@@ -62,7 +62,7 @@ func withoutVersion(filter *string) *string {
 	return filter
 }
 
-// ClosedFilter is a filter of open connections, for closed ones.
+// ClosedFilter converts a filter for open connections to the equivalent filter for closed connections.
 func ClosedFilter(f admin.DescribeFilter) admin.ClosedFilter {
 	return admin.ClosedFilter{
 		Principal: f.Principal, Address: f.Address, Listener: f.Listener, Protocol: f.Protocol, Software: f.Software, Nodes: f.Nodes,

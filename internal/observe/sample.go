@@ -20,9 +20,9 @@ type Row = kafkalist.Row
 type Sample struct {
 	Time    time.Time // set by the page that shows it
 	Brokers []*Broker
-	Err     error // why no broker is known
+	Err     error // set if no broker could be found
 	Notes   []string
-	Subnets []target.Subnet   // of the lab; nil outside one
+	Subnets []target.Subnet   // the lab's subnets; nil outside a lab
 	Saved   *snapshot.Cluster // the files that it was read from; nil for a running cluster
 }
 
@@ -42,18 +42,19 @@ func SavedSample(c *snapshot.Cluster) *Sample {
 type Broker struct {
 	Name string // unique: a lab's node name, or "broker ID"
 	ID   int32
-	// Err is why the broker is stale. The server then restores the other fields from its last good sample.
+	// Err is set if the broker could not be read. The web server then restores the other fields from its last good
+	// sample.
 	Err  error
-	Time time.Time // of the values; zero if there are none. For a broker without Err, zero stands for the sample's time.
+	Time time.Time // when the values were read; zero if there are none. If Err is nil, zero means the sample's time.
 
 	Totals      []Listener // sums over the listeners that share a limit
 	Listeners   []Listener
-	Kernel      Count    // as [Listener.Kernel], on all ports of the kernel's report
+	Kernel      Count    // like [Listener.Kernel], but for all ports in the kernel's report
 	Sources     []string // where the numbers come from, and why some are unknown
 	Warnings    []string // shown at the top of the page
 	Fields      kafkalist.Fields
-	Connections []*Row // the open ones
-	Own         []*Row // those of the reader itself
+	Connections []*Row // the open connections
+	Own         []*Row // the observer's own connections
 	Closed      *protocol.DescribeClosedConnectionsResponse
 }
 
@@ -63,18 +64,19 @@ func (b *Broker) Node() string { return strings.TrimPrefix(b.Name, "broker ") }
 // Rows returns the listeners and then the totals.
 func (b *Broker) Rows() []Listener { return slices.Concat(b.Listeners, b.Totals) }
 
-// Listener is the usage of one listener, or of several together.
+// Listener holds the connection counts of one listener, or their sum over several listeners.
 type Listener struct {
 	Name, Protocol string
 	Limit          Limit
 	Exempt         bool   // it is the inter-broker listener, which the limits of [Broker.Totals] do not block
-	Full           string // the limit for which a new connection would wait; "" if there is room or that is unknown
+	Full           string // the limit that would make a new connection wait; "" if there is none or it is unknown
 
-	Broker         Count // connections that hold a slot
-	Kernel         Count // established connections: with the waiting ones, and without those that the broker has closed
-	TLS, Plaintext Count // of Kernel, by their first bytes
+	Broker Count // connections that hold a slot
+	// established connections, including waiting ones and excluding those that the broker has closed
+	Kernel         Count
+	TLS, Plaintext Count // the Kernel connections, classified by their first bytes
 	Waiting        Count // in the accept queue, or accepted and held for a limit or a rate
-	Refused        Count // in the last minute
+	Refused        Count // connections refused in the last minute
 }
 
 // Add adds the counts of another listener to l.

@@ -18,21 +18,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Source lists the connections of a selection: of brokers that respond to requests, of Kafka processes, or in a lab of both. It is not
-// safe for concurrent use.
+// Source lists the connections of the selected brokers: by sending requests, by reading Kafka processes or, in a lab,
+// both ways. It is not safe for concurrent use.
 type Source struct {
 	*target.Selection
 
 	// Call runs requests to the brokers. It is not used if only processes are selected.
 	Call func(context.Context, func(context.Context, *admin.Client) error) error
-	// Note receives what the listing of a process leaves out, once for each kind.
+	// Note receives a message about each kind of data that the listing of a process leaves out. Each message is sent
+	// once.
 	Note func(text string)
 
 	// Saved, unless it is nil, replaces the selection. Its rows include those that are [kafkalist.Row.Earlier].
 	Saved *snapshot.Cluster
 
 	Listed []*target.Listing // the processes that the last call listed
-	// Coverage is when the last call began, and the nodes that it listed. In a lab of several clusters, it has the ID of the first.
+	// Coverage holds the start time of the last call and the nodes that it listed. In a lab with several clusters, it
+	// has the first cluster's ID.
 	Coverage snapshot.Coverage
 	noted    []string
 }

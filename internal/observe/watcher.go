@@ -34,7 +34,7 @@ type probe struct {
 	name string // "" for a bootstrap server that is not known to be a broker's advertised address
 	id   int32
 
-	link     *link // may be nil
+	link     *brokerLink // may be nil
 	requests poll[*reading]
 	process  *target.Process // may be nil
 	listings poll[*target.Listing]
@@ -68,7 +68,7 @@ func (w *Watcher) openLab(ctx context.Context) error {
 	nodes, err := w.to.EachNode(ctx)
 	for _, n := range nodes {
 		l := w.linkTo("")
-		l.to.Lab, l.to.Nodes, l.to.Alone = w.to.Lab, []string{n.Name}, true
+		l.selection.Lab, l.selection.Nodes, l.selection.Alone = w.to.Lab, []string{n.Name}, true
 		w.probes = append(w.probes, &probe{name: n.Name, id: n.ID, link: l, process: n.Process})
 	}
 	return err
@@ -103,8 +103,8 @@ func (w *Watcher) open(ctx context.Context, note func(string)) error {
 	return err
 }
 
-func (w *Watcher) linkTo(address string) *link {
-	return &link{to: target.Selection{Options: target.Options{Servers: address, Config: w.to.Config, ReuseSeed: true}}}
+func (w *Watcher) linkTo(address string) *brokerLink {
+	return &brokerLink{selection: target.Selection{Options: target.Options{Servers: address, Config: w.to.Config, ReuseSeed: true}}}
 }
 
 func (w *Watcher) selects(node int32) bool {
@@ -156,7 +156,7 @@ func (w *Watcher) Sample(ctx context.Context) *Sample {
 	for _, p := range w.probes {
 		if p.name == "" {
 			if p.requests.err != nil {
-				unreachable = append(unreachable, fmt.Errorf("%s: %w", p.link.to.Servers, p.link.explain(p.requests.err)))
+				unreachable = append(unreachable, fmt.Errorf("%s: %w", p.link.selection.Servers, p.link.explain(p.requests.err)))
 			}
 			continue
 		}
@@ -202,7 +202,7 @@ func (w *Watcher) discover() (added []*probe) {
 		if i < 0 {
 			i, w.probes = len(w.probes), append(w.probes, &probe{name: brokerName(id), id: id})
 		}
-		if p := w.probes[i]; (p.link == nil || !strings.EqualFold(p.link.to.Servers, address)) && p.requests.done == nil && w.move(p, address) {
+		if p := w.probes[i]; (p.link == nil || !strings.EqualFold(p.link.selection.Servers, address)) && p.requests.done == nil && w.move(p, address) {
 			added = append(added, p)
 		}
 	}
@@ -214,7 +214,7 @@ func (w *Watcher) move(p *probe, address string) (connect bool) {
 	if p.link != nil {
 		p.link.close()
 	}
-	i := slices.IndexFunc(w.probes, func(p *probe) bool { return p.name == "" && strings.EqualFold(p.link.to.Servers, address) })
+	i := slices.IndexFunc(w.probes, func(p *probe) bool { return p.name == "" && strings.EqualFold(p.link.selection.Servers, address) })
 	if i < 0 {
 		p.link, p.requests = w.linkTo(address), poll[*reading]{}
 		return true

@@ -21,10 +21,10 @@ type Recorder struct {
 	began   time.Time
 	configs func(n *topology.Node, dynamic map[string]string) (map[string]string, error)
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	nodes   map[string]*node
 	samples []sample
-	source  string // of the kernel's counts
+	source  string // where the kernel's counts come from
 	changes []change
 }
 

@@ -27,12 +27,12 @@ type limit struct {
 	rate       bool
 }
 
-// change is a broker's state from a time on.
+// change records a broker's state from the time at onwards.
 type change struct {
 	at      time.Duration
 	node    string
 	stopped bool
-	limits  map[limit]int64 // those that are set
+	limits  map[limit]int64 // only the limits that are set
 }
 
 // Configure records that a broker's dynamic config has changed. A nil value restores that of its file.

@@ -30,17 +30,17 @@ func identityOf(r *Row) Identity {
 	return Identity{principal(r), r.ClientAddress, protocol.Truncate(r.Client()), protocol.Truncate(r.SoftwareName)}
 }
 
-// Client is one client with the connections that it has and should have, or the sum of several.
+// Client holds the actual and expected connection counts of one client, or their sums over several clients.
 type Client struct {
-	Identity // of one client
+	Identity // set for a single client
 	Trend
 
-	Group                          string // of a sum
+	Group                          string // the name of the group, for a sum
 	Clients, Actual, Bound, Excess int
 
 	Role    string // "" if the consumer groups are unknown
 	ByNode  map[int32]int
-	Assumed bool // the bound is that of another software
+	Assumed bool // the software is unknown, so Bound assumes that it behaves like the Java client
 
 	sample *Row
 }
@@ -49,8 +49,9 @@ func (c *Client) add(other *Client) {
 	c.Clients, c.Actual, c.Bound, c.Excess = c.Clients+1, c.Actual+other.Actual, c.Bound+other.Bound, c.Excess+other.Excess
 }
 
-// boundOf is how many connections one client makes at most to so many brokers, and whether its software is known.
-func boundOf(software, role string, brokers int) (bound int, assumed bool) {
+// expectedConnections returns the most connections that one client is expected to open to a cluster with this many
+// brokers. assumed is true if the software is unknown.
+func expectedConnections(software, role string, brokers int) (bound int, assumed bool) {
 	name := strings.ToLower(software)
 	bound = brokers + 1
 	switch {
@@ -79,7 +80,8 @@ type Survey struct {
 	history *History
 }
 
-// SurveyClients queries the brokers. It fails only if there is nothing to show.
+// SurveyClients queries the brokers and counts the connections of each client. It returns an error only if there is no
+// result to show.
 func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilter) (*Survey, error) {
 	s := new(Survey)
 	var closed []*protocol.DescribeClosedConnectionsResponse
@@ -99,12 +101,12 @@ func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilt
 	var consumers map[[2]string]bool
 	s.NoRoles = cl.Call(ctx, func(ctx context.Context) (failed error) {
 		adm := kadm.NewClient(cl.Kgo)
-		all, failed := adm.ListBrokers(ctx) // a client connects to all of them, whichever are asked here
+		brokers, failed := adm.ListBrokers(ctx) // a client connects to all brokers, not only to those that f selects
 		if failed != nil {
 			return failed
 		}
-		s.Brokers = len(all)
-		consumers, failed = membersOf(ctx, adm)
+		s.Brokers = len(brokers)
+		consumers, failed = groupMembers(ctx, adm)
 		return failed
 	})
 	if s.Brokers == 0 {
@@ -148,7 +150,7 @@ func (s *Survey) count(consumers map[[2]string]bool) {
 		default:
 			c.Role = roleProducer
 		}
-		c.Bound, c.Assumed = boundOf(c.Software, c.Role, s.Brokers)
+		c.Bound, c.Assumed = expectedConnections(c.Software, c.Role, s.Brokers)
 		c.Excess = max(0, c.Actual-c.Bound)
 		s.Sum.add(c)
 	}
@@ -173,14 +175,14 @@ func (s *Survey) Groups(g *Grouping) []*Client {
 	return slices.SortedFunc(maps.Values(found), byExcess)
 }
 
-// membersOf are the members of all consumer groups, by client id and address.
-func membersOf(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error) {
+// groupMembers returns the client ID and address of every member of every consumer group.
+func groupMembers(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error) {
 	listed, err := adm.ListGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found := map[[2]string]bool{}
-	add := func(id, host string) { found[[2]string{protocol.Truncate(id), strings.TrimPrefix(host, "/")}] = true }
+	members := map[[2]string]bool{}
+	add := func(id, host string) { members[[2]string{protocol.Truncate(id), strings.TrimPrefix(host, "/")}] = true }
 	var classic, consumer []string
 	for name, g := range listed {
 		if strings.EqualFold(g.GroupType, "consumer") {
@@ -189,29 +191,29 @@ func membersOf(ctx context.Context, adm *kadm.Client) (map[[2]string]bool, error
 			classic = append(classic, name)
 		}
 	}
-	var problems []error
+	var errs []error
 	if len(classic) > 0 {
-		all, err := adm.DescribeGroups(ctx, classic...)
-		problems = append(problems, err)
-		for name := range all {
-			members := all[name].Members
+		groups, err := adm.DescribeGroups(ctx, classic...)
+		errs = append(errs, err)
+		for name := range groups {
+			members := groups[name].Members
 			for i := range members {
 				add(members[i].ClientID, members[i].ClientHost)
 			}
 		}
 	}
 	if len(consumer) > 0 {
-		all, err := adm.DescribeConsumerGroups(ctx, consumer...)
-		problems = append(problems, err)
-		for name := range all {
-			members := all[name].Members
+		groups, err := adm.DescribeConsumerGroups(ctx, consumer...)
+		errs = append(errs, err)
+		for name := range groups {
+			members := groups[name].Members
 			for i := range members {
 				add(members[i].ClientID, members[i].ClientHost)
 			}
 		}
 	}
-	if err := errors.Join(problems...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return found, nil
+	return members, nil
 }

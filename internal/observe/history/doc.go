@@ -1,3 +1,3 @@
-// Package history groups connections, and computes rates, growth and the expected connections of clients from the open ones and the
-// brokers' history of closed ones.
+// Package history groups connections, and computes rates, growth and each client's expected number of connections. Its
+// inputs are the open connections and the brokers' history of closed connections.
 package history

@@ -119,6 +119,8 @@ func (g *Grouping) seesRefusals(name string) bool {
 	return !g.Identified
 }
 
+// bySubnet returns a function that maps a connection to its client's subnet. prefixes is the value of --subnet-prefix.
+// If it is empty, known subnets take precedence over the default prefix lengths.
 func bySubnet(prefixes string, subnets func() []target.Subnet) (func(*Row) string, error) {
 	bits := [2]int{PrefixBits4, PrefixBits6}
 	var known []target.Subnet
@@ -129,10 +131,10 @@ func bySubnet(prefixes string, subnets func() []target.Subnet) (func(*Row) strin
 		return nil, fmt.Errorf("--subnet-prefix: too many values in %q: give one prefix length for IPv4 and one for IPv6", prefixes)
 	}
 	for i, part := range parts {
-		most := [2]int{32, 128}[i]
+		maxBits := [2]int{32, 128}[i]
 		n, err := strconv.Atoi(strings.TrimPrefix(strings.TrimSpace(part), "/"))
-		if err != nil || n < 0 || n > most {
-			return nil, fmt.Errorf("--subnet-prefix: invalid prefix length %q: use 0 to %d", part, most)
+		if err != nil || n < 0 || n > maxBits {
+			return nil, fmt.Errorf("--subnet-prefix: invalid prefix length %q: use 0 to %d", part, maxBits)
 		}
 		bits[i] = n
 	}

@@ -10,15 +10,15 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
-// Group is the connections that have one thing in common.
+// Group summarizes the connections that share one value, such as a principal or a subnet.
 type Group struct {
 	Name                    string
 	Connections             int
 	Opened, Closed, Refused observe.Count
 	Opens, Change           observe.Count // the sums of [kafkalist.Row.Opens] and [kafkalist.Row.Growth], if a row has one
 
-	Last      *Row           // closed most recently; nil if none is
-	Reasons   map[string]int // of the closed and refused ones
+	Last      *Row           // the most recently closed connection; nil if none has closed
+	Reasons   map[string]int // the number of closed and refused connections, by reason
 	lifetimes []time.Duration
 }
 

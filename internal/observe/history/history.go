@@ -13,10 +13,11 @@ import (
 // Row is a connection, open or closed.
 type Row = kafkalist.Row
 
-// History is the closed connections of the brokers that returned them.
+// History holds the closed connections that the brokers returned.
 type History struct {
-	Rows []*Row // the latest first
-	// Cut: a broker has dropped entries. CutRecently: some of those may be from within [kafkalist.Window].
+	Rows []*Row // newest first
+	// Cut is set if a broker has dropped entries from its history. CutRecently is set if some of them may be from
+	// within [kafkalist.Window].
 	Cut, CutRecently bool
 
 	now map[int32]int64 // each broker's clock

@@ -8,45 +8,46 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe"
 )
 
-// Tally follows the connections of brokers from one sample to the next. The zero value has seen none.
+// Tally counts the connections that open and close from one sample to the next. The zero value is ready to use.
 type Tally struct {
-	brokers map[int32]*seen
-	at      time.Time // of the last look
+	brokers    map[int32]*brokerState
+	lastSample time.Time // the time of the last sample
 }
 
-// seen is what the last look at a broker showed.
-type seen struct {
-	open        map[string]bool // by connection id
-	vanished    map[string]bool // gone from the list, and not yet told of as closed
+// brokerState holds one broker's connections as of the last sample.
+type brokerState struct {
+	open        map[string]bool // by connection ID
+	vanished    map[string]bool // no longer listed, but not yet reported as closed
 	incarnation int64
 	sequence    int64
 }
 
-// Change is what happened between two looks.
+// Change counts the connections that opened and closed between two samples.
 type Change struct {
 	Open           int
 	Opened, Closed observe.Count // unknown for the first sample
 	elapsed        time.Duration
 }
 
-// After is what the brokers are asked for: only what closed since the last look.
+// After returns each broker's last seen sequence number, so that the caller can request only the connections that
+// closed since the last sample.
 func (t *Tally) After() map[int32]int64 {
-	all := map[int32]int64{}
+	sequences := map[int32]int64{}
 	for node, s := range t.brokers {
-		all[node] = s.sequence
+		sequences[node] = s.sequence
 	}
-	return all
+	return sequences
 }
 
-// Look takes the lists of those brokers that answered, and what they told of closed connections. listed are nodes that
-// answered although they may have neither.
+// Look records a new sample and returns the change since the previous one. open and closed come from the brokers that
+// responded. listed names further nodes that responded, even if they have no open or closed connections.
 func (t *Tally) Look(now time.Time, open []*Row, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) Change {
-	none := observe.Count{Known: !t.at.IsZero()}
-	ch := Change{Open: len(open), Opened: none, Closed: none, elapsed: now.Sub(t.at)}
+	zero := observe.Count{Known: !t.lastSample.IsZero()}
+	change := Change{Open: len(open), Opened: zero, Closed: zero, elapsed: now.Sub(t.lastSample)}
 	if t.brokers == nil {
-		t.brokers = map[int32]*seen{}
+		t.brokers = map[int32]*brokerState{}
 	}
-	t.at = now
+	t.lastSample = now
 	current := map[int32]map[string]bool{}
 	for _, node := range listed {
 		current[node] = map[string]bool{}
@@ -59,41 +60,42 @@ func (t *Tally) Look(now time.Time, open []*Row, closed []*protocol.DescribeClos
 		}
 		ids[open[i].Key()] = true
 	}
-	told := map[int32]*protocol.DescribeClosedConnectionsResponse{}
-	for _, a := range closed {
-		told[a.NodeID] = a
-		if current[a.NodeID] == nil {
-			current[a.NodeID] = map[string]bool{}
+	responses := map[int32]*protocol.DescribeClosedConnectionsResponse{}
+	for _, resp := range closed {
+		responses[resp.NodeID] = resp
+		if current[resp.NodeID] == nil {
+			current[resp.NodeID] = map[string]bool{}
 		}
 	}
 	for node, ids := range current {
-		before := t.brokers[node]
-		if before != nil {
-			opened, ended, lower := before.until(ids, told[node])
-			ch.Opened.N, ch.Closed.N, ch.Opened.Lower = ch.Opened.N+int64(opened), ch.Closed.N+int64(ended), ch.Opened.Lower || lower
-		} else if none.Known {
-			ch.Opened.Lower = true // a broker that was not there before
+		previous := t.brokers[node]
+		if previous != nil {
+			opened, closedCount, isLowerBound := previous.countChanges(ids, responses[node])
+			change.Opened.N, change.Closed.N, change.Opened.Lower = change.Opened.N+int64(opened), change.Closed.N+int64(closedCount), change.Opened.Lower || isLowerBound
+		} else if zero.Known {
+			change.Opened.Lower = true // this broker has no earlier sample
 		}
-		t.brokers[node] = before.next(ids, told[node])
+		t.brokers[node] = previous.next(ids, responses[node])
 	}
-	ch.Closed.Lower = ch.Opened.Lower
-	return ch
+	change.Closed.Lower = change.Opened.Lower
+	return change
 }
 
-// until counts what happened to a broker's connections until ids are open and answer tells of those that closed.
-func (s *seen) until(ids map[string]bool, answer *protocol.DescribeClosedConnectionsResponse) (opened, ended int, lower bool) {
-	gone := map[string]bool{}
-	if answer != nil {
-		for i := range answer.Connections {
-			if id := answer.Connections[i].ConnectionID; id != "" && !s.vanished[id] {
-				gone[id] = true
+// countChanges counts the connections that opened and closed since s was recorded. ids holds the connections that are
+// open now, and resp, which may be nil, lists those that have closed.
+func (s *brokerState) countChanges(ids map[string]bool, resp *protocol.DescribeClosedConnectionsResponse) (opened, closed int, isLowerBound bool) {
+	closedIDs := map[string]bool{}
+	if resp != nil {
+		for i := range resp.Connections {
+			if id := resp.Connections[i].ConnectionID; id != "" && !s.vanished[id] {
+				closedIDs[id] = true
 			}
 		}
-		lower = answer.Incarnation != s.incarnation || answer.Sequence-s.sequence > int64(answer.Capacity)
+		isLowerBound = resp.Incarnation != s.incarnation || resp.Sequence-s.sequence > int64(resp.Capacity)
 	}
 	for id := range s.open {
 		if !ids[id] {
-			gone[id] = true
+			closedIDs[id] = true
 		}
 	}
 	for id := range ids {
@@ -101,17 +103,17 @@ func (s *seen) until(ids map[string]bool, answer *protocol.DescribeClosedConnect
 			opened++
 		}
 	}
-	for id := range gone {
+	for id := range closedIDs {
 		if !s.open[id] && !ids[id] {
 			opened++
 		}
 	}
-	return opened, len(gone), lower || answer == nil
+	return opened, len(closedIDs), isLowerBound || resp == nil
 }
 
-// next is what is kept for the next look. s may be nil.
-func (s *seen) next(ids map[string]bool, answer *protocol.DescribeClosedConnectionsResponse) *seen {
-	n := &seen{open: ids, vanished: map[string]bool{}}
+// next returns the state to keep for the next sample. s may be nil.
+func (s *brokerState) next(ids map[string]bool, resp *protocol.DescribeClosedConnectionsResponse) *brokerState {
+	n := &brokerState{open: ids, vanished: map[string]bool{}}
 	if s != nil {
 		for id := range s.open {
 			if !ids[id] {
@@ -119,13 +121,13 @@ func (s *seen) next(ids map[string]bool, answer *protocol.DescribeClosedConnecti
 			}
 		}
 	}
-	if answer == nil {
+	if resp == nil {
 		return n
 	}
-	n.incarnation, n.sequence = answer.Incarnation, answer.Sequence
-	for i := range answer.Connections { // told of: neither open any more nor to be told of again
-		delete(n.open, answer.Connections[i].ConnectionID)
-		delete(n.vanished, answer.Connections[i].ConnectionID)
+	n.incarnation, n.sequence = resp.Incarnation, resp.Sequence
+	for i := range resp.Connections { // these are closed now, and will not be reported again
+		delete(n.open, resp.Connections[i].ConnectionID)
+		delete(n.vanished, resp.Connections[i].ConnectionID)
 	}
 	return n
 }

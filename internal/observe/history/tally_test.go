@@ -10,11 +10,11 @@ import (
 
 func TestATallyCountsEachConnectionOnce(t *testing.T) {
 	t.Parallel()
-	type look struct {
-		open, closed string // connection ids of one letter
-		want         string // opened, closed
+	type sample struct {
+		open, closed string // one letter per connection ID
+		want         string // the opened and closed counts
 	}
-	for name, looks := range map[string][]look{
+	for name, samples := range map[string][]sample{
 		"open and close":             {{"ab", "", "0 0"}, {"abc", "", "1 0"}, {"c", "ab", "0 2"}, {"c", "", "0 0"}},
 		"between two looks":          {{"", "", "0 0"}, {"", "ab", "2 2"}},
 		"closed after it was listed": {{"a", "", "0 0"}, {"a", "a", "0 1"}, {"", "", "0 0"}},
@@ -23,14 +23,14 @@ func TestATallyCountsEachConnectionOnce(t *testing.T) {
 	} {
 		tl := &Tally{}
 		sequence := int64(0)
-		for i, l := range looks {
-			answer := &protocol.DescribeClosedConnectionsResponse{NodeID: 1, Capacity: 10}
+		for i, l := range samples {
+			resp := &protocol.DescribeClosedConnectionsResponse{NodeID: 1, Capacity: 10}
 			for _, id := range l.closed {
 				sequence++
-				answer.Connections = append(answer.Connections, protocol.DescribeClosedConnectionsResponseConnection{ConnectionID: string(id), Sequence: sequence})
+				resp.Connections = append(resp.Connections, protocol.DescribeClosedConnectionsResponseConnection{ConnectionID: string(id), Sequence: sequence})
 			}
-			answer.Sequence = sequence
-			ch := tl.Look(timeOf(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{answer})
+			resp.Sequence = sequence
+			ch := tl.Look(timeAt(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{resp})
 			if got := fmt.Sprint(ch.Opened.N, " ", ch.Closed.N); got != l.want || ch.Closed.Lower || ch.Opened.Known != (i > 0) || ch.Open != len(l.open) {
 				t.Errorf("%s: look %d = %s (%+v), want %s", name, i, got, ch, l.want)
 			}
@@ -38,7 +38,7 @@ func TestATallyCountsEachConnectionOnce(t *testing.T) {
 	}
 }
 
-func TestATallySaysWhenItMayHaveMissedSome(t *testing.T) {
+func TestTallyIsALowerBoundIfItMayHaveMissedConnections(t *testing.T) {
 	t.Parallel()
 	for name, second := range map[string]*protocol.DescribeClosedConnectionsResponse{
 		"more than it remembers": {NodeID: 1, Capacity: 2, Sequence: 3},
@@ -46,18 +46,18 @@ func TestATallySaysWhenItMayHaveMissedSome(t *testing.T) {
 		"no answer":              nil,
 	} {
 		tl := &Tally{}
-		tl.Look(timeOf(0), rowsOf("a"), []*protocol.DescribeClosedConnectionsResponse{{NodeID: 1, Capacity: 2}})
+		tl.Look(timeAt(0), rowsOf("a"), []*protocol.DescribeClosedConnectionsResponse{{NodeID: 1, Capacity: 2}})
 		var answers []*protocol.DescribeClosedConnectionsResponse
 		if second != nil {
 			answers = append(answers, second)
 		}
-		if ch := tl.Look(timeOf(1), rowsOf("a"), answers); !ch.Closed.Lower {
+		if ch := tl.Look(timeAt(1), rowsOf("a"), answers); !ch.Closed.Lower {
 			t.Errorf("%s: %+v is no lower bound", name, ch)
 		}
 	}
 }
 
-func timeOf(second int) time.Time { return time.Unix(1_790_000_000+int64(second), 0) }
+func timeAt(second int) time.Time { return time.Unix(1_790_000_000+int64(second), 0) }
 
 func rowsOf(ids string) []*Row {
 	var rows []*Row

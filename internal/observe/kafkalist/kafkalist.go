@@ -56,7 +56,7 @@ func (p Process) String() string { return fmt.Sprintf("process %d (%q)", p.PID, 
 type Result struct {
 	NodeID     int32  // or [UnknownNode]
 	ClusterID  string // "" if unknown
-	Version    string // of Kafka; "" without the agent
+	Version    string // the Kafka version; "" without the agent
 	Agent      bool   // the rows have the agent's fields
 	Counters   bool   // the rows have bytes, RTT and idle time
 	Incomplete bool   // the agent may have missed channels, so that a row with [StateNoChannel] may have one
@@ -69,7 +69,9 @@ type Listener struct {
 	Address        netip.AddrPort
 	Name, Protocol string // "" without the agent, and for a port that is not Kafka's, such as that of JMX
 	Controller     bool   // it is the KRaft controller's; known only with the agent
-	Connections    int    // with the agent, those of a port that is not Kafka's are only counted here and have no rows
-	Queue          int    // connections in the accept queue; they have no rows
-	Backlog        int    // capacity of the accept queue; 0 if unknown
+	// the number of connections; with the agent, connections to a port that is not Kafka's are counted here but have no
+	// rows
+	Connections int
+	Queue       int // connections in the accept queue; they have no rows
+	Backlog     int // capacity of the accept queue; 0 if unknown
 }

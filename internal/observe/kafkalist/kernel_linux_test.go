@@ -209,7 +209,7 @@ func TestAWrongProcessIDIsExplained(t *testing.T) {
 	refused(pid, "has ended")
 }
 
-func TestTheNodeIDIsReadOnlyFromARegularFile(t *testing.T) {
+func TestNodeIDComesOnlyFromARegularFile(t *testing.T) {
 	t.Parallel()
 	const meta = "#\ncluster.id=abc\nnode.id=7\nversion=1\n"
 	for name, c := range map[string]struct {

@@ -25,8 +25,8 @@ type process struct {
 	Process
 
 	proc    procfs.Proc
-	started uint64   // tells it from a later process with the same ID
-	files   []string // that it had open when it was found
+	started uint64   // the start time, which distinguishes it from a later process with the same PID
+	files   []string // the files that it had open when it was found
 }
 
 func findProcess(pid int) (*process, error) {

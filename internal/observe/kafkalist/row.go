@@ -22,16 +22,17 @@ type Row struct {
 	// if a custom principal builder was not called, [SourceAssumed], or "" without a principal.
 	PrincipalSource string
 
-	Process    bool   // it is from the listing of a process, whose bytes and idle time are the kernel's
+	Process    bool   // the row comes from the listing of a process, so its bytes and idle time are the kernel's
 	Agent      bool   // that listing has the agent's fields
-	Controller bool   // it is to the listener of a KRaft controller
+	Controller bool   // the connection is to a KRaft controller's listener
 	Inode      uint32 // identifies the socket from one such listing to the next
 
-	End *End // nil while it is open
+	End *End // nil while the connection is open
 
-	Bare   bool  // it is from a file that has no bytes and idle time
-	Opens  int64 // in a recording: how many connections were opened; the row is then no open connection
-	Growth int64 // where two saved lists of its node are compared: 1 in the later one, -1 in the earlier one
+	Bare  bool  // the row comes from a file without bytes and idle time
+	Opens int64 // in a recording, the number of connections that were opened; such a row is not an open connection
+	// when two saved lists of a node are compared: 1 for a row of the later list, -1 for a row of the earlier list
+	Growth int64
 }
 
 // Fields says how much is known about each connection of a broker.

@@ -18,8 +18,9 @@ type State struct {
 	Lab     string                       `json:"lab"`     // "" if none is up
 	Configs map[string]map[string]string `json:"configs"` // by node: the dynamic configs that the run has set
 	Counts  map[string]Counts            `json:"counts"`  // by node
-	Waiting string                       `json:"-"`       // the run's wait for another run; "" if there is none
-	// Scenario outlasts its lab, until the next one is up. It is nil in a suite.
+	// describes the wait for another run to finish; "" if the run is not waiting
+	Waiting string `json:"-"`
+	// Scenario stays set after its lab is removed, until the next lab is up. It is nil while a suite runs.
 	Scenario *Scenario `json:"scenario"`
 }
 
@@ -48,11 +49,12 @@ func (s *Scenario) severity() int {
 	return 0
 }
 
-// Group is the clients of a group at one time.
+// Group holds the state of a client group at one time.
 type Group struct {
 	Name  string `json:"name"`
 	Count int    `json:"count"`
-	// Real says that a client library runs them. Connected then counts the working applications, and nothing else is known.
+	// Real is set if a real client library runs the clients. Connected then counts the working applications, and the
+	// other counts are unknown.
 	Real      bool `json:"real"`
 	Connected int  `json:"connected"`
 	Waiting   int  `json:"waiting"`
@@ -84,14 +86,14 @@ func Record(lines []report.Series, at time.Duration, groups []Group) []report.Se
 	return lines
 }
 
-// Counts is what a broker last told the run about its listeners.
+// Counts holds the listener counts that a broker last returned to the run.
 type Counts struct {
 	At        time.Time                                        `json:"at"`
 	Listeners map[string]protocol.DescribeKernelResponseBroker `json:"listeners"`
 }
 
 var current struct { //nolint:gochecknoglobals // Ginkgo allows one run in a process
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	state State
 	worst *Scenario
 }

@@ -1,5 +1,6 @@
-// Package recording counts who connects to brokers on this machine over time. eBPF counts every open, and polls identify the
-// connections that they see. The other opens stay unidentified, so none takes the principal of another connection from its address.
+// Package recording counts the clients that connect to brokers on this machine over time. eBPF counts every opened
+// connection, and periodic polls identify the connections that they see. The other connections stay unidentified: they
+// are never assigned the principal of another connection from the same address.
 package recording
 
 import (
@@ -30,9 +31,9 @@ type Row struct {
 	Opens int64 `json:"opens"`
 }
 
-// tally counts each identified connection once, when it is gone.
+// tally counts each identified connection once, after it has closed.
 type tally struct {
-	counts map[Row]int64       // the keys have no Opens
+	counts map[Row]int64       // Opens is 0 in the keys
 	recent map[string]sighting // by node and connection
 }
 

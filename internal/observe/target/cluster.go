@@ -20,21 +20,23 @@ import (
 	"github.com/brokerlab/brokerlab/internal/observe/kafkalist"
 )
 
-// How the commands introduce themselves to brokers (KIP-511).
+// The software name and version that the commands send to brokers (KIP-511).
 const (
 	SoftwareName    = "brokerlab"
 	SoftwareVersion = "0.5.0"
 )
 
-// LongestAnswer is what a broker's answer may take: KIP-1329's list has no pages, and 250 bytes a connection are usual.
+// LongestAnswer is the size limit of a response. KIP-1329's list is not paged, and takes about 250 bytes per connection.
 const LongestAnswer = 1 << 30
 
-// Options say how to reach a cluster.
+// Options configures the connection to a cluster.
 type Options struct {
 	Servers     string
-	Controllers string // instead of servers, where a command takes them
+	Controllers string // used instead of Servers, by the commands that accept controllers
 	Config      string
-	ListKey     int16 // API key of ListClientConnections, for any broker that lists it; 0 is the default key, for brokerlab's only
+	// API key of ListClientConnections, sent to any broker that advertises it; 0 selects the default key, which is sent
+	// only to brokerlab brokers
+	ListKey int16
 
 	// More returns more client options, which come after those of the client's config; it may be nil.
 	More func(*admin.ClientConfig) []kgo.Opt
@@ -54,8 +56,9 @@ func (o *Options) Client(stderr io.Writer) (seeds []string, config *admin.Client
 	return seeds, config, err
 }
 
-// Dial returns a client of the cluster. bounds add options that limit how long it waits.
-func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Duration) []kgo.Opt) (*Cluster, error) {
+// Dial returns a client for the cluster. Each function in timeouts derives additional client options from the request
+// timeout.
+func (o *Options) Dial(stderr io.Writer, timeouts ...func(requestTimeout time.Duration) []kgo.Opt) (*Cluster, error) {
 	seeds, config, err := o.Client(stderr)
 	if err != nil {
 		return nil, err
@@ -67,7 +70,7 @@ func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Dura
 	own := &OwnConnections{ports: map[int32]bool{}, reached: map[int32]bool{}}
 	options := []kgo.Opt{
 		kgo.WithHooks(own),
-		kgo.ClientID(SoftwareName), // unless the file has one
+		kgo.ClientID(SoftwareName), // the client's config file can override this
 		kgo.SeedBrokers(seeds...),
 		kgo.SoftwareNameAndVersion(SoftwareName, SoftwareVersion),
 		kgo.RequestRetries(2),
@@ -75,8 +78,8 @@ func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Dura
 		admin.Versions(keys),
 	}
 	options = append(options, config.Options...)
-	for _, bound := range bounds {
-		options = append(options, bound(config.RequestTimeout)...)
+	for _, timeout := range timeouts {
+		options = append(options, timeout(config.RequestTimeout)...)
 	}
 	cl, err := kgo.NewClient(options...)
 	if err != nil {
@@ -95,10 +98,10 @@ func (o *Options) Dial(stderr io.Writer, bounds ...func(requestTimeout time.Dura
 	}, nil
 }
 
-// ParseBootstrap splits a list of host:port as Kafka's tools take it.
+// ParseBootstrap splits and validates a comma-separated list of host:port addresses, as Kafka's tools accept it.
 func ParseBootstrap(list string) ([]string, error) {
 	var seeds []string
-	var problems []error
+	var errs []error
 	for part := range strings.SplitSeq(list, ",") {
 		part = strings.TrimSpace(part)
 		if part == "" {
@@ -106,30 +109,30 @@ func ParseBootstrap(list string) ([]string, error) {
 		}
 		host, port, err := net.SplitHostPort(part)
 		if err != nil || host == "" {
-			problems = append(problems, fmt.Errorf("--bootstrap-server: invalid address %q: use host:port, with an IPv6 address in brackets ([::1]:9092)", part))
+			errs = append(errs, fmt.Errorf("--bootstrap-server: invalid address %q: use host:port, with an IPv6 address in brackets ([::1]:9092)", part))
 			continue
 		}
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil || n == 0 {
-			problems = append(problems, fmt.Errorf("--bootstrap-server: invalid port in %q: use 1 to 65535", part))
+			errs = append(errs, fmt.Errorf("--bootstrap-server: invalid port in %q: use 1 to 65535", part))
 			continue
 		}
 		seeds = append(seeds, part)
 	}
-	if len(seeds) == 0 && len(problems) == 0 {
-		problems = append(problems, errors.New("--bootstrap-server: the list is empty"))
+	if len(seeds) == 0 && len(errs) == 0 {
+		errs = append(errs, errors.New("--bootstrap-server: the list is empty"))
 	}
-	return seeds, errors.Join(problems...)
+	return seeds, errors.Join(errs...)
 }
 
-// Cluster is an open client that is asked again and again; the time of each call is bounded.
+// Cluster is a reusable client for a cluster. Each call has a timeout.
 type Cluster struct {
 	Kgo     *kgo.Client
 	Admin   *admin.Client
 	Timeout time.Duration
 	Own     *OwnConnections
 
-	Controllers bool // only they are asked, and they know no topics
+	Controllers bool // requests go only to controllers, which do not serve topics
 
 	check func(context.Context, *Cluster) error
 	first sync.Once
@@ -204,9 +207,9 @@ func Ask[R kmsg.Response](ctx context.Context, c *Cluster, req kmsg.Request) (R,
 	return answer, err
 }
 
-// Flatten takes joined errors apart, so that they can be joined anew.
-func Flatten(all []error) (flat []error) {
-	for _, err := range all {
+// Flatten unpacks one level of joined errors and drops nil errors, so that the result can be joined again.
+func Flatten(errs []error) (flat []error) {
+	for _, err := range errs {
 		if joined, ok := err.(interface{ Unwrap() []error }); ok {
 			flat = append(flat, joined.Unwrap()...)
 		} else if err != nil {
@@ -223,7 +226,7 @@ type OwnConnections struct {
 	reached map[int32]bool
 }
 
-// OnBrokerConnect is called by kgo.
+// OnBrokerConnect implements [kgo.HookBrokerConnect]. It records the local and remote ports of the new connection.
 func (o *OwnConnections) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, conn net.Conn, err error) {
 	if err != nil {
 		return
@@ -257,24 +260,27 @@ func (o *OwnConnections) Has(port int32) bool {
 	return o.ports[port]
 }
 
-// Nobody tells whether no broker could be asked at all, so that there is nothing to show beside the error.
-func Nobody(asked error) bool { return asked != nil && len(admin.BrokerErrors(asked)) == 0 }
+// Nobody reports whether err is a failure of the whole call rather than of individual brokers, so that there is no
+// partial result to show.
+func Nobody(err error) bool { return err != nil && len(admin.BrokerErrors(err)) == 0 }
 
-// Beside asks a second question of those brokers that, by err, answered a first one, so that one that hangs is waited for once.
-// The errors of both are joined; not to have the second question's request is none.
-func Beside(ctx context.Context, cl *admin.Client, nodes []int32, err error, ask func(nodes []int32) error) error {
-	all := []error{err}
-	answering, failed := cl.Answering(ctx, nodes, err)
-	if failed == nil && (answering == nil || len(answering) > 0) {
-		failed = ask(answering)
+// Beside sends a follow-up request to the brokers that responded to an earlier request, whose error is err. This avoids
+// waiting twice for a broker that hangs. It returns the errors of both requests, joined. A broker that does not support
+// the follow-up request causes no error.
+func Beside(ctx context.Context, cl *admin.Client, nodes []int32, err error, send func(nodes []int32) error) error {
+	errs := []error{err}
+	responsive, sendErr := cl.Answering(ctx, nodes, err)
+	if sendErr == nil && (responsive == nil || len(responsive) > 0) {
+		sendErr = send(responsive)
 	}
-	if Nobody(failed) && err == nil {
-		return failed // else there is what those said that answered the first
+	if Nobody(sendErr) && err == nil {
+		// if the first request failed only for some brokers, the caller still has partial results to show
+		return sendErr
 	}
-	for _, b := range admin.BrokerErrors(failed) {
+	for _, b := range admin.BrokerErrors(sendErr) {
 		if !errors.Is(b, admin.ErrNotOffered) {
-			all = append(all, b)
+			errs = append(errs, b)
 		}
 	}
-	return errors.Join(all...)
+	return errors.Join(errs...)
 }

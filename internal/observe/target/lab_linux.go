@@ -17,7 +17,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// LabName is the name of the lab that arg means: a lab file's, or arg itself.
+// LabName returns the lab name that arg refers to: the name in the lab file if arg is a file, and otherwise arg itself.
 func LabName(arg string) (string, error) {
 	if !IsFile(arg) {
 		return arg, nil
@@ -29,7 +29,7 @@ func LabName(arg string) (string, error) {
 	return lab.Name, nil
 }
 
-// IsFile tells a lab file from a lab's name, which has neither dots nor slashes.
+// IsFile reports whether arg refers to a lab file rather than a lab name. A lab name has no dots or slashes.
 func IsFile(arg string) bool {
 	if strings.ContainsAny(arg, "./") {
 		return true
@@ -51,7 +51,7 @@ func OpenLab(arg string) (*netlab.Lab, error) {
 	return lab, nil
 }
 
-// UpLabs says what labs there are, for an error about one that is not.
+// UpLabs returns a parenthesized list of the running labs, to append to an error about a lab that is not running.
 func UpLabs() string {
 	names, err := netlab.List(netlab.Options{})
 	if err != nil || len(names) == 0 {
@@ -76,14 +76,14 @@ func WatchNode(lab *netlab.Lab, n *netlab.Node) (*kernelsource.Client, error) {
 	return WatchThere(lab.KernelSocket(), ns.Path(), n.Ports)
 }
 
-// WatchThere asks for the counts of ports in the network namespace that is bound at path.
+// WatchThere connects to the lab owner at socket, and watches ports in the network namespace that is mounted at path.
 func WatchThere(socket, path string, ports []uint16) (*kernelsource.Client, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	defer file.Close()                             //nolint:errcheck // the client has its own
-	client, err := kernelsource.Dial(socket, file) // it bounds itself
+	defer file.Close()                             //nolint:errcheck // the client duplicates the descriptor
+	client, err := kernelsource.Dial(socket, file) // Dial has its own timeout
 	if err != nil {
 		return nil, err
 	}

@@ -14,9 +14,9 @@ import (
 // Process is an Apache Kafka process, or a Kafka node of a lab, whose process changes when it restarts. It is not safe for concurrent
 // use.
 type Process struct {
-	Node string // its name in a lab; otherwise ""
-	ID   int32  // of that node
-	PID  int    // as given, outside a lab
+	Node string // the node's name in a lab; otherwise ""
+	ID   int32  // the node's ID
+	PID  int    // the PID that the user gave, outside a lab
 
 	open    func(context.Context) (*kafkalist.Lister, error)
 	lister  *kafkalist.Lister

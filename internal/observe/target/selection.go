@@ -94,7 +94,7 @@ func (s *Selection) Subnets() []Subnet {
 	if s.Lab != "" {
 		return s.subnets
 	}
-	return subnetsAt(s.Servers)
+	return findLabSubnets(s.Servers)
 }
 
 // Close releases the lab and the processes.

@@ -8,7 +8,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-func TestNodesOfALabAreChosenByWhatACommandCanDo(t *testing.T) {
+func TestLabNodesAreSelectedByWhatTheCommandSupports(t *testing.T) {
 	const mixed, kafka, two = "b: {kind: broker, config: {node.id: 1}}, k: {kind: kafka, version: 4.4.0, config: {node.id: 2}}",
 		"k: {kind: kafka, version: 4.4.0}", "a: {kind: broker, config: {node.id: 1}}, b: {kind: broker, config: {node.id: 2}}"
 	const same = mixed + " " // a proxy broker can have the ID of a node of another cluster

@@ -14,7 +14,7 @@ func (*Selection) resolveLab(context.Context) error {
 // EachNode needs Linux.
 func (s *Selection) EachNode(ctx context.Context) ([]Node, error) { return nil, s.resolveLab(ctx) }
 
-func subnetsAt(string) []Subnet { return nil }
+func findLabSubnets(string) []Subnet { return nil }
 
 // CurrentSubnets returns nil: only Linux has labs.
 func (*Selection) CurrentSubnets() []Subnet { return nil }

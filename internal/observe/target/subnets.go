@@ -8,7 +8,8 @@ type Subnet struct {
 	Prefixes []netip.Prefix
 }
 
-// SubnetIn returns the prefix and name of the known subnet that has an address, or else its prefix of this length for IPv4 or IPv6.
+// SubnetIn returns the prefix and name of the known subnet that contains address. If there is none, it returns the
+// enclosing prefix of length bits[0] for IPv4 or bits[1] for IPv6.
 func SubnetIn(address string, known []Subnet, bits [2]int) string {
 	if a, err := netip.ParseAddr(address); err == nil {
 		a = a.Unmap().WithZone("")
@@ -20,11 +21,12 @@ func SubnetIn(address string, known []Subnet, bits [2]int) string {
 			}
 		}
 	}
-	return subnetOf(address, bits)
+	return enclosingPrefix(address, bits)
 }
 
-// subnetOf is the prefix that an address is in; what is no address is its own.
-func subnetOf(address string, bits [2]int) string {
+// enclosingPrefix returns the prefix that contains address, of length bits[0] for IPv4 or bits[1] for IPv6. It returns
+// an invalid address unchanged.
+func enclosingPrefix(address string, bits [2]int) string {
 	a, err := netip.ParseAddr(address)
 	if err != nil {
 		return address

@@ -10,9 +10,10 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// subnetsAt are the address ranges of the lab that servers are of: the lab in which this process runs, or the one
-// that forwards a port of this machine to its broker. Nil: servers are of no lab, or of one that this user may not see.
-func subnetsAt(servers string) []Subnet {
+// findLabSubnets returns the subnets of the lab that servers belong to: the lab in which this process runs, or the lab
+// that forwards one of the servers' local ports to a node. It returns nil if there is no such lab, or if this user
+// cannot open it.
+func findLabSubnets(servers string) []Subnet {
 	names, err := netlab.List(netlab.Options{})
 	if err != nil {
 		return nil
@@ -28,7 +29,7 @@ func subnetsAt(servers string) []Subnet {
 		}
 		plan := lab.Topology()
 		_ = lab.Close()
-		if lab.HasProcess(os.Getpid()) || exposes(plan, addrs) {
+		if lab.HasProcess(os.Getpid()) || exposesAny(plan, addrs) {
 			return subnetsOf(plan)
 		}
 	}
@@ -55,8 +56,8 @@ func subnetsOf(plan *topology.Lab) []Subnet {
 		Subnet{"(loopback)", []netip.Prefix{cidr("127.0.0.0/8"), cidr("::1/128")}})
 }
 
-// exposes tells whether one of the servers is a port of this machine that the lab forwards to a broker.
-func exposes(lab *topology.Lab, servers []string) bool {
+// exposesAny reports whether one of the servers is a loopback port that the lab forwards to a node.
+func exposesAny(lab *topology.Lab, servers []string) bool {
 	for _, server := range servers {
 		host, port, err := net.SplitHostPort(server)
 		if err != nil {
@@ -79,7 +80,7 @@ func exposes(lab *topology.Lab, servers []string) bool {
 // CurrentSubnets is [Selection.Subnets] for a lab that may have been built again. It returns nil while the lab is down.
 func (s *Selection) CurrentSubnets() []Subnet {
 	if s.Lab == "" {
-		return subnetsAt(s.Servers)
+		return findLabSubnets(s.Servers)
 	}
 	opened, err := netlab.Open(s.Lab, netlab.Options{})
 	if err != nil {

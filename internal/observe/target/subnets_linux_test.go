@@ -16,7 +16,7 @@ func TestConnectionsAreGroupedByTheSubnetsOfALab(t *testing.T) {
 		"127.0.0.1:29192": true, "localhost:29195": true, "[::1]:29192": true,
 		"127.0.0.1:9092": false, "broker1:29192": false, "10.0.0.1:29192": false,
 	} {
-		if got := exposes(lab, []string{servers}); got != want {
+		if got := exposesAny(lab, []string{servers}); got != want {
 			t.Errorf("exposes(quickstart, %s) = %v, want %v", servers, got, want)
 		}
 	}

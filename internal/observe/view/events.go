@@ -9,34 +9,35 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Happening is what there is to say of an event beside when it was.
-func Happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, before int64) string {
-	bound := ""
+// Happening describes a timeline event for display next to its time and name. previousTime is the time of the preceding
+// event.
+func Happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, previousTime int64) string {
+	exactness := ""
 	if e.Exactness != protocol.ExactnessExact {
-		bound = textfmt.Shown(e.Exactness) + ", "
+		exactness = textfmt.Shown(e.Exactness) + ", "
 	}
 	switch e.Name {
 	case protocol.EventAccepted:
-		if before < e.At {
-			return bound + textfmt.Micros(e.At-before) + " in the accept queue"
+		if previousTime < e.At {
+			return exactness + textfmt.Micros(e.At-previousTime) + " in the accept queue"
 		}
 	case protocol.EventWaitedRate, protocol.EventWaitedSlot:
-		return bound + textfmt.Micros(e.Micros) + " for " + observe.LimitPhrase(e.Limit, e.Scope)
+		return exactness + textfmt.Micros(e.Micros) + " for " + observe.LimitPhrase(e.Limit, e.Scope)
 	case protocol.EventClosed:
-		who := "the " + c.ClosedBy
+		closer := "the " + c.ClosedBy
 		if c.ClosedFor != "" {
-			who = c.ClosedFor
+			closer = c.ClosedFor
 		}
-		said := bound + "by " + textfmt.Shown(who) + ": " + textfmt.Shown(c.Reason)
+		text := exactness + "by " + textfmt.Shown(closer) + ": " + textfmt.Shown(c.Reason)
 		if e.Micros > 0 {
-			said += ", held " + textfmt.Micros(e.Micros)
+			text += ", held " + textfmt.Micros(e.Micros)
 		}
-		return said
+		return text
 	}
 	if e.Limit != "" {
-		return bound + observe.LimitPhrase(e.Limit, e.Scope)
+		return exactness + observe.LimitPhrase(e.Limit, e.Scope)
 	}
-	return strings.TrimSuffix(bound, ", ")
+	return strings.TrimSuffix(exactness, ", ")
 }
 
 // FailureLines returns the indented lines that explain a failure, or "" for nil. The name is quoted to show its spaces.

@@ -22,12 +22,12 @@ import (
 
 // Query selects, groups and sorts connections. The flags of connections list and the URL of a page both fill one.
 type Query struct {
-	admin.DescribeFilter // a filter that is not given is nil
+	admin.DescribeFilter // unset filters are nil
 
-	Saved *snapshot.Cluster // what it is applied to; nil for a running cluster
+	Saved *snapshot.Cluster // the saved lists to query; nil for a running cluster
 
 	Closed       bool
-	Reason       *string // with Closed
+	Reason       *string // the close reason to match; used only with Closed
 	GroupBy      string
 	SubnetPrefix string
 	Sort         []string

@@ -18,9 +18,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// link is the connection that a [Watcher] holds to one broker. Each broker has its own client, so that none depends on another.
-type link struct {
-	to target.Selection // of one address or one node, not resolved
+// brokerLink is a [Watcher]'s connection to one broker. Each broker has its own client, so that no broker's readings
+// depend on another broker.
+type brokerLink struct {
+	selection target.Selection // selects one address or one node; not yet resolved
 
 	mu       sync.Mutex // guards the fields below
 	session  *session   // nil while there is no connection
@@ -33,11 +34,11 @@ type session struct {
 
 	address   string
 	started   time.Time
-	checked   bool     // only readings use this and evictions, one at a time
-	evictions []string // what the connection has displaced
+	checked   bool     // checked and evictions are used only by readings, which run one at a time
+	evictions []string // notes about the clients that this connection has displaced
 }
 
-// reading is what a broker returned for one sample.
+// reading holds a broker's responses for one sample.
 type reading struct {
 	Reading
 
@@ -48,17 +49,17 @@ type reading struct {
 	evictions []string
 }
 
-func (l *link) current() *session {
+func (l *brokerLink) current() *session {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.session
 }
 
-func (l *link) connect(ctx context.Context) (*session, error) {
+func (l *brokerLink) connect(ctx context.Context) (*session, error) {
 	if s := l.current(); s != nil {
 		return s, nil
 	}
-	to := l.to
+	to := l.selection
 	var cl *target.Cluster
 	err := to.Resolve(ctx)
 	if err == nil {
@@ -72,7 +73,7 @@ func (l *link) connect(ctx context.Context) (*session, error) {
 	return l.session, err
 }
 
-func (l *link) close() {
+func (l *brokerLink) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.session != nil {
@@ -85,10 +86,10 @@ func (l *link) close() {
 }
 
 // explain adds the likely cause to an error.
-func (l *link) explain(err error) error {
+func (l *brokerLink) explain(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	hint := cmp.Or(l.resolved, &l.to).Hint(err)
+	hint := cmp.Or(l.resolved, &l.selection).Hint(err)
 	if target.TimedOut(err) && l.session != nil && l.session.checked {
 		hint = "" // the connection was admitted, so no limit is the cause
 	}
@@ -99,7 +100,7 @@ func (l *link) explain(err error) error {
 }
 
 // read takes one reading. processes are listings of Kafka, which must be of the broker's cluster.
-func (l *link) read(ctx context.Context, selects func(int32) bool, processes []kafkalist.Result) (*reading, error) {
+func (l *brokerLink) read(ctx context.Context, selects func(int32) bool, processes []kafkalist.Result) (*reading, error) {
 	s, err := l.connect(ctx)
 	if err != nil {
 		l.close()
@@ -166,7 +167,7 @@ type Trace struct {
 // only the second request fails, it returns the timeline with the error.
 func (w *Watcher) Trace(ctx context.Context, broker string, f admin.TimelineFilter) (*Trace, error) {
 	stored, _ := w.links.Load(broker)
-	l, _ := stored.(*link)
+	l, _ := stored.(*brokerLink)
 	cl := l.current()
 	if cl == nil {
 		return nil, errors.New("there is no connection to the broker")
@@ -186,7 +187,7 @@ func (w *Watcher) Trace(ctx context.Context, broker string, f admin.TimelineFilt
 	t := &Trace{Connection: &a.Connections[0], Now: a.Time}
 	configs, err := cl.Admin.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{Address: f.Address, Entries: true, Nodes: f.Nodes})
 	if err == nil {
-		t.Pushed = pushedOf(configs)
+		t.Pushed = indexPushed(configs)
 	} else if !errors.Is(err, kerr.UnsupportedVersion) {
 		return t, withoutBroker(err)
 	}

@@ -1,0 +1,99 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/brokerlab/brokerlab/broker/admin"
+	"github.com/brokerlab/brokerlab/broker/configpush"
+	"github.com/brokerlab/brokerlab/broker/protocol"
+	"github.com/brokerlab/brokerlab/internal/observe/target"
+	"github.com/brokerlab/brokerlab/internal/textfmt"
+)
+
+// Pusher holds the configurations pushed by clients that a broker cannot tell apart, and the ID of that broker.
+type Pusher struct {
+	Node int32
+	Now  int64 // the broker's clock when it responded
+	*protocol.DescribeClientConfigsResponseClient
+}
+
+// Ambiguous reports whether the clients have pushed different configurations.
+func (p *Pusher) Ambiguous() bool { return len(p.Configurations) > 1 }
+
+// Latest returns the most recently pushed configuration, or an empty one if there is none. A broker keeps at least one.
+func (p *Pusher) Latest() *protocol.DescribeClientConfigsResponseConfiguration {
+	if len(p.Configurations) == 0 {
+		return &protocol.DescribeClientConfigsResponseConfiguration{}
+	}
+	return &p.Configurations[0]
+}
+
+// Pushed holds the configurations that clients have pushed, indexed by client.
+type Pushed map[pushKey]Pusher
+
+// pushKey holds the attributes by which a broker identifies a client, because a push carries no ID of its sender.
+type pushKey struct {
+	node                                                  int32
+	principal, address, clientID, listener, name, version string
+}
+
+// ReadPushed requests the configurations that clients have pushed. They only supplement the connection list, so errors
+// are ignored: a broker that stores no pushes or does not support the request adds nothing. listErr is the error of the
+// preceding list request. Brokers that failed in it are skipped.
+func ReadPushed(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, listErr error) Pushed {
+	var responses []*protocol.DescribeClientConfigsResponse
+	_ = target.Beside(ctx, cl, f.Nodes, listErr, func(nodes []int32) (err error) {
+		responses, err = cl.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{
+			Principal: f.Principal, Address: f.Address, Listener: f.Listener, Software: withoutVersion(f.Software), Nodes: nodes,
+		})
+		return err
+	})
+	return indexPushed(responses)
+}
+
+func indexPushed(responses []*protocol.DescribeClientConfigsResponse) Pushed {
+	pushed := Pushed{}
+	for _, resp := range responses {
+		for i := range resp.Clients {
+			c := &resp.Clients[i]
+			pushed[pushKey{resp.NodeID, c.Principal, c.ClientAddress, c.ClientID, c.ListenerName, c.SoftwareName, c.SoftwareVersion}] = Pusher{resp.NodeID, resp.Time, c}
+		}
+	}
+	return pushed
+}
+
+// Of returns the configuration that the client of a connection has pushed, or nil. exact reports whether it was pushed
+// over this same connection.
+func (pushed Pushed) Of(r *Row) (pusher *Pusher, config *protocol.DescribeClientConfigsResponseConfiguration, exact bool) {
+	p, ok := pushed[pushKey{
+		r.NodeID, configpush.Printable(r.Principal), r.ClientAddress, configpush.Printable(r.Client()), r.ListenerName,
+		configpush.Printable(r.SoftwareName), configpush.Printable(r.SoftwareVersion),
+	}]
+	if !ok || len(p.Configurations) == 0 {
+		return nil, nil, false
+	}
+	for i := range p.Configurations {
+		if config := &p.Configurations[i]; config.ConnectionID == r.ConnectionID {
+			return &p, config, true
+		}
+	}
+	return &p, p.Latest(), false
+}
+
+// Text describes the pushed configuration of a connection's client for display. It returns "" if there is none.
+func (pushed Pushed) Text(r *Row) string {
+	p, config, exact := pushed.Of(r)
+	switch {
+	case p == nil:
+		return ""
+	case !exact && p.Ambiguous():
+		return fmt.Sprintf("AMBIGUOUS: one of %s, see brokerlab clients show", textfmt.Plural(len(p.Configurations)+int(p.More), "configuration"))
+	}
+	where := "over another connection of this client"
+	if exact {
+		where = "over this connection"
+	}
+	return fmt.Sprintf("%s pushed %s ago %s", textfmt.Bytes(uint64(max(config.Bytes, 0))), textfmt.Age(time.Duration(p.Now-config.LastPushed)*time.Millisecond), where)
+}
