@@ -12,14 +12,14 @@ import (
 	"unicode/utf8"
 )
 
-// attributeTypes are the keywords that RFC 2253 and Java's X500Principal give to parts of a name.
+// attributeTypes returns the OIDs of the attribute keywords that RFC 2253 and Java's X500Principal accept.
 func attributeTypes() map[string]asn1.ObjectIdentifier {
 	return map[string]asn1.ObjectIdentifier{
 		"CN": {2, 5, 4, 3}, "L": {2, 5, 4, 7}, "ST": {2, 5, 4, 8}, "O": {2, 5, 4, 10}, "OU": {2, 5, 4, 11}, "C": {2, 5, 4, 6},
 		"STREET": {2, 5, 4, 9},
 		"DC":     {0, 9, 2342, 19200300, 100, 1, 25},
 		"UID":    {0, 9, 2342, 19200300, 100, 1, 1},
-		// Java reads these, but prints them as numbers.
+		// Java accepts the following keywords, but prints the OID instead, except for S, which is an alias of ST.
 		"EMAILADDRESS": {1, 2, 840, 113549, 1, 9, 1}, "SERIALNUMBER": {2, 5, 4, 5}, "T": {2, 5, 4, 12}, "GIVENNAME": {2, 5, 4, 42},
 		"SURNAME": {2, 5, 4, 4}, "DNQUALIFIER": {2, 5, 4, 46}, "DNQ": {2, 5, 4, 46}, "INITIALS": {2, 5, 4, 43}, "GENERATION": {2, 5, 4, 44},
 		"EMAIL": {1, 2, 840, 113549, 1, 9, 1}, "S": {2, 5, 4, 8},
@@ -57,11 +57,11 @@ func MarshalDN(dn string) ([]byte, error) {
 // A value is a string, or an [asn1.RawValue] where its encoding is fixed: a #hex value keeps its bytes, and EMAILADDRESS and DC
 // are IA5Strings, as openssl and keytool write them. [Text] gives the text of either.
 func ParseDN(text string) (pkix.RDNSequence, error) {
-	wrong := func(err error) (pkix.RDNSequence, error) {
+	invalid := func(err error) (pkix.RDNSequence, error) {
 		return nil, fmt.Errorf("invalid distinguished name %.200q (example: CN=alice,OU=billing): %w", text, err)
 	}
 	if len(text) > maxDN {
-		return wrong(fmt.Errorf("it has %d bytes (limit: %d)", len(text), maxDN))
+		return invalid(fmt.Errorf("it has %d bytes (limit: %d)", len(text), maxDN))
 	}
 	empty := true
 	var name pkix.RDNSequence
@@ -70,7 +70,7 @@ func ParseDN(text string) (pkix.RDNSequence, error) {
 		for {
 			attribute, after, err := parseAttribute(rest)
 			if err != nil {
-				return wrong(err)
+				return invalid(err)
 			}
 			set, rest = append(set, attribute), after
 			empty = empty && Text(attribute) == ""
@@ -83,16 +83,16 @@ func ParseDN(text string) (pkix.RDNSequence, error) {
 		if rest == "" {
 			break
 		}
-		rest = rest[1:] // a comma or semicolon
+		rest = rest[1:] // skip the comma or semicolon
 	}
 	if empty {
-		return wrong(errors.New("it has no value"))
+		return invalid(errors.New("it has no value"))
 	}
 	slices.Reverse(name)
 	return name, nil
 }
 
-// parseAttribute reads TYPE=VALUE up to the next separator.
+// parseAttribute parses TYPE=VALUE up to the next separator.
 func parseAttribute(text string) (attribute pkix.AttributeTypeAndValue, rest string, err error) {
 	keyword, rest, ok := strings.Cut(text, "=")
 	keyword = strings.TrimSpace(keyword)
@@ -172,7 +172,7 @@ func attributeType(keyword string) (asn1.ObjectIdentifier, error) {
 	return oid, nil
 }
 
-// parseValue reads a value, quoted or with escapes, up to the separator that follows it.
+// parseValue parses a quoted or escaped value up to the next separator.
 func parseValue(text string) (value, rest string, err error) {
 	if inner, quoted := strings.CutPrefix(text, `"`); quoted {
 		value, rest, err = unescape(inner, `"`)
@@ -198,11 +198,11 @@ func parseValue(text string) (value, rest string, err error) {
 	return value, rest, nil
 }
 
-// unescape reads up to one of the separators: a backslash takes the meaning of the character behind it, or stands before
-// the two hexadecimal digits of a byte. Trailing spaces count only if they are escaped or in quotes.
+// unescape decodes text up to the first unescaped separator. A backslash either escapes the next character or
+// introduces a byte as two hexadecimal digits. Trailing spaces are kept only if they are escaped or in quotes.
 func unescape(text, separators string) (value, rest string, err error) {
 	var b []byte
-	keep := 0 // length of b without the trailing spaces that do not count
+	keep := 0 // length of b without the trailing spaces that will be dropped
 	for i := 0; i < len(text); i++ {
 		c := text[i]
 		if strings.IndexByte(separators, c) >= 0 {
@@ -219,8 +219,8 @@ func unescape(text, separators string) (value, rest string, err error) {
 		if i == len(text) {
 			return "", "", errors.New("it ends in a backslash")
 		}
-		if one, err := hex.DecodeString(text[i:min(i+2, len(text))]); err == nil {
-			b = append(b, one...)
+		if decoded, err := hex.DecodeString(text[i:min(i+2, len(text))]); err == nil {
+			b = append(b, decoded...)
 			i++
 		} else {
 			b = append(b, text[i])

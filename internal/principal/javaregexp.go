@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Errors of patterns that Java accepts and Go's linear-time engine cannot run.
+// These errors report patterns that Java accepts but Go's regexp package does not support.
 var (
 	ErrLookAround    = errors.New("look-around, (?=…) (?!…) (?<=…) (?<!…), is not supported")
 	ErrBackReference = errors.New("back-references in a pattern, \\1 or \\k<name>, are not supported")
@@ -29,44 +29,47 @@ func CompileWhole(pattern string) (*regexp.Regexp, error) {
 	return regexp.Compile(`\A(?:` + translated + `)\z`)
 }
 
-// translateRegexp writes a Java pattern in Go's syntax. What the two spell
-// alike and mean differently is either rewritten or refused: a rule never
-// matches other subjects than it would in Kafka.
+// translateRegexp converts a Java pattern to Go's syntax. It rewrites or rejects constructs that look the same in both
+// but differ in meaning, so that a rule matches the same subjects as in Kafka.
 func translateRegexp(pattern string) (string, error) {
-	t := &translation{in: pattern}
+	t := &regexpTranslator{in: pattern}
 	for t.pos < len(t.in) {
-		if err := t.next(); err != nil {
+		if err := t.translateNext(); err != nil {
 			return "", fmt.Errorf("pattern `%s`: %w", pattern, err)
 		}
 	}
 	return t.out.String(), nil
 }
 
-type translation struct {
+// regexpTranslator holds the state of [translateRegexp]: the Java pattern, the position in it, and the Go pattern so
+// far.
+type regexpTranslator struct {
 	in     string
 	pos    int
 	out    strings.Builder
-	dotAll bool // (?s) was seen
+	dotAll bool // the inline flag (?s) has been seen
 }
 
-// take consumes n bytes.
-func (t *translation) take(n int) string {
+// consume returns the next n bytes of the input and advances past them.
+func (t *regexpTranslator) consume(n int) string {
 	s := t.in[t.pos : t.pos+n]
 	t.pos += n
 	return s
 }
 
-func (t *translation) starts(prefix string) bool { return strings.HasPrefix(t.in[t.pos:], prefix) }
+func (t *regexpTranslator) hasPrefix(prefix string) bool {
+	return strings.HasPrefix(t.in[t.pos:], prefix)
+}
 
-func (t *translation) next() error {
+func (t *regexpTranslator) translateNext() error {
 	switch t.in[t.pos] {
 	case '\\':
 		t.pos++
-		return t.escape(false)
+		return t.translateEscape(false)
 	case '[':
-		return t.class()
+		return t.translateClass()
 	case '(':
-		return t.group()
+		return t.translateGroup()
 	case '.':
 		t.pos++
 		if t.dotAll {
@@ -76,27 +79,28 @@ func (t *translation) next() error {
 		}
 		return nil
 	case '*', '+', '?':
-		t.out.WriteString(t.take(1))
-		return t.quantified()
+		t.out.WriteString(t.consume(1))
+		return t.finishQuantifier()
 	case '{':
 		end := strings.IndexByte(t.in[t.pos:], '}')
 		if end < 0 || !regexp.MustCompile(`\A\{\d+(,\d*)?\}\z`).MatchString(t.in[t.pos:t.pos+end+1]) {
 			return errors.New("illegal repetition")
 		}
-		t.out.WriteString(t.take(end + 1))
-		return t.quantified()
+		t.out.WriteString(t.consume(end + 1))
+		return t.finishQuantifier()
 	}
-	t.out.WriteString(t.take(1))
+	t.out.WriteString(t.consume(1))
 	return nil
 }
 
-// quantified looks at what follows a quantifier.
-func (t *translation) quantified() error {
+// finishQuantifier handles the input after a quantifier. It copies a reluctant "?", and rejects a possessive "+" or a
+// second quantifier.
+func (t *regexpTranslator) finishQuantifier() error {
 	switch {
-	case t.starts("+"):
+	case t.hasPrefix("+"):
 		return ErrPossessive
-	case t.starts("?"):
-		t.out.WriteString(t.take(1))
+	case t.hasPrefix("?"):
+		t.out.WriteString(t.consume(1))
 	}
 	if t.pos < len(t.in) && strings.IndexByte("*+?{", t.in[t.pos]) >= 0 {
 		return fmt.Errorf("dangling meta character '%c'", t.in[t.pos])
@@ -104,26 +108,26 @@ func (t *translation) quantified() error {
 	return nil
 }
 
-func (t *translation) group() error {
-	if !t.starts("(?") {
-		t.out.WriteString(t.take(1))
+func (t *regexpTranslator) translateGroup() error {
+	if !t.hasPrefix("(?") {
+		t.out.WriteString(t.consume(1))
 		return nil
 	}
-	if slices.ContainsFunc([]string{"(?=", "(?!", "(?<=", "(?<!"}, t.starts) {
+	if slices.ContainsFunc([]string{"(?=", "(?!", "(?<=", "(?<!"}, t.hasPrefix) {
 		return ErrLookAround
 	}
 	switch {
-	case t.starts("(?>"):
+	case t.hasPrefix("(?>"):
 		return ErrPossessive
-	case t.starts("(?:"):
-		t.out.WriteString(t.take(len("(?:")))
+	case t.hasPrefix("(?:"):
+		t.out.WriteString(t.consume(len("(?:")))
 		return nil
-	case t.starts("(?<"):
+	case t.hasPrefix("(?<"):
 		name := regexp.MustCompile(`\A\(\?<[A-Za-z][A-Za-z0-9]*>`).FindString(t.in[t.pos:])
 		if name == "" {
 			return errors.New("named capturing group is missing trailing '>'")
 		}
-		t.out.WriteString("(?P<" + strings.TrimPrefix(t.take(len(name)), "(?<"))
+		t.out.WriteString("(?P<" + strings.TrimPrefix(t.consume(len(name)), "(?<"))
 		return nil
 	}
 	flags := regexp.MustCompile(`\A\(\?[a-zA-Z]*-?[a-zA-Z]*[:)]`).FindString(t.in[t.pos:])
@@ -139,27 +143,26 @@ func (t *translation) group() error {
 		return errors.New("the inline flag -s is not supported")
 	}
 	if letters == "" {
-		t.pos += len(flags) // (?) says nothing
+		t.pos += len(flags) // (?) has no effect
 		return nil
 	}
-	t.out.WriteString(t.take(len(flags)))
+	t.out.WriteString(t.consume(len(flags)))
 	return nil
 }
 
-// The sets that Java's letters after a backslash stand for, as the inside of
-// a class.
+// The characters that Java's \h, \v and \s match, written as the contents of a character class.
 const (
-	horizontal = ` \t\x{a0}\x{1680}\x{180e}\x{2000}-\x{200a}\x{202f}\x{205f}\x{3000}`
-	vertical   = `\n\x0b\f\r\x{85}\x{2028}\x{2029}`
-	blank      = ` \t\n\x0b\f\r`
+	horizontalSpace = ` \t\x{a0}\x{1680}\x{180e}\x{2000}-\x{200a}\x{202f}\x{205f}\x{3000}`
+	verticalSpace   = `\n\x0b\f\r\x{85}\x{2028}\x{2029}`
+	whitespace      = ` \t\n\x0b\f\r`
 )
 
-// escape translates what follows a backslash, inside a class or outside.
-func (t *translation) escape(inClass bool) error {
+// translateEscape translates the escape sequence after a backslash. inClass is true inside a character class.
+func (t *regexpTranslator) translateEscape(inClass bool) error {
 	if t.pos == len(t.in) {
 		return errors.New("unexpected end after a backslash")
 	}
-	set := func(inside, negated string) {
+	writeSet := func(inside, negated string) {
 		switch {
 		case negated != "" && inClass:
 			t.out.WriteString(negated)
@@ -176,7 +179,7 @@ func (t *translation) escape(inClass bool) error {
 	case '1', '2', '3', '4', '5', '6', '7', '8', '9', 'k':
 		return ErrBackReference
 	case 'd', 'D', 'w', 'W', 'a', 't', 'n', 'r', 'f':
-		t.out.WriteString(`\` + t.take(1))
+		t.out.WriteString(`\` + t.consume(1))
 		return nil
 	case 'e':
 		t.pos++
@@ -184,19 +187,19 @@ func (t *translation) escape(inClass bool) error {
 		return nil
 	case 's', 'h', 'v':
 		t.pos++
-		set(map[byte]string{'s': blank, 'h': horizontal, 'v': vertical}[c], "")
+		writeSet(map[byte]string{'s': whitespace, 'h': horizontalSpace, 'v': verticalSpace}[c], "")
 		return nil
 	case 'S', 'H', 'V':
 		t.pos++
 		if inClass {
 			return fmt.Errorf(`\%c inside a character class is not supported`, c)
 		}
-		set(map[byte]string{'S': blank, 'H': horizontal, 'V': vertical}[c], "-")
+		writeSet(map[byte]string{'S': whitespace, 'H': horizontalSpace, 'V': verticalSpace}[c], "-")
 		return nil
 	case '0', 'u', 'x', 'c':
-		return t.codePoint()
+		return t.translateCodePoint()
 	case 'p', 'P':
-		return t.property(inClass)
+		return t.translateProperty(inClass)
 	case 'Q':
 		t.pos++
 		literal, _, _ := strings.Cut(t.in[t.pos:], `\E`)
@@ -209,19 +212,19 @@ func (t *translation) escape(inClass bool) error {
 	}
 	switch c {
 	case 'A', 'b', 'B', 'z':
-		t.out.WriteString(`\` + t.take(1))
+		t.out.WriteString(`\` + t.consume(1))
 	case 'Z':
 		t.pos++
 		t.out.WriteString(`\z`)
 	case 'R':
 		t.pos++
-		t.out.WriteString(`(?:\r\n|[` + vertical + `])`)
+		t.out.WriteString(`(?:\r\n|[` + verticalSpace + `])`)
 	default:
 		if isLetter(c) {
 			return fmt.Errorf(`escape sequence \%c is not supported`, c)
 		}
 		if c >= 0x80 {
-			return nil // the character itself follows
+			return nil // drop the backslash; the caller copies the non-ASCII character as a literal
 		}
 		t.pos++
 		t.out.WriteString(regexp.QuoteMeta(string(c)))
@@ -234,8 +237,8 @@ func (t *translation) escape(inClass bool) error {
 	return nil
 }
 
-// codePoint translates \0n, \uhhhh, \xhh, \x{h} and \cX.
-func (t *translation) codePoint() error {
+// translateCodePoint translates \0n, \uhhhh, \xhh, \x{h} and \cX.
+func (t *regexpTranslator) translateCodePoint() error {
 	forms := []struct {
 		re   *regexp.Regexp
 		base int
@@ -258,7 +261,7 @@ func (t *translation) codePoint() error {
 		fmt.Fprintf(&t.out, `\x{%x}`, n)
 		return nil
 	}
-	if t.starts("c") && t.pos+1 < len(t.in) && t.in[t.pos+1] < 0x80 {
+	if t.hasPrefix("c") && t.pos+1 < len(t.in) && t.in[t.pos+1] < 0x80 {
 		fmt.Fprintf(&t.out, `\x{%x}`, t.in[t.pos+1]^0x40)
 		t.pos += 2
 		return nil
@@ -266,8 +269,8 @@ func (t *translation) codePoint() error {
 	return fmt.Errorf(`illegal escape sequence \%c`, t.in[t.pos])
 }
 
-// property translates \p{…} and \P{…}.
-func (t *translation) property(inClass bool) error {
+// translateProperty translates \p{…} and \P{…}.
+func (t *regexpTranslator) translateProperty(inClass bool) error {
 	m := regexp.MustCompile(`\A[pP](?:\{(\w+)\}|(\w))`).FindStringSubmatch(t.in[t.pos:])
 	if m == nil {
 		return errors.New("unknown character property")
@@ -277,7 +280,7 @@ func (t *translation) property(inClass bool) error {
 	posix := map[string]string{
 		"Lower": "a-z", "Upper": "A-Z", "ASCII": `\x00-\x7f`, "Alpha": "a-zA-Z", "Digit": "0-9", "Alnum": "a-zA-Z0-9",
 		"Punct": "!-/:-@\\[-`{-~", "Graph": "!-~", "Print": " -~", "Blank": ` \t`, "Cntrl": `\x00-\x1f\x7f`,
-		"XDigit": "0-9a-fA-F", "Space": blank,
+		"XDigit": "0-9a-fA-F", "Space": whitespace,
 	}
 	if inside, ok := posix[name]; ok {
 		switch {
@@ -302,11 +305,11 @@ func (t *translation) property(inClass bool) error {
 	return nil
 }
 
-// class translates a bracketed class, which must not contain another.
-func (t *translation) class() error {
-	t.out.WriteString(t.take(1))
-	if t.starts("^") {
-		t.out.WriteString(t.take(1))
+// translateClass translates a bracketed character class. It rejects nested classes and intersections.
+func (t *regexpTranslator) translateClass() error {
+	t.out.WriteString(t.consume(1))
+	if t.hasPrefix("^") {
+		t.out.WriteString(t.consume(1))
 	}
 	for first := true; ; first = false {
 		if t.pos == len(t.in) {
@@ -314,20 +317,20 @@ func (t *translation) class() error {
 		}
 		switch c := t.in[t.pos]; {
 		case c == ']' && !first:
-			t.out.WriteString(t.take(1))
+			t.out.WriteString(t.consume(1))
 			return nil
 		case c == ']':
 			t.pos++
 			t.out.WriteString(`\]`)
-		case c == '[' || t.starts("&&"):
+		case c == '[' || t.hasPrefix("&&"):
 			return ErrClassAlgebra
 		case c == '\\':
 			t.pos++
-			if err := t.escape(true); err != nil {
+			if err := t.translateEscape(true); err != nil {
 				return err
 			}
 		default:
-			t.out.WriteString(t.take(1))
+			t.out.WriteString(t.consume(1))
 		}
 	}
 }

@@ -12,13 +12,13 @@ const (
 	ClientAuthRequired  = "required"
 )
 
-// Listener is what decides a client's principal on one listener.
+// Listener holds the settings that determine a client's principal on one listener.
 type Listener struct {
 	Name       string   // upper case
 	Protocol   string   // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	ClientAuth string   // the effective ssl.client.auth; "" is none
-	Rules      *Rules   // nil is DEFAULT
-	Mechanisms []string // of a SASL listener
+	ClientAuth string   // the effective ssl.client.auth; "" means none
+	Rules      *Rules   // nil means DEFAULT
+	Mechanisms []string // the enabled mechanisms of a SASL listener
 }
 
 // Credential is what a client has to authenticate with. A listener ignores the parts that it does not ask for.

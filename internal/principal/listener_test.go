@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-func TestTheListenerDecidesWhichCredentialCounts(t *testing.T) {
+func TestListenerDecidesWhichCredentialGivesThePrincipal(t *testing.T) {
 	t.Parallel()
 	rules, err := principal.ParseRules("RULE:^CN=([^,]+),OU=apps$/$1/L")
 	if err != nil {

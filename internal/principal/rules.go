@@ -19,48 +19,48 @@ type Rules struct {
 	rules []rule
 }
 
-// UnmappedError is a subject that has no principal name: no rule matches it, or
-// the replacement of the first that does cannot be applied. Kafka then lets
-// the TLS handshake succeed and closes the connection at its first request.
+// UnmappedError reports a subject that cannot be mapped to a principal name: either no rule matches it, or the
+// replacement of the first matching rule is invalid. In that case Kafka completes the TLS handshake and closes the
+// connection at the first request.
 type UnmappedError struct {
 	DN  string
-	Why error
+	Err error
 }
 
 func (e *UnmappedError) Error() string {
-	return fmt.Sprintf("Failed to map name for '%s' based on SSL principal mapping rules. (%v)", e.DN, e.Why)
+	return fmt.Sprintf("Failed to map name for '%s' based on SSL principal mapping rules. (%v)", e.DN, e.Err)
 }
 
-func (e *UnmappedError) Unwrap() error { return e.Why }
+func (e *UnmappedError) Unwrap() error { return e.Err }
 
-// ErrNoRule is why a subject is unmapped that no rule matches.
+// ErrNoRule is the cause of an [*UnmappedError] if no rule matches the subject.
 var ErrNoRule = errors.New("no rule applies")
 
-// javaDot is what a dot matches in Java: any but its line terminators.
+// javaDot matches the same characters as a dot in Java: all except line terminators.
 const javaDot = `[^\n\r\x{85}\x{2028}\x{2029}]`
 
 const ruleForms = `(DEFAULT)|RULE:((\\` + javaDot + `|[^\\/])*)/((\\` + javaDot + `|[^\\/])*)/([LU]?)` + javaDot + `*?|(` + javaDot + `*?)`
 
-// ParseRules reads ssl.principal.mapping.rules. An empty value has no rule, so
-// that nothing maps; it is not DEFAULT.
+// ParseRules parses ssl.principal.mapping.rules. An empty value is not the same as DEFAULT: it has no rules, so it maps
+// no subject.
 func ParseRules(text string) (*Rules, error) {
 	splitter := regexp.MustCompile(`\s*(` + ruleForms + `)\s*(,\s*|\z)`)
 	parser := regexp.MustCompile(`\A(?:` + ruleForms + `)`)
 	rs := &Rules{text: text}
 	for _, split := range splitter.FindAllStringSubmatch(strings.TrimFunc(text, func(r rune) bool { return r <= ' ' }), -1) {
-		one := split[1]
-		parts := parser.FindStringSubmatchIndex(one)
-		if parts[1] != len(one) {
-			return nil, fmt.Errorf("Invalid rule: `%s`, unmatched substring: `%s`", one, one[parts[1]:]) //nolint:staticcheck // Kafka's text
+		ruleText := split[1]
+		parts := parser.FindStringSubmatchIndex(ruleText)
+		if parts[1] != len(ruleText) {
+			return nil, fmt.Errorf("Invalid rule: `%s`, unmatched substring: `%s`", ruleText, ruleText[parts[1]:]) //nolint:staticcheck // Kafka's text
 		}
-		group := func(n int) string { return one[parts[2*n]:parts[2*n+1]] }
+		group := func(n int) string { return ruleText[parts[2*n]:parts[2*n+1]] }
 		switch {
 		case parts[2] >= 0:
 			rs.rules = append(rs.rules, rule{isDefault: true})
 		case parts[4] >= 0:
 			r, err := newRule(group(2), group(4), group(6))
 			if err != nil {
-				return nil, fmt.Errorf("rule `%s`: %w", one, err)
+				return nil, fmt.Errorf("rule `%s`: %w", ruleText, err)
 			}
 			rs.rules = append(rs.rules, r)
 		}
@@ -68,7 +68,7 @@ func ParseRules(text string) (*Rules, error) {
 	return rs, nil
 }
 
-// String is the text that the rules were read from.
+// String returns the text that the rules were parsed from, or DEFAULT if rs is nil.
 func (rs *Rules) String() string {
 	if rs == nil {
 		return "DEFAULT"
@@ -91,13 +91,12 @@ func (rs *Rules) List() []Rule {
 	}
 	list := make([]Rule, len(rs.rules))
 	for i, r := range rs.rules {
-		list[i] = Rule{Default: r.isDefault, Pattern: r.part, Replacement: r.replacement, Lower: r.letters == "L", Upper: r.letters == "U"}
+		list[i] = Rule{Default: r.isDefault, Pattern: r.search, Replacement: r.replacement, Lower: r.caseFlag == "L", Upper: r.caseFlag == "U"}
 	}
 	return list
 }
 
-// Map gives the principal name of a subject in RFC 2253 form. The error is an
-// [*UnmappedError].
+// Map returns the principal name for a subject in RFC 2253 form. The error is an [*UnmappedError].
 func (rs *Rules) Map(dn string) (string, error) {
 	if rs == nil {
 		return dn, nil
@@ -105,66 +104,66 @@ func (rs *Rules) Map(dn string) (string, error) {
 	for _, r := range rs.rules {
 		name, ok, err := r.apply(dn)
 		if err != nil {
-			return "", &UnmappedError{DN: dn, Why: err}
+			return "", &UnmappedError{DN: dn, Err: err}
 		}
 		if ok {
 			return name, nil
 		}
 	}
-	return "", &UnmappedError{DN: dn, Why: ErrNoRule}
+	return "", &UnmappedError{DN: dn, Err: ErrNoRule}
 }
 
 type rule struct {
-	isDefault   bool
-	whole       *regexp.Regexp // matches all of a subject
-	part        *regexp.Regexp // finds matches in it
-	after       *regexp.Regexp // finds a match just behind the first character
-	replacement string
-	letters     string // "", "L" or "U"
+	isDefault      bool
+	fullMatch      *regexp.Regexp // the pattern, anchored at both ends
+	search         *regexp.Regexp // the unanchored pattern
+	afterFirstChar *regexp.Regexp // the pattern, anchored after the first character
+	replacement    string
+	caseFlag       string // "L" for lower case, "U" for upper case, or ""
 }
 
-func newRule(pattern, replacement, letters string) (rule, error) {
+func newRule(pattern, replacement, caseFlag string) (rule, error) {
 	translated, err := translateRegexp(pattern)
 	if err != nil {
 		return rule{}, err
 	}
-	r := rule{letters: letters}
-	if r.part, err = regexp.Compile(translated); err != nil {
+	r := rule{caseFlag: caseFlag}
+	if r.search, err = regexp.Compile(translated); err != nil {
 		return rule{}, fmt.Errorf("pattern `%s`: %w", pattern, err)
 	}
-	if r.whole, err = regexp.Compile(`\A(?:` + translated + `)\z`); err != nil {
+	if r.fullMatch, err = regexp.Compile(`\A(?:` + translated + `)\z`); err != nil {
 		return rule{}, fmt.Errorf("pattern `%s`: %w", pattern, err)
 	}
-	if r.after, err = regexp.Compile(`\A(?s:.)(?:` + translated + `)`); err != nil {
+	if r.afterFirstChar, err = regexp.Compile(`\A(?s:.)(?:` + translated + `)`); err != nil {
 		return rule{}, fmt.Errorf("pattern `%s`: %w", pattern, err)
 	}
 	r.replacement = replacement
 	return r, nil
 }
 
-// apply reports ok false when the rule does not match.
+// apply maps dn with this rule. ok is false if the rule does not match.
 func (r rule) apply(dn string) (name string, ok bool, err error) {
 	if r.isDefault {
 		return dn, true, nil
 	}
-	if !r.whole.MatchString(dn) {
+	if !r.fullMatch.MatchString(dn) {
 		return "", false, nil
 	}
-	template, err := escapeMissingGroups(r.replacement, r.part.NumSubexp())
+	template, err := escapeMissingGroups(r.replacement, r.search.NumSubexp())
 	if err != nil {
 		return "", false, err
 	}
 	var out strings.Builder
 	end := 0
-	for _, match := range r.matches(dn) {
+	for _, match := range r.findAll(dn) {
 		out.WriteString(dn[end:match[0]])
-		if err := expand(&out, template, dn, match, r.part.SubexpNames()); err != nil {
+		if err := appendReplacement(&out, template, dn, match, r.search.SubexpNames()); err != nil {
 			return "", false, err
 		}
 		end = match[1]
 	}
 	out.WriteString(dn[end:])
-	switch r.letters {
+	switch r.caseFlag {
 	case "L":
 		return cases.Lower(language.English).String(out.String()), true, nil
 	case "U":
@@ -173,10 +172,10 @@ func (r rule) apply(dn string) (name string, ok bool, err error) {
 	return out.String(), true, nil
 }
 
-// matches lists what Java's Matcher.find finds one after another. Go leaves
-// out an empty match that touches the one before it; Java does not.
-func (r rule) matches(s string) [][]int {
-	found := r.part.FindAllStringSubmatchIndex(s, -1)
+// findAll returns the matches that repeated calls of Java's Matcher.find would return. Go omits an empty match directly
+// after another match, but Java includes it.
+func (r rule) findAll(s string) [][]int {
+	found := r.search.FindAllStringSubmatchIndex(s, -1)
 	all := make([][]int, 0, len(found)+1)
 	for i, match := range found {
 		all = append(all, match)
@@ -184,11 +183,10 @@ func (r rule) matches(s string) [][]int {
 		if match[0] == end || (i+1 < len(found) && found[i+1][0] == end) {
 			continue
 		}
-		// A match at end, seen from one character before it, so that ^ and \b
-		// know where they are.
+		// Look for an empty match at end. Start one character earlier, so that ^ and \b see the preceding character.
 		_, width := utf8.DecodeLastRuneInString(s[:end])
 		from := end - width
-		if next := r.after.FindStringSubmatchIndex(s[from:]); len(next) > 0 && next[1] == width {
+		if next := r.afterFirstChar.FindStringSubmatchIndex(s[from:]); len(next) > 0 && next[1] == width {
 			for j := range next {
 				if next[j] >= 0 {
 					next[j] += from
@@ -201,10 +199,9 @@ func (r rule) matches(s string) [][]int {
 	return all
 }
 
-// escapeMissingGroups puts a backslash before a $n for which there is no
-// group, even when the digits from the right are taken off n. Like Kafka, it
-// does so at places counted in the text before the first backslash: a second
-// one comes out one character early. Without any group nothing is escaped.
+// escapeMissingGroups inserts a backslash before each $n that refers to no group, even after trailing digits are
+// removed from n. Like Kafka, it uses offsets into the original text, so each backslash after the first lands too
+// early, by one character for each earlier insertion. If the pattern has no groups, nothing is escaped.
 func escapeMissingGroups(text string, groups int) (string, error) {
 	if groups == 0 {
 		return text, nil
@@ -241,8 +238,8 @@ func escapeMissingGroups(text string, groups int) (string, error) {
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 
-// expand appends the replacement of one match as Java's Matcher.appendReplacement.
-func expand(out *strings.Builder, template, s string, match []int, names []string) error {
+// appendReplacement appends the replacement for one match, expanding template as Java's Matcher.appendReplacement does.
+func appendReplacement(out *strings.Builder, template, s string, match []int, names []string) error {
 	group := func(n int) {
 		if match[2*n] >= 0 {
 			out.WriteString(s[match[2*n]:match[2*n+1]])
@@ -257,7 +254,7 @@ func expand(out *strings.Builder, template, s string, match []int, names []strin
 			}
 			out.WriteByte(template[i])
 		case '$':
-			n, width, err := reference(template[i+1:], names)
+			n, width, err := parseGroupReference(template[i+1:], names)
 			if err != nil {
 				return err
 			}
@@ -270,13 +267,14 @@ func expand(out *strings.Builder, template, s string, match []int, names []strin
 	return nil
 }
 
-// reference reads what stands behind a dollar sign: a group's number or name.
-func reference(text string, names []string) (group, width int, err error) {
+// parseGroupReference parses the group number or {name} after a dollar sign. It returns the group's index and the
+// number of bytes consumed.
+func parseGroupReference(text string, names []string) (group, width int, err error) {
 	if text == "" {
 		return 0, 0, errors.New("Illegal group reference: group index is missing") //nolint:staticcheck // Java's text
 	}
 	if text[0] == '{' {
-		return namedReference(text, names)
+		return parseNamedReference(text, names)
 	}
 	if !isDigit(rune(text[0])) {
 		return 0, 0, errors.New("Illegal group reference") //nolint:staticcheck // Java's text
@@ -297,7 +295,7 @@ func reference(text string, names []string) (group, width int, err error) {
 	return group, width, nil
 }
 
-func namedReference(text string, names []string) (group, width int, err error) {
+func parseNamedReference(text string, names []string) (group, width int, err error) {
 	end := 1
 	for end < len(text) && (isDigit(rune(text[end])) || isLetter(text[end])) {
 		end++

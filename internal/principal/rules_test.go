@@ -22,13 +22,13 @@ func readGolden(t *testing.T, name string, into any) {
 	}
 }
 
-// goldenSubjects are those that broker/internal/sasl/testdata/Golden.java asks about.
+// goldenSubjects are the subjects that broker/internal/sasl/testdata/Golden.java maps.
 var goldenSubjects = []string{
 	"CN=kafka.example.com,OU=Eng,O=Acme,L=SF,ST=CA,C=US", "CN=Alice", "CN=alice,CN=bob,DC=x", "", `CN=a/b,O=\,x`, "CN=Ärgerß,O=ΣΣ", "aXbXc",
 }
 
-// knownlyRefused are Java patterns that we refuse on purpose.
-func knownlyRefused(err error) bool {
+// isUnsupportedPattern reports whether err rejects a Java construct that the package deliberately does not support.
+func isUnsupportedPattern(err error) bool {
 	for _, e := range []error{principal.ErrLookAround, principal.ErrBackReference, principal.ErrPossessive, principal.ErrClassAlgebra} {
 		if errors.Is(err, e) {
 			return true
@@ -37,7 +37,7 @@ func knownlyRefused(err error) bool {
 	return false
 }
 
-func TestRulesMapAsKafkasClassDoes(t *testing.T) {
+func TestRulesMapSubjectsAsKafkaDoes(t *testing.T) {
 	t.Parallel()
 	var cases []struct {
 		Rules string
@@ -48,7 +48,7 @@ func TestRulesMapAsKafkasClassDoes(t *testing.T) {
 	refused := 0
 	for _, c := range cases {
 		m, err := principal.ParseRules(c.Rules)
-		if knownlyRefused(err) {
+		if isUnsupportedPattern(err) {
 			refused++
 			continue
 		}
@@ -66,7 +66,7 @@ func TestRulesMapAsKafkasClassDoes(t *testing.T) {
 			got, err := m.Map(dn)
 			want := c.Names[i]
 			if strings.Contains(c.Rules, `\b`) && strings.Contains(dn, "Ä") {
-				continue // \b knows ASCII only here and from Java 19 on; the file is of Java 17
+				continue // \b is ASCII-only in Go and from Java 19 on, but the golden file comes from Java 17
 			}
 			switch {
 			case len(want) == 1:
@@ -90,7 +90,7 @@ func TestRulesMapAsKafkasClassDoes(t *testing.T) {
 	}
 }
 
-// Rules that are read map every subject to a name or to an UnmappedError, and DEFAULT alone changes nothing.
+// Parsing and applying rules must not panic, and DEFAULT alone must return the subject unchanged.
 func FuzzRules(f *testing.F) {
 	f.Add(`RULE:^CN=(.*?),.*$/$1/L,DEFAULT`, "CN=a,O=b")
 	f.Add(`RULE:.*/x$12\/${n}/U`, "")

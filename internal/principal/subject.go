@@ -7,21 +7,21 @@ import (
 	"strings"
 )
 
-// attribute is one type and value of a relative distinguished name, with the
-// string type that encoding/asn1 would otherwise forget.
+// attribute is one type and value of a relative distinguished name. The raw value keeps the ASN.1 string type, which
+// encoding/asn1 would otherwise discard.
 type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// relativeSET is a set of attributes; encoding/asn1 knows it by its name's end.
+// relativeSET is a relative distinguished name. The suffix SET makes encoding/asn1 decode it as an ASN.1 SET.
 type relativeSET []attribute
 
-// Subject prints the DER subject of a certificate in RFC 2253 form exactly as Java's
-// X500Principal.getName prints it: the last name first, unknown attributes and
-// values that are no strings as #hex, escapes also where RFC 2253 asks for
-// none. It is "" for an empty subject or one that is no DER, which
-// [crypto/x509.ParseCertificate] does not let through.
+// Subject formats a certificate's DER-encoded subject in RFC 2253 form, exactly as Java's X500Principal.getName does.
+// The components appear in reverse order, unknown attributes and non-string values appear as #hex, and some characters
+// are escaped although RFC 2253 does not require it.
+//
+// It returns "" for an empty subject and for invalid DER, which [crypto/x509.ParseCertificate] rejects anyway.
 func Subject(rawSubject []byte) string {
 	var names []relativeSET
 	if rest, err := asn1.Unmarshal(rawSubject, &names); err != nil || len(rest) > 0 {
@@ -42,7 +42,7 @@ func Subject(rawSubject []byte) string {
 	return b.String()
 }
 
-// keyword is the short name that RFC 2253 has for a type, or "".
+// keyword returns the RFC 2253 keyword for an attribute OID, or "" if there is none.
 func keyword(oid string) string {
 	switch oid {
 	case "2.5.4.3":
@@ -86,7 +86,7 @@ func (a attribute) write(b *strings.Builder) {
 		b.WriteString("#" + hex.EncodeToString(a.Value.FullBytes))
 		return
 	}
-	// Java takes the bytes of every string type for UTF-8.
+	// Java decodes the bytes of every string type as UTF-8.
 	writeEscaped(b, []rune(string(a.Value.Bytes)))
 }
 

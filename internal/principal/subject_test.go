@@ -9,7 +9,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/principal"
 )
 
-func TestDistinguishedNamesAreThoseOfJava(t *testing.T) {
+func TestSubjectFormatsNamesAsJavaDoes(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile("testdata/names.json")
 	if err != nil {
@@ -30,7 +30,7 @@ func TestDistinguishedNamesAreThoseOfJava(t *testing.T) {
 	}
 }
 
-// Whatever a certificate claims as its subject, naming it does not panic.
+// Subject must not panic on any input.
 func FuzzSubject(f *testing.F) {
 	f.Add([]byte{0x30, 0})
 	f.Add([]byte("\x30\x10\x31\x0e\x30\x0c\x06\x03\x55\x04\x03\x0c\x05Alice"))
