@@ -12,7 +12,7 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// Broker is one broker's comparison, listener by listener. Where nobody counts its sockets it has no listeners.
+// Broker holds the comparison for each listener of one broker. Listeners is empty if kernel accounting is off.
 type Broker struct {
 	Node      int32    `json:"node"`
 	Mode      string   `json:"mode"`
@@ -20,27 +20,31 @@ type Broker struct {
 	Why       string   `json:"why,omitempty"`
 	Explained bool     `json:"explained"`
 	Listeners []Result `json:"listeners"`
-	Error     string   `json:"error,omitempty"` // why it did not answer, in place of the above
+	Error     string   `json:"error,omitempty"` // why the broker did not respond; the comparison is then empty
 }
 
-// Cluster compares, for every broker or those of nodes, its list of connections with the kernel's count, over the brokers' own
-// protocol. It reads both sides until nothing unexplained is left, reads times at most and pause apart: what is left then was there
-// in every reading. The error joins an admin.BrokerError for each broker that did not answer in one of the readings, which is then
-// asked no more; the others are compared beside it.
+// Cluster compares each broker's list of connections with the kernel's counts, and requests both from the broker. If
+// nodes are given, it compares only those brokers.
+//
+// It reads both sides until no difference is unexplained, at most reads times and with pause between readings. A
+// difference that remains unexplained was present in every reading.
+//
+// The error joins an [admin.BrokerError] for each broker that failed to respond. Such a broker is left out of later
+// readings, and the results of the other brokers are still returned.
 func Cluster(ctx context.Context, adm *admin.Client, reads int, pause time.Duration, nodes ...int32) ([]Broker, error) {
 	r := reader{adm: adm, nodes: nodes}
 	return r.compare(ctx, reads, pause)
 }
 
-// reader reads both sides of the brokers that have answered so far.
+// reader reads the connection lists and kernel counts of the brokers that have responded so far.
 type reader struct {
 	adm    *admin.Client
-	nodes  []int32 // nil: all
+	nodes  []int32 // nil means all brokers
 	failed []error
-	source broker.KernelSource // nil: each broker reports the kernel's side
+	source broker.KernelSource // if nil, each broker reports its own kernel counts
 }
 
-// compare reads both sides until nothing unexplained is left.
+// compare reads both sides until no difference is unexplained, at most reads times.
 func (r *reader) compare(ctx context.Context, reads int, pause time.Duration) ([]Broker, error) {
 	var last []Broker
 	for n := range reads {
@@ -51,38 +55,38 @@ func (r *reader) compare(ctx context.Context, reads int, pause time.Duration) ([
 			case <-time.After(pause):
 			}
 		}
-		now, err := r.readBoth(ctx)
+		current, err := r.readBoth(ctx)
 		if err != nil {
 			return nil, err
 		}
 		if last != nil {
-			confirmAll(last, now)
+			confirmAll(last, current)
 		}
-		last = now
-		if !slices.ContainsFunc(now, func(b Broker) bool { return !b.Explained }) {
+		last = current
+		if !slices.ContainsFunc(current, func(b Broker) bool { return !b.Explained }) {
 			break
 		}
 	}
 	return last, errors.Join(r.failed...)
 }
 
-// confirmAll keeps of what is unexplained now what was unexplained before.
-func confirmAll(before, now []Broker) {
-	for i := range now {
-		b := &now[i]
+// confirmAll updates current so that a difference stays unexplained only if it was also unexplained in previous.
+func confirmAll(previous, current []Broker) {
+	for i := range current {
+		b := &current[i]
 		b.Explained = true
 		for j := range b.Listeners {
 			l := &b.Listeners[j]
-			*l = Confirm(sameListener(before, b.Node, l), l)
+			*l = Confirm(sameListener(previous, b.Node, l), l)
 			b.Explained = b.Explained && l.Explained()
 		}
 	}
 }
 
-func sameListener(all []Broker, node int32, like *Result) *Result {
+func sameListener(all []Broker, node int32, want *Result) *Result {
 	for i := range all {
 		for j := range all[i].Listeners {
-			if l := &all[i].Listeners[j]; all[i].Node == node && l.Port == like.Port && l.Listener == like.Listener {
+			if l := &all[i].Listeners[j]; all[i].Node == node && l.Port == want.Port && l.Listener == want.Listener {
 				return l
 			}
 		}
@@ -90,15 +94,16 @@ func sameListener(all []Broker, node int32, like *Result) *Result {
 	return &Result{}
 }
 
-// heard leaves out the brokers that did not answer a question. Its error is that nobody can be asked on.
-func (r *reader) heard(ctx context.Context, err error) error {
+// dropFailedBrokers records the broker failures in err and excludes those brokers from later requests. It returns an
+// error if err is not a failure of individual brokers, if the brokers cannot be listed, or if no broker is left.
+func (r *reader) dropFailedBrokers(ctx context.Context, err error) error {
 	failed := admin.BrokerErrors(err)
 	if len(failed) == 0 {
 		return err
 	}
-	nodes, problem := r.adm.Answering(ctx, r.nodes, err)
-	if problem != nil {
-		return problem
+	nodes, lookupErr := r.adm.Answering(ctx, r.nodes, err)
+	if lookupErr != nil {
+		return lookupErr
 	}
 	for _, b := range failed {
 		r.failed = append(r.failed, b)
@@ -110,22 +115,23 @@ func (r *reader) heard(ctx context.Context, err error) error {
 }
 
 func (r *reader) kernel(ctx context.Context) ([]*protocol.DescribeKernelResponse, error) {
-	answers, err := r.adm.DescribeKernel(ctx, admin.KernelFilter{Nodes: r.nodes})
-	if failed := r.heard(ctx, err); failed != nil || r.source == nil {
-		return answers, failed
+	responses, err := r.adm.DescribeKernel(ctx, admin.KernelFilter{Nodes: r.nodes})
+	if failed := r.dropFailedBrokers(ctx, err); failed != nil || r.source == nil {
+		return responses, failed
 	}
-	return answers, recount(ctx, r.source, answers)
+	return responses, recount(ctx, r.source, responses)
 }
 
 func (r *reader) connections(ctx context.Context) ([]admin.Connection, error) {
 	conns, err := r.adm.DescribeConnections(ctx, admin.DescribeFilter{Kernel: r.source == nil, Nodes: r.nodes})
-	if failed := r.heard(ctx, err); failed != nil || r.source == nil {
+	if failed := r.dropFailedBrokers(ctx, err); failed != nil || r.source == nil {
 		return conns, failed
 	}
 	return conns, markKnown(ctx, r.source, conns)
 }
 
-// readBoth reads the kernel's counts before and after the list, to know how much changed meanwhile.
+// readBoth compares both sides once. It reads the kernel's counts before and after the connection list, to find out how
+// many connections opened or closed in between.
 func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 	before, err := r.kernel(ctx)
 	if err != nil {
@@ -140,72 +146,75 @@ func (r *reader) readBoth(ctx context.Context) ([]Broker, error) {
 		return nil, err
 	}
 	brokers := make([]Broker, 0, len(after))
-	for _, a := range after {
-		b := Broker{Node: a.NodeID, Mode: a.Mode, Exactness: a.Exactness, Why: a.Why, Explained: true}
-		for i := range a.Ports {
-			if a.Mode == broker.KernelModeOff {
+	for _, resp := range after {
+		b := Broker{Node: resp.NodeID, Mode: resp.Mode, Exactness: resp.Exactness, Why: resp.Why, Explained: true}
+		for i := range resp.Ports {
+			if resp.Mode == broker.KernelModeOff {
 				break
 			}
-			c := countsOf(a, &a.Ports[i], conns)
-			c.Changed = changed(portOf(before, a.NodeID, &a.Ports[i]), &a.Ports[i])
-			l := Compare(c)
-			b.Explained = b.Explained && l.Explained()
-			b.Listeners = append(b.Listeners, l)
+			c := buildCounts(resp, &resp.Ports[i], conns)
+			c.Changed = countChanges(findPort(before, resp.NodeID, &resp.Ports[i]), &resp.Ports[i])
+			result := Compare(c)
+			b.Explained = b.Explained && result.Explained()
+			b.Listeners = append(b.Listeners, result)
 		}
 		brokers = append(brokers, b)
 	}
 	return brokers, nil
 }
 
-func portOf(answers []*protocol.DescribeKernelResponse, node int32, like *protocol.DescribeKernelResponsePort) *protocol.DescribeKernelResponsePort {
-	for _, a := range answers {
-		for i := range a.Ports {
-			if a.NodeID == node && a.Ports[i].Port == like.Port && a.Ports[i].Address == like.Address {
-				return &a.Ports[i]
+// findPort returns the entry with the port and address of want in the response of node, or an empty entry if there is
+// none.
+func findPort(responses []*protocol.DescribeKernelResponse, node int32, want *protocol.DescribeKernelResponsePort) *protocol.DescribeKernelResponsePort {
+	for _, resp := range responses {
+		for i := range resp.Ports {
+			if resp.NodeID == node && resp.Ports[i].Port == want.Port && resp.Ports[i].Address == want.Address {
+				return &resp.Ports[i]
 			}
 		}
 	}
 	return &protocol.DescribeKernelResponsePort{}
 }
 
-// changed is how many connections opened or closed between two answers.
-func changed(before, after *protocol.DescribeKernelResponsePort) int64 {
+// countChanges returns how many connections opened or closed between two responses.
+func countChanges(before, after *protocol.DescribeKernelResponsePort) int64 {
 	return int64(after.Gauge.Opened - before.Gauge.Opened + after.Gauge.Closed - before.Gauge.Closed)
 }
 
-func countsOf(a *protocol.DescribeKernelResponse, p *protocol.DescribeKernelResponsePort, conns []admin.Connection) *Counts {
+// buildCounts collects both sides' counts for one port of a broker.
+func buildCounts(resp *protocol.DescribeKernelResponse, port *protocol.DescribeKernelResponsePort, conns []admin.Connection) *Counts {
 	c := &Counts{
-		Listener: p.ListenerName, Port: uint16(p.Port), Kernel: p.Gauge.Established,
-		Known:      Known{AcceptQueue: p.AcceptQueue, Closing: p.Closing},
-		LowerBound: a.Exactness == broker.KernelLowerBound,
+		Listener: port.ListenerName, Port: uint16(port.Port), Kernel: port.Gauge.Established,
+		Known:      Known{AcceptQueue: port.AcceptQueue, Closing: port.Closing},
+		LowerBound: resp.Exactness == broker.KernelLowerBound,
 	}
-	if b := p.Broker; b != nil {
+	if b := port.Broker; b != nil {
 		c.Known.Held, c.Known.Queued = b.Held, b.Queued
 	}
 	for i := range conns {
-		k := &conns[i]
-		if k.NodeID != a.NodeID || rowOf(a, k) != p {
+		conn := &conns[i]
+		if conn.NodeID != resp.NodeID || findListenerRow(resp, conn) != port {
 			continue
 		}
 		c.Broker++
-		handshaking := k.State == protocol.StateHandshaking || k.State == protocol.StateAuthenticating
+		handshaking := conn.State == protocol.StateHandshaking || conn.State == protocol.StateAuthenticating
 		if handshaking {
 			c.Handshaking++
 		}
-		if k.Kernel == nil {
-			c.Lone = append(c.Lone, Conn{
-				ID: k.ConnectionID, Remote: addrPort(k.ClientAddress, k.ClientPort), Cookie: k.SocketCookie,
-				Handshaking: handshaking, Closing: k.State == protocol.StateClosing,
+		if conn.Kernel == nil {
+			c.Unmatched = append(c.Unmatched, Conn{
+				ID: conn.ConnectionID, Remote: parseAddrPort(conn.ClientAddress, conn.ClientPort), Cookie: conn.SocketCookie,
+				Handshaking: handshaking, Closing: conn.State == protocol.StateClosing,
 			})
 		}
 	}
 	return c
 }
 
-// rowOf returns the row of a connection's listener, or nil. The row of a listener that is being removed has lost its name.
-func rowOf(a *protocol.DescribeKernelResponse, c *admin.Connection) (row *protocol.DescribeKernelResponsePort) {
-	for i := range a.Ports {
-		switch p := &a.Ports[i]; {
+// findListenerRow returns the row of a connection's listener, or nil. The row of a listener that is being removed has lost its name.
+func findListenerRow(resp *protocol.DescribeKernelResponse, c *admin.Connection) (row *protocol.DescribeKernelResponsePort) {
+	for i := range resp.Ports {
+		switch p := &resp.Ports[i]; {
 		case p.Port != c.LocalPort:
 		case p.ListenerName == c.ListenerName:
 			return p
@@ -216,8 +225,8 @@ func rowOf(a *protocol.DescribeKernelResponse, c *admin.Connection) (row *protoc
 	return row
 }
 
-// addrPort is the zero value for an address that is none; the connection is then named by its id alone.
-func addrPort(addr string, port int32) netip.AddrPort {
+// parseAddrPort returns the zero value if addr is invalid. The connection is then identified only by its ID.
+func parseAddrPort(addr string, port int32) netip.AddrPort {
 	a, err := netip.ParseAddr(addr)
 	if err != nil {
 		return netip.AddrPort{}

@@ -19,11 +19,11 @@ var ErrNotThere = errors.New("none of the brokers runs in that network namespace
 // source's network namespace.
 func Observed(ctx context.Context, adm *admin.Client, source broker.KernelListenerSource, reads int, pause time.Duration, nodes ...int32) ([]Broker, error) {
 	r := reader{adm: adm, nodes: nodes}
-	answers, err := r.kernel(ctx)
+	responses, err := r.kernel(ctx)
 	if err != nil {
 		return nil, err
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		if failed := watch(source, a); failed != nil {
 			return nil, failed
 		}
@@ -65,13 +65,13 @@ func watch(source broker.KernelListenerSource, a *protocol.DescribeKernelRespons
 }
 
 // recount replaces the kernel's side of the brokers' responses by the source's.
-func recount(ctx context.Context, source broker.KernelSource, answers []*protocol.DescribeKernelResponse) error {
+func recount(ctx context.Context, source broker.KernelSource, responses []*protocol.DescribeKernelResponse) error {
 	report, err := source.Report(ctx)
 	if err != nil {
 		return err
 	}
 	counted := report.Message()
-	for _, a := range answers {
+	for _, a := range responses {
 		a.Mode, a.Exactness, a.Why = counted.Mode, counted.Exactness, counted.Why
 		for i := range a.Ports {
 			p := &a.Ports[i]
@@ -101,7 +101,7 @@ func markKnown(ctx context.Context, source broker.KernelSource, conns []admin.Co
 				remotes[sockets[j].Cookie] = unmapped(sockets[j].Remote)
 			}
 		}
-		client := unmapped(addrPort(c.ClientAddress, c.ClientPort))
+		client := unmapped(parseAddrPort(c.ClientAddress, c.ClientPort))
 		if remote, ok := remotes[c.SocketCookie]; ok && remote.Port() == client.Port() && remote.Addr() == client.Addr().WithZone("") {
 			c.Kernel = &protocol.DescribeConnectionsResponseKernel{}
 		}

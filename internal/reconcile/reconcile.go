@@ -1,11 +1,11 @@
-// Package reconcile compares a broker's list of its connections with the kernel's, and says what the difference is made of.
+// Package reconcile compares a broker's list of connections with the kernel's counts, and classifies the difference.
 //
-// The two differ for known reasons, each with a name: a connection waits in the accept queue, the acceptor holds it, it waits
-// for its network thread, it is being closed, or it came or went while the two were read. What remains is unexplained: a
-// connection that the kernel has and the broker does not know, or the other way round. Reading two lists takes time, so a
-// remainder is a finding only if it is still there when both are read again ([Confirm]).
+// Some differences are expected: a connection may be in the accept queue, be held by the acceptor, wait for its network
+// thread, or be closing. It may also have opened or closed while the two sides were read. Any other difference is
+// unexplained: the kernel has a connection that the broker does not know, or the reverse. Reading both sides takes
+// time, so an unexplained difference counts only if a second reading shows it too ([Confirm]).
 //
-// Everything here is arithmetic: no I/O, no clock.
+// [Compare] and [Confirm] do no I/O. [Cluster] and [Observed] read both sides from running brokers.
 package reconcile
 
 import (
@@ -19,62 +19,66 @@ import (
 type Conn struct {
 	ID          string
 	Remote      netip.AddrPort
-	Cookie      uint64 // SO_COOKIE; 0 where the broker does not know it
-	Handshaking bool   // TLS or authentication has not ended
-	Closing     bool   // a last answer is held back or being sent
+	Cookie      uint64 // SO_COOKIE; 0 if the broker does not know it
+	Handshaking bool   // the TLS handshake or authentication is in progress
+	Closing     bool   // a final response is being delayed or sent
 }
 
-// Known is how many connections the broker says are in one of the states in which its list does not show them.
+// Known counts the connections in each state that the broker's list does not show.
 type Known struct {
-	AcceptQueue int64 // established, not accepted yet (the kernel knows this one)
-	Held        int64 // accepted, not admitted: in the acceptor's hand, or held back by a rate limit
+	AcceptQueue int64 // established but not yet accepted; this count comes from the kernel
+	Held        int64 // accepted but not yet admitted: held by the acceptor, or delayed by a rate limit
 	Queued      int64 // admitted, waiting for their network thread
-	Closing     int64 // not listed any more, not closed yet
+	Closing     int64 // no longer listed, but not yet closed
 }
 
-// Counts are both sides of one listener as numbers.
+// Counts holds the kernel's and the broker's counts for one listener.
 type Counts struct {
-	Listener string
-	Port     uint16
-	Kernel   int64  // established by the kernel's count
-	Broker   int64  // listed
-	Lone     []Conn // those of them whose socket the kernel does not know
-	// Handshaking is how many of the listed have not finished TLS or authentication.
+	Listener  string
+	Port      uint16
+	Kernel    int64  // established connections that the kernel counts
+	Broker    int64  // connections in the broker's list
+	Unmatched []Conn // listed connections whose socket the kernel does not know
+	// Handshaking is the number of listed connections that have not finished the TLS handshake or authentication.
 	Handshaking int64
 	Known       Known
-	Changed     int64
-	LowerBound  bool
+	// Changed is the number of connections that opened or closed while the list was read.
+	Changed int64
+	// LowerBound is set if Kernel is only a lower bound.
+	LowerBound bool
 }
 
-// Result is a listener's difference, class by class. Kernel - Broker is the sum of AcceptQueue, Held, Queued, Closing, Changed
-// and KernelOnly, less Uncounted and BrokerOnly.
+// Result splits the difference between one listener's counts into classes. Kernel - Broker equals the sum of
+// AcceptQueue, Held, Queued, Closing, Changed and KernelOnly, minus Uncounted and BrokerOnly.
 type Result struct {
 	Listener string `json:"listener"`
 	Port     uint16 `json:"port"`
 	Kernel   int64  `json:"kernel"`
 	Broker   int64  `json:"broker"`
 
-	Matched     int64 `json:"matched"`
-	Handshaking int64 `json:"handshaking"` // of the broker's: TLS or authentication has not ended
+	Matched int64 `json:"matched"`
+	// listed connections that have not finished the TLS handshake or authentication
+	Handshaking int64 `json:"handshaking"`
 
 	AcceptQueue int64 `json:"acceptQueue"`
 	Held        int64 `json:"held"`
 	Queued      int64 `json:"queued"`
-	Closing     int64 `json:"closing"`   // negative: listed as closing, and gone in the kernel
-	Changed     int64 `json:"changed"`   // came or went between two readings; negative: listed, and gone
-	Uncounted   int64 `json:"uncounted"` // listed, and the kernel's side is only a lower bound
+	Closing     int64 `json:"closing"` // negative for connections that are listed as closing but gone from the kernel
+	// opened or closed between two readings; negative for connections that are listed but gone
+	Changed   int64 `json:"changed"`
+	Uncounted int64 `json:"uncounted"` // listed, but missing from a kernel count that is only a lower bound
 
-	// What nothing explains.
+	// KernelOnly and BrokerOnly are the unexplained differences.
 	KernelOnly int64 `json:"kernelOnly"`
 	BrokerOnly int64 `json:"brokerOnly"`
 
-	BrokerConns []Conn `json:"brokerConns,omitempty"` // of BrokerOnly, where they are known
+	BrokerConns []Conn `json:"brokerConns,omitempty"` // the BrokerOnly connections that can be identified
 }
 
-// Explained tells whether every difference has a name.
+// Explained reports whether every difference has a known cause.
 func (r *Result) Explained() bool { return r.KernelOnly == 0 && r.BrokerOnly == 0 }
 
-// String is the result in one line.
+// String formats the result as one line.
 func (r *Result) String() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s (port %d): kernel %d, broker %d", r.Listener, r.Port, r.Kernel, r.Broker)
@@ -98,15 +102,16 @@ func (r *Result) String() string {
 	return text.String()
 }
 
-// Compare compares counts.
+// Compare classifies the difference between the kernel's and the broker's counts for one listener.
 func Compare(c *Counts) Result {
 	r := Result{
 		Listener: c.Listener, Port: c.Port, Kernel: c.Kernel, Broker: c.Broker, Handshaking: c.Handshaking,
-		Matched: max(0, min(c.Kernel, c.Broker-int64(len(c.Lone)))),
+		Matched: max(0, min(c.Kernel, c.Broker-int64(len(c.Unmatched)))),
 	}
-	// Listed with a socket that the kernel knows, and more of them than it counts: the count is from before.
-	missing := max(0, c.Broker-int64(len(c.Lone))-c.Kernel)
-	left := r.explain(c.Kernel-r.Matched, c.Known)
+	// The broker can list more sockets known to the kernel than the kernel counts, because the two are read at
+	// different times.
+	missing := max(0, c.Broker-int64(len(c.Unmatched))-c.Kernel)
+	kernelOnly := r.attributeUnlisted(c.Kernel-r.Matched, c.Known)
 	changed := min(missing, c.Changed)
 	r.Changed -= changed
 	missing -= changed
@@ -114,36 +119,38 @@ func Compare(c *Counts) Result {
 		r.Uncounted, missing = missing, 0
 	}
 	r.BrokerOnly += missing
-	r.remainders(left, c.Lone, c.Changed-changed, c.LowerBound)
+	r.attributeRemainder(kernelOnly, c.Unmatched, c.Changed-changed, c.LowerBound)
 	return r
 }
 
-// explain gives n connections of the kernel's that the broker does not list to the states in which it would not, and returns
-// how many are left.
-func (r *Result) explain(n int64, known Known) int64 {
+// attributeUnlisted distributes n connections, which the kernel counts and the broker does not list, over the states
+// that the list does not show. It returns how many are left over.
+func (r *Result) attributeUnlisted(n int64, unlisted Known) int64 {
 	for _, class := range []struct {
-		most int64
-		sum  *int64
+		limit int64
+		sum   *int64
 	}{
-		{known.AcceptQueue, &r.AcceptQueue},
-		{known.Held, &r.Held},
-		{known.Queued, &r.Queued},
-		{known.Closing, &r.Closing},
+		{unlisted.AcceptQueue, &r.AcceptQueue},
+		{unlisted.Held, &r.Held},
+		{unlisted.Queued, &r.Queued},
+		{unlisted.Closing, &r.Closing},
 	} {
-		taken := min(n, max(0, class.most))
+		taken := min(n, max(0, class.limit))
 		*class.sum += taken
 		n -= taken
 	}
 	return n
 }
 
-// remainders gives what is left on either side to the changes that happened meanwhile, and calls the rest unexplained.
-func (r *Result) remainders(left int64, lone []Conn, changed int64, lowerBound bool) {
-	came := min(left, changed)
-	r.Changed += came
-	r.KernelOnly += left - came
-	changed -= came
-	for _, c := range lone {
+// attributeRemainder classifies the connections that are left on either side. Up to changed of them count as opened or
+// closed during the reading. An unmatched connection can also be closing, or be missing from a lower bound. The rest
+// are unexplained.
+func (r *Result) attributeRemainder(kernelOnly int64, unmatched []Conn, changed int64, lowerBound bool) {
+	opened := min(kernelOnly, changed)
+	r.Changed += opened
+	r.KernelOnly += kernelOnly - opened
+	changed -= opened
+	for _, c := range unmatched {
 		switch {
 		case c.Closing:
 			r.Closing--
@@ -159,17 +166,17 @@ func (r *Result) remainders(left int64, lone []Conn, changed int64, lowerBound b
 	}
 }
 
-// Confirm returns the second result with only that of its unexplained part that the first has too: the same connections
-// where they are known, else as many. What it takes away is Changed.
+// Confirm returns second with only those unexplained differences that first also has. It matches identified connections
+// individually, and takes the smaller count for the others. The differences that it removes move to Changed.
 func Confirm(first, second *Result) Result {
 	r := *second
-	kernel := min(first.KernelOnly, second.KernelOnly)
+	kernelOnly := min(first.KernelOnly, second.KernelOnly)
 	r.BrokerConns = slices.DeleteFunc(slices.Clone(second.BrokerConns), func(c Conn) bool {
 		return !slices.ContainsFunc(first.BrokerConns, func(f Conn) bool { return f.ID == c.ID && f.Cookie == c.Cookie })
 	})
-	unnamed := min(first.BrokerOnly-int64(len(first.BrokerConns)), second.BrokerOnly-int64(len(second.BrokerConns)))
-	lone := max(0, unnamed) + int64(len(r.BrokerConns))
-	r.Changed += second.KernelOnly - kernel - (second.BrokerOnly - lone)
-	r.KernelOnly, r.BrokerOnly = kernel, lone
+	unidentified := min(first.BrokerOnly-int64(len(first.BrokerConns)), second.BrokerOnly-int64(len(second.BrokerConns)))
+	brokerOnly := max(0, unidentified) + int64(len(r.BrokerConns))
+	r.Changed += second.KernelOnly - kernelOnly - (second.BrokerOnly - brokerOnly)
+	r.KernelOnly, r.BrokerOnly = kernelOnly, brokerOnly
 	return r
 }

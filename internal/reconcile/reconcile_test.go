@@ -18,12 +18,12 @@ func conn(id string, cookie uint64, port uint16) Conn {
 	return Conn{ID: id, Cookie: cookie, Remote: remote(port)}
 }
 
-func compare() []cmp.Option {
+func cmpOptions() []cmp.Option {
 	return []cmp.Option{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })}
 }
 
-// balanced checks that the classes make up the difference.
-func balanced(t *testing.T, r *Result) {
+// checkBalanced checks that the classes sum to the difference between the kernel's and the broker's counts.
+func checkBalanced(t *testing.T, r *Result) {
 	t.Helper()
 	sum := r.AcceptQueue + r.Held + r.Queued + r.Closing + r.Changed + r.KernelOnly - r.Uncounted - r.BrokerOnly
 	if r.Kernel-r.Broker != sum {
@@ -31,7 +31,7 @@ func balanced(t *testing.T, r *Result) {
 	}
 }
 
-func TestCompareNamesEveryDifference(t *testing.T) {
+func TestCompareClassifiesEveryDifference(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		in   Counts
@@ -46,11 +46,11 @@ func TestCompareNamesEveryDifference(t *testing.T) {
 		{name: "more than the known states hold", in: Counts{Kernel: 3, Known: Known{AcceptQueue: 1}}, want: Result{Kernel: 3, AcceptQueue: 1, KernelOnly: 2}},
 		{
 			name: "changes explain only as many as changed",
-			in:   Counts{Kernel: 1, Broker: 2, Lone: []Conn{conn("a", 7, 7), conn("b", 8, 8)}, Changed: 2},
+			in:   Counts{Kernel: 1, Broker: 2, Unmatched: []Conn{conn("a", 7, 7), conn("b", 8, 8)}, Changed: 2},
 			want: Result{Kernel: 1, Broker: 2, BrokerOnly: 1, BrokerConns: []Conn{conn("b", 8, 8)}},
 		},
-		{name: "listed as closing, gone in the kernel", in: Counts{Broker: 1, Lone: []Conn{{ID: "a", Closing: true}}}, want: Result{Broker: 1, Closing: -1}},
-		{name: "a lower bound may lack a socket", in: Counts{Broker: 1, Lone: []Conn{conn("a", 1, 1)}, LowerBound: true}, want: Result{Broker: 1, Uncounted: 1}},
+		{name: "listed as closing, gone in the kernel", in: Counts{Broker: 1, Unmatched: []Conn{{ID: "a", Closing: true}}}, want: Result{Broker: 1, Closing: -1}},
+		{name: "a lower bound may lack a socket", in: Counts{Broker: 1, Unmatched: []Conn{conn("a", 1, 1)}, LowerBound: true}, want: Result{Broker: 1, Uncounted: 1}},
 		{name: "equal", in: Counts{Kernel: 5, Broker: 5, Handshaking: 2}, want: Result{Kernel: 5, Broker: 5, Matched: 5, Handshaking: 2}},
 		{
 			name: "known states",
@@ -61,7 +61,7 @@ func TestCompareNamesEveryDifference(t *testing.T) {
 		{name: "a ghost", in: Counts{Kernel: 4, Broker: 5}, want: Result{Kernel: 4, Broker: 5, Matched: 4, BrokerOnly: 1}},
 		{
 			name: "a ghost does not hide a leak",
-			in:   Counts{Kernel: 5, Broker: 5, Lone: []Conn{{ID: "a"}}},
+			in:   Counts{Kernel: 5, Broker: 5, Unmatched: []Conn{{ID: "a"}}},
 			want: Result{Kernel: 5, Broker: 5, Matched: 4, KernelOnly: 1, BrokerOnly: 1, BrokerConns: []Conn{{ID: "a"}}},
 		},
 		{name: "came meanwhile", in: Counts{Kernel: 8, Broker: 5, Changed: 3}, want: Result{Kernel: 8, Broker: 5, Matched: 5, Changed: 3}},
@@ -73,22 +73,22 @@ func TestCompareNamesEveryDifference(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got := Compare(&tt.in)
-			if diff := cmp.Diff(tt.want, got, compare()...); diff != "" {
+			if diff := cmp.Diff(tt.want, got, cmpOptions()...); diff != "" {
 				t.Errorf("Compare() (-want +got):\n%s", diff)
 			}
-			balanced(t, &got)
+			checkBalanced(t, &got)
 		})
 	}
 }
 
-func TestConfirmKeepsOnlyWhatPersists(t *testing.T) {
-	first := Compare(&Counts{Kernel: 1, Broker: 2, Lone: []Conn{conn("x", 8, 8), conn("y", 9, 9)}})
-	second := Compare(&Counts{Kernel: 2, Broker: 2, Lone: []Conn{conn("y", 9, 9), conn("z", 7, 7)}})
+func TestConfirmKeepsOnlyPersistentDifferences(t *testing.T) {
+	first := Compare(&Counts{Kernel: 1, Broker: 2, Unmatched: []Conn{conn("x", 8, 8), conn("y", 9, 9)}})
+	second := Compare(&Counts{Kernel: 2, Broker: 2, Unmatched: []Conn{conn("y", 9, 9), conn("z", 7, 7)}})
 	got := Confirm(&first, &second)
 	if got.KernelOnly != 1 || got.BrokerOnly != 1 || len(got.BrokerConns) != 1 || got.BrokerConns[0].ID != "y" || got.Explained() {
 		t.Errorf("Confirm() = %+v, want one socket and connection y", got)
 	}
-	balanced(t, &got)
+	checkBalanced(t, &got)
 	if again := second; again.KernelOnly != 2 || again.BrokerOnly != 2 {
 		t.Errorf("Confirm changed its argument: %+v", again)
 	}
@@ -96,7 +96,7 @@ func TestConfirmKeepsOnlyWhatPersists(t *testing.T) {
 	if got = Confirm(&clean, &second); !got.Explained() || len(got.BrokerConns) > 0 {
 		t.Errorf("Confirm(nothing, some) = %+v, want everything explained", got)
 	}
-	balanced(t, &got)
+	checkBalanced(t, &got)
 
 	leak, less := Compare(&Counts{Kernel: 9, Broker: 5}), Compare(&Counts{Kernel: 7, Broker: 5})
 	if got = Confirm(&leak, &less); got.KernelOnly != 2 {
@@ -106,10 +106,10 @@ func TestConfirmKeepsOnlyWhatPersists(t *testing.T) {
 	if got = Confirm(&leak, &ghost); !got.Explained() {
 		t.Errorf("Confirm(more, fewer) = %+v, want explained: they are not the same connections", got)
 	}
-	balanced(t, &got)
+	checkBalanced(t, &got)
 }
 
-func TestStringNamesOnlyWhatIsThere(t *testing.T) {
+func TestStringOmitsEmptyClasses(t *testing.T) {
 	r := Compare(&Counts{Listener: "SSL", Port: 9093, Kernel: 7, Broker: 5, Known: Known{AcceptQueue: 1}})
 	if got, want := r.String(), "SSL (port 9093): kernel 7, broker 5, 1 in the accept queue, 1 UNEXPLAINED in the kernel only"; got != want {
 		t.Errorf("String() = %q, want %q", got, want)
@@ -120,8 +120,9 @@ func TestStringNamesOnlyWhatIsThere(t *testing.T) {
 	}
 }
 
-// Whatever the numbers, the classes make up the difference, and equal lists are explained.
-func TestClassesAlwaysMakeUpTheDifference(t *testing.T) {
+// For random counts, the classes sum to the difference, and the matched, uncounted and unexplained counts are never
+// negative.
+func TestClassesAlwaysSumToTheDifference(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	n := func() int64 { return rnd.Int64N(6) }
 	counts := func() *Counts {
@@ -130,7 +131,7 @@ func TestClassesAlwaysMakeUpTheDifference(t *testing.T) {
 			Known: Known{AcceptQueue: n(), Held: n(), Queued: n(), Closing: n()},
 		}
 		for range min(n(), c.Broker) {
-			c.Lone = append(c.Lone, Conn{Cookie: uint64(n()), Closing: n() == 0})
+			c.Unmatched = append(c.Unmatched, Conn{Cookie: uint64(n()), Closing: n() == 0})
 		}
 		return c
 	}
@@ -139,7 +140,7 @@ func TestClassesAlwaysMakeUpTheDifference(t *testing.T) {
 		compared, other := Compare(c), Compare(counts())
 		confirmed := Confirm(&other, &compared)
 		for _, r := range []*Result{&compared, &confirmed} {
-			balanced(t, r)
+			checkBalanced(t, r)
 			if r.KernelOnly < 0 || r.BrokerOnly < 0 || r.Matched < 0 || r.Uncounted < 0 {
 				t.Fatalf("negative class in %+v of %+v", r, c)
 			}
