@@ -137,7 +137,7 @@ func (r *run) end(ctx context.Context, node *netlab.Node, s *plan.Step) error {
 		return err
 	}
 	r.readDescriptors(ctx, node.Name)
-	delete(r.files.pauses, node.Name) // the next process counts from 0
+	delete(r.descriptors.pauses, node.Name) // the next process counts from 0
 	stop := node.Stop
 	switch {
 	case s.Action == topology.ActionKill:

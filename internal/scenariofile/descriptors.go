@@ -28,12 +28,12 @@ type descriptors struct {
 
 // resetDescriptors begins a step. A broker that is still out of descriptors counts for this step too.
 func (r *run) resetDescriptors(ctx context.Context) {
-	if r.files.pauses == nil {
-		r.files = descriptors{exhausted: map[string]int{}, pauses: map[string]int64{}}
+	if r.descriptors.pauses == nil {
+		r.descriptors = descriptors{exhausted: map[string]int{}, pauses: map[string]int64{}}
 	}
 	for _, name := range r.lab.ClientBrokers() {
 		r.readDescriptors(ctx, name)
-		delete(r.files.exhausted, name)
+		delete(r.descriptors.exhausted, name)
 		if pid, err := r.pid(ctx, name); err == nil {
 			r.countDescriptors(name, pid, false)
 		}
@@ -46,18 +46,18 @@ func (r *run) readDescriptors(ctx context.Context, name string) {
 	if err != nil {
 		return // it has no process
 	}
-	before := r.files.pauses[name]
+	before := r.descriptors.pauses[name]
 	if n := r.lab.NodeNamed(name); n.Kind == topology.Broker && n.Config[plan.MetricsKey] != "" {
 		limited, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
 		if counts, err := r.scrape(limited, n, "", "brokerlab_accept_pauses_total"); err == nil { // otherwise /proc alone decides
-			r.files.pauses[name] = 0
+			r.descriptors.pauses[name] = 0
 			for _, count := range counts {
-				r.files.pauses[name] += count
+				r.descriptors.pauses[name] += count
 			}
 		}
 	}
-	r.countDescriptors(name, pid, r.files.pauses[name] > before)
+	r.countDescriptors(name, pid, r.descriptors.pauses[name] > before)
 }
 
 // countDescriptors notes a broker that has paused, or has too many descriptors open to accept a client. It is cheap.
@@ -71,7 +71,7 @@ func (r *run) countDescriptors(name string, pid int, paused bool) {
 		margin = kafkaMargin
 	}
 	if paused || open >= limit-margin {
-		r.files.exhausted[name] = limit
+		r.descriptors.exhausted[name] = limit
 	}
 }
 
@@ -84,7 +84,7 @@ func (r *run) noteEnd(name, logFile string) {
 	}
 	var limit unix.Rlimit // which the broker inherited
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
-		r.files.exhausted[name] = int(min(limit.Max, unlimited))
+		r.descriptors.exhausted[name] = int(min(limit.Max, unlimited))
 	}
 }
 
@@ -97,7 +97,7 @@ func (r *run) outOfDescriptors(ctx context.Context, s *plan.Step) []string {
 	machine := map[string]int{}
 	for _, name := range r.lab.ClientBrokers() {
 		r.readDescriptors(ctx, name)
-		switch limit := r.files.exhausted[name]; {
+		switch limit := r.descriptors.exhausted[name]; {
 		case limit == 0:
 		case r.lab.NodeNamed(name).OpenFiles > 0 || r.step.Outcome == verdict.Passed: // a limit of the file is under test
 			r.step.Notes = append(r.step.Notes, descriptorNote(r.lab.NodeNamed(name), limit))

@@ -79,7 +79,7 @@ func (r *run) outOfMemory(ctx context.Context) []string {
 // queueCauses names a broker's full accept queues, unless they follow from its lack of memory or file descriptors.
 func (r *run) queueCauses(b *brokerLimits) []string {
 	w, watched := r.heaps[b.name]
-	if watched && w.Exhausted() != "" || r.files.exhausted[b.name] > 0 {
+	if watched && w.Exhausted() != "" || r.descriptors.exhausted[b.name] > 0 {
 		return nil
 	}
 	lines := b.fullQueues()

@@ -24,7 +24,7 @@ func withSet(t *testing.T, texts ...string) Options {
 	return Options{Set: set.Runs()[0]}
 }
 
-func TestLoadRefusesWhatCouldPassUntested(t *testing.T) {
+func TestLoadRefusesScenariosThatCouldPassUntested(t *testing.T) {
 	const check = "{connect: a, until: {connected: 1}}"
 	kafka := Options{Target: &stage.Product{Kafka: "4.4.0"}}
 	for name, c := range map[string]struct {

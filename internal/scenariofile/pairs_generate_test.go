@@ -96,7 +96,7 @@ func episodes() []episode {
 	}
 }
 
-// pair is the keys that a model and its library share.
+// pair holds the settings that a model and its real library share.
 type pair struct {
 	app, listener, keys string
 }

@@ -44,7 +44,8 @@ func (r *run) attachStep(s *StepResult) {
 		for _, name := range []string{"admission", "request", "delay"} {
 			h := fleet.NewHistogram()
 			for _, d := range r.ledger.Tallies.Sum(group).Finished[verdict.Latencies()[name]] {
-				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue())) // it is in range
+				// cannot fail: the value is clamped to the histogram's range
+				_ = h.RecordValue(min(d.Microseconds(), h.HighestTrackableValue()))
 			}
 			if h.TotalCount() > 0 {
 				report.Attach(report.NewLatency(fmt.Sprintf("step %d, %s: %s (finished)", s.Number, group, name), h))
@@ -85,7 +86,7 @@ func (r *run) attachChecks() {
 	}
 }
 
-// attachNotes adds the notes of the steps that passed. Those of a step that did not are in its message.
+// attachNotes adds the notes of the steps that passed to the report. Any other step has its notes in its message.
 func (r *run) attachNotes() {
 	var all report.Notes
 	for i := range r.Result.Steps {

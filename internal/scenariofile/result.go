@@ -26,16 +26,16 @@ type Result struct {
 	// StepsInFile is more than len(Steps) if a step ended the scenario.
 	StepsInFile int    `json:"stepsInFile"`
 	Evidence    string `json:"evidence,omitempty"` // the directory with logs and client records
-	Lab         string `json:"lab,omitempty"`      // that was kept
-	// Configs are those of --set, without the values of secrets.
+	Lab         string `json:"lab,omitempty"`      // the lab's name, if it was kept
+	// Configs holds the values of --set, with secrets hidden.
 	Configs map[string]string `json:"configs,omitempty"`
-	// Vars are those of --var that the file declares, without the values of secrets.
+	// Vars holds the values of --var that the file declares, with secrets hidden.
 	Vars map[string]string `json:"vars,omitempty"`
 
 	label       configset.Set // the compared variables and configs
 	settings    string        // label or, without a comparison, all Vars and Configs
 	interrupted bool
-	stepNames   []string // of all steps in the file
+	stepNames   []string // the names of all steps in the file
 }
 
 // Title is the name of the scenario's spec.

@@ -58,30 +58,31 @@ type run struct {
 	watcher Watcher
 	began   time.Time
 
-	live          *netlab.Lab
-	population    population
-	real          *withReal             // the same
-	admins        map[string]*adminConn // by node
-	kernels       map[string]*kernelCount
-	attempts      map[string]int              // by subnet, before the step's action; nil until then
-	programs      []*program.Program          // in the background
-	named         map[string]*program.Program // the latest of each name
+	live       *netlab.Lab
+	population population
+	real       *withReal             // the same value as population
+	admins     map[string]*adminConn // by node
+	kernels    map[string]*kernelCount
+	// connection attempts by subnet before the step's action; nil until they are read
+	attempts      map[string]int
+	programs      []*program.Program          // the programs that run in the background
+	named         map[string]*program.Program // the latest program with each name
 	logStarts     map[string]int64            // by node: where the output of its latest start begins
 	finishedEarly map[string]bool             // by exec node: it exited with status 0 while no await expected that
 	endedNode     string                      // at the last inspection, a node that had ended before its await; "": none
 	stopped       map[string]bool
-	paused        sync.Map       // the names of nodes; the sampler reads it too
+	paused        sync.Map       // the names of the paused nodes; the sampler reads it too
 	moved         sync.Map       // the addresses of the nodes that a step has moved, by name; the sampler reads it too
 	started       map[string]int // the most clients of each group that had started at the end of a step
 
-	planned   *plan.Step
-	state     *plan.State // after the action of planned, from the start of that action on
-	step      *StepResult
-	ledger    *verdict.Ledger
-	inspected time.Time
-	files     descriptors
-	heaps     map[string]heapWatch // by Kafka node
-	sampler   *sampler
+	planned     *plan.Step
+	state       *plan.State // the state after the planned step's action, set as soon as that action starts
+	step        *StepResult
+	ledger      *verdict.Ledger
+	inspected   time.Time
+	descriptors descriptors
+	heaps       map[string]heapWatch // by Kafka node
+	sampler     *sampler
 }
 
 func newRun(s *Scenario, w Watcher) *run {

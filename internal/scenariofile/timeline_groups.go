@@ -36,7 +36,8 @@ func (l *stepLatency) update(step int, samples []time.Duration) labfeed.Latency 
 	}
 	if len(samples) > l.seen {
 		for _, d := range samples[l.seen:] {
-			_ = l.histogram.RecordValue(min(d.Microseconds(), l.histogram.HighestTrackableValue())) // it is in range
+			// cannot fail: the value is clamped to the histogram's range
+			_ = l.histogram.RecordValue(min(d.Microseconds(), l.histogram.HighestTrackableValue()))
 		}
 		l.seen, l.latest = len(samples), labfeed.Latency{P50: l.histogram.ValueAtQuantile(50), P99: l.histogram.ValueAtQuantile(99)}
 	}

@@ -1,5 +1,5 @@
-// Package inputs turns a command line's files, directories and variables into the labs that it stands for. It never leaves out a
-// possible scenario, or ignores a variable, without saying so.
+// Package inputs turns the files, directories and variables of a command line into labs. It reports every possible
+// scenario that it skips and every variable that it ignores.
 package inputs
 
 import (

@@ -44,7 +44,7 @@ func TestKeysThatAnApplicationWouldIgnoreAreRefused(t *testing.T) {
 	NewWithT(t).Expect(err).To(MatchError(ContainSubstring("s.yaml:6:30: working is a metric of applications")))
 }
 
-func TestAGroupThatStaysWhereApplicationsWouldNotGetsAWarning(t *testing.T) {
+func TestGroupThatIgnoresAdvertisedListenersGetsAWarning(t *testing.T) {
 	const viaLB, wrong = `advertised.listeners: "PLAINTEXT://lb:9092"`, `advertised.listeners: "PLAINTEXT://localhost:9092"`
 	for _, c := range []struct{ config, group, want string }{
 		{"", "to: lb, behaviour: produce, topic: t", "group a stays at lb, but real clients would go on to broker1:9092"},

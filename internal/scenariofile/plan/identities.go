@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// identity is a client group as the brokers see it.
+// identity holds a client group's principals, as the brokers see them.
 type identity struct {
 	*topology.Clients
 

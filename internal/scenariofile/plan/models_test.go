@@ -49,7 +49,7 @@ func TestAModelledConsumerThatReachesAnIdleTimeoutGetsAWarning(t *testing.T) {
 	}
 }
 
-func TestAPlanKnowsWhichCAsAndQuotasAGroupMeets(t *testing.T) {
+func TestPlanFindsAGroupsUntrustedCAsAndQuotas(t *testing.T) {
 	g := NewWithT(t)
 	p := mustPlan(t, `name: s
 nodes: {broker1: {kind: broker, config: {listener.name.ssl.ssl.client.auth: required}}}

@@ -29,7 +29,7 @@ type Plan struct {
 // Step is a step of the file, with what follows from the other steps.
 type Step struct {
 	*topology.Step
-	Number        int // from 1
+	Number        int // counted from 1
 	Does          action.Traits
 	Before, After *State
 

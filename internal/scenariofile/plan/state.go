@@ -12,10 +12,10 @@ import (
 // State is the lab between two steps. It has the file's values, never the runner's. States share what a step leaves as it is, so
 // nothing that they return may be changed.
 type State struct {
-	steps  int // that have run
+	steps  int // how many steps have run
 	nodes  history[string, Node]
 	groups history[string, Group]
-	quotas history[Quota, *float64] // nil: removed
+	quotas history[Quota, *float64] // a nil value marks a removed quota
 }
 
 // Node returns the state of a node.
@@ -72,13 +72,13 @@ type Node struct {
 type Group struct {
 	Running      bool
 	Disconnected bool   // a step has disconnected it, and no later one has connected it
-	Password     string // that its clients send
+	Password     string // the password that its clients send
 
 	// Moved is a broker that has moved since the group was connected, or "".
 	Moved string
 
-	stores stores // as the steps have left them
-	loaded stores // as they were when it was last connected
+	stores stores // the group's stores as the steps so far have changed them
+	loaded stores // the stores as they were when the group was last connected
 	// unloaded has, by action, the step whose change of the group's own credentials its applications have not loaded yet.
 	unloaded map[topology.Action]*Step
 }

@@ -44,7 +44,7 @@ func (p *Program) Finish(ctx context.Context, stop bool, limit time.Duration, ti
 		e.left = p.kill()
 		return e, nil
 	}
-	left := <-p.left
+	left := <-p.survivors
 	if len(left) > 0 {
 		limited, cancel := context.WithTimeout(ctx, verdict.SettleTime)
 		defer cancel()

@@ -16,7 +16,7 @@ import (
 func OfNode(lab *netlab.Lab, node *netlab.Node, logStart int64) *Program {
 	return &Program{
 		Name: node.Name, Title: "node " + node.Name, log: Log{Path: node.LogPath(), From: logStart}, lab: lab,
-		mark: "BROKERLAB_NODE_DIR=" + filepath.Dir(node.LogPath()), ended: make(chan struct{}), left: make(chan []process, 1),
+		envMarker: "BROKERLAB_NODE_DIR=" + filepath.Dir(node.LogPath()), ended: make(chan struct{}), survivors: make(chan []process, 1),
 	}
 }
 

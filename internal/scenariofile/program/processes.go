@@ -27,7 +27,7 @@ const (
 	terminatedExit = exitPrefix + "143"
 )
 
-// process is what /proc/PID/stat says at one moment.
+// process holds the contents of /proc/PID/stat at one moment.
 type process struct {
 	pid, parent int
 	name        string

@@ -22,24 +22,24 @@ import (
 
 // Program is the user's program, of an exec step or an exec node.
 type Program struct {
-	Name  string // "": it has none
-	Title string // in messages
+	Name  string // "" if the program has no name
+	Title string // how messages refer to the program
 	At    topology.Position
 
-	log      output
-	captured *cappedLog // the same, unless the program is a node
-	lab      *netlab.Lab
-	mark     string // an environment variable that only its processes have
-	pid      int
-	expected string // the status that a later step expects, if it expects one
+	log       output
+	captured  *cappedLog // the same value as log, unless the program is a node
+	lab       *netlab.Lab
+	envMarker string // an environment variable that only its processes have
+	pid       int
+	expected  string // the status that a later step expects, if it expects one
 
 	ended  chan struct{}
-	status string // how it ended, once ended is closed
-	err    error  // why it could not run, once ended is closed
-	// left receives the processes that have outlived a named program.
-	left chan []process
+	status string // the exit status; valid once ended is closed
+	err    error  // why the program could not run; valid once ended is closed
+	// survivors receives the processes that have outlived a named program.
+	survivors chan []process
 
-	endedEarlier bool // before the current step
+	endedEarlier bool // it ended before the current step
 	noted        bool // the result says that it has exited
 	Closed       bool // the result has its verdict
 }
@@ -48,7 +48,7 @@ type Program struct {
 func Start(ctx context.Context, lab *netlab.Lab, s *plan.Step, dir string) (*Program, error) {
 	p := &Program{
 		Name: s.Program.Name, Title: fmt.Sprintf("program of line %d", s.At.Line), At: s.At, lab: lab,
-		mark: "BROKERLAB_STEP=" + strconv.Itoa(s.Number), ended: make(chan struct{}), left: make(chan []process, 1),
+		envMarker: "BROKERLAB_STEP=" + strconv.Itoa(s.Number), ended: make(chan struct{}), survivors: make(chan []process, 1),
 	}
 	if p.Name != "" {
 		p.Title = fmt.Sprintf("program %s of line %d", p.Name, s.At.Line)
@@ -69,7 +69,7 @@ func Start(ctx context.Context, lab *netlab.Lab, s *plan.Step, dir string) (*Pro
 	release()
 	started := make(chan int, 1)
 	c := netlab.Command{Args: s.Program.Cmd, Dir: dir, Stdout: out, Stderr: out, Started: func(p *os.Process) { started <- p.Pid }}
-	c.Env = []string{"BROKERLAB_LAB=" + lab.Name(), "BROKERLAB_LAB_DIR=" + lab.Folder(), p.mark}
+	c.Env = []string{"BROKERLAB_LAB=" + lab.Name(), "BROKERLAB_LAB_DIR=" + lab.Folder(), p.envMarker}
 	for name, value := range s.Program.Env {
 		c.Env = append(c.Env, name+"="+value)
 	}
@@ -104,10 +104,10 @@ func (p *Program) markEnded(ctx context.Context, findLeft bool) {
 			return len(left) == 0, nil
 		})
 	}
-	p.left <- left
+	p.survivors <- left
 }
 
-func (p *Program) processes() []process { return markedProcesses(p.lab, p.mark) }
+func (p *Program) processes() []process { return markedProcesses(p.lab, p.envMarker) }
 
 // HasEnded reports whether the program's first process has ended.
 func (p *Program) HasEnded() bool {

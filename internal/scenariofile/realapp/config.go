@@ -18,11 +18,11 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Spec is a group with the key app, in its lab file.
+// Spec describes a client group that has the key app, together with its lab.
 type Spec struct {
 	*topology.Clients
 	Lab *topology.Lab
-	// Owners is that of the consumer group, for a group that subscribes and is launched.
+	// Owners tracks the partition owners of the consumer group. It is set for a subscribing group that is launched.
 	Owners *health.Owners
 }
 
@@ -153,8 +153,8 @@ func (s *Spec) addTLS(config map[string]string, ca, pem string) {
 	}
 }
 
-// patience returns how long an operation may be unfinished. A wait that the properties ask for does not count.
-func (s *Spec) patience() time.Duration {
+// overdueAfter returns how long an operation may be unfinished. A wait that the properties ask for does not count.
+func (s *Spec) overdueAfter() time.Duration {
 	return condition.Overdue + s.longestOf("linger.ms", "queue.buffering.max.ms", "fetch.max.wait.ms", "fetch.wait.max.ms")
 }
 

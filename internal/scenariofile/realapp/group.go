@@ -22,22 +22,23 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Group is the processes of a group, from [Launch] until [Group.Stop]. Its methods must be called one at a time.
+// Group manages the processes of a client group, from [Launch] until [Group.Stop]. Its methods must be called one at a
+// time.
 type Group struct {
 	// Library is the name and release of the library, once [Group.Ready] has returned.
 	Library string
 
 	spec    *Spec
-	dir     string // of its program and certificates
+	dir     string // the directory with its program and certificates
 	parts   []*part
-	stop    context.CancelFunc // of the goroutine that starts the applications
+	stop    context.CancelFunc // stops the goroutine that starts the applications
 	running sync.WaitGroup
 	stopped bool
-	tally   *fleet.Tally // what the next Take begins with
+	tally   *fleet.Tally // the initial counts for the next Take
 
 	health     *health.Group
 	partitions int
-	brokers    map[string]string // the names of the cluster's, by node.id
+	brokers    map[string]string // the names of the cluster's brokers, by node.id
 
 	mu  sync.Mutex // guards err
 	err error
@@ -49,7 +50,7 @@ type application struct {
 	started atomic.Bool
 }
 
-// part is the applications of one origin, and their process.
+// part holds the applications that come from one subnet and address family, and their process.
 type part struct {
 	*process
 	group    *Group
@@ -57,7 +58,7 @@ type part struct {
 	servers  []string
 	apps     []application
 	kernel   *source.Clients // set before the process starts
-	attempts int             // that a tally has had
+	attempts int             // the attempts that have already been added to a tally
 	pid      atomic.Int64    // 0 until the process has started
 	cpu      health.CPUWatch
 }
@@ -73,7 +74,7 @@ func newGroup(s *Spec) *Group {
 	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally(), partitions: Partitions(s.Lab, s.Topic), brokers: map[string]string{}}
 	g.health = health.NewGroup(health.Spec{
 		Epoch:    time.Now().Add(-now()),
-		Consumer: s.App.Consumer(), Every: s.Every, Patience: s.patience(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
+		Consumer: s.App.Consumer(), Every: s.Every, Patience: s.overdueAfter(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
 	})
 	for _, name := range s.Lab.ClientBrokers() {
 		if n := s.Lab.NodeNamed(name); n.ClusterName() == s.Lab.NodeNamed(s.Broker).ClusterName() {

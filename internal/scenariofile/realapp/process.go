@@ -26,12 +26,12 @@ type process struct {
 	spec  *Spec
 	input *os.File
 	stop  context.CancelFunc
-	// prepared gets the words of the event that answers prepare.
+	// prepared receives the words of the event that responds to prepare.
 	prepared chan []string
 
 	ended chan struct{}
-	err   error    // how it ended, once ended is closed
-	last  []string // lines of its log, once ended is closed
+	err   error    // how the process ended; valid once ended is closed
+	last  []string // the last lines of its log; valid once ended is closed
 }
 
 // listener gets a program's events and warnings, one at a time.

@@ -143,12 +143,12 @@ func (all Groups) SlowestRequests(checks []CheckResult) []string {
 // the condition could hold without that time.
 //
 // Example: delay.max: < 1s for 200 Java producers that start their TLS handshakes together on two cores.
-func (q *question) starvation() string {
+func (q *evaluation) starvation() string {
 	starved := q.total.Health.Starved
-	if starved == 0 || !q.seen.Measured {
+	if starved == 0 || !q.observed.Measured {
 		return ""
 	}
-	without := condition.Between(q.seen.Low, q.seen.High, "")
+	without := condition.Between(q.observed.Low, q.observed.High, "")
 	if q.Metric.Latency != "" {
 		without.Low = max(without.Low-starved.Seconds(), 0)
 	}

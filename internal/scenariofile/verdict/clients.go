@@ -131,7 +131,7 @@ func (all Groups) Absent() []string {
 			lines = slices.Concat(lines, g.outage(), g.unowned(), g.raceForSlots())
 		case g.GaveUp > 0 && g.LastError != "":
 			say(g.GaveUp, "clients have given up", g.LastError)
-		case g.fresh && g.Connected == 0 && g.waited, g.fresh && g.Requests:
+		case g.fresh && g.Connected == 0 && g.hasUntil, g.fresh && g.Requests:
 			say(g.Waiting, "clients are not connected", g.LastError)
 		}
 	}
@@ -160,7 +160,7 @@ func (all Groups) Check(kind string, c *topology.Check) CheckResult {
 	if why := covered.cannotMeasure(m.Name); why != "" {
 		return Judge(kind, c, condition.Unavailable(why))
 	}
-	q := question{Check: c, seen: &o, isUntil: until, groups: measured, total: t}
+	q := evaluation{Check: c, observed: &o, isUntil: until, groups: measured, total: t}
 	o.Gaps = q.gaps()
 	result := Judge(kind, c, q.inUnit(o))
 	if why := q.starvation(); result.Outcome == Failed && why != "" {

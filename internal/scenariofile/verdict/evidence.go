@@ -17,49 +17,49 @@ import (
 // untilTimeout is the wait of a gap that only the step's timeout bounds.
 const untilTimeout = time.Duration(math.MaxInt64)
 
-// question is a condition, and what was observed of the groups that measure it.
-type question struct {
+// evaluation holds a condition and the observation of the groups that measure it.
+type evaluation struct {
 	*topology.Check
-	seen    *condition.Observation
-	isUntil bool
-	groups  Groups
-	total   *fleet.Tally // of the groups
+	observed *condition.Observation
+	isUntil  bool
+	groups   Groups
+	total    *fleet.Tally // the sum of the groups' tallies
 }
 
-func (q *question) counts(counters ...fleet.Counter) bool {
+func (q *evaluation) counts(counters ...fleet.Counter) bool {
 	return slices.Contains(counters, fleet.Counter(q.Metric.Name))
 }
 
 // countsResponses reports whether the metric counts a part of the responses.
-func (q *question) countsResponses() bool {
+func (q *evaluation) countsResponses() bool {
 	return q.counts(fleet.CountErrors, fleet.CountDenied, fleet.CountThrottled)
 }
 
-func (q *question) isDelay() bool { return q.Metric.Latency == "delay" }
+func (q *evaluation) isDelay() bool { return q.Metric.Latency == "delay" }
 
 // isSilent reports whether the metric needs responses, and a group that sends requests got none.
-func (q *question) isSilent(g *Group) bool {
+func (q *evaluation) isSilent(g *Group) bool {
 	needsResponses := q.countsResponses() || q.Metric.Latency == "request" || q.isDelay()
 	sends := g.Requests && g.running() > 0
 	return needsResponses && sends && g.Counts[fleet.CountResponses] == 0
 }
 
 // mayBeHigher is the gap of a value that has no upper bound.
-func (q *question) mayBeHigher(wait time.Duration, why string, args ...any) *condition.Gap {
-	return &condition.Gap{Why: fmt.Sprintf(why, args...), Low: q.seen.Low, High: math.Inf(1), Wait: wait}
+func (q *evaluation) mayBeHigher(wait time.Duration, why string, args ...any) *condition.Gap {
+	return &condition.Gap{Why: fmt.Sprintf(why, args...), Low: q.observed.Low, High: math.Inf(1), Wait: wait}
 }
 
 // mayBeAnything is the gap of a value that says nothing, however long the step waits.
 func mayBeAnything(why string) *condition.Gap { return &condition.Gap{Why: why, High: math.Inf(1)} }
 
 // gaps applies all rules.
-func (q *question) gaps() []condition.Gap {
-	ofEachGroup := []func(*question, *Group) *condition.Gap{
+func (q *evaluation) gaps() []condition.Gap {
+	ofEachGroup := []func(*evaluation, *Group) *condition.Gap{
 		noAttemptHasEnded, credentialsAreUntried, connectionsWillExpire, sendsWithoutAcks, isStillThrottled,
 		quotaIsUntried, modelIsThrottled, aLeaderIsUntried, recordsStillWait, aDelayMayBeUnseen, isHiddenByOthers, libraryMayHaveMoreErrors,
 		membersAreUnheard, responsesPredateTheEnd,
 	}
-	ofAllGroups := []func(*question) *condition.Gap{
+	ofAllGroups := []func(*evaluation) *condition.Gap{
 		neverConnected, applicationsAreUndecided, clientsAreNotDue, shareIsDiluted, gotNoResponse, allGaveUp,
 	}
 	var found []*condition.Gap
@@ -83,9 +83,9 @@ func (q *question) gaps() []condition.Gap {
 // noAttemptHasEnded waits for the first result of a group that the step has just connected.
 //
 // Example: {connect: [a, b], until: {a.connected: 5}, assert: {failed: 0}}. The step can end while b is still in its handshake.
-func noAttemptHasEnded(q *question, g *Group) *condition.Gap {
+func noAttemptHasEnded(q *evaluation, g *Group) *condition.Gap {
 	canTurnFalse := q.Metric.Counter && (q.HoldsAtZero() || q.isShare())
-	justStarted := g.fresh && g.waited
+	justStarted := g.fresh && g.hasUntil
 	if !canTurnFalse || !justStarted || g.tried() {
 		return nil
 	}
@@ -97,7 +97,7 @@ const untried = "no client of group %s has connected since the change: connect i
 // credentialsAreUntried does not count connections from before a change of a certificate, trust or password.
 //
 // Example: {password: {alice: new}, for: 5s, assert: {failed: 0}}. Open connections stay, so nobody has tried the old password.
-func credentialsAreUntried(q *question, g *Group) *condition.Gap {
+func credentialsAreUntried(q *evaluation, g *Group) *condition.Gap {
 	if !q.counts(fleet.CountFailed) || !g.predatesChange() {
 		return nil
 	}
@@ -107,23 +107,23 @@ func credentialsAreUntried(q *question, g *Group) *condition.Gap {
 // connectionsWillExpire does not count connected clients that will need credentials which they have not tried.
 //
 // Example: after that password step, connected: 5 for a group with lifetime: 1m. In a minute all five may be locked out.
-func connectionsWillExpire(q *question, g *Group) *condition.Gap {
+func connectionsWillExpire(q *evaluation, g *Group) *condition.Gap {
 	if q.Metric.Name != "connected" || !g.expires() {
 		return nil
 	}
-	low := q.seen.Low
+	low := q.observed.Low
 	for _, other := range q.groups {
 		if other.expires() {
 			low -= float64(other.Connected)
 		}
 	}
-	return &condition.Gap{Why: fmt.Sprintf(untried, g.Spec.Name), Low: max(low, 0), High: q.seen.High, Wait: SettleTime}
+	return &condition.Gap{Why: fmt.Sprintf(untried, g.Spec.Name), Low: max(low, 0), High: q.observed.High, Wait: SettleTime}
 }
 
 // sendsWithoutAcks does not trust the connections of a producer that gets no responses, once something may have broken them.
 //
 // Example: {cut: [dc, broker1], for: 5s, assert: {dropped: 0}} for a group with acks: 0. Its writes still succeed, into a buffer.
-func sendsWithoutAcks(q *question, g *Group) *condition.Gap {
+func sendsWithoutAcks(q *evaluation, g *Group) *condition.Gap {
 	switch {
 	case g.Spec.Acks != "0" || !q.counts(fleet.CountDropped, fleet.CountTimeouts):
 		return nil
@@ -138,7 +138,7 @@ func sendsWithoutAcks(q *question, g *Group) *condition.Gap {
 // isStillThrottled counts the clients that wait out a throttle time from an earlier response.
 //
 // Example: throttled: 0 in the step after a quota. The broker has muted the clients, so there is no response to count.
-func isStillThrottled(q *question, g *Group) *condition.Gap {
+func isStillThrottled(q *evaluation, g *Group) *condition.Gap {
 	silent := q.isSilent(g)
 	matters := silent || q.Metric.Latency == "request" || q.counts(fleet.CountThrottled)
 	if g.Throttled == 0 || !matters {
@@ -147,7 +147,7 @@ func isStillThrottled(q *question, g *Group) *condition.Gap {
 	gap := q.mayBeHigher(SettleTime, "group %s is still throttled: %d of its clients had a throttle time in their latest response",
 		g.Spec.Name, g.Throttled)
 	if q.Metric.Counter && !silent { // each such client adds at most one
-		gap.High = q.seen.High + float64(q.total.Throttled)
+		gap.High = q.observed.High + float64(q.total.Throttled)
 	}
 	return gap
 }
@@ -155,7 +155,7 @@ func isStillThrottled(q *question, g *Group) *condition.Gap {
 // quotaIsUntried lets applications run for one window of a new quota. A broker throttles nobody before their bytes have filled it.
 //
 // Example: {quota: {user: alice, producer_byte_rate: 1000}, until: {working: 5}}. The first records succeed, whatever the quota.
-func quotaIsUntried(q *question, g *Group) *condition.Gap {
+func quotaIsUntried(q *evaluation, g *Group) *condition.Gap {
 	isWorking := q.Metric.Name == "working"
 	if g.newQuota == 0 || !isWorking && !q.isDelay() {
 		return nil
@@ -163,7 +163,7 @@ func quotaIsUntried(q *question, g *Group) *condition.Gap {
 	gap := q.mayBeHigher(untilTimeout, "group %s has not run for a whole window of its new quota yet: wait longer", g.Spec.Name)
 	if isWorking {
 		gap.Low = 0
-		gap.High = q.seen.High
+		gap.High = q.observed.High
 	}
 	return gap
 }
@@ -171,19 +171,19 @@ func quotaIsUntried(q *question, g *Group) *condition.Gap {
 // modelIsThrottled does not let a throttled model show that it keeps up. Its library sends other requests, and so waits other times.
 //
 // Example: working: 1 for a producer that needs a third more than its quota. Its oldest record is sometimes overdue, and sometimes not.
-func modelIsThrottled(q *question, g *Group) *condition.Gap {
+func modelIsThrottled(q *evaluation, g *Group) *condition.Gap {
 	isThrottled := g.Spec.App != nil && g.Throttled+g.Counts[fleet.CountThrottled] > 0
 	if q.Metric.Name != "working" || !isThrottled {
 		return nil
 	}
 	why := fmt.Sprintf("group %s is a model that a quota throttles: %s", g.Spec.Name, useReal)
-	return &condition.Gap{Why: why, High: q.seen.High, Wait: SettleTime}
+	return &condition.Gap{Why: why, High: q.observed.High, Wait: SettleTime}
 }
 
 // aLeaderIsUntried does not trust the delays of applications that have not had a result from every leader since the action.
 //
 // Example: {cut: [dc, broker3], for: 1s, assert: {delay.max: < 1s}}. The producers' next record for broker3 is not due yet.
-func aLeaderIsUntried(q *question, g *Group) *condition.Gap {
+func aLeaderIsUntried(q *evaluation, g *Group) *condition.Gap {
 	if !q.isDelay() || g.Undecided <= g.NotDue {
 		return nil
 	}
@@ -194,8 +194,8 @@ func aLeaderIsUntried(q *question, g *Group) *condition.Gap {
 // recordsStillWait gives a record that has failed the time until its leader gets the next one.
 //
 // Example: delay.max: < 1m right after a DENY is removed, for producers that send every 10 s.
-func recordsStillWait(q *question, g *Group) *condition.Gap {
-	if !q.isDelay() || !math.IsInf(q.seen.High, 1) || g.Health.Oldest.Request == "" {
+func recordsStillWait(q *evaluation, g *Group) *condition.Gap {
+	if !q.isDelay() || !math.IsInf(q.observed.High, 1) || g.Health.Oldest.Request == "" {
 		return nil
 	}
 	return q.mayBeHigher(g.Round+SettleTime, "the delay of group %s is still growing: %s has not succeeded yet",
@@ -205,18 +205,18 @@ func recordsStillWait(q *question, g *Group) *condition.Gap {
 // aDelayMayBeUnseen adds the time in which a consumer would not have noticed an outage.
 //
 // Example: delay.max: < 1s across a pause of 4 s, for a real consumer with fetch.max.wait.ms: 10000.
-func aDelayMayBeUnseen(q *question, g *Group) *condition.Gap {
+func aDelayMayBeUnseen(q *evaluation, g *Group) *condition.Gap {
 	if !q.isDelay() || g.Health.Unseen == 0 {
 		return nil
 	}
 	why := fmt.Sprintf("group %s: %s", g.Spec.Name, g.Health.UnseenWhy)
-	return &condition.Gap{Why: why, Low: q.seen.Low, High: q.seen.High + g.Health.Unseen.Seconds()}
+	return &condition.Gap{Why: why, Low: q.observed.Low, High: q.observed.High + g.Health.Unseen.Seconds()}
 }
 
 // libraryMayHaveMoreErrors does not bound the errors of a model where those of its library depend on timing.
 //
 // Example: errors: 0 across a short restart, for Java consumers. A commit that falls into it fails, and one that does not succeeds.
-func libraryMayHaveMoreErrors(q *question, g *Group) *condition.Gap {
+func libraryMayHaveMoreErrors(q *evaluation, g *Group) *condition.Gap {
 	isDenied := q.counts(fleet.CountDenied) && g.Counts[fleet.CountDenied] > 0
 	matters := q.counts(fleet.CountErrors) || isDenied
 	if !matters || g.Health.UnsureErrors == "" {
@@ -228,7 +228,7 @@ func libraryMayHaveMoreErrors(q *question, g *Group) *condition.Gap {
 // membersAreUnheard waits for a heartbeat of each member of a consumer group, which is how it learns of a rebalance.
 //
 // Example: {disconnect: a, for: 1s, assert: {b.rebalances: 0}}. The members of b send a heartbeat every 3 s.
-func membersAreUnheard(q *question, g *Group) *condition.Gap {
+func membersAreUnheard(q *evaluation, g *Group) *condition.Gap {
 	if !q.counts(fleet.CountRebalances) || g.Health.Unheard == 0 {
 		return nil
 	}
@@ -239,7 +239,7 @@ func membersAreUnheard(q *question, g *Group) *condition.Gap {
 //
 // Example: {stop: broker1, for: 5s, assert: {errors: 0}} with one broker. A few responses arrive while it shuts down, and
 // over a slow link even afterwards.
-func responsesPredateTheEnd(q *question, g *Group) *condition.Gap {
+func responsesPredateTheEnd(q *evaluation, g *Group) *condition.Gap {
 	needsResponses := q.countsResponses() || q.Metric.Latency == "request"
 	hasSamples := !g.Health.LastAnswered.IsZero() || len(g.Finished[fleet.RequestLatency]) > 0
 	allAreOlder := hasSamples && g.Health.LastAnswered.Before(g.lastEnd)
@@ -252,8 +252,8 @@ func responsesPredateTheEnd(q *question, g *Group) *condition.Gap {
 // isHiddenByOthers does not let one group's responses stand for a group that got none.
 //
 // Example: errors: 0 over the groups a and b, where a got 100 responses and b cannot connect.
-func isHiddenByOthers(q *question, g *Group) *condition.Gap {
-	ofSeveral := q.Prefix == "" && q.seen.Measured
+func isHiddenByOthers(q *evaluation, g *Group) *condition.Gap {
+	ofSeveral := q.Prefix == "" && q.observed.Measured
 	if !ofSeveral || !q.isSilent(g) {
 		return nil
 	}
@@ -263,7 +263,7 @@ func isHiddenByOthers(q *question, g *Group) *condition.Gap {
 // neverConnected decides nothing about clients that do not run yet.
 //
 // Example: late.connected: 0 before the step that connects the group late.
-func neverConnected(q *question) *condition.Gap {
+func neverConnected(q *evaluation) *condition.Gap {
 	if q.total.Started {
 		return nil
 	}
@@ -273,12 +273,12 @@ func neverConnected(q *question) *condition.Gap {
 // applicationsAreUndecided waits until each application has had the time to reach every leader.
 //
 // Example: working: 0 right after a cut, for producers that send every 10 s and have not tried yet.
-func applicationsAreUndecided(q *question) *condition.Gap {
+func applicationsAreUndecided(q *evaluation) *condition.Gap {
 	if q.Metric.Name != "working" || q.total.Undecided == 0 {
 		return nil
 	}
 	why := fmt.Sprintf("%d applications have not heard from every leader in this step yet", q.total.Undecided)
-	gap := &condition.Gap{Why: why, Low: q.seen.Low, High: q.seen.High}
+	gap := &condition.Gap{Why: why, Low: q.observed.Low, High: q.observed.High}
 	for _, g := range q.groups {
 		if g.Undecided > 0 {
 			gap.Wait = max(gap.Wait, g.Round+SettleTime)
@@ -290,7 +290,7 @@ func applicationsAreUndecided(q *question) *condition.Gap {
 // clientsAreNotDue does not end a wait on the latency of the first few clients, or on a share of what they did.
 //
 // Example: until: {admission.p99: < 1s} for 1,000 clients with rate: 10. The first client alone would meet it.
-func clientsAreNotDue(q *question) *condition.Gap {
+func clientsAreNotDue(q *evaluation) *condition.Gap {
 	isOfSamples := q.Metric.Latency != "" || q.Metric.Counter && q.isShare()
 	if !q.isUntil || !isOfSamples || q.total.NotDue == 0 {
 		return nil
@@ -301,23 +301,23 @@ func clientsAreNotDue(q *question) *condition.Gap {
 // shareIsDiluted does not let clients that have not started make a share of the clients look small.
 //
 // Example: waiting: < 5% after one second, for 1,000 clients with rate: 10. All ten that have started may be waiting.
-func shareIsDiluted(q *question) *condition.Gap {
+func shareIsDiluted(q *evaluation) *condition.Gap {
 	if !q.isShare() || q.Metric.Counter || q.total.NotDue == 0 {
 		return nil
 	}
 	why := fmt.Sprintf("%d clients are not due yet", q.total.NotDue)
-	return &condition.Gap{Why: why, Low: q.seen.Low, High: q.seen.High + float64(q.total.NotDue)}
+	return &condition.Gap{Why: why, Low: q.observed.Low, High: q.observed.High + float64(q.total.NotDue)}
 }
 
 // gotNoResponse decides nothing about responses if there were none.
 //
 // Example: denied: 0 for idle clients, which send no request that an ACL could deny.
-func gotNoResponse(q *question) *condition.Gap {
+func gotNoResponse(q *evaluation) *condition.Gap {
 	if !q.countsResponses() || q.total.Counts[fleet.CountResponses] > 0 {
 		return nil
 	}
 	const why = "the clients got no response in this step (only metadata, produce and consume clients send requests)"
-	if q.seen.Low > 0 { // an application has errors without one
+	if q.observed.Low > 0 { // an application has errors without one
 		return q.mayBeHigher(0, why)
 	}
 	return mayBeAnything(why)
@@ -326,7 +326,7 @@ func gotNoResponse(q *question) *condition.Gap {
 // allGaveUp decides no counter for clients that no longer do anything.
 //
 // Example: refused: 0 after a limit was lifted, for clients without reconnect that the limit had refused.
-func allGaveUp(q *question) *condition.Gap {
+func allGaveUp(q *evaluation) *condition.Gap {
 	t := q.total
 	noneRuns := t.Connected+t.Waiting+t.NotDue == 0
 	gaveUpEarlier := t.GaveUp > 0 && len(t.Counts) == 0

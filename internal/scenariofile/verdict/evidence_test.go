@@ -12,14 +12,14 @@ import (
 
 // Each case is the example of a rule: the condition does not pass for the group, and passes once the evidence has come.
 func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
-	each := func(rule func(*question, *Group) *condition.Gap) func(*question) *condition.Gap {
-		return func(q *question) *condition.Gap { return rule(q, q.groups[0]) }
+	each := func(rule func(*evaluation, *Group) *condition.Gap) func(*evaluation) *condition.Gap {
+		return func(q *evaluation) *condition.Gap { return rule(q, q.groups[0]) }
 	}
 	connects := func(g *Group) { g.Counts[fleet.CountOpened]++ }
 	responds := func(g *Group) { g.Counts[fleet.CountResponses]++ }
 	fast := map[fleet.Latency][]time.Duration{fleet.AdmissionLatency: {time.Millisecond}, fleet.DelayLatency: {time.Millisecond}}
 	for name, c := range map[string]struct {
-		rule      func(*question) *condition.Gap
+		rule      func(*evaluation) *condition.Gap
 		condition string
 		tally     fleet.Tally
 		spec      topology.Clients
@@ -27,7 +27,7 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 		evidence  func(*Group)
 	}{
 		"no attempt has ended": {
-			rule: each(noAttemptHasEnded), condition: "failed = 0", group: Group{fresh: true, waited: true}, evidence: connects,
+			rule: each(noAttemptHasEnded), condition: "failed = 0", group: Group{fresh: true, hasUntil: true}, evidence: connects,
 		},
 		"untried credentials": {
 			rule: each(credentialsAreUntried), condition: "failed = 0", tally: fleet.Tally{Connected: 5}, group: Group{changed: true}, evidence: connects,
@@ -94,7 +94,7 @@ func TestEachRuleWithholdsAPassUntilItsEvidenceHasCome(t *testing.T) {
 		if check.Prefix != "" {
 			asked = all[:1]
 		}
-		gap := c.rule(&question{Check: check, seen: new(condition.Exactly(0, "")), isUntil: true, groups: asked, total: asked.sum(false)})
+		gap := c.rule(&evaluation{Check: check, observed: new(condition.Exactly(0, "")), isUntil: true, groups: asked, total: asked.sum(false)})
 		if got := all.Check("until", check); gap == nil || got.Outcome != Inconclusive || got.Note != gap.Why {
 			t.Errorf("%s: %s = %+v, want it inconclusive because of %+v", name, c.condition, got, gap)
 		}

@@ -12,22 +12,23 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-// Group is a client group in one step.
+// Group holds the counts and state of a client group in one step.
 type Group struct {
 	*fleet.Tally
 	Spec  *topology.Clients
-	Round time.Duration // in which an application sends a request to every leader
+	Round time.Duration // the time in which an application sends a request to every leader
 
-	gaveUp  []time.Duration // see [Groups.lostInOutage]
-	fresh   bool            // the step connected it
-	waited  bool            // the step has until
-	stopped bool            // a step has disconnected it
-	changed bool            // see [Ledger.untested]
-	earlier int             // of the attempts that end in this step, those that began before that change
-	moved   string          // a broker that has moved since the group was connected
+	gaveUp   []time.Duration // see [Groups.lostInOutage]
+	fresh    bool            // the step connected it
+	hasUntil bool            // the step has until
+	stopped  bool            // a step has disconnected it
+	changed  bool            // see [Ledger.untested]
+	earlier  int             // how many of the attempts that end in this step began before that change
+	moved    string          // a broker that has moved since the group was connected
 
-	lastEnd  time.Time     // when a step last ended a broker
-	newQuota time.Duration // until a window of the quota that the step has set for its applications has passed
+	lastEnd time.Time // when a step last ended a broker
+	// the time left until a whole window of the quota that this step set for the group has passed
+	newQuota time.Duration
 }
 
 // Groups are those that have been connected, sorted by name.

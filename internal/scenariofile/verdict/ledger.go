@@ -66,16 +66,16 @@ func (l *Ledger) Groups() Groups {
 		details := &l.Tallies[name].Health
 		details.Starved = max(details.Starved, l.starved[name])
 		all = append(all, &Group{
-			Tally:   l.Tallies[name],
-			Spec:    spec,
-			Round:   l.plan.Round(spec),
-			gaveUp:  l.lost[name],
-			stopped: l.step.After.Group(name).Disconnected,
-			fresh:   l.step.Does.Connects && l.step.IsAbout(name),
-			waited:  len(l.step.Until) > 0,
-			changed: changed,
-			earlier: earlier,
-			moved:   l.step.After.Group(name).Moved,
+			Tally:    l.Tallies[name],
+			Spec:     spec,
+			Round:    l.plan.Round(spec),
+			gaveUp:   l.lost[name],
+			stopped:  l.step.After.Group(name).Disconnected,
+			fresh:    l.step.Does.Connects && l.step.IsAbout(name),
+			hasUntil: len(l.step.Until) > 0,
+			changed:  changed,
+			earlier:  earlier,
+			moved:    l.step.After.Group(name).Moved,
 
 			lastEnd:  l.lastEnd,
 			newQuota: max(time.Until(l.quotaSettles[name]), 0),
@@ -152,7 +152,7 @@ func (l *Ledger) AtStart(before Groups) Groups {
 			t.Waiting = 1
 			t.NotDue = c.Count - 1
 		}
-		start = append(start, &Group{Tally: t, Spec: c, fresh: true, waited: true})
+		start = append(start, &Group{Tally: t, Spec: c, fresh: true, hasUntil: true})
 	}
 	return start
 }

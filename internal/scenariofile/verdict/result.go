@@ -12,7 +12,7 @@ import (
 // Outcome is how a scenario, a step or a condition ended.
 type Outcome string
 
-// The outcomes.
+// The outcomes of a condition, a step or a scenario.
 const (
 	Passed       Outcome = "passed"
 	Failed       Outcome = "failed"

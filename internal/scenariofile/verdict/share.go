@@ -10,10 +10,10 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/fleet"
 )
 
-func (q *question) isShare() bool { return q.Metric.Unit == condition.Share }
+func (q *evaluation) isShare() bool { return q.Metric.Unit == condition.Share }
 
 // inUnit turns a count and its gaps into percentages, if the condition is on a share.
-func (q *question) inUnit(count condition.Observation) condition.Observation {
+func (q *evaluation) inUnit(count condition.Observation) condition.Observation {
 	if !q.isShare() {
 		return count
 	}
@@ -40,7 +40,7 @@ func (q *question) inUnit(count condition.Observation) condition.Observation {
 }
 
 // denominator returns the total that the metric is a part of, and how many attempts will add to it with an unknown result.
-func (q *question) denominator() (known, pending int) {
+func (q *evaluation) denominator() (known, pending int) {
 	for _, g := range q.groups {
 		switch {
 		case q.Metric.Counter:
@@ -65,7 +65,7 @@ func (g *Group) pendingAttempts() int {
 }
 
 // fraction says what a share was computed from. The note of a counter does so already.
-func (q *question) fraction(count condition.Observation, total int) string {
+func (q *evaluation) fraction(count condition.Observation, total int) string {
 	if q.Metric.Counter {
 		return count.Note
 	}
