@@ -14,10 +14,10 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// File is the properties of a file, whatever its format.
+// File holds the properties of a file in any supported format.
 type File struct {
 	Settings    map[string]Setting
-	Warnings    []string // each begins with its place
+	Warnings    []string // each begins with its location
 	JavaOptions string   // the KAFKA_OPTS of a container
 	JAASFile    string   // the host's path of the container's JAAS file, if it is mounted
 	Librdkafka  bool     // the file is one of kcat or librdkafka
@@ -47,7 +47,8 @@ type Options struct {
 	Service string
 	// ServiceFlag is how the user gives Service, for messages. The default is --service.
 	ServiceFlag string
-	// Dir is where the files are that a Compose file refers to. The default is the directory of the file's name.
+	// Dir is the base directory for files that a Compose file refers to. The default is the directory of the Compose
+	// file.
 	Dir string
 	// Local is for a process that runs with the configuration. It reads this process's environment variables, and the password
 	// files that a container image would read. Without Local such values are not known.

@@ -202,7 +202,7 @@ func TestOneOfSeveralBrokersIsChosenByName(t *testing.T) {
 const service = "services:\n  kafka:\n    image: apache/kafka\n    environment:\n      KAFKA_LISTENERS: A_B://:1\n" +
 	"      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: A_B:SSL\n"
 
-func TestWhatAFileDoesNotShowIsRefusedWithANextStep(t *testing.T) {
+func TestMissingInformationIsRefusedWithANextStep(t *testing.T) {
 	t.Parallel()
 	doubling := "A=" + secret + "\n" + strings.Repeat("A=$A$A\n", 60)
 	for want, files := range map[string][]string{

@@ -41,7 +41,7 @@ func parseProperties(name string, content []byte, refused []kind) (*javaprops.Fi
 	return file, nil
 }
 
-// sample is a file as the tests for its kind look at it.
+// sample holds a file's content, prepared for the checks that identify its kind.
 type sample struct {
 	content []byte
 	values  map[string]string

@@ -97,7 +97,7 @@ func excerpt(text string) string {
 	return text
 }
 
-// Prefix is what the keys of one listener begin with.
+// Prefix returns the prefix of a listener's config keys: listener.name.<listener>.
 func Prefix(listener string) string { return "listener.name." + strings.ToLower(listener) + "." }
 
 // ListenerKey is the key that sets a property for a listener: the one with the listener's prefix if it is given, else name.

@@ -20,26 +20,27 @@ import (
 
 // Config is the part of a broker's configuration that decides access.
 type Config struct {
-	Properties    map[string]string // every key, overrides applied, values trimmed as Kafka does; may hold secrets
-	Listeners     []Listener        // for clients, in order, without those of controllers; at least one
-	Controllers   []Listener        // of controller.listener.names, in order, if their security is known; without host and port
-	InterBroker   string            // the name of the inter-broker listener, which need not be one of Listeners
-	ListenersSet  bool              // false if Listeners is Kafka's default, as for a fragment of a configuration
-	Rules         *principal.Rules  // ssl.principal.mapping.rules without a listener prefix
-	SuperUsers    string            // super.users
-	AllowEveryone bool              // allow.everyone.if.no.acl.found
-	Authorizer    string            // authorizer.class.name; "" is none
+	Properties map[string]string // every key, overrides applied, values trimmed as Kafka does; may hold secrets
+	Listeners  []Listener        // the client listeners in order, without controller listeners; at least one
+	// the listeners in controller.listener.names whose security is known, in order; without host and port
+	Controllers   []Listener
+	InterBroker   string           // the name of the inter-broker listener, which need not be one of Listeners
+	ListenersSet  bool             // false if Listeners is Kafka's default, as for a fragment of a configuration
+	Rules         *principal.Rules // ssl.principal.mapping.rules without a listener prefix
+	SuperUsers    string           // super.users
+	AllowEveryone bool             // allow.everyone.if.no.acl.found
+	Authorizer    string           // authorizer.class.name; "" is none
 	Release       Release
 	Warnings      []string
 
 	where   map[string]string
-	unknown map[string]string // why a value is not known
+	unknown map[string]string // for each key whose value is unknown, the reason
 }
 
 // Listener is one listener for clients, with its listener.name. overrides applied.
 type Listener struct {
 	principal.Listener
-	Host string // "" is all addresses, or a host that is a placeholder
+	Host string // "" for all addresses, or if the host is a placeholder
 	Port int
 }
 

@@ -114,7 +114,7 @@ func TestATemplateOfAKafkaResourceIsRefusedOnlyWhereItDecidesAccess(t *testing.T
 	}
 }
 
-func TestBrokerFilesAreToldFromTheOtherFilesOfARepository(t *testing.T) {
+func TestBrokerFilesAreDistinguishedFromOtherFilesOfARepository(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]bool{
 		kafkaResource: true, service: true, "super.users=User:a\n": true, "KAFKA_LISTENERS=SSL://:1\n": true, described: true,
