@@ -10,18 +10,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Cluster is the latest list, or all recordings, of each node.
+// Cluster holds the latest list, or all recordings, of each node.
 type Cluster struct {
-	Coverage // of all files
+	Coverage // the combined coverage of all files
 
 	Recording  bool     `json:"recording"` // the rows count opens
 	Notes      []string `json:"notes"`     // for each node: its file, its time and what it is compared with
 	Incomplete []string `json:"incomplete"`
 
 	Brokers int              `json:"-"`
-	Rows    []*kafkalist.Row `json:"-"` // by node; with those of earlier lists
-	Fields  kafkalist.Fields `json:"-"` // the most that one document has
-	Least   kafkalist.Fields `json:"-"` // what all of them have
+	Rows    []*kafkalist.Row `json:"-"` // ordered by node; includes the rows of earlier lists
+	Fields  kafkalist.Fields `json:"-"` // the fields of the document that has the most
+	Least   kafkalist.Fields `json:"-"` // the fields that all documents have
 }
 
 // Cluster selects the documents of each node. Those without a time count as the oldest, in the order of the files.

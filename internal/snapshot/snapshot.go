@@ -67,7 +67,7 @@ type Connection struct {
 	Mechanism                 string // of SASL
 	Software, SoftwareVersion string
 
-	whole *kafkalist.Row // with all fields
+	whole *kafkalist.Row // the full row, with all fields
 }
 
 // Authorized returns the principal that the broker authorizes, or "" if it is not known.

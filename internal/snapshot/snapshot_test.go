@@ -90,7 +90,7 @@ func kafka(version string, connections int) string {
 		{"listenerName": "CLIENTS", "port": 9094, "connections": %d}, {"listenerName": null, "port": 9999, "connections": 3}]}]`, version, connections)
 }
 
-func TestWhatASnapshotLacksIsNamed(t *testing.T) {
+func TestSnapshotReportsWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	for members, want := range map[string]string{
 		`"total": 9`: "1.json has only 1 of 9 connections: list them without --limit",

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// identity tells applications apart.
+// identity holds the attributes that distinguish one application from another.
 type identity struct {
 	clientID, principal, software, version string
 	forwarded                              bool

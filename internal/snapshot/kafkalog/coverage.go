@@ -10,12 +10,13 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Source is the logs of one node: the files with its ID, or else a file with those that were rotated from it.
+// Source describes the logs of one node: the files with its ID, or else one file and its rotated predecessors.
 type Source struct {
-	Name     string  `json:"name"`    // "node ID", or the path without the marks of rotation
-	Node     int32   `json:"nodeId"`  // or -1
-	Level    string  `json:"level"`   // of the authorizer's logger: DEBUG with allowed entries, INFO with only denials, or ""
-	Periods  Periods `json:"periods"` // of the allowed entries, split at long gaps
+	Name string `json:"name"`   // "node ID", or the path without its rotation suffix
+	Node int32  `json:"nodeId"` // or -1
+	// the level of the authorizer's logger: DEBUG if there are allowed entries, INFO if there are only denials, or ""
+	Level    string  `json:"level"`
+	Periods  Periods `json:"periods"` // the times covered by allowed entries, split at long gaps
 	Requests int     `json:"requests"`
 
 	files []string // their names before rotation

@@ -67,7 +67,7 @@ func TestDirectoriesAndPatternsGiveTheLogsOfEachNode(t *testing.T) {
 	}
 }
 
-func TestNoLogOfADirectoryIsSkippedInSilence(t *testing.T) {
+func TestNoLogInADirectoryIsSkippedSilently(t *testing.T) {
 	inDirectory(t, map[string]string{
 		"xz/a.log": apache(denial), "xz/a.log.1.xz": "\xfd7zXZ\x00",
 		"cut/a.log": apache(denial), "cut/a.log.1.gz": zipped(t, sample(t, "4.4.0"))[:2000],
@@ -79,7 +79,7 @@ func TestNoLogOfADirectoryIsSkippedInSilence(t *testing.T) {
 	}
 }
 
-func TestALogIsToldFromACLs(t *testing.T) {
+func TestLogIsDistinguishedFromAnACLFile(t *testing.T) {
 	const started = "[2026-03-02 09:15:04,120] INFO Started\n"
 	inDirectory(t, map[string]string{
 		"a.log.1": "", "b.txt": apache(denial), "c.log.gz": zipped(t, started+apache(denial)), "server.log.2026-03-02-08": started,

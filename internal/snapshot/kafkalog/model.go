@@ -35,9 +35,9 @@ const (
 
 // Log is the content of any number of log files.
 type Log struct {
-	snapshot.Coverage // without times, which it takes for instants
+	snapshot.Coverage // its times are unset, because Coverage would treat them as absolute instants
 
-	From          string   `json:"from,omitempty"` // of all entries, in the form of Seen.Last
+	From          string   `json:"from,omitempty"` // From and Until span all entries, in the format of Seen.Last
 	Until         string   `json:"until,omitempty"`
 	Files         []File   `json:"files"`
 	Sources       []Source `json:"sources"`
@@ -49,7 +49,7 @@ type Log struct {
 	Applications []Application `json:"-"` // from request logs, in the same order
 	FailedLogins []FailedLogin `json:"-"` // from server logs, the most frequent first
 
-	names   []string // of resources, by ID
+	names   []string // resource names, by ID
 	nameIDs map[string]int
 	listers map[Caller]bool
 }
@@ -64,10 +64,10 @@ type File struct {
 	Requests   int    `json:"requests"`   // entries of the request log
 	Deprecated int    `json:"deprecated"` // requests that Kafka marks as deprecated; at the level INFO it logs no others
 
-	isFound     bool    // in a directory or by a pattern
-	maySkip     bool    // if it is not a log, because its argument has other files
-	linesBefore int     // in earlier files
-	periods     Periods // of the allowed entries
+	isFound     bool    // the file was found in a directory or through a pattern
+	maySkip     bool    // skip the file if it is not a log, because its argument matched other files too
+	linesBefore int     // the number of lines in earlier files
+	periods     Periods // the times covered by allowed entries
 }
 
 // Entries returns the number of entries of the authorizer and request logs.

@@ -35,14 +35,14 @@ type reader struct {
 	uses, pages, denials int   // each has a limit
 
 	file   File
-	cause  string // of the file's first line that was not understood
+	cause  string // why the file's first unparsable line was not understood
 	pieces []byte // the start of a line that a container runtime split
 
 	layouts memo[*layout]
 	shape   []byte      // a buffer for the key of a layout
-	written writtenTime // of the latest entry
+	written writtenTime // the time of the latest entry, as written
 	now     moment      // the same, parsed
-	period  Period      // of all entries
+	period  Period      // the time span of all entries
 
 	heads  memo[*head]
 	tails  memo[*tail]
@@ -50,8 +50,8 @@ type reader struct {
 	bursts map[Caller]*burst
 
 	senders        memo[sender]
-	applications   map[identity]int  // to the index in log.Applications
-	connections    map[uint64]int    // likewise, from a hash
+	applications   map[identity]int  // maps to an index in log.Applications
+	connections    map[uint64]int    // maps a connection's hash to an index in log.Applications
 	topicNames     map[string]string // by ID
 	lists          map[call]int      // the requests for all topics
 	requestPeriods Periods

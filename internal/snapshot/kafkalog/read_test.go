@@ -128,7 +128,7 @@ func TestLogsOfKafkaReleasesGiveTheirChecks(t *testing.T) {
 	}
 }
 
-func TestAChecksRuleIsRead(t *testing.T) {
+func TestMatchingRuleOfACheckIsParsed(t *testing.T) {
 	const matching = "MatchingAcl(acl=StandardAcl[resourceType=GROUP, resourceName=%s, patternType=LITERAL, principal=User:*, host=*, operation=ALL, permissionType=DENY])"
 	for rule, want := range map[string]string{"SuperUser": "SuperUser false", fmt.Sprintf(matching, "*"): "MatchingAcl true", fmt.Sprintf(matching, "a"): "MatchingAcl false"} {
 		c := read(t, apache(strings.Replace(denial, "DefaultDeny", rule, 1))).all()[0]

@@ -48,7 +48,7 @@ type Check struct {
 type Series struct {
 	Decision
 
-	Count   int // of entries
+	Count   int // the number of entries
 	Periods Periods
 
 	log   *Log
