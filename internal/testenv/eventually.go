@@ -8,13 +8,14 @@ import (
 // Timeout bounds a wait in a test. It is long because it only ends a test that has already failed.
 const Timeout = time.Minute
 
-// Eventually polls ok until it returns true, and fails tb after [Timeout]. what names the awaited state.
-func Eventually(tb testing.TB, what string, ok func() bool) {
+// Eventually polls ok until it returns true, and fails tb after [Timeout]. description names the awaited state in the
+// failure message.
+func Eventually(tb testing.TB, description string, ok func() bool) {
 	tb.Helper()
 	deadline := time.Now().Add(Timeout)
 	for pause := time.Millisecond; !ok(); pause = min(2*pause, 20*time.Millisecond) {
 		if time.Now().After(deadline) {
-			tb.Fatalf("timed out after %v waiting for: %s", Timeout, what)
+			tb.Fatalf("timed out after %v waiting for: %s", Timeout, description)
 		}
 		<-time.After(pause)
 	}

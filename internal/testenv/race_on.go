@@ -2,5 +2,5 @@
 
 package testenv
 
-// Race tells that a test was built with the race detector, under which arithmetic takes ten times as long.
+// Race reports whether the test was built with the race detector, which slows computation about tenfold.
 const Race = true

@@ -1,5 +1,5 @@
-// Package testenv checks the world around a test: what it may do here (root, file descriptors), and that it leaves nothing
-// behind (descriptors, namespaces). Helpers take the test and clean up after themselves.
+// Package testenv has helpers for tests. They skip a test that lacks root or enough file descriptors, detect leaked
+// descriptors, and poll for a condition.
 package testenv
 
 import (
@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// NeedRoot skips tb unless it runs as root: making namespaces and loading BPF programs needs it.
+// NeedRoot skips tb unless it runs as root, which is needed to create namespaces and load BPF programs.
 func NeedRoot(tb testing.TB) {
 	tb.Helper()
 	if os.Geteuid() != 0 {
@@ -24,7 +24,7 @@ func Long(tb testing.TB, reason string) {
 	}
 }
 
-// NeedFiles raises the soft limit of open files to the hard one, and skips tb where that is below n.
+// NeedFiles raises the soft descriptor limit to the hard limit. It skips tb if the hard limit is below n.
 func NeedFiles(tb testing.TB, n uint64) {
 	tb.Helper()
 	var limit syscall.Rlimit
@@ -40,23 +40,24 @@ func NeedFiles(tb testing.TB, n uint64) {
 	}
 }
 
-// NoLeakedFiles fails tb when it ends with more open descriptors than it had when this was called. Call it first, so that
-// every clean-up registered later has run by then. Not for parallel tests: descriptors belong to the process.
+// NoLeakedFiles fails tb if more descriptors are open at the end of the test than now. Call it first, so that all
+// cleanups registered later run before the check. Do not use it in parallel tests, because descriptors belong to the
+// whole process.
 func NoLeakedFiles(tb testing.TB) {
 	tb.Helper()
-	before := openFiles(tb)
+	before := countDescriptors(tb)
 	tb.Cleanup(func() {
-		if after := openFiles(tb); after > before {
+		if after := countDescriptors(tb); after > before {
 			tb.Errorf("open files = %d at the end, want at most the %d of the beginning", after, before)
 		}
 	})
 }
 
-func openFiles(tb testing.TB) int {
+func countDescriptors(tb testing.TB) int {
 	tb.Helper()
 	names, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
 		tb.Fatalf("count open files: %v", err)
 	}
-	return len(names) - 1 // the folder just read
+	return len(names) - 1 // do not count the descriptor that ReadDir used
 }
