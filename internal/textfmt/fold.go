@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Fold breaks the lines of each paragraph anew, none longer than width. Paragraphs are set apart by an empty line. One that is indented is a
-// table, and stays as it is; one that begins with "- " is a list, each of whose items begins a line.
+// Fold rewraps each paragraph of text to width. Paragraphs are separated by an empty line. An indented paragraph is
+// treated as a table and left unchanged. A paragraph that begins with "- " is a list, and each item starts on a new
+// line.
 func Fold(text string, width int) string {
 	const bullet = "- "
 	paragraphs := strings.Split(strings.TrimSpace(text), "\n\n")

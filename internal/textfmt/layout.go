@@ -66,7 +66,7 @@ func (l *Layout) widths(rows [][]string, moved []string) (widths []int, fits boo
 			flexible = append(flexible, k)
 		}
 	}
-	return widths, fit(widths, flexible, cmp.Or(l.Least, leastWidth))
+	return widths, shrinkToFit(widths, flexible, cmp.Or(l.Least, leastWidth))
 }
 
 // cutMiddle shortens s to at most width columns, of which two thirds are its end.

@@ -19,7 +19,7 @@ const columnGap = 2
 // PrintTable prints rows as a table. If it is wider than [TableWidth], the flexible columns are truncated, the widest first.
 func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
 	widths := columnWidths(rows)
-	fit(widths, flexible, leastWidth)
+	shrinkToFit(widths, flexible, leastWidth)
 	var text strings.Builder
 	writeRows(&text, rows, widths, false)
 	_, err := io.WriteString(w, text.String())
@@ -29,23 +29,23 @@ func PrintTable(w io.Writer, rows [][]string, flexible ...int) error {
 // leastWidth is the width to which a column may be cut.
 const leastWidth = 8
 
-// fit narrows the flexible columns, the widest first, until the table fits or they have the least width. It reports whether the table
-// fits. A column with a width below zero is not shown.
-func fit(widths, flexible []int, least int) bool {
-	over := -columnGap - TableWidth
+// shrinkToFit narrows the flexible columns, the widest first, until the table fits or they all reach minWidth. It
+// reports whether the table fits. A column with a negative width is hidden.
+func shrinkToFit(widths, flexible []int, minWidth int) bool {
+	excess := -columnGap - TableWidth
 	for _, n := range widths {
 		if n >= 0 {
-			over += columnGap + n
+			excess += columnGap + n
 		}
 	}
-	for ; over > 0 && len(flexible) > 0; over-- {
+	for ; excess > 0 && len(flexible) > 0; excess-- {
 		widest := slices.MaxFunc(flexible, func(a, b int) int { return cmp.Compare(widths[a], widths[b]) })
-		if widths[widest] <= least {
+		if widths[widest] <= minWidth {
 			break
 		}
 		widths[widest]--
 	}
-	return over <= 0
+	return excess <= 0
 }
 
 // Columns appends rows to text as a table, and truncates nothing. flags is 0 or [AlignRight].
@@ -67,7 +67,7 @@ func columnWidths(rows [][]string) []int {
 	return widths
 }
 
-func writeRows(text *strings.Builder, rows [][]string, widths []int, right bool) {
+func writeRows(text *strings.Builder, rows [][]string, widths []int, alignRight bool) {
 	for _, row := range rows {
 		var line strings.Builder
 		for i, cell := range row {
@@ -77,7 +77,7 @@ func writeRows(text *strings.Builder, rows [][]string, widths []int, right bool)
 				width = Width(cell)
 			}
 			padding := strings.Repeat(" ", widths[i]+columnGap-width)
-			if right {
+			if alignRight {
 				line.WriteString(padding + cell)
 			} else {
 				line.WriteString(cell + padding)

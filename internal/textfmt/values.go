@@ -17,8 +17,8 @@ import (
 // Unknown is printed for what a broker does not know.
 const Unknown = "-"
 
-// Shown is a value as it may be printed: what could steer a terminal or hide text is escaped, for clients choose their
-// names; nothing at all becomes "-".
+// Shown escapes the characters of s that could control a terminal or hide text, because clients choose strings such as
+// their own names. It returns "-" for an empty string.
 func Shown(s string) string {
 	if s == "" {
 		return Unknown
@@ -48,7 +48,8 @@ func ShownLines(text string) string { return betweenBreaks.ReplaceAllStringFunc(
 
 var betweenBreaks = regexp.MustCompile(`[^\n\t]+`)
 
-// Timestamp is since for programs: to the millisecond, and nil when not known.
+// Timestamp formats Unix milliseconds for machine-readable output, in UTC with millisecond precision. It returns nil
+// for 0, which means unknown.
 func Timestamp(millis int64) *string {
 	if millis == 0 {
 		return nil
@@ -56,15 +57,15 @@ func Timestamp(millis int64) *string {
 	return new(time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05.000Z"))
 }
 
-// Plural is a number of things.
-func Plural(n int, what string) string {
+// Plural formats a count with its noun, such as "1 broker" or "2 brokers".
+func Plural(n int, noun string) string {
 	if n == 1 {
-		return "1 " + what
+		return "1 " + noun
 	}
-	if strings.HasSuffix(what, "x") {
-		return fmt.Sprintf("%d %ses", n, what)
+	if strings.HasSuffix(noun, "x") {
+		return fmt.Sprintf("%d %ses", n, noun)
 	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // PadGap appends spaces to s up to width, and at least one.
@@ -72,7 +73,7 @@ func PadGap(s string, width int) string {
 	return s + strings.Repeat(" ", max(width-Width(s), 1))
 }
 
-// Age prints a duration in two units at most.
+// Age formats a duration with at most two units.
 func Age(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
@@ -88,7 +89,7 @@ func Age(d time.Duration) string {
 	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
 }
 
-// Micros prints a number of microseconds in two units at most.
+// Micros formats a number of microseconds as a duration with at most two units.
 func Micros(n int64) string {
 	d := time.Duration(n) * time.Microsecond
 	if d < time.Millisecond {
@@ -97,7 +98,7 @@ func Micros(n int64) string {
 	return Age(d)
 }
 
-// Time prints milliseconds since 1970 to the second, as KIP-1329's table does; 0 is not known.
+// Time formats Unix milliseconds in UTC to the second, as KIP-1329's table does. It returns [Unknown] for 0.
 func Time(millis int64) string {
 	if millis == 0 {
 		return Unknown
@@ -122,7 +123,7 @@ func ShownName(name string) string {
 	return Shown(name)
 }
 
-// ShortAddress is an address in its shortest notation. Other text is returned as it is.
+// ShortAddress returns an IP address in its shortest notation. It returns any other text unchanged.
 func ShortAddress(address string) string {
 	if a, err := netip.ParseAddr(address); err == nil {
 		return a.Unmap().String()
@@ -130,11 +131,11 @@ func ShortAddress(address string) string {
 	return address
 }
 
-// Joined formats values as one list.
-func Joined[T fmt.Stringer](all []T) string {
-	texts := make([]string, len(all))
-	for i := range all {
-		texts[i] = all[i].String()
+// Joined formats the values and joins them with spaces.
+func Joined[T fmt.Stringer](values []T) string {
+	texts := make([]string, len(values))
+	for i := range values {
+		texts[i] = values[i].String()
 	}
 	return strings.Join(texts, " ")
 }

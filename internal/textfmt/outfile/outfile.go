@@ -113,7 +113,7 @@ func replace(path string, content []byte, perm fs.FileMode, old fs.FileInfo) err
 	}
 	defer f.Cleanup() //nolint:errcheck // the error of the write matters more
 	if old == nil {
-		give(f.File)
+		chownToSudoUser(f.File)
 	} else if owner, ok := old.Sys().(*syscall.Stat_t); ok {
 		_ = f.Chown(int(owner.Uid), int(owner.Gid)) // only root may give a file away
 	}
@@ -135,7 +135,7 @@ func overwrite(path string, content []byte, perm fs.FileMode, isNew bool) (err e
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if isNew {
-		give(f)
+		chownToSudoUser(f)
 	}
 	size, err := f.Seek(0, io.SeekEnd)
 	if err != nil {

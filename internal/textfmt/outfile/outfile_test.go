@@ -89,7 +89,7 @@ func TestAPipeIsWrittenTo(t *testing.T) {
 	expectMode(t, pipe, fs.ModeType, fs.ModeNamedPipe)
 }
 
-func TestADeviceStays(t *testing.T) {
+func TestDeviceIsNotReplaced(t *testing.T) {
 	var null unix.Stat_t
 	must(t, unix.Stat(os.DevNull, &null))
 	node := filepath.Join(t.TempDir(), "null")

@@ -41,7 +41,7 @@ func MkdirAll(dir string) error {
 	if err != nil {
 		return err
 	}
-	give(f)
+	chownToSudoUser(f)
 	return f.Close()
 }
 
@@ -55,9 +55,10 @@ func Joinable(dir string) string {
 	return dir
 }
 
-// give makes the sudo user the owner of the new file f, if they could have created it themselves. It judges the open directory that
-// holds f, so neither the spelling of the path nor a link that changes meanwhile matters.
-func give(f *os.File) {
+// chownToSudoUser makes the user who ran sudo the owner of the new file f, if that user could have created it. It
+// checks the opened directory that contains f, so the result depends neither on the spelling of the path nor on a
+// symbolic link that changes concurrently.
+func chownToSudoUser(f *os.File) {
 	uid, gid, sudo := SudoUser()
 	if !sudo {
 		return

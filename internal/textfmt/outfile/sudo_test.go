@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestUnderSudoTheUserGetsWhatTheyCouldHaveCreated(t *testing.T) {
+func TestUnderSudoTheUserOwnsFilesTheyCouldHaveCreated(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to give files away")
 	}
