@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestOverVerifiesTheDialedNameAndClosesAfterAFailure(t *testing.T) {
+func TestWrapDialVerifiesTheDialedNameAndClosesAfterAFailure(t *testing.T) {
 	server := httptest.NewTLSServer(nil) // its certificate is for example.com and the loopback addresses
 	defer server.Close()
 	roots := x509.NewCertPool()

@@ -36,7 +36,8 @@ func ForHost(config *tls.Config, host string) *tls.Config {
 	return c
 }
 
-// VerifyChain checks a server's certificates against roots, or the system's if that is nil. It does not check the name.
+// VerifyChain verifies a server's certificate chain against roots, or against the system roots if roots is nil. It does
+// not check the host name.
 func VerifyChain(s tls.ConnectionState, roots *x509.CertPool) error {
 	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, c := range s.PeerCertificates[1:] {

@@ -1,6 +1,6 @@
-// Package tlsstate frees what a connection of crypto/tls keeps and does not need while it is idle. It finds unexported fields
-// by reflection, and leaves alone those that a Go release has changed. It never reads or changes a key. The caller must be the
-// connection's only user during each call.
+// Package tlsstate frees the memory that an idle crypto/tls connection keeps but does not need. It finds unexported
+// fields by reflection, and skips any field that a Go release has changed. It never reads or changes a key. The caller
+// must be the connection's only user during each call.
 package tlsstate
 
 import (
@@ -13,9 +13,8 @@ import (
 	"unsafe"
 )
 
-// maxPostHandshake is how many bytes of an unfinished handshake message a
-// client may leave behind once its handshake is over. All it may send is a
-// KeyUpdate of five bytes.
+// maxPostHandshake is the most bytes of an incomplete handshake message that may stay buffered after the handshake. At
+// that point, the only valid message from a client is a five-byte KeyUpdate.
 const maxPostHandshake = 64
 
 var (
@@ -23,19 +22,19 @@ var (
 	errUnfinished = errors.New("unfinished handshake message after the handshake")
 )
 
-// Fields are the offsets in crypto/tls's Conn of what an idle connection
-// does not need: two buffers that stay as large as the largest record was, the
-// parsed certificates, and secrets that only exporters and tickets use. A field
-// that a Go release renames or changes is left alone (its offset is 0, where
-// Conn has another one); a test fails then.
+// Fields holds the offsets of the tls.Conn fields that an idle connection does not need: two buffers that keep the size
+// of the largest record, the parsed certificates, and secrets that only exporters and session tickets use.
+//
+// If a Go release renames a field or changes its type, the field is skipped and a test fails. Offset 0 marks such a
+// field, because none of these is the first field of tls.Conn.
 type Fields struct {
 	rawInput, hand, input            uintptr
 	peerCertificates, verifiedChains uintptr
 	ekm, resumptionSecret            uintptr
 }
 
-// Find looks the fields up. The error names every one that is missing
-// or of another type; the offsets of the others are right all the same.
+// Find looks up the offsets. The error names each field that is missing or has an unexpected type. The other offsets
+// are valid even then.
 func Find() (Fields, error) {
 	var f Fields
 	conn := reflect.TypeFor[tls.Conn]()
@@ -68,7 +67,7 @@ func Find() (Fields, error) {
 		*want.offset = field.Offset
 	}
 	if f.rawInput == 0 || f.input == 0 {
-		f.rawInput, f.input = 0, 0 // of no use, and no safe one, without each other
+		f.rawInput, f.input = 0, 0 // neither field is useful or safe to change without the other
 	}
 	if missing != nil {
 		return f, fmt.Errorf("crypto/tls.Conn has no fields %v of the expected types", missing)
@@ -76,7 +75,7 @@ func Find() (Fields, error) {
 	return f, nil
 }
 
-// field returns the field of conn at an offset, nil when there is none.
+// field returns a pointer to the field of conn at offset, or nil if offset is 0.
 func field[T any](conn *tls.Conn, offset uintptr) *T {
 	if offset == 0 {
 		return nil
@@ -84,7 +83,7 @@ func field[T any](conn *tls.Conn, offset uintptr) *T {
 	return (*T)(unsafe.Add(unsafe.Pointer(conn), offset)) //nolint:gosec // the offset and the type were checked against the real struct
 }
 
-// clearField sets a field to its zero value, if it is there.
+// clearField sets the field of conn at offset to its zero value. It does nothing if offset is 0.
 func clearField[T any](conn *tls.Conn, offset uintptr) {
 	if p := field[T](conn, offset); p != nil {
 		var zero T
@@ -92,7 +91,8 @@ func clearField[T any](conn *tls.Conn, offset uintptr) {
 	}
 }
 
-// ForgetHandshake drops what only the handshake and its observers needed.
+// ForgetHandshake drops the certificates and the exporter and resumption secrets, which are not needed after the
+// handshake has been inspected.
 func (f *Fields) ForgetHandshake(conn *tls.Conn) {
 	clearField[func(string, []byte, int) ([]byte, error)](conn, f.ekm)
 	clearField[[]byte](conn, f.resumptionSecret)
@@ -100,8 +100,8 @@ func (f *Fields) ForgetHandshake(conn *tls.Conn) {
 	clearField[[][]*x509.Certificate](conn, f.verifiedChains)
 }
 
-// LendRecord has conn decrypt its next record where that is; DropBuffers must
-// take the memory back. False: conn has to read the record as any other.
+// LendRecord makes record the input buffer of conn, so that conn decrypts it in place. The caller must call DropBuffers
+// afterwards to take the memory back. If LendRecord returns false, conn must read the record in the usual way.
 func (f *Fields) LendRecord(conn *tls.Conn, record []byte) bool {
 	raw := field[bytes.Buffer](conn, f.rawInput)
 	if raw == nil || raw.Len() > 0 {
@@ -111,17 +111,16 @@ func (f *Fields) LendRecord(conn *tls.Conn, record []byte) bool {
 	return true
 }
 
-// DropBuffers takes away the memory of records that are read and of handshake
-// messages that are handled. An error means that crypto/tls keeps what it
-// should not: the connection must not be read from again.
+// DropBuffers releases the buffers of records and handshake messages that conn has processed. An error means that conn
+// still had unprocessed data, and conn must not be read again.
 func (f *Fields) DropBuffers(conn *tls.Conn) error {
 	raw, input := field[bytes.Buffer](conn, f.rawInput), field[bytes.Reader](conn, f.input)
 	if raw != nil && input != nil {
-		left := raw.Len() + input.Len()
+		unread := raw.Len() + input.Len()
 		*raw = bytes.Buffer{}
 		input.Reset(nil)
-		if left > 0 {
-			return fmt.Errorf("%w: %d bytes", errHalfRead, left)
+		if unread > 0 {
+			return fmt.Errorf("%w: %d bytes", errHalfRead, unread)
 		}
 	}
 	hand := field[bytes.Buffer](conn, f.hand)
