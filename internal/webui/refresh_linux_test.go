@@ -109,6 +109,6 @@ func crowdedBroker(b *testing.B, connections int) string {
 
 func cpuTime() time.Duration {
 	var used syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // cannot fail for this process
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // cannot fail for RUSAGE_SELF
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }

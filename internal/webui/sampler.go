@@ -22,7 +22,7 @@ type sampler struct {
 	stop   func() // returns when the goroutine has ended
 }
 
-// state is what the sampler publishes. It does not change.
+// state is an immutable snapshot that the sampler publishes.
 type state struct {
 	sample          *observe.Sample // its Time is zero before the first sample
 	history         []moment

@@ -32,9 +32,9 @@ type Source interface {
 	Detail(ctx context.Context, s *observe.Sample, query url.Values) (*Detail, error)
 }
 
-// Table is the connection table before paging.
+// Table holds the connection table before paging.
 type Table struct {
-	Unit    string // what a row is, in the singular
+	Unit    string // the singular noun for a row
 	Columns []Column
 	Total   int
 	Omitted int // matching rows beyond the query's limit, which Total does not include

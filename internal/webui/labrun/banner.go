@@ -26,7 +26,7 @@ var bannerTemplate string
 
 // banner shows what the run is doing: its steps, and the client groups of a scenario. Safe for concurrent use.
 type banner struct {
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	latest    *update
 	histories map[string]history // by the scenario's title
 }

@@ -1,10 +1,11 @@
 //go:build linux
 
-// Package labrun is the web page of a run: brokerlab run --ui.
+// Package labrun serves the web page of brokerlab run --ui.
 //
-// Watching must not change a verdict. The page is therefore served by a child process, whose goroutines and file descriptors the
-// specs' leak checks do not count: [Start] starts it and sends it what the run is doing, and [Serve] is its life. It never connects
-// to a broker. It reads the kernel, the lab's owner process, and the counts that the run takes anyway.
+// Watching must not change a verdict. The page is therefore served by a child process, whose goroutines and file
+// descriptors the specs' leak checks do not count. [Start] starts the child and sends it the run's progress, and
+// [Serve] is the child's main loop. The child never connects to a broker. It reads from the kernel and the lab's owner
+// process, and uses the counts that the run collects anyway.
 package labrun
 
 import (
@@ -42,13 +43,13 @@ type greeting struct {
 type update struct {
 	labfeed.State
 
-	Note  string   `json:"note"`  // the spec, or how the run has ended
+	Note  string   `json:"note"`  // the current spec, or how the run ended
 	Step  string   `json:"step"`  // what the latest step is doing
-	Steps []string `json:"steps"` // those of a spec, so far
+	Steps []string `json:"steps"` // the steps of the current spec so far
 	Ended bool     `json:"ended"`
 }
 
-// Page is the run's end of the page. Safe for concurrent use.
+// Page is the run's handle on the child process that serves the page. It is safe for concurrent use.
 type Page struct {
 	url     string
 	child   *exec.Cmd
@@ -56,9 +57,9 @@ type Page struct {
 	stop    chan struct{}
 	sending sync.WaitGroup
 
-	mu           sync.Mutex // guards what follows
+	mu           sync.Mutex // guards the fields below
 	begun        bool       // a spec has been seen; before that, the runner replaces Ginkgo's suite without a lock
-	step, detail string     // of a scenario file
+	step, detail string     // the current step of a scenario file
 }
 
 // Start starts a program that calls [Serve]. Call it before the runner runs the specs.

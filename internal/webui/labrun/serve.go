@@ -16,7 +16,8 @@ import (
 // lingerTime is how long the end of a run is served: long enough for an open page to fetch it.
 const lingerTime = webui.DefaultInterval + time.Second
 
-// Serve serves the page of the run that called [Start], until its input ends. The run prints an error of the address.
+// Serve serves the page of the run that called [Start], until its input ends. If it cannot listen on address, it sends
+// the error to the run, which prints it.
 //
 //nolint:contextcheck // the samplers end with the server
 func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) error {
@@ -24,7 +25,7 @@ func Serve(ctx context.Context, address string, in io.Reader, out io.Writer) err
 	if err != nil {
 		return json.NewEncoder(out).Encode(greeting{Error: err.Error()})
 	}
-	defer server.Close() //nolint:errcheck // the process ends
+	defer server.Close() //nolint:errcheck // the process is about to exit
 	if err := json.NewEncoder(out).Encode(greeting{URL: server.URL()}); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func TestALargeLabIsCollapsedWithoutHidingCutsAndImpairedLinks(t *testing.T) {
 	}))
 }
 
-func TestWhatCannotBeReadIsNotShownAsZero(t *testing.T) {
+func TestUnreadableCountsAreNotShownAsZero(t *testing.T) {
 	g, r := NewWithT(t), labOf(1)
 	r.Lab.Subnets[0].Link = &topology.Link{RTT: time.Second}
 	r.Status.State, r.Tables[1].Err = netlab.LabOwnerless, errors.New("<gone>")

@@ -27,7 +27,7 @@ type reading struct {
 	At     time.Time
 	Lab    *topology.Lab
 	Status *netlab.Status
-	Tables []table // of each node of Status
+	Tables []table // one for each node of Status
 }
 
 // table is the part of a node's socket table that belongs to its listeners.
