@@ -303,10 +303,10 @@ func checkKafkaValue(name, value string) error {
 	}
 	err := c.Check(value)
 	invalid, ok := errors.AsType[*kafkaconfig.InvalidError](err)
-	if !ok || invalid.Why == "" {
+	if !ok || invalid.Reason == "" {
 		return err
 	}
-	text := displayValue(name, value) + ": " + invalid.Why
+	text := displayValue(name, value) + ": " + invalid.Reason
 	if c.Min != nil {
 		text += " (allowed: from " + strconv.FormatFloat(*c.Min, 'f', -1, 64)
 		if c.Max != nil {

@@ -280,7 +280,7 @@ func TestNodesDoNotInheritThePriorityOfLinks(t *testing.T) {
 // that client and server wait for a CPU.
 func BenchmarkLinkRTT(b *testing.B) {
 	const clients, rtt = 2000, 80 * time.Millisecond
-	testenv.NeedFiles(b, 3*clients)
+	testenv.NeedDescriptors(b, 3*clients)
 	lab := startLab(b, echoNode+`subnets: {wan: {cidr: 10.1.0.0/16, link: {rtt: 80ms}}}`, Options{})
 	wan := lab.Subnets()[0]
 	var connects, echoes []time.Duration

@@ -79,7 +79,7 @@ func TestSleepableProgramsUseOnlyPreallocatedMaps(t *testing.T) {
 
 func TestLoadFailsWithoutACgroup(t *testing.T) {
 	testenv.NeedRoot(t)
-	testenv.NoLeakedFiles(t)
+	testenv.NoLeakedDescriptors(t)
 	if c, err := Load(Options{Cgroup: t.TempDir()}); err == nil {
 		closeQuietly(c)
 		t.Error("Load(a folder that is no cgroup) = nil, want an error")

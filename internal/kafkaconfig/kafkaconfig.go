@@ -208,21 +208,21 @@ func SplitList(value string) []string {
 
 // InvalidError reports a value that Kafka rejects, with Kafka's message.
 type InvalidError struct {
-	Name, Value, Why string
-	message          string // if set, replaces the whole message; Kafka's errors for lists have a different form
+	Name, Value, Reason string
+	message             string // if set, replaces the whole message; Kafka's errors for lists have a different form
 }
 
 func (e *InvalidError) Error() string {
 	if e.message != "" {
 		return e.message
 	}
-	return fmt.Sprintf("Invalid value %s for configuration %s: %s", e.Value, e.Name, e.Why)
+	return fmt.Sprintf("Invalid value %s for configuration %s: %s", e.Value, e.Name, e.Reason)
 }
 
 // Check validates a value as Kafka's ConfigDef does, but does not check that a class exists. The error is an
 // [*InvalidError].
 func (c Config) Check(value string) error {
-	invalid := func(reason string) error { return &InvalidError{Name: c.Name, Value: value, Why: reason} }
+	invalid := func(reason string) error { return &InvalidError{Name: c.Name, Value: value, Reason: reason} }
 	trimmed := strings.TrimSpace(value)
 	switch c.Type {
 	case Boolean:
@@ -279,10 +279,10 @@ func (c Config) checkNumber(value string) error {
 		n, normalized = float64(integer), strconv.FormatInt(integer, 10)
 	}
 	if err != nil {
-		return &InvalidError{Name: c.Name, Value: value, Why: "Not a number of type " + string(c.Type)}
+		return &InvalidError{Name: c.Name, Value: value, Reason: "Not a number of type " + string(c.Type)}
 	}
 	format := func(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
-	invalid := func(reason string) error { return &InvalidError{Name: c.Name, Value: normalized, Why: reason} }
+	invalid := func(reason string) error { return &InvalidError{Name: c.Name, Value: normalized, Reason: reason} }
 	switch {
 	case c.Name == "compression.gzip.level" && n != -1 && (n < 1 || n > 9):
 		return invalid("Value must be between 1 and 9 or equal to -1")
@@ -334,5 +334,5 @@ func (c Config) checkChoice(value string) error {
 		}
 		reason = "String must be one of (case insensitive): "
 	}
-	return &InvalidError{Name: c.Name, Value: value, Why: reason + strings.Join(c.Choices, ", ")}
+	return &InvalidError{Name: c.Name, Value: value, Reason: reason + strings.Join(c.Choices, ", ")}
 }

@@ -79,7 +79,7 @@ func (r ResourceConfig) checkThrottledReplicas(value string) error {
 		if !replicaPattern().MatchString(e) && strings.TrimSpace(strings.Join(entries, "")) != "*" {
 			return &InvalidError{
 				Name: r.Name, Value: "[" + strings.Join(entries, ", ") + "]",
-				Why: r.Name + " must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...",
+				Reason: r.Name + " must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...",
 			}
 		}
 	}
@@ -103,7 +103,7 @@ func (r ResourceConfig) checkOffsetReset(value string) error {
 	if byDuration && durationPattern().MatchString(duration) && strings.ContainsAny(duration, "0123456789") && !strings.Contains(duration, "-") {
 		return nil
 	}
-	return &InvalidError{Name: r.Name, Value: value, Why: "Invalid value `" + value + "` for configuration " + r.Name +
+	return &InvalidError{Name: r.Name, Value: value, Reason: "Invalid value `" + value + "` for configuration " + r.Name +
 		". The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'."}
 }
 

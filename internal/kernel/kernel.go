@@ -22,16 +22,16 @@ type Feature string
 
 // Features.
 const (
-	BTF        Feature = "btf"        // the kernel provides its BTF type information
-	BPF        Feature = "bpf"        // BPF maps and programs can be created
-	Cgroup2    Feature = "cgroup2"    // the whole cgroup2 hierarchy is mounted
-	Accounting Feature = "accounting" // connections can be counted exactly: all programs load and attach
-	Seeding    Feature = "seeding"    // connections that existed before counting began can be counted
-	Listing    Feature = "listing"    // counted connections can be listed
-	SockDiag   Feature = "sock_diag"  // the socket table can be read
-	Namespaces Feature = "namespaces" // network namespaces can be created
-	Repair     Feature = "repair"     // TCP_REPAIR works, so a client can vanish without FIN or RST
-	Files      Feature = "files"      // the descriptor limit allows many connections in one process
+	BTF         Feature = "btf"        // the kernel provides its BTF type information
+	BPF         Feature = "bpf"        // BPF maps and programs can be created
+	Cgroup2     Feature = "cgroup2"    // the whole cgroup2 hierarchy is mounted
+	Accounting  Feature = "accounting" // connections can be counted exactly: all programs load and attach
+	Seeding     Feature = "seeding"    // connections that existed before counting began can be counted
+	Listing     Feature = "listing"    // counted connections can be listed
+	SockDiag    Feature = "sock_diag"  // the socket table can be read
+	Namespaces  Feature = "namespaces" // network namespaces can be created
+	Repair      Feature = "repair"     // TCP_REPAIR works, so a client can vanish without FIN or RST
+	Descriptors Feature = "files"      // the descriptor limit allows many connections in one process
 )
 
 // featureInfo describes a feature: its purpose, how to get it, how to probe it, and the capabilities that it requires.
@@ -74,7 +74,7 @@ func featureTable() []featureInfo {
 		{Namespaces, "labs", "run as root (CAP_SYS_ADMIN), on a kernel with CONFIG_NET_NS", probeNamespaces, []capability{capSysAdmin}},
 		{Repair, "clients that disappear without FIN or RST", "run as root (CAP_NET_ADMIN)", probeRepair, []capability{capNetAdmin}},
 		{
-			Files, "thousands of connections in one process",
+			Descriptors, "thousands of connections in one process",
 			fmt.Sprintf("raise the limit of open files to %d: ulimit -n, or LimitNOFILE= of the service", minDescriptors), probeDescriptors, nil,
 		},
 	}
@@ -92,15 +92,15 @@ func Features() []Feature {
 // Error reports that a feature does not work.
 type Error struct {
 	Feature Feature
-	Serves  string // what the feature is needed for
-	Get     string // how to get the feature; "" if it was forced off
+	Purpose string // what the feature is needed for
+	Remedy  string // how to get the feature; "" if it was forced off
 	Err     error  // the cause
 }
 
 func (e *Error) Error() string {
 	text := fmt.Sprintf("%s: %v", e.Feature, e.Err)
-	if e.Get != "" {
-		text += " (" + e.Get + ")"
+	if e.Remedy != "" {
+		text += " (" + e.Remedy + ")"
 	}
 	return text
 }
@@ -128,13 +128,13 @@ var errUserNamespace = errors.New("eBPF is not available in a user namespace")
 
 // explain finds the cause of an error of the feature, and the next step.
 func (r featureInfo) explain(err error) *Error {
-	e := &Error{Feature: r.feature, Serves: r.purpose, Get: r.remedy, Err: wrapPrivilegeError(err, r.capabilities...)}
+	e := &Error{Feature: r.feature, Purpose: r.purpose, Remedy: r.remedy, Err: wrapPrivilegeError(err, r.capabilities...)}
 	switch {
 	case slices.Contains(r.capabilities, capBPF) && inUserNamespace():
 		e.Err = errUserNamespace
-		e.Get = "run with sudo on the host"
+		e.Remedy = "run with sudo on the host"
 	case errors.Is(err, ErrPartialHierarchy):
-		e.Get = getHierarchy
+		e.Remedy = getHierarchy
 	}
 	return e
 }
@@ -209,9 +209,9 @@ func (s Set) String() string { return joinFeatures(slices.Sorted(maps.Keys(s))) 
 // Status is the result of probing one feature.
 type Status struct {
 	Feature Feature
-	Serves  string
+	Purpose string
 	Err     error // nil if the feature works
-	Get     string
+	Remedy  string
 }
 
 // Probe probes every feature. Features that are forced off are reported as missing without a probe. It takes well under
@@ -219,15 +219,15 @@ type Status struct {
 func Probe(ctx context.Context, off Set) []Status {
 	var statuses []Status
 	for _, r := range featureTable() {
-		s := Status{Feature: r.feature, Serves: r.purpose}
+		s := Status{Feature: r.feature, Purpose: r.purpose}
 		switch {
 		case off.Has(r.feature):
-			s.Err, s.Get = ErrForcedOff, "unset "+EnvOff
+			s.Err, s.Remedy = ErrForcedOff, "unset "+EnvOff
 		default:
 			if err := r.probe(ctx); err != nil {
 				explained := r.explain(err)
 				s.Err = explained.Err
-				s.Get = explained.Get
+				s.Remedy = explained.Remedy
 			}
 		}
 		statuses = append(statuses, s)

@@ -16,7 +16,7 @@ func TestForcingAFeatureOffAlsoDisablesItsDependents(t *testing.T) {
 	for f, also := range map[Feature][]Feature{
 		SockDiag: nil, BTF: {Accounting, Seeding, Listing}, BPF: {Accounting, Seeding, Listing},
 		Cgroup2: {Accounting, Seeding, Listing}, Accounting: {Seeding, Listing}, Seeding: nil, Listing: nil,
-		Namespaces: nil, Repair: nil, Files: nil,
+		Namespaces: nil, Repair: nil, Descriptors: nil,
 	} {
 		set, err := ParseSet(" " + string(f) + ",")
 		if err != nil {
@@ -38,8 +38,8 @@ func TestForcingAFeatureOffAlsoDisablesItsDependents(t *testing.T) {
 		all[f] = true
 	}
 	for _, s := range Probe(t.Context(), all) {
-		if !errors.Is(s.Err, ErrForcedOff) || !strings.Contains(s.Get, EnvOff) {
-			t.Errorf("Probe() of %s = %v (%s), want it forced off by %s", s.Feature, s.Err, s.Get, EnvOff)
+		if !errors.Is(s.Err, ErrForcedOff) || !strings.Contains(s.Remedy, EnvOff) {
+			t.Errorf("Probe() of %s = %v (%s), want it forced off by %s", s.Feature, s.Err, s.Remedy, EnvOff)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func TestEveryFeatureHasAPurposeAndARemedy(t *testing.T) {
 		t.Errorf("Explain(nil) = %v, want nil", err)
 	}
 	err := Explain(SockDiag, errors.New("no such thing"))
-	if e, ok := errors.AsType[*Error](err); !ok || e.Get == "" || !strings.Contains(err.Error(), "sock_diag: no such thing (") {
+	if e, ok := errors.AsType[*Error](err); !ok || e.Remedy == "" || !strings.Contains(err.Error(), "sock_diag: no such thing (") {
 		t.Errorf("Explain() = %v, want what, and how to get it", err)
 	}
 }
@@ -127,7 +127,7 @@ func TestEBPFErrorsInAUserNamespaceNameItAsTheCause(t *testing.T) {
 
 func TestProbeLeaksNoDescriptors(t *testing.T) {
 	Probe(t.Context(), nil) // the first call may open descriptors that stay open for the life of the process
-	testenv.NoLeakedFiles(t)
+	testenv.NoLeakedDescriptors(t)
 	for _, s := range Probe(t.Context(), nil) {
 		t.Logf("%-12s %v", s.Feature, s.Err)
 	}

@@ -29,5 +29,5 @@ func OverTLS(dial tlsparams.Dial, lab *netlab.Lab, user string) (tlsparams.Dial,
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	return tlsparams.Over(dial, config), nil
+	return tlsparams.WrapDial(dial, config), nil
 }

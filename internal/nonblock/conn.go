@@ -18,8 +18,8 @@ type Conn struct {
 	raw syscall.RawConn
 }
 
-// New wraps a *net.TCPConn in a [Conn]. It returns any other connection unchanged.
-func New(conn net.Conn) net.Conn {
+// Wrap wraps a *net.TCPConn in a [Conn]. It returns any other connection unchanged.
+func Wrap(conn net.Conn) net.Conn {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
 		return conn

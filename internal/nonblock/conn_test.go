@@ -18,7 +18,7 @@ func newConnPair(t *testing.T) (client, server *Conn) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		return New(conn).(*Conn)
+		return Wrap(conn).(*Conn)
 	}
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

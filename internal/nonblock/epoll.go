@@ -14,7 +14,7 @@ import (
 type Epoll struct {
 	FD   int
 	File *os.File        // owns FD; its read deadline ends a wait
-	Raw  syscall.RawConn // its Read waits until a function that calls [Look] returns true
+	Raw  syscall.RawConn // its Read waits until a function that calls [PollEpoll] returns true
 }
 
 // NewEpoll creates an epoll instance.

@@ -30,8 +30,8 @@ func Splice(from, to, n int) (int, error) {
 	return syscallResult(unix.RawSyscall6(unix.SYS_SPLICE, uintptr(from), 0, uintptr(to), 0, uintptr(n), unix.SPLICE_F_NONBLOCK))
 }
 
-// Look calls epoll_pwait(2) with a zero timeout, so it never blocks.
-func Look(epoll int, events []unix.EpollEvent) (int, error) {
+// PollEpoll calls epoll_pwait(2) with a zero timeout, so it never blocks.
+func PollEpoll(epoll int, events []unix.EpollEvent) (int, error) {
 	return syscallResult(unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)) //nolint:gosec // the length is passed with the pointer
 }
 

@@ -20,7 +20,7 @@ func CheckListener(name string, listeners []string) error {
 		if l != "" && strings.EqualFold(l, name) {
 			return nil
 		} else if l != "" {
-			known = append(known, textfmt.Shown(strings.ToUpper(l)))
+			known = append(known, textfmt.Printable(strings.ToUpper(l)))
 		}
 	}
 	slices.Sort(known)
@@ -65,7 +65,7 @@ func limitedBrokers(ctx context.Context, cl *admin.Client, nodes []int32) (limit
 	all, _ := cl.DescribeLimits(ctx, admin.LimitsFilter{Listener: new(""), Addresses: 1, Nodes: nodes}) // a failed broker gets no note
 	for _, a := range all {
 		if slices.ContainsFunc([]string{"max.connections", "max.ssl.connections"}, func(name string) bool {
-			l := LimitOf(a, name, "")
+			l := FindLimit(a, name, "")
 			return l != nil && l.Value != protocol.NoLimit
 		}) {
 			limited = append(limited, a.NodeID)
@@ -81,13 +81,13 @@ func evictions(ctx context.Context, cl *target.Cluster, a *protocol.DescribeLimi
 		return nil
 	}
 	note := func(name, reason string) {
-		l := LimitOf(a, name, "")
+		l := FindLimit(a, name, "")
 		if l == nil || l.Value == protocol.NoLimit || l.InUse <= float64(l.Value) && !evicted(ctx, cl.Admin, a.NodeID, reason, since) {
 			return
 		}
 		notes = append(notes, fmt.Sprintf("broker %d exceeded %s=%d with this command's connection to the inter-broker listener %s. "+
 			"As in Kafka, it closes a client connection to make room (close reason %s)",
-			a.NodeID, name, l.Value, textfmt.Shown(a.Listeners[i].ListenerName), reason))
+			a.NodeID, name, l.Value, textfmt.Printable(a.Listeners[i].ListenerName), reason))
 	}
 	note("max.connections", "evicted_max_connections")
 	if a.Listeners[i].TLS {

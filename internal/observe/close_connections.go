@@ -73,8 +73,8 @@ func (c *Closing) Find(ctx context.Context, cl *target.Cluster, f admin.CloseFil
 	return err
 }
 
-// CloseAtOnce is the most connection IDs in one close request. That many take a few hundred kilobytes.
-const CloseAtOnce = 5_000
+// CloseBatchSize is the most connection IDs in one close request. That many take a few hundred kilobytes.
+const CloseBatchSize = 5_000
 
 // Close closes the selected connections by ID. It works on all brokers concurrently, and closes each broker's
 // connections in the order of Rows.
@@ -91,7 +91,7 @@ func (c *Closing) Close(ctx context.Context, cl *target.Cluster, progress func(s
 	)
 	for node, rows := range byNode {
 		wg.Go(func() {
-			for batch := range slices.Chunk(rows, CloseAtOnce) {
+			for batch := range slices.Chunk(rows, CloseBatchSize) {
 				pending, err := closeBatch(ctx, cl, node, batch)
 				mu.Lock()
 				c.Pending += pending

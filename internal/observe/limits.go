@@ -12,9 +12,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// LimitOf returns the named limit of a listener, or of the whole broker if listener is "". It returns nil if there is
+// FindLimit returns the named limit of a listener, or of the whole broker if listener is "". It returns nil if there is
 // no such limit.
-func LimitOf(resp *protocol.DescribeLimitsResponse, name, listener string) *protocol.DescribeLimitsResponseLimit {
+func FindLimit(resp *protocol.DescribeLimitsResponse, name, listener string) *protocol.DescribeLimitsResponseLimit {
 	for i := range resp.Limits {
 		if l := &resp.Limits[i]; l.Name == name && l.ListenerName == listener {
 			return l
@@ -29,14 +29,14 @@ func LimitPhrase(name, scope string) string {
 		return textfmt.Unknown
 	}
 	if scope == "" {
-		return textfmt.Shown(name)
+		return textfmt.Printable(name)
 	}
-	return textfmt.Shown(name) + " of the " + textfmt.Shown(scope)
+	return textfmt.Printable(name) + " of the " + textfmt.Printable(scope)
 }
 
 // NextPhrase says what happens to a connection, for how long and because of which limit.
 func NextPhrase(n *protocol.DescribeLimitsResponseNext) string {
-	text := textfmt.Shown(n.Outcome)
+	text := textfmt.Printable(n.Outcome)
 	if n.Millis > 0 {
 		text += ", " + textfmt.Age(time.Duration(n.Millis)*time.Millisecond) + " or more"
 	}
@@ -48,14 +48,14 @@ func NextPhrase(n *protocol.DescribeLimitsResponseNext) string {
 
 // limitOf converts a limit of the broker, or of a listener, which inherits the broker's value unless it has its own.
 func limitOf(a *protocol.DescribeLimitsResponse, name, listener string) Limit {
-	l := LimitOf(a, name, listener)
+	l := FindLimit(a, name, listener)
 	if l == nil {
 		return Limit{}
 	}
 	if listener != "" {
 		name = cmp.Or(l.SetBy, name)
 	}
-	return Limit{Name: textfmt.Shown(name), Value: l.Value}
+	return Limit{Name: textfmt.Printable(name), Value: l.Value}
 }
 
 // Shares reports whether the limit of a total applies to l.
@@ -171,7 +171,7 @@ func WithoutHeld(a *protocol.DescribeLimitsResponse) *protocol.DescribeLimitsRes
 	b, corrected := (&Reading{Limits: a}).Broker(), *a
 	corrected.Listeners, corrected.Limits = slices.Clone(a.Listeners), slices.Clone(a.Limits)
 	use := func(row *Listener, limit, listener string) {
-		if l := LimitOf(&corrected, limit, listener); l != nil && row.Broker.Known {
+		if l := FindLimit(&corrected, limit, listener); l != nil && row.Broker.Known {
 			l.InUse = float64(row.Broker.N)
 		}
 	}

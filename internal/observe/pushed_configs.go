@@ -44,7 +44,7 @@ type pushKey struct {
 // preceding list request. Brokers that failed in it are skipped.
 func ReadPushed(ctx context.Context, cl *admin.Client, f admin.DescribeFilter, listErr error) Pushed {
 	var responses []*protocol.DescribeClientConfigsResponse
-	_ = target.Beside(ctx, cl, f.Nodes, listErr, func(nodes []int32) (err error) {
+	_ = target.FollowUp(ctx, cl, f.Nodes, listErr, func(nodes []int32) (err error) {
 		responses, err = cl.DescribeClientConfigs(ctx, admin.ClientConfigsFilter{
 			Principal: f.Principal, Address: f.Address, Listener: f.Listener, Software: withoutVersion(f.Software), Nodes: nodes,
 		})
@@ -64,9 +64,9 @@ func indexPushed(responses []*protocol.DescribeClientConfigsResponse) Pushed {
 	return pushed
 }
 
-// Of returns the configuration that the client of a connection has pushed, or nil. exact reports whether it was pushed
+// Lookup returns the configuration that the client of a connection has pushed, or nil. exact reports whether it was pushed
 // over this same connection.
-func (pushed Pushed) Of(r *Row) (pusher *Pusher, config *protocol.DescribeClientConfigsResponseConfiguration, exact bool) {
+func (pushed Pushed) Lookup(r *Row) (pusher *Pusher, config *protocol.DescribeClientConfigsResponseConfiguration, exact bool) {
 	p, ok := pushed[pushKey{
 		r.NodeID, configpush.Printable(r.Principal), r.ClientAddress, configpush.Printable(r.Client()), r.ListenerName,
 		configpush.Printable(r.SoftwareName), configpush.Printable(r.SoftwareVersion),
@@ -84,7 +84,7 @@ func (pushed Pushed) Of(r *Row) (pusher *Pusher, config *protocol.DescribeClient
 
 // Text describes the pushed configuration of a connection's client for display. It returns "" if there is none.
 func (pushed Pushed) Text(r *Row) string {
-	p, config, exact := pushed.Of(r)
+	p, config, exact := pushed.Lookup(r)
 	switch {
 	case p == nil:
 		return ""

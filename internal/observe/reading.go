@@ -104,7 +104,7 @@ func (r *Reading) listener(b *Broker, l *protocol.DescribeLimitsResponseListener
 	if own, ok := r.Slots[l.ListenerName]; ok {
 		row.Broker, row.Waiting = Exactly(own.Listed), queue.Plus(Exactly(own.Held))
 	}
-	row.Name, row.Protocol, row.Exempt = textfmt.Shown(l.ListenerName), l.SecurityProtocol, l.Protected
+	row.Name, row.Protocol, row.Exempt = textfmt.Printable(l.ListenerName), l.SecurityProtocol, l.Protected
 	row.Limit = limitOf(r.Limits, kafkalimits.MaxConnections, l.ListenerName)
 	if r.Closed != nil {
 		row.Refused = refusedOn(r.Closed, l.ListenerName)
@@ -114,7 +114,7 @@ func (r *Reading) listener(b *Broker, l *protocol.DescribeLimitsResponseListener
 }
 
 func (*Reading) noteWaits(b *Broker, l *protocol.DescribeLimitsResponseListener) {
-	name := textfmt.Shown(l.ListenerName)
+	name := textfmt.Printable(l.ListenerName)
 	if q := &l.AcceptQueue; q.Exactness != protocol.ExactnessExact {
 		b.Sources = append(b.Sources, "The accept queue of "+name+" is "+q.Exactness+": "+q.Why+".")
 	}
@@ -127,7 +127,7 @@ func (*Reading) noteWaits(b *Broker, l *protocol.DescribeLimitsResponseListener)
 func (r *Reading) socket(l *kafkalist.Listener) Listener {
 	p := r.Process
 	row := Listener{
-		Name: textfmt.Shown(cmp.Or(l.Name, "port "+strconv.Itoa(int(l.Address.Port())))), Protocol: l.Protocol,
+		Name: textfmt.Printable(cmp.Or(l.Name, "port "+strconv.Itoa(int(l.Address.Port())))), Protocol: l.Protocol,
 		Broker: Exactly(int64(l.Connections)), Kernel: Exactly(int64(l.Connections + l.Queue)),
 		Waiting: Count{N: int64(l.Queue), Known: true, Lower: !p.Agent || p.Incomplete || l.Backlog > 0 && l.Queue > l.Backlog},
 	}
@@ -211,7 +211,7 @@ func (r *Reading) addTotals(b *Broker) {
 		if sum.Limit.Name == "" || members == 0 || members == 1 && !sum.Limit.Set() {
 			continue
 		}
-		if used := LimitOf(r.Limits, total[1], "").InUse; r.Process == nil && r.Slots == nil && !math.IsNaN(used) {
+		if used := FindLimit(r.Limits, total[1], "").InUse; r.Process == nil && r.Slots == nil && !math.IsNaN(used) {
 			sum.Broker = Exactly(int64(used)) // with the listeners that a filter has left out
 		}
 		b.Totals = append(b.Totals, sum)

@@ -97,7 +97,7 @@ func TestUsageFromSocketsDoesNotExceedAReachedLimit(t *testing.T) {
 	process.Rows = slices.Repeat([]Row{{Local: process.Listeners[0].Address}}, 13)
 	raw := kafkalimits.FromProperties(map[string]string{"listeners": "SSL://:1", "listener.name.ssl.max.connections": "12"}, process)
 	got := WithoutHeld(raw)
-	if used := LimitOf(got, kafkalimits.MaxConnections, "SSL").InUse; used != 12 || LimitOf(got, kafkalimits.MaxConnections, "").InUse != 12 || got.Listeners[0].Connections != 12 || raw.Listeners[0].Connections != 13 {
+	if used := FindLimit(got, kafkalimits.MaxConnections, "SSL").InUse; used != 12 || FindLimit(got, kafkalimits.MaxConnections, "").InUse != 12 || got.Listeners[0].Connections != 12 || raw.Listeners[0].Connections != 13 {
 		t.Errorf("WithoutHeld() has %v in use and %d open, want 12 of each in a copy", used, got.Listeners[0].Connections)
 	}
 }

@@ -73,7 +73,7 @@ func ClosedFilter(f admin.DescribeFilter) admin.ClosedFilter {
 func ClosedBeside(ctx context.Context, cl *admin.Client, f admin.ClosedFilter, earlier error) (
 	closed []*protocol.DescribeClosedConnectionsResponse, err error,
 ) {
-	err = target.Beside(ctx, cl, f.Nodes, earlier, func(nodes []int32) (failed error) {
+	err = target.FollowUp(ctx, cl, f.Nodes, earlier, func(nodes []int32) (failed error) {
 		f.Nodes = nodes
 		closed, failed = DescribeClosed(ctx, cl, f)
 		return failed

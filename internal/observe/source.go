@@ -57,11 +57,11 @@ func (s *Source) Read(ctx context.Context, f admin.DescribeFilter, ask func(cont
 			return err
 		})
 	}
-	if len(s.Processes) == 0 || target.Nobody(asked) {
+	if len(s.Processes) == 0 || target.IsTotalFailure(asked) {
 		return rows, asked
 	}
 	listed, err := s.list(ctx, f)
-	if target.Nobody(err) {
+	if target.IsTotalFailure(err) {
 		return nil, err
 	}
 	rows = append(listed, rows...)
@@ -86,7 +86,7 @@ func (s *Source) coverBrokers(cl *admin.Client, selected []int32, asked error) {
 	s.Coverage.ClusterID, brokers = cl.LastCluster()
 	for _, id := range brokers {
 		failed := slices.ContainsFunc(admin.BrokerErrors(asked), func(e *admin.BrokerError) bool { return e.NodeID == id })
-		if !failed && !target.Nobody(asked) && (len(selected) == 0 || slices.Contains(selected, id)) {
+		if !failed && !target.IsTotalFailure(asked) && (len(selected) == 0 || slices.Contains(selected, id)) {
 			s.Coverage.Add(snapshot.Node{ID: id, Broker: true})
 		}
 	}
@@ -101,7 +101,7 @@ func (s *Source) OpenAndClosed(ctx context.Context, f admin.DescribeFilter, sinc
 		list = Describe
 	}
 	open, err = s.Read(ctx, f, func(ctx context.Context, cl *admin.Client) (rows []*Row, err error) {
-		if rows, err = list(ctx, cl, f); !target.Nobody(err) {
+		if rows, err = list(ctx, cl, f); !target.IsTotalFailure(err) {
 			closed, err = ClosedBeside(ctx, cl, since, err)
 		}
 		return rows, err

@@ -185,11 +185,11 @@ func countChanges(before, after *protocol.DescribeKernelResponsePort) int64 {
 func buildCounts(resp *protocol.DescribeKernelResponse, port *protocol.DescribeKernelResponsePort, conns []admin.Connection) *Counts {
 	c := &Counts{
 		Listener: port.ListenerName, Port: uint16(port.Port), Kernel: port.Gauge.Established,
-		Known:      Known{AcceptQueue: port.AcceptQueue, Closing: port.Closing},
+		Unlisted:   Unlisted{AcceptQueue: port.AcceptQueue, Closing: port.Closing},
 		LowerBound: resp.Exactness == broker.KernelLowerBound,
 	}
 	if b := port.Broker; b != nil {
-		c.Known.Held, c.Known.Queued = b.Held, b.Queued
+		c.Unlisted.Held, c.Unlisted.Queued = b.Held, b.Queued
 	}
 	for i := range conns {
 		conn := &conns[i]

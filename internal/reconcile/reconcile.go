@@ -24,8 +24,8 @@ type Conn struct {
 	Closing     bool   // a final response is being delayed or sent
 }
 
-// Known counts the connections in each state that the broker's list does not show.
-type Known struct {
+// Unlisted counts the connections in each state that the broker's list does not show.
+type Unlisted struct {
 	AcceptQueue int64 // established but not yet accepted; this count comes from the kernel
 	Held        int64 // accepted but not yet admitted: held by the acceptor, or delayed by a rate limit
 	Queued      int64 // admitted, waiting for their network thread
@@ -41,7 +41,7 @@ type Counts struct {
 	Unmatched []Conn // listed connections whose socket the kernel does not know
 	// Handshaking is the number of listed connections that have not finished the TLS handshake or authentication.
 	Handshaking int64
-	Known       Known
+	Unlisted    Unlisted
 	// Changed is the number of connections that opened or closed while the list was read.
 	Changed int64
 	// LowerBound is set if Kernel is only a lower bound.
@@ -111,7 +111,7 @@ func Compare(c *Counts) Result {
 	// The broker can list more sockets known to the kernel than the kernel counts, because the two are read at
 	// different times.
 	missing := max(0, c.Broker-int64(len(c.Unmatched))-c.Kernel)
-	kernelOnly := r.attributeUnlisted(c.Kernel-r.Matched, c.Known)
+	kernelOnly := r.attributeUnlisted(c.Kernel-r.Matched, c.Unlisted)
 	changed := min(missing, c.Changed)
 	r.Changed -= changed
 	missing -= changed
@@ -125,7 +125,7 @@ func Compare(c *Counts) Result {
 
 // attributeUnlisted distributes n connections, which the kernel counts and the broker does not list, over the states
 // that the list does not show. It returns how many are left over.
-func (r *Result) attributeUnlisted(n int64, unlisted Known) int64 {
+func (r *Result) attributeUnlisted(n int64, unlisted Unlisted) int64 {
 	for _, class := range []struct {
 		limit int64
 		sum   *int64

@@ -40,10 +40,10 @@ func TestCompareClassifiesEveryDifference(t *testing.T) {
 		{name: "nothing"},
 		{
 			name: "in the accept queue, held, queued and closing",
-			in:   Counts{Kernel: 6, Known: Known{AcceptQueue: 1, Held: 1, Queued: 1, Closing: 3}},
+			in:   Counts{Kernel: 6, Unlisted: Unlisted{AcceptQueue: 1, Held: 1, Queued: 1, Closing: 3}},
 			want: Result{Kernel: 6, AcceptQueue: 1, Held: 1, Queued: 1, Closing: 3},
 		},
-		{name: "more than the known states hold", in: Counts{Kernel: 3, Known: Known{AcceptQueue: 1}}, want: Result{Kernel: 3, AcceptQueue: 1, KernelOnly: 2}},
+		{name: "more than the known states hold", in: Counts{Kernel: 3, Unlisted: Unlisted{AcceptQueue: 1}}, want: Result{Kernel: 3, AcceptQueue: 1, KernelOnly: 2}},
 		{
 			name: "changes explain only as many as changed",
 			in:   Counts{Kernel: 1, Broker: 2, Unmatched: []Conn{conn("a", 7, 7), conn("b", 8, 8)}, Changed: 2},
@@ -54,7 +54,7 @@ func TestCompareClassifiesEveryDifference(t *testing.T) {
 		{name: "equal", in: Counts{Kernel: 5, Broker: 5, Handshaking: 2}, want: Result{Kernel: 5, Broker: 5, Matched: 5, Handshaking: 2}},
 		{
 			name: "known states",
-			in:   Counts{Kernel: 9, Broker: 5, Known: Known{AcceptQueue: 1, Held: 1, Queued: 5}},
+			in:   Counts{Kernel: 9, Broker: 5, Unlisted: Unlisted{AcceptQueue: 1, Held: 1, Queued: 5}},
 			want: Result{Kernel: 9, Broker: 5, Matched: 5, AcceptQueue: 1, Held: 1, Queued: 2},
 		},
 		{name: "a leak", in: Counts{Kernel: 6, Broker: 5}, want: Result{Kernel: 6, Broker: 5, Matched: 5, KernelOnly: 1}},
@@ -110,7 +110,7 @@ func TestConfirmKeepsOnlyPersistentDifferences(t *testing.T) {
 }
 
 func TestStringOmitsEmptyClasses(t *testing.T) {
-	r := Compare(&Counts{Listener: "SSL", Port: 9093, Kernel: 7, Broker: 5, Known: Known{AcceptQueue: 1}})
+	r := Compare(&Counts{Listener: "SSL", Port: 9093, Kernel: 7, Broker: 5, Unlisted: Unlisted{AcceptQueue: 1}})
 	if got, want := r.String(), "SSL (port 9093): kernel 7, broker 5, 1 in the accept queue, 1 UNEXPLAINED in the kernel only"; got != want {
 		t.Errorf("String() = %q, want %q", got, want)
 	}
@@ -128,7 +128,7 @@ func TestClassesAlwaysSumToTheDifference(t *testing.T) {
 	counts := func() *Counts {
 		c := &Counts{
 			Kernel: n() + n(), Broker: n() + n(), Changed: n(), LowerBound: n() == 0,
-			Known: Known{AcceptQueue: n(), Held: n(), Queued: n(), Closing: n()},
+			Unlisted: Unlisted{AcceptQueue: n(), Held: n(), Queued: n(), Closing: n()},
 		}
 		for range min(n(), c.Broker) {
 			c.Unmatched = append(c.Unmatched, Conn{Cookie: uint64(n()), Closing: n() == 0})

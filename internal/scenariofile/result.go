@@ -62,7 +62,7 @@ type StepResult struct {
 // Text is the step as the terminal shows it. The notes of a step that did not pass are in its message instead.
 func (s *StepResult) Text() string {
 	var text strings.Builder // it never fails
-	_ = textfmt.PrintHanging(&text, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, textfmt.Shown(s.Name), s.Seconds))
+	_ = textfmt.PrintHanging(&text, s.Outcome.Mark()+" ", fmt.Sprintf("%d. %s (%.1fs)", s.Number, textfmt.Printable(s.Name), s.Seconds))
 	rows := make([][]string, len(s.Checks))
 	for i := range s.Checks {
 		c := &s.Checks[i]

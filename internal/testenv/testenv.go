@@ -24,8 +24,8 @@ func Long(tb testing.TB, reason string) {
 	}
 }
 
-// NeedFiles raises the soft descriptor limit to the hard limit. It skips tb if the hard limit is below n.
-func NeedFiles(tb testing.TB, n uint64) {
+// NeedDescriptors raises the soft descriptor limit to the hard limit. It skips tb if the hard limit is below n.
+func NeedDescriptors(tb testing.TB, n uint64) {
 	tb.Helper()
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
@@ -40,10 +40,10 @@ func NeedFiles(tb testing.TB, n uint64) {
 	}
 }
 
-// NoLeakedFiles fails tb if more descriptors are open at the end of the test than now. Call it first, so that all
+// NoLeakedDescriptors fails tb if more descriptors are open at the end of the test than now. Call it first, so that all
 // cleanups registered later run before the check. Do not use it in parallel tests, because descriptors belong to the
 // whole process.
-func NoLeakedFiles(tb testing.TB) {
+func NoLeakedDescriptors(tb testing.TB) {
 	tb.Helper()
 	before := countDescriptors(tb)
 	tb.Cleanup(func() {

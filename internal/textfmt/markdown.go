@@ -16,7 +16,7 @@ var (
 
 // MarkdownCode returns s as inline code in GitHub Markdown, where it cannot mention, link or format anything. It is valid in a table cell.
 func MarkdownCode(s string) string {
-	s = Shown(s)
+	s = Printable(s)
 	if !strings.ContainsAny(s, "`|") && s == strings.TrimSpace(s) {
 		return "`" + s + "`"
 	}

@@ -17,9 +17,9 @@ import (
 // Unknown is printed for what a broker does not know.
 const Unknown = "-"
 
-// Shown escapes the characters of s that could control a terminal or hide text, because clients choose strings such as
+// Printable escapes the characters of s that could control a terminal or hide text, because clients choose strings such as
 // their own names. It returns "-" for an empty string.
-func Shown(s string) string {
+func Printable(s string) string {
 	if s == "" {
 		return Unknown
 	}
@@ -43,8 +43,8 @@ func Shown(s string) string {
 	return b.String()
 }
 
-// ShownLines is [Shown] for a text that keeps its line breaks and tabs.
-func ShownLines(text string) string { return betweenBreaks.ReplaceAllStringFunc(text, Shown) }
+// ShownLines is [Printable] for a text that keeps its line breaks and tabs.
+func ShownLines(text string) string { return betweenBreaks.ReplaceAllStringFunc(text, Printable) }
 
 var betweenBreaks = regexp.MustCompile(`[^\n\t]+`)
 
@@ -115,12 +115,12 @@ func Bytes(n uint64) string {
 	return humanize.IBytesN(n, len(strconv.FormatUint(whole, 10))+1)
 }
 
-// ShownName is [textfmt.Shown] for a name that a client chose. It quotes one that would look like no name, or like another name.
+// ShownName is [textfmt.Printable] for a name that a client chose. It quotes one that would look like no name, or like another name.
 func ShownName(name string) string {
 	if name == Unknown || name != strings.Trim(name, ` "`) {
 		return strconv.Quote(name)
 	}
-	return Shown(name)
+	return Printable(name)
 }
 
 // ShortAddress returns an IP address in its shortest notation. It returns any other text unchanged.
@@ -131,8 +131,8 @@ func ShortAddress(address string) string {
 	return address
 }
 
-// Joined formats the values and joins them with spaces.
-func Joined[T fmt.Stringer](values []T) string {
+// Join formats the values and joins them with spaces.
+func Join[T fmt.Stringer](values []T) string {
 	texts := make([]string, len(values))
 	for i := range values {
 		texts[i] = values[i].String()

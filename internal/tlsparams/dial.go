@@ -10,9 +10,9 @@ import (
 // Dial connects to host:port, as [net.Dialer.DialContext] does.
 type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 
-// Over returns a dialer that calls dial and then runs a [Handshake] for the dialed address. It is needed because kgo
+// WrapDial returns a dialer that calls dial and then runs a [Handshake] for the dialed address. It is needed because kgo
 // accepts a dialer or a TLS configuration, but not both.
-func Over(dial Dial, config *tls.Config) Dial {
+func WrapDial(dial Dial, config *tls.Config) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		raw, err := dial(ctx, network, address)
 		if err != nil {

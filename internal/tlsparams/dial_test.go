@@ -32,7 +32,7 @@ func TestWrapDialVerifiesTheDialedNameAndClosesAfterAFailure(t *testing.T) {
 			raw, err = new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
 			return raw, err
 		}
-		conn, err := Over(toServer, &tls.Config{RootCAs: roots, ServerName: c.serverName})(t.Context(), "tcp", c.address)
+		conn, err := WrapDial(toServer, &tls.Config{RootCAs: roots, ServerName: c.serverName})(t.Context(), "tcp", c.address)
 		_, unverified := errors.AsType[*tls.CertificateVerificationError](err)
 		if (conn != nil) != c.ok || unverified == c.ok || !c.ok && !strings.Contains(err.Error(), c.address) {
 			t.Fatalf("dial %+v = %v, %v", c, conn, err)

@@ -76,7 +76,7 @@ func detailOf(sample *observe.Sample, query url.Values) (*detail, error) {
 		return nil, errors.New("the URL names no connection of a broker that is shown: follow a link in the connection table")
 	}
 	d := &detail{broker: sample.Brokers[i], id: query.Get("id"), address: query.Get("client-address"), port: int32(port)}
-	d.Title = net.JoinHostPort(textfmt.Shown(textfmt.ShortAddress(d.address)), strconv.Itoa(int(port))) + " to " + d.broker.Name
+	d.Title = net.JoinHostPort(textfmt.Printable(textfmt.ShortAddress(d.address)), strconv.Itoa(int(port))) + " to " + d.broker.Name
 	d.Parts = []Part{{ID: "facts", Title: "Connection"}, {ID: "timeline", Title: "Timeline"}, {ID: "config", Title: "Pushed configuration"}}
 	if d.broker.Err != nil {
 		d.note(factsPart, fmt.Sprintf("%s is stale: this is as of %s.", d.broker.Name, textfmt.Time(d.broker.Time.UnixMilli())))
@@ -99,12 +99,12 @@ func factsOf(r *observe.Row) (facts [][]string) {
 		facts = append(facts, []string{c.Title, c.OnPage(r)})
 	}
 	if t := r.TLS; t != nil {
-		facts = append(facts, []string{"TLS", textfmt.Shown(t.ProtocolVersion) + " " + textfmt.Shown(t.CipherSuite)},
-			[]string{"Server name", textfmt.Shown(t.ServerName)},
-			[]string{"Certificate", textfmt.Shown(t.PeerSubject)}, []string{"Certificate until", textfmt.Time(t.PeerNotAfter)})
+		facts = append(facts, []string{"TLS", textfmt.Printable(t.ProtocolVersion) + " " + textfmt.Printable(t.CipherSuite)},
+			[]string{"Server name", textfmt.Printable(t.ServerName)},
+			[]string{"Certificate", textfmt.Printable(t.PeerSubject)}, []string{"Certificate until", textfmt.Time(t.PeerNotAfter)})
 	}
 	if r.SASL != nil {
-		facts = append(facts, []string{"SASL", textfmt.Shown(r.SASL.Mechanism)})
+		facts = append(facts, []string{"SASL", textfmt.Printable(r.SASL.Mechanism)})
 	}
 	return slices.DeleteFunc(facts, func(fact []string) bool { return fact[1] == textfmt.Unknown })
 }
@@ -145,7 +145,7 @@ func (d *detail) addTimeline(now int64, c *protocol.DescribeConnectionTimelineRe
 	before := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		p.Rows = append(p.Rows, []string{"+" + textfmt.Micros(max(e.At-first, 0)), textfmt.Shown(e.Name), textfmt.Shown(e.CountedBy), view.Happening(c, e, before)})
+		p.Rows = append(p.Rows, []string{"+" + textfmt.Micros(max(e.At-first, 0)), textfmt.Printable(e.Name), textfmt.Printable(e.CountedBy), view.EventDetail(c, e, before)})
 		p.Spans = append(p.Spans, Span{Start: float64(before-first) * scale, Width: float64(max(e.At-before, 0)) * scale})
 		before = e.At
 	}
@@ -158,7 +158,7 @@ func (d *detail) addTimeline(now int64, c *protocol.DescribeConnectionTimelineRe
 }
 
 func (d *detail) addConfig(links observe.Pushed, c *observe.Row) {
-	from, k, exact := links.Of(c)
+	from, k, exact := links.Lookup(c)
 	switch {
 	case from == nil:
 		d.note(configPart, "The broker has no configuration from this client.")
@@ -175,9 +175,9 @@ func (d *detail) addConfig(links observe.Pushed, c *observe.Row) {
 	var defaults [][]string
 	for _, e := range entries {
 		if e.Default {
-			defaults = append(defaults, []string{textfmt.Shown(e.Key), textfmt.Shown(e.Value), "default"})
+			defaults = append(defaults, []string{textfmt.Printable(e.Key), textfmt.Printable(e.Value), "default"})
 		} else {
-			p.Rows = append(p.Rows, []string{textfmt.Shown(e.Key), textfmt.Shown(e.Value), "set"})
+			p.Rows = append(p.Rows, []string{textfmt.Printable(e.Key), textfmt.Printable(e.Value), "set"})
 		}
 	}
 	p.Rows = append(p.Rows, defaults...)

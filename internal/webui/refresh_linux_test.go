@@ -76,7 +76,7 @@ func BenchmarkUIRefresh(b *testing.B) {
 func crowdedBroker(b *testing.B, connections int) string {
 	b.Helper()
 	const spareFiles = 1000
-	testenv.NeedFiles(b, uint64(connections+spareFiles))
+	testenv.NeedDescriptors(b, uint64(connections+spareFiles))
 	binary := os.Getenv("BROKERLAB_BINARY")
 	if binary == "" {
 		b.Skip("missing dependency: BROKERLAB_BINARY does not name a built brokerlab")

@@ -22,7 +22,7 @@ func BenchmarkApplications(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root: it builds a lab")
 	}
-	testenv.NeedFiles(b, 18000)
+	testenv.NeedDescriptors(b, 18000)
 	example, err := os.ReadFile("../../examples/scale/5000-consumers.yaml")
 	if err != nil {
 		b.Fatal(err)

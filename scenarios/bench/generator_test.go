@@ -250,7 +250,7 @@ func bareClient(to netip.AddrPort, config *tls.Config, request []byte) (*tls.Con
 // so the peak is reported too.
 func BenchmarkGeneratorMemory(b *testing.B) {
 	clients := fullOrShort(idleConnections, 3000)
-	testenv.NeedFiles(b, idleConnections+500)
+	testenv.NeedDescriptors(b, idleConnections+500)
 	for _, name := range []string{"TLS", "mTLS"} {
 		b.Run("worker/"+name, func(b *testing.B) {
 			for b.Loop() {

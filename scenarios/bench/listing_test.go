@@ -26,7 +26,7 @@ type listing func(b *testing.B) (took, cpu time.Duration)
 // time the calls of broker/admin, from the first request to the sorted rows. "table" and "json" time the whole command
 // `connections list`. CPU times are means per listing.
 func BenchmarkListing(b *testing.B) {
-	testenv.NeedFiles(b, listedRows+1000)
+	testenv.NeedDescriptors(b, listedRows+1000)
 	binary, broker := brokerBinary(b), startBroker(b, "PLAINTEXT")
 	plan := fleet.Plan{Parallel: 48, Groups: []fleet.Group{{
 		Name: "listed", Count: listedRows, Target: broker.addr, Protocol: fleet.Plaintext,

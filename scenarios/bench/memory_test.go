@@ -24,7 +24,7 @@ const (
 // small request and one of 16 KB. Each round starts new processes, because all three servers reuse memory that was
 // freed.
 func BenchmarkIdleMemory(b *testing.B) {
-	testenv.NeedFiles(b, 2*(idleConnections+warmUpConnections)/othersDivisor+idleConnections+warmUpConnections+500)
+	testenv.NeedDescriptors(b, 2*(idleConnections+warmUpConnections)/othersDivisor+idleConnections+warmUpConnections+500)
 	eachListener(b, func(b *testing.B, protocol fleet.Protocol, cert certificate) {
 		b.Helper()
 		rounds := fullOrShort(3, 1)

@@ -313,7 +313,7 @@ func writeAtFixedRate(b *testing.B, via route, topic string, latencies *hdrhisto
 // Idle clients should need none.
 func (p *proxyBench) benchIdleClients(b *testing.B) {
 	b.Helper()
-	testenv.NeedFiles(b, idleConnections+500)
+	testenv.NeedDescriptors(b, idleConnections+500)
 	before, n := p.countKafkaConnections(b), fullOrShort(idleConnections, 100)
 	printProgress("%d idle TLS clients", n)
 	clients := openAll(b, fleet.Group{Name: "idle", Count: n, Target: p.proxyTLSAddr, Protocol: fleet.SSL, TLS: fleet.TLS{Pin: p.proxy.ca}, Source: loopbackSources()})

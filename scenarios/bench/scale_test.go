@@ -24,7 +24,7 @@ func BenchmarkAdmissionAtScale(b *testing.B) {
 	if os.Geteuid() != 0 {
 		b.Skip("needs root: it builds a lab")
 	}
-	testenv.NeedFiles(b, 18000)
+	testenv.NeedDescriptors(b, 18000)
 	clients := fullOrShort(100000, 10000)
 	text, err := os.ReadFile("../../examples/scale/100k-clients.yaml")
 	file := filepath.Join(b.TempDir(), "scale.yaml")

@@ -85,7 +85,7 @@ func (v *Verdict) endedBadly() bool { return v.Kind == EndGone || v.Kind == EndM
 func (v *Verdict) LogLines() []string {
 	lines := make([]string, len(v.Log))
 	for i, line := range v.Log {
-		lines[i] = "log: " + textfmt.Shown(line) // a saved run can have any text
+		lines[i] = "log: " + textfmt.Printable(line) // a saved run can have any text
 	}
 	return lines
 }

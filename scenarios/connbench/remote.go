@@ -79,7 +79,7 @@ func (r *run) assign(ctx context.Context) error {
 		return err
 	}
 	for i, s := range r.remote.status {
-		w := WorkerInfo{Name: textfmt.Shown(names[i]), CPUs: s.Allowed, Local: s.Machine == machine}
+		w := WorkerInfo{Name: textfmt.Printable(names[i]), CPUs: s.Allowed, Local: s.Machine == machine}
 		if err := r.o.checkPlace(w, w.Local && s.Network == network); err != nil {
 			return err
 		}

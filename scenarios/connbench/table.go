@@ -184,10 +184,10 @@ func (r *Result) Describe() []string {
 	}
 	lines := []string{"target: " + what}
 	if text := t.jvmText(); text != "" {
-		lines = append(lines, "jvm: "+textfmt.Shown(text))
+		lines = append(lines, "jvm: "+textfmt.Printable(text))
 	}
 	if text := t.configsText(); text != "" {
-		lines = append(lines, "configs: "+textfmt.Shown(text))
+		lines = append(lines, "configs: "+textfmt.Printable(text))
 	}
 	lines = append(lines, "load: "+r.Load.text())
 	for _, p := range t.Proxies {
@@ -211,7 +211,7 @@ func (l *Load) text() string {
 	}
 	text := fmt.Sprintf("%s, at most %d connecting at a time, %g s timeout, %s", pace, l.Parallel, l.TimeoutSecs, english.Plural(l.Processes, process, ""))
 	if l.Behaviour != "" {
-		text += ", behaviour " + textfmt.Shown(l.Behaviour)
+		text += ", behaviour " + textfmt.Printable(l.Behaviour)
 	}
 	if l.EverySecs > 0 {
 		text += fmt.Sprintf(" every %g s", l.EverySecs)

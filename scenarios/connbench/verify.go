@@ -18,7 +18,7 @@ import (
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
 // TLS is d with TLS on top; config's ServerName, unless set, is the host that is dialed.
-func (d Dial) TLS(config *tls.Config) Dial { return tlsparams.Over(d, config) }
+func (d Dial) TLS(config *tls.Config) Dial { return tlsparams.WrapDial(d, config) }
 
 // Verify connects to name (host:port) once, at addr, and returns the certificate that was verified as PEM. config is a client's own.
 func Verify(ctx context.Context, d Dial, name string, addr netip.AddrPort, config *tls.Config) (pin string, err error) {

@@ -37,7 +37,7 @@ func (r *run) judgeLost() {
 		return
 	}
 	first := lost[slices.Min(slices.Collect(maps.Keys(lost)))]
-	r.blameWorker(EndWorkerLost, textfmt.Shown(fmt.Sprintf("%s was lost: %v", first.Worker, first.Err)))
+	r.blameWorker(EndWorkerLost, textfmt.Printable(fmt.Sprintf("%s was lost: %v", first.Worker, first.Err)))
 }
 
 // judgeWorkers replaces a verdict that a fleet worker may have caused.
@@ -53,7 +53,7 @@ func (r *run) judgeWorkers(ctx context.Context, records []fleet.Record) {
 		r.blameWorker(EndWorkerOverloaded, overloaded+" was overloaded. Add workers, or lower the load with --rate or --every")
 	} else if rec := r.unconnected(ctx, records); rec != nil {
 		r.blameWorker(EndWorkerUnconnected, fmt.Sprintf("worker %s cannot connect to %s (%s), but the coordinator can. Check its route and firewall",
-			r.result.Workers[rec.Worker-1].Name, rec.Group, textfmt.Shown(rec.Error)))
+			r.result.Workers[rec.Worker-1].Name, rec.Group, textfmt.Printable(rec.Error)))
 	}
 }
 

@@ -49,7 +49,7 @@ func (p *poller) remove(fd int) {
 func deliverEvents(raw syscall.RawConn, onEvent func(id int32)) {
 	events, n := make([]unix.EpollEvent, 512), 0
 	poll := func(fd uintptr) bool {
-		n, _ = nonblock.Look(int(fd), events) // n is -1 after EINTR
+		n, _ = nonblock.PollEpoll(int(fd), events) // n is -1 after EINTR
 		return n != 0
 	}
 	for raw.Read(poll) == nil {

@@ -160,7 +160,7 @@ func (p *Population) start(c *cohortState, now time.Time) {
 	members, routes := make([]*member, c.assignment.count(c.Count)), c.routes()
 	c.members = members
 	if c.library != nil {
-		c.health = health.NewGroup(health.Spec{Epoch: p.epoch, Consumer: c.library.consumer, Every: c.Every, Patience: condition.Overdue})
+		c.health = health.NewGroup(health.Spec{Epoch: p.epoch, Consumer: c.library.consumer, Every: c.Every, OverdueAfter: condition.Overdue})
 	}
 	c.running.Add(len(members))
 	for k := range members {

@@ -53,7 +53,7 @@ const maxListedDenials = 5
 
 // Text returns the ACL in a form for people: with its file and line, as brokerlab acls lint prints it.
 func (g Gap) Text() string {
-	return aclsource.Placed(g.File, g.Line, cmp.Or(g.text, textfmt.Shown(g.ACL)))
+	return aclsource.Placed(g.File, g.Line, cmp.Or(g.text, textfmt.Printable(g.ACL)))
 }
 
 // Why returns Reason in a form for people: an overriding ACL has its file and line instead of its number.

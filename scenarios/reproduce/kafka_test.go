@@ -194,7 +194,7 @@ func (k *originalKafka) connect(l generatedListener, c client, from netip.Addr) 
 			}
 			config.Certificates = []tls.Certificate{pair}
 		}
-		dial = tlsparams.Over(dial, config)
+		dial = tlsparams.WrapDial(dial, config)
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(k.lab.Nodes()[0].Addr(from.Is6()), l.port).String()), kgo.Dialer(dial)}
 	if strings.HasPrefix(l.protocol, "SASL") && c.user != "" {

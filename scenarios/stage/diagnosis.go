@@ -39,7 +39,7 @@ func (d *diagnosis) start() {
 			Message:  failureMessage(&spec),
 			Logs:     d.logs.String(),
 			CPU:      watch.Before(spec.Failure.TimelineLocation.Time),
-			FewFiles: kernel.Require(ctx, kernel.Files, nil),
+			FewFiles: kernel.Require(ctx, kernel.Descriptors, nil),
 		}.Explain()
 		report.Attach(report.Diagnosis{Message: message, Inconclusive: shortOfResources || d.noLab})
 	})

@@ -31,7 +31,7 @@ func TestEvidenceDirNameIsSafeAndShort(t *testing.T) {
 
 func TestCaptureRecordsPacketsAndLeavesNoFile(t *testing.T) {
 	testenv.NeedRoot(t)
-	testenv.NoLeakedFiles(t)
+	testenv.NoLeakedDescriptors(t)
 	g := NewWithT(t)
 	ns, err := netns.Current()
 	g.Expect(err).NotTo(HaveOccurred())

@@ -152,7 +152,7 @@ func (l *loop) wait() int {
 	n := 0
 	var err error
 	poll := func(fd uintptr) bool {
-		n, err = nonblock.Look(int(fd), l.events[:])
+		n, err = nonblock.PollEpoll(int(fd), l.events[:])
 		return n != 0 || !errors.Is(err, unix.EINTR) && err != nil
 	}
 	l.mu.Lock()

@@ -79,7 +79,7 @@ func (e *Explainer) Parse(r Request) (Query, error) {
 		q.Name = acl.ClusterName
 	}
 	if allowed := acl.CheckedOperations(q.Type); !slices.Contains(allowed, q.Operation) {
-		return Query{}, fmt.Errorf("no request needs %s on %s (operations: %s)", q.Operation, q.Type, textfmt.Joined(allowed))
+		return Query{}, fmt.Errorf("no request needs %s on %s (operations: %s)", q.Operation, q.Type, textfmt.Join(allowed))
 	}
 	return q, nil
 }

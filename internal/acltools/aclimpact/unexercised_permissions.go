@@ -94,7 +94,7 @@ func loserText(principal string) string {
 	if principal == audit.SomebodyElse {
 		return "every principal without an ACL of its own"
 	}
-	return textfmt.Shown(principal)
+	return textfmt.Printable(principal)
 }
 
 // checkStarts doubts the losses of the clients whose start the logs lack, with one line for each principal.

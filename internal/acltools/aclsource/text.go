@@ -12,12 +12,12 @@ import (
 
 // Text is an ACL on one line, as every command prints it. Control characters are escaped.
 func Text(b acl.Binding) string {
-	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Shown(b.Principal), textfmt.Shown(b.Host), b.Operation, patternText(b.Pattern))
+	return fmt.Sprintf("%s %s from %s: %s on %s", b.Permission, textfmt.Printable(b.Principal), textfmt.Printable(b.Host), b.Operation, patternText(b.Pattern))
 }
 
 // patternText formats the resource pattern of an ACL, as [Text] does.
 func patternText(p acl.Pattern) string {
-	text := p.Type.String() + " " + textfmt.Shown(p.Name)
+	text := p.Type.String() + " " + textfmt.Printable(p.Name)
 	if p.Kind == acl.Prefixed {
 		text += "… (prefixed)"
 	}
@@ -45,7 +45,7 @@ func Placed(file string, line int, text string) string {
 	if line == 0 {
 		return text
 	}
-	return fmt.Sprintf("%s:%d: %s", textfmt.Shown(file), line, text)
+	return fmt.Sprintf("%s:%d: %s", textfmt.Printable(file), line, text)
 }
 
 func firstLine(err error) string {
@@ -91,7 +91,7 @@ func (s *Setup) Summary() string {
 		var notes []string
 		paths := map[string][]string{}
 		for _, f := range files {
-			if paths[f.Note] = append(paths[f.Note], textfmt.Shown(f.Path)); !slices.Contains(notes, f.Note) {
+			if paths[f.Note] = append(paths[f.Note], textfmt.Printable(f.Path)); !slices.Contains(notes, f.Note) {
 				notes = append(notes, f.Note)
 			}
 		}
@@ -106,7 +106,7 @@ func (s *Setup) Summary() string {
 	}
 	list("read", s.Read)
 	list("partly understood", s.ReadInPart)
-	if len(s.Skipped) == 0 && text.String() == textfmt.Hanging("read (ACLs): ", textfmt.Shown(s.From)) {
+	if len(s.Skipped) == 0 && text.String() == textfmt.Hanging("read (ACLs): ", textfmt.Printable(s.From)) {
 		return ""
 	}
 	list("skipped", s.Skipped)

@@ -98,7 +98,7 @@ func (t timeline) missingStart(s *kafkalog.Series) string {
 	}
 	for c := range s.Checks() {
 		if !t.hasJoined(activity{s.Principal, s.Request, stem(c.Name)}) {
-			return s.Request + " without finding and joining the group " + textfmt.Shown(c.Name)
+			return s.Request + " without finding and joining the group " + textfmt.Printable(c.Name)
 		}
 	}
 	return ""

@@ -54,7 +54,7 @@ func (t *Traffic) onlyInRequestLog() (gaps []string) {
 		for _, use := range a.Topics {
 			if use&(kafkalog.Produced|kafkalog.Consumed) != 0 && !known[a.Principal] {
 				known[a.Principal] = true
-				gaps = append(gaps, textfmt.Shown(a.Principal)+" is in a request log, but in no authorizer log: give both for the same nodes and time")
+				gaps = append(gaps, textfmt.Printable(a.Principal)+" is in a request log, but in no authorizer log: give both for the same nodes and time")
 			}
 		}
 	}
@@ -65,9 +65,9 @@ func (t *Traffic) onlyInRequestLog() (gaps []string) {
 func (t *Traffic) filesOf(s kafkalog.Source) string {
 	files := slices.DeleteFunc(slices.Clone(t.Files), func(f kafkalog.File) bool { return f.Node != s.Node })
 	if len(files) == 1 {
-		return textfmt.Shown(files[0].Name)
+		return textfmt.Printable(files[0].Name)
 	}
-	return textfmt.Shown(s.Name)
+	return textfmt.Printable(s.Name)
 }
 
 // isOfBroker reports whether only a broker logs a series. Controllers also serve some requests about the cluster and about configs.
@@ -137,7 +137,7 @@ func (t *Traffic) Blindness(j *Judge, b acl.Binding) string {
 		for _, u := range t.unstarted {
 			isFor := b.Principal == u.Principal || b.Principal == acl.Everybody
 			if isFor && acl.Matches(b.Host, u.Client) && u.MayUse(op, b.Type) {
-				return "the logs lack the start of " + textfmt.Shown(u.Principal)
+				return "the logs lack the start of " + textfmt.Printable(u.Principal)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func (p *Proposer) Propose(n *Need, q acl.Query) Proposal {
 }
 
 func (p *Proposer) propose(n *Need, q acl.Query, pattern acl.Pattern) Proposal {
-	request := textfmt.Shown(fmt.Sprintf("%s from %s: %s on %s %s", q.Principal, acl.HostText(q.Client), q.Operation, q.Type, q.Name))
+	request := textfmt.Printable(fmt.Sprintf("%s from %s: %s on %s %s", q.Principal, acl.HostText(q.Client), q.Operation, q.Type, q.Name))
 	if q.Principal == principal.Anonymous && !n.Allowed {
 		return Proposal{Refusal: &Refusal{unauthenticated, request}}
 	}
@@ -115,7 +115,7 @@ func (p *Proposer) host(client netip.Addr) string {
 
 // isExact reports whether an ACL can be shown, is for one principal, and stays the same if a tool trims its values.
 func isExact(b acl.Binding) bool {
-	changes := func(s string) bool { return s != textfmt.Shown(strings.TrimSpace(s)) }
+	changes := func(s string) bool { return s != textfmt.Printable(strings.TrimSpace(s)) }
 	return b.Principal != acl.Everybody && !slices.ContainsFunc([]string{b.Name, b.Principal, b.Host}, changes)
 }
 

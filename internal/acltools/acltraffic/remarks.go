@@ -49,7 +49,7 @@ func (r Remarks) Lines() []string {
 		if key.principal != "" && !isNamed {
 			line = key.principal + ": " + line
 		}
-		lines[i] = textfmt.Shown(line)
+		lines[i] = textfmt.Printable(line)
 	}
 	return lines
 }

@@ -122,7 +122,9 @@ func (a *App) lanes() iter.Seq2[int, *lane] {
 	}
 }
 
-func (a *App) isOverdue(now, due Instant) bool { return due != 0 && now-due > a.group.spec.Patience }
+func (a *App) isOverdue(now, due Instant) bool {
+	return due != 0 && now-due > a.group.spec.OverdueAfter
+}
 
 // hasUnsent reports whether a producer is so far behind its schedule that it does not work.
 func (a *App) hasUnsent(now Instant) bool { return !a.group.spec.Consumer && a.isOverdue(now, a.next) }

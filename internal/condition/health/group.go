@@ -15,8 +15,8 @@ type Spec struct {
 
 	Consumer bool
 	Every    time.Duration
-	// Patience is how long a request may stay unfinished before its application no longer counts as working.
-	Patience time.Duration
+	// OverdueAfter is how long a request may stay unfinished before its application no longer counts as working.
+	OverdueAfter time.Duration
 	// FetchWait is how long a broker holds an empty fetch. If it is above 0, a consumer always has a fetch under way. Otherwise it
 	// fetches when a commit is due.
 	FetchWait time.Duration
@@ -129,8 +129,8 @@ func (g *Group) Records(now, began Instant, n int) {
 
 // predatesChange reports whether a result may be a broker's decision from before [Group.ForgetResponses].
 func (g *Group) predatesChange(now, began Instant, outcome Outcome) bool {
-	wasUnderWay := began < g.responsesSince && now-g.responsesSince <= g.spec.Patience
-	wasStuck := outcome == OK && g.responsesSince-began > g.spec.Patience // so it is the change that has let it through
+	wasUnderWay := began < g.responsesSince && now-g.responsesSince <= g.spec.OverdueAfter
+	wasStuck := outcome == OK && g.responsesSince-began > g.spec.OverdueAfter // so it is the change that has let it through
 	return wasUnderWay && !wasStuck && outcome != GaveUp
 }
 

@@ -15,7 +15,7 @@ const (
 // started returns an application of two partitions, with one record or commit per second from start on.
 func started(spec Spec) (*Group, *App) {
 	spec.Every = s
-	spec.Patience = 2 * s
+	spec.OverdueAfter = 2 * s
 	g := NewGroup(spec)
 	a := g.Add(7)
 	a.SetPartitions(2)
@@ -157,7 +157,7 @@ func TestAfterAChangeOnlyEarlierDecisionsOfABrokerAreLeftOut(t *testing.T) {
 		"a backlog that gets through":  {start - 5*s, start + ms, OK, 1, 0},
 		"a denial after a long outage": {start - s, start + 5*s, Denied, 1, 1},
 	} {
-		g := NewGroup(Spec{Patience: 2 * s})
+		g := NewGroup(Spec{OverdueAfter: 2 * s})
 		g.Ended(start-s, start-s, Error, "before")
 		g.ForgetResponses(start)
 		g.Ended(c.ended, c.began, c.outcome, "")

@@ -44,7 +44,7 @@ func (a *App) Revoked(now Instant, partitions []int) {
 	a.heartbeats = lane{due: now + a.group.spec.Heartbeat} // it has to show again that it is a member
 	a.heard = 0
 	a.idleSince = 0
-	if outage.Wait > a.group.spec.Patience { // which goes on until then
+	if outage.Wait > a.group.spec.OverdueAfter { // which goes on until then
 		a.heartbeats.due = now - outage.Wait
 	}
 }

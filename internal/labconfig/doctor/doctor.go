@@ -40,16 +40,16 @@ func status(name kernel.Feature, serves string, err error, get string) kernel.St
 	if err == nil {
 		get = ""
 	}
-	return kernel.Status{Feature: name, Serves: serves, Err: err, Get: get}
+	return kernel.Status{Feature: name, Purpose: serves, Err: err, Remedy: get}
 }
 
 func labStatus(ctx context.Context, off kernel.Set) kernel.Status {
-	s := kernel.Status{Feature: "lab", Serves: "run, check and bench: a broker starts in a lab and responds to a client"}
+	s := kernel.Status{Feature: "lab", Purpose: "run, check and bench: a broker starts in a lab and responds to a client"}
 	if off.Has(kernel.Namespaces) {
 		s.Err = kernel.ErrForcedOff
-		s.Get = "unset " + kernel.EnvOff
+		s.Remedy = "unset " + kernel.EnvOff
 	} else if s.Err = tryLab(ctx); s.Err != nil {
-		s.Get = cmp.Or(templab.NextStep(s.Err), "run with sudo; start a container with --privileged")
+		s.Remedy = cmp.Or(templab.NextStep(s.Err), "run with sudo; start a container with --privileged")
 	}
 	return s
 }

@@ -86,12 +86,12 @@ func SurveyClients(ctx context.Context, cl *target.Cluster, f admin.DescribeFilt
 	s := new(Survey)
 	var closed []*protocol.DescribeClosedConnectionsResponse
 	s.Failed = cl.Call(ctx, func(ctx context.Context) (err error) {
-		if s.open, err = observe.Describe(ctx, cl.Admin, f); !target.Nobody(err) {
+		if s.open, err = observe.Describe(ctx, cl.Admin, f); !target.IsTotalFailure(err) {
 			closed, err = observe.ClosedBeside(ctx, cl.Admin, observe.ClosedFilter(f), err)
 		}
 		return err
 	})
-	if target.Nobody(s.Failed) {
+	if target.IsTotalFailure(s.Failed) {
 		return nil, s.Failed
 	} else if len(s.open)+len(closed) == 0 && errors.Is(s.Failed, admin.ErrNotOffered) {
 		return nil, errors.New("the brokers have no request that lists connections. For Apache Kafka, run brokerlab connections clients " +

@@ -29,9 +29,9 @@ type Change struct {
 	elapsed        time.Duration
 }
 
-// After returns each broker's last seen sequence number, so that the caller can request only the connections that
+// LastSequences returns each broker's last seen sequence number, so that the caller can request only the connections that
 // closed since the last sample.
-func (t *Tally) After() map[int32]int64 {
+func (t *Tally) LastSequences() map[int32]int64 {
 	sequences := map[int32]int64{}
 	for node, s := range t.brokers {
 		sequences[node] = s.sequence
@@ -39,9 +39,9 @@ func (t *Tally) After() map[int32]int64 {
 	return sequences
 }
 
-// Look records a new sample and returns the change since the previous one. open and closed come from the brokers that
+// Update records a new sample and returns the change since the previous one. open and closed come from the brokers that
 // responded. listed names further nodes that responded, even if they have no open or closed connections.
-func (t *Tally) Look(now time.Time, open []*Row, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) Change {
+func (t *Tally) Update(now time.Time, open []*Row, closed []*protocol.DescribeClosedConnectionsResponse, listed ...int32) Change {
 	zero := observe.Count{Known: !t.lastSample.IsZero()}
 	change := Change{Open: len(open), Opened: zero, Closed: zero, elapsed: now.Sub(t.lastSample)}
 	if t.brokers == nil {

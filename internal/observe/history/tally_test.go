@@ -30,7 +30,7 @@ func TestATallyCountsEachConnectionOnce(t *testing.T) {
 				resp.Connections = append(resp.Connections, protocol.DescribeClosedConnectionsResponseConnection{ConnectionID: string(id), Sequence: sequence})
 			}
 			resp.Sequence = sequence
-			ch := tl.Look(timeAt(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{resp})
+			ch := tl.Update(timeAt(i), rowsOf(l.open), []*protocol.DescribeClosedConnectionsResponse{resp})
 			if got := fmt.Sprint(ch.Opened.N, " ", ch.Closed.N); got != l.want || ch.Closed.Lower || ch.Opened.Known != (i > 0) || ch.Open != len(l.open) {
 				t.Errorf("%s: look %d = %s (%+v), want %s", name, i, got, ch, l.want)
 			}
@@ -46,12 +46,12 @@ func TestTallyIsALowerBoundIfItMayHaveMissedConnections(t *testing.T) {
 		"no answer":              nil,
 	} {
 		tl := &Tally{}
-		tl.Look(timeAt(0), rowsOf("a"), []*protocol.DescribeClosedConnectionsResponse{{NodeID: 1, Capacity: 2}})
+		tl.Update(timeAt(0), rowsOf("a"), []*protocol.DescribeClosedConnectionsResponse{{NodeID: 1, Capacity: 2}})
 		var answers []*protocol.DescribeClosedConnectionsResponse
 		if second != nil {
 			answers = append(answers, second)
 		}
-		if ch := tl.Look(timeAt(1), rowsOf("a"), answers); !ch.Closed.Lower {
+		if ch := tl.Update(timeAt(1), rowsOf("a"), answers); !ch.Closed.Lower {
 			t.Errorf("%s: %+v is no lower bound", name, ch)
 		}
 	}

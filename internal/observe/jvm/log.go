@@ -146,5 +146,5 @@ func (f *logFile) tail() []string {
 
 func shownLine(line string) string {
 	const width = 300
-	return textfmt.Truncate(textfmt.Shown(strings.TrimSpace(line)), width)
+	return textfmt.Truncate(textfmt.Printable(strings.TrimSpace(line)), width)
 }

@@ -26,8 +26,8 @@ const (
 	SoftwareVersion = "0.5.0"
 )
 
-// LongestAnswer is the size limit of a response. KIP-1329's list is not paged, and takes about 250 bytes per connection.
-const LongestAnswer = 1 << 30
+// MaxResponseBytes is the size limit of a response. KIP-1329's list is not paged, and takes about 250 bytes per connection.
+const MaxResponseBytes = 1 << 30
 
 // Options configures the connection to a cluster.
 type Options struct {
@@ -74,7 +74,7 @@ func (o *Options) Dial(stderr io.Writer, timeouts ...func(requestTimeout time.Du
 		kgo.SeedBrokers(seeds...),
 		kgo.SoftwareNameAndVersion(SoftwareName, SoftwareVersion),
 		kgo.RequestRetries(2),
-		kgo.BrokerMaxReadBytes(LongestAnswer),
+		kgo.BrokerMaxReadBytes(MaxResponseBytes),
 		admin.Versions(keys),
 	}
 	options = append(options, config.Options...)
@@ -180,7 +180,7 @@ func (c *Cluster) bounded(ctx context.Context, f func(context.Context) error) er
 	ctx, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("no response within %v", c.Timeout))
 	defer cancel()
 	err := f(ctx)
-	if errors.Is(err, context.DeadlineExceeded) && Nobody(err) {
+	if errors.Is(err, context.DeadlineExceeded) && IsTotalFailure(err) {
 		return fmt.Errorf("%w: %w", context.Cause(ctx), err)
 	}
 	return err
@@ -260,20 +260,20 @@ func (o *OwnConnections) Has(port int32) bool {
 	return o.ports[port]
 }
 
-// Nobody reports whether err is a failure of the whole call rather than of individual brokers, so that there is no
+// IsTotalFailure reports whether err is a failure of the whole call rather than of individual brokers, so that there is no
 // partial result to show.
-func Nobody(err error) bool { return err != nil && len(admin.BrokerErrors(err)) == 0 }
+func IsTotalFailure(err error) bool { return err != nil && len(admin.BrokerErrors(err)) == 0 }
 
-// Beside sends a follow-up request to the brokers that responded to an earlier request, whose error is err. This avoids
+// FollowUp sends a follow-up request to the brokers that responded to an earlier request, whose error is err. This avoids
 // waiting twice for a broker that hangs. It returns the errors of both requests, joined. A broker that does not support
 // the follow-up request causes no error.
-func Beside(ctx context.Context, cl *admin.Client, nodes []int32, err error, send func(nodes []int32) error) error {
+func FollowUp(ctx context.Context, cl *admin.Client, nodes []int32, err error, send func(nodes []int32) error) error {
 	errs := []error{err}
 	responsive, sendErr := cl.Answering(ctx, nodes, err)
 	if sendErr == nil && (responsive == nil || len(responsive) > 0) {
 		sendErr = send(responsive)
 	}
-	if Nobody(sendErr) && err == nil {
+	if IsTotalFailure(sendErr) && err == nil {
 		// if the first request failed only for some brokers, the caller still has partial results to show
 		return sendErr
 	}

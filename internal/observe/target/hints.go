@@ -60,11 +60,11 @@ func addressHint(err error) string {
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		return ""
 	}
-	if TimedOut(err) && Nobody(err) {
+	if TimedOut(err) && IsTotalFailure(err) {
 		return "a listener that is at a connection limit, such as max.connections, accepts a connection but does not respond. " +
 			"If the broker is running, try its inter-broker listener, or stop a client"
 	}
-	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !Nobody(err) {
+	if _, atOnce := errors.AsType[*kgo.ErrFirstReadEOF](err); (atOnce || errors.Is(err, syscall.ECONNRESET)) && !IsTotalFailure(err) {
 		return "the bootstrap connection succeeded, so this address may have reached max.connections.per.ip. " +
 			"With the broker's advertised address in --bootstrap-server, the command needs one connection less"
 	}

@@ -46,13 +46,13 @@ func OpenLab(arg string) (*netlab.Lab, error) {
 	}
 	lab, err := netlab.Open(name, netlab.Options{})
 	if err != nil {
-		return nil, fmt.Errorf("%w%s", err, UpLabs())
+		return nil, fmt.Errorf("%w%s", err, RunningLabsHint())
 	}
 	return lab, nil
 }
 
-// UpLabs returns a parenthesized list of the running labs, to append to an error about a lab that is not running.
-func UpLabs() string {
+// RunningLabsHint returns a parenthesized list of the running labs, to append to an error about a lab that is not running.
+func RunningLabsHint() string {
 	names, err := netlab.List(netlab.Options{})
 	if err != nil || len(names) == 0 {
 		return " (no lab is up)"
@@ -73,11 +73,11 @@ func WatchNode(lab *netlab.Lab, n *netlab.Node) (*kernelsource.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return WatchThere(lab.KernelSocket(), ns.Path(), n.Ports)
+	return WatchInNamespace(lab.KernelSocket(), ns.Path(), n.Ports)
 }
 
-// WatchThere connects to the lab owner at socket, and watches ports in the network namespace that is mounted at path.
-func WatchThere(socket, path string, ports []uint16) (*kernelsource.Client, error) {
+// WatchInNamespace connects to the lab owner at socket, and watches ports in the network namespace that is mounted at path.
+func WatchInNamespace(socket, path string, ports []uint16) (*kernelsource.Client, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

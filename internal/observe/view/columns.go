@@ -28,7 +28,7 @@ type Column[T any] struct {
 
 // text declares a column whose cell is also what it is sorted by.
 func text[T any](name, title string, value func(*T) string) Column[T] {
-	return sorted(name, title, value, textfmt.Shown)
+	return sorted(name, title, value, textfmt.Printable)
 }
 
 // sorted declares a column that is sorted by a value, which format turns into the cell.
@@ -52,7 +52,7 @@ func count[T any](name, title string, value func(*T) observe.Count) Column[T] {
 // address declares a column that is sorted by IP address: 10.0.0.9 is before 10.0.0.10. A page shows the shortest notation.
 func address[T any](name, title string, value func(*T) string) Column[T] {
 	c := text(name, title, value)
-	c.page = func(r *T) string { return textfmt.Shown(textfmt.ShortAddress(value(r))) }
+	c.page = func(r *T) string { return textfmt.Printable(textfmt.ShortAddress(value(r))) }
 	c.compare = func(a, b *T) int {
 		x, errX := netip.ParseAddr(value(a))
 		y, errY := netip.ParseAddr(value(b))

@@ -113,7 +113,7 @@ func connectionID(r *Row) string {
 	if r.State == kafkalist.StateNoChannel {
 		return r.State
 	}
-	return textfmt.Shown(r.ConnectionID)
+	return textfmt.Printable(r.ConnectionID)
 }
 
 func idle(r *Row) string {
@@ -133,7 +133,7 @@ func idle(r *Row) string {
 func Client(r *Row) string {
 	a, err := netip.ParseAddr(r.ClientAddress)
 	if err != nil || r.ClientPort < 0 || r.ClientPort > math.MaxUint16 {
-		return textfmt.Shown(r.ClientAddress) + ":" + strconv.Itoa(int(r.ClientPort))
+		return textfmt.Printable(r.ClientAddress) + ":" + strconv.Itoa(int(r.ClientPort))
 	}
-	return textfmt.Shown(netip.AddrPortFrom(a, uint16(r.ClientPort)).String())
+	return textfmt.Printable(netip.AddrPortFrom(a, uint16(r.ClientPort)).String())
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Happening describes a timeline event for display next to its time and name. previousTime is the time of the preceding
+// EventDetail describes a timeline event for display next to its time and name. previousTime is the time of the preceding
 // event.
-func Happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, previousTime int64) string {
+func EventDetail(c *protocol.DescribeConnectionTimelineResponseConnection, e *protocol.DescribeConnectionTimelineResponseEvent, previousTime int64) string {
 	exactness := ""
 	if e.Exactness != protocol.ExactnessExact {
-		exactness = textfmt.Shown(e.Exactness) + ", "
+		exactness = textfmt.Printable(e.Exactness) + ", "
 	}
 	switch e.Name {
 	case protocol.EventAccepted:
@@ -28,7 +28,7 @@ func Happening(c *protocol.DescribeConnectionTimelineResponseConnection, e *prot
 		if c.ClosedFor != "" {
 			closer = c.ClosedFor
 		}
-		text := exactness + "by " + textfmt.Shown(closer) + ": " + textfmt.Shown(c.Reason)
+		text := exactness + "by " + textfmt.Printable(closer) + ": " + textfmt.Printable(c.Reason)
 		if e.Micros > 0 {
 			text += ", held " + textfmt.Micros(e.Micros)
 		}
@@ -45,9 +45,9 @@ func FailureLines(f *protocol.ConnectionFailure) string {
 	if f == nil {
 		return ""
 	}
-	cause := textfmt.Shown(f.Cause)
+	cause := textfmt.Printable(f.Cause)
 	if f.Detail != "" {
-		cause += ": " + textfmt.Shown(f.Detail)
+		cause += ": " + textfmt.Printable(f.Detail)
 	}
 	text := textfmt.Hanging("  cause   ", cause)
 	if f.ClaimedType == "" {
@@ -55,9 +55,9 @@ func FailureLines(f *protocol.ConnectionFailure) string {
 	}
 	name := ""
 	if f.ClaimedName != "" {
-		name = textfmt.Shown(f.ClaimedName)
+		name = textfmt.Printable(f.ClaimedName)
 	}
-	return text + textfmt.Hanging("  claims  ", "unverified "+textfmt.Shown(f.ClaimedType)+` "`+name+`"`)
+	return text + textfmt.Hanging("  claims  ", "unverified "+textfmt.Printable(f.ClaimedType)+` "`+name+`"`)
 }
 
 // Software returns name/version, as far as they are known.
@@ -66,9 +66,9 @@ func Software(name, version string) string {
 	case name == "":
 		return textfmt.Unknown
 	case version == "":
-		return textfmt.Shown(name)
+		return textfmt.Printable(name)
 	}
-	return textfmt.Shown(name) + "/" + textfmt.Shown(version)
+	return textfmt.Printable(name) + "/" + textfmt.Printable(version)
 }
 
 // RoundTrip formats a round-trip time in microseconds, of which 0 is unknown.

@@ -74,7 +74,7 @@ func newGroup(s *Spec) *Group {
 	g := &Group{spec: s, stop: func() {}, tally: fleet.NewTally(), partitions: Partitions(s.Lab, s.Topic), brokers: map[string]string{}}
 	g.health = health.NewGroup(health.Spec{
 		Epoch:    time.Now().Add(-now()),
-		Consumer: s.App.Consumer(), Every: s.Every, Patience: s.overdueAfter(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
+		Consumer: s.App.Consumer(), Every: s.Every, OverdueAfter: s.overdueAfter(), FetchWait: s.fetchWait(), Owners: s.Owners, Heartbeat: s.Heartbeat(),
 	})
 	for _, name := range s.Lab.ClientBrokers() {
 		if n := s.Lab.NodeNamed(name); n.ClusterName() == s.Lab.NodeNamed(s.Broker).ClusterName() {

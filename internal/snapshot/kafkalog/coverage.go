@@ -91,7 +91,7 @@ func (s *Source) add(f *File) {
 
 // String says at which level and when the node logged. It is safe for a terminal.
 func (s *Source) String() string {
-	name := textfmt.Shown(s.Name)
+	name := textfmt.Printable(s.Name)
 	switch {
 	case s.Level == Info:
 		return "only denials in " + name

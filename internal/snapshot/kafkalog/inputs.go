@@ -66,7 +66,7 @@ func filesOf(args []string) (files []File, err error) {
 	for _, arg := range args {
 		found, err := expand(arg)
 		if err != nil {
-			return nil, fmt.Errorf("read log %s: %w", textfmt.Shown(arg), err)
+			return nil, fmt.Errorf("read log %s: %w", textfmt.Printable(arg), err)
 		}
 		for _, f := range found {
 			path := realPath(f.Name)
@@ -77,7 +77,7 @@ func filesOf(args []string) (files []File, err error) {
 				byPath[path] = f
 				files = append(files, f)
 			case !isOverlap:
-				return nil, fmt.Errorf("the log %s is given twice: each node has its own", textfmt.Shown(f.Name))
+				return nil, fmt.Errorf("the log %s is given twice: each node has its own", textfmt.Printable(f.Name))
 			}
 		}
 	}

@@ -86,7 +86,7 @@ func Read(ctx context.Context, args []string, stdin io.Reader, o Options) (*Log,
 		case errors.Is(err, errNoLog) && f.maySkip:
 			r.log.Skipped = append(r.log.Skipped, f.Name)
 		case err != nil:
-			return nil, fmt.Errorf("read log %s: %w", textfmt.Shown(f.Name), err)
+			return nil, fmt.Errorf("read log %s: %w", textfmt.Printable(f.Name), err)
 		default:
 			r.log.Files = append(r.log.Files, r.file)
 		}
@@ -99,7 +99,7 @@ func Read(ctx context.Context, args []string, stdin io.Reader, o Options) (*Log,
 	if log.NotUnderstood > 0 {
 		why = log.Examples[0]
 	}
-	return nil, fmt.Errorf("read log %s: %w: %s", textfmt.Shown(strings.Join(args, ", ")), errNoLog, why)
+	return nil, fmt.Errorf("read log %s: %w: %s", textfmt.Printable(strings.Join(args, ", ")), errNoLog, why)
 }
 
 // begin makes f the current file.
@@ -153,7 +153,7 @@ func (r *reader) readFile(ctx context.Context, in io.Reader, o Options) error {
 		hasMessage = hasMessage || r.file.Entries() > 0 || isMessage(line)
 		r.file.Lines++
 		if r.file.Lines%4096 == 1 && o.Progress != nil {
-			o.Progress(fmt.Sprintf("reading %s: %d lines", textfmt.Shown(r.file.Name), r.file.Lines))
+			o.Progress(fmt.Sprintf("reading %s: %d lines", textfmt.Printable(r.file.Name), r.file.Lines))
 		}
 		r.limit(r.position(), math.MaxInt32, "lines")
 		r.notUnderstood(r.readLine(line))
@@ -207,7 +207,7 @@ func (r *reader) notUnderstood(cause error) {
 	r.log.NotUnderstood++
 	const mostExamples = 5
 	if len(r.log.Examples) < mostExamples {
-		r.log.Examples = append(r.log.Examples, fmt.Sprintf("%s:%d: %v", textfmt.Shown(r.file.Name), r.file.Lines, cause))
+		r.log.Examples = append(r.log.Examples, fmt.Sprintf("%s:%d: %v", textfmt.Printable(r.file.Name), r.file.Lines, cause))
 	}
 }
 

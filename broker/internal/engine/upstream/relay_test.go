@@ -399,7 +399,7 @@ func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
 		_ = far.Close()
 	}()
 	var got []byte
-	plain, _ := nonblock.New(near).(*nonblock.Conn)
+	plain, _ := nonblock.Wrap(near).(*nonblock.Conn)
 	for {
 		n, err := plain.Splice(one.writeFD, pipeSize)
 		if err != nil {

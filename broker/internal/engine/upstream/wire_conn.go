@@ -59,7 +59,7 @@ type wireConn struct {
 }
 
 func newWireConn(conn net.Conn, address string) *wireConn {
-	conn = nonblock.New(conn)
+	conn = nonblock.Wrap(conn)
 	socket, _ := conn.(*nonblock.Conn)
 	return &wireConn{conn: conn, socket: socket, reader: bufio.NewReaderSize(conn, ReadBufferSize), address: address}
 }

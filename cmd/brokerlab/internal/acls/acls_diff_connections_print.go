@@ -57,7 +57,7 @@ func (r *impactReport) print(out io.Writer) error {
 				seen[g.Principal], principals = true, append(principals, g.Principal)
 			}
 		}
-		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", textfmt.Plural(connections, "connection"), r.some(principals, textfmt.Shown)))
+		w.line("", fmt.Sprintf("Not shown (--all lists them): %s of %s.", textfmt.Plural(connections, "connection"), r.some(principals, textfmt.Printable)))
 		fmt.Fprintln(w)
 	}
 	r.printAtRisk(w)
@@ -69,7 +69,7 @@ func (r *impactReport) print(out io.Writer) error {
 func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	const labelWidth = 9
 	field := func(label, text string) { w.line("  "+textfmt.Pad(label, labelWidth), text) }
-	w.line("", fmt.Sprintf("%s: %s", textfmt.Shown(g.Principal), textfmt.Plural(g.Connections, "connection")))
+	w.line("", fmt.Sprintf("%s: %s", textfmt.Printable(g.Principal), textfmt.Plural(g.Connections, "connection")))
 	kinds, more := head(audit.GroupChanges(g.Losses), listedItems, r.all)
 	for _, kind := range kinds {
 		c := &kind.Listed[0]
@@ -91,7 +91,7 @@ func (r *impactReport) printGroup(w wrapped, g *aclimpact.Group) {
 	rows := [][]string{{"  ADDRESS", "CONNECTIONS", "SOFTWARE"}}
 	for _, c := range clients {
 		software := strings.TrimSuffix(c.Software+"/"+c.Version, "/")
-		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(c.Address)), strconv.Itoa(c.Connections), textfmt.Shown(software)})
+		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(c.Address)), strconv.Itoa(c.Connections), textfmt.Printable(software)})
 	}
 	_ = textfmt.PrintTable(w, rows, 2) // Flush returns the error
 	if more > 0 {
@@ -138,7 +138,7 @@ func (r *impactReport) printAddresses(w wrapped, title string, addresses []aclim
 		if len(a.Losers) > 1 {
 			losers = fmt.Sprintf("%s or %s", textfmt.Truncate(losers, 28), textfmt.Plural(len(a.Losers)-1, "other"))
 		}
-		rows = append(rows, []string{"  " + textfmt.Shown(acl.HostText(a.Address)), strconv.Itoa(a.Connections), losers})
+		rows = append(rows, []string{"  " + textfmt.Printable(acl.HostText(a.Address)), strconv.Itoa(a.Connections), losers})
 	}
 	_ = textfmt.PrintTable(w, rows, 2) // Flush returns the error
 	if more > 0 {
@@ -192,7 +192,7 @@ func (r *impactReport) printSummary(w wrapped) {
 	w.line("", text+". Clients that are not in it are not covered.")
 	w.line("", r.coverageNote())
 	if len(r.Absent) > 0 && r.Checked > 0 {
-		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, textfmt.Shown)+".")
+		w.line("", "Principals that lose permissions and have no checked connection: "+r.some(r.Absent, textfmt.Printable)+".")
 	}
 	for _, note := range r.notes {
 		w.line("", note)

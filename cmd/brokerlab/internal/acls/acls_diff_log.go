@@ -111,7 +111,7 @@ func newLogReport(result *aclimpact.LogResult, log *kafkalog.Log) *logReport {
 
 func shownAll(texts []string) []string {
 	for i := range texts {
-		texts[i] = textfmt.Shown(texts[i])
+		texts[i] = textfmt.Printable(texts[i])
 	}
 	return texts
 }
@@ -125,7 +125,7 @@ func (r *logReport) print(out io.Writer) error {
 		w.line("warning: ", warning)
 	}
 	for _, note := range r.Notes {
-		w.line("", textfmt.Shown(note))
+		w.line("", textfmt.Printable(note))
 	}
 	return w.Flush()
 }
@@ -147,13 +147,13 @@ func (r *logReport) printRequests(w wrapped) {
 	}
 	shown, more := head(shown, listedAddresses, r.all)
 	for _, q := range shown {
-		text := fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Shown(q.Principal), textfmt.Shown(q.Host),
+		text := fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Printable(q.Principal), textfmt.Printable(q.Host),
 			q.Operation, q.ResourceType, listedName(audit.Resource{Name: q.ResourceName}))
 		if n := alike[cause{q.Effect, q.Principal, q.Doubt}]; n > 1 {
 			text += fmt.Sprintf(", and %d more like it", n-1)
 		}
 		w.line(textfmt.Pad(strings.ToUpper(q.Effect), 10), text)
-		w.line("  logged  ", textfmt.Shown(fmt.Sprintf("%s, %s, first at %s", q.Request, textfmt.Plural(q.Count, "time"), q.FirstLine)))
+		w.line("  logged  ", textfmt.Printable(fmt.Sprintf("%s, %s, first at %s", q.Request, textfmt.Plural(q.Count, "time"), q.FirstLine)))
 		w.line("  now     ", q.DecidedBy)
 		w.line("  but     ", q.Doubt)
 	}

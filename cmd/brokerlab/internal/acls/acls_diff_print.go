@@ -122,11 +122,11 @@ func (r *diffReport) doubtNotes() (all []string) {
 		if doubt.Weight == aclsource.Minor && r.hasChanges() {
 			label = "Also review: "
 		}
-		all = append(all, label+textfmt.Shown(doubt.Text)+".")
+		all = append(all, label+textfmt.Printable(doubt.Text)+".")
 	}
 	if len(all) == 0 {
 		for _, text := range r.unchecked {
-			all = append(all, "Unchanged, and not read: "+textfmt.Shown(text)+".")
+			all = append(all, "Unchanged, and not read: "+textfmt.Printable(text)+".")
 		}
 	}
 	all, more := head(all, listedItems, r.all)
@@ -204,11 +204,11 @@ func (r *diffReport) groups(changes []audit.Change) []audit.ChangeGroup {
 func (r *diffReport) print(out io.Writer) error {
 	w := newWrapped(out)
 	for _, s := range r.settings {
-		w.line("setting  ", textfmt.Shown(s.String()))
+		w.line("setting  ", textfmt.Printable(s.String()))
 	}
 	logins, more := head(r.logins, listedAddresses, r.all)
 	for _, l := range logins {
-		w.line("", textfmt.Shown(l.String()))
+		w.line("", textfmt.Printable(l.String()))
 		for _, g := range audit.GroupChanges(l.Changes) {
 			c := &g.Listed[0]
 			for i, ops := range [][]acl.Operation{c.Allowed, c.Denied} {
@@ -377,7 +377,7 @@ func (r *diffReport) printJSON(env cli.Env) error {
 	}
 	notes := newWrapped(env.Stderr)
 	for i, s := range r.settings {
-		notes.line("setting  ", textfmt.Shown(s.String()))
+		notes.line("setting  ", textfmt.Printable(s.String()))
 		if !s.Evaluated {
 			more = append(more, jsonDecision{From: []string{}, Allowed: []string{}, Denied: []string{}, Setting: &r.settings[i]})
 		}

@@ -25,7 +25,7 @@ func decisionText(allowed bool) string {
 }
 
 func queryText(q acl.Query) string {
-	return fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Shown(q.Principal), textfmt.Shown(acl.HostText(q.Client)), q.Operation, q.Type, textfmt.Shown(q.Name))
+	return fmt.Sprintf("%s from %s: %s on %s %s", textfmt.Printable(q.Principal), textfmt.Printable(acl.HostText(q.Client)), q.Operation, q.Type, textfmt.Printable(q.Name))
 }
 
 // decidingRuleText describes the ACL or the default rule that decided a request.
@@ -46,12 +46,12 @@ func decidingRuleText(r acl.Reason) string {
 func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) {
 	id := a.Identity
 	if len(id.Listeners) > 0 {
-		rows = append(rows, textRow{"listener", textfmt.Shown(strings.Join(id.Listeners, ", "))})
+		rows = append(rows, textRow{"listener", textfmt.Printable(strings.Join(id.Listeners, ", "))})
 	}
 	if id.Subject != "" {
-		text := textfmt.Shown(id.Subject)
+		text := textfmt.Printable(id.Subject)
 		if id.Principal != "User:"+id.Subject {
-			text += " gets the principal " + textfmt.Shown(id.Principal)
+			text += " gets the principal " + textfmt.Printable(id.Principal)
 		}
 		if len(id.Listeners) == 0 {
 			text += " (assuming an SSL listener that asks for client certificates)"
@@ -68,7 +68,7 @@ func contextRows(v kafkaversion.Version, a *aclexplain.Answer) (rows []textRow) 
 		rows = append(rows, textRow{"version", v.String() + ": CIDR hosts match addresses; --kafka-version sets another"}, textRow{"before 4.4", otherText(a)})
 	}
 	for _, note := range a.Notes {
-		rows = append(rows, textRow{"note", textfmt.Shown(note)})
+		rows = append(rows, textRow{"note", textfmt.Printable(note)})
 	}
 	return rows
 }
@@ -116,7 +116,7 @@ func printExplanation(out io.Writer, v kafkaversion.Version, a *aclexplain.Answe
 	rows := slices.Concat([]textRow{
 		{decisionText(a.Allowed), queryText(a.Query.Query)},
 		{"decided by", decidingRuleText(a.Reason)},
-		{"address", textfmt.Shown(acl.HostText(a.Client)) + ", as Kafka prints it"},
+		{"address", textfmt.Printable(acl.HostText(a.Client)) + ", as Kafka prints it"},
 	}, contextRows(v, a))
 	if changesOnUpgrade(v, a) {
 		rows = append(rows, textRow{"note", upgradeHint})

@@ -126,7 +126,7 @@ func (o *aclsLintOptions) loadSides(ctx context.Context, env cli.Env) (*aclsourc
 func (o *aclsLintOptions) print(env cli.Env, s *aclsource.Setup, result aclexplain.Verdict) error {
 	printNotes := func(w wrapped) error {
 		for _, note := range result.Notes {
-			w.line("", textfmt.Shown(note))
+			w.line("", textfmt.Printable(note))
 		}
 		return w.Flush()
 	}
@@ -189,9 +189,9 @@ func (o *aclsLintOptions) printFindings(w wrapped, findings []aclexplain.Finding
 			w.line("", title)
 			previous = title
 		}
-		w.line("    "+textfmt.Pad(findingKind(f), 16), textfmt.Shown(f.Text))
+		w.line("    "+textfmt.Pad(findingKind(f), 16), textfmt.Printable(f.Text))
 		if f.Instead != "" {
-			w.line("    "+textfmt.Pad("instead", 16), textfmt.Shown(f.Instead))
+			w.line("    "+textfmt.Pad("instead", 16), textfmt.Printable(f.Instead))
 		}
 	}
 	w.line("", total)

@@ -147,7 +147,7 @@ func (o *aclsMatrixOptions) run(ctx context.Context, env cli.Env) error {
 		return err
 	}
 	if o.report != "" {
-		_, err = fmt.Fprintln(env.Stderr, "report:", textfmt.Shown(o.report))
+		_, err = fmt.Fprintln(env.Stderr, "report:", textfmt.Printable(o.report))
 		return err
 	}
 	if o.html {

@@ -45,7 +45,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 	}
 	notes := []string{"Some requests can succeed although their own cell denies them: " + strings.Join(overrides, "; ") + "."}
 	if supers := slices.Sorted(maps.Keys(s.SuperUsers)); len(supers) > 0 {
-		notes = append(notes, "Super users may do everything from every address: "+textfmt.Shown(strings.Join(supers, "; "))+".")
+		notes = append(notes, "Super users may do everything from every address: "+textfmt.Printable(strings.Join(supers, "; "))+".")
 	}
 	page.Sections = append(page.Sections, report.Section{Name: "Permissions", Text: help, Grid: grid}, report.Section{Name: "Notes", Text: notes})
 	return page.HTML()
@@ -55,7 +55,7 @@ func matrixPage(s *aclsource.Setup, o audit.MatrixOptions) ([]byte, error) {
 func selectionText(want audit.Want) string {
 	text := ""
 	if want.Principal != "" {
-		text = " of " + textfmt.Shown(want.Principal)
+		text = " of " + textfmt.Printable(want.Principal)
 	}
 	if want.Name != "" {
 		text += " on " + want.Type.String() + " " + listedName(audit.Resource{Name: want.Name})

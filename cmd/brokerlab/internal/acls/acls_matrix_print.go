@@ -41,7 +41,7 @@ func overrideNotes(s *aclsource.Setup, want audit.Want) (notes []string, err err
 func (m *matrixReport) Notes() []string {
 	var notes []string
 	for _, who := range m.SuperUsers {
-		notes = append(notes, textfmt.Shown(who)+" is a super user and may do everything from every address.")
+		notes = append(notes, textfmt.Printable(who)+" is a super user and may do everything from every address.")
 	}
 	if slices.ContainsFunc(m.Entries, func(e audit.Entry) bool { return slices.ContainsFunc(e.Resources, isPrefix) }) {
 		notes = append(notes, "A name that ends with * is a prefix. Of a principal's entries, the most specific one applies.")
@@ -77,9 +77,9 @@ func (m *matrixReport) rest() string {
 	case len(m.SuperUsers) > 0:
 		return ""
 	case len(m.Entries) == 0:
-		return textfmt.Shown(m.Want.Principal) + " may do nothing" + scope + "."
+		return textfmt.Printable(m.Want.Principal) + " may do nothing" + scope + "."
 	}
-	return "Everything else" + scope + " is denied to " + textfmt.Shown(m.Want.Principal) + "."
+	return "Everything else" + scope + " is denied to " + textfmt.Printable(m.Want.Principal) + "."
 }
 
 // resourcesText is the type and the names of an entry's resources.

@@ -105,7 +105,7 @@ func listedName(r audit.Resource) string {
 	case strings.ContainsAny(name, ` ,*"`):
 		return strconv.Quote(name) + suffix
 	}
-	return textfmt.Shown(name) + suffix
+	return textfmt.Printable(name) + suffix
 }
 
 func rangeTexts(ranges []audit.Range) []string {
@@ -141,5 +141,5 @@ func principalText(name string) string {
 	if name == audit.SomebodyElse {
 		return "anybody else"
 	}
-	return textfmt.Shown(name)
+	return textfmt.Printable(name)
 }

@@ -162,7 +162,7 @@ func (s *aclSource) read(ctx context.Context, env cli.Env, load func(context.Con
 // warn prints warnings on standard error.
 func warn(env cli.Env, warnings ...string) error {
 	for _, text := range warnings {
-		if err := textfmt.PrintHanging(env.Stderr, "warning: ", textfmt.Shown(text)); err != nil {
+		if err := textfmt.PrintHanging(env.Stderr, "warning: ", textfmt.Printable(text)); err != nil {
 			return err
 		}
 	}

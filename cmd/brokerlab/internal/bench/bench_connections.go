@@ -294,5 +294,5 @@ func runName(path string, taken []connbench.Named) string {
 	if slices.ContainsFunc(taken, func(n connbench.Named) bool { return n.Name == name }) {
 		name = path
 	}
-	return textfmt.Shown(name)
+	return textfmt.Printable(name)
 }

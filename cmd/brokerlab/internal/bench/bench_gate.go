@@ -117,7 +117,7 @@ func printChecks(text *strings.Builder, r *benchgate.Report, severalRuns bool) {
 			line += ": " + detail
 		}
 		// writing to a strings.Builder cannot fail
-		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Shown(strings.Join(strings.Fields(line), " ")))
+		_ = textfmt.PrintHanging(text, textfmt.PadGap(outcome, width), textfmt.Printable(strings.Join(strings.Fields(line), " ")))
 	}
 	text.WriteString("checks: " + r.Summary() + "\n")
 }

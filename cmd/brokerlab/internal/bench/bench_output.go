@@ -243,7 +243,7 @@ func printComparison(text *strings.Builder, runs []connbench.Named) bool {
 	textfmt.Columns(text, rows, 0)
 	for _, d := range c.Differences {
 		// writing to a strings.Builder cannot fail
-		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Shown(d.Setting+": "+strings.Join(d.Values, " vs. ")))
+		_ = textfmt.PrintHanging(text, "differs: ", textfmt.Printable(d.Setting+": "+strings.Join(d.Values, " vs. ")))
 	}
 	return true
 }

@@ -129,7 +129,7 @@ func checkConfigs(env cli.Env, variants []variant) error {
 		}
 		warnings, err := labconfig.Check(lab)
 		for _, w := range warnings {
-			line := fmt.Sprintf("brokerlab: warning: --target %s: %s", p, textfmt.Shown(w))
+			line := fmt.Sprintf("brokerlab: warning: --target %s: %s", p, textfmt.Printable(w))
 			if !slices.Contains(warned, line) {
 				warned = append(warned, line)
 				fmt.Fprintln(env.Stderr, line)
@@ -202,7 +202,7 @@ func (o *benchProducts) variantName(i int, heap string, compared configset.Set) 
 	if len(o.parsed) > 1 || len(parts) == 0 {
 		parts = slices.Insert(parts, 0, o.productName(i))
 	}
-	return textfmt.Shown(strings.Join(parts, " "))
+	return textfmt.Printable(strings.Join(parts, " "))
 }
 
 // productName is the i-th target's version or, for one of several builds of a version, the target as it was typed.
@@ -270,7 +270,7 @@ func (o *benchOptions) runProducts(ctx context.Context, env cli.Env, others []co
 		return err
 	}
 	for _, w := range warnings {
-		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Shown(w))
+		fmt.Fprintln(env.Stderr, "brokerlab: warning: "+textfmt.Printable(w))
 	}
 	variants, err := o.checkedVariants(env, set)
 	if err != nil {

@@ -187,7 +187,7 @@ func confirmRemoteTarget(ctx context.Context, env cli.Env, servers []string, loa
 		if !slices.ContainsFunc(addrs, func(a netip.AddrPort) bool { return !a.Addr().IsLoopback() }) {
 			continue
 		}
-		remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Joined(addrs)))
+		remote = append(remote, fmt.Sprintf("%s (%s)", name, textfmt.Join(addrs)))
 	}
 	if len(remote) == 0 || yes {
 		return nil
@@ -250,7 +250,7 @@ func (t *loadTarget) addServer(ctx context.Context, config *admin.ClientConfig, 
 		kgo.SeedBrokers(server.Name),
 		kgo.SoftwareNameAndVersion(target.SoftwareName, target.SoftwareVersion),
 		kgo.RequestRetries(2),
-		kgo.BrokerMaxReadBytes(target.LongestAnswer),
+		kgo.BrokerMaxReadBytes(target.MaxResponseBytes),
 		admin.Versions(protocol.DefaultKeys()),
 	}
 	dial := t.dial

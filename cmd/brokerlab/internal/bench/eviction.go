@@ -28,7 +28,7 @@ func (g *evictionGuard) apply(env cli.Env, o *connbench.Options) {
 			fmt.Fprint(env.Stderr, "\r\x1b[K") // the progress line
 		}
 
-		fmt.Fprintln(env.Stderr, textfmt.Fold("brokerlab: warning: "+textfmt.Shown(text), textfmt.TableWidth))
+		fmt.Fprintln(env.Stderr, textfmt.Fold("brokerlab: warning: "+textfmt.Printable(text), textfmt.TableWidth))
 	}
 }
 

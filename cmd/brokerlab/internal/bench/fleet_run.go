@@ -343,7 +343,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	rows := [][]string{{"WORKER", "ASSIGNMENTS", "CLIENTS", "UP", "FAILED", "LOST", "REQUESTS", "REAUTHS"}}
 	for _, w := range append(r.Workers, jsonFleetWorker{"all", r.shares, r.Connections, r.Up, r.Failed, r.Lost, r.Requests, r.Reauths}) {
 		rows = append(rows, []string{
-			textfmt.Shown(w.Name), strconv.Itoa(w.Shares), strconv.Itoa(w.Clients), strconv.Itoa(w.Up), strconv.Itoa(w.Failed), strconv.Itoa(w.Lost),
+			textfmt.Printable(w.Name), strconv.Itoa(w.Shares), strconv.Itoa(w.Clients), strconv.Itoa(w.Up), strconv.Itoa(w.Failed), strconv.Itoa(w.Lost),
 			strconv.FormatInt(w.Requests, 10), strconv.FormatInt(w.Reauths, 10),
 		})
 	}
@@ -357,7 +357,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 	}
 	var text strings.Builder
 	for _, l := range r.LostShares {
-		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", l.Share, l.Of, textfmt.Plural(l.Clients, "client"), textfmt.Shown(l.Worker), textfmt.Shown(l.Why))
+		fmt.Fprintf(&text, "LOST: assignment %d of %d, %s of worker %s: %s\n", l.Share, l.Of, textfmt.Plural(l.Clients, "client"), textfmt.Printable(l.Worker), textfmt.Printable(l.Why))
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Latencies)) {
 		l := r.Latencies[name]
@@ -368,7 +368,7 @@ func (o *fleetRunOptions) print(env cli.Env, r *jsonFleet) error {
 			"Use --rate to pace them.", textfmt.TableWidth) + "\n")
 	}
 	for _, problem := range r.Problems {
-		fmt.Fprintf(&text, "%s\n", textfmt.Fold(textfmt.Shown(problem), textfmt.TableWidth))
+		fmt.Fprintf(&text, "%s\n", textfmt.Fold(textfmt.Printable(problem), textfmt.TableWidth))
 	}
 	_, err := env.Stdout.Write([]byte(text.String()))
 	return err

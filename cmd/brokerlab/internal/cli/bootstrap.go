@@ -28,7 +28,7 @@ func (o *BootstrapOptions) WithCluster(ctx context.Context, env Env, f func(cont
 	}
 	err = cl.Call(ctx, func(ctx context.Context) error { return f(ctx, cl.Admin) })
 	closedByPeer := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
-	if o.Config == "" && target.Nobody(err) && closedByPeer {
+	if o.Config == "" && target.IsTotalFailure(err) && closedByPeer {
 		return fmt.Errorf("%w: does the listener require TLS or SASL (--command-config takes a client.properties file), "+
 			"has this address reached max.connections.per.ip, or is the broker partitioned from its cluster (see its log)?", err)
 	}

@@ -14,7 +14,7 @@ import (
 // PrintResponses calls show to print the brokers' responses, and then reports the errors of the brokers that failed. If
 // no broker could be queried at all, it only returns queryErr.
 func PrintResponses(env Env, queryErr error, show func() error) error {
-	if target.Nobody(queryErr) {
+	if target.IsTotalFailure(queryErr) {
 		return queryErr
 	}
 	if err := show(); err != nil {
@@ -27,7 +27,7 @@ func PrintResponses(env Env, queryErr error, show func() error) error {
 // [ExitError] with status 1 that prints nothing more. If err holds no errors of single brokers, it is returned
 // unchanged.
 func ReportBrokerErrors(env Env, err error) error {
-	if err == nil || target.Nobody(err) {
+	if err == nil || target.IsTotalFailure(err) {
 		return err
 	}
 	for _, b := range admin.BrokerErrors(err) {

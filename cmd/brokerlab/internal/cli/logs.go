@@ -26,7 +26,7 @@ func (l Logs) RefuseAmong(args []string) error {
 	for _, arg := range args {
 		if kafkalog.IsLog(arg, l) {
 			return NotRun(fmt.Errorf("%s is a log, which belongs after --log. For several files, give their directory or quote the pattern: "+
-				"--log 'kafka-authorizer.log*'", textfmt.Shown(arg)))
+				"--log 'kafka-authorizer.log*'", textfmt.Printable(arg)))
 		}
 	}
 	return nil
@@ -44,7 +44,7 @@ func (l Logs) Read(ctx context.Context, env Env) (*kafkalog.Log, error) {
 		Noting(env.Stderr)("warning: left out " + textfmt.Plural(log.NotUnderstood, "log line") + ", starting with:\n  " + strings.Join(log.Examples, "\n  "))
 	}
 	if len(log.Skipped) > 0 {
-		Noting(env.Stderr)("skipped, because they are not logs: " + textfmt.Shown(strings.Join(log.Skipped, ", ")))
+		Noting(env.Stderr)("skipped, because they are not logs: " + textfmt.Printable(strings.Join(log.Skipped, ", ")))
 	}
 	return log, nil
 }
@@ -63,7 +63,7 @@ func PrintFailedLogins(out io.Writer, failures []kafkalog.FailedLogin) {
 	}
 	for _, cause := range causes[:min(len(causes), most)] {
 		rows := byCause[cause]
-		fmt.Fprint(out, textfmt.Hanging("failed login    ", textfmt.Shown(cause)))
+		fmt.Fprint(out, textfmt.Hanging("failed login    ", textfmt.Printable(cause)))
 		for _, f := range rows[:min(len(rows), most)] {
 			fmt.Fprint(out, textfmt.Hanging("  from          ", failureText(f)))
 		}
@@ -80,7 +80,7 @@ func PrintFailedLogins(out io.Writer, failures []kafkalog.FailedLogin) {
 func failureText(f kafkalog.FailedLogin) string {
 	text := "unknown addresses"
 	if f.Address.IsValid() {
-		text = textfmt.Shown(f.Address.String())
+		text = textfmt.Printable(f.Address.String())
 	}
 	if f.Port > 0 {
 		text += fmt.Sprint(" to port ", f.Port)

@@ -32,7 +32,7 @@ func FailedSample(queryErr error) any {
 func (w *Watcher) showOutage(queryErr error, first bool) error {
 	var causes []string
 	for line := range strings.SplitSeq(queryErr.Error(), "\n") {
-		causes = append(causes, textfmt.Shown(line))
+		causes = append(causes, textfmt.Printable(line))
 	}
 	cause := strings.Join(causes, "; ")
 	if first {

@@ -34,7 +34,7 @@ func (w *Watcher) draw(text string, absent map[int32]string) error {
 	if len(absent) > 0 {
 		missing := []string{"NOT COUNTED: " + textfmt.Plural(len(absent), "broker") + " did not respond"}
 		for _, node := range slices.Sorted(maps.Keys(absent)) {
-			missing = append(missing, textfmt.Shown(absent[node]))
+			missing = append(missing, textfmt.Printable(absent[node]))
 		}
 		blocks = slices.Insert(blocks, 1, missing)
 	}

@@ -109,7 +109,7 @@ func (w *Watcher) reportChanges(err error, wasInOutage bool) error {
 			lines = append(lines, fmt.Sprintf("broker %d: responds again", node))
 		}
 	}
-	if w.missing = missing; target.Nobody(err) {
+	if w.missing = missing; target.IsTotalFailure(err) {
 		lines = append(lines, err.Error())
 	}
 	slices.Sort(lines)

@@ -112,7 +112,7 @@ func TestConnectionsAreShownBeforeTheyAreClosed(t *testing.T) {
 // connection that has closed in the meantime is reported as such.
 func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	t.Parallel()
-	const many = observe.CloseAtOnce + 3
+	const many = observe.CloseBatchSize + 3
 	var mu sync.Mutex // guards requests
 	requests := map[int32][]*protocol.CloseConnectionsRequest{}
 	broker := func(node int32, n int) *admintest.Broker {
@@ -143,7 +143,7 @@ func TestConnectionsAreClosedByTheIDsThatWereShown(t *testing.T) {
 	if got.code != 0 || !strings.Contains(got.errout, fmt.Sprint("brokerlab: ", many, " connections closed")) || strings.Count(got.out, "gone before") != 1 || strings.Contains(got.out, "\x1b") {
 		t.Errorf("close = %d %s", got.code, got.errout)
 	}
-	if len(requests[1]) != 3 || len(requests[1][1].ConnectionIDs) != observe.CloseAtOnce || len(requests[1][2].ConnectionIDs) != 3 || len(requests[2]) != 2 || !slices.Equal(requests[2][1].ConnectionIDs, []string{"2-0"}) {
+	if len(requests[1]) != 3 || len(requests[1][1].ConnectionIDs) != observe.CloseBatchSize || len(requests[1][2].ConnectionIDs) != 3 || len(requests[2]) != 2 || !slices.Equal(requests[2][1].ConnectionIDs, []string{"2-0"}) {
 		t.Errorf("told to close: %d and %d times", len(requests[1]), len(requests[2]))
 	}
 	if r := requests[1][1]; r.ValidateOnly || r.All || r.PrincipalFilter != nil {

@@ -28,7 +28,7 @@ func TestAnOutcomeThatNoBrokerConfirmedIsUnknown(t *testing.T) {
 			return resp
 		})
 	}
-	const twoRequests = observe.CloseAtOnce + 1
+	const twoRequests = observe.CloseBatchSize + 1
 	c := admintest.Start(t,
 		broker(1, twoRequests, func(r *protocol.CloseConnectionsResponse) {
 			r.ErrorCode, r.Connections = kerr.ClusterAuthorizationFailed.Code, nil

@@ -252,7 +252,7 @@ func (k *kafkaLab) checkConnectTimes(clients []fleet.Record) {
 
 // BenchmarkListKafka times the whole command for 10,000 connections, and a producer's requests without and during listing.
 func BenchmarkListKafka(b *testing.B) {
-	testenv.NeedFiles(b, 11_000)
+	testenv.NeedDescriptors(b, 11_000)
 	k := startKafkaLab(b, "", "", "")
 	k.connect(k.group(fleet.Plaintext, "", false, 4500), k.group(fleet.Plaintext, "", true, 4500),
 		k.group(fleet.SSL, "alice", false, 500), k.group(fleet.SASLSSL, "bob", true, 500))

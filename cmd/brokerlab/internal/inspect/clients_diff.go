@@ -79,7 +79,7 @@ type instance struct {
 }
 
 func (i instance) name() string {
-	return textfmt.Shown(i.ClientID) + " " + textfmt.Shown(i.ClientAddress)
+	return textfmt.Printable(i.ClientID) + " " + textfmt.Printable(i.ClientAddress)
 }
 
 // groupByApplication groups the pushed configurations by their client's software and by the attribute of --by. The
@@ -90,14 +90,14 @@ func (o *clientsDiffOptions) groupByApplication(rows []observe.Pusher) []applica
 		r := &rows[i]
 		for j := range r.Configurations {
 			config := &r.Configurations[j]
-			name := textfmt.Shown(r.SoftwareName) + javaKind(r.SoftwareName, config)
+			name := textfmt.Printable(r.SoftwareName) + javaKind(r.SoftwareName, config)
 			switch o.by {
 			case "client-id":
-				name = textfmt.Shown(r.ClientID) + "  " + name
+				name = textfmt.Printable(r.ClientID) + "  " + name
 			case "group":
-				name = "group " + textfmt.Shown(configValue(config, "group.id")) + "  " + name
+				name = "group " + textfmt.Printable(configValue(config, "group.id")) + "  " + name
 			case "principal":
-				name = textfmt.Shown(r.Principal) + "  " + name
+				name = textfmt.Printable(r.Principal) + "  " + name
 			}
 			if byName[name] == nil {
 				byName[name] = &application{name: name}
@@ -200,7 +200,7 @@ func pushedValue(v *string) string {
 	if v == nil {
 		return "(not pushed)"
 	}
-	return textfmt.Shown(*v)
+	return textfmt.Printable(*v)
 }
 
 func (o *clientsDiffOptions) print(env cli.Env, rows []observe.Pusher, queryErr error) error {
@@ -231,7 +231,7 @@ func printDifferences(env cli.Env, diffs []jsonDifference) error {
 		table := [][]string{{"  KEY", "VALUE", "INSTANCES", "WHO"}}
 		for ; end < len(diffs) && diffs[end].Application == diffs[first].Application; end++ {
 			for i, v := range diffs[end].Values {
-				key := "  " + textfmt.Shown(diffs[end].Key)
+				key := "  " + textfmt.Printable(diffs[end].Key)
 				if i > 0 {
 					key = ""
 				}

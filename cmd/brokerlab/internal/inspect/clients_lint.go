@@ -102,7 +102,7 @@ func noteNoClients(env cli.Env, rows []observe.Pusher, queryErr error) {
 
 func printAdvice(env cli.Env, findings []jsonAdvice) error {
 	for _, f := range findings {
-		if err := textfmt.PrintHanging(env.Stdout, "  ", textfmt.Shown(f.Key)+"="+textfmt.Shown(f.Value)); err != nil {
+		if err := textfmt.PrintHanging(env.Stdout, "  ", textfmt.Printable(f.Key)+"="+textfmt.Printable(f.Value)); err != nil {
 			return err
 		}
 		if err := textfmt.PrintHanging(env.Stdout, "    ", f.Reason+" (Kafka's default: "+f.Default+")"); err != nil {

@@ -113,7 +113,7 @@ func (o *clientsOptions) printList(env cli.Env, rows []observe.Pusher, queryErr 
 		r := &rows[i]
 		latest := r.Latest()
 		table = append(table, []string{
-			strconv.Itoa(int(r.Node)), textfmt.Shown(r.Principal), textfmt.ShownName(r.ClientID), textfmt.Shown(r.ClientAddress), textfmt.Shown(r.ListenerName),
+			strconv.Itoa(int(r.Node)), textfmt.Printable(r.Principal), textfmt.ShownName(r.ClientID), textfmt.Printable(r.ClientAddress), textfmt.Printable(r.ListenerName),
 			view.Software(r.SoftwareName, r.SoftwareVersion), observe.CountOf(int64(r.Connections)).String(), configurationCount(r),
 			textfmt.Bytes(uint64(max(latest.Bytes, 0))), textfmt.Age(time.Duration(r.Now-latest.LastPushed)*time.Millisecond) + " ago",
 		})

@@ -79,8 +79,8 @@ func (o *clientsShowOptions) print(env cli.Env, rows []observe.Pusher, queryErr 
 
 // clientTitle names a client.
 func clientTitle(p *observe.Pusher) string {
-	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.Node, textfmt.Shown(p.Principal), textfmt.Shown(p.ClientID), textfmt.Shown(p.ClientAddress),
-		textfmt.Shown(p.ListenerName), textfmt.Shown(p.SecurityProtocol), view.Software(p.SoftwareName, p.SoftwareVersion))
+	return fmt.Sprintf("node %d  %s  client-id %s  %s  %s (%s)  software %s", p.Node, textfmt.Printable(p.Principal), textfmt.Printable(p.ClientID), textfmt.Printable(p.ClientAddress),
+		textfmt.Printable(p.ListenerName), textfmt.Printable(p.SecurityProtocol), view.Software(p.SoftwareName, p.SoftwareVersion))
 }
 
 func (o *clientsShowOptions) printConfiguration(w io.Writer, r *observe.Pusher, config *protocol.DescribeClientConfigsResponseConfiguration) error {
@@ -103,7 +103,7 @@ func (o *clientsShowOptions) printConfiguration(w io.Writer, r *observe.Pusher, 
 		if e.Default {
 			origin = "default"
 		}
-		table = append(table, []string{"   ", textfmt.Shown(e.Key), textfmt.Shown(e.Value), typeName(e.Type), origin})
+		table = append(table, []string{"   ", textfmt.Printable(e.Key), textfmt.Printable(e.Value), typeName(e.Type), origin})
 	}
 	slices.SortFunc(table, func(a, b []string) int { return strings.Compare(a[1], b[1]) })
 	const key, value = 1, 2

@@ -176,14 +176,14 @@ func (o *clusterOptions) printCluster(w io.Writer, responses []*protocol.Describ
 	for i := range cluster.Brokers {
 		b := &cluster.Brokers[i]
 		row := []string{
-			strconv.Itoa(int(b.NodeID)), b.State, "", optionalCell(b.Rack, textfmt.Shown), feature.Name(b.MinLevel) + "…" + feature.Name(b.MaxLevel),
+			strconv.Itoa(int(b.NodeID)), b.State, "", optionalCell(b.Rack, textfmt.Printable), feature.Name(b.MinLevel) + "…" + feature.Name(b.MaxLevel),
 			optionalCell(b.Offset, formatInt), optionalCell(b.Lag, formatInt), optionalCell(b.Hash, shortHash),
 		}
 		for j, l := range b.Listeners {
 			if j > 0 {
 				rows, row = append(rows, row), make([]string, len(row))
 			}
-			row[2] = textfmt.Shown(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+			row[2] = textfmt.Printable(l.Name + "://" + net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
 		}
 		rows = append(rows, row)
 	}

@@ -127,7 +127,7 @@ func (o *connectionsOptions) runClients(ctx context.Context, env cli.Env) error 
 func (o *connectionsOptions) survey(ctx context.Context, env cli.Env) (*history.Survey, error) {
 	if source := o.source(env); o.query.Saved != nil || len(o.Processes) > 0 {
 		rows, err := source.Read(ctx, o.query.DescribeFilter, nil)
-		if target.Nobody(err) {
+		if target.IsTotalFailure(err) {
 			return nil, err
 		}
 		return history.SurveyRows(rows, cmp.Or(o.query.Saved, &snapshot.Cluster{Brokers: len(o.Processes)}).Brokers, err, source.Note), nil
@@ -250,5 +250,5 @@ func clientDetails(r *history.Client) string {
 	for _, node := range slices.Sorted(maps.Keys(r.ByNode)) {
 		nodes = append(nodes, fmt.Sprintf("%d:%d", node, r.ByNode[node]))
 	}
-	return textfmt.Hanging("  ", "software "+textfmt.Shown(r.Software)+"  role "+textfmt.Shown(r.Role)+"  by node "+strings.Join(nodes, " "))
+	return textfmt.Hanging("  ", "software "+textfmt.Printable(r.Software)+"  role "+textfmt.Printable(r.Role)+"  by node "+strings.Join(nodes, " "))
 }

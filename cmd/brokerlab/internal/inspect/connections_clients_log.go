@@ -126,7 +126,7 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 		if len(a.Refused) > 0 {
 			refused = append(refused, a)
 		} else if len(a.Requests) == 0 {
-			r.Doubts = append(r.Doubts, textfmt.Shown(a.Principal)+" is in an authorizer log, but in no request log from "+a.Addresses[0].String())
+			r.Doubts = append(r.Doubts, textfmt.Printable(a.Principal)+" is in an authorizer log, but in no request log from "+a.Addresses[0].String())
 		}
 	}
 	if !slices.ContainsFunc(r.Applications, func(a *loggedApplication) bool { return len(a.Listeners) > 0 }) { // a forwarded request has no listener
@@ -142,7 +142,7 @@ func (r *applicationReport) checkUpgrade() (refused []*loggedApplication, result
 	}
 	for _, s := range r.Log.Sources {
 		if s.LacksRequests() {
-			r.Doubts = append(r.Doubts, textfmt.Shown(s.Name)+" has no request log")
+			r.Doubts = append(r.Doubts, textfmt.Printable(s.Name)+" has no request log")
 		}
 	}
 	if r.Log.NotUnderstood > 0 {

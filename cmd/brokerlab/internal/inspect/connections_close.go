@@ -86,7 +86,7 @@ func runConnectionsClose(c *cobra.Command, env cli.Env, o *closeOptions) error {
 	defer cl.Kgo.Close()
 	var result observe.Closing
 	err = cl.Call(c.Context(), func(ctx context.Context) error { return result.Find(ctx, cl, f) })
-	if target.Nobody(err) {
+	if target.IsTotalFailure(err) {
 		return err
 	}
 	queryErr := []error{err}
@@ -159,7 +159,7 @@ func (o *closeOptions) noteClosing(env cli.Env, r *observe.Closing, outcomes map
 		notes = append(notes, "the outcome of "+textfmt.Plural(n, "connection")+" is unknown: connections list shows which are still open")
 	}
 	for _, id := range r.NotFound {
-		notes = append(notes, "no broker has an open connection "+textfmt.Shown(id))
+		notes = append(notes, "no broker has an open connection "+textfmt.Printable(id))
 	}
 	if r.Pending > 0 {
 		notes = append(notes, textfmt.Plural(int(r.Pending), "connection")+" still open after the request to close")

@@ -98,16 +98,16 @@ func (o *connectionsOptions) writeClosed(env cli.Env, rows []*observe.Row) error
 
 // writeClosedConnection writes the details of one closed connection. Write errors are left for w.Flush to return.
 func writeClosedConnection(w *bufio.Writer, r *observe.Row) {
-	id := textfmt.Shown(r.ConnectionID)
+	id := textfmt.Printable(r.ConnectionID)
 	if r.Refused() {
 		id = view.Client(r) + " (refused)"
 	}
-	fmt.Fprintf(w, "node %-4d %s  %s\n", r.NodeID, id, textfmt.Shown(r.Principal))
-	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", textfmt.Time(r.End.At), textfmt.Shown(r.End.Reason), textfmt.Age(r.Lifetime()),
+	fmt.Fprintf(w, "node %-4d %s  %s\n", r.NodeID, id, textfmt.Printable(r.Principal))
+	fmt.Fprintf(w, "  closed  %s  %s  after %s  in %s  out %s\n", textfmt.Time(r.End.At), textfmt.Printable(r.End.Reason), textfmt.Age(r.Lifetime()),
 		textfmt.Bytes(uint64(max(r.BytesIn, 0))), textfmt.Bytes(uint64(max(r.BytesOut, 0))))
 	fmt.Fprint(w, view.FailureLines(r.End.Failure))
-	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", textfmt.Shown(r.ListenerName), textfmt.Shown(r.SecurityProtocol),
-		view.Software(r.SoftwareName, r.SoftwareVersion), textfmt.Shown(r.Client()), textfmt.Time(r.ConnectedSince))
+	fmt.Fprintf(w, "  broker  %s (%s)  software %s  client-id %s  since %s\n", textfmt.Printable(r.ListenerName), textfmt.Printable(r.SecurityProtocol),
+		view.Software(r.SoftwareName, r.SoftwareVersion), textfmt.Printable(r.Client()), textfmt.Time(r.ConnectedSince))
 }
 
 func closedConnectionToJSON(r *observe.Row) jsonClosedConnection {

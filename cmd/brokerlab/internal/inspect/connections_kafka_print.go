@@ -60,10 +60,10 @@ func noteSources(k *observe.Source, columns, fields []string) {
 // writeKafkaBlock is [writeWideConnection] for a connection of Kafka.
 func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
 	line := blockLines(w)
-	line("node "+view.Node(r), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
+	line("node "+view.Node(r), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
 	if r.Agent {
-		line(map[bool]string{true: "  agent", false: "  broker"}[r.Process], textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
-			"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Shown(r.PrincipalSource))
+		line(map[bool]string{true: "  agent", false: "  broker"}[r.Process], textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
+			"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "principal-source "+textfmt.Printable(r.PrincipalSource))
 		writeSecurity(line, r)
 	}
 	if r.Kernel == nil { // a saved list without details
@@ -74,5 +74,5 @@ func writeKafkaBlock(w *bufio.Writer, r *observe.Row) {
 	cell := func(i int) string { return counters[i].Name + " " + counters[i].Text(r) }
 	line("  kernel", r.Kernel.State, "from "+r.ClientAddress+" port "+strconv.Itoa(int(r.ClientPort)),
 		"to "+r.LocalAddress+" port "+strconv.Itoa(int(r.LocalPort)))
-	line("", "since "+textfmt.Time(r.ConnectedSince), cell(0), "carries "+textfmt.Shown(r.Kernel.Protocol), cell(1), cell(2), cell(3))
+	line("", "since "+textfmt.Time(r.ConnectedSince), cell(0), "carries "+textfmt.Printable(r.Kernel.Protocol), cell(1), cell(2), cell(3))
 }

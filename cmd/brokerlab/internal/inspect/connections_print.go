@@ -204,9 +204,9 @@ func (l *listed) jsonWide(r *observe.Row) JSONWide {
 // the broker or the kernel. Write errors are left for w.Flush to return.
 func writeWideConnection(w *bufio.Writer, r *observe.Row, config string) {
 	line := blockLines(w)
-	line("node "+strconv.Itoa(int(r.NodeID)), textfmt.Shown(r.ConnectionID), textfmt.Shown(r.Principal))
-	line("  broker", textfmt.Shown(r.State), textfmt.Shown(r.ListenerName)+" ("+textfmt.Shown(r.SecurityProtocol)+")",
-		"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "client-id "+textfmt.Shown(r.Client()))
+	line("node "+strconv.Itoa(int(r.NodeID)), textfmt.Printable(r.ConnectionID), textfmt.Printable(r.Principal))
+	line("  broker", textfmt.Printable(r.State), textfmt.Printable(r.ListenerName)+" ("+textfmt.Printable(r.SecurityProtocol)+")",
+		"software "+view.Software(r.SoftwareName, r.SoftwareVersion), "client-id "+textfmt.Printable(r.Client()))
 	line("", "since "+textfmt.Time(r.ConnectedSince), "idle "+(time.Duration(r.IdleMillis)*time.Millisecond).String(),
 		"in "+textfmt.Bytes(uint64(max(r.BytesIn, 0))), "out "+textfmt.Bytes(uint64(max(r.BytesOut, 0))))
 	writeSecurity(line, r)
@@ -215,12 +215,12 @@ func writeWideConnection(w *bufio.Writer, r *observe.Row, config string) {
 	}
 	switch k := r.Kernel; {
 	case k != nil:
-		line("  kernel", textfmt.Shown(k.State), "carries "+textfmt.Shown(k.Protocol), "rtt "+view.RoundTrip(k.RTTMicros), "in "+textfmt.Bytes(k.BytesIn),
-			"out "+textfmt.Bytes(k.BytesOut), "(accounting: "+textfmt.Shown(r.KernelSource)+")")
+		line("  kernel", textfmt.Printable(k.State), "carries "+textfmt.Printable(k.Protocol), "rtt "+view.RoundTrip(k.RTTMicros), "in "+textfmt.Bytes(k.BytesIn),
+			"out "+textfmt.Bytes(k.BytesOut), "(accounting: "+textfmt.Printable(r.KernelSource)+")")
 	case r.KernelWhy != "":
-		line("  kernel", textfmt.Unknown, "("+textfmt.Shown(r.KernelWhy)+")")
+		line("  kernel", textfmt.Unknown, "("+textfmt.Printable(r.KernelWhy)+")")
 	default:
-		line("  kernel", textfmt.Unknown, "(accounting: "+textfmt.Shown(r.KernelSource)+")")
+		line("  kernel", textfmt.Unknown, "(accounting: "+textfmt.Printable(r.KernelSource)+")")
 	}
 }
 
@@ -233,13 +233,13 @@ func blockLines(w *bufio.Writer) func(source string, facts ...string) {
 
 func writeSecurity(line func(source string, facts ...string), r *observe.Row) {
 	if t := r.TLS; t != nil {
-		line("  tls", textfmt.Shown(t.ProtocolVersion), textfmt.Shown(t.CipherSuite), "server-name "+textfmt.Shown(t.ServerName))
+		line("  tls", textfmt.Printable(t.ProtocolVersion), textfmt.Printable(t.CipherSuite), "server-name "+textfmt.Printable(t.ServerName))
 		if t.PeerSubject != "" {
-			line("", "peer "+textfmt.Shown(t.PeerSubject), "serial "+textfmt.Shown(hexSerial(t.PeerSerial)), "until "+textfmt.Time(t.PeerNotAfter))
+			line("", "peer "+textfmt.Printable(t.PeerSubject), "serial "+textfmt.Printable(hexSerial(t.PeerSerial)), "until "+textfmt.Time(t.PeerNotAfter))
 		}
 	}
 	if s := r.SASL; s != nil {
-		line("  sasl", textfmt.Shown(s.Mechanism), "since "+textfmt.Time(s.AuthenticatedSince))
+		line("  sasl", textfmt.Printable(s.Mechanism), "since "+textfmt.Time(s.AuthenticatedSince))
 	}
 }
 
@@ -272,7 +272,7 @@ type jsonConfigLink struct {
 }
 
 func jsonOfPushed(l observe.Pushed, r *observe.Row) *jsonConfigLink {
-	p, k, exact := l.Of(r)
+	p, k, exact := l.Lookup(r)
 	switch {
 	case p == nil || r.Process:
 		return nil

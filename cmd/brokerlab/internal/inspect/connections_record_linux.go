@@ -92,7 +92,7 @@ func (o *recordOptions) run(ctx context.Context, env cli.Env) error {
 	top := [][]string{{"ADDRESS", "NODE", "PORT", "OPENS", "PRINCIPAL"}}
 	for _, row := range r.Rows[:min(len(r.Rows), 10)] {
 		cells := strings.Fields(fmt.Sprint(row.ClientAddress, row.NodeID, row.LocalPort, row.Opens))
-		top = append(top, append(cells, textfmt.Shown(cmp.Or(row.Principal, "unidentified"))))
+		top = append(top, append(cells, textfmt.Printable(cmp.Or(row.Principal, "unidentified"))))
 	}
 	source.Note(fmt.Sprintf("saved %s in %s; those with the most opens:", textfmt.Plural(len(r.Rows), "row"), o.output))
 	if _ = textfmt.PrintTable(env.Stderr, top, 4); r.Gap != nil { // the terminal may have hung up

@@ -206,12 +206,12 @@ func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimel
 		}
 	}
 	client := kafkalist.Traced(resp.NodeID, c)
-	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Shown(c.ListenerName), textfmt.Shown(c.SecurityProtocol), resp.NodeID, textfmt.Shown(c.Principal), textfmt.Shown(c.State)))
+	line(fmt.Sprintf("%s to %s (%s) of broker %d, %s, %s", view.Client(&client), textfmt.Printable(c.ListenerName), textfmt.Printable(c.SecurityProtocol), resp.NodeID, textfmt.Printable(c.Principal), textfmt.Printable(c.State)))
 	if c.ConnectionID != "" {
-		line("id " + textfmt.Shown(c.ConnectionID))
+		line("id " + textfmt.Printable(c.ConnectionID))
 	}
 	if c.SoftwareName != "" || c.ClientID != nil {
-		line("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + textfmt.Shown(client.Client()))
+		line("software " + view.Software(c.SoftwareName, c.SoftwareVersion) + ", client-id " + textfmt.Printable(client.Client()))
 	}
 	if len(c.Events) == 0 {
 		return
@@ -226,7 +226,7 @@ func writeTimeline(text *strings.Builder, resp *protocol.DescribeConnectionTimel
 	previous := first
 	for i := range c.Events {
 		e := &c.Events[i]
-		line(chart.row(previous, e.At, textfmt.Shown(e.CountedBy), textfmt.Shown(e.Name), view.Happening(c, e, previous)))
+		line(chart.row(previous, e.At, textfmt.Printable(e.CountedBy), textfmt.Printable(e.Name), view.EventDetail(c, e, previous)))
 		previous = e.At
 	}
 	text.WriteString(view.FailureLines(kafkalist.FailureOf(c.Reason, c.Failure)))

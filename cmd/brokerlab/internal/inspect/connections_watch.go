@@ -91,15 +91,15 @@ func (o *connectionsOptions) runWatch(c *cobra.Command, env cli.Env, w *cli.Watc
 	onScreen := o.format != cli.FormatJSON && cli.IsTerminal(env.Stdout)
 	ask := func(ctx context.Context) (_ bool, err error) {
 		since := o.query.ClosedFilter()
-		since.After = tally.After()
+		since.After = tally.LastSequences()
 		open, closed, err = source.OpenAndClosed(ctx, o.query.DescribeFilter, since, o.query.GroupsBy(history.ByClientID))
-		if onScreen && !target.Nobody(err) {
+		if onScreen && !target.IsTotalFailure(err) {
 			screen.readLimits(ctx, source, o.query.DescribeFilter, err)
 		}
 		return len(open)+len(closed)+len(source.Listed) > 0, err
 	}
 	return w.Run(c.Context(), ask, func(queryErr error) error {
-		ch := tally.Look(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
+		ch := tally.Update(time.Now(), open, closed, each(source.Listed, func(l *target.Listing) int32 { return l.NodeID })...)
 		all := grouping.Open(open, history.Of(), true).All
 		if onScreen {
 			return screen.draw(o, &ch, order(all), len(all))

@@ -32,9 +32,9 @@ func (s *connectionsScreen) readLimits(ctx context.Context, src *observe.Source,
 	s.limits, s.notes = nil, nil
 	if s.cluster != nil {
 		_ = s.cluster.Call(ctx, func(ctx context.Context) error {
-			return target.Beside(ctx, s.cluster.Admin, f.Nodes, listed, func(nodes []int32) (err error) {
+			return target.FollowUp(ctx, s.cluster.Admin, f.Nodes, listed, func(nodes []int32) (err error) {
 				if s.limits, err = s.cluster.Admin.DescribeLimits(ctx, admin.LimitsFilter{Listener: f.Listener, Addresses: 1, Nodes: nodes}); err != nil {
-					s.notes = append(s.notes, "limits not known: "+textfmt.Shown(target.Flatten([]error{err})[0].Error()))
+					s.notes = append(s.notes, "limits not known: "+textfmt.Printable(target.Flatten([]error{err})[0].Error()))
 				}
 				return nil
 			})

@@ -62,7 +62,7 @@ func addSnapshots(c *cobra.Command, env cli.Env, into **snapshot.Cluster) {
 			return err
 		}
 		for _, text := range slices.Concat((*into).Notes, (*into).Incomplete) {
-			cli.Noting(env.Stderr)(textfmt.Shown(text))
+			cli.Noting(env.Stderr)(textfmt.Printable(text))
 		}
 		return run(c, args)
 	}

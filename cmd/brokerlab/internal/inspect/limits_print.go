@@ -196,12 +196,12 @@ func noteUncounted(env cli.Env, responses []*protocol.DescribeLimitsResponse) {
 	for _, resp := range responses {
 		if kafkalimits.FromConfigs(resp) && len(resp.Addresses) > 0 && kafkalimits.IsHostName(resp.Addresses[0].Address) {
 			fmt.Fprintf(env.Stderr, "brokerlab: broker %d has a limit for the host name %s, which is not resolved here: "+
-				"the row of its address shows the default instead\n", resp.NodeID, textfmt.Shown(resp.Addresses[0].Address))
+				"the row of its address shows the default instead\n", resp.NodeID, textfmt.Printable(resp.Addresses[0].Address))
 		}
 		for i := range resp.Listeners {
 			if q := &resp.Listeners[i].AcceptQueue; q.Why != "" {
 				cli.Noting(env.Stderr)(fmt.Sprintf("broker %d: the accept queue of %s is %s: %s",
-					resp.NodeID, textfmt.Shown(resp.Listeners[i].ListenerName), textfmt.Shown(q.Exactness), textfmt.Shown(q.Why)))
+					resp.NodeID, textfmt.Printable(resp.Listeners[i].ListenerName), textfmt.Printable(q.Exactness), textfmt.Printable(q.Why)))
 			}
 		}
 	}
@@ -245,11 +245,11 @@ func limitRows(resp *protocol.DescribeLimitsResponse) [][]string {
 		case protocol.ScopeBroker:
 			scope = "broker"
 		}
-		source := textfmt.Shown(l.Source)
+		source := textfmt.Printable(l.Source)
 		if l.ListenerName != "" && l.SetBy == l.Name {
 			source += " (broker's)"
 		}
-		rows = append(rows, []string{textfmt.Shown(l.Name), textfmt.Shown(scope), formatQuantity(l, float64(l.Value)), formatQuantity(l, l.InUse), formatHeadroom(l), source})
+		rows = append(rows, []string{textfmt.Printable(l.Name), textfmt.Printable(scope), formatQuantity(l, float64(l.Value)), formatQuantity(l, l.InUse), formatHeadroom(l), source})
 	}
 	return rows
 }
@@ -281,7 +281,7 @@ func listenerRows(resp *protocol.DescribeLimitsResponse) [][]string {
 	for i := range resp.Listeners {
 		l := &resp.Listeners[i]
 		rows = append(rows, []string{
-			textfmt.Shown(l.ListenerName), textfmt.Shown(l.SecurityProtocol), observe.CountOf(l.Connections).String(), formatQueueLength(&l.AcceptQueue), formatOverflows(&l.AcceptQueue),
+			textfmt.Printable(l.ListenerName), textfmt.Printable(l.SecurityProtocol), observe.CountOf(l.Connections).String(), formatQueueLength(&l.AcceptQueue), formatOverflows(&l.AcceptQueue),
 			heldCount(resp, l), observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), formatPercent(l.BlockedOneMinute),
 		})
 	}
@@ -334,7 +334,7 @@ func heldRows(resp *protocol.DescribeLimitsResponse) [][]string {
 		if h.DelayMillis > 0 {
 			waits += ", " + textfmt.Age(time.Duration(h.DelayMillis)*time.Millisecond) + " in total"
 		}
-		rows = append(rows, []string{textfmt.Shown(l.ListenerName), textfmt.Shown(h.Address), textfmt.Age(time.Duration(resp.Time-h.Since) * time.Millisecond), waits})
+		rows = append(rows, []string{textfmt.Printable(l.ListenerName), textfmt.Printable(h.Address), textfmt.Age(time.Duration(resp.Time-h.Since) * time.Millisecond), waits})
 	}
 	return rows
 }
@@ -347,7 +347,7 @@ func nextRows(resp *protocol.DescribeLimitsResponse) [][]string {
 		return rows
 	}
 	for i := range resp.Listeners {
-		rows = append(rows, []string{textfmt.Shown(resp.Listeners[i].ListenerName), observe.NextPhrase(&resp.Listeners[i].Next)})
+		rows = append(rows, []string{textfmt.Printable(resp.Listeners[i].ListenerName), observe.NextPhrase(&resp.Listeners[i].Next)})
 	}
 	return rows
 }
@@ -378,7 +378,7 @@ func addressRows(resp *protocol.DescribeLimitsResponse) [][]string {
 		if addr.Rate != protocol.NoLimit {
 			rate = formatQuantity(perSecond, addr.InUseRate)
 		}
-		rows = append(rows, []string{textfmt.Shown(addr.Address), observe.CountOf(addr.Connections).String(), maxConnections, rate, maxRate, addressNextPhrase(&addr.Next)})
+		rows = append(rows, []string{textfmt.Printable(addr.Address), observe.CountOf(addr.Connections).String(), maxConnections, rate, maxRate, addressNextPhrase(&addr.Next)})
 	}
 	return rows
 }

@@ -89,13 +89,13 @@ func writeQuotas(text *strings.Builder, all *protocol.DescribeLimitsResponseClie
 	for i := range all.Quotas {
 		q := &all.Quotas[i]
 		quotas = append(quotas, []string{
-			textfmt.Shown(q.Name), entityName(q.User, q.DefaultUser), entityName(q.ClientID, q.DefaultClientID), quotaValue(q), quotaUse(q), busiestGroup(q),
+			textfmt.Printable(q.Name), entityName(q.User, q.DefaultUser), entityName(q.ClientID, q.DefaultClientID), quotaValue(q), quotaUse(q), busiestGroup(q),
 		})
 	}
 	throttled := [][]string{{"THROTTLED USER", "CLIENT ID", "BY", "CONNECTIONS", "TIME LEFT"}}
 	for _, t := range all.Throttled {
 		throttled = append(throttled, []string{
-			textfmt.ShownName(t.User), textfmt.ShownName(t.ClientID), textfmt.Shown(t.Cause), strconv.Itoa(int(t.Connections)), textfmt.Age(time.Duration(t.RemainingMillis) * time.Millisecond),
+			textfmt.ShownName(t.User), textfmt.ShownName(t.ClientID), textfmt.Printable(t.Cause), strconv.Itoa(int(t.Connections)), textfmt.Age(time.Duration(t.RemainingMillis) * time.Millisecond),
 		})
 	}
 	if err := writeFirstRows(text, quotas, all.QuotaCount, "quotas"); err != nil {
@@ -167,5 +167,5 @@ func busiestGroup(q *protocol.DescribeLimitsResponseQuota) string {
 	case q.BusiestUser != "" && q.BusiestClientID != "":
 		name = q.BusiestUser + ", " + q.BusiestClientID
 	}
-	return fmt.Sprintf("%s (of %d)", textfmt.Shown(name), q.Groups)
+	return fmt.Sprintf("%s (of %d)", textfmt.Printable(name), q.Groups)
 }

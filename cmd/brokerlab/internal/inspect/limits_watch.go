@@ -148,11 +148,11 @@ func writeLimitLines(text *strings.Builder, resp *protocol.DescribeLimitsRespons
 		l := &resp.Listeners[i]
 		address := textfmt.Unknown
 		if l.Held != nil {
-			address = textfmt.Shown(l.Held.Address)
+			address = textfmt.Printable(l.Held.Address)
 		}
 		fmt.Fprintf(text, "time=%s node=%d listener=%s open=%s max=%s broker_open=%s broker_max=%s ssl_open=%s ssl_max=%s"+
 			" accept_queue=%s overflows=%s held=%s held_address=%s held_by_rate=%s queued=%s blocked=%s next=%q\n",
-			textfmt.Time(resp.Time), resp.NodeID, textfmt.Shown(l.ListenerName), observe.CountOf(l.Connections).String(), limitValueText(resp, "max.connections", l.ListenerName),
+			textfmt.Time(resp.Time), resp.NodeID, textfmt.Printable(l.ListenerName), observe.CountOf(l.Connections).String(), limitValueText(resp, "max.connections", l.ListenerName),
 			limitUsageText(resp, "max.connections"), limitValueText(resp, "max.connections", ""), limitUsageText(resp, "max.ssl.connections"), limitValueText(resp, "max.ssl.connections", ""),
 			strings.ReplaceAll(formatQueueLength(&l.AcceptQueue), " of ", "/"), formatOverflows(&l.AcceptQueue), heldCount(resp, l), address,
 			observe.CountOf(l.Throttled).String(), observe.CountOf(l.Queued).String(), formatPercent(l.BlockedOneMinute), observe.NextPhrase(&l.Next))
@@ -162,7 +162,7 @@ func writeLimitLines(text *strings.Builder, resp *protocol.DescribeLimitsRespons
 // limitValueText formats the value of a listener's limit, or of the broker-wide limit if listener is "". It returns a
 // dash if the limit is not set.
 func limitValueText(resp *protocol.DescribeLimitsResponse, name, listener string) string {
-	l := observe.LimitOf(resp, name, listener)
+	l := observe.FindLimit(resp, name, listener)
 	if l == nil || l.Value == protocol.NoLimit {
 		return textfmt.Unknown
 	}
@@ -171,7 +171,7 @@ func limitValueText(resp *protocol.DescribeLimitsResponse, name, listener string
 
 // limitUsageText formats the usage of a broker-wide limit. It returns a dash if the broker does not report that limit.
 func limitUsageText(resp *protocol.DescribeLimitsResponse, name string) string {
-	l := observe.LimitOf(resp, name, "")
+	l := observe.FindLimit(resp, name, "")
 	if l == nil {
 		return textfmt.Unknown
 	}

@@ -82,7 +82,7 @@ func (o *aclsOptions) warnOfHosts(ctx context.Context, env cli.Env, cl *target.C
 		warnings = append(misspelledHosts(acls, false), "could not check whether the cluster supports CIDR hosts: "+err.Error())
 	}
 	for _, text := range warnings {
-		if err := textfmt.PrintHanging(env.Stderr, "warning: ", textfmt.Shown(text)); err != nil {
+		if err := textfmt.PrintHanging(env.Stderr, "warning: ", textfmt.Printable(text)); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func (o *configsOptions) configsToSet(env cli.Env) (map[string]string, error) {
 			return nil, fmt.Errorf("--add-config-file: %w", err)
 		}
 		for _, w := range p.Warnings {
-			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
+			fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Printable(w))
 		}
 		maps.Copy(set, p.Map())
 	}

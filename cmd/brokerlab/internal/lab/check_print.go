@@ -76,7 +76,7 @@ func (o *checkOptions) print(w io.Writer, run *reproduce.Run) error {
 }
 
 // hang writes users' text after a lead, wrapped. The writer keeps any error.
-func hang(w io.Writer, lead, text string) { _ = textfmt.PrintHanging(w, lead, textfmt.Shown(text)) }
+func hang(w io.Writer, lead, text string) { _ = textfmt.PrintHanging(w, lead, textfmt.Printable(text)) }
 
 func addNotes(w io.Writer, notes []string) {
 	for _, note := range notes {
@@ -127,7 +127,7 @@ func addFailures(w io.Writer, run *reproduce.Run, most int) {
 		if failures > most {
 			continue
 		}
-		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, textfmt.Shown(r.String()))
+		fmt.Fprintf(w, "\n%s:%d: %s\n", cmp.Or(r.File, run.File), r.Line, textfmt.Printable(r.String()))
 		hang(w, "  ", fmt.Sprintf("expected %s, seen %s: %s", r.Expected, cmp.Or(r.Seen, "nothing"), r.Why))
 		hang(w, "  ", "decided by "+r.DecidedBy())
 	}
@@ -155,16 +155,16 @@ func addResults(w io.Writer, results []reproduce.Result, dir string) {
 		}
 		if h != head {
 			head = h
-			fmt.Fprintf(w, "\n%s\n", textfmt.Truncate(textfmt.Shown(h), cli.SummaryWidth))
+			fmt.Fprintf(w, "\n%s\n", textfmt.Truncate(textfmt.Printable(h), cli.SummaryWidth))
 			fmt.Fprintf(w, "  %-*s %-*s %-8s %-8s %s\n", resourceWidth, "RESOURCE", operationWidth, "OPERATION", "EXPECTED", "SEEN", "DECIDED BY")
 		}
 		rule := strings.TrimPrefix(r.DecidedBy(), dir)
 		if r.Outcome == reproduce.Unproven {
 			rule = "unproven: " + r.Why
 		}
-		resource := textfmt.Pad(textfmt.Truncate(textfmt.Shown(r.Resource), resourceWidth), resourceWidth)
+		resource := textfmt.Pad(textfmt.Truncate(textfmt.Printable(r.Resource), resourceWidth), resourceWidth)
 		line := fmt.Sprintf("%s %s %-*s %-8s %-8s %s", mark[r.Outcome], resource, operationWidth, r.Operation,
-			r.Expected, cmp.Or(r.Seen, "–"), textfmt.Shown(rule))
+			r.Expected, cmp.Or(r.Seen, "–"), textfmt.Printable(rule))
 		fmt.Fprintln(w, textfmt.Truncate(line, cli.SummaryWidth))
 	}
 }

@@ -91,7 +91,7 @@ func runDoctor(ctx context.Context, env cli.Env, f cli.Format) error {
 func findingsOf(statuses []kernel.Status) []Finding {
 	var findings []Finding
 	for _, s := range statuses {
-		one := Finding{Feature: string(s.Feature), Works: s.Err == nil, For: s.Serves, Get: s.Get}
+		one := Finding{Feature: string(s.Feature), Works: s.Err == nil, For: s.Purpose, Get: s.Remedy}
 		if s.Err != nil {
 			one.Missing = s.Err.Error()
 		}

@@ -295,7 +295,7 @@ func runKernelShow(ctx context.Context, env cli.Env, o *kernelOptions) error {
 	if o.listener != "" && queryErr == nil && !slices.ContainsFunc(counts, func(source KernelCounts) bool { return len(source.Report.Ports) > 0 }) {
 		return errors.Join(cli.Usage(fmt.Sprintf("--listener: no broker has a listener %q", o.listener)), source.close())
 	}
-	if len(counts) > 0 || queryErr != nil && !target.Nobody(queryErr) { // print the counts even if some brokers failed
+	if len(counts) > 0 || queryErr != nil && !target.IsTotalFailure(queryErr) { // print the counts even if some brokers failed
 		if o.format == cli.FormatJSON {
 			err = cli.PrintJSON(env.Stdout, appendFailedBrokers(counts, queryErr))
 		} else {

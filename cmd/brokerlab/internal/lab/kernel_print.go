@@ -69,7 +69,7 @@ func (o *kernelOptions) printAgain(w *cli.Watcher, counts []KernelCounts, queryE
 
 // failedCounts is the JSON document of a sample that no broker answered.
 func failedCounts(queryErr error) any {
-	if target.Nobody(queryErr) {
+	if target.IsTotalFailure(queryErr) {
 		return []KernelCounts{{Time: time.Now(), Error: queryErr.Error()}}
 	}
 	return appendFailedBrokers(nil, queryErr)

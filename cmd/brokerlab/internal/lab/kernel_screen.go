@@ -49,7 +49,7 @@ func writeSharedTable(text *strings.Builder, counts []KernelCounts) error {
 		for j := range c.Report.Ports {
 			p := &c.Report.Ports[j]
 			row := []string{
-				node, textfmt.Shown(listenerName(p)), n.count(p.Established), n.bpfCount(p.TLS), n.bpfCount(p.Plaintext), n.bpfCount(p.Served), n.bpfCount(p.ServedMax),
+				node, textfmt.Printable(listenerName(p)), n.count(p.Established), n.bpfCount(p.TLS), n.bpfCount(p.Plaintext), n.bpfCount(p.Served), n.bpfCount(p.ServedMax),
 				n.exactCount(p.AcceptQueue), n.exactCount(p.Backlog), textfmt.AtMost(n.exactCount(p.Overflows)),
 			}
 			if !c.listens(p) {

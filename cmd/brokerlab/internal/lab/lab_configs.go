@@ -47,6 +47,6 @@ func checkFile(path string, lab *topology.Lab) (warnings []string, err error) {
 
 func printWarnings(env cli.Env, warnings []string) {
 	for _, w := range warnings {
-		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
+		fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Printable(w))
 	}
 }

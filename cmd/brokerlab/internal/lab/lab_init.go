@@ -197,7 +197,7 @@ func (o *labInitOptions) fromCluster(ctx context.Context, env cli.Env) error {
 		addGaps(&text, setup.Gaps, briefly, "brokerlab check --details lists all")
 	}
 	for _, f := range files[1:] {
-		fmt.Fprintf(&text, "wrote %s\n", textfmt.Shown(o.path(f)))
+		fmt.Fprintf(&text, "wrote %s\n", textfmt.Printable(o.path(f)))
 	}
 	if _, err = fmt.Fprint(env.Stderr, text.String()); err != nil || o.output == "" {
 		return err

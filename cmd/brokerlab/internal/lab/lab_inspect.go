@@ -117,7 +117,7 @@ func printNodes(b *strings.Builder, st *netlab.Status) {
 		if n.PID != 0 {
 			pid = strconv.Itoa(n.PID)
 		}
-		rows = append(rows, []string{n.Name, strings.TrimSpace(n.Kind + " " + n.Version), state, pid, textfmt.Joined(n.Addresses), strings.TrimPrefix(n.Log, st.Folder+"/")})
+		rows = append(rows, []string{n.Name, strings.TrimSpace(n.Kind + " " + n.Version), state, pid, textfmt.Join(n.Addresses), strings.TrimPrefix(n.Log, st.Folder+"/")})
 	}
 	writeSection(b, rows)
 }
@@ -196,7 +196,7 @@ func printSubnets(b *strings.Builder, st *netlab.Status, wide bool) {
 		rows[0] = append(rows[0], "LINK")
 	}
 	for i := range shown {
-		row := []string{shown[i].Name, textfmt.Joined(shown[i].Prefixes), cmp.Or(links[shown[i].Name], "-")}
+		row := []string{shown[i].Name, textfmt.Join(shown[i].Prefixes), cmp.Or(links[shown[i].Name], "-")}
 		rows = append(rows, row[:len(rows[0])])
 	}
 	writeSection(b, rows)

@@ -151,7 +151,7 @@ func selectLab(args []string) (string, error) {
 		return "", err
 	}
 	if len(names) != 1 {
-		return "", errors.New("name the lab" + target.UpLabs())
+		return "", errors.New("name the lab" + target.RunningLabsHint())
 	}
 	return names[0], nil
 }

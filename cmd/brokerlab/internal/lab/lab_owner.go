@@ -88,7 +88,7 @@ func watchKafkaPorts(socket string, nodes []netlab.KernelNode) (portWatches, err
 		if n.Kind == topology.Broker {
 			continue
 		}
-		client, err := target.WatchThere(socket, n.Netns.Path(), n.Ports)
+		client, err := target.WatchInNamespace(socket, n.Netns.Path(), n.Ports)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("node %s: %w", n.Name, err), all.close())
 		}

@@ -120,11 +120,11 @@ func (v *validation) text() string {
 	for _, file := range v.Files {
 		if lab := file.Lab; file.Valid {
 			fmt.Fprintf(&text, "%s: lab %s, %s, %s\n",
-				textfmt.Shown(file.title), lab.Name, textfmt.Plural(len(lab.Nodes), "node"), textfmt.Plural(len(lab.Subnets), "subnet"))
+				textfmt.Printable(file.title), lab.Name, textfmt.Plural(len(lab.Nodes), "node"), textfmt.Plural(len(lab.Subnets), "subnet"))
 		}
 	}
 	for _, skipped := range v.Skipped {
-		fmt.Fprintf(&text, "skipped %s\n", textfmt.Shown(skipped.String()))
+		fmt.Fprintf(&text, "skipped %s\n", textfmt.Printable(skipped.String()))
 	}
 	return text.String()
 }

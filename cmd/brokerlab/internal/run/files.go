@@ -164,7 +164,7 @@ func (o *runOptions) load(env cli.Env, files []string, target *stage.Product) ([
 	}
 	for i, w := range warnings {
 		if !slices.Contains(warnings[:i], w) {
-			_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Shown(w))
+			_, _ = fmt.Fprintf(env.Stderr, "brokerlab: warning: %s\n", textfmt.Printable(w))
 		}
 	}
 	if len(problems) > 0 {

@@ -37,7 +37,7 @@ func (p *stepPrinter) Progress(text string) {
 	if p.progress == nil {
 		p.progress = cli.NewProgress(p.status)
 	}
-	p.progress.Set(textfmt.Truncate(textfmt.Shown(text), cli.SummaryWidth-1))
+	p.progress.Set(textfmt.Truncate(textfmt.Printable(text), cli.SummaryWidth-1))
 }
 
 func (p *stepPrinter) pause() {
@@ -69,7 +69,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		if result.Outcome == verdict.Passed {
 			continue
 		}
-		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Shown(result.Title()))
+		fmt.Fprintf(&text, "\n%s: %s\n", strings.ToUpper(string(result.Outcome)), textfmt.Printable(result.Title()))
 		for line := range strings.Lines(report.Clean(result.Message)) {
 			text.WriteString("  " + strings.TrimRight(line, "\n") + "\n")
 		}
@@ -89,7 +89,7 @@ func (o *runOptions) printResults(w io.Writer, summary *scenariofile.Summary, r 
 		fmt.Fprintf(&text, "not checked: %s without evidence (marked ?)\n", textfmt.Plural(unchecked, "condition"))
 	}
 	for _, skipped := range summary.Skipped {
-		text.WriteString("skipped " + textfmt.Shown(skipped.String()) + "\n")
+		text.WriteString("skipped " + textfmt.Printable(skipped.String()) + "\n")
 	}
 	if o.reportDir != "" {
 		text.WriteString("report: " + filepath.Join(o.reportDir, report.HTMLFile) + "\n")
