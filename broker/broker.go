@@ -36,8 +36,8 @@ const shutdownTimeout = 10 * time.Second
 // defaultFetchMaxBytes is Kafka's default of fetch.max.bytes.
 const defaultFetchMaxBytes = 55 << 20
 
-// Broker is a Kafka broker. [Wrap] acquires its resources, [Broker.Serve] serves clients, and [Broker.Shutdown] releases
-// the resources. Its methods are safe for concurrent use.
+// Broker is a Kafka broker. [Wrap] acquires its resources, [Broker.Serve] serves clients, and [Broker.Shutdown]
+// releases the resources. Its methods are safe for concurrent use.
 type Broker struct {
 	cfg     *Config
 	log     *slog.Logger
@@ -105,8 +105,9 @@ func WithLog(log *slog.Logger) Option { return func(b *Broker) { b.log = log } }
 // [Broker.Serve] is called. If New fails, it leaves no socket, lock or goroutine behind.
 func New(cfg *Config, opts ...Option) (*Broker, error) {
 	b := &Broker{
-		cfg: cfg, log: slog.New(slog.DiscardHandler), created: time.Now(), incarnation: randomUUID(), startCtx: context.Background(),
-		ready: make(chan struct{}), stop: make(chan struct{}), stopped: make(chan struct{}),
+		cfg: cfg, log: slog.New(slog.DiscardHandler), created: time.Now(), incarnation: randomUUID(),
+		startCtx: context.Background(),
+		ready:    make(chan struct{}), stop: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	for _, o := range opts {
 		o(b)
@@ -127,7 +128,8 @@ func (b *Broker) open() error {
 		b.log.Warn("configuration", slog.String("warning", w))
 	}
 	if len(b.cfg.Ignored) > 0 {
-		b.log.Info("properties of Kafka that have no use here", slog.String("properties", strings.Join(b.cfg.Ignored, ", ")))
+		b.log.Info("properties of Kafka that have no use here",
+			slog.String("properties", strings.Join(b.cfg.Ignored, ", ")))
 	}
 	b.ipOverrides = ipOverrides{b.cfg.Properties[dynamicconfig.PerIPOverrides], b.cfg.PerIPOverrides}
 	b.connectionQuotas = quota.New(b.cfg.Window, b.cfg.quotaConfig(b.cfg.Properties, nil, b.ipOverrides))
@@ -193,7 +195,8 @@ func (b *Broker) openStores(ctx context.Context) (clusterID string, err error) {
 	}
 	b.engine, err = engine.Open(ctx, engine.Options{
 		Dir: b.dir.subdir("data"), NodeID: b.cfg.NodeID, ClusterID: clusterID, SyncWrites: b.cfg.SyncWrites,
-		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.cfg.Properties, Dynamic: b.storedConfigs(), Log: b.log, Panics: b.panics,
+		DefaultPartitions: int(b.cfg.NumPartitions), BrokerConfigs: b.cfg.Properties, Dynamic: b.storedConfigs(),
+		Log: b.log, Panics: b.panics,
 	})
 	if err != nil {
 		return "", fmt.Errorf("open topics: %w", err)
@@ -243,7 +246,9 @@ func (b *Broker) storedConfigs() engine.DynamicConfigs {
 	image := b.meta.Image()
 	return engine.DynamicConfigs{
 		ClusterWide: image.Configs(metadata.Resource{Type: metadata.ResourceBroker}),
-		PerBroker:   image.Configs(metadata.Resource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(b.cfg.NodeID))}),
+		PerBroker: image.Configs(metadata.Resource{
+			Type: metadata.ResourceBroker, Name: strconv.Itoa(int(b.cfg.NodeID)),
+		}),
 	}
 }
 
@@ -272,13 +277,23 @@ func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 	b.sasl = b.newSASLServer()
 	options := api.Options{
 		NodeID: b.cfg.NodeID, ClusterID: clusterID, Rack: b.cfg.Rack,
-		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.isHiddenTopic, SupportedLevel: b.cfg.SupportedLevel,
-		Connections: b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts, AcceptQueue: b.network.AcceptQueue, Limits: b.connectionQuotas, Unsent: b.network.Unsent, Log: b.log,
-		Panics: b.panics, Quotas: b.clientQuotas, ConfigPolicy: b.policy, ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
-		Workers: b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests, FetchMaxBytes: cmp.Or(b.cfg.FetchMaxBytes, defaultFetchMaxBytes), FailedAuthDelay: b.cfg.FailedAuthDelay,
-		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions, Replication: b.cfg.DefaultReplicationFactor,
-		OwnAPIs: b.cfg.APIsEnabled, Keys: keys,
-		Properties: api.Properties{Static: b.cfg.Properties, InterBroker: b.cfg.InterBrokerListener, Fixed: isBrokerlabOnlyProperty, Prepare: b.prepareReconfiguration},
+		Engine: b.engine, Metadata: b.meta, SASL: b.sasl, Hidden: b.cfg.isHiddenTopic,
+		SupportedLevel: b.cfg.SupportedLevel,
+		Connections:    b.network.Connections, Closed: b.network.ClosedConnections, Counts: b.network.Counts,
+		AcceptQueue: b.network.AcceptQueue, Limits: b.connectionQuotas, Unsent: b.network.Unsent, Log: b.log,
+		Panics: b.panics, Quotas: b.clientQuotas, ConfigPolicy: b.policy,
+		ConfigPolicyTimeout: b.cfg.ConfigPolicyTimeout,
+		Workers:             b.cfg.NumIOThreads, Queued: b.cfg.QueuedRequests,
+		FetchMaxBytes: cmp.Or(b.cfg.FetchMaxBytes, defaultFetchMaxBytes), FailedAuthDelay: b.cfg.FailedAuthDelay,
+		AutoCreateTopics: b.cfg.AutoCreateTopics, NumPartitions: b.cfg.NumPartitions,
+		Replication: b.cfg.DefaultReplicationFactor,
+		OwnAPIs:     b.cfg.APIsEnabled, Keys: keys,
+		Properties: api.Properties{
+			Static:      b.cfg.Properties,
+			InterBroker: b.cfg.InterBrokerListener,
+			Fixed:       isBrokerlabOnlyProperty,
+			Prepare:     b.prepareReconfiguration,
+		},
 	}
 	if b.cfg.Authorizer != "" {
 		options.Authorizer = b.newAuthorizer()
@@ -304,7 +319,9 @@ func (b *Broker) openListeners(ctx context.Context, clusterID string) error {
 // warns of ACLs whose host contains a slash: such a host used to match no client, and this broker treats it as a CIDR
 // range.
 func (b *Broker) newAuthorizer() *acl.Authorizer {
-	authorizer := &acl.Authorizer{Index: b.meta.ACLs(), AllowEveryone: b.cfg.AllowEveryone, SuperUsers: map[string]struct{}{}}
+	authorizer := &acl.Authorizer{
+		Index: b.meta.ACLs(), AllowEveryone: b.cfg.AllowEveryone, SuperUsers: map[string]struct{}{},
+	}
 	for _, user := range b.cfg.SuperUsers {
 		authorizer.SuperUsers[user] = struct{}{}
 	}
@@ -374,7 +391,8 @@ func (b *Broker) hostName(ctx context.Context) string {
 			return name
 		}
 	}
-	b.log.Warn("cannot resolve the machine's host name: advertising localhost; set advertised.listeners", slog.String("host", name), slog.Any("error", err))
+	b.log.Warn("cannot resolve the machine's host name: advertising localhost; set advertised.listeners",
+		slog.String("host", name), slog.Any("error", err))
 	return "localhost"
 }
 
@@ -426,7 +444,8 @@ func (b *Broker) Serve(ctx context.Context) error {
 	for _, l := range *b.listeners.Load() {
 		names = append(names, fmt.Sprintf("%s://%s", l.Name, l.bound))
 	}
-	b.log.InfoContext(ctx, "started", slog.Int("node_id", int(b.cfg.NodeID)), slog.String("cluster_id", b.api.ClusterID()),
+	b.log.InfoContext(ctx, "started",
+		slog.Int("node_id", int(b.cfg.NodeID)), slog.String("cluster_id", b.api.ClusterID()),
 		slog.String("listeners", strings.Join(names, ",")), slog.Duration("took", time.Since(b.created)))
 	var storeWatcher sync.WaitGroup
 	defer storeWatcher.Wait()

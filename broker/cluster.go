@@ -35,7 +35,8 @@ func (c *Config) supportedLevels() metadata.Levels {
 // remoteMetadataLog returns the connection settings of the shared metadata log. c.Metadata must not be nil.
 func (c *Config) remoteMetadataLog() *metadata.Remote {
 	return &metadata.Remote{
-		Servers: c.Metadata.Servers, Topic: cmp.Or(c.MetadataTopic, DefaultMetadataTopic), Client: c.Metadata.Client.Options,
+		Servers: c.Metadata.Servers, Topic: cmp.Or(c.MetadataTopic, DefaultMetadataTopic),
+		Client: c.Metadata.Client.Options,
 	}
 }
 
@@ -54,9 +55,11 @@ func (b *Broker) connectRemoteEngine(ctx context.Context) (clusterID string, err
 	}
 	clusterID = b.engine.ClusterID()
 	if id := b.cfg.ClusterID; id != "" && id != clusterID {
-		return "", fmt.Errorf("cluster.id is %s, but the cluster at %s=%v is %s", id, engineServersKey, b.cfg.Engine.Servers, clusterID)
+		return "", fmt.Errorf("cluster.id is %s, but the cluster at %s=%v is %s",
+			id, engineServersKey, b.cfg.Engine.Servers, clusterID)
 	}
-	if session := cmp.Or(b.cfg.Session, defaultSession); b.engine.IsKafka() && b.cfg.Metadata == b.cfg.Engine && session <= defaultSession {
+	if session := cmp.Or(b.cfg.Session, defaultSession); b.engine.IsKafka() && b.cfg.Metadata == b.cfg.Engine &&
+		session <= defaultSession {
 		b.log.WarnContext(ctx, "broker.session.timeout.ms is too short for a leader election of the metadata topic: this broker may be fenced "+
 			"briefly when a Kafka broker fails; use 30000",
 			slog.Int64(sessionKey, session.Milliseconds()))
@@ -83,7 +86,9 @@ func (b *Broker) imageChanged(*metadata.Image) {
 // registration returns the broker's entry for the metadata log, from which other brokers advertise it to their clients.
 func (b *Broker) registration() metadata.Broker {
 	levels := b.cfg.supportedLevels()
-	r := metadata.Broker{ID: b.cfg.NodeID, Incarnation: b.incarnation, Rack: b.cfg.Rack, MinLevel: levels.Min, MaxLevel: levels.Max}
+	r := metadata.Broker{
+		ID: b.cfg.NodeID, Incarnation: b.incarnation, Rack: b.cfg.Rack, MinLevel: levels.Min, MaxLevel: levels.Max,
+	}
 	for _, l := range *b.listeners.Load() {
 		r.Listeners = append(r.Listeners, metadata.BrokerListener{
 			Name: l.Name, Protocol: string(l.Protocol), Host: l.advertised.Host, Port: l.advertised.Port,
@@ -122,7 +127,8 @@ func (b *Broker) join(ctx context.Context) error {
 		return err
 	}
 	b.joined.Store(true)
-	b.log.InfoContext(ctx, "joined the cluster", slog.Int("brokers", len(b.meta.Image().Brokers())), slog.Duration("took", time.Since(began)))
+	b.log.InfoContext(ctx, "joined the cluster",
+		slog.Int("brokers", len(b.meta.Image().Brokers())), slog.Duration("took", time.Since(began)))
 	return nil
 }
 
@@ -173,6 +179,8 @@ func (b *Broker) collectClusterMetrics(out chan<- prometheus.Metric) {
 	}
 	gauge(out, "brokerlab_fenced", "1 while the broker is fenced and refuses new clients.", fenced)
 	gauge(out, "brokerlab_metadata_log_connected", "1 while the metadata log is reachable.", connected)
-	gauge(out, "brokerlab_metadata_log_offset", "Offset of the next metadata log entry to apply.", float64(status.Offset))
-	gauge(out, "brokerlab_metadata_log_lag", "Metadata log entries seen but not yet applied.", float64(max(status.End-status.Offset, 0)))
+	gauge(out, "brokerlab_metadata_log_offset",
+		"Offset of the next metadata log entry to apply.", float64(status.Offset))
+	gauge(out, "brokerlab_metadata_log_lag",
+		"Metadata log entries seen but not yet applied.", float64(max(status.End-status.Offset, 0)))
 }

@@ -203,7 +203,9 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 		case !both:
 			c.NodeID = p.BrokerID
 		case p.BrokerID != p.NodeID:
-			l.addProblem("broker.id", "node.id and broker.id must be the same, but are %d and %s; broker.id is deprecated", p.NodeID, id.value)
+			l.addProblem("broker.id",
+				"node.id and broker.id must be the same, but are %d and %s; broker.id is deprecated",
+				p.NodeID, id.value)
 		}
 	}
 	if c.NodeID < 0 {
@@ -221,14 +223,16 @@ func (c *Config) loadGeneral(l *configLoader, p properties) {
 	c.FailedAuthDelay = time.Duration(p.FailedAuthDelay) * time.Millisecond
 	c.IdleTimeout = l.parseTimeout("connections.max.idle.ms", p.IdleTimeout)
 	if c.IdleTimeout > 0 && c.FailedAuthDelay >= c.IdleTimeout {
-		l.addProblem("connection.failed.authentication.delay.ms", "%d must be less than connections.max.idle.ms, which is %d", p.FailedAuthDelay, p.IdleTimeout)
+		l.addProblem("connection.failed.authentication.delay.ms",
+			"%d must be less than connections.max.idle.ms, which is %d", p.FailedAuthDelay, p.IdleTimeout)
 	}
 	c.Authorizer, c.AllowEveryone = l.parseAuthorizer(p.Authorizer), p.AllowEveryone
 	c.SuperUsers = l.parseSuperUsers(p.SuperUsers)
 	c.AutoCreateTopics, c.NumPartitions = p.AutoCreateTopics, p.NumPartitions
 	c.DefaultReplicationFactor = 1
 	if p.DefaultReplicationFactor != 1 && len(p.EngineServers) == 0 {
-		l.warn("default.replication.factor", "replication factor %d is not possible with one broker; topics get 1 replica", p.DefaultReplicationFactor)
+		l.warn("default.replication.factor",
+			"replication factor %d is not possible with one broker; topics get 1 replica", p.DefaultReplicationFactor)
 	}
 	c.SyncWrites = p.FlushInterval == 1
 	c.MetricsListener, c.KernelAccounting = p.MetricsListener, p.KernelAccounting
@@ -269,13 +273,16 @@ func (l *configLoader) addProblem(key, format string, args ...any) {
 	if s, ok := l.settings[key]; ok {
 		where = s.location
 	}
-	l.problems = append(l.problems, &PropertyError{Where: where, Key: key, Err: l.redact(key, fmt.Errorf(format, args...))})
+	l.problems = append(l.problems, &PropertyError{
+		Where: where, Key: key, Err: l.redact(key, fmt.Errorf(format, args...)),
+	})
 }
 
 // redact removes the values that a config provider supplied for key from an error. Errors about passwords and JAAS
 // configs are returned unchanged, because they never contain the value.
 func (l *configLoader) redact(key string, err error) error {
-	if text := l.resolved.Hide(key, err.Error()); text != err.Error() && !strings.HasSuffix(key, ".password") && !strings.HasSuffix(key, "sasl.jaas.config") {
+	if text := l.resolved.Hide(key, err.Error()); text != err.Error() && !strings.HasSuffix(key, ".password") &&
+		!strings.HasSuffix(key, "sasl.jaas.config") {
 		return errors.New(text)
 	}
 	return err
@@ -358,7 +365,8 @@ func (l *configLoader) parseAuthorizer(class string) string {
 		l.warn("authorizer.class.name", "%s was removed in Kafka 4.0; the broker uses %s", class, StandardAuthorizer)
 		return StandardAuthorizer
 	}
-	l.addProblem("authorizer.class.name", "%q is not supported (allowed: empty, %s, brokerlab)", class, StandardAuthorizer)
+	l.addProblem("authorizer.class.name", "%q is not supported (allowed: empty, %s, brokerlab)",
+		class, StandardAuthorizer)
 	return ""
 }
 

@@ -21,7 +21,9 @@ func CheckProperties(properties map[string]string, where func(key string) string
 
 // IneffectiveProperties returns the keys that are unknown or have no effect, each with its warning from
 // [CheckProperties]. If kafkaListeners is not nil, the warnings come from [CheckKafkaProperties] instead.
-func IneffectiveProperties(properties map[string]string, kafkaListeners []string, where func(key string) string) map[string]string {
+func IneffectiveProperties(
+	properties map[string]string, kafkaListeners []string, where func(key string) string,
+) map[string]string {
 	if kafkaListeners != nil {
 		return checkForKafka(properties, kafkaListeners, where).noEffect
 	}
@@ -33,7 +35,9 @@ func checkForBrokerlab(properties map[string]string, where func(key string) stri
 	l := newOfflineLoader(properties, where)
 	providerKeys := l.warnOfProviderKeys()
 	c := l.load(false)
-	l.problems = slices.DeleteFunc(l.problems, func(p *PropertyError) bool { return isStoreKey(p.Key) || slices.Contains(providerKeys, p.Key) })
+	l.problems = slices.DeleteFunc(l.problems, func(p *PropertyError) bool {
+		return isStoreKey(p.Key) || slices.Contains(providerKeys, p.Key)
+	})
 	for _, key := range c.Ignored {
 		if invalid := l.kafkaValueError(key); invalid != nil {
 			l.warn(key, "%w; brokerlab ignores this property, but Apache Kafka would not start", invalid)
@@ -45,7 +49,9 @@ func checkForBrokerlab(properties map[string]string, where func(key string) stri
 // CheckKafkaProperties is like [CheckProperties], for properties of an Apache Kafka broker, which may be incomplete. An
 // unknown key may belong to a plugin or to another version, so it causes a warning only if it resembles a known key.
 // listeners holds the names of the broker's listeners.
-func CheckKafkaProperties(properties map[string]string, listeners []string, where func(key string) string) (warnings []string, err error) {
+func CheckKafkaProperties(
+	properties map[string]string, listeners []string, where func(key string) string,
+) (warnings []string, err error) {
 	l := checkForKafka(properties, listeners, where)
 	return l.warnings, l.joinProblems()
 }
@@ -109,5 +115,6 @@ func (l *configLoader) kafkaValueError(key string) error {
 
 // isStoreKey reports whether a key, with any prefix, configures a key store or trust store.
 func isStoreKey(key string) bool {
-	return strings.Contains(key, "ssl.keystore.") || strings.Contains(key, "ssl.truststore.") || strings.HasSuffix(key, "ssl.key.password")
+	return strings.Contains(key, "ssl.keystore.") || strings.Contains(key, "ssl.truststore.") ||
+		strings.HasSuffix(key, "ssl.key.password")
 }

@@ -40,7 +40,8 @@ func (c *Config) loadCluster(l *configLoader, p properties) {
 	case !metadataSet:
 		c.Metadata = c.Engine // nil if the engine runs in this process
 	case len(p.MetadataServers) > 0 && len(p.EngineServers) == 0:
-		l.addProblem(metadataServersKey, "a shared metadata log needs a shared engine: set %s too, or leave this empty", engineServersKey)
+		l.addProblem(metadataServersKey, "a shared metadata log needs a shared engine: set %s too, or leave this empty",
+			engineServersKey)
 	default:
 		c.Metadata = l.loadRemoteCluster("metadata.", metadataServersKey, p.MetadataServers)
 	}
@@ -83,7 +84,8 @@ func (c *Config) loadLevels(l *configLoader, p properties) {
 		l.addProblem("metadata.version", "%w", err)
 	case level <= c.SupportedLevel:
 	case given:
-		l.addProblem("metadata.version", "%s is above %s, which is %s", p.MetadataVersion, supportedLevelKey, feature.Name(c.SupportedLevel))
+		l.addProblem("metadata.version", "%s is above %s, which is %s",
+			p.MetadataVersion, supportedLevelKey, feature.Name(c.SupportedLevel))
 	default:
 		c.MetadataVersion = feature.Name(c.SupportedLevel)
 	}

@@ -74,14 +74,17 @@ const (
 
 // classifyKey returns how the broker uses a key. If the key is known but has no effect as it is written, warning gives
 // the reason. listener, rest and prefixed are the results of [kafkaconfig.SplitListener] for key.
-func classifyKey(key, value, rest, listener string, prefixed bool, listeners, controllers []string) (kind keyUse, warning string) {
+func classifyKey(
+	key, value, rest, listener string, prefixed bool, listeners, controllers []string,
+) (kind keyUse, warning string) {
 	name, mechanism := splitMechanism(rest)
 	perListener, supported := lookupProperty(name)
 	if !prefixed {
 		switch {
 		case name == "sasl.jaas.config" && mechanism == "":
 			return keyUsed, "has no effect without a mechanism prefix, as in plain.sasl.jaas.config"
-		case supported, slices.Contains(engine.SupportedConfigNames(), key), isRemoteClientKey(key), strings.HasPrefix(key, "config.providers"):
+		case supported, slices.Contains(engine.SupportedConfigNames(), key), isRemoteClientKey(key),
+			strings.HasPrefix(key, "config.providers"):
 			return keyUsed, ""
 		}
 		return classifyUnreadKey(key), unenforcedWarning(key, value)
@@ -101,7 +104,8 @@ func classifyKey(key, value, rest, listener string, prefixed bool, listeners, co
 	case !kafkaReadsKey:
 		return keyUsed, fmt.Sprintf("has no effect: %s cannot be set per listener", name)
 	case name == "sasl.jaas.config" && mechanism == "":
-		return keyUsed, "has no effect without a mechanism prefix, as in listener.name." + listener + ".plain.sasl.jaas.config"
+		return keyUsed, "has no effect without a mechanism prefix, as in listener.name." + listener +
+			".plain.sasl.jaas.config"
 	case supported && perListener:
 		return keyUsed, ""
 	}

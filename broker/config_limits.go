@@ -28,7 +28,9 @@ func (c *Config) loadLimits(l *configLoader, p properties) {
 	if l.offline {
 		_, err = values.PerIP()
 	} else {
-		c.PerIPOverrides, err = resolvePerIPOverrides(context.Background(), values, func(text string) { l.warn(dynamicconfig.PerIPOverrides, "%s", text) })
+		c.PerIPOverrides, err = resolvePerIPOverrides(context.Background(), values, func(text string) {
+			l.warn(dynamicconfig.PerIPOverrides, "%s", text)
+		})
 	}
 	if err != nil {
 		l.addProblem(dynamicconfig.PerIPOverrides, "%w", err)
@@ -38,7 +40,9 @@ func (c *Config) loadLimits(l *configLoader, p properties) {
 // resolvePerIPOverrides parses max.connections.per.ip.overrides and looks up its host names. The error for a host that
 // does not resolve wraps [inetaddress.ErrUnknownHost]; other errors have Kafka's wording. If all hosts resolve, warn is
 // called for each host that has further addresses which no override covers.
-func resolvePerIPOverrides(ctx context.Context, values dynamicconfig.Values, warn func(string)) (map[netip.Addr]int, error) {
+func resolvePerIPOverrides(
+	ctx context.Context, values dynamicconfig.Values, warn func(string),
+) (map[netip.Addr]int, error) {
 	overrides, err := values.PerIP()
 	if err != nil {
 		return nil, err
@@ -78,20 +82,27 @@ type ipOverrides struct {
 // protectedListener returns the name of the inter-broker listener, which is exempt from broker-wide limits. As in
 // Kafka, the default is PLAINTEXT. If no listener has that name, none is exempt.
 func (c *Config) protectedListener() string {
-	return strings.ToUpper(cmp.Or(c.Properties["inter.broker.listener.name"], c.Properties["security.inter.broker.protocol"], string(Plaintext)))
+	return strings.ToUpper(cmp.Or(c.Properties["inter.broker.listener.name"],
+		c.Properties["security.inter.broker.protocol"], string(Plaintext)))
 }
 
 // quotaConfig builds the connection limits of the broker and its listeners from the effective config values. A listener
 // without its own limit gets the broker's value, and so does the inter-broker listener.
-func (c *Config) quotaConfig(values dynamicconfig.Values, listeners []*boundListener, overrides ipOverrides) quota.Config {
+func (c *Config) quotaConfig(
+	values dynamicconfig.Values, listeners []*boundListener, overrides ipOverrides,
+) quota.Config {
 	config := quota.Config{
-		MaxConnections: int(values.Int(dynamicconfig.MaxConnections)), MaxSSLConnections: int(values.Int(dynamicconfig.MaxSSL)),
-		MaxPerIP: int(values.Int(dynamicconfig.MaxPerIP)), CreationRate: int(values.Int(dynamicconfig.ConnectionRate)),
-		PerIP: overrides.addresses, Listeners: make(map[string]quota.ListenerConfig, len(listeners)), InterBroker: c.protectedListener(),
+		MaxConnections:    int(values.Int(dynamicconfig.MaxConnections)),
+		MaxSSLConnections: int(values.Int(dynamicconfig.MaxSSL)),
+		MaxPerIP:          int(values.Int(dynamicconfig.MaxPerIP)),
+		CreationRate:      int(values.Int(dynamicconfig.ConnectionRate)),
+		PerIP:             overrides.addresses, Listeners: make(map[string]quota.ListenerConfig, len(listeners)),
+		InterBroker: c.protectedListener(),
 	}
 	for _, l := range listeners {
 		config.Listeners[l.Name] = quota.ListenerConfig{
-			MaxConnections: int(values.IntForListener(l.Name, dynamicconfig.MaxConnections)), CreationRate: int(values.IntForListener(l.Name, dynamicconfig.ConnectionRate)),
+			MaxConnections: int(values.IntForListener(l.Name, dynamicconfig.MaxConnections)),
+			CreationRate:   int(values.IntForListener(l.Name, dynamicconfig.ConnectionRate)),
 		}
 	}
 	return config

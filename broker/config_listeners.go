@@ -70,11 +70,19 @@ func (l *configLoader) loadListeners(p properties, controllers []string) []Liste
 			l.addProblem("listener.security.protocol.map", "no security protocol defined for listener %s", e.Name)
 			continue
 		}
-		c := ListenerConfig{Name: e.Name, Protocol: Protocol(protocol), Host: e.Host, Port: e.Port, AdvertisedHost: e.Host, AdvertisedPort: e.Port}
+		c := ListenerConfig{
+			Name:           e.Name,
+			Protocol:       Protocol(protocol),
+			Host:           e.Host,
+			Port:           e.Port,
+			AdvertisedHost: e.Host,
+			AdvertisedPort: e.Port,
+		}
 		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
 			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
 		} else if isIPv4Wildcard(e.Host) {
-			l.addProblem("advertised.listeners", "listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.Name)
+			l.addProblem("advertised.listeners",
+				"listener %s cannot be advertised as the nonroutable meta-address 0.0.0.0: advertise a routable address", e.Name)
 		}
 		l.loadSecurity(&c)
 		configs = append(configs, c)
@@ -102,7 +110,8 @@ func (l *configLoader) checkAdvertised(advertised, all []endpoint, controllers [
 		case !slices.Contains(names, a.Name):
 			l.addProblem(key, "%s is not in listeners (allowed: %s)", a.Name, strings.Join(names, ", "))
 		case isIPv4Wildcard(a.Host):
-			l.addProblem(key, "%s: the nonroutable meta-address 0.0.0.0 cannot be advertised: use a routable address", a.Name)
+			l.addProblem(key, "%s: the nonroutable meta-address 0.0.0.0 cannot be advertised: use a routable address",
+				a.Name)
 		}
 	}
 }
@@ -124,7 +133,8 @@ func (l *configLoader) checkPorts(served []endpoint) {
 		for _, e := range sharing {
 			names = append(names, e.Name)
 		}
-		l.addProblem("listeners", "%s have the same port %d; only one IPv4 and one IPv6 address may share a port", strings.Join(names, ", "), port)
+		l.addProblem("listeners", "%s have the same port %d; only one IPv4 and one IPv6 address may share a port",
+			strings.Join(names, ", "), port)
 	}
 }
 
@@ -209,17 +219,20 @@ func (l *configLoader) loadTLS(listener string, protocol Protocol) *tls.Config {
 	l.decode(&p, s)
 	if serverconfig.ClientAuthKey(l.values(), listener, string(protocol)) == "" {
 		if p.ClientAuth != principal.ClientAuthNone {
-			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; set %sssl.client.auth instead", listener, serverconfig.Prefix(listener))
+			l.warn("ssl.client.auth", "has no effect on the SASL_SSL listener %s; set %sssl.client.auth instead",
+				listener, serverconfig.Prefix(listener))
 		}
 		p.ClientAuth = principal.ClientAuthNone
 	}
 	config, warnings, err := keystore.ServerConfig(keystore.Options{
 		Identity: keystore.Store{
-			Type: p.KeystoreType, Location: p.KeystoreLocation, Password: p.KeystorePassword, KeyPassword: p.KeyPassword,
-			Key: p.Key, Chain: p.Chain,
+			Type: p.KeystoreType, Location: p.KeystoreLocation, Password: p.KeystorePassword,
+			KeyPassword: p.KeyPassword,
+			Key:         p.Key, Chain: p.Chain,
 		},
 		Trust: keystore.Store{
-			Type: p.TruststoreType, Location: p.TruststoreLocation, Password: p.TruststorePassword, Certificates: p.TruststoreCertificates,
+			Type: p.TruststoreType, Location: p.TruststoreLocation, Password: p.TruststorePassword,
+			Certificates: p.TruststoreCertificates,
 		},
 		EnabledProtocols: p.EnabledProtocols, CipherSuites: p.CipherSuites, ClientAuth: p.ClientAuth,
 	})
@@ -274,7 +287,10 @@ func (l *configLoader) loadSASL(c *ListenerConfig, p listenerProperties) {
 		case slices.Contains(sasl.Supported(), m):
 			l.loadMechanism(c, m)
 		case !given:
-			l.addProblem(key, "the %s listener %s defaults to %s, which is not supported: set a mechanism (allowed: %s)", c.Protocol, c.Name, m, supported)
+			l.addProblem(
+				key, "the %s listener %s defaults to %s, which is not supported: set a mechanism (allowed: %s)",
+				c.Protocol, c.Name, m, supported,
+			)
 		default:
 			l.addProblem(key, "%s is not supported (allowed: %s)", m, supported)
 		}
@@ -321,12 +337,14 @@ func (l *configLoader) loadMechanism(c *ListenerConfig, mechanism string) {
 func (l *configLoader) loadUsersFromJAASFile(c *ListenerConfig) {
 	key := serverconfig.Prefix(c.Name) + "plain.sasl.jaas.config"
 	if l.jaas == nil {
-		l.addProblem(key, "PLAIN on listener %s has no users: define them in this property, or in a JAAS file that KAFKA_OPTS names with -D%s=FILE",
+		l.addProblem(key,
+			"PLAIN on listener %s has no users: define them in this property, or in a JAAS file that KAFKA_OPTS names with -D%s=FILE",
 			c.Name, sasl.JAASProperty)
 		return
 	}
 	modules, err := l.jaas.Section(strings.ToLower(c.Name)+".KafkaServer", "KafkaServer")
-	if err == nil && !slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.PlainLoginModule }) {
+	if err == nil &&
+		!slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.PlainLoginModule }) {
 		err = fmt.Errorf("its section of %s has no %s", l.jaas.Path, sasl.PlainLoginModule)
 	}
 	if err != nil {

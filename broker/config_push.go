@@ -38,7 +38,8 @@ func (c *Config) loadConfigPush(l *configLoader, p properties) {
 		c.ConfigPolicy = ""
 	}
 	if c.ConfigPolicy != "" && !slices.Contains(configpush.Names(), c.ConfigPolicy) {
-		l.addProblem(configPolicyKey, "unknown policy %q (allowed: empty, %s)", c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
+		l.addProblem(configPolicyKey, "unknown policy %q (allowed: empty, %s)",
+			c.ConfigPolicy, strings.Join(configpush.Names(), ", "))
 	}
 	if p.ConfigPolicyTimeout < 1 {
 		l.addProblem("client.config.policy.timeout.ms", "%d must be at least 1", p.ConfigPolicyTimeout)
@@ -76,7 +77,8 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 	default:
 		var ok bool
 		if newPolicy, ok = configpush.Lookup(name); !ok {
-			return nil, fmt.Errorf("%s: unknown policy %q (allowed: %s)", configPolicyKey, name, strings.Join(configpush.Names(), ", "))
+			return nil, fmt.Errorf("%s: unknown policy %q (allowed: %s)",
+				configPolicyKey, name, strings.Join(configpush.Names(), ", "))
 		}
 	}
 	var policy configpush.Policy
@@ -99,9 +101,10 @@ func (b *Broker) openPolicy() (configpush.Policy, error) {
 // and log.dirs.
 func (b *Broker) policyProperties(values map[string]string) map[string]string {
 	all := map[string]string{
-		configMaxBytesKey:                 strconv.Itoa(configpush.DefaultMaxBytes),
-		store.MaxInstances:                strconv.Itoa(store.DefaultMaxInstances),
-		"client.config.policy.timeout.ms": strconv.FormatInt(cmp.Or(b.cfg.ConfigPolicyTimeout, api.DefaultPolicyTimeout).Milliseconds(), 10),
+		configMaxBytesKey:  strconv.Itoa(configpush.DefaultMaxBytes),
+		store.MaxInstances: strconv.Itoa(store.DefaultMaxInstances),
+		"client.config.policy.timeout.ms": strconv.FormatInt(cmp.Or(b.cfg.ConfigPolicyTimeout,
+			api.DefaultPolicyTimeout).Milliseconds(), 10),
 	}
 	maps.Copy(all, values)
 	all[logDirsKey] = strings.Join(b.cfg.LogDirs, ",")

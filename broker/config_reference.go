@@ -32,7 +32,10 @@ func ConfigReference(w io.Writer) error {
 		of    reflect.Type
 	}{
 		{"## The broker", reflect.TypeFor[properties]()},
-		{"## Listeners\n\nSet these for all listeners, or for one as `listener.name.<name in lower case>.<property>`.", reflect.TypeFor[listenerProperties]()},
+		{
+			"## Listeners\n\nSet these for all listeners, or for one as `listener.name.<name in lower case>.<property>`.",
+			reflect.TypeFor[listenerProperties](),
+		},
 	} {
 		b.WriteString("\n" + part.title + "\n")
 		comments := fieldComments(file, part.of.Name())

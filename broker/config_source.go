@@ -24,9 +24,13 @@ func (l *configLoader) readFile(path, service string) error {
 		return fmt.Errorf("read configuration: %w", err)
 	}
 	l.file = filepath.Base(path)
-	file, err := serverconfig.Parse(l.file, content, serverconfig.Options{Service: service, Dir: filepath.Dir(path), Local: true})
+	file, err := serverconfig.Parse(l.file, content, serverconfig.Options{
+		Service: service, Dir: filepath.Dir(path), Local: true,
+	})
 	if syntax, ok := errors.AsType[*javaprops.SyntaxError](err); ok && syntax.Line > 0 {
-		return &PropertyError{Where: fmt.Sprintf("%s:%d", syntax.File, syntax.Line), Key: "syntax", Err: errors.New(syntax.Reason)}
+		return &PropertyError{
+			Where: fmt.Sprintf("%s:%d", syntax.File, syntax.Line), Key: "syntax", Err: errors.New(syntax.Reason),
+		}
 	}
 	if err != nil {
 		return err
@@ -47,7 +51,9 @@ func (l *configLoader) readJavaOptions() {
 		return
 	}
 	if l.jaas != nil && l.jaas.Path != named.Path {
-		l.warnings = append(l.warnings, fmt.Sprintf("%s: KAFKA_OPTS of this process names the JAAS file %s, which replaces %s", l.file, named.Path, l.jaas.Path))
+		l.warnings = append(l.warnings,
+			fmt.Sprintf("%s: KAFKA_OPTS of this process names the JAAS file %s, which replaces %s",
+				l.file, named.Path, l.jaas.Path))
 	}
 	l.jaas = named
 }
@@ -60,7 +66,9 @@ func (l *configLoader) readOverrides(overrides []string) {
 	for i, o := range overrides {
 		key, value, ok := strings.Cut(o, "=")
 		if key = strings.TrimSpace(key); !ok || key == "" {
-			l.problems = append(l.problems, &PropertyError{Where: "--set", Key: o, Err: errors.New("expected key=value")})
+			l.problems = append(l.problems, &PropertyError{
+				Where: "--set", Key: o, Err: errors.New("expected key=value"),
+			})
 			continue
 		}
 		l.settings[key] = setting{value: value, location: "--set", line: afterAllLines + i}
@@ -100,6 +108,7 @@ func affectsBroker(key string) bool {
 	_, rest, _ := kafkaconfig.SplitListener(key)
 	name, _ := splitMechanism(rest)
 	_, readByBroker := lookupProperty(name)
-	return readByBroker && key != "sasl.jaas.config" || refusalReason(rest, "any") != "" || slices.Contains(engine.SupportedConfigNames(), key) || isRemoteClientKey(key) ||
+	return readByBroker && key != "sasl.jaas.config" || refusalReason(rest, "any") != "" ||
+		slices.Contains(engine.SupportedConfigNames(), key) || isRemoteClientKey(key) ||
 		strings.HasPrefix(key, "config.providers")
 }

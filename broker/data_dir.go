@@ -62,7 +62,8 @@ func checkVersions(path string) error {
 		return fmt.Errorf("%s has version %q, but this release of brokerlab reads only version 1: use the release that wrote it; nothing was changed",
 			file, stored["version"])
 	}
-	return cmp.Or(datadir.CheckVersion(filepath.Join(path, "data")), datadir.CheckVersion(filepath.Join(path, "metadata")))
+	return cmp.Or(datadir.CheckVersion(filepath.Join(path, "data")),
+		datadir.CheckVersion(filepath.Join(path, "metadata")))
 }
 
 func readMeta(file string) (map[string]string, error) {
@@ -110,7 +111,8 @@ func (d *dataDir) readOrCreateMeta(nodeID int32) error {
 		if d.clusterID == "" {
 			d.clusterID = randomUUID()
 		}
-		return datadir.WriteFile(file, fmt.Appendf(nil, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", d.clusterID, nodeID, randomUUID()))
+		return datadir.WriteFile(file, fmt.Appendf(nil, "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n",
+			d.clusterID, nodeID, randomUUID()))
 	}
 	if err != nil {
 		return err

@@ -35,7 +35,8 @@ func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 	resp.Group = protocol.DescribeKernelResponseGauge{
 		Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided, Unknown: g.Unknown,
 		Opened: g.Opened, Closed: g.Closed,
-		Served: g.Served, ServedMax: g.ServedMax, ServedTLS: g.ServedTLS, ServedTLSMax: g.ServedTLSMax, ServedTotal: g.ServedTotal,
+		Served: g.Served, ServedMax: g.ServedMax, ServedTLS: g.ServedTLS, ServedTLSMax: g.ServedTLSMax,
+		ServedTotal: g.ServedTotal,
 	}
 	for i := range r.Ports {
 		p := &r.Ports[i]
@@ -43,16 +44,20 @@ func (r *KernelReport) Message() *protocol.DescribeKernelResponse {
 			Port: int32(p.Port), ListenerName: p.Listener, Seeded: p.Seeded, BytesIn: p.BytesIn, BytesOut: p.BytesOut,
 			AcceptQueue: p.AcceptQueue, Closing: p.Closing, Backlog: p.Backlog, Overflows: p.Overflows,
 			Gauge: protocol.DescribeKernelResponseGauge{
-				Established: p.Established, TLS: p.TLS, Plaintext: p.Plaintext, Undecided: p.Undecided, Unknown: p.Unknown,
-				Opened: p.Opened, Closed: p.Closed,
-				Served: p.Served, ServedMax: p.ServedMax, ServedTLS: p.ServedTLS, ServedTLSMax: p.ServedTLSMax, ServedTotal: p.ServedTotal,
+				Established: p.Established, TLS: p.TLS, Plaintext: p.Plaintext, Undecided: p.Undecided,
+				Unknown: p.Unknown,
+				Opened:  p.Opened, Closed: p.Closed,
+				Served: p.Served, ServedMax: p.ServedMax, ServedTLS: p.ServedTLS, ServedTLSMax: p.ServedTLSMax,
+				ServedTotal: p.ServedTotal,
 			},
 		}
 		if p.Address.IsValid() {
 			port.Address = network.JavaAddr(p.Address)
 		}
 		for _, s := range p.Sources {
-			port.Sources = append(port.Sources, protocol.DescribeKernelResponseSource{Address: network.JavaAddr(s.Addr), Count: s.Count})
+			port.Sources = append(port.Sources, protocol.DescribeKernelResponseSource{
+				Address: network.JavaAddr(s.Addr), Count: s.Count,
+			})
 		}
 		resp.Ports = append(resp.Ports, port)
 	}
@@ -77,7 +82,8 @@ func (k kernelAdapter) namedReport(ctx context.Context) (KernelReport, error) {
 			continue // the listener was removed
 		}
 		p.Listener = cmp.Or(p.Listener, name)
-		if p.Listener == "" && slices.ContainsFunc(ports, func(q KernelPort) bool { return q.Port == p.Port && q.Listener == "" }) {
+		if p.Listener == "" &&
+			slices.ContainsFunc(ports, func(q KernelPort) bool { return q.Port == p.Port && q.Listener == "" }) {
 			p.Listener = p.Address.String() // metrics need distinct labels for two removed listeners
 		}
 		ports = append(ports, p)
@@ -98,7 +104,9 @@ func findListenerName(names map[netip.AddrPort]string, p *KernelPort) (name stri
 }
 
 // Sockets returns the established sockets of one port, keyed by socket cookie.
-func (k kernelAdapter) Sockets(ctx context.Context, port uint16) (map[uint64]*protocol.DescribeConnectionsResponseKernel, error) {
+func (k kernelAdapter) Sockets(
+	ctx context.Context, port uint16,
+) (map[uint64]*protocol.DescribeConnectionsResponseKernel, error) {
 	sockets, err := k.source.Sockets(ctx, port)
 	if err != nil {
 		return nil, err
@@ -107,7 +115,8 @@ func (k kernelAdapter) Sockets(ctx context.Context, port uint16) (map[uint64]*pr
 	for i := range sockets {
 		s := &sockets[i]
 		byCookie[s.Cookie] = &protocol.DescribeConnectionsResponseKernel{
-			State: s.State, Protocol: s.Protocol, RTTMicros: int64(s.RTTMicros), BytesIn: s.BytesIn, BytesOut: s.BytesOut,
+			State: s.State, Protocol: s.Protocol, RTTMicros: int64(s.RTTMicros), BytesIn: s.BytesIn,
+			BytesOut: s.BytesOut,
 		}
 	}
 	return byCookie, nil

@@ -46,7 +46,8 @@ func listenMetrics(ctx context.Context, address string, b *Broker) (*metricsServ
 	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second}
 	countsRegistry := prometheus.NewRegistry()
 	countsRegistry.MustRegister(&collector{broker: b, onlyCounts: true})
-	fullHandler, countsHandler := promhttp.HandlerFor(withAliases(registry), options), promhttp.HandlerFor(countsRegistry, options)
+	fullHandler, countsHandler := promhttp.HandlerFor(withAliases(registry),
+		options), promhttp.HandlerFor(countsRegistry, options)
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("only") == "connection_count" {
 			countsHandler.ServeHTTP(w, r)
@@ -143,10 +144,13 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	collectSoftwareMetrics(out, b.network)
 	b.collectClusterMetrics(out)
 	waiting, busy, workers := b.api.Load()
-	gauge(out, "kafka_network_requestchannel_requestqueuesize_value", "Requests waiting for an I/O thread.", float64(waiting))
-	gauge(out, "brokerlab_io_threads_busy", "I/O threads handling a request; a request that waits for the engine holds none.", float64(busy))
+	gauge(out, "kafka_network_requestchannel_requestqueuesize_value",
+		"Requests waiting for an I/O thread.", float64(waiting))
+	gauge(out, "brokerlab_io_threads_busy",
+		"I/O threads handling a request; a request that waits for the engine holds none.", float64(busy))
 	gauge(out, "brokerlab_io_threads", "num.io.threads.", float64(workers))
-	gauge(out, "brokerlab_start_time_seconds", "Broker start time, in Unix seconds.", float64(b.created.UnixMilli())/1000)
+	gauge(out, "brokerlab_start_time_seconds",
+		"Broker start time, in Unix seconds.", float64(b.created.UnixMilli())/1000)
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) == nil {
 		gauge(out, "brokerlab_file_descriptors_limit", "File descriptor limit of the process.", float64(limit.Cur))
@@ -165,7 +169,9 @@ func counter(out chan<- prometheus.Metric, name, help string, value float64, lab
 }
 
 // sendMetric sends one sample to out. labels holds alternating names and values.
-func sendMetric(out chan<- prometheus.Metric, kind prometheus.ValueType, name, help string, value float64, labels ...string) {
+func sendMetric(
+	out chan<- prometheus.Metric, kind prometheus.ValueType, name, help string, value float64, labels ...string,
+) {
 	names, values := make([]string, 0, len(labels)/2), make([]string, 0, len(labels)/2)
 	for i := 0; i+1 < len(labels); i += 2 {
 		names, values = append(names, labels[i]), append(values, labels[i+1])
@@ -187,42 +193,64 @@ func (b *Broker) collectConnectionCounts(out chan<- prometheus.Metric) {
 }
 
 func collectConnectionCount(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
-	gauge(out, "kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(counts.Established), "listener", counts.Listener.Name)
+	gauge(out, "kafka_server_socket_server_metrics_connection_count",
+		"Open connections.", float64(counts.Established), "listener", counts.Listener.Name)
 }
 
 func collectListenerMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
 	labels := []string{"listener", counts.Listener.Name}
 	for _, reason := range network.Reasons() {
-		counter(out, "brokerlab_connections_closed_total", "Closed connections, by reason.", float64(counts.Closed[reason]), append(labels, "reason", reason.String())...)
+		counter(out, "brokerlab_connections_closed_total", "Closed connections, by reason.",
+			float64(counts.Closed[reason]), append(labels, "reason", reason.String())...)
 	}
 	collectConnectionCount(out, counts)
-	counter(out, "kafka_server_socket_server_metrics_connection_creation_total", "Admitted connections.", float64(counts.Admitted), labels...)
-	counter(out, "kafka_server_socket_server_metrics_connection_close_total", "Admitted connections that have closed.", float64(counts.Ended), labels...)
-	counter(out, "kafka_server_socket_server_metrics_incoming_byte_total", "Bytes read from clients, ciphertext over TLS.", float64(counts.BytesIn), labels...)
-	counter(out, "kafka_server_socket_server_metrics_outgoing_byte_total", "Bytes written to clients, ciphertext over TLS.", float64(counts.BytesOut), labels...)
-	counter(out, "kafka_network_socketserver_expiredconnectionskilledcount_value", "Connections closed because their SASL session had expired.", float64(counts.Closed[network.ReasonSessionExpired]), labels...)
-	gauge(out, "brokerlab_connections_handshaking", "Connections in a TLS handshake.", float64(counts.Handshaking), labels...)
-	gauge(out, "brokerlab_connections_queued", "Accepted sockets that no network thread has registered yet.", float64(counts.Queued), labels...)
-	gauge(out, "brokerlab_connections_held", "Accepted sockets that the acceptor holds.", float64(counts.Held), labels...)
-	counter(out, "brokerlab_connections_refused_total", "Accepted sockets refused by a limit.", float64(counts.Refused), labels...)
-	counter(out, "brokerlab_accept_pauses_total", "Pauses in accepting because file descriptors ran out.", float64(counts.FilePauses), labels...)
-	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(counts.Handshakes), append(labels, "result", "success")...)
-	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(counts.HandshakeFailures), append(labels, "result", "failure")...)
+	counter(out, "kafka_server_socket_server_metrics_connection_creation_total",
+		"Admitted connections.", float64(counts.Admitted), labels...)
+	counter(out, "kafka_server_socket_server_metrics_connection_close_total",
+		"Admitted connections that have closed.", float64(counts.Ended), labels...)
+	counter(out, "kafka_server_socket_server_metrics_incoming_byte_total",
+		"Bytes read from clients, ciphertext over TLS.", float64(counts.BytesIn), labels...)
+	counter(out, "kafka_server_socket_server_metrics_outgoing_byte_total",
+		"Bytes written to clients, ciphertext over TLS.", float64(counts.BytesOut), labels...)
+	counter(out, "kafka_network_socketserver_expiredconnectionskilledcount_value",
+		"Connections closed because their SASL session had expired.",
+		float64(counts.Closed[network.ReasonSessionExpired]), labels...)
+	gauge(out, "brokerlab_connections_handshaking",
+		"Connections in a TLS handshake.", float64(counts.Handshaking), labels...)
+	gauge(out, "brokerlab_connections_queued", "Accepted sockets that no network thread has registered yet.",
+		float64(counts.Queued), labels...)
+	gauge(out, "brokerlab_connections_held",
+		"Accepted sockets that the acceptor holds.", float64(counts.Held), labels...)
+	counter(out, "brokerlab_connections_refused_total",
+		"Accepted sockets refused by a limit.", float64(counts.Refused), labels...)
+	counter(out, "brokerlab_accept_pauses_total",
+		"Pauses in accepting because file descriptors ran out.", float64(counts.FilePauses), labels...)
+	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.", float64(counts.Handshakes),
+		append(labels, "result", "success")...)
+	counter(out, "brokerlab_tls_handshakes_total", "Finished TLS handshakes, by result.",
+		float64(counts.HandshakeFailures), append(labels, "result", "failure")...)
 }
 
 // collectAuthenticationMetrics sends a listener's authentication counters. As in Kafka, a completed handshake counts as
 // a successful authentication on an SSL listener, and a failed handshake counts as a failed authentication on any TLS
 // listener.
-func collectAuthenticationMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts, sasl api.Authentications) {
-	succeeded, failed := sasl.Succeeded, sasl.Failed+counts.HandshakeFailures+counts.Closed[network.ReasonPlaintextOnTLS]
+func collectAuthenticationMetrics(
+	out chan<- prometheus.Metric, counts *network.ListenerCounts, sasl api.Authentications,
+) {
+	succeeded, failed := sasl.Succeeded, sasl.Failed+counts.HandshakeFailures+
+		counts.Closed[network.ReasonPlaintextOnTLS]
 	if counts.Listener.Protocol == network.SSL {
 		succeeded = counts.Handshakes
 	}
 	labels := []string{"listener", counts.Listener.Name}
-	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total", "Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), labels...)
-	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total", "Successful SASL re-authentications.", float64(sasl.ReauthSucceeded), labels...)
-	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total", "Failed SASL authentications and TLS handshakes.", float64(failed), labels...)
-	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total", "Failed SASL re-authentications.", float64(sasl.ReauthFailed), labels...)
+	counter(out, "kafka_server_socket_server_metrics_successful_authentication_total",
+		"Successful authentications: SASL, or the TLS handshake on an SSL listener.", float64(succeeded), labels...)
+	counter(out, "kafka_server_socket_server_metrics_successful_reauthentication_total",
+		"Successful SASL re-authentications.", float64(sasl.ReauthSucceeded), labels...)
+	counter(out, "kafka_server_socket_server_metrics_failed_authentication_total",
+		"Failed SASL authentications and TLS handshakes.", float64(failed), labels...)
+	counter(out, "kafka_server_socket_server_metrics_failed_reauthentication_total",
+		"Failed SASL re-authentications.", float64(sasl.ReauthFailed), labels...)
 }
 
 // collectIdleMetrics sends the idle fraction of each network thread, and their average.
@@ -230,13 +258,16 @@ func collectIdleMetrics(out chan<- prometheus.Metric, counts []network.ListenerC
 	threads, sum := 0, 0.0
 	for i := range counts {
 		for _, loop := range counts[i].Loops {
-			gauge(out, "kafka_network_processor_idlepercent_value", "Fraction of the last 30 to 60 seconds that a network thread was idle, 0 to 1.", loop.Idle, "networkprocessor", strconv.Itoa(int(loop.Processor)))
+			gauge(out, "kafka_network_processor_idlepercent_value",
+				"Fraction of the last 30 to 60 seconds that a network thread was idle, 0 to 1.", loop.Idle,
+				"networkprocessor", strconv.Itoa(int(loop.Processor)))
 			sum += loop.Idle
 			threads++
 		}
 	}
 	if threads > 0 {
-		gauge(out, "kafka_network_socketserver_networkprocessoravgidlepercent_value", "Average idle fraction of all network threads, 0 to 1.", sum/float64(threads))
+		gauge(out, "kafka_network_socketserver_networkprocessoravgidlepercent_value",
+			"Average idle fraction of all network threads, 0 to 1.", sum/float64(threads))
 	}
 }
 
@@ -249,7 +280,8 @@ func (b *Broker) collectKernelMetrics(out chan<- prometheus.Metric) {
 	if err != nil {
 		report = KernelReport{Mode: KernelModeOff, Exactness: KernelUnavailable, Why: err.Error()}
 	}
-	gauge(out, "brokerlab_kernel_info", "Source and exactness of the kernel counts; always 1.", 1, "mode", report.Mode, "exactness", report.Exactness, "why", report.Why)
+	gauge(out, "brokerlab_kernel_info", "Source and exactness of the kernel counts; always 1.", 1, "mode", report.Mode,
+		"exactness", report.Exactness, "why", report.Why)
 	for i := range report.Ports {
 		collectKernelPortMetrics(out, &report.Ports[i])
 		if report.Mode == KernelModeFull {
@@ -257,13 +289,19 @@ func (b *Broker) collectKernelMetrics(out chan<- prometheus.Metric) {
 		}
 	}
 	if report.Mode == KernelModeFull {
-		gauge(out, "brokerlab_kernel_group_served", "Served connections on all listeners: the broker has sent data and has not closed them.", float64(report.Group.Served))
-		gauge(out, "brokerlab_kernel_group_served_max", "High-water mark of served connections.", float64(report.Group.ServedMax))
-		gauge(out, "brokerlab_kernel_group_served_tls", "Served connections that use TLS.", float64(report.Group.ServedTLS))
-		gauge(out, "brokerlab_kernel_group_served_tls_max", "High-water mark of served TLS connections.", float64(report.Group.ServedTLSMax))
+		gauge(out, "brokerlab_kernel_group_served",
+			"Served connections on all listeners: the broker has sent data and has not closed them.",
+			float64(report.Group.Served))
+		gauge(out, "brokerlab_kernel_group_served_max",
+			"High-water mark of served connections.", float64(report.Group.ServedMax))
+		gauge(out, "brokerlab_kernel_group_served_tls",
+			"Served connections that use TLS.", float64(report.Group.ServedTLS))
+		gauge(out, "brokerlab_kernel_group_served_tls_max",
+			"High-water mark of served TLS connections.", float64(report.Group.ServedTLSMax))
 	}
 	for cause, n := range report.Lost {
-		counter(out, "brokerlab_kernel_lost_total", "Events that kernel accounting missed, by cause.", float64(n), "cause", cause)
+		counter(out, "brokerlab_kernel_lost_total", "Events that kernel accounting missed, by cause.", float64(n),
+			"cause", cause)
 	}
 }
 
@@ -273,26 +311,38 @@ func collectKernelPortMetrics(out chan<- prometheus.Metric, p *KernelPort) {
 		name string
 		n    int64
 	}{{"tls", p.TLS}, {"plaintext", p.Plaintext}, {"undecided", p.Undecided}, {"unknown", p.Unknown}} {
-		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by the protocol of their first bytes.", float64(k.n), append(labels, "protocol", k.name)...)
+		gauge(out, "brokerlab_kernel_connections", "Established server sockets, by the protocol of their first bytes.",
+			float64(k.n), append(labels, "protocol", k.name)...)
 	}
 	gauge(out, "brokerlab_kernel_established", "Established server sockets.", float64(p.Established), labels...)
-	counter(out, "brokerlab_kernel_opened_total", "Connections established since counting began.", float64(p.Opened), labels...)
-	counter(out, "brokerlab_kernel_closed_total", "Connections closed since counting began.", float64(p.Closed), labels...)
+	counter(out, "brokerlab_kernel_opened_total",
+		"Connections established since counting began.", float64(p.Opened), labels...)
+	counter(out, "brokerlab_kernel_closed_total",
+		"Connections closed since counting began.", float64(p.Closed), labels...)
 	gauge(out, "brokerlab_kernel_seeded", "Connections that existed when counting began.", float64(p.Seeded), labels...)
-	counter(out, "brokerlab_kernel_received_bytes_total", "Bytes from clients, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesIn), labels...)
-	counter(out, "brokerlab_kernel_sent_bytes_total", "Bytes that clients acknowledged, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesOut), labels...)
-	gauge(out, "brokerlab_kernel_accept_queue", "Established connections in the accept queue.", float64(p.AcceptQueue), labels...)
-	gauge(out, "brokerlab_kernel_closing", "Connections that the broker has closed but TCP has not yet ended.", float64(p.Closing), labels...)
+	counter(out, "brokerlab_kernel_received_bytes_total",
+		"Bytes from clients, ciphertext over TLS; the end of a stream counts as one.", float64(p.BytesIn), labels...)
+	counter(out, "brokerlab_kernel_sent_bytes_total",
+		"Bytes that clients acknowledged, ciphertext over TLS; the end of a stream counts as one.",
+		float64(p.BytesOut), labels...)
+	gauge(out, "brokerlab_kernel_accept_queue",
+		"Established connections in the accept queue.", float64(p.AcceptQueue), labels...)
+	gauge(out, "brokerlab_kernel_closing", "Connections that the broker has closed but TCP has not yet ended.",
+		float64(p.Closing), labels...)
 	gauge(out, "brokerlab_kernel_accept_backlog", "Capacity of the accept queue.", float64(p.Backlog), labels...)
-	counter(out, "brokerlab_kernel_accept_overflows_total", "Upper bound of the connection attempts that found the accept queue full.", float64(p.Overflows), labels...)
+	counter(out, "brokerlab_kernel_accept_overflows_total",
+		"Upper bound of the connection attempts that found the accept queue full.", float64(p.Overflows), labels...)
 }
 
 // collectKernelServedMetrics sends a port's counts of served connections, which only the eBPF programs can measure.
 func collectKernelServedMetrics(out chan<- prometheus.Metric, p *KernelPort) {
 	labels := []string{"listener", p.Listener, "port", strconv.Itoa(int(p.Port))}
-	gauge(out, "brokerlab_kernel_served", "Served connections: the broker has sent data and has not closed them.", float64(p.Served), labels...)
+	gauge(out, "brokerlab_kernel_served", "Served connections: the broker has sent data and has not closed them.",
+		float64(p.Served), labels...)
 	gauge(out, "brokerlab_kernel_served_max", "High-water mark of served connections.", float64(p.ServedMax), labels...)
 	gauge(out, "brokerlab_kernel_served_tls", "Served connections that use TLS.", float64(p.ServedTLS), labels...)
-	gauge(out, "brokerlab_kernel_served_tls_max", "High-water mark of served TLS connections.", float64(p.ServedTLSMax), labels...)
-	counter(out, "brokerlab_kernel_served_total", "Connections on which the broker has ever sent data.", float64(p.ServedTotal), labels...)
+	gauge(out, "brokerlab_kernel_served_tls_max",
+		"High-water mark of served TLS connections.", float64(p.ServedTLSMax), labels...)
+	counter(out, "brokerlab_kernel_served_total",
+		"Connections on which the broker has ever sent data.", float64(p.ServedTotal), labels...)
 }

@@ -18,16 +18,36 @@ type metricAlias struct {
 func metricAliases() map[string][]metricAlias {
 	const blocked = "AcceptorBlockedPercent"
 	return map[string][]metricAlias{
-		"kafka_network_requestmetrics_requestspersec_count":               {{name: "kafka_network_requestmetrics_requests_total"}},
-		"kafka_network_requestmetrics_errorspersec_count":                 {{name: "kafka_network_requestmetrics_errors_total"}},
-		"kafka_network_requestchannel_requestqueuesize_value":             {{name: "kafka_network_requestchannel_requestqueuesize"}},
-		"kafka_network_connectionquotas_connectionscount_value":           {{name: "kafka_network_connectionquotas_connectionscount"}},
-		"kafka_network_connectionquotas_sslconnectionscount_value":        {{name: "kafka_network_connectionquotas_sslconnectionscount"}},
-		"kafka_network_socketserver_expiredconnectionskilledcount_value":  {{name: "kafka_network_socketserver_expiredconnectionskilledcount"}},
-		"kafka_network_acceptor_acceptorblockedpercent_meanrate":          {{"kafka_network_acceptor_meanrate", blocked}},
-		"kafka_network_acceptor_acceptorblockedpercent_oneminuterate":     {{"kafka_network_acceptor_oneminuterate", blocked}},
-		"kafka_network_acceptor_acceptorblockedpercent_fiveminuterate":    {{"kafka_network_acceptor_fiveminuterate", blocked}},
-		"kafka_network_acceptor_acceptorblockedpercent_fifteenminuterate": {{"kafka_network_acceptor_fifteenminuterate", blocked}},
+		"kafka_network_requestmetrics_requestspersec_count": {
+			{name: "kafka_network_requestmetrics_requests_total"},
+		},
+		"kafka_network_requestmetrics_errorspersec_count": {
+			{name: "kafka_network_requestmetrics_errors_total"},
+		},
+		"kafka_network_requestchannel_requestqueuesize_value": {
+			{name: "kafka_network_requestchannel_requestqueuesize"},
+		},
+		"kafka_network_connectionquotas_connectionscount_value": {
+			{name: "kafka_network_connectionquotas_connectionscount"},
+		},
+		"kafka_network_connectionquotas_sslconnectionscount_value": {
+			{name: "kafka_network_connectionquotas_sslconnectionscount"},
+		},
+		"kafka_network_socketserver_expiredconnectionskilledcount_value": {
+			{name: "kafka_network_socketserver_expiredconnectionskilledcount"},
+		},
+		"kafka_network_acceptor_acceptorblockedpercent_meanrate": {
+			{"kafka_network_acceptor_meanrate", blocked},
+		},
+		"kafka_network_acceptor_acceptorblockedpercent_oneminuterate": {
+			{"kafka_network_acceptor_oneminuterate", blocked},
+		},
+		"kafka_network_acceptor_acceptorblockedpercent_fiveminuterate": {
+			{"kafka_network_acceptor_fiveminuterate", blocked},
+		},
+		"kafka_network_acceptor_acceptorblockedpercent_fifteenminuterate": {
+			{"kafka_network_acceptor_fifteenminuterate", blocked},
+		},
 		"kafka_network_processor_idlepercent_value": {
 			{name: "kafka_network_processor_idlepercent"}, {name: "kafka_network_processor_idle_percent"},
 		},

@@ -25,15 +25,22 @@ const (
 // KIP-1015).
 func collectLimitMetrics(out chan<- prometheus.Metric, q *quota.Connections) {
 	state := q.State()
-	gauge(out, "kafka_network_connectionquotas_connectionscount_value", "Connections that hold a slot, on all listeners.", float64(state.Connections))
-	gauge(out, "kafka_network_connectionquotas_sslconnectionscount_value", "Connections that hold a slot, on SSL and SASL_SSL listeners.", float64(state.SSL))
-	gauge(out, "kafka_server_socket_server_metrics_broker_connection_accept_rate", "Connections accepted per second, excluding the protected inter-broker listener.", state.CreationRate)
+	gauge(out, "kafka_network_connectionquotas_connectionscount_value",
+		"Connections that hold a slot, on all listeners.", float64(state.Connections))
+	gauge(out, "kafka_network_connectionquotas_sslconnectionscount_value",
+		"Connections that hold a slot, on SSL and SASL_SSL listeners.", float64(state.SSL))
+	gauge(out, "kafka_server_socket_server_metrics_broker_connection_accept_rate",
+		"Connections accepted per second, excluding the protected inter-broker listener.", state.CreationRate)
 	for i := range state.Listeners {
 		l := &state.Listeners[i]
 		collectBlockedMetrics(out, l.Name, &l.Blocked)
 		collectAcceptRate(out, l.CreationRate, "listener", l.Name)
-		gauge(out, "kafka_server_socket_server_metrics_connection_accept_throttle_time", "Average delay from broker and listener connection rate limits, in milliseconds; NaN if there was none.", l.ThrottleTime, "listener", l.Name)
-		gauge(out, "kafka_server_socket_server_metrics_ip_connection_accept_throttle_time", "Average delay from per-IP connection rate limits, in milliseconds; NaN if there was none.", l.IPThrottleTime, "listener", l.Name)
+		gauge(out, "kafka_server_socket_server_metrics_connection_accept_throttle_time",
+			"Average delay from broker and listener connection rate limits, in milliseconds; NaN if there was none.",
+			l.ThrottleTime, "listener", l.Name)
+		gauge(out, "kafka_server_socket_server_metrics_ip_connection_accept_throttle_time",
+			"Average delay from per-IP connection rate limits, in milliseconds; NaN if there was none.",
+			l.IPThrottleTime, "listener", l.Name)
 	}
 	type addressRate struct {
 		addr      netip.Addr
@@ -53,31 +60,40 @@ func collectLimitMetrics(out chan<- prometheus.Metric, q *quota.Connections) {
 }
 
 func collectAcceptRate(out chan<- prometheus.Metric, perSecond float64, labels ...string) {
-	gauge(out, "kafka_server_socket_server_metrics_connection_accept_rate", "Connections accepted per second, by listener, and by IP address where it has a quota.", perSecond, labels...)
+	gauge(out, "kafka_server_socket_server_metrics_connection_accept_rate",
+		"Connections accepted per second, by listener, and by IP address where it has a quota.", perSecond, labels...)
 }
 
 // collectBlockedMetrics sends Kafka's AcceptorBlockedPercent meter for a listener. Its rates are blocked nanoseconds
 // per nanosecond, so they range from 0 to 1.
 func collectBlockedMetrics(out chan<- prometheus.Metric, listener string, m *quota.Meter) {
 	const help = "Time that the acceptor was blocked: "
-	counter(out, "kafka_network_acceptor_acceptorblockedpercent_count", help+"total nanoseconds.", float64(m.Count), "listener", listener)
-	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_meanrate", help+"fraction since the start, 0 to 1.", m.Mean, "listener", listener)
-	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_oneminuterate", help+"one-minute moving average, 0 to 1.", m.OneMinute, "listener", listener)
-	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_fiveminuterate", help+"five-minute moving average, 0 to 1.", m.FiveMinute, "listener", listener)
-	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_fifteenminuterate", help+"fifteen-minute moving average, 0 to 1.", m.FifteenMinute, "listener", listener)
+	counter(out, "kafka_network_acceptor_acceptorblockedpercent_count",
+		help+"total nanoseconds.", float64(m.Count), "listener", listener)
+	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_meanrate",
+		help+"fraction since the start, 0 to 1.", m.Mean, "listener", listener)
+	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_oneminuterate",
+		help+"one-minute moving average, 0 to 1.", m.OneMinute, "listener", listener)
+	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_fiveminuterate",
+		help+"five-minute moving average, 0 to 1.", m.FiveMinute, "listener", listener)
+	gauge(out, "kafka_network_acceptor_acceptorblockedpercent_fifteenminuterate",
+		help+"fifteen-minute moving average, 0 to 1.", m.FifteenMinute, "listener", listener)
 }
 
 // collectAdmissionMetrics sends the number of a listener's accepted sockets per outcome, its throttled sockets, and the
 // connections of each network thread.
 func collectAdmissionMetrics(out chan<- prometheus.Metric, counts *network.ListenerCounts) {
 	outcome := func(reason string, sockets uint64) {
-		counter(out, "brokerlab_connections_outcome_total", "Accepted sockets, by outcome.", float64(sockets), "listener", counts.Listener.Name, "reason", reason)
+		counter(out, "brokerlab_connections_outcome_total",
+			"Accepted sockets, by outcome.", float64(sockets), "listener", counts.Listener.Name, "reason", reason)
 	}
 	outcome("admitted", counts.Admitted)
 	for _, reason := range []network.Reason{network.ReasonPerIPLimit, network.ReasonPerIPRate, network.ReasonFenced, network.ReasonListenerChanged, network.ReasonShutdown} {
 		outcome(reason.String(), counts.RefusedFor[reason])
 	}
-	gauge(out, "brokerlab_connections_throttled", "Sockets held open because their IP address exceeds its connection rate.", float64(counts.Throttled), "listener", counts.Listener.Name)
+	gauge(out, "brokerlab_connections_throttled",
+		"Sockets held open because their IP address exceeds its connection rate.", float64(counts.Throttled),
+		"listener", counts.Listener.Name)
 	for _, loop := range counts.Loops {
 		gauge(out, "brokerlab_network_thread_connections", "Connections per network thread.", float64(loop.Connections),
 			"listener", counts.Listener.Name, "networkprocessor", strconv.Itoa(int(loop.Processor)))
@@ -99,10 +115,12 @@ func collectSoftwareMetrics(out chan<- prometheus.Metric, s *network.Server) {
 		kinds = append(kinds, kind)
 	}
 	slices.SortFunc(kinds, func(a, b softwareKey) int {
-		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.listener, b.listener), cmp.Compare(a.name, b.name), cmp.Compare(a.version, b.version))
+		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a.listener, b.listener),
+			cmp.Compare(a.name, b.name), cmp.Compare(a.version, b.version))
 	})
 	send := func(kind softwareKey, n int) {
-		gauge(out, "kafka_server_socket_server_metrics_connections", "Open connections, by client software.", float64(n),
+		gauge(out, "kafka_server_socket_server_metrics_connections",
+			"Open connections, by client software.", float64(n),
 			"listener", kind.listener, "clientsoftwarename", kind.name, "clientsoftwareversion", kind.version)
 	}
 	others := map[softwareKey]int{}

@@ -25,8 +25,10 @@ func (b *Broker) collectClientQuotaMetrics(out chan<- prometheus.Metric) {
 			muted[mute.Cause]++
 		}
 	}
-	gauge(out, "kafka_server_produce_queue_size", "Connections muted by producer_byte_rate.", float64(muted[protocol.ProducerByteRate]))
-	gauge(out, "kafka_server_fetch_queue_size", "Connections muted by consumer_byte_rate.", float64(muted[protocol.ConsumerByteRate]))
+	gauge(out, "kafka_server_produce_queue_size",
+		"Connections muted by producer_byte_rate.", float64(muted[protocol.ProducerByteRate]))
+	gauge(out, "kafka_server_fetch_queue_size",
+		"Connections muted by consumer_byte_rate.", float64(muted[protocol.ConsumerByteRate]))
 	collectQuotaGroupMetrics(out, "produce", b.clientQuotas.Produce.Usage())
 	collectQuotaGroupMetrics(out, "fetch", b.clientQuotas.Fetch.Usage())
 }
@@ -35,7 +37,8 @@ func (b *Broker) collectClientQuotaMetrics(out chan<- prometheus.Metric) {
 // "fetch".
 func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage []quota.Usage) {
 	slices.SortFunc(usage, func(a, b quota.Usage) int {
-		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(a.Group.User, b.Group.User), cmp.Compare(a.Group.ClientID, b.Group.ClientID))
+		return cmp.Or(cmp.Compare(b.PerSecond, a.PerSecond), cmp.Compare(a.Group.User, b.Group.User),
+			cmp.Compare(a.Group.ClientID, b.Group.ClientID))
 	})
 	shown := map[quota.Group]bool{} // shortened names can be equal, and a duplicate series would fail the scrape
 	overflow := 0.0
@@ -61,7 +64,8 @@ func collectQuotaGroupMetrics(out chan<- prometheus.Metric, kind string, usage [
 			gauge(out, "kafka_server_fetch_throttle_time", throttle, u.ThrottleTime, labels...)
 		}
 	}
-	gauge(out, "brokerlab_quota_overflow_byte_rate", "Bytes per second of clients that share a quota because too many are tracked.", overflow, "type", kind)
+	gauge(out, "brokerlab_quota_overflow_byte_rate",
+		"Bytes per second of clients that share a quota because too many are tracked.", overflow, "type", kind)
 }
 
 // sanitizeUser encodes a user name as Kafka does in metric tags.

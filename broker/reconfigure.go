@@ -98,7 +98,8 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 		listener := &wanted[i]
 		index := slices.IndexFunc(current, func(l *boundListener) bool { return l.Name == listener.Name })
 		// Once the broker serves clients, an existing listener keeps its address until a restart, as in Kafka.
-		if index >= 0 && (b.serving.Load() || current[index].Host == listener.Host && current[index].Port == listener.Port) {
+		if index >= 0 &&
+			(b.serving.Load() || current[index].Host == listener.Host && current[index].Port == listener.Port) {
 			updated, updateErr := r.updateListener(change, merged, current[index])
 			if updateErr != nil {
 				return updateErr
@@ -106,7 +107,8 @@ func (r *reconfiguration) plan(change api.Alteration) error {
 			r.next = append(r.next, updated)
 			continue
 		}
-		if r.isStaticListener(listener) && len(alteredProperties(api.Alteration{Next: change.Next}, listener.Name)) == 0 {
+		if r.isStaticListener(listener) &&
+			len(alteredProperties(api.Alteration{Next: change.Next}, listener.Name)) == 0 {
 			err = r.addListener(*listener)
 		} else {
 			err = r.loadAndAddListener(merged, *listener)
@@ -137,7 +139,9 @@ func (r *reconfiguration) planLimits(change api.Alteration, merged dynamicconfig
 
 // wantedListeners returns the listeners that should exist after the change. Those that come from a dynamic listeners
 // config have only their name, protocol and addresses filled in.
-func (r *reconfiguration) wantedListeners(change api.Alteration, merged dynamicconfig.Values, current []*boundListener) ([]ListenerConfig, error) {
+func (r *reconfiguration) wantedListeners(
+	change api.Alteration, merged dynamicconfig.Values, current []*boundListener,
+) ([]ListenerConfig, error) {
 	var all []ListenerConfig
 	if !isAltered(change, "listeners") && !isAltered(change, "listener.security.protocol.map") {
 		for _, l := range current {
@@ -158,7 +162,14 @@ func (r *reconfiguration) wantedListeners(change api.Alteration, merged dynamicc
 		if slices.Contains(controllers, e.Name) {
 			continue
 		}
-		c := ListenerConfig{Name: e.Name, Protocol: Protocol(protocols[e.Name]), Host: e.Host, Port: e.Port, AdvertisedHost: e.Host, AdvertisedPort: e.Port}
+		c := ListenerConfig{
+			Name:           e.Name,
+			Protocol:       Protocol(protocols[e.Name]),
+			Host:           e.Host,
+			Port:           e.Port,
+			AdvertisedHost: e.Host,
+			AdvertisedPort: e.Port,
+		}
 		if i := slices.IndexFunc(advertised, func(a endpoint) bool { return a.Name == e.Name }); i >= 0 {
 			c.AdvertisedHost, c.AdvertisedPort = advertised[i].Host, advertised[i].Port
 		}
@@ -195,10 +206,14 @@ func (l *configLoader) singleLineError() error {
 
 // updateListener returns a copy of an existing listener with the altered thread count, SASL settings and TLS settings
 // applied.
-func (r *reconfiguration) updateListener(change api.Alteration, merged dynamicconfig.Values, old *boundListener) (*boundListener, error) {
+func (r *reconfiguration) updateListener(
+	change api.Alteration, merged dynamicconfig.Values, old *boundListener,
+) (*boundListener, error) {
 	altered := alteredProperties(change, old.Name)
 	config := *old.ListenerConfig
-	next := &boundListener{ListenerConfig: &config, bound: old.bound, advertised: old.advertised, tls: old.tls, nextTLS: old.tls.Load()}
+	next := &boundListener{
+		ListenerConfig: &config, bound: old.bound, advertised: old.advertised, tls: old.tls, nextTLS: old.tls.Load(),
+	}
 	l := r.newLoader(merged)
 	var p listenerProperties
 	l.decode(&p, scope{listener: old.Name})
@@ -376,7 +391,8 @@ func (b *Broker) publishListeners(leaving []*boundListener) {
 			host, port := b.advertisedAddress(context.Background(), l)
 			l.advertised = api.Endpoint{Host: host, Port: port}
 			b.log.Info("listening", slog.String("listener", l.Name), slog.String("protocol", string(l.Protocol)),
-				slog.String("address", l.bound.String()), slog.String("advertised", net.JoinHostPort(host, strconv.Itoa(int(port)))))
+				slog.String("address", l.bound.String()), slog.String("advertised",
+					net.JoinHostPort(host, strconv.Itoa(int(port)))))
 		}
 		all[l.Name] = api.Listener{Advertised: l.advertised, Protocol: string(l.Protocol), Principals: l.Principals}
 		if l.Protocol.SASL() {
@@ -384,7 +400,9 @@ func (b *Broker) publishListeners(leaving []*boundListener) {
 		}
 	}
 	b.api.SetListeners(all)
-	b.sasl.Update(mechanisms, plain, func(listener, mechanism string) time.Duration { return lifetimes[listener][mechanism] })
+	b.sasl.Update(mechanisms, plain, func(listener, mechanism string) time.Duration {
+		return lifetimes[listener][mechanism]
+	})
 }
 
 // isBrokerlabOnlyProperty reports whether name is a property that brokerlab reads and Kafka does not have. Such

@@ -86,17 +86,20 @@ func ServeEngine(ctx context.Context, cfg EngineConfig) (err error) {
 	metadata := ""
 	if cfg.Metadata != "" {
 		metadata, err = serve("metadata log", engine.HostOptions{
-			Nodes: 1, MetadataLogOnly: true, Listen: cfg.Metadata, Options: engine.Options{Dir: dir.subdir("metadata"), SyncWrites: true},
+			Nodes: 1, MetadataLogOnly: true, Listen: cfg.Metadata,
+			Options: engine.Options{Dir: dir.subdir("metadata"), SyncWrites: true},
 		})
 	}
 	bootstrap := ""
 	if err == nil {
 		bootstrap, err = serve("engine", engine.HostOptions{
-			Nodes: cfg.Nodes, Listen: cfg.Listen, Options: engine.Options{Dir: dir.subdir("data"), BrokerConfigs: properties, SyncWrites: syncWrites},
+			Nodes: cfg.Nodes, Listen: cfg.Listen,
+			Options: engine.Options{Dir: dir.subdir("data"), BrokerConfigs: properties, SyncWrites: syncWrites},
 		})
 	}
 	if err == nil {
-		cfg.Log.Info("started", slog.String("cluster_id", clusterID), slog.Int("nodes", cfg.Nodes), slog.String("engine", bootstrap), slog.String("metadata", metadata))
+		cfg.Log.Info("started", slog.String("cluster_id", clusterID), slog.Int("nodes", cfg.Nodes),
+			slog.String("engine", bootstrap), slog.String("metadata", metadata))
 		if cfg.Ready != nil {
 			cfg.Ready(bootstrap, metadata)
 		}

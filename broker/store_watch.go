@@ -55,7 +55,8 @@ func (b *Broker) reloadStoresIfChanged(l *boundListener, states map[string]map[s
 		return
 	}
 	if err := b.api.ReloadStores(l.Name); err != nil {
-		b.log.Error("cannot load a changed key or trust store; keeping the previous one", slog.String("listener", l.Name), slog.String("path", changedPath), slog.Any("error", err))
+		b.log.Error("cannot load a changed key or trust store; keeping the previous one",
+			slog.String("listener", l.Name), slog.String("path", changedPath), slog.Any("error", err))
 	}
 }
 

@@ -27,7 +27,9 @@ const keystoreFile, truststoreFile = "keystore.pem", "truststore.pem"
 // the original certificate and CA. Call it before [Up].
 func SeparateStores(n *topology.Node) []topology.Listener {
 	interBroker := cmp.Or(n.Config["inter.broker.listener.name"], n.Config["security.inter.broker.protocol"])
-	listeners := slices.DeleteFunc(allListeners(n), func(l topology.Listener) bool { return !usesTLS(l.Protocol) || strings.EqualFold(l.Name, interBroker) })
+	listeners := slices.DeleteFunc(allListeners(n), func(l topology.Listener) bool {
+		return !usesTLS(l.Protocol) || strings.EqualFold(l.Name, interBroker)
+	})
 	for _, l := range listeners {
 		n.Config[serverconfig.Prefix(l.Name)+"ssl.keystore.location"] = keystoreFile
 		n.Config[serverconfig.Prefix(l.Name)+"ssl.truststore.location"] = truststoreFile
@@ -116,7 +118,8 @@ func (m *certManager) applyChange(ctx context.Context, change *TLSChange) error 
 // getOrCreateCA returns the CA with this name. A new one gets the key type of the lab's first CA. The caller holds mu.
 func (m *certManager) getOrCreateCA(name string) (_ *certAuthority, err error) {
 	if m.casByName[name] == nil {
-		m.casByName[name], err = newCertAuthority(fmt.Sprintf("CA %s of lab %s", name, m.lab.Name), m.casByName[topology.FirstCA].keyType)
+		m.casByName[name], err = newCertAuthority(fmt.Sprintf("CA %s of lab %s", name, m.lab.Name),
+			m.casByName[topology.FirstCA].keyType)
 	}
 	return m.casByName[name], err
 }

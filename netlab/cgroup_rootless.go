@@ -25,7 +25,8 @@ const (
 
 func (c cgroup) isEmulated() bool { return strings.HasPrefix(string(c), emulatedRoot) }
 
-// markThread makes the programs that the calling thread starts members of an emulated cgroup. The thread must have private mounts.
+// markThread makes the programs that the calling thread starts members of an emulated cgroup. The thread must have
+// private mounts.
 func (c cgroup) markThread() error {
 	if err := os.MkdirAll(membershipMount, 0o700); err != nil {
 		return err

@@ -22,7 +22,8 @@ func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 	brokers := s.Lab.With(n, topology.Broker)
 	return program{args: []string{
 		s.Binary, "engine", "--nodes", strconv.Itoa(len(brokers)),
-		"--listen", engineAddress(s.Lab, n, topology.EnginePort), "--metadata", engineAddress(s.Lab, n, topology.EngineMetadataPort),
+		"--listen", engineAddress(s.Lab, n, topology.EnginePort), "--metadata",
+		engineAddress(s.Lab, n, topology.EngineMetadataPort),
 		"--data", dir.path("nodes", n.Name, "data"),
 	}}, nil
 }
@@ -32,7 +33,9 @@ func (engineKind) command(dir labDir, s *labState, n *topology.Node) (program, e
 func engineAddress(lab *topology.Lab, n *topology.Node, port uint16) string {
 	hasIPv4 := func(n *topology.Node) bool { return n.Addr(false).IsValid() }
 	brokers := lab.With(n, topology.Broker)
-	allHaveIPv4 := hasIPv4(n) && !slices.ContainsFunc(brokers, func(broker *topology.Node) bool { return !hasIPv4(broker) })
+	allHaveIPv4 := hasIPv4(n) && !slices.ContainsFunc(brokers, func(broker *topology.Node) bool {
+		return !hasIPv4(broker)
+	})
 	addr := n.Addr(true)
 	if allHaveIPv4 || !addr.IsValid() {
 		addr = n.Addr(false)
@@ -77,7 +80,9 @@ func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[s
 			break
 		}
 	}
-	config := map[string]string{topology.EngineServers: strings.Join(servers, ","), "engine.security.protocol": listener.Protocol}
+	config := map[string]string{
+		topology.EngineServers: strings.Join(servers, ","), "engine.security.protocol": listener.Protocol,
+	}
 	if usesTLS(listener.Protocol) {
 		for key, value := range map[string]string{
 			"keystore.type": "PEM", "keystore.location": dir.path("tls", nodePEMName(n.Name)),
@@ -89,7 +94,8 @@ func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[s
 	if listener.Protocol == "SASL_SSL" || listener.Protocol == "SASL_PLAINTEXT" {
 		if i := slices.IndexFunc(lab.Users, func(u topology.User) bool { return "User:"+u.Name == SuperUsers }); i >= 0 {
 			config["engine.sasl.mechanism"] = "PLAIN"
-			config["engine.sasl.jaas.config"] = fmt.Sprintf("%s required username=%s password=%s;", plainModule, quoteJAAS(lab.Users[i].Name), quoteJAAS(lab.Users[i].Password))
+			config["engine.sasl.jaas.config"] = fmt.Sprintf("%s required username=%s password=%s;",
+				plainModule, quoteJAAS(lab.Users[i].Name), quoteJAAS(lab.Users[i].Password))
 		}
 	}
 	return config

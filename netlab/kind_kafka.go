@@ -82,7 +82,9 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 	if getenv("KAFKA_LOG4J_OPTS") == "" {
 		options, readyMessage = append(options, kafka.LoggingOption(dir.path("nodes", n.Name))), kafkaReadyMessage
 	} else if len(n.Logs) > 0 {
-		return program{}, fmt.Errorf("node %s has logs, but KAFKA_LOG4J_OPTS replaces the lab's logging: remove one of them", n.Name)
+		return program{}, fmt.Errorf(
+			"node %s has logs, but KAFKA_LOG4J_OPTS replaces the lab's logging: remove one of them", n.Name,
+		)
 	}
 	properties := dir.serverPropertiesPath(n)
 	withNodeJava := func(args []string) []string {
@@ -101,7 +103,9 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 			if err != nil {
 				return nil, err
 			}
-			return [][]string{withNodeJava(kafka.FormatCommand(properties, newKafkaCluster(s.Lab, n).id(), n.Release, users...))}, nil
+			return [][]string{
+				withNodeJava(kafka.FormatCommand(properties, newKafkaCluster(s.Lab, n).id(), n.Release, users...)),
+			}, nil
 		},
 	}, nil
 }
@@ -153,7 +157,8 @@ func scramFormatArgs(lab *topology.Lab) ([]string, error) {
 			if err != nil {
 				return nil, fmt.Errorf("salt the password of %s: %w", u.Name, err)
 			}
-			args = append(args, "--add-scram", fmt.Sprintf("%s=[name=%s,iterations=%d,salt=%q,saltedpassword=%q]", mechanism.name, u.Name, iterations,
+			args = append(args, "--add-scram", fmt.Sprintf("%s=[name=%s,iterations=%d,salt=%q,saltedpassword=%q]",
+				mechanism.name, u.Name, iterations,
 				base64.StdEncoding.EncodeToString(salt), base64.StdEncoding.EncodeToString(salted)))
 		}
 	}
@@ -170,7 +175,9 @@ type kafkaCluster struct {
 
 // newKafkaCluster returns the cluster that n belongs to.
 func newKafkaCluster(lab *topology.Lab, n *topology.Node) kafkaCluster {
-	return kafkaCluster{lab: lab.Name, name: n.ClusterName(), nodes: lab.With(n, topology.Kafka), proxies: lab.With(n, topology.Broker)}
+	return kafkaCluster{
+		lab: lab.Name, name: n.ClusterName(), nodes: lab.With(n, topology.Kafka), proxies: lab.With(n, topology.Broker),
+	}
 }
 
 // isSingleNode reports whether the cluster has only one Kafka node. Such a node connects to itself over loopback.
@@ -252,7 +259,9 @@ func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 func (c kafkaCluster) addRequiredConfigs(config map[string]string, n *topology.Node) {
 	l := c.internalListener(n, controllersListener)
 	config["listeners"] += fmt.Sprintf(",%s://%s", l.Name, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
-	config["listener.security.protocol.map"] = strings.Join(appendIfMissing(splitList(config["listener.security.protocol.map"]), l.Name+":", l.Protocol), ",")
+	config["listener.security.protocol.map"] = strings.Join(
+		appendIfMissing(splitList(config["listener.security.protocol.map"]), l.Name+":", l.Protocol), ",",
+	)
 	superUsers := strings.Split(config["super.users"], ";")
 	overrides := splitList(config["max.connections.per.ip.overrides"])
 	exemptFromLimit := func(a netip.Addr) {

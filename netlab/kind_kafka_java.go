@@ -18,8 +18,8 @@ func checkJava(ctx context.Context, n *topology.Node, kafka kafkahome.Home) erro
 	return kafka.CheckJavaRelease(kafkahome.JavaRelease(ctx, java), isSASLClient(n))
 }
 
-// isSASLClient reports whether a Kafka node authenticates with SASL to brokers or controllers. GSSAPI, the default mechanism,
-// does not count: its client does not read credentials through Subject.getSubject.
+// isSASLClient reports whether a Kafka node authenticates with SASL to brokers or controllers. GSSAPI, the default
+// mechanism, does not count: its client does not read credentials through Subject.getSubject.
 func isSASLClient(n *topology.Node) bool {
 	protocols := map[string]string{}
 	for _, l := range n.Listeners {
@@ -30,9 +30,11 @@ func isSASLClient(n *topology.Node) bool {
 		protocols[name] = protocol
 	}
 	usesSASL := func(protocol, mechanismKey string) bool {
-		return strings.HasPrefix(strings.ToUpper(protocol), "SASL") && cmp.Or(n.Config[mechanismKey], "GSSAPI") != "GSSAPI"
+		return strings.HasPrefix(strings.ToUpper(protocol), "SASL") &&
+			cmp.Or(n.Config[mechanismKey], "GSSAPI") != "GSSAPI"
 	}
 	interBrokerProtocol := cmp.Or(n.Config["security.inter.broker.protocol"],
 		protocols[strings.ToUpper(cmp.Or(n.Config["inter.broker.listener.name"], brokersListener))])
-	return usesSASL(interBrokerProtocol, "sasl.mechanism.inter.broker.protocol") || usesSASL(protocols[controllersListener], "sasl.mechanism.controller.protocol")
+	return usesSASL(interBrokerProtocol, "sasl.mechanism.inter.broker.protocol") ||
+		usesSASL(protocols[controllersListener], "sasl.mechanism.controller.protocol")
 }

@@ -47,7 +47,9 @@ func (dir labDir) writeLabFiles(lab *topology.Lab) (*certManager, error) {
 	if err := dir.writeClientProperties(lab); err != nil {
 		return nil, err
 	}
-	return &certManager{dir: dir, lab: lab, casByName: map[string]*certAuthority{topology.FirstCA: ca}}, dir.chownToSudoUser()
+	return &certManager{
+		dir: dir, lab: lab, casByName: map[string]*certAuthority{topology.FirstCA: ca},
+	}, dir.chownToSudoUser()
 }
 
 // generateTLSFiles issues the certificates of all nodes and users, and returns the contents of tls/ by file name. All
@@ -170,8 +172,10 @@ func (dir labDir) mountView(lab *topology.Lab, namespace string) netns.View {
 		}
 	}
 	return netns.View{
-		Files: map[string]string{"/etc/hosts": dir.path(hostsFileName(v4, v6)), "/etc/resolv.conf": dir.path("resolv.conf")},
-		Hide:  dir.root(),
+		Files: map[string]string{
+			"/etc/hosts": dir.path(hostsFileName(v4, v6)), "/etc/resolv.conf": dir.path("resolv.conf"),
+		},
+		Hide: dir.root(),
 	}
 }
 
@@ -207,7 +211,8 @@ func (dir labDir) writeClientProperties(lab *topology.Lab) error {
 			if n.Kind != g.first.Kind || n.ClusterName() != g.first.ClusterName() {
 				continue
 			}
-			g.servers = slices.Compact(append(g.servers, bootstrapAddress(lab, n, l))) // brokers may share a load balancer
+			// brokers may share a load balancer
+			g.servers = slices.Compact(append(g.servers, bootstrapAddress(lab, n, l)))
 		}
 	}
 	for name, g := range groups {
@@ -240,8 +245,10 @@ func clientAccessFor(n *topology.Node, l topology.Listener) clientAccess {
 // disabled and a SCRAM mechanism enabled; then it is the first such mechanism. It does not check that the users have
 // SCRAM credentials.
 func Mechanism(n *topology.Node, l topology.Listener) string {
-	enabled := splitList(cmp.Or(n.Config[serverconfig.Prefix(l.Name)+"sasl.enabled.mechanisms"], n.Config["sasl.enabled.mechanisms"]))
-	if i := slices.IndexFunc(enabled, func(m string) bool { return strings.HasPrefix(m, "SCRAM-") }); i >= 0 && !slices.Contains(enabled, "PLAIN") {
+	enabled := splitList(cmp.Or(n.Config[serverconfig.Prefix(l.Name)+"sasl.enabled.mechanisms"],
+		n.Config["sasl.enabled.mechanisms"]))
+	if i := slices.IndexFunc(enabled, func(m string) bool { return strings.HasPrefix(m, "SCRAM-") }); i >= 0 &&
+		!slices.Contains(enabled, "PLAIN") {
 		return enabled[i]
 	}
 	return "PLAIN"
@@ -250,7 +257,8 @@ func Mechanism(n *topology.Node, l topology.Listener) string {
 // writeUserConfigs writes the client config files of one user for one listener.
 func (dir labDir) writeUserConfigs(listener string, access clientAccess, servers string, u topology.User) error {
 	files := map[string]string{
-		dir.propertiesPath(listener, u.Name):                              dir.formatClientProperties(access, servers, u, "PEM"),
+		dir.propertiesPath(listener, u.Name): dir.formatClientProperties(access,
+			servers, u, "PEM"),
 		dir.path("properties", strings.ToLower(listener), u.Name+".kcat"): dir.formatKcatConfig(access, servers, u),
 	}
 	if usesTLS(access.protocol) {
@@ -279,7 +287,9 @@ func (dir labDir) pkcs12PropertiesPath(listener, user string) string {
 }
 
 // formatClientProperties returns the content of a Java client's properties file. storeType is PEM or PKCS12.
-func (dir labDir) formatClientProperties(access clientAccess, servers string, u topology.User, storeType string) string {
+func (dir labDir) formatClientProperties(
+	access clientAccess, servers string, u topology.User, storeType string,
+) string {
 	trustFile, keyFile := "ca.pem", userPEMName(u.Name)
 	if storeType == "PKCS12" {
 		trustFile, keyFile = "ca.p12", userPKCS12Name(u.Name)
@@ -298,7 +308,8 @@ func (dir labDir) formatClientProperties(access clientAccess, servers string, u 
 			module = scramModule
 		}
 		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.jaas.config=%s\n", access.mechanism,
-			javaprops.EscapeValue(fmt.Sprintf(`%s required username=%s password=%s;`, module, quoteJAAS(u.SASLName()), quoteJAAS(u.Password))))
+			javaprops.EscapeValue(fmt.Sprintf(`%s required username=%s password=%s;`,
+				module, quoteJAAS(u.SASLName()), quoteJAAS(u.Password))))
 	}
 	if usesTLS(access.protocol) {
 		writeStore("truststore", trustFile)
@@ -314,7 +325,8 @@ func (dir labDir) formatKcatConfig(access clientAccess, servers string, u topolo
 	var b strings.Builder
 	fmt.Fprintf(&b, "bootstrap.servers=%s\nsecurity.protocol=%s\n", servers, access.protocol)
 	if strings.HasPrefix(access.protocol, "SASL") {
-		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n", access.mechanism, u.SASLName(), u.Password)
+		fmt.Fprintf(&b, "sasl.mechanism=%s\nsasl.username=%s\nsasl.password=%s\n",
+			access.mechanism, u.SASLName(), u.Password)
 	}
 	if usesTLS(access.protocol) {
 		fmt.Fprintf(&b, "ssl.ca.location=%s\n", dir.path("tls", "ca.pem"))
@@ -361,7 +373,9 @@ func (dir labDir) chownToSudoUser() error {
 func allListeners(n *topology.Node) []topology.Listener {
 	listeners := slices.Clone(n.Listeners)
 	for _, e := range n.Expose {
-		listeners = append(listeners, topology.Listener{Name: exposedListenerName(e), Protocol: e.Protocol, Port: e.Port})
+		listeners = append(listeners, topology.Listener{
+			Name: exposedListenerName(e), Protocol: e.Protocol, Port: e.Port,
+		})
 	}
 	return listeners
 }

@@ -27,7 +27,8 @@ type LinkCounters struct {
 
 	// The remaining counters do not result from the settings. If they grow, the link performed worse than configured.
 
-	NoCPU     uint64 `json:"noCpu"`     // dropped by the kernel because the lab's owner process did not read them in time
+	// dropped by the kernel because the lab's owner process did not read them in time
+	NoCPU     uint64 `json:"noCpu"`
 	QueueFull uint64 `json:"queueFull"` // dropped because the delay queue was full
 	Late      uint64 `json:"late"`      // delivered, but more than 10 ms after they were due
 }

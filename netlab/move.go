@@ -76,7 +76,12 @@ func replaceAddresses(added, removed []netip.Addr) error {
 // router's namespace.
 func reroute(i int, added, removed []netip.Addr) error {
 	for _, to := range hostPrefixes(added) {
-		route := &netlink.Route{LinkIndex: firstIndex + 1 + i, Dst: toIPNet(to), Gw: nextHop(to.Addr().Is6(), false).AsSlice(), Flags: int(netlink.FLAG_ONLINK)}
+		route := &netlink.Route{
+			LinkIndex: firstIndex + 1 + i,
+			Dst:       toIPNet(to),
+			Gw:        nextHop(to.Addr().Is6(), false).AsSlice(),
+			Flags:     int(netlink.FLAG_ONLINK),
+		}
 		if err := netlink.RouteReplace(route); err != nil {
 			return fmt.Errorf("route to %s: %w", to.Addr(), err)
 		}

@@ -83,7 +83,8 @@ func Privileges() error {
 	case os.Geteuid() != 0 && !rootless.Inside():
 		return errors.New("labs need root to create network namespaces: run the command with sudo")
 	case len(missing) > 0:
-		return fmt.Errorf("labs need %s, which this process lacks: start the container with --privileged", strings.Join(missing, ", "))
+		return fmt.Errorf("labs need %s, which this process lacks: start the container with --privileged",
+			strings.Join(missing, ", "))
 	}
 	return nil
 }
@@ -366,10 +367,14 @@ func openLab(dir labDir, o Options) (*Lab, error) {
 	}
 	lab := &Lab{dir: dir, state: s, options: o}
 	for i := range s.Lab.Nodes {
-		lab.nodes = append(lab.nodes, &Node{lab: lab, Node: s.Lab.Nodes[i], lazyNetns: lazyNetns{labDir: dir, name: s.Lab.Nodes[i].Name}})
+		lab.nodes = append(lab.nodes, &Node{
+			lab: lab, Node: s.Lab.Nodes[i], lazyNetns: lazyNetns{labDir: dir, name: s.Lab.Nodes[i].Name},
+		})
 	}
 	for _, subnet := range s.Lab.Subnets {
-		lab.subnets = append(lab.subnets, &Subnet{lab: lab, Subnet: subnet, lazyNetns: &lazyNetns{labDir: dir, name: subnet.Name}})
+		lab.subnets = append(lab.subnets, &Subnet{
+			lab: lab, Subnet: subnet, lazyNetns: &lazyNetns{labDir: dir, name: subnet.Name},
+		})
 	}
 	return lab, nil
 }
@@ -475,7 +480,8 @@ func (l *Lab) Node(name string) (*Node, error) {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("lab %s has no node %q (there are: %s)", l.Name(), name, strings.Join(nodeNames(l.nodes), ", "))
+	return nil, fmt.Errorf("lab %s has no node %q (there are: %s)",
+		l.Name(), name, strings.Join(nodeNames(l.nodes), ", "))
 }
 
 func nodeNames(nodes []*Node) []string {

@@ -66,7 +66,9 @@ func labMembers(lab *topology.Lab) []member {
 		members = append(members, m)
 	}
 	for i := range lab.Subnets {
-		members = append(members, member{name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, isSubnet: true, link: lab.Subnets[i].Link})
+		members = append(members, member{
+			name: lab.Subnets[i].Name, prefixes: lab.Subnets[i].Prefixes, isSubnet: true, link: lab.Subnets[i].Link,
+		})
 	}
 	return members
 }
@@ -172,10 +174,14 @@ func ipv6Sysctls() []sysctlSetting {
 // setUpRouter enables forwarding in the calling thread's namespace, and adds the router's addresses to its loopback
 // interface.
 func setUpRouter(v6 bool) error {
-	settings := []sysctlSetting{{"ipv4/ip_forward", "1"}, {"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"}}
+	settings := []sysctlSetting{
+		{"ipv4/ip_forward", "1"}, {"ipv4/conf/all/rp_filter", "0"}, {"ipv4/conf/default/rp_filter", "0"},
+	}
 	if v6 {
 		settings = append(settings, ipv6Sysctls()...)
-		settings = append(settings, sysctlSetting{"ipv6/conf/all/forwarding", "1"}, sysctlSetting{"ipv6/conf/default/forwarding", "1"})
+		settings = append(settings, sysctlSetting{"ipv6/conf/all/forwarding", "1"}, sysctlSetting{
+			"ipv6/conf/default/forwarding", "1",
+		})
 	}
 	if err := applySysctls(settings); err != nil {
 		return err
@@ -226,7 +232,9 @@ func (b *memberBuilder) setUpMember(i int, m *member) error {
 	if m.isSubnet {
 		// Clients open many connections from few addresses. Allow all unprivileged ports, and the reuse of ports in
 		// TIME_WAIT.
-		settings = append(settings, sysctlSetting{"ipv4/ip_local_port_range", "1024 65535"}, sysctlSetting{"ipv4/tcp_tw_reuse", "1"})
+		settings = append(settings, sysctlSetting{
+			"ipv4/ip_local_port_range", "1024 65535",
+		}, sysctlSetting{"ipv4/tcp_tw_reuse", "1"})
 		if b.v6 {
 			settings = append(settings, sysctlSetting{"ipv6/ip_nonlocal_bind", "1"})
 		}
@@ -277,7 +285,13 @@ func addMemberRoutes(handle *netlink.Handle, m *member) error {
 			addresses = append(addresses, p.Addr())
 			continue
 		}
-		local := &netlink.Route{LinkIndex: loopbackIndex, Dst: toIPNet(p), Type: unix.RTN_LOCAL, Table: unix.RT_TABLE_LOCAL, Scope: netlink.SCOPE_HOST}
+		local := &netlink.Route{
+			LinkIndex: loopbackIndex,
+			Dst:       toIPNet(p),
+			Type:      unix.RTN_LOCAL,
+			Table:     unix.RT_TABLE_LOCAL,
+			Scope:     netlink.SCOPE_HOST,
+		}
 		if p.Addr().Is6() {
 			local.Scope = netlink.SCOPE_UNIVERSE
 		}
@@ -340,15 +354,21 @@ func defaultRoutePrefix(v6 bool) netip.Prefix {
 
 // addRoute adds a route to dest through the interface with this index. On a veth it also adds a permanent neighbour
 // entry for gateway, so that no ARP or neighbour discovery is needed.
-func (m *member) addRoute(handle *netlink.Handle, index int, dest netip.Prefix, gateway netip.Addr, mac net.HardwareAddr) error {
+func (m *member) addRoute(
+	handle *netlink.Handle, index int, dest netip.Prefix, gateway netip.Addr, mac net.HardwareAddr,
+) error {
 	if m.link != nil { // a TUN device has no neighbours
 		return handle.RouteAdd(&netlink.Route{LinkIndex: index, Dst: toIPNet(dest)})
 	}
-	neighbour := &netlink.Neigh{LinkIndex: index, IP: gateway.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT}
+	neighbour := &netlink.Neigh{
+		LinkIndex: index, IP: gateway.AsSlice(), HardwareAddr: mac, State: netlink.NUD_PERMANENT,
+	}
 	if err := handle.NeighSet(neighbour); err != nil {
 		return fmt.Errorf("neighbour %s: %w", gateway, err)
 	}
-	return handle.RouteAdd(&netlink.Route{LinkIndex: index, Dst: toIPNet(dest), Gw: gateway.AsSlice(), Flags: int(netlink.FLAG_ONLINK)})
+	return handle.RouteAdd(&netlink.Route{
+		LinkIndex: index, Dst: toIPNet(dest), Gw: gateway.AsSlice(), Flags: int(netlink.FLAG_ONLINK),
+	})
 }
 
 func addAddresses(handle *netlink.Handle, index int, addresses []netip.Addr) error {

@@ -106,8 +106,8 @@ func (n *Node) RestartWith(ctx context.Context, version string, config map[strin
 	return n.call(ctx, req)
 }
 
-// Pause freezes all processes of the node, as a long garbage collection does. The kernel still acknowledges data and completes
-// connections into the accept queues. Resume, Start, Stop, Kill and Restart end the pause.
+// Pause freezes all processes of the node, as a long garbage collection does. The kernel still acknowledges data and
+// completes connections into the accept queues. Resume, Start, Stop, Kill and Restart end the pause.
 func (n *Node) Pause(ctx context.Context) error { return n.runOp(ctx, opPause) }
 
 // Resume lets a paused node run again.

@@ -87,7 +87,8 @@ func (o *Owner) Run(ctx context.Context, dir string) error {
 	o.members = labMembers(o.state.Lab)
 	if hasLinks(o.state.Lab) {
 		if o.restorePriority, err = raisePriority(); err != nil {
-			o.Log.Warn("cannot raise the scheduling priority: links will be slower on a busy machine", slog.Any("error", err))
+			o.Log.Warn("cannot raise the scheduling priority: links will be slower on a busy machine",
+				slog.Any("error", err))
 		}
 	}
 	var config net.ListenConfig
@@ -171,7 +172,9 @@ func (o *Owner) build(ctx context.Context, tasks *sync.WaitGroup) (stopCounting 
 	}
 	var created atomic.Int64
 	o.setProgress("namespaces: 0 of %d", len(o.members))
-	err = o.dir.buildNetwork(ctx, o.members, o.hasIPv6(), func() { o.setProgress("namespaces: %d of %d", created.Add(1), len(o.members)) })
+	err = o.dir.buildNetwork(ctx, o.members, o.hasIPv6(), func() {
+		o.setProgress("namespaces: %d of %d", created.Add(1), len(o.members))
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -288,7 +291,14 @@ func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket str
 	if err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
-	p := &nodeProcess{labDir: o.dir, node: n, ns: ns, view: o.dir.mountView(o.state.Lab, n.Name), group: o.state.Cgroup.child(n.Name), state: StateNew}
+	p := &nodeProcess{
+		labDir: o.dir,
+		node:   n,
+		ns:     ns,
+		view:   o.dir.mountView(o.state.Lab, n.Name),
+		group:  o.state.Cgroup.child(n.Name),
+		state:  StateNew,
+	}
 	p.restorePriority, p.kernelSocket = o.restorePriority, kernelSocket
 	if p.program, err = kind.command(o.dir, o.state, n); err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
@@ -316,7 +326,9 @@ func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Hand
 		var config net.ListenConfig
 		var l net.Listener
 		if l, err = config.Listen(ctx, "unix", socket); err == nil {
-			mode, stop, err = o.Kernel(ctx, KernelRequest{Listener: l, Nodes: nodes, Cgroup: string(o.state.Cgroup), Log: o.Log})
+			mode, stop, err = o.Kernel(ctx, KernelRequest{
+				Listener: l, Nodes: nodes, Cgroup: string(o.state.Cgroup), Log: o.Log,
+			})
 		}
 	}
 	if err != nil {
@@ -481,7 +493,8 @@ func checkRestart(ctx context.Context, n *topology.Node, req controlRequest) err
 	case req.Kafka == nil:
 		return nil
 	case n.Kind != topology.Kafka:
-		return fmt.Errorf("node %s is of kind %s: only a node of kind %s can change its version", n.Name, n.Kind, topology.Kafka)
+		return fmt.Errorf("node %s is of kind %s: only a node of kind %s can change its version",
+			n.Name, n.Kind, topology.Kafka)
 	}
 	return checkJava(ctx, n, *req.Kafka)
 }

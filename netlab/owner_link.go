@@ -53,7 +53,9 @@ func (o *Owner) changeLinks(req controlRequest) ([]LinkStatus, error) {
 		if err != nil {
 			return nil, err
 		}
-		statuses = append(statuses, LinkStatus{selected[i].name, s.Settings, s.Seed, LinkCounters(s.Out), LinkCounters(s.In)})
+		statuses = append(statuses, LinkStatus{
+			selected[i].name, s.Settings, s.Seed, LinkCounters(s.Out), LinkCounters(s.In),
+		})
 	}
 	return statuses, nil
 }

@@ -29,7 +29,10 @@ func listenOnHost(ctx context.Context, port uint16) (net.Listener, error) {
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp4", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
-		return nil, fmt.Errorf("expose port %d: %w (choose another port under expose:, or find the process that uses it with ss -ltnp)", port, err)
+		return nil, fmt.Errorf(
+			"expose port %d: %w (choose another port under expose:, or find the process that uses it with ss -ltnp)",
+			port, err,
+		)
 	}
 	return listener, nil
 }

@@ -20,7 +20,8 @@ func raisePriority() (restore func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	restore = func() error { return unix.Setpriority(unix.PRIO_PROCESS, 0, 20-priority) } // the system call returns 20 - nice
+	// the system call returns 20 - nice
+	restore = func() error { return unix.Setpriority(unix.PRIO_PROCESS, 0, 20-priority) }
 	raised := map[string]bool{}
 	for before := -1; before < len(raised); { // Repeat until a pass finds no new thread.
 		before = len(raised)

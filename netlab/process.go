@@ -148,7 +148,9 @@ func (p *nodeProcess) command() *exec.Cmd {
 	}
 	// A program reads its limit at startup, and Go cannot set one between fork and exec.
 	if limit := p.node.OpenFiles; limit > 0 {
-		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "open-files", path}, args[1:]...)
+		cmd.Path, cmd.Args = "/bin/sh", append([]string{
+			"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "open-files", path,
+		}, args[1:]...)
 	}
 	return cmd
 }
@@ -222,7 +224,8 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 		if exited == nil || isClosed(exited) {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			return false, fmt.Errorf("node %s exited before it was ready (%s)%s", p.node.Name, p.exitReason, logTail(p.logPath()))
+			return false, fmt.Errorf("node %s exited before it was ready (%s)%s",
+				p.node.Name, p.exitReason, logTail(p.logPath()))
 		}
 		listening, err := listeningPorts(p.ns)
 		missing = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return listening[port] })
@@ -233,7 +236,8 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && len(missing) == 0:
-		return fmt.Errorf("node %s is listening but has not finished starting: %w%s", p.node.Name, err, logTail(p.logPath()))
+		return fmt.Errorf("node %s is listening but has not finished starting: %w%s",
+			p.node.Name, err, logTail(p.logPath()))
 	case err != nil && ctx.Err() != nil:
 		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missing, err, logTail(p.logPath()))
 	}

@@ -44,7 +44,9 @@ func newRule(priority int, to netip.Prefix) *netlink.Rule {
 // restrictEngineAccess adds routing rules so that each node of kind engine can be reached only by the brokers of its
 // cluster. It must run in the router's namespace.
 func restrictEngineAccess(lab *topology.Lab, members []member) error {
-	memberIndex := func(name string) int { return slices.IndexFunc(members, func(m member) bool { return m.name == name }) }
+	memberIndex := func(name string) int {
+		return slices.IndexFunc(members, func(m member) bool { return m.name == name })
+	}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		if n.Kind != topology.Engine {

@@ -88,7 +88,8 @@ func (dir labDir) statusFromState(s *labState) *Status {
 	for i := range s.Lab.Nodes {
 		n := &s.Lab.Nodes[i]
 		nodeStatus := NodeStatus{
-			Name: n.Name, Kind: n.Kind, Version: n.Version, Cluster: n.ClusterName(), State: StateNew, Addresses: n.Addresses, Ports: n.Ports,
+			Name: n.Name, Kind: n.Kind, Version: n.Version, Cluster: n.ClusterName(), State: StateNew,
+			Addresses: n.Addresses, Ports: n.Ports,
 			Netns: dir.netnsPath(n.Name), Cgroup: string(s.Cgroup.child(n.Name)), Log: dir.path("nodes", n.Name, "log"),
 		}
 		for _, e := range n.Expose {

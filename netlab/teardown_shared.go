@@ -56,7 +56,9 @@ func (dir labDir) killUnlessForeign(pid int, dirInfo fs.FileInfo) (isForeign boo
 	case errors.Is(err, fs.ErrNotExist):
 		return rootErr == nil, nil
 	case err != nil:
-		return false, fmt.Errorf("cannot tell whether process %d belongs to the lab; if it does, end it and try again: %w", pid, err)
+		return false, fmt.Errorf(
+			"cannot tell whether process %d belongs to the lab; if it does, end it and try again: %w", pid, err,
+		)
 	case !os.SameFile(dirInfo, seenByProcess):
 		return true, nil
 	}

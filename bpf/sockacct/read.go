@@ -107,7 +107,8 @@ func (c *Counter) readSources(opens bool) ([]Source, error) {
 	sources := make([]Source, 0, len(counts))
 	for k, n := range counts {
 		sources = append(sources, Source{
-			Netns: k.listener.Netns, Port: k.listener.Port, Listener: k.listener.Addr, Addr: netip.AddrFrom16(k.addr).Unmap(), Count: n,
+			Netns: k.listener.Netns, Port: k.listener.Port, Listener: k.listener.Addr,
+			Addr: netip.AddrFrom16(k.addr).Unmap(), Count: n,
 		})
 	}
 	return sources, nil

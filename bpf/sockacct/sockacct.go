@@ -113,7 +113,8 @@ func Load(o Options) (*Counter, error) {
 			err = fmt.Errorf("the cgroup already has the kernel's maximum number of programs: %w", err)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("attach the program for %s to cgroup %s: %w", p.name, o.Cgroup, err), c.Close())
+			return nil, errors.Join(fmt.Errorf("attach the program for %s to cgroup %s: %w",
+				p.name, o.Cgroup, err), c.Close())
 		}
 		c.links = append(c.links, l)
 	}
@@ -148,8 +149,9 @@ func (c *Counter) load(spec *ebpf.CollectionSpec, o Options) error {
 		return fmt.Errorf("create BPF maps: %w", err)
 	}
 	replace := ebpf.CollectionOptions{MapReplacements: map[string]*ebpf.Map{
-		sockacctMapConns: c.maps.Conns, sockacctMapEarly: c.maps.Early, sockacctMapGroups: c.maps.Groups, sockacctMapHints: c.maps.Hints,
-		sockacctMapLost: c.maps.Lost, sockacctMapPorts: c.maps.Ports, sockacctMapSources: c.maps.Sources,
+		sockacctMapConns: c.maps.Conns, sockacctMapEarly: c.maps.Early, sockacctMapGroups: c.maps.Groups,
+		sockacctMapHints: c.maps.Hints,
+		sockacctMapLost:  c.maps.Lost, sockacctMapPorts: c.maps.Ports, sockacctMapSources: c.maps.Sources,
 	}}
 	// Try to load all programs together first, because each load reads the kernel's BTF again.
 	if !o.NoSeeding && !o.NoListing && spec.LoadAndAssign(&c.progs, &replace) == nil {
@@ -221,9 +223,9 @@ func (c *Counter) Listing() error { return c.listingErr }
 // be several with SO_REUSEPORT, or none if the server is not listening.
 type Listener struct {
 	Netns uint64 // SO_NETNS_COOKIE
-	// Addr is the address given to bind(2), so 0.0.0.0 and :: are two listeners. An IPv4-mapped address is the same as its IPv4
-	// address; a socket bound to ::ffff:0.0.0.0 is only counted with its whole port.
-	// The zero Addr is the whole port: all of its listeners that are not watched by address.
+	// Addr is the address given to bind(2), so 0.0.0.0 and :: are two listeners. An IPv4-mapped address is the same as
+	// its IPv4 address; a socket bound to ::ffff:0.0.0.0 is only counted with its whole port. The zero Addr is the
+	// whole port: all of its listeners that are not watched by address.
 	Addr netip.Addr
 	Port uint16
 }

@@ -93,7 +93,8 @@ func (c *Clients) add(client int, address netip.Addr) error {
 
 // Join moves a thread into a client's cgroup. The thread's process must be in the cgroup that was passed to [Attach].
 func (c *Clients) Join(client, thread int) error {
-	return os.WriteFile(filepath.Join(c.cgroup, strconv.Itoa(client), "cgroup.threads"), []byte(strconv.Itoa(thread)), 0)
+	return os.WriteFile(filepath.Join(c.cgroup, strconv.Itoa(client), "cgroup.threads"),
+		[]byte(strconv.Itoa(thread)), 0)
 }
 
 // Counts returns the count of each client.

@@ -12,6 +12,7 @@ type permissionMasks struct{ allow, deny operationMask }
 func (m permissionMasks) union(other permissionMasks) permissionMasks {
 	return permissionMasks{m.allow | other.allow, m.deny | other.deny}
 }
+
 func (m permissionMasks) without(other permissionMasks) permissionMasks {
 	return permissionMasks{m.allow &^ other.allow, m.deny &^ other.deny}
 }
@@ -133,7 +134,9 @@ func newACLKey(b Binding) aclKey { return aclKey{b.Host, b.Operation, b.Permissi
 
 // binding returns the full ACL for a key in the group of the given pattern and principal.
 func (k aclKey) binding(p *patternACLs, principal *principalACLs) Binding {
-	return Binding{Pattern: p.Pattern, Principal: principal.name, Host: k.host, Operation: k.operation, Permission: k.permission}
+	return Binding{
+		Pattern: p.Pattern, Principal: principal.name, Host: k.host, Operation: k.operation, Permission: k.permission,
+	}
 }
 
 // aclKeySet is a set of ACL keys. Most sets are small, so it uses a slice until it exceeds [maxFewKeys], and a map from

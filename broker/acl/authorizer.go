@@ -79,7 +79,13 @@ func (a *Authorizer) Bypass(q Query) string {
 		if check.Permission != aclneeds.Of(q.Operation, q.Type) {
 			continue
 		}
-		other := Query{Principal: q.Principal, Client: q.Client, Operation: Operation(check.Or.Operation), Type: ResourceType(check.Or.Resource), Name: ClusterName}
+		other := Query{
+			Principal: q.Principal,
+			Client:    q.Client,
+			Operation: Operation(check.Or.Operation),
+			Type:      ResourceType(check.Or.Resource),
+			Name:      ClusterName,
+		}
 		onCluster := other.Type == Cluster && a.Authorize(other)
 		onAnyTopic := other.Type == Topic && a.AuthorizeByType(q.Principal, q.Client, other.Operation, Topic)
 		if onCluster || onAnyTopic {

@@ -25,8 +25,10 @@ type Binding struct {
 
 // String formats the ACL as Kafka's authorizer logs it.
 func (b Binding) String() string {
-	return "StandardAcl[resourceType=" + b.Type.String() + ", resourceName=" + b.Name + ", patternType=" + b.Kind.String() +
-		", principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() + ", permissionType=" + b.Permission.String() + "]"
+	return "StandardAcl[resourceType=" + b.Type.String() + ", resourceName=" + b.Name + ", patternType=" +
+		b.Kind.String() +
+		", principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() +
+		", permissionType=" + b.Permission.String() + "]"
 }
 
 // Query is one authorization check: a principal at a client address wants to perform an operation on a named resource.

@@ -38,7 +38,8 @@ func isDisabledCIDR(host string) bool {
 	return IsCIDR(host) && strings.HasSuffix(host, disabledCIDRSuffix)
 }
 
-// CountCIDR returns the number of ACLs whose host is a valid CIDR range. Only those behave differently before Kafka 4.4.
+// CountCIDR returns the number of ACLs whose host is a valid CIDR range. Only those behave differently before Kafka
+// 4.4.
 func CountCIDR(bindings []Binding) (n int) {
 	for _, b := range bindings {
 		if b.HasRange() {

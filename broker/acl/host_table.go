@@ -349,7 +349,9 @@ func (s staleRange) updates() []rangeUpdate {
 		for !ancestors[len(ancestors)-1].prefix.Contains(subrange.Addr()) {
 			ancestors = ancestors[:len(ancestors)-1]
 		}
-		next := rangeUpdate{subrange, rangeNode{own: n.own, effective: n.own.union(ancestors[len(ancestors)-1].node.effective)}}
+		next := rangeUpdate{
+			subrange, rangeNode{own: n.own, effective: n.own.union(ancestors[len(ancestors)-1].node.effective)},
+		}
 		ancestors = append(ancestors, next)
 		if next.node != n {
 			updates = append(updates, next)

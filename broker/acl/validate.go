@@ -40,13 +40,16 @@ func Validate(b Binding, level int16) *Refusal {
 	case b.Permission != Allow && b.Permission != Deny:
 		return invalid("Invalid permissionType " + b.Permission.String())
 	case !strings.Contains(b.Principal, ":"):
-		return invalid("Could not parse principal from `" + b.Principal + "` (no colon is present separating the principal type from the principal name)")
+		return invalid("Could not parse principal from `" + b.Principal +
+			"` (no colon is present separating the principal type from the principal name)")
 	case b.Host == "":
 		return invalid("Host pattern cannot be null or empty")
 	case !IsCIDR(b.Host):
 		return nil
 	case level < minCIDRLevel:
-		return &Refusal{codeUnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher."}
+		return &Refusal{
+			codeUnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.",
+		}
 	}
 	if _, err := ParseCIDR(b.Host); err != nil {
 		return invalid("Invalid CIDR notation '" + b.Host + "': " + err.Error())

@@ -32,12 +32,15 @@ const (
 	remarkColumn    // marks a name that has no bearing on access, such as "comment"
 )
 
-// columnNames lists the accepted names of each column, separated by spaces and normalized by [texttable.Key]. A ambiguous
-// name is used only if the column is not found under one of its definite names. title is the column's name in messages.
+// columnNames lists the accepted names of each column, separated by spaces and normalized by [texttable.Key]. A
+// ambiguous name is used only if the column is not found under one of its definite names. title is the column's name in
+// messages.
 var columnNames = [columnCount]struct{ title, names, ambiguous string }{ //nolint:gochecknoglobals // a constant table
-	nameColumn:       {"ResourceName", "resourcename", "name resource"},
-	typeColumn:       {"ResourceType", "resourcetype restype", "resource type"},
-	patternColumn:    {"PatternType", "patterntype resourcepatterntype resourcepatterntypefilter", "pattern resourcepattern type"},
+	nameColumn: {"ResourceName", "resourcename", "name resource"},
+	typeColumn: {"ResourceType", "resourcetype restype", "resource type"},
+	patternColumn: {
+		"PatternType", "patterntype resourcepatterntype resourcepatterntypefilter", "pattern resourcepattern type",
+	},
 	permissionColumn: {"PermissionType", "permissiontype permission aclpermissiontype", "effect access type"},
 	operationColumn:  {"Operation", "operation operations acloperation", ""},
 	principalColumn:  {"Principal", "principal kafkaprincipal aclprincipal", "user userid serviceaccountid"},
@@ -88,7 +91,8 @@ func findColumns(names []string) (*columnLayout, error) {
 		keys[i] = texttable.Key(name)
 		if col, ok := columnByName[keys[i]]; ok && col < columnCount {
 			if first := c.index[col]; first >= 0 {
-				return nil, fmt.Errorf("%q and %q are both the %s: keep one", shorten(names[first]), shorten(name), columnNames[col].title)
+				return nil, fmt.Errorf("%q and %q are both the %s: keep one",
+					shorten(names[first]), shorten(name), columnNames[col].title)
 			}
 			c.index[col], c.ksm = i, c.ksm || keys[i] == "kafkaprincipal"
 		}
@@ -128,11 +132,13 @@ func (c *columnLayout) validate() error {
 	}
 	switch {
 	case len(missing) > 0 && len(c.unknown) > 0:
-		return fmt.Errorf("missing %s (unknown: %s): add or rename columns or fields", strings.Join(missing, ", "), c.unknownNames())
+		return fmt.Errorf("missing %s (unknown: %s): add or rename columns or fields",
+			strings.Join(missing, ", "), c.unknownNames())
 	case len(missing) > 0:
 		return fmt.Errorf("missing %s: add each as a column or field", strings.Join(missing, ", "))
 	case c.nameIsAmbiguous && len(c.unknown) > 0:
-		return fmt.Errorf("the resource name is ambiguous beside %s: rename its column or field to ResourceName", c.unknownNames())
+		return fmt.Errorf("the resource name is ambiguous beside %s: rename its column or field to ResourceName",
+			c.unknownNames())
 	}
 	return nil
 }
@@ -185,13 +191,18 @@ func (r *columnReader) addRecord(line int, c *columnLayout, cells []string) {
 		return
 	}
 	if state := trimmedCell(stateColumn, ""); !slices.Contains([]string{"", "present", "active", "enabled", "true", "yes", "1", "ok"}, strings.ToLower(state)) {
-		r.rejectWithAdvice(line, "the ACL has the state %q and may not be in effect: remove the ACL or its state, or %s", shorten(state), adviceSaveListing)
+		r.rejectWithAdvice(
+			line, "the ACL has the state %q and may not be in effect: remove the ACL or its state, or %s",
+			shorten(state), adviceSaveListing,
+		)
 		return
 	}
 	r.set.columnClusters.add(line, trimmedCell(clusterColumn, ""))
 	raw := rawACL{
-		resourceType: trimmedCell(typeColumn, ""), patternType: trimmedCell(patternColumn, acl.Literal.String()), permission: trimmedCell(permissionColumn, ""),
-		name: c.cell(cells, nameColumn, ""), principal: c.cell(cells, principalColumn, ""), host: c.cell(cells, hostColumn, acl.AnyHost),
+		resourceType: trimmedCell(typeColumn, ""), patternType: trimmedCell(patternColumn, acl.Literal.String()),
+		permission: trimmedCell(permissionColumn, ""),
+		name:       c.cell(cells, nameColumn, ""), principal: c.cell(cells, principalColumn, ""),
+		host: c.cell(cells, hostColumn, acl.AnyHost),
 	}
 	if strings.EqualFold(raw.patternType, "prefix") {
 		raw.patternType = acl.Prefixed.String()
@@ -224,11 +235,18 @@ func (r rawACL) listLikeValue() string {
 func (r *columnReader) finish() {
 	switch without := r.set.withoutHost; {
 	case r.set.columnClusters.hasSeveral():
-		r.rejectWithAdvice(r.set.columnClusters.secondLine, "the ACLs belong to several clusters: %s. Keep those of one cluster in a copy of the file", &r.set.columnClusters)
+		r.rejectWithAdvice(
+			r.set.columnClusters.secondLine,
+			"the ACLs belong to several clusters: %s. Keep those of one cluster in a copy of the file",
+			&r.set.columnClusters,
+		)
 	case without.line > 0 && r.set.withHost.line > 0:
 		r.hasAdvice = true
-		r.problems = append(r.problems, fmt.Errorf("%s: this ACL has no host, unlike the one %s: add it (* for all hosts)", without, r.set.withHost.relativeTo(without.file)))
+		r.problems = append(r.problems,
+			fmt.Errorf("%s: this ACL has no host, unlike the one %s: add it (* for all hosts)",
+				without, r.set.withHost.relativeTo(without.file)))
 	case r.lineWithoutHost > 0 && len(r.entries) > 0:
-		r.warn(r.lineWithoutHost, "there is no Host, as in the output of Confluent Cloud: all ACLs are read with the host *")
+		r.warn(r.lineWithoutHost,
+			"there is no Host, as in the output of Confluent Cloud: all ACLs are read with the host *")
 	}
 }

@@ -40,7 +40,8 @@ func Detect(name string, head []byte) (Format, error) {
 	case ".txt":
 		return KafkaACLs, nil
 	}
-	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s). %s", name, formatNames(InputFormats()), adviceDerivedACLs)
+	return "", fmt.Errorf("%s: cannot detect the format from the name and content (supported: %s). %s",
+		name, formatNames(InputFormats()), adviceDerivedACLs)
 }
 
 // detectFromContent returns the format that text appears to have, or "" if it recognizes none.

@@ -29,7 +29,9 @@ type jsonRow struct {
 func writeJSONLines(w io.Writer, acls []acl.Binding) error {
 	out := bufio.NewWriter(w)
 	for _, b := range acls {
-		r := jsonRow{b.Type.String(), b.Name, b.Kind.String(), b.Principal, b.Host, b.Operation.String(), b.Permission.String()}
+		r := jsonRow{
+			b.Type.String(), b.Name, b.Kind.String(), b.Principal, b.Host, b.Operation.String(), b.Permission.String(),
+		}
 		if err := writeJSON(out, r, ""); err != nil {
 			return err
 		}
@@ -56,7 +58,8 @@ func writeJSON(w io.Writer, v any, indent string) error {
 // valid JSON they occur only inside strings, so the document keeps its meaning.
 func EscapeJSON(doc []byte) []byte {
 	needsEscape := func(r rune) bool { return r >= 0x7f && !unicode.IsPrint(r) }
-	if i := slices.IndexFunc(doc, func(b byte) bool { return b >= 0x7f }); i < 0 || !bytes.ContainsFunc(doc[i:], needsEscape) {
+	if i := slices.IndexFunc(doc, func(b byte) bool { return b >= 0x7f }); i < 0 ||
+		!bytes.ContainsFunc(doc[i:], needsEscape) {
 		return doc
 	}
 	var out []byte

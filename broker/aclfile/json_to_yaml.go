@@ -30,7 +30,8 @@ func (y *yamlReader) forEachJSONDocument(text []byte, f func(root *yaml.Node)) {
 		for p.more() && !y.stopped() {
 			p.budget = maxYAMLItems
 			if root := p.parseValue(); p.budget < 0 {
-				y.fatal = errors.New(y.formatAtLine(root.Line, "the JSON object has more than the limit of %d keys and values: %s", maxYAMLItems, adviceSplitFile))
+				y.fatal = errors.New(y.formatAtLine(root.Line,
+					"the JSON object has more than the limit of %d keys and values: %s", maxYAMLItems, adviceSplitFile))
 			} else {
 				y.visits = 0 // JSON has no aliases
 				f(root)

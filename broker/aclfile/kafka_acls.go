@@ -64,12 +64,16 @@ func (l *listingReader) readLine(number int, line string) {
 	switch {
 	case line == "":
 	case strings.HasPrefix(line, "Are you sure you want to"):
-		l.rejectWithAdvice(number, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s", adviceSaveListing)
+		l.rejectWithAdvice(
+			number, "this is output of kafka-acls.sh --remove, which also lists the ACLs that it deletes: %s",
+			adviceSaveListing,
+		)
 	case strings.HasPrefix(line, "(principal="), strings.Contains(line, " permission for operations: "):
 		entry, ok := parseEntry(line)
 		switch {
 		case !ok:
-			l.reject(number, "want (principal=User:alice, host=*, operation=READ, permissionType=ALLOW), got %q", shorten(line))
+			l.reject(number, "want (principal=User:alice, host=*, operation=READ, permissionType=ALLOW), got %q",
+				shorten(line))
 		case l.block == nil:
 			l.reject(number, "an entry before any line that names its resource")
 		default:
@@ -87,7 +91,8 @@ func (l *listingReader) readLine(number int, line string) {
 	case strings.HasPrefix(line, "#") && !hasACL(line):
 		l.countSkipped(number)
 	case hasACL(line):
-		l.rejectWithAdvice(number, "the line has other text beside an ACL: remove only that text, or list the ACLs again: %q", shorten(line))
+		l.rejectWithAdvice(number,
+			"the line has other text beside an ACL: remove only that text, or list the ACLs again: %q", shorten(line))
 	default:
 		l.unrecognized++
 		if l.unrecognized <= maxUnrecognizedProblems {
@@ -100,11 +105,15 @@ func (l *listingReader) readLine(number int, line string) {
 func (l *listingReader) beginBlock(number int, line string) {
 	resource, ok := parseResource(line)
 	lead, _, _ := strings.Cut(line, "for resource `")
-	if !ok || strings.Contains(lead, "(principal=") || strings.Contains(lead, " permission for ") || strings.Contains(lead, "ACLs for principal") {
-		l.reject(number, "want Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
+	if !ok || strings.Contains(lead, "(principal=") || strings.Contains(lead, " permission for ") ||
+		strings.Contains(lead, "ACLs for principal") {
+		l.reject(number,
+			"want Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`, got %q", shorten(line))
 		return
 	}
-	l.block = &resourceBlock{resource: resource, line: number, current: strings.HasSuffix(lead, "Current ACLs "), firstEntry: len(l.entries)}
+	l.block = &resourceBlock{
+		resource: resource, line: number, current: strings.HasSuffix(lead, "Current ACLs "), firstEntry: len(l.entries),
+	}
 	switch {
 	case l.block.current, lead == "ACLs ", lead == "":
 	case strings.HasSuffix(lead, "Adding ACLs "):
@@ -140,16 +149,25 @@ func (l *listingReader) endBlock() {
 	shared, differing := compareEntries(first.entries, entries)
 	switch {
 	case differing > 0 && (shared > 0 || len(entries) == 0):
-		l.rejectWithAdvice(b.line, "%s is listed twice with different ACLs (also %s): if these are two listings, keep only the newer one", b, first.relativeTo(l.name))
+		l.rejectWithAdvice(
+			b.line,
+			"%s is listed twice with different ACLs (also %s): if these are two listings, keep only the newer one", b,
+			first.relativeTo(l.name),
+		)
 	case differing > 0:
-		l.warn(b.line, "%s is listed twice with different ACLs (also %s): the ACLs of both are read", b, first.relativeTo(l.name))
+		l.warn(b.line, "%s is listed twice with different ACLs (also %s): the ACLs of both are read",
+			b, first.relativeTo(l.name))
 	case l.once("twice"):
-		l.warn(b.line, "%s is listed twice (also %s): if these are two listings, ACLs deleted between them are still read", b, first.relativeTo(l.name))
+		l.warn(
+			b.line, "%s is listed twice (also %s): if these are two listings, ACLs deleted between them are still read",
+			b, first.relativeTo(l.name),
+		)
 	}
 }
 
 func (b *resourceBlock) String() string {
-	return fmt.Sprintf("the resource %q", shorten(b.resource.resourceType+":"+b.resource.patternType+":"+b.resource.name))
+	return fmt.Sprintf("the resource %q",
+		shorten(b.resource.resourceType+":"+b.resource.patternType+":"+b.resource.name))
 }
 
 // compareEntries counts the ACLs that both lists have, and those that only one has.
@@ -234,11 +252,13 @@ func cutLast(text, separator string) (before, after string, ok bool) {
 }
 
 func formatListingHeader(p acl.Pattern) string {
-	return "Current ACLs for resource `ResourcePattern(resourceType=" + p.Type.String() + ", name=" + p.Name + ", patternType=" + p.Kind.String() + ")`: "
+	return "Current ACLs for resource `ResourcePattern(resourceType=" + p.Type.String() + ", name=" + p.Name +
+		", patternType=" + p.Kind.String() + ")`: "
 }
 
 func formatListingEntry(b acl.Binding) string {
-	return "(principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() + ", permissionType=" + b.Permission.String() + ")"
+	return "(principal=" + b.Principal + ", host=" + b.Host + ", operation=" + b.Operation.String() +
+		", permissionType=" + b.Permission.String() + ")"
 }
 
 // listingLimitation returns the reason why a kafka-acls.sh listing cannot express b, or "" if it can. A listing has no

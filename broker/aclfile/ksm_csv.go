@@ -11,11 +11,16 @@ import (
 
 // ksmColumns returns the CSV header of kafka-security-manager.
 func ksmColumns() []string {
-	return []string{"KafkaPrincipal", "ResourceType", "PatternType", "ResourceName", "Operation", "PermissionType", "Host"}
+	return []string{
+		"KafkaPrincipal", "ResourceType", "PatternType", "ResourceName", "Operation", "PermissionType", "Host",
+	}
 }
 
 func ksmFields(b acl.Binding) []string {
-	return []string{b.Principal, camelCase(b.Type.String()), b.Kind.String(), b.Name, camelCase(b.Operation.String()), camelCase(b.Permission.String()), b.Host}
+	return []string{
+		b.Principal, camelCase(b.Type.String()), b.Kind.String(), b.Name, camelCase(b.Operation.String()),
+		camelCase(b.Permission.String()), b.Host,
+	}
 }
 
 // formulaWarnings returns a warning if a spreadsheet would evaluate any cell as a formula. Such cells are not escaped,
@@ -36,7 +41,9 @@ func formulaWarnings(acls []acl.Binding) []string {
 	if len(cells) > 1 {
 		description += fmt.Sprintf(" (and %d more)", len(cells)-1)
 	}
-	return []string{"a spreadsheet takes " + description + " for a formula: import the file as text instead of opening it"}
+	return []string{
+		"a spreadsheet takes " + description + " for a formula: import the file as text instead of opening it",
+	}
 }
 
 func writeKSM(w io.Writer, acls []acl.Binding) error {

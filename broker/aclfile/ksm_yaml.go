@@ -47,7 +47,12 @@ func (y *yamlReader) readKSMUser(name string, n *yaml.Node) {
 	for _, t := range commonTypes() {
 		resources := y.mapping(ksmSection(t), sections.values[ksmSection(t)])
 		for _, key := range resources.keys {
-			r := rawACL{principal: "User:" + name, resourceType: t.String(), name: strings.TrimSpace(key.Value), patternType: "LITERAL"}
+			r := rawACL{
+				principal:    "User:" + name,
+				resourceType: t.String(),
+				name:         strings.TrimSpace(key.Value),
+				patternType:  "LITERAL",
+			}
 			if prefix, ok := strings.CutSuffix(r.name, "*"); ok && prefix != "" {
 				r.name, r.patternType = prefix, "PREFIXED"
 			}
@@ -78,7 +83,11 @@ func (l *loader) addKSMPermission(line int, r rawACL, text string) {
 		r.operation, r.permission, r.host = parts[0], parts[1], parts[2]
 		l.addACL(line, r)
 	case len(parts) != 1:
-		l.reject(line, "invalid permission %q: want an operation, or operation,permission,host (example: Read,Deny,10.0.0.1)", shorten(text))
+		l.reject(
+			line,
+			"invalid permission %q: want an operation, or operation,permission,host (example: Read,Deny,10.0.0.1)",
+			shorten(text),
+		)
 	case topic && strings.EqualFold(text, "Consume"):
 		allow("READ", "DESCRIBE")
 	case topic && strings.EqualFold(text, "Produce"):
@@ -88,7 +97,8 @@ func (l *loader) addKSMPermission(line int, r rawACL, text string) {
 			allow("CREATE")
 		}
 		if l.once("produce") {
-			l.warn(line, "Produce also allows CREATE on the cluster: kafka-security-manager names that resource *, and it is read as %s", acl.ClusterName)
+			l.warn(line,
+				"Produce also allows CREATE on the cluster: kafka-security-manager names that resource *, and it is read as %s", acl.ClusterName)
 		}
 	default:
 		allow(text)
@@ -138,7 +148,8 @@ func writeKSMYAML(w io.Writer, acls []acl.Binding) error {
 				}
 				fmt.Fprintf(out, "      %q:\n", name)
 				for _, b := range byPattern[pattern] {
-					fmt.Fprintf(out, "        - %q\n", camelCase(b.Operation.String())+","+camelCase(b.Permission.String())+","+b.Host)
+					fmt.Fprintf(out, "        - %q\n",
+						camelCase(b.Operation.String())+","+camelCase(b.Permission.String())+","+b.Host)
 				}
 			}
 		}

@@ -46,7 +46,11 @@ type listObject struct {
 }
 
 func (l *loader) readList(text []byte) {
-	reader := &listReader{yamlReader: yamlReader{loader: l, inPieces: true}, acls: columnReader{loader: l}, layouts: map[string]*columnLayout{}}
+	reader := &listReader{
+		yamlReader: yamlReader{loader: l, inPieces: true},
+		acls:       columnReader{loader: l},
+		layouts:    map[string]*columnLayout{},
+	}
 	reader.forEachDocument(text, func(root *yaml.Node) { reader.readItem(root, fieldList{}, 0) })
 	reader.acls.finish()
 }
@@ -126,7 +130,9 @@ func (l *listReader) collectFields(o *listObject, n *yaml.Node, part string) {
 		key, value := texttable.Key(name.Value), m.values[name.Value]
 		switch {
 		case l.checkPagingField(o, key, value):
-		case key == "topics" && m.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool { return grantKey.MatchString(key) }) == nil:
+		case key == "topics" && m.values["acls"] != nil && l.find(value, func(key string, _ *yaml.Node) bool {
+			return grantKey.MatchString(key)
+		}) == nil:
 			l.warn(name.Line, "the topics beside the list of ACLs are left out")
 		case (value.Kind == yaml.SequenceNode || isNull(value)) && itemsKey.MatchString(key):
 			o.items, o.isGroup = slices.Concat(o.items, value.Content), true
@@ -157,7 +163,8 @@ func (l *listReader) addField(o *listObject, name string, value *yaml.Node) {
 			texts = append(texts, l.text(name, operation, ""))
 		}
 	case len(value.Content) > 0:
-		l.rejectWithAdvice(value.Line, "the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), adviceDerivedACLs)
+		l.rejectWithAdvice(value.Line,
+			"the field %q is not part of a flat list of ACLs: if it grants no access, delete it in a copy of the file. %s", shorten(name), adviceDerivedACLs)
 	}
 	o.names, o.values = append(o.names, name), append(o.values, strings.Join(texts, ","))
 }
@@ -165,14 +172,16 @@ func (l *listReader) addField(o *listObject, name string, value *yaml.Node) {
 // checkPagingField reports whether a field belongs to the pagination of a response. It rejects the file if the field
 // shows that there are other pages. It stores a total in o, for readGroup to check.
 func (l *listReader) checkPagingField(o *listObject, key string, value *yaml.Node) bool {
-	unset := len(value.Content) == 0 && (isNull(value) || value.Value == "" || value.Value == "false" || value.Value == "0")
+	unset := len(value.Content) == 0 && (isNull(value) || value.Value == "" || value.Value == "false" ||
+		value.Value == "0")
 	switch key {
 	case "total", "totalsize", "totalcount", "totalelements", "totalitems", "count":
 		o.total = value
 		return true
 	case "page", "pagenumber", "pages", "pagecount", "totalpages":
 		unset = unset || value.Value == "1"
-	case "offset", "hasmore", "hasnext", "truncated", "istruncated", "cursor", "continue", "continuationtoken", "pagetoken":
+	case "offset", "hasmore", "hasnext", "truncated", "istruncated", "cursor", "continue",
+		"continuationtoken", "pagetoken":
 	default:
 		if !strings.HasPrefix(key, "next") && !strings.HasPrefix(key, "prev") {
 			return false
@@ -185,5 +194,8 @@ func (l *listReader) checkPagingField(o *listObject, key string, value *yaml.Nod
 }
 
 func (l *listReader) rejectPage(line int, evidence string) {
-	l.rejectWithAdvice(line, "this is one page of a longer response (%s): join the items of all pages into one list, or %s", evidence, adviceSaveListing)
+	l.rejectWithAdvice(
+		line, "this is one page of a longer response (%s): join the items of all pages into one list, or %s", evidence,
+		adviceSaveListing,
+	)
 }

@@ -39,7 +39,8 @@ const bom = "\ufeff"
 // File is the content of an ACL file.
 type File struct {
 	Entries []Entry
-	// Warnings are complete messages that name the file, such as that it has no ACLs. Callers print them on standard error.
+	// Warnings are complete messages that name the file, such as that it has no ACLs. Callers print them on standard
+	// error.
 	Warnings []string
 	// Partial is true if Entries may lack permissions that the cluster has. A warning gives the reason.
 	Partial bool
@@ -85,12 +86,19 @@ func (l *loader) loadFile(r io.Reader, format Format) (*File, error) {
 		warnings = append(warnings[:maxWarnings], fmt.Sprintf("%s: %d more warnings are not shown", l.name, more))
 	}
 	if l.skipped > 0 {
-		warnings = append(warnings, l.formatAtLine(l.firstSkipped, "skipped this and other lines without ACLs, such as titles, prompts and log messages (%d in all)", l.skipped))
+		warnings = append(warnings,
+			l.formatAtLine(
+				l.firstSkipped,
+				"skipped this and other lines without ACLs, such as titles, prompts and log messages (%d in all)",
+				l.skipped,
+			))
 	}
 	if len(l.entries) == 0 && !l.inSet {
 		warnings = append(warnings, l.name+" has no ACLs")
 	}
-	return &File{Entries: l.entries, Warnings: warnings, Partial: len(l.partialWarnings) > 0, KafkaUsers: l.kafkaUsers}, nil
+	return &File{
+		Entries: l.entries, Warnings: warnings, Partial: len(l.partialWarnings) > 0, KafkaUsers: l.kafkaUsers,
+	}, nil
 }
 
 // Read is [Load] for a known format. It cannot return warnings, so it rejects a file for which Load would set
@@ -208,7 +216,9 @@ func (l *loader) err(f Format) error {
 		problems = append(problems[:limit], fmt.Errorf("%s: more problems are not shown", l.name))
 	}
 	if len(l.entries) == 0 && !l.hasAdvice {
-		problems = append(problems, fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s", l.name, f, formatNames(InputFormats()), adviceSaveListing))
+		problems = append(problems,
+			fmt.Errorf("%s was read as format %s. If it is in none of the supported formats (%s), %s",
+				l.name, f, formatNames(InputFormats()), adviceSaveListing))
 	}
 	return errors.Join(problems...)
 }

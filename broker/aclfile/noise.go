@@ -33,7 +33,8 @@ func hasACL(line string) bool { return aclText.MatchString(line) }
 // or kubectl. A line that seems to contain an ACL is not noise, so that no ACL is skipped.
 func isNoise(line string) bool {
 	command, _, _ := strings.Cut(line, "| grep ") // grep's pattern may be DENY, which would look like an ACL
-	return isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") || logLine.MatchString(line) && !hasACL(line)
+	return isCommand(line) && !hasACL(command) && !strings.Contains(line, "(principal=") ||
+		logLine.MatchString(line) && !hasACL(line)
 }
 
 func isCommand(line string) bool { return prompt.MatchString(line) || listCommand.MatchString(line) }
@@ -55,7 +56,8 @@ func (l *loader) skipNoise(line int, text string) bool {
 	l.checkBootstrapServers(line, text)
 	switch {
 	case removeCommand.MatchString(text):
-		l.rejectWithAdvice(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s", adviceSaveListing)
+		l.rejectWithAdvice(line, "this command deletes ACLs, so its output is not a list of the cluster's ACLs: %s",
+			adviceSaveListing)
 	case (addCommand.MatchString(text) || filterOption.MatchString(" "+text)) && l.once("filtered"):
 		l.warnPartial(line, "this command may print only some ACLs: to read all, %s", adviceSaveListing)
 	}
@@ -70,7 +72,10 @@ func (l *loader) checkBootstrapServers(line int, command string) {
 	case l.set.bootstrapServers == "":
 		l.set.bootstrapServers = m[1]
 	case l.set.bootstrapServers != m[1] && l.once("clusters"):
-		l.warnPartial(line, "the commands name %q and %q: if these are two clusters, their ACLs are merged; keep those of one", shorten(l.set.bootstrapServers), shorten(m[1]))
+		l.warnPartial(
+			line, "the commands name %q and %q: if these are two clusters, their ACLs are merged; keep those of one",
+			shorten(l.set.bootstrapServers), shorten(m[1]),
+		)
 	}
 }
 
@@ -86,7 +91,8 @@ func (l *loader) countSkipped(line int) {
 func (l *loader) trimNoise(text []byte) []byte {
 	linesAbove, start := 0, 0
 	for line := range bytes.Lines(text) {
-		if s := bytes.TrimSpace(line); len(s) > 0 && (len(s) > maxNoiseLineBytes || !l.skipNoise(linesAbove+1, string(s))) {
+		if s := bytes.TrimSpace(line); len(s) > 0 &&
+			(len(s) > maxNoiseLineBytes || !l.skipNoise(linesAbove+1, string(s))) {
 			break
 		}
 		linesAbove, start = linesAbove+1, start+len(line)

@@ -55,7 +55,9 @@ const cidrMetadataLevel = 33
 // parseACL is like [rawACL.parse], but caches the parsed keywords: resource type, pattern type, operation and
 // permission.
 func (l *loader) parseACL(r rawACL) (acl.Binding, []error) {
-	keywords := rawACL{resourceType: r.resourceType, patternType: r.patternType, operation: r.operation, permission: r.permission}
+	keywords := rawACL{
+		resourceType: r.resourceType, patternType: r.patternType, operation: r.operation, permission: r.permission,
+	}
 	if b, ok := l.keywordCache[keywords]; ok {
 		b.Name, b.Principal, b.Host = r.name, r.principal, r.host
 		return b, validateACL(b)
@@ -73,7 +75,8 @@ func (l *loader) parseACL(r rawACL) (acl.Binding, []error) {
 // addACL parses an ACL and appends it to the entries, or rejects the file if the ACL is invalid.
 func (l *loader) addACL(line int, r rawACL) {
 	if len(l.entries) == MaxACLs && l.fatal == nil {
-		l.fatal = errors.New(l.formatAtLine(line, "the file has more than the limit of %d ACLs: %s", MaxACLs, adviceSplitFile))
+		l.fatal = errors.New(l.formatAtLine(line, "the file has more than the limit of %d ACLs: %s",
+			MaxACLs, adviceSplitFile))
 	}
 	if l.stopped() {
 		return

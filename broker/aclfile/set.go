@@ -12,7 +12,8 @@ import (
 // as ACLs of two clusters or two different definitions of a KafkaUser, is also an error across files, and the later
 // file is rejected. A rejected file has no effect on the files loaded after it.
 type Set struct {
-	// Visit, if it is not nil, is called with each Kubernetes resource of a file in the format [Strimzi], whatever its kind.
+	// Visit, if it is not nil, is called with each Kubernetes resource of a file in the format [Strimzi], whatever its
+	// kind.
 	Visit func(resource *yaml.Node)
 
 	labels, namespaces nameList // of the KafkaUsers that have ACLs

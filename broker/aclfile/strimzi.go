@@ -15,7 +15,8 @@ import (
 // clusterLabel is the label that names the Kafka cluster of a KafkaUser.
 const clusterLabel = "strimzi.io/cluster"
 
-const adviceSelectCluster = "Keep those of one cluster, for example with `kubectl get kafkausers -n NAMESPACE -l " + clusterLabel + "=NAME -o yaml`"
+const adviceSelectCluster = "Keep those of one cluster, for example with `kubectl get kafkausers -n NAMESPACE -l " +
+	clusterLabel + "=NAME -o yaml`"
 
 // strimziReader reads the KafkaUser resources of a file, one per document or in a List.
 type strimziReader struct{ yamlReader }
@@ -28,11 +29,17 @@ func (l *loader) readStrimzi(text []byte) {
 	s.forEachDocument(text, func(root *yaml.Node) { s.readResource(root, 0) })
 	switch {
 	case s.set.labels.hasSeveral():
-		l.rejectWithAdvice(s.set.labels.secondLine, "the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s", &s.set.labels, s.set.firstUser.relativeTo(l.name), adviceSelectCluster)
+		l.rejectWithAdvice(
+			s.set.labels.secondLine, "the KafkaUsers belong to several Kafka clusters: %s (the first user is %s). %s",
+			&s.set.labels, s.set.firstUser.relativeTo(l.name), adviceSelectCluster,
+		)
 	case s.set.namespaces.hasSeveral():
-		l.rejectWithAdvice(s.set.namespaces.secondLine, "the KafkaUsers are in several namespaces, and a User Operator watches only one: %s (the first user is %s). %s", &s.set.namespaces, s.set.firstUser.relativeTo(l.name), adviceSelectCluster)
+		l.rejectWithAdvice(s.set.namespaces.secondLine,
+			"the KafkaUsers are in several namespaces, and a User Operator watches only one: %s (the first user is %s). %s", &s.set.namespaces, s.set.firstUser.relativeTo(l.name), adviceSelectCluster)
 	case s.set.firstUnlabelled.line > 0 && len(s.set.labels.names) > 0:
-		l.warnings = append(l.warnings, fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it", s.set.firstUnlabelled, clusterLabel))
+		l.warnings = append(l.warnings,
+			fmt.Sprintf("%s: a KafkaUser has no label %s, unlike others: its ACLs are read, but Strimzi ignores it",
+				s.set.firstUnlabelled, clusterLabel))
 		s.set.firstUnlabelled = location{}
 	}
 }
@@ -74,22 +81,31 @@ func (s *strimziReader) checkOtherKind(n *yaml.Node, kind string, fields mapping
 	}
 	lower := strings.ToLower(strings.TrimSpace(kind))
 	group, _, hasGroup := strings.Cut(s.text("apiVersion", fields.values["apiVersion"], ""), "/")
-	knownGroup := !hasGroup || !strings.Contains(group, ".") || strings.HasSuffix(group, ".k8s.io") || strings.HasSuffix(group, ".strimzi.io")
-	kindNamesACLs := strings.HasSuffix(lower, "acl") || strings.Contains(lower, "accesscontrol") || strings.HasPrefix(lower, "kafkaprincipal")
+	knownGroup := !hasGroup || !strings.Contains(group, ".") || strings.HasSuffix(group, ".k8s.io") ||
+		strings.HasSuffix(group, ".strimzi.io")
+	kindNamesACLs := strings.HasSuffix(lower, "acl") || strings.Contains(lower, "accesscontrol") ||
+		strings.HasPrefix(lower, "kafkaprincipal")
 	switch {
 	case kind == "CustomResourceDefinition": // Strimzi's CRDs describe ACL fields, but hold no ACLs
 	case strings.HasPrefix(lower, "kafkauser"):
 		s.rejectWithAdvice(n.Line, "unknown kind %q, whose ACLs would be left out: write KafkaUser", shorten(kind))
 	case kindNamesACLs || s.findACLs(n, true) != nil:
 		if s.once("kind " + kind) {
-			s.rejectWithAdvice(n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser): %s", shorten(kind), adviceSaveListing)
+			s.rejectWithAdvice(
+				n.Line, "the ACLs in resources of kind %q cannot be read (supported: Strimzi's KafkaUser): %s",
+				shorten(kind), adviceSaveListing,
+			)
 		}
 	case kind == "Kafka":
-		if found := s.find(n, func(key string, value *yaml.Node) bool { return key == "superUsers" && len(value.Content) > 0 }); found != nil && !s.inSet {
+		if found := s.find(n, func(key string, value *yaml.Node) bool {
+			return key == "superUsers" &&
+				len(value.Content) > 0
+		}); found != nil && !s.inSet {
 			s.warn(found.Line, "superUsers are not ACLs and are not read: set super.users in the broker properties")
 		}
 	case !knownGroup && s.once("kind "+kind):
-		s.warn(n.Line, "resources of kind %q (%q) are left out: only KafkaUser resources are read", shorten(kind), shorten(group))
+		s.warn(n.Line, "resources of kind %q (%q) are left out: only KafkaUser resources are read",
+			shorten(kind), shorten(group))
 	}
 }
 
@@ -147,7 +163,8 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 	s.kafkaUsers.users = append(s.kafkaUsers.users, &kafkaUser{
 		location: location{s.name, line}, userKey: key, hasACLs: len(s.entries) > firstEntry,
 		principal: principal, apiVersion: s.text("apiVersion", fields.values["apiVersion"], ""),
-		metadata: metadata.without("creationTimestamp", "deletionGracePeriodSeconds", "deletionTimestamp", "generation", "managedFields",
+		metadata: metadata.without("creationTimestamp", "deletionGracePeriodSeconds",
+			"deletionTimestamp", "generation", "managedFields",
 			"ownerReferences", "resourceVersion", "selfLink", "uid"),
 		spec: spec.without("authorization"), hasAuthorization: !isNull(spec.values["authorization"]),
 	})
@@ -159,7 +176,10 @@ func (s *strimziReader) readUser(line int, fields mapping) {
 func (s *strimziReader) recordUser(key userKey, user definition) {
 	if first, seen := s.set.users[key]; seen {
 		if _, differing := compareEntries(first.entries, user.entries); differing > 0 {
-			s.rejectWithAdvice(user.line, "the KafkaUser %q is defined twice with different ACLs (also %s): keep one definition", shorten(key.name), first.relativeTo(s.name))
+			s.rejectWithAdvice(
+				user.line, "the KafkaUser %q is defined twice with different ACLs (also %s): keep one definition",
+				shorten(key.name), first.relativeTo(s.name),
+			)
 		}
 	} else {
 		s.set.users[key] = user
@@ -186,7 +206,8 @@ func (s *strimziReader) principal(name string, authentication *yaml.Node) string
 		return "User:CN=" + name
 	case "scram-sha-512":
 	default:
-		s.reject(authentication.Line, "authentication: unknown type %q: one of tls, tls-external, scram-sha-512", shorten(kind))
+		s.reject(authentication.Line, "authentication: unknown type %q: one of tls, tls-external, scram-sha-512",
+			shorten(kind))
 	}
 	return "User:" + name
 }

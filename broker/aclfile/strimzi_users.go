@@ -51,7 +51,8 @@ func (k *KafkaUsers) CheckReplace(to Format, replaced func(file string) bool) er
 	}
 	for _, u := range slices.CompactFunc(lost, func(a, b *kafkaUser) bool { return a.location.file == b.location.file }) {
 		if replaced(u.location.file) {
-			return fmt.Errorf("%s: the metadata, authentication and quotas of the KafkaUser %q would be lost", u.location, shorten(u.name))
+			return fmt.Errorf("%s: the metadata, authentication and quotas of the KafkaUser %q would be lost",
+				u.location, shorten(u.name))
 		}
 	}
 	return nil
@@ -70,12 +71,14 @@ func clustersAndNamespaces(users []*kafkaUser) (clusters, namespaces nameList) {
 // a foreign user is one without ACLs whose cluster or namespace has no user with ACLs.
 func (k *KafkaUsers) split() (written, foreign []*kafkaUser) {
 	clusters, namespaces := clustersAndNamespaces(k.users)
-	ownClusters, ownNamespaces := clustersAndNamespaces(slices.DeleteFunc(slices.Clone(k.users), func(u *kafkaUser) bool { return !u.hasACLs }))
+	ownClusters, ownNamespaces := clustersAndNamespaces(slices.DeleteFunc(slices.Clone(k.users),
+		func(u *kafkaUser) bool { return !u.hasACLs }))
 	outside := func(name string, all, own nameList) bool {
 		return name != "" && all.hasSeveral() && !slices.Contains(own.names, name)
 	}
 	for _, u := range k.users {
-		if !u.hasACLs && (outside(u.cluster, clusters, ownClusters) || outside(u.namespace, namespaces, ownNamespaces)) {
+		if !u.hasACLs && (outside(u.cluster, clusters, ownClusters) ||
+			outside(u.namespace, namespaces, ownNamespaces)) {
 			foreign = append(foreign, u)
 		} else {
 			written = append(written, u)
@@ -122,7 +125,8 @@ func (k *KafkaUsers) warnings(acls []acl.Binding) (warnings []string) {
 			"written: %s. %s", foreign[0].location, &names, adviceSelectCluster))
 	}
 	for _, loc := range k.otherResources {
-		warnings = append(warnings, loc.String()+": resources other than KafkaUsers are not written: keep them before you replace this file")
+		warnings = append(warnings,
+			loc.String()+": resources other than KafkaUsers are not written: keep them before you replace this file")
 	}
 	return warnings
 }
@@ -174,17 +178,23 @@ func (u *kafkaUser) hasOnlyNameAndACLs() bool {
 
 // without returns a copy of m without the given keys.
 func (m *mapping) without(names ...string) mapping {
-	rest := mapping{slices.DeleteFunc(slices.Clone(m.keys), func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }), maps.Clone(m.values)}
+	rest := mapping{
+		slices.DeleteFunc(slices.Clone(m.keys), func(key *yaml.Node) bool { return slices.Contains(names, key.Value) }),
+		maps.Clone(m.values),
+	}
 	maps.DeleteFunc(rest.values, func(name string, _ *yaml.Node) bool { return slices.Contains(names, name) })
 	return rest
 }
 
 // headers returns the principals of the exported users in file order, and for each principal the YAML of its KafkaUser
 // up to the list of ACLs.
-func (k *KafkaUsers) headers(acls []acl.Binding, o Options) (principals []string, headers map[string]string, err error) {
+func (k *KafkaUsers) headers(
+	acls []acl.Binding, o Options,
+) (principals []string, headers map[string]string, err error) {
 	_, byPrincipal := groupBy(acls, func(b acl.Binding) string { return b.Principal })
 	written, _ := k.split()
-	if clusters, namespaces := clustersAndNamespaces(written); o.StrimziCluster != "" && (clusters.hasSeveral() || namespaces.hasSeveral()) {
+	if clusters, namespaces := clustersAndNamespaces(written); o.StrimziCluster != "" &&
+		(clusters.hasSeveral() || namespaces.hasSeveral()) {
 		return nil, nil, fmt.Errorf("the KafkaUsers belong to several Kafka clusters or namespaces, and the label %s=%s would move them to one. %s",
 			clusterLabel, o.StrimziCluster, adviceSelectCluster)
 	}
@@ -196,7 +206,8 @@ func (k *KafkaUsers) headers(acls []acl.Binding, o Options) (principals []string
 		encoder.SetIndent(2)
 		document := c.buildUser(u, o, len(byPrincipal[u.principal]) > 0)
 		if c.stopped() || len(c.problems) > 0 {
-			return nil, nil, fmt.Errorf("%s: the fields of the KafkaUser cannot be kept: %w", u.location, cmp.Or(c.fatal, append(c.problems, nil)[0]))
+			return nil, nil, fmt.Errorf("%s: the fields of the KafkaUser cannot be kept: %w",
+				u.location, cmp.Or(c.fatal, append(c.problems, nil)[0]))
 		}
 		if err = cmp.Or(encoder.Encode(document), encoder.Close()); err != nil {
 			return nil, nil, fmt.Errorf("%s: write the KafkaUser: %w", u.location, err)
@@ -204,12 +215,18 @@ func (k *KafkaUsers) headers(acls []acl.Binding, o Options) (principals []string
 		if earlier := first[u.name]; earlier == nil {
 			first[u.name], headers[u.principal], principals = u, text.String(), append(principals, u.principal)
 		} else if !sameYAML(headers[earlier.principal], text.String()) {
-			return nil, nil, fmt.Errorf("%s: the KafkaUser %q differs from that at %s in more than its ACLs: keep one of them", u.location, shorten(u.name), earlier.location)
+			return nil, nil, fmt.Errorf(
+				"%s: the KafkaUser %q differs from that at %s in more than its ACLs: keep one of them", u.location,
+				shorten(u.name), earlier.location,
+			)
 		}
 	}
 	for _, principal := range k.principalsWithoutUser(acls) {
 		if u := first[strings.TrimPrefix(strings.TrimPrefix(principal, "User:"), "CN=")]; u != nil {
-			return nil, nil, fmt.Errorf("%s: the KafkaUser %q is %q by its authentication, so it cannot have the ACLs of %q", u.location, u.name, u.principal, principal)
+			return nil, nil, fmt.Errorf(
+				"%s: the KafkaUser %q is %q by its authentication, so it cannot have the ACLs of %q", u.location,
+				u.name, u.principal, principal,
+			)
 		}
 	}
 	return principals, headers, nil
@@ -237,17 +254,21 @@ func (c *nodeCopier) buildUser(u *kafkaUser, o Options, hasACLs bool) *yaml.Node
 	if o.StrimziCluster != "" {
 		old := c.mapping("labels", keptMetadata.values["labels"])
 		labels := c.copyMapping(old.without(clusterLabel), 0)
-		appendField(labels, clusterLabel, &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: o.StrimziCluster})
+		appendField(labels, clusterLabel, &yaml.Node{
+			Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: o.StrimziCluster,
+		})
 		metadata = appendField(c.copyMapping(keptMetadata.without("labels"), 0), "labels", labels)
 	}
 	if hasACLs || u.hasAuthorization {
-		appendField(spec, "authorization", appendField(&yaml.Node{Kind: yaml.MappingNode}, "type", scalarNode("simple")))
+		appendField(spec, "authorization",
+			appendField(&yaml.Node{Kind: yaml.MappingNode}, "type", scalarNode("simple")))
 	}
 	version := u.apiVersion
 	if o.StrimziAPIVersion != "" || version == "" {
 		version = "kafka.strimzi.io/" + cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2)
 	}
-	document := appendField(appendField(&yaml.Node{Kind: yaml.MappingNode}, "apiVersion", scalarNode(version)), "kind", scalarNode("KafkaUser"))
+	document := appendField(appendField(&yaml.Node{Kind: yaml.MappingNode}, "apiVersion", scalarNode(version)), "kind",
+		scalarNode("KafkaUser"))
 	return appendField(appendField(document, "metadata", metadata), "spec", spec)
 }
 

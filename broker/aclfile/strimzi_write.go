@@ -20,7 +20,8 @@ const (
 // isObjectName reports whether Kubernetes accepts a name: a DNS subdomain of RFC 1123.
 func isObjectName(name string) bool {
 	for label := range strings.SplitSeq(name, ".") {
-		if label == "" || strings.Trim(label, "-") != label || strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		if label == "" || strings.Trim(label, "-") != label ||
+			strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
 			return false
 		}
 	}
@@ -35,7 +36,8 @@ func findPrincipalConflicts(acls []acl.Binding) []error {
 	for _, user := range users {
 		if name, ok := strings.CutPrefix(user, "User:CN="); ok && byPrincipal["User:"+name] != nil {
 			problems = append(problems, fmt.Errorf("%s cannot keep both %q and %q: a KafkaUser named %q has one of these principals, "+
-				"and Strimzi deletes the ACLs of the other. Remove or rename one of them", Strimzi, "User:"+name, user, name))
+				"and Strimzi deletes the ACLs of the other. Remove or rename one of them", Strimzi,
+				"User:"+name, user, name))
 		}
 	}
 	return problems
@@ -66,7 +68,8 @@ const simpleAuthorization = "\n  authorization:\n    type: simple\n"
 // authentication type, because Strimzi adds CN= to the principal only for a TLS user.
 func newUserHeader(principal string, o Options) string {
 	name, certificate := strings.CutPrefix(strings.TrimPrefix(principal, "User:"), "CN=")
-	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n", cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
+	text := fmt.Sprintf("apiVersion: kafka.strimzi.io/%s\nkind: KafkaUser\nmetadata:\n  name: %q\n",
+		cmp.Or(o.StrimziAPIVersion, StrimziV1Beta2), name)
 	if o.StrimziCluster != "" {
 		text += fmt.Sprintf("  labels:\n    %s: %q\n", clusterLabel, o.StrimziCluster)
 	}
@@ -98,7 +101,9 @@ func writeStrimzi(w io.Writer, acls []acl.Binding, o Options) error {
 		} else if strings.HasSuffix(headers[user], simpleAuthorization) {
 			fmt.Fprintln(out, "    acls: []")
 		}
-		entries, byEntry := groupBy(byPrincipal[user], func(b acl.Binding) entry { return entry{b.Pattern, b.Host, b.Permission} })
+		entries, byEntry := groupBy(byPrincipal[user], func(b acl.Binding) entry {
+			return entry{b.Pattern, b.Host, b.Permission}
+		})
 		for _, e := range entries {
 			kind := e.Type.String()
 			_, _ = fmt.Fprintf(out, "      - type: %s\n        host: %q\n        resource:\n          type: %s\n",

@@ -40,7 +40,11 @@ func (l *loader) skipTitle(line int, text string) {
 	switch {
 	case strings.Trim(text, "-=+,;|\t─━═┌┬┐╭╮┏┳┓╔╦╤╗") == "", strings.HasPrefix(text, "sep="), l.skipNoise(line, text):
 	case hasACL(text) || suspiciousTitle.MatchString(text):
-		l.rejectWithAdvice(line, "the line above the header may be an ACL, an error or a deletion: %q. If it is none of these, delete it", shorten(text))
+		l.rejectWithAdvice(
+			line,
+			"the line above the header may be an ACL, an error or a deletion: %q. If it is none of these, delete it",
+			shorten(text),
+		)
 	default:
 		l.countSkipped(line)
 	}
@@ -55,7 +59,8 @@ func (l *loader) checkCells(row texttable.Row, c *columnLayout) bool {
 		cell := c.cell(row.Cells, col, "-")
 		text := strings.TrimSpace(cell)
 		if text == "" {
-			l.rejectWithAdvice(row.Line, "the %s is empty: fill in every cell. If a terminal wrapped the row, save the output to a file or as JSON", columnNames[col].title)
+			l.rejectWithAdvice(row.Line,
+				"the %s is empty: fill in every cell. If a terminal wrapped the row, save the output to a file or as JSON", columnNames[col].title)
 			return false
 		}
 		padded = padded || text != cell && col >= typeColumn && col <= operationColumn

@@ -67,11 +67,14 @@ func (l *loader) readTerraform(text []byte) {
 	switch {
 	case len(l.problems) > 0:
 	case !s.isShowOutput && (version != "4" || !hasResources):
-		l.rejectWithAdvice(1, "not a Terraform state of version 4 with a list of resources (version is %q): %s, or %s", shorten(version), advicePullState, adviceSaveListing)
+		l.rejectWithAdvice(1, "not a Terraform state of version 4 with a list of resources (version is %q): %s, or %s",
+			shorten(version), advicePullState, adviceSaveListing)
 	case s.set.stateClusters.hasSeveral():
-		l.rejectWithAdvice(s.set.stateClusters.secondLine, "the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.set.stateClusters)
+		l.rejectWithAdvice(s.set.stateClusters.secondLine,
+			"the state has ACLs of several Kafka clusters: %s. Keep the resources of one cluster in a copy of the state", &s.set.stateClusters)
 	case s.providers.hasSeveral():
-		l.warn(s.providers.secondLine, "the ACLs of several providers are read as those of one cluster: %s", &s.providers)
+		l.warn(s.providers.secondLine, "the ACLs of several providers are read as those of one cluster: %s",
+			&s.providers)
 	}
 }
 
@@ -87,10 +90,13 @@ func (s *stateReader) readModule(module []byte, start, depth int) {
 		case "resources":
 			s.rejectOnError(forEachElement(part, start, s.readResource))
 		case "child_modules":
-			s.rejectOnError(forEachElement(part, start, func(child []byte, start int) { s.readModule(child, start, depth+1) }))
+			s.rejectOnError(forEachElement(part, start, func(child []byte, start int) {
+				s.readModule(child, start, depth+1)
+			}))
 		case "address":
 		default:
-			s.rejectWithAdvice(s.lines.lineAt(start), "a module has the unknown field %q: %s", shorten(key), advicePullState)
+			s.rejectWithAdvice(s.lines.lineAt(start), "a module has the unknown field %q: %s",
+				shorten(key), advicePullState)
 		}
 	}))
 }
@@ -132,7 +138,9 @@ func (s *stateReader) readResource(resource []byte, start int) {
 // and warns if it may grant permissions in another way, as a role binding does.
 func (s *stateReader) checkOtherResource(line int, kind string, resource []byte) {
 	has := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(strings.ToLower(kind), word) })
+		return slices.ContainsFunc(words, func(word string) bool {
+			return strings.Contains(strings.ToLower(kind), word)
+		})
 	}
 	isKafka := has("kafka", "confluent", "redpanda", "msk") && !has("schema_registry")
 	switch {
@@ -140,11 +148,15 @@ func (s *stateReader) checkOtherResource(line int, kind string, resource []byte)
 		s.reject(line, "a resource has no type")
 	case isKafka && has("_acl"), has("manifest") && bytes.Contains(resource, []byte("KafkaUser")):
 		if s.once(kind) {
-			s.rejectWithAdvice(line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl): %s", shorten(kind), adviceSaveListing)
+			s.rejectWithAdvice(
+				line, "the ACLs in %q resources cannot be read (supported: kafka_acl, confluent_kafka_acl): %s",
+				shorten(kind), adviceSaveListing,
+			)
 		}
 	case isKafka && (has("role_binding") || bytes.Contains(resource, []byte(`"permission`))):
 		if s.once(kind) {
-			s.warnPartial(line, "%q resources are left out: they are not Kafka ACLs, but may give more permissions", shorten(kind))
+			s.warnPartial(line, "%q resources are left out: they are not Kafka ACLs, but may give more permissions",
+				shorten(kind))
 		}
 	}
 }
@@ -152,12 +164,16 @@ func (s *stateReader) checkOtherResource(line int, kind string, resource []byte)
 // forEachInstance calls read with the attributes of each instance of a resource.
 func (s *stateReader) forEachInstance(resource []byte, start int, read func(line int, attributes []byte)) {
 	if s.isShowOutput {
-		s.withMember(resource, start, "values", func(attributes []byte, start int) { read(s.lines.lineAt(start), attributes) })
+		s.withMember(resource, start, "values", func(attributes []byte, start int) {
+			read(s.lines.lineAt(start), attributes)
+		})
 		return
 	}
 	s.withMember(resource, start, "instances", func(list []byte, start int) {
 		s.rejectOnError(forEachElement(list, start, func(instance []byte, start int) {
-			s.withMember(instance, start, "attributes", func(attributes []byte, start int) { read(s.lines.lineAt(start), attributes) })
+			s.withMember(instance, start, "attributes", func(attributes []byte, start int) {
+				read(s.lines.lineAt(start), attributes)
+			})
 		}))
 	})
 }
@@ -176,7 +192,8 @@ func (s *stateReader) withMember(object []byte, start int, name string, f func([
 		}
 	}))
 	if !found {
-		s.rejectWithAdvice(line, "a resource or module has no %q: run `terraform refresh` and pull the state again", name)
+		s.rejectWithAdvice(line, "a resource or module has no %q: run `terraform refresh` and pull the state again",
+			name)
 	}
 }
 
@@ -223,7 +240,8 @@ func parseID(id string) (rawACL, bool) {
 	for i := 1; i+5 < len(fields); i++ {
 		r := rawACL{
 			principal: strings.Join(fields[:i], "|"), host: fields[i], operation: fields[i+1], permission: fields[i+2],
-			resourceType: fields[i+3], name: strings.Join(fields[i+4:len(fields)-1], "|"), patternType: fields[len(fields)-1],
+			resourceType: fields[i+3], name: strings.Join(fields[i+4:len(fields)-1], "|"),
+			patternType: fields[len(fields)-1],
 		}
 		if _, problems := r.parse(); problems == nil {
 			found = append(found, r)
@@ -271,11 +289,22 @@ func writeTerraform(w io.Writer, acls []acl.Binding) error {
 	resources := make([]resource, 0, len(acls))
 	for i, b := range acls {
 		a := kafkaACL{
-			Host: b.Host, Operation: camelCase(b.Operation.String()), Permission: camelCase(b.Permission.String()), Principal: b.Principal,
-			Name: b.Name, Pattern: camelCase(b.Kind.String()), Type: terraformResourceType(b.Type),
+			Host: b.Host, Operation: camelCase(b.Operation.String()), Permission: camelCase(b.Permission.String()),
+			Principal: b.Principal,
+			Name:      b.Name, Pattern: camelCase(b.Kind.String()), Type: terraformResourceType(b.Type),
 		}
 		a.ID = strings.Join([]string{a.Principal, a.Host, a.Operation, a.Permission, a.Type, a.Name, a.Pattern}, "|")
-		resources = append(resources, resource{"managed", "kafka_acl", "rule_" + strconv.Itoa(i+1), `provider["registry.terraform.io/mongey/kafka"]`, []instance{{1, a}}})
+		resources = append(resources, resource{
+			"managed", "kafka_acl", "rule_" + strconv.Itoa(i+1), `provider["registry.terraform.io/mongey/kafka"]`,
+			[]instance{{1, a}},
+		})
 	}
-	return writeJSON(w, map[string]any{"version": 4, "terraform_version": "1.5.0", "serial": 1, "lineage": "", "outputs": map[string]any{}, "resources": resources}, "  ")
+	return writeJSON(w, map[string]any{
+		"version":           4,
+		"terraform_version": "1.5.0",
+		"serial":            1,
+		"lineage":           "",
+		"outputs":           map[string]any{},
+		"resources":         resources,
+	}, "  ")
 }

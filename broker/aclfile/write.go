@@ -73,7 +73,8 @@ func checkExpressible(f Format, acls []acl.Binding) error {
 	scratch := &loader{}
 	for i := 0; i < len(acls) && len(problems) <= maxProblems; i++ {
 		if reason := formatLimitation(scratch, f, acls[i]); reason != "" {
-			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s", i+1, acls[i].String(), f, reason))
+			problems = append(problems, fmt.Errorf("row %d, %q: %s cannot keep it: %s",
+				i+1, acls[i].String(), f, reason))
 		}
 	}
 	if f == Strimzi {

@@ -35,7 +35,8 @@ func (y *yamlReader) forEachDocument(text []byte, f func(root *yaml.Node)) {
 		return
 	}
 	if exceedsYAMLLimits(text) {
-		y.fatal = fmt.Errorf("%s: the file exceeds the limit for YAML of %d MiB or %d lines and list items: %s", y.name, MaxYAMLBytes>>20, maxYAMLItems, adviceSplitFile)
+		y.fatal = fmt.Errorf("%s: the file exceeds the limit for YAML of %d MiB or %d lines and list items: %s",
+			y.name, MaxYAMLBytes>>20, maxYAMLItems, adviceSplitFile)
 		return
 	}
 	head, pieces := []byte(nil), [][]byte{text}
@@ -126,7 +127,8 @@ func isNull(n *yaml.Node) bool { return n == nil || n.Kind == yaml.ScalarNode &&
 func (y *yamlReader) visit(n *yaml.Node) *yaml.Node {
 	y.visits++
 	if y.visits > maxYAMLVisits {
-		y.fatal = fmt.Errorf("%s: its YAML aliases expand to more than %d values: %s", y.name, maxYAMLVisits, adviceSplitFile)
+		y.fatal = fmt.Errorf("%s: its YAML aliases expand to more than %d values: %s",
+			y.name, maxYAMLVisits, adviceSplitFile)
 	}
 	switch {
 	case n == nil || y.stopped():

@@ -12,7 +12,8 @@ import (
 
 // ACLClient creates, lists and deletes ACLs. Each call is one request, and hosts are passed byte for byte.
 //
-// Apache Kafka responds to a change before its brokers have applied it. Poll [ACLClient.Describe] before you rely on one.
+// Apache Kafka responds to a change before its brokers have applied it. Poll [ACLClient.Describe] before you rely on
+// one.
 type ACLClient struct{ requestor kmsg.Requestor }
 
 // ACLs returns a client that sends its requests through requestor, which is a kgo client or one of its brokers.
@@ -89,8 +90,8 @@ func (c ACLClient) Describe(ctx context.Context, f acl.Filter) ([]acl.Binding, e
 	return bindings, nil
 }
 
-// Delete deletes the ACLs that any of the filters selects, and returns them. If the broker refuses a filter or an ACL, the error
-// is the first [ACLError], and the others are still deleted and returned. It needs ALTER on the cluster.
+// Delete deletes the ACLs that any of the filters selects, and returns them. If the broker refuses a filter or an ACL,
+// the error is the first [ACLError], and the others are still deleted and returned. It needs ALTER on the cluster.
 func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted []acl.Binding, err error) {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, f := range filters {
@@ -114,7 +115,8 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 			err = cmp.Or(err, newACLError(m.ErrorCode, m.ErrorMessage))
 			if m.ErrorCode == 0 {
 				deleted = append(deleted, acl.Binding{
-					Pattern: toPattern(resp.Version, m.ResourceType, m.ResourceName, m.ResourcePatternType), Principal: m.Principal, Host: m.Host,
+					Pattern:   toPattern(resp.Version, m.ResourceType, m.ResourceName, m.ResourcePatternType),
+					Principal: m.Principal, Host: m.Host,
 					Operation: acl.Operation(m.Operation), Permission: acl.Permission(m.PermissionType),
 				})
 			}
@@ -125,7 +127,9 @@ func (c ACLClient) Delete(ctx context.Context, filters ...acl.Filter) (deleted [
 
 // toPattern converts the resource fields of a response to a pattern. Version 0, from before Kafka 2.0, has only literal
 // patterns.
-func toPattern(version int16, resourceType kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType) acl.Pattern {
+func toPattern(
+	version int16, resourceType kmsg.ACLResourceType, name string, kind kmsg.ACLResourcePatternType,
+) acl.Pattern {
 	if version == 0 {
 		kind = kmsg.ACLResourcePatternTypeLiteral
 	}

@@ -161,7 +161,9 @@ func (c *Client) DescribeConnections(ctx context.Context, f DescribeFilter) ([]C
 }
 
 // describeConnectionPages reads all pages from one broker. After an error, it also returns the pages read so far.
-func (c *Client) describeConnectionPages(ctx context.Context, b *kgo.Broker, f DescribeFilter) ([]*protocol.DescribeConnectionsResponse, error) {
+func (c *Client) describeConnectionPages(
+	ctx context.Context, b *kgo.Broker, f DescribeFilter,
+) ([]*protocol.DescribeConnectionsResponse, error) {
 	req := protocol.NewPtrDescribeConnectionsRequest()
 	req.SetKey(c.keys.DescribeConnections)
 	req.PrincipalFilter, req.AddressFilter, req.ListenerFilter = f.Principal, f.Address, f.Listener

@@ -20,7 +20,8 @@ func (c *Client) checkOffered(versions *kmsg.ApiVersionsResponse, req kmsg.Reque
 	case c.hasExplicitKey(req), identity.IsBrokerlab(versions):
 		return nil
 	}
-	return fmt.Errorf("%s is %w, whose key %d may be another vendor's request%s", name, ErrNotOffered, key, c.notOfferedHint(key))
+	return fmt.Errorf("%s is %w, whose key %d may be another vendor's request%s",
+		name, ErrNotOffered, key, c.notOfferedHint(key))
 }
 
 // hasExplicitKey reports whether the caller set the key of req, and so confirmed that the broker uses it for this API.
@@ -47,8 +48,10 @@ func (c *Client) notOfferedHint(key int16) string {
 	switch key {
 	case c.keys.PushConfig:
 		return ""
-	case c.keys.ListClientConnections, c.keys.DescribeConnections, c.keys.DescribeClosed, c.keys.DescribeTimeline, c.keys.DescribeKernel:
-		return onlyBrokerlab + ". To list Apache Kafka's open connections, run brokerlab connections list --pid PID on its host"
+	case c.keys.ListClientConnections, c.keys.DescribeConnections, c.keys.DescribeClosed, c.keys.DescribeTimeline,
+		c.keys.DescribeKernel:
+		return onlyBrokerlab +
+			". To list Apache Kafka's open connections, run brokerlab connections list --pid PID on its host"
 	}
 	return onlyBrokerlab
 }

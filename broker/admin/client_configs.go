@@ -23,7 +23,9 @@ type ClientConfigsFilter struct {
 // DescribeClientConfigs returns the configurations that clients have pushed to each broker (KIP-1324). It merges a
 // broker's pages into one response, with the clients sorted by ID. Errors are as for [Client.ListClientConnections]; a
 // broker that stores no configurations returns UNSUPPORTED_VERSION. The call needs DESCRIBE on the cluster.
-func (c *Client) DescribeClientConfigs(ctx context.Context, f ClientConfigsFilter) ([]*protocol.DescribeClientConfigsResponse, error) {
+func (c *Client) DescribeClientConfigs(
+	ctx context.Context, f ClientConfigsFilter,
+) ([]*protocol.DescribeClientConfigsResponse, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeClientConfigsResponse, error) {
 		var merged *protocol.DescribeClientConfigsResponse
 		for next := int64(0); ; next = merged.NextID {

@@ -22,7 +22,9 @@ type ClosedFilter struct {
 
 // DescribeClosedConnections returns each broker's history of recently closed connections, oldest first, with their
 // close reasons. The responses are sorted by node ID, and errors are as for [Client.ListClientConnections].
-func (c *Client) DescribeClosedConnections(ctx context.Context, f ClosedFilter) ([]*protocol.DescribeClosedConnectionsResponse, error) {
+func (c *Client) DescribeClosedConnections(
+	ctx context.Context, f ClosedFilter,
+) ([]*protocol.DescribeClosedConnectionsResponse, error) {
 	call := func(ctx context.Context, b *kgo.Broker, node int32) ([]*protocol.DescribeClosedConnectionsResponse, error) {
 		req := protocol.NewPtrDescribeClosedConnectionsRequest()
 		req.SetKey(c.keys.DescribeClosed)

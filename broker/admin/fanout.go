@@ -65,7 +65,9 @@ func fanOut[T any](
 
 // Each runs call concurrently for each broker in nodes, or for all brokers if nodes is empty. The results are sorted by
 // node ID, and errors are as for [Client.ListClientConnections].
-func Each[T any](ctx context.Context, c *Client, nodes []int32, call func(context.Context, kmsg.Requestor, int32) (T, error)) ([]T, error) {
+func Each[T any](
+	ctx context.Context, c *Client, nodes []int32, call func(context.Context, kmsg.Requestor, int32) (T, error),
+) ([]T, error) {
 	return fanOut(ctx, c, nodes, func(ctx context.Context, b *kgo.Broker, node int32) ([]T, error) {
 		result, err := call(ctx, b, node)
 		if err != nil {
@@ -86,13 +88,17 @@ func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
 
 // findBrokers looks up the brokers in nodes, or all brokers if nodes is empty, and returns them sorted by ID. missing
 // has a [BrokerError] for each selected broker that is fenced or that the cluster does not have.
-func (c *Client) findBrokers(ctx context.Context, nodes []int32) (brokers []kmsg.MetadataResponseBroker, missing []error, err error) {
+func (c *Client) findBrokers(
+	ctx context.Context, nodes []int32,
+) (brokers []kmsg.MetadataResponseBroker, missing []error, err error) {
 	brokers, responder, err := c.fetchBrokers(ctx)
 	if err != nil {
 		return nil, nil, fmt.Errorf("find the cluster's brokers: %w", err)
 	}
 	if len(nodes) > 0 {
-		brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(nodes, b.NodeID) })
+		brokers = slices.DeleteFunc(brokers, func(b kmsg.MetadataResponseBroker) bool {
+			return !slices.Contains(nodes, b.NodeID)
+		})
 	}
 	slices.SortFunc(brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	fenced := c.fencedBrokers(ctx, responder)

@@ -11,8 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/feature"
 )
 
-// MetadataVersion is what one broker reports about the feature metadata.version. Both levels are 0 for a broker without that
-// feature, such as one that uses ZooKeeper.
+// MetadataVersion is what one broker reports about the feature metadata.version. Both levels are 0 for a broker without
+// that feature, such as one that uses ZooKeeper.
 type MetadataVersion struct {
 	NodeID    int32 // -1 for a bootstrap server
 	Supported int16 // the highest level that the broker's software supports
@@ -53,7 +53,8 @@ func (c *Client) fetchMetadataVersion(ctx context.Context, b *kgo.Broker, node i
 	}
 	const firstVersionWithFeatures = 3
 	for _, k := range resp.ApiKeys {
-		if k.ApiKey == int16(kmsg.ApiVersions) && k.MaxVersion >= firstVersionWithFeatures && resp.Version < firstVersionWithFeatures {
+		if k.ApiKey == int16(kmsg.ApiVersions) && k.MaxVersion >= firstVersionWithFeatures &&
+			resp.Version < firstVersionWithFeatures {
 			return v, fmt.Errorf("the client is limited to ApiVersions v%d, which reports no features", resp.Version)
 		}
 	}

@@ -22,15 +22,19 @@ func (r *propertyReader) translateLibrdkafka() {
 	}
 	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
-		applies := strings.HasPrefix(key, "sasl.") && strings.HasPrefix(protocol, "SASL_") || !strings.HasPrefix(key, "sasl.") && strings.HasSuffix(protocol, "SSL")
+		applies := strings.HasPrefix(key, "sasl.") && strings.HasPrefix(protocol, "SASL_") ||
+			!strings.HasPrefix(key, "sasl.") && strings.HasSuffix(protocol, "SSL")
 		switch {
 		case key == "plugin.library.paths" || applies && slices.Contains([]string{
 			"ssl.crl.location", "ssl.curves.list", "ssl.sigalgs.list", "ssl.providers", "ssl.engine.location",
 		}, key):
 			if r.readString(key, "") != "" {
-				r.addProblem(key, "this librdkafka setting is not supported, and ignoring it could weaken security: remove it to connect without it")
+				r.addProblem(key,
+					"this librdkafka setting is not supported, and ignoring it could weaken security: remove it to connect without it")
 			}
-		case !applies && slices.Contains([]string{"sasl.username", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem"}, key):
+		case !applies && slices.Contains([]string{
+			"sasl.username", "ssl.ca.location", "ssl.ca.pem", "ssl.certificate.location", "ssl.certificate.pem",
+		}, key):
 			r.warnings = append(r.warnings, key+" has no effect, because security.protocol is "+protocol)
 		}
 	}
@@ -70,7 +74,8 @@ func (r *propertyReader) translateLibrdkafkaStores(usesTLS bool) {
 		if text == "" {
 			key = s.name + ".location"
 		}
-		if r.originalKeys[s.inline] = key; !usesTLS || text == "" && (path == "" || path == "probe") || !r.takesEffect(key, s.inline, s.store+".location") {
+		if r.originalKeys[s.inline] = key; !usesTLS || text == "" && (path == "" || path == "probe") ||
+			!r.takesEffect(key, s.inline, s.store+".location") {
 			delete(r.originalKeys, s.inline)
 			continue
 		}
@@ -105,7 +110,9 @@ func readPEM(path string) (string, error) {
 		}
 	}
 	if certificates.Len() == 0 {
-		return "", fmt.Errorf("the directory %s has no certificate under its hash: run openssl rehash on it, or name the file", path)
+		return "", fmt.Errorf(
+			"the directory %s has no certificate under its hash: run openssl rehash on it, or name the file", path,
+		)
 	}
 	return certificates.String(), nil
 }

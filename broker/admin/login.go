@@ -24,7 +24,8 @@ func (r *propertyReader) readSASL(usesSASL bool, c *ClientConfig) kgosasl.Mechan
 	case !usesSASL:
 		return nil
 	case mechanism == "":
-		r.addProblem("sasl.mechanism", "not set, and the default GSSAPI is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+		r.addProblem("sasl.mechanism",
+			"not set, and the default GSSAPI is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
 		return nil
 	case !slices.Contains(sasl.Supported(), mechanism):
 		r.addProblem("sasl.mechanism", mechanism+" is not supported: use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
@@ -54,7 +55,8 @@ func (r *propertyReader) readSASL(usesSASL bool, c *ClientConfig) kgosasl.Mechan
 // readLoginOptions returns the options of the login module. They come from sasl.jaas.config, or else from librdkafka's
 // sasl.username and sasl.password, or else from the JAAS file.
 func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, error) {
-	inline, user, password := r.readString("sasl.jaas.config", ""), r.readString("sasl.username", ""), r.readString("sasl.password", "")
+	inline, user, password := r.readString("sasl.jaas.config", ""), r.readString("sasl.username",
+		""), r.readString("sasl.password", "")
 	switch {
 	case user+password != "" && r.takesEffect("sasl.username", "sasl.jaas.config"):
 		if user == "" || password == "" {
@@ -71,7 +73,8 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 		}
 		return findCredentials(modules, mechanism)
 	case r.jaas == nil:
-		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE", sasl.LoginModuleFor(mechanism), sasl.JAASProperty)
+		return nil, fmt.Errorf("must be set, with a %s, unless KAFKA_OPTS names a JAAS file with -D%s=FILE",
+			sasl.LoginModuleFor(mechanism), sasl.JAASProperty)
 	}
 	modules, err := r.jaas.Section("KafkaClient")
 	if err != nil {
@@ -87,7 +90,8 @@ func (r *propertyReader) readLoginOptions(mechanism string) (map[string]string, 
 // findCredentials returns the options of the first module with a user name. In Java, PLAIN works with either login
 // module, but SCRAM is available only if a ScramLoginModule is loaded.
 func findCredentials(modules []sasl.LoginModule, mechanism string) (map[string]string, error) {
-	supportsMechanism := mechanism == sasl.Plain || slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
+	supportsMechanism := mechanism == sasl.Plain ||
+		slices.ContainsFunc(modules, func(m sasl.LoginModule) bool { return m.Class == sasl.ScramLoginModule })
 	for _, m := range modules {
 		if !supportsMechanism || m.Class != sasl.PlainLoginModule && m.Class != sasl.ScramLoginModule {
 			return nil, fmt.Errorf("has a %s, and %s needs a %s", m.Class, mechanism, sasl.LoginModuleFor(mechanism))

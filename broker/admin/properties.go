@@ -36,8 +36,9 @@ type ClientConfig struct {
 	SASL kgosasl.Mechanism // the SASL mechanism in Options; nil for protocols without SASL
 
 	Protocol string // security.protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
-	User     string // the SASL user name; "" without SASL, and for a delegation token, whose owner the file does not name
-	Subject  string // subject of the client certificate, as Kafka prints it; "" without a certificate
+	// the SASL user name; "" without SASL, and for a delegation token, whose owner the file does not name
+	User    string
+	Subject string // subject of the client certificate, as Kafka prints it; "" without a certificate
 }
 
 // Security holds a client's authentication and encryption settings.
@@ -80,7 +81,12 @@ func LoadClientConfig(path string) (*ClientConfig, error) {
 
 // newFileReader returns a reader for a file's values, with references to config providers resolved.
 func newFileReader(path string, file *serverconfig.File) *propertyReader {
-	r := &propertyReader{props: map[string]string{}, usedKeys: map[string]bool{}, originalKeys: map[string]string{}, strict: file.Librdkafka}
+	r := &propertyReader{
+		props:        map[string]string{},
+		usedKeys:     map[string]bool{},
+		originalKeys: map[string]string{},
+		strict:       file.Librdkafka,
+	}
 	for _, w := range file.Warnings { // omit the file name, as the other warnings do
 		r.warnings = append(r.warnings, "line "+strings.TrimPrefix(w, path+":"))
 	}
@@ -153,7 +159,8 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	c.RequestTimeout = r.readMillis("request.timeout.ms", 30*time.Second)
 	c.CallTimeout = r.readMillis("default.api.timeout.ms", time.Minute)
 	// Clamp the timeout to the range that kgo accepts.
-	c.Options = append(c.Options, kgo.RequestTimeoutOverhead(min(max(c.RequestTimeout, 100*time.Millisecond), 15*time.Minute)))
+	c.Options = append(c.Options,
+		kgo.RequestTimeoutOverhead(min(max(c.RequestTimeout, 100*time.Millisecond), 15*time.Minute)))
 	if d := r.readMillis("socket.connection.setup.timeout.ms", 10*time.Second); d > 0 {
 		c.Options = append(c.Options, kgo.DialTimeout(d))
 	}
@@ -161,7 +168,8 @@ func (r *propertyReader) buildConfig() (*ClientConfig, error) {
 	protocol := strings.ToUpper(r.readString("security.protocol", "PLAINTEXT"))
 	known := []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 	if !slices.Contains(known, protocol) {
-		r.addProblem("security.protocol", fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(known, ", ")))
+		r.addProblem("security.protocol",
+			fmt.Sprintf("invalid value %q (allowed: %s)", protocol, strings.Join(known, ", ")))
 	}
 	tlsConfig := r.readTLS(strings.HasSuffix(protocol, "SSL"), c)
 	if tlsConfig != nil {
@@ -277,7 +285,8 @@ func (r *propertyReader) readTLS(usesTLS bool, c *ClientConfig) *tls.Config {
 	c.Warnings = append(c.Warnings, warnings...)
 	if !verify {
 		config.InsecureSkipVerify, config.VerifyConnection = true, nil
-		c.Warnings = append(c.Warnings, "enable.ssl.certificate.verification is false: the broker's certificate is not verified")
+		c.Warnings = append(c.Warnings,
+			"enable.ssl.certificate.verification is false: the broker's certificate is not verified")
 	}
 	return config
 }
@@ -321,7 +330,8 @@ func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 	var warnings []string
 	for _, key := range slices.Sorted(maps.Keys(r.props)) {
 		// A key that is not printable is a separator line, or may be part of a secret.
-		if r.usedKeys[key] || slices.Contains(ignoredKeys(), key) || strings.HasPrefix(key, "config.providers") || !javaprops.Printable(key) {
+		if r.usedKeys[key] || slices.Contains(ignoredKeys(), key) || strings.HasPrefix(key, "config.providers") ||
+			!javaprops.Printable(key) {
 			continue
 		}
 		hint := ""
@@ -330,7 +340,8 @@ func (r *propertyReader) checkUnusedKeys(protocol string) []string {
 		}
 		// librdkafka reads its Kerberos and OAuth settings only for those mechanisms, which are refused.
 		otherMechanism := strings.HasPrefix(key, "sasl.kerberos.") || strings.Contains(key, "sasl.oauthbearer.")
-		if r.strict && !otherMechanism && (isSecurityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
+		if r.strict && !otherMechanism &&
+			(isSecurityKey(key) || protocol == "PLAINTEXT" && strings.HasSuffix(hint, " security.protocol?")) {
 			r.addProblem(key, "this security setting is not supported: correct or remove it"+hint)
 			continue
 		}

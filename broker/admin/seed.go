@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// WithSeedReuse makes the client query a broker over its bootstrap connection if that broker advertises the bootstrap address.
-// Otherwise kgo opens a second connection to it, which takes a second slot of the broker's connection limits.
+// WithSeedReuse makes the client query a broker over its bootstrap connection if that broker advertises the bootstrap
+// address. Otherwise kgo opens a second connection to it, which takes a second slot of the broker's connection limits.
 func WithSeedReuse() Option { return func(c *Client) { c.reuseSeed = true } }
 
 // seedBroker is a bootstrap connection whose broker's node ID is known.
@@ -83,7 +83,8 @@ func (c *Client) broker(node int32) *kgo.Broker {
 	return c.cl.Broker(int(node))
 }
 
-// forgetSeed stops using the bootstrap connection if it leads to node, so that metadata is not requested from a broker that hangs.
+// forgetSeed stops using the bootstrap connection if it leads to node, so that metadata is not requested from a broker
+// that hangs.
 func (c *Client) forgetSeed(node int32) {
 	if s := c.seed.Load(); s != nil && s.node == node {
 		c.seed.CompareAndSwap(s, nil)

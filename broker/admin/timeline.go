@@ -21,7 +21,9 @@ type TimelineFilter struct {
 // DescribeConnectionTimeline returns the events of each broker's open, recently closed and refused connections. The
 // responses are sorted by node ID, and each lists its connections oldest first. Errors are as for
 // [Client.ListClientConnections]. The call needs DESCRIBE on the cluster.
-func (c *Client) DescribeConnectionTimeline(ctx context.Context, f TimelineFilter) ([]*protocol.DescribeConnectionTimelineResponse, error) {
+func (c *Client) DescribeConnectionTimeline(
+	ctx context.Context, f TimelineFilter,
+) ([]*protocol.DescribeConnectionTimelineResponse, error) {
 	return fanOut(ctx, c, f.Nodes, func(ctx context.Context, b *kgo.Broker, _ int32) ([]*protocol.DescribeConnectionTimelineResponse, error) {
 		req := protocol.NewPtrDescribeConnectionTimelineRequest()
 		req.SetKey(c.keys.DescribeTimeline)

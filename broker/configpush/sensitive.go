@@ -25,7 +25,8 @@ func Sensitive(key string, typ int8) bool {
 		return true
 	}
 	for _, part := range []string{
-		"sasl.", "ssl.", "security.", "jaas", "credential", "token", "password", "passwd", "passphrase", "secret", "apikey", "api_key", "basic.auth.",
+		"sasl.", "ssl.", "security.", "jaas", "credential", "token", "password", "passwd", "passphrase", "secret",
+		"apikey", "api_key", "basic.auth.",
 	} {
 		if strings.Contains(key, part) {
 			return true

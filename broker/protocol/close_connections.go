@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// CloseConnectionsRequest asks one broker to close the connections that match every filter and, if IDs are given, one of
-// the IDs. The caller's connection is closed only if its ID is given.
+// CloseConnectionsRequest asks one broker to close the connections that match every filter and, if IDs are given, one
+// of the IDs. The caller's connection is closed only if its ID is given.
 //
 // A request with no filter and no ID is an error unless All is set.
 type CloseConnectionsRequest struct {

@@ -122,7 +122,8 @@ func (c *codec) repeated(v *string) {
 	}
 	// A weak hash is enough: a collision costs one allocation.
 	const multiplier = 31
-	cached := &c.stringCache[(((uint(n)*multiplier+uint(text[0]))*multiplier+uint(text[n/2]))*multiplier+uint(text[n-1]))%stringCacheSize]
+	cached := &c.stringCache[(((uint(n)*multiplier+uint(text[0]))*multiplier+uint(text[n/2]))*multiplier+
+		uint(text[n-1]))%stringCacheSize]
 	if *cached != string(text) {
 		*cached = string(text)
 	}

@@ -12,7 +12,8 @@ type ConnectionFailure struct {
 	Cause       string // in snake case, such as certificate_expired or wrong_password; later brokers may add causes
 	Detail      string // text for people, which may quote the client; "" if there is none
 	ClaimedType string // what ClaimedName is: subject or user; "" if the client claimed no name
-	ClaimedName string // the certificate subject or SASL user name that the client sent; unverified, and not a principal
+	// the certificate subject or SASL user name that the client sent; unverified, and not a principal
+	ClaimedName string
 
 	UnknownTags kmsg.Tags
 }
@@ -50,7 +51,8 @@ const (
 // FailureCauses returns the causes that a broker of this version reports.
 func FailureCauses() []string {
 	return []string{
-		CauseCertificateExpired, CauseCertificateNotYetValid, CauseCertificateInvalid, CauseInsecureSignature, CauseNegativeSerial,
+		CauseCertificateExpired, CauseCertificateNotYetValid, CauseCertificateInvalid, CauseInsecureSignature,
+		CauseNegativeSerial,
 		CauseUnknownCA, CauseCANotValid, CauseNoCertificate, CauseNoMappingRule, CauseBrokerCertificateRejected,
 		CauseUnsupportedTLSVersion, CauseNoCommonCipher, CauseTLSError,
 		CauseWrongPassword, CauseUnknownUser, CauseUnsupportedMechanism, CauseNoSASLHandshake, CauseSASLError,

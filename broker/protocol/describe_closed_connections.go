@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeClosedConnectionsRequest asks one broker for recently closed connections. A nil filter matches every connection;
-// all other filters must match.
+// DescribeClosedConnectionsRequest asks one broker for recently closed connections. A nil filter matches every
+// connection; all other filters must match.
 type DescribeClosedConnectionsRequest struct {
 	Version int16 // 0 only
 
@@ -16,8 +16,8 @@ type DescribeClosedConnectionsRequest struct {
 	SoftwareFilter  *string // software name, exact match
 	ReasonFilter    *string // close reason, case-insensitive
 
-	// AfterSequence selects connections closed after this sequence number; 0 selects the whole history. Pass the Sequence of
-	// the previous response to get only new entries.
+	// AfterSequence selects connections closed after this sequence number; 0 selects the whole history. Pass the
+	// Sequence of the previous response to get only new entries.
 	AfterSequence int64
 
 	UnknownTags kmsg.Tags
@@ -45,8 +45,8 @@ type DescribeClosedConnectionsResponse struct {
 	key int16
 }
 
-// DescribeClosedConnectionsResponseConnection is one closed connection. Times are Unix milliseconds on the broker's clock.
-// Client-supplied text may be truncated, and then ends in an ellipsis.
+// DescribeClosedConnectionsResponseConnection is one closed connection. Times are Unix milliseconds on the broker's
+// clock. Client-supplied text may be truncated, and then ends in an ellipsis.
 type DescribeClosedConnectionsResponseConnection struct {
 	Sequence         int64   // increases by one per closed connection, across all listeners
 	ConnectionID     string  // "" if the socket was refused before admission

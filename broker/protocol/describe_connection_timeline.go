@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeConnectionTimelineRequest asks one broker for the events of open, recently closed and refused connections. A nil
-// filter matches every connection; all other filters must match.
+// DescribeConnectionTimelineRequest asks one broker for the events of open, recently closed and refused connections. A
+// nil filter matches every connection; all other filters must match.
 type DescribeConnectionTimelineRequest struct {
 	Version int16 // 0 only
 
@@ -50,11 +50,12 @@ type DescribeConnectionTimelineResponseConnection struct {
 	SoftwareName     string  // "" if the client did not send it in ApiVersions
 	SoftwareVersion  string  // "" if the client did not send it in ApiVersions
 	ClientID         *string // client ID of the latest request; nil without one
-	State            string  // a DescribeConnections state while open; otherwise closed, or refused if it never had a slot
-	Reason           string  // close reason, from a fixed list in snake case; "" while open
-	ClosedBy         string  // the party that closed it: client, broker or operator; "" while open
-	ClosedFor        string  // principal and address of the operator who closed it; otherwise ""
-	Events           []DescribeConnectionTimelineResponseEvent
+	// a DescribeConnections state while open; otherwise closed, or refused if it never had a slot
+	State     string
+	Reason    string // close reason, from a fixed list in snake case; "" while open
+	ClosedBy  string // the party that closed it: client, broker or operator; "" while open
+	ClosedFor string // principal and address of the operator who closed it; otherwise ""
+	Events    []DescribeConnectionTimelineResponseEvent
 
 	Failure *ConnectionFailure // why it failed; nil if it did not, or if the broker predates this field
 
@@ -76,9 +77,10 @@ const (
 
 // DescribeConnectionTimelineResponseEvent is one event of a connection. Events are ordered by time.
 type DescribeConnectionTimelineResponseEvent struct {
-	Name      string // event name; see the Event constants
-	At        int64  // Unix microseconds on the broker's clock
-	Micros    int64  // duration of a wait or hold that ended at At; for the last activity, the idle time since; otherwise 0
+	Name string // event name; see the Event constants
+	At   int64  // Unix microseconds on the broker's clock
+	// duration of a wait or hold that ended at At; for the last activity, the idle time since; otherwise 0
+	Micros    int64
 	Limit     string // name of the limit that caused a wait; otherwise ""
 	Scope     string // scope of that limit: broker, listener or address; otherwise ""
 	CountedBy string // source of the timestamp: kernel or broker

@@ -15,7 +15,8 @@ type DescribeConnectionsRequest struct {
 	ProtocolFilter  *string // PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, case-insensitive
 	SoftwareFilter  *string // software name, exact match
 
-	// PageSize is the maximum number of connections per response; 0 is the broker's default. The broker may return fewer.
+	// PageSize is the maximum number of connections per response; 0 is the broker's default. The broker may return
+	// fewer.
 	PageSize int32
 	// Cursor is NextCursor of the previous page, or nil for the first. Paging returns each connection at most once, and
 	// exactly once if it stays open throughout.

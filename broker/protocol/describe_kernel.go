@@ -73,7 +73,8 @@ type DescribeKernelResponsePort struct {
 	Overflows   int64  // upper bound of the connection attempts that found the accept queue full
 	Sources     []DescribeKernelResponseSource
 	Broker      *DescribeKernelResponseBroker // the broker's own counts; nil for a port of another program
-	Address     string                        // the listener's bound address in Java's notation; "" if only the port is known
+	// the listener's bound address in Java's notation; "" if only the port is known
+	Address string
 
 	UnknownTags kmsg.Tags
 }
@@ -94,8 +95,8 @@ type DescribeKernelResponseLost struct {
 	UnknownTags kmsg.Tags
 }
 
-// DescribeKernelResponseBroker is the broker's own counts for a listener, including established sockets that a connection
-// listing omits.
+// DescribeKernelResponseBroker is the broker's own counts for a listener, including established sockets that a
+// connection listing omits.
 type DescribeKernelResponseBroker struct {
 	Listed      int64  // connections in the connection table, including those in a TLS handshake or SASL exchange
 	Handshaking int64  // listed connections still in the TLS handshake

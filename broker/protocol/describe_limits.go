@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// DescribeLimitsRequest asks one broker for each connection limit: its value, source, usage and waiting connections, and
-// what would happen to the next connection.
+// DescribeLimitsRequest asks one broker for each connection limit: its value, source, usage and waiting connections,
+// and what would happen to the next connection.
 type DescribeLimitsRequest struct {
 	Version int16 // 0 only
 
@@ -64,19 +64,22 @@ const (
 	ExactnessUnknown = "unavailable"
 )
 
-// DescribeLimitsResponseLimit is one limit of the broker or a listener. A per-address limit here is the default; overrides
-// are in Addresses.
+// DescribeLimitsResponseLimit is one limit of the broker or a listener. A per-address limit here is the default;
+// overrides are in Addresses.
 type DescribeLimitsResponseLimit struct {
-	Name         string  // max.connections, max.ssl.connections, max.connections.per.ip, max.connection.creation.rate or connection_creation_rate
-	ListenerName string  // listener name in upper case; "" for a broker-wide limit
-	Unit         string  // connections or connections/s
-	Scope        string  // what the limit applies to: broker, listener or address
-	Value        int64   // the limit; 2147483647: no limit
-	Source       string  // source of Value: dynamic broker, dynamic default, static, default or client quota
-	SetBy        string  // the config that sets the value, broker-wide if the listener has none; "" if unset
-	InUse        float64 // usage in the limit's unit; for a per-address limit, that of the busiest address without a limit of its own
-	CountedBy    string  // source of InUse: broker
-	Exactness    string  // exactness of InUse: exact, lower bound or unavailable
+	// max.connections, max.ssl.connections, max.connections.per.ip, max.connection.creation.rate or
+	// connection_creation_rate
+	Name         string
+	ListenerName string // listener name in upper case; "" for a broker-wide limit
+	Unit         string // connections or connections/s
+	Scope        string // what the limit applies to: broker, listener or address
+	Value        int64  // the limit; 2147483647: no limit
+	Source       string // source of Value: dynamic broker, dynamic default, static, default or client quota
+	SetBy        string // the config that sets the value, broker-wide if the listener has none; "" if unset
+	// usage in the limit's unit; for a per-address limit, that of the busiest address without a limit of its own
+	InUse     float64
+	CountedBy string // source of InUse: broker
+	Exactness string // exactness of InUse: exact, lower bound or unavailable
 
 	UnknownTags kmsg.Tags
 }
@@ -88,20 +91,22 @@ const (
 	ScopeAddress  = "address"
 )
 
-// DescribeLimitsResponseListener is one listener: its admitted connections, its queues in the order a client passes them,
-// and what would happen to the next connection.
+// DescribeLimitsResponseListener is one listener: its admitted connections, its queues in the order a client passes
+// them, and what would happen to the next connection.
 type DescribeLimitsResponseListener struct {
 	ListenerName     string // listener name in upper case
 	SecurityProtocol string // the listener's protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	Port             int32  // listening port
 	TLS              bool   // whether its connections count towards max.ssl.connections
-	Protected        bool   // it is the inter-broker listener and there are others, so broker-wide limits do not block it
-	Connections      int64  // connections that hold a slot; counted by the broker, exact
+	// it is the inter-broker listener and there are others, so broker-wide limits do not block it
+	Protected   bool
+	Connections int64 // connections that hold a slot; counted by the broker, exact
 
 	AcceptQueue DescribeLimitsResponseQueue
 	Held        *DescribeLimitsResponseHeld // the socket that the acceptor holds; nil if none
-	Throttled   int64                       // sockets held for a per-IP rate limit before being closed; counted by the broker, exact
-	Queued      int64                       // admitted, waiting for their network thread; counted by the broker, exact
+	// sockets held for a per-IP rate limit before being closed; counted by the broker, exact
+	Throttled int64
+	Queued    int64 // admitted, waiting for their network thread; counted by the broker, exact
 
 	// Fraction of time that the acceptor was blocked, 0 to 1: since the start, and as moving averages over 1, 5 and 15
 	// minutes.
@@ -114,9 +119,10 @@ type DescribeLimitsResponseListener struct {
 
 // DescribeLimitsResponseQueue is the accept queue: connections that are established but not yet accepted.
 type DescribeLimitsResponseQueue struct {
-	Length    int64  // connections in the queue
-	Backlog   int64  // capacity of the queue; Linux admits one more
-	Overflows int64  // upper bound of the connection attempts that found it full, since the listener opened; -1: not counted
+	Length  int64 // connections in the queue
+	Backlog int64 // capacity of the queue; Linux admits one more
+	// upper bound of the connection attempts that found it full, since the listener opened; -1: not counted
+	Overflows int64
 	CountedBy string // source of the numbers: kernel
 	Exactness string // exact, or unavailable, in which case the numbers are 0
 	Why       string // why the numbers are not exact; otherwise ""

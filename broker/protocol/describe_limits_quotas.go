@@ -11,8 +11,8 @@ const (
 // ThrottledByUpstream is the cause of a throttle time that the Kafka cluster behind a proxy has set.
 const ThrottledByUpstream = "upstream"
 
-// DescribeLimitsResponseClientQuotas is one broker's view of the quotas of users and client IDs. Names are cut after 256
-// bytes.
+// DescribeLimitsResponseClientQuotas is one broker's view of the quotas of users and client IDs. Names are cut after
+// 256 bytes.
 type DescribeLimitsResponseClientQuotas struct {
 	QuotaCount     int32 // all quotas; Quotas has the 1,000 most used
 	Quotas         []DescribeLimitsResponseQuota
@@ -22,8 +22,8 @@ type DescribeLimitsResponseClientQuotas struct {
 	UnknownTags kmsg.Tags
 }
 
-// DescribeLimitsResponseQuota is one quota of one entity. Clients that share a measured rate form a group. An entity with
-// a default has one group per name, and each group gets the whole quota.
+// DescribeLimitsResponseQuota is one quota of one entity. Clients that share a measured rate form a group. An entity
+// with a default has one group per name, and each group gets the whole quota.
 type DescribeLimitsResponseQuota struct {
 	Name            string  // producer_byte_rate, consumer_byte_rate, request_percentage or controller_mutation_rate
 	User            string  // the entity's user; "" if it has none, or the default

@@ -31,9 +31,10 @@ type DescribeMetadataResponse struct {
 	Hash           *string // hexadecimal hash of all metadata up to Offset; nil unless requested
 	Connected      bool    // the last request to the log succeeded
 	Since          int64   // time of the log's last response, in Unix milliseconds
-	Fenced         bool    // the broker refuses new clients: the log fences it, or was unreachable for a session timeout
-	Level          int16   // the cluster's metadata.version level
-	Brokers        []DescribeMetadataResponseBroker
+	// the broker refuses new clients: the log fences it, or was unreachable for a session timeout
+	Fenced  bool
+	Level   int16 // the cluster's metadata.version level
+	Brokers []DescribeMetadataResponseBroker
 
 	UnknownTags kmsg.Tags
 

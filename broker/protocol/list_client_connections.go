@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ListClientConnectionsRequest asks one broker for its open connections (KIP-1329). A nil filter matches every connection;
-// all other filters must match.
+// ListClientConnectionsRequest asks one broker for its open connections (KIP-1329). A nil filter matches every
+// connection; all other filters must match.
 type ListClientConnectionsRequest struct {
 	Version int16 // 0 only
 

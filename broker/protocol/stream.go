@@ -9,7 +9,9 @@ import (
 // AppendRows appends the encoded response to dst, with the connections taken from rows instead of v.Connections. This
 // saves a copy of a large listing. rows must yield exactly count rows. It may reuse a row and its strings, because each
 // row is encoded before the next is requested.
-func (v *ListClientConnectionsResponse) AppendRows(dst []byte, count int, rows iter.Seq[*ListClientConnectionsResponseConnection]) []byte {
+func (v *ListClientConnectionsResponse) AppendRows(
+	dst []byte, count int, rows iter.Seq[*ListClientConnectionsResponseConnection],
+) []byte {
 	c := codec{dst: dst}
 	c.int32(&v.ThrottleMillis)
 	c.int16(&v.ErrorCode)
@@ -24,7 +26,9 @@ func (v *ListClientConnectionsResponse) AppendRows(dst []byte, count int, rows i
 // ReadRows is like v.ReadFrom, but decodes the connections into the caller's row type, which saves a copy of the
 // listing. It returns the rows and does not change v.Connections. The function connection returns the part of a row to
 // decode into.
-func ReadRows[T any](v *ListClientConnectionsResponse, src []byte, connection func(*T) *ListClientConnectionsResponseConnection) ([]T, error) {
+func ReadRows[T any](
+	v *ListClientConnectionsResponse, src []byte, connection func(*T) *ListClientConnectionsResponseConnection,
+) ([]T, error) {
 	var rows []T
 	err := readFrom(src, func(c *codec) {
 		c.int32(&v.ThrottleMillis)

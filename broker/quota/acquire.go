@@ -46,7 +46,9 @@ func (q *Connections) Acquire(ctx context.Context, name string, addr netip.Addr)
 		q.endUpdate()
 		return slot, Waited{}, err
 	}
-	w := &waiter{listener: l, addr: addr, since: now, delay: delay, rateLimit: limit, exempt: exempt, ready: make(chan struct{})}
+	w := &waiter{
+		listener: l, addr: addr, since: now, delay: delay, rateLimit: limit, exempt: exempt, ready: make(chan struct{}),
+	}
 	q.waiters = append(q.waiters, w)
 	q.endUpdate()
 	return q.wait(ctx, w)

@@ -24,13 +24,14 @@ const (
 	maxUnpacked = 2 << 30
 )
 
-// Open returns the release at a path: a directory as for [At], or a .tgz archive as Apache publishes it. The jars of an archive are
-// unpacked below [Dir] once, and stay there.
+// Open returns the release at a path: a directory as for [At], or a .tgz archive as Apache publishes it. The jars of an
+// archive are unpacked below [Dir] once, and stay there.
 func Open(name string) (Home, error) {
 	info, err := os.Stat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(name, "~"):
-		return Home{}, fmt.Errorf("%s does not exist: write $HOME instead of ~, which a shell does not expand here", name)
+		return Home{}, fmt.Errorf("%s does not exist: write $HOME instead of ~, which a shell does not expand here",
+			name)
 	case errors.Is(err, fs.ErrNotExist):
 		return Home{}, fmt.Errorf("%s does not exist", name)
 	case err != nil:
@@ -130,8 +131,8 @@ func createTempDir(dir string) (string, error) {
 	return temp, os.Chmod(temp, 0o755) //nolint:gosec // the jars are public
 }
 
-// extractJars writes the jars of a tar archive's libs directory to dir/libs, and returns their paths below dir. Nothing else is
-// written: no link, no other directory, and no mode or owner of the archive.
+// extractJars writes the jars of a tar archive's libs directory to dir/libs, and returns their paths below dir. Nothing
+// else is written: no link, no other directory, and no mode or owner of the archive.
 func extractJars(archive io.Reader, dir string) ([]string, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -176,9 +177,15 @@ func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
 		case !isLibrary(name):
 			continue
 		case entry.Typeflag != tar.TypeReg:
-			return nil, fmt.Errorf("the entry %.100q is not a regular file: unpack the archive yourself and name its directory", entry.Name)
+			return nil, fmt.Errorf(
+				"the entry %.100q is not a regular file: unpack the archive yourself and name its directory",
+				entry.Name,
+			)
 		case libs != "" && path.Dir(name) != libs:
-			return nil, fmt.Errorf("the archive has jars in both %.100q and %.100q: unpack it and name one release's directory", libs, path.Dir(name))
+			return nil, fmt.Errorf(
+				"the archive has jars in both %.100q and %.100q: unpack it and name one release's directory", libs,
+				path.Dir(name),
+			)
 		case entry.Size > remaining: // A sparse file can be larger than the space that it takes in the archive.
 			return nil, fmt.Errorf("not a Kafka release: its jars hold more than %d GiB", maxUnpacked>>30)
 		}

@@ -188,13 +188,16 @@ type mavenLog struct {
 // as not found, and mentions the failed download only in a warning.
 func (l *mavenLog) explainFailure(failure error) error {
 	errs := l.errorLines.String()
-	transferIsCause := l.lastTransferError != "" && (strings.Contains(errs, failedTransfer) || strings.Contains(errs, "No plugin found for prefix"))
-	responded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).MatchString(l.lastTransferError)
+	transferIsCause := l.lastTransferError != "" && (strings.Contains(errs, failedTransfer) ||
+		strings.Contains(errs, "No plugin found for prefix"))
+	responded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).
+		MatchString(l.lastTransferError)
 	switch {
 	case isReleaseMissing(errs, l.version):
 		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
 	case transferIsCause && !responded:
-		return fmt.Errorf("%w:\n  %s\nCheck the network, and the proxy and mirror in ~/.m2/settings.xml. Or %s", ErrUnreachable, l.lastTransferError, manualDownloadHint)
+		return fmt.Errorf("%w:\n  %s\nCheck the network, and the proxy and mirror in ~/.m2/settings.xml. Or %s",
+			ErrUnreachable, l.lastTransferError, manualDownloadHint)
 	case transferIsCause:
 		return fmt.Errorf("maven: %w:\n  %s", failure, l.lastTransferError)
 	}
@@ -263,13 +266,16 @@ var colourEscapes = regexp.MustCompile("\x1b\\[[0-9;]*m")
 // Kafka's server.
 func isReleaseMissing(errs, version string) bool {
 	server := "org.apache.kafka:kafka_2.13:jar:" + version
-	return strings.Contains(errs, "Could not find artifact "+server+" in ") || strings.Contains(errs, server+" was not found in ")
+	return strings.Contains(errs, "Could not find artifact "+server+" in ") ||
+		strings.Contains(errs, server+" was not found in ")
 }
 
 // describesFailure reports whether an error line of Maven is about the failure, rather than generic advice on using
 // Maven.
 func describesFailure(text string) bool {
-	return !slices.ContainsFunc([]string{"To see the full stack trace", "Re-run Maven", "For more information about the errors", "[Help 1] http"},
+	return !slices.ContainsFunc([]string{
+		"To see the full stack trace", "Re-run Maven", "For more information about the errors", "[Help 1] http",
+	},
 		func(boilerplate string) bool { return strings.HasPrefix(text, boilerplate) })
 }
 

@@ -103,7 +103,8 @@ func (h Home) CheckJavaRelease(java int, saslClient bool) error {
 	}
 	switch {
 	case java != 0 && java < oldest:
-		return fmt.Errorf("Java %d is too old for Kafka %s in a lab: set JAVA_HOME to Java %d or later", java, h.Version, oldest)
+		return fmt.Errorf("Java %d is too old for Kafka %s in a lab: set JAVA_HOME to Java %d or later",
+			java, h.Version, oldest)
 	case saslClient && java >= noGetSubject && compareVersions(h.Version, "3.9.1") < 0:
 		return fmt.Errorf("Kafka %s cannot use SASL between brokers or controllers on Java %d, which disables Subject.getSubject: "+ //nolint:staticcheck // Kafka is a proper noun
 			"set JAVA_HOME to Java 17 or 21, or use Kafka 3.9.1 or later", h.Version, java)

@@ -59,11 +59,13 @@ func WriteDebugLogging(dir string, names []string) error {
 		os.WriteFile(filepath.Join(dir, reload4jFile), reload4j, 0o600))
 }
 
-// LoggingOption returns the Java option that selects this version's configuration from those that [WriteLogging] wrote. Without
-// a configuration, Kafka 3 logs nothing, not even why it exits.
+// LoggingOption returns the Java option that selects this version's configuration from those that [WriteLogging] wrote.
+// Without a configuration, Kafka 3 logs nothing, not even why it exits.
 func (h Home) LoggingOption(dir string) string {
 	if Before(h.Version, 4, 0) {
-		return "-Dlog4j.configuration=" + (&url.URL{Scheme: "file", OmitHost: true, Path: filepath.Join(dir, reload4jFile)}).String()
+		return "-Dlog4j.configuration=" + (&url.URL{
+			Scheme: "file", OmitHost: true, Path: filepath.Join(dir, reload4jFile),
+		}).String()
 	}
 	return "-Dlog4j2.configurationFile=" + filepath.Join(dir, log4j2File)
 }

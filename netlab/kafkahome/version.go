@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ParseVersion returns the release that text names, with all three numbers. A minor release such as 3.9 means its newest patch
-// in [Dir] or, if there is none, the newest patch that brokerlab knows.
+// ParseVersion returns the release that text names, with all three numbers. A minor release such as 3.9 means its
+// newest patch in [Dir] or, if there is none, the newest patch that brokerlab knows.
 func ParseVersion(text string) (string, error) {
 	dir, _ := Dir() // on error, no release counts as installed; Find reports the error
 	return parseVersionIn(dir, text)

@@ -11,8 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mountSysfs makes /sys show the interfaces of the calling thread's network namespace: a sysfs shows those of the namespace in
-// which it was mounted. The mounts below /sys, such as cgroup2, are carried over. The thread must have private mounts.
+// mountSysfs makes /sys show the interfaces of the calling thread's network namespace: a sysfs shows those of the
+// namespace in which it was mounted. The mounts below /sys, such as cgroup2, are carried over. The thread must have
+// private mounts.
 func mountSysfs() error {
 	var old unix.Statfs_t
 	if unix.Statfs("/sys", &old) != nil || old.Type != unix.SYSFS_MAGIC {
@@ -52,8 +53,8 @@ func mountSysfs() error {
 	return nil
 }
 
-// openMountsInSysfs opens the outermost mounts below /sys, so that they can be reached once /sys is covered. The caller closes
-// them, also after an error.
+// openMountsInSysfs opens the outermost mounts below /sys, so that they can be reached once /sys is covered. The caller
+// closes them, also after an error.
 func openMountsInSysfs() ([]*os.File, error) {
 	points, err := MountsBelow("/sys")
 	if err != nil {

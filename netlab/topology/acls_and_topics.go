@@ -23,9 +23,13 @@ const clusterResourceName = "kafka-cluster"
 // operationsByResourceType returns the operations that apply to each resource type, as in Kafka's AclEntry.
 func operationsByResourceType() map[string][]string {
 	return map[string][]string{
-		"TOPIC":            {"READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
-		"GROUP":            {"READ", "DELETE", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
-		"CLUSTER":          {"CREATE", "ALTER", "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE"},
+		"TOPIC": {
+			"READ", "WRITE", "CREATE", "DELETE", "ALTER", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS",
+		},
+		"GROUP": {"READ", "DELETE", "DESCRIBE", "DESCRIBE_CONFIGS", "ALTER_CONFIGS"},
+		"CLUSTER": {
+			"CREATE", "ALTER", "DESCRIBE", "CLUSTER_ACTION", "DESCRIBE_CONFIGS", "ALTER_CONFIGS", "IDEMPOTENT_WRITE",
+		},
 		"TRANSACTIONAL_ID": {"WRITE", "DESCRIBE", "TWO_PHASE_COMMIT"},
 		"DELEGATION_TOKEN": {"DESCRIBE"},
 		"USER":             {"CREATE_TOKENS", "DESCRIBE_TOKENS"},
@@ -169,7 +173,9 @@ func (r *resolver) resolveListenerName(path, name string, lab *Lab) string {
 	return name
 }
 
-func (r *resolver) resolveExpectedOperations(path string, f *File, e *FileExpectation, resourceType string) []ExpectedOperation {
+func (r *resolver) resolveExpectedOperations(
+	path string, f *File, e *FileExpectation, resourceType string,
+) []ExpectedOperation {
 	if len(e.Operations) == 0 {
 		r.errorAt(path, "operations is missing: want allow or deny for each operation, such as {READ: allow}")
 	}
@@ -188,7 +194,8 @@ func (r *resolver) resolveExpectedOperations(path string, f *File, e *FileExpect
 		verdict, number, numbered := strings.Cut(strings.TrimSpace(text), " ")
 		expected := ExpectedOperation{Operation: operation, Allow: strings.EqualFold(verdict, "allow")}
 		if !expected.Allow && !strings.EqualFold(verdict, "deny") {
-			r.errorAt(keyPath, "%.100q: want allow or deny, optionally with the number of the deciding ACL, such as allow 2", text)
+			r.errorAt(keyPath,
+				"%.100q: want allow or deny, optionally with the number of the deciding ACL, such as allow 2", text)
 			continue
 		}
 		if numbered {

@@ -45,8 +45,10 @@ func (ids *nodeIDs) takenFor(n *Node) map[string]string {
 // size follows from the number of its brokers.
 func (r *resolver) checkEngineNode(path string, n FileNode) {
 	r.refuseKeys(path, Engine, kafkaOnlyKeys(n), map[string]bool{
-		"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0, "expose": len(n.Expose) > 0, "logs": len(n.Logs) > 0,
-		"config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
+		"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0, "expose": len(n.Expose) > 0,
+		"logs":   len(n.Logs) > 0,
+		"config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "config-service": n.ConfigService != "",
+		"listeners": len(n.Listeners) > 0,
 	})
 	if n.Cluster == "" {
 		r.errorAt(path, "cluster is missing: want the cluster of the brokers that use this engine")
@@ -89,7 +91,8 @@ func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
 	}
 	engines, kafkaNodes := lab.With(n, Engine), lab.With(n, Kafka)
 	if len(engines)+len(kafkaNodes) == 0 {
-		r.errorAt(path+".cluster", "cluster %s has neither a node of kind engine nor nodes of kind kafka: its brokers need one of them to store records", n.Cluster)
+		r.errorAt(path+".cluster",
+			"cluster %s has neither a node of kind engine nor nodes of kind kafka: its brokers need one of them to store records", n.Cluster)
 		return
 	}
 	id := n.Config["node.id"]
@@ -103,6 +106,7 @@ func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
 		}
 	}
 	if !slices.Contains(validIDs, id) {
-		r.errorAt(path, "invalid node.id %s: want the ID of the engine or Kafka node behind this broker, one of %s", id, strings.Join(validIDs, ", "))
+		r.errorAt(path, "invalid node.id %s: want the ID of the engine or Kafka node behind this broker, one of %s",
+			id, strings.Join(validIDs, ", "))
 	}
 }

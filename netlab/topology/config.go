@@ -59,7 +59,9 @@ func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 			return fmt.Errorf("%s:%d: %w", name, line, err)
 		}
 	}
-	file, err := serverconfig.Parse(name, content, serverconfig.Options{Service: string(n.ConfigService), ServiceFlag: "config-service", Check: r.checkFile})
+	file, err := serverconfig.Parse(name, content, serverconfig.Options{
+		Service: string(n.ConfigService), ServiceFlag: "config-service", Check: r.checkFile,
+	})
 	if notBroker, ok := errors.AsType[*serverconfig.NotBrokerError](err); ok && notBroker.Empty {
 		return nil
 	}
@@ -73,7 +75,8 @@ func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 		if _, replaced := n.Config[key]; s.Unknown == "" {
 			node.Config[key], node.ConfigSource.Places[key] = javaprops.Trim(s.Value), s.Where
 		} else if !replaced && serverconfig.IsBrokerKey(key) {
-			unknown = append(unknown, fmt.Errorf("%s: %s: the value is not known: %s; give it under config", s.Where, key, s.Unknown))
+			unknown = append(unknown, fmt.Errorf("%s: %s: the value is not known: %s; give it under config",
+				s.Where, key, s.Unknown))
 		}
 	}
 	return errors.Join(unknown...)

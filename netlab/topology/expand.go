@@ -49,7 +49,9 @@ func (r *resolver) expandBrokers(f *File, hasKey bool) {
 	}
 	switch {
 	case f.Brokers == 0 && !hasKey:
-		r.errorAt("engine", "engine needs the key brokers, such as brokers: 3; or give nodes of kind broker and %s the same cluster", engineKind)
+		r.errorAt("engine",
+			"engine needs the key brokers, such as brokers: 3; or give nodes of kind broker and %s the same cluster",
+			engineKind)
 		return
 	case f.Brokers < 1 || f.Brokers > maxBrokers:
 		r.errorAt("brokers", "brokers is %d: want 1 to %d", f.Brokers, maxBrokers)
@@ -89,7 +91,8 @@ func (r *resolver) applyDefaults(f *File, kind string, defaults FileNode) {
 		return
 	}
 	for key, set := range map[string]bool{
-		"kind": defaults.Kind != "", "addresses": len(defaults.Addresses) > 0, "expose": len(defaults.Expose) > 0, "cluster": defaults.Cluster != "",
+		"kind": defaults.Kind != "", "addresses": len(defaults.Addresses) > 0, "expose": len(defaults.Expose) > 0,
+		"cluster": defaults.Cluster != "",
 	} {
 		if set {
 			r.errorAt(path+"."+key, "%s cannot have a default: set it on each node", key)
@@ -109,7 +112,8 @@ func (n FileNode) withDefaults(defaults *FileNode) FileNode {
 		n.Version, n.Home = defaults.Version, defaults.Home
 	}
 	n.Release, n.ConfigFile = cmp.Or(n.Release, defaults.Release), cmp.Or(n.ConfigFile, defaults.ConfigFile)
-	n.ConfigService, n.OpenFiles = cmp.Or(n.ConfigService, defaults.ConfigService), cmp.Or(n.OpenFiles, defaults.OpenFiles)
+	n.ConfigService, n.OpenFiles = cmp.Or(n.ConfigService, defaults.ConfigService), cmp.Or(n.OpenFiles,
+		defaults.OpenFiles)
 	for to, from := range map[*Strings]Strings{&n.Listeners: defaults.Listeners, &n.Cmd: defaults.Cmd, &n.Logs: defaults.Logs} {
 		if len(*to) == 0 {
 			*to = from

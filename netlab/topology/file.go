@@ -9,11 +9,14 @@ import (
 type File struct {
 	// The lab's name, which lab commands take. Its files are in /run/brokerlab/NAME.
 	Name string `json:"name"`
-	// Variables and their defaults. A value in the file's text uses one as $NAME or "${NAME}", and programs get them in their environment. brokerlab run --var NAME=VALUE sets one.
+	// Variables and their defaults. A value in the file's text uses one as $NAME or "${NAME}", and programs get them in
+	// their environment. brokerlab run --var NAME=VALUE sets one.
 	Vars map[string]Text `json:"vars,omitempty"`
-	// The number of brokerlab brokers that form one cluster. They are the nodes broker1, broker2 and so on, which can have more keys under nodes.
+	// The number of brokerlab brokers that form one cluster. They are the nodes broker1, broker2 and so on, which can
+	// have more keys under nodes.
 	Brokers int `json:"brokers,omitempty" jsonschema:"minimum=1,maximum=100"`
-	// What stores the records and groups of these brokers: embedded (a shared brokerlab engine in the node engine) or kafka (as many Apache Kafka nodes, kafka1, kafka2 and so on). Default: embedded.
+	// What stores the records and groups of these brokers: embedded (a shared brokerlab engine in the node engine) or
+	// kafka (as many Apache Kafka nodes, kafka1, kafka2 and so on). Default: embedded.
 	Engine string `json:"engine,omitempty" jsonschema:"enum=embedded,enum=kafka"`
 	// Default keys for all nodes of a kind, by kind. config and env are merged key by key.
 	Defaults map[string]FileNode `json:"defaults,omitempty"`
@@ -21,7 +24,8 @@ type File struct {
 	Nodes map[string]FileNode `json:"nodes,omitempty"`
 	// Client networks by name. A client can use any address of a subnet as its source.
 	Subnets map[string]FileSubnet `json:"subnets,omitempty"`
-	// Users by name. Each gets a client certificate (CN=name), a password and client.properties files. Default: admin, alice and bob.
+	// Users by name. Each gets a client certificate (CN=name), a password and client.properties files. Default: admin,
+	// alice and bob.
 	Users map[string]FileUser `json:"users,omitempty"`
 	// A file of further users, relative to the lab file: one JSON object per line, with name and the keys of a user.
 	UserFile string `json:"user-file,omitempty"`
@@ -31,17 +35,22 @@ type File struct {
 	Topics map[string]FileTopic `json:"topics,omitempty"`
 	// ACLs to create when the lab comes up. They are numbered from 1, before those of acl-file.
 	ACLs []FileACL `json:"acls,omitempty"`
-	// A file of further ACLs, relative to the lab file: the output of kafka-acls.sh --list, or another format that brokerlab acls import reads.
+	// A file of further ACLs, relative to the lab file: the output of kafka-acls.sh --list, or another format that
+	// brokerlab acls import reads.
 	ACLFile string `json:"acl-file,omitempty"`
-	// ACLs of the reproduced cluster that match no client there and are not created in the lab: those with CIDR hosts before Kafka 4.4. brokerlab check names them as not exercised. As in Kafka, they still turn allow.everyone.if.no.acl.found off for their resources.
+	// ACLs of the reproduced cluster that match no client there and are not created in the lab: those with CIDR hosts
+	// before Kafka 4.4. brokerlab check names them as not exercised. As in Kafka, they still turn
+	// allow.everyone.if.no.acl.found off for their resources.
 	OmittedACLs []FileACL `json:"omitted-acls,omitempty"`
 	// A file of further omitted ACLs, in a format of acl-file.
 	OmittedACLFile string `json:"omitted-acl-file,omitempty"`
 	// The expected authorization decisions, for brokerlab check.
 	Expect []FileExpectation `json:"expect,omitempty"`
-	// A file of further expectations, relative to the lab file: one JSON object per line, with the keys of an entry of expect.
+	// A file of further expectations, relative to the lab file: one JSON object per line, with the keys of an entry of
+	// expect.
 	ExpectFile string `json:"expect-file,omitempty"`
-	// Assumptions, and how the lab differs from the reproduced cluster. brokerlab check repeats them in its summary and reports.
+	// Assumptions, and how the lab differs from the reproduced cluster. brokerlab check repeats them in its summary and
+	// reports.
 	Notes []string `json:"notes,omitempty"`
 	// Groups of clients by name, for brokerlab run.
 	Clients map[string]FileClients `json:"clients,omitempty"`
@@ -51,35 +60,49 @@ type File struct {
 
 // FileNode is one server.
 type FileNode struct {
-	// What the node runs: broker (a brokerlab broker), engine (the shared engine of a cluster), kafka (Apache Kafka) or exec (any program). Optional only for nodes that the top-level keys brokers and engine create.
+	// What the node runs: broker (a brokerlab broker), engine (the shared engine of a cluster), kafka (Apache Kafka) or
+	// exec (any program). Optional only for nodes that the top-level keys brokers and engine create.
 	Kind string `json:"kind,omitempty" jsonschema:"enum=broker,enum=engine,enum=kafka,enum=exec"`
 	// The node's IPv4 and IPv6 addresses. Default: one from 198.18.0.0/15 and one from fd00:6c61:62::/64.
 	Addresses Strings `json:"addresses,omitempty"`
-	// For kafka: the release to run, such as 3.9 or 3.9.1; 3.7 or later. lab up fetches it with Maven if it is missing. Default: 4.4.0.
+	// For kafka: the release to run, such as 3.9 or 3.9.1; 3.7 or later. lab up fetches it with Maven if it is missing.
+	// Default: 4.4.0.
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
 	// For kafka, instead of version: a directory with a Kafka release, relative to the lab file.
 	Home string `json:"home,omitempty"`
-	// For kafka: the metadata.version to format its storage with, such as 4.3 or 4.4-IV1. Default: the version's latest.
+	// For kafka: the metadata.version to format its storage with, such as 4.3 or 4.4-IV1. Default: the version's
+	// latest.
 	Release string `json:"release,omitempty" jsonschema:"oneof_type=string;number"`
-	// For broker, engine and kafka: the name of the node's cluster. Each kafka node of a cluster is a broker and a controller. Each brokerlab broker stands in front of the engine node or Kafka node with the same node.id. Default: a cluster of its own.
+	// For broker, engine and kafka: the name of the node's cluster. Each kafka node of a cluster is a broker and a
+	// controller. Each brokerlab broker stands in front of the engine node or Kafka node with the same node.id.
+	// Default: a cluster of its own.
 	Cluster string `json:"cluster,omitempty"`
 	// For broker and kafka: server.properties keys. They override config-file and the lab's defaults.
 	Config map[string]Text `json:"config,omitempty"`
-	// For broker and kafka: a configuration to start from, relative to the lab file: server.properties, KAFKA_* variables, a Compose file, or the output of kafka-configs.sh --describe --all.
+	// For broker and kafka: a configuration to start from, relative to the lab file: server.properties, KAFKA_*
+	// variables, a Compose file, or the output of kafka-configs.sh --describe --all.
 	ConfigFile string `json:"config-file,omitempty"`
 	// For broker and kafka: the Compose service or broker ID to read, if config-file has several brokers.
 	ConfigService Text `json:"config-service,omitempty"`
-	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.
+	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on
+	// 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.
 	Listeners Strings `json:"listeners,omitempty"`
-	// For broker and kafka: Kafka's logs to add to the node's log, which brokerlab lab logs prints: authorizer (allowed requests too; needs authorizer.class.name) and request (kafka only, about 1 KB per Produce request). They are removed with the lab. The request log holds credentials: do not attach it to a report. To restore its level on a running node: brokerlab configs --lab LAB --node NODE --alter --broker-logger NODE_ID --add-config kafka.request.logger=WARN.
+	// For broker and kafka: Kafka's logs to add to the node's log, which brokerlab lab logs prints: authorizer (allowed
+	// requests too; needs authorizer.class.name) and request (kafka only, about 1 KB per Produce request). They are
+	// removed with the lab. The request log holds credentials: do not attach it to a report. To restore its level on a
+	// running node: brokerlab configs --lab LAB --node NODE --alter --broker-logger NODE_ID --add-config
+	// kafka.request.logger=WARN.
 	Logs Strings `json:"logs,omitempty"`
 	// Ports on the host's 127.0.0.1 that are forwarded to the node. For broker and kafka, each gets its own listener.
 	Expose []FileExpose `json:"expose,omitempty"`
-	// For exec: the program and its arguments. A single string is run with sh -c. It starts in the lab file's directory if it names a file there, else in the node's own.
+	// For exec: the program and its arguments. A single string is run with sh -c. It starts in the lab file's directory
+	// if it names a file there, else in the node's own.
 	Cmd Strings `json:"cmd,omitempty"`
-	// For exec and kafka: additional environment variables. A kafka node reads the same ones as Kafka's scripts, such as KAFKA_HEAP_OPTS: -Xmx1g.
+	// For exec and kafka: additional environment variables. A kafka node reads the same ones as Kafka's scripts, such
+	// as KAFKA_HEAP_OPTS: -Xmx1g.
 	Env map[string]Text `json:"env,omitempty"`
-	// The soft and hard limit of file descriptors of the node's program, as by ulimit -n. Default: the limit of brokerlab itself.
+	// The soft and hard limit of file descriptors of the node's program, as by ulimit -n. Default: the limit of
+	// brokerlab itself.
 	OpenFiles int `json:"open-files,omitempty" jsonschema:"minimum=16,maximum=1073741824"`
 	// For exec: the TCP ports that the program listens on. The node is ready when all are open.
 	Ports []Port `json:"ports,omitempty"`
@@ -91,11 +114,13 @@ type FileSubnet struct {
 	CIDR Strings `json:"cidr,omitempty"`
 	// The number of subnets to create, named NAME-1, NAME-2 and so on. Needs from.
 	Count int `json:"count,omitempty" jsonschema:"minimum=1"`
-	// The CIDR range (or one IPv4 and one IPv6 range) to divide into subnets, in order. Blocks used elsewhere in the file are skipped.
+	// The CIDR range (or one IPv4 and one IPv6 range) to divide into subnets, in order. Blocks used elsewhere in the
+	// file are skipped.
 	From Strings `json:"from,omitempty"`
 	// The prefix length of each subnet, one per range in from. Default: 24 for IPv4, 64 for IPv6.
 	Prefix Ints `json:"prefix,omitempty"`
-	// Delay, loss and idle timeout between the subnet and the rest of the lab. brokerlab lab link can change only subnets that have this key; write link: {} to start without any.
+	// Delay, loss and idle timeout between the subnet and the rest of the lab. brokerlab lab link can change only
+	// subnets that have this key; write link: {} to start without any.
 	Link *FileLink `json:"link,omitempty"`
 }
 
@@ -113,9 +138,11 @@ type FileUser struct {
 type FileTLS struct {
 	// The key type of the CA and of all nodes and users. Default: ecdsa-p256.
 	KeyType string `json:"key-type,omitempty" jsonschema:"enum=ecdsa-p256,enum=ecdsa-p384,enum=rsa-2048,enum=rsa-3072,enum=rsa-4096"`
-	// The only key exchange that the clients of bench connections and limits size offer in this lab. Brokers still accept others from other clients. Default: x25519 and secp256r1.
+	// The only key exchange that the clients of bench connections and limits size offer in this lab. Brokers still
+	// accept others from other clients. Default: x25519 and secp256r1.
 	KeyExchange string `json:"key-exchange,omitempty" jsonschema:"enum=secp256r1,enum=secp384r1,enum=x25519,enum=x25519mlkem768"`
-	// Whether the clients of bench connections and limits size resume TLS sessions in this lab: true or false. Default: false.
+	// Whether the clients of bench connections and limits size resume TLS sessions in this lab: true or false. Default:
+	// false.
 	SessionResumption Text `json:"session-resumption,omitempty"`
 }
 
@@ -135,7 +162,8 @@ type FileACL struct {
 	Operation string `json:"operation"`
 	// ALLOW or DENY. Default: ALLOW.
 	Permission string `json:"permission,omitempty" jsonschema:"enum=ALLOW,enum=DENY"`
-	// The resource as TYPE:NAME: Topic:orders, Group:billing, TransactionalId:tx-1 or Cluster. The name * matches all resources of the type.
+	// The resource as TYPE:NAME: Topic:orders, Group:billing, TransactionalId:tx-1 or Cluster. The name * matches all
+	// resources of the type.
 	Resource string `json:"resource"`
 	// LITERAL, or PREFIXED for all names that begin with this one. Default: LITERAL.
 	Pattern string `json:"pattern,omitempty" jsonschema:"enum=LITERAL,enum=PREFIXED"`
@@ -151,7 +179,8 @@ type FileExpectation struct {
 	Resource string `json:"resource"`
 	// The listener that the client connects to. Default: the first on which it can authenticate.
 	Listener string `json:"listener,omitempty"`
-	// The expected decision, allow or deny, for each operation by Kafka's name. The number of the deciding ACL can follow: READ: allow 2.
+	// The expected decision, allow or deny, for each operation by Kafka's name. The number of the deciding ACL can
+	// follow: READ: allow 2.
 	Operations map[string]Text `json:"operations"`
 }
 

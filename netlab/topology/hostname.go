@@ -24,7 +24,10 @@ func readsAsAddress(name string) bool {
 }
 
 func numericNameMessage(name string) string {
-	return fmt.Sprintf("clients read the name %q as an IPv4 address, so they cannot reach the node by name: use a name such as %q", name, "node"+name)
+	return fmt.Sprintf(
+		"clients read the name %q as an IPv4 address, so they cannot reach the node by name: use a name such as %q",
+		name, "node"+name,
+	)
 }
 
 // checkHostNames rejects brokers that no client could use, because they advertise only a name that is parsed as an IP
@@ -33,7 +36,8 @@ func (r *resolver) checkHostNames(lab *Lab) {
 	hasExplicitHost := func(l Listener) bool { return !serverconfig.Wildcard(l.Host) }
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		usable := !n.Serves() || len(n.Expose) > 0 || n.Config["advertised.listeners"] != "" || slices.ContainsFunc(n.Listeners, hasExplicitHost)
+		usable := !n.Serves() || len(n.Expose) > 0 || n.Config["advertised.listeners"] != "" ||
+			slices.ContainsFunc(n.Listeners, hasExplicitHost)
 		if readsAsAddress(n.Name) && !usable && len(lab.Expect) == 0 {
 			r.errorAt("nodes."+n.Name, "%s", numericNameMessage(n.Name))
 		}

@@ -80,9 +80,14 @@ func (r *resolver) checkMetadataVersions(nodes []Node) {
 		path := "nodes." + n.Name
 		switch {
 		case first.Release != n.Release:
-			r.errorAt(path+".release", "release is %q, but %s in the same cluster has %q: all nodes of a cluster need the same release", n.Release, first.Name, first.Release)
+			r.errorAt(
+				path+".release",
+				"release is %q, but %s in the same cluster has %q: all nodes of a cluster need the same release",
+				n.Release, first.Name, first.Release,
+			)
 		case first.Release == "" && first.Version != n.Version:
-			r.errorAt(path+".version", "version is %s, but %s in the same cluster has %s: set release to a metadata.version that all nodes support", n.Version, first.Name, first.Version)
+			r.errorAt(path+".version",
+				"version is %s, but %s in the same cluster has %s: set release to a metadata.version that all nodes support", n.Version, first.Name, first.Version)
 		}
 	}
 }

@@ -20,23 +20,27 @@ const (
 type FileLink struct {
 	// The round-trip time that the link adds, half in each direction, such as 80ms. At most 1m. Default: 0.
 	RTT Text `json:"rtt,omitempty"`
-	// The most by which the round-trip time varies up or down, such as 5ms. At most rtt. Packets are never reordered. Default: 0.
+	// The most by which the round-trip time varies up or down, such as 5ms. At most rtt. Packets are never reordered.
+	// Default: 0.
 	Jitter Text `json:"jitter,omitempty"`
 	// The percentage of packets lost in each direction, such as 0.5%. Default: 0.
 	Loss Text `json:"loss,omitempty"`
-	// A TCP connection that is silent for this long, such as 350s, is forgotten without notice to either end, as by a firewall or a NAT gateway. At most 24h. Default: 0 (never).
+	// A TCP connection that is silent for this long, such as 350s, is forgotten without notice to either end, as by a
+	// firewall or a NAT gateway. At most 24h. Default: 0 (never).
 	IdleTimeout Text `json:"idle-timeout,omitempty"`
-	// What happens to later packets of a forgotten connection: drop, or reset, which answers each with RST as AWS's NAT gateway does. Default: drop.
+	// What happens to later packets of a forgotten connection: drop, or reset, which answers each with RST as AWS's NAT
+	// gateway does. Default: drop.
 	OnIdle string `json:"on-idle,omitempty" jsonschema:"enum=drop,enum=reset"`
 }
 
 // Link holds the settings of the path between a subnet and the router. The zero value adds no delay and drops nothing.
 type Link struct {
-	RTT         time.Duration `json:"rttNanos"`            // half in each direction
-	Jitter      time.Duration `json:"jitterNanos"`         // the round-trip time is within RTT ± Jitter
-	LossPercent float64       `json:"lossPercent"`         // 0 to 100, in each direction
-	IdleTimeout time.Duration `json:"idleTimeoutNanos"`    // for TCP connections; 0 for none
-	IdleReset   bool          `json:"idleReset,omitempty"` // packets of a connection that has timed out are answered with RST
+	RTT         time.Duration `json:"rttNanos"`         // half in each direction
+	Jitter      time.Duration `json:"jitterNanos"`      // the round-trip time is within RTT ± Jitter
+	LossPercent float64       `json:"lossPercent"`      // 0 to 100, in each direction
+	IdleTimeout time.Duration `json:"idleTimeoutNanos"` // for TCP connections; 0 for none
+	// packets of a connection that has timed out are answered with RST
+	IdleReset bool `json:"idleReset,omitempty"`
 }
 
 // LinkChange is a partial update of a link's settings. Nil fields leave their setting unchanged.
@@ -121,7 +125,8 @@ func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
 		}
 		d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
 		if err != nil || d < 0 || d > limit {
-			invalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)", key, text, limit, example))
+			invalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)",
+				key, text, limit, example))
 			return nil
 		}
 		return &d
@@ -143,7 +148,8 @@ func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
 	loss, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	// Require the percent sign, because a bare 0.5 could mean 50%.
 	if err != nil || math.IsNaN(loss) || loss < 0 || loss > 100 || !percent && loss != 0 {
-		invalid("loss", fmt.Errorf("invalid loss %.100q: want 0%% to 100%%, with the percent sign (example: 0.5%%)", f.Loss))
+		invalid("loss",
+			fmt.Errorf("invalid loss %.100q: want 0%% to 100%%, with the percent sign (example: 0.5%%)", f.Loss))
 		return c
 	}
 	c.LossPercent = &loss

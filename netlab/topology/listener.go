@@ -22,7 +22,8 @@ func parseProtocolMap(text string) map[string]string {
 // parseListener parses NAME://host:port. The security protocol is looked up in byName, and defaults to the listener's
 // name.
 func parseListener(text string, byName map[string]string) (Listener, error) {
-	match := regexp.MustCompile(`^([A-Za-z0-9_.-]+)://(\[[0-9A-Fa-f:.]*\]|[^:/\[\]]*):(\d{1,5})$`).FindStringSubmatch(text)
+	match := regexp.MustCompile(`^([A-Za-z0-9_.-]+)://(\[[0-9A-Fa-f:.]*\]|[^:/\[\]]*):(\d{1,5})$`).
+		FindStringSubmatch(text)
 	if match == nil {
 		return Listener{}, fmt.Errorf("invalid listener %q (example: SASL_SSL://:9095)", text)
 	}
@@ -36,7 +37,10 @@ func parseListener(text string, byName map[string]string) (Listener, error) {
 		l.Protocol = p
 	}
 	if !slices.Contains(securityProtocols(), l.Protocol) {
-		return Listener{}, fmt.Errorf("listener %s: invalid security protocol %s: map the listener to one in listener.security.protocol.map", l.Name, l.Protocol)
+		return Listener{}, fmt.Errorf(
+			"listener %s: invalid security protocol %s: map the listener to one in listener.security.protocol.map",
+			l.Name, l.Protocol,
+		)
 	}
 	return l, nil
 }

@@ -48,5 +48,7 @@ func hasLabKey(n ast.Node) bool { return hasKey(n, "nodes", "brokers", "subnets"
 
 // hasKey reports whether n is a mapping with one of these keys, in any case.
 func hasKey(n ast.Node, keys ...string) bool {
-	return slices.ContainsFunc(topLevelEntries(n), func(e mappingEntry) bool { return slices.Contains(keys, strings.ToLower(e.key)) })
+	return slices.ContainsFunc(topLevelEntries(n), func(e mappingEntry) bool {
+		return slices.Contains(keys, strings.ToLower(e.key))
+	})
 }

@@ -18,7 +18,9 @@ type prefixTable struct{ claims []prefixClaim }
 
 // search returns the index of the first claim that starts at or after a.
 func (t *prefixTable) search(a netip.Addr) int {
-	i, _ := slices.BinarySearchFunc(t.claims, a, func(c prefixClaim, a netip.Addr) int { return c.prefix.Addr().Compare(a) })
+	i, _ := slices.BinarySearchFunc(t.claims, a, func(c prefixClaim, a netip.Addr) int {
+		return c.prefix.Addr().Compare(a)
+	})
 	return i
 }
 

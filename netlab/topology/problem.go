@@ -89,7 +89,8 @@ func (r *reporter) err() error {
 		return p.File
 	}
 	slices.SortStableFunc(r.problems, func(a, b Problem) int {
-		return cmp.Or(cmp.Compare(sideFile(a), sideFile(b)), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
+		return cmp.Or(cmp.Compare(sideFile(a), sideFile(b)), cmp.Compare(a.Line, b.Line),
+			cmp.Compare(a.Column, b.Column))
 	})
 	r.problems = slices.Compact(r.problems) // A bad value under defaults was reported once for each node that uses it.
 	if len(r.problems) > maxProblems {

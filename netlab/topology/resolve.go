@@ -35,7 +35,11 @@ func (f *File) Resolve(dir string) (*Lab, error) {
 }
 
 func (f *File) resolve(r *reporter, dir string) *Lab {
-	res := resolver{reporter: r, dir: dir, names: map[string]string{"router": "the lab's router", "localhost": "the loopback host name"}}
+	res := resolver{
+		reporter: r,
+		dir:      dir,
+		names:    map[string]string{"router": "the lab's router", "localhost": "the loopback host name"},
+	}
 	lab := &Lab{Name: f.Name, Vars: r.vars.declared, VarWarnings: r.vars.warnings}
 	if f.Name == "" {
 		r.errorAt("name", "name is missing")
@@ -61,7 +65,8 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 	lab.ACLs = res.resolveACLs("acls", f.ACLs)
 	lab.ACLFile = res.resolveSideFile("acl-file", f.ACLFile)
 	lab.OmittedACLs = res.resolveACLs("omitted-acls", f.OmittedACLs)
-	lab.ACLPositions = append(res.itemPositions("acls", len(f.ACLs)), res.itemPositions("omitted-acls", len(f.OmittedACLs))...)
+	lab.ACLPositions = append(res.itemPositions("acls", len(f.ACLs)), res.itemPositions("omitted-acls",
+		len(f.OmittedACLs))...)
 	lab.OmittedACLFile = res.resolveSideFile("omitted-acl-file", f.OmittedACLFile)
 	lab.Notes = f.Notes
 	lab.Expect = res.resolveExpectations(f, lab)
@@ -229,7 +234,8 @@ func (r *resolver) resolveSubnets(f *File) []Subnet {
 		first := len(all)
 		switch {
 		case len(s.CIDR) > 0 && (s.Count != 0 || len(s.From) > 0 || len(s.Prefix) > 0):
-			r.errorAt(path, "subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
+			r.errorAt(path,
+				"subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
 		case len(s.CIDR) > 0:
 			r.claimName(path, name, "a subnet")
 			subnet := Subnet{Name: name}
@@ -268,7 +274,8 @@ func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 		r.errorAt(path+".prefix", "prefix has %d lengths for %d pools", len(s.Prefix), len(s.From))
 		return nil
 	case len(name)+1+len(strconv.Itoa(s.Count)) > maxNameLength:
-		r.errorAt(path, "name %q leaves no room for a number: at most %d characters are allowed in total", name, maxNameLength)
+		r.errorAt(path, "name %q leaves no room for a number: at most %d characters are allowed in total",
+			name, maxNameLength)
 		return nil
 	}
 	all := make([]Subnet, s.Count)
@@ -314,8 +321,11 @@ func (r *resolver) resolveNodes(f *File) []Node {
 	ids := newNodeIDs(f)
 	for _, name := range naturalKeys(f.Nodes) {
 		path, n := "nodes."+name, f.Nodes[name]
-		node := Node{Name: name, Kind: n.Kind, Env: toStringMap(n.Env), Cmd: n.Cmd, Cluster: n.Cluster, OpenFiles: n.OpenFiles}
-		if keyPath := path + ".open-files"; (n.OpenFiles != 0 || r.isWritten(keyPath)) && (n.OpenFiles < minOpenFiles || n.OpenFiles > maxOpenFiles) {
+		node := Node{
+			Name: name, Kind: n.Kind, Env: toStringMap(n.Env), Cmd: n.Cmd, Cluster: n.Cluster, OpenFiles: n.OpenFiles,
+		}
+		if keyPath := path + ".open-files"; (n.OpenFiles != 0 || r.isWritten(keyPath)) &&
+			(n.OpenFiles < minOpenFiles || n.OpenFiles > maxOpenFiles) {
 			r.errorAt(keyPath, "open-files is %d: want %d to %d", n.OpenFiles, minOpenFiles, maxOpenFiles)
 		}
 		node.Addresses = r.resolveAddresses(path, n)
@@ -375,7 +385,9 @@ func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
 
 // resolveBrokerNode resolves a node of kind broker.
 func (r *resolver) resolveBrokerNode(path string, n FileNode, node *Node, ids *nodeIDs) {
-	r.refuseKeys(path, "broker", kafkaOnlyKeys(n), map[string]bool{"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0})
+	r.refuseKeys(path, "broker", kafkaOnlyKeys(n), map[string]bool{
+		"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0,
+	})
 	r.resolveServerKeys(path, n, node, ids)
 }
 
@@ -428,7 +440,8 @@ func (r *resolver) resolveServerKeys(path string, n FileNode, node *Node, ids *n
 // resolveExecNode resolves a node of kind exec.
 func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 	r.refuseKeys(path, "exec", kafkaOnlyKeys(n), map[string]bool{
-		"logs": len(n.Logs) > 0, "cluster": n.Cluster != "", "config": len(n.Config) > 0, "config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
+		"logs": len(n.Logs) > 0, "cluster": n.Cluster != "", "config": len(n.Config) > 0,
+		"config-file": n.ConfigFile != "", "config-service": n.ConfigService != "", "listeners": len(n.Listeners) > 0,
 	})
 	if len(n.Cmd) == 0 || n.Cmd[0] == "" {
 		r.errorAt(path, "cmd is missing: the program that the node runs")
@@ -438,7 +451,11 @@ func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
 	}
 	if dropped := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString); n.OpenFiles != 0 && len(dropped) > 0 {
-		r.errorAt(path+".env", "variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _", dropped[0])
+		r.errorAt(
+			path+".env",
+			"variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _",
+			dropped[0],
+		)
 	}
 	if r.dir != "" && namesFileIn(r.dir, node.Cmd) {
 		var err error
@@ -454,7 +471,9 @@ func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 // namesFileIn reports whether a word of cmd is the relative path of a file in dir. Only such a command starts in dir.
 // Any other starts in its node's directory, because it runs as root and might serve or modify its working directory.
 func namesFileIn(dir string, cmd []string) bool {
-	words := strings.FieldsFunc(strings.Join(cmd, " "), func(r rune) bool { return strings.ContainsRune(" \t\n\"'=;&|<()", r) })
+	words := strings.FieldsFunc(strings.Join(cmd, " "), func(r rune) bool {
+		return strings.ContainsRune(" \t\n\"'=;&|<()", r)
+	})
 	return slices.ContainsFunc(slices.Concat(cmd, words), func(word string) bool {
 		info, err := os.Stat(filepath.Join(dir, word))
 		return err == nil && info.Mode().IsRegular() && !filepath.IsAbs(word)
@@ -483,7 +502,11 @@ func (r *resolver) resolveExposedPorts(path string, n FileNode, node *Node) {
 				r.errorAt(keyPath, "invalid security protocol %q%s", protocol, suggest(protocol, securityProtocols()))
 			}
 			if slices.Contains(node.Ports, uint16(e.Port)) {
-				r.errorAt(keyPath, "port %d is already used by another listener of the node: an exposed port gets its own listener", e.Port)
+				r.errorAt(
+					keyPath,
+					"port %d is already used by another listener of the node: an exposed port gets its own listener",
+					e.Port,
+				)
 			}
 		} else if protocol != "" {
 			r.errorAt(keyPath, "only a broker's exposed port has a protocol")

@@ -187,7 +187,8 @@ func (r *resolver) parseDuration(path, key string, text Text, fallback time.Dura
 	}
 	d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
 	if err != nil || d < time.Millisecond || d > longest {
-		r.errorAt(path+"."+key, "invalid %s %.100q: want a duration with a unit, from 1ms to 24h (examples: 500ms, 10s)", key, text)
+		r.errorAt(path+"."+key,
+			"invalid %s %.100q: want a duration with a unit, from 1ms to 24h (examples: 500ms, 10s)", key, text)
 		return time.Second
 	}
 	return d

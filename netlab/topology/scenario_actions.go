@@ -14,7 +14,8 @@ func (r *stepResolver) resolveAction(path string, f *FileStep, s *Step) {
 		r.resolveGroupAction(path, s)
 	case ActionStop, ActionStart, ActionKill, ActionRestart, ActionAwait, ActionPause, ActionResume:
 		isNotNode := func(name string) bool { return r.lab.NodeNamed(name) == nil }
-		if s.Action == ActionAwait && slices.ContainsFunc(s.Names, isNotNode) || slices.ContainsFunc(s.Names, r.isProgram) {
+		if s.Action == ActionAwait && slices.ContainsFunc(s.Names, isNotNode) ||
+			slices.ContainsFunc(s.Names, r.isProgram) {
 			r.resolveProgramAction(path, s)
 		} else {
 			r.resolveNodeAction(path, s)
@@ -100,7 +101,8 @@ func (r *stepResolver) resolveCutAction(path string, s *Step) {
 		return
 	}
 	a, b := min(s.Names[0], s.Names[1]), max(s.Names[0], s.Names[1])
-	if r.checkKnown(path, "node or subnet", a, r.memberNames()) && r.checkKnown(path, "node or subnet", b, r.memberNames()) &&
+	if r.checkKnown(path, "node or subnet", a, r.memberNames()) && r.checkKnown(path, "node or subnet",
+		b, r.memberNames()) &&
 		s.Action == ActionHeal && !r.cut[[2]string{a, b}] {
 		r.errorAt(path, "no earlier step has cut %s from %s", a, b)
 	}
@@ -137,7 +139,9 @@ func (r *stepResolver) resolveConfigAction(path string, configs map[string]map[s
 			r.errorAt(keyPath, "the config change is empty: want KEY: VALUE")
 		}
 		for _, key := range keysInFileOrder(r.resolver, keyPath, configs[node]) {
-			s.Configs = append(s.Configs, ConfigChange{r.position(keyPath + "." + key), node, key, string(configs[node][key])})
+			s.Configs = append(s.Configs, ConfigChange{
+				r.position(keyPath + "." + key), node, key, string(configs[node][key]),
+			})
 		}
 	}
 }
@@ -174,9 +178,12 @@ func (r *stepResolver) resolveQuota(path string, f *FileQuota) Quota {
 	const perIP, maxValue = "connection_creation_rate", 1 << 53
 	values := map[string]Text{
 		"producer_byte_rate": f.ProducerByteRate, "consumer_byte_rate": f.ConsumerByteRate,
-		"request_percentage": f.RequestPercentage, "controller_mutation_rate": f.ControllerMutationRate, perIP: f.ConnectionCreationRate,
+		"request_percentage": f.RequestPercentage, "controller_mutation_rate": f.ControllerMutationRate,
+		perIP: f.ConnectionCreationRate,
 	}
-	given := slices.DeleteFunc(naturalKeys(values), func(key string) bool { return values[key] == "" && !r.isWritten(path+"."+key) })
+	given := slices.DeleteFunc(naturalKeys(values), func(key string) bool {
+		return values[key] == "" && !r.isWritten(path+"."+key)
+	})
 	if len(given) == 0 {
 		r.errorAt(path, "the quota has no value: want one of %s", strings.Join(naturalKeys(values), ", "))
 	}
@@ -188,7 +195,8 @@ func (r *stepResolver) resolveQuota(path string, f *FileQuota) Quota {
 		case values[key] == "none":
 			q.Remove = append(q.Remove, key)
 		case !ok || n == 0:
-			r.errorAt(path+"."+key, "invalid %s %.100q: want a number above 0, or none to remove the quota", key, values[key])
+			r.errorAt(path+"."+key, "invalid %s %.100q: want a number above 0, or none to remove the quota",
+				key, values[key])
 		case n != math.Trunc(n) && key != "request_percentage" && key != "controller_mutation_rate":
 			r.errorAt(path+"."+key, "invalid %s %.100q: want a whole number", key, values[key])
 		case key == perIP && n > math.MaxInt32:
@@ -207,7 +215,8 @@ func (r *stepResolver) checkQuotaUser(path, name string) {
 	for _, u := range r.lab.Users {
 		known = append(known, u.Name, u.SASLName())
 	}
-	if hint := suggest(name, slices.Clone(known)); !slices.Contains(known, name) && strings.Contains(hint, "did you mean") {
+	if hint := suggest(name, slices.Clone(known)); !slices.Contains(known, name) &&
+		strings.Contains(hint, "did you mean") {
 		r.errorAt(path, "unknown user %.100q%s", name, hint)
 	}
 }

@@ -48,7 +48,8 @@ func (c *Clients) addAddress(text string, lab *Lab) error {
 	case c.Subnet == "":
 		c.Subnet, c.From = lab.Subnets[i].Name, netip.PrefixFrom(a, a.BitLen())
 	case c.Subnet != lab.Subnets[i].Name || a.Is6() != c.From.Addr().Is6():
-		return fmt.Errorf("%s differs from %s in subnet or address family: give it a group of its own", a, c.From.Addr())
+		return fmt.Errorf("%s differs from %s in subnet or address family: give it a group of its own",
+			a, c.From.Addr())
 	}
 	for range min(n, min(c.Count, maxClients)-len(c.Addresses)) {
 		c.Addresses = append(c.Addresses, a)

@@ -37,23 +37,42 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, c *Clients) {
 	}
 	if f.App == "" && !r.isWritten(path+".app") {
 		forEachSetKey(map[string]bool{
-			"real": f.Real != "", "version": f.Version != "", "group": f.Group != "", "properties": len(f.Properties) > 0, "subscribe": f.Subscribe != "",
+			"real": f.Real != "", "version": f.Version != "", "group": f.Group != "",
+			"properties": len(f.Properties) > 0, "subscribe": f.Subscribe != "",
 		}, func(key string) { r.errorAt(path+"."+key, "%s needs the key app, such as app: java-consumer", key) })
 		return
 	}
-	r.checkKnown(path+".app", "app", f.App, []string{"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer"})
-	forEachSetKey(map[string]bool{"behaviour": f.Behaviour != "", "reconnect": f.Reconnect != FileReconnect{}, "software": f.Software != "", "push": len(f.Push) > 0},
+	r.checkKnown(path+".app", "app", f.App, []string{
+		"java-producer", "java-consumer", "librdkafka-producer", "librdkafka-consumer",
+	})
+	forEachSetKey(map[string]bool{
+		"behaviour": f.Behaviour != "",
+		"reconnect": f.Reconnect != FileReconnect{},
+		"software":  f.Software != "",
+		"push":      len(f.Push) > 0,
+	},
 		func(key string) {
 			r.errorAt(path+"."+key, "the library of app decides %s: remove it, or remove app", key)
 		})
 	forEachSetKey(map[string]bool{"setup-timeout": f.SetupTimeout != "", "request-timeout": f.RequestTimeout != ""}, func(key string) {
 		r.errorAt(path+"."+key, "%s is for groups without app: set the library's own config under properties", key)
 	})
-	forEachSetKey(map[string]bool{"lifetime": f.Lifetime != "", "protocol": f.Protocol != "", "reauthenticate": f.Reauthenticate != "", "acks": f.Acks != ""},
+	forEachSetKey(map[string]bool{
+		"lifetime":       f.Lifetime != "",
+		"protocol":       f.Protocol != "",
+		"reauthenticate": f.Reauthenticate != "",
+		"acks":           f.Acks != "",
+	},
 		func(key string) {
-			r.errorAt(path+"."+key, "%s is for groups without app: replace app by keys such as behaviour: produce and reconnect: java", key)
+			r.errorAt(path+"."+key,
+				"%s is for groups without app: replace app by keys such as behaviour: produce and reconnect: java", key)
 		})
-	a := &App{Name: f.App, Version: f.Version, Properties: toStringMap(f.Properties), Places: map[string]Position{"version": r.position(path + ".version")}}
+	a := &App{
+		Name:       f.App,
+		Version:    f.Version,
+		Properties: toStringMap(f.Properties),
+		Places:     map[string]Position{"version": r.position(path + ".version")},
+	}
 	for key := range a.Properties {
 		a.Places["properties."+key] = r.position(path + ".properties." + key)
 	}
@@ -99,7 +118,8 @@ func (r *resolver) resolveAppLibrary(path string, f *FileClients, a *App) {
 		return
 	}
 	if !a.Java() {
-		r.errorAt(path+".version", "version chooses a release of the Java client: %s uses the installed confluent-kafka", a.Name)
+		r.errorAt(path+".version",
+			"version chooses a release of the Java client: %s uses the installed confluent-kafka", a.Name)
 	} else if a.Version, err = kafkahome.ParseVersion(f.Version); err != nil {
 		r.errorAt(path+".version", "%v", err)
 	}

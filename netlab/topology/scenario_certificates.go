@@ -31,7 +31,9 @@ type Certificate struct {
 
 func (r *stepResolver) resolveCertificateAction(path string, f *FileCertificate, s *Step) {
 	s.Names = []string{cmp.Or(f.User, f.Node)}
-	s.Certificate = Certificate{User: f.User, Node: f.Node, CA: FirstCA, ValidFor: r.parseDuration(path, "valid-for", f.ValidFor, 0)}
+	s.Certificate = Certificate{
+		User: f.User, Node: f.Node, CA: FirstCA, ValidFor: r.parseDuration(path, "valid-for", f.ValidFor, 0),
+	}
 	if f.CA != "" || r.isWritten(path+".ca") {
 		s.Certificate.CA = f.CA
 		r.checkName(path+".ca", f.CA)

@@ -24,7 +24,9 @@ func ReconnectPresets() []string { return []string{"never", "java", "librdkafka"
 
 func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Clients {
 	path := "clients." + name
-	c := Clients{At: r.position(path), Name: name, Count: f.Count, ClientID: cmp.Or(f.ClientID, name), Push: toStringMap(f.Push)}
+	c := Clients{
+		At: r.position(path), Name: name, Count: f.Count, ClientID: cmp.Or(f.ClientID, name), Push: toStringMap(f.Push),
+	}
 	if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,39}$`).MatchString(name) {
 		r.errorAt(path, "invalid group name %.100q: want at most 40 letters, digits, hyphens and underscores", name)
 	}
@@ -35,16 +37,19 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	if f.Rate != "" || r.isWritten(path+".rate") {
 		var ok bool
 		if c.Rate, ok = parseInRange(strings.TrimSuffix(string(f.Rate), "/s"), 0.001, maxClients); !ok {
-			r.errorAt(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)", f.Rate, maxClients)
+			r.errorAt(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)",
+				f.Rate, maxClients)
 		}
 	}
-	if c.Parallel = f.Parallel; (f.Parallel != 0 || r.isWritten(path+".parallel")) && (f.Parallel < 1 || f.Parallel > maxClients) {
+	if c.Parallel = f.Parallel; (f.Parallel != 0 || r.isWritten(path+".parallel")) &&
+		(f.Parallel < 1 || f.Parallel > maxClients) {
 		r.errorAt(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
 	}
 	r.resolveClientOrigin(path, f, &c, lab)
 	r.resolveClientTargets(path, f, &c, lab)
 	r.resolveExtraOriginTargets(path, &c, lab)
-	c.Protocol = cmp.Or(r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"), c.Listener.Protocol)
+	c.Protocol = cmp.Or(r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
+		c.Listener.Protocol)
 	r.resolveClientUser(path, f, &c, lab)
 	r.resolveClientApp(path, f, &c)
 	r.resolveClientBehaviour(path, f, &c, lab)
@@ -145,7 +150,8 @@ func (r *resolver) findClientListener(path, name string, broker *Node) (Listener
 		}
 		known = append(known, l.Name)
 	}
-	r.errorAt(path+".listener", "node %s has no listener %.100q%s", broker.Name, name, suggest(strings.ToUpper(name), known))
+	r.errorAt(path+".listener", "node %s has no listener %.100q%s",
+		broker.Name, name, suggest(strings.ToUpper(name), known))
 	return Listener{}, false
 }
 
@@ -161,7 +167,8 @@ func (r *resolver) resolveClientPort(path string, given, listenerPort uint16, no
 	case len(node.Ports) == 1:
 		return node.Ports[0]
 	default:
-		r.errorAt(path+".to", "port is missing: node %s listens on %v, and the listener's port is %d", node.Name, node.Ports, listenerPort)
+		r.errorAt(path+".to", "port is missing: node %s listens on %v, and the listener's port is %d",
+			node.Name, node.Ports, listenerPort)
 	}
 	return listenerPort
 }
@@ -180,7 +187,11 @@ func (r *resolver) resolveClientUser(path string, f *FileClients, c *Clients, la
 	case f.User == "" && sasl && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
 		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", c.Protocol, c.Listener.Name)
 	case f.User != "" && c.Listener.Protocol == "PLAINTEXT" && c.Protocol == "PLAINTEXT":
-		r.errorAt(path+".user", "listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener", c.Listener.Name)
+		r.errorAt(
+			path+".user",
+			"listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener",
+			c.Listener.Name,
+		)
 	case f.Password != "" && !sasl && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
 		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener", c.Listener.Name)
 	}
@@ -203,8 +214,10 @@ func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Client
 	records := c.Behaviour == "produce" || c.Behaviour == "consume"
 	requests := c.sendsRequests()
 	for key, unused := range map[string]bool{
-		"every": f.Every != "" && !requests, "topic": f.Topic != "" && !requests, "acks": f.Acks != "" && c.Behaviour != "produce",
-		"record-size": f.RecordSize != "" && c.Behaviour != "produce", "push": len(f.Push) > 0 && !requests && c.Behaviour != "idle",
+		"every": f.Every != "" && !requests, "topic": f.Topic != "" && !requests,
+		"acks":        f.Acks != "" && c.Behaviour != "produce",
+		"record-size": f.RecordSize != "" && c.Behaviour != "produce",
+		"push":        len(f.Push) > 0 && !requests && c.Behaviour != "idle",
 	} {
 		if unused {
 			r.errorAt(path+"."+key, "%s has no effect with %s", key, kind)
@@ -216,7 +229,8 @@ func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Client
 	}
 	switch {
 	case c.Behaviour == "half-sasl" && c.Broker != "" && !c.UsesSASL():
-		r.errorAt(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s", c.Listener.Name, c.Protocol)
+		r.errorAt(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s",
+			c.Listener.Name, c.Protocol)
 	case records && f.Topic == "":
 		r.errorAt(path+key, "%s needs a topic", kind)
 	case requests && f.Topic != "" && !slices.Contains(topics, f.Topic):
@@ -246,7 +260,8 @@ func (r *resolver) resolveClientSoftware(path, text string, c *Clients) {
 	const word = `([A-Za-z0-9](?:[A-Za-z0-9.-]{0,200}[A-Za-z0-9])?)`
 	m := regexp.MustCompile(`^` + word + `(?:[/: ]` + word + `)?$`).FindStringSubmatch(text)
 	if m == nil {
-		r.errorAt(path+".software", "invalid software %.100q: want NAME/VERSION in letters, digits, dots and hyphens (example: librdkafka/2.6.1)", text)
+		r.errorAt(path+".software",
+			"invalid software %.100q: want NAME/VERSION in letters, digits, dots and hyphens (example: librdkafka/2.6.1)", text)
 		return
 	}
 	c.Software, c.SoftwareVersion = m[1], cmp.Or(m[2], "unknown")
@@ -275,7 +290,8 @@ func (r *resolver) resolveReconnect(path string, f FileReconnect) Reconnect {
 	}
 	jitter, ok := parseInRange(number, 0, scale)
 	if !ok {
-		r.errorAt(path+".jitter", "invalid jitter %.100q: want 0%% to 100%%, or a fraction (examples: 20%%, 0.2)", f.Jitter)
+		r.errorAt(path+".jitter", "invalid jitter %.100q: want 0%% to 100%%, or a fraction (examples: 20%%, 0.2)",
+			f.Jitter)
 	}
 	c.Jitter = jitter / scale
 	return c
@@ -288,15 +304,19 @@ func (c *Clients) UsesSASL() bool {
 
 // resolveClientSASL resolves the keys mechanism, token-lifetime and reauthenticate.
 func (r *resolver) resolveClientSASL(path string, f *FileClients, c *Clients) {
-	c.Mechanism = r.optionalEnum(path, "mechanism", f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
+	c.Mechanism = r.optionalEnum(path, "mechanism",
+		f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 	c.NoReauth = r.optionalEnum(path, "reauthenticate", string(f.Reauthenticate), "true", "false") == "false"
 	switch c.TokenLifetime = r.parseDuration(path, "token-lifetime", f.TokenLifetime, 0); {
 	case c.TokenLifetime%time.Second != 0:
-		r.errorAt(path+".token-lifetime", "invalid token-lifetime %.100q: want whole seconds (examples: 5s, 1h)", f.TokenLifetime)
+		r.errorAt(path+".token-lifetime", "invalid token-lifetime %.100q: want whole seconds (examples: 5s, 1h)",
+			f.TokenLifetime)
 	case c.Mechanism != "" && f.Properties["sasl.mechanism"]+f.Properties["sasl.mechanisms"] != "":
 		r.errorAt(path+".mechanism", "the properties name a mechanism too: remove it there")
-	case c.Broker != "" && !strings.HasPrefix(c.Listener.Protocol, "SASL") && !c.UsesSASL() && (c.Mechanism != "" || c.NoReauth):
-		r.errorAt(path, "listener %s does not use SASL: remove mechanism and reauthenticate, or set listener", c.Listener.Name)
+	case c.Broker != "" && !strings.HasPrefix(c.Listener.Protocol, "SASL") && !c.UsesSASL() &&
+		(c.Mechanism != "" || c.NoReauth):
+		r.errorAt(path, "listener %s does not use SASL: remove mechanism and reauthenticate, or set listener",
+			c.Listener.Name)
 	}
 }
 

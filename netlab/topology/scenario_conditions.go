@@ -26,7 +26,8 @@ func (r *stepResolver) resolveChecks(path string, given map[string]Text, s *Step
 		for i := range conditions {
 			switch c := &conditions[i]; {
 			case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
-				r.errorAt(keyPath, "%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
+				r.errorAt(keyPath,
+					"%s is measured by client groups, and the file has none: programs count only in broker and kernel metrics", metric)
 			case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
 				r.errorAt(keyPath, "%s needs a node of kind broker or kafka", metric)
 			default:
@@ -43,7 +44,8 @@ func (r *stepResolver) parseConditions(path, metric, value string) []condition.C
 	items := strings.Split(value, ",")
 	if slices.ContainsFunc(items, func(item string) bool { return strings.IndexAny(strings.TrimSpace(item), "<>=!") != 0 }) {
 		if r.isWritten(path + "[1]") {
-			r.errorAt(path, "invalid list %.100q: each item needs an operator and a value without commas, as in %s", value, rangeExample)
+			r.errorAt(path, "invalid list %.100q: each item needs an operator and a value without commas, as in %s",
+				value, rangeExample)
 			return nil
 		}
 		items = []string{value}
@@ -53,7 +55,8 @@ func (r *stepResolver) parseConditions(path, metric, value string) []condition.C
 		c, err := r.scope.ParsePair(metric, item)
 		switch {
 		case err != nil && strings.TrimSpace(item) == "":
-			r.errorAt(path, "%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\", and numbers without commas", metric)
+			r.errorAt(path,
+				"%.100s has no value: write a condition that begins with > or ! in quotes, such as \"> 4s\", and numbers without commas", metric)
 			return nil
 		case err != nil:
 			r.errorAt(path, "%v", err)
@@ -66,7 +69,8 @@ func (r *stepResolver) parseConditions(path, metric, value string) []condition.C
 	case len(all) == 0:
 		r.errorAt(path, "%s is always true", first)
 	case !satisfiableByUnit(all):
-		r.errorAt(path, "no value of %s is %.100s: all conditions of a list must hold, as in %s", metric, strings.Join(items, " and "), rangeExample)
+		r.errorAt(path, "no value of %s is %.100s: all conditions of a list must hold, as in %s",
+			metric, strings.Join(items, " and "), rangeExample)
 	}
 	return all
 }
@@ -97,7 +101,9 @@ func satisfiable(all []condition.Condition) bool {
 			candidates = []float64{v - 1, v, v + 1}
 		}
 		for _, n := range candidates {
-			fails := func(c condition.Condition) bool { return c.Check(condition.Exactly(n, "")).Outcome != condition.Passed }
+			fails := func(c condition.Condition) bool {
+				return c.Check(condition.Exactly(n, "")).Outcome != condition.Passed
+			}
 			if n >= 0 && !slices.ContainsFunc(all, fails) {
 				return true
 			}
@@ -128,9 +134,12 @@ func (r *stepResolver) checkSubnetsAreUsed(steps []Step) {
 		for k := range checks {
 			c := &checks[k]
 			clients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
-			programs := slices.ContainsFunc(steps, func(s Step) bool { return s.Action.traits().Runs && slices.Contains(c.Subnets, s.Names[0]) })
+			programs := slices.ContainsFunc(steps, func(s Step) bool {
+				return s.Action.traits().Runs && slices.Contains(c.Subnets, s.Names[0])
+			})
 			if len(c.Subnets) > 0 && !clients && !programs {
-				text := c.Prefix + "." + c.Metric.Name + " is always 0: no client group or program is in subnet " + c.Prefix
+				text := c.Prefix + "." + c.Metric.Name +
+					" is always 0: no client group or program is in subnet " + c.Prefix
 				r.problems = append(r.problems, Problem{r.file, c.At.Line, c.At.Column, text})
 			}
 		}

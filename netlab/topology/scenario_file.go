@@ -10,9 +10,11 @@ type FileStep struct {
 	Disconnect Strings `json:"disconnect,omitempty"`
 	// How disconnect closes connections. vanish sends no packet. Default: fin.
 	How string `json:"how,omitempty" jsonschema:"enum=fin,enum=rst,enum=vanish"`
-	// Action: stop these nodes gracefully. Or send SIGTERM to these named programs, which must still run unless the step has status, wait for them, and check status and output.
+	// Action: stop these nodes gracefully. Or send SIGTERM to these named programs, which must still run unless the
+	// step has status, wait for them, and check status and output.
 	Stop Strings `json:"stop,omitempty"`
-	// Action: wait until these named programs or nodes have ended by themselves. A node needs status or output, and may already end in the step before.
+	// Action: wait until these named programs or nodes have ended by themselves. A node needs status or output, and may
+	// already end in the step before.
 	Await Strings `json:"await,omitempty"`
 	// Action: start these nodes, and wait until they listen.
 	Start Strings `json:"start,omitempty"`
@@ -22,7 +24,8 @@ type FileStep struct {
 	Restart Strings `json:"restart,omitempty"`
 	// What restart or start changes: the Kafka version, static configs, or the addresses.
 	With *FileNodeChange `json:"with,omitempty"`
-	// Action: freeze these nodes, as a long garbage collection does. The kernel still completes connections into their accept queues.
+	// Action: freeze these nodes, as a long garbage collection does. The kernel still completes connections into their
+	// accept queues.
 	Pause Strings `json:"pause,omitempty"`
 	// Action: let these paused nodes run again.
 	Resume Strings `json:"resume,omitempty"`
@@ -49,17 +52,20 @@ type FileStep struct {
 	// Action: run a program.
 	Exec FileExec `json:"exec,omitzero"`
 	// The exit status that stop, await or a foreground exec expects, from 0 to 255. Default: 0.
-	// That of a stopped exec node is checked only if the step has status or output, and that of an awaited node only with status.
+	// That of a stopped exec node is checked only if the step has status or output, and that of an awaited node only
+	// with status.
 	Status Text `json:"status,omitempty"`
 	// A regular expression that a line of the program's standard output or standard error must match.
 	Output string `json:"output,omitempty"`
-	// Wait until all of these conditions hold: METRIC: VALUE, METRIC: "OP VALUE", or a list such as METRIC: [">= 3", "<= 6"]. PROGRAM.prints: PATTERN waits for a new line of a named program.
+	// Wait until all of these conditions hold: METRIC: VALUE, METRIC: "OP VALUE", or a list such as METRIC: [">= 3",
+	// "<= 6"]. PROGRAM.prints: PATTERN waits for a new line of a named program.
 	Until map[string]Text `json:"until,omitempty"`
 	// How long until may wait, and how long exec, stop and await wait for a program or a node to end. Default: 30s.
 	Timeout Text `json:"timeout,omitempty"`
 	// Wait for this long, such as 10s.
 	For Text `json:"for,omitempty"`
-	// Conditions that must hold after the wait, written like those of until. PROGRAM.never-prints: PATTERN fails on a new line that matches.
+	// Conditions that must hold after the wait, written like those of until. PROGRAM.never-prints: PATTERN fails on a
+	// new line that matches.
 	Assert map[string]Text `json:"assert,omitempty"`
 }
 
@@ -101,6 +107,7 @@ type FileExec struct {
 	Cmd Strings `json:"cmd"`
 	// Additional environment variables.
 	Env map[string]Text `json:"env,omitempty"`
-	// true: continue while the program runs; it is stopped at the end of the scenario. Default: false, the step waits for its end.
+	// true: continue while the program runs; it is stopped at the end of the scenario. Default: false, the step waits
+	// for its end.
 	Background Text `json:"background,omitempty"`
 }

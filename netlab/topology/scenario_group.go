@@ -9,22 +9,26 @@ import (
 type FileClients struct {
 	// The number of clients. Each has one connection, unless the group has the key app.
 	Count int `json:"count" jsonschema:"minimum=1,maximum=1000000"`
-	// Each client is an application with the connections, routing and backoff of this library. It replaces behaviour and reconnect.
+	// Each client is an application with the connections, routing and backoff of this library. It replaces behaviour
+	// and reconnect.
 	App string `json:"app,omitempty" jsonschema:"enum=java-producer,enum=java-consumer,enum=librdkafka-producer,enum=librdkafka-consumer"`
 	// true: run the library of app itself, instead of a model of it. Default: false.
 	Real Text `json:"real,omitempty"`
 	// The release of Apache Kafka whose client a real Java application uses, such as 3.9 or 3.9.1. Default: 4.4.0.
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
-	// true: the consumers subscribe to the topic and share its partitions, instead of each assigning itself all. It implies real: true. Default: false.
+	// true: the consumers subscribe to the topic and share its partitions, instead of each assigning itself all. It
+	// implies real: true. Default: false.
 	Subscribe Text `json:"subscribe,omitempty"`
 	// The group.id of a consumer application. Default: the name of this client group.
 	Group string `json:"group,omitempty"`
 	// Client configs of an application, by the library's names. A model takes only those that it implements.
 	Properties map[string]Text `json:"properties,omitempty"`
 	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses.
-	// The name of subnets with a count spreads them over all of those, in both families. Default: the lab's only subnet.
+	// The name of subnets with a count spreads them over all of those, in both families. Default: the lab's only
+	// subnet.
 	From string `json:"from,omitempty"`
-	// Instead of from: the clients' addresses, used in turn. ADDRESS*N is an address N times. All are in one subnet and of one family.
+	// Instead of from: the clients' addresses, used in turn. ADDRESS*N is an address N times. All are in one subnet and
+	// of one family.
 	Addresses Strings `json:"addresses,omitempty"`
 	// The node or nodes to connect to: brokers, or an exec node such as a load balancer. Default: the brokers, evenly.
 	To Strings `json:"to,omitempty"`
@@ -36,7 +40,8 @@ type FileClients struct {
 	User string `json:"user,omitempty"`
 	// The SASL password to send. Default: the user's.
 	Password string `json:"password,omitempty"`
-	// The SASL mechanism. OAUTHBEARER uses unsecured tokens, and needs Apache Kafka. Default: the first of these that the listener has.
+	// The SASL mechanism. OAUTHBEARER uses unsecured tokens, and needs Apache Kafka. Default: the first of these that
+	// the listener has.
 	Mechanism string `json:"mechanism,omitempty" jsonschema:"enum=PLAIN,enum=SCRAM-SHA-256,enum=SCRAM-SHA-512,enum=OAUTHBEARER"`
 	// How long each OAUTHBEARER token is valid, in whole seconds. Default: 1h.
 	TokenLifetime Text `json:"token-lifetime,omitempty"`
@@ -46,11 +51,13 @@ type FileClients struct {
 	Protocol string `json:"protocol,omitempty" jsonschema:"enum=PLAINTEXT,enum=SSL,enum=SASL_PLAINTEXT,enum=SASL_SSL"`
 	// How long a client keeps a connection before it closes it and connects again. Default: no limit.
 	Lifetime Text `json:"lifetime,omitempty"`
-	// The acks of a produce client: 0, 1 or all. With 0 it gets no responses, so its records cannot be counted. Default: 1.
+	// The acks of a produce client: 0, 1 or all. With 0 it gets no responses, so its records cannot be counted.
+	// Default: 1.
 	Acks Text `json:"acks,omitempty"`
 	// First connection attempts per second, such as 200. Default: all at once.
 	Rate Text `json:"rate,omitempty"`
-	// The most clients that are in their first connection attempt at one time. The others start as these finish. Default: no limit.
+	// The most clients that are in their first connection attempt at one time. The others start as these finish.
+	// Default: no limit.
 	Parallel int `json:"parallel,omitempty" jsonschema:"minimum=1,maximum=1000000"`
 	// What a client does with its connection. Default: idle.
 	Behaviour string `json:"behaviour,omitempty" jsonschema:"enum=idle,enum=metadata,enum=produce,enum=consume,enum=silent,enum=half-hello,enum=half-sasl"`
@@ -66,11 +73,13 @@ type FileClients struct {
 	Software string `json:"software,omitempty"`
 	// Configs that each client pushes after it has authenticated (KIP-1324). {i} in a value is the client's number.
 	Push map[string]Text `json:"push,omitempty"`
-	// How a client reconnects: never, java, librdkafka, franz-go, or a mapping with backoff, max and jitter. Default: never.
+	// How a client reconnects: never, java, librdkafka, franz-go, or a mapping with backoff, max and jitter. Default:
+	// never.
 	Reconnect FileReconnect `json:"reconnect,omitzero"`
 	// How long one connection attempt may take, TLS and SASL included. Default: that of the reconnect preset, or 30s.
 	SetupTimeout Text `json:"setup-timeout,omitempty"`
-	// How long a client waits for a response before it closes its connection. Default: that of the reconnect preset, or 30s.
+	// How long a client waits for a response before it closes its connection. Default: that of the reconnect preset, or
+	// 30s.
 	RequestTimeout Text `json:"request-timeout,omitempty"`
 }
 
@@ -119,7 +128,8 @@ type Clients struct {
 	Software, SoftwareVersion string
 	Push                      map[string]string
 
-	// App is nil for clients with one connection each. Otherwise Behaviour is produce or consume, and Reconnect is not used.
+	// App is nil for clients with one connection each. Otherwise Behaviour is produce or consume, and Reconnect is not
+	// used.
 	App *App
 
 	Reconnect                    Reconnect

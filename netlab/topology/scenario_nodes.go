@@ -13,7 +13,8 @@ type FileNodeChange struct {
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
 	// For broker and kafka: server.properties keys to change. An empty value removes the key.
 	Config map[string]Text `json:"config,omitempty"`
-	// For one broker or kafka node: its new IP addresses. Its name resolves to them from now on, and packets to the old ones are dropped.
+	// For one broker or kafka node: its new IP addresses. Its name resolves to them from now on, and packets to the old
+	// ones are dropped.
 	Addresses Strings `json:"addresses,omitempty"`
 }
 
@@ -37,7 +38,9 @@ func (r *stepResolver) resolveNodeChange(path string, f *FileNodeChange, s *Step
 			r.errorAt(path, "with is for nodes of kind broker or kafka, and %s is of kind %s", name, n.Kind)
 		}
 		for _, key := range keysInFileOrder(r.resolver, path+".config", f.Config) {
-			s.Configs = append(s.Configs, ConfigChange{r.position(path + ".config." + key), name, key, string(f.Config[key])})
+			s.Configs = append(s.Configs, ConfigChange{
+				r.position(path + ".config." + key), name, key, string(f.Config[key]),
+			})
 		}
 	}
 	if len(f.Addresses) > 0 && s.Action.traits().Starts {
@@ -51,7 +54,8 @@ func (r *stepResolver) refusePaused(path string, s *Step) {
 	for _, name := range r.lab.nodeNames(func(n *Node) bool { return r.paused[n.Name] && n.Kind != Exec }) {
 		named := scope == action.NamedBrokers && slices.Contains(s.Names, name)
 		if named || scope == action.AllBrokers {
-			r.errorAt(path, "%s needs a response from node %s, which is paused in this step: resume it first", s.Action, name)
+			r.errorAt(path, "%s needs a response from node %s, which is paused in this step: resume it first",
+				s.Action, name)
 		}
 	}
 }

@@ -63,7 +63,8 @@ func (r *resolver) checkEphemeralPorts(path string, c *Clients) {
 	for _, o := range origins {
 		addresses := 1 << min(o.From.Addr().BitLen()-o.From.Bits(), 10)
 		if capacity := addresses * len(c.To) * ephemeralPorts; perOrigin > capacity {
-			r.errorAt(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses", perOrigin, formatPrefix(o.From), capacity)
+			r.errorAt(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses",
+				perOrigin, formatPrefix(o.From), capacity)
 			return
 		}
 	}

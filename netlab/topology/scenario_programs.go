@@ -64,7 +64,8 @@ func (r *stepResolver) resolveProgramAction(path string, s *Step) {
 			r.errorAt(path, "unknown program %.100q: no earlier exec step has a name, and it is not a node", name)
 		case !r.checkKnown(path, "program", name, naturalKeys(r.programs)):
 		case !r.programs[name]:
-			r.errorAt(path, "program %s has ended in an earlier step: %s needs one that runs with background: true", name, s.Action)
+			r.errorAt(path, "program %s has ended in an earlier step: %s needs one that runs with background: true",
+				name, s.Action)
 		default:
 			r.programs[name] = false
 		}
@@ -95,7 +96,11 @@ func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
 		return nil
 	case key == "":
 	case s.Program.Background:
-		r.errorAt(keyPath, "%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await", key)
+		r.errorAt(
+			keyPath,
+			"%s is checked when the program ends: give the program a name, and move %[1]s to a step with stop or await",
+			key,
+		)
 	case !s.Action.traits().ChecksExit:
 		r.errorAt(keyPath, "%s has no effect without stop, await or exec", key)
 	case s.Action == ActionStop && len(nonExecNodes) > 0:
@@ -109,7 +114,11 @@ func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
 func (r *resolver) compileLinePattern(path, pattern string) *regexp.Regexp {
 	re, err := regexp.Compile(pattern)
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		r.errorAt(path, "invalid output %.100q: %s; want a regular expression in RE2 syntax, with \\ before a literal ( [ * + or ?", pattern, invalid.Code)
+		r.errorAt(
+			path,
+			"invalid output %.100q: %s; want a regular expression in RE2 syntax, with \\ before a literal ( [ * + or ?",
+			pattern, invalid.Code,
+		)
 		return nil
 	}
 	var printable []byte
@@ -120,7 +129,8 @@ func (r *resolver) compileLinePattern(path, pattern string) *regexp.Regexp {
 	case strings.Contains(pattern, "\n") || strings.Contains(strings.ReplaceAll(pattern, `\\`, ""), `\n`):
 		r.errorAt(path, "output %.100q has a line break: it is matched against one line at a time", pattern)
 	case re.MatchString("") && re.Match(printable):
-		r.errorAt(path, "output %.100q matches every line: want text that the program prints, such as 'lost 0 records'", pattern)
+		r.errorAt(path, "output %.100q matches every line: want text that the program prints, such as 'lost 0 records'",
+			pattern)
 	}
 	return re
 }
@@ -133,7 +143,9 @@ const (
 
 // resolveOutputCheck resolves NAME.prints or NAME.never-prints, a condition on the new lines of a program's output.
 // isOutputCheck is false for any other metric.
-func (r *stepResolver) resolveOutputCheck(path, metric, pattern string, s *Step, isUntil bool) (checks []Check, isOutputCheck bool) {
+func (r *stepResolver) resolveOutputCheck(
+	path, metric, pattern string, s *Step, isUntil bool,
+) (checks []Check, isOutputCheck bool) {
 	i := strings.LastIndexByte(metric, '.')
 	name := metric[:max(i, 0)]
 	kind := metric[i+1:]

@@ -40,21 +40,26 @@ func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
 	return &stepResolver{
 		resolver: r, lab: lab, groups: groups,
 		scope: condition.Scope{
-			Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers(), Subnets: append(naturalKeys(r.generatedSubnets), lab.subnetNames()...),
+			Metrics: condition.ScenarioMetrics(), Groups: names, Nodes: lab.ClientBrokers(),
+			Subnets:       append(naturalKeys(r.generatedSubnets), lab.subnetNames()...),
 			AnyPercentile: true,
 		},
-		connected: map[string]bool{}, stopped: map[string]bool{}, paused: map[string]bool{}, programs: map[string]bool{},
-		cut: map[[2]string]bool{}, links: map[string]Link{}, moved: map[string][]netip.Addr{},
+		connected: map[string]bool{}, stopped: map[string]bool{}, paused: map[string]bool{},
+		programs: map[string]bool{},
+		cut:      map[[2]string]bool{}, links: map[string]Link{}, moved: map[string][]netip.Addr{},
 	}
 }
 
 func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 	s := Step{At: r.position(path)}
 	actions := map[Action]any{
-		ActionConnect: f.Connect, ActionDisconnect: f.Disconnect, ActionStop: f.Stop, ActionStart: f.Start, ActionKill: f.Kill,
+		ActionConnect: f.Connect, ActionDisconnect: f.Disconnect, ActionStop: f.Stop, ActionStart: f.Start,
+		ActionKill:    f.Kill,
 		ActionRestart: f.Restart, ActionCut: f.Cut, ActionHeal: f.Heal, ActionLink: f.Link, ActionConfig: f.Config,
-		ActionACLs: f.ACLs, ActionQuota: f.Quota, ActionExec: f.Exec, ActionAwait: f.Await, ActionPause: f.Pause, ActionResume: f.Resume,
-		ActionCertificate: f.Certificate, ActionTrust: f.Trust, ActionPassword: f.Password, ActionUsePassword: f.UsePassword,
+		ActionACLs: f.ACLs, ActionQuota: f.Quota, ActionExec: f.Exec, ActionAwait: f.Await, ActionPause: f.Pause,
+		ActionResume:      f.Resume,
+		ActionCertificate: f.Certificate, ActionTrust: f.Trust, ActionPassword: f.Password,
+		ActionUsePassword: f.UsePassword,
 	}
 	for _, a := range keysInFileOrder(r.resolver, path, actions) {
 		keyPath := path + "." + string(a)
@@ -83,8 +88,12 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 	s.Assert = r.resolveChecks(path+".assert", f.Assert, &s, false)
 	r.checkWait(path, f, &s)
 	silent := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
-	if slices.Contains(slices.Collect(maps.Values(r.paused)), true) && slices.ContainsFunc(slices.Concat(s.Until, s.Assert), silent) {
-		s.Warnings = []string{s.At.String() + ": clients that send no requests cannot notice pause: give them a behaviour such as metadata"}
+	if slices.Contains(slices.Collect(maps.Values(r.paused)), true) &&
+		slices.ContainsFunc(slices.Concat(s.Until, s.Assert), silent) {
+		s.Warnings = []string{
+			s.At.String() +
+				": clients that send no requests cannot notice pause: give them a behaviour such as metadata",
+		}
 	}
 	r.checkLength(path+".name", "name", f.Name)
 	s.Name = cmp.Or(strings.Join(strings.Fields(f.Name), " "), s.defaultName())
@@ -130,18 +139,24 @@ func (r *stepResolver) checkWait(path string, f *FileStep, s *Step) {
 	case traits.Connects && !waits && len(f.Assert) > 0:
 		r.errorAt(path+".assert", "assert would be checked before the clients have connected: add until or for")
 	case traits.Connects && len(s.Until) > 0 && !slices.ContainsFunc(s.Until, needsClients):
-		r.errorAt(path+".until", "until holds before a client has connected: wait for a condition such as connected, or use for")
+		r.errorAt(path+".until",
+			"until holds before a client has connected: wait for a condition such as connected, or use for")
 	case traits.Runs && !waitsForExit && !waits && len(f.Assert) > 0:
-		r.errorAt(path+".assert", "assert would be checked before the background program has done anything: add until or for")
-	case slices.ContainsFunc(s.Until, silent) && !slices.ContainsFunc(s.Until, func(c Check) bool { return !silent(c) && !holdsAtStart(c) }):
-		r.errorAt(path+".until", "clients that send no requests cannot notice %s: give them a behaviour such as metadata", s.Action)
+		r.errorAt(path+".assert",
+			"assert would be checked before the background program has done anything: add until or for")
+	case slices.ContainsFunc(s.Until, silent) && !slices.ContainsFunc(s.Until, func(c Check) bool {
+		return !silent(c) && !holdsAtStart(c)
+	}):
+		r.errorAt(path+".until",
+			"clients that send no requests cannot notice %s: give them a behaviour such as metadata", s.Action)
 	case waitsForExit || traits.TakesTime:
 		// These actions take time, so counters can change even without a wait.
 	case len(s.Until) > 0 && !slices.ContainsFunc(s.Until, func(c Check) bool { return !holdsAtStart(c) }):
 		r.errorAt(path+".until", "until holds at once, because counters start at 0 in each step: use for and assert")
 	case !waits:
 		if i := slices.IndexFunc(s.Assert, holdsAtStart); i >= 0 {
-			r.errorAt(path+".assert", "%s holds at once, because counters start at 0 in each step: add until or for", s.Assert[i].String())
+			r.errorAt(path+".assert", "%s holds at once, because counters start at 0 in each step: add until or for",
+				s.Assert[i].String())
 		}
 	}
 }

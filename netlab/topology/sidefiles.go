@@ -47,7 +47,9 @@ func (r *resolver) resolveSideFile(key, name string) string {
 
 // readJSONLines decodes each line of a JSON-lines file, and calls use with the value and a resolver that reports
 // problems at that line. It does nothing if path is "".
-func readJSONLines[T any](r *resolver, key, path string, limit int, use func(lineResolver *resolver, line int, value *T)) {
+func readJSONLines[T any](
+	r *resolver, key, path string, limit int, use func(lineResolver *resolver, line int, value *T),
+) {
 	if path == "" {
 		return
 	}

@@ -55,14 +55,19 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 	for _, name := range naturalKeys(users) {
 		add(r, "users."+name, name, users[name])
 	}
-	readJSONLines(r, "user-file", userFile, maxUserLines, func(res *resolver, _ int, u *userLine) { add(res, "", u.Name, u.FileUser) })
+	readJSONLines(r, "user-file", userFile, maxUserLines, func(res *resolver, _ int, u *userLine) {
+		add(res, "", u.Name, u.FileUser)
+	})
 	slices.SortFunc(all, func(a, b User) int { return compareNatural(a.Name, b.Name) })
 	return all
 }
 
 func (r *resolver) resolveUser(path, name string, u FileUser) User {
 	if !ValidUserName(name) {
-		r.errorAt(path, "user %q: want at most %d letters, digits and _ . @ - (the key login takes any other SASL user name)", name, maxNameLength)
+		r.errorAt(
+			path, "user %q: want at most %d letters, digits and _ . @ - (the key login takes any other SASL user name)",
+			name, maxNameLength,
+		)
 	}
 	if u.Login != "" && !ValidLogin(u.Login) {
 		r.errorAt(path+".login", "login %.100q: want at most %d bytes and no control characters", u.Login, maxLogin)

@@ -145,7 +145,8 @@ func (d *decoder) declareVars(root ast.Node, overrides map[string]string) {
 	for _, name := range naturalKeys(defaults) {
 		switch path := varsKey + "." + name; {
 		case !variableNamePattern.MatchString(name):
-			d.errorAt(path, "invalid variable name %.100q: want up to 64 letters, digits and _, and no digit first", name)
+			d.errorAt(path, "invalid variable name %.100q: want up to 64 letters, digits and _, and no digit first",
+				name)
 		case strings.HasPrefix(name, "BROKERLAB_"):
 			d.errorAt(path, "variable name %s is reserved, as are all that begin with BROKERLAB_", name)
 		case d.vars.occursIn(string(defaults[name])):
@@ -210,7 +211,8 @@ func (d *decoder) decodeCommand(e mappingEntry, dest reflect.Value, depth int) {
 		case referencePattern.FindString(arg) == arg:
 			args[i] = d.substitute(path, arg)
 		default:
-			d.rejectValue(path, "a variable in a cmd list must be a whole argument, as in [./app, --count, $pods]; or write cmd as one string")
+			d.rejectValue(path,
+				"a variable in a cmd list must be a whole argument, as in [./app, --count, $pods]; or write cmd as one string")
 		}
 	}
 }

@@ -38,13 +38,17 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		thaw()
 		Eventually(func() protocol.DescribeKernelResponseGauge {
 			g := s.Port(ctx, "SSL").Gauge
-			return protocol.DescribeKernelResponseGauge{Established: g.Established, Undecided: g.Undecided, TLS: g.TLS, Served: g.Served}
-		}).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(protocol.DescribeKernelResponseGauge{Established: adminCount}))
+			return protocol.DescribeKernelResponseGauge{
+				Established: g.Established, Undecided: g.Undecided, TLS: g.TLS, Served: g.Served,
+			}
+		}).WithContext(ctx).WithTimeout(30 * time.Second).
+			Should(Equal(protocol.DescribeKernelResponseGauge{Established: adminCount}))
 		after := s.Port(ctx, "SSL")
 		Expect(after.Gauge.Opened - before.Gauge.Opened).To(BeEquivalentTo(clients.Stats().Connected))
 		Expect(after.Gauge.Closed - before.Gauge.Closed).To(BeEquivalentTo(clients.Stats().Connected))
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Eventually(s.BrokerFiles).WithContext(ctx).WithTimeout(30*time.Second).Should(BeNumerically("<=", descriptors), "no socket is left open")
+		Eventually(s.BrokerFiles).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeNumerically("<=", descriptors), "no socket is left open")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -62,10 +66,14 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 			defer close(done)
 			Expect(clients.Add(ctx, fleet.Plan{Groups: []fleet.Group{g}})).To(Succeed())
 		}()
-		Eventually(func() int { return clients.Stats().Begun }).WithContext(ctx).WithTimeout(20 * time.Second).Should(Equal(100))
-		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Queue }).WithContext(ctx).WithTimeout(20*time.Second).
-			Should(And(BeNumerically(">", 20), BeNumerically("<=", 21+runtime.NumCPU())), "the queue holds its backlog plus one, and at most one more per CPU")
-		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Drops }).WithContext(ctx).WithTimeout(20 * time.Second).
+		Eventually(func() int { return clients.Stats().Begun }).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(Equal(100))
+		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Queue }).
+			WithContext(ctx).WithTimeout(20*time.Second).
+			Should(And(BeNumerically(">", 20), BeNumerically("<=", 21+runtime.NumCPU())),
+				"the queue holds its backlog plus one, and at most one more per CPU")
+		Eventually(func() int64 { return s.Listener(ctx, "PLAINTEXT").Drops }).
+			WithContext(ctx).WithTimeout(20 * time.Second).
 			Should(BeNumerically(">", 0))
 
 		By("the broker resumes and serves them all, and the overflows are counted")
@@ -76,7 +84,11 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Expect(port.Backlog).To(BeEquivalentTo(20))
 		Expect(port.AcceptQueue).To(BeZero())
 		Expect(port.Overflows).To(BeNumerically(">", 0))
-		report.Attach(report.Figure{Name: "dropped because the accept queue was full", Value: float64(port.Overflows), Note: "each client retries"})
+		report.Attach(report.Figure{
+			Name:  "dropped because the accept queue was full",
+			Value: float64(port.Overflows),
+			Note:  "each client retries",
+		})
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

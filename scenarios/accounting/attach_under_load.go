@@ -22,28 +22,34 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		program := stage.Listen(ctx, "[::]:0")
 		group := func(count int, host, sources string) fleet.Group {
 			return fleet.Group{
-				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), program.Port()), Protocol: fleet.Plaintext,
+				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), program.Port()),
+				Protocol:  fleet.Plaintext,
 				Behaviour: fleet.Silent, Source: fleet.Loopback(netip.MustParsePrefix(sources)),
 			}
 		}
-		existing := stage.NewFleet(ctx, group(stage.Scale(300), "127.0.0.1", "127.1.0.0/24"), group(stage.Scale(200), "::1", "::1/128"))
+		existing := stage.NewFleet(ctx, group(stage.Scale(300), "127.0.0.1", "127.1.0.0/24"),
+			group(stage.Scale(200), "::1", "::1/128"))
 		stage.AllUp(existing)
 
 		By("starting a churn of short connections")
 		churning := stage.NewFleet(ctx)
 		churnCtx, stop := context.WithCancel(ctx)
 		waitForChurn := suitekit.ChurnInBackground(churnCtx, churning, fleet.Churn{
-			Plan: fleet.Plan{Rate: 200, Groups: []fleet.Group{group(1, "127.0.0.1", "127.2.0.0/24"), group(1, "::1", "::1/128")}},
+			Plan: fleet.Plan{
+				Rate: 200, Groups: []fleet.Group{group(1, "127.0.0.1", "127.2.0.0/24"), group(1, "::1", "::1/128")},
+			},
 			Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST}, Seed: uint64(GinkgoRandomSeed()),
 		})
-		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", 20))
+		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(BeNumerically(">", 20))
 
 		By("attaching the counter during the churn")
 		begin := time.Now()
 		counter := stage.Attach(ctx, program)
 		took := time.Since(begin)
 		connected := churning.Stats().Connected
-		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).Should(BeNumerically(">", connected+20))
+		Eventually(func() int { return churning.Stats().Connected }).WithContext(ctx).WithTimeout(20 * time.Second).
+			Should(BeNumerically(">", connected+20))
 		stop()
 		waitForChurn()
 
@@ -56,7 +62,9 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		port := counter.Port(ctx, program)
 		report.Attach(report.Figure{Name: "time to attach", Value: float64(took.Milliseconds()), Unit: "ms"})
 		report.Attach(report.Figure{Name: "connections that existed before attaching", Value: float64(port.Seeded)})
-		report.Attach(report.Figure{Name: "connections lost while attaching", Value: float64(count) - float64(port.Established)})
+		report.Attach(report.Figure{
+			Name: "connections lost while attaching", Value: float64(count) - float64(port.Established),
+		})
 		Expect(port.Seeded).To(BeNumerically(">=", count))
 		Expect(port.Seeded + port.Opened - port.Closed).To(BeEquivalentTo(count))
 		Expect(counter.Sockets(ctx, program)).To(HaveLen(count))

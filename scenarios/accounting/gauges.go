@@ -13,11 +13,14 @@ import (
 
 var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func() {
 	It("returns to zero however clients disconnect, and closed equals opened", func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000", "socket.listen.backlog.size=4096"))
+		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connections.max.idle.ms=3000",
+			"socket.listen.backlog.size=4096"))
 		s.NeedKernel(ctx)
 
 		By("connecting clients of every kind to every listener")
-		users := map[string]string{"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice"}
+		users := map[string]string{
+			"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice",
+		}
 		var groups []fleet.Group
 		for listener, user := range users {
 			for _, prefix := range []string{"10.1.0.0/24", "fd00:1::/64"} {
@@ -47,7 +50,8 @@ var _ = Describe("Every gauge of the kernel's count", Label("accounting"), func(
 			Eventually(func() protocol.DescribeKernelResponseGauge {
 				g := s.Port(ctx, listener).Gauge
 				return protocol.DescribeKernelResponseGauge{
-					Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided, Unknown: g.Unknown, Served: g.Served, ServedTLS: g.ServedTLS,
+					Established: g.Established, TLS: g.TLS, Plaintext: g.Plaintext, Undecided: g.Undecided,
+					Unknown: g.Unknown, Served: g.Served, ServedTLS: g.ServedTLS,
 				}
 			}).WithContext(ctx).WithTimeout(40*time.Second).Should(Equal(protocol.DescribeKernelResponseGauge{
 				Established: adminCount, Plaintext: adminCount, Served: adminCount,

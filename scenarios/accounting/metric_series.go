@@ -17,7 +17,8 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		group := func(i int) fleet.Group {
 			g := s.Group("10.1.0.0/16", "PLAINTEXT", stage.Nobody, 1)
 			g.Source = s.Network("10.1.0.0/16").At(fmt.Sprintf("10.1.%d.%d", i/250, i%250+1))
-			g.ClientID, g.Software, g.SoftwareVersion = fmt.Sprintf("id-%d", i), fmt.Sprintf("tool-%d", i), fmt.Sprintf("%d.0", i)
+			g.ClientID, g.Software, g.SoftwareVersion = fmt.Sprintf("id-%d", i), fmt.Sprintf("tool-%d",
+				i), fmt.Sprintf("%d.0", i)
 			return g
 		}
 
@@ -38,6 +39,7 @@ var _ = Describe("The broker's metrics", Label("accounting"), stage.Needs(stage.
 		By("comparing the number of series")
 		after := s.Metrics(ctx)
 		const maxSoftwareNames = 100 // plus one series for all other names
-		Expect(len(after)-len(before)).To(BeNumerically("<=", maxSoftwareNames+16), "new series: only for software names and the first use of a reason or an API")
+		Expect(len(after)-len(before)).To(BeNumerically("<=",
+			maxSoftwareNames+16), "new series: only for software names and the first use of a reason or an API")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

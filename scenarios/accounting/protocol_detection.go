@@ -30,7 +30,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		send := func(p *stage.Program, host string, payload []byte, segment, count int) {
 			GinkgoHelper()
 			g := fleet.Group{
-				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), p.Port()), Protocol: fleet.Plaintext,
+				Count: count, Target: netip.AddrPortFrom(netip.MustParseAddr(host), p.Port()),
+				Protocol:  fleet.Plaintext,
 				Behaviour: fleet.Raw, Payload: payload, Segment: segment,
 			}
 			if payload == nil {
@@ -77,9 +78,12 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 
 		By("connecting 25 clients to each listener")
 		var groups []fleet.Group
-		users := map[string]string{"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice"}
+		users := map[string]string{
+			"PLAINTEXT": stage.Nobody, "SSL": "alice", "SASL_PLAINTEXT": "bob", "SASL_SSL": "alice",
+		}
 		for listener, user := range users {
-			groups = append(groups, s.Group("10.1.0.0/24", listener, user, 10), s.Group("fd00:1::/64", listener, user, 15))
+			groups = append(groups, s.Group("10.1.0.0/24", listener, user, 10),
+				s.Group("fd00:1::/64", listener, user, 15))
 		}
 		clients := s.Fleet(ctx, groups...)
 		stage.AllUp(clients)

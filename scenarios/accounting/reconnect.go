@@ -55,7 +55,8 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 	Eventually(func() bool {
 		now, _ := s.Overflows(ctx)
 		return now > overflows || reconnecting.Stats().Connected >= min(count, plan.Parallel)
-	}).WithContext(ctx).WithTimeout(20*time.Second).Should(BeTrue(), "the accept queue has overflowed, or holds every client that has started")
+	}).WithContext(ctx).WithTimeout(20*time.Second).
+		Should(BeTrue(), "the accept queue has overflowed, or holds every client that has started")
 	select {
 	case <-timer.C:
 	case <-ctx.Done():
@@ -64,19 +65,26 @@ func reconnectAfterRestart(ctx SpecContext, backlog, count int, frozenFor time.D
 	By("the broker resumes and serves them all")
 	thaw()
 	opening.Wait()
-	Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client reconnects")
+	Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).
+		Should(Equal(count), "every client reconnects")
 
 	overflowsAfter, dropsAfter := s.Overflows(ctx)
 	ready := reconnecting.Latencies()[fleet.ReadyLatency]
 	label := fmt.Sprintf("backlog %d: ", backlog)
 	result := reconnectResult{
-		overflows: overflowsAfter - overflows, drops: dropsAfter - drops, listenerDrops: s.Port(ctx, "PLAINTEXT").Overflows - listenerDrops,
-		p50: ready.ValueAtQuantile(50), p99: ready.ValueAtQuantile(99),
+		overflows: overflowsAfter - overflows, drops: dropsAfter - drops,
+		listenerDrops: s.Port(ctx, "PLAINTEXT").Overflows - listenerDrops,
+		p50:           ready.ValueAtQuantile(50), p99: ready.ValueAtQuantile(99),
 	}
 	report.Attach(report.Figure{Name: label + "ListenOverflows", Value: float64(result.overflows)})
 	report.Attach(report.Figure{Name: label + "ListenDrops", Value: float64(result.drops)})
 	report.Attach(report.Figure{Name: label + "time to reconnect, p50", Value: float64(result.p50 / 1000), Unit: "ms"})
-	report.Attach(report.Figure{Name: label + "time to reconnect, p99", Value: float64(result.p99 / 1000), Unit: "ms", Note: fmt.Sprintf("the broker was busy for %v", frozenFor)})
+	report.Attach(report.Figure{
+		Name:  label + "time to reconnect, p99",
+		Value: float64(result.p99 / 1000),
+		Unit:  "ms",
+		Note:  fmt.Sprintf("the broker was busy for %v", frozenFor),
+	})
 	report.Attach(report.NewLatency(label+"time to reconnect", ready))
 	GinkgoWriter.Printf("backlog %d: %+v\n", backlog, result)
 	return result
@@ -94,7 +102,8 @@ var _ = Describe("After a restart", Label("accounting"), func() {
 		Expect(result.drops).To(BeNumerically(">=", result.overflows))
 		// The namespace's counters can lose an increment to a concurrent one on the same CPU. The listener's counter
 		// cannot.
-		Expect(result.listenerDrops).To(BeNumerically(">=", result.overflows), "the listener's drops must include all overflows of its network namespace")
+		Expect(result.listenerDrops).To(BeNumerically(">=",
+			result.overflows), "the listener's drops must include all overflows of its network namespace")
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 
 	It("2,000 clients that reconnect, 300 at a time, do not overflow a backlog of 4,096", func(ctx SpecContext) {

@@ -39,7 +39,8 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 		Eventually(func() int64 { return s.Port(ctx, "PLAINTEXT").Gauge.Established }).
 			WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(adminCount))
 		after := s.Port(ctx, "PLAINTEXT")
-		Expect(after.Gauge.Opened-before.Opened).To(BeEquivalentTo(stats.Connected), "opened connections, kernel against clients (%d overflows)", after.Overflows)
+		Expect(after.Gauge.Opened-before.Opened).To(BeEquivalentTo(stats.Connected),
+			"opened connections, kernel against clients (%d overflows)", after.Overflows)
 		Expect(after.Gauge.Closed-before.Closed).To(BeEquivalentTo(stats.Connected), "closed")
 		Expect(s.Kernel(ctx).Lost).To(BeEmpty())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
@@ -67,14 +68,16 @@ var _ = Describe("The kernel's count", Label("accounting"), func() {
 
 		By("the kernel's and the broker's counts agree")
 		Eventually(s.Connections).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Eventually(func() int64 { return s.Port(ctx, "SSL").Gauge.Established }).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeZero())
+		Eventually(func() int64 { return s.Port(ctx, "SSL").Gauge.Established }).
+			WithContext(ctx).WithTimeout(30 * time.Second).Should(BeZero())
 		port := s.Port(ctx, "SSL")
 		Expect(port.Gauge.Opened).To(BeEquivalentTo(connected))
 		Expect(port.Gauge.Closed).To(BeEquivalentTo(connected))
 		Expect(port.Broker).NotTo(BeNil())
 		Expect(port.Broker.Accepted).To(BeNumerically("<=", connected), "some are gone before they are accepted")
 		Expect(port.Broker.Closed).To(Equal(port.Broker.Accepted))
-		Expect([]int64{port.Broker.Listed, port.Broker.Handshaking, port.Broker.Held, port.Broker.Queued}).To(HaveEach(BeZero()))
+		Expect([]int64{port.Broker.Listed, port.Broker.Handshaking, port.Broker.Held, port.Broker.Queued}).
+			To(HaveEach(BeZero()))
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 	}, SpecTimeout(stage.Within(2*time.Minute)))
 })

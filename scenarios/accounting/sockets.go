@@ -23,8 +23,9 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 
 		By("50 local clients connect and send a few bytes")
 		clients := stage.NewFleet(ctx, fleet.Group{
-			Count: 50, Target: program.Addr, Protocol: fleet.Plaintext, Behaviour: fleet.Raw, Payload: partialKafkaRequest(),
-			Source: fleet.Loopback(netip.MustParsePrefix("127.5.0.0/28")),
+			Count: 50, Target: program.Addr, Protocol: fleet.Plaintext, Behaviour: fleet.Raw,
+			Payload: partialKafkaRequest(),
+			Source:  fleet.Loopback(netip.MustParsePrefix("127.5.0.0/28")),
 		})
 		stage.AllUp(clients)
 
@@ -32,7 +33,9 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 		var sockets []broker.KernelSocket
 		Eventually(func() []broker.KernelSocket {
 			sockets = counter.Sockets(ctx, program)
-			return slices.DeleteFunc(slices.Clone(sockets), func(socket broker.KernelSocket) bool { return socket.BytesIn == 0 })
+			return slices.DeleteFunc(slices.Clone(sockets), func(socket broker.KernelSocket) bool {
+				return socket.BytesIn == 0
+			})
 		}).WithContext(ctx).WithTimeout(20 * time.Second).Should(HaveLen(50))
 		Expect(remoteAddresses(sockets)).To(ConsistOf(suitekit.LocalAddresses(clients.Up())))
 		for _, socket := range sockets {
@@ -41,7 +44,8 @@ var _ = Describe("The kernel's list of sockets", Label("accounting"), func() {
 			Expect(socket.BytesIn).To(BeEquivalentTo(len(partialKafkaRequest())))
 			Expect(socket.BytesOut).To(BeZero())
 		}
-		Expect(counter.Port(ctx, program).Established).To(BeEquivalentTo(50), "each connection counts once, not once per end")
+		Expect(counter.Port(ctx, program).Established).
+			To(BeEquivalentTo(50), "each connection counts once, not once per end")
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("separates IPv4 from IPv6 clients on a dual-stack listener", func(ctx SpecContext) {

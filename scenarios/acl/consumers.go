@@ -25,7 +25,8 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		Expect(producer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
 
 		By("a consumer on the allowed host reads and commits")
-		consumer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+		consumer := s.Client(net4, "10.1.7.0",
+			"SASL_PLAINTEXT", "alice", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 
@@ -38,7 +39,9 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		Expect(alice.errorCodes(ctx, heartbeatProbe("billing"))).To(Equal(onlyFirstHostGets(kerr.UnknownMemberID.Code)))
 		Expect(alice.errorCodes(ctx, offsetFetchProbe("billing"))).To(Equal(onlyFirstHostGets(noError)))
 		Expect(alice.errorCodes(ctx, describeGroupProbe("billing"))).To(Equal(onlyFirstHostGets(noError)))
-		Expect(alice.errorCodes(ctx, joinGroupProbe("other"))).To(Equal(map[string]int16{"10.1.7.0": kerr.GroupAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, joinGroupProbe("other"))).To(Equal(map[string]int16{
+			"10.1.7.0": kerr.GroupAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code,
+		}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("with the consumer protocol admits members only from an allowed host, and only for topics that they may describe", func(ctx SpecContext) {
@@ -53,14 +56,18 @@ var _ = Describe("A consumer group", Label("acl"), func() {
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 
 		By("joining from the allowed host and from another")
-		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "orders"))).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "orders"))).
+			To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
 		if isEarlyAccess() {
-			report.Attach(report.Unchecked("DESCRIBE on subscribed topics: " + stage.Target().Title() + " has only an early-access consumer protocol (KIP-848)"))
+			report.Attach(report.Unchecked("DESCRIBE on subscribed topics: " + stage.Target().Title() +
+				" has only an early-access consumer protocol (KIP-848)"))
 			return
 		}
 
 		By("subscribing to a topic without DESCRIBE")
-		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "secret"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, consumerHeartbeatProbe("billing", "secret"))).To(Equal(map[string]int16{
+			"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.GroupAuthorizationFailed.Code,
+		}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
@@ -99,8 +106,8 @@ func consumerHeartbeatProbe(group, topic string) probe {
 	return probe{req, typedCode(func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })}
 }
 
-// isEarlyAccess reports whether the target is Kafka 3, where the consumer protocol is off by default and has only version 0.
-// Kafka 3.9.1 also admits a member that subscribes to a topic without DESCRIBE.
+// isEarlyAccess reports whether the target is Kafka 3, where the consumer protocol is off by default and has only
+// version 0. Kafka 3.9.1 also admits a member that subscribes to a topic without DESCRIBE.
 func isEarlyAccess() bool {
 	return stage.Target().IsKafka() && kafkahome.Before(stage.Target().Kafka, 4, 0)
 }

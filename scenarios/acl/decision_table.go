@@ -15,16 +15,24 @@ type decisionTable struct{ rows [][]string }
 
 // check sends the probe from every address, adds a row to the table, and fails the spec unless exactly the addresses in
 // want are allowed.
-func (table *decisionTable) check(ctx context.Context, description string, clients *userClients, p probe, want ...string) {
+func (table *decisionTable) check(
+	ctx context.Context, description string, clients *userClients, p probe, want ...string,
+) {
 	GinkgoHelper()
 	got := clients.allowedAddresses(ctx, p)
-	table.rows = append(table.rows, []string{description, strings.Join(clients.addresses, " "), strings.Join(want, " "), strings.Join(got, " ")})
+	table.rows = append(table.rows, []string{
+		description, strings.Join(clients.addresses, " "), strings.Join(want, " "), strings.Join(got, " "),
+	})
 	Expect(got).To(ConsistOf(asAny(want)...), "%s: the allowed addresses among %v", description, clients.addresses)
 }
 
 // attach adds the table to the report.
 func (table *decisionTable) attach() {
-	report.Attach(report.Table{Name: "decisions", Columns: []string{"ACLs and request", "sent from", "expected to be allowed", "allowed by the broker"}, Rows: table.rows})
+	report.Attach(report.Table{
+		Name:    "decisions",
+		Columns: []string{"ACLs and request", "sent from", "expected to be allowed", "allowed by the broker"},
+		Rows:    table.rows,
+	})
 }
 
 func asAny(texts []string) []any {

@@ -21,9 +21,12 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		cluster.Name = "cluster"
 		good := []string{"10.0.0.5", "10.0.0.05", "badhost", "10.0.0.1-10.0.0.9"}
 		results := s.Create(ctx, append([]acl.Binding{cluster}, bindingsForHosts(good...)...)...)
-		Expect(results[0]).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster"}))
+		Expect(results[0]).To(Equal(stage.Refusal{
+			Code: kerr.InvalidRequest.Code, Text: "The only valid name for the CLUSTER resource is kafka-cluster",
+		}))
 		Expect(results[1:]).To(HaveEach(stage.Refusal{}))
-		Expect(s.Create(ctx, bindingsForHosts(good[0], good[0])...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+		Expect(s.Create(ctx, bindingsForHosts(good[0], good[0])...)).
+			To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
 
 		By("each valid host is stored as it was written")
 		for _, host := range good {
@@ -37,9 +40,12 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 
 		By("invalid notations are refused")
 		refusals := map[string]string{
-			"0010.0.0.0/8": "Could not parse [0010.0.0.0/8]", "10.0.0.0/33": "Value [33] not in range [0,32]", "10.0.0.0/-1": "Could not parse [10.0.0.0/-1]",
-			"256.0.0.0/8": "Value [256] not in range [0,255]", "10.0.0.0/": "Could not parse [10.0.0.0/]", "/": "Could not parse [/]", "10.0.0.0/ 8": "Could not parse [10.0.0.0/ 8]",
-			"10.0.0.0/8/8": "Could not parse [10.0.0.0/8/8]", "example.com/24": "Could not parse [example.com/24]", "10.0.0.0/255.0.0.0": "Could not parse [10.0.0.0/255.0.0.0]",
+			"0010.0.0.0/8": "Could not parse [0010.0.0.0/8]", "10.0.0.0/33": "Value [33] not in range [0,32]",
+			"10.0.0.0/-1": "Could not parse [10.0.0.0/-1]",
+			"256.0.0.0/8": "Value [256] not in range [0,255]", "10.0.0.0/": "Could not parse [10.0.0.0/]",
+			"/": "Could not parse [/]", "10.0.0.0/ 8": "Could not parse [10.0.0.0/ 8]",
+			"10.0.0.0/8/8": "Could not parse [10.0.0.0/8/8]", "example.com/24": "Could not parse [example.com/24]",
+			"10.0.0.0/255.0.0.0":    "Could not parse [10.0.0.0/255.0.0.0]",
 			"2001:db8::/129":        "Could not parse [2001:db8::/129] - prefix length must be between 0 and 128",
 			"2001:db8::/":           "Could not parse [2001:db8::/] - invalid prefix length",
 			"::ffff:192.168.1.0/24": "Could not parse [::ffff:192.168.1.0] - not an IPv6 address",
@@ -47,11 +53,16 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 			"g::/32":                "Could not parse [g::]", "[::1]:80/64": "Could not parse [[::1]:80]",
 		}
 		for host, reason := range refusals {
-			Expect(s.Create(ctx, bindingsForHosts(host)...)).To(Equal([]stage.Refusal{{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason}}), "%q", host)
+			Expect(s.Create(ctx, bindingsForHosts(host)...)).To(Equal([]stage.Refusal{
+				{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '" + host + "': " + reason},
+			}), "%q", host)
 		}
 
 		By("valid notations are accepted")
-		good := []string{"10.0.0.0/8", "10.0.0.5/8", "010.0.0.0/08", "2001:db8::/32", "2001:000000db8::/032", "::192.168.1.0/24", "::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9"}
+		good := []string{
+			"10.0.0.0/8", "10.0.0.5/8", "010.0.0.0/08", "2001:db8::/32", "2001:000000db8::/032", "::192.168.1.0/24",
+			"::/0", "fe80::1%1/64", "[2001:db8::]/32", "2001:db8::/+64", "badhost", "10.0.0.1-10.0.0.9",
+		}
 		for i, r := range s.Create(ctx, bindingsForHosts(good...)...) {
 			Expect(r).To(Equal(stage.Refusal{}), good[i])
 		}
@@ -68,7 +79,8 @@ var _ = Describe("CreateAcls", Label("acl"), func() {
 		}
 		s.Revoke(ctx, "allow alice READ Topic:orders from 10.0.0.0/8")
 		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
-		Expect(s.Create(ctx, append(bindingsForHosts("10.0.0.5/8"), bindingsForHosts("10.0.0.5/8")...)...)).To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
+		Expect(s.Create(ctx, append(bindingsForHosts("10.0.0.5/8"), bindingsForHosts("10.0.0.5/8")...)...)).
+			To(Equal([]stage.Refusal{{}, {}}), "creating an existing ACL succeeds")
 		Expect(describeHosts(ctx, s, "10.0.0.5/8")).To(HaveLen(1))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -23,7 +23,8 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 		outside := []string{"10.1.7.63", "10.1.7.128", "10.1.6.65"}
 		alice := connectFrom(ctx, s, net4, "alice", append(inside, outside...)...)
 		bob := connectFrom(ctx, s, net4, "bob", inside...)
-		probes := supportedProbes(fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"), createTopicProbe("orders"), joinGroupProbe("g"), idempotenceProbe(), listConnectionsProbe())
+		probes := supportedProbes(fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"),
+			createTopicProbe("orders"), joinGroupProbe("g"), idempotenceProbe(), listConnectionsProbe())
 		allDecisions := func() []map[string]int16 {
 			GinkgoHelper()
 			var all []map[string]int16
@@ -43,6 +44,7 @@ var _ = Describe("Fifty ACLs for single hosts", Label("acl"), stage.Needs(stage.
 		s.Revoke(ctx, hostRules...)
 		Expect(allDecisions()).To(Equal(before))
 		Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(inside))
-		reportDecisionCount(2*len(probes)*(len(alice.addresses)+len(bob.addresses)), "every request from every address, before and after")
+		reportDecisionCount(2*len(probes)*(len(alice.addresses)+len(bob.addresses)),
+			"every request from every address, before and after")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

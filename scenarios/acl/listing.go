@@ -22,7 +22,10 @@ func supportedProbes(all ...probe) []probe {
 
 // listConnectionsProbe sends ListClientConnections (KIP-1329). It needs DESCRIBE on the cluster.
 func listConnectionsProbe() probe {
-	return probe{protocol.NewPtrListClientConnectionsRequest(), typedCode(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode })}
+	return probe{
+		protocol.NewPtrListClientConnectionsRequest(),
+		typedCode(func(r *protocol.ListClientConnectionsResponse) int16 { return r.ErrorCode }),
+	}
 }
 
 var _ = Describe("Listing connections", Label("acl"), func() {
@@ -43,7 +46,11 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 			{"DESCRIBE for one host", []string{"allow alice DESCRIBE Cluster from 10.1.7.0"}, []string{"10.1.7.0"}},
 			{"ALTER implies it", []string{"allow alice ALTER Cluster from 10.1.8.0"}, []string{"10.1.8.0"}},
 			{"ALL", []string{"allow alice ALL Cluster"}, both},
-			{"DENY DESCRIBE overrides ALTER", []string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0"}, []string{"10.1.8.0"}},
+			{
+				"DENY DESCRIBE overrides ALTER",
+				[]string{"allow alice ALTER Cluster", "deny alice DESCRIBE Cluster from 10.1.7.0"},
+				[]string{"10.1.8.0"},
+			},
 			{"DENY ALTER leaves DESCRIBE", []string{"allow alice DESCRIBE Cluster", "deny alice ALTER Cluster"}, both},
 			{"CREATE does not imply it", []string{"allow alice CREATE Cluster"}, nil},
 			{"DESCRIBE for another principal", []string{"allow bob DESCRIBE Cluster"}, nil},
@@ -57,7 +64,8 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 				Expect(err).NotTo(HaveOccurred())
 				list := resp.(*protocol.ListClientConnectionsResponse) //nolint:forcetypeassert // the response type matches the request
 				if list.ErrorCode != 0 {
-					Expect(list.ErrorCode).To(BeEquivalentTo(kerr.ClusterAuthorizationFailed.Code), "%s from %s", test.name, address)
+					Expect(list.ErrorCode).To(BeEquivalentTo(kerr.ClusterAuthorizationFailed.Code), "%s from %s",
+						test.name, address)
 					Expect(list.Connections).To(BeEmpty(), "%s from %s", test.name, address)
 					continue
 				}
@@ -68,9 +76,11 @@ var _ = Describe("Listing connections", Label("acl"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("is allowed for a super user from any address despite DENY ACLs, like every other request", func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin; "+stage.Anonymous), stage.Subnet(net4))
+		s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin; "+stage.Anonymous),
+			stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*", "deny * ALL TransactionalId:*",
+		s.Grant(ctx, "deny * ALL Topic:*", "deny admin ALL Topic:orders", "deny * ALL Cluster", "deny * ALL Group:*",
+			"deny * ALL TransactionalId:*",
 			"allow alice ALL Topic:orders")
 		admin := connectFrom(ctx, s, net4, "admin", "10.1.7.0", "10.1.8.0")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")

@@ -59,7 +59,9 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		expectCIDRRefused := func() {
 			GinkgoHelper()
 			Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "", "10.1.8.0", "badhost", "*")...)).To(Equal([]stage.Refusal{
-				unsupported, unsupported, {Code: kerr.InvalidRequest.Code, Text: "Host pattern cannot be null or empty"}, {}, {}, {},
+				unsupported, unsupported, {
+					Code: kerr.InvalidRequest.Code, Text: "Host pattern cannot be null or empty",
+				}, {}, {}, {},
 			}))
 			s.Revoke(ctx, "allow alice READ Topic:orders from *")
 			Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal([]string{"10.1.8.0"}))
@@ -73,7 +75,9 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		By("they are accepted after the upgrade to 4.4-IV1")
 		Expect(codeOnly(setLevel(ctx, s, 32, upgrade))).To(BeZero())
 		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24", "bad/path", "10.1.7.1")...)).To(Equal([]stage.Refusal{
-			{}, {Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation 'bad/path': Could not parse [bad/path]"}, {},
+			{}, {
+				Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation 'bad/path': Could not parse [bad/path]",
+			}, {},
 		}), "the valid ACLs of a request with an invalid one are created")
 		Expect(alice.allowedAddresses(ctx, fetchProbe("orders"))).To(Equal(alice.addresses))
 		stage.AllUp(alice.fleet)
@@ -86,13 +90,17 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 			for _, level := range []int16{32, 31, 30, 29, 7} {
 				code, text := setLevel(ctx, s, level, safeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
-				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix), HaveSuffix("Refusing to perform the requested downgrade because it might delete metadata information.")))
+				Expect(text).
+					To(And(HavePrefix(downgradeRefusedPrefix),
+						HaveSuffix("Refusing to perform the requested downgrade because it might delete metadata information.")))
 				code, text = setLevel(ctx, s, level, unsafeDowngrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
-				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix), HaveSuffix("Unsafe metadata downgrade is not supported in this version.")))
+				Expect(text).To(And(HavePrefix(downgradeRefusedPrefix),
+					HaveSuffix("Unsafe metadata downgrade is not supported in this version.")))
 				code, text = setLevel(ctx, s, level, upgrade)
 				Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code), "to %d", level)
-				Expect(text).To(ContainSubstring("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."))
+				Expect(text).
+					To(ContainSubstring("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade."))
 			}
 		}
 
@@ -115,7 +123,8 @@ var _ = Describe("metadata.version", Label("acl"), stage.Needs(stage.Ranges), fu
 		Expect(codeOnly(setLevel(ctx, s, 30, safeDowngrade))).To(BeZero())
 		code, _ := setLevel(ctx, s, 29, safeDowngrade)
 		Expect(code).To(BeEquivalentTo(kerr.InvalidUpdateVersion.Code))
-		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24")...)).To(Equal([]stage.Refusal{{Code: kerr.UnsupportedVersion.Code, Text: cidrUnsupportedText}}))
+		Expect(s.Create(ctx, bindingsForHosts("10.1.7.0/24")...)).
+			To(Equal([]stage.Refusal{{Code: kerr.UnsupportedVersion.Code, Text: cidrUnsupportedText}}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 

@@ -28,9 +28,14 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 				"allow bob DESCRIBE Topic:new* from *", "allow bob CREATE Cluster from "+bobHost)
 
 			By("auto-creation by Metadata, with CREATE from " + aliceHost + " and " + bobHost)
-			Expect(alice.errorCodes(ctx, metadataProbe("secret", true))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
-			Expect(metadataCode("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code), "a refused request creates nothing")
-			Expect(alice.errorCodes(ctx, metadataProbe("new-1"+suffix, false))).To(Equal(map[string]int16{"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code}))
+			Expect(alice.errorCodes(ctx, metadataProbe("secret", true))).To(Equal(map[string]int16{
+				"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code,
+			}))
+			Expect(metadataCode("secret")).To(BeEquivalentTo(kerr.UnknownTopicOrPartition.Code),
+				"a refused request creates nothing")
+			Expect(alice.errorCodes(ctx, metadataProbe("new-1"+suffix, false))).To(Equal(map[string]int16{
+				"10.1.8.0": kerr.UnknownTopicOrPartition.Code, "10.1.7.0": kerr.UnknownTopicOrPartition.Code,
+			}))
 			// the denied address goes first, while the topic does not exist
 			codes := alice.errorCodes(ctx, metadataProbe("new-1"+suffix, true))
 			Expect(codes["10.1.8.0"]).To(BeEquivalentTo(kerr.TopicAuthorizationFailed.Code))
@@ -41,9 +46,13 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 			Expect(isDenied(codes["10.1.8.0"])).To(BeFalse())
 
 			By("CreateTopics")
-			Expect(alice.errorCodes(ctx, createTopicProbe("new-3"+suffix))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": noError}))
-			Expect(alice.errorCodes(ctx, createTopicProbe("other"+suffix))).To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code}))
-			Expect(bob.errorCodes(ctx, createTopicProbe("other"+suffix))).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": noError}))
+			Expect(alice.errorCodes(ctx, createTopicProbe("new-3"+suffix))).
+				To(Equal(map[string]int16{"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": noError}))
+			Expect(alice.errorCodes(ctx, createTopicProbe("other"+suffix))).To(Equal(map[string]int16{
+				"10.1.8.0": kerr.TopicAuthorizationFailed.Code, "10.1.7.0": kerr.TopicAuthorizationFailed.Code,
+			}))
+			Expect(bob.errorCodes(ctx, createTopicProbe("other"+suffix))).
+				To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": noError}))
 			s.RevokeAll(ctx)
 		}
 
@@ -62,11 +71,15 @@ var _ = Describe("A missing topic", Label("acl"), func() {
 
 		By("existing and missing topics get the same error")
 		for _, p := range []probe{describeTopicProbe("there"), describeTopicProbe("missing"), produceProbe("there"), produceProbe("missing"), fetchProbe("there"), fetchProbe("missing")} {
-			Expect(alice.errorCodes(ctx, p)).To(Equal(map[string]int16{"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))
+			Expect(alice.errorCodes(ctx, p)).To(Equal(map[string]int16{
+				"10.1.7.0": kerr.TopicAuthorizationFailed.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code,
+			}))
 		}
 
 		By("only a client with DESCRIBE learns that a topic is missing")
-		Expect(alice.errorCodes(ctx, describeTopicProbe("gone"))).To(Equal(map[string]int16{"10.1.7.0": kerr.UnknownTopicOrPartition.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, describeTopicProbe("gone"))).To(Equal(map[string]int16{
+			"10.1.7.0": kerr.UnknownTopicOrPartition.Code, "10.1.8.0": kerr.TopicAuthorizationFailed.Code,
+		}))
 
 		By("a request for all topics returns only those with DESCRIBE")
 		all := kmsg.NewPtrMetadataRequest()

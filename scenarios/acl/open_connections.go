@@ -87,8 +87,10 @@ var _ = Describe("An ACL change", Label("acl"), func() {
 			By("removing the ACL and producing a record: the fetch returns, and the next is denied")
 			s.Revoke(ctx, rule)
 			Expect(producer.errorCodes(ctx, produceProbe("orders"))).To(HaveKeyWithValue("10.1.9.1", int16(noError)))
-			Eventually(fetchDone).WithContext(ctx).WithTimeout(15*time.Second).Should(Receive(Not(HaveOccurred())), rule)
-			Expect(alice.errorCodes(ctx, fetchProbe("orders"))).To(HaveKeyWithValue("10.1.7.1", kerr.TopicAuthorizationFailed.Code), rule)
+			Eventually(fetchDone).WithContext(ctx).WithTimeout(15*time.Second).
+				Should(Receive(Not(HaveOccurred())), rule)
+			Expect(alice.errorCodes(ctx, fetchProbe("orders"))).To(HaveKeyWithValue("10.1.7.1",
+				kerr.TopicAuthorizationFailed.Code), rule)
 		}
 
 		check("allow alice READ Topic:orders from 10.1.7.1")

@@ -16,7 +16,8 @@ const noError = 0
 // isDenied reports whether code is one of Kafka's authorization errors.
 func isDenied(code int16) bool {
 	return slices.Contains([]int16{
-		kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.TransactionalIDAuthorizationFailed.Code,
+		kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code,
+		kerr.TransactionalIDAuthorizationFailed.Code,
 	}, code)
 }
 

@@ -19,24 +19,30 @@ var _ = Describe("A producer", Label("acl"), func() {
 
 		By("a producer on the allowed host writes, and one on another host is denied")
 		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"))
-		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr()).NotTo(HaveOccurred())
+		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr()).
+			NotTo(HaveOccurred())
 		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
-		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.RecordRetries(0))
+		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
+			kgo.RecordRetries(0))
 		Expect(deniedProducer.ProduceSync(ctx, kgo.StringRecord("c")).FirstErr()).To(Or(
 			MatchError(kerr.TopicAuthorizationFailed), MatchError(kerr.ClusterAuthorizationFailed)))
 		Expect(s.EndOffset(ctx, "orders", 0)).To(BeEquivalentTo(2))
 
 		By("only the allowed host gets a producer ID")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, idempotenceProbe())).
+			To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
 
 		By("a DENY for all topics takes that away")
 		s.Grant(ctx, "deny alice WRITE Topic:* from 10.1.7.0")
-		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{
+			"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": kerr.ClusterAuthorizationFailed.Code,
+		}))
 
 		By("IDEMPOTENT_WRITE on the cluster is enough for the other host")
 		s.Grant(ctx, "allow alice IDEMPOTENT_WRITE Cluster from 10.1.8.0")
-		Expect(alice.errorCodes(ctx, idempotenceProbe())).To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": noError}))
+		Expect(alice.errorCodes(ctx, idempotenceProbe())).
+			To(Equal(map[string]int16{"10.1.7.0": kerr.ClusterAuthorizationFailed.Code, "10.1.8.0": noError}))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("is idempotent unless a DENY covers every topic that it may write to", func(ctx SpecContext) {
@@ -49,11 +55,26 @@ var _ = Describe("A producer", Label("acl"), func() {
 				code  int16
 			}{
 				{nil, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice WRITE Topic:a* from " + own, "deny alice WRITE Topic:* from " + wider}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:a* from " + wider}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:abc* from " + wider}, noError},
-				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from 10.1.7.1"}, kerr.ClusterAuthorizationFailed.Code},
-				{[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from " + other}, noError},
+				{
+					[]string{"allow alice WRITE Topic:a* from " + own, "deny alice WRITE Topic:* from " + wider},
+					kerr.ClusterAuthorizationFailed.Code,
+				},
+				{
+					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:a* from " + wider},
+					kerr.ClusterAuthorizationFailed.Code,
+				},
+				{
+					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:abc* from " + wider},
+					noError,
+				},
+				{
+					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from 10.1.7.1"},
+					kerr.ClusterAuthorizationFailed.Code,
+				},
+				{
+					[]string{"allow alice WRITE Topic:ab from " + own, "deny alice WRITE Topic:ab from " + other},
+					noError,
+				},
 				{[]string{"allow alice WRITE Topic:ab from " + other}, kerr.ClusterAuthorizationFailed.Code},
 				{[]string{"allow alice READ Topic:ab from " + own}, kerr.ClusterAuthorizationFailed.Code},
 				{[]string{"allow * WRITE Topic:* from " + own}, noError},
@@ -62,7 +83,8 @@ var _ = Describe("A producer", Label("acl"), func() {
 				if test.rules != nil {
 					s.Grant(ctx, test.rules...)
 				}
-				Expect(alice.errorCodes(ctx, idempotenceProbe())).To(HaveKeyWithValue("10.1.7.1", test.code), "%v", test.rules)
+				Expect(alice.errorCodes(ctx, idempotenceProbe())).To(HaveKeyWithValue("10.1.7.1",
+					test.code), "%v", test.rules)
 				s.RevokeAll(ctx)
 			}
 		}
@@ -77,19 +99,26 @@ var _ = Describe("A producer", Label("acl"), func() {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
 		s.Grant(ctx, "allow alice WRITE Topic:orders",
-			"allow alice WRITE TransactionalId:pay* from 10.1.7.0", "allow alice DESCRIBE TransactionalId:pay* from 10.1.7.0")
+			"allow alice WRITE TransactionalId:pay* from 10.1.7.0",
+			"allow alice DESCRIBE TransactionalId:pay* from 10.1.7.0")
 
 		By("a producer on the allowed host commits a transaction")
-		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
+		allowedProducer := s.Client(net4, "10.1.7.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
+			kgo.TransactionalID("payments"))
 		Expect(allowedProducer.BeginTransaction()).To(Succeed())
 		Expect(allowedProducer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
 		Expect(allowedProducer.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
 
 		By("another host, or another transactional ID, is denied")
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
-		Expect(alice.errorCodes(ctx, transactionProbe("pay-1"))).To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
-		Expect(alice.errorCodes(ctx, transactionProbe("refunds"))).To(Equal(map[string]int16{"10.1.7.0": kerr.TransactionalIDAuthorizationFailed.Code, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
-		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
+		Expect(alice.errorCodes(ctx, transactionProbe("pay-1"))).
+			To(Equal(map[string]int16{"10.1.7.0": noError, "10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code}))
+		Expect(alice.errorCodes(ctx, transactionProbe("refunds"))).To(Equal(map[string]int16{
+			"10.1.7.0": kerr.TransactionalIDAuthorizationFailed.Code,
+			"10.1.8.0": kerr.TransactionalIDAuthorizationFailed.Code,
+		}))
+		deniedProducer := s.Client(net4, "10.1.8.0", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
+			kgo.TransactionalID("payments"))
 		err := deniedProducer.BeginTransaction() // the client may request its producer ID here or on the first produce
 		if err == nil {
 			err = deniedProducer.ProduceSync(ctx, kgo.StringRecord("b")).FirstErr()

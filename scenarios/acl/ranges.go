@@ -18,13 +18,16 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 	It("matches all 256 addresses of an IPv4 /24 and of an IPv6 /120, and no others", Label(stage.Demo), func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, net6))
 		s.CreateTopic(ctx, "orders", 1)
-		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24", "allow alice READ Topic:orders from fd00:1::700/120")
+		s.Grant(ctx, "allow alice READ Topic:orders from 10.1.7.0/24",
+			"allow alice READ Topic:orders from fd00:1::700/120")
 
 		By("connecting from every address of both ranges, and from addresses outside them")
 		inside4 := connectFromRange(ctx, s, net4, "10.1.7.0/24", "alice", 256)
 		inside6 := connectFromRange(ctx, s, net6, "fd00:1::700/120", "alice", 256)
-		outside4 := connectFrom(ctx, s, net4, "alice", "10.1.6.254", "10.1.6.255", "10.1.8.0", "10.1.8.1", "10.1.0.7", "10.1.135.0")
-		outside6 := connectFrom(ctx, s, net6, "alice", "fd00:1::6fe", "fd00:1::6ff", "fd00:1::800", "fd00:1::801", "fd00:1::7", "fd00:1:0:0:1::700")
+		outside4 := connectFrom(ctx, s, net4, "alice", "10.1.6.254", "10.1.6.255", "10.1.8.0", "10.1.8.1",
+			"10.1.0.7", "10.1.135.0")
+		outside6 := connectFrom(ctx, s, net6, "alice", "fd00:1::6fe", "fd00:1::6ff", "fd00:1::800", "fd00:1::801",
+			"fd00:1::7", "fd00:1:0:0:1::700")
 		bob := connectFromRange(ctx, s, net4, "10.1.7.0/24", "bob", 256)
 
 		Expect(slices.Equal(inside4.addresses, numberedAddresses("10.1.7.", "%d", 0, 255))).To(BeTrue())
@@ -46,7 +49,8 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 				allowed = append(allowed, group.allowedAddresses(ctx, fetchProbe("orders"))...)
 			}
 			report.Attach(report.Figure{
-				Name: "addresses allowed to read " + c.where, Value: float64(len(allowed)), Note: fmt.Sprintf("clients; %d tried", len(tried)),
+				Name: "addresses allowed to read " + c.where, Value: float64(len(allowed)),
+				Note: fmt.Sprintf("clients; %d tried", len(tried)),
 			})
 			Expect(allowed).To(Equal(c.want), c.where)
 		}
@@ -60,13 +64,16 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 	It("matches at every prefix length, with host bits set and in any spelling, but never the other address family", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4, "200.1.0.0/16", net6, "2001:db8::/32"))
 		s.CreateTopic(ctx, "orders", 1)
-		near := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255", "10.1.8.0")
+		near := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6",
+			"10.1.7.255", "10.1.8.0")
 		far := connectFrom(ctx, s, "200.1.0.0/16", "alice", "200.1.1.1")
-		near6 := connectFrom(ctx, s, net6, "alice", "fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff", "fd00:1::100")
+		near6 := connectFrom(ctx, s, net6, "alice", "fd00:1::3", "fd00:1::4", "fd00:1::5", "fd00:1::6", "fd00:1::ff",
+			"fd00:1::100")
 		far6 := connectFrom(ctx, s, "2001:db8::/32", "alice", "2001:db8::5", "2001:db8:0:0:1::5", "2001:db8:0:1::5")
 		every4 := append(slices.Clone(near.addresses), far.addresses...)
 		every6 := append(slices.Clone(near6.addresses), far6.addresses...)
-		in24 := []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"} // near, within 10.1.7.0/24
+		// near, within 10.1.7.0/24
+		in24 := []string{"10.1.7.0", "10.1.7.3", "10.1.7.4", "10.1.7.5", "10.1.7.6", "10.1.7.255"}
 
 		var table decisionTable
 		defer table.attach()
@@ -101,7 +108,10 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 			rule := stage.Rule("allow alice READ Topic:orders from " + test.host)
 			refusal := s.Create(ctx, rule)[0]
 			if test.host == "10.1.7.0/023" {
-				Expect(refusal).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: "Invalid CIDR notation '10.1.7.0/023': Could not parse [10.1.7.0/023]"}))
+				Expect(refusal).To(Equal(stage.Refusal{
+					Code: kerr.InvalidRequest.Code,
+					Text: "Invalid CIDR notation '10.1.7.0/023': Could not parse [10.1.7.0/023]",
+				}))
 				continue
 			}
 			Expect(refusal).To(Equal(stage.Refusal{}), test.host)
@@ -116,17 +126,20 @@ var _ = Describe("A CIDR ACL", Label("acl"), stage.Needs(stage.Ranges), func() {
 	It("lets a transactional producer and a consumer group work from its range", func(ctx SpecContext) {
 		s := stage.New(ctx, stage.Authorizer(), stage.Subnet(net4))
 		s.CreateTopic(ctx, "orders", 1)
-		s.Grant(ctx, "allow alice WRITE Topic:orders from 10.1.7.0/24", "allow alice WRITE TransactionalId:pay* from 10.1.7.0/24",
+		s.Grant(ctx, "allow alice WRITE Topic:orders from 10.1.7.0/24",
+			"allow alice WRITE TransactionalId:pay* from 10.1.7.0/24",
 			"allow bob READ Topic:orders from 10.1.0.0/16", "allow bob READ Group:billing from 10.1.8.0/24")
 
 		By("a transactional producer commits a record")
-		producer := s.Client(net4, "10.1.7.9", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"), kgo.TransactionalID("payments"))
+		producer := s.Client(net4, "10.1.7.9", "SASL_PLAINTEXT", "alice", kgo.DefaultProduceTopic("orders"),
+			kgo.TransactionalID("payments"))
 		Expect(producer.BeginTransaction()).To(Succeed())
 		Expect(producer.ProduceSync(ctx, kgo.StringRecord("a")).FirstErr()).NotTo(HaveOccurred())
 		Expect(producer.EndTransaction(ctx, kgo.TryCommit)).To(Succeed())
 
 		By("a consumer group reads it")
-		consumer := s.Client(net4, "10.1.8.9", "SASL_PLAINTEXT", "bob", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
+		consumer := s.Client(net4, "10.1.8.9",
+			"SASL_PLAINTEXT", "bob", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"))
 		Expect(firstRecord(ctx, consumer)).To(Equal("a"))
 		Expect(consumer.CommitUncommittedOffsets(ctx)).To(Succeed())
 	}, SpecTimeout(stage.Within(time.Minute)))

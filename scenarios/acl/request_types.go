@@ -20,8 +20,8 @@ var _ = Describe("For topics, groups, transactional IDs and the cluster", Label(
 	}, SpecTimeout(stage.Within(time.Minute)))
 })
 
-// checkRequests sends each kind of request from four addresses. The ACL host wide must match all of them, and narrow only
-// 10.1.7.0 and 10.1.7.255.
+// checkRequests sends each kind of request from four addresses. The ACL host wide must match all of them, and narrow
+// only 10.1.7.0 and 10.1.7.255.
 func checkRequests(ctx SpecContext, wide string, narrow []string, more ...probe) {
 	s := stage.New(ctx, stage.Authorizer(), stage.Broker("super.users=User:admin;"+stage.Anonymous), stage.Subnet(net4))
 	s.CreateTopic(ctx, "orders", 1)

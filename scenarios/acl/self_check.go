@@ -12,7 +12,9 @@ import (
 // allProbes returns probes that together cover topics, groups, transactional IDs and the cluster.
 func allProbes() []probe {
 	return supportedProbes(
-		fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"), joinGroupProbe("g"), describeGroupProbe("g"), idempotenceProbe(), transactionProbe("t"), listConnectionsProbe(), createTopicProbe("new"),
+		fetchProbe("orders"), produceProbe("orders"), describeTopicProbe("orders"), joinGroupProbe("g"),
+		describeGroupProbe("g"), idempotenceProbe(), transactionProbe("t"), listConnectionsProbe(),
+		createTopicProbe("new"),
 	)
 }
 
@@ -27,7 +29,8 @@ var _ = Describe("This suite", Label("acl"), func() {
 		s.CreateTopic(ctx, "orders", 1)
 		alice := connectFrom(ctx, s, net4, "alice", "10.1.7.0", "10.1.8.0")
 		for _, p := range allProbes() {
-			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).To(ContainElement(ContainSubstring("10.1.8.0")), "%T", p.request)
+			Expect(checkFailures(ctx, alice, p, "10.1.7.0")).To(ContainElement(ContainSubstring("10.1.8.0")),
+				"%T", p.request)
 		}
 	}, SpecTimeout(stage.Within(time.Minute)))
 
@@ -46,7 +49,8 @@ var _ = Describe("This suite", Label("acl"), func() {
 		for _, wrong := range [][]string{{"10.1.7.0", "10.1.8.0"}, {}, {"10.1.8.0"}} {
 			Expect(checkFailures(ctx, alice, fetchProbe("orders"), wrong...)).NotTo(BeEmpty(), "%v", wrong)
 		}
-		Expect(checkFailures(ctx, alice, produceProbe("orders"), "10.1.7.0")).NotTo(BeEmpty(), "this ACL matches every address")
+		Expect(checkFailures(ctx, alice, produceProbe("orders"), "10.1.7.0")).
+			NotTo(BeEmpty(), "this ACL matches every address")
 		Expect(checkFailures(ctx, alice, fetchProbe("orders"), "10.1.7.0")).To(BeEmpty(), "this expectation is correct")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

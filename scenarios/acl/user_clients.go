@@ -82,7 +82,9 @@ func (c *userClients) errorCodes(ctx context.Context, p probe) map[string]int16 
 // isCoordinatorPending reports whether code means that a group or transaction coordinator is not ready yet. Such a code
 // reveals nothing about permissions.
 func isCoordinatorPending(code int16) bool {
-	return slices.Contains([]int16{kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code}, code)
+	return slices.Contains([]int16{
+		kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code,
+	}, code)
 }
 
 // allowedAddresses sends the probe from every address and returns, in order, those that get no authorization error.

@@ -41,7 +41,9 @@ type adminWriter struct {
 
 func startAdminWriter(ctx context.Context, s *stage.Stage) *adminWriter {
 	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	w := &adminWriter{stage: s, cancel: stop, rules: map[string]bool{}, users: map[string]bool{}, failures: map[string]int{}}
+	w := &adminWriter{
+		stage: s, cancel: stop, rules: map[string]bool{}, users: map[string]bool{}, failures: map[string]int{},
+	}
 	w.running.Go(func() { w.run(runCtx) })
 	return w
 }
@@ -71,7 +73,9 @@ func (w *adminWriter) run(ctx context.Context) {
 
 // recordResult adds name to acknowledged if the request succeeded. Otherwise it counts the error, unless the writer is
 // stopping.
-func (w *adminWriter) recordResult(ctx context.Context, acknowledged map[string]bool, name string, code int16, err error) {
+func (w *adminWriter) recordResult(
+	ctx context.Context, acknowledged map[string]bool, name string, code int16, err error,
+) {
 	if err == nil {
 		err = errorForCode(code)
 	}
@@ -98,9 +102,11 @@ func (w *adminWriter) finish(ctx context.Context) {
 	Expect(w.rules).NotTo(BeEmpty())
 	Expect(w.users).NotTo(BeEmpty())
 	for _, b := range w.stage.All() {
-		Eventually(func() []string { return missing(w.rules, describeACLTopics(ctx, b)) }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() []string { return missing(w.rules, describeACLTopics(ctx, b)) }).
+			WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "acknowledged ACLs that %s does not have", b.Name())
-		Eventually(func() []string { return missing(w.users, describeUsers(ctx, b)) }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() []string { return missing(w.users, describeUsers(ctx, b)) }).
+			WithContext(ctx).WithTimeout(timeout).
 			Should(BeEmpty(), "acknowledged users that %s does not have", b.Name())
 	}
 }
@@ -127,7 +133,8 @@ func describeACLTopics(ctx context.Context, b *stage.Stage) map[string]bool {
 // describeUsers returns the users for which a broker has SCRAM credentials.
 func describeUsers(ctx context.Context, b *stage.Stage) map[string]bool {
 	GinkgoHelper()
-	resp, ok := b.Ask(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()).(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	resp, ok := b.Ask(ctx,
+		kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()).(*kmsg.DescribeUserSCRAMCredentialsResponse)
 	Expect(ok).To(BeTrue())
 	Expect(errorForCode(resp.ErrorCode)).To(Succeed())
 	names := map[string]bool{}

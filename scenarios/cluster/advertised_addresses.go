@@ -34,7 +34,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		for _, port := range s.Part("engine").Ports { // in parallel, because each attempt ends only with a timeout
 			dialing.Go(func() {
 				defer GinkgoRecover()
-				Expect(s.Reach(ctx, clientNet, "engine", port)).NotTo(Succeed(), "a client at port %d of the engine", port)
+				Expect(s.Reach(ctx, clientNet, "engine", port)).
+					NotTo(Succeed(), "a client at port %d of the engine", port)
 			})
 		}
 		dialing.Wait()

@@ -35,7 +35,8 @@ func startClientProcess(ctx context.Context, s *stage.Stage, lib library, args [
 	p := &clientProcess{flushed: make(chan struct{})}
 	markFlushed := sync.OnceFunc(func() { close(p.flushed) })
 	p.job = s.Job(ctx, clientNet, netlab.Command{
-		Args: append(args, config(producerListener, "alice"), config(consumerListener, "bob"), s.Bootstrap(producerListener), s.Bootstrap(consumerListener),
+		Args: append(args, config(producerListener, "alice"), config(consumerListener, "bob"),
+			s.Bootstrap(producerListener), s.Bootstrap(consumerListener),
 			topic, strconv.Itoa(partitions), lib.group(), strconv.FormatInt(produceInterval.Milliseconds(), 10)),
 		Stdout: &stage.Lines{Each: func(line string) {
 			if line == "settled" {

@@ -30,7 +30,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 					}
 				}
 				return principals
-			}).WithContext(ctx).WithTimeout(timeout).Should(Equal(map[string]string{"User:alice": names[lib], "User:bob": names[lib]}), "client software per principal")
+			}).WithContext(ctx).WithTimeout(timeout).Should(Equal(map[string]string{
+				"User:alice": names[lib], "User:bob": names[lib],
+			}), "client software per principal")
 
 			By("checking records, metadata and connections")
 			load.stopAndVerify(ctx)

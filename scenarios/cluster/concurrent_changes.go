@@ -35,7 +35,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		created, refused := createCIDRACLs(ctx, s, func() { Expect(s.Broker(3).Upgrade(ctx, newer)).To(BeZero()) })
 		expectSameMetadata(ctx, s)
 		for _, b := range s.All() {
-			Expect(slices.Collect(maps.Keys(describeACLTopics(ctx, b)))).To(ConsistOf(slices.Collect(maps.Keys(created))), "ACLs on %s: all that were created, and none that was refused", b.Name())
+			Expect(slices.Collect(maps.Keys(describeACLTopics(ctx, b)))).
+				To(ConsistOf(slices.Collect(maps.Keys(created))),
+					"ACLs on %s: all that were created, and none that was refused", b.Name())
 		}
 		report.Attach(report.Figure{Name: "CIDR ACLs refused before the upgrade", Value: float64(refused)})
 		report.Attach(report.Figure{Name: "CIDR ACLs created after the upgrade", Value: float64(len(created))})
@@ -44,7 +46,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		begin := time.Now()
 		writeConflictingChanges(ctx, s)
 		report.Attach(report.Figure{Name: "concurrent changes", Value: 4 * writers * rounds})
-		report.Attach(report.Figure{Name: "time for the concurrent changes", Value: time.Since(begin).Seconds(), Unit: "s"})
+		report.Attach(report.Figure{
+			Name: "time for the concurrent changes", Value: time.Since(begin).Seconds(), Unit: "s",
+		})
 		expectSameMetadata(ctx, s)
 		expectNoClientsLeft(ctx, s)
 	}, SpecTimeout(4*time.Minute))

@@ -35,7 +35,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			load.expectProgress(ctx)
 			slowest = max(slowest, time.Since(start))
 		}
-		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
+		report.Attach(report.Figure{
+			Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s",
+		})
 
 		By("the brokers did not restart, and kept their ACLs and users")
 		for i, b := range s.All() {
@@ -73,7 +75,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 			load.expectProgress(ctx)
 			slowest = max(slowest, time.Since(start))
 		}
-		report.Attach(report.Figure{Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s"})
+		report.Attach(report.Figure{
+			Name: "longest time from engine restart until records flow", Value: slowest.Seconds(), Unit: "s",
+		})
 
 		By("checking records, metadata and connections")
 		load.stopAndVerify(ctx)

@@ -18,7 +18,10 @@ func newCluster(ctx SpecContext, options ...stage.Option) *stage.Stage {
 		stage.Brokers(3), stage.Subnet(clientNet), stage.Authorizer(),
 		stage.Broker("broker.heartbeat.interval.ms=500", "broker.session.timeout.ms=3000"),
 	}, options...)...)
-	rules := []string{"allow alice WRITE Topic:" + topic, "allow alice DESCRIBE Topic:" + topic, "allow bob READ Topic:" + topic, "allow bob READ Group:" + groupPrefix + "*"}
+	rules := []string{
+		"allow alice WRITE Topic:" + topic, "allow alice DESCRIBE Topic:" + topic, "allow bob READ Topic:" + topic,
+		"allow bob READ Group:" + groupPrefix + "*",
+	}
 	s.Grant(ctx, rules...)
 	for _, rule := range rules {
 		expectACLOnAllBrokers(ctx, s, rule)
@@ -34,7 +37,8 @@ func longSession() stage.Option { return stage.Broker("broker.session.timeout.ms
 func expectACLOnAllBrokers(ctx context.Context, s *stage.Stage, rule string) {
 	GinkgoHelper()
 	for _, b := range s.All() {
-		Eventually(func() bool { return b.HasRule(ctx, rule) }).WithContext(ctx).WithTimeout(timeout).WithPolling(10*time.Millisecond).
+		Eventually(func() bool { return b.HasRule(ctx, rule) }).
+			WithContext(ctx).WithTimeout(timeout).WithPolling(10*time.Millisecond).
 			Should(BeTrue(), "%s must have the ACL %q", b.Name(), rule)
 	}
 }

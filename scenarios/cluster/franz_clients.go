@@ -33,7 +33,8 @@ func startFranzClients(ctx context.Context, s *stage.Stage, j *journal) *franzCl
 	f.stopProducing, f.stopConsuming = stopProducing, stopConsuming
 	for i, listener := range []string{"SASL_SSL", "SSL", "SASL_PLAINTEXT"} {
 		p := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 10+i), listener, "alice", append(failoverOptions(),
-			kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(10_000),
+			kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(10_000),
 			// to decompress, the Java consumer would extract a native library and leave it in /tmp
 			kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 		f.producers = append(f.producers, p)
@@ -41,7 +42,8 @@ func startFranzClients(ctx context.Context, s *stage.Stage, j *journal) *franzCl
 	}
 	for i, listener := range []string{"SSL", "SASL_SSL"} {
 		c := s.Client(clientNet, fmt.Sprintf("10.1.0.%d", 20+i), listener, "bob", append(failoverOptions(),
-			kgo.ConsumeTopics(topic), kgo.ConsumerGroup(franzGo.group()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+			kgo.ConsumeTopics(topic), kgo.ConsumerGroup(franzGo.group()),
+			kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.SessionTimeout(10*time.Second), kgo.RebalanceTimeout(10*time.Second))...)
 		f.consumers = append(f.consumers, c)
 		f.consuming.Go(func() { f.consume(consumeCtx, c) })
@@ -54,8 +56,11 @@ func startFranzClients(ctx context.Context, s *stage.Stage, j *journal) *franzCl
 func failoverOptions() []kgo.Opt {
 	const backoff = 250 * time.Millisecond
 	return []kgo.Opt{
-		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.RetryTimeout(timeout), kgo.MetadataMinAge(backoff), kgo.DialTimeout(2 * time.Second),
-		kgo.WithLogger(kgo.BasicLogger(GinkgoWriter, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") })),
+		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }), kgo.RetryTimeout(timeout),
+		kgo.MetadataMinAge(backoff), kgo.DialTimeout(2 * time.Second),
+		kgo.WithLogger(kgo.BasicLogger(GinkgoWriter, kgo.LogLevelInfo, func() string {
+			return time.Now().Format("15:04:05.000 ")
+		})),
 	}
 }
 

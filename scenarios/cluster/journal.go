@@ -36,7 +36,13 @@ type journal struct {
 }
 
 func newJournal() *journal {
-	return &journal{acked: map[string]position{}, lastAck: map[stream]time.Time{}, longestGap: map[library]time.Duration{}, failures: map[string]int{}, consumed: map[library]map[string]bool{}}
+	return &journal{
+		acked:      map[string]position{},
+		lastAck:    map[stream]time.Time{},
+		longestGap: map[library]time.Duration{},
+		failures:   map[string]int{},
+		consumed:   map[library]map[string]bool{},
+	}
 }
 
 // recordAck adds an acknowledged record. A negative offset means that the offset is unknown.

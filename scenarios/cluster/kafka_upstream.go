@@ -22,7 +22,11 @@ var _ = Describe("A cluster in front of Apache Kafka", Label("cluster", stage.Lo
 		Expect(node.Kill(ctx)).To(Succeed())
 		start := time.Now()
 		load.expectProgress(ctx) // the killed broker's partitions get new leaders, each with a proxy broker in front
-		report.Attach(report.Figure{Name: "time until all partitions accept records after the kill", Value: time.Since(start).Seconds(), Unit: "s"})
+		report.Attach(report.Figure{
+			Name:  "time until all partitions accept records after the kill",
+			Value: time.Since(start).Seconds(),
+			Unit:  "s",
+		})
 		expectACLOnAllBrokers(ctx, s, earlierRule)
 		Expect(node.Start(ctx)).To(Succeed())
 		load.expectProgress(ctx)

@@ -18,37 +18,50 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		load := startWorkload(ctx, s)
 		s.Grant(ctx, "allow carol READ Topic:"+topic)
 		lagging := s.Broker(3)
-		Eventually(func() bool { return lagging.HasRule(ctx, "allow carol READ Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).Should(BeTrue())
+		Eventually(func() bool { return lagging.HasRule(ctx, "allow carol READ Topic:"+topic) }).
+			WithContext(ctx).WithTimeout(timeout).Should(BeTrue())
 
 		By("adding and removing an ACL while the broker keeps up")
 		var slowest time.Duration
 		for range 20 {
 			s.Broker(1).Grant(ctx, "deny carol READ Topic:"+topic)
 			start := time.Now()
-			Eventually(func() bool { return lagging.HasRule(ctx, "deny carol READ Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeTrue())
+			Eventually(func() bool { return lagging.HasRule(ctx, "deny carol READ Topic:"+topic) }).
+				WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeTrue())
 			slowest = max(slowest, time.Since(start))
 			expectACLOnAllBrokers(ctx, s, "deny carol READ Topic:"+topic)
 			s.Broker(2).Revoke(ctx, "deny carol READ Topic:"+topic)
 			// a broker that has not applied the removal would mistake the old ACL for the next round's
 			for _, b := range s.All() {
-				Eventually(func() bool { return b.HasRule(ctx, "deny carol READ Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeFalse())
+				Eventually(func() bool { return b.HasRule(ctx, "deny carol READ Topic:"+topic) }).
+					WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeFalse())
 			}
 		}
-		report.Attach(report.Figure{Name: "slowest of 20 ACL changes to reach another broker", Value: float64(slowest.Microseconds()) / 1000, Unit: "ms"})
+		report.Attach(report.Figure{
+			Name:  "slowest of 20 ACL changes to reach another broker",
+			Value: float64(slowest.Microseconds()) / 1000,
+			Unit:  "ms",
+		})
 
 		By("adding an ACL while the broker is frozen")
 		thaw := lagging.Freeze(ctx)
 		s.Broker(1).Grant(ctx, "deny alice WRITE Topic:"+topic)
 		thaw()
 		start := time.Now()
-		Eventually(func() bool { return lagging.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeTrue())
-		report.Attach(report.Figure{Name: "time until the resumed broker has the ACL", Value: float64(time.Since(start).Microseconds()) / 1000, Unit: "ms"})
+		Eventually(func() bool { return lagging.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).
+			WithContext(ctx).WithTimeout(timeout).WithPolling(time.Millisecond).Should(BeTrue())
+		report.Attach(report.Figure{
+			Name:  "time until the resumed broker has the ACL",
+			Value: float64(time.Since(start).Microseconds()) / 1000,
+			Unit:  "ms",
+		})
 		Expect(allPartitionsRefuse(ctx, s)).To(BeTrue(), "Produce must fail after the DENY ACL")
 
 		By("removing the ACL")
 		s.Revoke(ctx, "deny alice WRITE Topic:"+topic)
 		for _, b := range s.All() {
-			Eventually(func() bool { return b.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).WithContext(ctx).WithTimeout(timeout).Should(BeFalse())
+			Eventually(func() bool { return b.HasRule(ctx, "deny alice WRITE Topic:"+topic) }).
+				WithContext(ctx).WithTimeout(timeout).Should(BeFalse())
 		}
 
 		By("checking records, metadata and connections")
@@ -59,7 +72,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 // allPartitionsRefuse reports whether producing as alice fails on every partition.
 func allPartitionsRefuse(ctx context.Context, s *stage.Stage) bool {
 	GinkgoHelper()
-	producer := s.Client(clientNet, "10.1.0.40", "SASL_PLAINTEXT", "alice", append(failoverOptions(), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	producer := s.Client(clientNet, "10.1.0.40", "SASL_PLAINTEXT", "alice",
+		append(failoverOptions(), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	defer producer.Close()
 	allFailed := true
 	for i := range int32(partitions) {

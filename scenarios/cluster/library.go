@@ -60,7 +60,9 @@ func (lib library) command(ctx context.Context) ([]string, error) {
 
 // smallJVMOptions returns options that make a JVM start quickly and use little memory.
 func smallJVMOptions() []string {
-	return []string{"-Xmx128m", "-Xss512k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData"}
+	return []string{
+		"-Xmx128m", "-Xss512k", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData",
+	}
 }
 
 // javaProgram returns the command line for Load.java, compiled against the client library of an Apache Kafka release.
@@ -73,7 +75,9 @@ func javaProgram(ctx context.Context) ([]string, error) {
 	}
 	for _, tool := range []string{"java", "javac", "jar"} {
 		if _, err = exec.LookPath(jdkTool(tool)); err != nil {
-			return nil, fmt.Errorf("compile the Java client: %w (install JDK 17 or later, such as Debian's openjdk-17-jdk-headless)", err)
+			return nil, fmt.Errorf(
+				"compile the Java client: %w (install JDK 17 or later, such as Debian's openjdk-17-jdk-headless)", err,
+			)
 		}
 	}
 	cache, err := os.UserCacheDir()
@@ -82,7 +86,8 @@ func javaProgram(ctx context.Context) ([]string, error) {
 	}
 	b := javaBuild{
 		clientsJar: filepath.Join(home.Folder, "libs", "kafka-clients-"+home.Version+".jar"),
-		dir:        filepath.Join(cache, "brokerlab-load", fmt.Sprintf("%s-%x", home.Version, sha256.Sum256(append([]byte(home.Folder), programSource("Load.java")...)))),
+		dir: filepath.Join(cache, "brokerlab-load", fmt.Sprintf("%s-%x",
+			home.Version, sha256.Sum256(append([]byte(home.Folder), programSource("Load.java")...)))),
 	}
 	if b.loggingJars, err = filepath.Glob(filepath.Join(home.Folder, "libs", "slf4j-api-*.jar")); err != nil {
 		return nil, err
@@ -115,7 +120,8 @@ func (b javaBuild) command(options ...string) []string {
 // compile builds the program's jar, and runs it once without a broker to create the class archive.
 func (b javaBuild) compile(ctx context.Context) error {
 	const noBroker = "127.0.0.1:1"
-	sourceFile, classes, emptyConfig := filepath.Join(b.dir, "Load.java"), filepath.Join(b.dir, "classes"), filepath.Join(b.dir, "none.properties")
+	sourceFile, classes, emptyConfig := filepath.Join(b.dir, "Load.java"), filepath.Join(b.dir,
+		"classes"), filepath.Join(b.dir, "none.properties")
 	// also removes builds of other versions
 	if err := errors.Join(os.RemoveAll(filepath.Dir(b.dir)), os.MkdirAll(classes, 0o700)); err != nil {
 		return err
@@ -132,7 +138,8 @@ func (b javaBuild) compile(ctx context.Context) error {
 		}
 	}
 	// The program fails because there is no broker. That does not matter as long as it writes the archive.
-	err := runCommand(ctx, append(b.command("-XX:ArchiveClassesAtExit="+b.archive()), emptyConfig, emptyConfig, noBroker, noBroker, topic, "1", "nobody", "5"))
+	err := runCommand(ctx, append(b.command("-XX:ArchiveClassesAtExit="+b.archive()), emptyConfig, emptyConfig,
+		noBroker, noBroker, topic, "1", "nobody", "5"))
 	if _, statErr := os.Stat(b.archive()); statErr != nil {
 		return errors.Join(statErr, err)
 	}

@@ -19,10 +19,16 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		partitioned := s.Broker(3)
 		heal := partitioned.Cut(ctx, "engine")
 		start := time.Now()
-		Eventually(s.Broker(1).Faces).WithContext(ctx).WithTimeout(timeout).Should(Equal([]int32{1, 2}), "advertised brokers")
-		report.Attach(report.Figure{Name: "time until the partitioned broker is no longer advertised", Value: time.Since(start).Seconds(), Unit: "s"})
+		Eventually(s.Broker(1).Faces).WithContext(ctx).WithTimeout(timeout).
+			Should(Equal([]int32{1, 2}), "advertised brokers")
+		report.Attach(report.Figure{
+			Name:  "time until the partitioned broker is no longer advertised",
+			Value: time.Since(start).Seconds(),
+			Unit:  "s",
+		})
 		// Use a client listener, because a fenced broker keeps its inter-broker listener open.
-		Eventually(func() error { return partitioned.Knock(ctx, clientNet, "SASL_PLAINTEXT") }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() error { return partitioned.Knock(ctx, clientNet, "SASL_PLAINTEXT") }).
+			WithContext(ctx).WithTimeout(timeout).
 			ShouldNot(Succeed(), "a fenced broker must refuse new clients")
 		Expect(partitioned.Closed(ctx)).To(HaveKeyWithValue("fenced", BeNumerically(">", 0)), "close reasons")
 		rule := createMarkerACL(ctx, s.Broker(1), "while-broker3-was-cut-off")
@@ -30,9 +36,13 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		By("ending the partition: it serves again and has the ACL that it missed")
 		heal(ctx)
 		start = time.Now()
-		Eventually(s.Broker(1).Faces).WithContext(ctx).WithTimeout(timeout).Should(Equal([]int32{1, 2, 3}), "advertised brokers")
-		report.Attach(report.Figure{Name: "time until it is advertised after the partition ends", Value: time.Since(start).Seconds(), Unit: "s"})
-		Eventually(func() error { return partitioned.Knock(ctx, clientNet, "SASL_PLAINTEXT") }).WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "the broker must accept new clients again")
+		Eventually(s.Broker(1).Faces).WithContext(ctx).WithTimeout(timeout).
+			Should(Equal([]int32{1, 2, 3}), "advertised brokers")
+		report.Attach(report.Figure{
+			Name: "time until it is advertised after the partition ends", Value: time.Since(start).Seconds(), Unit: "s",
+		})
+		Eventually(func() error { return partitioned.Knock(ctx, clientNet, "SASL_PLAINTEXT") }).
+			WithContext(ctx).WithTimeout(timeout).Should(Succeed(), "the broker must accept new clients again")
 		expectACLOnAllBrokers(ctx, s, rule)
 
 		By("checking records, metadata and connections")

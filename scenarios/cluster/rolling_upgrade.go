@@ -18,7 +18,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 
 		By("restarting each broker with the newer version")
 		for _, b := range s.All() {
-			Expect(s.Upgrade(ctx, "4.4-IV1")).NotTo(BeZero(), "the upgrade must fail while %s runs the older version", b.Name())
+			Expect(s.Upgrade(ctx, "4.4-IV1")).
+				NotTo(BeZero(), "the upgrade must fail while %s runs the older version", b.Name())
 			b.Rewrite(maxVersionKey, "")
 			Expect(b.Node().Restart(ctx)).To(Succeed())
 			Eventually(b.Ping).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
@@ -27,7 +28,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 
 		By("CIDR ACLs are refused until metadata.version is upgraded")
 		Expect(s.Create(ctx, stage.Rule(cidrRule))[0].Text).To(ContainSubstring("CIDR"))
-		Eventually(func() stage.Refusal { return s.Upgrade(ctx, "4.4-IV1") }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(func() stage.Refusal { return s.Upgrade(ctx, "4.4-IV1") }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeZero())
 		s.Grant(ctx, cidrRule)
 		expectACLOnAllBrokers(ctx, s, cidrRule)
 

@@ -34,7 +34,9 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		}
 		startWorker := func(name, prefix string) *stage.Job {
 			return s.Job(ctx, prefix, netlab.Command{
-				Args:   []string{binary, "fleet", "worker", "--bootstrap-server", bootstrap, "--topic", controlTopic, "--name", name},
+				Args: []string{
+					binary, "fleet", "worker", "--bootstrap-server", bootstrap, "--topic", controlTopic, "--name", name,
+				},
 				Stdout: logAs(name), Stderr: logAs(name),
 			})
 		}
@@ -52,10 +54,12 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		var stdout []byte
 		run := s.Job(ctx, clientNet, netlab.Command{
 			Args: []string{
-				binary, "fleet", "run", "--bootstrap-server", bootstrap, "--topic", controlTopic, "--workers", "2", "--target", bootstrap, "--connections", strconv.Itoa(connections),
+				binary, "fleet", "run", "--bootstrap-server", bootstrap, "--topic", controlTopic, "--workers", "2",
+				"--target", bootstrap, "--connections", strconv.Itoa(connections),
 				"--client-id", clientID, "--behaviour", "metadata", "--hold", "10s", "--yes", "--format", "json",
 			},
-			Stdout: &stage.Lines{Each: func(line string) { stdout = append(stdout, line+"\n"...) }}, Stderr: logAs("run"),
+			Stdout: &stage.Lines{Each: func(line string) { stdout = append(stdout, line+"\n"...) }},
+			Stderr: logAs("run"),
 		})
 		var bySubnet map[string]int // the number of the fleet's clients in each subnet
 		Eventually(func() int {
@@ -90,7 +94,8 @@ var _ = Describe("A cluster", Label("cluster"), stage.Needs(stage.Faces), func()
 		}
 		for _, w := range result.Workers {
 			if w.Name == "lives" {
-				Expect([]int{w.Clients, w.Up, w.Lost}).To(Equal([]int{bySubnet[clientNet], bySubnet[clientNet], 0}), "assigned, connected and lost clients of the surviving worker")
+				Expect([]int{w.Clients, w.Up, w.Lost}).To(Equal([]int{bySubnet[clientNet], bySubnet[clientNet], 0}),
+					"assigned, connected and lost clients of the surviving worker")
 			}
 		}
 		Expect(survivor.Ended()).NotTo(BeClosed(), "the surviving worker must wait for the next run")

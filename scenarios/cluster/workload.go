@@ -150,7 +150,9 @@ func (w *workload) expectExactlyOnce(found map[string][]position) {
 	count, longest := w.statsByLibrary()
 	for _, lib := range w.libraries {
 		report.Attach(report.Figure{Name: "records acknowledged, " + string(lib), Value: float64(count[lib])})
-		report.Attach(report.Figure{Name: "longest wait for an acknowledgement, " + string(lib), Value: longest[lib].Seconds(), Unit: "s"})
+		report.Attach(report.Figure{
+			Name: "longest wait for an acknowledgement, " + string(lib), Value: longest[lib].Seconds(), Unit: "s",
+		})
 	}
 	report.Attach(report.Figure{Name: "records not acknowledged", Value: float64(sum(w.failureCounts()))})
 	GinkgoWriter.Printf("not acknowledged: %s\n", formatCounts(w.failureCounts()))
@@ -173,7 +175,8 @@ func (w *workload) readTopic(ctx context.Context) map[string][]position {
 			ends[p] = end
 		}
 	}
-	consumer := w.stage.Client(clientNet, "10.1.0.30", "SASL_PLAINTEXT", "bob", append(failoverOptions(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
+	consumer := w.stage.Client(clientNet, "10.1.0.30", "SASL_PLAINTEXT", "bob",
+		append(failoverOptions(), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))...)
 	defer consumer.Close()
 	found := map[string][]position{}
 	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)

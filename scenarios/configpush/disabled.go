@@ -28,7 +28,8 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			}
 
 			// A client that pushes anyway gets an error and keeps its connection.
-			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, fleet.Config{Key: "acks", Value: "1"}))
+			clients := f.Connect(ctx,
+				f.pushingClient(login.Listener, login.User, fleet.Config{Key: "acks", Value: "1"}))
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnsupportedVersion.Code))
 			Expect(advertisesPushConfig(ctx, clients)).To(BeFalse())
 
@@ -51,7 +52,8 @@ var _ = Describe("Configuration push that is off", Label("configpush"), stage.Ne
 			without, off := &recorder{}, &recorder{}
 			hook := push.New(push.Config{Disable: true})
 			for r, options := range map[*recorder][]kgo.Opt{without: nil, off: {kgo.WithHooks(hook)}} {
-				Expect(f.newRecordedClient(login.Listener, login.User, r, append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
+				Expect(f.newRecordedClient(login.Listener, login.User, r,
+					append(options, kgo.DisableClientMetrics())...).Ping(ctx)).To(Succeed())
 				Expect(r.pushes()).To(BeZero())
 			}
 			Expect(off.allEvents()).To(Equal(without.allEvents()), "both look the same to the broker")

@@ -32,7 +32,8 @@ func faultTrigger(fault string) fleet.Config {
 func newFaultFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
 	return newFixture(ctx, append([]string{
-		policyProperty + "fault", "client.config.fault.panic=fate=panic", "client.config.fault.fail=fate=fail", "client.config.fault.sleep=fate=sleep",
+		policyProperty + "fault", "client.config.fault.panic=fate=panic", "client.config.fault.fail=fate=fail",
+		"client.config.fault.sleep=fate=sleep",
 	}, properties...)...)
 }
 
@@ -44,11 +45,14 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
-			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("panic")), f.pushingClient(login.Listener, login.User, faultTrigger("fail")), f.pushingClient(login.Listener, login.User, faultTrigger("none")))
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("panic")),
+				f.pushingClient(login.Listener, login.User, faultTrigger("fail")), f.pushingClient(login.Listener,
+					login.User, faultTrigger("none")))
 			for i, want := range []int16{kerr.UnknownServerError.Code, kerr.UnknownServerError.Code, 0} {
 				Expect(clients.Records()[i].Push).To(Equal(want))
 			}
-			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("panic")).ErrorMessage)).To(Equal("The client config policy failed."))
+			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("panic")).ErrorMessage)).
+				To(Equal("The client config policy failed."))
 			Expect(sendPush(ctx, clients, faultTrigger("none")).ErrorCode).To(BeZero(), "the connection stays open")
 			stage.AllUp(clients)
 		}
@@ -72,8 +76,10 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			By(login.Listener)
 			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, faultTrigger("sleep")))
 			Expect(clients.Records()[0].Push).To(BeEquivalentTo(kerr.UnknownServerError.Code))
-			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("sleep")).ErrorMessage)).To(Equal("The client config policy took longer than 400ms."))
-			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+			Expect(stringOrEmpty(sendPush(ctx, clients, faultTrigger("sleep")).ErrorMessage)).
+				To(Equal("The client config policy took longer than 400ms."))
+			Eventually(func() int16 { return sendPush(ctx, clients, faultTrigger("none")).ErrorCode }).
+				WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		}
 
 		By("the broker counted the timeouts, and other clients were served")
@@ -85,7 +91,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 	It("by hanging blocks only clients that push, and their connections do not leak, over each protocol", func(ctx SpecContext) {
 		const perProtocol = 5 // 20 clients in total, more than policyWorkers
-		f := newFaultFixture(ctx, "max.connections=40", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
+		f := newFaultFixture(ctx, "max.connections=40",
+			"client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
 		others := f.ConnectBystanders(ctx, otherNet, 2)
 		groups := make([]fleet.Group, 0, len(suitekit.Logins()))
 		for _, login := range suitekit.Logins() {
@@ -103,7 +110,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		for i := range count {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
-		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
+			WithContext(ctx).WithTimeout(timeout).
 			Should(BeEquivalentTo(count-policyWorkers), "four sleep, and the others wait")
 
 		By("the broker still serves clients that do not push")
@@ -113,7 +121,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			c.Close()
 		}
 		served := others.Stats().Requests
-		Eventually(func() int64 { return others.Stats().Requests }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">", served+100))
+		Eventually(func() int64 { return others.Stats().Requests }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically(">", served+100))
 		Expect(results).NotTo(Receive(), "clients that push are waiting")
 
 		By("closing the waiting clients with FIN and RST")
@@ -132,9 +141,13 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			return len(f.Connections(ctx))
 		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())), "none of them is listed")
 		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
-		Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<", descriptors-count/2), "their file descriptors are closed; other clients' may vary")
+		Eventually(func() int {
+			return f.BrokerFiles(ctx)
+		}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<",
+			descriptors-count/2), "their file descriptors are closed; other clients' may vary")
 		Eventually(func() float64 { return f.Metrics(ctx)["go_goroutines"] }).WithContext(ctx).WithTimeout(timeout).
-			Should(BeNumerically("<", before["go_goroutines"]+float64(count)), "fewer goroutines than one per client; some workers start on first use")
+			Should(BeNumerically("<", before["go_goroutines"]+float64(count)),
+				"fewer goroutines than one per client; some workers start on first use")
 		Expect(f.Metrics(ctx)["brokerlab_config_push_queue"]).To(BeNumerically("<=", count-policyWorkers))
 
 		By("their slots are free again")
@@ -142,7 +155,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			clients := f.Connect(ctx, groups...)
 			_, err = clients.CloseWhere(nil, fleet.FIN)
 			Expect(err).NotTo(HaveOccurred())
-			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).Should(Equal(len(others.Records())))
+			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
+				Should(Equal(len(others.Records())))
 		}
 		stage.AllUp(others)
 		Expect(others.Stats().Failures).To(BeZero())
@@ -156,7 +170,8 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 			// a Kafka string has at most 32,767 bytes
 			big[i] = fleet.Config{Key: strconv.Itoa(i), Value: strings.Repeat("v", 30_000)}
 		}
-		f := newFaultFixture(ctx, "client.config.max.bytes=20000000", "client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
+		f := newFaultFixture(ctx, "client.config.max.bytes=20000000",
+			"client.config.policy.timeout.ms="+foreverMillis, "client.config.fault.sleep.ms="+foreverMillis)
 		others := f.ConnectBystanders(ctx, otherNet, 2)
 		sleepers := f.Connect(ctx, f.Group(clientNet, "PLAINTEXT", stage.Nobody, policyWorkers+queued))
 
@@ -165,14 +180,17 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 		for i := range policyWorkers {
 			pushInBackground(ctx, sleepers, i, results, faultTrigger("sleep"))
 		}
-		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_bytes_total"] }).
+			WithContext(ctx).WithTimeout(timeout).
 			Should(BeEquivalentTo(policyWorkers * len("fatesleep")))
-		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
+		Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
+			WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 
 		By("four large pushes fill its queue")
 		for i := range queued {
 			pushInBackground(ctx, sleepers, policyWorkers+i, results, big...)
-			Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
+			Eventually(func() float64 { return f.Metrics(ctx)["brokerlab_config_push_queue"] }).
+				WithContext(ctx).WithTimeout(timeout).Should(BeEquivalentTo(i + 1))
 		}
 
 		for _, login := range suitekit.Logins() {
@@ -195,7 +213,9 @@ var _ = Describe("A policy that fails", Label("configpush"), stage.Needs(stage.C
 
 // pushInBackground sends a push from the client with this ID without waiting. When the call ends, it sends the call's
 // error, or nil, to results.
-func pushInBackground(ctx context.Context, clients *fleet.Fleet, id int, results chan<- error, configs ...fleet.Config) {
+func pushInBackground(
+	ctx context.Context, clients *fleet.Fleet, id int, results chan<- error, configs ...fleet.Config,
+) {
 	go func() {
 		_, err := clients.Call(ctx, id, fleet.PushRequest(configs, id))
 		results <- err

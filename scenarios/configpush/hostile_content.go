@@ -69,7 +69,9 @@ var _ = Describe("A push of hostile content", Label("configpush"), stage.Needs(s
 		begin := time.Now()
 		client := f.Connect(ctx, f.pushingClient("SASL_PLAINTEXT", "alice", many...))
 		Expect(client.Records()[0].Push).To(Equal(tooLarge))
-		report.Attach(report.Figure{Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms"})
+		report.Attach(report.Figure{
+			Name: fmt.Sprintf("time to refuse %d keys", len(many)), Value: milliseconds(time.Since(begin)), Unit: "ms",
+		})
 
 		By("a higher limit lets the broker store all of it")
 		f.Set(ctx, "client.config.max.bytes=100000000")

@@ -29,7 +29,9 @@ func applicationConfigs() []fleet.Config {
 		{Key: "acks", Value: "all", Type: 2, Default: true},
 	}
 	for i := range 30 {
-		configs = append(configs, fleet.Config{Key: fmt.Sprintf("application.setting.%d", i), Value: "as in the other instances", Type: 2, Default: true})
+		configs = append(configs, fleet.Config{
+			Key: fmt.Sprintf("application.setting.%d", i), Value: "as in the other instances", Type: 2, Default: true,
+		})
 	}
 	return configs
 }
@@ -42,7 +44,8 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		steady := f.SteadyGroup(otherNet, "SASL_SSL", "alice", 20)
 		// a separate process, so that the pushing clients do not delay them
 		others := f.Workers(ctx, fleet.Plan{Groups: []fleet.Group{steady}})
-		Eventually(others.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+		Eventually(others.Records).WithContext(ctx).WithTimeout(timeout).
+			Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 		baseline, err := others.Latencies()
 		Expect(err).NotTo(HaveOccurred())
 
@@ -68,11 +71,19 @@ var _ = Describe("Thousands of clients that push at once", Label("configpush"), 
 		Expect(err).NotTo(HaveOccurred())
 		growth := f.Memory(ctx).Resident - memory.Resident
 		rows := f.storedConfigs(ctx)
-		report.Attach(report.Figure{Name: "pushes accepted", Value: float64(codes[0]), Note: fmt.Sprintf("clients; %d configs in each", len(applicationConfigs()))})
+		report.Attach(report.Figure{
+			Name:  "pushes accepted",
+			Value: float64(codes[0]),
+			Note:  fmt.Sprintf("clients; %d configs in each", len(applicationConfigs())),
+		})
 		report.Attach(report.Figure{Name: "configurations stored", Value: float64(len(rows)), Note: "broker"})
-		report.Attach(report.Figure{Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s", Note: "clients"})
+		report.Attach(report.Figure{
+			Name: "time until the last response", Value: milliseconds(took) / 1000, Unit: "s", Note: "clients",
+		})
 		report.Attach(report.Figure{Name: "pushes per second", Value: float64(count) / took.Seconds()})
-		report.Attach(report.Figure{Name: "growth of the broker's memory", Value: float64(growth) / (1 << 20), Unit: "MiB"})
+		report.Attach(report.Figure{
+			Name: "growth of the broker's memory", Value: float64(growth) / (1 << 20), Unit: "MiB",
+		})
 		report.Attach(report.Figure{Name: "slowest push", Value: float64(latency.Max()) / 1e6, Unit: "s"})
 		report.Attach(report.NewLatency("config push", latency))
 		Expect(codes).To(Equal(map[int16]int{0: count}), "every push is accepted in time")

@@ -27,7 +27,8 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 
 		for _, login := range suitekit.Logins() {
 			By(login.Listener)
-			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, configOfSize(maxBytes)), f.pushingClient(login.Listener, login.User, configOfSize(maxBytes+1)))
+			clients := f.Connect(ctx, f.pushingClient(login.Listener, login.User, configOfSize(maxBytes)),
+				f.pushingClient(login.Listener, login.User, configOfSize(maxBytes+1)))
 			Expect(clients.Records()[0].Push).To(BeZero())
 			Expect(clients.Records()[1].Push).To(Equal(tooLarge))
 			resp := sendPush(ctx, clients, configOfSize(maxBytes+1))
@@ -37,7 +38,8 @@ var _ = Describe("client.config.max.bytes", Label("configpush"), stage.Needs(sta
 			resp = sendPush(ctx, clients, configOfSize(maxBytes/2+1), configOfSize(maxBytes/2))
 			Expect(resp.ErrorCode).To(Equal(tooLarge), stringOrEmpty(resp.ErrorMessage))
 		}
-		Expect(f.pushCount(ctx, "accepted")).To(Equal(len(suitekit.Logins())), "the policy never sees an oversized push")
+		Expect(f.pushCount(ctx, "accepted")).
+			To(Equal(len(suitekit.Logins())), "the policy never sees an oversized push")
 		Expect(f.pushCount(ctx, "too_large")).To(Equal(3 * len(suitekit.Logins())))
 
 		By("changing the limit, then deleting it")

@@ -47,14 +47,16 @@ var _ = Describe("A client that pushes again", Label("configpush"), stage.Needs(
 			Expect(sendPush(ctx, client, g.Push...).ErrorCode).To(Equal(tooLarge))
 		}
 		Expect(f.pushCount(ctx, "too_large")).To(Equal(64))
-		Eventually(f.LogText).WithTimeout(timeout).Should(MatchRegexp(`too large.*refused_on_connection=64.*client_id=stubborn`))
+		Eventually(f.LogText).WithTimeout(timeout).
+			Should(MatchRegexp(`too large.*refused_on_connection=64.*client_id=stubborn`))
 	}, SpecTimeout(time.Minute))
 
 	It("is refused for an empty or duplicate key", func(ctx SpecContext) {
 		f := newFixture(ctx, storePolicy)
 		client := f.Connect(ctx, f.pushingClient("PLAINTEXT", stage.Nobody, fleet.Config{Key: "", Value: "1"}))
 		Expect(client.Records()[0].Push).To(BeEquivalentTo(kerr.InvalidRequest.Code))
-		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}, fleet.Config{Key: "acks"}).ErrorCode).
+			To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(f.storedConfigs(ctx)).To(BeEmpty())
 		Expect(sendPush(ctx, client, fleet.Config{Key: "acks"}).ErrorCode).To(BeZero(), "an empty value is valid")
 		Expect(sendPush(ctx, client).ErrorCode).To(BeZero(), "an empty push is valid")

@@ -28,14 +28,19 @@ var _ = Describe("A client's first connection", Label("configpush"), stage.Needs
 			result, decided := hook.Result()
 			Expect(decided).To(BeTrue())
 			Expect(result.Outcome).To(Equal(push.Accepted), "%+v", result)
-			report.Attach(report.Figure{Name: "latency added to the first request over " + login.Listener, Value: milliseconds(result.Took), Unit: "ms"})
+			report.Attach(report.Figure{
+				Name:  "latency added to the first request over " + login.Listener,
+				Value: milliseconds(result.Took),
+				Unit:  "ms",
+			})
 			want := exchange(keyAPIVersions)
 			if f.Group(clientNet, login.Listener, login.User, 1).Protocol.SASL() {
 				want = append(want, exchange(keySASLHandshake, keySASLAuthenticate)...)
 			}
 			want = append(want, exchange(keyAPIVersions, keyPushConfig)...)
 			Expect(eventsOfFirstConnection(r.allEvents())[:len(want)]).To(Equal(want))
-			Expect(r.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })), "it has several connections")
+			Expect(r.allEvents()).To(ContainElement(Satisfy(func(e event) bool { return e.connection > 1 })),
+				"it has several connections")
 			Expect(r.pushes()).To(Equal(1))
 		}
 

@@ -19,8 +19,10 @@ var _ = Describe("A push before authentication", Label("configpush"), stage.Need
 			g := f.pushingClient(listener, "alice")
 			g.Behaviour = fleet.HalfSASL
 			client := f.Connect(ctx, g)
-			Expect(sendPush(ctx, client, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).To(BeEquivalentTo(kerr.IllegalSaslState.Code), "the error that Kafka returns before it closes")
-			Eventually(func() fleet.Outcome { return client.Records()[0].Outcome }).WithContext(ctx).WithTimeout(timeout).
+			Expect(sendPush(ctx, client, fleet.Config{Key: "acks", Value: "1"}).ErrorCode).
+				To(BeEquivalentTo(kerr.IllegalSaslState.Code), "the error that Kafka returns before it closes")
+			Eventually(func() fleet.Outcome { return client.Records()[0].Outcome }).
+				WithContext(ctx).WithTimeout(timeout).
 				Should(BeElementOf(fleet.ClosedByBroker, fleet.Reset))
 
 			// Push without any SaslHandshake, like a client that is not configured for SASL.

@@ -214,7 +214,9 @@ func (a *application) commitRequest() kmsg.Request {
 	topic := kmsg.OffsetCommitRequestTopic{Topic: a.cohort.Topic}
 	for i := range a.partitions {
 		if part := &a.partitions[i]; !part.needsOffset {
-			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: part.partition, Offset: part.offset, LeaderEpoch: -1})
+			topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{
+				Partition: part.partition, Offset: part.offset, LeaderEpoch: -1,
+			})
 		}
 	}
 	if len(topic.Partitions) == 0 {
@@ -248,7 +250,8 @@ func (a *application) seek(resp *kmsg.OffsetFetchResponse) (code int16) {
 	code = resp.ErrorCode
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
-			if code = cmp.Or(code, p.ErrorCode); code == 0 && p.Offset >= 0 && int(uint32(p.Partition)) < len(a.partitions) {
+			if code = cmp.Or(code, p.ErrorCode); code == 0 && p.Offset >= 0 &&
+				int(uint32(p.Partition)) < len(a.partitions) {
 				a.partitions[p.Partition].offset, a.partitions[p.Partition].needsOffset = p.Offset, false
 			}
 		}

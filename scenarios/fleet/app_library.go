@@ -18,7 +18,8 @@ type App struct {
 	Properties map[string]string `json:"properties,omitempty"`
 }
 
-// Validate returns an error for an unknown name, and for a property that the model does not implement or that the library rejects.
+// Validate returns an error for an unknown name, and for a property that the model does not implement or that the
+// library rejects.
 func (a *App) Validate() error {
 	_, err := a.library()
 	return err
@@ -131,15 +132,19 @@ const (
 // libraries returns the default settings of each modelled library, by [App.Name].
 func libraries() map[string]library {
 	java := library{
-		software: javaSoftware, softwareVersion: "4.4.0", reconnect: Preset("java"), maxBatch: 1 << 20, maxBatchConfig: "max.request.size",
+		software: javaSoftware, softwareVersion: "4.4.0", reconnect: Preset("java"), maxBatch: 1 << 20,
+		maxBatchConfig:       "max.request.size",
 		bootstrapConnections: 2, rebootstraps: true, metadataMaxAge: 5 * time.Minute, maxIdle: 9 * time.Minute,
-		blocks: true, maxBlock: time.Minute, deliveryTimeout: 2 * time.Minute, bufferRecords: math.MaxInt32, bufferBytes: 32 << 20,
+		blocks: true, maxBlock: time.Minute, deliveryTimeout: 2 * time.Minute, bufferRecords: math.MaxInt32,
+		bufferBytes:     32 << 20,
 		needsFirstLogin: true, failsCommits: true,
 	}
 	rd := library{
-		software: "librdkafka", softwareVersion: "2.16.0", reconnect: Preset("librdkafka"), maxBatch: 1_000_000, maxBatchConfig: "message.max.bytes",
-		rebootstraps: true, resetsOnRebootstrap: true, scanInterval: time.Second, metadataMaxAge: 5 * time.Minute,
-		deliveryTimeout: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second, deniedBackoff: 5 * time.Second,
+		software: "librdkafka", softwareVersion: "2.16.0", reconnect: Preset("librdkafka"), maxBatch: 1_000_000,
+		maxBatchConfig: "message.max.bytes",
+		rebootstraps:   true, resetsOnRebootstrap: true, scanInterval: time.Second, metadataMaxAge: 5 * time.Minute,
+		deliveryTimeout: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second,
+		deniedBackoff: 5 * time.Second,
 	}
 	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd
 	javaProducer.idempotent = true
@@ -147,7 +152,8 @@ func libraries() map[string]library {
 	rdProducer.slowSearchInterval = time.Second / 3 // librdkafka tries brokers in bursts, once a second
 	rdConsumer.consumer = true
 	return map[string]library{
-		"java-producer": javaProducer, "java-consumer": javaConsumer, "librdkafka-producer": rdProducer, "librdkafka-consumer": rdConsumer,
+		"java-producer": javaProducer, "java-consumer": javaConsumer, "librdkafka-producer": rdProducer,
+		"librdkafka-consumer": rdConsumer,
 	}
 }
 

@@ -165,7 +165,9 @@ func (a *application) handleConnected(p *peer) {
 
 // send sends req to p in the background, on behalf of jobs. When the response arrives, the state machine calls handle,
 // which completes the jobs and returns the summary to count. If the connection ends first, the jobs stay due.
-func (a *application) send(ctx context.Context, p *peer, req kmsg.Request, jobs []*job, handle func(kmsg.Response, time.Time) responseSummary) {
+func (a *application) send(
+	ctx context.Context, p *peer, req kmsg.Request, jobs []*job, handle func(kmsg.Response, time.Time) responseSummary,
+) {
 	c, sent := p.conn, time.Now()
 	for _, t := range jobs {
 		t.inFlight = true
@@ -201,7 +203,8 @@ func (a *application) hasBroker() bool {
 	return slices.ContainsFunc(a.peers, func(p *peer) bool { return p.eligible && p.up })
 }
 
-// anyBroker returns a connection for a request that every broker can serve, or nil if the application has to wait for one.
+// anyBroker returns a connection for a request that every broker can serve, or nil if the application has to wait for
+// one.
 func (a *application) anyBroker(ctx context.Context) *peer {
 	anyOpen := false
 	for _, p := range a.peers {

@@ -25,7 +25,8 @@ func (a *application) sendRecords() {
 			a.blocked = true
 			return
 		}
-		if late := a.now.Sub(a.nextRound); a.blocked && late > 0 { // the application skips the rounds that it has missed
+		// the application skips the rounds that it has missed
+		if late := a.now.Sub(a.nextRound); a.blocked && late > 0 {
 			a.nextRound = a.nextRound.Add(late.Truncate(a.cohort.Every))
 		}
 		a.blocked = false

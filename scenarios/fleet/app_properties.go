@@ -22,13 +22,15 @@ const never = 10_000 * time.Hour
 func (a *App) library() (*library, error) {
 	l, known := libraries()[a.Name]
 	if !known {
-		return nil, fmt.Errorf("unknown app %.100q: want one of %s", a.Name, strings.Join(slices.Sorted(maps.Keys(libraries())), ", "))
+		return nil, fmt.Errorf("unknown app %.100q: want one of %s",
+			a.Name, strings.Join(slices.Sorted(maps.Keys(libraries())), ", "))
 	}
 	properties := l.properties()
 	for _, key := range slices.Sorted(maps.Keys(a.Properties)) {
 		p, implemented := properties[key]
 		if !implemented {
-			return nil, condition.KeyErrorf(key, "the model of %s does not implement %.100q: run the library with real: true, or use one of %s",
+			return nil, condition.KeyErrorf(key,
+				"the model of %s does not implement %.100q: run the library with real: true, or use one of %s",
 				a.Name, key, strings.Join(a.PropertyNames(), ", "))
 		}
 		value := strings.TrimSpace(a.Properties[key])
@@ -54,7 +56,8 @@ func (l *library) applyJavaRules(given map[string]string) error {
 	l.reconnect.Setup = min(l.reconnect.Setup, l.reconnect.SetupMax)
 	minDelivery := min(l.reconnect.Request+linger, math.MaxInt32*time.Millisecond)
 	if l.deliveryTimeout < minDelivery && given["delivery.timeout.ms"] != "" {
-		return condition.KeyErrorf("delivery.timeout.ms", "invalid delivery.timeout.ms %d: want at least linger.ms + request.timeout.ms, which is %d",
+		return condition.KeyErrorf("delivery.timeout.ms",
+			"invalid delivery.timeout.ms %d: want at least linger.ms + request.timeout.ms, which is %d",
 			l.deliveryTimeout.Milliseconds(), minDelivery.Milliseconds())
 	}
 	l.deliveryTimeout = max(l.deliveryTimeout, minDelivery)
@@ -72,7 +75,8 @@ func (l *library) applyLibrdkafkaRules(given map[string]string) error {
 			key = "reconnect.backoff.max.ms"
 		}
 		return condition.KeyErrorf(key, "reconnect.backoff.ms is %d and reconnect.backoff.max.ms is %d: librdkafka does not start "+
-			"unless the maximum is at least the backoff", l.reconnect.Backoff.Milliseconds(), l.reconnect.Max.Milliseconds())
+			"unless the maximum is at least the backoff", l.reconnect.Backoff.Milliseconds(),
+			l.reconnect.Max.Milliseconds())
 	}
 	l.searchInterval = min(max(l.reconnect.Backoff/2, 11*time.Millisecond), time.Second)
 	return nil
@@ -91,8 +95,9 @@ type property interface {
 type millisProperty struct {
 	field              *time.Duration
 	minValue, maxValue int64
-	disabledBelow      int64         // a value below this disables the timeout
-	minModelled        time.Duration // below this value, the library's own speed or its fetch wait decides whether it works
+	disabledBelow      int64 // a value below this disables the timeout
+	// below this value, the library's own speed or its fetch wait decides whether it works
+	minModelled time.Duration
 }
 
 func (m millisProperty) set(value string) string {
@@ -164,15 +169,29 @@ func (l *library) javaProperties() map[string]property {
 	const jvmStart = 5 * time.Second // the first connection of a new JVM can take this long
 	shortest := l.shortestTimeout()
 	return map[string]property{
-		"reconnect.backoff.ms":               millisProperty{field: &l.reconnect.Backoff, maxValue: maxLong},
-		"reconnect.backoff.max.ms":           millisProperty{field: &l.reconnect.Max, maxValue: maxLong},
-		"socket.connection.setup.timeout.ms": millisProperty{field: &l.reconnect.Setup, minValue: minLong, maxValue: maxLong, disabledBelow: minLong, minModelled: shortest},
-		"connections.max.idle.ms":            millisProperty{field: &l.maxIdle, minValue: minLong, maxValue: maxLong, minModelled: shortest},
-		"request.timeout.ms":                 millisProperty{field: &l.reconnect.Request, maxValue: maxInt, minModelled: shortest},
-		"metadata.max.age.ms":                millisProperty{field: &l.metadataMaxAge, maxValue: maxLong},
-		"delivery.timeout.ms":                millisProperty{field: &l.deliveryTimeout, maxValue: maxInt, minModelled: time.Second},
-		"max.block.ms":                       millisProperty{field: &l.maxBlock, maxValue: maxLong, minModelled: jvmStart},
-		"enable.idempotence":                 boolProperty{&l.idempotent, []string{"true"}, []string{"false"}},
+		"reconnect.backoff.ms":     millisProperty{field: &l.reconnect.Backoff, maxValue: maxLong},
+		"reconnect.backoff.max.ms": millisProperty{field: &l.reconnect.Max, maxValue: maxLong},
+		"socket.connection.setup.timeout.ms": millisProperty{
+			field:         &l.reconnect.Setup,
+			minValue:      minLong,
+			maxValue:      maxLong,
+			disabledBelow: minLong,
+			minModelled:   shortest,
+		},
+		"connections.max.idle.ms": millisProperty{
+			field: &l.maxIdle, minValue: minLong, maxValue: maxLong, minModelled: shortest,
+		},
+		"request.timeout.ms": millisProperty{
+			field: &l.reconnect.Request, maxValue: maxInt, minModelled: shortest,
+		},
+		"metadata.max.age.ms": millisProperty{field: &l.metadataMaxAge, maxValue: maxLong},
+		"delivery.timeout.ms": millisProperty{
+			field: &l.deliveryTimeout, maxValue: maxInt, minModelled: time.Second,
+		},
+		"max.block.ms": millisProperty{
+			field: &l.maxBlock, maxValue: maxLong, minModelled: jvmStart,
+		},
+		"enable.idempotence": boolProperty{&l.idempotent, []string{"true"}, []string{"false"}},
 	}
 }
 
@@ -180,13 +199,25 @@ func (l *library) librdkafkaProperties() map[string]property {
 	const hour, maxInt = 3_600_000, math.MaxInt32
 	shortest := l.shortestTimeout()
 	return map[string]property{
-		"reconnect.backoff.ms":               millisProperty{field: &l.reconnect.Backoff, maxValue: hour},
-		"reconnect.backoff.max.ms":           millisProperty{field: &l.reconnect.Max, maxValue: hour},
-		"socket.connection.setup.timeout.ms": millisProperty{field: &l.reconnect.Setup, minValue: 1000, maxValue: maxInt},
-		"connections.max.idle.ms":            millisProperty{field: &l.maxIdle, maxValue: maxInt, disabledBelow: 1, minModelled: shortest},
-		"socket.timeout.ms":                  millisProperty{field: &l.reconnect.Request, minValue: 10, maxValue: 300_000, minModelled: shortest},
-		"topic.metadata.refresh.interval.ms": millisProperty{field: &l.metadataMaxAge, minValue: -1, maxValue: hour, disabledBelow: 1, minModelled: shortest},
-		"message.timeout.ms":                 millisProperty{field: &l.deliveryTimeout, maxValue: maxInt, disabledBelow: 1, minModelled: shortest},
-		"enable.idempotence":                 boolProperty{&l.idempotent, []string{"true", "t", "1"}, []string{"false", "f", "0"}},
+		"reconnect.backoff.ms":     millisProperty{field: &l.reconnect.Backoff, maxValue: hour},
+		"reconnect.backoff.max.ms": millisProperty{field: &l.reconnect.Max, maxValue: hour},
+		"socket.connection.setup.timeout.ms": millisProperty{
+			field: &l.reconnect.Setup, minValue: 1000, maxValue: maxInt,
+		},
+		"connections.max.idle.ms": millisProperty{
+			field: &l.maxIdle, maxValue: maxInt, disabledBelow: 1, minModelled: shortest,
+		},
+		"socket.timeout.ms": millisProperty{
+			field: &l.reconnect.Request, minValue: 10, maxValue: 300_000, minModelled: shortest,
+		},
+		"topic.metadata.refresh.interval.ms": millisProperty{
+			field: &l.metadataMaxAge, minValue: -1, maxValue: hour, disabledBelow: 1, minModelled: shortest,
+		},
+		"message.timeout.ms": millisProperty{
+			field: &l.deliveryTimeout, maxValue: maxInt, disabledBelow: 1, minModelled: shortest,
+		},
+		"enable.idempotence": boolProperty{
+			&l.idempotent, []string{"true", "t", "1"}, []string{"false", "f", "0"},
+		},
 	}
 }

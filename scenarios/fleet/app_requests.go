@@ -24,7 +24,10 @@ func (a *application) sendLookups(ctx context.Context) {
 	metadataFirst := !a.bootstrapped && a.library.bootstrapConnections == 0
 	for _, r := range []request{
 		{&a.coordinatorLookup, a.findCoordinatorRequest, a.handleFindCoordinator},
-		{&a.producerID, initProducerIDRequest, func(resp kmsg.Response) int16 { return responseAs[*kmsg.InitProducerIDResponse](resp).ErrorCode }},
+		{
+			&a.producerID, initProducerIDRequest,
+			func(resp kmsg.Response) int16 { return responseAs[*kmsg.InitProducerIDResponse](resp).ErrorCode },
+		},
 		{&a.metadata, func() kmsg.Request { return metadataRequest(a.cohort.Topic) }, a.handleMetadata},
 	} {
 		abandoned := a.gaveUpProducerID && r.job == &a.producerID
@@ -73,7 +76,8 @@ func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 		brokers[b.NodeID] = a.updatePeer(b.NodeID, b.Host, b.Port)
 	}
 	for _, p := range a.peers {
-		if p.eligible = brokers[p.node] != nil; !p.eligible && p.node != coordinatorNode && a.library.bootstrapConnections == 0 {
+		if p.eligible = brokers[p.node] != nil; !p.eligible && p.node != coordinatorNode &&
+			a.library.bootstrapConnections == 0 {
 			p.retire()
 		}
 	}
@@ -84,7 +88,9 @@ func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 	code = topic.ErrorCode
 	for i := range a.partitions {
 		part := &a.partitions[i]
-		at := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == part.partition })
+		at := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+			return p.Partition == part.partition
+		})
 		if part.leader = nil; at >= 0 {
 			part.leader = brokers[topic.Partitions[at].Leader]
 		}

@@ -25,10 +25,13 @@ func (v *chainVerifier) verify(serverName string, presented []*x509.Certificate,
 	latest, _ := v.verified.Load(serverName)
 	invalid := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) || now.After(c.NotAfter) }
 	known, ok := latest.(*verifiedChain)
-	if ok && slices.EqualFunc(known.presented, presented, (*x509.Certificate).Equal) && !slices.ContainsFunc(known.path, invalid) {
+	if ok && slices.EqualFunc(known.presented, presented, (*x509.Certificate).Equal) &&
+		!slices.ContainsFunc(known.path, invalid) {
 		return nil
 	}
-	options := x509.VerifyOptions{Roots: v.roots, Intermediates: x509.NewCertPool(), DNSName: serverName, CurrentTime: now}
+	options := x509.VerifyOptions{
+		Roots: v.roots, Intermediates: x509.NewCertPool(), DNSName: serverName, CurrentTime: now,
+	}
 	for _, c := range presented[1:] {
 		options.Intermediates.AddCert(c)
 	}
@@ -47,7 +50,9 @@ func (g *preparedGroup) tlsFor(serverName string) *tls.Config {
 	config.ServerName = serverName
 	if verifier := g.verifier; verifier.roots != nil && !g.TLS.Resume {
 		config.InsecureSkipVerify = true // VerifyConnection does the verification instead
-		config.VerifyConnection = func(s tls.ConnectionState) error { return verifier.verify(serverName, s.PeerCertificates, time.Now()) }
+		config.VerifyConnection = func(s tls.ConnectionState) error {
+			return verifier.verify(serverName, s.PeerCertificates, time.Now())
+		}
 	}
 	return config
 }

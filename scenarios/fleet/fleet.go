@@ -222,7 +222,8 @@ func interleave(groups []*preparedGroup) []plannedClient {
 	for k := 1; k <= total; k++ {
 		best, maxDeficit := -1, 0.0
 		for i, g := range groups {
-			if deficit := float64(g.Count)*float64(k)/float64(total) - float64(added[i]); added[i] < g.Count && (best < 0 || deficit > maxDeficit) {
+			if deficit := float64(g.Count)*float64(k)/float64(total) - float64(added[i]); added[i] < g.Count &&
+				(best < 0 || deficit > maxDeficit) {
 				best, maxDeficit = i, deficit
 			}
 		}
@@ -236,7 +237,9 @@ func interleave(groups []*preparedGroup) []plannedClient {
 func prepareGroups(plan *Plan) ([]*preparedGroup, error) {
 	groups := make([]*preparedGroup, 0, len(plan.Groups))
 	for i := range plan.Groups {
-		g := &preparedGroup{Group: plan.Groups[i], source: plan.Groups[i].Source, renewed: new(atomic.Pointer[preparedGroup])}
+		g := &preparedGroup{
+			Group: plan.Groups[i], source: plan.Groups[i].Source, renewed: new(atomic.Pointer[preparedGroup]),
+		}
 		if g.source == nil {
 			g.source = Loopback(netip.Prefix{})
 		}
@@ -327,7 +330,16 @@ func (f *Fleet) registerClient(g *preparedGroup, index int, id int32) (*client, 
 	if id < 0 {
 		id, f.clients = int32(len(f.clients)), append(f.clients, nil)
 	}
-	c := &client{fleet: f, group: g, id: id, index: index, sem: make(chan struct{}, 1), closed: true, timeout: f.timeout, cursor: &cursor{leaderKnown: true}}
+	c := &client{
+		fleet:   f,
+		group:   g,
+		id:      id,
+		index:   index,
+		sem:     make(chan struct{}, 1),
+		closed:  true,
+		timeout: f.timeout,
+		cursor:  &cursor{leaderKnown: true},
+	}
 	c.sock.ready = make(chan struct{}, 1)
 	c.sem <- struct{}{}
 	c.rec = Record{

@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// needsKeepAlive reports whether the group's clients can send requests, and would otherwise be silent for longer than KeepAlive.
+// needsKeepAlive reports whether the group's clients can send requests, and would otherwise be silent for longer than
+// KeepAlive.
 func (g *Group) needsKeepAlive() bool {
 	b := g.behaviour()
 	busy := b.isPeriodic() && g.Every <= g.KeepAlive

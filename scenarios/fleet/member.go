@@ -27,16 +27,18 @@ type member struct {
 	id            int32 // its index in Fleet.clients, which each new connection reuses; -1 before the first
 	backoff       backoff
 	cursor        cursor
-	conn          *client       // the connection, once it is set up; a peer sets it when the attempt starts
-	nextTarget    Target        // the target of the next attempt
-	literalTarget Target        // the latest target, if a broker advertised it as an IP address and not by name
-	targetIndex   int           // the position in the route's targets; wraps around
-	slots         chan struct{} // the semaphore of [Cohort.Parallel], while the member holds a slot for its first attempt
-	leaderHops    int           // consecutive reconnects to follow a partition leader
-	due           time.Time     // when the next request is due if conn is set, or else the next attempt
-	savedDue      time.Time     // keeps the next request's due time across a reconnect; zero before the first connection
-	expiresAt     time.Time     // when conn reaches the cohort's Lifetime
-	timer         *time.Timer
+	conn          *client // the connection, once it is set up; a peer sets it when the attempt starts
+	nextTarget    Target  // the target of the next attempt
+	literalTarget Target  // the latest target, if a broker advertised it as an IP address and not by name
+	targetIndex   int     // the position in the route's targets; wraps around
+	// the semaphore of [Cohort.Parallel], while the member holds a slot for its first attempt
+	slots      chan struct{}
+	leaderHops int       // consecutive reconnects to follow a partition leader
+	due        time.Time // when the next request is due if conn is set, or else the next attempt
+	// keeps the next request's due time across a reconnect; zero before the first connection
+	savedDue  time.Time
+	expiresAt time.Time // when conn reaches the cohort's Lifetime
+	timer     *time.Timer
 
 	// The population's lock guards the following fields.
 	state        memberState
@@ -228,7 +230,8 @@ func (m *member) countUnresolved(target Target) time.Time {
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
 		t.Counts[CountRefused]++
-		t.LastError = fmt.Sprintf("a broker advertises %s, which has no address that the clients can reach", target.Name)
+		t.LastError = fmt.Sprintf("a broker advertises %s, which has no address that the clients can reach",
+			target.Name)
 		if m.app != nil {
 			m.app.warn(t.LastError)
 		}

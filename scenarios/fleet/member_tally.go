@@ -49,7 +49,8 @@ func (m *member) addUnfinished(latencies map[Latency][]time.Duration, r *Record,
 	case r.Phase == Handshaking && r.TLS == 0:
 		latencies[TLSLatency] = append(latencies[TLSLatency], now.Sub(r.Started)-r.Connect)
 	case !m.sentAt.IsZero():
-		latencies[RequestLatency] = append(latencies[RequestLatency], max(min(now.Sub(m.sentAt), now.Sub(m.population.countFrom)), 0))
+		latencies[RequestLatency] = append(latencies[RequestLatency],
+			max(min(now.Sub(m.sentAt), now.Sub(m.population.countFrom)), 0))
 	}
 }
 
@@ -117,7 +118,8 @@ func (m *member) countResponse(t *Tally, r *responseSummary) {
 
 // isAuthorizationError reports whether code is a topic, group or cluster authorization failure.
 func isAuthorizationError(code int16) bool {
-	return code == kerr.TopicAuthorizationFailed.Code || code == kerr.GroupAuthorizationFailed.Code || code == kerr.ClusterAuthorizationFailed.Code
+	return code == kerr.TopicAuthorizationFailed.Code || code == kerr.GroupAuthorizationFailed.Code ||
+		code == kerr.ClusterAuthorizationFailed.Code
 }
 
 // failedLogin reports whether the connection ended in a TLS or SASL error.
@@ -143,7 +145,8 @@ func (m *member) countClosed(t *Tally, r *Record) {
 	case onPurpose:
 		return
 	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // the socket could not be set up
-		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s", r.Group, r.Error))
+		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s",
+			r.Group, r.Error))
 	case r.failedLogin():
 		t.Counts[CountFailed]++
 	case r.First == 0:
@@ -152,8 +155,9 @@ func (m *member) countClosed(t *Tally, r *Record) {
 		t.Counts[CountDropped]++
 	}
 	phaseNames := map[Phase]string{
-		Connecting: "the TCP handshake", Handshaking: "the TLS handshake", Greeting: "ApiVersions", Authenticating: "SASL",
-		Pushing: "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
+		Connecting: "the TCP handshake", Handshaking: "the TLS handshake", Greeting: "ApiVersions",
+		Authenticating: "SASL",
+		Pushing:        "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
 	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error)
 	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return m.applyMove(to).Address == r.Remote }) {

@@ -106,7 +106,8 @@ type TLS struct {
 	MaxVersion uint16 `json:"maxVersion,omitempty"`
 	// KeyExchange is the only key exchange group that clients offer. With 0 they offer X25519 and secp256r1.
 	KeyExchange tls.CurveID `json:"keyExchange,omitempty"`
-	// Resume lets clients resume the session of an earlier client of the fleet that had the same target and certificate.
+	// Resume lets clients resume the session of an earlier client of the fleet that had the same target and
+	// certificate.
 	Resume bool `json:"resume,omitempty"`
 }
 
@@ -125,7 +126,8 @@ type Group struct {
 	Source Source `json:"-"`
 	// From describes Source to a worker process, which creates its own Source from it.
 	From *SourceSpec `json:"from,omitempty"`
-	// FirstAddress is the index in Source of the first client's address, so that a later group continues where an earlier one ended.
+	// FirstAddress is the index in Source of the first client's address, so that a later group continues where an
+	// earlier one ended.
 	FirstAddress int `json:"firstAddress,omitempty"`
 
 	// Username, Password and Mechanism are the SASL credentials. Mechanism defaults to PLAIN.
@@ -192,7 +194,8 @@ type Plan struct {
 	Parallel int `json:"parallel,omitempty"`
 	// Timeout limits each step of a client: the connect, the TLS handshake and each request. It defaults to 30 s.
 	Timeout time.Duration `json:"timeout,omitempty"`
-	// StopAtFailure starts no more clients once one has failed. Those that are connecting continue until they are up or fail.
+	// StopAtFailure starts no more clients once one has failed. Those that are connecting continue until they are up or
+	// fail.
 	StopAtFailure bool `json:"stopAtFailure,omitempty"`
 }
 
@@ -223,7 +226,8 @@ func (g *Group) validateTarget() error {
 		errs = append(errs, fmt.Errorf("target %v is not an address and port", g.Target))
 	}
 	if !g.Protocol.valid() {
-		errs = append(errs, fmt.Errorf("invalid protocol %q: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", g.Protocol))
+		errs = append(errs,
+			fmt.Errorf("invalid protocol %q: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", g.Protocol))
 	}
 	return errors.Join(errs...)
 }
@@ -233,7 +237,9 @@ func (g *Group) validateCredentials() error {
 	switch g.mechanism() {
 	case Plain, ScramSHA256, ScramSHA512, OAuthBearer:
 	default:
-		errs = append(errs, fmt.Errorf("SASL mechanism %q is not supported: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER", g.Mechanism))
+		errs = append(errs,
+			fmt.Errorf("SASL mechanism %q is not supported: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+				g.Mechanism))
 	}
 	if (g.TLS.Certificate == "") != (g.TLS.Key == "") {
 		errs = append(errs, errors.New("a client certificate and its key must be given together"))
@@ -248,7 +254,9 @@ func (g *Group) validateBehaviour() error {
 	b := g.behaviour()
 	switch {
 	case !b.valid():
-		return fmt.Errorf("unknown behaviour %q: want idle, metadata, produce, consume, silent, half-hello, half-sasl or raw", b)
+		return fmt.Errorf(
+			"unknown behaviour %q: want idle, metadata, produce, consume, silent, half-hello, half-sasl or raw", b,
+		)
 	case b.isPeriodic() && g.Every <= 0:
 		return fmt.Errorf("behaviour %s needs a time between requests", b)
 	case b.followsLeader() && g.Topic == "":

@@ -24,7 +24,8 @@ import (
 type Cohort struct {
 	// Group describes the clients. Its Target is not used.
 	Group
-	// Targets are the listeners to connect to. Clients are spread evenly over them, and try the next one after a failed attempt.
+	// Targets are the listeners to connect to. Clients are spread evenly over them, and try the next one after a failed
+	// attempt.
 	Targets []Target
 	// Resolve maps the advertised host and port of a partition's leader to a target. If it is nil, Hosts is used.
 	// Without either, clients stay at their target.
@@ -38,9 +39,11 @@ type Cohort struct {
 	// Origins, if there are any, replace Source, FirstAddress and Targets. The clients are spread evenly over them.
 	Origins []Origin
 	Hosts   []Host
-	// Pinned keeps producers and consumers at their target, such as a load balancer, if the cluster has only one broker.
+	// Pinned keeps producers and consumers at their target, such as a load balancer, if the cluster has only one
+	// broker.
 	Pinned bool
-	// App, unless nil, makes each client an application with several connections. The cohort then needs Hosts or Resolve.
+	// App, unless nil, makes each client an application with several connections. The cohort then needs Hosts or
+	// Resolve.
 	App *App
 	// Lifetime is how long a client without App keeps a connection. It then closes it and connects again, regardless of
 	// Reconnect. 0 means no limit.
@@ -89,8 +92,8 @@ type cohortState struct {
 	tally     *Tally
 }
 
-// connections yields the members that may have a connection: the clients, or the peers of the applications. The caller holds the
-// population's lock.
+// connections yields the members that may have a connection: the clients, or the peers of the applications. The caller
+// holds the population's lock.
 func (c *cohortState) connections() iter.Seq[*member] {
 	return func(yield func(*member) bool) {
 		for _, m := range c.members {
@@ -160,13 +163,18 @@ func (p *Population) start(c *cohortState, now time.Time) {
 	members, routes := make([]*member, c.assignment.count(c.Count)), c.routes()
 	c.members = members
 	if c.library != nil {
-		c.health = health.NewGroup(health.Spec{Epoch: p.epoch, Consumer: c.library.consumer, Every: c.Every, OverdueAfter: condition.Overdue})
+		c.health = health.NewGroup(health.Spec{
+			Epoch: p.epoch, Consumer: c.library.consumer, Every: c.Every, OverdueAfter: condition.Overdue,
+		})
 	}
 	c.running.Add(len(members))
 	for k := range members {
 		i := c.assignment.clientNumber(k)
 		r := &routes[i*len(routes)/c.Count]
-		m := &member{population: p, cohort: c, route: r, index: i, id: -1, waitingSince: now, state: waiting, targetIndex: i, nextTarget: r.targets[i%len(r.targets)]}
+		m := &member{
+			population: p, cohort: c, route: r, index: i, id: -1, waitingSince: now, state: waiting, targetIndex: i,
+			nextTarget: r.targets[i%len(r.targets)],
+		}
 		if c.Rate > 0 {
 			m.waitingSince = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
 		}
@@ -235,8 +243,8 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 	}
 }
 
-// Disturb records that a group's network path has changed. Its open connections may no longer work, so each counts as unconfirmed
-// until it gets a response to a later request. It has no effect on a group that sends no requests.
+// Disturb records that a group's network path has changed. Its open connections may no longer work, so each counts as
+// unconfirmed until it gets a response to a later request. It has no effect on a group that sends no requests.
 func (p *Population) Disturb(name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -25,7 +25,8 @@ type Reconnect struct {
 	Request time.Duration
 }
 
-// Preset returns the defaults of a client library: java, librdkafka or franz-go. For any other name it returns the zero Reconnect.
+// Preset returns the defaults of a client library: java, librdkafka or franz-go. For any other name it returns the zero
+// Reconnect.
 func Preset(library string) Reconnect {
 	switch library {
 	case "java": // Kafka 4.4.0: ProducerConfig and ClusterConnectionStates
@@ -33,7 +34,8 @@ func Preset(library string) Reconnect {
 			Backoff: 50 * time.Millisecond, Max: time.Second, JitterDown: 0.2, JitterUp: 0.2,
 			Setup: 10 * time.Second, SetupMax: 30 * time.Second, Request: 30 * time.Second,
 		}
-	case "librdkafka": // 2.16.0 with metadata.recovery.strategy=none: CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c
+	// 2.16.0 with metadata.recovery.strategy=none: CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c
+	case "librdkafka":
 		return Reconnect{
 			Backoff: 100 * time.Millisecond, Max: 10 * time.Second, JitterDown: 0.25, JitterUp: 0.5, FromAttempt: true,
 			Setup: 30 * time.Second, Request: time.Minute,

@@ -97,11 +97,15 @@ func (c *client) produceRequest(acks string, cursors ...*cursor) kmsg.Request {
 		value = append(value, make([]byte, max(size-len(value), 0))...)[:size]
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 9, map[string]int16{"0": 0, "1": 1, "all": -1}[acks], int32(c.timeout.Milliseconds())
+	req.Version, req.Acks, req.TimeoutMillis = 9, map[string]int16{
+		"0": 0, "1": 1, "all": -1,
+	}[acks], int32(c.timeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: c.group.Topic}}
 	for _, cur := range cursors {
 		records := record.Batch(slices.Repeat([][]byte{value}, max(cur.batchRecords, 1))...)
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: cur.partition, Records: records})
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{
+			Partition: cur.partition, Records: records,
+		})
 	}
 	return req
 }
@@ -209,7 +213,8 @@ func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) responseSummary {
 	c.needsOffset = p.ErrorCode == kerr.OffsetOutOfRange.Code
 	const batchPrefixSize = 12 // the base offset and the length field, which a batch's length does not include
 	var batch kmsg.RecordBatch
-	for rest := p.RecordBatches; batch.ReadFrom(rest) == nil && batch.Length > 0; rest = rest[min(batchPrefixSize+int(batch.Length), len(rest)):] {
+	for rest := p.RecordBatches; batch.ReadFrom(rest) == nil &&
+		batch.Length > 0; rest = rest[min(batchPrefixSize+int(batch.Length), len(rest)):] {
 		c.offset = batch.FirstOffset + int64(batch.LastOffsetDelta) + 1
 		r.records += int(batch.NumRecords)
 	}

@@ -68,14 +68,15 @@ func (r *route) groupFor(target Target) *preparedGroup {
 	known, ok := r.groups.Load(target)
 	if !ok {
 		g := *r.group
-		g.Target, g.config = target.Address, g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String()))
+		g.Target, g.config = target.Address, g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name,
+			target.Address.Addr().String()))
 		known, _ = r.groups.LoadOrStore(target, &g)
 	}
 	return known.(*preparedGroup) //nolint:forcetypeassert // nothing else is stored
 }
 
-// routes returns one route for each origin. Origins get consecutive clients, which take the targets in turn, so that every origin
-// reaches every target.
+// routes returns one route for each origin. Origins get consecutive clients, which take the targets in turn, so that
+// every origin reaches every target.
 func (c *cohortState) routes() []route {
 	if len(c.Origins) == 0 {
 		return []route{{group: c.prepared, targets: c.Targets}}

@@ -27,7 +27,10 @@ func (c *client) sendSASLHandshake() error {
 	case err == nil:
 		return nil
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return &saslError{handshake.ErrorCode, fmt.Sprintf("unsupported mechanism: the broker has %v enabled", handshake.SupportedMechanisms)}
+		return &saslError{
+			handshake.ErrorCode,
+			fmt.Sprintf("unsupported mechanism: the broker has %v enabled", handshake.SupportedMechanisms),
+		}
 	default:
 		return &saslError{handshake.ErrorCode, err.Error()}
 	}
@@ -106,12 +109,15 @@ func newSCRAMClient(g *Group) (*scram.Client, error) {
 // with a challenge, it has rejected the token.
 func (c *client) authenticateOAuthBearer() error {
 	now := float64(time.Now().UnixMilli()) / 1000
-	claims, err := json.Marshal(map[string]any{"sub": c.group.Username, "iat": now, "exp": now + cmp.Or(c.group.TokenLifetime, time.Hour).Seconds()})
+	claims, err := json.Marshal(map[string]any{
+		"sub": c.group.Username, "iat": now, "exp": now + cmp.Or(c.group.TokenLifetime, time.Hour).Seconds(),
+	})
 	if err != nil {
 		return err
 	}
 	encode := base64.RawURLEncoding.EncodeToString
-	challenge, err := c.sendSASLToken([]byte("n,,\x01auth=Bearer " + encode([]byte(`{"alg":"none"}`)) + "." + encode(claims) + ".\x01\x01"))
+	challenge, err := c.sendSASLToken([]byte("n,,\x01auth=Bearer " + encode([]byte(`{"alg":"none"}`)) + "." +
+		encode(claims) + ".\x01\x01"))
 	if len(challenge) > 0 {
 		_, err = c.sendSASLToken([]byte{1}) // the broker returns the error after this acknowledgement
 	}

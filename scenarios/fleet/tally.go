@@ -29,7 +29,8 @@ const (
 	CountRebalances Counter = "rebalances" // the assignments that consumers of a real library have received
 )
 
-// AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is connected.
+// AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is
+// connected.
 const AdmissionLatency Latency = "admission"
 
 // DelayLatency runs from when an application's record or commit was due until it succeeded.
@@ -122,7 +123,8 @@ func (t *Tally) AddHealth(r *health.Report) {
 	other.Pending[DelayLatency] = r.Waiting
 	other.GivenUp[DelayLatency] = r.GivenUp
 	other.Counts = map[Counter]int{
-		CountResponses: r.Responses, CountErrors: r.Errors, CountDenied: r.Denied, CountRecords: r.Records, CountRebalances: r.Rebalances,
+		CountResponses: r.Responses, CountErrors: r.Errors, CountDenied: r.Denied, CountRecords: r.Records,
+		CountRebalances: r.Rebalances,
 	}
 	maps.DeleteFunc(other.Counts, func(_ Counter, n int) bool { return n == 0 })
 	t.Add(other)

@@ -22,7 +22,8 @@ import (
 // command is a message from [Workers] to a worker process. Op selects the operation, and the other fields are its
 // arguments.
 type command struct {
-	Op   string `json:"op"` // open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity, status
+	// open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity, status
+	Op   string `json:"op"`
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
 	// Churn is the churn to run, and Lasting is its duration.
@@ -274,7 +275,9 @@ type Pipe struct {
 func NewWorkers(pipes ...Pipe) *Workers {
 	w := &Workers{}
 	for _, p := range pipes {
-		w.workers = append(w.workers, &worker{Pipe: p, encoder: json.NewEncoder(p.In), decoder: json.NewDecoder(bufio.NewReader(p.Out))})
+		w.workers = append(w.workers, &worker{
+			Pipe: p, encoder: json.NewEncoder(p.In), decoder: json.NewDecoder(bufio.NewReader(p.Out)),
+		})
 	}
 	return w
 }
@@ -361,8 +364,8 @@ func StartWorkers(ctx context.Context, n int, newCommand func(context.Context) *
 	return NewWorkers(pipes...), nil
 }
 
-// OpenWorkers starts one process for each plan, as [StartWorkers] does, and opens the plans at the same time. Sources are
-// described by [Group.From].
+// OpenWorkers starts one process for each plan, as [StartWorkers] does, and opens the plans at the same time. Sources
+// are described by [Group.From].
 func OpenWorkers(ctx context.Context, plans []Plan, newCommand func(context.Context) *exec.Cmd) (*Workers, error) {
 	w, err := StartWorkers(ctx, len(plans), newCommand)
 	if err != nil {
@@ -405,7 +408,9 @@ func (w *Workers) Add(ctx context.Context, plans []Plan, watch func(Progress) bo
 		state.progress[i] = worker.progress // otherwise the total would drop until every worker has reported
 	}
 	defer context.AfterFunc(ctx, state.stop)()
-	_, err := w.broadcastWithProgress(func(i int) command { return command{Op: "open", Plan: &plans[i]} }, state.onProgress)
+	_, err := w.broadcastWithProgress(func(i int) command {
+		return command{Op: "open", Plan: &plans[i]}
+	}, state.onProgress)
 	return errors.Join(err, ctx.Err())
 }
 
@@ -466,7 +471,9 @@ func (w *Workers) broadcast(build func(i int) command) ([]workerResponse, error)
 
 // broadcastWithProgress is like broadcast, and also calls onProgress for each progress report. The calls for different
 // workers may be concurrent.
-func (w *Workers) broadcastWithProgress(build func(i int) command, onProgress func(i int, p Progress)) ([]workerResponse, error) {
+func (w *Workers) broadcastWithProgress(
+	build func(i int) command, onProgress func(i int, p Progress),
+) ([]workerResponse, error) {
 	responses, errs := make([]workerResponse, len(w.workers)), make([]error, len(w.workers))
 	var wg sync.WaitGroup
 	for i, worker := range w.workers {

@@ -40,7 +40,9 @@ func (m *rawMessage) ReadFrom(src []byte) error {
 
 func (m *rawMessage) ResponseKind() kmsg.Response {
 	// The header of an ApiVersions response has no tagged fields in any version.
-	return &rawMessage{APIKey: m.APIKey, Version: m.Version, Flexible: m.Flexible && m.APIKey != kmsg.ApiVersions.Int16()}
+	return &rawMessage{
+		APIKey: m.APIKey, Version: m.Version, Flexible: m.Flexible && m.APIKey != kmsg.ApiVersions.Int16(),
+	}
 }
 
 // call sends a request over the group's newest connection that is up. It returns a nil response if there is none.
@@ -68,7 +70,9 @@ func (s *workerServer) call(cmd *receivedCommand) (*rawMessage, error) {
 // response and the round-trip time. It opens no connection, so it also works with a broker that admits no new ones.
 func (w *Workers) Call(group string, req kmsg.Request) (kmsg.Response, time.Duration, error) {
 	cmd := command{Op: "call", Call: &groupRequest{
-		Group: group, Request: rawMessage{APIKey: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible(), Body: req.AppendTo(nil)},
+		Group: group, Request: rawMessage{
+			APIKey: req.Key(), Version: req.GetVersion(), Flexible: req.IsFlexible(), Body: req.AppendTo(nil),
+		},
 	}}
 	for _, worker := range w.workers {
 		var result workerResponse

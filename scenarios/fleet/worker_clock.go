@@ -74,7 +74,9 @@ func (c *workerClock) convert(cmd *command, resp *workerResponse, sent, received
 	c.narrow(sent, received, resp.Elapsed)
 	epoch := c.epoch()
 	if cmd.Plan != nil && resp.Progress != nil {
-		c.openedPlans = append(c.openedPlans, openedPlan{epoch, epoch.Add(resp.Elapsed.From), epoch.Add(resp.Elapsed.To), resp.Progress.Begun})
+		c.openedPlans = append(c.openedPlans, openedPlan{
+			epoch, epoch.Add(resp.Elapsed.From), epoch.Add(resp.Elapsed.To), resp.Progress.Begun,
+		})
 	}
 	for i := range resp.Records {
 		r := &resp.Records[i]

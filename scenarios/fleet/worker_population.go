@@ -88,7 +88,10 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 		}
 	}
 	_, err := p.workers.broadcast(func(k int) command {
-		return command{Op: opPopulation, Population: &populationCall{Method: callConnect, Seed: p.seed, Cohorts: cohorts, Shares: assignments[k]}}
+		return command{
+			Op:         opPopulation,
+			Population: &populationCall{Method: callConnect, Seed: p.seed, Cohorts: cohorts, Shares: assignments[k]},
+		}
 	})
 	return err
 }
@@ -112,7 +115,9 @@ func (p *WorkerPopulation) Move(host Host) {
 
 // Doubt calls [Population.Doubt] in every worker. The targets that are passed to match have only a name.
 func (p *WorkerPopulation) Doubt(match func(Target) bool, probe bool) {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.names)), func(name string) bool { return !match(Target{Name: name}) })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.names)), func(name string) bool {
+		return !match(Target{Name: name})
+	})
 	p.callDeferringError(&populationCall{Method: callDoubt, Targets: names, Probe: probe})
 }
 

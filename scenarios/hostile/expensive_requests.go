@@ -57,13 +57,66 @@ var _ = Describe("Clients that send very expensive requests", Label("hostile"), 
 		const unreadBudget = 3 * 128 * mebibyte
 
 		f.runAttacks(ctx,
-			attack{name: "20,000 topics that do not exist", listener: "PLAINTEXT", count: stage.Scale(20), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(metadata) }},
-			attack{name: "100 topics of 2^31-1 partitions", listener: "PLAINTEXT", count: stage.Scale(20), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(create) }},
-			attack{name: "offsets of 100,000 partitions", listener: "PLAINTEXT", count: stage.Scale(10), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(list) }},
-			attack{name: "a Fetch of 2 GiB, never read", listener: "PLAINTEXT", count: stage.Scale(50), reason: "client_reset", leavesUnread: true, extraGrowth: unreadBudget, hold: time.Second, run: send(encodeRequest(hugeFetchRequest("big")))},
-			attack{name: "a Fetch of 2 GiB, never read, inside TLS", listener: "SSL", count: stage.Scale(50), reason: "client_reset", leavesUnread: true, extraGrowth: unreadBudget, hold: time.Second, run: overTLS(send(encodeRequest(hugeFetchRequest("big"))))},
-			attack{name: "10,000 requests at once, responses never read", listener: "PLAINTEXT", count: stage.Scale(50), reason: "client_reset", leavesUnread: true, hold: time.Second, run: sendWithoutReading(bytes.Repeat(encodeRequest(kmsg.NewPtrMetadataRequest()), 10_000))},
-			attack{name: "1,000 connection listings, responses never read", skipOnKafka: "Kafka has no such request", listener: "PLAINTEXT", count: stage.Scale(20), reason: "client_reset", leavesUnread: true, hold: time.Second, run: sendWithoutReading(bytes.Repeat(connections, 1000))},
+			attack{
+				name:     "20,000 topics that do not exist",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(20),
+				reason:   "client_closed",
+				run:      func(a *attackConn) error { return a.roundTrip(metadata) },
+			},
+			attack{
+				name:     "100 topics of 2^31-1 partitions",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(20),
+				reason:   "client_closed",
+				run:      func(a *attackConn) error { return a.roundTrip(create) },
+			},
+			attack{
+				name:     "offsets of 100,000 partitions",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(10),
+				reason:   "client_closed",
+				run:      func(a *attackConn) error { return a.roundTrip(list) },
+			},
+			attack{
+				name:         "a Fetch of 2 GiB, never read",
+				listener:     "PLAINTEXT",
+				count:        stage.Scale(50),
+				reason:       "client_reset",
+				leavesUnread: true,
+				extraGrowth:  unreadBudget,
+				hold:         time.Second,
+				run:          send(encodeRequest(hugeFetchRequest("big"))),
+			},
+			attack{
+				name:         "a Fetch of 2 GiB, never read, inside TLS",
+				listener:     "SSL",
+				count:        stage.Scale(50),
+				reason:       "client_reset",
+				leavesUnread: true,
+				extraGrowth:  unreadBudget,
+				hold:         time.Second,
+				run:          overTLS(send(encodeRequest(hugeFetchRequest("big")))),
+			},
+			attack{
+				name:         "10,000 requests at once, responses never read",
+				listener:     "PLAINTEXT",
+				count:        stage.Scale(50),
+				reason:       "client_reset",
+				leavesUnread: true,
+				hold:         time.Second,
+				run:          sendWithoutReading(bytes.Repeat(encodeRequest(kmsg.NewPtrMetadataRequest()), 10_000)),
+			},
+			attack{
+				name:         "1,000 connection listings, responses never read",
+				skipOnKafka:  "Kafka has no such request",
+				listener:     "PLAINTEXT",
+				count:        stage.Scale(20),
+				reason:       "client_reset",
+				leavesUnread: true,
+				hold:         time.Second,
+				run:          sendWithoutReading(bytes.Repeat(connections, 1000)),
+			},
 			attack{name: "responses read byte by byte", listener: "PLAINTEXT", count: stage.Scale(50), reason: "client_reset", extraGrowth: unreadBudget, run: func(a *attackConn) error {
 				if _, err := a.Write(encodeRequest(hugeFetchRequest("big"))); err != nil {
 					return err
@@ -106,7 +159,8 @@ func sendWithoutReading(b []byte) func(*attackConn) error {
 func (f *fixture) fillTopic(ctx SpecContext, topic string, mebibytes int) {
 	GinkgoHelper()
 	n := f.Network(goodNet)
-	client, err := kgo.NewClient(kgo.SeedBrokers("broker:9092"), kgo.Dialer(n.Dialer(n.Addr(250))), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	client, err := kgo.NewClient(kgo.SeedBrokers("broker:9092"), kgo.Dialer(n.Dialer(n.Addr(250))),
+		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	Expect(err).NotTo(HaveOccurred())
 	defer client.Close()
 	value := make([]byte, mebibyte/2)

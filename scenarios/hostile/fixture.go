@@ -83,16 +83,19 @@ type fixture struct {
 func newFixture(ctx SpecContext, properties ...string) *fixture {
 	GinkgoHelper()
 	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Subnet(goodNet, hostileNet),
-		stage.Broker(append([]string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"}, properties...)...))}
+		stage.Broker(append([]string{"socket.listen.backlog.size=4096", "connection.failed.authentication.delay.ms=50"},
+			properties...)...))}
 	f.goodClients = f.ConnectBystanders(ctx, goodNet, 5)
-	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+	Eventually(f.goodClients.Records).WithContext(ctx).WithTimeout(timeout).
+		Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 	f.addRow("no attack", 0, 0, 0, f.goodClients.Latencies()[fleet.RequestLatency], "")
 	return f
 }
 
 func (f *fixture) addRow(name string, count int, sent, growth int64, latency *hdrhistogram.Histogram, reason string) {
 	f.rows = append(f.rows, []string{
-		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)), suitekit.FormatMillis(latency.ValueAtQuantile(50)), suitekit.FormatMillis(latency.ValueAtQuantile(99)), reason,
+		name, strconv.Itoa(count), humanize.IBytes(uint64(sent)), humanize.IBytes(uint64(growth)),
+		suitekit.FormatMillis(latency.ValueAtQuantile(50)), suitekit.FormatMillis(latency.ValueAtQuantile(99)), reason,
 	})
 }
 
@@ -111,7 +114,8 @@ func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 		f.runAttack(ctx, a)
 	}
 	By("checking for leaks")
-	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", descriptors+2))
+	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
+		Should(BeNumerically("<=", descriptors+2))
 	if stage.Target().IsKafka() {
 		report.Attach(report.Unchecked("memory bounds and close reasons: a JVM keeps its heap, and Kafka reports no reasons"))
 	} else {
@@ -121,9 +125,12 @@ func (f *fixture) runAttacks(ctx context.Context, attacks ...attack) {
 	Expect(f.Connections(ctx)).To(HaveLen(f.goodClients.UpCount()))
 	Expect(f.Reconcile(ctx)).To(stage.BeExplained())
 	report.Attach(report.Table{
-		Name:    "Cost of each attack",
-		Columns: []string{"attack", "connections", "bytes sent", "broker's memory, peak growth (VmHWM)", "good clients' p50, ms", "p99, ms", "close reason (broker)"},
-		Rows:    f.rows,
+		Name: "Cost of each attack",
+		Columns: []string{
+			"attack", "connections", "bytes sent", "broker's memory, peak growth (VmHWM)", "good clients' p50, ms",
+			"p99, ms", "close reason (broker)",
+		},
+		Rows: f.rows,
 	})
 }
 
@@ -141,14 +148,16 @@ func (f *fixture) runAttack(ctx context.Context, a attack) {
 	Eventually(func() int64 {
 		during = stage.Since(f.goodClients.Latencies()[fleet.RequestLatency], before)
 		return during.TotalCount()
-	}).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">=", 100), "%s: good clients are no longer served", a.name)
+	}).WithContext(ctx).WithTimeout(timeout).
+		Should(BeNumerically(">=", 100), "%s: good clients are no longer served", a.name)
 	reason := a.reason
 	if !stage.Has(stage.Metrics) {
 		reason = "not reported"
 	}
 	f.addRow(a.name, a.count, sent, growth, during, reason)
 	if !stage.Target().IsKafka() { // a JVM's memory depends on when it collects garbage
-		Expect(growth).To(BeNumerically("<", allowedGrowth+a.extraGrowth+growthPerByte*sent), "%s: memory for %d bytes", a.name, sent)
+		Expect(growth).To(BeNumerically("<",
+			allowedGrowth+a.extraGrowth+growthPerByte*sent), "%s: memory for %d bytes", a.name, sent)
 	}
 	stage.AllUp(f.goodClients)
 	Expect(f.goodClients.Stats().Failures).To(BeZero(), "%s: a good client was not served", a.name)
@@ -168,9 +177,11 @@ func (f *fixture) watchCloses(ctx context.Context, a *attack) func() {
 	reasons := f.Closed(ctx)
 	return func() {
 		GinkgoHelper()
-		Eventually(func() int { return f.Closed(ctx)[a.reason] - reasons[a.reason] }).WithContext(ctx).WithTimeout(timeout).
+		Eventually(func() int { return f.Closed(ctx)[a.reason] - reasons[a.reason] }).
+			WithContext(ctx).WithTimeout(timeout).
 			Should(BeNumerically(">=", a.count), func() string {
-				return fmt.Sprintf("each connection closes with reason %s; counts before: %v, now: %v", a.reason, reasons, f.Closed(ctx))
+				return fmt.Sprintf("each connection closes with reason %s; counts before: %v, now: %v",
+					a.reason, reasons, f.Closed(ctx))
 			})
 	}
 }
@@ -203,7 +214,9 @@ func (f *fixture) runConnections(ctx context.Context, a *attack) int64 {
 // runConnection runs the i-th connection of an attack from dial to close, and returns how many bytes it sent.
 func (f *fixture) runConnection(ctx context.Context, a *attack, i int) (int64, error) {
 	network := f.Network(hostileNet)
-	port := map[string]string{"PLAINTEXT": "9092", "SSL": "9093", "SASL_PLAINTEXT": "9094", "SASL_SSL": "9095"}[a.listener]
+	port := map[string]string{
+		"PLAINTEXT": "9092", "SSL": "9093", "SASL_PLAINTEXT": "9094", "SASL_SSL": "9095",
+	}[a.listener]
 	conn, err := network.Dialer(network.Addr(i))(ctx, "tcp", net.JoinHostPort("broker", port))
 	if err != nil {
 		return 0, err

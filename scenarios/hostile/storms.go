@@ -18,15 +18,33 @@ var _ = Describe("Connection and request storms", Label("hostile"), func() {
 		versions := suitekit.APIVersionsRequest(3, "storm", "1")
 
 		f.runAttacks(ctx,
-			attack{name: "connect and reset", listener: "PLAINTEXT", count: stage.Scale(3000), reason: "client_reset", run: resetOnClose},
-			attack{name: "connect and reset, on TLS", listener: "SSL", count: stage.Scale(3000), reason: "client_reset", run: resetOnClose},
+			attack{
+				name:     "connect and reset",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(3000),
+				reason:   "client_reset",
+				run:      resetOnClose,
+			},
+			attack{
+				name:     "connect and reset, on TLS",
+				listener: "SSL",
+				count:    stage.Scale(3000),
+				reason:   "client_reset",
+				run:      resetOnClose,
+			},
 			attack{name: "TLS handshake and reset", listener: "SSL", count: stage.Scale(500), reason: "client_reset", run: func(a *attackConn) error {
 				if err := overTLS(send(nil))(a); err != nil {
 					return err
 				}
 				return resetOnClose(a)
 			}},
-			attack{name: "connect, one request, close", listener: "PLAINTEXT", count: stage.Scale(3000), reason: "client_closed", run: func(a *attackConn) error { return a.roundTrip(versions) }},
+			attack{
+				name:     "connect, one request, close",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(3000),
+				reason:   "client_closed",
+				run:      func(a *attackConn) error { return a.roundTrip(versions) },
+			},
 			attack{name: "1,000 SASL handshakes after authentication", listener: "SASL_PLAINTEXT", count: stage.Scale(50), reason: "client_closed", run: afterLogin(f.bobPassword(), func(a *attackConn) error {
 				for range 1000 {
 					if err := a.roundTrip(handshake); err != nil {

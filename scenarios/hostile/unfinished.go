@@ -21,14 +21,62 @@ var _ = Describe("Clients that stop in the middle", Label("hostile"), func() {
 		handshake := suitekit.PlainHandshakeRequest()
 
 		f.runAttacks(ctx,
-			attack{name: "no byte at all, on TLS", listener: "SSL", count: stage.Scale(1000), reason: "idle", run: send(nil)},
-			attack{name: "half a ClientHello", listener: "SSL", count: stage.Scale(5000), reason: "idle", run: send(hello[:len(hello)/2])},
-			attack{name: "a ClientHello and nothing more", listener: "SSL", count: stage.Scale(1000), reason: "idle", run: send(hello)},
-			attack{name: "a handshake and nothing more", listener: "SSL", count: stage.Scale(500), reason: "idle", run: overTLS(send(nil))},
-			attack{name: "half a length", listener: "PLAINTEXT", count: stage.Scale(1000), reason: "idle", run: send([]byte{0, 0})},
-			attack{name: "half a request", listener: "PLAINTEXT", count: stage.Scale(1000), reason: "idle", run: send(append(binary.BigEndian.AppendUint32(nil, 4096), requestHeader(3, 1)...))},
-			attack{name: "a SASL handshake without a token", listener: "SASL_PLAINTEXT", count: stage.Scale(1000), reason: "idle", run: func(a *attackConn) error { return a.roundTrip(handshake) }},
-			attack{name: "a SASL handshake without a token, inside TLS", listener: "SASL_SSL", count: stage.Scale(500), reason: "idle", run: overTLS(func(a *attackConn) error { return a.roundTrip(handshake) })},
+			attack{
+				name:     "no byte at all, on TLS",
+				listener: "SSL",
+				count:    stage.Scale(1000),
+				reason:   "idle",
+				run:      send(nil),
+			},
+			attack{
+				name:     "half a ClientHello",
+				listener: "SSL",
+				count:    stage.Scale(5000),
+				reason:   "idle",
+				run:      send(hello[:len(hello)/2]),
+			},
+			attack{
+				name:     "a ClientHello and nothing more",
+				listener: "SSL",
+				count:    stage.Scale(1000),
+				reason:   "idle",
+				run:      send(hello),
+			},
+			attack{
+				name:     "a handshake and nothing more",
+				listener: "SSL",
+				count:    stage.Scale(500),
+				reason:   "idle",
+				run:      overTLS(send(nil)),
+			},
+			attack{
+				name:     "half a length",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(1000),
+				reason:   "idle",
+				run:      send([]byte{0, 0}),
+			},
+			attack{
+				name:     "half a request",
+				listener: "PLAINTEXT",
+				count:    stage.Scale(1000),
+				reason:   "idle",
+				run:      send(append(binary.BigEndian.AppendUint32(nil, 4096), requestHeader(3, 1)...)),
+			},
+			attack{
+				name:     "a SASL handshake without a token",
+				listener: "SASL_PLAINTEXT",
+				count:    stage.Scale(1000),
+				reason:   "idle",
+				run:      func(a *attackConn) error { return a.roundTrip(handshake) },
+			},
+			attack{
+				name:     "a SASL handshake without a token, inside TLS",
+				listener: "SASL_SSL",
+				count:    stage.Scale(500),
+				reason:   "idle",
+				run:      overTLS(func(a *attackConn) error { return a.roundTrip(handshake) }),
+			},
 		)
 	}, SpecTimeout(stage.Within(5*time.Minute)))
 })

@@ -20,7 +20,8 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		waitingClient := f.connectOneInBackground(ctx, clientNet, ssl, "bob")
 		f.expectAcceptorBlocked(ctx, ssl)
 		blockedAt := time.Now()
-		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50), f.Group(clientNet, saslPlain, "alice", 10))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 50),
+			f.Group(clientNet, saslPlain, "alice", 10))
 		disconnectAll(fleet.FIN, plainClients)
 		Expect(f.blockedNanos(ctx, ssl)).To(BeZero(), "it still waits")
 		waited := time.Since(blockedAt)
@@ -28,7 +29,8 @@ var _ = Describe("AcceptorBlockedPercent", Label("limits"), stage.Needs(stage.Ma
 		By("the first client disconnects, and the wait is added to the SSL listener's metric")
 		disconnectAll(fleet.FIN, connected)
 		expectConnected(ctx, waitingClient, 1)
-		Expect(f.blockedNanos(ctx, ssl)).To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
+		Expect(f.blockedNanos(ctx, ssl)).
+			To(And(BeNumerically(">=", waited.Nanoseconds()), BeNumerically("<=", time.Since(begin).Nanoseconds())))
 		for _, other := range []string{internal, plain, saslPlain, saslSSL} {
 			Expect(f.blockedNanos(ctx, other)).To(BeZero(), other)
 		}

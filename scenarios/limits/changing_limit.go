@@ -17,7 +17,9 @@ import (
 
 // startChurn makes clients connect and disconnect in the background. stop ends the churn and resets the remaining
 // connections.
-func (f *fixture) startChurn(ctx context.Context, churn fleet.Churn, clientTimeout time.Duration) (clients *fleet.Fleet, stop func()) {
+func (f *fixture) startChurn(
+	ctx context.Context, churn fleet.Churn, clientTimeout time.Duration,
+) (clients *fleet.Fleet, stop func()) {
 	GinkgoHelper()
 	var churning sync.WaitGroup
 	DeferCleanup(churning.Wait)
@@ -69,11 +71,17 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 				monitor.setLimit(ctx, limit)
 			}
 			total := f.Kernel(ctx).Group.ServedTotal
-			Eventually(func() int64 { return monitor.maxServed(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">=", limit), "the storm reaches it")
-			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - total }).WithContext(ctx).WithTimeout(timeout).
+			Eventually(func() int64 { return monitor.maxServed(ctx) }).WithContext(ctx).WithTimeout(timeout).
+				Should(BeNumerically(">=", limit), "the storm reaches it")
+			Eventually(func() uint64 { return f.Kernel(ctx).Group.ServedTotal - total }).
+				WithContext(ctx).WithTimeout(timeout).
 				Should(BeNumerically(">", 2*limit), "clients are still admitted at the limit")
 			Expect(monitor.allViolations(ctx)).To(BeEmpty())
-			report.Attach(report.Figure{Name: "limit " + strconv.Itoa(limit) + ": most connections served at once", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
+			report.Attach(report.Figure{
+				Name:  "limit " + strconv.Itoa(limit) + ": most connections served at once",
+				Value: float64(monitor.maxServed(ctx)),
+				Note:  "kernel, exact",
+			})
 		}
 
 		By("stopping the storm: no slot has leaked")
@@ -91,7 +99,8 @@ var _ = Describe("A limit that changes during a connection storm", Label("limits
 
 		By("starting a connection storm from one address")
 		storm, stop := f.startChurn(ctx, fleet.Churn{
-			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: 100 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST},
+			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: 100 * time.Millisecond,
+			How: []fleet.How{fleet.FIN, fleet.RST},
 		}, timeout)
 
 		By("switching its limit between 1 and 100")

@@ -12,12 +12,14 @@ import (
 
 var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), stage.Needs(stage.MaxSSL, stage.Metrics), func() {
 	It("are exact after connects, closes, resets, failed handshakes, refusals and throttling", func(ctx SpecContext) {
-		f := newFixture(ctx, "max.connections.per.ip.overrides=10.1.200.1:1", "quota.window.num=2", "max.ssl.connections=1000")
+		f := newFixture(ctx, "max.connections.per.ip.overrides=10.1.200.1:1",
+			"quota.window.num=2", "max.ssl.connections=1000")
 		f.expectCounts(ctx, counts{})
 
 		By("clients connect")
 		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 3), f.Group(clientNet, saslSSL, "bob", 3))
-		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 4), f.Group(clientNet, saslPlain, "bob", 2))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 4),
+			f.Group(clientNet, saslPlain, "bob", 2))
 		f.expectCounts(ctx, counts{total: 12, ssl: 6})
 
 		By("some clients close their connections, and some reset them")
@@ -46,7 +48,8 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 		f.expectCounts(ctx, counts{total: 7, ssl: 4})
 		single.Count = 3
 		refused := f.Fleet(ctx, single)
-		Expect(refused.Records()).To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
+		Expect(refused.Records()).
+			To(HaveEach(HaveField("Outcome", Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)))))
 		f.expectClosed(ctx, "per_ip_limit", 3)
 		f.expectCounts(ctx, counts{total: 7, ssl: 4})
 		disconnectAll(fleet.FIN, first)
@@ -68,7 +71,8 @@ var _ = Describe("ConnectionsCount and SslConnectionsCount", Label("limits"), st
 			stats := throttled.Stats()
 			admittedCount = stats.Up
 			return stats.Up + stats.Outcomes[fleet.ClosedByBroker] + stats.Outcomes[fleet.Reset]
-		}).WithContext(ctx).WithTimeout(timeout).Should(Equal(8), "each client is admitted, or was throttled and closed")
+		}).WithContext(ctx).WithTimeout(timeout).
+			Should(Equal(8), "each client is admitted, or was throttled and closed")
 		Expect(admittedCount).To(BeNumerically("<=", 2), "at 1 per second with two quota windows")
 		f.expectClosed(ctx, "per_ip_rate", 8-admittedCount)
 		f.expectCounts(ctx, counts{total: 6 + admittedCount, ssl: 3 + admittedCount})

@@ -18,7 +18,8 @@ import (
 var _ = Describe("Each limit", Label("limits"), func() {
 	It("that is set to N admits exactly N connections", func(ctx SpecContext) {
 		const n = 7
-		f := newFixture(ctx, "listener.name.internal.max.connections=1000", "listener.name.internal.max.connection.creation.rate=1000", "quota.window.num=2")
+		f := newFixture(ctx, "listener.name.internal.max.connections=1000",
+			"listener.name.internal.max.connection.creation.rate=1000", "quota.window.num=2")
 		groupFrom := func(addr, listener, user string, count int) fleet.Group {
 			group := f.Group(clientNet, listener, user, count)
 			group.Source = f.Network(clientNet).At(addr)
@@ -30,7 +31,12 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			value               string
 			closes              bool // the broker closes an excess connection instead of making it wait
 		}{
-			{key: "max.connections", listener: saslPlain, user: "alice", value: strconv.Itoa(n + int(f.adminConnections(ctx)))},
+			{
+				key:      "max.connections",
+				listener: saslPlain,
+				user:     "alice",
+				value:    strconv.Itoa(n + int(f.adminConnections(ctx))),
+			},
 			{key: "listener.name.plaintext.max.connections", listener: plain, value: strconv.Itoa(n)},
 			{key: "listener.name.sasl_ssl.max.connections", listener: saslSSL, user: "alice", value: strconv.Itoa(n)},
 			{key: "max.ssl.connections", listener: ssl, user: "bob", value: strconv.Itoa(n)},
@@ -44,7 +50,9 @@ var _ = Describe("Each limit", Label("limits"), func() {
 			f.Set(ctx, limit.key+"="+limit.value)
 			f.waitUntilApplied(ctx, limit.key, limit.value)
 			connected := f.Connect(ctx, groupFrom("10.1.0.10", limit.listener, limit.user, n))
-			extraClient := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{groupFrom("10.1.0.10", limit.listener, limit.user, 1)}})
+			extraClient := f.connectInBackground(ctx, fleet.Plan{
+				Groups: []fleet.Group{groupFrom("10.1.0.10", limit.listener, limit.user, 1)},
+			})
 
 			if limit.closes {
 				Eventually(extraClient.FirstError).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
@@ -104,7 +112,8 @@ func (f *fixture) waitUntilApplied(ctx context.Context, key, value string) {
 	if stage.Target().IsKafka() {
 		return
 	}
-	Eventually(func() []string { return f.describeLimits(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(ContainElement(key + "=" + value))
+	Eventually(func() []string { return f.describeLimits(ctx) }).WithContext(ctx).WithTimeout(timeout).
+		Should(ContainElement(key + "=" + value))
 }
 
 // describeLimits returns the limits that the broker currently applies, each as key=value.
@@ -126,7 +135,8 @@ func (f *fixture) describeLimits(ctx context.Context) []string {
 	}
 	for i := range resp.Addresses {
 		a := &resp.Addresses[i]
-		all = append(all, fmt.Sprintf("max.connections.per.ip.overrides=%s:%d", a.Address, a.Max), fmt.Sprintf("connection_creation_rate=%s:%d", a.Address, a.Rate))
+		all = append(all, fmt.Sprintf("max.connections.per.ip.overrides=%s:%d", a.Address, a.Max),
+			fmt.Sprintf("connection_creation_rate=%s:%d", a.Address, a.Rate))
 	}
 	return all
 }

@@ -44,7 +44,9 @@ type fixture struct {
 
 // standardListeners returns an inter-broker listener and one listener for each security protocol.
 func standardListeners() []string {
-	return []string{internal + "://:9091", plain + "://:9092", ssl + "://:9093", saslPlain + "://:9094", saslSSL + "://:9095"}
+	return []string{
+		internal + "://:9091", plain + "://:9092", ssl + "://:9093", saslPlain + "://:9094", saslSSL + "://:9095",
+	}
 }
 
 // newFixture starts a broker with the standard listeners and the given properties.
@@ -69,7 +71,10 @@ func newFixtureWithListeners(ctx SpecContext, listeners []string, properties ...
 	properties = append([]string{
 		"listener.security.protocol.map=" + strings.Join(protocols, ","), "inter.broker.listener.name=" + interBroker,
 	}, properties...)
-	f := &fixture{Fixture: suitekit.NewFixture(ctx, stage.Listeners(listeners...), stage.Subnet(clientNet, otherNet), stage.Broker(properties...))}
+	f := &fixture{
+		Fixture: suitekit.NewFixture(ctx, stage.Listeners(listeners...), stage.Subnet(clientNet, otherNet),
+			stage.Broker(properties...)),
+	}
 	f.baseDescriptors = f.BrokerFiles(ctx)
 	return f
 }
@@ -137,7 +142,8 @@ func expectWaiting(ctx context.Context, clients *fleet.Fleet, n int) {
 	Eventually(func() []fleet.Record {
 		records = clients.Records()
 		return records
-	}).WithContext(ctx).WithTimeout(timeout).Should(And(HaveLen(n), HaveEach(HaveField("Connect", BeNumerically(">", 0)))),
+	}).WithContext(ctx).WithTimeout(timeout).Should(And(HaveLen(n),
+		HaveEach(HaveField("Connect", BeNumerically(">", 0)))),
 		"all %d clients have a TCP connection", n)
 	for i := range records {
 		r := &records[i]
@@ -233,7 +239,9 @@ func canCheckMetrics(part string) bool {
 
 // expectBlockedTime checks the acceptor's blocked time, in nanoseconds, against want. It skips the check if the target
 // has no metrics.
-func (f *fixture) expectBlockedTime(ctx context.Context, listener string, want types.GomegaMatcher, description ...any) {
+func (f *fixture) expectBlockedTime(
+	ctx context.Context, listener string, want types.GomegaMatcher, description ...any,
+) {
 	GinkgoHelper()
 	if canCheckMetrics("AcceptorBlockedPercent") {
 		Expect(f.blockedNanos(ctx, listener)).To(want, description...)
@@ -287,9 +295,11 @@ func (f *fixture) metric(ctx context.Context, series string) float64 {
 // or in the kernel's counts.
 func (f *fixture) expectNoClientsLeft(ctx context.Context) {
 	GinkgoHelper()
-	Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "listed")
+	Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
+		Should(BeZero(), "listed")
 	f.expectCounts(ctx, counts{})
-	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", f.baseDescriptors+2), "files")
+	Eventually(func() int { return f.BrokerFiles(ctx) }).WithContext(ctx).WithTimeout(timeout).
+		Should(BeNumerically("<=", f.baseDescriptors+2), "files")
 	if f.KernelExact(ctx) {
 		// Ignore sockets that the broker has closed but TCP has not yet torn down.
 		Eventually(func() int64 {

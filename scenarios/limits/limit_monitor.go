@@ -129,16 +129,19 @@ func (m *limitMonitor) check(kernel *protocol.DescribeKernelResponse) []string {
 		closing += port.Closing
 		room += port.Broker.Held + acceptQueueCapacity(port.Backlog)
 		if port.AcceptQueue > acceptQueueCapacity(port.Backlog) {
-			violations = append(violations, fmt.Sprintf("accept queue of %s: %d with a backlog of %d", port.ListenerName, port.AcceptQueue, port.Backlog))
+			violations = append(violations, fmt.Sprintf("accept queue of %s: %d with a backlog of %d",
+				port.ListenerName, port.AcceptQueue, port.Backlog))
 		}
 		// A target without the listing API is inspected from outside, piece by piece while its connections change, so a
 		// count above the limit proves nothing there.
 		if port.Broker.Listed > int64(m.limit) && stage.Has(stage.Listing) {
-			violations = append(violations, fmt.Sprintf("list of %s: %d over a limit of %d", port.ListenerName, port.Broker.Listed, m.limit))
+			violations = append(violations, fmt.Sprintf("list of %s: %d over a limit of %d",
+				port.ListenerName, port.Broker.Listed, m.limit))
 		}
 	}
 	if allowed := int64(m.limit) + room + closing; established > allowed {
-		violations = append(violations, fmt.Sprintf("established: %d, at most %d are allowed with %d closing", established, allowed, closing))
+		violations = append(violations, fmt.Sprintf("established: %d, at most %d are allowed with %d closing",
+			established, allowed, closing))
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -165,11 +168,14 @@ func (m *limitMonitor) setLimit(ctx context.Context, limit int) {
 	m.stopSampling()
 	oldLimit := m.limit
 	m.limit = limit
-	Eventually(func() int64 { return max(m.witness.Report(ctx).Group.Served, m.listedConnections(ctx)) }).WithContext(ctx).WithTimeout(timeout).
+	Eventually(func() int64 { return max(m.witness.Report(ctx).Group.Served, m.listedConnections(ctx)) }).
+		WithContext(ctx).WithTimeout(timeout).
 		Should(BeNumerically("<=", limit))
 	if maxServed, allowed := m.maxServed(ctx), int64(max(oldLimit, limit)); maxServed > allowed {
 		m.mu.Lock()
-		m.violations = append(m.violations, fmt.Sprintf("served: the kernel saw %d at one instant while a limit of %d became %d", maxServed, oldLimit, limit))
+		m.violations = append(m.violations,
+			fmt.Sprintf("served: the kernel saw %d at one instant while a limit of %d became %d",
+				maxServed, oldLimit, limit))
 		m.mu.Unlock()
 	}
 	m.witness.Again(ctx)
@@ -184,7 +190,8 @@ func (m *limitMonitor) allViolations(ctx context.Context) []string {
 	defer m.mu.Unlock()
 	violations := slices.Clone(m.violations)
 	if maxServed > int64(m.limit) {
-		violations = append(violations, fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d", maxServed, m.limit))
+		violations = append(violations, fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d",
+			maxServed, m.limit))
 	}
 	return violations
 }
@@ -207,9 +214,19 @@ func (m *limitMonitor) finish(ctx context.Context, label string) {
 	if label != "" {
 		label += ": "
 	}
-	report.Attach(report.Figure{Name: label + "most connections served at once", Value: float64(kernel.Group.ServedMax), Note: fmt.Sprintf("kernel, exact; limit %d", m.limit)})
-	report.Attach(report.Figure{Name: label + "connections served in total", Value: float64(kernel.Group.ServedTotal), Note: "kernel"})
-	report.Attach(report.Figure{Name: label + "most established connections", Value: float64(maxEstablished), Note: fmt.Sprintf("kernel, %d samples", samples)})
+	report.Attach(report.Figure{
+		Name:  label + "most connections served at once",
+		Value: float64(kernel.Group.ServedMax),
+		Note:  fmt.Sprintf("kernel, exact; limit %d", m.limit),
+	})
+	report.Attach(report.Figure{
+		Name: label + "connections served in total", Value: float64(kernel.Group.ServedTotal), Note: "kernel",
+	})
+	report.Attach(report.Figure{
+		Name:  label + "most established connections",
+		Value: float64(maxEstablished),
+		Note:  fmt.Sprintf("kernel, %d samples", samples),
+	})
 	report.Attach(report.Figure{Name: label + "most connections in accept queues", Value: float64(maxQueued)})
 	Expect(m.allViolations(ctx)).To(BeEmpty())
 	m.witness.Close()

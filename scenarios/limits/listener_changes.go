@@ -35,7 +35,8 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 			}
 			Eventually(func() error { // the listener opens shortly after the config change is stored
 				partnerClients = f.NewFleet()
-				Expect(partnerClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{partners(protocol, user, 3)}})).To(Succeed())
+				Expect(partnerClients.Add(ctx, fleet.Plan{Groups: []fleet.Group{partners(protocol, user, 3)}})).
+					To(Succeed())
 				return partnerClients.FirstError()
 			}).WithContext(ctx).WithTimeout(timeout).Should(Succeed())
 			f.expectCounts(ctx, counts{total: 5, ssl: 2 + partnerTLSCount})
@@ -47,9 +48,11 @@ var _ = Describe("A listener that is added and removed while max.ssl.connections
 
 			By("removing the listener closes its connections")
 			f.Unset(ctx, "listeners")
-			Eventually(partnerClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero(), "its connections end with it")
+			Eventually(partnerClients.UpCount).WithContext(ctx).WithTimeout(timeout).
+				Should(BeZero(), "its connections end with it")
 			if waitingClient != nil {
-				Eventually(func() error { return waitingClient.FirstError() }).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred(), "the waiting client is closed too")
+				Eventually(func() error { return waitingClient.FirstError() }).WithContext(ctx).WithTimeout(timeout).
+					Should(HaveOccurred(), "the waiting client is closed too")
 			}
 			f.expectCounts(ctx, counts{total: 2, ssl: 2})
 			stage.AllUp(staying)

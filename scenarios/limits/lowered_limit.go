@@ -15,7 +15,8 @@ import (
 var _ = Describe("A limit that is lowered", Label("limits"), func() {
 	It("closes the least recently active TLS clients but no plaintext ones, and admits again when raised", stage.Needs(stage.MaxSSL), func(ctx SpecContext) {
 		f := newFixture(ctx, "num.network.threads=1") // eviction order is per network thread, as in Kafka
-		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5), f.Group(clientNet, saslPlain, "bob", 5))
+		plainClients := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 5),
+			f.Group(clientNet, saslPlain, "bob", 5))
 		tlsClients := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 3))
 
 		By("the TLS clients send requests, client 1 last")
@@ -28,7 +29,8 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		f.Set(ctx, "max.ssl.connections=1")
 		expectConnected(ctx, tlsClients, 1)
 		Expect(tlsClients.Up()[0].ID).To(Equal(1), "the most recently active client stays")
-		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).Should(HaveKeyWithValue("evicted_max_ssl_connections", 2))
+		Eventually(f.Closed).WithContext(ctx).WithTimeout(timeout).
+			Should(HaveKeyWithValue("evicted_max_ssl_connections", 2))
 		stage.AllUp(plainClients)
 
 		By("a new TLS client waits")
@@ -72,7 +74,8 @@ var _ = Describe("A limit that is lowered", Label("limits"), func() {
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically("<=", 50-adminCount))
 		f.expectCountsMatch(ctx, clients)
 		// As in Kafka, several network threads can each evict a connection for the last excess one.
-		Expect(clients.UpCount()).To(BeNumerically(">", 50-adminCount-4*3), "no more are evicted than there are threads")
+		Expect(clients.UpCount()).To(BeNumerically(">",
+			50-adminCount-4*3), "no more are evicted than there are threads")
 		f.expectClosed(ctx, "evicted_max_connections", 100-clients.UpCount())
 
 		By("disconnecting all clients")

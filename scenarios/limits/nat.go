@@ -32,7 +32,11 @@ type natGateway struct {
 func (f *fixture) startNAT(ctx context.Context, prefix, addr, listener string) *natGateway {
 	GinkgoHelper()
 	port := f.Group(prefix, listener, stage.Nobody, 1).Target.Port()
-	nat := &natGateway{network: f.Network(prefix), addr: netip.MustParseAddr(addr), target: net.JoinHostPort("broker", strconv.Itoa(int(port)))}
+	nat := &natGateway{
+		network: f.Network(prefix),
+		addr:    netip.MustParseAddr(addr),
+		target:  net.JoinHostPort("broker", strconv.Itoa(int(port))),
+	}
 	socket := nat.network.Listen(netip.AddrPortFrom(nat.addr, port))
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	nat.running.Go(func() {
@@ -112,7 +116,9 @@ var _ = Describe("Clients behind one address", Label("limits"), func() {
 		Expect(rejected).To(HaveEach("/" + shared))
 		f.expectClosed(ctx, "per_ip_limit", 50)
 		report.Attach(report.Table{
-			Name: "Clients behind one address", Columns: []string{"address", "maximum", "served", "refused", "refused addresses behind it"},
+			Name: "Clients behind one address", Columns: []string{
+				"address", "maximum", "served", "refused", "refused addresses behind it",
+			},
 			Rows: [][]string{{shared, "100", "100", "50", strconv.Itoa(len(refusedAddresses))}},
 		})
 		stage.AllUp(others)

@@ -26,7 +26,8 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		exit, failed := errors.AsType[*exec.ExitError](err)
 		Expect(failed).To(BeTrue(), "%v: %s", err, out)
 		Expect(exit.ExitCode()).NotTo(BeZero())
-		Expect(out).To(ContainSubstring("max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."))
+		Expect(out).
+			To(ContainSubstring("max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."))
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("admits only the addresses that have overrides", func(ctx SpecContext) {
@@ -42,7 +43,8 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		By("an address without an override is refused")
 		withoutOverride := f.Group(clientNet, plain, stage.Nobody, 1)
 		withoutOverride.Source = f.Network(clientNet).At("10.1.0.11")
-		Eventually(func() error { return f.Fleet(ctx, withoutOverride).FirstError() }).WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
+		Eventually(func() error { return f.Fleet(ctx, withoutOverride).FirstError() }).
+			WithContext(ctx).WithTimeout(timeout).Should(HaveOccurred())
 
 		By("an address with an override of 3 gets three connections")
 		withOverride := f.Group(clientNet, ssl, "alice", 5)
@@ -51,7 +53,8 @@ var _ = Describe("max.connections.per.ip=0", Label("limits"), func() {
 		Expect(clients.UpCount()).To(Equal(3), "%v", clients.Stats().Outcomes)
 
 		By("the overrides cannot be removed")
-		Expect(f.TrySet(ctx, "max.connections.per.ip.overrides=")).To(HaveField("Code", BeEquivalentTo(kerr.InvalidRequest.Code)))
+		Expect(f.TrySet(ctx, "max.connections.per.ip.overrides=")).To(HaveField("Code",
+			BeEquivalentTo(kerr.InvalidRequest.Code)))
 		monitor.finish(ctx, "")
 
 		By("disconnecting all clients")
@@ -68,9 +71,12 @@ func runBroker(ctx context.Context, property string) (string, error) {
 	Expect(err).NotTo(HaveOccurred())
 	DeferCleanup(os.RemoveAll, dir)
 	config := filepath.Join(dir, "server.properties")
-	properties := []string{"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + filepath.Join(dir, "data"), property}
+	properties := []string{
+		"node.id=1", "listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + filepath.Join(dir, "data"), property,
+	}
 	if stage.Target().IsKafka() {
-		properties = append(properties, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "process.roles=broker,controller",
+		properties = append(properties, "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0",
+			"process.roles=broker,controller",
 			"controller.listener.names=CONTROLLER", "controller.quorum.voters=1@127.0.0.1:1")
 	}
 	Expect(os.WriteFile(config, []byte(strings.Join(properties, "\n")+"\n"), 0o600)).To(Succeed())

@@ -40,7 +40,8 @@ func admissionTimes(clients *fleet.Fleet) []time.Duration {
 func checkRate(rate, burst int, times []time.Duration) error {
 	for i, t := range times {
 		if allowed := float64(burst) + float64(rate)*t.Seconds(); float64(i+1) > allowed {
-			return fmt.Errorf("%d were admitted within %v, but at most %.1f are allowed at %d per second", i+1, t, allowed, rate)
+			return fmt.Errorf("%d were admitted within %v, but at most %.1f are allowed at %d per second",
+				i+1, t, allowed, rate)
 		}
 	}
 	return nil
@@ -52,7 +53,9 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		f := newFixture(ctx, "listener.name.sasl_plaintext.max.connection.creation.rate=10", "quota.window.num=2")
 
 		By("50 clients connect to the limited listener, and 50 to another")
-		clients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)}})
+		clients := f.connectInBackground(ctx, fleet.Plan{
+			Groups: []fleet.Group{f.Group(clientNet, saslPlain, "alice", 50)},
+		})
 		others := f.Connect(ctx, f.Group(otherNet, plain, stage.Nobody, 50))
 		Eventually(clients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(Equal(50))
 
@@ -62,10 +65,16 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		Expect(clients.FirstError()).NotTo(HaveOccurred(), "a listener's rate delays clients and refuses none")
 		f.expectBlockedTime(ctx, saslPlain, BeNumerically(">", time.Second.Nanoseconds()))
 		f.expectBlockedTime(ctx, plain, BeZero())
-		report.Attach(report.Figure{Name: "time to admit 50 clients at 10 per second with two quota windows", Value: suitekit.Round(times[49].Seconds()), Unit: "s"})
+		report.Attach(report.Figure{
+			Name:  "time to admit 50 clients at 10 per second with two quota windows",
+			Value: suitekit.Round(times[49].Seconds()),
+			Unit:  "s",
+		})
 		report.Attach(report.Figure{
 			Name: "clients admitted in the first burst", Note: "within 0.8 s; Kafka: 19",
-			Value: float64(len(slices.DeleteFunc(slices.Clone(times), func(t time.Duration) bool { return t > 800*time.Millisecond }))),
+			Value: float64(len(slices.DeleteFunc(slices.Clone(times), func(t time.Duration) bool {
+				return t > 800*time.Millisecond
+			}))),
 		})
 
 		By("disconnecting all clients")
@@ -99,9 +108,13 @@ var _ = Describe("A listener's max.connection.creation.rate", Label("limits"), f
 		// a churn cannot know in advance how many ports it needs, so each client reports its own shortage
 		group.Count = 1
 		before := f.openedConnections(ctx, plain)
-		storm, stop := f.startChurn(ctx, fleet.Churn{Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: time.Hour}, timeout)
-		Eventually(func() int { return storm.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).Should(BeNumerically(">=", 60))
-		Eventually(func() map[fleet.Outcome]int { return storm.Stats().Outcomes }).WithContext(ctx).WithTimeout(timeout).
+		storm, stop := f.startChurn(ctx, fleet.Churn{
+			Plan: fleet.Plan{Groups: []fleet.Group{group}, Rate: 200}, Hold: time.Hour,
+		}, timeout)
+		Eventually(func() int { return storm.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).
+			Should(BeNumerically(">=", 60))
+		Eventually(func() map[fleet.Outcome]int { return storm.Stats().Outcomes }).
+			WithContext(ctx).WithTimeout(timeout).
 			Should(And(HaveKeyWithValue(fleet.Up, 40), HaveKeyWithValue(fleet.Shortage, BeNumerically(">=", 20))))
 		Expect(f.openedConnections(ctx, plain) - before).To(BeEquivalentTo(40))
 		stop()
@@ -139,7 +152,12 @@ var _ = Describe("A rate and a limit together", Label("limits"), func() {
 		slot := events[protocol.EventWaitedSlot]
 		Expect(slot.Limit).To(Equal("max.connections"))
 		Expect(time.Duration(slot.Micros) * time.Microsecond).To(BeNumerically(">=", waited))
-		report.Attach(report.Figure{Name: "waited for a slot", Value: float64(slot.Micros / 1000), Unit: "ms", Note: fmt.Sprintf("freed after %v", waited.Round(time.Millisecond))})
+		report.Attach(report.Figure{
+			Name:  "waited for a slot",
+			Value: float64(slot.Micros / 1000),
+			Unit:  "ms",
+			Note:  fmt.Sprintf("freed after %v", waited.Round(time.Millisecond)),
+		})
 
 		By("disconnecting all clients")
 		disconnectAll(fleet.FIN, connected, waitingClient)
@@ -163,7 +181,8 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 			s := clients.Stats()
 			return s.Outcomes[fleet.ClosedByBroker] + s.Outcomes[fleet.Reset]
 		}
-		Eventually(func() int { return clients.UpCount() + closedCount() }).WithContext(ctx).WithTimeout(timeout).Should(Equal(30))
+		Eventually(func() int { return clients.UpCount() + closedCount() }).WithContext(ctx).WithTimeout(timeout).
+			Should(Equal(30))
 
 		By("only the limited address loses connections")
 		Expect(clients.UpCount()).To(And(BeNumerically(">=", rate), BeNumerically("<", 30)))
@@ -172,7 +191,11 @@ var _ = Describe("An address's connection_creation_rate", Label("limits"), func(
 		f.expectCounts(ctx, counts{total: 30 + clients.UpCount(), ssl: 0})
 		stage.AllUp(others)
 		f.expectBlockedTime(ctx, plain, BeZero(), "an address's rate never blocks the acceptor")
-		report.Attach(report.Figure{Name: "admitted of 30 simultaneous clients", Value: float64(clients.UpCount()), Note: "10 per second, two quota windows"})
+		report.Attach(report.Figure{
+			Name:  "admitted of 30 simultaneous clients",
+			Value: float64(clients.UpCount()),
+			Note:  "10 per second, two quota windows",
+		})
 
 		By("deleting the quota admits all clients")
 		f.SetIPRate(ctx, "10.1.0.10", -1)
@@ -208,7 +231,9 @@ func (f *fixture) limitIPRate(ctx context.Context, address string, rate int) {
 }
 
 // timeline returns the events that the broker recorded for a client's connection, by event name.
-func (f *fixture) timeline(ctx context.Context, r fleet.Record) map[string]protocol.DescribeConnectionTimelineResponseEvent {
+func (f *fixture) timeline(
+	ctx context.Context, r fleet.Record,
+) map[string]protocol.DescribeConnectionTimelineResponseEvent {
 	GinkgoHelper()
 	address := r.Local.Addr().String()
 	req := protocol.NewPtrDescribeConnectionTimelineRequest()

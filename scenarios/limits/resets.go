@@ -77,7 +77,8 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 	}, SpecTimeout(stage.Within(time.Minute)))
 
 	It("by the thousand do not keep other clients from being served or closed", Label(stage.Long), func(ctx SpecContext) {
-		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(stage.Scale(3000)), "socket.listen.backlog.size=4096", "connections.max.idle.ms=5000")
+		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(stage.Scale(3000)), "socket.listen.backlog.size=4096",
+			"connections.max.idle.ms=5000")
 		others := f.startSteadyClients(ctx, "steady clients'", ssl, "alice", 100)
 		monitor := f.monitorLimit(ctx, stage.Scale(3000), tlsListeners()...)
 
@@ -91,7 +92,11 @@ var _ = Describe("Clients that connect and reset", Label("limits"), func() {
 		begin := time.Now()
 		disconnect(stalled, stalled.UpCount()/2, fleet.FIN)
 		Eventually(f.CloseWait).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
-		report.Attach(report.Figure{Name: "time until no CLOSE_WAIT socket was left", Value: suitekit.Round(time.Since(begin).Seconds() * 1000), Unit: "ms"})
+		report.Attach(report.Figure{
+			Name:  "time until no CLOSE_WAIT socket was left",
+			Value: suitekit.Round(time.Since(begin).Seconds() * 1000),
+			Unit:  "ms",
+		})
 
 		By("the rest reach the idle timeout, and the steady clients were served throughout")
 		Eventually(stalled.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(BeZero(), "the others idle out")

@@ -17,14 +17,18 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 	It("serves all clients that reconnect at once, with fewer overflows at a larger backlog", Label(stage.Long), func(ctx SpecContext) {
 		count := stage.Scale(2000)
 		table := report.Table{
-			Name:    "All clients reconnect while the broker does not accept yet",
-			Columns: []string{"socket.listen.backlog.size", "clients", "ListenOverflows", "ListenDrops", "sk_drops", "ready p50, ms", "p99, ms", "max, ms"},
+			Name: "All clients reconnect while the broker does not accept yet",
+			Columns: []string{
+				"socket.listen.backlog.size", "clients", "ListenOverflows", "ListenDrops", "sk_drops", "ready p50, ms",
+				"p99, ms", "max, ms",
+			},
 		}
 		var overflows []int64
 		for _, backlog := range []int{50, 4096} {
 			By("socket.listen.backlog.size=" + strconv.Itoa(backlog))
 			limit := count + 100
-			f := newFixture(ctx, "socket.listen.backlog.size="+strconv.Itoa(backlog), "max.connections="+strconv.Itoa(limit))
+			f := newFixture(ctx, "socket.listen.backlog.size="+strconv.Itoa(backlog),
+				"max.connections="+strconv.Itoa(limit))
 			group := f.Group(clientNet, plain, stage.Nobody, count)
 			oldClients := f.Connect(ctx, group)
 
@@ -39,7 +43,8 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 			overflowsBefore, dropsBefore := f.Overflows(ctx)
 			thaw := f.Freeze(ctx) // imitates a broker that has restarted but is too busy to accept
 			reconnecting := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{group}})
-			Eventually(func() int { return reconnecting.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).Should(Equal(count))
+			Eventually(func() int { return reconnecting.Stats().Begun }).WithContext(ctx).WithTimeout(timeout).
+				Should(Equal(count))
 			Eventually(func() bool {
 				now, _ := f.Overflows(ctx)
 				return now > overflowsBefore || reconnecting.Stats().Connected == count
@@ -47,14 +52,17 @@ var _ = Describe("A broker that restarts", Label("limits"), func() {
 
 			By("the broker resumes and serves them all")
 			thaw()
-			Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(count), "every client has reconnected")
+			Eventually(reconnecting.UpCount).WithContext(ctx).WithTimeout(time.Minute).
+				Should(Equal(count), "every client has reconnected")
 			overflowsAfter, dropsAfter := f.Overflows(ctx)
 			overflows = append(overflows, overflowsAfter-overflowsBefore)
 			ready := reconnecting.Latencies()[fleet.ReadyLatency]
 			table.Rows = append(table.Rows, []string{
-				strconv.Itoa(backlog), strconv.Itoa(count), strconv.FormatInt(overflowsAfter-overflowsBefore, 10), strconv.FormatInt(dropsAfter-dropsBefore, 10),
+				strconv.Itoa(backlog), strconv.Itoa(count), strconv.FormatInt(overflowsAfter-overflowsBefore, 10),
+				strconv.FormatInt(dropsAfter-dropsBefore, 10),
 				strconv.FormatInt(f.Listener(ctx, plain).Drops, 10),
-				suitekit.FormatMillis(ready.ValueAtQuantile(50)), suitekit.FormatMillis(ready.ValueAtQuantile(99)), suitekit.FormatMillis(ready.Max()),
+				suitekit.FormatMillis(ready.ValueAtQuantile(50)), suitekit.FormatMillis(ready.ValueAtQuantile(99)),
+				suitekit.FormatMillis(ready.Max()),
 			})
 
 			monitor.finish(ctx, "backlog "+strconv.Itoa(backlog))

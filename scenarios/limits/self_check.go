@@ -23,9 +23,24 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 			groups     []fleet.Group
 			adminCount int // the stage's admin connections, which count toward this limit too
 		}{
-			{"max.ssl.connections", []string{ssl, saslSSL}, []fleet.Group{f.Group(clientNet, ssl, stage.Nobody, 30), f.Group(otherNet, saslSSL, "alice", 30)}, 0},
-			{"listener.name.sasl_plaintext.max.connections", []string{saslPlain}, []fleet.Group{f.Group(clientNet, saslPlain, "bob", 60)}, 0},
-			{"max.connections", []string{plain, ssl, saslPlain, saslSSL}, []fleet.Group{f.Group(clientNet, plain, stage.Nobody, 30), f.Group(otherNet, saslSSL, "alice", 30)}, int(f.adminConnections(ctx))},
+			{
+				"max.ssl.connections",
+				[]string{ssl, saslSSL},
+				[]fleet.Group{f.Group(clientNet, ssl, stage.Nobody, 30), f.Group(otherNet, saslSSL, "alice", 30)},
+				0,
+			},
+			{
+				"listener.name.sasl_plaintext.max.connections",
+				[]string{saslPlain},
+				[]fleet.Group{f.Group(clientNet, saslPlain, "bob", 60)},
+				0,
+			},
+			{
+				"max.connections",
+				[]string{plain, ssl, saslPlain, saslSSL},
+				[]fleet.Group{f.Group(clientNet, plain, stage.Nobody, 30), f.Group(otherNet, saslSSL, "alice", 30)},
+				int(f.adminConnections(ctx)),
+			},
 		} {
 			if limit.key == "max.ssl.connections" && !stage.Checks(limit.key, stage.MaxSSL) {
 				continue
@@ -42,7 +57,9 @@ var _ = Describe("A broker that admits one connection too many", Label("limits")
 				if slots == n {
 					Expect(monitor.allViolations(ctx)).To(BeEmpty())
 				} else {
-					Expect(monitor.allViolations(ctx)).To(ContainElement(fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d", n+1, n)))
+					Expect(monitor.allViolations(ctx)).
+						To(ContainElement(fmt.Sprintf("served: the kernel saw %d at one instant over a limit of %d",
+							n+1, n)))
 				}
 
 				monitor.stopSampling()

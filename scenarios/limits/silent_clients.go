@@ -20,19 +20,23 @@ var _ = Describe("Clients that send nothing", Label("limits"), func() {
 		monitor := f.monitorLimit(ctx, 30, tlsListeners()...)
 
 		By("clients that are silent, or stop in the middle of a ClientHello, fill the limit")
-		silent, halfHello := f.Group(clientNet, ssl, stage.Nobody, 15), f.Group(clientNet, secondTLSListener(), "alice", 15)
+		silent, halfHello := f.Group(clientNet, ssl, stage.Nobody, 15), f.Group(clientNet,
+			secondTLSListener(), "alice", 15)
 		silent.Behaviour, halfHello.Behaviour = fleet.Silent, fleet.HalfHello
 		begin := time.Now()
 		quietClients := f.Connect(ctx, silent, halfHello)
 		f.expectCounts(ctx, counts{total: 30, ssl: 30})
 
 		By("other clients wait until the idle timeout frees the slots")
-		waitingClients := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 20)}})
+		waitingClients := f.connectInBackground(ctx, fleet.Plan{
+			Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 20)},
+		})
 		f.expectAcceptorBlocked(ctx, ssl)
 		expectWaiting(ctx, waitingClients, 20)
 		expectConnected(ctx, waitingClients, 20)
 		for _, r := range waitingClients.Records() {
-			Expect(r.Started.Add(r.TLS).Sub(begin)).To(BeNumerically(">=", idle), "admitted before a slot was free: %+v", r)
+			Expect(r.Started.Add(r.TLS).Sub(begin)).To(BeNumerically(">=",
+				idle), "admitted before a slot was free: %+v", r)
 		}
 		Eventually(quietClients.UpCount).WithContext(ctx).WithTimeout(timeout).Should(BeZero())
 		f.expectClosed(ctx, "idle", BeNumerically(">=", 30))

@@ -22,9 +22,11 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 			"abc":        "Invalid value abc for configuration max.ssl.connections: Not a number of type INT",
 			"2147483648": "Invalid value 2147483648 for configuration max.ssl.connections: Not a number of type INT",
 		} {
-			Expect(f.TrySet(ctx, "max.ssl.connections="+value)).To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: message}))
+			Expect(f.TrySet(ctx, "max.ssl.connections="+value)).
+				To(Equal(stage.Refusal{Code: kerr.InvalidRequest.Code, Text: message}))
 		}
-		Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code), "0 would lock everybody out")
+		Expect(f.TrySet(ctx, "max.ssl.connections=0").Code).To(BeEquivalentTo(kerr.InvalidRequest.Code),
+			"0 would lock everybody out")
 
 		By("the old limit of 2 still applies")
 		connected := f.Connect(ctx, f.Group(clientNet, ssl, "alice", 2))

@@ -22,7 +22,8 @@ var _ = Describe("max.ssl.connections", Label("limits"), stage.Needs(stage.MaxSS
 
 		By("plaintext clients are served meanwhile")
 		for range 3 {
-			others := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20), f.Group(otherNet, saslPlain, "alice", 20))
+			others := f.Connect(ctx, f.Group(clientNet, plain, stage.Nobody, 20),
+				f.Group(otherNet, saslPlain, "alice", 20))
 			disconnectAll(fleet.FIN, others)
 		}
 		expectWaiting(ctx, third, 1)

@@ -28,7 +28,8 @@ func (f *fixture) startSteadyClients(ctx context.Context, name, listener, user s
 	GinkgoHelper()
 	group := f.SteadyGroup(otherNet, listener, user, count)
 	steady := &steadyClients{name: name, fleet: f.Connect(ctx, group)}
-	Eventually(steady.fleet.Records).WithContext(ctx).WithTimeout(timeout).Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
+	Eventually(steady.fleet.Records).WithContext(ctx).WithTimeout(timeout).
+		Should(HaveEach(HaveField("Requests", BeNumerically(">", 20))))
 	steady.baseline = steady.fleet.Latencies()[fleet.RequestLatency]
 	return steady
 }
@@ -44,7 +45,9 @@ func (s *steadyClients) expectServed() {
 	report.Attach(report.NewLatency(s.name+" requests before", s.baseline))
 	report.Attach(report.NewLatency(s.name+" requests during the storm", during))
 	for name, h := range map[string]*hdrhistogram.Histogram{"before": s.baseline, "during the storm": during} {
-		report.Attach(report.Figure{Name: s.name + " request p99 " + name, Value: suitekit.Round(suitekit.P99Millis(h)), Unit: "ms"})
+		report.Attach(report.Figure{
+			Name: s.name + " request p99 " + name, Value: suitekit.Round(suitekit.P99Millis(h)), Unit: "ms",
+		})
 	}
 }
 
@@ -70,7 +73,11 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 				listener, user = secondTLSListener(), "alice"
 			}
 			perProcess := count / processes
-			plans[i] = fleet.Plan{Groups: []fleet.Group{f.Group(clientNet, listener, user, perProcess)}, Timeout: stepTimeout, Parallel: perProcess}
+			plans[i] = fleet.Plan{
+				Groups:   []fleet.Group{f.Group(clientNet, listener, user, perProcess)},
+				Timeout:  stepTimeout,
+				Parallel: perProcess,
+			}
 		}
 		begin := time.Now()
 		workers := f.Workers(ctx, plans...)
@@ -78,19 +85,31 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		records, err := workers.Records()
 		Expect(err).NotTo(HaveOccurred())
 		storm := fleet.Count(records)
-		report.Attach(report.Figure{Name: "TLS clients connecting at once", Value: float64(storm.Begun), Note: "clients"})
-		report.Attach(report.Figure{Name: "admitted with " + tlsLimitKey() + "=" + strconv.Itoa(limit), Value: float64(storm.Up), Note: "clients"})
-		report.Attach(report.Figure{Name: "most served at once in the storm", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact"})
-		report.Attach(report.Figure{Name: "time until each client was admitted or timed out", Value: suitekit.Round(took.Seconds()), Unit: "s"})
+		report.Attach(report.Figure{
+			Name: "TLS clients connecting at once", Value: float64(storm.Begun), Note: "clients",
+		})
+		report.Attach(report.Figure{
+			Name:  "admitted with " + tlsLimitKey() + "=" + strconv.Itoa(limit),
+			Value: float64(storm.Up),
+			Note:  "clients",
+		})
+		report.Attach(report.Figure{
+			Name: "most served at once in the storm", Value: float64(monitor.maxServed(ctx)), Note: "kernel, exact",
+		})
+		report.Attach(report.Figure{
+			Name: "time until each client was admitted or timed out", Value: suitekit.Round(took.Seconds()), Unit: "s",
+		})
 
 		By("exactly the limit is admitted, and the other clients wait")
 		Expect(storm.Up).To(Equal(limit), "%v", storm.Outcomes)
 		Expect(monitor.maxServed(ctx)).To(BeEquivalentTo(limit), "the storm reached the limit")
-		// The kernel may reset clients that the accept queue has no room for. The close reasons show that the broker did not.
+		// The kernel may reset clients that the accept queue has no room for. The close reasons show that the broker
+		// did not.
 		waited := storm.Outcomes[fleet.TimedOut] + storm.Outcomes[fleet.Reset]
 		if canCheckMetrics("close reasons") {
 			for reason, n := range f.Closed(ctx) {
-				Expect(reason).To(BeElementOf("client_closed", "client_reset", "tls_failed"), "the broker closed %d connections in the storm", n)
+				Expect(reason).To(BeElementOf("client_closed", "client_reset",
+					"tls_failed"), "the broker closed %d connections in the storm", n)
 			}
 		}
 		Expect(waited).To(Equal(storm.Begun-limit), "the other clients waited and were not refused: %v", storm.Outcomes)
@@ -101,7 +120,8 @@ var _ = Describe("A storm of TLS clients", Label("limits"), func() {
 		churns := make([]fleet.Churn, processes)
 		for i := range churns {
 			churns[i] = fleet.Churn{
-				Plan: fleet.Plan{Groups: plans[i].Groups, Rate: float64(stage.Scale(100)), Parallel: stage.Scale(1000)}, Seed: uint64(i),
+				Plan: fleet.Plan{Groups: plans[i].Groups, Rate: float64(stage.Scale(100)), Parallel: stage.Scale(1000)},
+				Seed: uint64(i),
 				Hold: 300 * time.Millisecond, How: []fleet.How{fleet.FIN, fleet.RST},
 			}
 		}

@@ -17,7 +17,8 @@ import (
 var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() {
 	It("hold their slots and stay listed until the idle timeout; then others are admitted, and counts are exact", Label(stage.Long), func(ctx SpecContext) {
 		count := stage.Scale(2000)
-		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(count), "connections.max.idle.ms=6000", "socket.listen.backlog.size=4096")
+		f := newFixture(ctx, tlsLimitKey()+"="+strconv.Itoa(count), "connections.max.idle.ms=6000",
+			"socket.listen.backlog.size=4096")
 		monitor := f.monitorLimit(ctx, count, tlsListeners()...)
 
 		By("clients fill the limit, and then their network goes down")
@@ -38,7 +39,12 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		begin := time.Now()
 		others := f.connectInBackground(ctx, fleet.Plan{Groups: []fleet.Group{f.Group(otherNet, ssl, "bob", 50)}})
 		Eventually(others.UpCount).WithContext(ctx).WithTimeout(time.Minute).Should(Equal(50))
-		report.Attach(report.Figure{Name: "time until other clients had their slots", Value: suitekit.Round(time.Since(begin).Seconds()), Unit: "s", Note: "connections.max.idle.ms is 6 s"})
+		report.Attach(report.Figure{
+			Name:  "time until other clients had their slots",
+			Value: suitekit.Round(time.Since(begin).Seconds()),
+			Unit:  "s",
+			Note:  "connections.max.idle.ms is 6 s",
+		})
 		f.expectClosed(ctx, "idle", BeNumerically(">=", count))
 		monitor.finish(ctx, "")
 
@@ -47,7 +53,8 @@ var _ = Describe("2,000 clients whose network is gone", Label("limits"), func() 
 		disconnectAll(fleet.FIN, others)
 		// a Kafka network thread expires one connection per poll, and polls every 300 ms when idle
 		if stage.Target().IsKafka() {
-			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(5*time.Minute).Should(BeZero(), "idled out")
+			Eventually(func() int { return len(f.Connections(ctx)) }).WithContext(ctx).WithTimeout(5*time.Minute).
+				Should(BeZero(), "idled out")
 		}
 		f.expectNoClientsLeft(ctx)
 	}, SpecTimeout(stage.Within(2*time.Minute)))

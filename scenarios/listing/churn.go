@@ -53,7 +53,8 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 		listed[from] = true
 		possible := false
 		for _, c := range byEndpoint[from] {
-			possible = possible || c.Started.Before(s.received) && (c.Ended.IsZero() || c.Ended.Add(lag).After(s.requested))
+			possible = possible ||
+				c.Started.Before(s.received) && (c.Ended.IsZero() || c.Ended.Add(lag).After(s.requested))
 		}
 		if !possible {
 			out = append(out, fmt.Sprintf("%v is listed but no client had that address then", from))
@@ -61,7 +62,8 @@ func (s *snapshot) contradictions(clients []fleet.Record, lag time.Duration) []s
 	}
 	for i := range clients {
 		c := &clients[i]
-		up := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested) && (c.Ended.IsZero() || c.Ended.After(s.received))
+		up := c.Ready > 0 && c.Started.Add(c.Ready).Before(s.requested) &&
+			(c.Ended.IsZero() || c.Ended.After(s.received))
 		if up && !listed[endpoint{c.Local, c.Listener}] {
 			out = append(out, fmt.Sprintf("%v (%s) was up all the time but is not listed", c.Local, c.Group))
 		}
@@ -100,7 +102,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("comparing each list with the clients' records")
 		clients := append(steady.Records(), churning.Records()...)
 		stats := churning.Stats()
-		report.Attach(report.Figure{Name: "connections per second", Value: float64(stats.Connected) / duration.Seconds()})
+		report.Attach(report.Figure{
+			Name: "connections per second", Value: float64(stats.Connected) / duration.Seconds(),
+		})
 		report.Attach(report.Figure{Name: "lists compared", Value: float64(len(snapshots))})
 		report.Attach(report.Figure{Name: "reconciliations with the kernel", Value: float64(reconciled)})
 		Expect(stats.Connected).To(BeNumerically(">", stage.Scale(100)))

@@ -23,9 +23,12 @@ type closedRow struct {
 
 var _ = Describe("The list of closed connections", Label("listing"), stage.Needs(stage.History), func() {
 	It("gives the identity and close reason of each client that disconnected or was closed", func(ctx SpecContext) {
-		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"), stage.Broker("connection.failed.authentication.delay.ms=0"))
-		closing := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 10), s.Group("fd00:1::/64", "SASL_SSL", "bob", 10))
-		resetting := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 10), s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 10))
+		s := stage.New(ctx, stage.Subnet("10.1.0.0/24", "fd00:1::/64"),
+			stage.Broker("connection.failed.authentication.delay.ms=0"))
+		closing := s.Fleet(ctx, s.Group("10.1.0.0/24", "SSL", "alice", 10),
+			s.Group("fd00:1::/64", "SASL_SSL", "bob", 10))
+		resetting := s.Fleet(ctx, s.Group("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 10),
+			s.Group("fd00:1::/64", "PLAINTEXT", stage.Nobody, 10))
 		stage.AllUp(closing)
 		stage.AllUp(resetting)
 		want := map[netip.AddrPort][3]string{} // principal, listener, reason
@@ -68,7 +71,8 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		list := func() map[netip.AddrPort][3]string {
 			GinkgoHelper()
 			var doc struct{ Connections []closedRow }
-			out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--format", "json")
+			out := s.Command(ctx, "connections",
+				"list", "--bootstrap-server", "broker:9092", "--closed", "--format", "json")
 			Expect(json.Unmarshal([]byte(out), &doc)).To(Succeed())
 			for i := range doc.Connections {
 				c := &doc.Connections[i]
@@ -85,7 +89,8 @@ var _ = Describe("The list of closed connections", Label("listing"), stage.Needs
 		Eventually(list).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(want))
 
 		By("filtering the table by one reason")
-		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason", "authentication_failed")
+		table := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--closed", "--reason",
+			"authentication_failed")
 		for _, text := range []string{"authentication_failed", "wrong_password", `unverified user "bob"`} {
 			Expect(strings.Count(table, text)).To(Equal(3), "%s in\n%s", text, table)
 		}

@@ -25,11 +25,13 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 		out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092")
 		lines := strings.Split(strings.TrimSpace(out), "\n")
 		Expect(strings.Fields(lines[0])).To(Equal([]string{
-			"CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE", "CONNECTED-SINCE",
+			"CONNECTION-ID", "PRINCIPAL", "CLIENT-ADDRESS", "PORT", "LISTENER", "PROTOCOL", "SOFTWARE",
+			"CONNECTED-SINCE",
 		}))
 		for _, row := range s.Connections(ctx) {
 			Expect(lines).To(ContainElement(And(
-				HavePrefix(row.ConnectionID+" "), ContainSubstring(" %s ", row.Principal), ContainSubstring(" %s ", row.ClientAddress),
+				HavePrefix(row.ConnectionID+" "), ContainSubstring(" %s ", row.Principal), ContainSubstring(" %s ",
+					row.ClientAddress),
 				ContainSubstring(" %d ", row.ClientPort), ContainSubstring(" %s ", row.SecurityProtocol),
 				HaveSuffix(time.UnixMilli(row.ConnectedSince).UTC().Format("2006-01-02T15:04:05Z")),
 			)))
@@ -39,7 +41,8 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 		}
 
 		By("connections list with filters")
-		out = s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--principal", "User:bob", "--listener", "sasl_ssl")
+		out = s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--principal", "User:bob",
+			"--listener", "sasl_ssl")
 		Expect(strings.Split(strings.TrimSpace(out), "\n")).To(HaveLen(6))
 
 		By("connections list --format json")
@@ -47,14 +50,17 @@ var _ = Describe("The command line", Label("listing"), stage.Needs(stage.Listing
 			Connections []struct{ ConnectionID string }
 			Errors      []any
 		}
-		Expect(json.Unmarshal([]byte(s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--format", "json")), &output)).To(Succeed())
+		Expect(json.Unmarshal([]byte(s.Command(ctx, "connections",
+			"list", "--bootstrap-server", "broker:9092", "--format", "json")), &output)).To(Succeed())
 		Expect(len(output.Connections)).To(BeNumerically(">=", 20))
 		Expect(output.Errors).To(BeEmpty())
 
 		By("kernel reconcile")
 		if s.KernelExact(ctx) {
-			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).To(ContainSubstring("SASL_SSL"))
-			Expect(s.Command(ctx, "kernel", "show", "--bootstrap-server", "broker:9092")).To(ContainSubstring("SASL_SSL"))
+			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).
+				To(ContainSubstring("SASL_SSL"))
+			Expect(s.Command(ctx, "kernel", "show", "--bootstrap-server", "broker:9092")).
+				To(ContainSubstring("SASL_SSL"))
 		}
 	}, SpecTimeout(time.Minute))
 })

@@ -43,7 +43,8 @@ func differences(clients []fleet.Record, rows []admin.ClientConnection) []string
 		seen[from] = true
 		client, ok := missing[from]
 		if !ok {
-			out = append(out, fmt.Sprintf("%v is listed as %s but is not a client of this spec", from, row.ConnectionID))
+			out = append(out, fmt.Sprintf("%v is listed as %s but is not a client of this spec",
+				from, row.ConnectionID))
 			continue
 		}
 		delete(missing, from)
@@ -85,7 +86,8 @@ func fieldDifferences(client *fleet.Record, row *admin.ClientConnection) []strin
 func clientAddress(row *admin.ClientConnection) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddr(row.ClientAddress)
 	if err != nil || row.ClientPort <= 0 || row.ClientPort > 65535 {
-		return netip.AddrPort{}, fmt.Errorf("%s: %q, port %d is not an address", row.ConnectionID, row.ClientAddress, row.ClientPort)
+		return netip.AddrPort{}, fmt.Errorf("%s: %q, port %d is not an address",
+			row.ConnectionID, row.ClientAddress, row.ClientPort)
 	}
 	return netip.AddrPortFrom(addr, uint16(row.ClientPort)), nil
 }

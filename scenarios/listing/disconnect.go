@@ -17,7 +17,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			var groups []fleet.Group
 			for i, listener := range []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"} {
 				user := []string{stage.Nobody, "alice", "alice", "bob"}[i]
-				groups = append(groups, s.Group("10.1.0.0/24", listener, user, 10), s.Group("fd00:1::/64", listener, user, 10))
+				groups = append(groups, s.Group("10.1.0.0/24", listener, user, 10),
+					s.Group("fd00:1::/64", listener, user, 10))
 			}
 			clients := s.Fleet(ctx, groups...)
 			stage.AllUp(clients)

@@ -43,7 +43,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		expectListed := func(filter admin.ListFilter, match func(*fleet.Record) bool) {
 			GinkgoHelper()
-			Expect(listedAddresses(s.ListWhere(ctx, filter))).To(Equal(suitekit.LocalAddresses(filterRecords(records, match))))
+			Expect(listedAddresses(s.ListWhere(ctx, filter))).
+				To(Equal(suitekit.LocalAddresses(filterRecords(records, match))))
 		}
 		none := func(*fleet.Record) bool { return false }
 
@@ -59,7 +60,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		for i := range records {
 			addr := records[i].Local.Addr()
 			for _, text := range spellings(addr) {
-				expectListed(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool { return r.Local.Addr() == addr })
+				expectListed(admin.ListFilter{ClientAddress: &text}, func(r *fleet.Record) bool {
+					return r.Local.Addr() == addr
+				})
 			}
 		}
 		unmatched := []string{"10.1.0.200", "::"}
@@ -72,7 +75,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("filtering by listener")
 		for _, l := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT", "sasl_ssl", "Ssl"} {
-			expectListed(admin.ListFilter{Listener: &l}, func(r *fleet.Record) bool { return strings.EqualFold(r.Listener, l) })
+			expectListed(admin.ListFilter{Listener: &l}, func(r *fleet.Record) bool {
+				return strings.EqualFold(r.Listener, l)
+			})
 		}
 		for _, l := range []string{"NOSUCH", "", "SSL "} {
 			expectListed(admin.ListFilter{Listener: &l}, none)
@@ -118,17 +123,23 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("filtering by network")
 		for _, cidr := range []string{"10.1.0.0/24", "10.1.0.0/30", "10.0.0.0/8", "0.0.0.0/0", "::/0", "fd00:1::/64", "fd00:1::4/126", "10.9.0.0/16"} {
 			prefix := netip.MustParsePrefix(cidr)
-			expectDescribed(admin.DescribeFilter{Address: &cidr}, func(r *fleet.Record) bool { return prefix.Contains(r.Local.Addr()) })
+			expectDescribed(admin.DescribeFilter{Address: &cidr}, func(r *fleet.Record) bool {
+				return prefix.Contains(r.Local.Addr())
+			})
 		}
 
 		By("filtering by protocol")
 		for _, protocol := range []string{"PLAINTEXT", "SSL", "SASL_SSL", "SASL_PLAINTEXT"} {
-			expectDescribed(admin.DescribeFilter{Protocol: &protocol}, func(r *fleet.Record) bool { return string(r.Protocol) == protocol })
+			expectDescribed(admin.DescribeFilter{Protocol: &protocol}, func(r *fleet.Record) bool {
+				return string(r.Protocol) == protocol
+			})
 		}
 
 		By("filtering by software")
 		for _, software := range []string{"tool-0", "tool-1", "tool-2", "tool", ""} {
-			expectDescribed(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool { return r.Software == software })
+			expectDescribed(admin.DescribeFilter{Software: &software}, func(r *fleet.Record) bool {
+				return r.Software == software
+			})
 		}
 
 		if stage.Checks("paging", stage.Listing) {

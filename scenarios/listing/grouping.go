@@ -22,7 +22,8 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		columns := regexp.MustCompile(` {2,}`)
 		groupBy := func(by string) [][]string {
 			GinkgoHelper()
-			out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--group-by", by, "--limit", "3")
+			out := s.Command(ctx, "connections",
+				"list", "--bootstrap-server", "broker:9092", "--group-by", by, "--limit", "3")
 			var rows [][]string
 			for line := range strings.Lines(out) {
 				rows = append(rows, columns.Split(strings.TrimSpace(line), -1))
@@ -46,7 +47,9 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 		stage.AllUp(noisy)
 		for by, name := range map[string]string{"subnet": "10.3.0.0/24 clients-3", "principal": "User:bob", "software": "leaky-pool/0.1", "listener": "SASL_PLAINTEXT"} {
 			rows := groupBy(by)
-			Expect(rows[0]).To(Equal([]string{strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN"}))
+			Expect(rows[0]).To(Equal([]string{
+				strings.ToUpper(by), "CONNECTIONS", "OPENED/MIN", "CLOSED/MIN", "MEDIAN-LIFETIME", "REFUSED/MIN",
+			}))
 			Expect(rows[1][:2]).To(Equal([]string{name, strconv.Itoa(stage.Scale(500))}))
 			Expect(len(rows)).To(BeNumerically("<=", 4))
 		}
@@ -63,7 +66,8 @@ var _ = Describe("Grouping the list", Label("listing"), stage.Needs(stage.Histor
 			}
 		}
 		Eventually(func(g Gomega) {
-			out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--group-by", "subnet", "--sort", "closed:desc", "--format", "json")
+			out := s.Command(ctx, "connections", "list", "--bootstrap-server", "broker:9092", "--group-by", "subnet",
+				"--sort", "closed:desc", "--format", "json")
 			g.Expect(json.Unmarshal([]byte(out), &doc)).To(Succeed())
 			g.Expect(doc.Groups[0].Group).To(Equal("10.3.0.0/24 clients-3"))
 			g.Expect(doc.Groups[0].ClosedLastMinute).To(Equal(stage.Scale(500)))

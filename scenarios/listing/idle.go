@@ -99,7 +99,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 		if s.KernelExact(ctx) && stage.Checks("kernel reconcile --bootstrap-server", stage.Listing) {
 			By("brokerlab kernel reconcile explains sockets whose close is not acknowledged")
-			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).To(ContainSubstring("CLOSING"))
+			Expect(s.Command(ctx, "kernel", "reconcile", "--bootstrap-server", "broker:9092")).
+				To(ContainSubstring("CLOSING"))
 		}
 		expectClosed(ctx, s, "idle", BeNumerically(">=", count))
 	}, SpecTimeout(stage.Within(3*time.Minute)))

@@ -15,7 +15,8 @@ import (
 var _ = Describe("A producer that is idle for too long", Label("listing"), func() {
 	It("loses its connection with the reason idle, and its next record comes over a new one", func(ctx SpecContext) {
 		const idle = 1500 * time.Millisecond
-		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"), stage.Broker(fmt.Sprintf("connections.max.idle.ms=%d", idle.Milliseconds())))
+		s := stage.New(ctx, stage.Subnet("10.1.0.0/24"),
+			stage.Broker(fmt.Sprintf("connections.max.idle.ms=%d", idle.Milliseconds())))
 		s.CreateTopic(ctx, "slow", 1)
 		producer, err := kgo.NewClient(
 			kgo.SeedBrokers("broker:9092"), kgo.DefaultProduceTopic("slow"),

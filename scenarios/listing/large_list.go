@@ -32,7 +32,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		load.Behaviour, load.Every, load.Topic = fleet.Produce, 2*time.Second, "load"
 		producers := s.Fleet(ctx, load)
 		stage.AllUp(producers)
-		Eventually(producers.Records).WithContext(ctx).WithTimeout(time.Minute).Should(HaveEach(HaveField("Requests", BeNumerically(">=", 2))))
+		Eventually(producers.Records).WithContext(ctx).WithTimeout(time.Minute).
+			Should(HaveEach(HaveField("Requests", BeNumerically(">=", 2))))
 
 		By("listing all connections ten times")
 		baseline := producers.Latencies()[fleet.RequestLatency]
@@ -45,15 +46,20 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		}
 		after := producers.Latencies()[fleet.RequestLatency]
 		report.Attach(report.NewLatency("one list of all connections", times))
-		report.Attach(report.Figure{Name: "connections", Value: float64(len(workerRecords) + idleClients.Stats().Up + producers.Stats().Up)})
-		report.Attach(report.Figure{Name: "produce p99 before listing", Value: suitekit.P99Millis(baseline), Unit: "ms"})
+		report.Attach(report.Figure{
+			Name: "connections", Value: float64(len(workerRecords) + idleClients.Stats().Up + producers.Stats().Up),
+		})
+		report.Attach(report.Figure{
+			Name: "produce p99 before listing", Value: suitekit.P99Millis(baseline), Unit: "ms",
+		})
 		report.Attach(report.Figure{Name: "produce p99 with listing", Value: suitekit.P99Millis(after), Unit: "ms"})
 
 		By("the producers were not disturbed, and listing was fast")
 		stage.AllUp(producers)
 		Expect(producers.Stats().Failures).To(BeZero())
 		if stage.Checks("the time limit", stage.Listing) { // on Kafka, the time is that of the agent and the kernel
-			Expect(time.Duration(times.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<", time.Second), "the median list")
+			Expect(time.Duration(times.ValueAtQuantile(50))*time.Microsecond).To(BeNumerically("<",
+				time.Second), "the median list")
 		}
 	}, SpecTimeout(stage.Within(4*time.Minute)))
 })

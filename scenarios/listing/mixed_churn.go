@@ -42,7 +42,8 @@ func mixedGroupsWithSilent(s *stage.Stage, total int, prefixes ...string) []flee
 		}
 		plain, secure := s.Group(prefix, "PLAINTEXT", stage.Nobody, tenth), s.Group(prefix, "SSL", stage.Nobody, tenth)
 		plain.Behaviour, plain.Name = fleet.Silent, "silent at "+plain.Name
-		secure.Behaviour, secure.Name, secure.Principal = fleet.Silent, "silent at "+secure.Name, principalBeforeHandshake()
+		secure.Behaviour, secure.Name, secure.Principal = fleet.Silent, "silent at "+
+			secure.Name, principalBeforeHandshake()
 		groups = append(groups, append(speaking, plain, secure)...)
 	}
 	return groups
@@ -54,7 +55,9 @@ func isChurnAddress(a netip.Addr) bool {
 
 // expectSteadyClientsMatch compares the steady clients with a list, field by field, and with the kernel's count for
 // each address. It ignores connections from the churn subnets.
-func expectSteadyClientsMatch(ctx context.Context, s *stage.Stage, staying []fleet.Record, rows []admin.ClientConnection) {
+func expectSteadyClientsMatch(
+	ctx context.Context, s *stage.Stage, staying []fleet.Record, rows []admin.ClientConnection,
+) {
 	GinkgoHelper()
 	rows = slices.DeleteFunc(slices.Clone(rows), func(r admin.ClientConnection) bool {
 		from, _ := clientAddress(&r) // differences reports an invalid address
@@ -76,11 +79,13 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("connecting the steady clients, and comparing them with the list and the kernel")
 		const handshakeTimeout = 3 * time.Minute // on a busy machine, a JVM that has just started is slow
 		steady := s.NewFleetOf(handshakeTimeout)
-		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedGroupsWithSilent(s, stage.Scale(3000), stay4, stay6)})).To(Succeed())
+		Expect(steady.Add(ctx, fleet.Plan{Groups: mixedGroupsWithSilent(s, stage.Scale(3000), stay4, stay6)})).
+			To(Succeed())
 		stage.AllUp(steady)
 		staying := steady.Up()
 		listDifferences := func() []string { return differences(staying, s.Connections(ctx)) }
-		Eventually(listDifferences).WithContext(ctx).WithTimeout(30*time.Second).Should(BeEmpty(), "a silent client is up before it is accepted")
+		Eventually(listDifferences).WithContext(ctx).WithTimeout(30*time.Second).
+			Should(BeEmpty(), "a silent client is up before it is accepted")
 		expectSteadyClientsMatch(ctx, s, staying, s.Connections(ctx))
 
 		By("listing while other clients come and go")
@@ -91,7 +96,9 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		churning := s.NewFleetOf(handshakeTimeout)
 		wanted := stage.Scale(500)
 		// Leave out the silent groups, because a silent client cannot know when the broker has accepted it.
-		groups := slices.DeleteFunc(mixedGroupsWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool { return g.Behaviour == fleet.Silent })
+		groups := slices.DeleteFunc(mixedGroupsWithSilent(s, 20, churn4, churn6), func(g fleet.Group) bool {
+			return g.Behaviour == fleet.Silent
+		})
 		churnCtx, stop := context.WithCancel(ctx)
 		var running sync.WaitGroup
 		defer running.Wait()
@@ -124,9 +131,12 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("after the churn, only the steady clients are listed and counted")
 		Eventually(listDifferences).WithContext(ctx).WithTimeout(30 * time.Second).Should(BeEmpty())
-		Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).Should(Equal(stage.CountByClient(staying)))
+		Eventually(s.KernelByClient).WithContext(ctx).WithTimeout(30 * time.Second).
+			Should(Equal(stage.CountByClient(staying)))
 		stage.AllUp(steady)
-		report.Attach(report.Figure{Name: "clients that stayed", Value: float64(len(staying)), Note: "each compared with every list"})
+		report.Attach(report.Figure{
+			Name: "clients that stayed", Value: float64(len(staying)), Note: "each compared with every list",
+		})
 		report.Attach(report.Figure{Name: "clients that came and went", Value: float64(churning.Stats().Connected)})
 		report.Attach(report.Figure{Name: "lists compared under churn", Value: float64(len(snapshots))})
 	}, SpecTimeout(stage.Within(3*time.Minute)))

@@ -66,7 +66,11 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		By("comparing the list with the clients' records")
 		begin := time.Now()
 		rows := s.Connections(ctx)
-		report.Attach(report.Figure{Name: "listed", Value: float64(len(rows)), Note: fmt.Sprintf("broker; in %d ms", time.Since(begin).Milliseconds())})
+		report.Attach(report.Figure{
+			Name:  "listed",
+			Value: float64(len(rows)),
+			Note:  fmt.Sprintf("broker; in %d ms", time.Since(begin).Milliseconds()),
+		})
 		Expect(differences(records, rows)).To(BeEmpty())
 		if !s.KernelExact(ctx) {
 			return // there are no exact kernel counts to compare with; the report notes that
@@ -78,8 +82,13 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		for _, n := range byClient {
 			counted += n
 		}
-		report.Attach(report.Figure{Name: "counted", Value: float64(counted), Note: fmt.Sprintf("kernel, exact; compared for each of %d addresses", len(byClient))})
-		Expect(byClient).To(Equal(stage.CountByClient(records)), "connections by client address, kernel against clients")
+		report.Attach(report.Figure{
+			Name:  "counted",
+			Value: float64(counted),
+			Note:  fmt.Sprintf("kernel, exact; compared for each of %d addresses", len(byClient)),
+		})
+		Expect(byClient).
+			To(Equal(stage.CountByClient(records)), "connections by client address, kernel against clients")
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
 		By("comparing the kernel's count of TLS and plaintext connections for each listener")
@@ -92,7 +101,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			if onListener[0].Protocol.TLS() {
 				matching, mismatched = port.Gauge.TLS, port.Gauge.Plaintext
 			}
-			Expect(matching-s.Own(ctx, port.ListenerName)).To(BeEquivalentTo(len(onListener)), "connections of %s by their first bytes", port.ListenerName)
+			Expect(matching-s.Own(ctx, port.ListenerName)).
+				To(BeEquivalentTo(len(onListener)), "connections of %s by their first bytes", port.ListenerName)
 			Expect(mismatched).To(BeZero(), "connections of %s that speak the wrong protocol", port.ListenerName)
 		}
 	}, SpecTimeout(stage.Within(3*time.Minute)))

@@ -33,9 +33,11 @@ const seedBroker = "broker1:9094"
 func produceToEveryBroker(ctx context.Context, s *stage.Stage, id string, hostNumber int) {
 	GinkgoHelper()
 	producer := s.Client("10.1.0.0/24", fmt.Sprintf("10.1.0.%d", hostNumber), "SASL_PLAINTEXT", "alice",
-		kgo.ClientID(id), kgo.SeedBrokers(seedBroker), kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		kgo.ClientID(id), kgo.SeedBrokers(seedBroker), kgo.DefaultProduceTopic("orders"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for partition := range int32(3) {
-		Expect(producer.ProduceSync(ctx, &kgo.Record{Partition: partition, Value: []byte(id)}).FirstErr()).NotTo(HaveOccurred())
+		Expect(producer.ProduceSync(ctx, &kgo.Record{Partition: partition, Value: []byte(id)}).FirstErr()).
+			NotTo(HaveOccurred())
 	}
 }
 
@@ -52,7 +54,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		}
 		for i := range consumers {
 			s.Client("10.1.0.0/24", fmt.Sprintf("10.1.0.%d", 220+i%20), "SASL_PLAINTEXT", "bob",
-				kgo.ClientID(fmt.Sprintf("consumer-%d", i)), kgo.SeedBrokers(seedBroker), kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("billing"))
+				kgo.ClientID(fmt.Sprintf("consumer-%d", i)), kgo.SeedBrokers(seedBroker), kgo.ConsumeTopics("orders"),
+				kgo.ConsumerGroup("billing"))
 		}
 		const duplicateID = "producer-0" // this application was started twice
 		produceToEveryBroker(ctx, s, duplicateID, 10)
@@ -63,7 +66,8 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 		connections := 0
 		Eventually(func() int { // the consumers join their group asynchronously
 			output.Clients, seen, connections = nil, map[string]clientSummary{}, 0
-			out := s.Command(ctx, "connections", "clients", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT"))
+			out := s.Command(ctx, "connections",
+				"clients", "--format", "json", "--bootstrap-server", s.Bootstrap("PLAINTEXT"))
 			Expect(json.Unmarshal([]byte(out), &output)).To(Succeed(), out)
 			members := 0
 			for _, c := range output.Clients {
@@ -76,14 +80,17 @@ var _ = Describe("The list of connections", Label("listing"), stage.Needs(stage.
 				}
 			}
 			return members
-		}).WithContext(ctx).WithTimeout(time.Minute).WithPolling(time.Second).Should(Equal(consumers), "members of the group")
+		}).WithContext(ctx).WithTimeout(time.Minute).WithPolling(time.Second).
+			Should(Equal(consumers), "members of the group")
 		report.Attach(report.Figure{Name: "clients", Value: float64(len(seen))})
 		report.Attach(report.Figure{Name: "their connections", Value: float64(connections)})
 
 		By("only the duplicated producer has excess connections")
 		Expect(seen).To(HaveLen(producers + consumers))
-		Expect(output.Clients[0].ClientID).To(Equal(duplicateID), "the greatest excess comes first: %v", output.Clients[0])
-		Expect(output.Clients[0].Excess).To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)))
+		Expect(output.Clients[0].ClientID).To(Equal(duplicateID), "the greatest excess comes first: %v",
+			output.Clients[0])
+		Expect(output.Clients[0].Excess).
+			To(And(BeNumerically(">", 0), Equal(output.Clients[0].Actual-output.Clients[0].Bound)))
 		for id, c := range seen {
 			Expect(c.Role).To(Equal(strings.SplitN(id, "-", 2)[0]), id)
 			if c.Role == "producer" {

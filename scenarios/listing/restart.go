@@ -22,7 +22,8 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 
 		By("killing and restarting the broker: the list is empty")
 		Expect(s.Node().Kill(ctx)).To(Succeed())
-		Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20*time.Second).Should(BeZero(), "every client notices")
+		Eventually(oldClients.UpCount).WithContext(ctx).WithTimeout(20*time.Second).
+			Should(BeZero(), "every client notices")
 		Expect(s.Node().Start(ctx)).To(Succeed())
 		Eventually(s.Ping).WithContext(ctx).WithTimeout(30 * time.Second).Should(Succeed())
 		Expect(s.Connections(ctx)).To(BeEmpty())

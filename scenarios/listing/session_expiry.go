@@ -18,7 +18,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			g.Behaviour, g.Every, g.NoReauth = fleet.Metadata, 200*time.Millisecond, true
 			return g
 		}
-		sessions := s.Fleet(ctx, busy("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 50), busy("fd00:1::/64", "SASL_SSL", "bob", 50))
+		sessions := s.Fleet(ctx, busy("10.1.0.0/24", "SASL_PLAINTEXT", "alice", 50),
+			busy("fd00:1::/64", "SASL_SSL", "bob", 50))
 		others := s.Fleet(ctx, busy("10.1.0.0/24", "SSL", "alice", 10))
 		Expect(sessions.FirstError()).NotTo(HaveOccurred())
 

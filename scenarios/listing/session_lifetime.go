@@ -73,7 +73,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 		reauthClient := s.Fleet(ctx, group)
 		stage.AllUp(reauthClient)
 		reauthID := reauthClient.Records()[0].ID
-		Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)))
+		Expect(authenticate(ctx, reauthClient, reauthID, 2, "alice")).
+			To(And(BeNumerically(">", 0), BeNumerically("<=", lifetime)))
 		table := report.Table{
 			Name:    "A SaslAuthenticate v0 client that sends 20 requests per second",
 			Columns: []string{"connection", "lifetime in the response", "lived", "answers", "how it ended"},
@@ -95,7 +96,8 @@ var _ = Describe("A listed connection", Label("listing"), func() {
 			Expect(lived).To(BeNumerically(">=", lifetime), "connection %d", i+1)
 			Expect(responses).To(BeNumerically(">", 3))
 			table.Rows = append(table.Rows, []string{
-				strconv.Itoa(i + 1), "none", fmt.Sprintf("%d ms", lived.Milliseconds()), strconv.Itoa(responses), string(r.Outcome),
+				strconv.Itoa(i + 1), "none", fmt.Sprintf("%d ms", lived.Milliseconds()), strconv.Itoa(responses),
+				string(r.Outcome),
 			})
 
 			By("the first client re-authenticates and stays listed")

@@ -45,14 +45,16 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		}
 		slices.Sort(lifetimes)
 		Eventually(func() uint64 { return s.Port(ctx, "SASL_PLAINTEXT").Gauge.Closed - before.Gauge.Closed }).
-			WithContext(ctx).WithTimeout(20*time.Second).Should(BeNumerically(">=", len(lifetimes)), "closed, as the kernel counts")
+			WithContext(ctx).WithTimeout(20*time.Second).
+			Should(BeNumerically(">=", len(lifetimes)), "closed, as the kernel counts")
 		after := s.Port(ctx, "SASL_PLAINTEXT")
 		opened, closed := after.Gauge.Opened-before.Gauge.Opened, after.Gauge.Closed-before.Gauge.Closed
 		Expect(after.Broker).NotTo(BeNil())
 		Expect(opened).To(BeEquivalentTo(len(lifetimes)), "opened, as the kernel counts")
 		Expect(closed).To(BeEquivalentTo(len(lifetimes)), "closed, as the kernel counts")
 		if stage.Checks("the broker's count of accepted connections", stage.History) {
-			Expect(after.Broker.Accepted-before.Broker.Accepted).To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
+			Expect(after.Broker.Accepted-before.Broker.Accepted).
+				To(BeEquivalentTo(len(lifetimes)), "accepted by the broker")
 		}
 		Expect(len(lifetimes)).To(BeNumerically(">", stage.Scale(100)))
 
@@ -62,8 +64,15 @@ var _ = Describe("Clients that are re-created for each request", Label("listing"
 		Expect(clientTimeWait).To(BeNumerically(">", len(lifetimes)/2), "none expires within a minute")
 
 		report.Attach(report.Figure{Name: "opens", Value: suitekit.Round(float64(opened) / took.Seconds()), Unit: "/s"})
-		report.Attach(report.Figure{Name: "median lifetime", Value: milliseconds(lifetimes[len(lifetimes)/2]), Unit: "ms", Note: "from the client's SYN to its FIN"})
+		report.Attach(report.Figure{
+			Name:  "median lifetime",
+			Value: milliseconds(lifetimes[len(lifetimes)/2]),
+			Unit:  "ms",
+			Note:  "from the client's SYN to its FIN",
+		})
 		report.Attach(report.Figure{Name: "TIME_WAIT at the broker", Value: float64(brokerTimeWait)})
-		report.Attach(report.Figure{Name: "TIME_WAIT at the clients", Value: float64(clientTimeWait), Note: "of " + network})
+		report.Attach(report.Figure{
+			Name: "TIME_WAIT at the clients", Value: float64(clientTimeWait), Note: "of " + network,
+		})
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

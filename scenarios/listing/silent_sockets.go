@@ -40,8 +40,14 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 		Eventually(hostile.UpCount).WithContext(ctx).WithTimeout(60 * time.Second).Should(BeZero())
 		stage.AllUp(served)
 		report.Attach(report.Figure{Name: "silent sockets", Value: float64(hostile.Stats().Connected)})
-		report.Attach(report.Figure{Name: "other clients' request p99 before", Value: suitekit.P99Millis(baseline), Unit: "ms"})
-		report.Attach(report.Figure{Name: "other clients' request p99 overall", Value: suitekit.P99Millis(served.Latencies()[fleet.RequestLatency]), Unit: "ms"})
+		report.Attach(report.Figure{
+			Name: "other clients' request p99 before", Value: suitekit.P99Millis(baseline), Unit: "ms",
+		})
+		report.Attach(report.Figure{
+			Name:  "other clients' request p99 overall",
+			Value: suitekit.P99Millis(served.Latencies()[fleet.RequestLatency]),
+			Unit:  "ms",
+		})
 		for _, r := range hostile.Records() {
 			Expect(r.Outcome).To(Or(Equal(fleet.ClosedByBroker), Equal(fleet.Reset)), "%+v", r)
 		}

@@ -55,7 +55,8 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			{"a\x00", "1"},
 			{strings.Repeat("x", 10<<10) + "_", "1"},
 		} {
-			Expect(errorCode(client, suitekit.APIVersionsRequest(3, bad.name, bad.version))).To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
+			Expect(errorCode(client, suitekit.APIVersionsRequest(3, bad.name, bad.version))).
+				To(BeEquivalentTo(kerr.InvalidRequest.Code), "name %q version %q", bad.name, bad.version)
 			Expect(listedSoftware(client)).To(Equal("/"), "after name %q version %q", bad.name, bad.version)
 		}
 
@@ -74,7 +75,8 @@ var _ = Describe("The software column of the list", Label("listing"), func() {
 			Expect(errorCode(client, suitekit.APIVersionsRequest(3, good.name, good.version))).To(BeZero())
 			Expect(listedSoftware(client)).To(Equal(good.name + "/" + good.version))
 		}
-		Expect(errorCode(client, suitekit.APIVersionsRequest(3, "a_b", "1"))).To(BeEquivalentTo(kerr.InvalidRequest.Code))
+		Expect(errorCode(client, suitekit.APIVersionsRequest(3, "a_b", "1"))).
+			To(BeEquivalentTo(kerr.InvalidRequest.Code))
 		Expect(listedSoftware(client)).To(Equal("librdkafka/2.16.0"), "an invalid name does not replace a valid one")
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -40,12 +40,15 @@ var _ = Describe("The list of connections", Label("listing"), func() {
 			clients := fleets[i].Up()
 			Expect(differences(clients, b.Connections(ctx))).To(BeEmpty())
 			if b.KernelExact(ctx) {
-				Expect(b.KernelByClient(ctx)).To(Equal(stage.CountByClient(clients)), "connections by client address, kernel against clients")
+				Expect(b.KernelByClient(ctx)).
+					To(Equal(stage.CountByClient(clients)), "connections by client address, kernel against clients")
 			}
 			Expect(b.Reconcile(ctx)).To(stage.BeExplained())
 			alice, ssl := "User:alice", "SSL"
 			Expect(listedAddresses(b.ListWhere(ctx, admin.ListFilter{Principal: &alice, Listener: &ssl}))).
-				To(Equal(suitekit.LocalAddresses(filterRecords(clients, func(r *fleet.Record) bool { return r.Principal == alice && r.Listener == ssl }))))
+				To(Equal(suitekit.LocalAddresses(filterRecords(clients, func(r *fleet.Record) bool {
+					return r.Principal == alice && r.Listener == ssl
+				}))))
 		}
 
 		By("listing all brokers with one command")

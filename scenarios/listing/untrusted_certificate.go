@@ -52,7 +52,8 @@ var _ = Describe("Good clients", Label("listing"), func() {
 		good.Behaviour, good.Every = fleet.Metadata, 100*time.Millisecond
 		working := s.Fleet(ctx, good)
 		stage.AllUp(working)
-		Eventually(working.Records).WithContext(ctx).WithTimeout(time.Minute).Should(HaveEach(HaveField("Requests", BeNumerically(">", 10))))
+		Eventually(working.Records).WithContext(ctx).WithTimeout(time.Minute).
+			Should(HaveEach(HaveField("Requests", BeNumerically(">", 10))))
 		baseline := stage.Since(working.Latencies()[fleet.RequestLatency], nil)
 
 		By("other clients retry with a forged certificate, and the good ones stay listed")
@@ -98,10 +99,19 @@ var _ = Describe("Good clients", Label("listing"), func() {
 			WithContext(ctx).WithTimeout(20 * time.Second).Should(BeEmpty())
 		Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 
-		report.Attach(report.Figure{Name: "refused handshakes", Value: suitekit.Round(float64(len(refused)) / took.Seconds()), Unit: "/s"})
-		report.Attach(report.Figure{Name: "broker CPU", Value: suitekit.Round(100 * cpu.Seconds() / took.Seconds()), Unit: "%", Note: "of one CPU, including the good clients' requests and the listing"})
+		report.Attach(report.Figure{
+			Name: "refused handshakes", Value: suitekit.Round(float64(len(refused)) / took.Seconds()), Unit: "/s",
+		})
+		report.Attach(report.Figure{
+			Name:  "broker CPU",
+			Value: suitekit.Round(100 * cpu.Seconds() / took.Seconds()),
+			Unit:  "%",
+			Note:  "of one CPU, including the good clients' requests and the listing",
+		})
 		report.Attach(report.Figure{Name: "good clients' p99 before", Value: suitekit.P99Millis(baseline), Unit: "ms"})
-		report.Attach(report.Figure{Name: "good clients' p99 during the retries", Value: suitekit.P99Millis(duringRetries), Unit: "ms"})
+		report.Attach(report.Figure{
+			Name: "good clients' p99 during the retries", Value: suitekit.P99Millis(duringRetries), Unit: "ms",
+		})
 		report.Attach(report.NewLatency("from SYN to refusal, with connection.failed.authentication.delay.ms", delays))
 	}, SpecTimeout(stage.Within(time.Minute)))
 })

@@ -66,9 +66,11 @@ func (f *fixture) connect(ctx context.Context, group clientGroup) {
 	g.Every = group.every
 	g.RecordSize = group.recordSize
 	Expect(f.clients.Connect(fleet.Cohort{
-		Group: g, Targets: []fleet.Target{{Name: f.Name(), Address: g.Target}}, Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
+		Group: g, Targets: []fleet.Target{{Name: f.Name(), Address: g.Target}},
+		Reconnect: fleet.Reconnect{Setup: timeout, Request: timeout},
 	})).To(Succeed())
-	Eventually(ctx, func() int { return f.tally(group.name).Connected }).WithTimeout(timeout).WithPolling(poll).Should(Equal(group.count), "connected clients of "+group.name)
+	Eventually(ctx, func() int { return f.tally(group.name).Connected }).WithTimeout(timeout).WithPolling(poll).
+		Should(Equal(group.count), "connected clients of "+group.name)
 }
 
 // tally returns a group's counters since the last call of resetTallies.
@@ -107,13 +109,16 @@ func (f *fixture) runWithoutErrors(ctx context.Context, d time.Duration, groups 
 	Consistently(ctx, func(g Gomega) {
 		for _, group := range groups {
 			tally := f.tally(group)
-			g.Expect(tally.Counts[fleet.CountErrors]+tally.Counts[fleet.CountDropped]).To(BeZero(), "%s: %s", group, tally.LastError)
+			g.Expect(tally.Counts[fleet.CountErrors]+tally.Counts[fleet.CountDropped]).To(BeZero(), "%s: %s",
+				group, tally.LastError)
 		}
 	}).WithTimeout(d).WithPolling(poll).Should(Succeed())
 }
 
-// setQuota sets a quota of the limited user, in bytes per second. -1 removes it. Apache Kafka applies it a moment later.
+// setQuota sets a quota of the limited user, in bytes per second. -1 removes it. Apache Kafka applies it a moment
+// later.
 func (f *fixture) setQuota(ctx context.Context, name string, rate float64) {
 	GinkgoHelper()
-	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, name, rate))).To(HaveField("Code", BeZero()))
+	Expect(labclient.AlterQuota(ctx, f.Of(nil), labclient.Quota("user", limitedUser, name, rate))).
+		To(HaveField("Code", BeZero()))
 }

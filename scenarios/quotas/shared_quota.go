@@ -76,9 +76,20 @@ func checkSharedQuota(ctx SpecContext, w workload, options ...stage.Option) {
 	rate := float64(limitedTally.Counts[fleet.CountRecords]*recordSize) / seconds
 	otherRate := float64(otherTally.Counts[fleet.CountRecords]*otherSize) / seconds
 	report.Attach(report.Figure{Name: "Quota", Value: quota, Unit: "B/s"})
-	report.Attach(report.Figure{Name: "Rate of the user with the quota", Value: rate, Unit: "B/s", Note: "acknowledged record values; it offers five times the quota"})
-	report.Attach(report.Figure{Name: "Rate of the other user", Value: otherRate, Unit: "B/s", Note: "acknowledged record values; it offers four times the quota"})
-	Expect(rate/quota).To(And(BeNumerically(">", 0.5), BeNumerically("<", 1.5)), "rate of the crowd divided by its quota")
+	report.Attach(report.Figure{
+		Name:  "Rate of the user with the quota",
+		Value: rate,
+		Unit:  "B/s",
+		Note:  "acknowledged record values; it offers five times the quota",
+	})
+	report.Attach(report.Figure{
+		Name:  "Rate of the other user",
+		Value: otherRate,
+		Unit:  "B/s",
+		Note:  "acknowledged record values; it offers four times the quota",
+	})
+	Expect(rate/quota).To(And(BeNumerically(">", 0.5), BeNumerically("<", 1.5)),
+		"rate of the crowd divided by its quota")
 	Expect(limitedTally.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
 	Expect(limitedTally.Connected).To(Equal(count))
 	Expect(otherTally.Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
@@ -115,8 +126,12 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 
 		By("both users consume, and the one without a quota reads everything")
 		began := time.Now()
-		f.connect(ctx, clientGroup{name: limitedUser, user: limitedUser, count: consumers, behaviour: fleet.Consume, every: every})
-		f.connect(ctx, clientGroup{name: otherUser, user: otherUser, count: consumers, behaviour: fleet.Consume, every: every})
+		f.connect(ctx, clientGroup{
+			name: limitedUser, user: limitedUser, count: consumers, behaviour: fleet.Consume, every: every,
+		})
+		f.connect(ctx, clientGroup{
+			name: otherUser, user: otherUser, count: consumers, behaviour: fleet.Consume, every: every,
+		})
 		f.waitForCount(ctx, otherUser, fleet.CountRecords, consumers*records)
 
 		By("the throttled consumers keep making progress")
@@ -124,7 +139,8 @@ var _ = Describe("A user's consumer_byte_rate", Label("quotas"), func() {
 		got := f.tally(limitedUser)
 		Expect(got.Counts[fleet.CountThrottled]).To(BeNumerically(">", 0))
 		Expect(got.Counts[fleet.CountErrors]).To(BeZero(), got.LastError)
-		Expect(got.Counts[fleet.CountRecords]*recordSize).To(BeNumerically("<", 1.5*quota*(time.Since(began).Seconds()+samples)), "bytes read")
+		Expect(got.Counts[fleet.CountRecords]*recordSize).To(BeNumerically("<",
+			1.5*quota*(time.Since(began).Seconds()+samples)), "bytes read")
 		Expect(f.tally(otherUser).Counts[fleet.CountThrottled]).To(BeZero(), "throttled responses of the other user")
 	}, SpecTimeout(stage.Within(3*time.Minute)))
 })

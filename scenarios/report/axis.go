@@ -27,7 +27,9 @@ func timeTicks(end time.Duration) []tick {
 	}
 	var ticks []tick
 	for at := time.Duration(0); at <= end; at += step {
-		ticks = append(ticks, tick{percent(float64(at), float64(end)), strconv.FormatFloat(float64(at)/float64(unit), 'f', -1, 64) + name})
+		ticks = append(ticks, tick{
+			percent(float64(at), float64(end)), strconv.FormatFloat(float64(at)/float64(unit), 'f', -1, 64) + name,
+		})
 	}
 	return ticks
 }

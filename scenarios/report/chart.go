@@ -85,7 +85,11 @@ func plotChart(p Plot) (template.HTML, error) {
 	}
 	const labelWidth = time.Second
 	position := func(i int) time.Duration { return time.Duration(i)*labelWidth + labelWidth/2 }
-	c := chart{Timeline: Timeline{Name: p.Name, Limits: p.Limits, Note: p.Note}, Dots: true, end: time.Duration(len(p.Labels)) * labelWidth}
+	c := chart{
+		Timeline: Timeline{Name: p.Name, Limits: p.Limits, Note: p.Note},
+		Dots:     true,
+		end:      time.Duration(len(p.Labels)) * labelWidth,
+	}
 	c.joinGaps = p.JoinGaps
 	c.formatSpan = func(from, to time.Duration) string {
 		return formatRange(p.Labels[from/labelWidth], p.Labels[to/labelWidth])
@@ -100,7 +104,8 @@ func plotChart(p Plot) (template.HTML, error) {
 	for _, line := range p.Lines {
 		s := Series{Name: line.Name, Role: line.Role}
 		for i := range p.Labels {
-			if s.Points = append(s.Points, Point{At: position(i), Unknown: true}); i < len(line.Values) && line.Values[i] != nil {
+			if s.Points = append(s.Points, Point{At: position(i), Unknown: true}); i < len(line.Values) &&
+				line.Values[i] != nil {
 				s.Points[i] = Point{At: position(i), Value: *line.Values[i]}
 			}
 		}
@@ -145,7 +150,9 @@ func (c *chart) draw() (template.HTML, error) {
 	}
 	for _, s := range c.Steps {
 		m := marker{Step: s, X: c.x(s.At), Width: c.x(s.Until - s.At)}
-		m.Crowded = slices.ContainsFunc(c.Markers, func(o marker) bool { return o.Failed && !o.Crowded && math.Abs(o.X-m.X) < wideBadge })
+		m.Crowded = slices.ContainsFunc(c.Markers, func(o marker) bool {
+			return o.Failed && !o.Crowded && math.Abs(o.X-m.X) < wideBadge
+		})
 		c.Markers = append(c.Markers, m)
 	}
 	c.Badges = map[string][]label{"narrow": c.badges(narrowBadge), "wide": c.badges(wideBadge)}
@@ -180,7 +187,8 @@ func (c *chart) splitIntoPanels() {
 		c.Panels[indexOfScope(s.Scope)].add(s)
 	}
 	for _, l := range c.Limits {
-		if indexOfScope(l.Scope) < 0 && slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
+		if indexOfScope(l.Scope) < 0 &&
+			slices.ContainsFunc(c.Series, func(s Series) bool { return s.Scope == l.Scope }) {
 			l.LegendOnly = true
 		}
 		p := c.Panels[max(indexOfScope(l.Scope), 0)]

@@ -172,9 +172,12 @@ func (p *panel) addLimits() {
 			case l.Value > p.top:
 				values[len(values)-1] += " (above the chart)"
 			default:
-				drawn.Path += fmt.Sprintf("M%g %gH%g", p.chart.x(l.From), p.y(l.Value), p.chart.x(cmp.Or(l.Until, p.chart.end)))
+				drawn.Path += fmt.Sprintf("M%g %gH%g",
+					p.chart.x(l.From), p.y(l.Value), p.chart.x(cmp.Or(l.Until, p.chart.end)))
 				if l.Until == 0 {
-					p.LimitLabels = append(p.LimitLabels, label{p.y(l.Value), "limit " + formatValue(l.Value), drawn.Class})
+					p.LimitLabels = append(p.LimitLabels, label{
+						p.y(l.Value), "limit " + formatValue(l.Value), drawn.Class,
+					})
 				}
 			}
 		}
@@ -225,7 +228,8 @@ func (p *panel) addReadings() {
 		if i+1 < len(p.Readings) {
 			right = p.chart.x((r.to + p.Readings[i+1].from) / 2)
 		}
-		r.Middle, r.Width, r.Text, left = percent(left+right, 200), percent(right-left, 100), p.chart.formatSpan(r.from, r.to)+r.Text, right
+		r.Middle, r.Width, r.Text, left = percent(left+right, 200), percent(right-left, 100), p.chart.formatSpan(r.from,
+			r.to)+r.Text, right
 	}
 }
 

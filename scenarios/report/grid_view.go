@@ -72,10 +72,17 @@ type cellView struct {
 type lineView struct{ Colour, Text string }
 
 func newGridView(g *Grid) *gridView {
-	v := &gridView{Grid: g, OpenCells: maxOpenCells, decisionIndexes: map[string]int{}, operations: map[acl.Operation]bool{}}
+	v := &gridView{
+		Grid: g, OpenCells: maxOpenCells, decisionIndexes: map[string]int{}, operations: map[acl.Operation]bool{},
+	}
 	for i := range g.Sheets {
 		if principal := g.Sheets[i].Principal; i == 0 || principal != g.Sheets[i-1].Principal {
-			p := &principalView{Name: Clean(principal), Label: gridName(principal), Others: principal == g.Others, counts: make([]int, len(g.Results))}
+			p := &principalView{
+				Name:   Clean(principal),
+				Label:  gridName(principal),
+				Others: principal == g.Others,
+				counts: make([]int, len(g.Results)),
+			}
 			if p.Others {
 				p.Label = "anybody else"
 			}
@@ -123,7 +130,9 @@ func (v *gridView) summarize() {
 }
 
 func (v *gridView) addSheet(p *principalView, s *audit.Sheet, cells [][]GridCell) {
-	sheet := sheetView{Wide: len(s.Networks) > maxColumns, Long: len(s.Resources) > longSheetRows, Columns: columns(s.Networks)}
+	sheet := sheetView{
+		Wide: len(s.Networks) > maxColumns, Long: len(s.Resources) > longSheetRows, Columns: columns(s.Networks),
+	}
 	for i, r := range s.Resources {
 		row := rowView{Type: r.Type, Name: Clean(r.Name), Label: gridName(r.Name), Prefix: r.Others != ""}
 		if row.Prefix {
@@ -156,7 +165,9 @@ func (v *gridView) intern(decisions []GridDecision) string {
 		index, ok := v.decisionIndexes[key]
 		if !ok {
 			index, v.decisionIndexes[key], v.operations[d.Operation] = len(v.Decisions), len(v.Decisions), true
-			v.Decisions = append(v.Decisions, []any{d.Operation.String(), d.Result, v.text(d), Clean(d.Why), append([]int{}, d.ACLs...)})
+			v.Decisions = append(v.Decisions, []any{
+				d.Operation.String(), d.Result, v.text(d), Clean(d.Why), append([]int{}, d.ACLs...),
+			})
 		}
 		indexes[i] = strconv.Itoa(index)
 	}
@@ -179,14 +190,18 @@ func (v *gridView) lines(decisions []GridDecision) []lineView {
 	byLine := func(a, b GridDecision) int {
 		return cmp.Or(a.Result-b.Result, cmp.Compare(a.Text, b.Text), min(len(b.ACLs), 1)-min(len(a.ACLs), 1))
 	}
-	slices.SortStableFunc(rest, func(a, b GridDecision) int { return cmp.Or(byLine(a, b), cmp.Compare(a.Operation, b.Operation)) })
+	slices.SortStableFunc(rest, func(a, b GridDecision) int {
+		return cmp.Or(byLine(a, b), cmp.Compare(a.Operation, b.Operation))
+	})
 	var lines []lineView
 	for len(rest) > 0 {
 		n := 1
 		for n < len(rest) && byLine(rest[n], rest[0]) == 0 {
 			n++
 		}
-		lines = append(lines, lineView{v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + describeDecisions(rest[:n], len(decisions))})
+		lines = append(lines, lineView{
+			v.Results[rest[0].Result].Colour, v.text(rest[0]) + ": " + describeDecisions(rest[:n], len(decisions)),
+		})
 		rest = rest[n:]
 	}
 	return lines

@@ -13,7 +13,8 @@ import (
 	"github.com/onsi/ginkgo/v2/types"
 )
 
-// junitOfSpecs returns a test case for each selected spec, with its suite as the class. Measurements are left to report.json.
+// junitOfSpecs returns a test case for each selected spec, with its suite as the class. Measurements are left to
+// report.json.
 func (r *Report) junitOfSpecs(dir string) (*reporters.JUnitTestSuites, error) {
 	run := r.ginkgo
 	run.SpecReports = slices.DeleteFunc(slices.Clone(run.SpecReports), func(s types.SpecReport) bool {
@@ -51,7 +52,9 @@ func (r *Report) writeJUnit(dir string) error {
 		*properties = append(*properties, reporters.JUnitProperty{Name: "Target", Value: r.Target})
 	}
 	if r.Scale != 0 {
-		*properties = append(*properties, reporters.JUnitProperty{Name: "Scale", Value: strconv.FormatFloat(r.Scale, 'g', -1, 64)})
+		*properties = append(*properties, reporters.JUnitProperty{
+			Name: "Scale", Value: strconv.FormatFloat(r.Scale, 'g', -1, 64),
+		})
 	}
 	text, err := xml.MarshalIndent(suites, "", "  ")
 	if err != nil {

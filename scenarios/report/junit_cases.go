@@ -21,7 +21,9 @@ type Case struct {
 // SetCases makes junit.xml list these cases instead of the specs. The other files do not change.
 func (r *Report) SetCases(cases []Case) {
 	entries := types.ReportEntries{{Value: types.WrapEntryValue(cases)}}
-	r.ginkgo.SpecReports = append(slices.Clip(r.ginkgo.SpecReports), types.SpecReport{LeafNodeType: types.NodeTypeReportAfterSuite, ReportEntries: entries})
+	r.ginkgo.SpecReports = append(slices.Clip(r.ginkgo.SpecReports), types.SpecReport{
+		LeafNodeType: types.NodeTypeReportAfterSuite, ReportEntries: entries,
+	})
 }
 
 // cases returns the argument of the last call of [Report.SetCases].
@@ -41,10 +43,17 @@ func (r *Report) cases() (cases []Case) {
 func replaceCases(suites *reporters.JUnitTestSuites, cases []Case) {
 	old := &suites.TestSuites[0]
 	suite := reporters.JUnitTestSuite{
-		Name: old.Name, Package: old.Package, Time: old.Time, Timestamp: old.Timestamp, Properties: old.Properties, Tests: len(cases),
+		Name: old.Name, Package: old.Package, Time: old.Time, Timestamp: old.Timestamp, Properties: old.Properties,
+		Tests: len(cases),
 	}
 	for _, c := range cases {
-		out := reporters.JUnitTestCase{Classname: Clean(c.Class), Name: Clean(c.Name), Status: string(c.State), Time: c.Seconds, SystemOut: Clean(c.Output)}
+		out := reporters.JUnitTestCase{
+			Classname: Clean(c.Class),
+			Name:      Clean(c.Name),
+			Status:    string(c.State),
+			Time:      c.Seconds,
+			SystemOut: Clean(c.Output),
+		}
 		message := Clean(c.Message)
 		switch {
 		case c.State == Passed:

@@ -253,7 +253,9 @@ func (r *specRow) Excerpt() string {
 
 // Unmet returns the checks that ran and did not pass.
 func (r *specRow) Unmet() Checks {
-	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool { return c.State == Passed || c.Expected == "" })
+	return slices.DeleteFunc(slices.Clone(r.Checks), func(c Check) bool {
+		return c.State == Passed || c.Expected == ""
+	})
 }
 
 // KeyFigures returns the figures that the row shows while it is collapsed.
@@ -261,5 +263,6 @@ func (r *specRow) KeyFigures() []Figure { return r.Figures[:min(len(r.Figures), 
 
 // Detailed reports whether the row has details to expand.
 func (r *specRow) Detailed() bool {
-	return r.Lead || r.Message != "" || r.Output != "" || len(r.Checks)+len(r.Notes)+len(r.Figures)+len(r.Latencies)+len(r.Charts)+len(r.Tables) > 0
+	return r.Lead || r.Message != "" || r.Output != "" ||
+		len(r.Checks)+len(r.Notes)+len(r.Figures)+len(r.Latencies)+len(r.Charts)+len(r.Tables) > 0
 }

@@ -131,9 +131,11 @@ func SuiteOf(s *types.SpecReport) string {
 // New builds a report from Ginkgo's report of a run. It omits the specs that a filter excluded.
 func New(title string, run types.Report) *Report {
 	r := &Report{
-		Schema: Schema, Title: title, Succeeded: run.SuiteSucceeded, Started: run.StartTime, Seconds: run.RunTime.Seconds(),
-		Seed: run.SuiteConfig.RandomSeed, Filter: run.SuiteConfig.LabelFilter, Problems: run.SpecialSuiteFailureReasons,
-		Host: ThisHost(), Specs: []Spec{}, ginkgo: run,
+		Schema: Schema, Title: title, Succeeded: run.SuiteSucceeded, Started: run.StartTime,
+		Seconds: run.RunTime.Seconds(),
+		Seed:    run.SuiteConfig.RandomSeed, Filter: run.SuiteConfig.LabelFilter,
+		Problems: run.SpecialSuiteFailureReasons,
+		Host:     ThisHost(), Specs: []Spec{}, ginkgo: run,
 	}
 	for i := range run.SpecReports {
 		s := &run.SpecReports[i]
@@ -158,11 +160,13 @@ func isFilteredOut(s *types.SpecReport) bool {
 	return s.State == types.SpecStateSkipped && s.Failure.Message == ""
 }
 
-// SetScale records the factor on the number of clients. Unless it is 1, a note says that the counts in spec names do not apply.
+// SetScale records the factor on the number of clients. Unless it is 1, a note says that the counts in spec names do
+// not apply.
 func (r *Report) SetScale(factor float64) {
 	r.Scale = factor
 	if r.Scaled() {
-		r.Notes = append(r.Notes, fmt.Sprintf("Scale %g: spec names give the client counts at scale 1, not those of this run.", factor))
+		r.Notes = append(r.Notes,
+			fmt.Sprintf("Scale %g: spec names give the client counts at scale 1, not those of this run.", factor))
 	}
 }
 
@@ -194,7 +198,8 @@ func StateOf(s *types.SpecReport) State {
 func newSpec(s *types.SpecReport) Spec {
 	spec := Spec{
 		Suite: SuiteOf(s),
-		Name:  Clean(s.FullText()), Labels: s.Labels(), State: StateOf(s), Seconds: s.RunTime.Seconds(), Started: s.StartTime,
+		Name:  Clean(s.FullText()), Labels: s.Labels(), State: StateOf(s), Seconds: s.RunTime.Seconds(),
+		Started: s.StartTime,
 		Message: Clean(s.Failure.Message), Output: Clean(s.CapturedGinkgoWriterOutput),
 	}
 	if spec.State == Failed {
@@ -255,7 +260,9 @@ func (s *Spec) add(entry any) {
 	case Checks:
 		s.Checks = nil
 		for _, c := range v {
-			s.Checks = append(s.Checks, Check{Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State})
+			s.Checks = append(s.Checks, Check{
+				Clean(c.Step), Clean(c.Name), Clean(c.Expected), Clean(c.Observed), Clean(c.Source), c.State,
+			})
 		}
 	case Notes:
 		s.Notes = cleanAll(v)

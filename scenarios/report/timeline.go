@@ -29,7 +29,8 @@ type Series struct {
 	// its series are always 0.
 	Scope string `json:"scope,omitempty"`
 	Role  Role   `json:"-"`
-	// Secondary draws the line dotted, and not at all if it is always 0. Without a role, it has the colour of the line before it.
+	// Secondary draws the line dotted, and not at all if it is always 0. Without a role, it has the colour of the line
+	// before it.
 	Secondary bool `json:"-"`
 }
 
@@ -51,7 +52,8 @@ func (g Groups) MarshalJSON() ([]byte, error) {
 	return json.Marshal(all)
 }
 
-// Role gives a line the colour that it has on every page. A line without one, such as a group or a run, gets a colour that no role has.
+// Role gives a line the colour that it has on every page. A line without one, such as a group or a run, gets a colour
+// that no role has.
 type Role string
 
 // The roles.
@@ -139,7 +141,9 @@ func (s Series) peak() float64 {
 // earlier point's value. The points must be sorted by time.
 func (s Series) rangeDuring(from, to time.Duration) (low, high float64, known bool) {
 	search := func(at time.Duration) int {
-		i, _ := slices.BinarySearchFunc(s.Points, at, func(p Point, at time.Duration) int { return cmp.Compare(p.At, at) })
+		i, _ := slices.BinarySearchFunc(s.Points, at, func(p Point, at time.Duration) int {
+			return cmp.Compare(p.At, at)
+		})
 		return i
 	}
 	first, end := search(from), search(to+1)
@@ -166,7 +170,9 @@ func (s Series) segments(period time.Duration) [][]Point {
 		for n < len(points) && !points[n].unknown() && points[n].At/period == points[0].At/period {
 			n++
 		}
-		kept := []Point{points[0], slices.MinFunc(points[:n], byValue), slices.MaxFunc(points[:n], byValue), points[n-1]}
+		kept := []Point{
+			points[0], slices.MinFunc(points[:n], byValue), slices.MaxFunc(points[:n], byValue), points[n-1],
+		}
 		slices.SortStableFunc(kept, func(a, b Point) int { return cmp.Compare(a.At, b.At) })
 		all[len(all)-1], points = append(all[len(all)-1], slices.Compact(kept)...), points[n:]
 	}

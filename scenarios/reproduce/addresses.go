@@ -163,7 +163,8 @@ func hostRange(host string) (p netip.Prefix, note string) {
 	}
 	a, err := netip.ParseAddr(host)
 	if err != nil {
-		return p, fmt.Sprintf("host %q matches no client: it is not an IP address, and Kafka does not resolve names", host)
+		return p, fmt.Sprintf("host %q matches no client: it is not an IP address, and Kafka does not resolve names",
+			host)
 	}
 	a = a.Unmap()
 	if acl.HostText(a) != host {
@@ -204,7 +205,10 @@ func (t *rangeTree) build(ranges []netip.Prefix) {
 // multicast.
 func reservedRanges(v6 bool) []netip.Prefix {
 	if v6 {
-		return []netip.Prefix{netip.MustParsePrefix("::/96"), netip.MustParsePrefix("::ffff:0:0/96"), netip.MustParsePrefix("fe80::/10"), netip.MustParsePrefix("ff00::/8")}
+		return []netip.Prefix{
+			netip.MustParsePrefix("::/96"), netip.MustParsePrefix("::ffff:0:0/96"), netip.MustParsePrefix("fe80::/10"),
+			netip.MustParsePrefix("ff00::/8"),
+		}
 	}
 	return []netip.Prefix{
 		netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("127.0.0.0/8"),
@@ -216,9 +220,13 @@ func reservedRanges(v6 bool) []netip.Prefix {
 // ranges, and for the broker.
 func preferredAddresses(v6 bool) (elsewhere, node []string) {
 	if v6 {
-		return []string{"2001:db8:ffff::1", "fd00:ffff::1", "2001:2::1"}, []string{"fd00:6c61:62::1", "2001:db8:fffe::1", "2001:2:0:1::1", "fdff::1"}
+		return []string{
+			"2001:db8:ffff::1", "fd00:ffff::1", "2001:2::1",
+		}, []string{"fd00:6c61:62::1", "2001:db8:fffe::1", "2001:2:0:1::1", "fdff::1"}
 	}
-	return []string{"203.0.113.1", "198.51.100.1", "192.0.2.1"}, []string{"198.18.0.1", "198.19.255.1", "192.0.2.254", "100.127.255.1", "10.255.255.254"}
+	return []string{
+		"203.0.113.1", "198.51.100.1", "192.0.2.1",
+	}, []string{"198.18.0.1", "198.19.255.1", "192.0.2.254", "100.127.255.1", "10.255.255.254"}
 }
 
 // planFamily finds the classes, the client networks and the broker's address for one address family.
@@ -262,7 +270,9 @@ func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 		}
 		p = wider
 	}
-	plan.networks = append(plan.networks, clientNetwork{map[bool]string{false: "elsewhere", true: "elsewhere6"}[a.Is6()], p})
+	plan.networks = append(plan.networks, clientNetwork{
+		map[bool]string{false: "elsewhere", true: "elsewhere6"}[a.Is6()], p,
+	})
 }
 
 // addCoveringNetworks adds the widest prefixes within p that contain an example and overlap nothing in avoid.
@@ -324,7 +334,9 @@ func (plan *addressPlan) addNetworks(tree *rangeTree, blocks map[netip.Prefix]bo
 		switch {
 		case blocks[netip.PrefixFrom(child.prefix.Addr(), blockBits(v6)).Masked()] && child.prefix.IsSingleIP():
 		case !overlapsAny(child.prefix, reservedRanges(v6)):
-			plan.networks = append(plan.networks, clientNetwork{subnetName(child.prefix, len(plan.networks)), child.prefix})
+			plan.networks = append(plan.networks, clientNetwork{
+				subnetName(child.prefix, len(plan.networks)), child.prefix,
+			})
 		default:
 			plan.addNetworks(child, nil)
 		}
@@ -337,7 +349,8 @@ func (plan *addressPlan) addClasses(tree *rangeTree) {
 	for _, child := range tree.children {
 		if a, ok := child.freeAddress(reservedRanges(tree.prefix.Addr().Is6())); ok {
 			plan.classes = append(plan.classes, addressClass{a, child.prefix})
-			if !plan.oneSubnet && !slices.ContainsFunc(plan.networks, func(p clientNetwork) bool { return p.prefix.Contains(a) }) {
+			if !plan.oneSubnet &&
+				!slices.ContainsFunc(plan.networks, func(p clientNetwork) bool { return p.prefix.Contains(a) }) {
 				single := netip.PrefixFrom(a, a.BitLen())
 				plan.networks = append(plan.networks, clientNetwork{subnetName(single, len(plan.networks)), single})
 			}

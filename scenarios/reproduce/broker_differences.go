@@ -64,7 +64,8 @@ func (b *Book) observeCluster(ctx context.Context, target *clusterTarget, name s
 	if err != nil {
 		return err
 	}
-	b.observed.addNote("all requests came from %s as %s. They stand for the file's addresses that its ACLs treat alike", target.localAddr, target.principal)
+	b.observed.addNote("all requests came from %s as %s. They stand for the file's addresses that its ACLs treat alike",
+		target.localAddr, target.principal)
 	b.observed.notes = append(b.observed.notes, warnings...)
 	b.observeVersion(version)
 	stored, err := admin.New(client).DescribeACLs(ctx)

@@ -122,7 +122,11 @@ func (b *Book) CheckCluster(ctx context.Context, c Cluster, progress func(done, 
 	if err != nil {
 		return nil, err
 	}
-	target := &clusterTarget{options: append(slices.Clone(c.Config.Options), kgo.SeedBrokers(c.Servers...)), principal: c.Principal, localAddr: localAddr}
+	target := &clusterTarget{
+		options:   append(slices.Clone(c.Config.Options), kgo.SeedBrokers(c.Servers...)),
+		principal: c.Principal,
+		localAddr: localAddr,
+	}
 	for _, binding := range b.acls {
 		if binding.Principal == c.Principal || binding.Principal == acl.Everybody {
 			target.hosts = append(target.hosts, binding.Host)
@@ -222,9 +226,11 @@ func (b *Book) checkRow(ctx context.Context, target checkTarget, client *probeCl
 		q := row.query(cell.Operation)
 		reason := b.reason(q)
 		r := Result{
-			Principal: row.Principal, From: row.From, Listener: row.Listener, Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
-			Expected: decisionText(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i], Started: time.Now(),
-			query: q, policy: b.policy,
+			Principal: row.Principal, From: row.From, Listener: row.Listener,
+			Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
+			Expected: decisionText(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i],
+			Started: time.Now(),
+			query:   q, policy: b.policy,
 		}
 		seen, err := b.observeDecision(ctx, target, client, q, cell.Allow, &r.Request)
 		r.Took = time.Since(r.Started)
@@ -266,7 +272,9 @@ func decisionText(allow bool) string {
 // observeDecision reports whether the broker allows q. It sends a request that needs only that permission, or reads the
 // broker's authorized operations. It records in requestName which it used, and returns an [unprovenError] if
 // neither shows the decision.
-func (b *Book) observeDecision(ctx context.Context, target checkTarget, client *probeClient, q acl.Query, expected bool, requestName *string) (bool, error) {
+func (b *Book) observeDecision(
+	ctx context.Context, target checkTarget, client *probeClient, q acl.Query, expected bool, requestName *string,
+) (bool, error) {
 	if client.err != nil {
 		return false, client.err
 	}
@@ -278,7 +286,8 @@ func (b *Book) observeDecision(ctx context.Context, target checkTarget, client *
 		return false, unprovenError("only deleting a topic would show it, and brokers do not report it as an authorized operation")
 	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete: // a check never deletes a topic
 		noProbeReason = "check has no request for it"
-	case !target.allowsChanges() && (!isReadOnly(q.Type, q.Operation) || q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
+	case !target.allowsChanges() && (!isReadOnly(q.Type, q.Operation) ||
+		q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
 		noProbeReason = "a request for it could change the cluster"
 	}
 	if bypass != "" && (!expected || noProbeReason != "") {

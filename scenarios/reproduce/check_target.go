@@ -82,7 +82,8 @@ func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(netip.AddrPortFrom(brokerAddr, port).String()), kgo.Dialer(dial)}
 	if l.listener.SASL() {
-		options = append(options, kgo.SASL(saslMechanism(t.mechanismName(l.listener), l.user.SASLName(), l.user.Password)))
+		options = append(options,
+			kgo.SASL(saslMechanism(t.mechanismName(l.listener), l.user.SASLName(), l.user.Password)))
 	}
 	return options, nil
 }
@@ -127,7 +128,8 @@ func (t *clusterTarget) newClient(r *Row) (*probeClient, error) {
 		return nil, unprovenError("the client is " + t.principal + ", not this principal")
 	}
 	if slices.ContainsFunc(t.hosts, func(host string) bool { return acl.Matches(host, t.localAddr) != acl.Matches(host, r.From) }) {
-		return nil, unprovenError(fmt.Sprintf("the client's address is %s, which the ACLs treat differently", t.localAddr))
+		return nil, unprovenError(fmt.Sprintf("the client's address is %s, which the ACLs treat differently",
+			t.localAddr))
 	}
 	return newProbeClient(t.options...)
 }

@@ -131,7 +131,8 @@ func omittedGap(b acl.Binding) Gap {
 	return unmatchable(reason).forACL(0, b)
 }
 
-// Coverage counts the ACLs that the results of [Book.CheckLab] or [Book.CheckCluster] exercised, and explains each of the others.
+// Coverage counts the ACLs that the results of [Book.CheckLab] or [Book.CheckCluster] exercised, and explains each of
+// the others.
 func (b *Book) Coverage(results []Result) Coverage {
 	exercised, missed := b.exercised(results)
 	c := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}
@@ -175,14 +176,17 @@ func (b *Book) exercised(results []Result) (exercised map[acl.Binding]bool, miss
 		r := &results[i]
 		matching := b.authorizer.Index.Matching(r.query)
 		if b.isSuperUser(r.Principal) { // a super user's requests do not exercise the ACLs for User:*
-			matching = slices.DeleteFunc(matching, func(binding acl.Binding) bool { return binding.Principal != r.Principal })
+			matching = slices.DeleteFunc(matching, func(binding acl.Binding) bool {
+				return binding.Principal != r.Principal
+			})
 		}
 		for _, binding := range matching {
 			switch permission := decisionText(binding.Permission == acl.Allow); {
 			case permission == r.Seen && r.Seen == decisionText(b.authorizer.Authorize(r.query)):
 				exercised[binding] = true
 			case permission == r.Expected && r.Why != "":
-				missed[binding] = fmt.Sprintf("its request was not observed with its permission (%s): %s", r.Outcome, r.Why)
+				missed[binding] = fmt.Sprintf("its request was not observed with its permission (%s): %s",
+					r.Outcome, r.Why)
 			}
 		}
 	}

@@ -35,7 +35,9 @@ func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) 
 		return identity{}, unmatchable("no listener admits anonymous clients")
 	}
 	printed, err := principal.Canonical(user)
-	needsCertificate := err == nil && slices.ContainsFunc(listeners, func(l principal.Listener) bool { return l.Protocol == "SSL" })
+	needsCertificate := err == nil && slices.ContainsFunc(listeners, func(l principal.Listener) bool {
+		return l.Protocol == "SSL"
+	})
 	for _, l := range listeners {
 		if l.SASL() && !needsCertificate && canLogIn(l, user) {
 			return identity{principal.Credential{User: user}, name, l.Name}, nil
@@ -66,7 +68,10 @@ func explainNoIdentity(listeners []principal.Listener, user, printed string) *Ga
 	case printed != "" && printed != user:
 		return unmatchable("no certificate has this name: Kafka prints such a subject as " + printed)
 	}
-	if !slices.ContainsFunc(listeners, func(l principal.Listener) bool { return l.UsesCertificate() && l.Rules.String() != "DEFAULT" }) {
+	if !slices.ContainsFunc(listeners, func(l principal.Listener) bool {
+		return l.UsesCertificate() &&
+			l.Rules.String() != "DEFAULT"
+	}) {
 		return unmatchable("with the mapping rule DEFAULT a principal is a whole certificate subject, such as User:CN=name")
 	}
 	for _, l := range listeners {
@@ -74,13 +79,15 @@ func explainNoIdentity(listeners []principal.Listener, user, printed string) *Ga
 			continue
 		}
 		if got, err := l.Principal(principal.Credential{Subject: printed}); err == nil {
-			return unmatchable(fmt.Sprintf("ssl.principal.mapping.rules of listener %s map this subject to %s", l.Name, got))
+			return unmatchable(fmt.Sprintf("ssl.principal.mapping.rules of listener %s map this subject to %s",
+				l.Name, got))
 		}
 	}
 	return unobservable("found no certificate subject that ssl.principal.mapping.rules map to this name")
 }
 
-// canLogIn reports whether a SASL listener of the lab can authenticate a user name. Kafka's SCRAM takes only ASCII names.
+// canLogIn reports whether a SASL listener of the lab can authenticate a user name. Kafka's SCRAM takes only ASCII
+// names.
 func canLogIn(l principal.Listener, user string) bool {
 	ascii := !strings.ContainsFunc(user, func(r rune) bool { return r >= utf8.RuneSelf })
 	return topology.ValidLogin(user) && (ascii || slices.Contains(labMechanisms(l), "PLAIN"))

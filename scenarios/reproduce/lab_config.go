@@ -33,7 +33,8 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 	var assumed []string
 	add := func(protocol, clientAuth, purpose string) {
 		l := principal.Listener{Name: protocol, Protocol: protocol, ClientAuth: clientAuth, Rules: config.Rules}
-		config.Listeners, assumed = append(config.Listeners, serverconfig.Listener{Listener: l}), append(assumed, protocol+" "+purpose)
+		config.Listeners, assumed = append(config.Listeners, serverconfig.Listener{Listener: l}), append(assumed,
+			protocol+" "+purpose)
 	}
 	add("SASL_SSL", principal.ClientAuthNone, "with passwords")
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "=") }) {
@@ -51,7 +52,9 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 	if _, given := config.Properties[aclsource.AllowEveryoneKey]; !given {
 		assumed = append(assumed, aclsource.AllowEveryoneKey+"=false (Amazon MSK's default is true)")
 	}
-	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool { return strings.HasSuffix(note, "so Kafka's defaults are assumed") })
+	s.Notes = slices.DeleteFunc(s.Notes, func(note string) bool {
+		return strings.HasSuffix(note, "so Kafka's defaults are assumed")
+	})
 	s.addNote("listeners is not set, as for a managed cluster. Assumed: %s. Give the cluster's own settings with lab init --properties or --set",
 		strings.Join(assumed, "; "))
 }
@@ -61,7 +64,8 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	if !config.ListenersSet {
 		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
-		if advertised != "" && (!strings.HasPrefix(advertised, "PLAINTEXT://") || strings.Count(advertised, "://") > 1) {
+		if advertised != "" && (!strings.HasPrefix(advertised, "PLAINTEXT://") ||
+			strings.Count(advertised, "://") > 1) {
 			return errors.New("advertised.listeners names listeners, but listeners is not set (a container image may derive it): " +
 				"give it with --set listeners=NAME://:PORT,…")
 		}
@@ -79,10 +83,14 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 			s.Config[key] = value
 		}
 	}
-	if config.Authorizer != broker.StandardAuthorizer && !slices.ContainsFunc(s.Notes, func(n string) bool { return strings.Contains(n, "authorizer.class.name") }) {
-		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer", cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
+	if config.Authorizer != broker.StandardAuthorizer &&
+		!slices.ContainsFunc(s.Notes, func(n string) bool { return strings.Contains(n, "authorizer.class.name") }) {
+		s.addNote("authorizer.class.name is %s: the lab has Kafka's StandardAuthorizer",
+			cmp.Or(config.Authorizer, "not set, so the cluster ignores ACLs"))
 	}
-	admin := serverconfig.Listener{Listener: principal.Listener{Name: adminListener, Protocol: "SASL_PLAINTEXT"}, Port: 9999}
+	admin := serverconfig.Listener{
+		Listener: principal.Listener{Name: adminListener, Protocol: "SASL_PLAINTEXT"}, Port: 9999,
+	}
 	for slices.ContainsFunc(config.Listeners, func(l serverconfig.Listener) bool { return l.Name == admin.Name }) {
 		admin.Name += "_"
 	}
@@ -109,7 +117,8 @@ func (s *Setup) copyListenerConfig(l principal.Listener) {
 		s.Config[prefix+"ssl.client.auth"] = cmp.Or(l.ClientAuth, principal.ClientAuthNone)
 	}
 	if l.UsesCertificate() {
-		s.Config[prefix+"ssl.principal.mapping.rules"] = cmp.Or(l.Rules.String(), ",") // an empty value would mean the lab's default
+		// an empty value would mean the lab's default
+		s.Config[prefix+"ssl.principal.mapping.rules"] = cmp.Or(l.Rules.String(), ",")
 	}
 	if !l.SASL() {
 		return

@@ -23,7 +23,8 @@ type Source struct {
 	Name       string // the name of the lab
 	Rules      []acl.Binding
 	Properties map[string]string // a broker's server.properties
-	// RulesFile is the path by which the lab file refers to the ACL file. If it is empty, the lab gets a copy of the ACLs.
+	// RulesFile is the path by which the lab file refers to the ACL file. If it is empty, the lab gets a copy of the
+	// ACLs.
 	RulesFile string
 
 	// KafkaVersion is the release that the cluster runs, such as 3.9.1. If it is empty, it is inferred from the
@@ -108,12 +109,16 @@ func withSourceProblems(source Source, err error) error {
 
 // PlanFor is like [Plan], for properties that are already resolved and a Kafka version that was determined elsewhere,
 // such as from a live cluster. It modifies config. The warnings from reading the source become notes.
-func PlanFor(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string) (*Setup, error) {
+func PlanFor(
+	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string,
+) (*Setup, error) {
 	return planWithClients(source, config, version, warnings, nil)
 }
 
 // planWithClients is like [PlanFor], and also gives the lab a user for each of clients.
-func planWithClients(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity) (*Setup, error) {
+func planWithClients(
+	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity,
+) (*Setup, error) {
 	err := withSourceProblems(source, nil)
 	if err != nil {
 		return nil, err
@@ -178,13 +183,17 @@ func checkACLs(acls []acl.Binding) error {
 		case b.Host == "":
 			errs = append(errs, fmt.Errorf("ACL %d has no host", i+1))
 		case b.Principal == "User:"+adminUser:
-			errs = append(errs, fmt.Errorf("ACL %d: the principal %s is the lab's own: rename it in the ACL file", i+1, b.Principal))
-		case slices.ContainsFunc([]string{b.Principal, b.Host, b.Name}, func(s string) bool { return !utf8.ValidString(s) || strings.ContainsRune(s, 0) }):
+			errs = append(errs, fmt.Errorf("ACL %d: the principal %s is the lab's own: rename it in the ACL file",
+				i+1, b.Principal))
+		case slices.ContainsFunc([]string{b.Principal, b.Host, b.Name}, func(s string) bool {
+			return !utf8.ValidString(s) || strings.ContainsRune(s, 0)
+		}):
 			errs = append(errs, fmt.Errorf("ACL %d has a zero byte or invalid UTF-8: %q", i+1, aclSummary(b)))
 		}
 	}
 	if len(principals) > MaxPrincipals {
-		errs = append(errs, fmt.Errorf("the ACLs name %d principals, and a lab takes at most %d: %s", len(principals), MaxPrincipals, splitHint))
+		errs = append(errs, fmt.Errorf("the ACLs name %d principals, and a lab takes at most %d: %s",
+			len(principals), MaxPrincipals, splitHint))
 	}
 	return errors.Join(errs...)
 }
@@ -242,11 +251,18 @@ func (s *Setup) noteClients(f *requestFinder) {
 	for _, l := range f.listeners {
 		switch {
 		case l.AdmitsAnonymous() && f.isSuperUser(principal.Anonymous):
-			s.addNote("listener %s admits anonymous clients, and %s is a super user: ACLs do not restrict them", l.Name, principal.Anonymous)
+			s.addNote("listener %s admits anonymous clients, and %s is a super user: ACLs do not restrict them",
+				l.Name, principal.Anonymous)
 		case l.Protocol == "SSL" && !l.UsesCertificate():
-			s.addNote("listener %s does not ask for client certificates (ssl.client.auth is none): every client on it is %s", l.Name, principal.Anonymous)
+			s.addNote(
+				"listener %s does not ask for client certificates (ssl.client.auth is none): every client on it is %s",
+				l.Name, principal.Anonymous,
+			)
 		case !slices.ContainsFunc(f.unknownClients, func(id identity) bool { return id.listener == l.Name }):
-			s.addNote("no unknown principal is tested on listener %s: found no certificate subject that its rules map to one", l.Name)
+			s.addNote(
+				"no unknown principal is tested on listener %s: found no certificate subject that its rules map to one",
+				l.Name,
+			)
 		}
 	}
 }
@@ -279,6 +295,7 @@ func (s *Setup) noteVersion(p *policy, version kafkaversion.Version) {
 		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges", version, ranges)
 	default:
 		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges. Before 4.4 they match no client, which reverses %d of the "+
-			"expected decisions; %s. Give lab init --kafka-version for an older cluster", version, ranges, changed, list)
+			"expected decisions; %s. Give lab init --kafka-version for an older cluster", version, ranges,
+			changed, list)
 	}
 }

@@ -27,7 +27,13 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 	if err != nil {
 		return nil, fmt.Errorf("super.users: %w", err)
 	}
-	p := &policy{acls: acls, omitted: omitted, number: make(map[acl.Binding]int, len(acls)), superUsers: super, interBroker: config.InterBroker}
+	p := &policy{
+		acls:        acls,
+		omitted:     omitted,
+		number:      make(map[acl.Binding]int, len(acls)),
+		superUsers:  super,
+		interBroker: config.InterBroker,
+	}
 	for i, b := range slices.Backward(acls) {
 		p.number[b] = i + 1
 	}

@@ -30,14 +30,15 @@ func newProbe[R kmsg.Response](name string, request kmsg.Request, code func(R) i
 	}}
 }
 
-// decision reads the authorizer's decision from a response. Only an error that Kafka returns after authorization counts as
-// allowed: any other, such as a timeout, shows no decision.
+// decision reads the authorizer's decision from a response. Only an error that Kafka returns after authorization counts
+// as allowed: any other, such as a timeout, shows no decision.
 func (p *probe) decision(resp kmsg.Response) (allowed bool, err error) {
 	code := p.errorCode(resp)
 	got := kerr.TypedErrorForCode(code)
 	switch {
 	case slices.Contains([]*kerr.Error{
-		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
+		kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed,
+		kerr.TransactionalIDAuthorizationFailed,
 	}, got):
 		return false, nil
 	case code == 0, slices.Contains(errorsAfterAuthorization(kmsg.Key(p.request.Key())), got):
@@ -52,21 +53,26 @@ func errorsAfterAuthorization(key kmsg.Key) []*kerr.Error {
 	switch key { //nolint:exhaustive // only the APIs that probes use
 	case kmsg.Produce, kmsg.Fetch, kmsg.DeleteRecords, kmsg.Metadata:
 		return []*kerr.Error{
-			kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.InvalidTopicException,
+			kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable,
+			kerr.InvalidTopicException,
 			kerr.OffsetOutOfRange, kerr.PolicyViolation, kerr.InvalidRecord,
 		}
 	case kmsg.CreateTopics:
-		return []*kerr.Error{kerr.TopicAlreadyExists, kerr.InvalidTopicException, kerr.InvalidReplicationFactor, kerr.PolicyViolation}
+		return []*kerr.Error{
+			kerr.TopicAlreadyExists, kerr.InvalidTopicException, kerr.InvalidReplicationFactor, kerr.PolicyViolation,
+		}
 	case kmsg.CreatePartitions:
 		return []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.InvalidPartitions, kerr.PolicyViolation}
 	case kmsg.DescribeConfigs, kmsg.IncrementalAlterConfigs:
 		return []*kerr.Error{kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, kerr.PolicyViolation}
 	case kmsg.JoinGroup:
-		return append(coordinator, kerr.MemberIDRequired, kerr.InconsistentGroupProtocol, kerr.InvalidSessionTimeout, kerr.GroupMaxSizeReached)
+		return append(coordinator, kerr.MemberIDRequired, kerr.InconsistentGroupProtocol, kerr.InvalidSessionTimeout,
+			kerr.GroupMaxSizeReached)
 	case kmsg.DescribeGroups, kmsg.DeleteGroups:
 		return append(coordinator, kerr.GroupIDNotFound, kerr.NonEmptyGroup)
 	case kmsg.InitProducerID, kmsg.DescribeTransactions:
-		return append(coordinator, kerr.TransactionalIDNotFound, kerr.ConcurrentTransactions, kerr.InvalidTransactionTimeout)
+		return append(coordinator, kerr.TransactionalIDNotFound, kerr.ConcurrentTransactions,
+			kerr.InvalidTransactionTimeout)
 	case kmsg.CreateACLs:
 		return []*kerr.Error{kerr.InvalidRequest, kerr.SecurityDisabled}
 	case kmsg.DescribeACLs:
@@ -80,7 +86,8 @@ func errorsAfterAuthorization(key kmsg.Key) []*kerr.Error {
 func maxVersions() *kversion.Versions {
 	v := kversion.Stable()
 	for key, version := range map[kmsg.Key]int16{
-		kmsg.Produce: 9, kmsg.Fetch: 12, kmsg.Metadata: 9, kmsg.JoinGroup: 7, kmsg.FindCoordinator: 3, kmsg.InitProducerID: 4,
+		kmsg.Produce: 9, kmsg.Fetch: 12, kmsg.Metadata: 9, kmsg.JoinGroup: 7, kmsg.FindCoordinator: 3,
+		kmsg.InitProducerID:     4,
 		kmsg.AddPartitionsToTxn: 5, kmsg.DescribeGroups: 5, kmsg.CreateTopics: 7, kmsg.DescribeCluster: 1,
 	} {
 		v.SetMaxKeyVersion(int16(key), version)
@@ -91,7 +98,8 @@ func maxVersions() *kversion.Versions {
 // hasProbe reports whether there is a request that shows the decision on q.
 func hasProbe(q acl.Query) bool {
 	// Kafka rejects the creation of its metadata topic before it checks ACLs.
-	return slices.Contains(observableOperations(q.Type), q.Operation) && (q.Operation != acl.Create || q.Name != "__cluster_metadata")
+	return slices.Contains(observableOperations(q.Type), q.Operation) &&
+		(q.Operation != acl.Create || q.Name != "__cluster_metadata")
 }
 
 // probeFor returns the probe for an operation on a resource, or nil if no request shows that operation. A probe changes

@@ -23,7 +23,8 @@ type probeClient struct {
 
 func newProbeClient(options ...kgo.Opt) (*probeClient, error) {
 	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.ClientID("brokerlab-check"), kgo.MaxVersions(maxVersions()), kgo.RequestRetries(1), kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics(),
+		kgo.ClientID("brokerlab-check"), kgo.MaxVersions(maxVersions()), kgo.RequestRetries(1),
+		kgo.RetryTimeout(requestTimeout), kgo.DisableClientMetrics(),
 	}, options...)...)
 	if err != nil {
 		return nil, err
@@ -53,7 +54,9 @@ const operationsOmitted = -2147483648
 
 // authorizedOperations returns the bit field of the operations that the broker reports as allowed for this client on a
 // resource. ok is false if the broker does not report them.
-func (c *probeClient) authorizedOperations(ctx context.Context, t acl.ResourceType, name string) (bits int32, ok bool, err error) {
+func (c *probeClient) authorizedOperations(
+	ctx context.Context, t acl.ResourceType, name string,
+) (bits int32, ok bool, err error) {
 	key := resourceText(t, name)
 	if bits, ok = c.authorized[key]; ok {
 		return bits, bits != operationsOmitted, nil

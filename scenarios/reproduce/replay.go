@@ -77,7 +77,9 @@ func (r *replayPlanner) addNote(format string, args ...any) {
 // PlanReplay plans a scenario in which the clients of a snapshot connect and a broker restarts. If the source has ACLs,
 // the lab also has everything that [PlanFor] plans. If config has no listeners, those of the snapshot are used.
 // PlanReplay modifies config.
-func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, p Population) (*Setup, error) {
+func PlanReplay(
+	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, p Population,
+) (*Setup, error) {
 	r := &replayPlanner{Population: p, config: config, seenListeners: map[string]*seenListener{}}
 	for _, text := range p.Snapshot.Incomplete {
 		r.addNote("the snapshot is incomplete: %s", text)
@@ -87,7 +89,8 @@ func PlanReplay(source Source, config *serverconfig.Config, version kafkaversion
 		return nil, err
 	}
 	if len(r.clients) == 0 {
-		return nil, errors.New(strings.Join(append([]string{"the snapshot has no client connections to reproduce"}, r.notes...), "\n"))
+		return nil, errors.New(strings.Join(append([]string{"the snapshot has no client connections to reproduce"},
+			r.notes...), "\n"))
 	}
 	r.remapAddresses(len(source.Rules) > 0)
 	r.reduceToFit()
@@ -131,7 +134,9 @@ func (r *replayPlanner) kafkaRelease() string {
 }
 
 // planLab plans the broker and the users, and the ACLs if there are any.
-func (r *replayPlanner) planLab(source Source, version kafkaversion.Version, warnings []string, identities map[profile]identity) (*Setup, error) {
+func (r *replayPlanner) planLab(
+	source Source, version kafkaversion.Version, warnings []string, identities map[profile]identity,
+) (*Setup, error) {
 	var users []identity
 	for _, c := range r.clients {
 		users = append(users, identities[c.profile])

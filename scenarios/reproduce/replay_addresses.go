@@ -21,7 +21,9 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 		used[l.address] = true
 	}
 	unusable := slices.Concat(reservedRanges(false), reservedRanges(true))
-	next := map[bool]netip.Addr{false: netip.MustParseAddr("198.19.0.1"), true: netip.MustParseAddr("fd00:6c61:62:1::1")}
+	next := map[bool]netip.Addr{
+		false: netip.MustParseAddr("198.19.0.1"), true: netip.MustParseAddr("fd00:6c61:62:1::1"),
+	}
 	var changes []string
 	for i := range r.clients {
 		c := &r.clients[i]
@@ -42,7 +44,10 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 	if hasACLs {
 		effect = ". ACL hosts are unchanged, so ACLs for the original addresses no longer apply to these clients"
 	}
-	r.noteCount(len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses: %s%s", listExamples(changes), effect)
+	r.noteCount(
+		len(changes), "connections from loopback, link-local and reserved addresses (%d) have other addresses: %s%s",
+		listExamples(changes), effect,
+	)
 }
 
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }
@@ -119,13 +124,16 @@ func (r *replayPlanner) assignSubnets(s *Setup) {
 	n := extendSubnets(s.Subnets, r.clients, false)
 	added := len(n.subnets) - len(s.Subnets)
 	if added > maxOwnSubnets || !fitsFile(r.clients, n.find) {
-		r.addNote("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)", len(n.subnets))
+		r.addNote("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)",
+			len(n.subnets))
 		prefixes := extendSubnets(s.Subnets, r.clients, true).prefixes()
 		slices.SortFunc(prefixes, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 		s.Subnets = []topology.Subnet{{Name: "clients", Prefixes: prefixes}}
 		return
 	}
-	slices.SortFunc(n.subnets[len(s.Subnets):], func(a, b topology.Subnet) int { return a.Prefixes[0].Addr().Compare(b.Prefixes[0].Addr()) })
+	slices.SortFunc(n.subnets[len(s.Subnets):], func(a, b topology.Subnet) int {
+		return a.Prefixes[0].Addr().Compare(b.Prefixes[0].Addr())
+	})
 	s.Subnets = n.subnets
 }
 

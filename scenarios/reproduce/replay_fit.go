@@ -43,15 +43,21 @@ func oneSubnet(netip.Addr) int { return 0 }
 // brokers first, starting with the least busy, so that the broker that restarts keeps its load. If that is not enough,
 // it takes a sample of the last broker's clients.
 func (r *replayPlanner) reduceToFit() {
-	slices.SortFunc(r.clients, func(a, b replayClient) int { return cmp.Or(a.compare(b.profile), a.address.Compare(b.address)) })
+	slices.SortFunc(r.clients, func(a, b replayClient) int {
+		return cmp.Or(a.compare(b.profile), a.address.Compare(b.address))
+	})
 	total, brokers := len(r.clients), r.brokersByLoad()
 	brokerCount := len(brokers)
-	for len(brokers) > 1 && (len(brokers) > r.MaxBrokers || len(r.clients) > r.MaxClients || !fitsFile(r.clients, oneSubnet)) {
+	for len(brokers) > 1 && (len(brokers) > r.MaxBrokers || len(r.clients) > r.MaxClients ||
+		!fitsFile(r.clients, oneSubnet)) {
 		last := brokers[len(brokers)-1]
-		brokers, r.clients = brokers[:len(brokers)-1], slices.DeleteFunc(r.clients, func(c replayClient) bool { return c.broker == last })
+		brokers, r.clients = brokers[:len(brokers)-1], slices.DeleteFunc(r.clients, func(c replayClient) bool {
+			return c.broker == last
+		})
 	}
 	r.noteCount(brokerCount-len(brokers), "the least busy brokers (%d of %d) and their connections (%d) are left out, to stay within %d brokers (--max-brokers), "+
-		"%d clients (--max-clients) and the size of a lab file", brokerCount, total-len(r.clients), r.MaxBrokers, r.MaxClients)
+		"%d clients (--max-clients) and the size of a lab file", brokerCount, total-len(r.clients),
+		r.MaxBrokers, r.MaxClients)
 	unsampled := r.clients
 	for n, groups := min(len(unsampled), r.MaxClients), maxGroups; ; n, groups = max(n*9/10, 1), max(groups*9/10, 1) {
 		if r.clients = sampleClients(unsampled, n, groups); fitsFile(r.clients, oneSubnet) || n == 1 {
@@ -66,7 +72,8 @@ func (r *replayPlanner) reduceToFit() {
 }
 
 func (p profile) compare(o profile) int {
-	return cmp.Or(cmp.Compare(p.principal, o.principal), cmp.Compare(p.listener, o.listener), cmp.Compare(p.software, o.software), p.broker-o.broker)
+	return cmp.Or(cmp.Compare(p.principal, o.principal), cmp.Compare(p.listener, o.listener),
+		cmp.Compare(p.software, o.software), p.broker-o.broker)
 }
 
 // clientsPerBroker returns the number of clients of each broker.

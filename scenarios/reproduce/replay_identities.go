@@ -37,7 +37,9 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 	unknown := 0
 	for _, c := range r.clients {
 		if issuers[c.listener] == nil {
-			issuers[c.listener] = &credentialIssuer{Listener: r.listener(c.listener), credentials: map[string]principal.Credential{}}
+			issuers[c.listener] = &credentialIssuer{
+				Listener: r.listener(c.listener), credentials: map[string]principal.Credential{},
+			}
 		}
 		id := issuers[c.listener].identityFor(c.principal)
 		switch all[c.profile] = id; c.principal {
@@ -52,13 +54,16 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 		if issuer := issuers[l.Name]; issuer != nil && len(issuer.addedRules) > 0 {
 			// Each rule has been parsed before.
 			issuer.Rules, _ = principal.ParseRules(strings.Join(append(issuer.addedRules, issuer.Rules.String()), ","))
-			r.addNote("listener %s has extra mapping rules that give certificates these principals: %s", l.Name, listExamples(issuer.unmapped))
+			r.addNote("listener %s has extra mapping rules that give certificates these principals: %s",
+				l.Name, listExamples(issuer.unmapped))
 		}
 	}
 	const instead = "are anonymous where their listener admits that, and otherwise User:" + fallbackUser
-	r.noteCount(unknown, "connections without a known principal (%d) "+instead+". They may include those of brokers and controllers. "+
+	r.noteCount(unknown, "connections without a known principal (%d) "+instead+
+		". They may include those of brokers and controllers. "+
 		"connections list --attach shows principals")
-	r.noteCount(len(replaced), "connections whose principal no client of the lab can have on their listener (%d) "+instead+": %s", listExamples(replaced))
+	r.noteCount(len(replaced), "connections whose principal no client of the lab can have on their listener (%d) "+
+		instead+": %s", listExamples(replaced))
 	return all
 }
 
@@ -106,7 +111,10 @@ func (issuer *credentialIssuer) addRule(user string) string {
 	numbered := fmt.Sprintf("CN=user-%d%s", len(issuer.credentials)+1, addedSubjectSuffix)
 	literal := ruleSpecial.ReplaceAllString(user, `\$0`)
 	for _, candidate := range []struct{ subject, rule string }{
-		{"CN=" + principal.EscapeDN(user) + ",OU=name" + addedSubjectSuffix, "RULE:^CN=(.*),OU=name" + addedSubjectSuffix + "$/$1/"},
+		{
+			"CN=" + principal.EscapeDN(user) + ",OU=name" + addedSubjectSuffix,
+			"RULE:^CN=(.*),OU=name" + addedSubjectSuffix + "$/$1/",
+		},
 		{numbered, "RULE:^" + numbered + "$/" + literal + "/"},
 	} {
 		subject, errSubject := principal.Canonical(candidate.subject)

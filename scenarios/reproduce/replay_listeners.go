@@ -27,15 +27,25 @@ func (r *replayPlanner) adaptListeners() error {
 		seen := r.seenListeners[name]
 		switch known := r.listener(name); {
 		case known != nil && seen.protocol != "" && known.Protocol != seen.protocol:
-			return fmt.Errorf("listener %s is %s in the snapshot and %s in the properties: give the properties of one of its brokers", name, seen.protocol, known.Protocol)
+			return fmt.Errorf(
+				"listener %s is %s in the snapshot and %s in the properties: give the properties of one of its brokers",
+				name, seen.protocol, known.Protocol,
+			)
 		case known != nil:
 			continue
 		case !listenerName.MatchString(name):
-			return fmt.Errorf("invalid listener name %.100q in the snapshot: a lab takes up to 100 letters, digits and _ . -", name)
+			return fmt.Errorf(
+				"invalid listener name %.100q in the snapshot: a lab takes up to 100 letters, digits and _ . -", name,
+			)
 		case given:
 			r.addNote("listener %s is not in the properties: its settings are taken from the snapshot", name)
 		}
-		l := principal.Listener{Name: name, Protocol: seen.protocol, Rules: r.config.Rules, Mechanisms: slices.Sorted(slices.Values(seen.mechanisms))}
+		l := principal.Listener{
+			Name:       name,
+			Protocol:   seen.protocol,
+			Rules:      r.config.Rules,
+			Mechanisms: slices.Sorted(slices.Values(seen.mechanisms)),
+		}
 		if l.Protocol == "" {
 			l.Protocol = map[bool]string{false: "PLAINTEXT", true: "SSL"}[seen.tls]
 			r.addNote("the snapshot does not have the protocol of listener %s: %s is assumed", name, l.Protocol)
@@ -63,7 +73,8 @@ func (r *replayPlanner) clientAuth(l principal.Listener) string {
 	anonymous, named := false, false
 	for _, c := range r.clients {
 		if l.Protocol == "SSL" && c.listener == l.Name && c.principal != "" {
-			anonymous, named = anonymous || c.principal == principal.Anonymous, named || c.principal != principal.Anonymous
+			anonymous, named = anonymous || c.principal == principal.Anonymous, named ||
+				c.principal != principal.Anonymous
 		}
 	}
 	switch {
@@ -82,7 +93,8 @@ func (r *replayPlanner) clientAuth(l principal.Listener) string {
 func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	current := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
 	if needs := r.clientAuth(*l); needs != "" && current != needs && current != principal.ClientAuthRequested {
-		r.addNote("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s", l.Name, current, principal.ClientAuthRequested)
+		r.addNote("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s",
+			l.Name, current, principal.ClientAuthRequested)
 		l.ClientAuth = principal.ClientAuthRequested
 	}
 	if !l.SASL() || r.seenListeners[l.Name] == nil {
@@ -90,7 +102,10 @@ func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	}
 	switch mechanisms := labMechanisms(*l); {
 	case len(l.Mechanisms) == 0:
-		r.addNote("the SASL mechanism of listener %s is not known (connections list --wide has it): its clients use PLAIN", l.Name)
+		r.addNote(
+			"the SASL mechanism of listener %s is not known (connections list --wide has it): its clients use PLAIN",
+			l.Name,
+		)
 	case len(mechanisms) > 1 && slices.Contains(mechanisms, "PLAIN"):
 		r.addNote("listener %s has several SASL mechanisms: all of its clients use PLAIN", l.Name)
 	case len(mechanisms) > 1:
@@ -114,7 +129,10 @@ func isNumber(text string) bool { return text != "" && strings.Trim(text, "01234
 
 // addressLimits returns the entries of [overridesKey] that have an address and a number, and counts the others.
 func (r *replayPlanner) addressLimits() (limits []addressLimit, others int) {
-	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], func(r rune) bool { return r == ',' || r == ' ' }) {
+	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], func(r rune) bool {
+		return r == ',' ||
+			r == ' '
+	}) {
 		colon := strings.LastIndexByte(entry, ':')
 		host, limit := entry[:max(colon, 0)], entry[colon+1:]
 		if a, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil && isNumber(limit) {
@@ -155,6 +173,8 @@ func (r *replayPlanner) copyLimits(s *Setup) {
 	if len(entries) > 0 {
 		s.Config[overridesKey] = strings.Join(append(entries, added...), ",")
 	}
-	r.noteCount(len(added), "clients with other addresses keep their limits, through new entries (%d) in %s: %s", overridesKey, listExamples(added))
-	r.noteCount(len(unusable), "connection limits with a host name or a placeholder (%d) are not reproduced: %s", listExamples(unusable))
+	r.noteCount(len(added), "clients with other addresses keep their limits, through new entries (%d) in %s: %s",
+		overridesKey, listExamples(added))
+	r.noteCount(len(unusable), "connection limits with a host name or a placeholder (%d) are not reproduced: %s",
+		listExamples(unusable))
 }

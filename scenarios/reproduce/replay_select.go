@@ -40,9 +40,16 @@ type clientFilter struct {
 
 func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientFilter {
 	words := func(key string) []string {
-		return strings.FieldsFunc(strings.ToUpper(config.Properties[key]), func(r rune) bool { return r == ',' || r == ' ' })
+		return strings.FieldsFunc(strings.ToUpper(config.Properties[key]), func(r rune) bool {
+			return r == ',' || r == ' '
+		})
 	}
-	filter := &clientFilter{config: config, byPort: map[uint16]string{}, controllers: words("controller.listener.names"), brokerAt: map[netip.Addr]int{}}
+	filter := &clientFilter{
+		config:      config,
+		byPort:      map[uint16]string{},
+		controllers: words("controller.listener.names"),
+		brokerAt:    map[netip.Addr]int{},
+	}
 	if config.ListenersSet {
 		filter.interBroker = config.InterBroker
 		// An invalid endpoint is either in config.Listeners or was rejected earlier.
@@ -71,14 +78,17 @@ func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientF
 // example describe it for a note.
 func (filter *clientFilter) classify(c *snapshot.Connection) (name, kind, example string) {
 	name = cmp.Or(c.Listener, filter.byPort[c.Local.Port()])
-	isClientListener := filter.config.ListenersSet && slices.ContainsFunc(filter.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name })
+	isClientListener := filter.config.ListenersSet &&
+		slices.ContainsFunc(filter.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name })
 	other, isBroker := filter.brokerAt[c.Client.Addr()]
 	switch {
 	case c.Own():
 		return "", "of brokerlab's own commands, such as the one that listed them", ""
-	case c.Controller, !isClientListener && (slices.Contains(filter.controllers, name) || internalListener.MatchString(name)):
+	case c.Controller,
+		!isClientListener && (slices.Contains(filter.controllers, name) || internalListener.MatchString(name)):
 		return "", "to listeners for controllers and replication", name
-	case isBroker && other != c.Broker && (name == filter.interBroker || filter.interBroker == "" && (c.Software == "" || c.Software == "apache-kafka-java")):
+	case isBroker && other != c.Broker && (name == filter.interBroker ||
+		filter.interBroker == "" && (c.Software == "" || c.Software == "apache-kafka-java")):
 		return "", "from other brokers", c.Client.Addr().String()
 	case c.Principal == "" && !c.KernelOnly:
 		return "", "that had not authenticated", ""
@@ -115,14 +125,20 @@ func (r *replayPlanner) selectClients() error {
 		if name == filter.interBroker {
 			interBroker++
 		}
-		r.clients = append(r.clients, replayClient{profile{c.Principal, name, software, c.Broker, c.Client.Addr().Is6()}, c.Client.Addr()})
+		r.clients = append(r.clients, replayClient{
+			profile{c.Principal, name, software, c.Broker, c.Client.Addr().Is6()}, c.Client.Addr(),
+		})
 	}
 	for _, kind := range slices.Sorted(maps.Keys(omitted)) {
-		r.addNote("%s", strings.TrimSuffix(fmt.Sprintf("connections %s (%d) are left out: %s", kind, len(omitted[kind]), listExamples(omitted[kind])), ": "))
+		r.addNote("%s", strings.TrimSuffix(fmt.Sprintf("connections %s (%d) are left out: %s",
+			kind, len(omitted[kind]), listExamples(omitted[kind])), ": "))
 	}
-	r.noteCount(len(invalid), "clients whose software Kafka would refuse (%d) report unknown/unknown: %s", listExamples(invalid))
-	r.noteCount(unconfirmed, "connections behind a custom principal builder (%d) have their certificate subject or SASL name as the principal")
-	r.noteCount(interBroker, "connections to the inter-broker listener (%d) are replayed as clients, though some may be brokers that the snapshot lacks")
+	r.noteCount(len(invalid), "clients whose software Kafka would refuse (%d) report unknown/unknown: %s",
+		listExamples(invalid))
+	r.noteCount(unconfirmed,
+		"connections behind a custom principal builder (%d) have their certificate subject or SASL name as the principal")
+	r.noteCount(interBroker,
+		"connections to the inter-broker listener (%d) are replayed as clients, though some may be brokers that the snapshot lacks")
 	return nil
 }
 
@@ -142,7 +158,8 @@ func (r *replayPlanner) recordListener(name string, c *snapshot.Connection) erro
 		r.seenListeners[name] = l
 	}
 	if l.protocol != "" && c.Protocol != "" && l.protocol != c.Protocol {
-		return fmt.Errorf("listener %.100q is both %s and %s in the snapshot: give the connections of one cluster", name, l.protocol, c.Protocol)
+		return fmt.Errorf("listener %.100q is both %s and %s in the snapshot: give the connections of one cluster",
+			name, l.protocol, c.Protocol)
 	}
 	l.protocol, l.tls = cmp.Or(l.protocol, c.Protocol), l.tls || c.TLS
 	if c.Mechanism != "" && !slices.Contains(l.mechanisms, c.Mechanism) {

@@ -41,11 +41,13 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 		if _, known := index[key]; !known {
 			user := users[identities[c.profile].Credential]
 			base := strings.NewReplacer(".", "-", "@", "-").Replace(cmp.Or(user, "anonymous"))
-			base = cmp.Or(strings.Trim(base[:min(len(base), 34)], "_-"), "user") // a group's name has at most 40 characters
+			// a group's name has at most 40 characters
+			base = cmp.Or(strings.Trim(base[:min(len(base), 34)], "_-"), "user")
 			numbers[base]++
 			index[key] = len(s.Replay.groups)
 			s.Replay.groups = append(s.Replay.groups, clientGroup{
-				name: fmt.Sprintf("%s-%d", base, numbers[base]), node: s.Replay.brokers[slices.Index(brokers, c.broker)].name,
+				name:     fmt.Sprintf("%s-%d", base, numbers[base]),
+				node:     s.Replay.brokers[slices.Index(brokers, c.broker)].name,
 				listener: c.listener, user: user, software: c.software, addresses: map[netip.Addr]int{},
 			})
 		}
@@ -56,7 +58,8 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 			guessed = append(guessed, c.software)
 		}
 	}
-	r.noteCount(len(guessed), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s", listExamples(guessed))
+	r.noteCount(len(guessed), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s",
+		listExamples(guessed))
 }
 
 // reconnectPreset returns the reconnect preset for a client's software. Unknown software gets Java's.
@@ -77,7 +80,8 @@ func (s *Setup) writeCluster(line printer) {
 	s.writeBroker(line)
 	line("\nnodes:")
 	for _, b := range s.Replay.brokers {
-		line("  %s: {kind: broker, cluster: main, addresses: [%s]} # %s", b.name, quoteAll(b.addresses), quote(b.origin.String()))
+		line("  %s: {kind: broker, cluster: main, addresses: [%s]} # %s",
+			b.name, quoteAll(b.addresses), quote(b.origin.String()))
 	}
 	line("  engine: {kind: engine, cluster: main, addresses: [%s]}", quoteAll(s.Replay.engine))
 }

@@ -27,14 +27,17 @@ func (r *Run) Report(title string) *report.Report {
 	location := types.CodeLocation{FileName: r.File}
 	total := newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStatePassed, "")
 	if err := r.Inconclusive(); err != nil {
-		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateFailed, "the run is inconclusive: "+err.Error())
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateFailed,
+			"the run is inconclusive: "+err.Error())
 	} else if n := len(r.Coverage.NotExercised); n > 0 || r.Coverage.ACLs == 0 {
-		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateSkipped, fmt.Sprintf("not exercised: %d", n))
+		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateSkipped,
+			fmt.Sprintf("not exercised: %d", n))
 	}
 	total.CapturedGinkgoWriterOutput, total.StartTime = strings.Join(r.Notes, "\n"), r.Started
 	specs := []types.SpecReport{total}
 	for _, g := range r.Coverage.NotExercised {
-		gapSpec := newSpecReport(coverageSuite, "not exercised: "+g.Title(), location, types.SpecStateSkipped, string(g.Kind)+": "+g.Reason)
+		gapSpec := newSpecReport(coverageSuite, "not exercised: "+g.Title(), location, types.SpecStateSkipped,
+			string(g.Kind)+": "+g.Reason)
 		gapSpec.StartTime = r.Started
 		specs = append(specs, gapSpec)
 	}
@@ -71,24 +74,32 @@ func (r *Result) specReport(labFile string) types.SpecReport {
 		state, message = types.SpecStateSkipped, "unproven: "+r.Why
 	case Mismatch:
 		state = types.SpecStateFailed
-		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndecided by: %s", r.Expected, r.Seen, r.Request, r.Why, r.Rule)
+		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndecided by: %s",
+			r.Expected, r.Seen, r.Request, r.Why, r.Rule)
 	case Failed:
 		state, message = types.SpecStateFailed, "could not be checked: "+r.Why
 	}
 	text := fmt.Sprintf("%s on %s from %s: %s by %s", r.Operation, r.Resource, r.From, r.Expected, r.Rule)
-	s := newSpecReport(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line}, state, message)
+	s := newSpecReport(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line},
+		state, message)
 	s.StartTime, s.EndTime, s.RunTime = r.Started, r.Started.Add(r.Took), r.Took
 	return s
 }
 
-func newSpecReport(suite, text string, location types.CodeLocation, state types.SpecState, message string) types.SpecReport {
+func newSpecReport(
+	suite, text string, location types.CodeLocation, state types.SpecState, message string,
+) types.SpecReport {
 	s := types.SpecReport{
-		ContainerHierarchyTexts: []string{suite}, ContainerHierarchyLabels: [][]string{{suite}}, ContainerHierarchyLocations: []types.CodeLocation{location},
-		LeafNodeType: types.NodeTypeIt, LeafNodeLocation: location, LeafNodeText: text, State: state, NumAttempts: 1, ParallelProcess: 1,
+		ContainerHierarchyTexts: []string{suite}, ContainerHierarchyLabels: [][]string{{suite}},
+		ContainerHierarchyLocations: []types.CodeLocation{location},
+		LeafNodeType:                types.NodeTypeIt, LeafNodeLocation: location, LeafNodeText: text, State: state,
+		NumAttempts:     1,
+		ParallelProcess: 1,
 	}
 	if message != "" {
 		s.Failure = types.Failure{
-			Message: message, Location: location, FailureNodeContext: types.FailureNodeIsLeafNode, FailureNodeType: types.NodeTypeIt, FailureNodeLocation: location,
+			Message: message, Location: location, FailureNodeContext: types.FailureNodeIsLeafNode,
+			FailureNodeType: types.NodeTypeIt, FailureNodeLocation: location,
 		}
 	}
 	return s

@@ -99,7 +99,9 @@ func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
 	}
 	for _, op := range acl.CheckedOperations(t) {
 		if !slices.ContainsFunc(results, func(result *Result) bool { return result.query.Operation == op }) {
-			c.Decisions = append(c.Decisions, report.GridDecision{Operation: op, Result: cellUnchecked, Why: "the lab file expects no decision"})
+			c.Decisions = append(c.Decisions, report.GridDecision{
+				Operation: op, Result: cellUnchecked, Why: "the lab file expects no decision",
+			})
 		}
 	}
 	switch {
@@ -136,7 +138,9 @@ func (r *Result) gridDecision() report.GridDecision {
 	if r.Request != "" {
 		request += "; request: " + r.Request
 	}
-	d.Why = strings.Join(slices.DeleteFunc([]string{d.Why, r.Why, request}, func(line string) bool { return line == "" }), "\n")
+	d.Why = strings.Join(slices.DeleteFunc([]string{d.Why, r.Why, request}, func(line string) bool {
+		return line == ""
+	}), "\n")
 	return d
 }
 

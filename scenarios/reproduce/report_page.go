@@ -26,7 +26,8 @@ func (r *Run) page(rep *report.Report) *report.Page {
 	if reasons := r.Unproven(); len(reasons) > 0 {
 		section := report.Section{Name: "Unproven decisions"}
 		for _, item := range reasons {
-			section.Text = append(section.Text, report.Clean(fmt.Sprintf("%d of %d: %s", item.Count, len(r.Results), item.Text)))
+			section.Text = append(section.Text,
+				report.Clean(fmt.Sprintf("%d of %d: %s", item.Count, len(r.Results), item.Text)))
 		}
 		page.Sections = append(page.Sections, section)
 	}
@@ -34,7 +35,9 @@ func (r *Run) page(rep *report.Report) *report.Page {
 		"of its addresses. The deciding ACLs are the lab file's: a response does not name one."}}
 	var err error
 	if decisions.Grid, err = r.grid(r.Results[0].policy); err != nil {
-		decisions.Text = []string{fmt.Sprintf("There is no grid (%v). %s has every decision and the coverage.", err, report.JSONFile)}
+		decisions.Text = []string{
+			fmt.Sprintf("There is no grid (%v). %s has every decision and the coverage.", err, report.JSONFile),
+		}
 	}
 	page.Sections = append(page.Sections, decisions)
 	if notes := rep.Notes[1:]; len(notes) > 0 { // the first note is the coverage
@@ -63,7 +66,8 @@ func (r *Run) verdict() *report.Verdict {
 	case n[Unproven] > 0 || r.Coverage.Exercised < r.Coverage.ACLs || r.Coverage.ACLs == 0:
 		v.State, word = report.Skipped, "Passed with gaps"
 	}
-	v.Text, v.Failures = fmt.Sprintf("%s: %s. %s.", word, strings.Join(parts, ", "), r.Coverage), r.failures(n[Mismatch]+n[Failed])
+	v.Text, v.Failures = fmt.Sprintf("%s: %s. %s.",
+		word, strings.Join(parts, ", "), r.Coverage), r.failures(n[Mismatch]+n[Failed])
 	return v
 }
 
@@ -89,5 +93,6 @@ func (r *Result) failure(labFile string) string {
 	if d := r.gridDecision(); len(d.ACLs) == 0 {
 		rule, _, _ = strings.Cut(d.Why, "\n")
 	}
-	return fmt.Sprintf("%s\n%s\nin the lab file: %s\n%s:%d: %s", r.headline(), r, rule, cmp.Or(r.File, labFile), r.Line, r.Why)
+	return fmt.Sprintf("%s\n%s\nin the lab file: %s\n%s:%d: %s",
+		r.headline(), r, rule, cmp.Or(r.File, labFile), r.Line, r.Why)
 }

@@ -28,7 +28,9 @@ type requestFinder struct {
 
 // newRequestFinder returns a finder for clients of the given listeners.
 func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder {
-	f := &requestFinder{policy: p, patterns: patternSet{}, identities: map[string]identity{}, identityGaps: map[string]*Gap{}}
+	f := &requestFinder{
+		policy: p, patterns: patternSet{}, identities: map[string]identity{}, identityGaps: map[string]*Gap{},
+	}
 	hosts, named := map[string]bool{}, map[string]bool{}
 	for _, b := range slices.Concat(p.acls, p.omitted) {
 		hosts[b.Host], named[b.Principal], f.patterns[b.Pattern] = true, true, true
@@ -91,7 +93,9 @@ func (f *requestFinder) senders(name string) ([]identity, *Gap) {
 		}
 		return []identity{f.identities[name]}, nil
 	}
-	all := slices.DeleteFunc(slices.Clone(f.unknownClients), func(id identity) bool { return f.isSuperUser(id.principal) })
+	all := slices.DeleteFunc(slices.Clone(f.unknownClients), func(id identity) bool {
+		return f.isSuperUser(id.principal)
+	})
 	if len(all) > 0 {
 		return all, nil
 	}
@@ -219,7 +223,8 @@ func (s *requestSearch) try(r request) (ok bool, skip netip.Prefix) {
 	if bypass != "" {
 		s.bypass = bypass
 	}
-	return bypass == "" && hasProbe(r.Query) && acl.WhyNot(s.binding, r.Query) == acl.Applies, netip.PrefixFrom(r.Client, r.Client.BitLen())
+	return bypass == "" && hasProbe(r.Query) &&
+		acl.WhyNot(s.binding, r.Query) == acl.Applies, netip.PrefixFrom(r.Client, r.Client.BitLen())
 }
 
 // gap explains why the search found no request.
@@ -237,7 +242,8 @@ func (s *requestSearch) gap() *Gap {
 		texts = append(texts, aclsource.Text(s.acls[n-1]))
 	}
 	g := &Gap{Kind: Overridden, denyCount: len(numbers), denyTexts: strings.Join(texts, "\n")}
-	g.Reason = "always overridden by one of the DENY ACLs " + strings.ReplaceAll(strings.Trim(fmt.Sprint(listed), "[]"), " ", ", ") + g.moreSuffix()
+	g.Reason = "always overridden by one of the DENY ACLs " + strings.ReplaceAll(strings.Trim(fmt.Sprint(listed), "[]"),
+		" ", ", ") + g.moreSuffix()
 	if len(numbers) == 1 {
 		g.Reason = fmt.Sprintf("always overridden by ACL %d: %s", numbers[0], aclSummary(s.acls[numbers[0]-1]))
 	}

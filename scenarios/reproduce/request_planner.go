@@ -112,7 +112,9 @@ func (p *requestPlanner) addIntended(b acl.Binding) {
 	if len(senders) == 0 || len(names) == 0 || len(ops) == 0 {
 		return
 	}
-	p.add(request{Query: acl.Query{Client: p.addresses.inside(prefix), Operation: ops[0], Type: b.Type, Name: names[0]}}.sentBy(senders[0]))
+	p.add(request{
+		Query: acl.Query{Client: p.addresses.inside(prefix), Operation: ops[0], Type: b.Type, Name: names[0]},
+	}.sentBy(senders[0]))
 }
 
 // addConflict plans a request that both the DENY and an ALLOW match. Only such a request proves the DENY, because it
@@ -138,7 +140,9 @@ func overlapping(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
 	const maxPerLookup = 200
 	var found []acl.Binding
 	collect := func(start string, belongs func(name string) bool) {
-		i, _ := slices.BinarySearchFunc(sorted, start, func(b acl.Binding, name string) int { return cmp.Compare(b.Name, name) })
+		i, _ := slices.BinarySearchFunc(sorted, start, func(b acl.Binding, name string) int {
+			return cmp.Compare(b.Name, name)
+		})
 		for end := min(i+maxPerLookup, len(sorted)); i < end && belongs(sorted[i].Name); i++ {
 			found = append(found, sorted[i])
 		}
@@ -206,13 +210,20 @@ func (p *requestPlanner) rows() ([]Row, []identity) {
 		if c := strings.Compare(a.sender.principal, b.sender.principal); c != 0 {
 			return c
 		}
-		return cmp.Or(cmp.Compare(a.resourceType, b.resourceType), strings.Compare(a.name, b.name), a.from.Compare(b.from), strings.Compare(a.sender.listener, b.sender.listener))
+		return cmp.Or(cmp.Compare(a.resourceType, b.resourceType), strings.Compare(a.name, b.name),
+			a.from.Compare(b.from), strings.Compare(a.sender.listener, b.sender.listener))
 	})
 	rows := make([]Row, len(keys))
 	var senders []identity
 	seen := map[identity]bool{}
 	for i, k := range keys {
-		rows[i] = Row{Principal: k.sender.principal, From: k.from, Type: k.resourceType, Name: k.name, Listener: k.sender.listener}
+		rows[i] = Row{
+			Principal: k.sender.principal,
+			From:      k.from,
+			Type:      k.resourceType,
+			Name:      k.name,
+			Listener:  k.sender.listener,
+		}
 		for _, op := range observableOperations(k.resourceType) {
 			if p.planned[k]&(1<<op) == 0 {
 				continue

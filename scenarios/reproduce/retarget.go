@@ -20,7 +20,10 @@ func Retarget(lab *topology.Lab, product stage.Product) (*topology.Lab, error) {
 			continue
 		}
 		if n.Fronts() || n.Cluster != "" && !product.IsKafka() {
-			return nil, fmt.Errorf("node %s is part of a cluster and cannot be replaced by %s: change the lab file instead", n.Name, product.Title())
+			return nil, fmt.Errorf(
+				"node %s is part of a cluster and cannot be replaced by %s: change the lab file instead", n.Name,
+				product.Title(),
+			)
 		}
 		config := map[string]topology.Text{}
 		for key, value := range n.Config {

@@ -26,13 +26,15 @@ func (r *Run) Inconclusive() error {
 	switch n := Tally(r.Results); {
 	case n[Failed] > 0:
 		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == Failed })
-		return fmt.Errorf("%d of %d decisions could not be checked; the first error: %s", n[Failed], len(r.Results), r.Results[first].Why)
+		return fmt.Errorf("%d of %d decisions could not be checked; the first error: %s",
+			n[Failed], len(r.Results), r.Results[first].Why)
 	case n[Kept]+n[Mismatch] == 0:
 		var reason Reason
 		if all := r.Unproven(); len(all) > 0 {
 			reason = all[0]
 		}
-		return fmt.Errorf("no decision was proven; for %d of %d the reason is: %s", reason.Count, len(r.Results), reason.Text)
+		return fmt.Errorf("no decision was proven; for %d of %d the reason is: %s",
+			reason.Count, len(r.Results), reason.Text)
 	case r.RequireCoverage && r.Coverage.Exercised < r.Coverage.ACLs:
 		return fmt.Errorf("%s, and --require-coverage needs all", r.Coverage)
 	case r.RequireCoverage && r.Coverage.ACLs == 0:

@@ -35,7 +35,8 @@ func Wants(lab *topology.Lab) bool {
 // needsSCRAM reports whether clients of a scenario log in on a listener that has SCRAM and no PLAIN.
 func needsSCRAM(lab *topology.Lab) bool {
 	return lab.Scenario != nil && slices.ContainsFunc(lab.Scenario.Clients, func(c topology.Clients) bool {
-		return strings.HasPrefix(c.Listener.Protocol, "SASL") && netlab.Mechanism(lab.NodeNamed(c.Broker), c.Listener) != "PLAIN"
+		return strings.HasPrefix(c.Listener.Protocol, "SASL") &&
+			netlab.Mechanism(lab.NodeNamed(c.Broker), c.Listener) != "PLAIN"
 	})
 }
 
@@ -80,7 +81,8 @@ func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node,
 		return err
 	}
 	defer client.Close()
-	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users), pol.seedACLs(ctx, client))
+	err = errors.Join(seedTopics(ctx, client, file.Topics), seedUsers(ctx, client, node, file.Users),
+		pol.seedACLs(ctx, client))
 	if err != nil || pol.authorizer == nil {
 		return err
 	}
@@ -156,7 +158,8 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 	var errs []error
 	for _, t := range resp.Topics {
 		if t.ErrorCode != 0 && t.ErrorCode != kerr.TopicAlreadyExists.Code {
-			errs = append(errs, fmt.Errorf("create topic %s: %s (%d) %s", t.Topic, kerr.TypedErrorForCode(t.ErrorCode).Message, t.ErrorCode, deref(t.ErrorMessage)))
+			errs = append(errs, fmt.Errorf("create topic %s: %s (%d) %s",
+				t.Topic, kerr.TypedErrorForCode(t.ErrorCode).Message, t.ErrorCode, deref(t.ErrorMessage)))
 		}
 	}
 	return errors.Join(errs...)
@@ -203,7 +206,8 @@ func seedSCRAM(ctx context.Context, client *kgo.Client, mechanism string, users 
 // done that.
 func waitUntilApplied(ctx context.Context, change string, applied func() (bool, error)) error {
 	const limit = time.Minute
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v", change, limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the broker has not applied %s within %v",
+		change, limit))
 	defer cancel()
 	return wait.Until(ctx, 100*time.Millisecond, 100*time.Millisecond, applied)
 }

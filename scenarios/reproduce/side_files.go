@@ -27,8 +27,9 @@ const (
 	maxInlineRows  = 2000
 )
 
-// Files returns the lab file, under the given name, and then its side files. A large lab keeps its ACLs, users and expectations
-// in JSON-lines files that are named after the lab file. Files reads its result back, and returns an error if it cannot be used.
+// Files returns the lab file, under the given name, and then its side files. A large lab keeps its ACLs, users and
+// expectations in JSON-lines files that are named after the lab file. Files reads its result back, and returns an error
+// if it cannot be used.
 func (s *Setup) Files(name string) ([]File, error) {
 	files := []File{{Name: name}}
 	if len(s.Expect)+len(s.Rules)+len(s.Omitted) <= maxInlineRows {

@@ -152,7 +152,9 @@ func (s *Setup) writeACLs(line printer) {
 }
 
 func aclFields(b acl.Binding) string {
-	parts := []string{"principal: " + quote(b.Principal), "host: " + quote(b.Host), "operation: " + b.Operation.String()}
+	parts := []string{
+		"principal: " + quote(b.Principal), "host: " + quote(b.Host), "operation: " + b.Operation.String(),
+	}
 	if b.Permission == acl.Deny {
 		parts = append(parts, "permission: DENY")
 	}
@@ -173,7 +175,8 @@ func (s *Setup) writeExpect(line printer) {
 		for k, c := range r.Cells {
 			cells[k] = c.Operation.String() + ": " + decisionText(c.Allow)
 		}
-		line("  - {principal: %s, from: %s, resource: %s, listener: %s, operations: {%s}}", quote(r.Principal), quote(r.From.String()),
+		line("  - {principal: %s, from: %s, resource: %s, listener: %s, operations: {%s}}",
+			quote(r.Principal), quote(r.From.String()),
 			quote(resourceText(r.Type, r.Name)), quote(r.Listener), strings.Join(cells, ", "))
 	}
 }
@@ -190,7 +193,13 @@ var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+
 
 // resourceText formats a resource as in a lab file.
 func resourceText(t acl.ResourceType, name string) string {
-	words := map[acl.ResourceType]string{acl.Topic: "Topic", acl.Group: "Group", acl.TransactionalID: "TransactionalId", acl.DelegationToken: "DelegationToken", acl.User: "User"}
+	words := map[acl.ResourceType]string{
+		acl.Topic:           "Topic",
+		acl.Group:           "Group",
+		acl.TransactionalID: "TransactionalId",
+		acl.DelegationToken: "DelegationToken",
+		acl.User:            "User",
+	}
 	if t == acl.Cluster {
 		return "Cluster"
 	}

@@ -198,7 +198,9 @@ func (o *Options) selectSpecs(suite *types.SuiteConfig) error {
 		}
 	}
 	if len(patterns) == 0 {
-		return &SelectionError{fmt.Sprintf("shard %v is empty: there are more shards than selected specs (%d)", o.Shard, len(specs))}
+		return &SelectionError{
+			fmt.Sprintf("shard %v is empty: there are more shards than selected specs (%d)", o.Shard, len(specs)),
+		}
 	}
 	suite.FocusStrings = []string{"^" + regexp.QuoteMeta(runName) + " (?:" + strings.Join(patterns, "|") + ")$"}
 	return nil
@@ -305,7 +307,8 @@ var ErrNothingTried = errors.New("every spec was skipped")
 // feature.
 var ErrKernelLacks = errors.New("this kernel lacks a required feature")
 
-// ErrInconclusive is returned by [Verdict] when no spec failed, but the machine was too small for one or could not start its lab.
+// ErrInconclusive is returned by [Verdict] when no spec failed, but the machine was too small for one or could not
+// start its lab.
 var ErrInconclusive = errors.New("inconclusive")
 
 // Verdict returns nil if at least one spec passed, and none failed, was inconclusive or was skipped because of the

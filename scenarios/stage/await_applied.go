@@ -25,7 +25,8 @@ const applyTimeout = 30 * time.Second
 func (*Stage) awaitApplied(ctx context.Context, change string, applied func() bool) {
 	GinkgoHelper()
 	if Target().IsKafka() {
-		Eventually(applied).WithContext(ctx).WithTimeout(applyTimeout).WithPolling(10*time.Millisecond).Should(BeTrue(), "the broker has not applied %s", change)
+		Eventually(applied).WithContext(ctx).WithTimeout(applyTimeout).WithPolling(10*time.Millisecond).
+			Should(BeTrue(), "the broker has not applied %s", change)
 	}
 }
 

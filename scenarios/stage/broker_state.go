@@ -51,7 +51,8 @@ func (s *Stage) Held(ctx context.Context) []string {
 		l := &responses[0].Listeners[i]
 		// The stage's admin connections hold slots too.
 		if adminConns := s.Own(ctx, l.ListenerName); l.Connections > adminConns {
-			held = append(held, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections", l.ListenerName, l.Connections, adminConns))
+			held = append(held, fmt.Sprintf("%s holds %d slots, but the stage has only %d connections",
+				l.ListenerName, l.Connections, adminConns))
 		}
 		if n := l.Throttled + l.Queued; n != 0 || l.Held != nil {
 			held = append(held, fmt.Sprintf("%s has %d waiting sockets", l.ListenerName, n))

@@ -61,7 +61,9 @@ func (s *settings) nodes() (nodes map[string]topology.FileNode, brokers []string
 		n.Cluster = clusterName
 		nodes[name], brokers = n, append(brokers, name)
 		if s.proxyMode {
-			upstream := withFastJVMStart(topology.FileNode{Kind: topology.Kafka, Version: EngineVersion, Cluster: clusterName, Config: s.kafkaConfig})
+			upstream := withFastJVMStart(topology.FileNode{
+				Kind: topology.Kafka, Version: EngineVersion, Cluster: clusterName, Config: s.kafkaConfig,
+			})
 			nodes[topology.Kafka+strconv.Itoa(i+1)] = upstream
 		}
 	}
@@ -238,7 +240,8 @@ func (s *Stage) Knock(ctx context.Context, prefix, listener string) error {
 	const timeout = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := s.Network(prefix).Dialer(netip.Addr{})(ctx, "tcp", fmt.Sprintf("%s:%d", s.node.Name, s.listener(listener).Port))
+	c, err := s.Network(prefix).Dialer(netip.Addr{})(ctx, "tcp",
+		fmt.Sprintf("%s:%d", s.node.Name, s.listener(listener).Port))
 	if err != nil {
 		return err
 	}
@@ -310,7 +313,9 @@ func (s *Stage) TryCommand(ctx context.Context, args ...string) (stdout, stderr 
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	var outBuf, errBuf bytes.Buffer
-	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{Args: append([]string{binary}, args...), Stdout: &outBuf, Stderr: &errBuf})
+	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{
+		Args: append([]string{binary}, args...), Stdout: &outBuf, Stderr: &errBuf,
+	})
 	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
 		return outBuf.String(), errBuf.String(), exitErr.ExitCode()
 	}

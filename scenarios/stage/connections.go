@@ -45,7 +45,9 @@ func (s *Stage) listWithAdmin(ctx context.Context, f admin.ListFilter) []admin.C
 // ListWhere is like [Stage.Connections], but returns only the connections that match f.
 func (s *Stage) ListWhere(ctx context.Context, f admin.ListFilter) []admin.ClientConnection {
 	GinkgoHelper()
-	return slices.DeleteFunc(s.listWithAdmin(ctx, f), func(r admin.ClientConnection) bool { return isAdminAddress(r.ClientAddress) })
+	return slices.DeleteFunc(s.listWithAdmin(ctx, f), func(r admin.ClientConnection) bool {
+		return isAdminAddress(r.ClientAddress)
+	})
 }
 
 // Describe returns the broker's detailed connection list (DescribeConnections), without the stage's admin connections.
@@ -66,7 +68,9 @@ func (s *Stage) Describe(ctx context.Context, f admin.DescribeFilter) []admin.Co
 
 // ClientConfigs returns the configurations that clients have pushed. The broker stores them if
 // client.config.policy.class.name is "store".
-func (s *Stage) ClientConfigs(ctx context.Context, f admin.ClientConfigsFilter) []protocol.DescribeClientConfigsResponseClient {
+func (s *Stage) ClientConfigs(
+	ctx context.Context, f admin.ClientConfigsFilter,
+) []protocol.DescribeClientConfigsResponseClient {
 	GinkgoHelper()
 	f.Nodes = s.nodeFilter()
 	responses, err := s.admin.DescribeClientConfigs(ctx, f)
@@ -138,7 +142,9 @@ func (s *Stage) NeedKernel(ctx context.Context) {
 func (s *Stage) Port(ctx context.Context, listener string) protocol.DescribeKernelResponsePort {
 	GinkgoHelper()
 	ports := s.Kernel(ctx).Ports
-	i := slices.IndexFunc(ports, func(p protocol.DescribeKernelResponsePort) bool { return strings.EqualFold(p.ListenerName, listener) })
+	i := slices.IndexFunc(ports, func(p protocol.DescribeKernelResponsePort) bool {
+		return strings.EqualFold(p.ListenerName, listener)
+	})
 	Expect(i).To(BeNumerically(">=", 0), "the kernel has no count for listener %s", listener)
 	return ports[i]
 }
@@ -202,7 +208,8 @@ func (s *Stage) Metrics(ctx context.Context) map[string]float64 {
 	GinkgoHelper()
 	transport := &http.Transport{DialContext: s.adminSubnet.Dialer(netip.Addr{}), DisableKeepAlives: true}
 	defer transport.CloseIdleConnections()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/metrics", s.node.Name, metricsPort), http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://%s:%d/metrics",
+		s.node.Name, metricsPort), http.NoBody)
 	Expect(err).NotTo(HaveOccurred())
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	Expect(err).NotTo(HaveOccurred())

@@ -22,7 +22,8 @@ type diagnosis struct {
 	logs  strings.Builder // logs of the lab's nodes, collected if the spec failed
 }
 
-// start watches the machine until the spec ends. Call it before other clean-ups are registered, so that it sees their failures.
+// start watches the machine until the spec ends. Call it before other clean-ups are registered, so that it sees their
+// failures.
 func (d *diagnosis) start() {
 	watch := shortage.StartWatch()
 	DeferCleanup(func(ctx context.Context) {

@@ -103,7 +103,8 @@ func (s *Stage) writeEvidence(dir string) error {
 		write(name, append(text, '\n'), err)
 	}
 	spec := CurrentSpecReport()
-	write(specFile, []byte(report.Clean(fmt.Sprintf("%s\n%s\n\n%s\n", spec.FullText(), spec.Failure.Location, spec.Failure.Message))), nil)
+	write(specFile, []byte(report.Clean(fmt.Sprintf("%s\n%s\n\n%s\n",
+		spec.FullText(), spec.Failure.Location, spec.Failure.Message))), nil)
 	s.mu.Lock()
 	var clients []fleet.Record
 	for _, f := range s.fleets {
@@ -132,7 +133,9 @@ func (s *Stage) writeEvidence(dir string) error {
 
 // writeBrokerEvidence writes the evidence files of one broker. In a cluster, the file names start with the broker's
 // name.
-func (s *Stage) writeBrokerEvidence(write func(name string, text []byte, err error), writeJSON func(name string, v any, err error)) {
+func (s *Stage) writeBrokerEvidence(
+	write func(name string, text []byte, err error), writeJSON func(name string, v any, err error),
+) {
 	name := func(file string) string { return file }
 	if len(s.brokers) > 1 {
 		name = func(file string) string { return s.node.Name + "-" + file }
@@ -158,7 +161,8 @@ func (s *Stage) writeBrokerEvidence(write func(name string, text []byte, err err
 	write(name(propertiesFile), text, err)
 }
 
-// withoutSecrets returns a properties file with its passwords, keys and JAAS entries hidden: reports are readable by everyone.
+// withoutSecrets returns a properties file with its passwords, keys and JAAS entries hidden: reports are readable by
+// everyone.
 func withoutSecrets(path string) ([]byte, error) {
 	file, err := javaprops.Load(path)
 	if err != nil {
@@ -182,7 +186,8 @@ func (s *Stage) socketTable() ([]byte, error) {
 		errs = append(errs, err)
 		for i := range sockets {
 			socket := &sockets[i]
-			fmt.Fprintln(&b, l.Name, socket.State, socket.Local, socket.Remote, socket.Queue, socket.Backlog, socket.Drops, socket.BytesIn, socket.BytesOut)
+			fmt.Fprintln(&b, l.Name, socket.State, socket.Local, socket.Remote, socket.Queue, socket.Backlog,
+				socket.Drops, socket.BytesIn, socket.BytesOut)
 		}
 	}
 	return []byte(b.String()), errors.Join(errs...)
@@ -205,7 +210,8 @@ func (s *Stage) keepLabIfFailed() bool {
 	return true
 }
 
-// missingDependency begins the message of a spec that is skipped because Kafka, Java or a client library is not installed.
+// missingDependency begins the message of a spec that is skipped because Kafka, Java or a client library is not
+// installed.
 const missingDependency = "missing dependency: "
 
 // Without skips the spec because a client library is not installed on this machine. reason is shown in the report.

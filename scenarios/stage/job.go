@@ -39,7 +39,8 @@ func (s *Stage) Job(ctx context.Context, prefix string, c netlab.Command) *Job {
 	DeferCleanup(func(ctx SpecContext) { //nolint:contextcheck // the spec's own context has ended by then
 		j.Kill()
 		j.HangUp()
-		Eventually(j.ended).WithContext(ctx).WithTimeout(teardownTimeout).Should(BeClosed(), "%s is still running", c.Args[0])
+		Eventually(j.ended).WithContext(ctx).WithTimeout(teardownTimeout).
+			Should(BeClosed(), "%s is still running", c.Args[0])
 	})
 	select {
 	case j.process = <-started:

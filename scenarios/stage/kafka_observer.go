@@ -73,7 +73,9 @@ func (s *Stage) observeKafka(ctx context.Context) {
 	}
 	DeferCleanup(w.Close)
 	w.start(ctx)
-	o := &kafkaObserver{witness: w, agentLister: kafkaLister{options: kafkalist.Options{Attach: true, Accounting: w.client}}}
+	o := &kafkaObserver{
+		witness: w, agentLister: kafkaLister{options: kafkalist.Options{Attach: true, Accounting: w.client}},
+	}
 	DeferCleanup(func() error { return errors.Join(o.agentLister.close(), o.socketLister.close()) })
 	s.kafkaObserver = o
 }
@@ -96,7 +98,8 @@ func (s *Stage) listAcceptedByKafka(ctx context.Context, f admin.DescribeFilter)
 	return conns, err
 }
 
-// describeKafkaConnections returns the connections that Kafka's network threads serve, which are those that KIP-1329 lists.
+// describeKafkaConnections returns the connections that Kafka's network threads serve, which are those that KIP-1329
+// lists.
 func (s *Stage) describeKafkaConnections(ctx context.Context, f admin.DescribeFilter) ([]admin.Connection, error) {
 	rows, err := s.listAcceptedByKafka(ctx, f)
 	return slices.DeleteFunc(rows, func(r admin.Connection) bool { return r.State == kafkalist.StateNoChannel }), err
@@ -104,7 +107,9 @@ func (s *Stage) describeKafkaConnections(ctx context.Context, f admin.DescribeFi
 
 // listKafkaConnections is [Stage.describeKafkaConnections] with the filters and fields of KIP-1329.
 func (s *Stage) listKafkaConnections(ctx context.Context, f admin.ListFilter) ([]admin.ClientConnection, error) {
-	described, err := s.describeKafkaConnections(ctx, admin.DescribeFilter{Principal: f.Principal, Address: f.ClientAddress, Listener: f.Listener})
+	described, err := s.describeKafkaConnections(ctx, admin.DescribeFilter{
+		Principal: f.Principal, Address: f.ClientAddress, Listener: f.Listener,
+	})
 	rows := make([]admin.ClientConnection, len(described))
 	for i := range described {
 		d, r := &described[i], &rows[i]

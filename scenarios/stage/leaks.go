@@ -35,7 +35,8 @@ func (b leakBaseline) expectNoLeaks() {
 		}
 		return leaked
 	}).WithTimeout(10*time.Second).Should(BeEmpty(), "the spec leaked goroutines")
-	Eventually(countDescriptors).WithTimeout(10*time.Second).Should(BeNumerically("<=", b.descriptors), "the spec leaked file descriptors")
+	Eventually(countDescriptors).WithTimeout(10*time.Second).
+		Should(BeNumerically("<=", b.descriptors), "the spec leaked file descriptors")
 }
 
 // countDescriptors returns the number of this process's open file descriptors, or -1 if there is no /proc.
@@ -57,7 +58,8 @@ func goroutineStacks() map[string]string {
 	}
 	stacks := map[string]string{}
 	for stack := range strings.SplitSeq(string(buf), "\n\n") {
-		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") || strings.Contains(stack, "webui/labrun.") {
+		if strings.Contains(stack, "/ginkgo/v2") || strings.Contains(stack, "scenarios/runner.") ||
+			strings.Contains(stack, "webui/labrun.") {
 			continue // the spec itself, the runner and the live page
 		}
 		for _, path := range []string{"brokerlab/brokerlab/", "twmb/franz-go/", "cilium/ebpf"} {

@@ -33,14 +33,15 @@ func describeLockHolder(lock *os.File) string {
 			return unix.Stat(path, &other) == nil && other.Dev == file.Dev && other.Ino == file.Ino
 		})
 		if args, err := os.ReadFile("/proc/" + pid + "/cmdline"); err == nil && hasFile { //nolint:gosec // pid has only digits
-			return fmt.Sprintf("PID %s (%s)", pid, commandWithoutFlags(strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")))
+			return fmt.Sprintf("PID %s (%s)",
+				pid, commandWithoutFlags(strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")))
 		}
 	}
 	return unknown
 }
 
-// commandWithoutFlags returns a command's name, its words before the first flag, and its scenario files. The value of a flag, such
-// as --set, may be a secret.
+// commandWithoutFlags returns a command's name, its words before the first flag, and its scenario files. The value of a
+// flag, such as --set, may be a secret.
 func commandWithoutFlags(args []string) string {
 	const maxLength = 60
 	word, scenario := regexp.MustCompile(`^[\pL\pN_./][\pL\pN_./-]*$`), regexp.MustCompile(`\.ya?ml$`)

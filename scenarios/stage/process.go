@@ -34,7 +34,8 @@ func (s *Stage) Freeze(ctx context.Context) (thaw func()) {
 	pid := s.pid(ctx)
 	s.frozen.Store(true)
 	Expect(unix.Kill(pid, unix.SIGSTOP)).To(Succeed())
-	Eventually(func() []string { return unstoppedThreadStates(pid) }).WithContext(ctx).Should(BeEmpty(), "threads are still running after SIGSTOP")
+	Eventually(func() []string { return unstoppedThreadStates(pid) }).WithContext(ctx).
+		Should(BeEmpty(), "threads are still running after SIGSTOP")
 	thaw = sync.OnceFunc(func() {
 		Expect(unix.Kill(pid, unix.SIGCONT)).To(Succeed())
 		s.frozen.Store(false)
@@ -134,7 +135,9 @@ func (s *Stage) Command(ctx context.Context, args ...string) string {
 	binary, err := Binary(ctx)
 	Expect(err).NotTo(HaveOccurred())
 	var stdout, stderr bytes.Buffer
-	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{Args: append([]string{binary}, args...), Stdout: &stdout, Stderr: &stderr})
+	err = s.lab.Exec(ctx, adminSubnetName, netlab.Command{
+		Args: append([]string{binary}, args...), Stdout: &stdout, Stderr: &stderr,
+	})
 	Expect(err).NotTo(HaveOccurred(), "brokerlab %s\n%s%s", strings.Join(args, " "), stdout.String(), stderr.String())
 	return stdout.String()
 }

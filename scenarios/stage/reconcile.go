@@ -65,8 +65,13 @@ func (s *Stage) compareKafka(ctx context.Context) []reconcile.Result {
 		after := findPort(later, before.Port)
 		Expect(after).NotTo(BeNil(), "the kernel no longer counts listener %s", before.ListenerName)
 		results[i] = reconcile.Compare(&reconcile.Counts{
-			Listener: before.ListenerName, Port: uint16(before.Port), Kernel: after.Gauge.Established, Broker: before.Broker.Listed,
-			Unlisted:   reconcile.Unlisted{AcceptQueue: max(before.AcceptQueue, after.AcceptQueue), Held: before.Broker.Held, Closing: after.Closing},
+			Listener: before.ListenerName, Port: uint16(before.Port), Kernel: after.Gauge.Established,
+			Broker: before.Broker.Listed,
+			Unlisted: reconcile.Unlisted{
+				AcceptQueue: max(before.AcceptQueue, after.AcceptQueue),
+				Held:        before.Broker.Held,
+				Closing:     after.Closing,
+			},
 			Changed:    int64(after.Gauge.Opened - before.Gauge.Opened + after.Gauge.Closed - before.Gauge.Closed),
 			LowerBound: k.Exactness == broker.KernelLowerBound,
 		})

@@ -59,7 +59,8 @@ func countTimeWait(ns *netns.Handle, field int, port uint16) int {
 	portSuffix, n := fmt.Sprintf(":%04X", port), 0
 	for line := range strings.Lines(readProcNet(ns, "tcp") + readProcNet(ns, "tcp6")) {
 		fields := strings.Fields(line)
-		if len(fields) > stateField && fields[stateField] == timeWaitState && strings.HasSuffix(fields[field], portSuffix) {
+		if len(fields) > stateField && fields[stateField] == timeWaitState &&
+			strings.HasSuffix(fields[field], portSuffix) {
 			n++
 		}
 	}

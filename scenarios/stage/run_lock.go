@@ -106,7 +106,11 @@ func acquireRunLock(ctx context.Context, waiting func()) (release func() error, 
 	switch {
 	case locked || err != nil:
 	case limit == noWait:
-		fmt.Fprintf(os.Stderr, "brokerlab: warning: sharing the CPUs with another run, which can change the timing of both: %s\n", describeLockHolder(f))
+		fmt.Fprintf(
+			os.Stderr,
+			"brokerlab: warning: sharing the CPUs with another run, which can change the timing of both: %s\n",
+			describeLockHolder(f),
+		)
 	default:
 		locked, err = true, awaitLock(ctx, f, limit, waiting)
 	}
@@ -148,7 +152,8 @@ func awaitLock(ctx context.Context, f *os.File, limit time.Duration, waiting fun
 	for time.Since(began) < limit {
 		if waited := time.Since(began).Truncate(time.Second); waited > shown {
 			shown, other = waited, describeLockHolder(f) // a third run may have got the lock
-			labfeed.SetWaiting(fmt.Sprintf("Waiting for another run on this machine to finish: %s. Waited %v.", other, waited))
+			labfeed.SetWaiting(fmt.Sprintf("Waiting for another run on this machine to finish: %s. Waited %v.",
+				other, waited))
 		}
 		if shown >= printed+reminderInterval {
 			printed = shown

@@ -45,7 +45,9 @@ func (s *Stage) startSampling() {
 	// The clients have their own goroutine, because a request to a broker that is down takes long to fail.
 	sampling.Go(func() {
 		repeat(ctx, interval, func() {
-			p := report.Point{At: s.timeline.At(time.Now()), Value: float64(s.countClientsUp()), Unknown: s.workerSets.Load() > 0}
+			p := report.Point{
+				At: s.timeline.At(time.Now()), Value: float64(s.countClientsUp()), Unknown: s.workerSets.Load() > 0,
+			}
 			if clients.Points = append(clients.Points, p); p.Unknown {
 				clients.Source = "client records; not sampled while worker processes run"
 			}

@@ -199,7 +199,9 @@ func (s *Stage) startLab(ctx context.Context, setup *settings) {
 	nodes, brokers := setup.nodes()
 	lab, err := setup.labFile(name, nodes).Resolve("")
 	Expect(err).NotTo(HaveOccurred())
-	options := netlab.Options{Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) }}
+	options := netlab.Options{
+		Binary: binary, Temporary: true, Progress: func(line string) { GinkgoWriter.Println(line) },
+	}
 	s.lab, err = netlab.Up(ctx, lab, options)
 	if err != nil {
 		s.diagnosis.failStart(ctx, err)

@@ -153,7 +153,13 @@ func (p Product) Node(config map[string]topology.Text, listeners []string) topol
 		return topology.FileNode{Kind: topology.Broker, Config: config, Listeners: listeners}
 	}
 	const versionKey = "metadata.version"
-	n := topology.FileNode{Kind: topology.Kafka, Version: p.Kafka, Config: map[string]topology.Text{}, Listeners: listeners, Release: string(config[versionKey])}
+	n := topology.FileNode{
+		Kind:      topology.Kafka,
+		Version:   p.Kafka,
+		Config:    map[string]topology.Text{},
+		Listeners: listeners,
+		Release:   string(config[versionKey]),
+	}
 	if p.Home != "" {
 		n.Version = "" // a node has either a version or a home
 		n.Home = p.Home
@@ -179,7 +185,8 @@ func (p Product) Command(ctx context.Context, properties string) (*exec.Cmd, err
 		if err := kafkahome.WriteLogging(dir); err != nil {
 			return nil, err
 		}
-		options := []string{home.LoggingOption(dir), "-XX:+PerfDisableSharedMem"} // or the JVM leaves /tmp/hsperfdata_USER
+		// or the JVM leaves /tmp/hsperfdata_USER
+		options := []string{home.LoggingOption(dir), "-XX:+PerfDisableSharedMem"}
 		args = home.JavaWith(append(options, kafkahome.Options(os.Getenv)...), kafkahome.Server, properties)
 	} else {
 		binary, err := Binary(ctx)
@@ -196,7 +203,8 @@ type Ability string
 
 // The features that a product may lack.
 const (
-	Listing    Ability = "listing"     // requests that list connections (KIP-1329); [Stage.Connections] does not need them
+	// requests that list connections (KIP-1329); [Stage.Connections] does not need them
+	Listing    Ability = "listing"
 	ConfigPush Ability = "config-push" // configuration push by clients (KIP-1324)
 	MaxSSL     Ability = "max-ssl"     // max.ssl.connections (KIP-1015)
 	Ranges     Ability = "ranges"      // CIDR ranges as the hosts of ACLs (KIP-1276)
@@ -211,8 +219,8 @@ const (
 // Specs with the label "kafka" are the few that `make test-long` also runs against Apache Kafka. Any other spec can be
 // run against it by setting the target.
 
-// NoTarget is the label of specs that start no broker, such as those of the kernel counter alone. They prove nothing about Apache Kafka,
-// so they are skipped against it.
+// NoTarget is the label of specs that start no broker, such as those of the kernel counter alone. They prove nothing
+// about Apache Kafka, so they are skipped against it.
 const NoTarget = "no-target"
 
 // needLabelPrefix is the prefix of the labels that [Needs] returns.

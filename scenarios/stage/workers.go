@@ -86,7 +86,10 @@ func FindWorkers(ctx context.Context, address, config string) error {
 		return fmt.Errorf("workers at %s: %w", address, err)
 	case len(names) == 0:
 		_, servers, _ := strings.Cut(address, "@")
-		return fmt.Errorf("workers at %s: no worker is waiting; start one: brokerlab fleet worker --bootstrap-server %s --topic %s", address, servers, o.Topic)
+		return fmt.Errorf(
+			"workers at %s: no worker is waiting; start one: brokerlab fleet worker --bootstrap-server %s --topic %s",
+			address, servers, o.Topic,
+		)
 	}
 	return nil
 }

@@ -31,7 +31,10 @@ type changeEffect struct {
 }
 
 func (c *Change) effect() changeEffect {
-	return changeEffect{c.Principal, c.Resource.Type, c.Resource.Name == AtLeastOne, string(appendKey(appendKey(nil, c.Ranges, c.Allowed), nil, c.Denied))}
+	return changeEffect{
+		c.Principal, c.Resource.Type, c.Resource.Name == AtLeastOne,
+		string(appendKey(appendKey(nil, c.Ranges, c.Allowed), nil, c.Denied)),
+	}
 }
 
 // reasonKey is a form of [acl.Reason] that compares the deciding ACL by value.
@@ -59,7 +62,9 @@ func GroupChanges(changes []Change) []ChangeGroup {
 		for _, sameReasons := range groupBy(members, func(i int) [2]reasonKey {
 			return [2]reasonKey{newReasonKey(changes[i].Before), newReasonKey(changes[i].After)}
 		}) {
-			slices.SortFunc(sameReasons, func(i, j int) int { return compareWiderFirst(changes[i].Resource, changes[j].Resource) })
+			slices.SortFunc(sameReasons, func(i, j int) int {
+				return compareWiderFirst(changes[i].Resource, changes[j].Resource)
+			})
 			for n, i := range sameReasons {
 				if last := len(g.Listed) - 1; n > 0 && g.Listed[last].Resource.includes(changes[i].Resource) {
 					g.Listed[last].Within++

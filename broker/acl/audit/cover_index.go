@@ -82,7 +82,8 @@ func (x *coverIndex) enclosingPatterns(p acl.Pattern) []acl.Pattern {
 	for _, other := range candidates {
 		switch {
 		// other covers only some of the names under the prefix
-		case p.Kind == acl.Prefixed && other.Kind == acl.Literal && (other.Name != acl.AnyName || p.Name == acl.AnyName):
+		case p.Kind == acl.Prefixed && other.Kind == acl.Literal &&
+			(other.Name != acl.AnyName || p.Name == acl.AnyName):
 		case p.Kind == acl.Literal && p.Name == acl.AnyName && other != p: // no other pattern covers all names
 		default:
 			kept = append(kept, other)

@@ -38,7 +38,14 @@ const (
 // same decisions is not a change. The changes for [AtLeastOne] come last. If progress is not nil, it is called
 // periodically with the number of resources done and their total.
 func Diff(a, b *Policy, progress func(done, total int)) ([]Change, error) {
-	d := differ{patternIndex: newPatternIndex(a, b), oldPolicy: a, newPolicy: b, before: a.Authorizer(), after: b.Authorizer(), changedACLs: findChangedACLs(a, b)}
+	d := differ{
+		patternIndex: newPatternIndex(a, b),
+		oldPolicy:    a,
+		newPolicy:    b,
+		before:       a.Authorizer(),
+		after:        b.Authorizer(),
+		changedACLs:  findChangedACLs(a, b),
+	}
 	d.allowEveryoneChanged = a.AllowEveryone != b.AllowEveryone
 	d.usesAllowEveryone = a.AllowEveryone || b.AllowEveryone
 	for principal := range maps.Keys(a.SuperUsers) {
@@ -113,7 +120,8 @@ func findChangedACLs(a, b *Policy) map[acl.Pattern]map[string]struct{} {
 // affectedPrincipals returns the sorted principals whose decisions may differ on a resource that the patterns cover.
 func (d *differ) affectedPrincipals(patterns []acl.Pattern) []string {
 	if d.allowEveryoneChanged {
-		return slices.Compact(slices.Sorted(slices.Values(append(d.patternIndex.principals(patterns), d.changedSuperUsers...))))
+		return slices.Compact(slices.Sorted(slices.Values(append(d.patternIndex.principals(patterns),
+			d.changedSuperUsers...))))
 	}
 	set := map[string]struct{}{}
 	affectsAll := false
@@ -154,7 +162,13 @@ func (d *differ) compare(r Resource, patterns []acl.Pattern, principal string) e
 		}
 		change := found[k]
 		if change == nil {
-			change = &Change{Principal: principal, Resource: r, Witness: c.client, Allowed: operationsFromBits(r.Type, k.allowed), Denied: operationsFromBits(r.Type, k.denied)}
+			change = &Change{
+				Principal: principal,
+				Resource:  r,
+				Witness:   c.client,
+				Allowed:   operationsFromBits(r.Type, k.allowed),
+				Denied:    operationsFromBits(r.Type, k.denied),
+			}
 			op := append(slices.Clone(change.Allowed), change.Denied...)[0]
 			q := acl.Query{Principal: principal, Client: c.client, Operation: op, Type: r.Type, Name: r.Name}
 			change.Before, change.After = d.before.Reason(q), d.after.Reason(q)

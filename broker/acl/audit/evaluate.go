@@ -39,7 +39,9 @@ func (e *evaluator) selectedResources() []Resource {
 	if e.Name != "" {
 		return []Resource{{Type: e.Type, Name: e.Name}}
 	}
-	return slices.DeleteFunc(e.patternIndex.representativeResources(), func(r Resource) bool { return e.Type != acl.UnknownResource && e.Type != r.Type })
+	return slices.DeleteFunc(e.patternIndex.representativeResources(), func(r Resource) bool {
+		return e.Type != acl.UnknownResource && e.Type != r.Type
+	})
 }
 
 // minPairCount returns a lower bound on the number of pairs of a resource and a principal that has ACLs on it.

@@ -122,7 +122,10 @@ func Expand(acls []acl.Binding, limit int, progress func(done, total int)) ([]ac
 		if acl.IsCIDR(b.Host) {
 			p, err := acl.ParseCIDR(b.Host)
 			if err != nil {
-				return nil, Proof{}, fmt.Errorf("%s: the host %q is not a valid CIDR range, and an older cluster would refuse it: %w", b, b.Host, err)
+				return nil, Proof{}, fmt.Errorf(
+					"%s: the host %q is not a valid CIDR range, and an older cluster would refuse it: %w", b, b.Host,
+					err,
+				)
 			}
 			n.Lsh(n, uint(p.Addr().BitLen()-p.Bits()))
 			if p.Overlaps(netip.MustParsePrefix("fe80::/10")) || p.Overlaps(netip.MustParsePrefix("fec0::/10")) {
@@ -130,7 +133,8 @@ func Expand(acls []acl.Binding, limit int, progress func(done, total int)) ([]ac
 			}
 		}
 		if total.Add(total, n).Cmp(big.NewInt(int64(limit))) > 0 {
-			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d ACLs", b, n, b.Host, limit)
+			return nil, Proof{}, fmt.Errorf("%s: with the %s addresses of %s there would be more than %d ACLs",
+				b, n, b.Host, limit)
 		}
 	}
 	return rewriteHosts(acls, progress, expandHosts)
@@ -165,7 +169,9 @@ func expandHosts(texts []string) []string {
 
 // rewriteHosts replaces the hosts of each [hostGroup] with the result of transform, and verifies that they match the
 // same clients.
-func rewriteHosts(acls []acl.Binding, progress func(done, total int), transform func([]string) []string) ([]acl.Binding, Proof, error) {
+func rewriteHosts(
+	acls []acl.Binding, progress func(done, total int), transform func([]string) []string,
+) ([]acl.Binding, Proof, error) {
 	var rewritten []acl.Binding
 	var proof Proof
 	groups := groupHosts(acls)
@@ -192,7 +198,12 @@ func rewriteHosts(acls []acl.Binding, progress func(done, total int), transform 
 // verifySameCoverage returns an error unless two lists of hosts match the same clients. It runs the authorizer on every
 // address at and next to a boundary of a host, and returns the number of addresses that it checked.
 func verifySameCoverage(before, after []string) (checked int, err error) {
-	template := acl.Binding{Pattern: acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal}, Principal: "User:u", Operation: acl.Read, Permission: acl.Allow}
+	template := acl.Binding{
+		Pattern:    acl.Pattern{Type: acl.Topic, Name: "t", Kind: acl.Literal},
+		Principal:  "User:u",
+		Operation:  acl.Read,
+		Permission: acl.Allow,
+	}
 	newAuthorizer := func(texts []string) *acl.Authorizer {
 		p := Policy{Rules: make([]acl.Binding, len(texts))}
 		for i, text := range texts {
@@ -204,9 +215,16 @@ func verifySameCoverage(before, after []string) (checked int, err error) {
 	a, b := newAuthorizer(before), newAuthorizer(after)
 	boundaries := boundaryAddresses(before, after)
 	for client := range boundaries {
-		q := acl.Query{Principal: template.Principal, Client: client, Operation: template.Operation, Type: template.Type, Name: template.Name}
+		q := acl.Query{
+			Principal: template.Principal,
+			Client:    client,
+			Operation: template.Operation,
+			Type:      template.Type,
+			Name:      template.Name,
+		}
 		if coveredBefore, coveredAfter := a.Authorize(q), b.Authorize(q); coveredBefore != coveredAfter {
-			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t", acl.HostText(client), coveredBefore, coveredAfter)
+			return 0, fmt.Errorf("the rewritten hosts differ: %s was covered: %t, is: %t",
+				acl.HostText(client), coveredBefore, coveredAfter)
 		}
 	}
 	return len(boundaries), nil

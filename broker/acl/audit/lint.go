@@ -74,7 +74,13 @@ func Lint(acls []acl.Binding, dualStack bool, progress func(done, total int)) []
 // result of [acl.WithoutCIDRMatching]. The findings are in the order of the ACLs.
 func LintWith(acls []acl.Binding, o LintOptions) []Finding {
 	o.NoCIDRAdvice = o.NoCIDRAdvice || o.NoCIDRMatching
-	l := linter{LintOptions: o, acls: acls, effective: acls, hosts: make([]parsedHost, len(acls)), firstByKey: map[duplicateKey]int{}}
+	l := linter{
+		LintOptions: o,
+		acls:        acls,
+		effective:   acls,
+		hosts:       make([]parsedHost, len(acls)),
+		firstByKey:  map[duplicateKey]int{},
+	}
 	if o.NoCIDRMatching {
 		l.effective = acl.WithoutCIDRMatching(acls)
 	}
@@ -96,7 +102,8 @@ func LintWith(acls []acl.Binding, o LintOptions) []Finding {
 	l.checkHostGroups()
 	if len(l.implied) > 0 {
 		l.report(Implied, l.implied[0], fmt.Sprintf("another allowed operation implies %s, so this ACL is redundant (%d in all); "+
-			"such ACLs do no harm, and kafka-acls.sh adds some for --producer and --consumer", acls[l.implied[0]].Operation, len(l.implied)), "")
+			"such ACLs do no harm, and kafka-acls.sh adds some for --producer and --consumer",
+			acls[l.implied[0]].Operation, len(l.implied)), "")
 	}
 	slices.SortStableFunc(l.findings, func(a, b Finding) int { return a.Rule - b.Rule })
 	return l.findings
@@ -138,7 +145,8 @@ func (l *linter) checkACL(i int) {
 		if implied := operationsFromBits(b.Type, int32(affectedOperations(b))); len(implied) > 0 {
 			effect = "it allows only the implied " + implied[0].String()
 		}
-		l.report(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: %s", b.Type, b.Operation, effect), "one of "+formatOperations(acl.Operations(b.Type)))
+		l.report(OtherOperation, i, fmt.Sprintf("resources of type %s have no operation %s: %s",
+			b.Type, b.Operation, effect), "one of "+formatOperations(acl.Operations(b.Type)))
 	}
 	l.checkName(i)
 	l.checkPrincipal(i)
@@ -154,9 +162,11 @@ func (l *linter) checkName(i int) {
 		}
 	case star < 0 || b.Type == acl.Cluster:
 	case b.Kind == acl.Prefixed && b.Name == acl.AnyName:
-		l.report(NamePattern, i, `a prefix * is not a wildcard: it matches only names that begin with an asterisk`, "pattern LITERAL, name *")
+		l.report(NamePattern, i, `a prefix * is not a wildcard: it matches only names that begin with an asterisk`,
+			"pattern LITERAL, name *")
 	case b.Kind == acl.Literal && b.Name != acl.AnyName && star == len(b.Name)-1:
-		l.report(NamePattern, i, "an asterisk in a literal name is not a wildcard", fmt.Sprintf("pattern PREFIXED, name %q", b.Name[:star]))
+		l.report(NamePattern, i, "an asterisk in a literal name is not a wildcard",
+			fmt.Sprintf("pattern PREFIXED, name %q", b.Name[:star]))
 	case b.Name != acl.AnyName:
 		l.report(NamePattern, i, "an asterisk inside a name is not a wildcard", "")
 	}
@@ -168,9 +178,13 @@ func (l *linter) checkPrincipal(i int) {
 	kind, name, _ := acl.SplitPrincipal(b.Principal)
 	switch {
 	case kind != "User" && strings.EqualFold(strings.Trim(kind, quotes), "User"):
-		l.report(WhoPattern, i, "the principal type is case-sensitive and has no quotes: User, not "+kind, "User:"+strings.Trim(name, quotes))
+		l.report(WhoPattern, i, "the principal type is case-sensitive and has no quotes: User, not "+kind,
+			"User:"+strings.Trim(name, quotes))
 	case kind != "User":
-		l.report(WhoPattern, i, fmt.Sprintf("Kafka's principals have the type User: the type %s matches only with a custom principal builder", kind), "")
+		l.report(WhoPattern,
+			i, fmt.Sprintf(
+				"Kafka's principals have the type User: the type %s matches only with a custom principal builder", kind,
+			), "")
 	case name == "":
 		l.report(WhoPattern, i, "no client has an empty name", "")
 	case name != "*" && strings.Contains(name, "*"):
@@ -206,7 +220,8 @@ func (l *linter) checkHost(i int) {
 		if l.NoCIDRAdvice {
 			instead = ""
 		}
-		l.report(HostZone, i, "the zone is the index of the broker's interface, which may change after a restart", instead)
+		l.report(HostZone,
+			i, "the zone is the index of the broker's interface, which may change after a restart", instead)
 	case h.kind == anyHost || h.kind == exactHost:
 	case h.kind == cidrHost:
 		l.checkValidCIDR(i, h.prefix)
@@ -215,7 +230,8 @@ func (l *linter) checkHost(i int) {
 		if b.Permission == acl.Deny {
 			effect = "this DENY denies nothing"
 		}
-		l.report(RangeUnsupported, i, "CIDR hosts match nobody before Kafka 4.4: "+effect, exactHostsAdvice+` ("brokerlab acls expand" writes them)`)
+		l.report(RangeUnsupported, i, "CIDR hosts match nobody before Kafka 4.4: "+effect,
+			exactHostsAdvice+` ("brokerlab acls expand" writes them)`)
 	case acl.IsCIDR(b.Host):
 		l.checkInvalidCIDR(i)
 	default:
@@ -238,7 +254,8 @@ func (l *linter) cidrAdvice(ranges string) string {
 func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 	text := l.acls[i].Host
 	address, _, _ := strings.Cut(text, "/")
-	if a, err := netip.ParseAddr(address); err == nil && a.Is6() && strings.Contains(address, ".") && strings.HasPrefix(address, "::") && isV4Compatible(a) {
+	if a, err := netip.ParseAddr(address); err == nil && a.Is6() && strings.Contains(address, ".") &&
+		strings.HasPrefix(address, "::") && isV4Compatible(a) {
 		b := a.As16()
 		v4 := netip.AddrFrom4([4]byte(b[12:]))
 		bits := p.Bits()
@@ -249,7 +266,8 @@ func (l *linter) checkValidCIDR(i int, p netip.Prefix) {
 		if bits >= 0 {
 			instead = netip.PrefixFrom(v4, bits).Masked().String()
 		}
-		l.report(RangeV4Compat, i, "is an IPv6 range ("+p.String()+") and matches no IPv4 client", l.cidrAdvice(instead))
+		l.report(RangeV4Compat, i, "is an IPv6 range ("+p.String()+") and matches no IPv4 client",
+			l.cidrAdvice(instead))
 		return
 	}
 	if single, err := acl.ParseCIDR(address + singleAddressSuffix(address)); err == nil && single.Addr() != p.Addr() {
@@ -279,7 +297,10 @@ func (l *linter) checkInvalidCIDR(i int) {
 		if p, parseErr := netip.ParsePrefix(text); parseErr == nil && p.Bits() >= 96 {
 			instead = netip.PrefixFrom(a.Unmap(), p.Bits()-96).Masked().String()
 		}
-		l.report(RangeMapped, i, "is an IPv4-mapped range, which Kafka refuses: IPv4 clients always have IPv4 addresses", l.cidrAdvice(instead))
+		l.report(
+			RangeMapped, i, "is an IPv4-mapped range, which Kafka refuses: IPv4 clients always have IPv4 addresses",
+			l.cidrAdvice(instead),
+		)
 		return
 	}
 	instead := ""
@@ -313,17 +334,20 @@ func netmaskLength(mask netip.Addr) (bits int, ok bool) {
 func (l *linter) diagnoseHost(text string) (code Code, problem, instead string) {
 	trimmed := strings.TrimSpace(text)
 	if p, err := acl.ParseCIDR(trimmed + singleAddressSuffix(trimmed)); err == nil {
-		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints", l.suggestSpelling(p)
+		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints",
+			l.suggestSpelling(p)
 	}
 	if a, err := netip.ParseAddr(trimmed); err == nil {
 		normalized := a.Unmap().WithZone("")
-		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints", l.suggestSpelling(netip.PrefixFrom(normalized, normalized.BitLen()))
+		return HostSpelling, "never matches: exact hosts are compared with the text that Java prints",
+			l.suggestSpelling(netip.PrefixFrom(normalized, normalized.BitLen()))
 	}
 	if first, last, ok := strings.Cut(trimmed, "-"); ok {
 		a, errA := netip.ParseAddr(strings.TrimSpace(first))
 		b, errB := netip.ParseAddr(strings.TrimSpace(last))
 		if errA == nil && errB == nil && a.BitLen() == b.BitLen() && a.Compare(b) <= 0 {
-			return HostRange, "never matches: Kafka has no first-last form of hosts", l.cidrAdvice(formatPrefixes(Range{a, b}.Prefixes()))
+			return HostRange, "never matches: Kafka has no first-last form of hosts",
+				l.cidrAdvice(formatPrefixes(Range{a, b}.Prefixes()))
 		}
 	}
 	if p, ok := parseGlob(trimmed); ok {
@@ -332,7 +356,8 @@ func (l *linter) diagnoseHost(text string) (code Code, problem, instead string) 
 	if strings.Contains(text, "*") {
 		return HostPattern, "never matches: an asterisk is a wildcard only as the whole host", ""
 	}
-	return HostName, "never matches: a host is one address, not a list, and names are never resolved", "the addresses of that host"
+	return HostName, "never matches: a host is one address, not a list, and names are never resolved",
+		"the addresses of that host"
 }
 
 // suggestSpelling returns the spelling to recommend for the single address p. For IPv6 it also offers the /128 range,
@@ -435,12 +460,16 @@ func (l *linter) checkCovered(i int) {
 	case denied == effect:
 		l.report(Hidden, i, "has no effect: "+l.describe(denyIndex)+" overrides it", "nothing, or narrow the DENY")
 	case denied&ownOperation != 0:
-		remaining := slices.DeleteFunc(acl.CheckedOperations(b.Type), func(op acl.Operation) bool { return effect&^denied&(1<<op) == 0 })[0].String()
-		l.report(Cancelled, i, "allows only the implied "+remaining+": "+l.describe(denyIndex)+" overrides it", "allow "+remaining+" only, or narrow the DENY")
+		remaining := slices.DeleteFunc(acl.CheckedOperations(b.Type), func(op acl.Operation) bool {
+			return effect&^denied&(1<<op) == 0
+		})[0].String()
+		l.report(Cancelled, i, "allows only the implied "+remaining+": "+l.describe(denyIndex)+" overrides it",
+			"allow "+remaining+" only, or narrow the DENY")
 	case widerIndex >= 0 && l.isImplied(b):
 		l.implied = append(l.implied, i)
 	case widerIndex >= 0:
-		l.report(NoEffect, i, "has no effect of its own: "+l.describe(widerIndex)+" does the same", "nothing: remove it")
+		l.report(NoEffect, i, "has no effect of its own: "+l.describe(widerIndex)+" does the same",
+			"nothing: remove it")
 	}
 }
 
@@ -470,7 +499,8 @@ func (l *linter) areEquivalent(i, j int) bool {
 // indexed by operation code.
 func affectedOperations(b acl.Binding) (set uint32) {
 	for _, op := range acl.CheckedOperations(b.Type) {
-		if b.Permission == acl.Allow && slices.Contains(acl.ImpliedBy(op), b.Operation) || b.Permission == acl.Deny && (b.Operation == op || b.Operation == acl.All) {
+		if b.Permission == acl.Allow && slices.Contains(acl.ImpliedBy(op), b.Operation) ||
+			b.Permission == acl.Deny && (b.Operation == op || b.Operation == acl.All) {
 			set |= 1 << op
 		}
 	}
@@ -503,11 +533,16 @@ func (l *linter) checkHostGroups() {
 		if counts.exact > 1 && counts.wildcard == 0 && !l.NoCIDRAdvice {
 			if folded := foldHosts(g.hosts); len(folded) < len(g.hosts) {
 				ranges := slices.DeleteFunc(slices.Clone(folded), func(h string) bool { return !acl.IsCIDR(h) })
-				l.report(Foldable, firstIndex, fmt.Sprintf("the %d hosts of this ACL can be folded into %d", len(g.hosts), len(folded)), formatList(ranges))
+				l.report(Foldable, firstIndex, fmt.Sprintf("the %d hosts of this ACL can be folded into %d",
+					len(g.hosts), len(folded)), formatList(ranges))
 			}
 		}
 		if l.DualStack && counts.v4 > 0 && counts.v6 == 0 && counts.wildcard == 0 {
-			l.report(OneFamily, firstIndex, fmt.Sprintf("matches IPv4 clients only (hosts: %d), not the same clients over IPv6", counts.v4), "ACLs for their IPv6 addresses as well")
+			l.report(
+				OneFamily, firstIndex,
+				fmt.Sprintf("matches IPv4 clients only (hosts: %d), not the same clients over IPv6", counts.v4),
+				"ACLs for their IPv6 addresses as well",
+			)
 		}
 	}
 }

@@ -18,14 +18,16 @@ func lintTopicName(p acl.Pattern) (problem, instead string) {
 	illegal := strings.IndexFunc(p.Name, kafkaconfig.IllegalInTopic)
 	switch {
 	case illegal >= 0:
-		if trimmed := strings.Trim(strings.TrimSpace(p.Name), quotes); trimmed != "" && !strings.ContainsFunc(trimmed, kafkaconfig.IllegalInTopic) {
+		if trimmed := strings.Trim(strings.TrimSpace(p.Name), quotes); trimmed != "" &&
+			!strings.ContainsFunc(trimmed, kafkaconfig.IllegalInTopic) {
 			instead = fmt.Sprintf("name %q", trimmed)
 		} else if strings.Contains(p.Name, ",") {
 			instead = "one ACL for each topic"
 		}
 		return fmt.Sprintf("%s %+q: only ASCII letters, digits, '.', '_' and '-' are allowed", lead, p.Name), instead
 	case len(p.Name) > kafkaconfig.MaxTopicName:
-		return fmt.Sprintf("no topic name has %d characters: the maximum is %d", len(p.Name), kafkaconfig.MaxTopicName), ""
+		return fmt.Sprintf("no topic name has %d characters: the maximum is %d",
+			len(p.Name), kafkaconfig.MaxTopicName), ""
 	case p.Kind == acl.Literal && (p.Name == "." || p.Name == ".."):
 		return fmt.Sprintf("%s %q", lead, p.Name), ""
 	}

@@ -66,14 +66,16 @@ func MatrixWith(p *Policy, o MatrixOptions) ([]Cell, error) {
 		patterns := e.patternIndex.coveringPatterns(r.Type, r.Name)
 		principals := []string{o.Principal}
 		if o.Principal == "" {
-			principals = slices.Compact(slices.Sorted(slices.Values(append(e.patternIndex.principals(patterns), superUsers...))))
+			principals = slices.Compact(slices.Sorted(slices.Values(append(e.patternIndex.principals(patterns),
+				superUsers...))))
 		}
 		for _, principal := range principals {
 			results, err := e.evaluate(r, patterns, principal)
 			if err != nil || len(cells) > maxRows {
 				return nil, ErrTooMany
 			}
-			cells = appendCells(cells, r, principal, results, o.Principal != "" || len(patterns) > 0 && principal != SomebodyElse)
+			cells = appendCells(cells, r, principal, results, o.Principal != "" ||
+				len(patterns) > 0 && principal != SomebodyElse)
 		}
 	}
 	return cells, nil
@@ -87,7 +89,13 @@ func appendCells(cells []Cell, r Resource, principal string, results []classResu
 		if group[0].allowed == 0 && !includeDenied && !differs {
 			continue
 		}
-		c := Cell{Principal: principal, Resource: r, Ranges: mergeResultRanges(group), Witness: group[0].client, Allowed: operationsFromBits(r.Type, group[0].allowed)}
+		c := Cell{
+			Principal: principal,
+			Resource:  r,
+			Ranges:    mergeResultRanges(group),
+			Witness:   group[0].client,
+			Allowed:   operationsFromBits(r.Type, group[0].allowed),
+		}
 		if differs {
 			c.Before44 = groupIntoGrants(r.Type, group, classResult.allowedBefore44)
 		}

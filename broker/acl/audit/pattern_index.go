@@ -50,7 +50,8 @@ func (r Resource) includes(other Resource) bool {
 
 // compareWiderFirst orders resources so that each is directly followed by the resources that it includes.
 func compareWiderFirst(a, b Resource) int {
-	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.nameOrPrefix(), b.nameOrPrefix()), cmp.Compare(b.Others, a.Others))
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.nameOrPrefix(), b.nameOrPrefix()),
+		cmp.Compare(b.Others, a.Others))
 }
 
 // patternIndex records which patterns, principals and hosts occur in the ACLs of one or more policies. It ignores
@@ -63,7 +64,9 @@ type patternIndex struct {
 }
 
 func newPatternIndex(policies ...*Policy) *patternIndex {
-	x := &patternIndex{hostsByPattern: map[acl.Pattern]map[string][]parsedHost{}, prefixLengths: map[acl.ResourceType][]int{}}
+	x := &patternIndex{
+		hostsByPattern: map[acl.Pattern]map[string][]parsedHost{}, prefixLengths: map[acl.ResourceType][]int{},
+	}
 	lengths := map[acl.ResourceType]map[int]struct{}{}
 	for _, p := range policies {
 		for _, b := range p.Rules {
@@ -76,7 +79,8 @@ func newPatternIndex(policies ...*Policy) *patternIndex {
 					lengths[b.Type][len(b.Name)] = struct{}{}
 				}
 			}
-			x.hostsByPattern[b.Pattern][b.Principal] = append(x.hostsByPattern[b.Pattern][b.Principal], parseHost(b.Host))
+			x.hostsByPattern[b.Pattern][b.Principal] = append(x.hostsByPattern[b.Pattern][b.Principal],
+				parseHost(b.Host))
 		}
 	}
 	for t, set := range lengths {

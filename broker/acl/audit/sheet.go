@@ -71,7 +71,9 @@ func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 	patterns := s.distinguishingPatterns(r, s.patternIndex.coveringPatterns(r.Type, r.Name))
 	principals := s.patternIndex.principals(patterns)
 	widest := r.Others == acl.AnyName || r.Type == acl.Cluster || s.Name != ""
-	hasWildcard := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool { return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil })
+	hasWildcard := slices.ContainsFunc(patterns, func(pattern acl.Pattern) bool {
+		return s.patternIndex.hostsByPattern[pattern][acl.Everybody] != nil
+	})
 	needsFallbackRow := widest || hasWildcard || p.AllowEveryone
 	if widest {
 		principals = slices.AppendSeq(principals, maps.Keys(p.SuperUsers))
@@ -83,7 +85,9 @@ func (s *summarizer) rowPrincipals(p *Policy, r Resource) []string {
 		return nil
 	}
 	slices.Sort(principals)
-	return slices.DeleteFunc(slices.Compact(principals), func(principal string) bool { return principal == SomebodyElse && !needsFallbackRow })
+	return slices.DeleteFunc(slices.Compact(principals), func(principal string) bool {
+		return principal == SomebodyElse && !needsFallbackRow
+	})
 }
 
 // SheetsOf lays out sheets for the given resources. rows maps each principal to its resources, which may contain

@@ -22,8 +22,8 @@ type Summary struct {
 // Entry holds the permissions that a principal has on one or more resources of the same type.
 type Entry struct {
 	Principal string
-	// Resources are names, and prefixes where [Resource.Others] is set. A prefix stands for all matching names without a more
-	// specific entry, whether or not an ACL names them.
+	// Resources are names, and prefixes where [Resource.Others] is set. A prefix stands for all matching names without
+	// a more specific entry, whether or not an ACL names them.
 	Resources []Resource
 	// Grants omits the addresses that are allowed nothing. An entry without grants is an exception to a wider entry.
 	Grants []Grant
@@ -36,7 +36,12 @@ type Entry struct {
 // Summarize returns the same decisions as [MatrixWith] in compact form, with about one entry for each distinct set of
 // permissions of a principal.
 func Summarize(p *Policy, o MatrixOptions) (*Summary, error) {
-	s := summarizer{evaluator: newEvaluator(p, o), superUsers: p.SuperUsers, enclosing: map[string][]listedPrefix{}, entryIndex: map[entryKey]int{}}
+	s := summarizer{
+		evaluator:  newEvaluator(p, o),
+		superUsers: p.SuperUsers,
+		enclosing:  map[string][]listedPrefix{},
+		entryIndex: map[entryKey]int{},
+	}
 	resources := s.selectedResources()
 	slices.SortFunc(resources, compareWiderFirst)
 	s.allPrefixesPresent = s.hasResourceForEachPrefix(resources)
@@ -52,8 +57,12 @@ func Summarize(p *Policy, o MatrixOptions) (*Summary, error) {
 		}
 		return 0
 	}
-	slices.SortStableFunc(s.entries, func(a, b Entry) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Principal, b.Principal)) })
-	superUsers := slices.DeleteFunc(slices.Sorted(maps.Keys(p.SuperUsers)), func(principal string) bool { return o.Principal != "" && principal != o.Principal })
+	slices.SortStableFunc(s.entries, func(a, b Entry) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Principal, b.Principal))
+	})
+	superUsers := slices.DeleteFunc(slices.Sorted(maps.Keys(p.SuperUsers)), func(principal string) bool {
+		return o.Principal != "" && principal != o.Principal
+	})
 	return &Summary{SuperUsers: superUsers, Entries: s.entries}, nil
 }
 
@@ -128,7 +137,8 @@ func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) 
 		own.Kind = acl.Prefixed
 	}
 	_, hasWildcard := s.patternIndex.hostsByPattern[own][acl.Everybody]
-	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName || strings.HasPrefix(r.Name, acl.AnyName)
+	irregular := r.Type == acl.Cluster || r.Type == acl.User || r.Others == acl.AnyName ||
+		strings.HasPrefix(r.Name, acl.AnyName)
 	if hasWildcard || irregular || !s.allPrefixesPresent || s.Name != "" {
 		// Include the wildcard name even if it does not cover r, because the lookup finds its entries.
 		return append(slices.Clip(patterns), acl.Pattern{Type: r.Type, Name: acl.AnyName, Kind: acl.Literal})
@@ -139,7 +149,9 @@ func (s *summarizer) distinguishingPatterns(r Resource, patterns []acl.Pattern) 
 // addIfNeeded adds r to the principal's entries, unless the lookup gives the right permissions without it.
 // othersAllowed is true if [SomebodyElse] has some permission on r. The result reports the same for this principal.
 // Super users are skipped.
-func (s *summarizer) addIfNeeded(r Resource, patterns []acl.Pattern, principal string, othersAllowed bool) (allowed bool, err error) {
+func (s *summarizer) addIfNeeded(
+	r Resource, patterns []acl.Pattern, principal string, othersAllowed bool,
+) (allowed bool, err error) {
 	if _, super := s.superUsers[principal]; super {
 		return false, nil
 	}
@@ -155,7 +167,8 @@ func (s *summarizer) addIfNeeded(r Resource, patterns []acl.Pattern, principal s
 		enclosing = enclosing[:len(enclosing)-1]
 	}
 	s.enclosing[principal] = enclosing
-	if len(enclosing) > 0 && enclosing[len(enclosing)-1].permissionsKey == key.permissionsKey || len(enclosing) == 0 && !allowed && !othersAllowed {
+	if len(enclosing) > 0 && enclosing[len(enclosing)-1].permissionsKey == key.permissionsKey ||
+		len(enclosing) == 0 && !allowed && !othersAllowed {
 		return allowed, nil
 	}
 	if r.Others != "" {
@@ -173,7 +186,11 @@ func (s *summarizer) addIfNeeded(r Resource, patterns []acl.Pattern, principal s
 
 func newEntry(principal string, t acl.ResourceType, results []classResult) Entry {
 	allowsNothing := func(g Grant) bool { return len(g.Allowed) == 0 }
-	e := Entry{Principal: principal, Grants: slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedNow), allowsNothing), Differs: slices.ContainsFunc(results, classResult.differs)}
+	e := Entry{
+		Principal: principal,
+		Grants:    slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedNow), allowsNothing),
+		Differs:   slices.ContainsFunc(results, classResult.differs),
+	}
 	if e.Differs {
 		e.Before44 = slices.DeleteFunc(groupIntoGrants(t, results, classResult.allowedBefore44), allowsNothing)
 	}

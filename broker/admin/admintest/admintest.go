@@ -27,7 +27,8 @@ type Broker struct {
 	// Handle returns the response to a request. It runs on the goroutine of the request's connection. A nil response
 	// closes the connection.
 	Handle func(kmsg.Request) kmsg.Response
-	// MaxMetadataVersion is the highest level of metadata.version that it supports; 0 reports no features, as with ZooKeeper.
+	// MaxMetadataVersion is the highest level of metadata.version that it supports; 0 reports no features, as with
+	// ZooKeeper.
 	MaxMetadataVersion int16
 	// Down closes the broker's port immediately, so that the cluster advertises an unreachable broker.
 	Down bool
@@ -188,14 +189,18 @@ func (c *Cluster) respond(b *Broker, req kmsg.Request) kmsg.Response {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: k})
 		}
 		if b.MaxMetadataVersion != 0 {
-			resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: "metadata.version", MinVersion: 1, MaxVersion: b.MaxMetadataVersion}}
+			resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
+				{Name: "metadata.version", MinVersion: 1, MaxVersion: b.MaxMetadataVersion},
+			}
 		}
 		return resp
 	case *kmsg.MetadataRequest:
 		resp := req.ResponseKind().(*kmsg.MetadataResponse)
 		for i, b := range c.brokers {
 			addr := c.listeners[i].Addr().(*net.TCPAddr)
-			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: b.NodeID, Host: addr.IP.String(), Port: int32(addr.Port)})
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{
+				NodeID: b.NodeID, Host: addr.IP.String(), Port: int32(addr.Port),
+			})
 		}
 		return resp
 	}

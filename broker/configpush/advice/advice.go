@@ -51,7 +51,9 @@ type checker struct {
 }
 
 func (c *checker) addFinding(key, defaultValue, reason string, args ...any) {
-	c.findings = append(c.findings, Finding{Key: key, Value: c.values[key].Value, Default: defaultValue, Reason: fmt.Sprintf(reason, args...)})
+	c.findings = append(c.findings, Finding{
+		Key: key, Value: c.values[key].Value, Default: defaultValue, Reason: fmt.Sprintf(reason, args...),
+	})
 }
 
 // hasValue reports whether key was pushed with this value.
@@ -82,23 +84,28 @@ func (c *checker) exceeds(key, bound string) bool {
 func (c *checker) checkDurability() {
 	switch {
 	case c.hasValue("acks", "0"):
-		c.addFinding("acks", "all", "records are not acknowledged: the application never learns that a broker rejected or lost one")
+		c.addFinding("acks", "all",
+			"records are not acknowledged: the application never learns that a broker rejected or lost one")
 	case c.hasValue("acks", "1") && c.hasValue("enable.idempotence", "false"):
-		c.addFinding("acks", "all", "without idempotence, a leader failure loses unreplicated records and a retry can duplicate a record")
+		c.addFinding("acks", "all",
+			"without idempotence, a leader failure loses unreplicated records and a retry can duplicate a record")
 	case c.hasValue("acks", "1"):
-		c.addFinding("acks", "all", "a leader failure loses acknowledged records that were not yet replicated; idempotence requires acks=all")
+		c.addFinding("acks", "all",
+			"a leader failure loses acknowledged records that were not yet replicated; idempotence requires acks=all")
 	}
 	if c.hasValue("enable.idempotence", "false") {
 		c.addFinding("enable.idempotence", "true", "a retry after a lost response duplicates the record")
 	}
 	if c.hasValue("retries", "0") {
-		c.addFinding("retries", "2147483647", "every leader change fails requests that a retry would have saved; limit retries with delivery.timeout.ms instead")
+		c.addFinding("retries", "2147483647",
+			"every leader change fails requests that a retry would have saved; limit retries with delivery.timeout.ms instead")
 	}
 	if c.hasValue("check.crcs", "false") {
 		c.addFinding("check.crcs", "true", "records corrupted in transit or on disk reach the application")
 	}
 	if n, ok := c.intValue("transaction.timeout.ms"); ok && n > 900_000 {
-		c.addFinding("transaction.timeout.ms", "60000", "exceeds the brokers' default transaction.max.timeout.ms of 900000: unless that was raised, the producer does not start")
+		c.addFinding("transaction.timeout.ms", "60000",
+			"exceeds the brokers' default transaction.max.timeout.ms of 900000: unless that was raised, the producer does not start")
 	}
 }
 
@@ -122,16 +129,21 @@ func (c *checker) checkTimeouts() {
 	request, hasRequest := c.intValue("request.timeout.ms")
 	linger, _ := c.intValue("linger.ms")
 	if hasDelivery && hasRequest && delivery < request+linger {
-		c.addFinding("delivery.timeout.ms", "120000", "less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start", request+linger)
+		c.addFinding("delivery.timeout.ms", "120000",
+			"less than linger.ms + request.timeout.ms (%d): the Java producer refuses to start", request+linger)
 	}
 	if wait, hasWait := c.intValue("fetch.max.wait.ms"); hasWait && hasRequest && wait >= request {
-		c.addFinding("fetch.max.wait.ms", "500", "a fetch from an idle topic waits as long as the request timeout (%d ms), so it times out", request)
+		c.addFinding("fetch.max.wait.ms", "500",
+			"a fetch from an idle topic waits as long as the request timeout (%d ms), so it times out", request)
 	}
 	if c.exceeds("retry.backoff.ms", "retry.backoff.max.ms") {
-		c.addFinding("retry.backoff.ms", "100", "exceeds retry.backoff.max.ms (%s): retries have no exponential backoff", c.values["retry.backoff.max.ms"].Value)
+		c.addFinding("retry.backoff.ms",
+			"100", "exceeds retry.backoff.max.ms (%s): retries have no exponential backoff",
+			c.values["retry.backoff.max.ms"].Value)
 	}
 	if c.exceeds("batch.size", "buffer.memory") {
-		c.addFinding("batch.size", "16384", "a batch does not fit into buffer.memory (%s)", c.values["buffer.memory"].Value)
+		c.addFinding("batch.size", "16384",
+			"a batch does not fit into buffer.memory (%s)", c.values["buffer.memory"].Value)
 	}
 }
 
@@ -142,7 +154,8 @@ func (c *checker) checkPolling() {
 	session, hasSession := c.intValue("session.timeout.ms")
 	const minHeartbeats = 3
 	if ok && hasSession && heartbeat*minHeartbeats > session {
-		c.addFinding("heartbeat.interval.ms", "3000", "a session of %d ms allows fewer than three heartbeats: one late heartbeat can end it", session)
+		c.addFinding("heartbeat.interval.ms", "3000",
+			"a session of %d ms allows fewer than three heartbeats: one late heartbeat can end it", session)
 	}
 	limit, ok := c.intValue(interval)
 	records, hasRecords := c.intValue("max.poll.records")
@@ -153,9 +166,12 @@ func (c *checker) checkPolling() {
 	const minPerRecord = 20 * time.Millisecond
 	switch {
 	case c.options.Processing > perRecord:
-		c.addFinding(interval, "300000", "%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", records, c.options.Processing)
+		c.addFinding(interval, "300000",
+			"%d records at %v each take longer: the consumer is removed from its group, and its records are delivered again", records, c.options.Processing)
 	case c.options.Processing == 0 && perRecord < minPerRecord:
-		c.addFinding(interval, "300000", "leaves %v per record (max.poll.records is %d): a slower consumer is removed from its group", perRecord, records)
+		c.addFinding(interval, "300000",
+			"leaves %v per record (max.poll.records is %d): a slower consumer is removed from its group",
+			perRecord, records)
 	}
 }
 
@@ -163,18 +179,23 @@ func (c *checker) checkPolling() {
 func (c *checker) checkConnections() {
 	const brokerIdleMillis, minMetadataAgeMillis = 600_000, 10_000
 	if n, ok := c.intValue("connections.max.idle.ms"); ok && (n < 0 || n > brokerIdleMillis) {
-		c.addFinding("connections.max.idle.ms", "540000 (300000 for an admin client)", "brokers close idle connections after 600000 ms by default, so the broker closes the connection before the client does")
+		c.addFinding("connections.max.idle.ms", "540000 (300000 for an admin client)",
+			"brokers close idle connections after 600000 ms by default, so the broker closes the connection before the client does")
 	}
 	if n, ok := c.intValue("metadata.max.age.ms"); ok && n < minMetadataAgeMillis {
 		c.addFinding("metadata.max.age.ms", "300000", "each client refreshes all of its metadata every %d ms", n)
 	}
 	if c.hasValue("reconnect.backoff.ms", "0") {
-		c.addFinding("reconnect.backoff.ms", "50", "the client reconnects without a pause when it is refused or its broker is down")
+		c.addFinding("reconnect.backoff.ms", "50",
+			"the client reconnects without a pause when it is refused or its broker is down")
 	}
 	if c.exceeds("reconnect.backoff.ms", "reconnect.backoff.max.ms") {
-		c.addFinding("reconnect.backoff.ms", "50", "exceeds reconnect.backoff.max.ms (%s): reconnects have no exponential backoff", c.values["reconnect.backoff.max.ms"].Value)
+		c.addFinding("reconnect.backoff.ms", "50",
+			"exceeds reconnect.backoff.max.ms (%s): reconnects have no exponential backoff",
+			c.values["reconnect.backoff.max.ms"].Value)
 	}
 	if c.hasValue("client.id", "") {
-		c.addFinding("client.id", `""`, "quotas and logs cannot distinguish this client from others with the same user and address")
+		c.addFinding("client.id",
+			`""`, "quotas and logs cannot distinguish this client from others with the same user and address")
 	}
 }

@@ -89,7 +89,8 @@ func parseProperties(properties map[string]string) (*rules, error) {
 	if text, given := properties[SleepMillis]; given {
 		ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 		if err != nil || ms < 0 || ms > MaxSleepMillis {
-			errs = append(errs, fmt.Errorf("%s: invalid value %q (allowed: 0 to %d)", SleepMillis, text, MaxSleepMillis))
+			errs = append(errs, fmt.Errorf("%s: invalid value %q (allowed: 0 to %d)",
+				SleepMillis, text, MaxSleepMillis))
 		}
 		r.sleep = time.Duration(ms) * time.Millisecond
 	}

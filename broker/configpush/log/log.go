@@ -41,14 +41,19 @@ func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 		}
 	}
 	clientAttrs := []slog.Attr{
-		slog.String("principal", configpush.Printable(push.Principal)), slog.String("client_id", configpush.Printable(push.ClientID)),
-		slog.String("address", push.Address.String()), slog.String("listener", push.Listener), slog.String("protocol", push.Protocol),
-		slog.String("software", push.Software), slog.String("software_version", push.SoftwareVersion), slog.String("connection", push.ConnectionID),
+		slog.String("principal", configpush.Printable(push.Principal)),
+		slog.String("client_id", configpush.Printable(push.ClientID)),
+		slog.String("address", push.Address.String()), slog.String("listener", push.Listener),
+		slog.String("protocol", push.Protocol),
+		slog.String("software", push.Software), slog.String("software_version", push.SoftwareVersion),
+		slog.String("connection", push.ConnectionID),
 	}
 	p.log.LogAttrs(ctx, slog.LevelInfo, "a client pushed its configuration", append(clientAttrs,
-		slog.Int("configs", len(push.Entries)), slog.Int("not_default", nonDefault), slog.Int("redacted", redacted), slog.Int("bytes", push.Bytes))...)
+		slog.Int("configs", len(push.Entries)), slog.Int("not_default", nonDefault), slog.Int("redacted",
+			redacted), slog.Int("bytes", push.Bytes))...)
 	if p.log.Enabled(ctx, slog.LevelDebug) {
-		p.log.LogAttrs(ctx, slog.LevelDebug, "pushed client configuration", append(clientAttrs, slog.Any("configs", formatEntries(push.Entries)))...)
+		p.log.LogAttrs(ctx, slog.LevelDebug, "pushed client configuration",
+			append(clientAttrs, slog.Any("configs", formatEntries(push.Entries)))...)
 	}
 	return nil
 }

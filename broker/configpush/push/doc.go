@@ -1,29 +1,33 @@
 // Package push sends the configuration of a franz-go client to a broker (KIP-1324).
 //
-// A [Hook] belongs to one [kgo.Client]. On the first ready connection, after SASL, it sends ApiVersions again, because kgo does not
-// expose the first response. It then sends PushConfig if the broker lists it and is brokerlab's, or if Config.Key names the key.
-// The client's first call, and other connections that become ready meanwhile, wait for these two round trips. The client never pushes
-// again, not even after a failure. [Hook.Result] and Config.OnResult report the outcome and the time waited.
+// A [Hook] belongs to one [kgo.Client]. On the first ready connection, after SASL, it sends ApiVersions again, because
+// kgo does not expose the first response. It then sends PushConfig if the broker lists it and is brokerlab's, or if
+// Config.Key names the key. The client's first call, and other connections that become ready meanwhile, wait for these
+// two round trips. The client never pushes again, not even after a failure. [Hook.Result] and Config.OnResult report
+// the outcome and the time waited.
 //
 // # Failures
 //
-//   - With Config.Disable, nothing to push, or more than 10240 bytes of keys and values, no request is added. The last case logs a warning.
+//   - With Config.Disable, nothing to push, or more than 10240 bytes of keys and values, no request is added. The last
+//     case logs a warning.
 //   - If the broker returns an error, the client logs a warning and keeps using the connection.
-//   - After an invalid response, or none within Config.Timeout, the hook warns and closes the connection, and kgo opens a new one.
+//   - After an invalid response, or none within Config.Timeout, the hook warns and closes the connection, and kgo opens
+//     a new one.
 //   - The same happens, before any request, to a connection without deadlines, such as an SSH tunnel from a kgo.Dialer.
 //
-// A push can make one call fail. If the broker does not respond, and the SASL session expires before the timeout, kgo re-authenticates
-// on the closed connection. It does not retry Ping, Broker.Request or any call with RequestRetries(0). Keep Config.Timeout well below
-// connections.max.reauth.ms and token lifetimes.
+// A push can make one call fail. If the broker does not respond, and the SASL session expires before the timeout, kgo
+// re-authenticates on the closed connection. It does not retry Ping, Broker.Request or any call with RequestRetries(0).
+// Keep Config.Timeout well below connections.max.reauth.ms and token lifetimes.
 //
 // # Pushed configs
 //
-// Every client pushes the list "all". It adds "producer" if it has a producer option, a default topic or a transactional ID, "consumer"
-// if it consumes, and "admin" if it is neither. Config.AllowedKeys (config.push.allowed.keys) replaces these lists.
+// Every client pushes the list "all". It adds "producer" if it has a producer option, a default topic or a
+// transactional ID, "consumer" if it consumes, and "admin" if it is neither. Config.AllowedKeys
+// (config.push.allowed.keys) replaces these lists.
 //
-// Possible secrets are never pushed, even if listed, and a warning names the key. This covers passwords, class names, bootstrap.servers,
-// all sasl., ssl. and security. keys, and names or values that look like credentials. client.id, group.id and, if listed,
-// transactional.id are pushed unchanged, even if they name a person or business.
+// Possible secrets are never pushed, even if listed, and a warning names the key. This covers passwords, class names,
+// bootstrap.servers, all sasl., ssl. and security. keys, and names or values that look like credentials. client.id,
+// group.id and, if listed, transactional.id are pushed unchanged, even if they name a person or business.
 //
 //	NAME                                  TYPE    LIST     DEFAULT            KGO OPTION
 //	client.id                             string  all      kgo                ClientID
@@ -67,11 +71,12 @@
 //	enable.config.push                    boolean -        true               push.Config
 //	config.push.allowed.keys              list    -        -                  push.Config
 //
-// The defaults are kgo's, and can differ from the Java client's. A "-" is null or has no Kafka equivalent, and is not pushed. kgo does
-// not record which options were set, so an option that is set to its default is pushed as a default. Durations are rounded down to
-// milliseconds, and an unlimited number is 2147483647. max.poll.interval.ms is the rebalance timeout: kgo does not check how often it
-// is polled.
+// The defaults are kgo's, and can differ from the Java client's. A "-" is null or has no Kafka equivalent, and is not
+// pushed. kgo does not record which options were set, so an option that is set to its default is pushed as a default.
+// Durations are rounded down to milliseconds, and an unlimited number is 2147483647. max.poll.interval.ms is the
+// rebalance timeout: kgo does not check how often it is polled.
 //
-// These have no kgo option, or a function instead, and are not pushed: client.dns.lookup, metadata.recovery.strategy, the socket's
-// buffer sizes, the reconnect and retry backoffs, max.block.ms, partitioner.*, exclude.internal.topics and max.poll.records.
+// These have no kgo option, or a function instead, and are not pushed: client.dns.lookup, metadata.recovery.strategy,
+// the socket's buffer sizes, the reconnect and retry backoffs, max.block.ms, partitioner.*, exclude.internal.topics and
+// max.poll.records.
 package push

@@ -55,50 +55,110 @@ func options() []option {
 	return []option{
 		{"client.id", text, listAll, from(kgo.ClientID), "kgo", optionalString(kgo.ClientID)},
 		{"client.rack", text, listAll, from(kgo.Rack), "", rackValue},
-		{"connections.max.idle.ms", long, listAll, from(kgo.ConnIdleTimeout), "30000", millisValue(kgo.ConnIdleTimeout)},
+		{
+			"connections.max.idle.ms", long, listAll, from(kgo.ConnIdleTimeout), "30000",
+			millisValue(kgo.ConnIdleTimeout),
+		},
 		{"metadata.max.age.ms", long, listAll, from(kgo.MetadataMaxAge), "300000", millisValue(kgo.MetadataMaxAge)},
-		{"request.timeout.ms", integer, listAll, from(kgo.RequestTimeoutOverhead), "10000", millisValue(kgo.RequestTimeoutOverhead)},
-		{"socket.connection.setup.timeout.ms", long, listAll, from(kgo.DialTimeout), "10000", millisValue(kgo.DialTimeout)},
-		{"enable.metrics.push", boolean, listAll, from(kgo.DisableClientMetrics), "true", negatedBool(kgo.DisableClientMetrics)},
+		{
+			"request.timeout.ms", integer, listAll, from(kgo.RequestTimeoutOverhead), "10000",
+			millisValue(kgo.RequestTimeoutOverhead),
+		},
+		{
+			"socket.connection.setup.timeout.ms", long, listAll, from(kgo.DialTimeout), "10000",
+			millisValue(kgo.DialTimeout),
+		},
+		{
+			"enable.metrics.push", boolean, listAll, from(kgo.DisableClientMetrics), "true",
+			negatedBool(kgo.DisableClientMetrics),
+		},
 
 		{"acks", text, listProducer, from(kgo.RequiredAcks), "all", acksValue},
-		{"batch.size", integer, listProducer, from(kgo.ProducerBatchMaxBytes), "1000012", intValue(kgo.ProducerBatchMaxBytes)},
+		{
+			"batch.size", integer, listProducer, from(kgo.ProducerBatchMaxBytes), "1000012",
+			intValue(kgo.ProducerBatchMaxBytes),
+		},
 		{"buffer.memory", long, listProducer, from(kgo.MaxBufferedBytes), "", omitZero(intValue(kgo.MaxBufferedBytes))},
 		{"compression.type", text, listProducer, from(kgo.ProducerBatchCompression), "snappy", compressionType},
-		{"delivery.timeout.ms", integer, listProducer, from(kgo.RecordDeliveryTimeout), "", omitZero(millisValue(kgo.RecordDeliveryTimeout))},
-		{"enable.idempotence", boolean, listProducer, from(kgo.DisableIdempotentWrite), "true", negatedBool(kgo.DisableIdempotentWrite)},
+		{
+			"delivery.timeout.ms", integer, listProducer, from(kgo.RecordDeliveryTimeout), "",
+			omitZero(millisValue(kgo.RecordDeliveryTimeout)),
+		},
+		{
+			"enable.idempotence", boolean, listProducer, from(kgo.DisableIdempotentWrite), "true",
+			negatedBool(kgo.DisableIdempotentWrite),
+		},
 		{"linger.ms", long, listProducer, from(kgo.ProducerLinger), "10", millisValue(kgo.ProducerLinger)},
 		{
 			"max.in.flight.requests.per.connection", integer, listProducer,
 			from(kgo.MaxProduceRequestsInflightPerBroker, kgo.DisableIdempotentWrite), "5", maxInFlight,
 		},
-		{"max.request.size", integer, listProducer, from(kgo.BrokerMaxWriteBytes), "104857600", intValue(kgo.BrokerMaxWriteBytes)},
-		{"retries", integer, listProducer, from(kgo.RecordRetries), strconv.Itoa(math.MaxInt32), clampToInt32(intValue(kgo.RecordRetries))},
-		{"transaction.timeout.ms", integer, listProducer, from(kgo.TransactionTimeout), "40000", millisValue(kgo.TransactionTimeout)},
+		{
+			"max.request.size", integer, listProducer, from(kgo.BrokerMaxWriteBytes), "104857600",
+			intValue(kgo.BrokerMaxWriteBytes),
+		},
+		{
+			"retries", integer, listProducer, from(kgo.RecordRetries), strconv.Itoa(math.MaxInt32),
+			clampToInt32(intValue(kgo.RecordRetries)),
+		},
+		{
+			"transaction.timeout.ms", integer, listProducer, from(kgo.TransactionTimeout), "40000",
+			millisValue(kgo.TransactionTimeout),
+		},
 
-		{"allow.auto.create.topics", boolean, listConsumer, from(kgo.AllowAutoTopicCreation), "false", boolValue(kgo.AllowAutoTopicCreation)},
-		{"auto.commit.interval.ms", integer, listConsumer, from(kgo.AutoCommitInterval), "5000", millisValue(kgo.AutoCommitInterval)},
+		{
+			"allow.auto.create.topics", boolean, listConsumer, from(kgo.AllowAutoTopicCreation), "false",
+			boolValue(kgo.AllowAutoTopicCreation),
+		},
+		{
+			"auto.commit.interval.ms", integer, listConsumer, from(kgo.AutoCommitInterval), "5000",
+			millisValue(kgo.AutoCommitInterval),
+		},
 		{"auto.offset.reset", text, listConsumer, from(kgo.ConsumeResetOffset), "", offsetReset},
-		{"check.crcs", boolean, listConsumer, from(kgo.DisableFetchCRCValidation), "true", negatedBool(kgo.DisableFetchCRCValidation)},
-		{"enable.auto.commit", boolean, listConsumer, from(kgo.DisableAutoCommit), "true", onlyInGroup(negatedBool(kgo.DisableAutoCommit))},
+		{
+			"check.crcs", boolean, listConsumer, from(kgo.DisableFetchCRCValidation), "true",
+			negatedBool(kgo.DisableFetchCRCValidation),
+		},
+		{
+			"enable.auto.commit", boolean, listConsumer, from(kgo.DisableAutoCommit), "true",
+			onlyInGroup(negatedBool(kgo.DisableAutoCommit)),
+		},
 		{"fetch.max.bytes", integer, listConsumer, from(kgo.FetchMaxBytes), "52428800", intValue(kgo.FetchMaxBytes)},
 		{"fetch.max.wait.ms", integer, listConsumer, from(kgo.FetchMaxWait), "5000", millisValue(kgo.FetchMaxWait)},
 		{"fetch.min.bytes", integer, listConsumer, from(kgo.FetchMinBytes), "1", intValue(kgo.FetchMinBytes)},
 		{"group.id", text, listConsumer, from(kgo.ConsumerGroup, kgo.ShareGroup), "", groupID},
 		{"group.instance.id", text, listConsumer, from(kgo.InstanceID), "", optionalString(kgo.InstanceID)},
 		{"group.protocol", text, listConsumer, from(kgo.ServerSideBalancer), "classic", onlyInGroup(groupProtocol)},
-		{"heartbeat.interval.ms", integer, listConsumer, from(kgo.HeartbeatInterval), "3000", onlyInGroup(millisValue(kgo.HeartbeatInterval))},
+		{
+			"heartbeat.interval.ms", integer, listConsumer, from(kgo.HeartbeatInterval), "3000",
+			onlyInGroup(millisValue(kgo.HeartbeatInterval)),
+		},
 		{"isolation.level", text, listConsumer, from(kgo.FetchIsolationLevel), "read_uncommitted", isolationLevel},
-		{"max.partition.fetch.bytes", integer, listConsumer, from(kgo.FetchMaxPartitionBytes), "1048576", intValue(kgo.FetchMaxPartitionBytes)},
-		{"max.poll.interval.ms", integer, listConsumer, from(kgo.RebalanceTimeout), "60000", onlyInGroup(millisValue(kgo.RebalanceTimeout))},
-		{"session.timeout.ms", integer, listConsumer, from(kgo.SessionTimeout), "45000", onlyInGroup(millisValue(kgo.SessionTimeout))},
+		{
+			"max.partition.fetch.bytes", integer, listConsumer, from(kgo.FetchMaxPartitionBytes), "1048576",
+			intValue(kgo.FetchMaxPartitionBytes),
+		},
+		{
+			"max.poll.interval.ms", integer, listConsumer, from(kgo.RebalanceTimeout), "60000",
+			onlyInGroup(millisValue(kgo.RebalanceTimeout)),
+		},
+		{
+			"session.timeout.ms", integer, listConsumer, from(kgo.SessionTimeout), "45000",
+			onlyInGroup(millisValue(kgo.SessionTimeout)),
+		},
 
 		{"default.api.timeout.ms", integer, listAdmin, from(kgo.RetryTimeout), "30000", millisValue(kgo.RetryTimeout)},
 		{"retries", integer, listAdmin, from(kgo.RequestRetries), "20", clampToInt32(intValue(kgo.RequestRetries))},
 
-		{"partition.assignment.strategy", protocol.ConfigTypeList, listNone, from(kgo.Balancers), "cooperative-sticky", onlyInGroup(balancerNames)},
+		{
+			"partition.assignment.strategy", protocol.ConfigTypeList, listNone, from(kgo.Balancers),
+			"cooperative-sticky", onlyInGroup(balancerNames),
+		},
 		{"transactional.id", text, listNone, from(kgo.TransactionalID), "", optionalString(kgo.TransactionalID)},
-		{EnableKey, boolean, listNone, nil, "true", func(_ *kgo.Client, c *Config) (string, bool) { return strconv.FormatBool(!c.Disable), true }},
+		{
+			EnableKey, boolean, listNone, nil, "true",
+			func(_ *kgo.Client, c *Config) (string, bool) { return strconv.FormatBool(!c.Disable), true },
+		},
 		{AllowedKeysKey, protocol.ConfigTypeList, listNone, nil, "", func(_ *kgo.Client, c *Config) (string, bool) {
 			return strings.Join(c.AllowedKeys, ","), c.AllowedKeys != nil
 		}},
@@ -167,7 +227,9 @@ func collectEntries(cl *kgo.Client, c *Config) (entries []configpush.Entry, with
 		case configpush.SensitiveValue(value):
 			withheld = append(withheld, key)
 		default:
-			entries = append(entries, configpush.Entry{Key: key, Value: value, Type: typ, Default: value == o.defaultValue})
+			entries = append(entries, configpush.Entry{
+				Key: key, Value: value, Type: typ, Default: value == o.defaultValue,
+			})
 		}
 	}
 	if c.AllowedKeys != nil {

@@ -31,8 +31,9 @@ type Config struct {
 	// built-in lists, and an empty slice pushes nothing. Configs that have no franz-go option, or that may be secrets,
 	// are omitted.
 	AllowedKeys []string
-	// Key is the API key of PushConfig. With 0, the hook uses 95 and pushes only to brokerlab's brokers, because another broker may
-	// mean something else by that key. With any other value, 95 included, it pushes to every broker that lists the key.
+	// Key is the API key of PushConfig. With 0, the hook uses 95 and pushes only to brokerlab's brokers, because
+	// another broker may mean something else by that key. With any other value, 95 included, it pushes to every broker
+	// that lists the key.
 	Key int16
 	// Timeout limits the total time of the hook's requests on a connection. 0 means the client's
 	// RequestTimeoutOverhead.
@@ -153,7 +154,8 @@ func (h *Hook) OnNewClient(cl *kgo.Client) {
 		r.Outcome = Nothing
 	case r.Bytes > configpush.DefaultMaxBytes:
 		r.Outcome = TooLarge
-		logWarning(cl, "the configuration is too large to be pushed", "bytes", r.Bytes, "max", configpush.DefaultMaxBytes)
+		logWarning(cl, "the configuration is too large to be pushed",
+			"bytes", r.Bytes, "max", configpush.DefaultMaxBytes)
 	default:
 		h.mu.Lock()
 		h.result = r
@@ -217,14 +219,16 @@ func logResult(cl *kgo.Client, r *Result) {
 	broker := kgo.NodeName(r.Broker.NodeID)
 	switch r.Outcome {
 	case Accepted:
-		logAt(cl, kgo.LogLevelInfo, "the client's configuration was pushed", "broker", broker, "bytes", r.Bytes, "took", r.Took)
+		logAt(cl, kgo.LogLevelInfo, "the client's configuration was pushed", "broker", broker, "bytes", r.Bytes,
+			"took", r.Took)
 	case Refused:
 		logWarning(cl, "the broker refused the client's configuration", "broker", broker, "code", r.Code,
 			"message", configpush.Printable(r.Message), "bytes", r.Bytes, "took", r.Took)
 	case Failed:
 		logWarning(cl, "the client's configuration could not be pushed", "broker", broker, "err", r.Err, "took", r.Took)
 	default:
-		logAt(cl, kgo.LogLevelDebug, "the client's configuration is not pushed", "why", string(r.Outcome), "broker", broker, "took", r.Took)
+		logAt(cl, kgo.LogLevelDebug, "the client's configuration is not pushed", "why", string(r.Outcome), "broker",
+			broker, "took", r.Took)
 	}
 }
 

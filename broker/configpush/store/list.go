@@ -103,7 +103,8 @@ func scanClientRow(rows *sql.Rows, withEntries bool) (r clientRow, err error) {
 	var first, last int64
 	var c configpush.Configuration
 	var id, run int64
-	if scanErr := rows.Scan(&r.client.ID, &r.identity, &r.client.Principal, &r.client.ClientID, &address, &r.client.Listener, &r.client.Protocol,
+	if scanErr := rows.Scan(&r.client.ID, &r.identity, &r.client.Principal, &r.client.ClientID, &address,
+		&r.client.Listener, &r.client.Protocol,
 		&r.client.Software, &r.client.SoftwareVersion, &r.client.More, &id, &run, &c.ConnectionID, &first, &last, &c.Pushes, &c.Bytes, &text); scanErr != nil {
 		return clientRow{}, scanErr
 	}

@@ -52,7 +52,9 @@ func (p *Policy) Process(ctx context.Context, push *configpush.Push) error {
 func (p *Policy) ProcessAll(ctx context.Context, pushes []*configpush.Push) []error {
 	prepared := make([]preparedPush, len(pushes))
 	for i, push := range pushes {
-		prepared[i] = preparedPush{push, hashIdentity(push.Identity()), hashEntries(push.Entries), encodeEntries(push.Entries)}
+		prepared[i] = preparedPush{
+			push, hashIdentity(push.Identity()), hashEntries(push.Entries), encodeEntries(push.Entries),
+		}
 	}
 	errs := make([]error, len(pushes))
 	p.mu.Lock() // also covers reading the open connections, so that two pushes of one client are evaluated in sequence
@@ -163,7 +165,9 @@ func (p *Policy) storePush(ctx context.Context, tx *sql.Tx, prepared *preparedPu
 }
 
 // upsertClient finds or inserts the client row for a push's identity, and sets the time of its latest push to now.
-func (p *Policy) upsertClient(ctx context.Context, tx *sql.Tx, prepared *preparedPush, now int64) (id int64, isNew bool, err error) {
+func (p *Policy) upsertClient(
+	ctx context.Context, tx *sql.Tx, prepared *preparedPush, now int64,
+) (id int64, isNew bool, err error) {
 	err = p.stmt(ctx, tx, findClient).QueryRowContext(ctx, prepared.identity).Scan(&id)
 	switch {
 	case err == nil:
@@ -173,7 +177,8 @@ func (p *Policy) upsertClient(ctx context.Context, tx *sql.Tx, prepared *prepare
 		return 0, false, err
 	}
 	printable, push := configpush.Printable, prepared.push
-	result, err := p.stmt(ctx, tx, addClient).ExecContext(ctx, prepared.identity, printable(push.Principal), printable(push.ClientID), push.Address.String(), printable(push.Listener),
+	result, err := p.stmt(ctx, tx, addClient).ExecContext(ctx, prepared.identity, printable(push.Principal),
+		printable(push.ClientID), push.Address.String(), printable(push.Listener),
 		push.Protocol, printable(push.Software), printable(push.SoftwareVersion), now)
 	if err != nil {
 		return 0, false, err
@@ -183,7 +188,9 @@ func (p *Policy) upsertClient(ctx context.Context, tx *sql.Tx, prepared *prepare
 }
 
 // loadConfigurations returns a client's stored configurations, oldest first.
-func (p *Policy) loadConfigurations(ctx context.Context, tx *sql.Tx, client int64) (stored []storedConfiguration, err error) {
+func (p *Policy) loadConfigurations(
+	ctx context.Context, tx *sql.Tx, client int64,
+) (stored []storedConfiguration, err error) {
 	rows, err := p.stmt(ctx, tx, findConfigurations).QueryContext(ctx, p.run, client)
 	if err != nil {
 		return nil, err
@@ -202,10 +209,14 @@ func (p *Policy) loadConfigurations(ctx context.Context, tx *sql.Tx, client int6
 // upsertConfiguration inserts the pushed configuration, or updates the row of an equal one. It deletes the client's
 // superseded configurations, and the oldest ones above maxConfigurationsPerClient. It returns the ID of the push's row
 // and the IDs of the deleted rows.
-func (p *Policy) upsertConfiguration(ctx context.Context, tx *sql.Tx, client int64, stored []storedConfiguration, prepared *preparedPush) (id int64, deleted []int64, err error) {
+func (p *Policy) upsertConfiguration(
+	ctx context.Context, tx *sql.Tx, client int64, stored []storedConfiguration, prepared *preparedPush,
+) (id int64, deleted []int64, err error) {
 	push := prepared.push
 	now := push.Received.UnixMilli()
-	sameIndex := slices.IndexFunc(stored, func(config storedConfiguration) bool { return bytes.Equal(config.digest, prepared.digest) })
+	sameIndex := slices.IndexFunc(stored, func(config storedConfiguration) bool {
+		return bytes.Equal(config.digest, prepared.digest)
+	})
 	for configID := range p.superseded(stored, sameIndex, push) {
 		deleted = append(deleted, configID)
 	}
@@ -234,11 +245,13 @@ func (p *Policy) upsertConfiguration(ctx context.Context, tx *sql.Tx, client int
 	}
 	if sameIndex >= 0 {
 		config := &stored[sameIndex]
-		_, err = p.stmt(ctx, tx, recordRepeatedPush).ExecContext(ctx, config.shared || config.connectionID != push.ConnectionID, p.run, push.ConnectionID, push.Connected.UnixMilli(),
+		_, err = p.stmt(ctx, tx, recordRepeatedPush).ExecContext(ctx, config.shared ||
+			config.connectionID != push.ConnectionID, p.run, push.ConnectionID, push.Connected.UnixMilli(),
 			now, push.Bytes, prepared.encodedEntries, config.id)
 		return config.id, deleted, err
 	}
-	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, client, prepared.digest, p.run, push.ConnectionID, push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
+	result, err := p.stmt(ctx, tx, addConfiguration).ExecContext(ctx, client, prepared.digest, p.run, push.ConnectionID,
+		push.Connected.UnixMilli(), now, now, push.Bytes, prepared.encodedEntries)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -260,7 +273,9 @@ func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *c
 			switch {
 			case i == sameIndex:
 				continue
-			case slices.ContainsFunc(open, func(id string) bool { return id != push.ConnectionID && p.wasPushedBy(config.id, id) }):
+			case slices.ContainsFunc(open, func(id string) bool {
+				return id != push.ConnectionID && p.wasPushedBy(config.id, id)
+			}):
 				continue // another open connection pushed it
 			case !config.shared && config.connectionID == push.ConnectionID:
 				// It is superseded: the only connection that pushed it has now replaced it.
@@ -278,16 +293,21 @@ func (p *Policy) superseded(stored []storedConfiguration, sameIndex int, push *c
 // one of them, other than the push's own, has pushed none of the stored configurations. Such a connection may belong to
 // any client that pushed on another connection. If the push comes from a new client (see newClientWindow), connections
 // accepted after its own are attributed to that client.
-func (p *Policy) openConnectionsForPush(stored []storedConfiguration, push *configpush.Push) (open []string, hasUnattributed bool) {
+func (p *Policy) openConnectionsForPush(
+	stored []storedConfiguration, push *configpush.Push,
+) (open []string, hasUnattributed bool) {
 	if p.openConnections == nil {
 		return nil, false
 	}
-	isFirstPush := !slices.ContainsFunc(stored, func(config storedConfiguration) bool { return p.wasPushedBy(config.id, push.ConnectionID) })
+	isFirstPush := !slices.ContainsFunc(stored, func(config storedConfiguration) bool {
+		return p.wasPushedBy(config.id, push.ConnectionID)
+	})
 	isNewClient := isFirstPush && push.Received.Sub(push.Connected) < newClientWindow
 	identity := push.Identity()
 	for c := range p.openConnections(&identity) {
 		open = append(open, c.ConnectionID)
-		known := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored, func(config storedConfiguration) bool { return p.wasPushedBy(config.id, c.ConnectionID) })
+		known := c.ConnectionID == push.ConnectionID || slices.ContainsFunc(stored,
+			func(config storedConfiguration) bool { return p.wasPushedBy(config.id, c.ConnectionID) })
 		if !known && (!isNewClient || !c.Connected.After(push.Connected)) {
 			hasUnattributed = true
 		}
@@ -310,7 +330,9 @@ func (p *Policy) wasPushedBy(configuration int64, connection string) bool {
 func (p *Policy) addPusher(configuration int64, push *configpush.Push) (undo func()) {
 	set := p.pushers[configuration]
 	if set == nil {
-		p.pushers[configuration] = &pusherSet{connectionIDs: map[string]struct{}{push.ConnectionID: {}}, lastTick: p.tick}
+		p.pushers[configuration] = &pusherSet{
+			connectionIDs: map[string]struct{}{push.ConnectionID: {}}, lastTick: p.tick,
+		}
 		return func() { delete(p.pushers, configuration) }
 	}
 	const pruneThreshold = 64

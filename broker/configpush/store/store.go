@@ -65,9 +65,10 @@ type Policy struct {
 	statements map[statement]*sql.Stmt // prepared on writeDB; not modified after Configure
 
 	mu          sync.Mutex
-	clientCount int64                // number of rows in the table client
-	tick        int64                // time of the latest push in Unix milliseconds, adjusted to increase with every push
-	pushers     map[int64]*pusherSet // by configuration ID; covers only this broker run
+	clientCount int64 // number of rows in the table client
+	// time of the latest push in Unix milliseconds, adjusted to increase with every push
+	tick    int64
+	pushers map[int64]*pusherSet // by configuration ID; covers only this broker run
 }
 
 // pusherSet holds the connections that pushed one configuration.
@@ -181,7 +182,8 @@ func (p *Policy) openFile(dir string) error {
 func pragmas(file bool) string {
 	all := []string{"_pragma=busy_timeout(4000)", "_pragma=foreign_keys(1)", "_pragma=trusted_schema(0)"}
 	if file {
-		all = append(all, "_pragma=journal_mode(WAL)", "_pragma=synchronous(NORMAL)", "_pragma=journal_size_limit(16777216)")
+		all = append(all, "_pragma=journal_mode(WAL)",
+			"_pragma=synchronous(NORMAL)", "_pragma=journal_size_limit(16777216)")
 	}
 	return strings.Join(all, "&")
 }
@@ -214,7 +216,8 @@ CREATE TABLE configuration (
 );
 ` + view
 
-// view has a row for each pushed key. It avoids the operator ->>: SQLite before 3.38 cannot open a database that uses it.
+// view has a row for each pushed key. It avoids the operator ->>: SQLite before 3.38 cannot open a database that uses
+// it.
 const view = `CREATE VIEW pushed AS
 	SELECT c.principal, c.client_id, c.address, c.listener, c.protocol, c.software, c.software_version,
 		datetime(f.last / 1000, 'unixepoch') AS pushed_at,
@@ -229,7 +232,10 @@ const view = `CREATE VIEW pushed AS
 func (p *Policy) initDatabase() error {
 	ctx := context.Background()
 	fail := func(err error) error {
-		return fmt.Errorf("cannot use the client configuration store %s (move the file away to start with an empty store): %w", p.location, err)
+		return fmt.Errorf(
+			"cannot use the client configuration store %s (move the file away to start with an empty store): %w",
+			p.location, err,
+		)
 	}
 	var version int
 	if err := p.writeDB.QueryRowContext(ctx, "PRAGMA user_version").Scan(&version); err != nil {
@@ -237,7 +243,8 @@ func (p *Policy) initDatabase() error {
 	}
 	switch {
 	case version > schemaVersion:
-		return fail(fmt.Errorf("schema version %d is from a newer release; this release supports version %d", version, schemaVersion))
+		return fail(fmt.Errorf("schema version %d is from a newer release; this release supports version %d",
+			version, schemaVersion))
 	case version == 0:
 		if err := p.inTransaction(ctx, func(tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, schema+fmt.Sprintf("PRAGMA user_version = %d;", schemaVersion))
@@ -287,7 +294,8 @@ func (p *Policy) checkIntegrity(ctx context.Context) error {
 	var result string
 	switch err := p.writeDB.QueryRowContext(ctx, "PRAGMA quick_check(1)").Scan(&result); {
 	case ctx.Err() != nil:
-		p.log.Warn("integrity check of the client configuration store timed out; continuing without it", slog.String("file", p.location), slog.Duration("timeout", integrityCheckTimeout))
+		p.log.Warn("integrity check of the client configuration store timed out; continuing without it",
+			slog.String("file", p.location), slog.Duration("timeout", integrityCheckTimeout))
 		return nil
 	case err != nil:
 		return fmt.Errorf("check integrity: %w", err)
@@ -301,8 +309,10 @@ func (p *Policy) checkIntegrity(ctx context.Context) error {
 func (p *Policy) explainCorruption(err error) error {
 	var e *sqlite.Error
 	const primaryCodeMask = 0xff
-	if errors.As(err, &e) && (e.Code()&primaryCodeMask == codes.SQLITE_CORRUPT || e.Code()&primaryCodeMask == codes.SQLITE_NOTADB) {
-		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w", p.location, err)
+	if errors.As(err, &e) && (e.Code()&primaryCodeMask == codes.SQLITE_CORRUPT ||
+		e.Code()&primaryCodeMask == codes.SQLITE_NOTADB) {
+		return fmt.Errorf("%s is damaged; pushes fail until you move it away and restart the broker: %w",
+			p.location, err)
 	}
 	return err
 }

@@ -18,8 +18,10 @@ func produce() forwardHooks[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 		topicFields: []string{"Topics.Topic", "Topics.TopicID"},
 		authorize: func(c *call, req *kmsg.ProduceRequest) bool {
 			c.noResponse = req.Acks == 0
-			if hasTransactionalBatch(req) && (req.TransactionID == nil || !c.isAuthorized(acl.Write, acl.TransactionalID, *req.TransactionID)) {
-				c.partialErrors = append(c.partialErrors, errorResponse(req, kerr.TransactionalIDAuthorizationFailed.Code, ""))
+			if hasTransactionalBatch(req) &&
+				(req.TransactionID == nil || !c.isAuthorized(acl.Write, acl.TransactionalID, *req.TransactionID)) {
+				c.partialErrors = append(c.partialErrors,
+					errorResponse(req, kerr.TransactionalIDAuthorizationFailed.Code, ""))
 				c.respond(emptyResponse(req))
 				return false
 			}
@@ -49,7 +51,8 @@ func hasTransactionalBatch(req *kmsg.ProduceRequest) bool {
 	const attributesOffset, transactionalBit = 21, 1 << 4
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			if records := req.Topics[i].Partitions[j].Records; len(records) > attributesOffset+1 && records[attributesOffset+1]&transactionalBit != 0 {
+			if records := req.Topics[i].Partitions[j].Records; len(records) > attributesOffset+1 &&
+				records[attributesOffset+1]&transactionalBit != 0 {
 				return true
 			}
 		}

@@ -14,10 +14,11 @@ import (
 //
 // Versions: 4-18.
 // Needs: READ on each TOPIC; CLUSTER_ACTION on CLUSTER for a follower.
-// Quota: consumer_byte_rate, on the size of the response and the partial batches that Kafka would add; none for a follower.
-// Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL changes.
-// The session ID is always 0, so clients send full requests. A response holds at most 8 MiB, less when many are in flight,
-// and one batch while clients leave much data unread. A lagging consumer with a quota gets up to 64 MiB.
+// Quota: consumer_byte_rate, on the size of the response and the partial batches that Kafka would add; none for a
+// follower.
+// Differs from Kafka: there are no fetch sessions, because an incremental Fetch names no topic and would miss ACL
+// changes. The session ID is always 0, so clients send full requests. A response holds at most 8 MiB, less when many
+// are in flight, and one batch while clients leave much data unread. A lagging consumer with a quota gets up to 64 MiB.
 func fetch() forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 	return forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse]{
 		topicFields: []string{"Topics.Topic", "Topics.TopicID", "ForgottenTopics.Topic", "ForgottenTopics.TopicID"},
@@ -30,7 +31,8 @@ func fetch() forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 				return c.authorize(req, permission{acl.Read, acl.Topic, "Topics"})
 			}
 			if !c.isAuthorized(acl.ClusterAction, acl.Cluster, acl.ClusterName) {
-				c.partialErrors = append(c.partialErrors, partialErrorResponse(req, kerr.TopicAuthorizationFailed.Code, ""))
+				c.partialErrors = append(c.partialErrors,
+					partialErrorResponse(req, kerr.TopicAuthorizationFailed.Code, ""))
 				c.respond(emptyResponse(req))
 				return false
 			}

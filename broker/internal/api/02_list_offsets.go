@@ -12,5 +12,7 @@ import (
 // Needs: DESCRIBE on each TOPIC.
 // Differs from Kafka: nothing known.
 func listOffsets() forwardHooks[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse] {
-	return forwardHooks[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse]{permissions: []permission{{acl.Describe, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"}}
+	return forwardHooks[*kmsg.ListOffsetsRequest, *kmsg.ListOffsetsResponse]{
+		permissions: []permission{{acl.Describe, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"},
+	}
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// describeMetadata returns the brokers, the controller and the topics. It first creates missing topics if that is allowed.
+// describeMetadata returns the brokers, the controller and the topics. It first creates missing topics if that is
+// allowed.
 //
 // Versions: 0-13.
 // Needs: DESCRIBE on each TOPIC; to create a missing one, CREATE on CLUSTER or TOPIC.
 // Differs from Kafka: an auto-created topic is already in the first response, where Kafka returns
-// UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only after a client requests them, and stay
-// empty.
+// UNKNOWN_TOPIC_OR_PARTITION. Internal topics such as __consumer_offsets exist only after a client requests them, and
+// stay empty.
 func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 	version := req.Version
 	if err := normalizeMetadataTopics(req); err != nil {
@@ -85,7 +86,9 @@ func normalizeMetadataTopics(req *kmsg.MetadataRequest) *kerr.Error {
 	}
 	switch {
 	case ids > 0:
-		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID == zeroID })
+		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
+			return t.TopicID == zeroID
+		})
 		for i := range req.Topics {
 			req.Topics[i].Topic = nil
 		}
@@ -121,8 +124,10 @@ func (c *call) authorizeMetadataTopics(req *kmsg.MetadataRequest, resp *kmsg.Met
 				refused.Topic = t.Topic
 			}
 			t = refused
-		case autoCreate && (t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.ErrorCode == kerr.InvalidTopicException.Code):
-			if !c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) && !c.isAuthorized(acl.Create, acl.Topic, *t.Topic) {
+		case autoCreate && (t.ErrorCode == kerr.UnknownTopicOrPartition.Code ||
+			t.ErrorCode == kerr.InvalidTopicException.Code):
+			if !c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) &&
+				!c.isAuthorized(acl.Create, acl.Topic, *t.Topic) {
 				t.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			}
 		}
@@ -146,12 +151,14 @@ func (c *call) respondMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 	resp.AuthorizedOperations = c.authorizedClusterOperations(req.IncludeClusterAuthorizedOperations)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code && kafkaconfig.CheckTopicName(*t.Topic) != "" {
+		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code &&
+			kafkaconfig.CheckTopicName(*t.Topic) != "" {
 			t.ErrorCode = kerr.InvalidTopicException.Code
 		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
-			p.Leader, p.ErrorCode = brokers.advertisedLeader(p.Leader, p.ErrorCode, req.Version >= firstVersionWithListenerNotFound)
+			p.Leader, p.ErrorCode = brokers.advertisedLeader(p.Leader, p.ErrorCode,
+				req.Version >= firstVersionWithListenerNotFound)
 			p.OfflineReplicas = brokers.offlineReplicas(p.Replicas, p.OfflineReplicas)
 		}
 		t.AuthorizedOperations = operationsOmitted
@@ -168,7 +175,8 @@ func (c *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 	var missing []string
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
-		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code || engine.IsInternalTopic(*t.Topic) && c.server.opts.Engine.IsKafka() {
+		if t.Topic == nil || t.ErrorCode != kerr.UnknownTopicOrPartition.Code ||
+			engine.IsInternalTopic(*t.Topic) && c.server.opts.Engine.IsKafka() {
 			continue
 		}
 		if kafkaconfig.CheckTopicName(*t.Topic) == "" && !c.server.isHidden(*t.Topic) {
@@ -196,9 +204,11 @@ func (c *call) autoCreateTopics(names []string) {
 	for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
 		switch err := kerr.ErrorForCode(t.ErrorCode); t.ErrorCode {
 		case 0:
-			opts.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)), slog.String("connection", c.conn.ID()))
+			opts.Log.Info("created topic", slog.String("topic", t.Topic), slog.Int("partitions", int(t.NumPartitions)),
+				slog.String("connection", c.conn.ID()))
 			if engine.IsInternalTopic(t.Topic) {
-				opts.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics", slog.String("topic", t.Topic))
+				opts.Log.Warn("this internal topic stays empty: offsets and transactions are not stored in topics",
+					slog.String("topic", t.Topic))
 			}
 		case kerr.TopicAlreadyExists.Code:
 		default:

@@ -12,5 +12,8 @@ import (
 // Needs: READ on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
 func offsetCommit() forwardHooks[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse] {
-	return forwardHooks[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse]{permissions: []permission{{acl.Read, acl.Group, "Group"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic", "Topics.TopicID"}}
+	return forwardHooks[*kmsg.OffsetCommitRequest, *kmsg.OffsetCommitResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "Group"}, {acl.Read, acl.Topic, "Topics"}},
+		topicFields: []string{"Topics.Topic", "Topics.TopicID"},
+	}
 }

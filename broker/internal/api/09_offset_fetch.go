@@ -20,7 +20,8 @@ func offsetFetch() forwardHooks[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchRespo
 		topicFields: []string{"Topics.Topic", "Groups.Topics.Topic", "Groups.Topics.TopicID"},
 		authorize: func(c *call, req *kmsg.OffsetFetchRequest) bool {
 			if req.Version < firstBatchedOffsetFetchVersion {
-				return c.authorize(req, permission{acl.Describe, acl.Group, "Group"}, permission{acl.Describe, acl.Topic, "Topics"})
+				return c.authorize(req, permission{acl.Describe, acl.Group, "Group"},
+					permission{acl.Describe, acl.Topic, "Topics"})
 			}
 			// The engine responds only to the first entry of a duplicate group, so the others are removed.
 			seen := map[string]bool{}
@@ -54,7 +55,9 @@ func offsetFetch() forwardHooks[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchRespo
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
 				if wantsAllTopics[g.Group] {
-					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return c.shouldOmitOffsets(&t) })
+					g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool {
+						return c.shouldOmitOffsets(&t)
+					})
 				}
 				g.Topics = append(g.Topics, c.deniedOffsets[g.Group]...)
 			}

@@ -26,17 +26,20 @@ const typicalDescribedRowSize = 320
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, or
-// a cursor that is invalid or predates a restart. ErrorMessage gives the cause.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range,
+// or a cursor that is invalid or predates a restart. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
-func describeConnections(ctx context.Context, c *call, req *protocol.DescribeConnectionsRequest) (*protocol.DescribeConnectionsResponse, error) {
+func describeConnections(
+	ctx context.Context, c *call, req *protocol.DescribeConnectionsRequest,
+) (*protocol.DescribeConnectionsResponse, error) {
 	resp := protocol.NewPtrDescribeConnectionsResponse()
 	resp.NodeID = c.server.opts.NodeID
 	refuse := func(message string) (*protocol.DescribeConnectionsResponse, error) {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &message
 		return resp, nil
 	}
-	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
+	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
+		req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	if errMsg != "" {
 		return refuse(errMsg)
 	}
@@ -137,7 +140,9 @@ func describedConnectionRow(conn *network.Conn, now time.Time) protocol.Describe
 		}
 	}
 	if id != nil && id.Mechanism != "" {
-		row.SASL = &protocol.DescribeConnectionsResponseSASL{Mechanism: id.Mechanism, AuthenticatedSince: id.AuthenticatedAt.UnixMilli()}
+		row.SASL = &protocol.DescribeConnectionsResponseSASL{
+			Mechanism: id.Mechanism, AuthenticatedSince: id.AuthenticatedAt.UnixMilli(),
+		}
 	}
 	return row
 }
@@ -174,7 +179,9 @@ func connectionState(conn *network.Conn) string {
 
 // addKernelSockets adds the kernel's socket details to the connections in resp. If it cannot, resp.KernelWhy gives the
 // reason.
-func (c *call) addKernelSockets(ctx context.Context, req *protocol.DescribeConnectionsRequest, resp *protocol.DescribeConnectionsResponse) {
+func (c *call) addKernelSockets(
+	ctx context.Context, req *protocol.DescribeConnectionsRequest, resp *protocol.DescribeConnectionsResponse,
+) {
 	resp.KernelSource = kernelOff
 	switch {
 	case c.server.opts.Kernel == nil:

@@ -30,10 +30,12 @@ type Kernel interface {
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; UNKNOWN_SERVER_ERROR if the kernel's counts cannot be read. ErrorMessage gives the
-// cause, and the broker's own counts are still returned.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; UNKNOWN_SERVER_ERROR if the kernel's counts cannot be read. ErrorMessage gives
+// the cause, and the broker's own counts are still returned.
 // Differs from Kafka: Kafka has no such API.
-func describeKernel(ctx context.Context, c *call, req *protocol.DescribeKernelRequest) (*protocol.DescribeKernelResponse, error) {
+func describeKernel(
+	ctx context.Context, c *call, req *protocol.DescribeKernelRequest,
+) (*protocol.DescribeKernelResponse, error) {
 	resp := protocol.NewPtrDescribeKernelResponse()
 	resp.Mode, resp.Exactness, resp.Why = kernelOff, "unavailable", "kernel accounting is off"
 	if c.server.opts.Kernel != nil {
@@ -49,7 +51,9 @@ func describeKernel(ctx context.Context, c *call, req *protocol.DescribeKernelRe
 	resp.NodeID = c.server.opts.NodeID
 	c.server.addBrokerCounts(resp)
 	if listener := upperOrNil(req.ListenerFilter); listener != nil {
-		resp.Ports = slices.DeleteFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool { return p.ListenerName != *listener })
+		resp.Ports = slices.DeleteFunc(resp.Ports, func(p protocol.DescribeKernelResponsePort) bool {
+			return p.ListenerName != *listener
+		})
 	}
 	if !req.Sources {
 		for i := range resp.Ports {
@@ -76,7 +80,8 @@ func (s *Server) addBrokerCounts(resp *protocol.DescribeKernelResponse) {
 		p := &resp.Ports[i]
 		p.ListenerName, p.Address = count.Listener.Name, address
 		p.Broker = &protocol.DescribeKernelResponseBroker{
-			Listed: count.Established, Handshaking: count.Handshaking, Held: count.Held + count.Throttled, Queued: count.Queued, Accepted: count.Accepted,
+			Listed: count.Established, Handshaking: count.Handshaking, Held: count.Held + count.Throttled,
+			Queued: count.Queued, Accepted: count.Accepted,
 		}
 		for _, closed := range count.Closed {
 			p.Broker.Closed += closed

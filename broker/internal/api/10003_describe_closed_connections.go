@@ -12,20 +12,21 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// describeClosedConnections returns recently closed connections with their close reasons. The history is bounded, so there
-// is no paging.
+// describeClosedConnections returns recently closed connections with their close reasons. The history is bounded, so
+// there is no paging.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, an
-// unknown reason or a negative sequence number. ErrorMessage gives the cause.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range,
+// an unknown reason or a negative sequence number. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeClosedConnections(
 	_ context.Context, c *call, req *protocol.DescribeClosedConnectionsRequest,
 ) (*protocol.DescribeClosedConnectionsResponse, error) {
 	resp := protocol.NewPtrDescribeClosedConnectionsResponse()
 	resp.NodeID = c.server.opts.NodeID
-	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
+	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
+		req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	closeReason := ""
 	if req.ReasonFilter != nil && errMsg == "" {
 		closeReason = strings.ToLower(*req.ReasonFilter)

@@ -42,10 +42,12 @@ const perIPOverrides = "max.connections.per.ip.overrides"
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, or
-// a negative number of addresses. ErrorMessage gives the cause.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range,
+// or a negative number of addresses. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
-func describeLimits(ctx context.Context, c *call, req *protocol.DescribeLimitsRequest) (*protocol.DescribeLimitsResponse, error) {
+func describeLimits(
+	ctx context.Context, c *call, req *protocol.DescribeLimitsRequest,
+) (*protocol.DescribeLimitsResponse, error) {
 	resp := protocol.NewPtrDescribeLimitsResponse()
 	resp.NodeID, resp.Time = c.server.opts.NodeID, time.Now().UnixMilli()
 	f, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
@@ -95,7 +97,8 @@ func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeL
 		if !ok {
 			listenerConfig = quota.ListenerConfig{MaxConnections: quota.Unlimited, CreationRate: quota.Unlimited}
 		}
-		rows = append(rows, d.limitRow(quota.ListenerMaxConnections, l.Name, listenerConfig.MaxConnections, float64(l.Connections)),
+		rows = append(rows,
+			d.limitRow(quota.ListenerMaxConnections, l.Name, listenerConfig.MaxConnections, float64(l.Connections)),
 			d.limitRow(quota.ListenerConnectionRate, l.Name, listenerConfig.CreationRate, l.CreationRate))
 	}
 	rate := d.limitRow(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.maxIPRate)
@@ -103,7 +106,9 @@ func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeL
 	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "", config.MaxPerIP, float64(d.maxIPConnections)), rate)
 }
 
-func (d *limitsDescriber) limitRow(l quota.Limit, listener string, value int, inUse float64) protocol.DescribeLimitsResponseLimit {
+func (d *limitsDescriber) limitRow(
+	l quota.Limit, listener string, value int, inUse float64,
+) protocol.DescribeLimitsResponseLimit {
 	row := protocol.DescribeLimitsResponseLimit{
 		Name: l.String(), ListenerName: listener, Unit: limitUnit(l), Scope: limitScope(l), Value: int64(value),
 		InUse: inUse, CountedBy: protocol.CountedByBroker, Exactness: protocol.ExactnessExact,
@@ -177,7 +182,9 @@ func quotaSource(set bool) (source, config string) {
 	return protocol.SourceDefault, ""
 }
 
-func (d *limitsDescriber) listenerRows(ctx context.Context, listenerFilter *string) []protocol.DescribeLimitsResponseListener {
+func (d *limitsDescriber) listenerRows(
+	ctx context.Context, listenerFilter *string,
+) []protocol.DescribeLimitsResponseListener {
 	var rows []protocol.DescribeLimitsResponseListener
 	// at most once, because it lists every socket
 	kernel := sync.OnceValue(func() map[string]*protocol.DescribeKernelResponsePort { return d.kernelPorts(ctx) })
@@ -189,12 +196,14 @@ func (d *limitsDescriber) listenerRows(ctx context.Context, listenerFilter *stri
 		}
 		row := protocol.DescribeLimitsResponseListener{
 			ListenerName: l.Name, TLS: l.TLS, Protected: l.Protected, Connections: int64(l.Connections),
-			Blocked: l.Blocked.Mean, BlockedOneMinute: l.Blocked.OneMinute, BlockedFiveMinutes: l.Blocked.FiveMinute, BlockedFifteenMinutes: l.Blocked.FifteenMinute,
-			Next: d.forecastNext(l),
+			Blocked: l.Blocked.Mean, BlockedOneMinute: l.Blocked.OneMinute, BlockedFiveMinutes: l.Blocked.FiveMinute,
+			BlockedFifteenMinutes: l.Blocked.FifteenMinute,
+			Next:                  d.forecastNext(l),
 		}
 		if waiter := l.Waiting; waiter != nil {
 			row.Held = &protocol.DescribeLimitsResponseHeld{
-				Address: network.JavaAddr(waiter.Addr), Since: waiter.Since.UnixMilli(), WaitsFor: limitName(waiter.Limit), Scope: limitScope(waiter.Limit),
+				Address: network.JavaAddr(waiter.Addr), Since: waiter.Since.UnixMilli(),
+				WaitsFor: limitName(waiter.Limit), Scope: limitScope(waiter.Limit),
 				DelayMillis: waiter.Delay.Milliseconds(),
 			}
 		}
@@ -228,8 +237,12 @@ func (d *limitsDescriber) kernelPorts(ctx context.Context) map[string]*protocol.
 
 // acceptQueue describes a listener's accept queue. It reads the length from the listening socket, which needs no
 // privileges, and falls back to kernelPort. Only kernel accounting counts overflows; kernelPort is nil if it is off.
-func (d *limitsDescriber) acceptQueue(listener string, kernelPort *protocol.DescribeKernelResponsePort) protocol.DescribeLimitsResponseQueue {
-	row := protocol.DescribeLimitsResponseQueue{Overflows: -1, CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessExact}
+func (d *limitsDescriber) acceptQueue(
+	listener string, kernelPort *protocol.DescribeKernelResponsePort,
+) protocol.DescribeLimitsResponseQueue {
+	row := protocol.DescribeLimitsResponseQueue{
+		Overflows: -1, CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessExact,
+	}
 	queue, err := d.server.opts.AcceptQueue(listener)
 	row.Length, row.Backlog = queue.Length, queue.Backlog
 	if kernelPort != nil {
@@ -268,11 +281,13 @@ func (d *limitsDescriber) forecastNext(l *quota.ListenerState) protocol.Describe
 	switch {
 	case forecast.Slot != quota.None:
 		return protocol.DescribeLimitsResponseNext{
-			Outcome: protocol.NextWaitsForSlot, Limit: forecast.Slot.String(), Scope: limitScope(forecast.Slot), Millis: forecast.Delay.Milliseconds(),
+			Outcome: protocol.NextWaitsForSlot, Limit: forecast.Slot.String(), Scope: limitScope(forecast.Slot),
+			Millis: forecast.Delay.Milliseconds(),
 		}
 	case forecast.Delay > 0:
 		return protocol.DescribeLimitsResponseNext{
-			Outcome: protocol.NextWaitsForRate, Limit: forecast.Rate.String(), Scope: limitScope(forecast.Rate), Millis: forecast.Delay.Milliseconds(),
+			Outcome: protocol.NextWaitsForRate, Limit: forecast.Rate.String(), Scope: limitScope(forecast.Rate),
+			Millis: forecast.Delay.Milliseconds(),
 		}
 	}
 	return perIPOutcome(forecast)
@@ -283,7 +298,8 @@ func perIPOutcome(forecast quota.Forecast) protocol.DescribeLimitsResponseNext {
 	switch {
 	case forecast.IPDelay > 0:
 		return protocol.DescribeLimitsResponseNext{
-			Outcome: protocol.NextHeldThenShut, Limit: quota.IPConnectionRate.String(), Scope: protocol.ScopeAddress, Millis: forecast.IPDelay.Milliseconds(),
+			Outcome: protocol.NextHeldThenShut, Limit: quota.IPConnectionRate.String(), Scope: protocol.ScopeAddress,
+			Millis: forecast.IPDelay.Milliseconds(),
 		}
 	case forecast.TooMany:
 		return protocol.DescribeLimitsResponseNext{
@@ -332,9 +348,12 @@ func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, 
 	for addr := range d.state.IPRates {
 		rowFor(addr)
 	}
-	rows := slices.DeleteFunc(slices.Collect(maps.Values(byAddress)), func(r *row) bool { return f.address != nil && !f.address.Contains(r.addr) })
+	rows := slices.DeleteFunc(slices.Collect(maps.Values(byAddress)), func(r *row) bool {
+		return f.address != nil && !f.address.Contains(r.addr)
+	})
 	slices.SortFunc(rows, func(a, b *row) int {
-		return cmp.Or(cmp.Compare(b.connections, a.connections), cmp.Compare(b.perSecond, a.perSecond), a.addr.Compare(b.addr))
+		return cmp.Or(cmp.Compare(b.connections, a.connections), cmp.Compare(b.perSecond, a.perSecond),
+			a.addr.Compare(b.addr))
 	})
 	resp.AddressCount = int32(min(len(rows), math.MaxInt32))
 	for _, r := range rows[:min(len(rows), limit, maxAddressRows)] {

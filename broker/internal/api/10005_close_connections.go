@@ -22,13 +22,16 @@ const closeTimeout = time.Second
 //
 // Versions: 0.
 // Needs: ALTER on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, a
-// negative number of connections, or a request with no filter, no ID and All unset. ErrorMessage gives the cause.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range,
+// a negative number of connections, or a request with no filter, no ID and All unset. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
-func closeConnections(ctx context.Context, c *call, req *protocol.CloseConnectionsRequest) (*protocol.CloseConnectionsResponse, error) {
+func closeConnections(
+	ctx context.Context, c *call, req *protocol.CloseConnectionsRequest,
+) (*protocol.CloseConnectionsResponse, error) {
 	resp := protocol.NewPtrCloseConnectionsResponse()
 	resp.NodeID = c.server.opts.NodeID
-	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter}, req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
+	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
+		req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	switch {
 	case req.Most < 0:
 		errMsg = "the number of connections must not be negative"
@@ -54,7 +57,9 @@ func closeConnections(ctx context.Context, c *call, req *protocol.CloseConnectio
 // selectConnections returns the connections that req selects, and sets Matched, NotFound and Spared in resp. The
 // caller's own connection is selected only if req names its ID. If more than req.Most connections match, it returns
 // those that have been idle the longest.
-func (c *call) selectConnections(req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, f *connFilter) []*network.Conn {
+func (c *call) selectConnections(
+	req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, f *connFilter,
+) []*network.Conn {
 	missing := make(map[string]bool, len(req.ConnectionIDs))
 	for _, id := range req.ConnectionIDs {
 		missing[id] = true
@@ -101,9 +106,11 @@ func closingConnectionRow(conn *network.Conn, now time.Time) protocol.CloseConne
 	listed := new(rowBuffer).fill(conn)
 	row := protocol.CloseConnectionsResponseConnection{
 		ConnectionID: listed.ConnectionID, Principal: listed.Principal, PrincipalType: listed.PrincipalType,
-		ClientAddress: listed.ClientAddress, ClientPort: listed.ClientPort, ListenerName: listed.ListenerName, SecurityProtocol: listed.SecurityProtocol,
-		SoftwareName: listed.SoftwareName, SoftwareVersion: listed.SoftwareVersion, ConnectedSince: listed.ConnectedSince,
-		IdleMillis: max(now.Sub(conn.LastActive()).Milliseconds(), 0),
+		ClientAddress: listed.ClientAddress, ClientPort: listed.ClientPort, ListenerName: listed.ListenerName,
+		SecurityProtocol: listed.SecurityProtocol,
+		SoftwareName:     listed.SoftwareName, SoftwareVersion: listed.SoftwareVersion,
+		ConnectedSince: listed.ConnectedSince,
+		IdleMillis:     max(now.Sub(conn.LastActive()).Milliseconds(), 0),
 	}
 	if id := conn.Identity(); id != nil {
 		row.ClientID = nonEmpty(id.ClientID)
@@ -113,7 +120,10 @@ func closingConnectionRow(conn *network.Conn, now time.Time) protocol.CloseConne
 
 // closeSelected closes the selected connections and waits up to closeTimeout for them to end. The caller's own
 // connection is closed after the response. resp.Pending counts the connections that are still open.
-func (c *call) closeSelected(ctx context.Context, req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, selected []*network.Conn) {
+func (c *call) closeSelected(
+	ctx context.Context, req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse,
+	selected []*network.Conn,
+) {
 	requester := formatPrincipal(c.conn.Identity()) + " from " + network.JavaAddr(c.conn.Remote().Addr())
 	pending := make(map[*network.Conn]bool, len(selected))
 	for i, conn := range selected {
@@ -163,11 +173,14 @@ func (c *call) logClosedConnections(req *protocol.CloseConnectionsRequest, resp 
 		ids = append(ids, resp.Connections[i].ConnectionID)
 	}
 	attrs := []slog.Attr{
-		slog.String("principal", formatPrincipal(c.conn.Identity())), slog.String("host", network.JavaAddr(c.conn.Remote().Addr())),
-		slog.String("request", c.api.name), slog.Int("closed", len(resp.Connections)), slog.Int64("matched", resp.Matched),
+		slog.String("principal", formatPrincipal(c.conn.Identity())),
+		slog.String("host", network.JavaAddr(c.conn.Remote().Addr())),
+		slog.String("request", c.api.name), slog.Int("closed", len(resp.Connections)),
+		slog.Int64("matched", resp.Matched),
 	}
 	for name, text := range map[string]*string{
-		"principal_filter": req.PrincipalFilter, "address_filter": req.AddressFilter, "listener_filter": req.ListenerFilter,
+		"principal_filter": req.PrincipalFilter, "address_filter": req.AddressFilter,
+		"listener_filter": req.ListenerFilter,
 		"protocol_filter": req.ProtocolFilter, "software_filter": req.SoftwareFilter,
 	} {
 		if text != nil {

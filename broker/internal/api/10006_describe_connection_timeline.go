@@ -19,13 +19,13 @@ const (
 	maxTimelineRows     = 1_000
 )
 
-// describeConnectionTimeline returns the events of open, recently closed and refused connections, starting at the end of
-// the TCP handshake.
+// describeConnectionTimeline returns the events of open, recently closed and refused connections, starting at the end
+// of the TCP handshake.
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range, an
-// invalid port or a negative number of connections. ErrorMessage gives the cause.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; INVALID_REQUEST for an address filter that is not an IP address or CIDR range,
+// an invalid port or a negative number of connections. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeConnectionTimeline(
 	ctx context.Context, c *call, req *protocol.DescribeConnectionTimelineRequest,
@@ -103,10 +103,13 @@ func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTim
 
 // findTimelines returns the open and recently closed connections that match req and f, in the order in which they were
 // accepted. completeSince comes from [Options.Closed].
-func (s *Server) findTimelines(req *protocol.DescribeConnectionTimelineRequest, f *connFilter) (timelines []connTimeline, completeSince time.Time) {
+func (s *Server) findTimelines(
+	req *protocol.DescribeConnectionTimelineRequest, f *connFilter,
+) (timelines []connTimeline, completeSince time.Time) {
 	indexByID := map[string]int{} // connection ID to index in timelines
 	for conn := range s.opts.Connections() {
-		if !f.matchesAddressAndListener(conn.Remote().Addr(), conn.Listener()) || req.ClientPort != 0 && int32(conn.Remote().Port()) != req.ClientPort {
+		if !f.matchesAddressAndListener(conn.Remote().Addr(), conn.Listener()) ||
+			req.ClientPort != 0 && int32(conn.Remote().Port()) != req.ClientPort {
 			continue
 		}
 		id := conn.ID()
@@ -119,7 +122,8 @@ func (s *Server) findTimelines(req *protocol.DescribeConnectionTimelineRequest, 
 	closed, _, completeSince := s.opts.Closed(0)
 	for i := range closed {
 		conn := &closed[i]
-		if !f.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) || req.ClientPort != 0 && int32(conn.Remote.Port()) != req.ClientPort {
+		if !f.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) ||
+			req.ClientPort != 0 && int32(conn.Remote.Port()) != req.ClientPort {
 			continue
 		}
 		if req.ConnectionID != nil && conn.ID() != *req.ConnectionID {
@@ -133,17 +137,23 @@ func (s *Server) findTimelines(req *protocol.DescribeConnectionTimelineRequest, 
 		}
 		timelines = append(timelines, ended)
 	}
-	slices.SortStableFunc(timelines, func(a, b connTimeline) int { return a.stages.Accepted.Compare(b.stages.Accepted) })
+	slices.SortStableFunc(timelines, func(a, b connTimeline) int {
+		return a.stages.Accepted.Compare(b.stages.Accepted)
+	})
 	return timelines, completeSince
 }
 
 // timelineRow builds the response row of one connection.
-func (s *Server) timelineRow(timeline *connTimeline, now time.Time) protocol.DescribeConnectionTimelineResponseConnection {
+func (s *Server) timelineRow(
+	timeline *connTimeline, now time.Time,
+) protocol.DescribeConnectionTimelineResponseConnection {
 	var row protocol.DescribeConnectionTimelineResponseConnection
 	if conn := timeline.open; conn != nil {
 		row = protocol.DescribeConnectionTimelineResponseConnection{
-			ConnectionID: conn.ID(), ClientAddress: network.JavaAddr(conn.Remote().Addr()), ClientPort: int32(conn.Remote().Port()),
-			ListenerName: conn.Listener().Name, SecurityProtocol: conn.Listener().Protocol.String(), State: connectionState(conn),
+			ConnectionID: conn.ID(), ClientAddress: network.JavaAddr(conn.Remote().Addr()),
+			ClientPort:   int32(conn.Remote().Port()),
+			ListenerName: conn.Listener().Name, SecurityProtocol: conn.Listener().Protocol.String(),
+			State: connectionState(conn),
 		}
 		row.Principal, _ = connectionPrincipal(conn)
 		if id := conn.Identity(); id != nil {
@@ -152,10 +162,12 @@ func (s *Server) timelineRow(timeline *connTimeline, now time.Time) protocol.Des
 	} else {
 		conn := timeline.closed
 		row = protocol.DescribeConnectionTimelineResponseConnection{
-			ConnectionID: conn.ID(), ClientAddress: network.JavaAddr(conn.Remote.Addr()), ClientPort: int32(conn.Remote.Port()),
+			ConnectionID: conn.ID(), ClientAddress: network.JavaAddr(conn.Remote.Addr()),
+			ClientPort:   int32(conn.Remote.Port()),
 			ListenerName: conn.Listener.Name, SecurityProtocol: conn.Listener.Protocol.String(),
 			SoftwareName: conn.Software, SoftwareVersion: conn.SoftwareVersion, ClientID: nonEmpty(conn.ClientID),
-			State: protocol.StateClosed, Reason: conn.Reason.String(), ClosedBy: closedBy(conn.Reason), Failure: conn.Failure,
+			State: protocol.StateClosed, Reason: conn.Reason.String(), ClosedBy: closedBy(conn.Reason),
+			Failure: conn.Failure,
 		}
 		row.Principal, _ = closedConnectionPrincipal(conn)
 		if conn.Refused {
@@ -211,7 +223,9 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 	}
 	var noDetails protocol.DescribeConnectionTimelineResponseEvent
 	stages, wait := &timeline.stages, timeline.stages.Waited
-	established := protocol.DescribeConnectionTimelineResponseEvent{CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessRounded}
+	established := protocol.DescribeConnectionTimelineResponseEvent{
+		CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessRounded,
+	}
 	if timeline.exact {
 		established.Exactness = protocol.ExactnessExact
 	}
@@ -221,7 +235,9 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 	add(protocol.EventEstablished, stages.Established, established)
 	add(protocol.EventAccepted, stages.Accepted, noDetails)
 	if wait.Rate > 0 {
-		waited := protocol.DescribeConnectionTimelineResponseEvent{Micros: wait.Rate.Microseconds(), Limit: quota.ConnectionRate.String()}
+		waited := protocol.DescribeConnectionTimelineResponseEvent{
+			Micros: wait.Rate.Microseconds(), Limit: quota.ConnectionRate.String(),
+		}
 		if wait.Slot == 0 { // after a wait for a slot, wait.Limit is the slot's limit and not the rate's
 			waited.Limit, waited.Scope = limitName(wait.Limit), limitScope(wait.Limit)
 		}
@@ -249,14 +265,18 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 	if timeline.closed != nil {
 		add(protocol.EventClosed, stages.Closed, closeEvent(timeline))
 	}
-	slices.SortStableFunc(result, func(a, b protocol.DescribeConnectionTimelineResponseEvent) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(result, func(a, b protocol.DescribeConnectionTimelineResponseEvent) int {
+		return cmp.Compare(a.At, b.At)
+	})
 	return result
 }
 
 // closeEvent returns the details of a connection's close event. The caller sets its name and time.
 func closeEvent(timeline *connTimeline) protocol.DescribeConnectionTimelineResponseEvent {
 	cause := limitForCloseReason(timeline.closed.Reason)
-	e := protocol.DescribeConnectionTimelineResponseEvent{Limit: limitName(cause), Scope: limitScope(cause), Detail: timeline.closed.Reason.String()}
+	e := protocol.DescribeConnectionTimelineResponseEvent{
+		Limit: limitName(cause), Scope: limitScope(cause), Detail: timeline.closed.Reason.String(),
+	}
 	if cause == quota.IPConnectionRate { // report how long the connection was held before the close
 		wait := timeline.stages.Waited
 		e.Micros = timeline.stages.Closed.Sub(timeline.stages.Accepted.Add(wait.Rate + wait.Slot)).Microseconds()

@@ -24,9 +24,9 @@ const (
 //
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
-// Errors: CLUSTER_AUTHORIZATION_FAILED; UNSUPPORTED_VERSION if the policy stores no configurations; INVALID_REQUEST for an
-// address filter that is not an IP address or CIDR range, or a negative ID or count; UNKNOWN_SERVER_ERROR if the policy
-// fails to list them. ErrorMessage gives the cause.
+// Errors: CLUSTER_AUTHORIZATION_FAILED; UNSUPPORTED_VERSION if the policy stores no configurations; INVALID_REQUEST for
+// an address filter that is not an IP address or CIDR range, or a negative ID or count; UNKNOWN_SERVER_ERROR if the
+// policy fails to list them. ErrorMessage gives the cause.
 // Differs from Kafka: Kafka has no such API.
 func describeClientConfigs(
 	ctx context.Context, c *call, req *protocol.DescribeClientConfigsRequest,
@@ -39,7 +39,8 @@ func describeClientConfigs(
 	}
 	lister, ok := c.server.opts.ConfigPolicy.(configpush.Lister)
 	if !ok {
-		return fail(kerr.UnsupportedVersion.Code, "this broker does not store pushed configurations: set client.config.policy.class.name=store")
+		return fail(kerr.UnsupportedVersion.Code,
+			"this broker does not store pushed configurations: set client.config.policy.class.name=store")
 	}
 	connFilter, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AfterID < 0 || req.Most < 0 {
@@ -57,7 +58,8 @@ func describeClientConfigs(
 	}
 	f := configpush.Filter{
 		After: req.AfterID, Most: min(limit, maxLimit) + 1, Ambiguous: req.AmbiguousOnly, Entries: req.WithEntries,
-		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: connFilter.listener, Software: req.SoftwareFilter,
+		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: connFilter.listener,
+		Software: req.SoftwareFilter,
 	}
 	if connFilter.address != nil {
 		f.Address = *connFilter.address
@@ -79,14 +81,17 @@ func describeClientConfigs(
 
 func clientConfigsRow(client *configpush.Client) protocol.DescribeClientConfigsResponseClient {
 	row := protocol.DescribeClientConfigsResponseClient{
-		ID: client.ID, Principal: client.Principal, ClientAddress: network.JavaAddr(client.Address), ClientID: client.ClientID,
-		ListenerName: client.Listener, SecurityProtocol: client.Protocol, SoftwareName: client.Software, SoftwareVersion: client.SoftwareVersion,
-		Connections: int32(client.Open), More: int32(client.More),
+		ID: client.ID, Principal: client.Principal, ClientAddress: network.JavaAddr(client.Address),
+		ClientID:     client.ClientID,
+		ListenerName: client.Listener, SecurityProtocol: client.Protocol, SoftwareName: client.Software,
+		SoftwareVersion: client.SoftwareVersion,
+		Connections:     int32(client.Open), More: int32(client.More),
 	}
 	for i := range client.Configurations {
 		stored := &client.Configurations[i]
 		configuration := protocol.DescribeClientConfigsResponseConfiguration{
-			Bytes: int32(stored.Bytes), FirstPushed: stored.First.UnixMilli(), LastPushed: stored.Last.UnixMilli(), Pushes: stored.Pushes,
+			Bytes: int32(stored.Bytes), FirstPushed: stored.First.UnixMilli(), LastPushed: stored.Last.UnixMilli(),
+			Pushes:       stored.Pushes,
 			ConnectionID: stored.ConnectionID, Open: stored.Open,
 		}
 		for _, e := range stored.Entries {

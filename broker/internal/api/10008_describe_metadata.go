@@ -16,7 +16,9 @@ import (
 // Needs: DESCRIBE on CLUSTER.
 // Errors: CLUSTER_AUTHORIZATION_FAILED.
 // Differs from Kafka: Kafka has no such API.
-func describeClusterMetadata(_ context.Context, c *call, req *protocol.DescribeMetadataRequest) (*protocol.DescribeMetadataResponse, error) {
+func describeClusterMetadata(
+	_ context.Context, c *call, req *protocol.DescribeMetadataRequest,
+) (*protocol.DescribeMetadataResponse, error) {
 	opts := &c.server.opts
 	image, status := opts.Metadata.Image(), opts.Metadata.Status()
 	resp := protocol.NewPtrDescribeMetadataResponse()
@@ -39,7 +41,9 @@ func describeClusterMetadata(_ context.Context, c *call, req *protocol.DescribeM
 			MinLevel: b.MinLevel, MaxLevel: b.MaxLevel, Fenced: b.Fenced,
 		}
 		for _, l := range b.Listeners {
-			row.Listeners = append(row.Listeners, protocol.DescribeMetadataResponseListener{Name: l.Name, SecurityProtocol: l.Protocol, Host: l.Host, Port: l.Port})
+			row.Listeners = append(row.Listeners, protocol.DescribeMetadataResponseListener{
+				Name: l.Name, SecurityProtocol: l.Protocol, Host: l.Host, Port: l.Port,
+			})
 		}
 		resp.Brokers = append(resp.Brokers, row)
 	}
@@ -52,7 +56,13 @@ func describeClusterMetadata(_ context.Context, c *call, req *protocol.DescribeM
 
 // standaloneBrokerRow describes this broker when its metadata log is private and so has no broker registrations.
 func (c *call) standaloneBrokerRow() protocol.DescribeMetadataResponseBroker {
-	row := protocol.DescribeMetadataResponseBroker{NodeID: c.server.opts.NodeID, Epoch: noNode, Rack: c.rack(), MinLevel: feature.Minimum, MaxLevel: feature.Latest}
+	row := protocol.DescribeMetadataResponseBroker{
+		NodeID:   c.server.opts.NodeID,
+		Epoch:    noNode,
+		Rack:     c.rack(),
+		MinLevel: feature.Minimum,
+		MaxLevel: feature.Latest,
+	}
 	if supported := c.server.opts.SupportedLevel; supported != 0 {
 		row.MaxLevel = supported
 	}

@@ -68,7 +68,8 @@ func (c *call) setCoordinatorAddresses(resp *kmsg.FindCoordinatorResponse) {
 	}
 	for i := range resp.Coordinators {
 		coordinator := &resp.Coordinators[i]
-		brokers.setCoordinatorAddress(&coordinator.ErrorCode, &coordinator.ErrorMessage, &coordinator.NodeID, &coordinator.Host, &coordinator.Port)
+		brokers.setCoordinatorAddress(&coordinator.ErrorCode, &coordinator.ErrorMessage, &coordinator.NodeID,
+			&coordinator.Host, &coordinator.Port)
 		if coordinator.ErrorMessage == nil {
 			coordinator.ErrorMessage = new(string)
 		}

@@ -12,5 +12,7 @@ import (
 // Needs: READ on GROUP.
 // Differs from Kafka: nothing known.
 func leaveGroup() forwardHooks[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse] {
-	return forwardHooks[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse]{permissions: []permission{{acl.Read, acl.Group, "Group"}}}
+	return forwardHooks[*kmsg.LeaveGroupRequest, *kmsg.LeaveGroupResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "Group"}},
+	}
 }

@@ -12,5 +12,7 @@ import (
 // Needs: READ on GROUP.
 // Differs from Kafka: nothing known.
 func syncGroup() forwardHooks[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse] {
-	return forwardHooks[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse]{permissions: []permission{{acl.Read, acl.Group, "Group"}}}
+	return forwardHooks[*kmsg.SyncGroupRequest, *kmsg.SyncGroupResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "Group"}},
+	}
 }

@@ -18,7 +18,8 @@ func describeGroups() forwardHooks[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGr
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
 				setMemberHosts(c, g.Group, g.Members, classicMemberFields)
-				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.Group)
+				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0,
+					acl.Group, g.Group)
 			}
 		},
 	}

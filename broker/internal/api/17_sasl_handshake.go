@@ -15,12 +15,13 @@ import (
 //
 // Versions: 0-1.
 // Needs: nothing.
-// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence request
-// reaches this handler.
+// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence
+// request reaches this handler.
 func saslHandshake(_ context.Context, c *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
 	if !c.conn.Listener().Protocol.SASL() {
 		c.conn.Explain(&protocol.ConnectionFailure{
-			Cause: protocol.CauseUnexpectedSASL, Detail: "this listener has no SASL: check the client's security.protocol",
+			Cause:  protocol.CauseUnexpectedSASL,
+			Detail: "this listener has no SASL: check the client's security.protocol",
 		})
 	}
 	resp := kmsg.NewPtrSASLHandshakeResponse()

@@ -12,17 +12,19 @@ import (
 
 const keyAPIVersions = 18
 
-// apiVersions returns the supported APIs and records the client's software name and version. An unsupported version gets a
-// v0 response with the supported range.
+// apiVersions returns the supported APIs and records the client's software name and version. An unsupported version
+// gets a v0 response with the supported range.
 //
 // Versions: 0-5.
 // Needs: nothing, not even authentication.
-// Differs from Kafka: it also lists brokerlab's own APIs (brokerlab.apis.enable). From v3, a tagged field identifies it as brokerlab.
+// Differs from Kafka: it also lists brokerlab's own APIs (brokerlab.apis.enable). From v3, a tagged field identifies it
+// as brokerlab.
 func apiVersions(c *call, req *kmsg.ApiVersionsRequest) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	identity.Mark(resp)
 	switch {
-	case req.Version >= 3 && (!isValidSoftwareName(req.ClientSoftwareName) || !isValidSoftwareName(req.ClientSoftwareVersion)):
+	case req.Version >= 3 && (!isValidSoftwareName(req.ClientSoftwareName) ||
+		!isValidSoftwareName(req.ClientSoftwareVersion)):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 	case req.Version >= 5 && (req.ClusterID == nil) != (req.NodeID == -1):
 		resp.ErrorCode = kerr.InvalidRequest.Code
@@ -53,7 +55,9 @@ func (c *call) respondUnsupportedAPIVersions() {
 	}
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: keyAPIVersions, MinVersion: c.api.minVersion, MaxVersion: c.api.maxVersion}}
+	resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{
+		{ApiKey: keyAPIVersions, MinVersion: c.api.minVersion, MaxVersion: c.api.maxVersion},
+	}
 	c.header.Version = 0
 	c.respond(resp)
 }

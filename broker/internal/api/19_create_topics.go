@@ -15,8 +15,8 @@ import (
 //
 // Versions: 2-7.
 // Needs: CREATE on CLUSTER for all, else CREATE on each TOPIC.
-// Differs from Kafka: a standalone broker refuses a replication factor above 1. The names of brokerlab's internal topics
-// are refused as invalid.
+// Differs from Kafka: a standalone broker refuses a replication factor above 1. The names of brokerlab's internal
+// topics are refused as invalid.
 func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse] {
 	return forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsResponse]{
 		topicFields: []string{"Topics.Topic"},
@@ -24,7 +24,8 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 			if !c.rejectDuplicateAndReservedTopics(req) {
 				return false
 			}
-			return c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) || c.authorize(req, permission{acl.Create, acl.Topic, "Topics"})
+			return c.isAuthorizedQuietly(acl.Create, acl.Cluster, acl.ClusterName) ||
+				c.authorize(req, permission{acl.Create, acl.Topic, "Topics"})
 		},
 		before: func(c *call, req *kmsg.CreateTopicsRequest) {
 			if c.server.hasSharedEngine() {
@@ -38,7 +39,8 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 				if t.ErrorCode == 0 && t.TopicID == [16]byte{} { // a topic that was only validated gets a throwaway ID
 					_, _ = rand.Read(t.TopicID[:]) // never fails
 				}
-				if t.ErrorCode == 0 && req.Version >= firstVersionWithConfigs && !c.isAuthorizedQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
+				if t.ErrorCode == 0 && req.Version >= firstVersionWithConfigs &&
+					!c.isAuthorizedQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
 					t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = kerr.TopicAuthorizationFailed.Code, -1, -1, nil
 				}
 				if t.Configs == nil { // Java's admin client does not accept null

@@ -22,8 +22,12 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 			refused := kmsg.NewPtrDeleteTopicsResponse()
 			refuse := func(t kmsg.DeleteTopicsResponseTopic) { refused.Topics = append(refused.Topics, t) }
 			mayDeleteAll := c.isAuthorizedQuietly(acl.Delete, acl.Cluster, acl.ClusterName)
-			denied := func(name string, id [16]byte) bool { return !mayDeleteAll && c.denyTopicDeletion(name, id, refuse) }
-			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool { return denied(name, [16]byte{}) })
+			denied := func(name string, id [16]byte) bool {
+				return !mayDeleteAll && c.denyTopicDeletion(name, id, refuse)
+			}
+			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool {
+				return denied(name, [16]byte{})
+			})
 			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
 				if t.Topic != nil {
 					return denied(*t.Topic, [16]byte{})

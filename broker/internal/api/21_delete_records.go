@@ -45,7 +45,9 @@ func (c *call) rejectInternalTopics(req *kmsg.DeleteRecordsRequest) bool {
 			if p.Partition < 0 || int(p.Partition) >= c.server.opts.Engine.PartitionCount(t.Topic) {
 				code = kerr.UnknownTopicOrPartition.Code
 			}
-			rejected.Partitions = append(rejected.Partitions, kmsg.DeleteRecordsResponseTopicPartition{Partition: p.Partition, LowWatermark: -1, ErrorCode: code})
+			rejected.Partitions = append(rejected.Partitions, kmsg.DeleteRecordsResponseTopicPartition{
+				Partition: p.Partition, LowWatermark: -1, ErrorCode: code,
+			})
 		}
 		refused.Topics = append(refused.Topics, rejected)
 		return true

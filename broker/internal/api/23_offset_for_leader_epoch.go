@@ -15,7 +15,8 @@ func offsetForLeaderEpoch() forwardHooks[*kmsg.OffsetForLeaderEpochRequest, *kms
 	return forwardHooks[*kmsg.OffsetForLeaderEpochRequest, *kmsg.OffsetForLeaderEpochResponse]{
 		topicFields: []string{"Topics.Topic"},
 		authorize: func(c *call, req *kmsg.OffsetForLeaderEpochRequest) bool {
-			return c.isAuthorizedQuietly(acl.ClusterAction, acl.Cluster, acl.ClusterName) || c.authorize(req, permission{acl.Describe, acl.Topic, "Topics"})
+			return c.isAuthorizedQuietly(acl.ClusterAction, acl.Cluster, acl.ClusterName) ||
+				c.authorize(req, permission{acl.Describe, acl.Topic, "Topics"})
 		},
 	}
 }

@@ -12,5 +12,7 @@ import (
 // Needs: WRITE on TRANSACTIONAL_ID, then READ on GROUP.
 // Differs from Kafka: nothing known.
 func addOffsetsToTxn() forwardHooks[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse] {
-	return forwardHooks[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse]{permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}, {acl.Read, acl.Group, "Group"}}}
+	return forwardHooks[*kmsg.AddOffsetsToTxnRequest, *kmsg.AddOffsetsToTxnResponse]{
+		permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}, {acl.Read, acl.Group, "Group"}},
+	}
 }

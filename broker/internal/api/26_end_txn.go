@@ -12,5 +12,7 @@ import (
 // Needs: WRITE on TRANSACTIONAL_ID.
 // Differs from Kafka: nothing known.
 func endTxn() forwardHooks[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse] {
-	return forwardHooks[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse]{permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}}}
+	return forwardHooks[*kmsg.EndTxnRequest, *kmsg.EndTxnResponse]{
+		permissions: []permission{{acl.Write, acl.TransactionalID, "TransactionalID"}},
+	}
 }

@@ -22,8 +22,10 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*k
 		return resp, nil
 	}
 	f := acl.Filter{
-		Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName, Kind: acl.PatternType(req.ResourcePatternType),
-		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation), Permission: acl.Permission(req.PermissionType),
+		Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName,
+		Kind:      acl.PatternType(req.ResourcePatternType),
+		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation),
+		Permission: acl.Permission(req.PermissionType),
 	}
 	if hasUnknownCode(int8(req.ResourceType), int8(req.ResourcePatternType), int8(req.Operation), int8(req.PermissionType)) {
 		return nil, errUnknownACLCode

@@ -27,7 +27,8 @@ const maxMessageLength = math.MaxInt16
 //
 // Versions: 1-3.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: ANY and MATCH are refused per entry, where Kafka fails the whole request with UNKNOWN_SERVER_ERROR.
+// Differs from Kafka: ANY and MATCH are refused per entry, where Kafka fails the whole request with
+// UNKNOWN_SERVER_ERROR.
 func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
 	if c.server.opts.Authorizer == nil {
 		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
@@ -41,8 +42,13 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 			return nil, errUnknownACLCode
 		}
 		bindings[i] = acl.Binding{
-			Pattern:   acl.Pattern{Type: acl.ResourceType(creation.ResourceType), Name: creation.ResourceName, Kind: acl.PatternType(creation.ResourcePatternType)},
-			Principal: creation.Principal, Host: creation.Host, Operation: acl.Operation(creation.Operation), Permission: acl.Permission(creation.PermissionType),
+			Pattern: acl.Pattern{
+				Type: acl.ResourceType(creation.ResourceType),
+				Name: creation.ResourceName,
+				Kind: acl.PatternType(creation.ResourcePatternType),
+			},
+			Principal: creation.Principal, Host: creation.Host, Operation: acl.Operation(creation.Operation),
+			Permission: acl.Permission(creation.PermissionType),
 		}
 	}
 	if !c.isAuthorized(acl.Alter, acl.Cluster, acl.ClusterName) {
@@ -55,7 +61,8 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 		seen := map[acl.Binding]bool{}
 		level := image.Feature(feature.MetadataVersion)
 		for i, binding := range bindings {
-			if refused[i] = acl.Validate(binding, level); refused[i] != nil || seen[binding] || c.server.opts.Authorizer.Index.Has(binding) {
+			if refused[i] = acl.Validate(binding, level); refused[i] != nil || seen[binding] ||
+				c.server.opts.Authorizer.Index.Has(binding) {
 				continue
 			}
 			seen[binding] = true
@@ -78,7 +85,9 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 		c.server.opts.Log.Info("created ACLs", slog.Int("acls", added), slog.String("principal", c.principal()))
 	}
 	if slices.ContainsFunc(refused, hasOversizedMessage) {
-		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) { r.ErrorCode = kerr.UnknownServerError.Code }), nil
+		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
+			r.ErrorCode = kerr.UnknownServerError.Code
+		}), nil
 	}
 	return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, i int) {
 		r.ErrorMessage = new(string)
@@ -92,7 +101,9 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 // cannot read its controller's response, and the whole request fails.
 func hasOversizedMessage(r *acl.Refusal) bool { return r != nil && len(r.Message) > maxMessageLength }
 
-func newCreateACLsResponse(req *kmsg.CreateACLsRequest, fill func(r *kmsg.CreateACLsResponseResult, i int)) *kmsg.CreateACLsResponse {
+func newCreateACLsResponse(
+	req *kmsg.CreateACLsRequest, fill func(r *kmsg.CreateACLsResponseResult, i int),
+) *kmsg.CreateACLsResponse {
 	resp := kmsg.NewPtrCreateACLsResponse()
 	for i := range req.Creations {
 		r := kmsg.NewCreateACLsResponseResult()

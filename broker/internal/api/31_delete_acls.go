@@ -73,11 +73,14 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (*kms
 
 // matchDeleteFilter returns the result for one DeleteAcls filter, which lists the matching ACLs. It calls remove for
 // each of them.
-func (c *call) matchDeleteFilter(f *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding)) kmsg.DeleteACLsResponseResult {
+func (c *call) matchDeleteFilter(
+	f *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding),
+) kmsg.DeleteACLsResponseResult {
 	r := kmsg.NewDeleteACLsResponseResult()
 	filter := acl.Filter{
 		Type: acl.ResourceType(f.ResourceType), Name: f.ResourceName, Kind: acl.PatternType(f.ResourcePatternType),
-		Principal: f.Principal, Host: f.Host, Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
+		Principal: f.Principal, Host: f.Host, Operation: acl.Operation(f.Operation),
+		Permission: acl.Permission(f.PermissionType),
 	}
 	const unassigned = "UNKNOWN"
 	switch unassigned {

@@ -108,12 +108,15 @@ func completeSynonyms(config *kmsg.DescribeConfigsResponseResourceConfig, reques
 	}
 	effective := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
 	effective.Name, effective.Value, effective.Source = config.Name, config.Value, config.Source
-	config.ConfigSynonyms = append([]kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{effective}, config.ConfigSynonyms...)
+	config.ConfigSynonyms = append([]kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{effective},
+		config.ConfigSynonyms...)
 }
 
 // describeLocalResource describes a resource that is not the engine's: a broker, a broker's loggers or a client metrics
 // subscription.
-func (c *call) describeLocalResource(req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResource {
+func (c *call) describeLocalResource(
+	req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource,
+) kmsg.DescribeConfigsResponseResource {
 	out := kmsg.NewDescribeConfigsResponseResource()
 	out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
 	refuse := func(message string) kmsg.DescribeConfigsResponseResource {

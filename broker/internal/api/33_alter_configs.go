@@ -17,7 +17,9 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 		r := &req.Resources[i]
 		change := resourceChange{kind: r.ResourceType, name: r.ResourceName}
 		for _, config := range r.Configs {
-			change.configs = append(change.configs, configChange{name: config.Name, op: kmsg.IncrementalAlterConfigOpSet, value: config.Value})
+			change.configs = append(change.configs, configChange{
+				name: config.Name, op: kmsg.IncrementalAlterConfigOpSet, value: config.Value,
+			})
 		}
 		a.resources = append(a.resources, change)
 	}

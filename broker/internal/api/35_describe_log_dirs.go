@@ -12,5 +12,7 @@ import (
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
 func describeLogDirs() forwardHooks[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse] {
-	return forwardHooks[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse]{permissions: []permission{clusterPermission(acl.Describe)}, topicFields: []string{"Topics.Topic"}}
+	return forwardHooks[*kmsg.DescribeLogDirsRequest, *kmsg.DescribeLogDirsResponse]{
+		permissions: []permission{clusterPermission(acl.Describe)}, topicFields: []string{"Topics.Topic"},
+	}
 }

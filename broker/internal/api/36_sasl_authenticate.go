@@ -19,9 +19,11 @@ import (
 //
 // Versions: 0-2.
 // Needs: nothing.
-// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence request
-// reaches this handler.
-func saslAuthenticate(_ context.Context, _ *call, _ *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
+// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence
+// request reaches this handler.
+func saslAuthenticate(
+	_ context.Context, _ *call, _ *kmsg.SASLAuthenticateRequest,
+) (*kmsg.SASLAuthenticateResponse, error) {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode = kerr.IllegalSaslState.Code
 	resp.ErrorMessage = nonEmpty("SaslAuthenticate request received after successful authentication")
@@ -93,8 +95,10 @@ func (c *call) applyTokenResult(result sasl.TokenResult) bool {
 	}
 	if result.Code != 0 || result.NoResponse {
 		c.recordAuthFailure()
-		c.server.opts.Log.Info("failed authentication", slog.String("connection", c.conn.ID()), slog.String("listener", c.conn.Listener().Name),
-			slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("message", protocol.Truncate(result.Message)),
+		c.server.opts.Log.Info("failed authentication",
+			slog.String("connection", c.conn.ID()), slog.String("listener", c.conn.Listener().Name),
+			slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("message",
+				protocol.Truncate(result.Message)),
 			slog.String("error", protocol.Truncate(fmt.Sprint(result.Err))))
 	}
 	if result.NoResponse {

@@ -12,5 +12,7 @@ import (
 // Needs: DELETE on each GROUP.
 // Differs from Kafka: nothing known.
 func deleteGroups() forwardHooks[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse] {
-	return forwardHooks[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse]{permissions: []permission{{acl.Delete, acl.Group, "Groups"}}}
+	return forwardHooks[*kmsg.DeleteGroupsRequest, *kmsg.DeleteGroupsResponse]{
+		permissions: []permission{{acl.Delete, acl.Group, "Groups"}},
+	}
 }

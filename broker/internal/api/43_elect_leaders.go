@@ -24,14 +24,18 @@ func electLeaders() forwardHooks[*kmsg.ElectLeadersRequest, *kmsg.ElectLeadersRe
 				c.sendToEngine(req, onResponse)
 				return
 			}
-			c.sendToEngine(req, func(resp kmsg.Response) { c.checkLeaders(req, resp.(*kmsg.ElectLeadersResponse), onResponse) })
+			c.sendToEngine(req, func(resp kmsg.Response) {
+				c.checkLeaders(req, resp.(*kmsg.ElectLeadersResponse), onResponse)
+			})
 		},
 	}
 }
 
 // checkLeaders requests all partition leaders from the engine, corrects resp with [call.failLeaderless] and passes it
 // to onResponse.
-func (c *call) checkLeaders(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, onResponse func(kmsg.Response)) {
+func (c *call) checkLeaders(
+	req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, onResponse func(kmsg.Response),
+) {
 	client := c.engineClient()
 	if client == nil {
 		return // the connection is closed
@@ -51,7 +55,9 @@ func (c *call) checkLeaders(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeade
 
 // failLeaderless sets an error in resp for each partition whose leader has no live broker, because the engine does not
 // know which brokers are down. If the request was for all partitions, it adds those partitions to resp.
-func (c *call) failLeaderless(resp *kmsg.ElectLeadersResponse, metadata *kmsg.MetadataResponse, election int8, allPartitions bool) {
+func (c *call) failLeaderless(
+	resp *kmsg.ElectLeadersResponse, metadata *kmsg.MetadataResponse, election int8, allPartitions bool,
+) {
 	const preferred = 0
 	code := kerr.EligibleLeadersNotAvailable.Code
 	if election == preferred {
@@ -67,7 +73,9 @@ func (c *call) failLeaderless(resp *kmsg.ElectLeadersResponse, metadata *kmsg.Me
 			}
 			if result := findElectionResult(resp, *t.Topic, p.Partition, allPartitions); result != nil {
 				result.ErrorCode = code
-				result.ErrorMessage = new(fmt.Sprintf("Broker %d is down, and brokerlab engine has no other copy of the partition.", p.Leader))
+				result.ErrorMessage = new(fmt.Sprintf(
+					"Broker %d is down, and brokerlab engine has no other copy of the partition.", p.Leader,
+				))
 			}
 		}
 	}
@@ -75,7 +83,9 @@ func (c *call) failLeaderless(resp *kmsg.ElectLeadersResponse, metadata *kmsg.Me
 
 // findElectionResult returns a partition's result in resp, or nil if there is none. If add is set, it appends a new
 // result and returns that instead.
-func findElectionResult(resp *kmsg.ElectLeadersResponse, topic string, partition int32, add bool) *kmsg.ElectLeadersResponseTopicPartition {
+func findElectionResult(
+	resp *kmsg.ElectLeadersResponse, topic string, partition int32, add bool,
+) *kmsg.ElectLeadersResponseTopicPartition {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.ElectLeadersResponseTopic) bool { return t.Topic == topic })
 	if i < 0 {
 		if !add {

@@ -61,7 +61,8 @@ func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResou
 	r.Configs = slices.Clone(r.Configs) // do not modify the original request
 	for i := range r.Configs {
 		config := &r.Configs[i]
-		if config.Op != kmsg.IncrementalAlterConfigOpAppend && config.Op != kmsg.IncrementalAlterConfigOpSubtract || config.Value == nil {
+		if config.Op != kmsg.IncrementalAlterConfigOpAppend && config.Op != kmsg.IncrementalAlterConfigOpSubtract ||
+			config.Value == nil {
 			continue
 		}
 		list, ok := topicListDefault(config.Name)
@@ -74,7 +75,8 @@ func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResou
 		if override, has := overrides[config.Name]; has {
 			list = override
 		}
-		config.Value, config.Op = new(applyListOperation(list, config.Op, *config.Value)), kmsg.IncrementalAlterConfigOpSet
+		config.Value, config.Op = new(applyListOperation(list, config.Op,
+			*config.Value)), kmsg.IncrementalAlterConfigOpSet
 	}
 }
 
@@ -123,11 +125,15 @@ func (c *call) replaceGroupConfigs(r *resourceChange, validateOnly bool) {
 	named := map[string]bool{}
 	for _, config := range r.configs {
 		named[config.name] = true
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: config.value})
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			Name: config.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: config.value,
+		})
 	}
 	for _, row := range kafkaconfig.Group() {
 		if !named[row.Name] {
-			resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete})
+			resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete,
+			})
 		}
 	}
 	req.Resources = append(req.Resources, resource)

@@ -12,5 +12,7 @@ import (
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
 func listPartitionReassignments() forwardHooks[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse] {
-	return forwardHooks[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse]{permissions: []permission{clusterPermission(acl.Describe)}, topicFields: []string{"Topics.Topic"}}
+	return forwardHooks[*kmsg.ListPartitionReassignmentsRequest, *kmsg.ListPartitionReassignmentsResponse]{
+		permissions: []permission{clusterPermission(acl.Describe)}, topicFields: []string{"Topics.Topic"},
+	}
 }

@@ -22,7 +22,8 @@ func offsetDelete() forwardHooks[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteRe
 			// the response has only that error.
 			topics := permission{acl.Read, acl.Topic, "Topics"}
 			if removed := c.removeUnauthorized(req, topics, reflect.ValueOf(req).Elem().FieldByName(topics.field)); removed != nil {
-				c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.TopicAuthorizationFailed.Code, ""))
+				c.partialErrors = append(c.partialErrors,
+					partialErrorResponse(removed, kerr.TopicAuthorizationFailed.Code, ""))
 			}
 			return true
 		},

@@ -18,7 +18,9 @@ import (
 // Versions: 0-1.
 // Needs: DESCRIBE_CONFIGS on CLUSTER.
 // Differs from Kafka: an IP entity matches any notation of its address, and a host name that resolves to it.
-func describeClientQuotas(ctx context.Context, c *call, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
+func describeClientQuotas(
+	ctx context.Context, c *call, req *kmsg.DescribeClientQuotasRequest,
+) (*kmsg.DescribeClientQuotasResponse, error) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if refused, errMsg := validateQuotaFilter(req.Components); refused != nil {
 		resp.ErrorCode, resp.ErrorMessage = refused.Code, &errMsg
@@ -61,7 +63,8 @@ func validateQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent)
 		case kind == "":
 			return kerr.InvalidRequest, "Invalid empty entity type."
 		case seen[kind]:
-			return kerr.InvalidRequest, "Entity type " + component.EntityType + " cannot appear more than once in the filter."
+			return kerr.InvalidRequest, "Entity type " + component.EntityType +
+				" cannot appear more than once in the filter."
 		case kind != metadata.EntityUser && kind != metadata.EntityClientID && kind != metadata.EntityIP:
 			return kerr.UnsupportedVersion, "Unsupported entity type " + component.EntityType
 		case component.MatchType == kmsg.QuotasMatchTypeExact && component.Match == nil:
@@ -107,12 +110,15 @@ func (f *quotaFilter) matches(entity metadata.Entity) bool {
 		return false
 	}
 	for i, component := range f.components {
-		index := slices.IndexFunc(entity, func(p metadata.EntityPart) bool { return string(p.Type) == component.EntityType })
+		index := slices.IndexFunc(entity, func(p metadata.EntityPart) bool {
+			return string(p.Type) == component.EntityType
+		})
 		if index < 0 {
 			return false
 		}
 		name := entity[index].Name
-		if component.MatchType == kmsg.QuotasMatchTypeExact && (name == nil || *name != f.names[i]) || component.MatchType == kmsg.QuotasMatchTypeDefault && name != nil {
+		if component.MatchType == kmsg.QuotasMatchTypeExact && (name == nil || *name != f.names[i]) ||
+			component.MatchType == kmsg.QuotasMatchTypeDefault && name != nil {
 			return false
 		}
 	}

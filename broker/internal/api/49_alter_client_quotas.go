@@ -23,7 +23,9 @@ import (
 // Needs: ALTER_CONFIGS on CLUSTER.
 // Differs from Kafka: request_percentage and controller_mutation_rate are stored and described, but not enforced. IP
 // addresses are normalized and host names are resolved, so two notations of an address are one entity.
-func alterClientQuotas(ctx context.Context, c *call, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
+func alterClientQuotas(
+	ctx context.Context, c *call, req *kmsg.AlterClientQuotasRequest,
+) (*kmsg.AlterClientQuotasResponse, error) {
 	const lookupTimeout = 10 * time.Second
 	a := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
 	// The timeout covers all host names together. A name that is not resolved in time is invalid.
@@ -105,7 +107,9 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 
 // quotaValues returns the values to set by key, with nil for a key to remove, and the keys in request order. duplicate
 // reports whether a key occurs more than once.
-func quotaValues(ops []kmsg.AlterClientQuotasRequestEntryOp) (values map[string]*float64, keys []string, duplicate bool) {
+func quotaValues(
+	ops []kmsg.AlterClientQuotasRequestEntryOp,
+) (values map[string]*float64, keys []string, duplicate bool) {
 	values = map[string]*float64{}
 	for _, op := range ops {
 		if _, found := values[op.Key]; found {
@@ -134,7 +138,11 @@ func (a *quotaAlteration) buildRecords(image *metadata.Image) (records []metadat
 	}
 	const maxRecords = 10_000
 	if len(records) > maxRecords {
-		return nil, &engine.RefusedError{Key: kmsg.AlterClientQuotas.Int16(), Code: kerr.PolicyViolation.Code, Reason: "Request parameters do not satisfy the configured policy."}
+		return nil, &engine.RefusedError{
+			Key:    kmsg.AlterClientQuotas.Int16(),
+			Code:   kerr.PolicyViolation.Code,
+			Reason: "Request parameters do not satisfy the configured policy.",
+		}
 	}
 	return records, nil
 }
@@ -146,10 +154,12 @@ func (c *call) logQuotas(a *quotaAlteration) {
 		}
 		for _, name := range []string{"request_percentage", "controller_mutation_rate"} {
 			if outcome.values[name] != nil {
-				c.server.opts.Log.Warn("the quota is stored, but not enforced", slog.String("quota", name), slog.String("entity", outcome.entity.String()))
+				c.server.opts.Log.Warn("the quota is stored, but not enforced",
+					slog.String("quota", name), slog.String("entity", outcome.entity.String()))
 			}
 		}
-		c.server.opts.Log.Info("altered client quota", slog.String("entity", outcome.entity.String()), slog.String("principal", formatPrincipal(c.conn.Identity())))
+		c.server.opts.Log.Info("altered client quota", slog.String("entity", outcome.entity.String()),
+			slog.String("principal", formatPrincipal(c.conn.Identity())))
 	}
 }
 
@@ -159,7 +169,8 @@ func quotaKeys(entity metadata.Entity) map[string]string {
 		return map[string]string{metadata.ConnectionCreationRate: "INT"}
 	}
 	return map[string]string{
-		"producer_byte_rate": "LONG", "consumer_byte_rate": "LONG", "request_percentage": "DOUBLE", "controller_mutation_rate": "DOUBLE",
+		"producer_byte_rate": "LONG", "consumer_byte_rate": "LONG", "request_percentage": "DOUBLE",
+		"controller_mutation_rate": "DOUBLE",
 	}
 }
 
@@ -179,7 +190,9 @@ func validateQuotaValue(keys map[string]string, key string, value float64) strin
 	case kind == "DOUBLE":
 		return ""
 	case value > maxValue:
-		return "Proposed value for " + key + " is too large for " + map[string]string{"INT": "an INT.", "LONG": "a LONG."}[kind]
+		return "Proposed value for " + key + " is too large for " + map[string]string{
+			"INT": "an INT.", "LONG": "a LONG.",
+		}[kind]
 	case math.Mod(value, 1) > tolerance:
 		return key + " cannot be a fractional value."
 	}

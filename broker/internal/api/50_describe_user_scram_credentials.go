@@ -31,7 +31,9 @@ func scramMechanismName(number int8) string {
 // Versions: 0.
 // Needs: DESCRIBE on CLUSTER.
 // Differs from Kafka: nothing known.
-func describeUserSCRAMCredentials(_ context.Context, c *call, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
+func describeUserSCRAMCredentials(
+	_ context.Context, c *call, req *kmsg.DescribeUserSCRAMCredentialsRequest,
+) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	resp.ErrorMessage = new(string)
 	image := c.server.opts.Metadata.Image()

@@ -21,7 +21,9 @@ import (
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: an empty salted password returns UNACCEPTABLE_CREDENTIAL (93), where Kafka returns
 // UNKNOWN_SERVER_ERROR (-1).
-func alterUserSCRAMCredentials(ctx context.Context, c *call, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
+func alterUserSCRAMCredentials(
+	ctx context.Context, c *call, req *kmsg.AlterUserSCRAMCredentialsRequest,
+) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
 	changes := scramChanges{req: req}
 	if err := c.server.opts.Metadata.Update(ctx, changes.buildRecords); err != nil {
 		return nil, err
@@ -33,7 +35,8 @@ func alterUserSCRAMCredentials(ctx context.Context, c *call, req *kmsg.AlterUser
 		if refused := changes.errors[user]; refused != nil {
 			r.ErrorCode, r.ErrorMessage = refused.err.Code, nonEmpty(refused.message)
 		} else {
-			c.server.opts.Log.Info("altered SCRAM credential", slog.String("user", user), slog.String("principal", formatPrincipal(c.conn.Identity())))
+			c.server.opts.Log.Info("altered SCRAM credential",
+				slog.String("user", user), slog.String("principal", formatPrincipal(c.conn.Identity())))
 		}
 		resp.Results = append(resp.Results, r)
 	}

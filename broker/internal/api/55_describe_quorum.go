@@ -17,9 +17,10 @@ const metadataTopic = "__cluster_metadata"
 //
 // Versions: 0-2.
 // Needs: DESCRIBE on CLUSTER.
-// Differs from Kafka: there is no Raft quorum, and offsets are those of brokerlab's metadata log. A broker with a private
-// log is its only voter. With a shared log, the voter is the live broker with the lowest ID, and the others are observers.
-// The voter is reported at the offset that the responding broker has read. Other observers' offsets are -1 (unknown).
+// Differs from Kafka: there is no Raft quorum, and offsets are those of brokerlab's metadata log. A broker with a
+// private log is its only voter. With a shared log, the voter is the live broker with the lowest ID, and the others are
+// observers. The voter is reported at the offset that the responding broker has read. Other observers' offsets are -1
+// (unknown).
 func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	for _, t := range req.Topics {

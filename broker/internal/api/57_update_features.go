@@ -26,10 +26,12 @@ const (
 //
 // Versions: 0-2.
 // Needs: ALTER on CLUSTER.
-// Differs from Kafka: only metadata.version has an effect. Other features are stored and reported, but do not change the
-// engine. Only live brokers must support the new level, where Kafka also checks fenced ones. A returning broker that does
-// not support it is rejected.
-func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+// Differs from Kafka: only metadata.version has an effect. Other features are stored and reported, but do not change
+// the engine. Only live brokers must support the new level, where Kafka also checks fenced ones. A returning broker
+// that does not support it is rejected.
+func updateFeatures(
+	ctx context.Context, c *call, req *kmsg.UpdateFeaturesRequest,
+) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	buildRecords := func(image *metadata.Image) ([]metadata.Record, error) {
 		var records []metadata.Record
@@ -57,7 +59,8 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 	switch {
 	case errors.As(err, &refused):
 		resp.ErrorCode = kerr.InvalidUpdateVersion.Code
-		resp.ErrorMessage = nonEmpty("The update failed for all features since the following feature had an error: " + refused.Error())
+		resp.ErrorMessage = nonEmpty("The update failed for all features since the following feature had an error: " +
+			refused.Error())
 		return resp, nil
 	case err != nil:
 		return nil, err
@@ -65,7 +68,8 @@ func updateFeatures(ctx context.Context, c *call, req *kmsg.UpdateFeaturesReques
 	for _, u := range inControllerOrder(req.FeatureUpdates) {
 		resp.Results = append(resp.Results, featureResults(req, u.Feature)...)
 		if !req.ValidateOnly {
-			c.server.opts.Log.Info("updated feature", slog.String("feature", u.Feature), slog.Int("level", int(u.MaxVersionLevel)), slog.String("principal", formatPrincipal(c.conn.Identity())))
+			c.server.opts.Log.Info("updated feature", slog.String("feature", u.Feature),
+				slog.Int("level", int(u.MaxVersionLevel)), slog.String("principal", formatPrincipal(c.conn.Identity())))
 		}
 	}
 	return resp, nil
@@ -172,7 +176,10 @@ func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level
 		if kind == unsafeDowngrade {
 			errMsg = "Unsafe metadata downgrade is not supported in this version."
 		}
-		return &featureError{fullMessage: fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s", current, level, errMsg)}
+		return &featureError{
+			fullMessage: fmt.Sprintf("Unsupported metadata.version downgrade from %d to %d. %s",
+				current, level, errMsg),
+		}
 	}
 	return nil
 }

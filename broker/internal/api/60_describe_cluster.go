@@ -19,7 +19,9 @@ const (
 // Versions: 0-2.
 // Needs: nothing; DESCRIBE on CLUSTER for the authorized operations.
 // Differs from Kafka: nothing known.
-func describeCluster(_ context.Context, c *call, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+func describeCluster(
+	_ context.Context, c *call, req *kmsg.DescribeClusterRequest,
+) (*kmsg.DescribeClusterResponse, error) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	kind := int8(endpointBrokers)
 	if req.Version >= 1 {

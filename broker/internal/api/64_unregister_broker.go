@@ -18,7 +18,9 @@ import (
 // Needs: ALTER on CLUSTER.
 // Differs from Kafka: a live broker registers again immediately, where a Kafka broker stays out until it restarts. A
 // broker with a private metadata log has no registrations, not even its own.
-func unregisterBroker(ctx context.Context, c *call, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
+func unregisterBroker(
+	ctx context.Context, c *call, req *kmsg.UnregisterBrokerRequest,
+) (*kmsg.UnregisterBrokerResponse, error) {
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
 	resp.ErrorMessage = new(string)
 	err := c.server.opts.Metadata.Append(ctx, metadata.UnregisterBroker{ID: req.BrokerID})
@@ -30,7 +32,8 @@ func unregisterBroker(ctx context.Context, c *call, req *kmsg.UnregisterBrokerRe
 	case err != nil:
 		return nil, err
 	default:
-		c.server.opts.Log.Info("unregistered a broker", slog.Int("broker", int(req.BrokerID)), slog.String("principal", formatPrincipal(c.conn.Identity())))
+		c.server.opts.Log.Info("unregistered a broker",
+			slog.Int("broker", int(req.BrokerID)), slog.String("principal", formatPrincipal(c.conn.Identity())))
 	}
 	return resp, nil
 }

@@ -16,7 +16,9 @@ import (
 func listTransactions() forwardHooks[*kmsg.ListTransactionsRequest, *kmsg.ListTransactionsResponse] {
 	return forwardHooks[*kmsg.ListTransactionsRequest, *kmsg.ListTransactionsResponse]{
 		after: func(c *call, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) {
-			resp.UnknownStateFilters = slices.DeleteFunc(slices.Clone(req.StateFilters), func(s string) bool { return slices.Contains(transactionStates(), s) })
+			resp.UnknownStateFilters = slices.DeleteFunc(slices.Clone(req.StateFilters), func(s string) bool {
+				return slices.Contains(transactionStates(), s)
+			})
 			resp.TransactionStates = slices.DeleteFunc(resp.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
 				return !c.isAuthorizedQuietly(acl.Describe, acl.TransactionalID, s.TransactionalID)
 			})
@@ -26,5 +28,8 @@ func listTransactions() forwardHooks[*kmsg.ListTransactionsRequest, *kmsg.ListTr
 
 // transactionStates returns the names of Kafka's transaction states (TransactionState).
 func transactionStates() []string {
-	return []string{"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"}
+	return []string{
+		"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead",
+		"PrepareEpochFence",
+	}
 }

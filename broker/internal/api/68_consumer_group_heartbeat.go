@@ -15,7 +15,8 @@ import (
 // engine, such a member must rejoin (FENCED_MEMBER_EPOCH) after its broker restarts or changes.
 func consumerGroupHeartbeat() forwardHooks[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse] {
 	return forwardHooks[*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupHeartbeatResponse]{
-		permissions: []permission{{acl.Read, acl.Group, "Group"}}, topicFields: []string{"SubscribedTopicNames", "Topics.TopicID"},
+		permissions: []permission{{acl.Read, acl.Group, "Group"}},
+		topicFields: []string{"SubscribedTopicNames", "Topics.TopicID"},
 		authorize: func(c *call, req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 			if !c.lookUpUnknownMember(req) || !c.authorizeSubscription(req, req.SubscribedTopicNames) {
 				return false

@@ -24,10 +24,15 @@ func consumerGroupDescribe() forwardHooks[*kmsg.ConsumerGroupDescribeRequest, *k
 					g.ErrorCode = kerr.InvalidGroupID.Code
 				}
 				if g.ErrorCode == 0 && !c.mayDescribeAll(assignedTopics(g)) {
-					*g = kmsg.ConsumerGroupDescribeResponseGroup{Group: g.Group, ErrorCode: kerr.TopicAuthorizationFailed.Code, ErrorMessage: new(groupTopicsDeniedMessage)}
+					*g = kmsg.ConsumerGroupDescribeResponseGroup{
+						Group:        g.Group,
+						ErrorCode:    kerr.TopicAuthorizationFailed.Code,
+						ErrorMessage: new(groupTopicsDeniedMessage),
+					}
 				}
 				setMemberHosts(c, g.Group, g.Members, consumerMemberFields)
-				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.Group)
+				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0,
+					acl.Group, g.Group)
 			}
 		},
 	}

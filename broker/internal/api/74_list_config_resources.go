@@ -19,7 +19,8 @@ func listConfigResources() forwardHooks[*kmsg.ListConfigResourcesRequest, *kmsg.
 		permissions: []permission{clusterPermission(acl.DescribeConfigs)},
 		after: func(c *call, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) {
 			const kind = int8(metadata.ResourceClientMetrics)
-			if resp.ErrorCode != 0 || req.Version > 0 && len(req.ResourceTypes) > 0 && !slices.Contains(req.ResourceTypes, kind) {
+			if resp.ErrorCode != 0 ||
+				req.Version > 0 && len(req.ResourceTypes) > 0 && !slices.Contains(req.ResourceTypes, kind) {
 				return
 			}
 			for _, subscription := range c.server.opts.Metadata.Image().Resources(metadata.ResourceClientMetrics) {

@@ -29,7 +29,8 @@ func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest
 					p.LeaderID, _ = brokers.advertisedLeader(p.LeaderID, p.ErrorCode, false)
 					p.OfflineReplicas = brokers.offlineReplicas(p.Replicas, p.OfflineReplicas)
 				}
-				if t := &resp.Topics[i]; t.Topic != nil && (t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
+				if t := &resp.Topics[i]; t.Topic != nil &&
+					(t.ErrorCode == 0 || t.ErrorCode == kerr.UnknownTopicOrPartition.Code) {
 					t.AuthorizedOperations = c.authorizedOperations(true, acl.Topic, *t.Topic)
 				}
 			}

@@ -24,10 +24,15 @@ func shareGroupDescribe() forwardHooks[*kmsg.ShareGroupDescribeRequest, *kmsg.Sh
 					g.ErrorCode = kerr.InvalidGroupID.Code
 				}
 				if g.ErrorCode == 0 && !c.mayDescribeAll(assignedShareTopics(g)) {
-					*g = kmsg.ShareGroupDescribeResponseGroup{GroupID: g.GroupID, ErrorCode: kerr.TopicAuthorizationFailed.Code, ErrorMessage: new(groupTopicsDeniedMessage)}
+					*g = kmsg.ShareGroupDescribeResponseGroup{
+						GroupID:      g.GroupID,
+						ErrorCode:    kerr.TopicAuthorizationFailed.Code,
+						ErrorMessage: new(groupTopicsDeniedMessage),
+					}
 				}
 				setMemberHosts(c, g.GroupID, g.Members, shareMemberFields)
-				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0, acl.Group, g.GroupID)
+				g.AuthorizedOperations = c.authorizedOperations(req.IncludeAuthorizedOperations && g.ErrorCode == 0,
+					acl.Group, g.GroupID)
 			}
 		},
 	}

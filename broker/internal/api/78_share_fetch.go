@@ -11,8 +11,8 @@ import (
 // Versions: 1-2.
 // Needs: READ on GROUP, then READ on each TOPIC of the session, each time.
 // Quota: consumer_byte_rate, on the size of the response.
-// Differs from Kafka: a share session is tied to one connection. A waiting ShareFetch returns no records for a topic that
-// has been denied meanwhile.
+// Differs from Kafka: a share session is tied to one connection. A waiting ShareFetch returns no records for a topic
+// that has been denied meanwhile.
 func shareFetch() forwardHooks[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse] {
 	return forwardHooks[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse]{
 		permissions: []permission{{acl.Read, acl.Group, "GroupID"}},

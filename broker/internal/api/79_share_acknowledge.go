@@ -23,7 +23,8 @@ func shareAcknowledge() forwardHooks[*kmsg.ShareAcknowledgeRequest, *kmsg.ShareA
 				return false
 			case c.server.opts.Authorizer == nil:
 				return true
-			case req.ShareSessionEpoch != 0 && c.session.shareSessions[shareSessionKey(req.GroupID, req.MemberID)] == nil:
+			case req.ShareSessionEpoch != 0 &&
+				c.session.shareSessions[shareSessionKey(req.GroupID, req.MemberID)] == nil:
 				c.respondError(req, kerr.ShareSessionNotFound, "")
 				return false
 			}

@@ -42,7 +42,9 @@ func describeShareGroupOffsets() forwardHooks[*kmsg.DescribeShareGroupOffsetsReq
 }
 
 // deniedShareOffsets replaces the ID and the offsets of a topic with TOPIC_AUTHORIZATION_FAILED.
-func deniedShareOffsets(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
+func deniedShareOffsets(
+	t kmsg.DescribeShareGroupOffsetsResponseGroupTopic,
+) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	t.TopicID = [16]byte{}
 	for i := range t.Partitions {
 		denied := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()

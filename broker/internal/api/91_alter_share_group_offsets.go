@@ -12,5 +12,8 @@ import (
 // Needs: READ on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
 func alterShareGroupOffsets() forwardHooks[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse] {
-	return forwardHooks[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse]{permissions: []permission{{acl.Read, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"}}
+	return forwardHooks[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse]{
+		permissions: []permission{{acl.Read, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}},
+		topicFields: []string{"Topics.Topic"},
+	}
 }

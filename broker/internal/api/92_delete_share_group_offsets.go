@@ -12,5 +12,8 @@ import (
 // Needs: DELETE on GROUP, then READ on each TOPIC.
 // Differs from Kafka: nothing known.
 func deleteShareGroupOffsets() forwardHooks[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse] {
-	return forwardHooks[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse]{permissions: []permission{{acl.Delete, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}}, topicFields: []string{"Topics.Topic"}}
+	return forwardHooks[*kmsg.DeleteShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsResponse]{
+		permissions: []permission{{acl.Delete, acl.Group, "GroupID"}, {acl.Read, acl.Topic, "Topics"}},
+		topicFields: []string{"Topics.Topic"},
+	}
 }

@@ -25,7 +25,9 @@ const largeListingRows = 50_000
 // Errors: CLUSTER_AUTHORIZATION_FAILED. An invalid address filter matches nothing.
 // Differs from Kafka: Kafka has no such API. Where the KIP is silent: addresses match in any notation, listener names
 // ignore case, the software fields are empty until the client sends them, and ConnectedSince is always set.
-func listClientConnections(_ context.Context, c *call, req *protocol.ListClientConnectionsRequest) (*listingResponse, error) {
+func listClientConnections(
+	_ context.Context, c *call, req *protocol.ListClientConnectionsRequest,
+) (*listingResponse, error) {
 	f := connFilter{principal: req.PrincipalFilter, listener: upperOrNil(req.ListenerFilter)}
 	if req.ClientAddressFilter != nil {
 		addressRange, ok := parseAddress(*req.ClientAddressFilter)
@@ -96,6 +98,8 @@ func (c *call) logListing(api string, rows int) {
 	if rows > largeListingRows {
 		level = slog.LevelWarn
 	}
-	c.server.opts.Log.Log(c.server.ctx, level, "listed connections", slog.String("principal", formatPrincipal(c.conn.Identity())),
-		slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("request", api), slog.Int("rows", rows))
+	c.server.opts.Log.Log(c.server.ctx, level, "listed connections",
+		slog.String("principal", formatPrincipal(c.conn.Identity())),
+		slog.String("host", network.JavaAddr(c.conn.Remote().Addr())), slog.String("request",
+			api), slog.Int("rows", rows))
 }

@@ -19,26 +19,30 @@ import (
 // INVALID_REQUEST for an empty or duplicate key; UNKNOWN_SERVER_ERROR if the policy fails, panics, is overloaded or
 // exceeds client.config.policy.timeout.ms; UNSUPPORTED_VERSION if there is no policy, in which case the API is not
 // advertised. ErrorMessage gives the cause.
-// Differs from Kafka: Kafka has no such API yet. Where the KIP is silent: the size is measured before redaction, types are
-// stored as sent, likely secrets are redacted before the policy sees them, an empty push is valid, and a connection that
-// pushes too often is refused for a while.
+// Differs from Kafka: Kafka has no such API yet. Where the KIP is silent: the size is measured before redaction, types
+// are stored as sent, likely secrets are redacted before the policy sees them, an empty push is valid, and a connection
+// that pushes too often is refused for a while.
 func pushConfig(c *call, req *protocol.PushConfigRequest) {
 	processor := c.server.pushes
 	if processor == nil {
-		c.respondError(req, kerr.UnsupportedVersion, "This broker has no client config policy (client.config.policy.class.name).")
+		c.respondError(req, kerr.UnsupportedVersion,
+			"This broker has no client config policy (client.config.policy.class.name).")
 		return
 	}
 	entries := make([]configpush.Entry, len(req.Configs))
 	for i := range req.Configs {
 		config := &req.Configs[i]
-		entries[i] = configpush.Entry{Key: config.Key, Value: config.Value, Type: config.Type, Default: config.IsDefault}
+		entries[i] = configpush.Entry{
+			Key: config.Key, Value: config.Value, Type: config.Type, Default: config.IsDefault,
+		}
 	}
 	size, limit := configpush.Size(entries), int(processor.maxBytes.Load())
 	processor.metrics.bytes.Add(float64(size))
 	if size > limit {
 		processor.recordTooLarge(c, entries, size, limit)
 		c.respond(errorResponse(req, protocol.CodeConfigTooLarge, fmt.Sprintf(
-			"The client configuration has %d bytes of keys and values, which is more than client.config.max.bytes, %d.", size, limit)))
+			"The client configuration has %d bytes of keys and values, which is more than client.config.max.bytes, %d.",
+			size, limit)))
 		return
 	}
 	if errMsg := validatePushKeys(entries); errMsg != "" {
@@ -47,7 +51,9 @@ func pushConfig(c *call, req *protocol.PushConfigRequest) {
 		return
 	}
 	configpush.Redact(entries)
-	processor.submit(c, req, &configpush.Push{Context: c.pushContext(), Entries: entries, Bytes: size, Received: c.received})
+	processor.submit(c, req, &configpush.Push{
+		Context: c.pushContext(), Entries: entries, Bytes: size, Received: c.received,
+	})
 }
 
 // validatePushKeys returns an error message if a pushed key is empty or a duplicate, and "" otherwise.
@@ -60,7 +66,8 @@ func validatePushKeys(entries []configpush.Entry) string {
 			return fmt.Sprintf("The key of configuration %d is empty.", i+1)
 		case seen[key]:
 			const maxQuotedBytes = 200
-			return "The client configuration has a duplicate key: " + configpush.Printable(key[:min(len(key), maxQuotedBytes)])
+			return "The client configuration has a duplicate key: " +
+				configpush.Printable(key[:min(len(key), maxQuotedBytes)])
 		}
 		seen[key] = true
 	}

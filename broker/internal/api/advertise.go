@@ -47,7 +47,9 @@ func (c *call) brokerView() brokerView {
 			continue
 		}
 		l := &b.Listeners[index]
-		brokers.all = append(brokers.all, advertisedBroker{id: b.ID, endpoint: Endpoint{Host: l.Host, Port: l.Port}, rack: nonEmpty(b.Rack), fenced: b.Fenced})
+		brokers.all = append(brokers.all, advertisedBroker{
+			id: b.ID, endpoint: Endpoint{Host: l.Host, Port: l.Port}, rack: nonEmpty(b.Rack), fenced: b.Fenced,
+		})
 	}
 	return brokers
 }
@@ -88,7 +90,9 @@ const noNode = -1
 // advertisedLeader returns the leader and the error code to report for a partition. If the leader is reachable or
 // absent, node and code are returned unchanged. Otherwise it returns no leader, with LISTENER_NOT_FOUND if only the
 // listener is missing and the response version supports that error, or else with LEADER_NOT_AVAILABLE.
-func (v brokerView) advertisedLeader(node int32, code int16, supportsListenerNotFound bool) (leader int32, errorCode int16) {
+func (v brokerView) advertisedLeader(
+	node int32, code int16, supportsListenerNotFound bool,
+) (leader int32, errorCode int16) {
 	switch {
 	case node < 0 || v.isReachable(node):
 		return node, code
@@ -158,7 +162,9 @@ func hintedEndpoints[T nodeEndpoint](h *leaderHints) []T {
 	var result []T
 	for _, node := range h.nodes {
 		if broker, ok := h.brokers.findLive(node); ok {
-			result = append(result, T{NodeID: broker.id, Host: broker.endpoint.Host, Port: broker.endpoint.Port, Rack: broker.rack})
+			result = append(result, T{
+				NodeID: broker.id, Host: broker.endpoint.Host, Port: broker.endpoint.Port, Rack: broker.rack,
+			})
 		}
 	}
 	return result

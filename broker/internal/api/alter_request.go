@@ -63,7 +63,9 @@ func (r *resourceChange) setStoreError(err error) {
 // for the i-th of those resources from the engine's response. buildResponse builds the client's response from all
 // results.
 func (a *alterRequest) run(
-	buildEngineRequest func(indexes []int) kmsg.Request, readResult func(engineResp kmsg.Response, i int) (code int16, message *string), buildResponse func() kmsg.Response,
+	buildEngineRequest func(indexes []int) kmsg.Request, readResult func(
+		engineResp kmsg.Response, i int,
+	) (code int16, message *string), buildResponse func() kmsg.Response,
 ) {
 	indexes := a.alterLocalResources()
 	if len(indexes) == 0 {
@@ -191,7 +193,8 @@ func (a *alterRequest) precheck(r *resourceChange, occurrences int) {
 		return
 	}
 	switch r.kind {
-	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeBroker:
+	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics,
+		kmsg.ConfigResourceTypeBroker:
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		if a.replace { // AlterConfigs does not support loggers
 			r.setError(kerr.InvalidRequest, "Unknown resource type %d", int8(r.kind))
@@ -270,9 +273,11 @@ func (c *call) logAltered(r *resourceChange) {
 			ineffective = append(ineffective, config.name)
 		}
 	}
-	c.server.opts.Log.Info("altered broker configs", slog.String("broker", r.name), slog.Any("configs", names), slog.String("principal", formatPrincipal(c.conn.Identity())))
+	c.server.opts.Log.Info("altered broker configs", slog.String("broker", r.name), slog.Any("configs", names),
+		slog.String("principal", formatPrincipal(c.conn.Identity())))
 	if len(ineffective) > 0 {
-		c.server.opts.Log.Warn("configs are stored and described, but have no effect in brokerlab", slog.Any("configs", ineffective))
+		c.server.opts.Log.Warn("configs are stored and described, but have no effect in brokerlab",
+			slog.Any("configs", ineffective))
 	}
 }
 
@@ -284,12 +289,15 @@ func (s *Server) configHasEffect(name string) bool {
 		return false
 	case known.Security:
 		return true
-	case slices.Contains(engine.SupportedConfigNames(), known.Name) && known.Listener == "" && known.Name != "log.cleaner.backoff.ms":
+	case slices.Contains(engine.SupportedConfigNames(), known.Name) && known.Listener == "" &&
+		known.Name != "log.cleaner.backoff.ms":
 		return !s.opts.Engine.IsKafka()
 	}
 	switch known.Name {
-	case dynamicconfig.MaxConnections, dynamicconfig.ConnectionRate, dynamicconfig.MaxPerIP, dynamicconfig.PerIPOverrides, dynamicconfig.MaxSSL,
-		"client.config.max.bytes", ioThreadsConfig, "num.network.threads", "listeners", "listener.security.protocol.map", "ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites",
+	case dynamicconfig.MaxConnections, dynamicconfig.ConnectionRate, dynamicconfig.MaxPerIP,
+		dynamicconfig.PerIPOverrides, dynamicconfig.MaxSSL,
+		"client.config.max.bytes", ioThreadsConfig, "num.network.threads", "listeners",
+		"listener.security.protocol.map", "ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites",
 		"ssl.principal.mapping.rules", "sasl.enabled.mechanisms", "sasl.jaas.config", "connections.max.reauth.ms":
 		return true
 	}
@@ -321,7 +329,8 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.validateMinISRChange(r, records), s.validateForSharedEngine(current, next)); a.validateOnly || err != nil {
+	if err := cmp.Or(s.validateMinISRChange(r, records), s.validateForSharedEngine(current, next)); a.validateOnly ||
+		err != nil {
 		prepared.Discard()
 		return err
 	}
@@ -342,7 +351,8 @@ func (s *Server) validateForSharedEngine(current, next *brokerConfigs) error {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(next.perBroker)) {
-		if oldValue, wasSet := current.perBroker[name]; (!wasSet || oldValue != next.perBroker[name]) && engine.UsesConfig(name) {
+		if oldValue, wasSet := current.perBroker[name]; (!wasSet || oldValue != next.perBroker[name]) &&
+			engine.UsesConfig(name) {
 			return invalidRequest("Cannot set %s for one broker: brokerlab engine has one value for all brokers. Set it as a cluster-wide default.", name)
 		}
 	}
@@ -365,9 +375,13 @@ func (s *Server) validateMinISRChange(r *resourceChange, records []metadata.Reco
 	})
 	switch {
 	case r.name != "" && (named || removed):
-		return &configError{kerr.InvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled."}
+		return &configError{
+			kerr.InvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.",
+		}
 	case r.name == "" && removed:
-		return &configError{kerr.InvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled."}
+		return &configError{
+			kerr.InvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.",
+		}
 	}
 	return nil
 }
@@ -386,7 +400,9 @@ func invalidRequest(format string, args ...any) error {
 
 // planChange validates the operations and config names of a change. It returns the metadata records for the change and
 // the configs that result from it.
-func (b *brokerConfigs) planChange(r *resourceChange, replace bool, fixed func(string) bool) (records []metadata.Record, next *brokerConfigs, err error) {
+func (b *brokerConfigs) planChange(
+	r *resourceChange, replace bool, fixed func(string) bool,
+) (records []metadata.Record, next *brokerConfigs, err error) {
 	resource, old := metadata.Resource{Type: metadata.ResourceBroker, Name: b.node}, b.perBroker
 	if r.name == "" {
 		resource.Name, old = "", b.clusterWide
@@ -464,7 +480,9 @@ func (c *configChange) apply(old map[string]string) (value string, keep bool, er
 	case !ok:
 		return "", false, &configError{kerr.InvalidConfig, "Unknown config name: " + c.name}
 	case known.Type != kafkaconfig.List:
-		return "", false, &configError{kerr.InvalidConfig, fmt.Sprintf("Config value %s is not allowed for config key: %s", verb, c.name)}
+		return "", false, &configError{
+			kerr.InvalidConfig, fmt.Sprintf("Config value %s is not allowed for config key: %s", verb, c.name),
+		}
 	}
 	current, has := old[c.name]
 	if !has && known.Default != nil {

@@ -47,7 +47,9 @@ type requestPointer[T any] interface {
 
 // syncAPI returns the entry of an API whose local handler returns the response. An error from the handler goes to
 // [call.handleError].
-func syncAPI[T any, Q requestPointer[T], P kmsg.Response](key kmsg.Key, minVersion, maxVersion int16, handler func(context.Context, *call, Q) (P, error)) apiEntry {
+func syncAPI[T any, Q requestPointer[T], P kmsg.Response](
+	key kmsg.Key, minVersion, maxVersion int16, handler func(context.Context, *call, Q) (P, error),
+) apiEntry {
 	entry := newAPIEntry[T, Q](key.Int16(), minVersion, maxVersion)
 	entry.local = true
 	entry.handle = func(c *call, req kmsg.Request) {
@@ -81,7 +83,9 @@ type forwardHooks[Q kmsg.Request, P kmsg.Response] struct {
 
 // forwardedAPI returns the entry of an API that is forwarded to the engine. No worker is occupied while the engine
 // handles the request.
-func forwardedAPI[T any, Q requestPointer[T], P kmsg.Response](key kmsg.Key, minVersion, maxVersion int16, hooks forwardHooks[Q, P]) apiEntry {
+func forwardedAPI[T any, Q requestPointer[T], P kmsg.Response](
+	key kmsg.Key, minVersion, maxVersion int16, hooks forwardHooks[Q, P],
+) apiEntry {
 	entry := newAPIEntry[T, Q](key.Int16(), minVersion, maxVersion)
 	if hooks.send == nil {
 		hooks.send = func(c *call, req Q, onResponse func(kmsg.Response)) { c.sendToEngine(req, onResponse) }
@@ -106,7 +110,9 @@ func forwardedAPI[T any, Q requestPointer[T], P kmsg.Response](key kmsg.Key, min
 }
 
 // asyncAPI returns the entry of an API whose local handler sends the response itself, possibly after it has returned.
-func asyncAPI[T any, Q requestPointer[T]](key kmsg.Key, minVersion, maxVersion int16, topics []string, handler func(*call, Q)) apiEntry {
+func asyncAPI[T any, Q requestPointer[T]](
+	key kmsg.Key, minVersion, maxVersion int16, topics []string, handler func(*call, Q),
+) apiEntry {
 	entry := newAPIEntry[T, Q](key.Int16(), minVersion, maxVersion)
 	entry.local, entry.topicFields = true, topics
 	entry.handle = func(c *call, req kmsg.Request) { handler(c, req.(Q)) }
@@ -195,7 +201,8 @@ func kafkaAPIName(name string) string {
 	if name == "AlterPartitionAssignments" {
 		return "AlterPartitionReassignments"
 	}
-	return strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId").Replace(name)
+	return strings.NewReplacer("ACLs", "Acls",
+		"SASL", "Sasl", "SCRAM", "Scram", "ProducerID", "ProducerId").Replace(name)
 }
 
 // findFirstFlexibleVersion returns the first version of req with request header v2, or math.MaxInt16 if there is none

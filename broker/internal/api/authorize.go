@@ -59,7 +59,8 @@ func (c *call) authorize(req kmsg.Request, permissions ...permission) (ok bool) 
 		if removed == nil {
 			continue
 		}
-		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, authorizationError(required.resourceType).Code, c.partialDenialMessage(required.resourceType)))
+		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed,
+			authorizationError(required.resourceType).Code, c.partialDenialMessage(required.resourceType)))
 		if field.Len() == 0 {
 			c.respond(emptyResponse(req))
 			return false
@@ -88,7 +89,10 @@ func (c *call) removeUnauthorized(req kmsg.Request, required permission, field r
 // removeElements removes the elements for which shouldRemove returns true from field, a list in req. named is false for
 // an element without a resource name or with an unknown topic ID. It returns a copy of req with only the removed
 // elements, or nil if there are none.
-func (c *call) removeElements(req kmsg.Request, required permission, field reflect.Value, shouldRemove func(name string, named bool, element reflect.Value) bool) kmsg.Request {
+func (c *call) removeElements(
+	req kmsg.Request, required permission, field reflect.Value,
+	shouldRemove func(name string, named bool, element reflect.Value) bool,
+) kmsg.Request {
 	var removedElements []reflect.Value
 	kept := 0
 	for i := range field.Len() {
@@ -110,7 +114,8 @@ func (c *call) removeElements(req kmsg.Request, required permission, field refle
 	}
 	removed := reflect.New(reflect.TypeOf(req).Elem())
 	removed.Elem().Set(reflect.ValueOf(req).Elem())
-	removed.Elem().FieldByName(required.field).Set(reflect.Append(reflect.MakeSlice(field.Type(), 0, len(removedElements)), removedElements...))
+	removed.Elem().FieldByName(required.field).Set(reflect.Append(reflect.MakeSlice(field.Type(),
+		0, len(removedElements)), removedElements...))
 	field.SetLen(kept)
 	return removed.Interface().(kmsg.Request)
 }
@@ -230,7 +235,8 @@ func authorizationMessage(kind acl.ResourceType) string {
 func (c *call) respondUnauthorized(req kmsg.Request, kind acl.ResourceType) {
 	text := authorizationMessage(kind)
 	switch req.(type) {
-	case *kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest,
+	case *kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest,
+		*kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest,
 		*kmsg.ShareFetchRequest, *kmsg.ShareAcknowledgeRequest:
 		text = "" // Kafka sends no message for these APIs
 	}

@@ -27,12 +27,18 @@ func newAuthorizerMetrics(authorizer *acl.Authorizer) *authorizerMetrics {
 	gauge := func(name, help string, value func() float64) prometheus.GaugeFunc {
 		return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "kafka_server_plugins_" + name, Help: help,
-			ConstLabels: prometheus.Labels{"config": "authorizer.class.name", "class": "StandardAuthorizer", "role": "broker"},
+			ConstLabels: prometheus.Labels{
+				"config": "authorizer.class.name", "class": "StandardAuthorizer", "role": "broker",
+			},
 		}, value)
 	}
-	m.aclsGauge = gauge("acls_total_count", "Number of ACLs.", func() float64 { return float64(authorizer.Index.Len()) })
-	m.allowedGauge = gauge("authorization_allowed_rate_per_minute", "Authorizations allowed in the last minute.", m.allowedRate.value)
-	m.deniedGauge = gauge("authorization_denied_rate_per_minute", "Authorizations denied in the last minute.", m.deniedRate.value)
+	m.aclsGauge = gauge("acls_total_count", "Number of ACLs.", func() float64 {
+		return float64(authorizer.Index.Len())
+	})
+	m.allowedGauge = gauge("authorization_allowed_rate_per_minute", "Authorizations allowed in the last minute.",
+		m.allowedRate.value)
+	m.deniedGauge = gauge("authorization_denied_rate_per_minute", "Authorizations denied in the last minute.",
+		m.deniedRate.value)
 	m.requestsGauge = gauge("authorization_request_rate_per_minute", "Authorization requests in the last minute.", func() float64 {
 		return m.allowedRate.value() + m.deniedRate.value()
 	})

@@ -42,16 +42,18 @@ type Alteration struct {
 	stored *brokerConfigs // the new configs by level; nil when only the key stores are reloaded
 }
 
-// UnappliedMessage returns the message that Kafka logs when it cannot apply the stored config name. The message gives the
-// config's level and all configs at that level.
+// UnappliedMessage returns the message that Kafka logs when it cannot apply the stored config name. The message gives
+// the config's level and all configs at that level.
 func (a Alteration) UnappliedMessage(name string) string {
 	if a.stored == nil {
 		return "Configs could not be applied: [" + name + "]"
 	}
 	if _, own := a.stored.perBroker[name]; own {
-		return fmt.Sprintf("Per-broker configs of %s could not be applied: %s", a.stored.node, dynamicconfig.JavaSet(slices.Collect(maps.Keys(a.stored.perBroker))))
+		return fmt.Sprintf("Per-broker configs of %s could not be applied: %s",
+			a.stored.node, dynamicconfig.JavaSet(slices.Collect(maps.Keys(a.stored.perBroker))))
 	}
-	return "Cluster default configs could not be applied: " + dynamicconfig.JavaSet(slices.Collect(maps.Keys(a.stored.clusterWide)))
+	return "Cluster default configs could not be applied: " +
+		dynamicconfig.JavaSet(slices.Collect(maps.Keys(a.stored.clusterWide)))
 }
 
 // Prepared is a validated config change that holds its resources. Exactly one of Commit and Discard must be called.
@@ -87,7 +89,9 @@ func (b *brokerConfigs) levels() dynamicconfig.Levels {
 
 // describe returns the DescribeConfigs entries for a broker resource. These are all configs of this broker or, if the
 // resource name is empty, the dynamic cluster-wide defaults.
-func (b *brokerConfigs) describe(r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool) []kmsg.DescribeConfigsResponseResourceConfig {
+func (b *brokerConfigs) describe(
+	r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool,
+) []kmsg.DescribeConfigsResponseResourceConfig {
 	names := map[string]bool{}
 	addNames := func(m map[string]string) {
 		for name := range m {
@@ -120,7 +124,9 @@ func (b *brokerConfigs) describe(r *kmsg.DescribeConfigsRequestResource, synonym
 
 // describeConfig returns the DescribeConfigs entry of one config. perBroker is false if the cluster-wide defaults are
 // described. An unknown config is reported as sensitive and read-only.
-func (b *brokerConfigs) describeConfig(name string, perBroker, synonyms, documentation bool) kmsg.DescribeConfigsResponseResourceConfig {
+func (b *brokerConfigs) describeConfig(
+	name string, perBroker, synonyms, documentation bool,
+) kmsg.DescribeConfigsResponseResourceConfig {
 	known, ok := kafkaconfig.Resolve(name)
 	if listener, rest, prefixed := kafkaconfig.SplitListener(name); !ok && prefixed {
 		known.Listener = listener
@@ -191,7 +197,9 @@ func (s *Server) Config(listener, name string) string {
 // prepare validates the change from current to next and acquires the resources that it needs. Nothing is applied before
 // Commit.
 func (s *Server) prepare(current, next *brokerConfigs, named map[string]bool) (Prepared, error) {
-	change := dynamicconfig.Change{Now: current.allValues(), Next: next.allValues(), InterBroker: s.opts.Properties.InterBroker}
+	change := dynamicconfig.Change{
+		Now: current.allValues(), Next: next.allValues(), InterBroker: s.opts.Properties.InterBroker,
+	}
 	if err := change.Check(); err != nil {
 		return Prepared{}, invalidRequest("%s", err)
 	}
@@ -241,7 +249,9 @@ const ioThreadsConfig = "num.io.threads"
 // sendConfigsToEngine passes the dynamic configs to the engine. While a remote engine is unavailable,
 // [Server.applyLatestConfigs] retries every second.
 func (s *Server) sendConfigsToEngine(b *brokerConfigs) {
-	err := s.opts.Engine.SetDynamicConfigs(s.ctx, engine.DynamicConfigs{ClusterWide: b.clusterWide, PerBroker: b.perBroker})
+	err := s.opts.Engine.SetDynamicConfigs(s.ctx, engine.DynamicConfigs{
+		ClusterWide: b.clusterWide, PerBroker: b.perBroker,
+	})
 	s.engineConfigsStale = errors.Is(err, link.ErrUnavailable)
 	switch {
 	case s.engineConfigsStale:
@@ -272,7 +282,8 @@ func (s *Server) applyStoredConfigs() {
 		}
 		prepared, err := s.opts.Properties.Prepare(Alteration{Now: applied, Next: next, stored: stored})
 		if err != nil {
-			s.opts.Log.Error("cannot apply dynamic configs; using the properties file", slog.Any("configs", group), slog.Any("error", err))
+			s.opts.Log.Error("cannot apply dynamic configs; using the properties file",
+				slog.Any("configs", group), slog.Any("error", err))
 			continue
 		}
 		prepared.Commit()()

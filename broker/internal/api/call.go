@@ -90,7 +90,8 @@ func (c *call) run() {
 // applied. Every goroutine and engine callback that runs code of a call must defer it.
 func (c *call) recoverPanic() {
 	if p := recover(); p != nil {
-		_ = c.server.opts.Panics.Report(p, c.applyingConfigs, slog.String("connection", c.conn.ID()), slog.Int("key", int(c.header.Key)),
+		_ = c.server.opts.Panics.Report(p, c.applyingConfigs, slog.String("connection", c.conn.ID()),
+			slog.Int("key", int(c.header.Key)),
 			slog.Int("version", int(c.header.Version)))
 		if c.onEngineDone != nil {
 			c.onEngineDone()
@@ -174,7 +175,8 @@ func (c *call) encode(resp kmsg.Response) (frame []byte, pooled bool) {
 	default:
 		frame = make([]byte, 0, max(c.sizeHint, 128))
 	}
-	return wire.AppendResponse(frame, c.header.CorrelationID, resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), pooled
+	return wire.AppendResponse(frame, c.header.CorrelationID,
+		resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), pooled
 }
 
 // sendPooled sends a pooled frame and then returns it to the pool. It is a separate function so that other responses do
@@ -228,7 +230,8 @@ func (c *call) handleError(req kmsg.Request, err error) {
 		c.respondError(req, known, "")
 		return
 	case errors.Is(err, context.DeadlineExceeded):
-		c.server.opts.Log.Warn("timed out waiting for the metadata log", slog.String("connection", c.conn.ID()), slog.String("api", c.api.name))
+		c.server.opts.Log.Warn("timed out waiting for the metadata log",
+			slog.String("connection", c.conn.ID()), slog.String("api", c.api.name))
 		c.respondError(req, kerr.RequestTimedOut, kerr.RequestTimedOut.Description)
 		return
 	}
@@ -242,7 +245,8 @@ func (c *call) closeConnection(reason network.Reason, err error) {
 	if c.startedEarly && c.deferUntilTurn(func() { c.closeConnection(reason, err) }) {
 		return
 	}
-	c.server.opts.Log.Debug("closing connection", slog.String("connection", c.conn.ID()), slog.String("reason", reason.String()), slog.Any("error", err))
+	c.server.opts.Log.Debug("closing connection",
+		slog.String("connection", c.conn.ID()), slog.String("reason", reason.String()), slog.Any("error", err))
 	if c.closing {
 		c.conn.ReplyThenClose(nil, c.closeDelay, c.closeReason)
 		return

@@ -27,7 +27,12 @@ const clientMetricsSource kmsg.ConfigSource = 7
 // stored and described, but clients are never asked for metrics.
 func clientMetricsConfigs() []kafkaconfig.Config {
 	return []kafkaconfig.Config{
-		{Name: "interval.ms", Type: kafkaconfig.Int, Default: new("300000"), Doc: "Metrics push interval in milliseconds"},
+		{
+			Name:    "interval.ms",
+			Type:    kafkaconfig.Int,
+			Default: new("300000"),
+			Doc:     "Metrics push interval in milliseconds",
+		},
 		{Name: "match", Type: kafkaconfig.List, Default: new(""), Doc: "Client match criteria"},
 		{Name: "metrics", Type: kafkaconfig.List, Default: new(""), Doc: "Telemetry metric name prefix list"},
 	}
@@ -59,7 +64,8 @@ func (a *alterRequest) alterSubscription(r *resourceChange) {
 		s.opts.Log.Error("altering a client metrics subscription failed", slog.Any("error", err))
 		r.setStoreError(err)
 	case !a.validateOnly:
-		s.opts.Log.Info("altered client metrics", slog.String("subscription", r.name), slog.String("principal", formatPrincipal(a.call.conn.Identity())))
+		s.opts.Log.Info("altered client metrics",
+			slog.String("subscription", r.name), slog.String("principal", formatPrincipal(a.call.conn.Identity())))
 	}
 }
 
@@ -81,7 +87,9 @@ func applySubscriptionChange(r *resourceChange, old map[string]string, replace b
 			if config.op == kmsg.IncrementalAlterConfigOpSubtract {
 				verb = "SUBTRACT"
 			}
-			return nil, &configError{kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, config.name)}
+			return nil, &configError{
+				kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, config.name),
+			}
 		default:
 			return nil, invalidRequest("Unknown operations type %d", int8(config.op))
 		}
@@ -114,7 +122,8 @@ func checkSubscription(name string, configs map[string]string) error {
 	if value, set := configs["interval.ms"]; set {
 		// The loop above has checked that the value is a number.
 		if ms, err := strconv.Atoi(strings.TrimSpace(value)); err != nil || ms < minInterval || ms > maxInterval {
-			return invalidRequest("Invalid value %d for interval.ms, interval must be between %d and %d (1 hour)", ms, minInterval, maxInterval)
+			return invalidRequest("Invalid value %d for interval.ms, interval must be between %d and %d (1 hour)",
+				ms, minInterval, maxInterval)
 		}
 	}
 	for _, pattern := range kafkaconfig.SplitList(configs["match"]) {
@@ -136,7 +145,8 @@ func isClientPattern(text string) bool {
 		return false
 	}
 	selectors := []string{
-		"client_instance_id", "client_id", "client_software_name", "client_software_version", "client_source_address", "client_source_port",
+		"client_instance_id", "client_id", "client_software_name", "client_software_version", "client_source_address",
+		"client_source_port",
 	}
 	return slices.Contains(selectors, strings.TrimSpace(parts[0])) && isJavaPattern(strings.TrimSpace(parts[1]))
 }
@@ -146,12 +156,15 @@ func isClientPattern(text string) bool {
 func isJavaPattern(text string) bool {
 	_, err := regexp.Compile(text)
 	invalid, ok := errors.AsType[*syntax.Error](err)
-	return !ok || invalid.Code == syntax.ErrInvalidPerlOp || invalid.Code == syntax.ErrInvalidRepeatOp && strings.HasSuffix(invalid.Expr, "+")
+	return !ok || invalid.Code == syntax.ErrInvalidPerlOp ||
+		invalid.Code == syntax.ErrInvalidRepeatOp && strings.HasSuffix(invalid.Expr, "+")
 }
 
 // describeSubscription adds the configs of a client metrics subscription to out. A subscription that does not exist is
 // described with the defaults.
-func (s *Server) describeSubscription(out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool) {
+func (s *Server) describeSubscription(
+	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool,
+) {
 	if r.ResourceName == "" {
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, new("Client metrics subscription name must not be empty")
 		return

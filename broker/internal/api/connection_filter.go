@@ -95,7 +95,8 @@ func (f *connFilter) matchesAddressAndListener(remote netip.Addr, l *network.Lis
 
 // matchesClosed reports whether a closed connection matches the filter.
 func (f *connFilter) matchesClosed(conn *network.Closed) bool {
-	if !f.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) || f.software != nil && conn.Software != *f.software {
+	if !f.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) ||
+		f.software != nil && conn.Software != *f.software {
 		return false
 	}
 	full, _ := closedConnectionPrincipal(conn)

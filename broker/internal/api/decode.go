@@ -51,7 +51,8 @@ func hasNullArray(req kmsg.Request, body []byte) bool {
 	if req.IsFlexible() {
 		return offset < min(len(reencoded), len(body)) && body[offset] == 0 && reencoded[offset] == 1
 	}
-	return bytes.HasPrefix(body[offset:], []byte{0xff, 0xff, 0xff, 0xff}) && bytes.HasPrefix(reencoded[offset:], make([]byte, 4))
+	return bytes.HasPrefix(body[offset:], []byte{0xff, 0xff, 0xff, 0xff}) &&
+		bytes.HasPrefix(reencoded[offset:], make([]byte, 4))
 }
 
 func hasLongString(v reflect.Value) bool {

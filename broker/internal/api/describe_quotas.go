@@ -42,7 +42,8 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 			rowIndex[key{name, e}] = len(rows)
 			rows = append(rows, protocol.DescribeLimitsResponseQuota{
 				Name: name, Value: stored.Values[name], Enforced: enforced[name] != nil,
-				User: ShortName(e.User.Value), DefaultUser: e.User.Default, ClientID: ShortName(e.ClientID.Value), DefaultClientID: e.ClientID.Default,
+				User: ShortName(e.User.Value), DefaultUser: e.User.Default, ClientID: ShortName(e.ClientID.Value),
+				DefaultClientID: e.ClientID.Default,
 			})
 		}
 	}
@@ -75,14 +76,17 @@ func (s *Server) throttledRows(f *connFilter) []protocol.DescribeLimitsResponseT
 	rowIndex := map[key]int{}
 	for conn := range s.opts.Connections() {
 		mute, muted := conn.Muted()
-		if !muted || f.listener != nil && conn.Listener().Name != *f.listener || f.address != nil && !f.address.Contains(conn.Remote().Addr()) {
+		if !muted || f.listener != nil && conn.Listener().Name != *f.listener ||
+			f.address != nil && !f.address.Contains(conn.Remote().Addr()) {
 			continue
 		}
 		id := conn.Identity()
 		k := key{id.Name, id.ClientID, mute.Cause}
 		if _, listed := rowIndex[k]; !listed {
 			rowIndex[k] = len(rows)
-			rows = append(rows, protocol.DescribeLimitsResponseThrottled{User: ShortName(k.user), ClientID: ShortName(k.clientID), Cause: k.cause})
+			rows = append(rows, protocol.DescribeLimitsResponseThrottled{
+				User: ShortName(k.user), ClientID: ShortName(k.clientID), Cause: k.cause,
+			})
 		}
 		row := &rows[rowIndex[k]]
 		row.Connections++

@@ -43,7 +43,8 @@ func (c *call) handleUnavailable(req kmsg.Request, err error) {
 		c.closeConnection(network.ReasonEngineUnavailable, err)
 		return
 	}
-	c.server.opts.Log.Debug("the engine is unavailable", slog.String("connection", c.conn.ID()), slog.String("api", c.api.name),
+	c.server.opts.Log.Debug("the engine is unavailable",
+		slog.String("connection", c.conn.ID()), slog.String("api", c.api.name),
 		slog.String("answer", code.Message), slog.Any("error", err))
 	switch r := req.(type) {
 	case *kmsg.MetadataRequest:
@@ -76,7 +77,8 @@ func (c *call) unavailableError(req kmsg.Request, sent bool) *kerr.Error {
 			return kerr.RequestTimedOut
 		}
 		return kerr.NotLeaderForPartition
-	case *kmsg.FetchRequest, *kmsg.ListOffsetsRequest, *kmsg.OffsetForLeaderEpochRequest, *kmsg.DeleteRecordsRequest, *kmsg.DescribeProducersRequest:
+	case *kmsg.FetchRequest, *kmsg.ListOffsetsRequest, *kmsg.OffsetForLeaderEpochRequest, *kmsg.DeleteRecordsRequest,
+		*kmsg.DescribeProducersRequest:
 		return kerr.NotLeaderForPartition
 	case *kmsg.ShareFetchRequest:
 		return shareUnavailableError(r.ShareSessionEpoch)
@@ -86,10 +88,14 @@ func (c *call) unavailableError(req kmsg.Request, sent bool) *kerr.Error {
 		return kerr.LeaderNotAvailable
 	case *kmsg.FindCoordinatorRequest, *kmsg.ListGroupsRequest:
 		return kerr.CoordinatorNotAvailable
-	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest, *kmsg.OffsetCommitRequest,
-		*kmsg.DescribeGroupsRequest, *kmsg.DeleteGroupsRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ConsumerGroupDescribeRequest,
-		*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest, *kmsg.AddPartitionsToTxnRequest,
-		*kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest, *kmsg.DescribeTransactionsRequest:
+	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest,
+		*kmsg.OffsetCommitRequest,
+		*kmsg.DescribeGroupsRequest, *kmsg.DeleteGroupsRequest, *kmsg.ConsumerGroupHeartbeatRequest,
+		*kmsg.ConsumerGroupDescribeRequest,
+		*kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
+		*kmsg.AddPartitionsToTxnRequest,
+		*kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest,
+		*kmsg.DescribeTransactionsRequest:
 		return kerr.NotCoordinator
 	// librdkafka gives up the partition after NOT_COORDINATOR
 	case *kmsg.OffsetFetchRequest, *kmsg.ListTransactionsRequest:
@@ -148,7 +154,8 @@ func (c *call) cachedCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 func (c *call) holdProduce(req *kmsg.ProduceRequest, sent bool, code *kerr.Error) {
 	remaining := time.Until(c.received.Add(min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, maxProduceHold)))
 	retry, heldBytes, size := c.retry, &c.server.heldProduceBytes, int64(len(c.body))
-	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || sent && !isIdempotent(req) || countProduceParts(req) > maxHeldParts {
+	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || sent && !isIdempotent(req) ||
+		countProduceParts(req) > maxHeldParts {
 		c.failProduce(req, code)
 		return
 	}

@@ -37,7 +37,9 @@ func Bootstrap(level int16, minISR string) []metadata.Record {
 		records = append(records, metadata.SetFeature{Name: name, Level: defaults[name]})
 	}
 	if defaults[eligibleLeaderReplicas] > 0 {
-		records = append(records, metadata.SetConfig{Resource: metadata.Resource{Type: metadata.ResourceBroker}, Name: minInsyncReplicas, Value: &minISR})
+		records = append(records, metadata.SetConfig{
+			Resource: metadata.Resource{Type: metadata.ResourceBroker}, Name: minInsyncReplicas, Value: &minISR,
+		})
 	}
 	return records
 }

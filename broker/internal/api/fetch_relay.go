@@ -30,7 +30,8 @@ func (c *call) fetchRelay() link.Relay {
 func (r fetchRelay) Begin(frame []byte, sent func()) bool {
 	c := r.call
 	defer c.recoverPanic()
-	if c.closing || len(c.partialErrors) > 0 || c.aclsChanged() || c.server.opts.Unsent()+int64(len(frame)) > maxUnsentBytes {
+	if c.closing || len(c.partialErrors) > 0 || c.aclsChanged() ||
+		c.server.opts.Unsent()+int64(len(frame)) > maxUnsentBytes {
 		return false
 	}
 	if c.meteredFetch != nil && !c.reserveFetch(frame) {

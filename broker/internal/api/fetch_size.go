@@ -57,9 +57,11 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 			s.fullFetches.Add(-1)
 		})
 		wait := req.MaxWaitMillis
-		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes, int32(min(max(maxUnsentBytes-s.opts.Unsent(), 1), link.MaxFetchBytes)))
+		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes,
+			int32(min(max(maxUnsentBytes-s.opts.Unsent(), 1), link.MaxFetchBytes)))
 		c.sendToEngine(req, func(resp kmsg.Response) {
-			if wait <= 0 || throttleTime(resp) > 0 || recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
+			if wait <= 0 || throttleTime(resp) > 0 ||
+				recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
 				onResponse(resp)
 				return
 			}

@@ -5,8 +5,8 @@ import (
 	"maps"
 )
 
-// NotifyMetadataChanged notifies the server of a new metadata image. It does not block. A background goroutine then applies any
-// broker configs that were altered through another broker.
+// NotifyMetadataChanged notifies the server of a new metadata image. It does not block. A background goroutine then
+// applies any broker configs that were altered through another broker.
 func (s *Server) NotifyMetadataChanged() {
 	select {
 	case s.metadataChanged <- struct{}{}:
@@ -39,7 +39,8 @@ func (s *Server) applyLatestConfigs() {
 	if s.engineConfigsStale {
 		s.sendConfigsToEngine(next)
 	}
-	if current == nil || maps.Equal(current.clusterWide, next.clusterWide) && maps.Equal(current.perBroker, next.perBroker) {
+	if current == nil ||
+		maps.Equal(current.clusterWide, next.clusterWide) && maps.Equal(current.perBroker, next.perBroker) {
 		return
 	}
 	s.appliedConfigs = next

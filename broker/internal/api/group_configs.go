@@ -39,11 +39,15 @@ func (b *brokerConfigs) validateGroupConfigs(configs []configChange) string {
 		n, _ := strconv.ParseInt(value, 10, 64) // validated above
 		switch {
 		case bounded && (n < broker.Int(minKey) || n > broker.Int(maxKey)):
-			return fmt.Sprintf("%s must be in the range %d to %d inclusive.", definition.Name, broker.Int(minKey), broker.Int(maxKey))
+			return fmt.Sprintf("%s must be in the range %d to %d inclusive.",
+				definition.Name, broker.Int(minKey), broker.Int(maxKey))
 		case definition.Name == "streams.num.standby.replicas" && n > broker.Int("group.streams.max.standby.replicas"):
-			return fmt.Sprintf("%s must be less than or equal to %d", definition.Name, broker.Int("group.streams.max.standby.replicas"))
-		case definition.Name == "streams.assignor.name" && !slices.Contains(kafkaconfig.SplitList(broker.Get(definition.Synonym)), value):
-			return fmt.Sprintf("%s '%s' is not a registered task assignor. Registered assignors are: [%s].", definition.Name, value, strings.Join(kafkaconfig.SplitList(broker.Get(definition.Synonym)), ", "))
+			return fmt.Sprintf("%s must be less than or equal to %d",
+				definition.Name, broker.Int("group.streams.max.standby.replicas"))
+		case definition.Name == "streams.assignor.name" &&
+			!slices.Contains(kafkaconfig.SplitList(broker.Get(definition.Synonym)), value):
+			return fmt.Sprintf("%s '%s' is not a registered task assignor. Registered assignors are: [%s].",
+				definition.Name, value, strings.Join(kafkaconfig.SplitList(broker.Get(definition.Synonym)), ", "))
 		case definition.Name == "streams.rack.aware.assignment.tags":
 			tags := kafkaconfig.SplitList(value)
 			if len(slices.Compact(slices.Sorted(slices.Values(tags)))) != len(tags) {

@@ -21,7 +21,8 @@ import (
 func (c *call) lookUpUnknownMember(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
 	s := c.server
 	skipLookup := req.MemberEpoch <= 0 || req.SubscribedTopicRegex != nil
-	if c.memberLookedUp || skipLookup || !s.opts.Engine.IsRemote() || s.memberHosts.host(req.Group, req.MemberID) != "" {
+	if c.memberLookedUp || skipLookup || !s.opts.Engine.IsRemote() ||
+		s.memberHosts.host(req.Group, req.MemberID) != "" {
 		return true
 	}
 	c.memberLookedUp = true

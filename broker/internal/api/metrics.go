@@ -35,7 +35,12 @@ type Authentications struct{ Succeeded, Failed, ReauthSucceeded, ReauthFailed ui
 func (s *Server) Authentications(listener string) Authentications {
 	if value, ok := s.metrics.sasl.Load(listener); ok {
 		a := value.(*authCounters)
-		return Authentications{Succeeded: a.succeeded.Load(), Failed: a.failed.Load(), ReauthSucceeded: a.reauthSucceeded.Load(), ReauthFailed: a.reauthFailed.Load()}
+		return Authentications{
+			Succeeded:       a.succeeded.Load(),
+			Failed:          a.failed.Load(),
+			ReauthSucceeded: a.reauthSucceeded.Load(),
+			ReauthFailed:    a.reauthFailed.Load(),
+		}
 	}
 	return Authentications{}
 }
@@ -45,10 +50,14 @@ func newMetrics() *metrics {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Name: name, Help: help}, labels)
 	}
 	return &metrics{
-		requests:       counter("kafka_network_requestmetrics_requestspersec_count", "Completed requests, by API and version.", "request", "version"),
-		errors:         counter("kafka_network_requestmetrics_errorspersec_count", "Error codes in responses, by API; NONE counts successes.", "request", "error"),
-		totalMillis:    counter("kafka_network_requestmetrics_totaltimems_sum", "Total milliseconds from request arrival to response.", "request"),
-		totalTimeCount: counter("kafka_network_requestmetrics_totaltimems_count", "Completed requests, by API.", "request"),
+		requests: counter("kafka_network_requestmetrics_requestspersec_count",
+			"Completed requests, by API and version.", "request", "version"),
+		errors: counter("kafka_network_requestmetrics_errorspersec_count",
+			"Error codes in responses, by API; NONE counts successes.", "request", "error"),
+		totalMillis: counter("kafka_network_requestmetrics_totaltimems_sum",
+			"Total milliseconds from request arrival to response.", "request"),
+		totalTimeCount: counter("kafka_network_requestmetrics_totaltimems_count",
+			"Completed requests, by API.", "request"),
 	}
 }
 
@@ -56,7 +65,9 @@ func newMetrics() *metrics {
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
 	all := []prometheus.Collector{m.requests, m.errors, m.totalMillis, m.totalTimeCount, prometheus.NewCounterFunc(
-		prometheus.CounterOpts{Name: "brokerlab_panics_total", Help: "Panics that closed a connection or stopped the broker."},
+		prometheus.CounterOpts{
+			Name: "brokerlab_panics_total", Help: "Panics that closed a connection or stopped the broker.",
+		},
 		func() float64 { return float64(s.opts.Panics.Count()) },
 	)}
 	if s.authorizerMetrics != nil {

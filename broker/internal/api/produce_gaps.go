@@ -130,5 +130,8 @@ func readProducerID(batch []byte) int64 {
 
 // readBatchSequence returns the epoch and base sequence of a batch, which must have a producer ID.
 func readBatchSequence(batch []byte) batchSequence {
-	return batchSequence{int16(binary.BigEndian.Uint16(batch[producerEpochOffset:])), int32(binary.BigEndian.Uint32(batch[baseSequenceOffset:]))}
+	return batchSequence{
+		int16(binary.BigEndian.Uint16(batch[producerEpochOffset:])),
+		int32(binary.BigEndian.Uint32(batch[baseSequenceOffset:])),
+	}
 }

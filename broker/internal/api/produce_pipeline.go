@@ -30,7 +30,8 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	header, body, err := wire.ParseHeader(frame, s.isFlexible)
 	entry := s.apis.Load().byKey[keyProduce]
-	if err != nil || header.Key != keyProduce || entry == nil || !entry.supportsVersion(header.Version) || !s.opts.Engine.IsKafka() {
+	if err != nil || header.Key != keyProduce || entry == nil || !entry.supportsVersion(header.Version) ||
+		!s.opts.Engine.IsKafka() {
 		return
 	}
 	c := s.newCall(conn)
@@ -49,7 +50,8 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 // otherwise, and for a call that it has already returned. The caller must hold sess.mu.
 func (sess *session) startNextEarly() *call {
 	next := sess.order.next
-	if next == nil || next.startedEarly || sess.order.lastSent != sess.order.current || sess.sasl != nil && !sess.sasl.Valid(time.Now()) {
+	if next == nil || next.startedEarly || sess.order.lastSent != sess.order.current ||
+		sess.sasl != nil && !sess.sasl.Valid(time.Now()) {
 		return nil
 	}
 	next.startedEarly = true

@@ -49,7 +49,8 @@ func newPushMetrics(waiting func() float64) *pushMetrics {
 	}
 	m.bytes = counter("brokerlab_config_push_bytes_total", "Bytes of pushed keys and values, including refused pushes.")
 	m.calls = counter("brokerlab_config_push_policy_calls_total", "Pushes processed by the policy.")
-	m.millis = counter("brokerlab_config_push_policy_time_ms_sum", "Total milliseconds spent in the policy; a batch of pushes counts once.")
+	m.millis = counter("brokerlab_config_push_policy_time_ms_sum",
+		"Total milliseconds spent in the policy; a batch of pushes counts once.")
 	m.queue = gauge("brokerlab_config_push_queue", "Pushes waiting for the policy.", waiting)
 	m.average = gauge("brokerlab_config_push_policy_time_ms_avg", "Average milliseconds in the policy per push, over the last minute.", func() float64 {
 		average, _ := m.recent.read(time.Now())

@@ -77,7 +77,13 @@ func newPushProcessor(ctx context.Context, opts *Options) *pushProcessor {
 	if opts.ConfigPolicy == nil {
 		return nil
 	}
-	p := &pushProcessor{policy: opts.ConfigPolicy, timeout: opts.ConfigPolicyTimeout, log: opts.Log, queue: make(chan *pushJob, maxQueuedPushes), started: time.Now()}
+	p := &pushProcessor{
+		policy:  opts.ConfigPolicy,
+		timeout: opts.ConfigPolicyTimeout,
+		log:     opts.Log,
+		queue:   make(chan *pushJob, maxQueuedPushes),
+		started: time.Now(),
+	}
 	if p.timeout <= 0 {
 		p.timeout = DefaultPolicyTimeout
 	}
@@ -99,7 +105,9 @@ func (p *pushProcessor) submit(c *call, req *protocol.PushConfigRequest, push *c
 		c.respondError(req, kerr.UnknownServerError, message)
 	}
 	if !c.session.allowPush(c.received) {
-		fail(pushTooOften, fmt.Sprintf("This connection pushes its configuration too often: the limit is %d pushes, then one per %v.", pushBurst, pushInterval))
+		fail(pushTooOften,
+			fmt.Sprintf("This connection pushes its configuration too often: the limit is %d pushes, then one per %v.",
+				pushBurst, pushInterval))
 		return
 	}
 	job := &pushJob{call: c, req: req, push: push, memory: int64(push.Bytes + pushEntryOverhead*len(push.Entries))}
@@ -141,8 +149,10 @@ func (p *pushProcessor) expire(job *pushJob) {
 		return // the server is closing its connections
 	}
 	p.metrics.countResult(pushTimeout)
-	p.logRateLimited(&p.timeoutLog, slog.LevelWarn, "the client config policy timed out", slog.String("connection", job.push.ConnectionID), slog.Duration("timeout", p.timeout))
-	job.call.respondError(job.req, kerr.UnknownServerError, fmt.Sprintf("The client config policy took longer than %v.", p.timeout))
+	p.logRateLimited(&p.timeoutLog, slog.LevelWarn, "the client config policy timed out",
+		slog.String("connection", job.push.ConnectionID), slog.Duration("timeout", p.timeout))
+	job.call.respondError(job.req, kerr.UnknownServerError,
+		fmt.Sprintf("The client config policy took longer than %v.", p.timeout))
 }
 
 func (p *pushProcessor) worker() {
@@ -246,7 +256,8 @@ func (p *pushProcessor) finish(job *pushJob, err error) {
 	default:
 		p.metrics.countResult(pushError)
 	}
-	p.logRateLimited(&p.failureLog, slog.LevelError, "the client config policy failed", slog.String("connection", job.push.ConnectionID), slog.Any("error", err))
+	p.logRateLimited(&p.failureLog, slog.LevelError, "the client config policy failed", slog.String("connection",
+		job.push.ConnectionID), slog.Any("error", err))
 	job.call.respondError(job.req, kerr.UnknownServerError, "The client config policy failed.")
 }
 
@@ -275,8 +286,8 @@ func (p *pushProcessor) reconfigure(properties map[string]string) {
 	}
 }
 
-// WaitForPolicy waits, after [Server.Close], until the policy for client configurations has returned from its last push. It
-// returns ctx's error if ctx ends first.
+// WaitForPolicy waits, after [Server.Close], until the policy for client configurations has returned from its last
+// push. It returns ctx's error if ctx ends first.
 func (s *Server) WaitForPolicy(ctx context.Context) error {
 	if s.pushes == nil || s.pushes.busy.Load() == 0 {
 		return nil
@@ -304,14 +315,18 @@ func (p *pushProcessor) recordTooLarge(c *call, entries []configpush.Entry, size
 		return
 	}
 	info := c.pushContext()
-	p.logRateLimited(&p.tooLargeLog, slog.LevelWarn, "a client's configuration is too large", slog.Int("bytes", size), slog.Int("max", limit), slog.Int("configs", len(entries)),
-		slog.Int("refused_on_connection", sess.oversizedPushes), slog.String("connection", info.ConnectionID), slog.String("principal", info.Principal),
+	p.logRateLimited(&p.tooLargeLog, slog.LevelWarn, "a client's configuration is too large", slog.Int("bytes", size),
+		slog.Int("max", limit), slog.Int("configs", len(entries)),
+		slog.Int("refused_on_connection", sess.oversizedPushes), slog.String("connection",
+			info.ConnectionID), slog.String("principal", info.Principal),
 		slog.String("client_id", configpush.Printable(info.ClientID)), slog.String("software", info.Software))
 }
 
 // logRateLimited logs a message unless limiter has admitted too many in the current second. Any client that can connect
 // can push, and could otherwise flood the log.
-func (p *pushProcessor) logRateLimited(limiter *network.LogLimiter, level slog.Level, message string, attrs ...slog.Attr) {
+func (p *pushProcessor) logRateLimited(
+	limiter *network.LogLimiter, level slog.Level, message string, attrs ...slog.Attr,
+) {
 	shouldLog, suppressed := limiter.Allow(int64(time.Since(p.started)))
 	if !shouldLog {
 		return
@@ -334,7 +349,8 @@ func (sess *session) allowPush(now time.Time) bool {
 	return true
 }
 
-// AuthenticatedConnections iterates over the authenticated connections of one client, or of all clients if client is nil.
+// AuthenticatedConnections iterates over the authenticated connections of one client, or of all clients if client is
+// nil.
 func (s *Server) AuthenticatedConnections(client *configpush.Identity) iter.Seq[configpush.Context] {
 	return func(yield func(configpush.Context) bool) {
 		for conn := range s.opts.Connections() {

@@ -77,7 +77,9 @@ func (s *regexSubscriptions) store(key string, m *regexSubscription) {
 	s.members[key] = m
 	const minSweepSize = 1000
 	if len(s.members) > 2*max(s.sizeAfterSweep, minSweepSize) {
-		maps.DeleteFunc(s.members, func(_ string, m *regexSubscription) bool { return time.Since(m.lastSeen) > memberExpiry })
+		maps.DeleteFunc(s.members, func(_ string, m *regexSubscription) bool {
+			return time.Since(m.lastSeen) > memberExpiry
+		})
 		s.sizeAfterSweep = len(s.members)
 	}
 }
@@ -115,7 +117,9 @@ func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	if previous != nil && next.owned == nil {
 		next.owned = previous.owned
 	}
-	inputs := expansionInputs{topicChanges: c.server.opts.Engine.TopicChanges(), principal: c.principal(), address: c.conn.Remote().Addr()}
+	inputs := expansionInputs{
+		topicChanges: c.server.opts.Engine.TopicChanges(), principal: c.principal(), address: c.conn.Remote().Addr(),
+	}
 	if authorizer != nil {
 		inputs.aclChanges = authorizer.Index.Changes()
 	}

@@ -107,7 +107,9 @@ func setEmptyRecords(resp kmsg.Response) {
 }
 
 // scramErrorResults returns one error result for each distinct user in req.
-func scramErrorResults(req *kmsg.AlterUserSCRAMCredentialsRequest, code int16, message string) []kmsg.AlterUserSCRAMCredentialsResponseResult {
+func scramErrorResults(
+	req *kmsg.AlterUserSCRAMCredentialsRequest, code int16, message string,
+) []kmsg.AlterUserSCRAMCredentialsResponseResult {
 	var users []string
 	for _, d := range req.Deletions {
 		users = append(users, d.Name)
@@ -139,8 +141,11 @@ func omitsPartsOnError(resp reflect.Value) bool {
 		return r.Version >= 2 && r.Version < firstBatchedOffsetFetchVersion
 	case *kmsg.AddPartitionsToTxnResponse:
 		return r.Version >= 4
-	case *kmsg.LeaveGroupResponse, *kmsg.OffsetDeleteResponse, *kmsg.DescribeQuorumResponse, *kmsg.ShareFetchResponse, *kmsg.ShareAcknowledgeResponse,
-		*kmsg.AlterShareGroupOffsetsResponse, *kmsg.DeleteShareGroupOffsetsResponse, *kmsg.ConsumerGroupHeartbeatResponse, *kmsg.ShareGroupHeartbeatResponse, *kmsg.OffsetFetchResponseGroup, *kmsg.DescribeShareGroupOffsetsResponseGroup:
+	case *kmsg.LeaveGroupResponse, *kmsg.OffsetDeleteResponse, *kmsg.DescribeQuorumResponse, *kmsg.ShareFetchResponse,
+		*kmsg.ShareAcknowledgeResponse,
+		*kmsg.AlterShareGroupOffsetsResponse, *kmsg.DeleteShareGroupOffsetsResponse,
+		*kmsg.ConsumerGroupHeartbeatResponse, *kmsg.ShareGroupHeartbeatResponse, *kmsg.OffsetFetchResponseGroup,
+		*kmsg.DescribeShareGroupOffsetsResponseGroup:
 		return true
 	}
 	return false
@@ -150,7 +155,8 @@ func omitsPartsOnError(resp reflect.Value) bool {
 // name.
 func isUnknownOnError(field string) bool {
 	switch field {
-	case "BaseOffset", "HighWatermark", "Timestamp", "Offset", "LowWatermark", "LeaderEpoch", "StartOffset", "NumPartitions", "ReplicationFactor":
+	case "BaseOffset", "HighWatermark", "Timestamp", "Offset", "LowWatermark", "LeaderEpoch", "StartOffset",
+		"NumPartitions", "ReplicationFactor":
 		return true
 	}
 	return false
@@ -173,10 +179,12 @@ func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts
 			field.SetInt(-1)
 		case !reqField.IsValid(), !field.CanSet():
 		// These fields are not echoed from the request.
-		case mayOmitParts && (field.Kind() == reflect.Slice || name == "MemberID"), name == "ProtocolType", name == "Protocol":
+		case mayOmitParts && (field.Kind() == reflect.Slice || name == "MemberID"), name == "ProtocolType",
+			name == "Protocol":
 		case field.Type() == reflect.TypeFor[*string]() && reqField.Kind() == reflect.String:
 			field.Set(reqField.Addr())
-		case field.Kind() == reflect.Slice && reqField.Kind() == reflect.Slice && field.Type().Elem().Kind() == reflect.Struct:
+		case field.Kind() == reflect.Slice && reqField.Kind() == reflect.Slice &&
+			field.Type().Elem().Kind() == reflect.Struct:
 			fillErrorList(field, reqField, code, message)
 		case name != "Version" && reqField.Type() == field.Type() && isScalar(field):
 			field.Set(reqField)

@@ -135,7 +135,9 @@ var _ network.Handler = (*Server)(nil)
 
 // New creates a server and starts its workers. [Server.Close] stops them.
 func New(ctx context.Context, opts Options) *Server {
-	s := &Server{opts: opts, metrics: newMetrics(), incarnation: time.Now().UnixNano(), metadataChanged: make(chan struct{}, 1)}
+	s := &Server{
+		opts: opts, metrics: newMetrics(), incarnation: time.Now().UnixNano(), metadataChanged: make(chan struct{}, 1),
+	}
 	s.fullFetch = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	s.RefreshAPIs()
@@ -270,7 +272,8 @@ func (s *Server) Frame(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	sess := conn.State().(*session)
 	if sess.unmappableSubject != "" {
-		s.opts.Log.Warn("failed to map name based on SSL principal mapping rules", slog.String("connection", conn.ID()), slog.String("dn", sess.unmappableSubject))
+		s.opts.Log.Warn("failed to map name based on SSL principal mapping rules",
+			slog.String("connection", conn.ID()), slog.String("dn", sess.unmappableSubject))
 		conn.Close(network.ReasonPrincipalNotMappable)
 		return
 	}
@@ -323,7 +326,8 @@ func (s *Server) newCall(conn *network.Conn) *call {
 
 // closeMalformed closes a connection whose request header cannot be parsed.
 func (s *Server) closeMalformed(conn *network.Conn, err error) {
-	s.opts.Log.Debug("closing connection after a malformed request", slog.String("connection", conn.ID()), slog.Any("error", err))
+	s.opts.Log.Debug("closing connection after a malformed request",
+		slog.String("connection", conn.ID()), slog.Any("error", err))
 	conn.Close(network.ReasonMalformedRequest)
 }
 

@@ -107,7 +107,8 @@ func (c *call) authorizeShareSession(req *kmsg.ShareFetchRequest) bool {
 				req.ForgottenTopicsData = append(req.ForgottenTopicsData, forgotten)
 			}
 			if !requested[id] {
-				refused.Topics = append(refused.Topics, shareFetchErrorTopic(id, forgotten.Partitions, withheldErrorCode(known)))
+				refused.Topics = append(refused.Topics,
+					shareFetchErrorTopic(id, forgotten.Partitions, withheldErrorCode(known)))
 			}
 		case withheld:
 			delete(next.withheld, id)

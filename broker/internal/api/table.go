@@ -17,7 +17,8 @@ func apiTable(opts Options) []apiEntry {
 		forwardedAPI(kmsg.Produce, 3, 13, produce()),
 		forwardedAPI(kmsg.Fetch, 4, 18, fetch()),
 		forwardedAPI(kmsg.ListOffsets, 1, 11, listOffsets()),
-		withEngineVersions(asyncAPI(kmsg.Metadata, 0, 13, []string{"Topics.Topic", "Topics.TopicID"}, describeMetadata)),
+		withEngineVersions(asyncAPI(kmsg.Metadata, 0, 13, []string{"Topics.Topic", "Topics.TopicID"},
+			describeMetadata)),
 		forwardedAPI(kmsg.OffsetCommit, 2, 10, offsetCommit()),
 		forwardedAPI(kmsg.OffsetFetch, 1, 10, offsetFetch()),
 		forwardedAPI(kmsg.FindCoordinator, 0, 6, findCoordinator()),
@@ -53,10 +54,14 @@ func apiTable(opts Options) []apiEntry {
 		forwardedAPI(kmsg.AlterPartitionAssignments, 0, 1, alterPartitionReassignments()),
 		forwardedAPI(kmsg.ListPartitionReassignments, 0, 0, listPartitionReassignments()),
 		forwardedAPI(kmsg.OffsetDelete, 0, 0, offsetDelete()),
-		withPermissions(syncAPI(kmsg.DescribeClientQuotas, 0, 1, describeClientQuotas), clusterPermission(acl.DescribeConfigs)),
-		withPermissions(blocking(syncAPI(kmsg.AlterClientQuotas, 0, 1, alterClientQuotas)), clusterPermission(acl.AlterConfigs)),
-		withPermissions(syncAPI(kmsg.DescribeUserSCRAMCredentials, 0, 0, describeUserSCRAMCredentials), clusterPermission(acl.Describe)),
-		withPermissions(blocking(syncAPI(kmsg.AlterUserSCRAMCredentials, 0, 0, alterUserSCRAMCredentials)), clusterPermission(acl.Alter)),
+		withPermissions(syncAPI(kmsg.DescribeClientQuotas, 0, 1, describeClientQuotas),
+			clusterPermission(acl.DescribeConfigs)),
+		withPermissions(blocking(syncAPI(kmsg.AlterClientQuotas, 0, 1, alterClientQuotas)),
+			clusterPermission(acl.AlterConfigs)),
+		withPermissions(syncAPI(kmsg.DescribeUserSCRAMCredentials, 0, 0, describeUserSCRAMCredentials),
+			clusterPermission(acl.Describe)),
+		withPermissions(blocking(syncAPI(kmsg.AlterUserSCRAMCredentials, 0, 0, alterUserSCRAMCredentials)),
+			clusterPermission(acl.Alter)),
 		withPermissions(syncAPI(kmsg.DescribeQuorum, 0, 2, describeQuorum), clusterPermission(acl.Describe)),
 		withPermissions(blocking(syncAPI(kmsg.UpdateFeatures, 0, 2, updateFeatures)), clusterPermission(acl.Alter)),
 		syncAPI(kmsg.DescribeCluster, 0, 2, describeCluster),
@@ -78,7 +83,8 @@ func apiTable(opts Options) []apiEntry {
 	}
 	names := opts.Keys.Names()
 	for _, entry := range []apiEntry{
-		withPermissions(syncAPI(kmsg.Key(opts.Keys.ListClientConnections), 0, 0, listClientConnections), clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(opts.Keys.ListClientConnections), 0, 0, listClientConnections),
+			clusterPermission(acl.Describe)),
 		asyncAPI(kmsg.Key(opts.Keys.PushConfig), 0, 0, nil, pushConfig),
 	} {
 		entry.name = names[entry.key]
@@ -89,14 +95,22 @@ func apiTable(opts Options) []apiEntry {
 		return entries
 	}
 	for _, entry := range []apiEntry{
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeConnectionsKey), 0, 0, describeConnections), clusterPermission(acl.Describe)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeKernelKey), 0, 0, describeKernel), clusterPermission(acl.Describe)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeClosedKey), 0, 0, describeClosedConnections), clusterPermission(acl.Describe)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeLimitsKey), 0, 0, describeLimits), clusterPermission(acl.Describe)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultCloseConnectionsKey), 0, 0, closeConnections), clusterPermission(acl.Alter)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeTimelineKey), 0, 0, describeConnectionTimeline), clusterPermission(acl.Describe)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeClientConfigsKey), 0, 0, describeClientConfigs), clusterPermission(acl.Describe)),
-		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeMetadataKey), 0, 0, describeClusterMetadata), clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeConnectionsKey), 0, 0, describeConnections),
+			clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeKernelKey), 0, 0, describeKernel),
+			clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeClosedKey), 0, 0, describeClosedConnections),
+			clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeLimitsKey), 0, 0, describeLimits),
+			clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultCloseConnectionsKey), 0, 0, closeConnections),
+			clusterPermission(acl.Alter)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeTimelineKey), 0, 0, describeConnectionTimeline),
+			clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeClientConfigsKey), 0, 0, describeClientConfigs),
+			clusterPermission(acl.Describe)),
+		withPermissions(syncAPI(kmsg.Key(protocol.DefaultDescribeMetadataKey), 0, 0, describeClusterMetadata),
+			clusterPermission(acl.Describe)),
 	} {
 		entry.name = names[entry.key]
 		entries = append(entries, entry)
@@ -109,7 +123,10 @@ func CheckKeys(keys protocol.Keys) error {
 	names := map[int16]string{}
 	for _, entry := range apiTable(Options{Keys: keys, OwnAPIs: true}) {
 		if other, taken := names[entry.key]; taken {
-			return fmt.Errorf("API key %d is already used by %s: change list.client.connections.api.key or push.config.api.key", entry.key, other)
+			return fmt.Errorf(
+				"API key %d is already used by %s: change list.client.connections.api.key or push.config.api.key",
+				entry.key, other,
+			)
 		}
 		names[entry.key] = entry.name
 	}
@@ -127,7 +144,8 @@ func supportedAPIs(entries []apiEntry, engineVersions map[int16]engine.VersionRa
 			entry.maxVersion = min(entry.maxVersion, versions.Max) // the minimum stays unchanged
 		}
 		if !entry.local {
-			entry.minVersion, entry.maxVersion = max(entry.minVersion, versions.Min), min(entry.maxVersion, versions.Max)
+			entry.minVersion, entry.maxVersion = max(entry.minVersion,
+				versions.Min), min(entry.maxVersion, versions.Max)
 			if !ok || entry.minVersion > entry.maxVersion {
 				continue
 			}

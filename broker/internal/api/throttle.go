@@ -46,8 +46,8 @@ func (c *call) countsPartialBatches() bool {
 	return c.quotaBurst > 0 && !c.server.opts.Engine.IsKafka()
 }
 
-// partialBatchBytes returns how much larger Kafka's response to req would be. The engine stops at a whole batch. Kafka fills
-// the size limits with the start of the next one, which the client discards but the quota counts.
+// partialBatchBytes returns how much larger Kafka's response to req would be. The engine stops at a whole batch. Kafka
+// fills the size limits with the start of the next one, which the client discards but the quota counts.
 func partialBatchBytes(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) int {
 	type partition struct {
 		topic string
@@ -104,7 +104,8 @@ func (c *call) reserveFetch(frame []byte) bool {
 		if c.meteredFetch.IsFlexible() {
 			size-- // the header's tagged fields
 		}
-		size = max(size, min(size+c.partialBytes, c.quotaBurst)) // unsent bytes must not make a response too large for any window
+		// unsent bytes must not make a response too large for any window
+		size = max(size, min(size+c.partialBytes, c.quotaBurst))
 		user, clientID := c.quotaIdentity()
 		c.throttle = c.server.opts.Quotas.Fetch.Reserve(user, clientID, size)
 	}
@@ -124,7 +125,9 @@ func (c *call) emptyFetch(resp kmsg.Response) {
 }
 
 // acknowledgedOnly reduces topics to the results of the acknowledgements in req, and to any acknowledgement errors.
-func acknowledgedOnly(req *kmsg.ShareFetchRequest, topics []kmsg.ShareFetchResponseTopic) []kmsg.ShareFetchResponseTopic {
+func acknowledgedOnly(
+	req *kmsg.ShareFetchRequest, topics []kmsg.ShareFetchResponseTopic,
+) []kmsg.ShareFetchResponseTopic {
 	type partition struct {
 		topic [16]byte
 		index int32
@@ -141,7 +144,8 @@ func acknowledgedOnly(req *kmsg.ShareFetchRequest, topics []kmsg.ShareFetchRespo
 		t := &topics[i]
 		var kept []kmsg.ShareFetchResponseTopicPartition
 		for j := range t.Partitions {
-			if original := &t.Partitions[j]; original.AcknowledgeErrorCode != 0 || acknowledged[partition{t.TopicID, original.Partition}] {
+			if original := &t.Partitions[j]; original.AcknowledgeErrorCode != 0 ||
+				acknowledged[partition{t.TopicID, original.Partition}] {
 				p := emptySharePartition(original.Partition, 0)
 				p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = original.AcknowledgeErrorCode, original.AcknowledgeErrorMessage
 				kept = append(kept, p)

@@ -41,7 +41,9 @@ func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	)
 	switch name {
 	case engine.ConsumerOffsets:
-		prefix, configs = "offsets.topic.", map[string]string{"cleanup.policy": "compact", "compression.type": "producer"}
+		prefix, configs = "offsets.topic.", map[string]string{
+			"cleanup.policy": "compact", "compression.type": "producer",
+		}
 	case engine.TransactionState:
 		prefix = "transaction.state.log."
 		configs = map[string]string{
@@ -51,7 +53,8 @@ func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	case engine.ShareGroupState:
 		prefix = "share.coordinator.state.topic."
 		configs = map[string]string{
-			"cleanup.policy": "delete", "compression.type": "producer", "retention.ms": "-1", "min.insync.replicas": s.Config("", prefix+"min.isr"),
+			"cleanup.policy": "delete", "compression.type": "producer", "retention.ms": "-1",
+			"min.insync.replicas": s.Config("", prefix+"min.isr"),
 		}
 	default:
 		return t

@@ -44,7 +44,8 @@ func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
 	}
 	client.Do(engineReq, func(_ kmsg.Response, err error) { // package engine has cached the names from the response
 		defer c.recoverPanic()
-		if errors.Is(err, panics.ErrRecovered) || errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrClosed) {
+		if errors.Is(err, panics.ErrRecovered) || errors.Is(err, link.ErrUnavailable) ||
+			errors.Is(err, link.ErrClosed) {
 			c.retry = func() { c.resolveTopicIDs(req, next) }
 			c.handleError(req, err)
 			return
@@ -102,7 +103,8 @@ func (c *call) removeUnknownTopicIDs(req kmsg.Request) (field reflect.Value) {
 	if !c.server.opts.Engine.IsRemote() {
 		return field // an embedded engine reports unknown IDs itself
 	}
-	removed := c.removeElements(req, permission{resourceType: acl.Topic, field: "Topics"}, field, func(_ string, known bool, _ reflect.Value) bool { return !known })
+	removed := c.removeElements(req, permission{resourceType: acl.Topic, field: "Topics"}, field,
+		func(_ string, known bool, _ reflect.Value) bool { return !known })
 	if removed != nil {
 		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.UnknownTopicID.Code, ""))
 	}

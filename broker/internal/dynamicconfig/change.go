@@ -22,7 +22,8 @@ func (c Change) Check() error {
 		return nil
 	}
 	for _, check := range []func() error{
-		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkListeners, c.checkPerIPLimits, c.checkCordonedDirs, c.checkPrefixedValues, c.checkMetricReporters, c.checkCleanerThreads, c.checkThreadCounts,
+		c.checkLogRequirements, c.checkAssignmentIntervals, c.checkListeners, c.checkPerIPLimits, c.checkCordonedDirs,
+		c.checkPrefixedValues, c.checkMetricReporters, c.checkCleanerThreads, c.checkThreadCounts,
 		c.checkLocalRetention, c.checkCopyLag, c.checkRunningListeners, c.checkConnectionLimits, c.checkRemoteLogPools,
 	} {
 		if err := check(); err != nil {
@@ -95,7 +96,8 @@ func (c Change) checkCleanerThreads() error {
 	case newValue < oldValue/2:
 		return inapplicable("Log cleaner threads cannot be reduced to less than half the current value %d", oldValue)
 	case newValue > oldValue*2:
-		return inapplicable("Log cleaner threads cannot be increased to more than double the current value %d", oldValue)
+		return inapplicable("Log cleaner threads cannot be increased to more than double the current value %d",
+			oldValue)
 	}
 	return nil
 }
@@ -109,7 +111,9 @@ func (c Change) checkCordonedDirs() error {
 	if len(dirs) == 0 {
 		dirs = kafkaconfig.SplitList(c.Next.Get("log.dir"))
 	}
-	missing := slices.DeleteFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(d string) bool { return slices.Contains(dirs, d) })
+	missing := slices.DeleteFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(d string) bool {
+		return slices.Contains(dirs, d)
+	})
 	if len(missing) > 0 {
 		return refuse("requirement failed: All entries in cordoned.log.dirs must be present in log.dirs or log.dir. Missing entries : %s", strings.Join(missing, ", "))
 	}
@@ -123,7 +127,8 @@ func (c Change) checkPrefixedValues() error {
 		oldValue, wasSet := c.Now[name]
 		known, ok := kafkaconfig.Resolve(name)
 		listener, rest, prefixed := kafkaconfig.SplitListener(name)
-		if !prefixed || wasSet && oldValue == c.Next[name] || !slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
+		if !prefixed || wasSet && oldValue == c.Next[name] ||
+			!slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
 			continue
 		}
 		if !ok {
@@ -140,8 +145,12 @@ func (c Change) checkPrefixedValues() error {
 
 func (c Change) checkMetricReporters() error {
 	const name, jmxReporter = "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"
-	if c.changed(name) && slices.ContainsFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(class string) bool { return class != jmxReporter }) {
-		return inapplicable("Validation of dynamic config update of Set(%s) failed with class %s kafka.server.DynamicMetricsReporters", name, "class")
+	if c.changed(name) &&
+		slices.ContainsFunc(kafkaconfig.SplitList(c.Next.Get(name)), func(class string) bool { return class != jmxReporter }) {
+		return inapplicable(
+			"Validation of dynamic config update of Set(%s) failed with class %s kafka.server.DynamicMetricsReporters",
+			name, "class",
+		)
 	}
 	return nil
 }
@@ -191,11 +200,16 @@ func (c Change) checkLocalRetention() error {
 		const inherit = -2
 		local := c.Next.Int(r.local)
 		switch {
-		case r.limit == -1 || local == inherit || c.Now.retentionMillis() == c.Next.retentionMillis() && !c.changed(r.local, r.whole):
+		case r.limit == -1 || local == inherit || c.Now.retentionMillis() == c.Next.retentionMillis() &&
+			!c.changed(r.local, r.whole):
 		case local == -1:
-			return inapplicable("Invalid value -1 for configuration %s: Value must not be -1 as %s value is set as %d.", r.local, r.whole, r.limit)
+			return inapplicable("Invalid value -1 for configuration %s: Value must not be -1 as %s value is set as %d.",
+				r.local, r.whole, r.limit)
 		case local > r.limit:
-			return inapplicable("Invalid value %d for configuration %s: Value must not be more than %s property value: %d", local, r.local, r.whole, r.limit)
+			return inapplicable(
+				"Invalid value %d for configuration %s: Value must not be more than %s property value: %d", local,
+				r.local, r.whole, r.limit,
+			)
 		}
 	}
 	return nil
@@ -216,7 +230,8 @@ func (c Change) checkCopyLag() error {
 			effective = r.whole
 		}
 		if lag := c.Next.Int(r.lag); c.changed(r.lag) && effective >= 0 && lag > effective {
-			return inapplicable("Invalid value %d for configuration %s: Value must not exceed %s (effective value: %d)", lag, r.lag, r.local, effective)
+			return inapplicable("Invalid value %d for configuration %s: Value must not exceed %s (effective value: %d)",
+				lag, r.lag, r.local, effective)
 		}
 	}
 	return nil

@@ -39,7 +39,8 @@ func (l Levels) ordered() []level {
 // Synonym is one place that a config's value could come from.
 type Synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 
-// Synonyms lists where a broker config's value could come from, in Kafka's order. The first entry is the reported source.
+// Synonyms lists where a broker config's value could come from, in Kafka's order. The first entry is the reported
+// source.
 func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
 	var out []Synonym
 	add := func(name string, value *string, source kmsg.ConfigSource) {
@@ -69,8 +70,8 @@ func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
 	return out[first:]
 }
 
-// Inherited returns the value that a broker config passes on to topics or groups, and the level that it comes from. A value given in
-// hours or minutes is converted to milliseconds. ok is false if no level sets the config.
+// Inherited returns the value that a broker config passes on to topics or groups, and the level that it comes from. A
+// value given in hours or minutes is converted to milliseconds. ok is false if no level sets the config.
 func (l Levels) Inherited(name string) (value string, source kmsg.ConfigSource, ok bool) {
 	for _, from := range l.ordered() {
 		for _, n := range Synonyms(name) {
@@ -103,8 +104,11 @@ func inMilliseconds(name, value string) string {
 // ConfigType converts a config's type to the type that DescribeConfigs reports.
 func ConfigType(t kafkaconfig.Type) kmsg.ConfigType {
 	return map[kafkaconfig.Type]kmsg.ConfigType{
-		kafkaconfig.Boolean: kmsg.ConfigTypeBoolean, kafkaconfig.String: kmsg.ConfigTypeString, kafkaconfig.Int: kmsg.ConfigTypeInt,
-		kafkaconfig.Short: kmsg.ConfigTypeShort, kafkaconfig.Long: kmsg.ConfigTypeLong, kafkaconfig.Double: kmsg.ConfigTypeDouble,
-		kafkaconfig.List: kmsg.ConfigTypeList, kafkaconfig.Class: kmsg.ConfigTypeClass, kafkaconfig.Password: kmsg.ConfigTypePassword,
+		kafkaconfig.Boolean: kmsg.ConfigTypeBoolean, kafkaconfig.String: kmsg.ConfigTypeString,
+		kafkaconfig.Int:   kmsg.ConfigTypeInt,
+		kafkaconfig.Short: kmsg.ConfigTypeShort, kafkaconfig.Long: kmsg.ConfigTypeLong,
+		kafkaconfig.Double: kmsg.ConfigTypeDouble,
+		kafkaconfig.List:   kmsg.ConfigTypeList, kafkaconfig.Class: kmsg.ConfigTypeClass,
+		kafkaconfig.Password: kmsg.ConfigTypePassword,
 	}[t]
 }

@@ -69,7 +69,8 @@ func parseCSVMap(name, text string) (entries [][2]string, err error) {
 	for _, entry := range parts {
 		colon := strings.LastIndexByte(entry, ':')
 		if colon < 0 {
-			return nil, refuse("Error parsing configuration property '%s': begin 0, end -1, length %d", name, len(entry))
+			return nil, refuse("Error parsing configuration property '%s': begin 0, end -1, length %d",
+				name, len(entry))
 		}
 		entries = append(entries, [2]string{strings.TrimSpace(entry[:colon]), strings.TrimSpace(entry[colon+1:])})
 	}
@@ -81,7 +82,8 @@ func parseCSVMap(name, text string) (entries [][2]string, err error) {
 func (c Change) checkConnectionLimits() error {
 	for _, listener := range c.keptListeners() {
 		listenerValue := func(v Values, name string) int64 { return v.IntForListener(listener, name) }
-		if listenerValue(c.Now, MaxConnections) == listenerValue(c.Next, MaxConnections) && listenerValue(c.Now, ConnectionRate) == listenerValue(c.Next, ConnectionRate) {
+		if listenerValue(c.Now, MaxConnections) == listenerValue(c.Next, MaxConnections) &&
+			listenerValue(c.Now, ConnectionRate) == listenerValue(c.Next, ConnectionRate) {
 			continue
 		}
 		for _, name := range []string{MaxConnections, ConnectionRate} {

@@ -19,7 +19,8 @@ type Endpoint struct {
 	Port int    // the range is not checked
 }
 
-// ParseEndpoints parses the entries of listeners or advertised.listeners. It returns an error for the first malformed entry.
+// ParseEndpoints parses the entries of listeners or advertised.listeners. It returns an error for the first malformed
+// entry.
 func ParseEndpoints(texts []string) ([]Endpoint, error) {
 	pattern := regexp.MustCompile(`\A(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?\d+)\z`)
 	var endpoints []Endpoint
@@ -58,12 +59,16 @@ func (v Values) advertisedListeners() []string {
 	if v.Get("advertised.listeners") != "" {
 		return v.listenerNames("advertised.listeners")
 	}
-	return slices.DeleteFunc(v.listenerNames("listeners"), func(n string) bool { return slices.Contains(v.controllerListeners(), n) })
+	return slices.DeleteFunc(v.listenerNames("listeners"), func(n string) bool {
+		return slices.Contains(v.controllerListeners(), n)
+	})
 }
 
 // runningListeners returns the names of the listeners before the change, without controller listeners.
 func (c Change) runningListeners() []string {
-	return slices.DeleteFunc(c.Now.listenerNames("listeners"), func(n string) bool { return slices.Contains(c.Now.controllerListeners(), n) })
+	return slices.DeleteFunc(c.Now.listenerNames("listeners"), func(n string) bool {
+		return slices.Contains(c.Now.controllerListeners(), n)
+	})
 }
 
 // keptListeners returns the running listeners that still exist after the change.
@@ -124,7 +129,8 @@ func (c Change) checkListeners() error {
 	}
 	for i, e := range endpoints {
 		samePort := slices.DeleteFunc(slices.Clone(endpoints), func(o Endpoint) bool { return o.Port != e.Port })
-		if e.Port != 0 && len(samePort) > 1 && (len(samePort) > 2 || ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) != 4*6) {
+		if e.Port != 0 && len(samePort) > 1 &&
+			(len(samePort) > 2 || ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) != 4*6) {
 			return invalid("If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: %s, port: %d", listText, endpoints[i].Port)
 		}
 	}
@@ -142,7 +148,8 @@ func (c Change) checkRequiredListeners() error {
 	advertised := c.Next.advertisedListeners()
 	if slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
 		return refuse("requirement failed: advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. "+
-			"Found %s. The valid options based on the current configuration are %s", strings.Join(advertised, ","), strings.Join(names, ","))
+			"Found %s. The valid options based on the current configuration are %s", strings.Join(advertised, ","),
+			strings.Join(names, ","))
 	}
 	if c.InterBroker != "" && !slices.Contains(advertised, c.InterBroker) {
 		return refuse("requirement failed: inter.broker.listener.name must be a listener name defined in advertised.listeners. "+
@@ -179,7 +186,8 @@ func (c Change) checkRunningListeners() error {
 	}
 	names := c.Next.listenerNames("listeners")
 	if advertised := c.Now.advertisedListeners(); slices.ContainsFunc(advertised, func(n string) bool { return !slices.Contains(names, n) }) {
-		return inapplicable("Advertised listeners '%s' must be a subset of listeners '%s'", formatScalaSet(advertised), formatScalaSet(names))
+		return inapplicable("Advertised listeners '%s' must be a subset of listeners '%s'",
+			formatScalaSet(advertised), formatScalaSet(names))
 	}
 	before, _ := c.Now.securityProtocols() // validated when it was applied
 	after, err := c.Next.securityProtocols()
@@ -201,7 +209,8 @@ func (c Change) checkRunningListeners() error {
 // listener prefix do not count.
 func (c Change) touchesListeners() bool {
 	for known := range kafkaconfig.All() {
-		usedByListeners := known.Mode == kafkaconfig.PerBroker && known.Name != "cordoned.log.dirs" || isClusterWideListenerConfig(known.Name)
+		usedByListeners := known.Mode == kafkaconfig.PerBroker && known.Name != "cordoned.log.dirs" ||
+			isClusterWideListenerConfig(known.Name)
 		if usedByListeners && c.changed(known.Name) {
 			return true
 		}

@@ -37,7 +37,8 @@ func CheckNames(after map[string]string, perBroker bool, fixed func(name string)
 		}
 	}
 	if err == nil && !perBroker {
-		err = refuseMatching("Cannot update these configs at default cluster level, broker id must be specified", isPerBrokerOnly)
+		err = refuseMatching("Cannot update these configs at default cluster level, broker id must be specified",
+			isPerBrokerOnly)
 	}
 	return err
 }
@@ -64,7 +65,9 @@ func checkType(c kafkaconfig.Config, value string) error {
 		return &RefusedError{err.Error()}
 	}
 	if c.Type == kafkaconfig.Class && strings.TrimSpace(value) != defaultBuilder {
-		return &RefusedError{"Invalid value " + value + " for configuration " + c.Name + ": Class " + value + " could not be found."}
+		return &RefusedError{
+			"Invalid value " + value + " for configuration " + c.Name + ": Class " + value + " could not be found.",
+		}
 	}
 	return nil
 }

@@ -19,7 +19,10 @@ func (r *RefusedError) Error() string { return r.Text }
 // Inapplicable returns the error for a change that a component of the broker refuses. The odd wording is Kafka's, which
 // mixes up the arguments of an exception's constructor.
 func Inapplicable(text string) *RefusedError {
-	return &RefusedError{"Invalid value org.apache.kafka.common.config.ConfigException: " + text + " for configuration Invalid dynamic configuration"}
+	return &RefusedError{
+		"Invalid value org.apache.kafka.common.config.ConfigException: " + text +
+			" for configuration Invalid dynamic configuration",
+	}
 }
 
 // Values maps full config names to their values.
@@ -71,7 +74,8 @@ func Synonyms(name string) []string {
 	}
 	if _, rest, ok := kafkaconfig.SplitListener(name); ok {
 		for _, byMechanism := range []string{
-			"sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class", "sasl.server.callback.handler.class",
+			"sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class",
+			"sasl.server.callback.handler.class",
 			"connections.max.reauth.ms",
 		} {
 			if strings.HasSuffix(rest, byMechanism) {
@@ -94,8 +98,8 @@ func (v Values) Get(name string) string {
 	return ""
 }
 
-// GetForListener returns the value of a config for a listener (upper case). A value with the listener's prefix overrides the one
-// without.
+// GetForListener returns the value of a config for a listener (upper case). A value with the listener's prefix
+// overrides the one without.
 func (v Values) GetForListener(listener, name string) string {
 	if value, ok := v[Prefix(listener)+name]; ok {
 		return value

@@ -82,7 +82,9 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 // checkConfigChanges validates the changes to one resource, and returns the resource with only the changes that kfake
 // needs. It omits deletions of unknown configs, and group configs that kfake does not know, which [groupConfigs] stores
 // instead.
-func checkConfigChanges(r kmsg.IncrementalAlterConfigsRequestResource) (kmsg.IncrementalAlterConfigsRequestResource, rejection) {
+func checkConfigChanges(
+	r kmsg.IncrementalAlterConfigsRequestResource,
+) (kmsg.IncrementalAlterConfigsRequestResource, rejection) {
 	changes := r.Configs
 	r.Configs = nil
 	configs, _ := resourceConfigs(r.ResourceType)
@@ -97,8 +99,12 @@ func checkConfigChanges(r kmsg.IncrementalAlterConfigsRequestResource) (kmsg.Inc
 		case (c.Op == kmsg.IncrementalAlterConfigOpAppend || c.Op == kmsg.IncrementalAlterConfigOpSubtract) &&
 			// Kafka does not treat any group config as a list
 			(config.Type != kafkaconfig.List || r.ResourceType != kmsg.ConfigResourceTypeTopic):
-			verb := map[kmsg.IncrementalAlterConfigOp]string{kmsg.IncrementalAlterConfigOpAppend: "APPEND", kmsg.IncrementalAlterConfigOpSubtract: "SUBTRACT"}[c.Op]
-			return r, rejection{kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, c.Name)}
+			verb := map[kmsg.IncrementalAlterConfigOp]string{
+				kmsg.IncrementalAlterConfigOpAppend: "APPEND", kmsg.IncrementalAlterConfigOpSubtract: "SUBTRACT",
+			}[c.Op]
+			return r, rejection{
+				kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, c.Name),
+			}
 		case c.Op == kmsg.IncrementalAlterConfigOpSubtract: // a value that is being removed needs no validation
 		default:
 			names = append(names, c.Name)
@@ -114,7 +120,9 @@ func checkConfigChanges(r kmsg.IncrementalAlterConfigsRequestResource) (kmsg.Inc
 
 // checkResourceConfigs validates in Kafka's order: the resource type, the resource name, the config names, and the
 // values. kfake checks afterwards whether a topic exists.
-func checkResourceConfigs(resourceType kmsg.ConfigResourceType, name string, names []string, values map[string]*string) rejection {
+func checkResourceConfigs(
+	resourceType kmsg.ConfigResourceType, name string, names []string, values map[string]*string,
+) rejection {
 	configs, kind := resourceConfigs(resourceType)
 	switch {
 	case configs == nil:
@@ -140,7 +148,9 @@ func checkResourceConfigs(resourceType kmsg.ConfigResourceType, name string, nam
 
 // resourceConfigs returns the config definitions of a resource type, and the type's name in Kafka's error messages. It
 // returns nil for any type other than topic and group.
-func resourceConfigs(resourceType kmsg.ConfigResourceType) (configs map[string]kafkaconfig.ResourceConfig, kind string) {
+func resourceConfigs(
+	resourceType kmsg.ConfigResourceType,
+) (configs map[string]kafkaconfig.ResourceConfig, kind string) {
 	switch resourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		return topicConfigTable(), "topic"

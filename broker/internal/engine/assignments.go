@@ -39,8 +39,8 @@ func (c replicaListsByTopic) set(topic string, partition int32, replicas []int32
 	c[topic][partition] = slices.Clone(replicas)
 }
 
-// chosenReplicas returns the replicas that a client chose for a partition. It returns nil if there are none, or if the engine was
-// restarted without one of those nodes.
+// chosenReplicas returns the replicas that a client chose for a partition. It returns nil if there are none, or if the
+// engine was restarted without one of those nodes.
 func (e *Engine) chosenReplicas(topic [16]byte, partition int32) []int32 {
 	if len(e.nodes) == 1 {
 		return nil
@@ -102,14 +102,22 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 	case len(t.ReplicaAssignment) == 0:
 		return rejection{}
 	case t.ReplicationFactor != -1:
-		return rejection{kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1."}
+		return rejection{
+			kerr.InvalidRequest,
+			"A manual partition assignment was specified, but replication factor was not set to -1.",
+		}
 	case t.NumPartitions != -1:
-		return rejection{kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1."}
+		return rejection{
+			kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.",
+		}
 	}
 	seen := map[int32]bool{}
 	for _, a := range t.ReplicaAssignment {
 		if seen[a.Partition] {
-			return rejection{kerr.InvalidReplicaAssignment, fmt.Sprint("Found multiple manual partition assignments for partition ", a.Partition)}
+			return rejection{
+				kerr.InvalidReplicaAssignment,
+				fmt.Sprint("Found multiple manual partition assignments for partition ", a.Partition),
+			}
 		}
 		if rejected := e.checkReplicas(a.Replicas, len(t.ReplicaAssignment[0].Replicas)); rejected.err != nil {
 			return rejected
@@ -118,7 +126,9 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 	}
 	for p := range int32(len(t.ReplicaAssignment)) {
 		if !seen[p] {
-			return rejection{kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence"}
+			return rejection{
+				kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence",
+			}
 		}
 	}
 	return rejection{}
@@ -132,7 +142,8 @@ func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, curr
 	}
 	if added := int(t.Count) - current; len(t.Assignment) != added {
 		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf(
-			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", added, len(t.Assignment))}
+			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
+			added, len(t.Assignment))}
 	}
 	factor := e.replicationFactor(t.Topic, 0)
 	for _, a := range t.Assignment {
@@ -146,14 +157,22 @@ func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, curr
 // checkReplicas validates a replica list, which must have factor distinct nodes that exist.
 func (e *Engine) checkReplicas(replicas []int32, factor int) rejection {
 	if len(replicas) == 0 {
-		return rejection{kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list."}
+		return rejection{
+			kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.",
+		}
 	}
 	for i, r := range replicas {
 		switch {
 		case !slices.Contains(e.nodes, r):
-			return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", r)}
+			return rejection{
+				kerr.InvalidReplicaAssignment,
+				fmt.Sprintf("The manual partition assignment includes broker %d, but no such broker is registered.", r),
+			}
 		case slices.Contains(replicas[:i], r):
-			return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", r)}
+			return rejection{
+				kerr.InvalidReplicaAssignment,
+				fmt.Sprintf("The manual partition assignment includes the broker %d more than once.", r),
+			}
 		}
 	}
 	if len(replicas) != factor {
@@ -243,12 +262,16 @@ func (e *Engine) checkReassignment(topic string, partition int32, replicas []int
 	}
 	if !mayResize {
 		if current := e.replicationFactor(topic, partition); current != len(replicas) {
-			return rejection{kerr.InvalidReplicationFactor, fmt.Sprintf("The replication factor is changed from %d to %d", current, len(replicas))}
+			return rejection{
+				kerr.InvalidReplicationFactor,
+				fmt.Sprintf("The replication factor is changed from %d to %d", current, len(replicas)),
+			}
 		}
 	}
 	if leader := e.intendedLeader(id, partition); replicas[0] != leader {
 		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf(
-			"brokerlab engine cannot move the leader of %s-%d: the replica list must begin with broker %d.", topic, partition, leader)}
+			"brokerlab engine cannot move the leader of %s-%d: the replica list must begin with broker %d.",
+			topic, partition, leader)}
 	}
 	return rejection{}
 }

@@ -35,8 +35,10 @@ func CheckBrokerConfigs(values map[string]string) error {
 			errs = append(errs, fmt.Errorf("%s=%s: %s", name, values[name], message))
 		}
 	}
-	if ms, _, _ := (dynamicconfig.Levels{Static: values}).Inherited("log.retention.ms"); ms == "0" && values["log.retention.ms"] == "" {
-		errs = append(errs, errors.New("log.retention.hours and log.retention.minutes must be unlimited (-1) or at least 1, not 0"))
+	if ms, _, _ := (dynamicconfig.Levels{Static: values}).Inherited("log.retention.ms"); ms == "0" &&
+		values["log.retention.ms"] == "" {
+		errs = append(errs,
+			errors.New("log.retention.hours and log.retention.minutes must be unlimited (-1) or at least 1, not 0"))
 	}
 	return errors.Join(errs...)
 }
@@ -78,7 +80,9 @@ func (b *brokerConfigs) get() dynamicconfig.Levels { return *b.levels.Load() }
 
 // levels returns the static and dynamic broker configs that an engine starts with.
 func (o *Options) levels() dynamicconfig.Levels {
-	return dynamicconfig.Levels{Static: o.BrokerConfigs, ClusterWide: o.Dynamic.ClusterWide, PerBroker: o.Dynamic.PerBroker}
+	return dynamicconfig.Levels{
+		Static: o.BrokerConfigs, ClusterWide: o.Dynamic.ClusterWide, PerBroker: o.Dynamic.PerBroker,
+	}
 }
 
 // DynamicConfigs holds the broker configs that were altered at run time.
@@ -98,8 +102,8 @@ func (e *Engine) loadConfigs(ctx context.Context, o *Options) error {
 	return e.applyConfigs(ctx, levels)
 }
 
-// SetDynamicConfigs replaces [Options].Dynamic. log.cleaner.backoff.ms is read once, at [Open]. A remote brokerlab engine gets only
-// the cluster-wide defaults, and Apache Kafka gets nothing.
+// SetDynamicConfigs replaces [Options].Dynamic. log.cleaner.backoff.ms is read once, at [Open]. A remote brokerlab
+// engine gets only the cluster-wide defaults, and Apache Kafka gets nothing.
 func (e *Engine) SetDynamicConfigs(ctx context.Context, d DynamicConfigs) error {
 	e.configs.changeMu.Lock()
 	defer e.configs.changeMu.Unlock()

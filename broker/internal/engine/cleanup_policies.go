@@ -95,7 +95,9 @@ func (p *cleanupPolicies) store(generation uint64, described *kmsg.DescribeConfi
 
 // describeUncachedPolicies returns the DescribeConfigs request for the existing topics of req whose policy is not
 // cached, or nil if there are none. generation is for [cleanupPolicies.store].
-func (e *Engine) describeUncachedPolicies(req *kmsg.ProduceRequest) (describe *kmsg.DescribeConfigsRequest, generation uint64) {
+func (e *Engine) describeUncachedPolicies(
+	req *kmsg.ProduceRequest,
+) (describe *kmsg.DescribeConfigsRequest, generation uint64) {
 	names := make([]string, 0, len(req.Topics))
 	for i := range req.Topics {
 		name := req.Topics[i].Topic

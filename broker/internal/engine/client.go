@@ -107,18 +107,20 @@ func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Respon
 	}
 	e := c.engine
 	stored := e.remote == nil && processed != nil &&
-		(e.rules[processed.Key()].persistent || processed.Key() == kmsg.Produce.Int16() || req.Key() == kmsg.DeleteRecords.Int16())
-	err := e.panics.Report(value, stored, slog.String("remote", c.caller.Addr.String()), slog.Int("key", int(req.Key())), slog.Int("version", int(req.GetVersion())))
+		(e.rules[processed.Key()].persistent || processed.Key() == kmsg.Produce.Int16() ||
+			req.Key() == kmsg.DeleteRecords.Int16())
+	err := e.panics.Report(value, stored, slog.String("remote", c.caller.Addr.String()),
+		slog.Int("key", int(req.Key())), slog.Int("version", int(req.GetVersion())))
 	go func() {
 		done(nil, err)
 		c.Close()
 	}()
 }
 
-// SendPipelined sends a Produce request behind the one in flight, on the same upstream connection. It fails if that connection
-// fails, so it can never overtake the earlier request. It returns false if it sent nothing, for example because the
-// earlier request has completed. done is then not called, and the caller should use [Client.Do] after the earlier
-// response.
+// SendPipelined sends a Produce request behind the one in flight, on the same upstream connection. It fails if that
+// connection fails, so it can never overtake the earlier request. It returns false if it sent nothing, for example
+// because the earlier request has completed. done is then not called, and the caller should use [Client.Do] after the
+// earlier response.
 func (c *Client) SendPipelined(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
 	conn := c.pool.acquireForPipelining(c)
 	if conn == nil {
@@ -148,7 +150,9 @@ func (e *Engine) checkPersisted(req kmsg.Request, failuresBefore uint64) error {
 
 // forward runs a plan on conn, which the client holds until the plan's last response. done gets the final result and
 // wraps originalDone, which is called directly after a panic.
-func (c *Client) forward(conn link.Conn, req kmsg.Request, plan requestPlan, originalDone, done func(kmsg.Response, error)) {
+func (c *Client) forward(
+	conn link.Conn, req kmsg.Request, plan requestPlan, originalDone, done func(kmsg.Response, error),
+) {
 	send := conn.Send
 	if plan.transactionalID != "" && len(c.engine.nodePools) > 1 {
 		send = func(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {

@@ -12,17 +12,18 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// The brokers in front of a [Host] keep dynamic configs in their metadata log, which the host does not read. So each broker sends it
-// the cluster-wide defaults at its start and after every change, as an AlterConfigs request for the default broker resource. The host
-// saves them, because it applies retention before any broker has connected.
+// The brokers in front of a [Host] keep dynamic configs in their metadata log, which the host does not read. So each
+// broker sends it the cluster-wide defaults at its start and after every change, as an AlterConfigs request for the
+// default broker resource. The host saves them, because it applies retention before any broker has connected.
 
 const clusterConfigsFile = "engine.cluster_configs.json"
 
-// UsesConfig reports whether a broker config matters to the engine, because it acts on it or topics or groups inherit from
-// it.
+// UsesConfig reports whether a broker config matters to the engine, because it acts on it or topics or groups inherit
+// from it.
 func UsesConfig(name string) bool {
 	inherits := func(r kafkaconfig.ResourceConfig) bool { return r.Synonym == name }
-	return brokerConfigValidators()[name] != nil || slices.ContainsFunc(kafkaconfig.Topic(), inherits) || slices.ContainsFunc(kafkaconfig.Group(), inherits)
+	return brokerConfigValidators()[name] != nil || slices.ContainsFunc(kafkaconfig.Topic(), inherits) ||
+		slices.ContainsFunc(kafkaconfig.Group(), inherits)
 }
 
 // sendClusterConfigs sends a remote brokerlab engine the cluster-wide defaults that it uses, unless it has them

@@ -68,8 +68,12 @@ func brokerConfigValidators() map[string]configValidator {
 //
 //nolint:gochecknoglobals // immutable tables
 var (
-	topicConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig { return configsByName(kafkaconfig.Topic()) })
-	groupConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig { return configsByName(kafkaconfig.Group()) })
+	topicConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig {
+		return configsByName(kafkaconfig.Topic())
+	})
+	groupConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig {
+		return configsByName(kafkaconfig.Group())
+	})
 )
 
 func configsByName(rows []kafkaconfig.ResourceConfig) map[string]kafkaconfig.ResourceConfig {
@@ -147,7 +151,8 @@ func checkOptions(o *Options) error {
 		errs = append(errs, fmt.Errorf("the partition limit %d is negative", o.MaxPartitions))
 	}
 	if o.DefaultPartitions < 0 || o.DefaultPartitions > maxNewPartitions {
-		errs = append(errs, fmt.Errorf("invalid default partition count %d (allowed: 1 to %d)", o.DefaultPartitions, maxNewPartitions))
+		errs = append(errs, fmt.Errorf("invalid default partition count %d (allowed: 1 to %d)",
+			o.DefaultPartitions, maxNewPartitions))
 	}
 	errs = append(errs, CheckBrokerConfigs(FilterSupportedConfigs(o.BrokerConfigs)))
 	return errors.Join(errs...)

@@ -43,7 +43,9 @@ func planMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
 	t.IsInternal = IsInternalTopic(link.Deref(t.Topic))
 	t.ErrorCode = correctInvalidNameCode(t.ErrorCode, t.Topic)
-	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return cmp.Compare(a.Partition, b.Partition) })
+	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
+		return cmp.Compare(a.Partition, b.Partition)
+	})
 	id, _ := e.topics.id(link.Deref(t.Topic)) // versions before 10 have no ID
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
@@ -55,7 +57,9 @@ func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
 
 // splitKnownTopics splits the topics of a Metadata request into those to send to kfake and error results for the rest.
 // The rest are unknown IDs, and the empty name, for which kfake would return a null name.
-func (e *Engine) splitKnownTopics(requested []kmsg.MetadataRequestTopic, version int16) (known []kmsg.MetadataRequestTopic, unknown []kmsg.MetadataResponseTopic) {
+func (e *Engine) splitKnownTopics(
+	requested []kmsg.MetadataRequestTopic, version int16,
+) (known []kmsg.MetadataRequestTopic, unknown []kmsg.MetadataResponseTopic) {
 	const idsFrom = 10
 	known = make([]kmsg.MetadataRequestTopic, 0, len(requested)) // not nil, which would mean all topics
 	missing := kmsg.NewMetadataResponseTopic()
@@ -232,7 +236,9 @@ func planShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (req
 
 func planDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (requestPlan, error) {
 	out := *req
-	out.Groups = link.Distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
+	out.Groups = link.Distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string {
+		return g.GroupID
+	})
 	return requestPlan{req: &out}, nil
 }
 

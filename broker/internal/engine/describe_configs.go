@@ -51,8 +51,11 @@ func planDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (requestPl
 	}}, nil
 }
 
-// describeResource completes kfake's description of one resource. Unless names is empty, only those configs are described.
-func (e *Engine) describeResource(r *kmsg.DescribeConfigsResponseResource, req *kmsg.DescribeConfigsRequest, names []string) {
+// describeResource completes kfake's description of one resource. Unless names is empty, only those configs are
+// described.
+func (e *Engine) describeResource(
+	r *kmsg.DescribeConfigsResponseResource, req *kmsg.DescribeConfigsRequest, names []string,
+) {
 	var (
 		rows      []kafkaconfig.ResourceConfig
 		ownSource kmsg.ConfigSource
@@ -86,7 +89,9 @@ func (e *Engine) describeResource(r *kmsg.DescribeConfigsResponseResource, req *
 		c := describeInherited(levels, row)
 		if value := values[row.Name]; value != nil {
 			c.Value, c.Source = new(row.Canonical(*value)), ownSource
-			c.ConfigSynonyms = slices.Insert(c.ConfigSynonyms, 0, dynamicconfig.Synonym{Name: row.Name, Value: c.Value, Source: ownSource})
+			c.ConfigSynonyms = slices.Insert(c.ConfigSynonyms, 0, dynamicconfig.Synonym{
+				Name: row.Name, Value: c.Value, Source: ownSource,
+			})
 		}
 		c.IsDefault = c.Source == kmsg.ConfigSourceDefaultConfig
 		if !req.IncludeSynonyms {
@@ -99,9 +104,11 @@ func (e *Engine) describeResource(r *kmsg.DescribeConfigsResponseResource, req *
 	}
 }
 
-// describeInherited describes a config that the resource does not set. As in Kafka, a value inherited in hours or minutes has no
-// synonyms and the source DEFAULT_CONFIG.
-func describeInherited(levels dynamicconfig.Levels, row kafkaconfig.ResourceConfig) kmsg.DescribeConfigsResponseResourceConfig {
+// describeInherited describes a config that the resource does not set. As in Kafka, a value inherited in hours or
+// minutes has no synonyms and the source DEFAULT_CONFIG.
+func describeInherited(
+	levels dynamicconfig.Levels, row kafkaconfig.ResourceConfig,
+) kmsg.DescribeConfigsResponseResourceConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
 	c.Name, c.ConfigType, c.Source = row.Name, dynamicconfig.ConfigType(row.Type), kmsg.ConfigSourceDefaultConfig
 	c.Value, _ = inheritedValue(levels, row)
@@ -117,7 +124,9 @@ func describeInherited(levels dynamicconfig.Levels, row kafkaconfig.ResourceConf
 	}
 	c.ConfigSynonyms = levels.Synonyms(row.Synonym, false)
 	if _, known := kafkaconfig.Lookup(row.Synonym); !known {
-		c.ConfigSynonyms = append(c.ConfigSynonyms, dynamicconfig.Synonym{Name: row.Synonym, Value: row.Default, Source: kmsg.ConfigSourceDefaultConfig})
+		c.ConfigSynonyms = append(c.ConfigSynonyms, dynamicconfig.Synonym{
+			Name: row.Synonym, Value: row.Default, Source: kmsg.ConfigSourceDefaultConfig,
+		})
 	}
 	if n := len(c.ConfigSynonyms); n > 0 {
 		c.Source = c.ConfigSynonyms[0].Source

@@ -38,7 +38,8 @@ type Options struct {
 	// MaxPartitions limits the total number of partitions, because each one with records holds two file descriptors. 0
 	// means an eighth of the process's descriptor limit, or no limit without Dir.
 	MaxPartitions int
-	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those in [SupportedConfigNames].
+	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those
+	// in [SupportedConfigNames].
 	BrokerConfigs map[string]string
 	// Dynamic overrides BrokerConfigs from the start, so that retention never runs with an outdated static value.
 	Dynamic DynamicConfigs
@@ -221,7 +222,9 @@ func requestOnNewConn(ctx context.Context, open func() (link.Conn, error), req k
 }
 
 // sendOnNewConn sends a request without validation on a new connection, which it closes after the response.
-func sendOnNewConn(open func() (link.Conn, error), caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) {
+func sendOnNewConn(
+	open func() (link.Conn, error), caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error),
+) {
 	conn, err := open()
 	if err != nil {
 		go callback(nil, err)
@@ -244,7 +247,8 @@ func (e *Engine) Close() error {
 			pool.close()
 		}
 		e.closeErr = e.backend.Close()
-		if e.closeErr == nil && e.opened && e.panics.Err() == nil { // after a fatal panic, the next start repairs as after a kill
+		// after a fatal panic, the next start repairs as after a kill
+		if e.closeErr == nil && e.opened && e.panics.Err() == nil {
 			e.closeErr = e.dir.MarkClean()
 		}
 		e.closeErr = errors.Join(e.closeErr, e.dir.Release())
@@ -259,7 +263,9 @@ func (e *Engine) Versions() map[int16]VersionRange { return maps.Clone(*e.versio
 // Client returns a [Client] for one client connection. remote is the client's address, which an embedded engine reports
 // as the host of a group member.
 func (e *Engine) Client(remote netip.AddrPort, clientID string) *Client {
-	return &Client{engine: e, pool: &e.pool, caller: link.Caller{Addr: remote, ClientID: clientID, BorrowsRecords: true}}
+	return &Client{
+		engine: e, pool: &e.pool, caller: link.Caller{Addr: remote, ClientID: clientID, BorrowsRecords: true},
+	}
 }
 
 // TopicName returns the name of a topic ID, without blocking. For an upstream cluster it uses the last known topics. A

@@ -26,7 +26,8 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 			topic := kmsg.NewListOffsetsRequestTopic()
 			topic.Topic = r.Topics[i].Topic
 			for _, p := range r.Topics[i].Partitions {
-				if p.ErrorCode != 0 || p.EndOffset != -1 || requestedEpochs[topicPartition{topic.Topic, p.Partition}] < 0 {
+				if p.ErrorCode != 0 || p.EndOffset != -1 ||
+					requestedEpochs[topicPartition{topic.Topic, p.Partition}] < 0 {
 					continue
 				}
 				partition := kmsg.NewListOffsetsRequestTopicPartition()
@@ -50,7 +51,9 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 
 // fillEpochEnds sets each missing end offset in r to the log end offset from listed, if the requested epoch is older
 // than the current one.
-func fillEpochEnds(r *kmsg.OffsetForLeaderEpochResponse, requestedEpochs map[topicPartition]int32, listed *kmsg.ListOffsetsResponse) {
+func fillEpochEnds(
+	r *kmsg.OffsetForLeaderEpochResponse, requestedEpochs map[topicPartition]int32, listed *kmsg.ListOffsetsResponse,
+) {
 	type end struct {
 		epoch  int32
 		offset int64

@@ -26,7 +26,8 @@ func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 		resp, _ := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
 		configs, session := e.configs.get().Merged(), int64(req.SessionTimeoutMillis)
-		if session < configs.Int("group.min.session.timeout.ms") || session > configs.Int(maxSessionConfig) { // Kafka checks this first
+		// Kafka checks this first
+		if session < configs.Int("group.min.session.timeout.ms") || session > configs.Int(maxSessionConfig) {
 			resp.ErrorCode = kerr.InvalidSessionTimeout.Code
 		}
 		resp.Generation = -1
@@ -122,7 +123,9 @@ func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, erro
 
 // uncommittedOffsets builds OffsetFetch results with offset -1 for the requested partitions. With byID, an unknown
 // topic ID gets UNKNOWN_TOPIC_ID.
-func (e *Engine) uncommittedOffsets(requested []kmsg.OffsetFetchRequestGroupTopic, byID bool) (topics []kmsg.OffsetFetchResponseGroupTopic) {
+func (e *Engine) uncommittedOffsets(
+	requested []kmsg.OffsetFetchRequestGroupTopic, byID bool,
+) (topics []kmsg.OffsetFetchResponseGroupTopic) {
 	for _, t := range requested {
 		topic := kmsg.NewOffsetFetchResponseGroupTopic()
 		topic.Topic, topic.TopicID = t.Topic, t.TopicID
@@ -236,7 +239,9 @@ func planOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (requestPlan, er
 			if r.ErrorCode != 0 {
 				break
 			}
-			i := slices.IndexFunc(r.Topics, func(existing kmsg.OffsetDeleteResponseTopic) bool { return existing.Topic == t.Topic })
+			i := slices.IndexFunc(r.Topics, func(existing kmsg.OffsetDeleteResponseTopic) bool {
+				return existing.Topic == t.Topic
+			})
 			if i < 0 {
 				r.Topics = append(r.Topics, t)
 				continue
@@ -294,7 +299,10 @@ func checkConsumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) reject
 	if r := req.SubscribedTopicRegex; r != nil && *r != "" && req.MemberEpoch > leaving {
 		var syntaxErr *syntax.Error
 		if _, err := regexp.Compile(*r); errors.As(err, &syntaxErr) {
-			return rejection{kerr.InvalidRegularExpression, "SubscribedTopicRegex `" + *r + "` is not a valid regular expression: " + syntaxErr.Code.String() + "."}
+			return rejection{
+				kerr.InvalidRegularExpression,
+				"SubscribedTopicRegex `" + *r + "` is not a valid regular expression: " + syntaxErr.Code.String() + ".",
+			}
 		}
 	}
 	return rejection{}

@@ -19,8 +19,10 @@ const groupConfigsFile = "engine.group_configs.json"
 // isKfakeGroupConfig reports whether kfake knows a group config and acts on it.
 func isKfakeGroupConfig(name string) bool {
 	switch name {
-	case "consumer.heartbeat.interval.ms", "consumer.session.timeout.ms", "share.auto.offset.reset", "share.delivery.count.limit",
-		"share.heartbeat.interval.ms", "share.isolation.level", "share.max.share.sessions", "share.max.size", "share.partition.max.record.locks",
+	case "consumer.heartbeat.interval.ms", "consumer.session.timeout.ms", "share.auto.offset.reset",
+		"share.delivery.count.limit",
+		"share.heartbeat.interval.ms", "share.isolation.level", "share.max.share.sessions", "share.max.size",
+		"share.partition.max.record.locks",
 		"share.record.lock.duration.ms", "share.session.timeout.ms":
 		return true
 	}
@@ -47,7 +49,9 @@ func (g *groupConfigs) load(dir string) error {
 }
 
 // alter applies the group changes of req that succeeded according to resp, and saves the file if there were any.
-func (g *groupConfigs) alter(req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) error {
+func (g *groupConfigs) alter(
+	req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse,
+) error {
 	if req.ValidateOnly {
 		return nil
 	}
@@ -117,7 +121,8 @@ func planListConfigResources(e *Engine, req *kmsg.ListConfigResourcesRequest) (r
 		const kind = int8(kmsg.ConfigResourceTypeGroupConfig)
 		r, _ := resp.(*kmsg.ListConfigResourcesResponse)
 		wantsGroups := req.Version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind))
-		r.ConfigResources = slices.DeleteFunc(r.ConfigResources, func(c kmsg.ListConfigResourcesResponseConfigResource) bool { return c.Type == kind })
+		r.ConfigResources = slices.DeleteFunc(r.ConfigResources,
+			func(c kmsg.ListConfigResourcesResponseConfigResource) bool { return c.Type == kind })
 		if r.ErrorCode != 0 || !wantsGroups {
 			return r, nil
 		}

@@ -34,8 +34,8 @@ type HostOptions struct {
 	// Nodes is the number of nodes. Their IDs are 1, 2 …
 	Nodes int
 	// Listen is the bootstrap address, as host:port. The nodes listen on the ports that follow it, or on any free ports
-	// if the port is 0. With [HostOptions.MetadataLogOnly], the single node listens on this address itself, and announces that it serves only
-	// the brokers' metadata log.
+	// if the port is 0. With [HostOptions.MetadataLogOnly], the single node listens on this address itself, and
+	// announces that it serves only the brokers' metadata log.
 	Listen          string
 	MetadataLogOnly bool
 	// Advertised is the host name in the nodes' advertised addresses. It defaults to the host of Listen.
@@ -84,7 +84,9 @@ func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 	versions := h.engine.Versions()
 	for _, key := range slices.Sorted(maps.Keys(versions)) {
 		v := versions[key]
-		h.versions.ApiKeys = append(h.versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MinVersion: v.Min, MaxVersion: v.Max})
+		h.versions.ApiKeys = append(h.versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{
+			ApiKey: key, MinVersion: v.Min, MaxVersion: v.Max,
+		})
 	}
 	return h, nil
 }
@@ -150,7 +152,9 @@ func (e *Engine) openNodePools(backend *kfakeBackend) {
 	for i, l := range backend.nodeListeners {
 		id := int32(i + 1)
 		e.nodes = append(e.nodes, id)
-		e.nodePools[id] = &connPool{open: func(bool) (link.Conn, error) { return backend.openTo(l) }, linger: lingerTime, maxIdle: maxIdleConns}
+		e.nodePools[id] = &connPool{
+			open: func(bool) (link.Conn, error) { return backend.openTo(l) }, linger: lingerTime, maxIdle: maxIdleConns,
+		}
 	}
 }
 
@@ -254,7 +258,8 @@ func (h *Host) serve(conn net.Conn, node int32) {
 		case frame := <-frames:
 			response, err := h.handleRequest(client, frame, out[:0], disconnected)
 			if err != nil {
-				h.log.Debug("closing a connection", slog.String("remote", conn.RemoteAddr().String()), slog.Any("error", err))
+				h.log.Debug("closing a connection",
+					slog.String("remote", conn.RemoteAddr().String()), slog.Any("error", err))
 				return
 			}
 			if len(response) == 0 { // a Produce with acks=0 has no response
@@ -330,7 +335,8 @@ func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-c
 	if header.Key == kmsg.ApiVersions.Int16() {
 		return wire.AppendResponse(out, header.CorrelationID, false, h.apiVersions(header.Version)), nil
 	}
-	if supported, ok := (*h.engine.versions.Load())[header.Key]; !ok || header.Version < supported.Min || header.Version > supported.Max {
+	if supported, ok := (*h.engine.versions.Load())[header.Key]; !ok || header.Version < supported.Min ||
+		header.Version > supported.Max {
 		return nil, fmt.Errorf("key %d version %d is not served", header.Key, header.Version)
 	}
 	if err := req.ReadFrom(body); err != nil {
@@ -384,7 +390,9 @@ func (h *Host) removeOtherNodesPartitions(node int32, resp kmsg.Response) {
 					return backend.cluster.LeaderFor(t.Topic, p.Partition) != node
 				})
 			}
-			r.Dirs[i].Topics = slices.DeleteFunc(r.Dirs[i].Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return len(t.Partitions) == 0 })
+			r.Dirs[i].Topics = slices.DeleteFunc(r.Dirs[i].Topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool {
+				return len(t.Partitions) == 0
+			})
 		}
 	}
 }
@@ -401,9 +409,13 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 	}
 	resp.ApiKeys = append(apiVersionsKey, resp.ApiKeys...)
 	if version >= featuresFrom {
-		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: 1}}
+		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
+			{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: 1},
+		}
 		if h.metadataLogOnly {
-			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: upstream.MetadataLogFeature, MinVersion: 1, MaxVersion: 1})
+			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{
+				Name: upstream.MetadataLogFeature, MinVersion: 1, MaxVersion: 1,
+			})
 		}
 	}
 	resp.FinalizedFeaturesEpoch = -1

@@ -5,15 +5,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The topics in which Kafka's coordinators keep their state. The engine keeps that state elsewhere and writes nothing to them.
+// The topics in which Kafka's coordinators keep their state. The engine keeps that state elsewhere and writes nothing
+// to them.
 const (
 	ConsumerOffsets  = "__consumer_offsets"
 	TransactionState = "__transaction_state"
 	ShareGroupState  = "__share_group_state"
 )
 
-// IsInternalTopic reports whether a name is that of one of Kafka's internal topics. As in Kafka, such a topic can be created and read, but
-// clients cannot append or delete records.
+// IsInternalTopic reports whether a name is that of one of Kafka's internal topics. As in Kafka, such a topic can be
+// created and read, but clients cannot append or delete records.
 func IsInternalTopic(topic string) bool {
 	return topic == ConsumerOffsets || topic == TransactionState || topic == ShareGroupState
 }

@@ -12,7 +12,9 @@ import (
 // journalTransaction maintains the transaction journal, so that after a kill each transaction is committed or aborted
 // as a whole. It records a commit before kfake sees it. It returns the callback to use instead of done, which records
 // the response and then calls done. It returns done itself after an error, or if req needs no journaling.
-func (e *Engine) journalTransaction(req kmsg.Request, done func(kmsg.Response, error)) (func(kmsg.Response, error), error) {
+func (e *Engine) journalTransaction(
+	req kmsg.Request, done func(kmsg.Response, error),
+) (func(kmsg.Response, error), error) {
 	if e.journal == nil {
 		return done, nil
 	}
@@ -35,7 +37,9 @@ func (e *Engine) journalTransaction(req kmsg.Request, done func(kmsg.Response, e
 			if len(offsets) == 0 {
 				return nil
 			}
-			return e.journal.AddOffsets(datadir.Producer{TransactionalID: req.TransactionalID, ID: req.ProducerID, Epoch: req.ProducerEpoch}, offsets)
+			return e.journal.AddOffsets(datadir.Producer{
+				TransactionalID: req.TransactionalID, ID: req.ProducerID, Epoch: req.ProducerEpoch,
+			}, offsets)
 		}
 	default:
 		return done, nil
@@ -79,7 +83,8 @@ func (e *Engine) acceptedOffsets(req *kmsg.TxnOffsetCommitRequest, resp kmsg.Res
 		for _, p := range t.Partitions {
 			if accepted[topicPartition{name, p.Partition}] {
 				out = append(out, datadir.Offset{
-					Group: req.Group, Topic: name, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata,
+					Group: req.Group, Topic: name, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
+					Metadata: p.Metadata,
 				})
 			}
 		}

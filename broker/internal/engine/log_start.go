@@ -48,7 +48,9 @@ func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, 
 		topic := kmsg.ListOffsetsRequestTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			if _, duplicate := deleteBefore[topicPartition{t.Topic, p.Partition}]; !duplicate {
-				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: latestOffset})
+				topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{
+					Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: latestOffset,
+				})
 			}
 			deleteBefore[topicPartition{t.Topic, p.Partition}] = p.Offset
 		}
@@ -65,7 +67,9 @@ func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, 
 				id := datadir.PartitionID{Topic: ids[t.Topic], Partition: end.Partition}
 				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, end.Partition}], end)
 				if p.ErrorCode == 0 {
-					starts = append(starts, datadir.Start{PartitionID: id, Offset: p.LowWatermark, Epoch: end.LeaderEpoch})
+					starts = append(starts, datadir.Start{
+						PartitionID: id, Offset: p.LowWatermark, Epoch: end.LeaderEpoch,
+					})
 				}
 				topic.Partitions = append(topic.Partitions, p)
 			}
@@ -83,7 +87,9 @@ const latestOffset = -1
 
 // deleteRecordsResult computes one partition's result for deleting the records before an offset, without deleting them.
 // end is the partition's ListOffsets result. As in Kafka, an offset below the log start is not an error.
-func (e *Engine) deleteRecordsResult(id datadir.PartitionID, before int64, end *kmsg.ListOffsetsResponseTopicPartition) kmsg.DeleteRecordsResponseTopicPartition {
+func (e *Engine) deleteRecordsResult(
+	id datadir.PartitionID, before int64, end *kmsg.ListOffsetsResponseTopicPartition,
+) kmsg.DeleteRecordsResponseTopicPartition {
 	out := kmsg.DeleteRecordsResponseTopicPartition{Partition: id.Partition, LowWatermark: -1, ErrorCode: end.ErrorCode}
 	_, exists := e.topics.name(id.Topic)
 	switch {

@@ -58,7 +58,9 @@ type apiRule struct {
 }
 
 // typedPlanner adapts a plan function for one request type to the signature that [apiRule] needs.
-func typedPlanner[R kmsg.Request](plan func(*Engine, R) (requestPlan, error)) func(*Engine, kmsg.Request) (requestPlan, error) {
+func typedPlanner[R kmsg.Request](
+	plan func(*Engine, R) (requestPlan, error),
+) func(*Engine, kmsg.Request) (requestPlan, error) {
 	return func(e *Engine, req kmsg.Request) (requestPlan, error) {
 		typed, ok := req.(R)
 		if !ok {

@@ -68,7 +68,9 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 		}
 		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &budget, e.policies.isCompacted(t.Topic))
 		if len(invalid) > 0 {
-			refused = append(refused, kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid})
+			refused = append(refused, kmsg.ProduceResponseTopic{
+				Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid,
+			})
 		}
 		if t.Partitions = valid; len(valid) > 0 {
 			out.Topics = append(out.Topics, t)

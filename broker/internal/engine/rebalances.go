@@ -43,7 +43,9 @@ type groupGeneration struct {
 // watch is called before req is sent on conn, which belongs to pool. It starts heartbeats for a JoinGroup or SyncGroup
 // request. It returns the callback to use instead of done, which stops the heartbeats and records the group's
 // generation.
-func (r *rebalanceHeartbeats) watch(req kmsg.Request, conn *memConn, pool *connPool, done func(kmsg.Response, error)) func(kmsg.Response, error) {
+func (r *rebalanceHeartbeats) watch(
+	req kmsg.Request, conn *memConn, pool *connPool, done func(kmsg.Response, error),
+) func(kmsg.Response, error) {
 	var (
 		group      string
 		generation int32
@@ -64,7 +66,8 @@ func (r *rebalanceHeartbeats) watch(req kmsg.Request, conn *memConn, pool *connP
 		if joined, ok := resp.(*kmsg.JoinGroupResponse); ok && joined.ErrorCode == 0 {
 			r.recordGeneration(group, joined.Generation)
 		}
-		if heartbeat, ok := resp.(*kmsg.HeartbeatResponse); ok && (heartbeat.ErrorCode == 0 || heartbeat.ErrorCode == kerr.RebalanceInProgress.Code) {
+		if heartbeat, ok := resp.(*kmsg.HeartbeatResponse); ok &&
+			(heartbeat.ErrorCode == 0 || heartbeat.ErrorCode == kerr.RebalanceInProgress.Code) {
 			r.recordGeneration(group, generation) // after a restart, a group may continue without a JoinGroup
 		}
 		done(resp, err)
@@ -83,13 +86,17 @@ func (r *rebalanceHeartbeats) recordGeneration(group string, number int32) {
 	r.generations[group] = groupGeneration{number, now}
 	if now.Sub(r.lastSweep) > generationTTL {
 		r.lastSweep = now
-		maps.DeleteFunc(r.generations, func(_ string, g groupGeneration) bool { return now.Sub(g.lastSeen) > generationTTL })
+		maps.DeleteFunc(r.generations, func(_ string, g groupGeneration) bool {
+			return now.Sub(g.lastSeen) > generationTTL
+		})
 	}
 }
 
 // keepAlive sends heartbeats for member until stop is called or the member sends a newer request. If the member is
 // removed from the group meanwhile, kfake would not respond to req, so keepAlive fails it with UNKNOWN_MEMBER_ID.
-func (r *rebalanceHeartbeats) keepAlive(member memberKey, req kmsg.Request, conn *memConn, pool *connPool) (stop func()) {
+func (r *rebalanceHeartbeats) keepAlive(
+	member memberKey, req kmsg.Request, conn *memConn, pool *connPool,
+) (stop func()) {
 	if member.id == "" { // a new member's session starts only with the response
 		return func() {}
 	}
@@ -111,7 +118,9 @@ func (r *rebalanceHeartbeats) keepAlive(member memberKey, req kmsg.Request, conn
 	}
 	timer = time.AfterFunc(firstHeartbeatDelay, func() {
 		r.mu.Lock()
-		heartbeat := &kmsg.HeartbeatRequest{Version: 4, Group: member.group, MemberID: member.id, Generation: r.generations[member.group].number}
+		heartbeat := &kmsg.HeartbeatRequest{
+			Version: 4, Group: member.group, MemberID: member.id, Generation: r.generations[member.group].number,
+		}
 		r.mu.Unlock()
 		sendOnNewConn(func() (link.Conn, error) { return pool.open(false) }, link.Caller{}, heartbeat, onResponse)
 	})

@@ -95,7 +95,9 @@ func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, erro
 			return r, nil
 		}
 		if req.Topics == nil {
-			r.Topics = slices.DeleteFunc(r.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.Topic != nil && e.isHidden(*t.Topic) })
+			r.Topics = slices.DeleteFunc(r.Topics, func(t kmsg.MetadataResponseTopic) bool {
+				return t.Topic != nil && e.isHidden(*t.Topic)
+			})
 			return r, nil
 		}
 		for i := range r.Topics {
@@ -109,7 +111,9 @@ func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, erro
 
 // hiddenTopicResponse returns the result that a hidden topic would get if it did not exist, whether req names it by ID
 // or by name.
-func (*Engine) hiddenTopicResponse(req *kmsg.MetadataRequest, t *kmsg.MetadataResponseTopic) kmsg.MetadataResponseTopic {
+func (*Engine) hiddenTopicResponse(
+	req *kmsg.MetadataRequest, t *kmsg.MetadataResponseTopic,
+) kmsg.MetadataResponseTopic {
 	failure := kmsg.NewMetadataResponseTopic()
 	for i := range req.Topics {
 		if req.Topics[i].TopicID == t.TopicID && t.TopicID != ([16]byte{}) {
@@ -181,7 +185,9 @@ func planRemoteCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (r
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreatePartitionsResponse)
 		for _, result := range r.Topics {
-			i := slices.IndexFunc(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool { return t.Topic == result.Topic })
+			i := slices.IndexFunc(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) bool {
+				return t.Topic == result.Topic
+			})
 			if result.ErrorCode == 0 && i >= 0 && !req.ValidateOnly {
 				e.topics.setPartitionCount(result.Topic, int(req.Topics[i].Count))
 			}
@@ -270,7 +276,9 @@ func planRemoteDescribeShareGroupOffsets(e *Engine, req *kmsg.DescribeShareGroup
 				if t := &g.Topics[j]; e.isHidden(t.Topic) {
 					t.TopicID = [16]byte{}
 					for k := range t.Partitions {
-						t.Partitions[k] = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: t.Partitions[k].Partition, StartOffset: -1, Lag: -1}
+						t.Partitions[k] = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{
+							Partition: t.Partitions[k].Partition, StartOffset: -1, Lag: -1,
+						}
 					}
 				}
 			}
@@ -285,7 +293,9 @@ func planUnchanged(_ *Engine, req kmsg.Request) (requestPlan, error) {
 
 // withRedactedAuthErrors wraps a planner so that it applies [redactAuthErrors] to the response. If the broker lacks a
 // permission on the cluster, Kafka's error message quotes the whole request, with the addresses of both ends.
-func withRedactedAuthErrors(planner func(*Engine, kmsg.Request) (requestPlan, error)) func(*Engine, kmsg.Request) (requestPlan, error) {
+func withRedactedAuthErrors(
+	planner func(*Engine, kmsg.Request) (requestPlan, error),
+) func(*Engine, kmsg.Request) (requestPlan, error) {
 	return func(e *Engine, req kmsg.Request) (requestPlan, error) {
 		plan, err := planner(e, req)
 		correct := plan.correct
@@ -359,9 +369,13 @@ func planRemoteListConfigResources(e *Engine, req *kmsg.ListConfigResourcesReque
 func (e *Engine) hasHiddenTopicID(req kmsg.Request) bool {
 	switch r := req.(type) {
 	case *kmsg.ProduceRequest:
-		return slices.ContainsFunc(r.Topics, func(t kmsg.ProduceRequestTopic) bool { return e.topics.isHiddenID(t.TopicID) })
+		return slices.ContainsFunc(r.Topics, func(t kmsg.ProduceRequestTopic) bool {
+			return e.topics.isHiddenID(t.TopicID)
+		})
 	case *kmsg.FetchRequest:
-		return slices.ContainsFunc(r.Topics, func(t kmsg.FetchRequestTopic) bool { return e.topics.isHiddenID(t.TopicID) })
+		return slices.ContainsFunc(r.Topics, func(t kmsg.FetchRequestTopic) bool {
+			return e.topics.isHiddenID(t.TopicID)
+		})
 	case *kmsg.MetadataRequest:
 		return false
 	}

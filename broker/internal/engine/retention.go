@@ -140,7 +140,9 @@ func (r *retention) check(ctx context.Context, now time.Time) error {
 
 // checkTopic returns the new log start offsets of a topic. It adds each partition's appendMark for the next check to
 // marks.
-func (r *retention) checkTopic(ctx context.Context, topic string, now int64, marks map[datadir.PartitionID]appendMark) ([]datadir.Start, error) {
+func (r *retention) checkTopic(
+	ctx context.Context, topic string, now int64, marks map[datadir.PartitionID]appendMark,
+) ([]datadir.Start, error) {
 	id, _ := r.engine.topics.id(topic)
 	limits, err := r.topicLimits(ctx, topic)
 	if err != nil || limits.millis < 0 && limits.bytes < 0 {
@@ -154,8 +156,18 @@ func (r *retention) checkTopic(ctx context.Context, topic string, now int64, mar
 	markTime := time.Now().UnixMilli() // taken after the end offsets were read
 	var starts []datadir.Start
 	for _, info := range infos {
-		start := datadir.Start{PartitionID: datadir.PartitionID{Topic: id, Partition: info.Partition}, Offset: info.LogStartOffset, Epoch: info.Epoch}
-		scan := retentionScan{retentionLimits: limits, now: now, mark: r.marks[start.PartitionID], lastStable: info.LastStableOffset, size: info.NumBytes}
+		start := datadir.Start{
+			PartitionID: datadir.PartitionID{Topic: id, Partition: info.Partition},
+			Offset:      info.LogStartOffset,
+			Epoch:       info.Epoch,
+		}
+		scan := retentionScan{
+			retentionLimits: limits,
+			now:             now,
+			mark:            r.marks[start.PartitionID],
+			lastStable:      info.LastStableOffset,
+			size:            info.NumBytes,
+		}
 		if err := r.advance(ctx, &start, &scan, info.Leader); err != nil {
 			return starts, err
 		}
@@ -177,7 +189,8 @@ func (r *retention) checkTopic(ctx context.Context, topic string, now int64, mar
 func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLimits, error) {
 	const millis, bytes, timestamps = "retention.ms", "retention.bytes", "message.timestamp.type"
 	none := retentionLimits{millis: -1, bytes: -1}
-	resp, err := r.engine.Request(ctx, newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millis, bytes, timestamps))
+	resp, err := r.engine.Request(ctx,
+		newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millis, bytes, timestamps))
 	if err != nil {
 		return none, err
 	}

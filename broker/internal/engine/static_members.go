@@ -46,7 +46,8 @@ func (s *staticMembers) planJoin(req *kmsg.JoinGroupRequest) requestPlan {
 		isMember := func(m kmsg.DescribeGroupsResponseGroupMember) bool {
 			return m.InstanceID != nil && *m.InstanceID == key.id
 		}
-		if len(described.Groups) != 1 || described.Groups[0].State != "Stable" || !slices.ContainsFunc(described.Groups[0].Members, isMember) {
+		if len(described.Groups) != 1 || described.Groups[0].State != "Stable" ||
+			!slices.ContainsFunc(described.Groups[0].Members, isMember) {
 			return join, nil // the group will rebalance, so its leader needs the current metadata
 		}
 		out := *req

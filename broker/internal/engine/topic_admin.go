@@ -121,7 +121,10 @@ func (e *Engine) checkNewTopic(t *kmsg.CreateTopicsRequestTopic) rejection {
 	if len(t.ReplicaAssignment) == 0 {
 		switch {
 		case t.ReplicationFactor < -1 || t.ReplicationFactor == 0:
-			return rejection{kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value."}
+			return rejection{
+				kerr.InvalidReplicationFactor,
+				"Replication factor must be larger than 0, or -1 to use the default value.",
+			}
 		case int(t.ReplicationFactor) > len(e.nodes):
 			return rejection{kerr.InvalidReplicationFactor, fmt.Sprintf(
 				"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.",

@@ -19,7 +19,9 @@ func planIfOwner(next requestPlan, owner txnOwner, errorResponse func(code int16
 }
 
 // planWithTxnState is like [planIfOwner], but builds the next step from the transaction's current state.
-func planWithTxnState(next func(*transactionState) requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response) (requestPlan, error) {
+func planWithTxnState(
+	next func(*transactionState) requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response,
+) (requestPlan, error) {
 	if owner.transactionalID == "" {
 		return requestPlan{response: errorResponse(kerr.InvalidRequest.Code)}, nil
 	}
@@ -27,7 +29,8 @@ func planWithTxnState(next func(*transactionState) requestPlan, owner txnOwner, 
 	describe.TransactionalIDs = []string{owner.transactionalID}
 	return requestPlan{req: describe, transactionalID: owner.transactionalID, next: func(resp kmsg.Response) (requestPlan, error) {
 		states, _ := resp.(*kmsg.DescribeTransactionsResponse)
-		if len(states.TransactionStates) != 1 || states.TransactionStates[0].ErrorCode != 0 || states.TransactionStates[0].ProducerID != owner.producerID {
+		if len(states.TransactionStates) != 1 || states.TransactionStates[0].ErrorCode != 0 ||
+			states.TransactionStates[0].ProducerID != owner.producerID {
 			return requestPlan{response: errorResponse(kerr.InvalidProducerIDMapping.Code)}, nil
 		}
 		return next(&states.TransactionStates[0]), nil

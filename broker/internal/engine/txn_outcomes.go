@@ -68,7 +68,8 @@ func (o *txnOutcomes) correctStates(states []transactionState) {
 	defer o.mu.Unlock()
 	for i := range states {
 		s := &states[i]
-		if last, ok := o.last[s.TransactionalID]; ok && s.State == "Empty" && last.producerID == s.ProducerID && last.epoch == s.ProducerEpoch {
+		if last, ok := o.last[s.TransactionalID]; ok && s.State == "Empty" && last.producerID == s.ProducerID &&
+			last.epoch == s.ProducerEpoch {
 			s.State, s.StartTimestamp = last.state, last.start
 		}
 	}
@@ -85,7 +86,8 @@ func planDescribeTransactions(e *Engine, req *kmsg.DescribeTransactionsRequest) 
 	}}, nil
 }
 
-// planListTransactions lists transactional IDs in every state, describes them, and filters by their corrected state and age.
+// planListTransactions lists transactional IDs in every state, describes them, and filters by their corrected state and
+// age.
 func planListTransactions(e *Engine, req *kmsg.ListTransactionsRequest) (requestPlan, error) {
 	out := *req
 	out.StateFilters, out.DurationFilterMillis = nil, -1
@@ -106,7 +108,9 @@ func planListTransactions(e *Engine, req *kmsg.ListTransactionsRequest) (request
 
 // filterTransactions applies a request's state and duration filters. It omits states with an error, which belong to
 // another coordinator.
-func filterTransactions(req *kmsg.ListTransactionsRequest, states []transactionState) (out []kmsg.ListTransactionsResponseTransactionState) {
+func filterTransactions(
+	req *kmsg.ListTransactionsRequest, states []transactionState,
+) (out []kmsg.ListTransactionsResponseTransactionState) {
 	now := time.Now().UnixMilli()
 	for i := range states {
 		s := &states[i]
@@ -114,7 +118,9 @@ func filterTransactions(req *kmsg.ListTransactionsRequest, states []transactionS
 		if s.ErrorCode != 0 || tooYoung || len(req.StateFilters) > 0 && !slices.Contains(req.StateFilters, s.State) {
 			continue
 		}
-		out = append(out, kmsg.ListTransactionsResponseTransactionState{TransactionalID: s.TransactionalID, ProducerID: s.ProducerID, TransactionState: s.State})
+		out = append(out, kmsg.ListTransactionsResponseTransactionState{
+			TransactionalID: s.TransactionalID, ProducerID: s.ProducerID, TransactionState: s.State,
+		})
 	}
 	return out
 }

@@ -72,7 +72,8 @@ func LeftOut(host string, first netip.Addr, others []netip.Addr) string {
 	for i, a := range others {
 		names[i] = a.String()
 	}
-	return fmt.Sprintf("%s has several addresses, and as in Kafka the limit covers only %s; left out: %s", host, first, strings.Join(names, ", "))
+	return fmt.Sprintf("%s has several addresses, and as in Kafka the limit covers only %s; left out: %s",
+		host, first, strings.Join(names, ", "))
 }
 
 // parseV4 parses up to four decimal parts, of which the last fills all remaining bytes. It follows Java's

@@ -37,8 +37,12 @@ func parseCertificates(ders [][]byte) ([]*x509.Certificate, error) {
 func (r *storeReader) warnOfSHA1(id tls.Certificate) {
 	for _, der := range id.Certificate {
 		c, err := x509.ParseCertificate(der)
-		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) && !isSelfIssued(c) {
-			r.warn("certificate %s is signed with SHA-1: Kafka accepts it, but brokerlab's broker and clients refuse it", DistinguishedName(c))
+		if err == nil && (c.SignatureAlgorithm == x509.SHA1WithRSA || c.SignatureAlgorithm == x509.ECDSAWithSHA1) &&
+			!isSelfIssued(c) {
+			r.warn(
+				"certificate %s is signed with SHA-1: Kafka accepts it, but brokerlab's broker and clients refuse it",
+				DistinguishedName(c),
+			)
 		}
 	}
 }
@@ -68,7 +72,8 @@ func sortChain(key crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certifi
 // isIssuerOf reports whether issuer signed c. It accepts SHA-1 signatures, because the result is used only to find the
 // members of a chain.
 func isIssuerOf(issuer, c *x509.Certificate) bool {
-	return bytes.Equal(issuer.RawSubject, c.RawIssuer) && issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+	return bytes.Equal(issuer.RawSubject, c.RawIssuer) &&
+		issuer.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
 }
 
 // keyMatches reports whether cert has the public key that belongs to the private key.
@@ -90,7 +95,8 @@ func newIdentity(key crypto.PrivateKey, chain []*x509.Certificate) (tls.Certific
 		return tls.Certificate{}, fmt.Errorf("private keys of type %T are not supported: use RSA, EC or Ed25519", key)
 	}
 	if !keyMatches(key, chain[0]) {
-		return tls.Certificate{}, fmt.Errorf("the first certificate (%s) does not match the private key", DistinguishedName(chain[0]))
+		return tls.Certificate{}, fmt.Errorf("the first certificate (%s) does not match the private key",
+			DistinguishedName(chain[0]))
 	}
 	c := tls.Certificate{PrivateKey: key, Leaf: chain[0]}
 	for _, cert := range chain {

@@ -40,7 +40,8 @@ func convertToPEMHint(location string) string {
 // reencryptPEMHint returns the hint for re-encrypting the key of a PEM key store, or an inline key if location is "".
 func reencryptPEMHint(location string) string {
 	if location == "" {
-		return "Save it as key.pem, convert it, and use the new key: openssl pkcs8 -topk8 -v2 aes-256-cbc " + legacyProviderFlags +
+		return "Save it as key.pem, convert it, and use the new key: openssl pkcs8 -topk8 -v2 aes-256-cbc " +
+			legacyProviderFlags +
 			" -in key.pem -out key-converted.pem"
 	}
 	return fmt.Sprintf("Convert the file, and use the new one with type PKCS12 and ssl.keystore.password: openssl pkcs12 -export %s -in %s -out %s",

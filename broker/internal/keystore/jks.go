@@ -18,7 +18,8 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 		return store, err
 	}
 	// The library checks the digest after it has read all entries, and has no error value for a mismatch.
-	if err := store.Load(bytes.NewReader(content), []byte(password)); err != nil && (password != "" || err.Error() != "got invalid digest") {
+	if err := store.Load(bytes.NewReader(content), []byte(password)); err != nil &&
+		(password != "" || err.Error() != "got invalid digest") {
 		return store, fmt.Errorf("%w (%w)", ErrPassword, err)
 	}
 	return store, nil

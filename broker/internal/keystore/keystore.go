@@ -98,7 +98,8 @@ func (s Store) checkIdentity() error {
 	isPEM := s.Type == "PEM"
 	switch {
 	case s.Key != "" && !isPEM:
-		return propertyError("ssl.keystore.key", "an inline private key requires ssl.keystore.type=PEM, not %s", s.typeName())
+		return propertyError("ssl.keystore.key",
+			"an inline private key requires ssl.keystore.type=PEM, not %s", s.typeName())
 	case s.Key != "" && s.Chain == "":
 		return propertyError("ssl.keystore.key", "the certificate chain (ssl.keystore.certificate.chain) is not set")
 	case s.Key != "" && s.Location != "":
@@ -106,7 +107,8 @@ func (s Store) checkIdentity() error {
 	case s.Key == "" && s.Chain != "":
 		return propertyError("ssl.keystore.certificate.chain", "the private key (ssl.keystore.key) is not set")
 	case isPEM && s.Password != "":
-		return propertyError("ssl.keystore.password", "PEM has no store password, only a key password (ssl.key.password)")
+		return propertyError("ssl.keystore.password",
+			"PEM has no store password, only a key password (ssl.key.password)")
 	case s.Key != "":
 		return nil
 	case s.Location == "" && s.Password != "":
@@ -153,13 +155,16 @@ func (s Store) checkTrust() error {
 	isPEM := s.Type == "PEM"
 	switch {
 	case s.Certificates != "" && !isPEM:
-		return propertyError("ssl.truststore.certificates", "inline certificates require ssl.truststore.type=PEM, not %s", s.typeName())
+		return propertyError("ssl.truststore.certificates",
+			"inline certificates require ssl.truststore.type=PEM, not %s", s.typeName())
 	case s.Certificates != "" && s.Location != "":
-		return propertyError("ssl.truststore.certificates", "both ssl.truststore.location and inline certificates are set")
+		return propertyError("ssl.truststore.certificates",
+			"both ssl.truststore.location and inline certificates are set")
 	case isPEM && s.Password != "":
 		return propertyError("ssl.truststore.password", "PEM has no store password")
 	case s.Certificates == "" && s.Location == "" && s.Password != "":
-		return propertyError("ssl.truststore.password", "a password is set without a trust store (ssl.truststore.location)")
+		return propertyError("ssl.truststore.password",
+			"a password is set without a trust store (ssl.truststore.location)")
 	}
 	return nil
 }

@@ -24,14 +24,17 @@ type pemBlock struct {
 // space may separate the markers from the content, because a value in a properties file has often lost its line breaks.
 // Text outside the blocks is ignored.
 func findPEMBlocks(text []byte, kind string) ([]pemBlock, error) {
-	re := regexp.MustCompile(`-+BEGIN\s+([A-Z0-9 ]*?` + strings.ReplaceAll(kind, " ", `\s+`) + `)\s*-+\s+((?:[A-Za-z0-9-]+:[^\r\n]*[\r\n]+)*)\s*([a-zA-Z0-9/+=\s]*?)\s*-+END\s[^-]*-+`)
+	re := regexp.MustCompile(`-+BEGIN\s+([A-Z0-9 ]*?` + strings.ReplaceAll(kind, " ",
+		`\s+`) + `)\s*-+\s+((?:[A-Za-z0-9-]+:[^\r\n]*[\r\n]+)*)\s*([a-zA-Z0-9/+=\s]*?)\s*-+END\s[^-]*-+`)
 	var found []pemBlock
 	for _, m := range re.FindAllSubmatch(text, -1) {
 		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(m[3])), ""))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m[1], err)
 		}
-		found = append(found, pemBlock{label: strings.Join(strings.Fields(string(m[1])), " "), headers: string(m[2]), der: der})
+		found = append(found, pemBlock{
+			label: strings.Join(strings.Fields(string(m[1])), " "), headers: string(m[2]), der: der,
+		})
 	}
 	if len(found) == 0 {
 		return nil, fmt.Errorf("no PEM block of type %s found", kind)

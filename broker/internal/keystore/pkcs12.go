@@ -58,7 +58,9 @@ func (r *storeReader) decodePKCS12(content []byte) (keys []crypto.PrivateKey, ce
 	}
 	all, err := pkcs12.ToPEM(content, r.Password) //nolint:staticcheck // the only reader of several keys
 	if err != nil {
-		return nil, nil, fmt.Errorf("several keys are read only if all are RSA or EC keys and the file has no trusted entries: %w", err)
+		return nil, nil, fmt.Errorf(
+			"several keys are read only if all are RSA or EC keys and the file has no trusted entries: %w", err,
+		)
 	}
 	var ders [][]byte
 	for _, b := range all {
@@ -93,7 +95,8 @@ func (r *storeReader) trustedInPKCS12(content []byte) ([][]byte, error) {
 		case keysErr == nil:
 			trusted = r.trustedInKeyStore(content, keys, certs)
 		case errorContains(err, pkcs12NotTrusted) && errorContains(keysErr, pkcs12NoKey):
-			return nil, fmt.Errorf("its certificates are not marked as trusted, so Kafka does not use them either. %s", convertToPEMHint(r.Location))
+			return nil, fmt.Errorf("its certificates are not marked as trusted, so Kafka does not use them either. %s",
+				convertToPEMHint(r.Location))
 		case errorContains(keysErr, pkcs12NoMAC), errorContains(keysErr, pkcs12NoKey):
 			return nil, r.explainPKCS12(content, err)
 		default:
@@ -111,7 +114,9 @@ func (r *storeReader) trustedInPKCS12(content []byte) ([][]byte, error) {
 // in a key's chain, which Java does not trust. The library reveals only whether the file has a trusted entry, and not
 // which certificate it is. The function therefore relies on Java's order: a chain directly follows its key's
 // certificate, and a CA that is also trusted is written a second time.
-func (r *storeReader) trustedInKeyStore(content []byte, keys []crypto.PrivateKey, certs []*x509.Certificate) []*x509.Certificate {
+func (r *storeReader) trustedInKeyStore(
+	content []byte, keys []crypto.PrivateKey, certs []*x509.Certificate,
+) []*x509.Certificate {
 	isLeaf := func(c *x509.Certificate) bool {
 		return slices.ContainsFunc(keys, func(key crypto.PrivateKey) bool { return keyMatches(key, c) })
 	}
@@ -157,7 +162,8 @@ func (r *storeReader) explainPKCS12(content []byte, err error) error {
 	case !bytes.HasPrefix(content, []byte{sequence}):
 		return fmt.Errorf("not a readable JKS or PKCS12 file: %s", cause)
 	case r.KeyPassword != "" && r.KeyPassword != r.Password:
-		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s", cause, convertKeyPasswordHint(r.Location))
+		return fmt.Errorf("a PKCS12 key with a password of its own is not supported (%s). %s",
+			cause, convertKeyPasswordHint(r.Location))
 	}
 	return fmt.Errorf("this PKCS12 file is damaged or not supported (%s). %s", cause, convertToJKSHint(r.Location))
 }

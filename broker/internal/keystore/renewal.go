@@ -25,7 +25,8 @@ func CheckRenewals(existing, next []tls.Certificate, allowDN, allowSAN bool) err
 // allowDN is set, the subject must be the same, ignoring case. Unless allowSAN is set, next must have all the existing
 // alternative names. The errors have Kafka's wording, with the alias that Kafka gives to PEM keys.
 func CheckRenewal(existing, next *x509.Certificate, allowDN, allowSAN bool) error {
-	if before, after := DistinguishedName(existing), DistinguishedName(next); !allowDN && !strings.EqualFold(before, after) {
+	if before, after := DistinguishedName(existing), DistinguishedName(next); !allowDN &&
+		!strings.EqualFold(before, after) {
 		return fmt.Errorf("Keystore DistinguishedName does not match:  existing={alias=kafka, DN=%s}, new={alias=kafka, DN=%s}", before, after) //nolint:staticcheck // Kafka's text
 	}
 	before, after := alternativeNames(existing), alternativeNames(next)

@@ -84,7 +84,8 @@ func ClientConfig(o Options) (c *tls.Config, warnings []string, err error) {
 		c.InsecureSkipVerify = true // VerifyConnection still verifies the chain
 		c.VerifyConnection = func(s tls.ConnectionState) error { return tlsparams.VerifyChain(s, c.RootCAs) }
 	case !strings.EqualFold(o.Endpoint, "https"):
-		addProblem(propertyError("ssl.endpoint.identification.algorithm", "%q is not supported (allowed: https, or empty to skip host name verification)", o.Endpoint))
+		addProblem(propertyError("ssl.endpoint.identification.algorithm",
+			"%q is not supported (allowed: https, or empty to skip host name verification)", o.Endpoint))
 	}
 	warnings, err = o.setVersionsAndSuites(c)
 	addProblem(err)
@@ -111,7 +112,8 @@ func (o Options) setVersionsAndSuites(c *tls.Config) (warnings []string, err err
 		with12 = with12 && len(ids) > 0
 		with13 = with13 && suites13
 		if !with12 && !with13 {
-			return warnings, propertyError("ssl.cipher.suites", "none of the cipher suites can be used with ssl.enabled.protocols")
+			return warnings, propertyError("ssl.cipher.suites",
+				"none of the cipher suites can be used with ssl.enabled.protocols")
 		}
 	}
 	c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS13
@@ -139,11 +141,13 @@ func (o Options) parseVersions() (with12, with13 bool, warnings []string, err er
 		case "TLSv1.1", "TLSv1", "SSLv3", "SSLv2Hello":
 			warnings = append(warnings, fmt.Sprintf("ssl.enabled.protocols: %s is disabled, as in Java", p))
 		default:
-			return false, false, warnings, propertyError("ssl.enabled.protocols", "unsupported protocol %q: use TLSv1.2 and TLSv1.3", p)
+			return false, false, warnings, propertyError("ssl.enabled.protocols",
+				"unsupported protocol %q: use TLSv1.2 and TLSv1.3", p)
 		}
 	}
 	if !with12 && !with13 {
-		return false, false, warnings, propertyError("ssl.enabled.protocols", "none of %s can be used: use TLSv1.2 and TLSv1.3", strings.Join(o.EnabledProtocols, ", "))
+		return false, false, warnings, propertyError("ssl.enabled.protocols",
+			"none of %s can be used: use TLSv1.2 and TLSv1.3", strings.Join(o.EnabledProtocols, ", "))
 	}
 	return with12, with13, warnings, nil
 }
@@ -177,7 +181,8 @@ func parseCipherSuites(names []string) (ids []uint16, with13 bool, warnings []st
 	}
 	const all13 = 3
 	if count13 > 0 && count13 < all13 {
-		warnings = append(warnings, "ssl.cipher.suites: TLS 1.3 suites cannot be selected individually; all three are enabled")
+		warnings = append(warnings,
+			"ssl.cipher.suites: TLS 1.3 suites cannot be selected individually; all three are enabled")
 	}
 	return ids, count13 > 0, warnings, nil
 }

@@ -46,7 +46,8 @@ func checkClientUsage(cert *x509.Certificate) error {
 				return errors.New("KeyUsage does not allow digital signatures")
 			}
 		case oidExtendedKeyUsage:
-			if !slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageClientAuth) && !slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny) {
+			if !slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageClientAuth) &&
+				!slices.Contains(cert.ExtKeyUsage, x509.ExtKeyUsageAny) {
 				return errors.New("Extended key usage does not permit use for TLS client authentication")
 			}
 		case oidNetscapeCertType:

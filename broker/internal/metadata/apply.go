@@ -176,7 +176,9 @@ func (b *imageBuilder) check(r Record) *RejectedError {
 	case RemoveScram:
 		u, _ := b.scram.get(r.User)
 		if u[scramIndex(r.Mechanism)] == nil {
-			return &RejectedError{Record: r, Detail: fmt.Sprintf("user %q has no %s credential", r.User, r.Mechanism), Err: ErrNotFound}
+			return &RejectedError{
+				Record: r, Detail: fmt.Sprintf("user %q has no %s credential", r.User, r.Mechanism), Err: ErrNotFound,
+			}
 		}
 	case AddACL:
 		return b.checkACL(r)
@@ -190,7 +192,9 @@ func (b *imageBuilder) check(r Record) *RejectedError {
 		return b.checkRegister(r)
 	case FenceBroker:
 		if old, ok := b.brokers[r.ID]; !ok || old.Fenced || old.Epoch != r.Epoch {
-			return &RejectedError{Record: r, Detail: fmt.Sprintf("live broker %d of epoch %d", r.ID, r.Epoch), Err: ErrNotFound}
+			return &RejectedError{
+				Record: r, Detail: fmt.Sprintf("live broker %d of epoch %d", r.ID, r.Epoch), Err: ErrNotFound,
+			}
 		}
 	case UnregisterBroker:
 		if _, ok := b.brokers[r.ID]; !ok {

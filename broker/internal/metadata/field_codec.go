@@ -221,7 +221,9 @@ func (r *reader) broker() Broker {
 		return Broker{}
 	}
 	for range n {
-		b.Listeners = append(b.Listeners, BrokerListener{Name: r.string(), Protocol: r.string(), Host: r.string(), Port: r.int32()})
+		b.Listeners = append(b.Listeners, BrokerListener{
+			Name: r.string(), Protocol: r.string(), Host: r.string(), Port: r.int32(),
+		})
 	}
 	b.MinLevel, b.MaxLevel, b.Fenced = r.int16(), r.int16(), r.bool()
 	return b

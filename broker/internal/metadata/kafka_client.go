@@ -81,14 +81,17 @@ func (k *kafkaClient) findLeader(ctx context.Context, topic string) (partitionLe
 		return partitionLeader{}, err
 	}
 	if len(t.Partitions) != 1 {
-		return partitionLeader{}, permanentError{fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1", topic, len(t.Partitions))}
+		return partitionLeader{}, permanentError{
+			fmt.Errorf("topic %s has %d partitions, but the metadata log needs 1", topic, len(t.Partitions)),
+		}
 	}
 	if ok && known.topicID != t.TopicID {
 		return partitionLeader{}, permanentError{fmt.Errorf("topic %s was deleted and re-created while in use", topic)}
 	}
 	p := t.Partitions[0]
 	if p.ErrorCode != 0 || p.Leader < 0 {
-		return partitionLeader{}, fmt.Errorf("find leader of topic %s: %w", topic, errors.Join(kerr.ErrorForCode(p.ErrorCode), kerr.LeaderNotAvailable))
+		return partitionLeader{}, fmt.Errorf("find leader of topic %s: %w",
+			topic, errors.Join(kerr.ErrorForCode(p.ErrorCode), kerr.LeaderNotAvailable))
 	}
 	found := partitionLeader{node: p.Leader, topicID: t.TopicID}
 	k.mu.Lock()
@@ -188,7 +191,9 @@ func (e *logMissingError) Unwrap() error { return e.err }
 
 // sendToLeader sends a request to the given leader of a topic. After an error, the next request looks up the leader
 // again.
-func (k *kafkaClient) sendToLeader(ctx context.Context, topic string, leader partitionLeader, req kmsg.Request) (kmsg.Response, error) {
+func (k *kafkaClient) sendToLeader(
+	ctx context.Context, topic string, leader partitionLeader, req kmsg.Request,
+) (kmsg.Response, error) {
 	resp, err := k.client.Broker(int(leader.node)).Request(ctx, req)
 	if err != nil {
 		k.invalidateLeader(topic)
@@ -198,7 +203,9 @@ func (k *kafkaClient) sendToLeader(ctx context.Context, topic string, leader par
 
 // produce appends values to a topic in one batch. Once they are durable, it returns the offset of the first one. After
 // most errors, the values may still have been written.
-func (k *kafkaClient) produce(ctx context.Context, topic string, values [][]byte, timeout time.Duration) (int64, error) {
+func (k *kafkaClient) produce(
+	ctx context.Context, topic string, values [][]byte, timeout time.Duration,
+) (int64, error) {
 	leader, err := k.findLeader(ctx, topic)
 	if err != nil {
 		return 0, fmt.Errorf("write topic %s: %w", topic, err)
@@ -266,7 +273,9 @@ func encodeBatch(values [][]byte) []byte {
 
 // fetch reads records from a topic, starting at offset from, and waits up to wait for records to arrive. end is the
 // partition's high watermark.
-func (k *kafkaClient) fetch(ctx context.Context, topic string, from int64, wait time.Duration) (records []*kgo.Record, end int64, err error) {
+func (k *kafkaClient) fetch(
+	ctx context.Context, topic string, from int64, wait time.Duration,
+) (records []*kgo.Record, end int64, err error) {
 	leader, err := k.findLeader(ctx, topic)
 	if err != nil {
 		return nil, 0, fmt.Errorf("read topic %s: %w", topic, err)

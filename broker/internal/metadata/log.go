@@ -45,7 +45,8 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 	opts := []kfake.Opt{
 		kfake.NumBrokers(1),
 		kfake.SyncWrites(),
-		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "3153600000000"}), // 100 years: its cleaner must never run
+		// 100 years: its cleaner must never run
+		kfake.BrokerConfigs(map[string]string{"log.cleaner.backoff.ms": "3153600000000"}),
 		kfake.WithLogger(kfakeLogger{log}),
 	}
 	if dir != "" {
@@ -68,7 +69,8 @@ func openPrivate(dir string, log *slog.Logger) (*topicLog, error) {
 			return nil, errors.Join(fmt.Errorf("create topic %s: %w", topic, err), l.close())
 		}
 	}
-	l.kafka, err = newKafkaClient(inProcessOverhead, kgo.SeedBrokers(l.cluster.ListenAddrs()...), kgo.Dialer(pipe.DialContext))
+	l.kafka, err = newKafkaClient(inProcessOverhead, kgo.SeedBrokers(l.cluster.ListenAddrs()...),
+		kgo.Dialer(pipe.DialContext))
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}

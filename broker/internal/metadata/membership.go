@@ -209,7 +209,8 @@ func (m *member) waitForRecentLogRead(ctx context.Context) error {
 			return nil
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("heartbeat skipped: the metadata log has not been read for %v: %w", silence.Round(time.Second), ctx.Err())
+			return fmt.Errorf("heartbeat skipped: the metadata log has not been read for %v: %w",
+				silence.Round(time.Second), ctx.Err())
 		}
 		sleep(ctx, 10*time.Millisecond)
 	}
@@ -226,7 +227,8 @@ func (m *member) exchangeHeartbeats(ctx context.Context, registration Broker, re
 	if err == nil {
 		err = m.readHeartbeats(ctx)
 	}
-	if !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID) && !errors.As(err, new(permanentError)) {
+	if !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID) &&
+		!errors.As(err, new(permanentError)) {
 		return err
 	}
 	m.kafka.invalidateLeader(m.store.log.topic)
@@ -346,7 +348,8 @@ func (m *member) fence(ctx context.Context, b Broker, silence time.Duration) err
 	case errors.Is(err, ErrNotFound):
 		return nil
 	case err == nil:
-		m.store.logger.Warn("fenced broker after missed heartbeats", slog.Int("broker", int(b.ID)), slog.Duration("silent", silence))
+		m.store.logger.Warn("fenced broker after missed heartbeats",
+			slog.Int("broker", int(b.ID)), slog.Duration("silent", silence))
 	}
 	return err
 }
@@ -417,7 +420,8 @@ func (m *member) updateFenced() {
 	case !registered:
 		m.store.logger.Warn("this broker is fenced in the cluster's metadata")
 	default:
-		m.store.logger.Warn("this broker is fenced: no heartbeat was acknowledged within the session timeout", slog.Duration("session", m.Session))
+		m.store.logger.Warn("this broker is fenced: no heartbeat was acknowledged within the session timeout",
+			slog.Duration("session", m.Session))
 	}
 }
 

@@ -47,7 +47,9 @@ func (e Entity) Identity() string {
 
 // sorted returns a copy of e with its parts sorted by type.
 func (e Entity) sorted() Entity {
-	return slices.SortedFunc(slices.Values(e), func(a, b EntityPart) int { return strings.Compare(string(a.Type), string(b.Type)) })
+	return slices.SortedFunc(slices.Values(e), func(a, b EntityPart) int {
+		return strings.Compare(string(a.Type), string(b.Type))
+	})
 }
 
 // String formats the entity for messages, for example "user 'alice', default client-id".

@@ -34,7 +34,8 @@ func (b Broker) supports(level int16) bool {
 
 // sameRegistration reports whether two registrations are equal, ignoring Epoch and Fenced.
 func (b Broker) sameRegistration(other Broker) bool {
-	return b.ID == other.ID && b.Incarnation == other.Incarnation && b.Rack == other.Rack && slices.Equal(b.Listeners, other.Listeners) &&
+	return b.ID == other.ID && b.Incarnation == other.Incarnation && b.Rack == other.Rack &&
+		slices.Equal(b.Listeners, other.Listeners) &&
 		b.MinLevel == other.MinLevel && b.MaxLevel == other.MaxLevel
 }
 
@@ -62,7 +63,9 @@ func (i *Image) liveBroker(id int32) (Broker, bool) {
 func (b *imageBuilder) checkRegister(r RegisterBroker) *RejectedError {
 	old, ok := b.brokers[r.ID]
 	if ok && !old.Fenced && old.Incarnation != r.Incarnation {
-		return &RejectedError{Record: r, Detail: fmt.Sprintf("broker %d is %s", r.ID, old.Incarnation), Err: ErrDuplicateBroker}
+		return &RejectedError{
+			Record: r, Detail: fmt.Sprintf("broker %d is %s", r.ID, old.Incarnation), Err: ErrDuplicateBroker,
+		}
 	}
 	if level := b.features[MetadataVersion]; !r.supports(level) {
 		return rejectedLevel(r, level, r.Broker)

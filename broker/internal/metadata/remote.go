@@ -48,7 +48,9 @@ func openRemote(ctx context.Context, r *Remote, log *slog.Logger) (*topicLog, er
 
 // retryUntilReachable calls attempt until it succeeds, fails with an error that is not retriable, or ctx ends. When ctx
 // ends, it returns the last error of attempt.
-func (l *topicLog) retryUntilReachable(ctx context.Context, log *slog.Logger, attempt func(context.Context) error) error {
+func (l *topicLog) retryUntilReachable(
+	ctx context.Context, log *slog.Logger, attempt func(context.Context) error,
+) error {
 	var lastErr error // error of the last attempt that ctx did not interrupt
 	nextWarning := time.Now().Add(time.Second)
 	for {
@@ -63,7 +65,8 @@ func (l *topicLog) retryUntilReachable(ctx context.Context, log *slog.Logger, at
 		// not in the first second, because a new topic takes a moment to become available
 		if time.Now().After(nextWarning) {
 			nextWarning = nextWarning.Add(time.Minute)
-			log.Warn("waiting for the metadata log", slog.String("servers", strings.Join(l.remote.Servers, ",")), slog.Any("error", err))
+			log.Warn("waiting for the metadata log", slog.String("servers", strings.Join(l.remote.Servers, ",")),
+				slog.Any("error", err))
 		}
 		sleep(ctx, retryBackoff)
 	}
@@ -192,7 +195,9 @@ func (l *topicLog) checkTopic(ctx context.Context, name string, configs map[stri
 	}
 	for _, c := range resp.Resources[0].Configs {
 		if want, ok := configs[c.Name]; ok && c.Value != nil && *c.Value != want {
-			return permanentError{fmt.Errorf("topic %s has %s=%s, but the metadata log needs %s", name, c.Name, *c.Value, want)}
+			return permanentError{
+				fmt.Errorf("topic %s has %s=%s, but the metadata log needs %s", name, c.Name, *c.Value, want),
+			}
 		}
 	}
 	return nil

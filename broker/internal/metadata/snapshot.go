@@ -60,7 +60,9 @@ func (b *imageBuilder) checkSnapshot(r snapshotTaken) *RejectedError {
 	if r.Offset > b.snapshot.offset && r.First >= b.snapshot.firstPart {
 		return nil
 	}
-	return &RejectedError{Record: r, Detail: fmt.Sprintf("a snapshot at entry %d already exists", b.snapshot.offset), Err: ErrInvalid}
+	return &RejectedError{
+		Record: r, Detail: fmt.Sprintf("a snapshot at entry %d already exists", b.snapshot.offset), Err: ErrInvalid,
+	}
 }
 
 func (b *imageBuilder) putSnapshot(r snapshotTaken) {
@@ -91,7 +93,8 @@ func (w *writer) snapshotHeader(kind byte, id snapshotID) {
 // the goroutine of applyLoop, so that the image and the ACLs are from the same offset.
 func (s *Store) maybeSnapshot() {
 	image := s.Image()
-	if image.offset-image.snapshot.offset < s.thresholds.entries && image.bytesSinceSnapshot < max(s.thresholds.bytes, image.snapshot.bytes) {
+	if image.offset-image.snapshot.offset < s.thresholds.entries &&
+		image.bytesSinceSnapshot < max(s.thresholds.bytes, image.snapshot.bytes) {
 		return
 	}
 	if !s.isSnapshotWriter(image) || !s.snapshotting.CompareAndSwap(false, true) {
@@ -115,9 +118,11 @@ func (s *Store) maybeSnapshot() {
 		case errors.As(err, &rejected): // another broker was faster
 		case err != nil:
 			s.nextSnapshot = time.Now().Add(snapshotRetryBackoff)
-			s.logger.Warn("snapshot of the metadata log failed", slog.Int64("offset", id.offset), slog.Any("error", err))
+			s.logger.Warn("snapshot of the metadata log failed",
+				slog.Int64("offset", id.offset), slog.Any("error", err))
 		default:
-			s.logger.Info("took snapshot of the metadata log", slog.Int64("offset", id.offset), slog.Duration("took", time.Since(began)))
+			s.logger.Info("took snapshot of the metadata log",
+				slog.Int64("offset", id.offset), slog.Duration("took", time.Since(began)))
 		}
 	})
 }

@@ -24,7 +24,13 @@ func (s *Store) Status() Status {
 	s.health.mu.Lock()
 	defer s.health.mu.Unlock()
 	offset := s.Image().offset
-	status := Status{Offset: offset, End: max(offset, s.health.end), Connected: true, LastContact: s.health.lastContact, Fenced: s.Fenced()}
+	status := Status{
+		Offset:      offset,
+		End:         max(offset, s.health.end),
+		Connected:   true,
+		LastContact: s.health.lastContact,
+		Fenced:      s.Fenced(),
+	}
 	for _, err := range s.health.errs {
 		if err != nil && status.Err == nil {
 			status.Connected, status.Err = false, err
@@ -101,7 +107,8 @@ func (h *logHealth) recordFailure(op logOperation, err error) {
 		}
 		h.missingMessages[op] = missing.text
 	} else if h.errs[op] == nil {
-		h.log.Warn("metadata log is unreachable: continuing with the last known metadata", slog.String("to", op.String()), slog.Any("error", err))
+		h.log.Warn("metadata log is unreachable: continuing with the last known metadata",
+			slog.String("to", op.String()), slog.Any("error", err))
 	}
 	h.errs[op] = err
 }

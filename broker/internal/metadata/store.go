@@ -569,9 +569,13 @@ func (s *Store) publish(image *Image, quotasChanged bool) error {
 }
 
 // applyAt decodes and applies the entry at offset, which must be the next one.
-func (b *imageBuilder) applyAt(offset int64, value []byte) (e *entry, repeated bool, rejected *RejectedError, err error) {
+func (b *imageBuilder) applyAt(
+	offset int64, value []byte,
+) (e *entry, repeated bool, rejected *RejectedError, err error) {
 	if offset != b.offset {
-		return nil, false, nil, permanentError{fmt.Errorf("metadata log has no entry %d: the next one is %d", b.offset, offset)}
+		return nil, false, nil, permanentError{
+			fmt.Errorf("metadata log has no entry %d: the next one is %d", b.offset, offset),
+		}
 	}
 	if e, err = decodeEntry(value); err != nil {
 		return nil, false, nil, permanentError{fmt.Errorf("metadata entry %d: %w", offset, err)}

@@ -101,11 +101,13 @@ func (l *listener) refuse(ctx context.Context, socket acceptedSocket, cause erro
 	}
 	l.refused[reason].Add(1)
 	attrs := []slog.Attr{
-		slog.String("listener", l.Name), slog.String("remote", socket.remote.String()), slog.String("reason", reason.String()),
+		slog.String("listener", l.Name), slog.String("remote", socket.remote.String()),
+		slog.String("reason", reason.String()),
 	}
 	if throttledErr != nil {
 		l.throttled.hold(socket, throttledErr.Delay)
-		l.server.log.LogAttrs(ctx, slog.LevelDebug, "delaying the close of a throttled connection", append(attrs, slog.Duration("delay", throttledErr.Delay))...)
+		l.server.log.LogAttrs(ctx, slog.LevelDebug, "delaying the close of a throttled connection",
+			append(attrs, slog.Duration("delay", throttledErr.Delay))...)
 		return
 	}
 	l.closeRefused(&socket, reason)
@@ -116,17 +118,28 @@ func (l *listener) refuse(ctx context.Context, socket acceptedSocket, cause erro
 	switch {
 	case !shouldLog:
 	case tooManyErr != nil:
-		text := fmt.Sprintf("Rejected connection from /%s, address already has the configured maximum of %d connections.", JavaAddr(tooManyErr.Addr), tooManyErr.Max)
+		text := fmt.Sprintf(
+			"Rejected connection from /%s, address already has the configured maximum of %d connections.",
+			JavaAddr(tooManyErr.Addr), tooManyErr.Max,
+		)
 		l.server.log.LogAttrs(ctx, slog.LevelInfo, text, attrs...) //nolint:sloglint // Kafka's text
 	default:
-		l.server.log.LogAttrs(ctx, slog.LevelInfo, "connection refused", append(attrs, slog.String("error", cause.Error()))...)
+		l.server.log.LogAttrs(ctx, slog.LevelInfo, "connection refused",
+			append(attrs, slog.String("error", cause.Error()))...)
 	}
 }
 
 // closeRefused closes a refused socket and adds it to the history of closed connections.
 func (l *listener) closeRefused(socket *acceptedSocket, reason Reason) {
 	_ = unix.Close(socket.fd)
-	record := &Closed{Remote: socket.remote, Listener: &l.Listener, Since: socket.timestamps.since(), Reason: reason, Refused: true, timestamps: socket.timestamps}
+	record := &Closed{
+		Remote:     socket.remote,
+		Listener:   &l.Listener,
+		Since:      socket.timestamps.since(),
+		Reason:     reason,
+		Refused:    true,
+		timestamps: socket.timestamps,
+	}
 	l.server.closedHistory.add(record, func() { l.release(socket, reason) })
 }
 

@@ -51,8 +51,9 @@ type closedRing struct {
 	sequence uint64   // sequence number of the latest entry; guarded by mu
 }
 
-// add calls release and records c, replacing the oldest entry once the ring is full. The two are one step for readers: a reader
-// that has seen an effect of release, such as a free slot, finds the record, and a reader that finds the record sees every effect.
+// add calls release and records c, replacing the oldest entry once the ring is full. The two are one step for readers:
+// a reader that has seen an effect of release, such as a free slot, finds the record, and a reader that finds the
+// record sees every effect.
 func (r *closedRing) add(c *Closed, release func()) {
 	c.At = time.Now()
 	r.mu.Lock()
@@ -82,9 +83,9 @@ func (r *closedRing) after(sequence uint64) (records []Closed, latest uint64, co
 }
 
 // ClosedConnections returns copies of the records whose sequence number is greater than after, oldest first. Only the
-// last [ClosedHistorySize] records are available. latest is the number of connections closed since the server was created. The
-// history has every connection that closed later than completeSince, which is the zero time until a record has been
-// overwritten.
+// last [ClosedHistorySize] records are available. latest is the number of connections closed since the server was
+// created. The history has every connection that closed later than completeSince, which is the zero time until a record
+// has been overwritten.
 func (s *Server) ClosedConnections(after uint64) (records []Closed, latest uint64, completeSince time.Time) {
 	return s.closedHistory.after(after)
 }
@@ -94,8 +95,10 @@ func (l *loop) closedRecord(c *Conn, reason Reason) *Closed {
 	id := c.Identity()
 	return &Closed{
 		Local: c.local, Remote: c.remote, Listener: &l.listener.Listener, Since: c.Since(), Reason: reason,
-		BytesIn: c.BytesIn(), BytesOut: c.BytesOut(), Opened: c.opened, processor: l.processor, index: c.index, timestamps: c.timestamps.snapshot(), lastActive: c.lastActive.Load(),
+		BytesIn: c.BytesIn(), BytesOut: c.BytesOut(), Opened: c.opened, processor: l.processor, index: c.index,
+		timestamps: c.timestamps.snapshot(), lastActive: c.lastActive.Load(),
 		Type: id.Type, Name: protocol.Truncate(id.Name), Software: protocol.Truncate(id.Software),
-		SoftwareVersion: protocol.Truncate(id.SoftwareVersion), ClientID: protocol.Truncate(id.ClientID), Failure: c.failure.Load(),
+		SoftwareVersion: protocol.Truncate(id.SoftwareVersion), ClientID: protocol.Truncate(id.ClientID),
+		Failure: c.failure.Load(),
 	}
 }

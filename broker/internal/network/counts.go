@@ -91,7 +91,9 @@ func (l *listener) counts() ListenerCounts {
 	counts.BytesIn, counts.BytesOut = l.retiredBytes[0], l.retiredBytes[1]
 	now := l.server.clock.now()
 	for _, lp := range slices.Concat(*l.loops.Load(), l.retiringLoops) {
-		counts.Loops = append(counts.Loops, LoopCounts{Processor: lp.processor, Connections: lp.conns.Load(), Idle: lp.idleRatio(now)})
+		counts.Loops = append(counts.Loops, LoopCounts{
+			Processor: lp.processor, Connections: lp.conns.Load(), Idle: lp.idleRatio(now),
+		})
 		counts.BytesIn += uint64(lp.bytesIn.Load())
 		counts.BytesOut += uint64(lp.bytesOut.Load())
 	}

@@ -29,8 +29,10 @@ func (c *Conn) Explain(f *protocol.ConnectionFailure) {
 func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailure {
 	if version := proxyVersion(c.firstBytes()); version != 0 {
 		return &protocol.ConnectionFailure{
-			Cause:  protocol.CauseProxyHeader,
-			Detail: fmt.Sprintf("Kafka does not support the PROXY protocol header (v%d): turn it off in the load balancer", version),
+			Cause: protocol.CauseProxyHeader,
+			Detail: fmt.Sprintf(
+				"Kafka does not support the PROXY protocol header (v%d): turn it off in the load balancer", version,
+			),
 		}
 	}
 	var cause string
@@ -44,7 +46,10 @@ func (c *Conn) closeFailure(reason Reason, err error) *protocol.ConnectionFailur
 	case ReasonPlaintextOnTLS:
 		return &protocol.ConnectionFailure{Cause: protocol.CauseNotTLS, Detail: "check the client's security.protocol"}
 	case ReasonTLSOnPlaintext:
-		return &protocol.ConnectionFailure{Cause: protocol.CauseUnexpectedTLS, Detail: "this listener has no TLS: check the client's security.protocol"}
+		return &protocol.ConnectionFailure{
+			Cause:  protocol.CauseUnexpectedTLS,
+			Detail: "this listener has no TLS: check the client's security.protocol",
+		}
 	case ReasonPrincipalNotMappable:
 		f := &protocol.ConnectionFailure{Cause: protocol.CauseNoMappingRule, Detail: "see ssl.principal.mapping.rules"}
 		if info := c.TLS(); info != nil {
@@ -71,8 +76,8 @@ func (c *Conn) firstBytes() []byte {
 	return nil
 }
 
-// handshakeFailure explains the error of a TLS handshake. crypto/tls has no types for most of its errors, so their texts are
-// matched; a test covers each.
+// handshakeFailure explains the error of a TLS handshake. crypto/tls has no types for most of its errors, so their
+// texts are matched; a test covers each.
 func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
 	subject := s.conn.loop.server.options.Subject
 	failure := &protocol.ConnectionFailure{Cause: protocol.CauseTLSError, Detail: err.Error()}
@@ -91,9 +96,11 @@ func (s *tlsSession) handshakeFailure(err error) *protocol.ConnectionFailure {
 		failure.Cause, failure.Detail = protocol.CauseNoCertificate, "the client has none, or none from a CA that the broker asked for"
 	case strings.HasPrefix(failure.Detail, "tls: client offered only unsupported versions"):
 		failure.Cause, failure.Detail = protocol.CauseUnsupportedTLSVersion, "the client offered no version in ssl.enabled.protocols"
-	case strings.HasPrefix(failure.Detail, "tls: no cipher suite"), strings.HasPrefix(failure.Detail, "tls: no key exchanges"):
+	case strings.HasPrefix(failure.Detail, "tls: no cipher suite"),
+		strings.HasPrefix(failure.Detail, "tls: no key exchanges"):
 		failure.Cause = protocol.CauseNoCommonCipher
-	case strings.HasSuffix(failure.Detail, "x509: negative serial number"): // it cannot be parsed, so its subject is unknown
+	// it cannot be parsed, so its subject is unknown
+	case strings.HasSuffix(failure.Detail, "x509: negative serial number"):
 		failure.Cause, failure.Detail = protocol.CauseNegativeSerial, "unlike Kafka, brokerlab refuses a certificate with a negative serial number"
 	case strings.Contains(failure.Detail, "client certificate"):
 		failure.Cause = protocol.CauseCertificateInvalid
@@ -120,11 +127,15 @@ func (s *tlsSession) clientAlert(err error) string {
 }
 
 // certificateFailure returns the cause and the detail for an error from verifying a client's certificate chain.
-func certificateFailure(err error, leaf *x509.Certificate, subject func(*x509.Certificate) string) (cause, detail string) {
+func certificateFailure(
+	err error, leaf *x509.Certificate, subject func(*x509.Certificate) string,
+) (cause, detail string) {
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		cause, detail = protocol.CauseCertificateNotYetValid, "valid from "+invalid.Cert.NotBefore.UTC().Format(time.RFC3339)
+		cause, detail = protocol.CauseCertificateNotYetValid, "valid from "+invalid.Cert.NotBefore.UTC().
+			Format(time.RFC3339)
 		if time.Now().After(invalid.Cert.NotAfter) {
-			cause, detail = protocol.CauseCertificateExpired, "valid until "+invalid.Cert.NotAfter.UTC().Format(time.RFC3339)
+			cause, detail = protocol.CauseCertificateExpired, "valid until "+invalid.Cert.NotAfter.UTC().
+				Format(time.RFC3339)
 		}
 		if !invalid.Cert.Equal(leaf) {
 			return protocol.CauseCANotValid, "a CA is " + detail + ": " + subject(invalid.Cert)
@@ -141,7 +152,8 @@ func certificateFailure(err error, leaf *x509.Certificate, subject func(*x509.Ce
 	hint, _, _ = strings.Cut(hint, `" while trying`)
 	switch _, algorithm, insecure := strings.Cut(hint, "insecure algorithm "); {
 	case insecure && strings.Contains(algorithm, "SHA1"):
-		return protocol.CauseInsecureSignature, "unlike Kafka, brokerlab refuses SHA-1 signatures (" + algorithm + "); issuer " + issuer
+		return protocol.CauseInsecureSignature, "unlike Kafka, brokerlab refuses SHA-1 signatures (" + algorithm +
+			"); issuer " + issuer
 	case insecure:
 		return protocol.CauseInsecureSignature, "signed with " + algorithm + "; issuer " + issuer
 	case hint == "":

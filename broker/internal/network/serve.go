@@ -233,7 +233,8 @@ func (l *loop) readOnceTLS(c *Conn) (Reason, error) {
 	} else if _, writeErr := c.writeOutput(); writeErr != nil && reason == ReasonNone {
 		return ReasonClientReset, writeErr
 	}
-	if c.out != nil && c.out.cipher != nil && len(c.out.cipher.data)-c.out.cipherSent > unsentLimit && reason == ReasonNone {
+	if c.out != nil && c.out.cipher != nil && len(c.out.cipher.data)-c.out.cipherSent > unsentLimit &&
+		reason == ReasonNone {
 		return ReasonTLSFailed, errNotReading
 	}
 	return reason, err

@@ -81,7 +81,8 @@ func New(options Options) *Server {
 		s.tlsFields = tlsstate.Fields{}
 	}
 	if err != nil {
-		s.log.Warn("cannot free TLS handshake state: idle TLS connections use more memory", slog.String("error", err.Error()))
+		s.log.Warn("cannot free TLS handshake state: idle TLS connections use more memory",
+			slog.String("error", err.Error()))
 	}
 	return s
 }

@@ -112,15 +112,18 @@ func (s *timestamps) setWaited(w quota.Waited) {
 // mark records now as the time of a stage, unless the stage is already set.
 func (s *timestamps) mark(stage *compactDuration, now int64) {
 	if atomicLoadDuration(stage) == unset {
-		atomic.CompareAndSwapUint32((*uint32)(stage), uint32(unset), uint32(toCompactDuration(time.Duration(now-s.accepted))))
+		atomic.CompareAndSwapUint32((*uint32)(stage), uint32(unset),
+			uint32(toCompactDuration(time.Duration(now-s.accepted))))
 	}
 }
 
 // snapshot returns a copy of s. It is safe to call while other goroutines mark stages.
 func (s *timestamps) snapshot() timestamps {
 	return timestamps{
-		acceptedUnix: s.acceptedUnix, accepted: s.accepted, inAcceptQueue: s.inAcceptQueue, admitted: s.admitted, rateWait: s.rateWait, slotWait: s.slotWait, waitLimit: s.waitLimit,
-		registered: atomicLoadDuration(&s.registered), handshakeDone: atomicLoadDuration(&s.handshakeDone), authenticated: atomicLoadDuration(&s.authenticated), firstRequest: atomicLoadDuration(&s.firstRequest),
+		acceptedUnix: s.acceptedUnix, accepted: s.accepted, inAcceptQueue: s.inAcceptQueue, admitted: s.admitted,
+		rateWait: s.rateWait, slotWait: s.slotWait, waitLimit: s.waitLimit,
+		registered: atomicLoadDuration(&s.registered), handshakeDone: atomicLoadDuration(&s.handshakeDone),
+		authenticated: atomicLoadDuration(&s.authenticated), firstRequest: atomicLoadDuration(&s.firstRequest),
 	}
 }
 

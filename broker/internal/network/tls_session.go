@@ -44,8 +44,8 @@ type handshakeState struct {
 	wake chan struct{}
 	// holdsToken is true while the handshake's goroutine holds a token of the handshakeLimiter.
 	holdsToken bool
-	// plainAlert is the latest record if that was an unencrypted alert. OpenSSL rejects a certificate that way in TLS 1.3,
-	// and crypto/tls reports only a bad record MAC.
+	// plainAlert is the latest record if that was an unencrypted alert. OpenSSL rejects a certificate that way in TLS
+	// 1.3, and crypto/tls reports only a bad record MAC.
 	plainAlert tls.AlertError
 }
 

@@ -38,7 +38,8 @@ func (h *Handler) Report(value any, fatal bool, attrs ...slog.Attr) error {
 		panic(value)
 	}
 	h.count.Add(1)
-	attrs = append(attrs, slog.Any("panic", value), slog.Bool("fatal", fatal), slog.String("stack", string(debug.Stack())))
+	attrs = append(attrs, slog.Any("panic", value), slog.Bool("fatal", fatal),
+		slog.String("stack", string(debug.Stack())))
 	h.log.LogAttrs(h.fatal, slog.LevelError, "recovered from a panic", attrs...)
 	err := fmt.Errorf("%w: %v", ErrRecovered, value)
 	if fatal {

@@ -1,6 +1,6 @@
-// Package provider resolves the ${provider:[path:]key} references of a configuration as Apache Kafka's env, file and directory
-// config providers do. It reads this process's environment and this machine's files, so only a process that runs with the
-// configuration may use it.
+// Package provider resolves the ${provider:[path:]key} references of a configuration as Apache Kafka's env, file and
+// directory config providers do. It reads this process's environment and this machine's files, so only a process that
+// runs with the configuration may use it.
 //
 // No error or warning contains a resolved value.
 package provider
@@ -61,7 +61,9 @@ func providerNames(properties map[string]string) []string {
 func ReferringKeys(properties map[string]string) []string {
 	providers := providerNames(properties)
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(properties)), func(key string) bool {
-		return !slices.ContainsFunc(referencePattern.FindAllStringSubmatch(properties[key], -1), func(m []string) bool { return slices.Contains(providers, m[1]) })
+		return !slices.ContainsFunc(referencePattern.FindAllStringSubmatch(properties[key], -1), func(m []string) bool {
+			return slices.Contains(providers, m[1])
+		})
 	})
 }
 
@@ -102,7 +104,9 @@ func Resolve(properties map[string]string) *Result {
 func (r *Result) resolveReference(key string, lookup source, match []string) string {
 	value, err := lookup(match[2], match[3])
 	if _, absent := errors.AsType[absentError](err); absent {
-		r.Warnings = append(r.Warnings, Problem{key, fmt.Errorf("%s is used as it is written, as in Kafka: %w", match[0], err)})
+		r.Warnings = append(r.Warnings, Problem{
+			key, fmt.Errorf("%s is used as it is written, as in Kafka: %w", match[0], err),
+		})
 		return match[0]
 	}
 	if err != nil { // the error omits the reference, because ${env:NAME:-default} may contain a secret

@@ -90,7 +90,8 @@ func restrictToPaths(allowedPaths string, read source) (source, error) {
 			return read(path, key)
 		}
 		target, err := realPath(path)
-		if err != nil || !slices.ContainsFunc(allowed, func(dir string) bool { return strings.HasPrefix(target+"/", dir) }) {
+		if err != nil ||
+			!slices.ContainsFunc(allowed, func(dir string) bool { return strings.HasPrefix(target+"/", dir) }) {
 			return "", absentError("the path does not exist within allowed.paths")
 		}
 		return read(target, key)

@@ -5,6 +5,6 @@
 // returns the response, whether to close the connection, and the authenticated principal. It does no I/O and reads no
 // clock, so table tests can cover every rule of Kafka's protocol.
 //
-// A [Mapper] converts the subject of a client certificate to a principal name with ssl.principal.mapping.rules. [ParseJAAS]
-// and [JAASFile] parse the login modules in which Kafka's users are configured.
+// A [Mapper] converts the subject of a client certificate to a principal name with ssl.principal.mapping.rules.
+// [ParseJAAS] and [JAASFile] parse the login modules in which Kafka's users are configured.
 package sasl

@@ -69,7 +69,8 @@ func ParseJAAS(text string) ([]LoginModule, error) {
 // mark can make the parser quote parts of a password.
 func WithoutSecrets(text string) string {
 	return regexp.MustCompile(`'[^']*'`).ReplaceAllStringFunc(text, func(quoted string) string {
-		if name := strings.Trim(quoted, "'"); strings.HasPrefix(name, "user_") || name == "username" || name == "password" {
+		if name := strings.Trim(quoted, "'"); strings.HasPrefix(name, "user_") || name == "username" ||
+			name == "password" {
 			return quoted
 		}
 		return "'…'"
@@ -144,7 +145,8 @@ func (t *tokenizer) peek(ahead int) rune {
 }
 
 func (t *tokenizer) isWordStart(r rune) bool {
-	return t.starIsLetter && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' || r == '_' || r == '$'
+	return t.starIsLetter && r == '*' || r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= 0xa0 || r == '-' ||
+		r == '_' || r == '$'
 }
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }

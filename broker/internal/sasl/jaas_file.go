@@ -16,7 +16,8 @@ import (
 // JAASProperty is the Java system property that names a JAAS file.
 const JAASProperty = "java.security.auth.login.config"
 
-// JAASFile is the login configuration of a JVM. A file that cannot be read is an error only when a section is needed, as in Kafka.
+// JAASFile is the login configuration of a JVM. A file that cannot be read is an error only when a section is needed,
+// as in Kafka.
 type JAASFile struct {
 	Path string
 
@@ -25,8 +26,8 @@ type JAASFile struct {
 	err      error
 }
 
-// OpenJAASFile reads the file that -Djava.security.auth.login.config names in the options of a JVM, such as KAFKA_OPTS. A path
-// that is not "" is read in its place. The result is nil if there is neither.
+// OpenJAASFile reads the file that -Djava.security.auth.login.config names in the options of a JVM, such as KAFKA_OPTS.
+// A path that is not "" is read in its place. The result is nil if there is neither.
 func OpenJAASFile(javaOptions, path string) *JAASFile {
 	f := &JAASFile{Path: path, system: map[string]string{"/": "/", "file.separator": "/"}}
 	f.system["user.home"], _ = os.UserHomeDir()
@@ -55,7 +56,8 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 // Section returns the login modules of the first of these sections that the file has.
 func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 	if errors.Is(f.err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("the JAAS file %s does not exist: name this machine's copy with KAFKA_OPTS=-D%s=FILE", f.Path, JAASProperty)
+		return nil, fmt.Errorf("the JAAS file %s does not exist: name this machine's copy with KAFKA_OPTS=-D%s=FILE",
+			f.Path, JAASProperty)
 	}
 	if f.err != nil {
 		return nil, fmt.Errorf("read the JAAS file: %w", f.err)
@@ -65,7 +67,10 @@ func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 			return f.expandOptions(name, modules)
 		}
 		if _, marked := f.sections["\ufeff"+name]; marked {
-			return nil, fmt.Errorf("%s: Java reads the byte order mark as part of the name %s; save the file without the mark", f.Path, name)
+			return nil, fmt.Errorf(
+				"%s: Java reads the byte order mark as part of the name %s; save the file without the mark", f.Path,
+				name,
+			)
 		}
 	}
 	return nil, fmt.Errorf("the JAAS file %s has no section %s (sections: %s)", f.Path, strings.Join(names, " or "),
@@ -108,7 +113,10 @@ func (f *JAASFile) expand(text string) (expanded string, ok bool) {
 // parseSections reads a file as Java's ConfigFile does, which is stricter than Kafka is with sasl.jaas.config.
 func parseSections(path, text string) (map[string][]LoginModule, error) {
 	if strings.ContainsRune(text, 0) {
-		return nil, &javaprops.SyntaxError{File: path, Reason: "the file is in UTF-16 or binary, and Java reads UTF-8; save it as UTF-8 without a byte order mark"}
+		return nil, &javaprops.SyntaxError{
+			File:   path,
+			Reason: "the file is in UTF-16 or binary, and Java reads UTF-8; save it as UTF-8 without a byte order mark",
+		}
 	}
 	t := &tokenizer{in: []rune(text), starIsLetter: true}
 	sections := map[string][]LoginModule{}
@@ -122,7 +130,9 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 			if name == "\ufeff" {
 				err = errors.New("the byte order mark is not valid here for Java; save the file without the mark")
 			}
-			return nil, &javaprops.SyntaxError{File: path, Line: 1 + strings.Count(string(t.in[:min(t.pos, len(t.in))]), "\n"), Reason: err.Error()}
+			return nil, &javaprops.SyntaxError{
+				File: path, Line: 1 + strings.Count(string(t.in[:min(t.pos, len(t.in))]), "\n"), Reason: err.Error(),
+			}
 		}
 		sections[name] = modules
 	}
@@ -156,7 +166,8 @@ func parseFileModule(t *tokenizer) (LoginModule, error) {
 		return m, errors.New("expected a login module's class, or }")
 	}
 	t.next()
-	if m.Flag = strings.ToLower(t.text); !isText() || !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, m.Flag) {
+	if m.Flag = strings.ToLower(t.text); !isText() ||
+		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, m.Flag) {
 		return m, errors.New("expected required, requisite, sufficient or optional after the login module's class; only its last option ends with a semicolon")
 	}
 	for t.next(); t.kind != ';'; t.next() {

@@ -70,8 +70,9 @@ const (
 	scramName      = `((?:[\x01-\x2b\x2d-\x3c\x3e-\x7f]|=2C|=3D)+)`
 	scramExtension = `((?:,[A-Za-z]+=[\x01-\x2b\x2d-\x7f]+)*)`
 	scramBase64    = `(?:[a-zA-Z0-9/+]{4})*(?:[a-zA-Z0-9/+]{3}=|[a-zA-Z0-9/+]{2}==)?`
-	scramFirst     = `\An,(?:a=` + scramName + `)?,(?:m=[\x01-\x2b\x2d-\x7f]+,)?n=` + scramName + `,r=[\x21-\x2b\x2d-\x7e]+` + scramExtension + `\z`
-	scramFinal     = `\Ac=` + scramBase64 + `,r=[\x21-\x2b\x2d-\x7e]+` + scramExtension + `,p=` + scramBase64 + `\z`
+	scramFirst     = `\An,(?:a=` + scramName + `)?,(?:m=[\x01-\x2b\x2d-\x7f]+,)?n=` + scramName +
+		`,r=[\x21-\x2b\x2d-\x7e]+` + scramExtension + `\z`
+	scramFinal = `\Ac=` + scramBase64 + `,r=[\x21-\x2b\x2d-\x7e]+` + scramExtension + `,p=` + scramBase64 + `\z`
 )
 
 // scramMechanism holds the server and the message patterns that all exchanges of one SCRAM mechanism share.
@@ -80,7 +81,10 @@ type scramMechanism struct {
 	first, final, reserved *regexp.Regexp
 }
 
-func newScram(hash scram.HashGeneratorFcn, mechanism string, lookup func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool)) (*scramMechanism, error) {
+func newScram(
+	hash scram.HashGeneratorFcn, mechanism string,
+	lookup func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool),
+) (*scramMechanism, error) {
 	server, err := hash.NewServer(func(user string) (scram.StoredCredentials, error) {
 		if lookup == nil {
 			return scram.StoredCredentials{}, errUnknownUser
@@ -90,7 +94,8 @@ func newScram(hash scram.HashGeneratorFcn, mechanism string, lookup func(mechani
 			return scram.StoredCredentials{}, errUnknownUser
 		}
 		if iterations < MinIterations {
-			return scram.StoredCredentials{}, fmt.Errorf("iterations %d is less than the minimum %d for %s", iterations, MinIterations, mechanism)
+			return scram.StoredCredentials{}, fmt.Errorf("iterations %d is less than the minimum %d for %s",
+				iterations, MinIterations, mechanism)
 		}
 		return scram.StoredCredentials{
 			KeyFactors: scram.KeyFactors{Salt: string(salt), Iters: iterations},

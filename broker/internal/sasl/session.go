@@ -133,7 +133,10 @@ func NewServer(opts Options) *Server {
 
 // Update replaces the enabled mechanisms, the PLAIN users and the session lifetimes. An exchange in progress keeps the
 // old settings. Every later exchange, including a re-authentication, uses the new ones.
-func (s *Server) Update(mechanisms map[string][]string, plain map[string]map[string]string, maxReauth func(listener, mechanism string) time.Duration) {
+func (s *Server) Update(
+	mechanisms map[string][]string, plain map[string]map[string]string,
+	maxReauth func(listener, mechanism string) time.Duration,
+) {
 	next := Options{Plain: plain, MaxReauth: maxReauth, Mechanisms: make(map[string][]string, len(mechanisms))}
 	for listener, offered := range mechanisms {
 		for _, m := range offered {
@@ -233,10 +236,12 @@ func (s *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
 		}
 		s.state = stateFailed
 		s.exchange = nil
-		s.recordFailure(protocol.CauseSASLError, s.mechanism+": unexpected "+requestName(key)+" request during authentication", "")
+		s.recordFailure(protocol.CauseSASLError,
+			s.mechanism+": unexpected "+requestName(key)+" request during authentication", "")
 		return Verdict{
-			Action: RefuseState, Message: "Unexpected Kafka request of type " + requestName(key) + " during SASL authentication.",
-			Close: true, Delay: true, Reason: AuthenticationFailed,
+			Action:  RefuseState,
+			Message: "Unexpected Kafka request of type " + requestName(key) + " during SASL authentication.",
+			Close:   true, Delay: true, Reason: AuthenticationFailed,
 		}
 	case stateBadMechanism:
 		s.recordFailure(protocol.CauseSASLError, "re-authentication with another mechanism than "+s.mechanism, "")
@@ -247,7 +252,8 @@ func (s *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
 	case stateReauthHandshake, stateFailed:
 	}
 	if key != keyAPIVersions && (s.state == stateInitial || s.state == stateAfterAPIVersions) {
-		s.recordFailure(protocol.CauseNoSASLHandshake, requestName(key)+" request before authentication: check the client's security.protocol", "")
+		s.recordFailure(protocol.CauseNoSASLHandshake,
+			requestName(key)+" request before authentication: check the client's security.protocol", "")
 	}
 	s.exchange, s.state = nil, stateFailed
 	return closeMalformed
@@ -259,7 +265,8 @@ func (s *Session) Valid(now time.Time) bool { return s.state == stateComplete &&
 
 // requestName returns an API's name as it appears in Kafka's error messages, such as SASL_HANDSHAKE.
 func requestName(key int16) string {
-	name := strings.NewReplacer("ACLs", "Acls", "SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
+	name := strings.NewReplacer("ACLs", "Acls",
+		"SASL", "Sasl", "SCRAM", "Scram", "ISR", "Isr", "IDs", "Ids", "ID", "Id",
 		"PartitionAssignments", "PartitionReassignments").Replace(kmsg.NameForKey(key))
 	var b strings.Builder
 	for i, r := range name {
@@ -272,7 +279,8 @@ func requestName(key int16) string {
 }
 
 func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
-	if key == keyHandshake && !s.expires.IsZero() && (s.lastReauthStart.IsZero() || now.Sub(s.lastReauthStart) >= minReauthInterval) {
+	if key == keyHandshake && !s.expires.IsZero() &&
+		(s.lastReauthStart.IsZero() || now.Sub(s.lastReauthStart) >= minReauthInterval) {
 		s.lastReauthStart = now
 		s.state = stateReauthHandshake
 		return Verdict{Action: Authenticate}
@@ -285,7 +293,9 @@ func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
 	case keyHandshake:
 		return Verdict{Action: RefuseState, Message: "SaslHandshake request received after successful authentication"}
 	case keyAuthenticate:
-		return Verdict{Action: RefuseState, Message: "SaslAuthenticate request received after successful authentication"}
+		return Verdict{
+			Action: RefuseState, Message: "SaslAuthenticate request received after successful authentication",
+		}
 	}
 	return Verdict{Action: Serve}
 }
@@ -311,7 +321,8 @@ func (s *Session) Handshake(version int16, mechanism string, _ time.Time) Handsh
 	}
 	if !slices.Contains(mechanisms, mechanism) {
 		s.state = stateFailed
-		s.recordFailure(protocol.CauseUnsupportedMechanism, fmt.Sprintf("the client requested %.40q; enabled: %s", mechanism, strings.Join(mechanisms, ", ")), "")
+		s.recordFailure(protocol.CauseUnsupportedMechanism, fmt.Sprintf("the client requested %.40q; enabled: %s",
+			mechanism, strings.Join(mechanisms, ", ")), "")
 		return HandshakeResult{
 			Code: codeUnsupportedMechanism, Mechanisms: mechanisms,
 			NoResponse: reauthenticating, Close: true, Delay: !reauthenticating, Reason: AuthenticationFailed,
@@ -347,7 +358,8 @@ func (s *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
 	}
 	if done && reauthenticating && user != s.user {
 		s.recordFailure(protocol.CauseSASLError, s.mechanism+": re-authentication as another user", user)
-		return s.fail(denied("Cannot change principals during re-authentication from User.%s: User.%s", s.user, user), reauthenticating)
+		return s.fail(denied("Cannot change principals during re-authentication from User.%s: User.%s", s.user, user),
+			reauthenticating)
 	}
 	r := TokenResult{Token: reply}
 	if !done {
@@ -367,7 +379,14 @@ func (s *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
 
 func (s *Session) fail(err error, reauthenticating bool) TokenResult {
 	s.exchange, s.state = nil, stateFailed
-	r := TokenResult{Code: codeAuthenticationFailed, NoResponse: s.raw, Close: true, Delay: true, Reason: AuthenticationFailed, Err: err}
+	r := TokenResult{
+		Code:       codeAuthenticationFailed,
+		NoResponse: s.raw,
+		Close:      true,
+		Delay:      true,
+		Reason:     AuthenticationFailed,
+		Err:        err,
+	}
 	if denial, ok := errors.AsType[*deniedError](err); ok {
 		r.Message = denial.text
 		return r
@@ -378,6 +397,7 @@ func (s *Session) fail(err error, reauthenticating bool) TokenResult {
 	if reauthenticating {
 		phase = "re-authentication"
 	}
-	r.Message = "Authentication failed during " + phase + " due to invalid credentials with SASL mechanism " + s.mechanism
+	r.Message = "Authentication failed during " + phase +
+		" due to invalid credentials with SASL mechanism " + s.mechanism
 	return r
 }

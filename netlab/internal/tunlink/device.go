@@ -25,7 +25,9 @@ type Device struct {
 func Open(name string, index int) (*Device, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if errors.Is(err, unix.EACCES) {
-		return nil, fmt.Errorf("open /dev/net/tun: %w: run the command with sudo, or give this user access to the device", err)
+		return nil, fmt.Errorf(
+			"open /dev/net/tun: %w: run the command with sudo, or give this user access to the device", err,
+		)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open /dev/net/tun: %w", err)

@@ -50,7 +50,8 @@ func parseHeader(data []byte) (h packetHeader) {
 		return packetHeader{from: netip.AddrPortFrom(from, 0), to: netip.AddrPortFrom(to, 0)}
 	}
 	return packetHeader{
-		netip.AddrPortFrom(from, binary.BigEndian.Uint16(segment)), netip.AddrPortFrom(to, binary.BigEndian.Uint16(segment[2:])),
+		netip.AddrPortFrom(from, binary.BigEndian.Uint16(segment)),
+		netip.AddrPortFrom(to, binary.BigEndian.Uint16(segment[2:])),
 		true, segment[13], binary.BigEndian.Uint32(segment[8:]),
 	}
 }

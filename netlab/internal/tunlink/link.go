@@ -46,7 +46,13 @@ type Status struct {
 // the seed, initially 1, and on name, so links with different names lose different packets. The link takes ownership of
 // the devices, and closes them if it cannot start.
 func Start(name string, subnet, router *Device, settings topology.Link) (*Link, error) {
-	l := &Link{name: name, start: time.Now(), devices: [2]*Device{outbound: subnet, inbound: router}, settings: settings, flows: flowTable{}}
+	l := &Link{
+		name:     name,
+		start:    time.Now(),
+		devices:  [2]*Device{outbound: subnet, inbound: router},
+		settings: settings,
+		flows:    flowTable{},
+	}
 	for direction := range l.timers {
 		var err error
 		if l.timers[direction], err = newTimer(); err != nil {
@@ -105,7 +111,8 @@ func (l *Link) schedule(direction int) {
 func (l *Link) deliver(direction int) {
 	for l.timers[direction].wait() == nil {
 		for data := l.popDue(direction); data != nil; data = l.popDue(direction) {
-			_, _ = l.devices[1-direction].file.Write(data) // fails while the device is down, which loses the packet as a veth would
+			// fails while the device is down, which loses the packet as a veth would
+			_, _ = l.devices[1-direction].file.Write(data)
 		}
 	}
 }

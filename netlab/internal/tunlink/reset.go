@@ -16,7 +16,8 @@ func (h *packetHeader) buildReset() []byte {
 	binary.BigEndian.PutUint16(tcp[2:], h.from.Port())
 	binary.BigEndian.PutUint32(tcp[4:], h.ackNumber) // the only sequence number that the sender accepts
 	tcp[12], tcp[13] = headerLen/4<<4, flagRST
-	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, headerLen}, tcp)))
+	binary.BigEndian.PutUint16(tcp[16:],
+		checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, headerLen}, tcp)))
 	if h.from.Addr().Is6() {
 		return slices.Concat([]byte{0x60, 0, 0, 0, 0, headerLen, unix.IPPROTO_TCP, ttl}, addresses, tcp)
 	}

@@ -93,8 +93,10 @@ func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) 
 		return err
 	}
 	for i := range g.Members {
-		if other := &g.Members[i]; other.MemberID != c.memberID() && len(assignedPartitions(other, c.reportsTopic())) > 0 {
-			return waitReason(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish", c.Topic, other.ClientID))
+		if other := &g.Members[i]; other.MemberID != c.memberID() &&
+			len(assignedPartitions(other, c.reportsTopic())) > 0 {
+			return waitReason(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish",
+				c.Topic, other.ClientID))
 		}
 	}
 	return errors.New("the coordinator group is rebalancing")
@@ -117,9 +119,11 @@ func (c *Coordinator) checkWorkers(ctx context.Context, workers int, waitReason 
 	for i := range g.Members {
 		perWorker = append(perWorker, assignedPartitions(&g.Members[i], c.Topic))
 	}
-	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no owner.
+	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no
+	// owner.
 	if c.partitionOrder = roundRobin(perWorker); len(c.partitionOrder) < c.partitions {
-		return waitReason(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned", len(c.partitionOrder), c.partitions))
+		return waitReason(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned",
+			len(c.partitionOrder), c.partitions))
 	}
 	for i := range g.Members {
 		c.names[g.Members[i].MemberID] = g.Members[i].ClientID
@@ -167,11 +171,14 @@ const offerRetryInterval = 2 * time.Second
 // worker may have several.
 func (c *Coordinator) Give(ctx context.Context, n int) (shares *fleet.Workers, holders []string, err error) {
 	if n > len(c.partitionOrder) {
-		return nil, nil, fmt.Errorf("%d assignments requested, but topic %s has %d partitions", n, c.Topic, len(c.partitionOrder))
+		return nil, nil, fmt.Errorf("%d assignments requested, but topic %s has %d partitions",
+			n, c.Topic, len(c.partitionOrder))
 	}
 	c.mu.Lock()
 	for i, p := range c.partitionOrder[:n] {
-		c.assignments = append(c.assignments, &assignment{number: i + 1, partition: p, responses: newBufferedPipe(), done: make(chan struct{})})
+		c.assignments = append(c.assignments, &assignment{
+			number: i + 1, partition: p, responses: newBufferedPipe(), done: make(chan struct{}),
+		})
 	}
 	c.mu.Unlock()
 	if err := c.offer(ctx); err != nil {
@@ -179,7 +186,13 @@ func (c *Coordinator) Give(ctx context.Context, n int) (shares *fleet.Workers, h
 	}
 	var pipes []fleet.Pipe
 	for _, a := range c.assignments {
-		in := &chunkWriter{topicClient: c.topicClient, ctx: c.ctx, topic: c.Topic, partition: a.partition, template: c.newMessage(kindData, a)}
+		in := &chunkWriter{
+			topicClient: c.topicClient,
+			ctx:         c.ctx,
+			topic:       c.Topic,
+			partition:   a.partition,
+			template:    c.newMessage(kindData, a),
+		}
 		pipes = append(pipes, fleet.Pipe{
 			Name: fmt.Sprintf("assignment %d of %d (worker %s)", a.number, n, a.workerName),
 			In:   &commandWriter{in}, Out: a.responses, Wait: a.wait,
@@ -201,7 +214,14 @@ func (a *assignment) wait(ctx context.Context) error {
 
 // newMessage returns a message about an assignment, addressed to its worker if it has one.
 func (c *Coordinator) newMessage(k messageKind, a *assignment) message {
-	return message{kind: k, runID: c.runID, partition: a.partition, total: int32(len(c.assignments)), from: c.runID, to: a.memberID}
+	return message{
+		kind:      k,
+		runID:     c.runID,
+		partition: a.partition,
+		total:     int32(len(c.assignments)),
+		from:      c.runID,
+		to:        a.memberID,
+	}
 }
 
 // commandWriter carries the commands of one assignment to its worker. Closing it ends the assignment.
@@ -247,7 +267,8 @@ func (c *Coordinator) offer(ctx context.Context) error {
 			case <-retry:
 				retry = nil
 			case <-ctx.Done():
-				return fmt.Errorf("no worker accepted assignments %s: %w", strings.Join(numbers, ", "), context.Cause(ctx))
+				return fmt.Errorf("no worker accepted assignments %s: %w",
+					strings.Join(numbers, ", "), context.Cause(ctx))
 			}
 		}
 	}
@@ -340,7 +361,9 @@ func (c *Coordinator) monitorGroups() {
 		case err == nil:
 			lastContact = time.Now()
 		case time.Since(lastContact) > sessionTimeout+rebalanceTimeout:
-			c.finishWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), func(*assignment) bool { return true })
+			c.finishWhere(fmt.Errorf("the topic's cluster is unreachable: %w", err), func(*assignment) bool {
+				return true
+			})
 		default:
 			continue
 		}
@@ -348,7 +371,9 @@ func (c *Coordinator) monitorGroups() {
 			c.finishWhere(errors.New("another coordinator has taken over"), func(*assignment) bool { return true })
 		}
 		c.finishWhere(errors.New("the worker left the group or died"), func(a *assignment) bool {
-			return err == nil && !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == a.memberID })
+			return err == nil && !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool {
+				return m.MemberID == a.memberID
+			})
 		})
 	}
 }

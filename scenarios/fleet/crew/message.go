@@ -46,7 +46,8 @@ func (msg *message) encode(topic string, partition int32) *kgo.Record {
 		Topic: topic, Partition: partition,
 		Key: fmt.Appendf(nil, "%s/%d", msg.runID, msg.partition), Value: msg.value,
 		Headers: []kgo.RecordHeader{
-			header("kind", string(msg.kind)), header("run", msg.runID), header("share", strconv.Itoa(int(msg.partition))), header("of", strconv.Itoa(int(msg.total))),
+			header("kind", string(msg.kind)), header("run", msg.runID),
+			header("share", strconv.Itoa(int(msg.partition))), header("of", strconv.Itoa(int(msg.total))),
 			header("from", msg.from), header("to", msg.to), header("seq", strconv.FormatInt(msg.seq, 10)),
 		},
 	}

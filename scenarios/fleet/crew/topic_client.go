@@ -100,10 +100,17 @@ func joinTopic(ctx context.Context, o Options, group, topic string) (_ *topicCli
 	cl.AddConsumePartitions(startOffsets)
 	c.groupClient, err = kgo.NewClient(append(slices.Clone(o.Client),
 		kgo.ClientID(o.Name), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
-		kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.SessionTimeout(sessionTimeout), kgo.HeartbeatInterval(heartbeatInterval), kgo.RebalanceTimeout(rebalanceTimeout),
-		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) { c.setOwned(assigned, true) }),
-		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, removed map[string][]int32) { c.setOwned(removed, false) }),
-		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, removed map[string][]int32) { c.setOwned(removed, false) }))...)
+		kgo.Balancers(kgo.CooperativeStickyBalancer()), kgo.SessionTimeout(sessionTimeout),
+		kgo.HeartbeatInterval(heartbeatInterval), kgo.RebalanceTimeout(rebalanceTimeout),
+		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
+			c.setOwned(assigned, true)
+		}),
+		kgo.OnPartitionsRevoked(func(_ context.Context, _ *kgo.Client, removed map[string][]int32) {
+			c.setOwned(removed, false)
+		}),
+		kgo.OnPartitionsLost(func(_ context.Context, _ *kgo.Client, removed map[string][]int32) {
+			c.setOwned(removed, false)
+		}))...)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +151,10 @@ func (c *topicClient) checkTopic(ctx context.Context) error {
 	}
 	topics, err := c.admin.ListTopics(ctx, c.reportsTopic())
 	if err == nil && !topics.Has(c.reportsTopic()) {
-		return fmt.Errorf("topic %s has records and there is no topic %s, so it may belong to another application: name a new topic", c.Topic, c.reportsTopic())
+		return fmt.Errorf(
+			"topic %s has records and there is no topic %s, so it may belong to another application: name a new topic",
+			c.Topic, c.reportsTopic(),
+		)
 	}
 	return err
 }
@@ -187,7 +197,8 @@ func (c *topicClient) checkTopicUnchanged(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case errors.Is(topics[c.Topic].Err, kerr.UnknownTopicOrPartition), topics[c.Topic].Err == nil && topics[c.Topic].ID != c.topicID:
+	case errors.Is(topics[c.Topic].Err, kerr.UnknownTopicOrPartition),
+		topics[c.Topic].Err == nil && topics[c.Topic].ID != c.topicID:
 		return errTopicRecreated
 	}
 	return topics[c.Topic].Err

@@ -45,9 +45,16 @@ func Work(ctx context.Context, o Options, resolve func(fleet.SourceSpec) (fleet.
 
 // serveTopic handles the topic's messages until ctx is done, and then returns nil. It returns an error if the topic was
 // re-created or the cluster stays unreachable. Either way it drops all assignments and closes tc.
-func serveTopic(ctx context.Context, tc *topicClient, resolve func(fleet.SourceSpec) (fleet.Source, error)) (exitErr error) {
+func serveTopic(
+	ctx context.Context, tc *topicClient, resolve func(fleet.SourceSpec) (fleet.Source, error),
+) (exitErr error) {
 	defer tc.close() //nolint:contextcheck // close has its own timeout
-	w := &worker{topicClient: tc, resolve: resolve, assignments: map[assignmentKey]*runningAssignment{}, unrecognized: unrecognizedRecords{log: func(line string) { tc.logf("%s", line) }}}
+	w := &worker{
+		topicClient:  tc,
+		resolve:      resolve,
+		assignments:  map[assignmentKey]*runningAssignment{},
+		unrecognized: unrecognizedRecords{log: func(line string) { tc.logf("%s", line) }},
+	}
 	defer func() { w.dropAll(cmp.Or(exitErr, errStopping).Error()) }()
 	tc.logf("%s is waiting on topic %s", tc.Name, tc.Topic)
 	w.lastContact = time.Now()
@@ -158,12 +165,25 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	a := &runningAssignment{commands: in, memberID: memberID, done: make(chan struct{}), cancel: stop}
 	w.assignments[key] = a
-	take := message{kind: kindTake, runID: msg.runID, partition: msg.partition, total: msg.total, from: memberID, value: []byte(w.Name)}
+	take := message{
+		kind:      kindTake,
+		runID:     msg.runID,
+		partition: msg.partition,
+		total:     msg.total,
+		from:      memberID,
+		value:     []byte(w.Name),
+	}
 	if err := w.send(ctx, take.encode(w.reportsTopic(), 0)); err != nil {
 		w.logf("assignment of partition %d: %v", msg.partition, err)
 	}
 	w.logf("accepted the assignment of partition %d (one of %d) from %s", msg.partition, msg.total, coordinator)
-	out := &chunkWriter{topicClient: w.topicClient, topic: w.reportsTopic(), template: message{kind: kindData, runID: msg.runID, partition: msg.partition, total: msg.total, from: memberID}}
+	out := &chunkWriter{
+		topicClient: w.topicClient,
+		topic:       w.reportsTopic(),
+		template: message{
+			kind: kindData, runID: msg.runID, partition: msg.partition, total: msg.total, from: memberID,
+		},
+	}
 	go func() {
 		defer close(a.done)
 		defer stop()

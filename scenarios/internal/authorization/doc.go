@@ -1,6 +1,7 @@
-// Package authorization has only tests. They send each request of the table in internal/aclneeds under generated sets of ACLs,
-// to Apache Kafka and to brokerlab's broker. They compare the outcomes with the table and with what the ACL tools conclude.
+// Package authorization has only tests. They send each request of the table in internal/aclneeds under generated sets
+// of ACLs, to Apache Kafka and to brokerlab's broker. They compare the outcomes with the table and with what the ACL
+// tools conclude.
 //
-// The brokers listen on the loopback interface, so the tests need no lab. Names, patterns and hosts of ACLs are the subject of
-// e2e/fidelity, which also compares whole responses.
+// The brokers listen on the loopback interface, so the tests need no lab. Names, patterns and hosts of ACLs are the
+// subject of e2e/fidelity, which also compares whole responses.
 package authorization

@@ -44,7 +44,9 @@ type decompressors struct {
 
 // check validates compressed records: there must be count of them, each must pass isValid, and together they must fit
 // into budget after decompression. It subtracts the decompressed size from budget.
-func (d *decompressors) check(compressed []byte, codec uint16, count int32, budget *int64, isValid recordCheck) rejection {
+func (d *decompressors) check(
+	compressed []byte, codec uint16, count int32, budget *int64, isValid recordCheck,
+) rejection {
 	if codec == codecLz4 && hasDependentBlocks(compressed) {
 		return rejection{kerr.UnknownServerError, "Dependent block stream is unsupported."}
 	}
@@ -56,7 +58,8 @@ func (d *decompressors) check(compressed []byte, codec uint16, count int32, budg
 	switch {
 	case err == nil:
 		return rejection{}
-	case errors.Is(err, errTooLarge), errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded):
+	case errors.Is(err, errTooLarge), errors.Is(err, zstd.ErrDecoderSizeExceeded),
+		errors.Is(err, zstd.ErrWindowSizeExceeded):
 		return rejection{kerr.MessageTooLarge, "The record batch is too large after decompression."}
 	default:
 		return rejection{kerr.InvalidRecord, "The records do not match the batch that holds them."}
@@ -105,7 +108,8 @@ func (d *decompressors) newReader(compressed []byte, codec uint16) (src io.Reade
 		decoder, ok := d.zstd.Get().(*zstd.Decoder)
 		if !ok {
 			// With a concurrency of 1 the decoder starts no goroutines, so nothing leaks when the pool drops it.
-			decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxMemory(maxDecompressedBatch))
+			decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+				zstd.WithDecoderMaxMemory(maxDecompressedBatch))
 			if err != nil {
 				return nil, nil, err
 			}

@@ -1,2 +1,3 @@
-// Package batch validates Kafka record batches (magic 2), compressed ones included, and names the fields of their header.
+// Package batch validates Kafka record batches (magic 2), compressed ones included, and names the fields of their
+// header.
 package batch

@@ -33,5 +33,6 @@ func IsCommitMarker(control *kmsg.RecordBatch) bool {
 		record kmsg.Record
 		key    kmsg.ControlRecordKey
 	)
-	return record.ReadFrom(control.Records) == nil && key.ReadFrom(record.Key) == nil && key.Type == kmsg.ControlRecordKeyTypeCommit
+	return record.ReadFrom(control.Records) == nil && key.ReadFrom(record.Key) == nil &&
+		key.Type == kmsg.ControlRecordKeyTypeCommit
 }

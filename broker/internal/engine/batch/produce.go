@@ -10,13 +10,19 @@ import (
 // SplitValid validates the batches of a topic. It returns the partitions whose batch is valid, and an error response
 // for each of the others. It allocates no new slice if all are valid. budget is the number of decompressed bytes that
 // the request has left.
-func (v *Validator) SplitValid(t *kmsg.ProduceRequestTopic, version int16, budget *int64, compacted bool) (valid []kmsg.ProduceRequestTopicPartition, invalid []kmsg.ProduceResponseTopicPartition) {
+func (v *Validator) SplitValid(
+	t *kmsg.ProduceRequestTopic, version int16, budget *int64, compacted bool,
+) (valid []kmsg.ProduceRequestTopicPartition, invalid []kmsg.ProduceResponseTopicPartition) {
 	all := t.Partitions
 	valid = all
 	for i := range all {
 		rejected := v.check(all[i].Records, version, budget)
 		if compacted && rejected.err == nil && !v.allRecordsHaveKeys(all[i].Records) {
-			rejected = rejection{kerr.InvalidRecord, fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", t.Topic, all[i].Partition)}
+			rejected = rejection{
+				kerr.InvalidRecord,
+				fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.",
+					t.Topic, all[i].Partition),
+			}
 		}
 		if rejected.err == nil {
 			if invalid != nil {

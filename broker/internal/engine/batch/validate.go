@@ -64,7 +64,8 @@ func (v *Validator) check(b []byte, version int16, budget *int64) rejection {
 		return rejection{kerr.UnsupportedCompressionType, "Produce requests with this version may not use zstd."}
 	case attributes&AttrControl != 0:
 		return rejection{kerr.InvalidRecord, "Clients are not allowed to write control records."}
-	case attributes&AttrLogAppendTime != 0: // kfake would change the timestamps and store the batch with a wrong checksum
+	// kfake would change the timestamps and store the batch with a wrong checksum
+	case attributes&AttrLogAppendTime != 0:
 		return rejection{kerr.InvalidTimestamp, "Producer should not set timestamp type to LogAppendTime."}
 	case count <= 0:
 		return rejection{kerr.InvalidRecord, "Invalid reported count for record batch."}
@@ -95,7 +96,9 @@ func checkBatchFrame(b []byte) rejection {
 		return rejection{kerr.CorruptMessage, "Record batch is cut off."}
 	}
 	if b[MagicAt] != 2 {
-		return rejection{kerr.InvalidRecord, "Produce requests are only allowed to contain record batches with magic version 2."}
+		return rejection{
+			kerr.InvalidRecord, "Produce requests are only allowed to contain record batches with magic version 2.",
+		}
 	}
 	size := Size(b)
 	switch {

@@ -76,7 +76,8 @@ func checkCluster(path, clusterID string) error {
 		return fmt.Errorf("read cluster id: %w", err)
 	}
 	if meta.ClusterID != clusterID {
-		return fmt.Errorf("data directory %s belongs to cluster %q, but this broker belongs to %q", path, meta.ClusterID, clusterID)
+		return fmt.Errorf("data directory %s belongs to cluster %q, but this broker belongs to %q",
+			path, meta.ClusterID, clusterID)
 	}
 	return nil
 }
@@ -95,7 +96,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	}
 	if statErr == nil && !slices.ContainsFunc(partitions, (*partition).changedSinceSnapshot) {
 		d.Windows, err = readWindows(d.path)
-		err = errors.Join(err, d.Transactions.forgetCommits(), appendEntries(d.file(groupsFile), nil), appendEntries(d.file(pidsFile), nil))
+		err = errors.Join(err, d.Transactions.forgetCommits(), appendEntries(d.file(groupsFile), nil),
+			appendEntries(d.file(pidsFile), nil))
 	} else {
 		err = d.repair(partitions, log)
 	}

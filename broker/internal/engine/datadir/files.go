@@ -50,8 +50,8 @@ func WriteFile(path string, data []byte) error {
 	return syncDir(dir) // renameio syncs only the file
 }
 
-// TempFileTarget reports whether name is a temporary file of [WriteFile], and returns the name of the file that it was to
-// replace.
+// TempFileTarget reports whether name is a temporary file of [WriteFile], and returns the name of the file that it was
+// to replace.
 func TempFileTarget(name string) (target string, ok bool) {
 	stem := strings.TrimRight(name, "0123456789")
 	target, hidden := strings.CutPrefix(stem, ".")

@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// snapshot is kfake's snapshot.json. kfake uses it only if it lists exactly the segment files that exist, and at least one.
+// snapshot is kfake's snapshot.json. kfake uses it only if it lists exactly the segment files that exist, and at least
+// one.
 type snapshot struct {
 	Version          int          `json:"version"`
 	HighWatermark    int64        `json:"high_watermark"`
@@ -126,7 +127,8 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 	obsolete := p.empty
 	if len(p.segments) > 0 && p.state.HighWatermark < start.Offset {
 		log.Warn("the end of a log was lost before it reached the disk; the log continues at its start offset",
-			slog.String("topic", p.topic), slog.Int("partition", int(p.id.Partition)), slog.Int64("offset", start.Offset))
+			slog.String("topic", p.topic), slog.Int("partition", int(p.id.Partition)), slog.Int64("offset",
+				start.Offset))
 		obsolete, p.segments = slices.Concat(p.empty, p.segments), nil
 	}
 	for _, next := range obsolete {

@@ -63,7 +63,8 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 		if p.shouldCommit() {
 			for _, o := range p.pending.Offsets {
 				if o.Topic == "" { // an earlier release journaled TxnOffsetCommit v6 without topic names
-					log.Warn("an offset of an interrupted commit is lost: its journal names no topic", slog.String("group", o.Group),
+					log.Warn("an offset of an interrupted commit is lost: its journal names no topic",
+						slog.String("group", o.Group),
 						slog.Int("partition", int(o.Partition)), slog.Int64("offset", o.Offset))
 					continue
 				}
@@ -73,7 +74,8 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 	}
 	// The markers are written after the log entries, and the journal is cleared after the markers. A repair that is
 	// killed therefore makes the same decisions when it runs again.
-	err = errors.Join(appendEntries(d.file(pidsFile), pidEntries), appendEntries(d.file(groupsFile), groupEntries), d.dropSessionTransactions())
+	err = errors.Join(appendEntries(d.file(pidsFile), pidEntries), appendEntries(d.file(groupsFile), groupEntries),
+		d.dropSessionTransactions())
 	if err != nil {
 		return err
 	}
@@ -99,7 +101,8 @@ func (d *Dir) loggedProducers(pids [][]byte) map[int64]*producer {
 		producers[entry.PID] = &producer{id: entry.PID, logged: entry}
 	}
 	for _, p := range producers {
-		if journal := d.Transactions.pending[journalFileName(p.logged.TxID)]; journal != nil && (journal.PID == p.id || journal.Version == 0) {
+		if journal := d.Transactions.pending[journalFileName(p.logged.TxID)]; journal != nil &&
+			(journal.PID == p.id || journal.Version == 0) {
 			p.pending = journal
 		}
 	}
@@ -109,7 +112,8 @@ func (d *Dir) loggedProducers(pids [][]byte) map[int64]*producer {
 // scanAll scans every partition, and adds what it finds to d.Windows and producers.
 func (d *Dir) scanAll(partitions []*partition, producers map[int64]*producer, log *slog.Logger) error {
 	if len(partitions) > 0 {
-		log.Info("the last stop was not clean: checking all segments", slog.String("dir", d.path), slog.Int("partitions", len(partitions)))
+		log.Info("the last stop was not clean: checking all segments",
+			slog.String("dir", d.path), slog.Int("partitions", len(partitions)))
 	}
 	const readAhead = 256 << 10
 	r := bufio.NewReaderSize(nil, readAhead)
@@ -154,7 +158,8 @@ func (p *producer) shouldCommit() bool {
 // state.
 func (p *producer) shouldAbort() bool {
 	journal := p.pending
-	return !p.shouldCommit() && (len(p.open) > 0 || journal != nil && (journal.Version == 0 || journal.Epoch == p.logged.Epoch))
+	return !p.shouldCommit() &&
+		(len(p.open) > 0 || journal != nil && (journal.Version == 0 || journal.Epoch == p.logged.Epoch))
 }
 
 // epochAfterRepair returns the producer's new epoch. An abort raises it by two to fence the producer, because kfake
@@ -186,7 +191,8 @@ func (p *producer) endTransaction(log *slog.Logger) error {
 	if len(p.open) == 0 {
 		return nil
 	}
-	log.Info("ending an interrupted transaction", slog.String("transactional_id", p.logged.TxID), slog.Bool("commit", p.shouldCommit()),
+	log.Info("ending an interrupted transaction",
+		slog.String("transactional_id", p.logged.TxID), slog.Bool("commit", p.shouldCommit()),
 		slog.Int("partitions", len(p.open)))
 	for _, s := range p.open {
 		if err := s.appendMarker(p.id, p.epochAfterRepair(), p.shouldCommit()); err != nil {
@@ -196,8 +202,8 @@ func (p *producer) endTransaction(log *slog.Logger) error {
 	return nil
 }
 
-// dropSessionTransactions keeps kfake from resuming the transactions of the last clean stop, which the repair ends. The file is
-// still there only if the broker was killed while it started.
+// dropSessionTransactions keeps kfake from resuming the transactions of the last clean stop, which the repair ends. The
+// file is still there only if the broker was killed while it started.
 func (d *Dir) dropSessionTransactions() error {
 	const key = "inProgressTxns"
 	var session map[string]json.RawMessage

@@ -32,7 +32,9 @@ type commitMarker struct {
 // scan reads all batches of a partition. It truncates each segment at its first damaged batch, as kfake would, and
 // completes the segment's index.
 func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
-	s := &scanner{partition: p, windows: map[int64]*Window{}, open: map[int64]int64{}, commits: map[int64]commitMarker{}}
+	s := &scanner{
+		partition: p, windows: map[int64]*Window{}, open: map[int64]int64{}, commits: map[int64]commitMarker{},
+	}
 	p.scanned = true
 	p.state.HighWatermark, p.state.LastStableOffset = 0, 0
 	p.state.AbortedTxns = nil
@@ -42,7 +44,8 @@ func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
 		file := p.file(seg, segmentSuffix)
 		validSize, err := s.scanSegment(r, seg)
 		if err == nil && validSize < seg.Size {
-			log.Warn("truncating a segment at an incomplete or corrupt batch", slog.String("file", file), slog.Int64("bytes_cut", seg.Size-validSize))
+			log.Warn("truncating a segment at an incomplete or corrupt batch",
+				slog.String("file", file), slog.Int64("bytes_cut", seg.Size-validSize))
 			err = os.Truncate(file, validSize)
 		}
 		if err != nil {

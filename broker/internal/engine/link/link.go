@@ -31,8 +31,8 @@ type Conn interface {
 	WhenIdle(f func())
 	// Alive reports whether the connection can take another request.
 	Alive() bool
-	// ShouldDiscard reports whether the connection should be closed rather than pooled, because it holds large buffers or its
-	// next request would be delayed.
+	// ShouldDiscard reports whether the connection should be closed rather than pooled, because it holds large buffers
+	// or its next request would be delayed.
 	ShouldDiscard() bool
 	// Disconnect closes the connection. A request in flight fails with [ErrClosed], but an implementation may let a
 	// Produce or an EndTxn complete first.

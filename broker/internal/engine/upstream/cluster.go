@@ -118,8 +118,9 @@ type Cluster struct {
 	onVersions func(*kmsg.ApiVersionsResponse)
 	onTopics   func(*kmsg.MetadataResponse)
 
-	view            atomic.Pointer[clusterView] // nil while the node is unreachable
-	lastView        atomic.Pointer[clusterView] // the latest view, kept during an outage; nil until the first connection
+	view atomic.Pointer[clusterView] // nil while the node is unreachable
+	// the latest view, kept during an outage; nil until the first connection
+	lastView        atomic.Pointer[clusterView]
 	lastError       atomic.Pointer[string]
 	topics          atomic.Pointer[topicSnapshot] // from the watcher's latest Metadata response
 	pendingBytes    atomic.Int64                  // total size of the requests that have no response yet
@@ -155,10 +156,14 @@ type Observer struct {
 
 // Start starts connecting to node nodeID of the cluster in the background. The Cluster runs until Close, even if ctx
 // ends.
-func Start(ctx context.Context, nodeID int32, config *Config, log *slog.Logger, handler *panics.Handler, observer Observer) *Cluster {
+func Start(
+	ctx context.Context, nodeID int32, config *Config, log *slog.Logger, handler *panics.Handler, observer Observer,
+) *Cluster {
 	cl := &Cluster{
-		nodeID: nodeID, config: config, log: log, panics: handler, onVersions: observer.Versions, onTopics: observer.Topics,
-		dialSlots: make(chan struct{}, maxConcurrentDials), firstConnected: make(chan struct{}), conns: map[*pooledConn]struct{}{},
+		nodeID: nodeID, config: config, log: log, panics: handler, onVersions: observer.Versions,
+		onTopics:  observer.Topics,
+		dialSlots: make(chan struct{}, maxConcurrentDials), firstConnected: make(chan struct{}),
+		conns: map[*pooledConn]struct{}{},
 	}
 	cl.ctx, cl.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	cl.watcherDone.Go(cl.watch)
@@ -209,7 +214,8 @@ func (cl *Cluster) Await(ctx context.Context) error {
 		}
 		if reason := cl.unavailableReason(); reason != logged {
 			logged = reason
-			cl.log.Warn("waiting for the engine", slog.Int("node", int(cl.nodeID)), slog.String("at", seeds), slog.String("error", reason))
+			cl.log.Warn("waiting for the engine",
+				slog.Int("node", int(cl.nodeID)), slog.String("at", seeds), slog.String("error", reason))
 		}
 	}
 }
@@ -395,7 +401,8 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 		cl.updateTopics(metadata) // keep the leaders current, even if the broker's own node is down
 	}
 	if view.address == "" {
-		return nil, fmt.Errorf("the cluster has no node %d, only %d: node.id must match one of its nodes", cl.nodeID, view.nodeIDs)
+		return nil, fmt.Errorf("the cluster has no node %d, only %d: node.id must match one of its nodes",
+			cl.nodeID, view.nodeIDs)
 	}
 	if view.address != address {
 		_ = c.conn.Close()
@@ -416,11 +423,15 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 
 // hasFeature reports whether an ApiVersions response lists a supported feature.
 func hasFeature(versions *kmsg.ApiVersionsResponse, feature string) bool {
-	return slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == feature })
+	return slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == feature
+	})
 }
 
 // markAvailable notifies the observer, publishes view so that requests are accepted, and wakes the waiters.
-func (cl *Cluster) markAvailable(view *clusterView, versions *kmsg.ApiVersionsResponse, metadata *kmsg.MetadataResponse) {
+func (cl *Cluster) markAvailable(
+	view *clusterView, versions *kmsg.ApiVersionsResponse, metadata *kmsg.MetadataResponse,
+) {
 	cl.onVersions(versions)
 	cl.updateTopics(metadata)
 	connectedBefore := cl.lastView.Swap(view) != nil
@@ -434,7 +445,8 @@ func (cl *Cluster) markAvailable(view *clusterView, versions *kmsg.ApiVersionsRe
 		cl.log.Info("connected to the engine", slog.Int("node", int(cl.nodeID)), slog.String("address", view.address),
 			slog.String("cluster_id", view.clusterID), slog.Bool("kafka", view.isKafka))
 	case previous.address != view.address:
-		cl.log.Info("the engine's node has moved", slog.Int("node", int(cl.nodeID)), slog.String("address", view.address))
+		cl.log.Info("the engine's node has moved",
+			slog.Int("node", int(cl.nodeID)), slog.String("address", view.address))
 	}
 }
 
@@ -476,7 +488,8 @@ func (cl *Cluster) updateNodes(metadata *kmsg.MetadataResponse) error {
 	if address != "" && address != view.address {
 		return fmt.Errorf("node %d has moved to %s", cl.nodeID, address)
 	}
-	if last := cl.lastView.Load(); !slices.Equal(view.nodeIDs, last.nodeIDs) || !slices.Equal(view.otherAddresses, last.otherAddresses) {
+	if last := cl.lastView.Load(); !slices.Equal(view.nodeIDs, last.nodeIDs) ||
+		!slices.Equal(view.otherAddresses, last.otherAddresses) {
 		cl.lastView.Store(&view)
 	}
 	return nil

@@ -47,7 +47,9 @@ func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encode
 		}
 	}
 	zeroCopy := &zeroCopyProduce{ProduceRequest: produce}
-	encoded := encodedRequest{buf: link.AppendRequest(pool.Get(size), 0, clientID, zeroCopy), external: zeroCopy.external}
+	encoded := encodedRequest{
+		buf: link.AppendRequest(pool.Get(size), 0, clientID, zeroCopy), external: zeroCopy.external,
+	}
 	encoded.size = len(encoded.buf)
 	for _, span := range encoded.external {
 		encoded.size += len(span.records)

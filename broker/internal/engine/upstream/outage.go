@@ -21,7 +21,9 @@ type topicSnapshot struct {
 }
 
 func newTopicSnapshot(topics []kmsg.MetadataResponseTopic) *topicSnapshot {
-	s := &topicSnapshot{topics: topics, indexByName: make(map[string]int, len(topics)), indexByID: make(map[[16]byte]int, len(topics))}
+	s := &topicSnapshot{
+		topics: topics, indexByName: make(map[string]int, len(topics)), indexByID: make(map[[16]byte]int, len(topics)),
+	}
 	for i := range topics {
 		if topics[i].Topic != nil {
 			s.indexByName[*topics[i].Topic] = i
@@ -41,7 +43,9 @@ func (cl *Cluster) CachedMetadata(req *kmsg.MetadataRequest) *kmsg.MetadataRespo
 		}
 		return resp
 	}
-	distinct := link.Distinct(req.Topics, func(t *kmsg.MetadataRequestTopic) topicKey { return topicKey{link.Deref(t.Topic), t.TopicID} })
+	distinct := link.Distinct(req.Topics, func(t *kmsg.MetadataRequestTopic) topicKey {
+		return topicKey{link.Deref(t.Topic), t.TopicID}
+	})
 	for i := range distinct {
 		requested := &distinct[i]
 		index, known := snapshot.indexByID[requested.TopicID]

@@ -69,7 +69,8 @@ func (c *pooledConn) Send(caller link.Caller, req kmsg.Request, callback func(km
 	}
 }
 
-// SendPipelined sends req behind the request in flight. If it returns false, req was not sent and callback is not called.
+// SendPipelined sends req behind the request in flight. If it returns false, req was not sent and callback is not
+// called.
 func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callback func(kmsg.Response, error)) bool {
 	return c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, true) == nil
 }
@@ -152,7 +153,9 @@ func isThrottled(resp kmsg.Response) bool {
 
 // receive reads and decodes the response to a request. release, if it is not nil, returns the response's buffer to the
 // pool.
-func (c *pooledConn) receive(request *pendingRequest, correlationID int32) (resp kmsg.Response, release func(), err error) {
+func (c *pooledConn) receive(
+	request *pendingRequest, correlationID int32,
+) (resp kmsg.Response, release func(), err error) {
 	defer c.cluster.panics.Catch(&err)
 	var pool *wire.Buffers
 	expectedSize := 0

@@ -59,14 +59,25 @@ type fetchStream struct {
 
 // streamFetch offers a Fetch response to the request's relay, and streams it if the relay accepts. It returns the
 // parsed response without records. It returns nil, nil if the response is not streamed, and has then not modified it.
-func (c *pooledConn) streamFetch(request *pendingRequest, correlationID int32, in *incomingResponse) (*kmsg.FetchResponse, error) {
+func (c *pooledConn) streamFetch(
+	request *pendingRequest, correlationID int32, in *incomingResponse,
+) (*kmsg.FetchResponse, error) {
 	fetch, ok := request.req.(*kmsg.FetchRequest)
 	relay := request.caller.Relay
-	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || in.size < minRelaySize || len(in.frame) < in.size {
+	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || in.size < minRelaySize ||
+		len(in.frame) < in.size {
 		return nil, nil
 	}
-	stream := &fetchStream{incomingResponse: in, relay: relay, version: fetch.Version, flexible: fetch.IsFlexible(), pos: link.CorrelationAt, pipes: &c.cluster.pipes}
-	if stream.readInt32() != correlationID || !relay.Begin(in.frame, func() { c.cluster.responseBuffers.Put(in.frame) }) {
+	stream := &fetchStream{
+		incomingResponse: in,
+		relay:            relay,
+		version:          fetch.Version,
+		flexible:         fetch.IsFlexible(),
+		pos:              link.CorrelationAt,
+		pipes:            &c.cluster.pipes,
+	}
+	if stream.readInt32() != correlationID ||
+		!relay.Begin(in.frame, func() { c.cluster.responseBuffers.Put(in.frame) }) {
 		return nil, stream.err
 	}
 	if relay.Splices() {

@@ -84,7 +84,8 @@ func (c *wireConn) startTLS(ctx context.Context, config *tls.Config, pool *wire.
 	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
 		return fmt.Errorf("%w: add its CA to engine.ssl.truststore.location", err)
 	}
-	if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+	if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS || errors.Is(err, io.EOF) ||
+		errors.Is(err, syscall.ECONNRESET) {
 		return fmt.Errorf("TLS handshake: %w (engine.security.protocol requires TLS; does that listener use it?)", err)
 	}
 	return err

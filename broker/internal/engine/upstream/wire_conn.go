@@ -104,7 +104,9 @@ func (cl *Cluster) connect(ctx context.Context, address string) (*wireConn, erro
 // has become unreachable, which would otherwise go unnoticed.
 func EnableDeadPeerDetection(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: tcpUserTimeout / 2, Interval: tcpUserTimeout / 4, Count: 2})
+		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{
+			Enable: true, Idle: tcpUserTimeout / 2, Interval: tcpUserTimeout / 4, Count: 2,
+		})
 		setSocketOption(tcp, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(tcpUserTimeout.Milliseconds()))
 	}
 }
@@ -112,7 +114,8 @@ func EnableDeadPeerDetection(conn net.Conn) {
 // setUserTimeout sets TCP_USER_TIMEOUT, the time for which sent bytes may stay unacknowledged. Linux also counts the
 // time during which a live peer has a full receive window.
 func (c *wireConn) setUserTimeout(d time.Duration) {
-	if d != c.userTimeout && c.socket != nil && setSocketOption(c.socket, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
+	if d != c.userTimeout && c.socket != nil &&
+		setSocketOption(c.socket, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds())) {
 		c.userTimeout = d
 	}
 }
@@ -153,7 +156,8 @@ func (cl *Cluster) authenticate(ctx context.Context, c *wireConn) error {
 		return fmt.Errorf("SASL handshake: %w", err)
 	}
 	if r, _ := resp.(*kmsg.SASLHandshakeResponse); r.ErrorCode != 0 {
-		return fmt.Errorf("SASL handshake for %s: %w; the server offers %v", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
+		return fmt.Errorf("SASL handshake for %s: %w; the server offers %v",
+			mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), r.SupportedMechanisms)
 	}
 	host, _, _ := net.SplitHostPort(c.address)
 	session, token, err := mechanism.Authenticate(ctx, host)
@@ -170,7 +174,8 @@ func (cl *Cluster) authenticate(ctx context.Context, c *wireConn) error {
 		}
 		r, _ := resp.(*kmsg.SASLAuthenticateResponse)
 		if r.ErrorCode != 0 {
-			return fmt.Errorf("SASL %s: %w: %s", mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), link.Deref(r.ErrorMessage))
+			return fmt.Errorf("SASL %s: %w: %s",
+				mechanism.Name(), kerr.ErrorForCode(r.ErrorCode), link.Deref(r.ErrorMessage))
 		}
 		var done bool
 		done, token, err = session.Challenge(r.SASLAuthBytes)

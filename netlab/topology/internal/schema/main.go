@@ -67,10 +67,14 @@ func mapCustomType(t reflect.Type) *jsonschema.Schema {
 	case reflect.TypeFor[topology.Port]():
 		return port
 	case reflect.TypeFor[topology.Text]():
-		return &jsonschema.Schema{AnyOf: append(scalar, &jsonschema.Schema{Type: "array", Items: &jsonschema.Schema{AnyOf: scalar}})}
+		return &jsonschema.Schema{
+			AnyOf: append(scalar, &jsonschema.Schema{Type: "array", Items: &jsonschema.Schema{AnyOf: scalar}}),
+		}
 	case reflect.TypeFor[topology.FileReconnect]():
 		type backoff topology.FileReconnect // a distinct type, so that reflecting it does not match this case again
-		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: mapCustomType}).Reflect(&backoff{})
+		object := (&jsonschema.Reflector{
+			Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: mapCustomType,
+		}).Reflect(&backoff{})
 		object.Version = ""
 		preset := &jsonschema.Schema{Type: "string"}
 		for _, name := range topology.ReconnectPresets() {
@@ -78,7 +82,9 @@ func mapCustomType(t reflect.Type) *jsonschema.Schema {
 		}
 		return &jsonschema.Schema{OneOf: []*jsonschema.Schema{preset, object}}
 	case reflect.TypeFor[[]topology.FileExpose]():
-		object := (&jsonschema.Reflector{Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: mapCustomType}).Reflect(&topology.FileExpose{})
+		object := (&jsonschema.Reflector{
+			Anonymous: true, DoNotReference: true, ExpandedStruct: true, Mapper: mapCustomType,
+		}).Reflect(&topology.FileExpose{})
 		object.Version = ""
 		return &jsonschema.Schema{Type: "array", Items: &jsonschema.Schema{OneOf: []*jsonschema.Schema{port, object}}}
 	}

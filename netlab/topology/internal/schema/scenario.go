@@ -16,7 +16,9 @@ import (
 // also accepts prefixed metrics and other percentiles.
 func addConditions(schema *jsonschema.Schema) {
 	value := &jsonschema.Schema{Ref: "#/$defs/Condition"}
-	conditions := &jsonschema.Schema{Type: "object", Properties: jsonschema.NewProperties(), AdditionalProperties: jsonschema.FalseSchema}
+	conditions := &jsonschema.Schema{
+		Type: "object", Properties: jsonschema.NewProperties(), AdditionalProperties: jsonschema.FalseSchema,
+	}
 	patterns := []string{"prints", "never-prints"}
 	for _, m := range condition.ScenarioMetrics() {
 		if m.Prefix != condition.SubnetPrefix {
@@ -51,7 +53,9 @@ func allowVariables(schema *jsonschema.Schema) {
 		if s.Type == "integer" || len(s.Enum) > 0 {
 			literal := *s
 			literal.Description = ""
-			*s = jsonschema.Schema{Description: s.Description, AnyOf: []*jsonschema.Schema{&literal, {Ref: "#/$defs/Variable"}}}
+			*s = jsonschema.Schema{
+				Description: s.Description, AnyOf: []*jsonschema.Schema{&literal, {Ref: "#/$defs/Variable"}},
+			}
 			return
 		}
 		for _, part := range slices.Concat(s.OneOf, s.AnyOf, []*jsonschema.Schema{s.Items, s.AdditionalProperties}) {

@@ -52,7 +52,10 @@ func UpdateCRC(b []byte) []byte {
 // Compressed returns a batch that holds n encoded records, compressed with codec as kgo does it.
 func Compressed(tb testing.TB, codec int, records []byte, n int32) []byte {
 	tb.Helper()
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	codecs := []kgo.CompressionCodec{
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(),
+		kgo.ZstdCompression(),
+	}
 	compressor, err := kgo.DefaultCompressor(codecs[codec])
 	if err != nil {
 		tb.Fatal(err)
