@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"strings"
 
 	"github.com/invopop/jsonschema"
 
@@ -37,6 +38,9 @@ func generate() ([]byte, error) {
 	r := jsonschema.Reflector{ExpandedStruct: true, Mapper: mapCustomType}
 	if err := r.AddGoComments("github.com/brokerlab/brokerlab/netlab/topology", "."); err != nil {
 		return nil, fmt.Errorf("read comments: %w", err)
+	}
+	for name, comment := range r.CommentMap { // editors wrap a description themselves
+		r.CommentMap[name] = strings.ReplaceAll(comment, "\n", " ")
 	}
 	schema := r.Reflect(&topology.File{})
 	allowVariables(schema)
