@@ -36,7 +36,7 @@ const shutdownTimeout = 10 * time.Second
 // defaultFetchMaxBytes is Kafka's default of fetch.max.bytes.
 const defaultFetchMaxBytes = 55 << 20
 
-// Broker is a Kafka broker. [Wrap] acquires its resources, [Broker.Serve] serves clients, and [Broker.Shutdown]
+// Broker is a Kafka broker. [New] acquires its resources, [Broker.Serve] serves clients, and [Broker.Shutdown]
 // releases the resources. Its methods are safe for concurrent use.
 type Broker struct {
 	cfg     *Config
@@ -83,19 +83,19 @@ type boundListener struct {
 	nextTLS    *tls.Config // stored in tls when the config change is committed
 }
 
-// Option is an optional setting for [Wrap].
+// Option is an optional setting for [New].
 type Option func(*Broker)
 
 // WithKernel makes the broker use src to count its sockets in the kernel. The broker closes src when it shuts down.
 func WithKernel(src KernelSource) Option { return func(b *Broker) { b.kernel = src } }
 
-// WithKernelFrom is like [WithKernel], for a source that is slow to open. [Wrap] runs open while the broker opens its
+// WithKernelFrom is like [WithKernel], for a source that is slow to open. [New] runs open while the broker opens its
 // data, and fails if open returns an error.
 func WithKernelFrom(open func() (KernelSource, error)) Option {
 	return func(b *Broker) { b.openKernel = open }
 }
 
-// WithStart makes [Wrap] stop waiting for a remote engine or metadata log when ctx ends.
+// WithStart makes [New] stop waiting for a remote engine or metadata log when ctx ends.
 func WithStart(ctx context.Context) Option { return func(b *Broker) { b.startCtx = ctx } }
 
 // WithLog sets the broker's logger. By default the broker logs nothing.

@@ -37,7 +37,7 @@ func (p Protocol) SASL() bool { return p == SASLPlaintext || p == SASLSSL }
 
 // Config is a broker's complete configuration. [LoadConfig] builds it from properties: it validates them, fills in
 // defaults and loads the key stores. [ConfigReference] prints the meaning of each property. A Config must not be
-// modified after it is passed to [Wrap].
+// modified after it is passed to [New].
 type Config struct {
 	NodeID                   int32
 	ClusterID                string // if empty, the broker generates an ID and stores it

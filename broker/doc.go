@@ -1,7 +1,7 @@
 // Package broker implements a Kafka broker that is built for observing connections. It speaks the Kafka protocol on
 // listeners that are configured as in Kafka, and tracks each connection's client, address and security protocol.
 //
-// [LoadConfig] reads a server.properties. [Wrap] locks the data directory, opens the metadata log and the engine, which
+// [LoadConfig] reads a server.properties. [New] locks the data directory, opens the metadata log and the engine, which
 // stores topics and groups, and binds every listener. If New fails, it leaves nothing open. [Broker.Serve] serves
 // clients until its context ends, and then releases all resources.
 //

@@ -34,7 +34,7 @@ type KernelListenerSource interface {
 	WatchListener(bound netip.AddrPort) error
 }
 
-// errNoKernelSource is returned by [Wrap] if kernel.accounting is require and no option supplies a [KernelSource].
+// errNoKernelSource is returned by [New] if kernel.accounting is require and no option supplies a [KernelSource].
 var errNoKernelSource = errors.New("kernel.accounting=require, but the broker has no kernel source: pass kernelcount.Option " +
 	"(github.com/brokerlab/brokerlab/kernelcount) to broker.New")
 

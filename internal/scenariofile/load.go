@@ -71,7 +71,7 @@ func New(file *inputs.Variant, o Options) (*Scenario, error) {
 	return s, nil
 }
 
-// Validate returns the problems of a scenario file that no target and no machine can run, as [Wrap] reports them for the file as it
+// Validate returns the problems of a scenario file that no target and no machine can run, as [New] reports them for the file as it
 // is. A problem that some --target or --real removes is a warning.
 func Validate(path string, lab *topology.Lab) (warnings []string, _ error) {
 	p, refusal := newPlan(path, lab, Options{})
@@ -105,7 +105,7 @@ func (o *Options) flags() string {
 	return strings.Join(words, " ")
 }
 
-// newPlan does the part of [Wrap] that is the same on every machine.
+// newPlan does the part of [New] that is the same on every machine.
 func newPlan(path string, lab *topology.Lab, o Options) (*plan.Plan, error) {
 	if lab.Scenario == nil || len(lab.Scenario.Steps) == 0 {
 		return nil, fmt.Errorf("%s:1:1: the file has no steps: add some, or build the lab with brokerlab lab up", path)

@@ -39,7 +39,7 @@ const (
 	RequestLatency Latency = "request"        // the round trip of a request after the setup
 )
 
-// Fleet is a set of clients in this process. Its methods are safe for concurrent use. Create one with [Open] or [Wrap].
+// Fleet is a set of clients in this process. Its methods are safe for concurrent use. Create one with [Open] or [New].
 type Fleet struct {
 	timeout    time.Duration
 	poller     *poller

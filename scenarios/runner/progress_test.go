@@ -27,7 +27,7 @@ func TestWithoutTerminalOnlySlowSpecsGetAHeartbeat(t *testing.T) {
 	}
 }
 
-func TestLongLinesAreWrapped(t *testing.T) {
+func TestProgressWrapsLongLines(t *testing.T) {
 	word := strings.Repeat("ü", 24)
 	long := strings.Repeat("x", 150)
 	for _, tt := range []struct{ line, want string }{

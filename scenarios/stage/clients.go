@@ -25,7 +25,7 @@ import (
 // certificate.
 const Nobody = ""
 
-// Anonymous is the principal that the broker gives to clients of the user [IsTotalFailure].
+// Anonymous is the principal that the broker gives to clients of the user [Nobody].
 const Anonymous = "User:ANONYMOUS"
 
 // Group describes count clients that connect from the subnet with this prefix to one of the broker's listeners, over

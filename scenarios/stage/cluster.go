@@ -38,7 +38,7 @@ const (
 // Brokers gives the stage a cluster of count brokers, named broker1, broker2 and so on. They share an engine that runs
 // in a separate node. If the target is Apache Kafka, they form a Kafka cluster and there is no engine node.
 //
-// The Stage that [Wrap] returns addresses the first broker. [Stage.Broker] returns the others.
+// The Stage that [New] returns addresses the first broker. [Stage.Broker] returns the others.
 func Brokers(count int) Option {
 	return func(s *settings) { s.clusterSize = count }
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/report"
 )
 
-// Alone replaces [Wrap] in a spec that needs no lab. When the spec ends, it checks for leaked goroutines and file
+// Alone replaces [New] in a spec that needs no lab. When the spec ends, it checks for leaked goroutines and file
 // descriptors. If the spec failed, it also checks whether the machine was too small.
 func Alone() {
 	GinkgoHelper()

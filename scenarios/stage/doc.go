@@ -7,7 +7,7 @@
 //	Expect(s.Connections(ctx)).To(HaveLen(100))
 //	Expect(s.Reconcile(ctx)).To(stage.BeExplained())
 //
-// [Wrap] starts the lab, or skips the spec if this machine cannot run labs. It also connects an admin client from a
+// [New] starts the lab, or skips the spec if this machine cannot run labs. It also connects an admin client from a
 // separate subnet. [Stage.Connections] and [Stage.Describe] omit these admin connections, but the kernel's counts
 // include them. While the spec runs, the broker's and the kernel's counts are sampled for the report.
 //

@@ -19,7 +19,7 @@ import (
 )
 
 // FromLab builds a stage from the topology of a lab file, under a generated lab name, and removes it when the spec
-// ends. It connects no admin client, so use only [Stage.Lab], [Stage.NewFleet] and [Stage.StartWorkers]. Unlike [Wrap],
+// ends. It connects no admin client, so use only [Stage.Lab], [Stage.NewFleet] and [Stage.StartWorkers]. Unlike [New],
 // it returns an error if the lab cannot be built.
 func FromLab(ctx context.Context, lab *topology.Lab, progress func(string)) (*Stage, error) {
 	binary, err := Binary(ctx)

@@ -37,10 +37,10 @@ const (
 	teardownTimeout = time.Minute
 )
 
-// Option configures the stage that [Wrap] builds.
+// Option configures the stage that [New] builds.
 type Option func(*settings)
 
-// settings collects the options that were passed to [Wrap].
+// settings collects the options that were passed to [New].
 type settings struct {
 	config      map[string]topology.Text
 	listeners   []string

@@ -53,7 +53,7 @@ func New(brokers []*topology.Node, configs func(n *topology.Node, dynamic map[st
 // At is a time's place in the timeline.
 func (r *Recorder) At(t time.Time) time.Duration { return max(t.Sub(r.began), 0) }
 
-// Broker returns the model of a broker, with the limits that it has now. It has only the listeners that were given to [Wrap] or that the
+// Broker returns the model of a broker, with the limits that it has now. It has only the listeners that were given to [New] or that the
 // reading has slots for, such as one that was added since.
 func (r *Recorder) Broker(name string, reading *observe.Reading) *observe.Broker {
 	r.mu.Lock()
