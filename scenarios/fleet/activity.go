@@ -12,8 +12,8 @@ type Activity struct {
 	Errors    map[int16]int `json:"errors,omitempty"` // the number of those responses that had each error code
 	Stalled   int           `json:"stalled"`          // clients that were disconnected because a request timed out
 	Dropped   int           `json:"dropped"`          // clients that lost their connection for any other reason
-	// Missed is the number of requests that were not sent because clients fell behind their schedule. Each delay counts
-	// as its length divided by [Group.Every].
+	// Missed is the number of requests that were not sent because clients fell behind their schedule. A client that is
+	// behind by some duration adds that duration divided by [Group.Every], so the number need not be whole.
 	Missed float64 `json:"missed"`
 
 	// Unanswered is the number of clients that are up and send periodic requests, but have had no response to a request
@@ -46,8 +46,9 @@ func (a *Activity) addErrors(code int16, n int) {
 	a.Errors[code] += n
 }
 
-// activityLog collects a fleet's [Activity].
+// activityLog collects a fleet's [Activity] during the current period.
 type activityLog struct {
+	// round is the number of the current round of [Activity.Unanswered].
 	round atomic.Int64
 
 	mu     sync.Mutex // guards period
@@ -69,7 +70,8 @@ func (l *activityLog) countResponse(code int16) {
 	})
 }
 
-// countMissed counts the requests that a client skipped by being delay behind its schedule.
+// countMissed counts the requests that a client skipped because it fell behind its schedule: the delay divided by the
+// interval between requests.
 func (l *activityLog) countMissed(delay, interval time.Duration) {
 	l.update(func(a *Activity) { a.Missed += float64(delay) / float64(interval) })
 }
@@ -85,8 +87,8 @@ func (l *activityLog) countFailure(r *Record) {
 	}
 }
 
-// takeActivity returns the activity of the current period and starts a new period. With newRound it also starts a new
-// round.
+// takeActivity returns the activity of the current period and starts a new period. If newRound is set, it first starts
+// a new round of [Activity.Unanswered].
 func (f *Fleet) takeActivity(newRound bool) *Activity {
 	if newRound {
 		f.activity.round.Add(1)

@@ -20,37 +20,44 @@ type application struct {
 	library *library
 	health  *health.App
 
-	// now is the start of this pass of the state machine, and nextWakeup is when it must run again.
+	// now is when the current pass of the state machine began, and nextWakeup is when the next pass must begin at the
+	// latest.
 	now, nextWakeup time.Time
 	lacksConnection bool          // this pass needed a connection that is not available
 	wakeupDelay     time.Duration // how long after its scheduled wakeup this pass began
-	// uncertainty is set during a pass to the reason why the real library may report an error that the model does not.
+	// uncertainty explains why the real library might report an error at this point although the model does not. Each
+	// pass resets it to "".
 	uncertainty string
 
-	bootstrapped         bool      // metadata has been received at least once
-	knowsBrokers         bool      // the brokers from the metadata are in use, not the bootstrap servers
-	reachedBroker        bool      // a connection to one of those brokers has been set up
-	unreachable          bool      // the latest failure was an unknown address or a failed TCP handshake
-	hadConnectionFailure bool      // a connection attempt or a connection has failed at least once
-	nextSearch           time.Time // the earliest time for the next attempt to connect to any broker
+	bootstrapped bool // metadata has been received at least once
+	knowsBrokers bool // the application uses the brokers from the metadata, not the bootstrap servers
+	// reachedBroker is set if the latest connection that was set up went to a broker from the metadata, not to a
+	// bootstrap server. It is tracked only for libraries with resetsOnRebootstrap.
+	reachedBroker bool
+	// the latest connection failure was an unresolved host name or a failed TCP handshake
+	unreachable          bool
+	hadConnectionFailure bool // a connection attempt or a connection has failed at least once
+	// nextAnyBrokerAttempt is the earliest time at which selectBroker may start another connection attempt.
+	nextAnyBrokerAttempt time.Time
 
 	metadata          job
 	producerID        job
-	coordinatorLookup job // FindCoordinator
-	offsetFetch       job // OffsetFetch, for the group's committed offsets
+	coordinatorLookup job // the FindCoordinator request
+	offsetFetch       job // the OffsetFetch request for the group's committed offsets
 	commit            job
 	coordinator       *peer
 	partitions        []partition
 
-	// nextRound is when the next round begins. A round is one record, or one commit and a fetch of each partition.
+	// nextRound is when the next round begins; it is zero until the application has started. In each round a producer
+	// sends one record, and a consumer commits once and fetches each partition.
 	nextRound time.Time
 	// uncommittedRound is the start of the latest round whose commit has neither completed nor been counted as an
 	// error. It is zero if there is none.
 	uncommittedRound time.Time
 	backlog
 
-	// The population's lock guards the following fields. Only the state machine changes peers, so it reads them without
-	// the lock.
+	// The population's lock guards the following fields. Only the state machine changes the peers slice, so the state
+	// machine may read it without the lock.
 	peers []*peer
 	inbox []func()
 	// hidesLoginFailures is set while the library would not report a failed login to the application. A Java producer
@@ -66,7 +73,7 @@ type job struct {
 	notBefore time.Time // the request is not sent before this time
 	failures  int       // error responses since the last success
 	code      int16     // the error code of the latest response
-	sentAt    time.Time // when the latest request was sent, if it failed
+	sentAt    time.Time // when the latest request that got an error response was sent
 }
 
 // nonRetriableCode returns the error code of the job's latest response if the library does not retry that error, and
@@ -78,13 +85,13 @@ func (j *job) nonRetriableCode() int16 {
 	return j.code
 }
 
-// partition holds the state of one partition of the application's topic. Its job is the partition's next Produce or
-// Fetch.
+// partition holds the state of one partition of the application's topic. The embedded job tracks the partition's next
+// Produce or Fetch request.
 type partition struct {
 	job
 	cursor
 	leader  *peer
-	records []time.Time // the due times of the records that a producer has queued
+	records []time.Time // a producer's queued records, each represented by the time at which it was due
 }
 
 // schedule makes the job due at the given time, unless it already has a due time.
@@ -107,7 +114,8 @@ func attachApplication(m *member) {
 	}
 }
 
-// start opens the first connections and schedules the first requests.
+// start opens the library's initial bootstrap connections, if it has any, and schedules the first round and the first
+// requests.
 func (a *application) start(ctx context.Context) {
 	for _, p := range a.peers[:min(a.library.bootstrapConnections, len(a.peers))] {
 		a.connect(ctx, p)
@@ -125,7 +133,9 @@ func (a *application) start(ctx context.Context) {
 	}
 }
 
-// advance runs one pass of the state machine. It returns false once ctx is done and all connections are closed.
+// advance runs one pass of the state machine: it handles the results in the inbox, sends the requests that are due, and
+// sets the timer for the next pass. Once ctx is done it closes the connections instead, and returns false when all of
+// them are closed.
 func (a *application) advance(ctx context.Context) bool {
 	var inbox []func()
 	a.update(func(*Tally) { inbox, a.inbox = a.inbox, nil })
@@ -143,7 +153,7 @@ func (a *application) advance(ctx context.Context) bool {
 	switch {
 	case ctx.Err() != nil:
 		return a.closeConnections()
-	case a.nextRound.IsZero() && !a.isDue(a.due):
+	case a.nextRound.IsZero() && !a.checkDue(a.due):
 	default:
 		if a.nextRound.IsZero() {
 			a.start(ctx)
@@ -157,23 +167,25 @@ func (a *application) advance(ctx context.Context) bool {
 		a.sendLookups(ctx)
 		a.sendCoordinatorRequest(ctx)
 		a.sendLeaderRequests(ctx)
-		a.update(a.publish)
+		a.update(a.publishState)
 	}
 	a.timer.Reset(time.Until(a.nextWakeup))
 	return true
 }
 
-// isDue reports whether t has been reached. If not, it makes sure that the state machine runs again by then.
-func (a *application) isDue(t time.Time) bool {
+// checkDue reports whether time t had been reached at the start of this pass. If not, it schedules another pass for t
+// at the latest.
+func (a *application) checkDue(t time.Time) bool {
 	if t.After(a.now) && (a.nextWakeup.IsZero() || t.Before(a.nextWakeup)) {
 		a.nextWakeup = t
 	}
 	return !t.After(a.now)
 }
 
-// shouldSend reports whether a job is due, not in flight and past its retry backoff.
+// shouldSend reports whether a job is due, not in flight and past its retry backoff. If the job only has to wait for a
+// later time, shouldSend schedules another pass for that time.
 func (a *application) shouldSend(j *job) bool {
-	return !j.due.IsZero() && !j.inFlight && a.isDue(j.due) && a.isDue(j.notBefore)
+	return !j.due.IsZero() && !j.inFlight && a.checkDue(j.due) && a.checkDue(j.notBefore)
 }
 
 // post queues a function that handles the result of a connection attempt or a request, and wakes the state machine to
@@ -183,11 +195,12 @@ func (a *application) post(handle func()) {
 	a.wake()
 }
 
-// instant converts t to the time scale of package health.
+// instant converts t to a [health.Instant], the time since the population's epoch.
 func (a *application) instant(t time.Time) health.Instant { return a.population.instant(t) }
 
-// completeJob records the error code of a job's response. Success resets the job. After an error the job stays due, and
-// is retried after a backoff.
+// completeJob records the error code of a job's response. Success resets the job, and retracts the job's previous error
+// from the group's health report. After an error the job stays due and is retried after a backoff. A retriable error is
+// also reported as a warning.
 func (a *application) completeJob(j *job, sent time.Time, code int16) {
 	if code == 0 {
 		if j.code != 0 {
@@ -206,7 +219,8 @@ func (a *application) completeJob(j *job, sent time.Time, code int16) {
 	}
 }
 
-// warn reports an error that the library retries.
+// warn adds a warning to the group's health report, for an error that the library retries and the application does not
+// see.
 func (a *application) warn(text string) { a.cohort.health.Warn(a.instant(time.Now()), text) }
 
 // countResult counts an operation whose result the application sees, as a success, an authorization error or another

@@ -23,9 +23,13 @@ const (
 // reasonThrottledConsumer explains why the model cannot predict a consumer that a quota throttles.
 const reasonThrottledConsumer = "the progress of a throttled consumer depends on the size of its fetches, which the model does not follow"
 
-// poll schedules a commit and a fetch of each partition, once per round.
+// poll models the consumer's poll loop. For each round that has become due, it schedules a commit and a fetch of each
+// partition, and calls failCommit if the coordinator cannot be reached.
+//
+// If the library waits for a coordinator instead of failing commits, and has waited for commitWait, poll marks the
+// error count as uncertain: the real library may report an error by then.
 func (a *application) poll() {
-	for ; a.isDue(a.nextRound); a.nextRound = a.nextRound.Add(a.cohort.Every) {
+	for ; a.checkDue(a.nextRound); a.nextRound = a.nextRound.Add(a.cohort.Every) {
 		a.commit.schedule(a.nextRound)
 		a.uncommittedRound = a.nextRound
 		for i := range a.partitions {
@@ -36,7 +40,7 @@ func (a *application) poll() {
 		}
 	}
 	waitsForCoordinator := !a.library.failsCommits && a.coordinator == nil && !a.commit.due.IsZero()
-	if waitsForCoordinator && a.isDue(a.commit.due.Add(a.library.commitWait)) {
+	if waitsForCoordinator && a.checkDue(a.commit.due.Add(a.library.commitWait)) {
 		a.uncertainty = reasonMayFailCommits
 	}
 }
@@ -50,8 +54,8 @@ func (a *application) cannotReachCoordinator() bool {
 	return !a.hasBroker()
 }
 
-// finishRound clears the due time of a commit or fetch. If a new round has begun since the request was sent, the next
-// request is due immediately.
+// finishRound clears the due time of a commit or fetch job whose request has had its response. If a new round has begun
+// since that request was sent, the job is due again immediately.
 func (a *application) finishRound(j *job, sent time.Time) {
 	j.due = time.Time{}
 	if latest := a.nextRound.Add(-a.cohort.Every); latest.After(sent) {
@@ -60,34 +64,37 @@ func (a *application) finishRound(j *job, sent time.Time) {
 }
 
 // handleFetchResult records the result of a partition's Fetch, or the failure of its ListOffsets, and schedules the
-// next fetch.
-func (a *application) handleFetchResult(part *partition, sent time.Time, r *responseSummary) {
+// next fetch. That fetch is due immediately if the partition has more records, and waits for the library's
+// deniedBackoff after an authorization error.
+func (a *application) handleFetchResult(part *partition, sent time.Time, summary *responseSummary) {
 	a.finishRound(&part.job, sent)
-	a.health.Fetched(a.instant(a.now), a.instant(sent), int(part.partition), r.code == 0)
-	if isAuthorizationError(r.code) && a.library.deniedBackoff > 0 {
+	a.health.Fetched(a.instant(a.now), a.instant(sent), int(part.partition), summary.code == 0)
+	if isAuthorizationError(summary.code) && a.library.deniedBackoff > 0 {
 		part.notBefore = a.now.Add(a.library.deniedBackoff)
 	}
-	if r.hasMore {
+	if summary.hasMore {
 		part.schedule(a.now)
 	}
-	if r.lookup {
-		a.failPoll(sent, r.code)
+	if summary.lookup {
+		a.failPoll(sent, summary.code)
 	}
 }
 
-// countFetch counts a Fetch response.
-func (a *application) countFetch(sent time.Time, r *responseSummary) {
-	a.cohort.health.Records(a.instant(a.now), a.instant(sent), r.records)
-	if isRetriable(r.code) {
+// countFetch counts the records of a Fetch response. It also counts the response as a success or an error, unless the
+// error is retriable. A counted error marks the error count as uncertain.
+func (a *application) countFetch(sent time.Time, summary *responseSummary) {
+	a.cohort.health.Records(a.instant(a.now), a.instant(sent), summary.records)
+	if isRetriable(summary.code) {
 		return
 	}
-	a.countResult(sent, r.code)
-	if r.code != 0 {
+	a.countResult(sent, summary.code)
+	if summary.code != 0 {
 		a.uncertainty = reasonRepeatsErrors
 	}
 }
 
-// failPoll records a failed lookup, such as Metadata or OffsetFetch, as an error that the library's poll returns.
+// failPoll records a failed lookup, such as Metadata or OffsetFetch, as an error that the library's poll returns. It
+// also marks the error count as uncertain, because real libraries repeat such errors at their own pace.
 func (a *application) failPoll(sent time.Time, code int16) {
 	a.health.PollFailed(a.instant(a.now), a.instant(sent))
 	a.countResult(sent, code)
@@ -104,15 +111,17 @@ func (a *application) handleConsumerDisconnect(p *peer) {
 		a.forgetCoordinator()
 	}
 	for i := range a.partitions {
-		if part := &a.partitions[i]; part.leader == p { // a real consumer always has a fetch in flight
+		// A real consumer always has a fetch in flight, so the lost connection makes a new fetch due.
+		if part := &a.partitions[i]; part.leader == p {
 			part.schedule(a.now)
 			a.health.FetchDue(i, a.instant(a.now))
 		}
 	}
 }
 
-// failCommit counts the pending commit as an error if the library fails commits while the coordinator is unavailable.
-// It does nothing before the committed offsets have been fetched, because the consumer does not commit until then.
+// failCommit handles an unavailable coordinator for a library with failsCommits: it counts the pending commit, if any,
+// as an error, and marks the error count as uncertain. It does nothing before the committed offsets have been fetched,
+// because the consumer does not commit until then.
 func (a *application) failCommit() {
 	if !a.library.failsCommits || !a.offsetFetch.due.IsZero() {
 		return
@@ -137,7 +146,8 @@ func (a *application) findCoordinatorRequest() kmsg.Request {
 	return req
 }
 
-// handleFindCoordinator takes the coordinator from a FindCoordinator response, and returns the response's error code.
+// handleFindCoordinator sets the application's coordinator from a successful FindCoordinator response, and returns the
+// response's error code. A retriable error marks the error count as uncertain.
 func (a *application) handleFindCoordinator(r kmsg.Response) (code int16) {
 	resp := responseAs[*kmsg.FindCoordinatorResponse](r)
 	if resp.ErrorCode == 0 {
@@ -150,46 +160,48 @@ func (a *application) handleFindCoordinator(r kmsg.Response) (code int16) {
 }
 
 // sendCoordinatorRequest sends the request that is due to a consumer's coordinator: OffsetFetch until it has succeeded
-// once, and OffsetCommit after that.
+// once, and OffsetCommit after that. While the coordinator is unknown it sends nothing and sets lacksConnection, unless
+// FindCoordinator has failed with a non-retriable error.
 func (a *application) sendCoordinatorRequest(ctx context.Context) {
-	j, build := &a.commit, a.commitRequest
+	dueJob, build := &a.commit, a.commitRequest
 	if !a.offsetFetch.due.IsZero() {
-		j, build = &a.offsetFetch, a.offsetFetchRequest
+		dueJob, build = &a.offsetFetch, a.offsetFetchRequest
 	}
 	if a.library.consumer && a.coordinator == nil {
 		a.lacksConnection = a.lacksConnection || a.coordinatorLookup.nonRetriableCode() == 0
 		return
 	}
-	if !a.shouldSend(j) || !a.ensureReady(ctx, a.coordinator) {
+	if !a.shouldSend(dueJob) || !a.ensureReady(ctx, a.coordinator) {
 		return
 	}
 	req := build()
 	if req == nil {
 		return
 	}
-	a.send(ctx, a.coordinator, req, []*job{j}, func(resp kmsg.Response, sent time.Time) responseSummary {
+	a.send(ctx, a.coordinator, req, []*job{dueJob}, func(resp kmsg.Response, sent time.Time) responseSummary {
 		code := a.handleCoordinatorResponse(resp)
-		a.completeJob(j, sent, code)
+		a.completeJob(dueJob, sent, code)
 		if isRetriable(code) {
 			a.uncertainty = reasonMayFailCommits
 		}
-		// Both libraries report this error to the application.
-		isFinal := j == &a.commit && code == kerr.CoordinatorLoadInProgress.Code
+		// COORDINATOR_LOAD_IN_PROGRESS is retriable, but when a commit gets it, both the Java client and librdkafka
+		// report it to the application.
+		failsWithoutRetry := dueJob == &a.commit && code == kerr.CoordinatorLoadInProgress.Code
 		switch {
-		case isRetriable(code) && !isFinal:
+		case isRetriable(code) && !failsWithoutRetry:
 			a.failCommit()
 			if code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code {
 				a.forgetCoordinator()
 			}
-		case j == &a.commit: // a failed commit is not retried
-			a.finishRound(j, sent)
-			a.uncommittedRound = j.due
+		case dueJob == &a.commit: // the commit has succeeded, or has failed and is not retried
+			a.finishRound(dueJob, sent)
+			a.uncommittedRound = dueJob.due
 			a.health.Committed(a.instant(a.now), a.instant(sent), code == 0)
 			a.countResult(sent, code)
 		case code != 0:
 			a.failPoll(sent, code)
 		}
-		return responseSummary{code: code, lookup: j != &a.commit}
+		return responseSummary{code: code, lookup: dueJob != &a.commit}
 	})
 }
 
@@ -208,8 +220,8 @@ func (a *application) offsetFetchRequest() kmsg.Request {
 	return req
 }
 
-// commitRequest builds the OffsetCommit request of a consumer that has not joined its group. It returns nil while no
-// partition has a position.
+// commitRequest builds an OffsetCommit request for the current positions, without a member ID or generation: the model
+// does not join the consumer group. It returns nil while no partition has a position.
 func (a *application) commitRequest() kmsg.Request {
 	topic := kmsg.OffsetCommitRequestTopic{Topic: a.cohort.Topic}
 	for i := range a.partitions {
@@ -238,14 +250,16 @@ func (a *application) handleCoordinatorResponse(resp kmsg.Response) (code int16)
 			}
 		}
 	case *kmsg.OffsetFetchResponse:
-		if resp.ErrorCode != kerr.GroupIDNotFound.Code { // a new group has no offsets
+		// GROUP_ID_NOT_FOUND only means that a new group has no offsets yet
+		if resp.ErrorCode != kerr.GroupIDNotFound.Code {
 			code = a.seek(resp)
 		}
 	}
 	return code
 }
 
-// seek moves the partitions' positions to the committed offsets, and returns the response's first error code.
+// seek moves the partitions' positions to the committed offsets in the response. It returns the response's first error
+// code, and ignores the offsets from that error on.
 func (a *application) seek(resp *kmsg.OffsetFetchResponse) (code int16) {
 	code = resp.ErrorCode
 	for _, topic := range resp.Topics {

@@ -31,9 +31,9 @@ func (a *App) PropertyNames() []string {
 	return slices.Sorted(maps.Keys(l.properties()))
 }
 
-// Connections returns the maximum number of connections that count applications keep open: to the whole cluster, and to
-// a single broker.
-func (a *App) Connections(count, brokers int) (all, perBroker int) {
+// Connections returns the maximum number of connections that the given count of applications keep open in a cluster
+// with that many brokers: in total, and to a single broker.
+func (a *App) Connections(count, brokers int) (total, perBroker int) {
 	l := libraries()[a.Name]
 	bootstrap, coordinator := count*min(l.bootstrapConnections, brokers), 0
 	if l.consumer {
@@ -67,14 +67,14 @@ func (c *Cohort) applyApp() (*library, error) {
 	return l, nil
 }
 
-// library holds the settings and behaviours in which client libraries differ. Generated tests compare each model with
-// the real library.
+// library holds the settings and behaviours in which client libraries differ. Tests compare each model with the real
+// library.
 type library struct {
 	software, softwareVersion string
 	consumer                  bool
-	idempotent                bool // the producer needs a producer ID before its first record
+	idempotent                bool // the producer needs a producer ID before it sends its first record
 	reconnect                 Reconnect
-	maxBatch                  int // the default value of the config maxBatchConfig, in bytes
+	maxBatch                  int // the default value, in bytes, of the config that maxBatchConfig names
 	maxBatchConfig            string
 
 	// bootstrapConnections is the number of bootstrap servers that the library connects to when it starts, one for each
@@ -89,11 +89,12 @@ type library struct {
 	resetsOnRebootstrap bool
 	// keepsLeaders is set if the library keeps trying the known partition leaders after a rebootstrap.
 	keepsLeaders bool
-	// searchInterval is the minimum time between two attempts to connect to any broker. slowSearchInterval replaces it,
-	// if it is longer, while TCP handshakes fail.
+	// searchInterval is the minimum time between two connection attempts when the library needs a connection to an
+	// arbitrary broker. While TCP handshakes fail, the longer of searchInterval and slowSearchInterval applies.
 	searchInterval, slowSearchInterval time.Duration
-	// scanInterval is how long the library waits for a timer after a rebootstrap: before it requests metadata, and
-	// before it tries again if no broker from that metadata was reachable.
+	// scanInterval is the period of the library's internal timer. After a rebootstrap, the library waits this long
+	// before it requests metadata. It also waits this long before it bootstraps again if no broker from the metadata
+	// was reachable.
 	scanInterval time.Duration
 
 	metadataMaxAge time.Duration // the time after which metadata is refreshed
@@ -104,7 +105,7 @@ type library struct {
 	blocks          bool
 	maxBlock        time.Duration
 	deliveryTimeout time.Duration // the time after which an unacknowledged record expires
-	// bufferRecords and bufferBytes bound a producer's queue.
+	// bufferRecords and bufferBytes limit the number of records and of bytes in a producer's queue.
 	bufferRecords, bufferBytes int
 	// needsFirstLogin is set if the library never requests a producer ID again once a login has failed while it was
 	// waiting for one.
@@ -124,8 +125,9 @@ type library struct {
 
 const (
 	javaSoftware = "apache-kafka-java"
-	linger       = 5 * time.Millisecond // the default linger.ms of both libraries
-	// Both libraries wait retryBackoff before they retry a request, and double the wait up to retryBackoffMax.
+	linger       = 5 * time.Millisecond // the default linger.ms of both the Java client and librdkafka
+	// Both the Java client and librdkafka wait retryBackoff before they retry a request, and double the wait up to
+	// retryBackoffMax.
 	retryBackoff, retryBackoffMax = 100 * time.Millisecond, time.Second
 )
 
@@ -139,14 +141,14 @@ func libraries() map[string]library {
 		bufferBytes:     32 << 20,
 		needsFirstLogin: true, failsCommits: true,
 	}
-	rd := library{
+	librdkafka := library{
 		software: "librdkafka", softwareVersion: "2.16.0", reconnect: Preset("librdkafka"), maxBatch: 1_000_000,
 		maxBatchConfig: "message.max.bytes",
 		rebootstraps:   true, resetsOnRebootstrap: true, scanInterval: time.Second, metadataMaxAge: 5 * time.Minute,
 		deliveryTimeout: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second,
 		deniedBackoff: 5 * time.Second,
 	}
-	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, rd, rd
+	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, librdkafka, librdkafka
 	javaProducer.idempotent = true
 	javaConsumer.consumer, javaConsumer.keepsLeaders = true, true
 	rdProducer.slowSearchInterval = time.Second / 3 // librdkafka tries brokers in bursts, once a second
@@ -157,13 +159,13 @@ func libraries() map[string]library {
 	}
 }
 
-// capacity returns how many records a producer can queue.
+// capacity returns how many records of the given size a producer can queue.
 func (l *library) capacity(recordSize int) int {
 	const overhead = 10 // bytes that a batch adds to each record
 	return min(l.bufferRecords, l.bufferBytes/(recordSize+overhead))
 }
 
-// unsentTimeout returns how long a record may wait for metadata.
+// unsentTimeout returns how long a record may wait for metadata or for room in the producer's buffer.
 func (l *library) unsentTimeout() time.Duration {
 	if l.blocks {
 		return l.maxBlock

@@ -9,21 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// coordinatorNode is the node ID of the peer that stands for the group's coordinator. Both libraries use a separate
-// connection for the coordinator.
+// coordinatorNode is the node ID of the peer that stands for the group's coordinator. Both the Java client and
+// librdkafka use a separate connection for the coordinator.
 const coordinatorNode = math.MaxInt32
 
 // peer is an application's connection to one broker, across all reconnects. It embeds a member so that it is counted in
 // the group's tally like any other connection. That member never runs: the application's state machine owns its fields.
 type peer struct {
 	member
-	node          int32 // the broker's node ID; negative for a bootstrap server
-	eligible      bool  // the application may send it requests that any broker can serve
-	busy          bool  // a connection attempt or a request is in progress
-	up            bool  // conn has completed its setup
-	down          bool  // the latest attempt or connection failed
-	retired       bool  // conn is marked for closing
-	pacedRequests int   // the number of further requests that are kept as small as those of a throttled library
+	node     int32 // the broker's node ID; negative for a bootstrap server
+	eligible bool  // the peer may be used for requests that any broker can serve, such as Metadata
+	busy     bool  // a connection attempt or a request is in progress
+	up       bool  // conn has completed its setup
+	down     bool  // the latest attempt or connection failed
+	retired  bool  // conn is marked for closing
+	// pacedRequests is the number of further requests that are kept small because a recent response was throttled: see
+	// batchSize.
+	pacedRequests int
 	lastUsed      time.Time
 }
 
@@ -57,7 +59,8 @@ func (p *peer) name() string {
 	return p.nextTarget.Address.String()
 }
 
-// retire marks the peer's connection for closing, and wakes the state machine to close it.
+// retire marks the peer's connection, if it has one, for closing. It interrupts any wait on the socket, and wakes the
+// state machine to close the connection.
 func (p *peer) retire() {
 	if p.conn != nil {
 		p.retired = true
@@ -73,13 +76,14 @@ func (p *peer) close(closeMode How) Record {
 	return r
 }
 
-// reapConnections closes the connections that are retired or idle, and handles those that have failed.
+// reapConnections closes the connections that are retired, have been idle for too long or have failed. For a failed
+// connection it also starts the reconnect backoff. It skips peers that are busy.
 func (a *application) reapConnections() {
 	for _, p := range a.peers {
 		if p.conn == nil || p.busy {
 			continue
 		}
-		idle := a.library.maxIdle > 0 && a.isDue(p.lastUsed.Add(a.library.maxIdle))
+		idle := a.library.maxIdle > 0 && a.checkDue(p.lastUsed.Add(a.library.maxIdle))
 		if !p.retired && !idle && p.conn.record().Outcome == Up {
 			continue
 		}
@@ -90,7 +94,7 @@ func (a *application) reapConnections() {
 			if r.failedLogin() {
 				a.handleLoginFailure()
 			}
-		} else if idle && a.library.reconnect.FromAttempt { // this library's backoff grows with every attempt, even a successful one
+		} else if idle && a.library.reconnect.FromAttempt { // With FromAttempt, the backoff grows with every attempt, even a successful one, so it also applies after an idle connection is closed.
 			p.due = p.backoff.nextAttempt(&r, wasUp)
 		}
 	}
@@ -114,23 +118,26 @@ func (a *application) refreshMetadata() {
 	}
 }
 
-// ensureReady reports whether a request can be sent to the peer now. If the peer has no connection, it starts one as
-// soon as the backoff allows.
+// ensureReady reports whether a request can be sent to the peer now. If the peer has no connection and its backoff is
+// over, it starts a connection attempt. It sets lacksConnection if the peer is not up, and either has failed or the
+// application is still waiting for admission.
 func (a *application) ensureReady(ctx context.Context, p *peer) bool {
-	if p.conn == nil && a.isDue(p.due) {
+	if p.conn == nil && a.checkDue(p.due) {
 		a.connect(ctx, p)
 	}
 	a.lacksConnection = a.lacksConnection || !p.up && (p.down || !a.admitted)
-	return p.up && !p.busy && !p.retired && a.isDue(p.due) // while the peer is up, due is the end of its throttle time
+	// While the peer is up, p.due is the end of its throttle time.
+	return p.up && !p.busy && !p.retired && a.checkDue(p.due)
 }
 
-// connect starts a connection attempt to p in the background.
+// connect starts a connection attempt to p in the background. If p's host name has no address, the attempt fails
+// immediately.
 func (a *application) connect(ctx context.Context, p *peer) {
 	p.lastUsed = a.now
 	if !p.nextTarget.Address.IsValid() {
 		a.unreachable = true
 		a.handleDisconnect(p, p.countUnresolved(p.nextTarget))
-		a.isDue(p.due)
+		a.checkDue(p.due)
 		return
 	}
 	c, err := p.newClient(ctx, p.nextTarget)
@@ -149,14 +156,16 @@ func (a *application) connect(ctx context.Context, p *peer) {
 	}()
 }
 
-// handleConnected updates the application after p's connection has been set up.
+// handleConnected marks p as up after its connection has been set up. For an eligible peer of a library with
+// resetsOnRebootstrap, it also clears the failures of all peers. If the connection follows a rebootstrap, the Metadata
+// request then waits for scanInterval.
 func (a *application) handleConnected(p *peer) {
 	p.up, p.down = true, false
 	if !p.eligible || !a.library.resetsOnRebootstrap {
 		return
 	}
-	for _, other := range a.peers { // the other brokers get another chance
-		other.down = false
+	for _, otherPeer := range a.peers { // one broker is reachable, so the others no longer count as failed
+		otherPeer.down = false
 	}
 	if a.reachedBroker = a.knowsBrokers; a.bootstrapped && !a.knowsBrokers {
 		a.metadata.notBefore = a.now.Add(a.library.scanInterval)
@@ -169,43 +178,45 @@ func (a *application) send(
 	ctx context.Context, p *peer, req kmsg.Request, jobs []*job, handle func(kmsg.Response, time.Time) responseSummary,
 ) {
 	c, sent := p.conn, time.Now()
-	for _, t := range jobs {
-		t.inFlight = true
+	for _, pending := range jobs {
+		pending.inFlight = true
 	}
 	p.busy = true
 	p.update(func(*Tally) { p.sentAt = sent })
 	go func() {
 		var resp kmsg.Response
-		up := c.exchange(ctx, func() kmsg.Request { return req }, func(got kmsg.Response) int16 {
-			resp = got
+		up := c.exchange(ctx, func() kmsg.Request { return req }, func(received kmsg.Response) int16 {
+			resp = received
 			return 0
 		})
-		c.handleEvent() // the broker's close may have arrived with the response
+		c.handleEvent() // Check the socket again, because the broker's close may have arrived with the response.
 		a.post(func() {
 			p.busy, p.lastUsed = false, a.now
-			for _, t := range jobs {
-				t.inFlight = false
+			for _, pending := range jobs {
+				pending.inFlight = false
 			}
 			if !up {
 				return
 			}
-			r := handle(resp, sent)
-			r.throttle = throttleTime(resp)
-			p.due = a.now.Add(r.throttle)
-			p.updatePacing(r.throttle > 0)
-			a.update(func(t *Tally) { a.countPeerResponse(t, p, &r) })
+			summary := handle(resp, sent)
+			summary.throttle = throttleTime(resp)
+			p.due = a.now.Add(summary.throttle)
+			p.updatePacing(summary.throttle > 0)
+			a.update(func(pending *Tally) { a.countPeerResponse(pending, p, &summary) })
 		})
 	}()
 }
 
-// hasBroker reports whether the application has a connection that it may use for any request.
+// hasBroker reports whether an eligible peer is up, so that the application can send requests that any broker can
+// serve.
 func (a *application) hasBroker() bool {
 	return slices.ContainsFunc(a.peers, func(p *peer) bool { return p.eligible && p.up })
 }
 
-// anyBroker returns a connection for a request that every broker can serve, or nil if the application has to wait for
-// one.
-func (a *application) anyBroker(ctx context.Context) *peer {
+// selectBroker returns a peer that is ready for a request that any broker can serve, or nil if the application has to
+// wait. If no eligible peer has a connection, it starts a connection attempt when the backoff allows. Before that it
+// rebootstraps, if the library does so and no eligible peer can be tried.
+func (a *application) selectBroker(ctx context.Context) *peer {
 	anyOpen := false
 	for _, p := range a.peers {
 		if p.eligible && p.up && a.ensureReady(ctx, p) {
@@ -223,11 +234,12 @@ func (a *application) anyBroker(ctx context.Context) *peer {
 	if a.library.rebootstraps && !slices.ContainsFunc(a.peers, reachable) {
 		a.rebootstrap()
 	}
-	if p := a.nextPeerToTry(); p != nil && a.isDue(a.nextSearch) {
-		if a.nextSearch = a.now.Add(a.library.searchInterval); a.unreachable {
-			a.nextSearch = a.now.Add(max(a.library.searchInterval, a.library.slowSearchInterval))
+	if p := a.nextPeerToTry(); p != nil && a.checkDue(a.nextAnyBrokerAttempt) {
+		if a.nextAnyBrokerAttempt = a.now.Add(a.library.searchInterval); a.unreachable {
+			a.nextAnyBrokerAttempt = a.now.Add(max(a.library.searchInterval, a.library.slowSearchInterval))
 		}
-		if a.ensureReady(ctx, p) { // Java's bootstrap connection may still be open
+		// After a rebootstrap, the Java client's bootstrap connection may still be open and ready.
+		if a.ensureReady(ctx, p) {
 			return p
 		}
 	}
@@ -242,17 +254,19 @@ func (a *application) nextPeerToTry() (best *peer) {
 		case !p.eligible:
 		case p.conn != nil:
 			return p
-		case a.isDue(p.due) && (best == nil || p.lastUsed.Before(best.lastUsed)):
+		case a.checkDue(p.due) && (best == nil || p.lastUsed.Before(best.lastUsed)):
 			best = p
 		}
 	}
 	return best
 }
 
-// rebootstrap stops using the brokers from the metadata, and returns to the bootstrap servers.
+// rebootstrap stops using the brokers from the metadata, returns to the bootstrap servers and requests new metadata. It
+// forgets the partition leaders unless the library keeps them. With resetsOnRebootstrap it also retires all
+// connections, resets their backoff and forgets the coordinator.
 func (a *application) rebootstrap() {
 	if a.knowsBrokers && !a.reachedBroker && a.unreachable {
-		a.nextSearch = a.now.Add(a.library.scanInterval)
+		a.nextAnyBrokerAttempt = a.now.Add(a.library.scanInterval)
 	}
 	a.knowsBrokers = false
 	a.refreshMetadata()

@@ -11,12 +11,14 @@ import (
 type backlog struct {
 	unsent           []time.Time // the due times of the records for which the library has no metadata or no room yet
 	queued           int         // the number of records in the queues of all partitions
-	nextPartition    int         // the partition of the next record; wraps around
+	nextPartition    int         // the partition of the next record, modulo the number of partitions
 	blocked          bool        // the application is blocked in its send call
-	gaveUpProducerID bool        // the library will never get a producer ID
+	gaveUpProducerID bool        // the library has stopped requesting a producer ID: see library.needsFirstLogin
 }
 
-// sendRecords passes the records that are due to the library, and fails those that have waited too long.
+// sendRecords models the application's send loop. It fails the records that have waited too long, and passes one record
+// to the library for each round that is due. With a library whose send call blocks, it stops at the first record that
+// has to wait.
 func (a *application) sendRecords() {
 	a.expireRecords()
 	for {
@@ -25,12 +27,12 @@ func (a *application) sendRecords() {
 			a.blocked = true
 			return
 		}
-		// the application skips the rounds that it has missed
+		// After its send call was blocked, the application skips the rounds that it has missed.
 		if late := a.now.Sub(a.nextRound); a.blocked && late > 0 {
 			a.nextRound = a.nextRound.Add(late.Truncate(a.cohort.Every))
 		}
 		a.blocked = false
-		if !a.isDue(a.nextRound) {
+		if !a.checkDue(a.nextRound) {
 			return
 		}
 		a.unsent = append(a.unsent, a.nextRound)
@@ -42,19 +44,19 @@ func (a *application) sendRecords() {
 func (a *application) queueRecords() {
 	for ; len(a.unsent) > 0; a.unsent = a.unsent[1:] {
 		due := a.unsent[0]
-		failed := a.failedLookup()
-		full := a.queued >= a.library.capacity(a.cohort.RecordSize)
+		failedJob := a.failedLookup()
+		queueFull := a.queued >= a.library.capacity(a.cohort.RecordSize)
 		hasMetadata := len(a.partitions) > 0 && (a.knowsBrokers || !a.library.blocks)
 		switch {
-		case failed != nil:
+		case failedJob != nil:
 			a.failUnsent(due)
-			a.countResult(failed.sentAt, failed.code)
-		case hasMetadata && !full:
+			a.countResult(failedJob.sentAt, failedJob.code)
+		case hasMetadata && !queueFull:
 			a.enqueue(due)
-		case full && !a.library.blocks:
+		case queueFull && !a.library.blocks:
 			a.failUnsent(due)
 			a.countGivenUp(due, "the producer's queue is full")
-		case a.isDue(due.Add(a.library.unsentTimeout())):
+		case a.checkDue(due.Add(a.library.unsentTimeout())):
 			a.failUnsent(due)
 			a.countGivenUp(due, "a record timed out while it waited for metadata or for room in the producer's buffer")
 		default:
@@ -83,22 +85,24 @@ func (a *application) enqueue(due time.Time) {
 	part.records = append(part.records, due)
 	part.schedule(due)
 	a.health.Sent(int(part.partition), a.instant(due))
-	a.isDue(due.Add(a.library.deliveryTimeout))
+	a.checkDue(due.Add(a.library.deliveryTimeout))
 	a.noteNearTimeout(due, a.library.deliveryTimeout)
 }
 
-// failUnsent reports the failure of a record that has no partition yet.
+// failUnsent records in the application's health that a record failed before it was assigned to a partition. The
+// failure is attributed to partition 0.
 func (a *application) failUnsent(due time.Time) {
-	at := a.instant(due)
-	a.health.Sent(0, at)
-	a.health.Produced(a.instant(a.now), health.Result{Through: at, Began: at})
+	dueInstant := a.instant(due)
+	a.health.Sent(0, dueInstant)
+	a.health.Produced(a.instant(a.now), health.Result{Through: dueInstant, Began: dueInstant})
 }
 
-// expireRecords fails the records that have reached the delivery timeout, even if their request is in flight.
+// expireRecords fails the queued records that have reached the delivery timeout, even if their request is in flight. It
+// marks the error count as uncertain if a record has expired or is about to.
 func (a *application) expireRecords() {
 	for i := range a.partitions {
 		part := &a.partitions[i]
-		for len(part.records) > 0 && a.isDue(part.records[0].Add(a.library.deliveryTimeout)) {
+		for len(part.records) > 0 && a.checkDue(part.records[0].Add(a.library.deliveryTimeout)) {
 			due := part.records[0]
 			part.batchRecords = max(part.batchRecords-1, 0)
 			a.completeRecords(part, 1, due, false)
@@ -118,18 +122,19 @@ const reasonMayExpire = "its library may give up records that come this close to
 func (a *application) noteNearTimeout(due time.Time, timeout time.Duration) {
 	const minWait = 250 * time.Millisecond
 	threshold := max(timeout-a.library.reconnect.Max-retryBackoffMax, minWait)
-	// No backoff applies, but the next TCP retransmission can take as long as all earlier ones together.
+	// Without a connection failure, the delay may come from TCP retransmissions. Their interval doubles, so the next
+	// one can take as long as all earlier ones together.
 	if !a.hadConnectionFailure {
 		threshold = max(threshold, timeout/3)
 	}
-	if a.isDue(due.Add(threshold)) {
+	if a.checkDue(due.Add(threshold)) {
 		a.uncertainty = reasonMayExpire
 	}
 }
 
-// batchSize returns the maximum number of records per partition in a request for that many partitions. The model has
-// only one request in flight, so it normally sends large ones. After throttling it sends small ones, as a real library
-// does: a large request would get the whole backlog past the quota in one burst.
+// batchSize returns the maximum number of records per partition in a Produce request that covers the given number of
+// partitions. The model has only one request in flight, so it normally sends large requests. After throttling it sends
+// small ones, as a real library does: a large request would get the whole backlog past the quota in one burst.
 func (p *peer) batchSize(partitions int) int {
 	const requestBytes, pacedBytes, recordOverhead = 1_000_000, 16 << 10, 16
 	if p.isPipelined() {
@@ -142,15 +147,17 @@ func (p *peer) batchSize(partitions int) int {
 	return max(bytes/(p.cohort.RecordSize+recordOverhead), 1)
 }
 
-// isPipelined reports whether the peer's backlog represents requests that the real library would have sent already.
-// librdkafka does not wait for a throttle time. It sends each partition's records after linger.ms, and the broker then
-// reads those requests one by one.
+// isPipelined reports whether the peer belongs to a recently throttled librdkafka producer without idempotence. Such a
+// producer does not wait for the throttle time. It sends each partition's records after linger.ms, and the broker reads
+// those requests one by one. The model's backlog then stands for requests that the real library would have sent
+// already.
 func (p *peer) isPipelined() bool {
 	l := p.app.library
 	return p.pacedRequests > 0 && !l.consumer && !l.blocks && !l.idempotent
 }
 
-// updatePacing keeps the next ten requests small after a throttled response, and counts them down otherwise.
+// updatePacing updates pacedRequests after a response. A throttled response keeps the next ten requests small, and any
+// other response uses up one of those ten.
 func (p *peer) updatePacing(throttled bool) {
 	const requests = 10
 	p.pacedRequests = max(p.pacedRequests-1, 0)
@@ -161,7 +168,7 @@ func (p *peer) updatePacing(throttled bool) {
 
 // handleProduceResult completes the records of a partition's Produce request with the response's error code.
 func (a *application) handleProduceResult(part *partition, sent time.Time, code int16) {
-	part.job = job{} // an error fails these records, and does not delay later ones
+	part.job = job{} // Reset the job even after an error: the error fails these records, and does not delay later ones.
 	for _, due := range a.completeRecords(part, part.batchRecords, sent, code == 0) {
 		a.countResult(due, code)
 		if code == 0 {
@@ -170,10 +177,10 @@ func (a *application) handleProduceResult(part *partition, sent time.Time, code 
 	}
 }
 
-// completeRecords removes the first n records from a partition's queue, reports their result and returns their due
-// times.
+// completeRecords removes the first n records from a partition's queue, records their result in the application's
+// health, and returns their due times. The partition's job stays due if records remain.
 func (a *application) completeRecords(part *partition, n int, began time.Time, ok bool) []time.Time {
-	ended := part.records[:n]
+	completed := part.records[:n]
 	part.records = part.records[n:]
 	a.queued -= n
 	part.due = time.Time{}
@@ -182,14 +189,14 @@ func (a *application) completeRecords(part *partition, n int, began time.Time, o
 	}
 	if n > 0 {
 		a.health.Produced(a.instant(a.now), health.Result{
-			Partition: int(part.partition), Through: a.instant(ended[n-1]), Began: a.instant(began), OK: ok,
+			Partition: int(part.partition), Through: a.instant(completed[n-1]), Began: a.instant(began), OK: ok,
 		})
 	}
-	return ended
+	return completed
 }
 
-// handleLoginFailure handles a TLS or SASL error. A library with needsFirstLogin gives up on the producer ID that it is
-// waiting for.
+// handleLoginFailure handles a TLS or SASL error. If the library has needsFirstLogin and is waiting for a producer ID,
+// it stops requesting one for good.
 func (a *application) handleLoginFailure() {
 	if a.library.needsFirstLogin && !a.producerID.due.IsZero() {
 		a.gaveUpProducerID = true

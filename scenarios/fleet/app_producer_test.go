@@ -17,11 +17,11 @@ func TestAProducerThatFallsBehindStopsWorkingThoughItsRequestsSucceed(t *testing
 	t.Parallel()
 	g := NewWithT(t)
 	cluster, c := newClusterAndCohort(t, 1, "librdkafka-producer")
-	c.Count, c.RecordSize = 1, 600_000 // one record for each request
+	c.Count, c.RecordSize = 1, 600_000 // large enough that each request carries only one record
 	c.Every = 100 * time.Millisecond
 	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.KeepControl()
-		cluster.SleepControl(func() { time.Sleep(5 * c.Every) }) //nolint:forbidigo // the broker is slow
+		cluster.SleepControl(func() { time.Sleep(5 * c.Every) }) //nolint:forbidigo // the sleep simulates a slow broker
 		return nil, nil, false
 	})
 	_, tally := startCohort(t, c)

@@ -15,63 +15,66 @@ import (
 // A model accepts the same property values as its library. A test in package realapp checks each limit in this file
 // against the real libraries.
 
-// never is the value of a timeout that is disabled.
+// never is a duration that is too long to elapse. It stands for a timeout that is disabled.
 const never = 10_000 * time.Hour
 
-// library returns the application's library with its properties applied.
+// library returns the settings of the application's library with its properties applied. It fails for an unknown name,
+// and for a property that the model does not implement or the library rejects.
 func (a *App) library() (*library, error) {
-	l, known := libraries()[a.Name]
+	lib, known := libraries()[a.Name]
 	if !known {
 		return nil, fmt.Errorf("unknown app %.100q: want one of %s",
 			a.Name, strings.Join(slices.Sorted(maps.Keys(libraries())), ", "))
 	}
-	properties := l.properties()
+	properties := lib.properties()
 	for _, key := range slices.Sorted(maps.Keys(a.Properties)) {
-		p, implemented := properties[key]
+		prop, implemented := properties[key]
 		if !implemented {
 			return nil, condition.KeyErrorf(key,
 				"the model of %s does not implement %.100q: run the library with real: true, or use one of %s",
 				a.Name, key, strings.Join(a.PropertyNames(), ", "))
 		}
 		value := strings.TrimSpace(a.Properties[key])
-		if want := p.set(value); want != "" {
+		if want := prop.set(value); want != "" {
 			return nil, condition.KeyErrorf(key, "invalid %s %.100q: want %s", key, a.Properties[key], want)
 		}
-		if !p.isModelled() {
-			l.unmodelled = fmt.Sprintf("the model of %s cannot follow its library with %s=%s", a.Name, key, value)
+		if !prop.isModelled() {
+			lib.unmodelled = fmt.Sprintf("the model of %s cannot follow its library with %s=%s", a.Name, key, value)
 		}
 	}
-	if l.software == javaSoftware {
-		return &l, l.applyJavaRules(a.Properties)
+	if lib.software == javaSoftware {
+		return &lib, lib.applyJavaRules(a.Properties)
 	}
-	return &l, l.applyLibrdkafkaRules(a.Properties)
+	return &lib, lib.applyLibrdkafkaRules(a.Properties)
 }
 
-// applyJavaRules applies the Java client's rules that involve several properties.
-func (l *library) applyJavaRules(given map[string]string) error {
-	if given["reconnect.backoff.ms"] != "" && given["reconnect.backoff.max.ms"] == "" {
-		l.reconnect.Max = l.reconnect.Backoff // the backoff then does not grow
+// applyJavaRules applies the Java client's rules that involve several properties. It adjusts the backoff and the
+// timeouts to each other, and returns an error for a delivery.timeout.ms that is too short.
+func (l *library) applyJavaRules(properties map[string]string) error {
+	if properties["reconnect.backoff.ms"] != "" && properties["reconnect.backoff.max.ms"] == "" {
+		l.reconnect.Max = l.reconnect.Backoff // if only the initial backoff is set, the backoff does not grow
 	}
 	l.reconnect.Backoff = min(l.reconnect.Backoff, l.reconnect.Max)
 	l.reconnect.Setup = min(l.reconnect.Setup, l.reconnect.SetupMax)
 	minDelivery := min(l.reconnect.Request+linger, math.MaxInt32*time.Millisecond)
-	if l.deliveryTimeout < minDelivery && given["delivery.timeout.ms"] != "" {
+	if l.deliveryTimeout < minDelivery && properties["delivery.timeout.ms"] != "" {
 		return condition.KeyErrorf("delivery.timeout.ms",
 			"invalid delivery.timeout.ms %d: want at least linger.ms + request.timeout.ms, which is %d",
 			l.deliveryTimeout.Milliseconds(), minDelivery.Milliseconds())
 	}
 	l.deliveryTimeout = max(l.deliveryTimeout, minDelivery)
-	if l.maxIdle > 0 { // a connection is also idle while it waits for a response
+	if l.maxIdle > 0 { // a connection that waits for a response counts as idle, so maxIdle also limits a request
 		l.reconnect.Request = min(l.reconnect.Request, l.maxIdle)
 	}
 	return nil
 }
 
-// applyLibrdkafkaRules applies librdkafka's rules that involve several properties.
-func (l *library) applyLibrdkafkaRules(given map[string]string) error {
+// applyLibrdkafkaRules applies librdkafka's rules that involve several properties. It returns an error if the initial
+// reconnect backoff exceeds the maximum, and otherwise derives searchInterval from the backoff.
+func (l *library) applyLibrdkafkaRules(properties map[string]string) error {
 	if l.reconnect.Max < l.reconnect.Backoff {
 		key := "reconnect.backoff.ms"
-		if given[key] == "" {
+		if properties[key] == "" {
 			key = "reconnect.backoff.max.ms"
 		}
 		return condition.KeyErrorf(key, "reconnect.backoff.ms is %d and reconnect.backoff.max.ms is %d: librdkafka does not start "+
@@ -95,8 +98,9 @@ type property interface {
 type millisProperty struct {
 	field              *time.Duration
 	minValue, maxValue int64
-	disabledBelow      int64 // a value below this disables the timeout
-	// below this value, the library's own speed or its fetch wait decides whether it works
+	disabledBelow      int64 // a property value below this number disables the timeout
+	// minModelled is the shortest duration for which the model predicts the library. With a shorter one, the real
+	// library may time out on a healthy cluster, because it is too slow or because the broker holds an empty fetch.
 	minModelled time.Duration
 }
 
@@ -124,7 +128,7 @@ func (m millisProperty) validValues() string {
 
 func (m millisProperty) isModelled() bool { return *m.field >= m.minModelled }
 
-// boolProperty is a property that is on or off. The first spelling in each list is the usual one.
+// boolProperty is a property that is on or off. Error messages show the first spelling in each list of values.
 type boolProperty struct {
 	field                   *bool
 	trueValues, falseValues []string
@@ -143,23 +147,23 @@ func (boolProperty) isModelled() bool { return true }
 
 // properties returns the configs that the model implements.
 func (l *library) properties() map[string]property {
-	all := l.librdkafkaProperties()
+	properties := l.librdkafkaProperties()
 	if l.software == javaSoftware {
-		all = l.javaProperties()
+		properties = l.javaProperties()
 	}
-	all["metadata.recovery.strategy"] = boolProperty{&l.rebootstraps, []string{"rebootstrap"}, []string{"none"}}
+	properties["metadata.recovery.strategy"] = boolProperty{&l.rebootstraps, []string{"rebootstrap"}, []string{"none"}}
 	if l.consumer {
 		for _, key := range []string{"enable.idempotence", "delivery.timeout.ms", "message.timeout.ms", "max.block.ms"} {
-			delete(all, key)
+			delete(properties, key)
 		}
 	}
-	return all
+	return properties
 }
 
 // shortestTimeout returns the shortest timeout with which the model still predicts the library.
 func (l *library) shortestTimeout() time.Duration {
 	if l.consumer {
-		return 600 * time.Millisecond // an empty fetch takes 500 ms
+		return 600 * time.Millisecond // the broker holds an empty fetch for 500 ms
 	}
 	return 100 * time.Millisecond
 }

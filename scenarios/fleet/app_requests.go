@@ -13,16 +13,18 @@ import (
 // This file builds and handles an application's requests. A request that only prepares a Produce, a Fetch or a commit
 // is called a lookup. Successful lookups do not count as responses.
 
-// sendLookups sends those of FindCoordinator, InitProducerId and Metadata that are due. Any broker can serve them.
+// sendLookups sends the FindCoordinator, InitProducerId and Metadata requests that are due, each to any broker that is
+// ready. After a response it schedules the next metadata refresh, unless one is scheduled already.
 func (a *application) sendLookups(ctx context.Context) {
 	type request struct {
 		job    *job
 		build  func() kmsg.Request
 		handle func(kmsg.Response) (code int16)
 	}
-	// Java sends all three on its bootstrap connections
+	// librdkafka sends no other lookup until it has metadata. The Java client does not wait: it sends all three
+	// lookups on its bootstrap connections.
 	metadataFirst := !a.bootstrapped && a.library.bootstrapConnections == 0
-	for _, r := range []request{
+	for _, lookup := range []request{
 		{&a.coordinatorLookup, a.findCoordinatorRequest, a.handleFindCoordinator},
 		{
 			&a.producerID, initProducerIDRequest,
@@ -30,23 +32,23 @@ func (a *application) sendLookups(ctx context.Context) {
 		},
 		{&a.metadata, func() kmsg.Request { return metadataRequest(a.cohort.Topic) }, a.handleMetadata},
 	} {
-		abandoned := a.gaveUpProducerID && r.job == &a.producerID
-		needsMetadata := metadataFirst && r.job != &a.metadata
-		if !a.shouldSend(r.job) || abandoned || needsMetadata {
+		abandoned := a.gaveUpProducerID && lookup.job == &a.producerID
+		needsMetadata := metadataFirst && lookup.job != &a.metadata
+		if !a.shouldSend(lookup.job) || abandoned || needsMetadata {
 			continue
 		}
-		p := a.anyBroker(ctx)
+		p := a.selectBroker(ctx)
 		if p == nil {
 			return
 		}
-		a.send(ctx, p, r.build(), []*job{r.job}, func(resp kmsg.Response, sent time.Time) responseSummary {
-			code := r.handle(resp)
-			a.completeJob(r.job, sent, code)
-			if a.library.consumer && r.job.nonRetriableCode() != 0 {
+		a.send(ctx, p, lookup.build(), []*job{lookup.job}, func(resp kmsg.Response, sent time.Time) responseSummary {
+			code := lookup.handle(resp)
+			a.completeJob(lookup.job, sent, code)
+			if a.library.consumer && lookup.job.nonRetriableCode() != 0 {
 				a.failPoll(sent, code)
 			}
 			if code == 0 {
-				r.job.notBefore = a.now.Add(retryBackoff)
+				lookup.job.notBefore = a.now.Add(retryBackoff)
 			}
 			a.metadata.schedule(a.now.Add(a.library.metadataMaxAge))
 			return responseSummary{code: code, lookup: true}
@@ -63,11 +65,12 @@ func initProducerIDRequest() kmsg.Request {
 	return req
 }
 
-// handleMetadata takes the brokers and the partition leaders from a Metadata response. It returns the topic's error
-// code, or LEADER_NOT_AVAILABLE if a partition has no leader.
+// handleMetadata takes the brokers and the partition leaders from a Metadata response. It retires the connections to
+// peers that are not listed, except the coordinator's, unless the library keeps its bootstrap connections. It returns
+// the topic's error code, or LEADER_NOT_AVAILABLE if a partition has no leader or the response lacks brokers or topics.
 func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 	resp := responseAs[*kmsg.MetadataResponse](r)
-	if len(resp.Brokers) == 0 || len(resp.Topics) == 0 { // a broker that is starting responds like this
+	if len(resp.Brokers) == 0 || len(resp.Topics) == 0 { // a broker that is still starting sends such an empty response
 		return kerr.LeaderNotAvailable.Code
 	}
 	a.knowsBrokers, a.bootstrapped = true, true
@@ -88,11 +91,11 @@ func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 	code = topic.ErrorCode
 	for i := range a.partitions {
 		part := &a.partitions[i]
-		at := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+		partitionIndex := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Partition == part.partition
 		})
-		if part.leader = nil; at >= 0 {
-			part.leader = brokers[topic.Partitions[at].Leader]
+		if part.leader = nil; partitionIndex >= 0 {
+			part.leader = brokers[topic.Partitions[partitionIndex].Leader]
 		}
 		if part.leader == nil {
 			code = cmp.Or(code, kerr.LeaderNotAvailable.Code)
@@ -103,7 +106,8 @@ func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 	return code
 }
 
-// addPartitions creates the state of n partitions, whose offsets are not known yet.
+// addPartitions creates the state of n partitions, whose offsets are not known yet. For a consumer it makes their first
+// fetch due.
 func (a *application) addPartitions(n int) {
 	a.health.SetPartitions(n)
 	a.partitions = make([]partition, n)
@@ -117,72 +121,75 @@ func (a *application) addPartitions(n int) {
 	}
 }
 
-// sendLeaderRequests sends each leader one request for all its partitions that are due.
+// sendLeaderRequests sends each leader that is ready one request for its partitions that are due. It sends nothing
+// while the application is waiting for its producer ID or its committed offsets.
 func (a *application) sendLeaderRequests(ctx context.Context) {
 	if !a.producerID.due.IsZero() || !a.offsetFetch.due.IsZero() {
 		return
 	}
 	for _, p := range a.peers {
-		var due []*partition
+		var dueParts []*partition
 		for i := range a.partitions {
 			if part := &a.partitions[i]; part.leader == p && a.shouldSend(&part.job) {
-				due = append(due, part)
+				dueParts = append(dueParts, part)
 			}
 		}
-		if len(due) > 0 && a.ensureReady(ctx, p) {
-			a.sendLeaderRequest(ctx, p, due)
+		if len(dueParts) > 0 && a.ensureReady(ctx, p) {
+			a.sendLeaderRequest(ctx, p, dueParts)
 		}
 	}
 }
 
 // sendLeaderRequest sends p a Produce or a Fetch for the due partitions. If some of a consumer's partitions have no
-// valid offset, it sends ListOffsets for those instead.
-func (a *application) sendLeaderRequest(ctx context.Context, p *peer, due []*partition) {
+// valid offset, it sends ListOffsets for those instead. A pipelined peer sends only the partition that has been due the
+// longest.
+func (a *application) sendLeaderRequest(ctx context.Context, p *peer, dueParts []*partition) {
 	if p.isPipelined() {
-		due = []*partition{slices.MinFunc(due, func(a, b *partition) int { return a.due.Compare(b.due) })}
+		dueParts = []*partition{slices.MinFunc(dueParts, func(a, b *partition) int { return a.due.Compare(b.due) })}
 	}
-	build, lookup := fetchRequest, false
+	build, isLookup := fetchRequest, false
 	switch {
 	case !a.library.consumer:
 		build = func(_ string, cursors ...*cursor) kmsg.Request { return p.conn.produceRequest("all", cursors...) }
-	case slices.ContainsFunc(due, func(part *partition) bool { return part.needsOffset }):
-		build, lookup = earliestOffsetsRequest, true
-		due = slices.DeleteFunc(due, func(part *partition) bool { return !part.needsOffset })
+	case slices.ContainsFunc(dueParts, func(part *partition) bool { return part.needsOffset }):
+		build, isLookup = earliestOffsetsRequest, true
+		dueParts = slices.DeleteFunc(dueParts, func(part *partition) bool { return !part.needsOffset })
 	}
-	cursors, jobs := make([]*cursor, len(due)), make([]*job, len(due))
-	for i, part := range due {
-		part.batchRecords = min(len(part.records), p.batchSize(len(due)))
+	cursors, jobs := make([]*cursor, len(dueParts)), make([]*job, len(dueParts))
+	for i, part := range dueParts {
+		part.batchRecords = min(len(part.records), p.batchSize(len(dueParts)))
 		cursors[i], jobs[i] = &part.cursor, &part.job
 	}
 	a.send(ctx, p, build(a.cohort.Topic, cursors...), jobs, func(resp kmsg.Response, sent time.Time) responseSummary {
-		total := responseSummary{lookup: lookup}
-		for _, part := range due {
+		total := responseSummary{lookup: isLookup}
+		for _, part := range dueParts {
 			r := part.handleResponse(resp)
 			a.completePartition(part, sent, &r)
 			total.code, total.records = cmp.Or(total.code, r.code), total.records+r.records
 		}
-		if a.library.consumer && !lookup {
+		if a.library.consumer && !isLookup {
 			a.countFetch(sent, &total)
 		}
 		return total
 	})
 }
 
-// completePartition handles one partition's result in a Produce, Fetch or ListOffsets response.
-func (a *application) completePartition(part *partition, sent time.Time, r *responseSummary) {
-	if r.code == kerr.OffsetOutOfRange.Code {
-		r.code, r.lookup = 0, true // the consumer resets its position
+// completePartition handles one partition's result in a Produce, Fetch or ListOffsets response. After a successful
+// lookup, the partition's job stays due so that the fetch follows. A retriable error triggers a metadata refresh.
+func (a *application) completePartition(part *partition, sent time.Time, summary *responseSummary) {
+	if summary.code == kerr.OffsetOutOfRange.Code {
+		summary.code, summary.lookup = 0, true // not an error: the consumer looks up a new position with ListOffsets
 	}
-	if r.code == 0 && r.lookup {
+	if summary.code == 0 && summary.lookup {
 		return
 	}
-	a.completeJob(&part.job, sent, r.code)
+	a.completeJob(&part.job, sent, summary.code)
 	switch {
-	case isRetriable(r.code):
+	case isRetriable(summary.code):
 		a.refreshMetadata()
 	case a.library.consumer:
-		a.handleFetchResult(part, sent, r)
+		a.handleFetchResult(part, sent, summary)
 	default:
-		a.handleProduceResult(part, sent, r.code)
+		a.handleProduceResult(part, sent, summary.code)
 	}
 }

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// chainVerifier verifies brokers' certificate chains as crypto/tls does, but checks the signatures of a chain only
-// once. Each handshake still proves that the broker has the certificate's key. It is safe for concurrent use.
+// chainVerifier verifies brokers' certificate chains as crypto/tls does, but skips the signature checks if a server
+// presents the same chain as in its last successful verification. Each handshake still proves that the broker has the
+// certificate's key. It is safe for concurrent use.
 type chainVerifier struct {
 	roots    *x509.CertPool
 	verified sync.Map // the latest *verifiedChain of each server name
@@ -20,13 +21,14 @@ type verifiedChain struct {
 	presented, path []*x509.Certificate
 }
 
-// verify returns the error that crypto/tls would return for a server that presents this chain.
+// verify returns the error that crypto/tls would return for a server that presents this chain, or nil. It caches a
+// chain that it has verified, and for that chain checks only the validity periods from then on.
 func (v *chainVerifier) verify(serverName string, presented []*x509.Certificate, now time.Time) error {
-	latest, _ := v.verified.Load(serverName)
-	invalid := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) || now.After(c.NotAfter) }
-	known, ok := latest.(*verifiedChain)
-	if ok && slices.EqualFunc(known.presented, presented, (*x509.Certificate).Equal) &&
-		!slices.ContainsFunc(known.path, invalid) {
+	stored, _ := v.verified.Load(serverName)
+	outsideValidity := func(c *x509.Certificate) bool { return now.Before(c.NotBefore) || now.After(c.NotAfter) }
+	cached, ok := stored.(*verifiedChain)
+	if ok && slices.EqualFunc(cached.presented, presented, (*x509.Certificate).Equal) &&
+		!slices.ContainsFunc(cached.path, outsideValidity) {
 		return nil
 	}
 	options := x509.VerifyOptions{
@@ -43,8 +45,9 @@ func (v *chainVerifier) verify(serverName string, presented []*x509.Certificate,
 	return nil
 }
 
-// tlsFor returns a copy of g's TLS configuration for the broker of that name. A group that resumes sessions leaves
-// verification to crypto/tls, which resumes only the sessions that it has verified itself.
+// tlsFor returns a copy of g's TLS configuration with the given server name. If the group has a CA, the copy verifies
+// chains with the group's chainVerifier. The exception is a group that resumes sessions, because crypto/tls resumes
+// only the sessions that it has verified itself.
 func (g *preparedGroup) tlsFor(serverName string) *tls.Config {
 	config := g.config.Clone()
 	config.ServerName = serverName

@@ -22,8 +22,8 @@ type testCertificate struct {
 	key *ecdsa.PrivateKey
 }
 
-// issueCertificate creates a certificate for the DNS name "broker" that expires after validFor. Without an issuer it is
-// self-signed.
+// issueCertificate creates a certificate for the DNS name "broker" that expires after validFor. It is a CA certificate
+// unless name is "leaf", and is self-signed if issuer is nil.
 func issueCertificate(t *testing.T, issuer *testCertificate, name string, validFor time.Duration, usage ...x509.ExtKeyUsage) *testCertificate {
 	t.Helper()
 	g := NewWithT(t)
@@ -49,7 +49,8 @@ func groupTrusting(ca *testCertificate, version uint16) Group {
 	}}
 }
 
-// handshakeErrors returns the errors of a client and of a server that presents chain and signs with key.
+// handshakeErrors runs a TLS handshake between a client with the given configuration and a server that has the given
+// key and chain. It returns the errors of both sides as one string.
 func handshakeErrors(t *testing.T, client *tls.Config, key *ecdsa.PrivateKey, chain ...*testCertificate) string {
 	t.Helper()
 	g := NewWithT(t)

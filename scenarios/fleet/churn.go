@@ -26,7 +26,8 @@ type Churn struct {
 }
 
 // Churn opens and closes clients until ctx is done. It then waits for the clients that are still connecting, and
-// returns nil. Clients that are up stay until their hold time is over or the fleet is closed.
+// returns nil. Clients that are up stay until their hold time is over or the fleet is closed. It returns an error if
+// the churn is invalid, the machine lacks resources or the fleet is closed.
 func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 	if churn.Rate <= 0 {
 		return errors.New("a churn needs a rate")
@@ -39,7 +40,7 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 		return err
 	}
 	for _, g := range groups {
-		g.config.ClientSessionCache = f.sessions.cache(&g.Group)
+		g.config.ClientSessionCache = f.sessions.cacheFor(&g.Group)
 	}
 	if len(churn.How) == 0 {
 		churn.How = []How{FIN}
@@ -48,14 +49,14 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 	if len(sequence) == 0 {
 		return errors.New("a churn needs clients")
 	}
-	random := rand.New(rand.NewPCG(churn.Seed, 1)) //nolint:gosec // repeatable on purpose
+	random := rand.New(rand.NewPCG(churn.Seed, 1)) //nolint:gosec // the random choices must be repeatable from the seed
 	limiter := rate.NewLimiter(rate.Limit(churn.Rate), 1)
 	slots := make(chan struct{}, churn.parallel())
 	var opening sync.WaitGroup
 	defer opening.Wait()
 	for i := 0; ; i++ {
 		if limiter.Wait(ctx) != nil {
-			return nil // ctx is the normal way to end the churn
+			return nil // not an error: a churn normally ends with its context
 		}
 		select {
 		case slots <- struct{}{}:
@@ -72,7 +73,8 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 			defer func() { <-slots }()
 			f.launch(f.ctx, c)
 			f.scheduler.add(time.Now().Add(holdTime), func() {
-				_, _ = c.close(closeMode) // the client's record has the outcome
+				// a failure to close in the chosen way is ignored; the connection is closed anyway
+				_, _ = c.close(closeMode)
 			})
 		})
 	}

@@ -38,7 +38,7 @@ type client struct {
 
 	timeout time.Duration // limits each step: connect, TLS handshake, SASL or a request
 	cursor  *cursor
-	// Only the clients of a [Population] have these two fields.
+	// The next two fields are set only for the clients of a [Population].
 	setupDeadline time.Time // the deadline of the whole setup; replaces timeout until the client is up
 	onClose       func()    // called after the socket is closed; must not block
 
@@ -109,8 +109,8 @@ func (c *client) handleEvent() {
 	}
 }
 
-// drain reads and discards unsolicited data, which is how the broker's FIN, RST or TLS alert is detected. The caller
-// owns the client.
+// drain reads and discards unsolicited data without blocking. If it finds the broker's FIN, RST or TLS alert, it fails
+// the client. Otherwise it frees the unused TLS buffers. The caller owns the client.
 func (c *client) drain() {
 	select {
 	case <-c.sock.ready:
@@ -152,7 +152,7 @@ func (c *client) open(ctx context.Context) {
 	})
 	c.fleet.up.Add(1)
 	c.fleet.recordLatency(ReadyLatency, c.record().Ready)
-	c.sock.wake() // makes release read whatever arrived with the last response
+	c.sock.wake() // makes release read any data or close that arrived with the last response
 }
 
 // beginStep makes reads and writes wait for the socket, and sets the deadline for the next step.
@@ -190,7 +190,7 @@ func (c *client) connect() error {
 }
 
 // setUp performs the steps that follow the TCP handshake. Depending on the group, they are TLS, ApiVersions, SASL and
-// PushConfig.
+// PushConfig. Silent clients send nothing, and HalfHello and Raw clients send only their fixed bytes.
 func (c *client) setUp(ctx context.Context) error {
 	switch c.group.behaviour() {
 	case Silent:
@@ -237,8 +237,8 @@ func (c *client) handshake(ctx context.Context) error {
 	return nil
 }
 
-// login performs the first SASL authentication. With [Group.SkipSASL] it sends Metadata instead, and a [HalfSASL]
-// client stops after SaslHandshake.
+// login performs the first SASL authentication, and chooses when to re-authenticate. With [Group.SkipSASL] it sends
+// Metadata instead, and a [HalfSASL] client stops after SaslHandshake.
 func (c *client) login() error {
 	c.enterPhase(Authenticating)
 	if c.group.SkipSASL {
@@ -268,25 +268,25 @@ func (c *client) enterPhase(p Phase) {
 	c.updateRecord(func(r *Record) { r.Phase = p })
 }
 
-// recordResponse counts a response in the client's record, notes the time of the first response, and applies change to
-// the record.
+// recordResponse counts a response in the client's record, and calls change on the record. For the client's first
+// response it also records the time and the [FirstLatency].
 func (c *client) recordResponse(change func(*Record)) {
-	first := time.Duration(0)
+	firstLatency := time.Duration(0)
 	c.updateRecord(func(r *Record) {
 		r.Requests++
 		if r.First == 0 {
 			r.First = time.Since(r.Started)
-			first = r.First
+			firstLatency = r.First
 		}
 		change(r)
 	})
-	if first > 0 {
-		c.fleet.recordLatency(FirstLatency, first)
+	if firstLatency > 0 {
+		c.fleet.recordLatency(FirstLatency, firstLatency)
 	}
 }
 
-// send writes b in pieces of segment bytes, or all in one write if segment is 0. With TCP_NODELAY, each piece is a TCP
-// segment.
+// send writes b directly to the socket, in pieces whose size the segment parameter gives, or in one write if that is 0.
+// TCP_NODELAY is set, so the kernel does not wait to combine the pieces.
 func (c *client) send(b []byte, segment int) error {
 	if segment <= 0 {
 		segment = len(b)
@@ -311,8 +311,9 @@ func (c *client) sendNextRequest(ctx context.Context) (summary responseSummary, 
 	return summary, up
 }
 
-// exchange acquires the client, sends one request and reports whether the client is still up. It calls build for the
-// request and handle for the response, both while it owns the client. handle returns the response's error code.
+// exchange acquires the client, re-authenticates if that is due, sends one request and reports whether a response
+// arrived. It calls the build function for the request and the handle function for the response, both while it owns the
+// client. The handle function returns the response's error code. An I/O error fails the client.
 func (c *client) exchange(ctx context.Context, build func() kmsg.Request, handle func(kmsg.Response) int16) bool {
 	if c.acquire(ctx) != nil {
 		return false
@@ -341,7 +342,8 @@ func (c *client) exchange(ctx context.Context, build func() kmsg.Request, handle
 	return true
 }
 
-// fail records err as the client's outcome and closes its socket. The caller owns the client.
+// fail records err as the client's outcome and closes its socket. It counts the client as failed unless it was only
+// interrupted. The caller owns the client.
 func (c *client) fail(err error) {
 	c.updateRecord(func(r *Record) {
 		r.Outcome = classify(err, r.Phase)
@@ -389,8 +391,8 @@ func (c *client) prepareCleanClose() {
 	}
 }
 
-// closeSocket removes the socket from the epoll loop and closes it, unless it is closed already. The caller owns the
-// client.
+// closeSocket removes the socket from the epoll loop and closes it, unless it is closed already. It also updates the
+// number of clients that are up, and calls onClose. The caller owns the client.
 func (c *client) closeSocket() {
 	if c.closed {
 		return

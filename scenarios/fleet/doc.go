@@ -11,12 +11,12 @@
 // clients in a chosen way ([How]): with a FIN, with an RST, or silently.
 //
 // Each client has a [Record] with its addresses, the times of its connect, TLS handshake, SASL exchange and first
-// response, and its outcome. A client's failure is never returned as an error of the fleet. An error means that the
-// fleet itself cannot go on. The most common one is a [ShortageError]: too few file descriptors, ports or memory on the
-// client side, which is checked before the first socket is created.
+// response, and its outcome. [Open] and [Fleet.Add] do not return a client's failure as an error. An error from them
+// means that the fleet itself cannot go on. The most common one is a [ShortageError]: too few file descriptors, ports
+// or memory on the client side, which is checked before the first socket is created.
 //
 // A fleet implements only as much of the protocol as it needs, with kmsg for the messages, crypto/tls and xdg-go/scram.
-// It never retries, reconnects or reads metadata on its own, because specs count every connection. The clients of a
+// It does not retry, reconnect or look up leaders on its own, because specs count every connection. The clients of a
 // [Population], which scenario files use, do all that. They can also simulate applications ([App]), each with several
 // connections. [Workers] spreads a fleet over several processes.
 package fleet

@@ -36,7 +36,7 @@ const (
 	PushLatency    Latency = "config push"    // the round trip of PushConfig
 	FirstLatency   Latency = "first response" // from socket() until the first response
 	ReadyLatency   Latency = "ready"          // from socket() until the client is up
-	RequestLatency Latency = "request"        // the round trip of a request after the setup
+	RequestLatency Latency = "request"        // the round trip of a behaviour's or an application's request
 )
 
 // Fleet is a set of clients in this process. Its methods are safe for concurrent use. Create one with [Open] or [New].
@@ -75,7 +75,8 @@ type preparedGroup struct {
 	clientHello []byte // the ClientHello of which HalfHello clients send half
 	formatter   *kmsg.RequestFormatter
 
-	// The current credentials after [Population.Renew]; shared by all copies of the group.
+	// renewed points to a group with the credentials from the latest [Population.Renew], or is nil before the first.
+	// All copies of the group share it.
 	renewed *atomic.Pointer[preparedGroup]
 }
 
@@ -99,7 +100,8 @@ func New(timeout time.Duration) (*Fleet, error) {
 	f := &Fleet{timeout: plan.timeout()}
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	f.latencies.by = map[Latency]*hdrhistogram.Histogram{}
-	f.tlsFields, _ = tlsstate.Find() // if the buffers of crypto/tls are not found, clients just use more memory
+	// The error is ignored: without access to the buffers of crypto/tls, idle clients only use more memory.
+	f.tlsFields, _ = tlsstate.Find()
 	f.scheduler.wakeup = make(chan struct{}, 1)
 	poll, err := newPoller(f.handleEvent)
 	if err != nil {
@@ -122,7 +124,7 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 		return err
 	}
 	for _, g := range groups {
-		g.config.ClientSessionCache = f.sessions.cache(&g.Group)
+		g.config.ClientSessionCache = f.sessions.cacheFor(&g.Group)
 	}
 	failedBefore := f.failed.Load()
 	limiter := rate.NewLimiter(rate.Inf, 1)
@@ -156,13 +158,14 @@ func (f *Fleet) Add(ctx context.Context, plan Plan) error {
 	return nil
 }
 
-// launch opens c and schedules its re-authentication, keep-alives and periodic requests. The caller owns c, and launch
-// releases it.
+// launch opens c and, if it comes up, schedules its re-authentication, keep-alives and periodic requests. If ctx ends
+// first, the setup is interrupted. The caller owns c, and launch releases it.
 func (f *Fleet) launch(ctx context.Context, c *client) {
 	stopInterrupt := context.AfterFunc(ctx, c.sock.interrupt)
 	c.open(ctx)
 	if !stopInterrupt() && ctx.Err() != nil {
-		// ctx ended too late to stop the setup. Clear the interrupt, so that a client that is up keeps working.
+		// ctx has ended, but possibly too late to stop the setup. Clear the interrupt, so that a client that is up
+		// keeps working.
 		c.sock.interrupted.Store(false)
 	}
 	up, reauthAt := !c.closed, c.reauthAt
@@ -175,19 +178,21 @@ func (f *Fleet) launch(ctx context.Context, c *client) {
 	}
 	if up && c.group.behaviour().isPeriodic() {
 		// Spread the clients' first requests evenly over the interval, whatever the size of the group.
-		first := time.Duration(float64(c.group.Every) * spreadFraction(c.index))
-		f.scheduler.add(time.Now().Add(first), func() { f.sendPeriodic(c, time.Now()) })
+		firstDelay := time.Duration(float64(c.group.Every) * spreadFraction(c.index))
+		f.scheduler.add(time.Now().Add(firstDelay), func() { f.sendPeriodic(c, time.Now()) })
 	}
 }
 
-// spreadFraction maps consecutive numbers to values that are spread evenly over [0, 1).
+// spreadFraction maps consecutive numbers to values that are spread evenly over [0, 1). It returns the fractional part
+// of i divided by the golden ratio, which is a low-discrepancy sequence.
 func spreadFraction(i int) float64 {
 	const golden = 0.6180339887498949
 	x := float64(i) * golden
 	return x - float64(int(x))
 }
 
-// sendPeriodic sends the request of c that was scheduled for due, and schedules the next one.
+// sendPeriodic sends the request of c that was scheduled for the given time, and schedules the next one if c is still
+// up. If the next one is overdue already, it counts the delay as missed requests and schedules it for now.
 func (f *Fleet) sendPeriodic(c *client, due time.Time) {
 	round := f.activity.round.Load()
 	summary, up := c.sendNextRequest(f.ctx)
@@ -211,7 +216,8 @@ type plannedClient struct {
 }
 
 // interleave returns the order in which to open the clients. It mixes the groups in proportion to their sizes, so that
-// no listener gets all its clients last.
+// no listener gets all its clients last. Each position goes to the group that is furthest behind its proportional
+// share.
 func interleave(groups []*preparedGroup) []plannedClient {
 	total := 0
 	for _, g := range groups {
@@ -219,10 +225,10 @@ func interleave(groups []*preparedGroup) []plannedClient {
 	}
 	sequence := make([]plannedClient, 0, total)
 	added := make([]int, len(groups))
-	for k := 1; k <= total; k++ {
+	for position := 1; position <= total; position++ {
 		best, maxDeficit := -1, 0.0
 		for i, g := range groups {
-			if deficit := float64(g.Count)*float64(k)/float64(total) - float64(added[i]); added[i] < g.Count &&
+			if deficit := float64(g.Count)*float64(position)/float64(total) - float64(added[i]); added[i] < g.Count &&
 				(best < 0 || deficit > maxDeficit) {
 				best, maxDeficit = i, deficit
 			}
@@ -314,13 +320,13 @@ func newTLSConfig(g *Group) (*tls.Config, error) {
 // errClosed is returned when a client is added after Close.
 var errClosed = errors.New("the fleet is closed")
 
-// newClient registers a client that the caller owns.
+// newClient registers a client with a new ID. The caller owns the client, and must release it.
 func (f *Fleet) newClient(g *preparedGroup, index int) (*client, error) {
 	return f.registerClient(g, index, -1)
 }
 
-// registerClient registers a client that the caller owns. It replaces the closed client with that id, or gets a new ID
-// if id is negative.
+// registerClient creates a client and adds it to the fleet. The client replaces the closed client with the given ID, or
+// gets a new ID if id is negative. The caller owns the client, and must release it.
 func (f *Fleet) registerClient(g *preparedGroup, index int, id int32) (*client, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -447,11 +453,11 @@ func (f *Fleet) FirstError() error {
 func (f *Fleet) Latencies() map[Latency]*hdrhistogram.Histogram {
 	f.latencies.Lock()
 	defer f.latencies.Unlock()
-	out := map[Latency]*hdrhistogram.Histogram{}
+	copies := map[Latency]*hdrhistogram.Histogram{}
 	for name, h := range f.latencies.by {
-		out[name] = hdrhistogram.Import(h.Export())
+		copies[name] = hdrhistogram.Import(h.Export())
 	}
-	return out
+	return copies
 }
 
 // TakeLatencies returns the histograms, in microseconds, and starts new, empty ones.
@@ -463,7 +469,7 @@ func (f *Fleet) TakeLatencies() map[Latency]*hdrhistogram.Histogram {
 	return taken
 }
 
-// recordLatency adds d to the named histogram.
+// recordLatency adds d to the named histogram, capped at the histogram's maximum.
 func (f *Fleet) recordLatency(name Latency, d time.Duration) {
 	f.latencies.Lock()
 	defer f.latencies.Unlock()
@@ -481,7 +487,7 @@ func NewHistogram() *hdrhistogram.Histogram {
 }
 
 // Call sends one request over the connection of the client with that id, and returns the response. The client must be
-// up. Specs use it to check what a single connection is allowed to do.
+// up, and fails if the exchange fails. Specs use Call to check what a single connection is allowed to do.
 func (f *Fleet) Call(ctx context.Context, id int, req kmsg.Request) (kmsg.Response, error) {
 	f.mu.RLock()
 	var c *client
@@ -502,7 +508,7 @@ func (f *Fleet) Call(ctx context.Context, id int, req kmsg.Request) (kmsg.Respon
 	}
 	c.beginStep()
 	resp, err := c.roundTrip(req)
-	c.sock.wake() // the broker's close may have arrived with the response
+	c.sock.wake() // Make release check the socket, because the broker's close may have arrived with the response.
 	if err != nil && !errors.Is(err, errAbandoned) {
 		c.fail(err)
 		return nil, &ClientError{classify(err, Held), Held, err.Error()}
@@ -513,7 +519,7 @@ func (f *Fleet) Call(ctx context.Context, id int, req kmsg.Request) (kmsg.Respon
 // CloseWhere closes, in the given way, the clients that are up and whose records match. A nil match selects all of
 // them. It returns the number of clients closed. An error means that some of them were closed with a FIN instead.
 func (f *Fleet) CloseWhere(match func(Record) bool, closeMode How) (int, error) {
-	n := 0
+	closed := 0
 	var errs []error
 	for _, c := range f.allClients() {
 		if r := c.record(); r.Outcome != Up || match != nil && !match(r) {
@@ -521,11 +527,11 @@ func (f *Fleet) CloseWhere(match func(Record) bool, closeMode How) (int, error) 
 		}
 		wasOpen, err := c.close(closeMode)
 		if wasOpen {
-			n++
+			closed++
 		}
 		errs = append(errs, err)
 	}
-	return n, errors.Join(errs...)
+	return closed, errors.Join(errs...)
 }
 
 // close interrupts the client's current operation, waits to own the client, and closes its connection. wasOpen reports
@@ -561,7 +567,7 @@ func (f *Fleet) Close() error {
 }
 
 func closeFD(fd int) {
-	_ = unix.Close(fd) // an error from close cannot be handled
+	_ = unix.Close(fd) // Linux releases the descriptor even if close fails
 }
 
 // scheduler holds a fleet's future tasks, ordered by due time.
@@ -595,7 +601,7 @@ func (h *taskHeap) Pop() any {
 	return last
 }
 
-// add schedules run for the due time, and wakes the scheduler's loop if that is now the earliest task.
+// add schedules the run function for the due time, and wakes the scheduler's loop if that is now the earliest task.
 func (s *scheduler) add(due time.Time, run func()) {
 	s.mu.Lock()
 	heap.Push(&s.tasks, task{due, run})
@@ -609,8 +615,8 @@ func (s *scheduler) add(due time.Time, run func()) {
 	}
 }
 
-// next removes and returns a task that is due. If none is due, it returns how long to wait.
-func (s *scheduler) next(now time.Time) (run func(), wait time.Duration) {
+// popDue removes and returns the earliest task if it is due. Otherwise it returns nil and how long to wait.
+func (s *scheduler) popDue(now time.Time) (run func(), wait time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.tasks) == 0 {
@@ -628,7 +634,7 @@ func (f *Fleet) runScheduler() {
 	const maxRunning = 256
 	slots := make(chan struct{}, maxRunning)
 	for {
-		run, wait := f.scheduler.next(time.Now())
+		run, wait := f.scheduler.popDue(time.Now())
 		if run == nil {
 			timer := time.NewTimer(wait)
 			select {

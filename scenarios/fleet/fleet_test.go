@@ -163,8 +163,8 @@ func TestClientsConnectWithEachProtocolAndMechanism(t *testing.T) {
 				g.Expect(r.Connect).To(BeNumerically(">", 0))
 				g.Expect(r.First).To(BeNumerically(">", r.Connect))
 				g.Expect(r.Ready).To(BeNumerically(">=", r.First))
-				g.Expect(r.TLS != 0).To(Equal(group.Protocol.TLS()))   //nolint:ginkgolinter // both ways are expected
-				g.Expect(r.SASL != 0).To(Equal(group.Protocol.SASL())) //nolint:ginkgolinter // both ways are expected
+				g.Expect(r.TLS != 0).To(Equal(group.Protocol.TLS()))   //nolint:ginkgolinter // compares two conditions, so BeZero does not fit
+				g.Expect(r.SASL != 0).To(Equal(group.Protocol.SASL())) //nolint:ginkgolinter // compares two conditions, so BeZero does not fit
 			}
 			// An idle connection can still carry a request.
 			req := kmsg.NewPtrMetadataRequest()
@@ -198,7 +198,8 @@ func TestWrongCredentialsAndUntrustedCertificatesAreDistinguished(t *testing.T) 
 			g.Expect(r.Outcome).To(Equal(outcome), "%s: %+v", r.Group, r)
 		}
 		if r.Group == "password" || r.Group == "scram" {
-			// kfake closes the connection, whereas a real broker responds first.
+			// kfake closes the connection without an error response, unlike a real broker, so only the phase is
+			// checked.
 			g.Expect(r.Phase).To(Equal(fleet.Authenticating))
 		}
 		g.Expect(r.Err()).To(HaveOccurred(), r.Group)
@@ -356,7 +357,7 @@ func TestPeriodicRequestsRepeatUntilTheClientIsClosed(t *testing.T) {
 	}})
 	g.Eventually(f.Records, time.Minute, 10*time.Millisecond).Should(HaveEach(HaveField("Requests", BeNumerically(">", 5))))
 	for _, r := range f.Records() {
-		g.Expect(r.Failures != 0).To(Equal(r.Group == "lost"), "%+v", r) //nolint:ginkgolinter // both ways are expected
+		g.Expect(r.Failures != 0).To(Equal(r.Group == "lost"), "%+v", r) //nolint:ginkgolinter // compares two conditions, so BeZero does not fit
 	}
 	g.Expect(f.UpCount()).To(Equal(11))
 	g.Expect(f.CloseWhere(nil, fleet.FIN)).To(Equal(11))
@@ -375,8 +376,8 @@ func TestARefusedClientIsNotAShortage(t *testing.T) {
 	g.Expect(f.FirstError()).To(MatchError(ContainSubstring("refused (connect)")))
 }
 
-// limitedSource is a source whose Socket fails with err, if that is set, and whose ephemeral ports range from 1 to
-// lastPort.
+// limitedSource is a source for testing shortages. Its Socket method fails if the err field is set, and its ephemeral
+// ports range from 1 to lastPort.
 type limitedSource struct {
 	err      error
 	lastPort int

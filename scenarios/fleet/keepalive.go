@@ -7,15 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// needsKeepAlive reports whether the group's clients can send requests, and would otherwise be silent for longer than
-// KeepAlive.
+// needsKeepAlive reports whether the group has KeepAlive set, and its clients can send requests but would otherwise be
+// silent for longer than that.
 func (g *Group) needsKeepAlive() bool {
 	b := g.behaviour()
 	busy := b.isPeriodic() && g.Every <= g.KeepAlive
 	return g.KeepAlive > 0 && b.completesSetup() && !busy
 }
 
-// keepAlive schedules an ApiVersions request for c after each [Group.KeepAlive], until its connection ends.
+// keepAlive makes c send an ApiVersions request at intervals of [Group.KeepAlive], until its connection ends.
 func (f *Fleet) keepAlive(c *client) {
 	f.scheduler.add(time.Now().Add(c.group.KeepAlive), func() {
 		if c.ping() {
@@ -24,8 +24,8 @@ func (f *Fleet) keepAlive(c *client) {
 	})
 }
 
-// ping sends ApiVersions and reports whether the client is still up. The request is not added to any count or
-// histogram.
+// ping re-authenticates if that is due, sends ApiVersions and reports whether a response arrived. An I/O error fails
+// the client. The ApiVersions request is not added to any count or histogram.
 func (c *client) ping() bool {
 	if c.acquire(c.fleet.ctx) != nil {
 		return false
@@ -43,6 +43,6 @@ func (c *client) ping() bool {
 	if err != nil && !errors.Is(err, errAbandoned) {
 		c.fail(err)
 	}
-	c.sock.wake() // the broker's FIN may have arrived with the response
+	c.sock.wake() // Make release check the socket, because the broker's FIN may have arrived with the response.
 	return err == nil
 }

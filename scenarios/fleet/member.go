@@ -19,23 +19,27 @@ type member struct {
 	cohort     *cohortState
 	route      *route
 	index      int
-	// The application that this member is, or is a connection of; nil for a client with one connection.
+	// app is set if this member is an application, or is one of an application's peers. It is nil for a client with a
+	// single connection.
 	app            *application
-	wakes          atomic.Int32 // calls of wake since the member was last idle
+	pendingWakes   atomic.Int32 // calls of wake since the member was last idle
 	probeRequested atomic.Bool  // a probe request is to be sent: see [Population.Doubt]
 
-	id            int32 // its index in Fleet.clients, which each new connection reuses; -1 before the first
-	backoff       backoff
-	cursor        cursor
-	conn          *client // the connection, once it is set up; a peer sets it when the attempt starts
-	nextTarget    Target  // the target of the next attempt
-	literalTarget Target  // the latest target, if a broker advertised it as an IP address and not by name
-	targetIndex   int     // the position in the route's targets; wraps around
-	// the semaphore of [Cohort.Parallel], while the member holds a slot for its first attempt
+	id         int32 // the member's index in Fleet.clients, reused by each new connection; -1 before the first
+	backoff    backoff
+	cursor     cursor
+	conn       *client // the connection, once it is set up; a peer sets it when the attempt starts
+	nextTarget Target  // the target of the next attempt
+	// literalTarget is the latest resolved target if a broker advertised it as an IP address and not by name.
+	// [Population.Move] does not affect that target.
+	literalTarget Target
+	targetIndex   int // the index of the current target in route.targets, modulo their number
+	// slots is the semaphore that enforces [Cohort.Parallel]. It is set only while the member holds a slot for its
+	// first attempt.
 	slots      chan struct{}
 	leaderHops int       // consecutive reconnects to follow a partition leader
-	due        time.Time // when the next request is due if conn is set, or else the next attempt
-	// keeps the next request's due time across a reconnect; zero before the first connection
+	due        time.Time // when the next request is due or, without a connection, the next attempt
+	// savedDue keeps the next request's due time across a reconnect. It is zero until the first connection has ended.
 	savedDue  time.Time
 	expiresAt time.Time // when conn reaches the cohort's Lifetime
 	timer     *time.Timer
@@ -47,11 +51,13 @@ type member struct {
 	target       Target
 	doubtedAt    time.Time // when [Population.Doubt] marked the connection; zero if it is not in doubt
 	sentAt       time.Time // when the request in flight was sent; zero if there is none
-	disturbedAt  time.Time // when [Population.Disturb] was called; zero if a later request has had a response
-	sampledPhase Phase     // the connection's latest phase whose latency has been added to the tally
-	counted      bool      // the current connection has been counted as connected
-	throttled    bool      // the latest response on the connection had a throttle time
-	admitted     bool      // the member has been connected, and has not lost a connection since
+	// disturbedAt is when [Population.Disturb] was called. It is reset to zero when a request that was sent after that
+	// gets a response.
+	disturbedAt       time.Time
+	sampledPhase      Phase // the connection's latest phase whose latency has been added to the tally
+	admissionRecorded bool  // the AdmissionLatency of the current connection has been recorded
+	throttled         bool  // the latest response on the connection had a throttle time
+	admitted          bool  // the member has been connected, and has not lost a connection since
 }
 
 // memberState is a member's state in the tally: waiting for a connection, connected, or stopped for good.
@@ -63,7 +69,7 @@ const (
 	stopped
 )
 
-// update calls change with the group's tally, while it holds the population's lock.
+// update holds the population's lock while it calls the change function with the group's tally.
 func (m *member) update(change func(*Tally)) {
 	m.population.mu.Lock()
 	defer m.population.mu.Unlock()
@@ -76,16 +82,16 @@ func (m *member) wake() {
 	if m.app != nil {
 		m = m.app.member
 	}
-	if m.wakes.Add(1) == 1 {
+	if m.pendingWakes.Add(1) == 1 {
 		go m.run(m.cohort.ctx)
 	}
 }
 
-// run is the member's goroutine. It returns when the member is idle or has stopped. A stopped member keeps a nonzero
-// count of wakes, so it never runs again.
+// run is the member's goroutine. It calls advance until no further wake has arrived, or the member has stopped. A
+// stopped member leaves pendingWakes above zero, so that wake never starts it again.
 func (m *member) run(ctx context.Context) {
-	for seen := m.wakes.Load(); m.advance(ctx); seen = m.wakes.Load() {
-		if m.wakes.CompareAndSwap(seen, 0) {
+	for handledWakes := m.pendingWakes.Load(); m.advance(ctx); handledWakes = m.pendingWakes.Load() {
+		if m.pendingWakes.CompareAndSwap(handledWakes, 0) {
 			return
 		}
 	}
@@ -94,8 +100,8 @@ func (m *member) run(ctx context.Context) {
 	m.cohort.running.Done()
 }
 
-// advance does all the work that is due. It returns false if the member has stopped, because ctx is done or because its
-// group does not reconnect.
+// advance does all the work that is due, and sets the timer if more is due later. It returns false if the member has
+// stopped: ctx is done, the fleet is closed, or the connection has failed and the group does not reconnect.
 func (m *member) advance(ctx context.Context) bool {
 	if m.app != nil {
 		return m.app.advance(ctx)
@@ -107,7 +113,7 @@ func (m *member) advance(ctx context.Context) bool {
 		case ctx.Err() != nil:
 			alive = false
 		case m.remainingLifetime() <= 0:
-			m.leaderHops = 0 // reconnect without a delay
+			m.leaderHops = 0 // makes disconnect schedule the next attempt without a delay
 			alive = m.disconnect(c, &m.nextTarget, true)
 		case c != nil && m.probeRequested.Swap(false):
 			m.sendProbe(ctx, c)
@@ -120,7 +126,7 @@ func (m *member) advance(ctx context.Context) bool {
 			m.timer.Reset(min(time.Until(m.due), m.remainingLifetime()))
 			return true
 		case c == nil:
-			alive = m.attempt(ctx)
+			alive = m.attemptConnection(ctx)
 		default:
 			alive = m.sendPeriodic(ctx, c)
 		}
@@ -128,7 +134,8 @@ func (m *member) advance(ctx context.Context) bool {
 	return false
 }
 
-// remainingLifetime returns the time until the member closes its connection because of the cohort's Lifetime.
+// remainingLifetime returns the time until the member closes its connection because of the cohort's Lifetime. Without a
+// connection or a Lifetime, it returns the maximum duration.
 func (m *member) remainingLifetime() time.Duration {
 	if m.conn == nil || m.cohort.Lifetime <= 0 {
 		return math.MaxInt64
@@ -136,7 +143,8 @@ func (m *member) remainingLifetime() time.Duration {
 	return time.Until(m.expiresAt)
 }
 
-// newClient registers the client for a new connection attempt, and counts the attempt. The caller owns the client.
+// newClient registers the client for a new connection attempt, makes it the member's current client, and counts the
+// attempt. The caller owns the client.
 func (m *member) newClient(ctx context.Context, target Target) (*client, error) {
 	target = m.applyMove(target)
 	c, err := m.population.fleet.registerClient(m.route.groupFor(target), m.index, m.id)
@@ -149,11 +157,13 @@ func (m *member) newClient(ctx context.Context, target Target) (*client, error) 
 	c.setupDeadline = time.Now().Add(cmp.Or(m.backoff.setupTimeout(), m.population.fleet.timeout))
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
-		m.client, m.target, m.doubtedAt, m.sampledPhase, m.counted = c, target, time.Time{}, "", false
+		m.client, m.target, m.doubtedAt, m.sampledPhase, m.admissionRecorded = c, target, time.Time{}, "", false
 		m.disturbedAt = time.Time{}
 	})
 	if ctx.Err() != nil || m.applyMove(target) != target {
-		c.sock.interrupt() // member.interrupt or Population.Move may have run before m.client was set
+		// The cohort was stopped or the host moved before m.client was set, so member.interrupt or Population.Move may
+		// have missed this client.
+		c.sock.interrupt()
 	}
 	return c, nil
 }
@@ -168,8 +178,9 @@ func (m *member) interrupt() {
 	m.wake()
 }
 
-// attempt makes one connection attempt. It reports whether the member keeps running.
-func (m *member) attempt(ctx context.Context) bool {
+// attemptConnection makes one connection attempt. A producer or consumer then looks up its partition's leader, and
+// disconnects again if it has to move to another broker. attemptConnection reports whether the member keeps running.
+func (m *member) attemptConnection(ctx context.Context) bool {
 	if !m.nextTarget.Address.IsValid() {
 		return m.scheduleReconnect(m.countUnresolved(m.nextTarget), false)
 	}
@@ -182,20 +193,21 @@ func (m *member) attempt(ctx context.Context) bool {
 	if !up {
 		return m.disconnect(c, nil, false)
 	}
-	b := c.group.behaviour()
-	if b.followsLeader() {
-		if leader, _, ok := m.request(ctx, c); leader != nil || !ok {
+	behaviour := c.group.behaviour()
+	if behaviour.followsLeader() {
+		if leader, _, ok := m.sendRequest(ctx, c); leader != nil || !ok {
 			return m.disconnect(c, leader, false)
 		}
 	}
-	if b.completesSetup() {
+	if behaviour.completesSetup() {
 		m.update(m.admit)
 	}
 	m.conn, m.due, m.expiresAt = c, m.firstRequestTime(), time.Now().Add(m.cohort.Lifetime)
 	return true
 }
 
-// open sets up the connection of a new client, releases the client, and reports whether it is up.
+// open sets up the connection of a new client, releases the client, and reports whether it is up. If it is, open
+// schedules its re-authentication and counts the connection in the tally.
 func (m *member) open(ctx context.Context, c *client) bool {
 	c.open(ctx)
 	c.setupDeadline = time.Time{}
@@ -211,8 +223,9 @@ func (m *member) open(ctx context.Context, c *client) bool {
 	return true
 }
 
-// firstRequestTime returns when the first request on a new connection is due. A reconnect keeps the schedule, and
-// catches up on at most one missed request.
+// firstRequestTime returns when the first request on a new connection is due. The first connections of a group are
+// spread over the request interval. A reconnect keeps the previous schedule, and catches up on at most one missed
+// request.
 func (m *member) firstRequestTime() time.Time {
 	every := m.cohort.Every
 	switch late := time.Since(m.savedDue); {
@@ -240,9 +253,11 @@ func (m *member) countUnresolved(target Target) time.Time {
 	return m.backoff.nextAttempt(&Record{Started: now, Ended: now, Outcome: Unreachable}, false)
 }
 
-// sendPeriodic sends the request that is due, and schedules the next one. It reports whether the member keeps running.
+// sendPeriodic sends the request that is due, and schedules the next one, no earlier than the end of any throttle time.
+// It disconnects instead if the connection has failed or the partition's leader is another broker. It reports whether
+// the member keeps running.
 func (m *member) sendPeriodic(ctx context.Context, c *client) bool {
-	leader, throttle, up := m.request(ctx, c)
+	leader, throttle, up := m.sendRequest(ctx, c)
 	if leader != nil || !up {
 		return m.disconnect(c, leader, true)
 	}
@@ -252,9 +267,9 @@ func (m *member) sendPeriodic(ctx context.Context, c *client) bool {
 	return true
 }
 
-// disconnect closes a connection unless it has already ended, and schedules the next attempt. target is set if the
-// client leaves on purpose, for a partition leader or after its Lifetime, and is then where it reconnects. disconnect
-// reports whether the member keeps running.
+// disconnect closes a connection unless it has already ended, and schedules the next attempt. A non-nil target means
+// that the client leaves on purpose, for a partition leader or after its Lifetime, and reconnects to that target. With
+// a nil target the reconnect backoff applies. disconnect reports whether the member keeps running.
 func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	if m.conn != nil {
 		m.conn, m.savedDue = nil, m.due
@@ -267,13 +282,15 @@ func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	if target == nil {
 		return m.scheduleReconnect(m.backoff.nextAttempt(&r, wasConnected), wasConnected)
 	}
-	// Back off while brokers disagree about the leader.
+	// The first move to a leader is immediate. Consecutive moves wait for retryBackoff, because they mean that the
+	// brokers disagree about the leader.
 	m.nextTarget, m.due = *target, time.Now().Add(time.Duration(min(m.leaderHops, 1))*retryBackoff)
 	m.leaderHops++
 	return true
 }
 
-// closeClient closes a connection unless it has already ended, counts it in the tally and returns its record.
+// closeClient closes a connection unless it has already ended, counts it in the tally and returns its record. An error
+// from closing becomes the population's error, unless it has one already.
 func (m *member) closeClient(c *client, closeMode How) Record {
 	_, err := c.close(closeMode)
 	r := c.record()
@@ -296,34 +313,36 @@ func (m *member) scheduleReconnect(due time.Time, wasConnected bool) bool {
 	return m.cohort.Reconnect.Backoff != 0
 }
 
-// sendProbe sends ApiVersions on a connection that is in doubt. A response clears the doubt.
+// sendProbe sends ApiVersions on a connection that is in doubt, unless the client's behaviour cannot send requests. A
+// response clears the doubt.
 func (m *member) sendProbe(ctx context.Context, c *client) {
 	if !c.group.behaviour().completesSetup() {
 		return
 	}
 	sent := time.Now()
 	if _, err := c.fleet.Call(ctx, int(c.id), kmsg.NewPtrApiVersionsRequest()); err == nil {
-		m.update(func(t *Tally) { m.confirm(t, sent) })
+		m.update(func(t *Tally) { m.clearDoubt(t, sent) })
 	}
 }
 
-// request sends the behaviour's next request. It returns a leader if the response shows that the client should move to
-// another broker for its partition.
-func (m *member) request(ctx context.Context, c *client) (leader *Target, throttle time.Duration, up bool) {
+// sendRequest sends the behaviour's next request and counts the response. The leader result is non-nil if the client
+// should move to another broker for its partition. Otherwise the throttle result is the response's throttle time. The
+// up result is false if no response arrived.
+func (m *member) sendRequest(ctx context.Context, c *client) (leader *Target, throttle time.Duration, up bool) {
 	sent := time.Now()
 	m.update(func(*Tally) { m.sentAt = sent })
-	r, up := c.sendNextRequest(ctx)
+	summary, up := c.sendNextRequest(ctx)
 	if !up {
 		return nil, 0, false
 	}
-	m.update(func(t *Tally) { m.countResponse(t, &r) })
-	c.handleEvent() // the broker's close may have arrived with the response
-	if r.leader == nil || !m.cohort.followsLeaders() || r.singleBroker && m.cohort.Pinned {
-		return nil, r.throttle, true
+	m.update(func(t *Tally) { m.countResponse(t, &summary) })
+	c.handleEvent() // Check the socket again, because the broker's close may have arrived with the response.
+	if summary.leader == nil || !m.cohort.followsLeaders() || summary.singleBroker && m.cohort.Pinned {
+		return nil, summary.throttle, true
 	}
-	target := m.resolve(r.leader.Host, uint16(r.leader.Port), c.group.Target.Addr())
+	target := m.resolve(summary.leader.Host, uint16(summary.leader.Port), c.group.Target.Addr())
 	if m.applyMove(target).Address == c.group.Target {
-		return nil, r.throttle, true
+		return nil, summary.throttle, true
 	}
 	return &target, 0, true
 }

@@ -15,28 +15,29 @@ import (
 
 // addSetupLatencies adds the connection's connect and TLS handshake times to the tally, if they are known and have not
 // been added yet.
-func (m *member) addSetupLatencies(t *Tally, r *Record) {
+func (m *member) addSetupLatencies(tally *Tally, r *Record) {
 	if m.sampledPhase == "" && r.Connect > 0 {
-		t.Finished[ConnectLatency], m.sampledPhase = append(t.Finished[ConnectLatency], r.Connect), Connecting
+		tally.Finished[ConnectLatency], m.sampledPhase = append(tally.Finished[ConnectLatency], r.Connect), Connecting
 	}
 	if m.sampledPhase == Connecting && r.TLS > 0 {
-		t.Finished[TLSLatency], m.sampledPhase = append(t.Finished[TLSLatency], r.TLS-r.Connect), Handshaking
+		tally.Finished[TLSLatency], m.sampledPhase = append(tally.Finished[TLSLatency], r.TLS-r.Connect), Handshaking
 	}
 }
 
-// countOpened counts a connection whose setup is complete, and the response to its PushConfig if it sent one.
-func (m *member) countOpened(t *Tally, r *Record) {
-	m.addSetupLatencies(t, r)
-	t.Counts[CountOpened]++
+// countOpened counts a connection whose setup is complete, and adds its setup latencies. If the client sent PushConfig,
+// it also counts that response and any error in it.
+func (m *member) countOpened(tally *Tally, r *Record) {
+	m.addSetupLatencies(tally, r)
+	tally.Counts[CountOpened]++
 	if r.Pushed > 0 {
-		t.Counts[CountResponses]++
-		t.Health.NoteResponse(r.Started)
+		tally.Counts[CountResponses]++
+		tally.Health.NoteResponse(r.Started)
 	}
 	if r.Push != 0 {
-		t.Counts[CountErrors]++
-		t.LastError = fmt.Sprintf("PushConfig returned error code %d", r.Push)
+		tally.Counts[CountErrors]++
+		tally.LastError = fmt.Sprintf("PushConfig returned error code %d", r.Push)
 		if r.Push == kerr.UnsupportedVersion.Code {
-			t.LastError = "PushConfig returned UNSUPPORTED_VERSION: set client.config.policy.class.name on the broker"
+			tally.LastError = "PushConfig returned UNSUPPORTED_VERSION: set client.config.policy.class.name on the broker"
 		}
 	}
 }
@@ -54,17 +55,17 @@ func (m *member) addUnfinished(latencies map[Latency][]time.Duration, r *Record,
 	}
 }
 
-// admit marks the member as connected, and records how long it waited. If the connection is in doubt, admit requests a
-// probe instead.
-func (m *member) admit(t *Tally) {
+// admit marks the member as connected, and records its AdmissionLatency unless that has been done for this connection.
+// If the connection is in doubt, admit requests a probe instead.
+func (m *member) admit(tally *Tally) {
 	if !m.doubtedAt.IsZero() {
 		m.requestProbe()
 		return
 	}
-	if !m.counted {
-		t.Finished[AdmissionLatency] = append(t.Finished[AdmissionLatency], time.Since(m.waitingSince))
+	if !m.admissionRecorded {
+		tally.Finished[AdmissionLatency] = append(tally.Finished[AdmissionLatency], time.Since(m.waitingSince))
 	}
-	m.state, m.counted, m.admitted = connected, true, true
+	m.state, m.admissionRecorded, m.admitted = connected, true, true
 }
 
 func (m *member) requestProbe() {
@@ -72,47 +73,49 @@ func (m *member) requestProbe() {
 	m.wake()
 }
 
-// confirm clears the doubt about a connection if a request that was sent after the doubt began has had a response.
-func (m *member) confirm(t *Tally, sent time.Time) {
+// clearDoubt is called with the send time of a request that has had a response. If the connection was in doubt before
+// that time, it clears the doubt and marks the member as connected again.
+func (m *member) clearDoubt(tally *Tally, sent time.Time) {
 	if !m.doubtedAt.IsZero() && sent.After(m.doubtedAt) {
 		m.doubtedAt = time.Time{}
-		m.admit(t)
+		m.admit(tally)
 	}
 }
 
-// countResponse counts the response to the member's request in flight. It leaves out successful lookups, and requests
-// that were sent before [Population.ForgetResponses].
-func (m *member) countResponse(t *Tally, r *responseSummary) {
+// countResponse counts the response to the member's request in flight, and clears the marks that [Population.Doubt] and
+// [Population.Disturb] set before the request was sent. It does not count a Produce with acks=0, a successful lookup,
+// or a request that was sent before [Population.ForgetResponses].
+func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	sent := m.sentAt
-	m.sentAt, m.throttled = time.Time{}, r.throttle > 0
-	if r.noResponse {
+	m.sentAt, m.throttled = time.Time{}, summary.throttle > 0
+	if summary.noResponse {
 		return
 	}
 	if sent.After(m.disturbedAt) {
 		m.disturbedAt = time.Time{}
 	}
-	if m.counted {
-		m.confirm(t, sent)
+	if m.admissionRecorded {
+		m.clearDoubt(tally, sent)
 	}
-	if sent.Before(m.population.countFrom) || r.lookup && r.code == 0 {
+	if sent.Before(m.population.countFrom) || summary.lookup && summary.code == 0 {
 		return
 	}
-	t.Finished[RequestLatency] = append(t.Finished[RequestLatency], time.Since(sent))
-	if r.throttle > 0 {
-		t.Counts[CountThrottled]++
+	tally.Finished[RequestLatency] = append(tally.Finished[RequestLatency], time.Since(sent))
+	if summary.throttle > 0 {
+		tally.Counts[CountThrottled]++
 	}
 	if m.app != nil {
 		return // an application counts only the results that its library would report
 	}
-	t.Counts[CountResponses]++
-	t.Health.NoteResponse(sent)
-	t.Counts[CountRecords] += r.records
-	if r.code != 0 {
-		t.Counts[CountErrors]++
-		t.LastError = kerr.TypedErrorForCode(r.code).Message
+	tally.Counts[CountResponses]++
+	tally.Health.NoteResponse(sent)
+	tally.Counts[CountRecords] += summary.records
+	if summary.code != 0 {
+		tally.Counts[CountErrors]++
+		tally.LastError = kerr.TypedErrorForCode(summary.code).Message
 	}
-	if isAuthorizationError(r.code) {
-		t.Counts[CountDenied]++
+	if isAuthorizationError(summary.code) {
+		tally.Counts[CountDenied]++
 	}
 }
 
@@ -127,13 +130,14 @@ func (r *Record) failedLogin() bool {
 	return r.Outcome == TLSFailed || r.Outcome == SASLFailed || r.Outcome == ReauthFailed
 }
 
-// countClosed counts the end of the member's connection, and updates the member's state. Unless the client closed it on
-// purpose, it also sets the tally's LastError.
-func (m *member) countClosed(t *Tally, r *Record) {
-	m.addSetupLatencies(t, r)
+// countClosed counts the end of the member's connection, and updates the member's state. Unless the client closed the
+// connection on purpose, it also sets the tally's LastError. A failure on the client's own machine becomes the
+// population's error.
+func (m *member) countClosed(tally *Tally, r *Record) {
+	m.addSetupLatencies(tally, r)
 	if r.Outcome == TimedOut {
-		t.Counts[CountTimeouts]++
-		m.addUnfinished(t.GivenUp, r, r.Ended)
+		tally.Counts[CountTimeouts]++
+		m.addUnfinished(tally.GivenUp, r, r.Ended)
 	}
 	onPurpose := r.Outcome == ClosedByClient || r.Outcome == Abandoned
 	m.admitted = onPurpose && m.state == connected // a client that loses its connection waits for admission again
@@ -144,36 +148,37 @@ func (m *member) countClosed(t *Tally, r *Record) {
 	switch {
 	case onPurpose:
 		return
-	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting: // the socket could not be set up
+	// a local failure: this machine lacks resources or could not set up the socket
+	case r.Outcome == Shortage || r.Outcome == BadAnswer && r.Phase == Connecting:
 		m.population.err = cmp.Or(m.population.err, fmt.Errorf("group %s cannot open a connection on this machine: %s",
 			r.Group, r.Error))
 	case r.failedLogin():
-		t.Counts[CountFailed]++
+		tally.Counts[CountFailed]++
 	case r.First == 0:
-		t.Counts[CountRefused]++
+		tally.Counts[CountRefused]++
 	default:
-		t.Counts[CountDropped]++
+		tally.Counts[CountDropped]++
 	}
 	phaseNames := map[Phase]string{
 		Connecting: "the TCP handshake", Handshaking: "the TLS handshake", Greeting: "ApiVersions",
 		Authenticating: "SASL",
 		Pushing:        "PushConfig", Held: "normal operation", Reauthenticating: "re-authentication",
 	}
-	t.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error)
+	tally.LastError = fmt.Sprintf("%s during %s (%s)", r.Outcome, phaseNames[r.Phase], r.Error)
 	if !slices.ContainsFunc(m.route.targets, func(to Target) bool { return m.applyMove(to).Address == r.Remote }) {
 		host := cmp.Or(m.target.Name, r.Remote.Addr().String())
-		t.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
+		tally.LastError += " at the advertised address " + net.JoinHostPort(host, strconv.Itoa(int(r.Remote.Port())))
 	}
 	if m.app != nil {
-		m.app.connectionFailed(t, r, m.target.Name)
+		m.app.reportConnectionFailure(tally, r, m.target.Name)
 	}
 }
 
 // markStopped marks the member as stopped. If it was still waiting to be admitted, for the first time or again, the
-// wait is added to the tally's GivenUp.
-func (m *member) markStopped(t *Tally) {
+// time that it has waited is added to [Tally.GivenUp].
+func (m *member) markStopped(tally *Tally) {
 	if wait := time.Since(m.waitingSince); wait > 0 && !m.admitted && m.cohort.behaviour().completesSetup() {
-		t.GivenUp[AdmissionLatency] = append(t.GivenUp[AdmissionLatency], wait)
+		tally.GivenUp[AdmissionLatency] = append(tally.GivenUp[AdmissionLatency], wait)
 	}
 	m.state = stopped
 	if m.app != nil {
@@ -181,51 +186,53 @@ func (m *member) markStopped(t *Tally) {
 	}
 }
 
-// addState adds the member to the gauges of t.
-func (m *member) addState(t *Tally, now time.Time) {
+// addStateToTally counts the member in the tally's field for its current state, such as Connected or Waiting. For a
+// waiting member it also adds the time waited so far to Pending.
+func (m *member) addStateToTally(tally *Tally, now time.Time) {
 	switch {
 	case m.state == stopped:
-		t.GaveUp++
+		tally.GaveUp++
 	case m.state == connected:
-		t.Connected++
+		tally.Connected++
 		if !m.disturbedAt.IsZero() {
-			t.Unconfirmed++
+			tally.Unconfirmed++
 		}
 	case m.waitingSince.After(now):
-		t.NotDue++
+		tally.NotDue++
 	default:
-		t.Waiting++
+		tally.Waiting++
 		if m.cohort.behaviour().completesSetup() {
-			t.Pending[AdmissionLatency] = append(t.Pending[AdmissionLatency], now.Sub(m.waitingSince))
+			tally.Pending[AdmissionLatency] = append(tally.Pending[AdmissionLatency], now.Sub(m.waitingSince))
 		}
 	}
 }
 
-// addConnection adds the member's connection to the gauges of t.
-func (m *member) addConnection(t *Tally, now time.Time) {
+// addConnectionToTally counts the member's current connection or attempt, if any, in the tally's Open, Opening, Doubted
+// and Throttled. It also adds the latencies of the steps that have finished or are in progress.
+func (m *member) addConnectionToTally(tally *Tally, now time.Time) {
 	if m.client == nil {
 		return
 	}
 	if !m.doubtedAt.IsZero() {
-		t.Doubted++
+		tally.Doubted++
 	}
 	if m.throttled {
-		t.Throttled++
+		tally.Throttled++
 	}
 	if m.state == connected && m.sentAt.IsZero() {
-		t.Open++
-		return // nothing is in progress
+		tally.Open++
+		return // neither the setup nor a request is in progress
 	}
 	r := m.client.record()
-	m.addSetupLatencies(t, &r)
+	m.addSetupLatencies(tally, &r)
 	if !r.Ended.IsZero() {
 		return
 	}
-	m.addUnfinished(t.Pending, &r, now)
+	m.addUnfinished(tally.Pending, &r, now)
 	if r.Connect > 0 {
-		t.Open++
+		tally.Open++
 	}
 	if r.Outcome == Opening {
-		t.Opening++
+		tally.Opening++
 	}
 }

@@ -124,7 +124,7 @@ type Group struct {
 	// Source creates the sockets and chooses their source addresses. If it is nil, the clients use unbound sockets in
 	// this process's network namespace.
 	Source Source `json:"-"`
-	// From describes Source to a worker process, which creates its own Source from it.
+	// From describes the Source field to a worker process, which creates its own [Source] from the description.
 	From *SourceSpec `json:"from,omitempty"`
 	// FirstAddress is the index in Source of the first client's address, so that a later group continues where an
 	// earlier one ended.
@@ -164,7 +164,7 @@ type Group struct {
 
 	// Behaviour is what each client does. It defaults to Idle.
 	Behaviour Behaviour `json:"behaviour,omitempty"`
-	// Every is the time between two requests of a Metadata, Produce or Consume client. The requests of a group's
+	// Every is the time between two requests of a [Metadata], [Produce] or [Consume] client. The requests of a group's
 	// clients are spread over this interval.
 	Every time.Duration `json:"every,omitempty"`
 	// KeepAlive is the time between the ApiVersions requests with which an otherwise idle client avoids the broker's
@@ -178,7 +178,8 @@ type Group struct {
 	RecordSize int `json:"recordSize,omitempty"`
 	// Push lists the configs that each client pushes (KIP-1324) as soon as it is authenticated, even if the broker does
 	// not advertise the API. If it is empty, nothing is pushed. The client fails if the broker is not a brokerlab
-	// broker. To find that out, it first sends ApiVersions v3 if HelloVersion selects a lower version or none.
+	// broker. It recognizes one by the response to ApiVersions v3 or later, and sends an extra request if HelloVersion
+	// selects a lower version or none.
 	Push []Config `json:"push,omitempty"`
 	// Payload is what Raw clients send, in writes of Segment bytes. If Segment is 0, they send it in one write.
 	Payload []byte `json:"payload,omitempty"`
@@ -192,7 +193,8 @@ type Plan struct {
 	Rate float64 `json:"rate,omitempty"`
 	// Parallel limits the number of clients that are setting up their connection at the same time. It defaults to 256.
 	Parallel int `json:"parallel,omitempty"`
-	// Timeout limits each step of a client: the connect, the TLS handshake and each request. It defaults to 30 s.
+	// Timeout limits each step of a client: the connect, the TLS handshake and each request. It defaults to 30 s. Only
+	// the plan that creates a fleet sets it; later plans use the fleet's timeout.
 	Timeout time.Duration `json:"timeout,omitempty"`
 	// StopAtFailure starts no more clients once one has failed. Those that are connecting continue until they are up or
 	// fail.

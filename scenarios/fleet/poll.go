@@ -39,17 +39,20 @@ func (p *poller) add(fd int, id int32) error {
 	return nil
 }
 
-// remove unregisters fd, and must be called before fd is closed. While another thread waits in epoll, close alone may
-// not end the socket immediately.
+// remove unregisters fd, and must be called before fd is closed. While another thread waits in epoll, closing the
+// descriptor alone may not close the connection immediately.
 func (p *poller) remove(fd int) {
-	_ = unix.EpollCtl(p.epoll.FD, unix.EPOLL_CTL_DEL, fd, nil) // fd may never have been added
+	// the error is ignored, because fd may never have been added
+	_ = unix.EpollCtl(p.epoll.FD, unix.EPOLL_CTL_DEL, fd, nil)
 }
 
-// deliverEvents calls onEvent for each event of an epoll instance, until its read deadline passes.
+// deliverEvents calls onEvent for each event of an epoll instance, until the instance's read deadline passes. It waits
+// in the Go runtime's poller, so it does not block a thread.
 func deliverEvents(raw syscall.RawConn, onEvent func(id int32)) {
 	events, n := make([]unix.EpollEvent, 512), 0
 	poll := func(fd uintptr) bool {
-		n, _ = nonblock.PollEpoll(int(fd), events) // n is -1 after EINTR
+		// after EINTR, n is -1, and the loop below delivers nothing and polls again
+		n, _ = nonblock.PollEpoll(int(fd), events)
 		return n != 0
 	}
 	for raw.Read(poll) == nil {

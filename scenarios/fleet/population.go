@@ -22,7 +22,7 @@ import (
 // Cohort describes one group of clients in a [Population]: a [Group], plus where its clients connect and how they
 // reconnect.
 type Cohort struct {
-	// Group describes the clients. Its Target is not used.
+	// Group describes the clients. They connect to Targets or to the targets of Origins, not to the group's Target.
 	Group
 	// Targets are the listeners to connect to. Clients are spread evenly over them, and try the next one after a failed
 	// attempt.
@@ -92,8 +92,8 @@ type cohortState struct {
 	tally     *Tally
 }
 
-// connections yields the members that may have a connection: the clients, or the peers of the applications. The caller
-// holds the population's lock.
+// connections yields the members that may have a connection: the clients with a single connection, or the peers of the
+// applications. The caller holds the population's lock.
 func (c *cohortState) connections() iter.Seq[*member] {
 	return func(yield func(*member) bool) {
 		for _, m := range c.members {
@@ -113,17 +113,18 @@ func NewPopulation(f *Fleet, seed int64) *Population {
 	return &Population{fleet: f, seed: seed, epoch: time.Now().Add(-time.Second), cohorts: map[string]*cohortState{}}
 }
 
-// instant converts t to the time scale of package health.
+// instant converts t to a [health.Instant], the time since the population's epoch.
 func (p *Population) instant(t time.Time) health.Instant { return t.Sub(p.epoch) }
 
-// Connect starts the clients of the cohorts, and returns without waiting for them. It fails if one of the groups is
-// already running.
+// Connect starts the clients of the cohorts, and returns without waiting for them. It fails if a cohort is invalid, if
+// the machine lacks the resources, or if a group of the same name is running. In the last case, the cohorts before that
+// group have been started.
 func (p *Population) Connect(cohorts ...Cohort) error {
 	var plan Plan
-	cohorts, models := slices.Clone(cohorts), make([]*library, len(cohorts))
+	cohorts, libs := slices.Clone(cohorts), make([]*library, len(cohorts))
 	for i := range cohorts {
 		var err error
-		if models[i], err = cohorts[i].applyApp(); err != nil {
+		if libs[i], err = cohorts[i].applyApp(); err != nil {
 			return fmt.Errorf("group %q: %w", cohorts[i].Name, err)
 		}
 		g := cohorts[i].Group
@@ -141,62 +142,65 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 	defer p.mu.Unlock()
 	now := time.Now()
 	for i, g := range groups {
-		c := &cohortState{Cohort: cohorts[i], prepared: g, library: models[i], closeMode: RST, tally: NewTally()}
+		c := &cohortState{Cohort: cohorts[i], prepared: g, library: libs[i], closeMode: RST, tally: NewTally()}
 		if earlier := p.cohorts[g.Name]; earlier != nil {
 			if earlier.members != nil {
 				return fmt.Errorf("group %q is already running", g.Name)
 			}
 			c.tally = earlier.tally
 		}
-		g.config.ClientSessionCache, g.acks = p.fleet.sessions.cache(&g.Group), c.Acks
+		g.config.ClientSessionCache, g.acks = p.fleet.sessions.cacheFor(&g.Group), c.Acks
 		p.cohorts[g.Name] = c
 		p.start(c, now)
 	}
 	return nil
 }
 
-// start creates and launches the cohort's members. The caller holds the population's lock.
-func (p *Population) start(c *cohortState, now time.Time) {
-	c.ctx, c.cancel = context.WithCancel(p.fleet.ctx)
+// start creates and launches the cohort's members. It also starts a goroutine that interrupts them when the cohort is
+// stopped. The caller holds the population's lock.
+func (p *Population) start(cohort *cohortState, now time.Time) {
+	cohort.ctx, cohort.cancel = context.WithCancel(p.fleet.ctx)
 	nameHash := fnv.New64a()
-	_, _ = nameHash.Write([]byte(c.Name)) // writing to a hash never fails
-	members, routes := make([]*member, c.assignment.count(c.Count)), c.routes()
-	c.members = members
-	if c.library != nil {
-		c.health = health.NewGroup(health.Spec{
-			Epoch: p.epoch, Consumer: c.library.consumer, Every: c.Every, OverdueAfter: condition.Overdue,
+	_, _ = nameHash.Write([]byte(cohort.Name)) // writing to a hash never fails
+	members, routes := make([]*member, cohort.assignment.count(cohort.Count)), cohort.routes()
+	cohort.members = members
+	if cohort.library != nil {
+		cohort.health = health.NewGroup(health.Spec{
+			Epoch: p.epoch, Consumer: cohort.library.consumer, Every: cohort.Every, OverdueAfter: condition.Overdue,
 		})
 	}
-	c.running.Add(len(members))
+	cohort.running.Add(len(members))
 	for k := range members {
-		i := c.assignment.clientNumber(k)
-		r := &routes[i*len(routes)/c.Count]
+		clientNumber := cohort.assignment.clientNumber(k)
+		memberRoute := &routes[clientNumber*len(routes)/cohort.Count]
 		m := &member{
-			population: p, cohort: c, route: r, index: i, id: -1, waitingSince: now, state: waiting, targetIndex: i,
-			nextTarget: r.targets[i%len(r.targets)],
+			population: p, cohort: cohort, route: memberRoute, index: clientNumber, id: -1, waitingSince: now, state: waiting, targetIndex: clientNumber,
+			nextTarget: memberRoute.targets[clientNumber%len(memberRoute.targets)],
 		}
-		if c.Rate > 0 {
-			m.waitingSince = now.Add(time.Duration(float64(i) / c.Rate * float64(time.Second)))
+		if cohort.Rate > 0 {
+			m.waitingSince = now.Add(time.Duration(float64(clientNumber) / cohort.Rate * float64(time.Second)))
 		}
-		m.backoff = backoff{Reconnect: &c.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), nameHash.Sum64()+uint64(i)))} //nolint:gosec // repeatable on purpose
+		m.backoff = backoff{Reconnect: &cohort.Reconnect, random: rand.New(rand.NewPCG(uint64(p.seed), nameHash.Sum64()+uint64(clientNumber)))} //nolint:gosec // the jitter must be repeatable from the seed
 		members[k], m.due = m, m.waitingSince
-		if c.library != nil {
+		if cohort.library != nil {
 			attachApplication(m)
 		}
-		// Population.launch sets the real time later, so that the timer cannot fire before it is assigned.
+		// Create the timer with a delay that never elapses, so that it cannot fire before m.timer is assigned. It is
+		// reset to the real due time later.
 		m.timer = time.AfterFunc(math.MaxInt64, m.wake)
 	}
-	p.launch(c)
+	p.launch(cohort)
 	p.fleet.goroutines.Go(func() {
-		<-c.ctx.Done()
+		<-cohort.ctx.Done()
 		for _, m := range members {
 			m.interrupt()
 		}
-		c.running.Wait()
+		cohort.running.Wait()
 	})
 }
 
-// Disconnect stops the clients of a group, and returns when their sockets are closed.
+// Disconnect stops the clients of a group, and returns when their sockets are closed. It returns an error if the group
+// is not running, or if the client side has failed (see [Population.Take]).
 func (p *Population) Disconnect(name string, closeMode How) error {
 	p.mu.Lock()
 	c := p.cohorts[name]
@@ -219,8 +223,9 @@ func (p *Population) Disconnect(name string, closeMode How) error {
 }
 
 // Doubt marks the current connections to matching targets as possibly dead ("in doubt"), so that they no longer count
-// as connected. Call it when their broker has stopped, which the clients may not have noticed yet. With probe, each
-// connection sends a request. A response shows that the connection leads to another broker, and clears the doubt.
+// as connected. Call it when their broker has stopped, which the clients may not have noticed yet. A response to a
+// later request shows that the connection leads to a running broker, and clears the doubt. If probe is set, clients
+// without an [App] send such a request immediately, provided that their behaviour can send requests.
 func (p *Population) Doubt(match func(Target) bool, probe bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -228,7 +233,7 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 	for _, c := range p.cohorts {
 		for _, m := range c.members {
 			if m.app != nil {
-				m.app.doubt(match, now)
+				m.app.markInDoubt(match, now)
 			}
 			if m.client == nil || !match(m.target) {
 				continue
@@ -270,8 +275,8 @@ func (p *Population) ForgetResponses() {
 	}
 }
 
-// ForgetWork resets the evidence that the applications work. Only a produce or fetch that begins later counts towards
-// [Tally.Working].
+// ForgetWork discards the results by which applications count as working. Only a produce or fetch that begins after the
+// call counts towards [Tally.Working].
 func (p *Population) ForgetWork() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -289,23 +294,23 @@ func (p *Population) Take() (map[string]*Tally, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	starved := sync.OnceValue(func() time.Duration { return p.cpu.Take(p.instant(now), os.Getpid()) })
-	all := map[string]*Tally{}
+	starvedTime := sync.OnceValue(func() time.Duration { return p.cpu.Take(p.instant(now), os.Getpid()) })
+	tallies := map[string]*Tally{}
 	for name, c := range p.cohorts {
 		t := c.tally
-		all[name], c.tally = t, NewTally()
+		tallies[name], c.tally = t, NewTally()
 		t.Started, t.Requests = true, c.behaviour().isPeriodic()
 		for _, m := range c.members {
-			m.addState(t, now)
+			m.addStateToTally(t, now)
 		}
 		for m := range c.connections() {
-			m.addConnection(t, now)
+			m.addConnectionToTally(t, now)
 		}
 		if c.health != nil {
 			t.AddHealth(c.health.Take(p.instant(time.Now())))
-			t.Health.Starved = starved()
+			t.Health.Starved = starvedTime()
 			t.Health.Unmodelled = cmp.Or(c.library.unmodelled, t.Health.Unmodelled)
 		}
 	}
-	return all, p.err
+	return tallies, p.err
 }

@@ -43,7 +43,8 @@ func (l *lingerPolicy) Process(_ context.Context, p *configpush.Push) error {
 func TestEachClientOfAGroupPushesItsOwnConfigs(t *testing.T) {
 	g := NewWithT(t)
 	policy := &lingerPolicy{values: map[string]int{}}
-	name := fmt.Sprintf("%s.%d", t.Name(), time.Now().UnixNano()) // the test may run again in this process
+	// Make the policy's name unique, because the test may run again in this process.
+	name := fmt.Sprintf("%s.%d", t.Name(), time.Now().UnixNano())
 	configpush.Register(name, func() configpush.Policy { return policy })
 	b := admintest.Real(t, []string{
 		"listeners=PLAINTEXT://127.0.0.1:0", "log.dirs=" + t.TempDir(),

@@ -22,9 +22,9 @@ func (c *client) chooseReauthTime() {
 	}
 }
 
-// reauthenticateIfDue re-authenticates if it is time to, and reports whether the client is still up. It is also called
-// before each periodic request, because a fleet that is behind its schedule would otherwise use an expired session. The
-// caller owns the client.
+// reauthenticateIfDue re-authenticates if it is time to, and reports whether the client is still up. Besides the
+// scheduled task, each periodic request and keep-alive calls it, because a fleet that is behind its schedule would
+// otherwise use an expired session. The caller owns the client.
 func (c *client) reauthenticateIfDue() bool {
 	if c.closed {
 		return false
@@ -51,7 +51,7 @@ func (c *client) reauthenticateIfDue() bool {
 		r.Reauths++
 	})
 	c.fleet.recordLatency(ReauthLatency, time.Since(start))
-	c.sock.wake() // the broker's close may have arrived with the response
+	c.sock.wake() // Make release check the socket, because the broker's close may have arrived with the response.
 	return true
 }
 

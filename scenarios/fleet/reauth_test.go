@@ -66,8 +66,8 @@ func metricByListener(t *testing.T, b *broker.Broker, name string) map[string]in
 	g.Expect(err).NotTo(HaveOccurred())
 	values := map[string]int64{}
 	for line := range strings.Lines(string(body)) {
-		rest, ok := strings.CutPrefix(line, name+`{listener="`)
-		listener, value, cut := strings.Cut(rest, `"} `)
+		afterPrefix, ok := strings.CutPrefix(line, name+`{listener="`)
+		listener, value, cut := strings.Cut(afterPrefix, `"} `)
 		if n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64); ok && cut && err == nil && n > 0 {
 			values[listener] = n
 		}
@@ -76,16 +76,17 @@ func metricByListener(t *testing.T, b *broker.Broker, name string) map[string]in
 }
 
 func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
-	// The margin is at least 150 ms; a slower request may arrive after the session has expired.
+	// Clients re-authenticate at 95 % of the lifetime at the latest, which leaves 150 ms. A request that takes longer
+	// may arrive after the session has expired.
 	const lifetime, lifetimes = 3 * time.Second, 2
 	g := NewWithT(t)
 	b, adm := startBrokerWithReauth(t, lifetime)
 	scram := func(password string, m kadm.ScramMechanism, users ...string) {
-		var all []kadm.UpsertSCRAM
+		var upserts []kadm.UpsertSCRAM
 		for _, user := range users {
-			all = append(all, kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: 4096, Password: password})
+			upserts = append(upserts, kadm.UpsertSCRAM{User: user, Mechanism: m, Iterations: 4096, Password: password})
 		}
-		responses, err := adm.AlterUserSCRAMs(t.Context(), nil, all)
+		responses, err := adm.AlterUserSCRAMs(t.Context(), nil, upserts)
 		g.Expect(err).NotTo(HaveOccurred())
 		g.Expect(responses.Error()).NotTo(HaveOccurred())
 	}
@@ -100,12 +101,12 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 			Mechanism: mechanism, Username: user, Password: password, Topic: "t", Every: 200 * time.Millisecond,
 		}
 	}
-	busy := func(closeMode fleet.Behaviour, g fleet.Group) fleet.Group {
-		g.Behaviour = closeMode
+	busy := func(behaviour fleet.Behaviour, g fleet.Group) fleet.Group {
+		g.Behaviour = behaviour
 		return g
 	}
-	old := busy(fleet.Metadata, group("old", 5, fleet.SASLPlaintext, fleet.ScramSHA256, "dave", "s"))
-	old.NoReauth = true
+	withoutReauth := busy(fleet.Metadata, group("old", 5, fleet.SASLPlaintext, fleet.ScramSHA256, "dave", "s"))
+	withoutReauth.NoReauth = true
 	began := time.Now()
 	f := openFleet(t, fleet.Plan{Rate: 400, Groups: []fleet.Group{
 		group("plain, idle", 100, fleet.SASLPlaintext, fleet.Plain, "alice", "a"),
@@ -115,16 +116,16 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 		busy(fleet.Produce, group("scram 256, busy", 20, fleet.SASLPlaintext, fleet.ScramSHA256, "dave", "s")),
 	}})
 	g.Expect(f.FirstError()).NotTo(HaveOccurred())
-	g.Expect(f.Add(t.Context(), fleet.Plan{Groups: []fleet.Group{old}})).To(Succeed())
+	g.Expect(f.Add(t.Context(), fleet.Plan{Groups: []fleet.Group{withoutReauth}})).To(Succeed())
 
-	again := func() map[string]int64 {
-		by := map[string]int64{}
+	reauthsByListener := func() map[string]int64 {
+		counts := map[string]int64{}
 		for _, r := range f.Records() {
 			if r.Reauths > 0 {
-				by[r.Listener] += r.Reauths
+				counts[r.Listener] += r.Reauths
 			}
 		}
-		return by
+		return counts
 	}
 	g.Eventually(func() bool {
 		for _, r := range f.Records() {
@@ -134,27 +135,27 @@ func TestClientsReauthenticateWhileTheyAreUp(t *testing.T) {
 		}
 		return true
 	}, time.Minute, 10*time.Millisecond).Should(BeTrue())
-	most := int64(time.Since(began)/(lifetime*85/100)) + 1
+	maxReauths := int64(time.Since(began)/(lifetime*85/100)) + 1
 	for _, r := range f.Records() {
 		switch {
-		case r.Group == old.Name && (r.Outcome != fleet.ClosedByBroker && r.Outcome != fleet.Reset || r.Reauths != 0):
+		case r.Group == withoutReauth.Name && (r.Outcome != fleet.ClosedByBroker && r.Outcome != fleet.Reset || r.Reauths != 0):
 			t.Errorf("%s client %d = %s, %d re-authentications; want ended by the broker, none", r.Group, r.Index, r.Outcome, r.Reauths)
-		case r.Group != old.Name && (r.Outcome != fleet.Up || r.Failures != 0 || r.Reauths > most):
-			t.Errorf("%s client %d = %s (%s), %d failures, %d re-authentications; want up, 0, at most %d", r.Group, r.Index, r.Outcome, r.Error, r.Failures, r.Reauths, most)
+		case r.Group != withoutReauth.Name && (r.Outcome != fleet.Up || r.Failures != 0 || r.Reauths > maxReauths):
+			t.Errorf("%s client %d = %s (%s), %d failures, %d re-authentications; want up, 0, at most %d", r.Group, r.Index, r.Outcome, r.Error, r.Failures, r.Reauths, maxReauths)
 		}
 	}
 	g.Eventually(func(g Gomega) {
-		g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(again()))
+		g.Expect(metricByListener(t, b, "kafka_server_socket_server_metrics_successful_reauthentication_total")).To(Equal(reauthsByListener()))
 	}, time.Minute, 10*time.Millisecond).Should(Succeed())
 	g.Expect(f.Latencies()[fleet.ReauthLatency].TotalCount()).To(BeNumerically(">=", lifetimes*290))
 
-	// After a password change, exactly the clients of those users fail their next re-authentication.
+	// After two passwords are changed, exactly the clients that use the old ones fail their next re-authentication.
 	alterBrokerConfig(t, adm, "listener.name.sasl_plaintext.plain.sasl.jaas.config", plainJAASConfig("alice", "other"))
 	scram("other", kadm.ScramSha256, "bob")
 	g.Eventually(f.UpCount, time.Minute, 10*time.Millisecond).Should(Equal(90))
 	for _, r := range f.Records() {
-		ends := r.Group == "plain, idle" || r.Group == "scram 256, idle"
-		if ends && (r.Outcome != fleet.ReauthFailed || r.Phase != fleet.Reauthenticating || !strings.Contains(r.Error, "error code 58")) {
+		passwordChanged := r.Group == "plain, idle" || r.Group == "scram 256, idle"
+		if passwordChanged && (r.Outcome != fleet.ReauthFailed || r.Phase != fleet.Reauthenticating || !strings.Contains(r.Error, "error code 58")) {
 			t.Errorf("%s client %d = %s (%s): %s; want %s: error code 58", r.Group, r.Index, r.Outcome, r.Phase, r.Error, fleet.ReauthFailed)
 		}
 	}

@@ -9,7 +9,8 @@ import (
 // Reconnect holds the timeouts and the reconnect backoff of a [Population]'s clients. With the zero value, they never
 // reconnect.
 type Reconnect struct {
-	// Backoff is the first wait. It doubles with each attempt until the client is connected. No wait exceeds Max.
+	// Backoff is the first wait before a reconnect. The wait doubles with each attempt until the client is connected,
+	// and is capped at Max.
 	Backoff, Max time.Duration
 	// JitterDown and JitterUp are the fractions by which a wait may be shorter and longer.
 	JitterDown, JitterUp float64
@@ -17,7 +18,7 @@ type Reconnect struct {
 	// Backoff only after Max has passed without an attempt.
 	FromAttempt bool
 
-	// Setup limits an attempt, from socket() until the client is authenticated. 0 means the fleet's timeout. If
+	// Setup limits the duration of an attempt, from socket() until the client is up. 0 means the fleet's timeout. If
 	// SetupMax is set, the limit doubles up to SetupMax with each consecutive timeout, and has the same jitter as the
 	// backoff.
 	Setup, SetupMax time.Duration
@@ -29,18 +30,19 @@ type Reconnect struct {
 // Reconnect.
 func Preset(library string) Reconnect {
 	switch library {
-	case "java": // Kafka 4.4.0: ProducerConfig and ClusterConnectionStates
+	case "java": // from ProducerConfig and ClusterConnectionStates of Kafka 4.4.0
 		return Reconnect{
 			Backoff: 50 * time.Millisecond, Max: time.Second, JitterDown: 0.2, JitterUp: 0.2,
 			Setup: 10 * time.Second, SetupMax: 30 * time.Second, Request: 30 * time.Second,
 		}
-	// 2.16.0 with metadata.recovery.strategy=none: CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c
+	// From CONFIGURATION.md, rdkafka_conf.c and rdkafka_broker.c of librdkafka 2.16.0, with
+	// metadata.recovery.strategy=none.
 	case "librdkafka":
 		return Reconnect{
 			Backoff: 100 * time.Millisecond, Max: 10 * time.Second, JitterDown: 0.25, JitterUp: 0.5, FromAttempt: true,
 			Setup: 30 * time.Second, Request: time.Minute,
 		}
-	case "franz-go": // v1.22.3: pkg/kgo/config.go
+	case "franz-go": // from pkg/kgo/config.go of franz-go v1.22.3
 		return Reconnect{
 			Backoff: 250 * time.Millisecond, Max: 5 * time.Second, JitterDown: 0.2, JitterUp: 0.2,
 			Setup: 10 * time.Second, Request: 10 * time.Second,
@@ -57,14 +59,14 @@ type backoff struct {
 	timeouts int // consecutive attempts that timed out
 }
 
-// exponential returns initial doubled n times, with jitter, and capped at limit.
+// exponential returns the initial duration doubled n times, with jitter, and capped at the limit.
 func (b *backoff) exponential(initial, limit time.Duration, n int) time.Duration {
 	d := min(math.Ldexp(float64(initial), n), float64(limit))
 	d *= 1 - b.JitterDown + b.random.Float64()*(b.JitterDown+b.JitterUp)
 	return min(time.Duration(d), limit)
 }
 
-// setupTimeout returns how long the next attempt may take.
+// setupTimeout returns how long the next attempt may take, or 0 if the policy sets no limit.
 func (b *backoff) setupTimeout() time.Duration {
 	if b.SetupMax == 0 {
 		return b.Setup

@@ -87,12 +87,12 @@ type Record struct {
 	Remote netip.AddrPort `json:"remote"`
 
 	Started time.Time     `json:"started"`
-	Connect time.Duration `json:"connect"`          // TCP established
-	TLS     time.Duration `json:"tls,omitempty"`    // TLS handshake done
-	First   time.Duration `json:"first,omitempty"`  // first response of any kind
-	SASL    time.Duration `json:"sasl,omitempty"`   // authenticated
-	Pushed  time.Duration `json:"pushed,omitempty"` // response to PushConfig received
-	Ready   time.Duration `json:"ready,omitempty"`  // setup complete: the client is up
+	Connect time.Duration `json:"connect"`          // until the TCP connection was established
+	TLS     time.Duration `json:"tls,omitempty"`    // until the TLS handshake was done
+	First   time.Duration `json:"first,omitempty"`  // until the first response that is counted in Requests
+	SASL    time.Duration `json:"sasl,omitempty"`   // until the client was authenticated
+	Pushed  time.Duration `json:"pushed,omitempty"` // until the response to PushConfig arrived
+	Ready   time.Duration `json:"ready,omitempty"`  // until the setup was complete and the client was up
 
 	// Hello is the error code of the ApiVersions response. The client may be up despite an error.
 	Hello int16 `json:"hello,omitempty"`
@@ -106,8 +106,10 @@ type Record struct {
 	How     How       `json:"how,omitempty"`   // set if Outcome is ClosedByClient
 	Error   string    `json:"error,omitempty"` // the text of the error that caused Outcome
 
-	Requests int64 `json:"requests"` // requests that completed
-	Failures int64 `json:"failures"` // requests after the setup whose response had an error code
+	// Requests is the number of completed requests. It leaves out SaslAuthenticate, keep-alives, [Fleet.Call], and the
+	// Metadata request of [Group.SkipSASL].
+	Requests int64 `json:"requests"`
+	Failures int64 `json:"failures"` // the periodic requests whose response had an error code
 	// Reauths is the number of times that the client has re-authenticated. Those requests are not counted in Requests.
 	Reauths int64 `json:"reauthentications,omitempty"`
 }

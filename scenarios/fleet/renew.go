@@ -15,13 +15,13 @@ func (p *Population) Renew(g Group) error {
 	if c == nil || c.members == nil || c.App != nil {
 		return nil
 	}
-	next := c.prepared.Group
-	next.Password, next.TLS = g.Password, g.TLS
-	groups, err := prepareGroups(&Plan{Groups: []Group{next}})
+	renewedGroup := c.prepared.Group
+	renewedGroup.Password, renewedGroup.TLS = g.Password, g.TLS
+	groups, err := prepareGroups(&Plan{Groups: []Group{renewedGroup}})
 	if err != nil {
 		return err
 	}
-	groups[0].config.ClientSessionCache = p.fleet.sessions.cache(&next)
+	groups[0].config.ClientSessionCache = p.fleet.sessions.cacheFor(&renewedGroup)
 	c.prepared.renewed.Store(groups[0])
 	return nil
 }

@@ -28,7 +28,7 @@ type responseSummary struct {
 	records    int
 	noResponse bool // the request was a Produce with acks=0
 	hasMore    bool // the partition has more records than the response contained
-	lookup     bool // the request only prepared a Produce or Fetch
+	lookup     bool // the request only prepared a Produce, a Fetch or a commit
 	// leader is the partition's leader, if the request looked it up. singleBroker is set if the cluster has only one
 	// broker.
 	leader       *kmsg.MetadataResponseBroker
@@ -115,17 +115,18 @@ func (c *client) handleResponse(resp kmsg.Response) responseSummary {
 	if c.group.expectsNoResponse(resp.Key()) {
 		return responseSummary{noResponse: true}
 	}
-	var r responseSummary
+	var summary responseSummary
 	if metadata, ok := resp.(*kmsg.MetadataResponse); ok {
-		r = c.locateLeader(metadata)
+		summary = c.locateLeader(metadata)
 	} else {
-		r = c.cursor.handleResponse(resp)
+		summary = c.cursor.handleResponse(resp)
 	}
-	r.throttle = throttleTime(resp)
-	if c.onClose != nil && isRetriable(r.code) { // only a population's clients look up the leader
+	summary.throttle = throttleTime(resp)
+	// Only a population's clients, which are the ones with onClose, look up the leader again after a retriable error.
+	if c.onClose != nil && isRetriable(summary.code) {
 		c.cursor.leaderKnown = false
 	}
-	return r
+	return summary
 }
 
 func throttleTime(resp kmsg.Response) time.Duration {
@@ -138,16 +139,17 @@ func throttleTime(resp kmsg.Response) time.Duration {
 
 func isRetriable(code int16) bool { return kerr.IsRetriable(kerr.ErrorForCode(code)) }
 
-// locateLeader summarizes a Metadata response. For a producer or consumer it also chooses the partition by the client's
-// index, so that a group is spread evenly, and finds that partition's leader.
+// locateLeader summarizes a Metadata response. For a producer or consumer it also sets the cursor's partition by the
+// client's index, so that a group is spread evenly, and finds that partition's leader. If there is none, the summary's
+// code is LEADER_NOT_AVAILABLE.
 func (c *client) locateLeader(resp *kmsg.MetadataResponse) responseSummary {
-	r := responseSummary{lookup: c.group.behaviour().followsLeader(), singleBroker: len(resp.Brokers) == 1}
+	summary := responseSummary{lookup: c.group.behaviour().followsLeader(), singleBroker: len(resp.Brokers) == 1}
 	var partitions []kmsg.MetadataResponseTopicPartition
 	if len(resp.Topics) > 0 {
-		r.code, partitions = resp.Topics[0].ErrorCode, resp.Topics[0].Partitions
+		summary.code, partitions = resp.Topics[0].ErrorCode, resp.Topics[0].Partitions
 	}
-	if !r.lookup || r.code != 0 {
-		return r
+	if !summary.lookup || summary.code != 0 {
+		return summary
 	}
 	c.cursor.partition = int32(c.index % max(len(partitions), 1))
 	leaderIndex := slices.IndexFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool {
@@ -156,11 +158,11 @@ func (c *client) locateLeader(resp *kmsg.MetadataResponse) responseSummary {
 		})
 	})
 	if c.cursor.leaderKnown = leaderIndex >= 0; leaderIndex < 0 {
-		r.code = kerr.LeaderNotAvailable.Code
+		summary.code = kerr.LeaderNotAvailable.Code
 	} else {
-		r.leader = &resp.Brokers[leaderIndex]
+		summary.leader = &resp.Brokers[leaderIndex]
 	}
-	return r
+	return summary
 }
 
 // handleResponse summarizes the result of the cursor's partition in a Produce, ListOffsets or Fetch response, and
@@ -207,17 +209,18 @@ func (c *cursor) produceResult(resp *kmsg.ProduceResponse) responseSummary {
 	return responseSummary{code: kerr.UnknownServerError.Code}
 }
 
-// advance moves the cursor past the complete batches of a fetched partition, and counts their records.
+// advance moves the cursor past the complete batches of a fetched partition, and returns a summary with their number of
+// records. After OFFSET_OUT_OF_RANGE it marks the cursor's offset as unknown.
 func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) responseSummary {
-	r := responseSummary{code: p.ErrorCode}
+	summary := responseSummary{code: p.ErrorCode}
 	c.needsOffset = p.ErrorCode == kerr.OffsetOutOfRange.Code
 	const batchPrefixSize = 12 // the base offset and the length field, which a batch's length does not include
 	var batch kmsg.RecordBatch
-	for rest := p.RecordBatches; batch.ReadFrom(rest) == nil &&
-		batch.Length > 0; rest = rest[min(batchPrefixSize+int(batch.Length), len(rest)):] {
+	for unread := p.RecordBatches; batch.ReadFrom(unread) == nil &&
+		batch.Length > 0; unread = unread[min(batchPrefixSize+int(batch.Length), len(unread)):] {
 		c.offset = batch.FirstOffset + int64(batch.LastOffsetDelta) + 1
-		r.records += int(batch.NumRecords)
+		summary.records += int(batch.NumRecords)
 	}
-	r.hasMore = r.records > 0 && c.offset < p.HighWatermark
-	return r
+	summary.hasMore = summary.records > 0 && c.offset < p.HighWatermark
+	return summary
 }

@@ -22,8 +22,8 @@ const maxResponseSize = 64 << 20
 // SpeaksTLSText is the [Record.Error] of a plaintext client that got a TLS alert as its response.
 const SpeaksTLSText = "this port speaks TLS, and the client sent plaintext"
 
-// roundTrip sends req in the version that is set in it, and reads the response. The caller owns the client and has set
-// a deadline.
+// roundTrip sends req in the version that is set in it, and reads the response. For a Produce with acks=0 it reads
+// nothing, and returns an empty response. The caller owns the client and has set a deadline.
 func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	c.correlationID++
 	if _, err := c.stream().Write(c.group.formatter.AppendRequest(nil, req, c.correlationID)); err != nil {
@@ -60,27 +60,28 @@ func (c *client) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// readFrame reads one length-prefixed response. It recognizes a TLS alert in place of the length.
+// readFrame reads one length-prefixed response. It returns a badResponseError if the length exceeds maxResponseSize, or
+// is really the start of a TLS alert.
 func readFrame(r io.Reader) ([]byte, error) {
 	var head [4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return nil, err
 	}
-	n := binary.BigEndian.Uint32(head[:])
+	frameSize := binary.BigEndian.Uint32(head[:])
 	if tlsparams.IsAlert(head[:]) {
 		return nil, &badResponseError{SpeaksTLSText}
 	}
-	if n > maxResponseSize {
-		return nil, &badResponseError{fmt.Sprintf("a response that claims %d bytes", n)}
+	if frameSize > maxResponseSize {
+		return nil, &badResponseError{fmt.Sprintf("a response that claims %d bytes", frameSize)}
 	}
 	// Grow the buffer only as bytes arrive, so that a false length cannot cause a large allocation.
 	const initialSize = 64 << 10
-	frame := make([]byte, 0, min(n, initialSize))
-	for uint32(len(frame)) < n {
-		have := len(frame)
-		more := min(int(n)-have, max(initialSize, have))
-		frame = slices.Grow(frame, more)[:have+more]
-		if _, err := io.ReadFull(r, frame[have:]); err != nil {
+	frame := make([]byte, 0, min(frameSize, initialSize))
+	for uint32(len(frame)) < frameSize {
+		bytesRead := len(frame)
+		chunkSize := min(int(frameSize)-bytesRead, max(initialSize, bytesRead))
+		frame = slices.Grow(frame, chunkSize)[:bytesRead+chunkSize]
+		if _, err := io.ReadFull(r, frame[bytesRead:]); err != nil {
 			return nil, err
 		}
 	}
@@ -89,22 +90,22 @@ func readFrame(r io.Reader) ([]byte, error) {
 
 // skipTags returns b without the response header's tagged fields at its start.
 func skipTags(b []byte) ([]byte, error) {
-	bad := &badResponseError{"the response header has truncated tagged fields"}
+	errTruncated := &badResponseError{"the response header has truncated tagged fields"}
 	count, n := binary.Uvarint(b)
 	if n <= 0 {
-		return nil, bad
+		return nil, errTruncated
 	}
 	b = b[n:]
 	for range count {
 		_, n := binary.Uvarint(b)
 		if n <= 0 {
-			return nil, bad
+			return nil, errTruncated
 		}
-		size, m := binary.Uvarint(b[n:])
-		if m <= 0 || size > uint64(len(b)-n-m) {
-			return nil, bad
+		size, sizeLen := binary.Uvarint(b[n:])
+		if sizeLen <= 0 || size > uint64(len(b)-n-sizeLen) {
+			return nil, errTruncated
 		}
-		b = b[n+m+int(size):]
+		b = b[n+sizeLen+int(size):]
 	}
 	return b, nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// skipTags never reads beyond its input, and returns a part of that input.
+// The fuzz test checks that skipTags does not read beyond its input, and that it returns a suffix of the input.
 func FuzzSkipTagsStaysInsideTheFrame(f *testing.F) {
 	f.Add([]byte{0, 1, 2})
 	f.Add([]byte{1, 0, 2, 9, 9, 7})

@@ -12,7 +12,7 @@ import (
 
 // Origin is one of the networks that the clients of a [Cohort] come from.
 type Origin struct {
-	// Source creates the sockets. From describes it to a worker process.
+	// Source creates the sockets. The From field describes that source to a worker process.
 	Source Source      `json:"-"`
 	From   *SourceSpec `json:"from,omitempty"`
 	// Addresses, if there are any, are used in turn instead of those of Source.
@@ -35,8 +35,8 @@ type Connection struct {
 	Target Target         `json:"target"`
 }
 
-// assignment selects the clients of a cohort that one process runs: those with the numbers First, First+Of, First+2*Of
-// and so on. The zero value selects all.
+// assignment selects the clients of a cohort that one process runs. First is the number of its first client, and Of is
+// the number of processes, so it runs the clients First, First+Of, First+2*Of and so on. The zero value selects all.
 type assignment struct{ First, Of int }
 
 // count returns how many of the client numbers below n belong to the assignment.
@@ -65,37 +65,39 @@ type route struct {
 
 // groupFor returns a copy of the route's group with the address and the TLS server name of target.
 func (r *route) groupFor(target Target) *preparedGroup {
-	known, ok := r.groups.Load(target)
+	cached, ok := r.groups.Load(target)
 	if !ok {
 		g := *r.group
 		g.Target, g.config = target.Address, g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name,
 			target.Address.Addr().String()))
-		known, _ = r.groups.LoadOrStore(target, &g)
+		cached, _ = r.groups.LoadOrStore(target, &g)
 	}
-	return known.(*preparedGroup) //nolint:forcetypeassert // nothing else is stored
+	return cached.(*preparedGroup) //nolint:forcetypeassert // the map holds only *preparedGroup values
 }
 
-// routes returns one route for each origin. Origins get consecutive clients, which take the targets in turn, so that
-// every origin reaches every target.
+// routes returns one route for each origin, or a single route if the cohort has no origins. Each origin gets a
+// consecutive range of clients, which take the origin's targets in turn.
 func (c *cohortState) routes() []route {
 	if len(c.Origins) == 0 {
 		return []route{{group: c.prepared, targets: c.Targets}}
 	}
-	all := make([]route, len(c.Origins))
+	routes := make([]route, len(c.Origins))
 	for i := range c.Origins {
-		o, g := &c.Origins[i], *c.prepared
-		// The lowest client number that Population.start assigns to this route.
-		first := (i*c.Count + len(all) - 1) / len(all)
-		g.source, g.FirstAddress = o.Source, o.FirstAddress-first
-		if len(o.Addresses) > 0 {
-			g.source = listedSource{o.Source, o.Addresses}
+		origin, group := &c.Origins[i], *c.prepared
+		// first is the lowest client number that Population.start assigns to this route. It is subtracted below, so
+		// that this client gets the origin's first address.
+		first := (i*c.Count + len(routes) - 1) / len(routes)
+		group.source, group.FirstAddress = origin.Source, origin.FirstAddress-first
+		if len(origin.Addresses) > 0 {
+			group.source = listedSource{origin.Source, origin.Addresses}
 		}
-		all[i].group, all[i].targets = &g, o.Targets
+		routes[i].group, routes[i].targets = &group, origin.Targets
 	}
-	return all
+	return routes
 }
 
-// firstTarget returns the address of the cohort's first target, which is invalid if it has none.
+// firstTarget returns the address of the cohort's first target. If the cohort has no targets, it returns the Target of
+// its group.
 func (c *Cohort) firstTarget() netip.AddrPort {
 	targets := c.Targets
 	if len(c.Origins) > 0 {
@@ -111,15 +113,16 @@ func (c *Cohort) firstTarget() netip.AddrPort {
 // leader.
 func (c *Cohort) followsLeaders() bool { return c.Resolve != nil || len(c.Hosts) > 0 }
 
-// resolve returns the target for a broker's advertised host and port, in the address family of current. If it finds no
-// address, the target has only a name.
+// resolve returns the target for a broker's advertised host and port. It uses [Cohort.Resolve] if that is set.
+// Otherwise it looks in Hosts, and then accepts an IP address as it is; in both cases the address must be of the same
+// family as the current parameter. If it finds no address, the target has only a name.
 func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
-	unknown := Target{Name: net.JoinHostPort(host, strconv.Itoa(int(port)))}
+	unresolved := Target{Name: net.JoinHostPort(host, strconv.Itoa(int(port)))}
 	if c.Resolve != nil {
 		if target, ok := c.Resolve(host, port); ok {
 			return target
 		}
-		return unknown
+		return unresolved
 	}
 	literal, _ := netip.ParseAddr(host) // invalid if host is a name
 	for _, h := range c.Hosts {
@@ -132,7 +135,7 @@ func (c *Cohort) resolve(host string, port uint16, current netip.Addr) Target {
 	if literal.IsValid() && literal.Is6() == current.Is6() && literal.Zone() == "" {
 		return Target{Address: netip.AddrPortFrom(literal, port)}
 	}
-	return unknown
+	return unresolved
 }
 
 // launch arranges for the cohort's members to start when they are due, within the limit of [Cohort.Parallel]. The
@@ -145,9 +148,10 @@ func (p *Population) launch(c *cohortState) {
 		}
 		return
 	}
-	const never = 100 * 365 * 24 * time.Hour
+	const farFuture = 100 * 365 * 24 * time.Hour
 	for _, m := range members {
-		m.waitingSince = m.waitingSince.Add(never) // a member does not count as waiting until it has a slot
+		// a member counts as not due, rather than as waiting, until it has a slot
+		m.waitingSince = m.waitingSince.Add(farFuture)
 	}
 	slots := make(chan struct{}, max(c.assignment.count(c.Parallel), 1))
 	p.fleet.goroutines.Go(func() {
@@ -169,8 +173,7 @@ func (p *Population) launch(c *cohortState) {
 	})
 }
 
-// releaseSlot frees the member's slot under [Cohort.Parallel], so that the next client can start. Only the first call
-// has an effect.
+// releaseSlot frees the member's slot under [Cohort.Parallel], if it holds one, so that the next client can start.
 func (m *member) releaseSlot() {
 	if m.slots != nil {
 		<-m.slots
@@ -183,16 +186,16 @@ func (m *member) releaseSlot() {
 func (p *Population) Connections() ([]Connection, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var all []Connection
+	var connections []Connection
 	for _, c := range p.cohorts {
 		for m := range c.connections() {
 			if m.client == nil {
 				continue
 			}
 			if r := m.client.record(); r.Connect > 0 && r.Ended.IsZero() {
-				all = append(all, Connection{r.Local, m.target})
+				connections = append(connections, Connection{r.Local, m.target})
 			}
 		}
 	}
-	return all, p.err
+	return connections, p.err
 }

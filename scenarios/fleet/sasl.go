@@ -119,7 +119,8 @@ func (c *client) authenticateOAuthBearer() error {
 	challenge, err := c.sendSASLToken([]byte("n,,\x01auth=Bearer " + encode([]byte(`{"alg":"none"}`)) + "." +
 		encode(claims) + ".\x01\x01"))
 	if len(challenge) > 0 {
-		_, err = c.sendSASLToken([]byte{1}) // the broker returns the error after this acknowledgement
+		// Acknowledge the challenge, as RFC 7628 requires. The broker then responds with the error.
+		_, err = c.sendSASLToken([]byte{1})
 	}
 	return err
 }

@@ -98,7 +98,7 @@ func checkPorts(plan *Plan) error {
 		addr   netip.Addr
 		target netip.AddrPort
 	}
-	need := map[pair]int{}
+	portsNeeded := map[pair]int{}
 	for i := range plan.Groups {
 		g := &plan.Groups[i]
 		first, last, err := portRange(g.Source)
@@ -110,10 +110,10 @@ func checkPorts(plan *Plan) error {
 			if g.Source != nil {
 				p.addr = g.Source.Addr(g.FirstAddress + k)
 			}
-			need[p]++
-			if have := last - first + 1; need[p] > have {
+			portsNeeded[p]++
+			if portsAvailable := last - first + 1; portsNeeded[p] > portsAvailable {
 				return &ShortageError{
-					What: fmt.Sprintf("ports from %v to %v", p.addr, p.target), Need: int64(g.Count), Have: int64(have),
+					What: fmt.Sprintf("ports from %v to %v", p.addr, p.target), Need: int64(g.Count), Have: int64(portsAvailable),
 					Hint: "use more source addresses or widen net.ipv4.ip_local_port_range",
 				}
 			}
@@ -122,8 +122,8 @@ func checkPorts(plan *Plan) error {
 	return nil
 }
 
-// portRange returns the ephemeral port range of a source, or that of the calling thread if the source is not a
-// [PortRanger].
+// portRange returns the ephemeral port range of a source. For a source that is not a [PortRanger], it returns the range
+// of the calling thread's network namespace.
 func portRange(s Source) (first, last int, err error) {
 	if r, ok := s.(PortRanger); ok {
 		return r.PortRange()

@@ -37,7 +37,7 @@ func (wouldBlockError) Error() string   { return "the operation would block" }
 func (wouldBlockError) Timeout() bool   { return true }
 func (wouldBlockError) Temporary() bool { return true }
 
-// wake makes the current or the next call of wait return, so that the owner checks the socket again.
+// wake makes the current or the next call of [sock.wait] return, so that the owner checks the socket again.
 func (s *sock) wake() {
 	select {
 	case s.ready <- struct{}{}:
@@ -45,7 +45,8 @@ func (s *sock) wake() {
 	}
 }
 
-// interrupt makes the current and all later calls of wait fail with errAbandoned.
+// interrupt makes the current and later calls of [sock.wait] fail with errAbandoned, until the interrupted flag is
+// cleared.
 func (s *sock) interrupt() {
 	s.interrupted.Store(true)
 	s.wake()
@@ -120,8 +121,8 @@ func (s *sock) Write(b []byte) (int, error) {
 	return written, nil
 }
 
-// connect binds to source, if that is valid, connects to target and waits for the TCP handshake. It calls register once
-// the handshake has started, to add the socket to the epoll loop.
+// connect binds to the source address, if that is valid, connects to the target and waits for the TCP handshake. Once
+// the handshake has started, it calls the register function, which adds the socket to the epoll loop.
 func (s *sock) connect(source netip.Addr, target netip.AddrPort, register func() error) error {
 	if err := nonblock.Enable(s.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY); err != nil {
 		return os.NewSyscallError("setsockopt TCP_NODELAY", err)

@@ -78,12 +78,12 @@ func Nth(prefix netip.Prefix, i int) netip.Addr {
 	}
 	base := prefix.Masked().Addr()
 	n, first := clientAddresses(prefix)
-	off := first + i%n
-	b := base.AsSlice()
-	for k := len(b) - 1; off > 0; k-- {
-		sum := int(b[k]) + off
-		b[k], off = byte(sum), sum>>8
+	carry := first + i%n
+	addrBytes := base.AsSlice()
+	for k := len(addrBytes) - 1; carry > 0; k-- {
+		sum := int(addrBytes[k]) + carry
+		addrBytes[k], carry = byte(sum), sum>>8
 	}
-	addr, _ := netip.AddrFromSlice(b)
+	addr, _ := netip.AddrFromSlice(addrBytes)
 	return addr
 }

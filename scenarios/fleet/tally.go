@@ -10,8 +10,8 @@ import (
 // Counter names a kind of event that the clients of a [Population] count.
 type Counter string
 
-// The counters. Every connection that the client did not close on purpose counts as exactly one of refused, dropped and
-// failed.
+// The counters. A connection that ends counts as one of refused, dropped and failed, unless the client closed it on
+// purpose or it failed for a local reason, such as a lack of file descriptors.
 const (
 	CountAttempts Counter = "attempts" // connection attempts started
 	CountRefused  Counter = "refused"  // connections that ended before their first response
@@ -26,7 +26,7 @@ const (
 	CountThrottled Counter = "throttled" // responses with a throttle time
 	CountRecords   Counter = "records"   // records acknowledged or fetched
 
-	CountRebalances Counter = "rebalances" // the assignments that consumers of a real library have received
+	CountRebalances Counter = "rebalances" // partition assignments received by consumers that run a real library
 )
 
 // AdmissionLatency runs from when a client of a [Population] was due to connect, or lost its connection, until it is
@@ -57,11 +57,12 @@ type Tally struct {
 	Open int
 	// Opening is the number of connection attempts in progress: they have neither completed their setup nor failed.
 	Opening int
-	// Working is the number of applications whose latest request to each leader since [Population.ForgetWork]
-	// succeeded, with none overdue. Undecided is the number that have neither a result since then nor anything overdue,
-	// plus those that are not due yet.
+	// Working is the number of applications that work: their latest request to each leader since
+	// [Population.ForgetWork] succeeded, and no request is overdue. Undecided is the number of applications that have
+	// had no result since then and have nothing overdue, plus those that are not due to start yet.
 	Working, Undecided int
-	// Health explains Working, and the errors and delays of applications. Its fields may change in any release.
+	// Health holds the details behind Working, and behind the errors and delays of applications. Its fields may change
+	// in any release.
 	Health health.Details
 	// Pending holds how long each operation that is still in progress has taken so far.
 	Pending map[Latency][]time.Duration
@@ -92,7 +93,7 @@ func (t *Tally) Extend(later *Tally) {
 	t.addEvents(later)
 }
 
-// Add adds another group's tally of the same period.
+// Add adds the events and the state of another tally of the same period to t, such as that of another group or worker.
 func (t *Tally) Add(other *Tally) {
 	t.Started = t.Started || other.Started
 	t.Requests = t.Requests || other.Requests
@@ -114,20 +115,20 @@ func (t *Tally) Add(other *Tally) {
 
 // AddHealth adds the health report of a group's applications to t. It is meant for brokerlab's own runner.
 func (t *Tally) AddHealth(r *health.Report) {
-	other := NewTally()
-	other.Working = r.Working
-	other.Undecided = r.Undecided
-	other.Health = r.Details
-	other.LastError = r.LastError
-	other.Finished[DelayLatency] = r.Delays
-	other.Pending[DelayLatency] = r.Waiting
-	other.GivenUp[DelayLatency] = r.GivenUp
-	other.Counts = map[Counter]int{
+	healthTally := NewTally()
+	healthTally.Working = r.Working
+	healthTally.Undecided = r.Undecided
+	healthTally.Health = r.Details
+	healthTally.LastError = r.LastError
+	healthTally.Finished[DelayLatency] = r.Delays
+	healthTally.Pending[DelayLatency] = r.Waiting
+	healthTally.GivenUp[DelayLatency] = r.GivenUp
+	healthTally.Counts = map[Counter]int{
 		CountResponses: r.Responses, CountErrors: r.Errors, CountDenied: r.Denied, CountRecords: r.Records,
 		CountRebalances: r.Rebalances,
 	}
-	maps.DeleteFunc(other.Counts, func(_ Counter, n int) bool { return n == 0 })
-	t.Add(other)
+	maps.DeleteFunc(healthTally.Counts, func(_ Counter, n int) bool { return n == 0 })
+	t.Add(healthTally)
 }
 
 func (t *Tally) addEvents(other *Tally) {

@@ -11,15 +11,15 @@ import (
 	. "github.com/onsi/gomega"
 )
 
-// bufferingConn writes to hold instead of the connection while hold is set.
+// bufferingConn is a connection whose writes go to the buffer field instead of the network while that field is not nil.
 type bufferingConn struct {
 	net.Conn
-	hold *bytes.Buffer
+	buffer *bytes.Buffer
 }
 
 func (c *bufferingConn) Write(b []byte) (int, error) {
-	if c.hold != nil {
-		return c.hold.Write(b)
+	if c.buffer != nil {
+		return c.buffer.Write(b)
 	}
 	return c.Conn.Write(b)
 }
@@ -55,14 +55,14 @@ func TestAnIdleTLSClientKeepsABufferOnlyForAnUnfinishedRecord(t *testing.T) {
 			}
 			g.Eventually(buffered, time.Minute).Should(BeZero())
 
-			wire.hold = &bytes.Buffer{}
+			wire.buffer = &bytes.Buffer{}
 			g.Expect(broker.Write(make([]byte, 1000))).To(Equal(1000))
-			g.Expect(conn.Write(wire.hold.Next(600))).To(Equal(600))
+			g.Expect(conn.Write(wire.buffer.Next(600))).To(Equal(600))
 			g.Eventually(buffered, time.Minute).Should(BeNumerically(">=", 600))
-			g.Expect(wire.hold.WriteTo(conn)).To(BeNumerically(">", 400))
+			g.Expect(wire.buffer.WriteTo(conn)).To(BeNumerically(">", 400))
 			g.Eventually(buffered, time.Minute).Should(BeZero())
 
-			wire.hold = nil
+			wire.buffer = nil
 			g.Expect(broker.CloseWrite()).To(Succeed()) // close_notify without a FIN
 			g.Eventually(c.record, time.Minute).Should(HaveField("Outcome", ClosedByBroker))
 		})

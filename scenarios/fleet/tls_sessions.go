@@ -33,18 +33,19 @@ type Handshakes struct {
 	Resumed int `json:"resumed"` // how many of them resumed a session
 }
 
-// AddHandshakes merges more into all, which has one entry for each set of parameters, and returns the result.
-func AddHandshakes(all []Handshakes, more ...Handshakes) []Handshakes {
-	for _, h := range more {
-		i := slices.IndexFunc(all, func(known Handshakes) bool { return known.Negotiated == h.Negotiated })
+// AddHandshakes adds further handshake counts to totals, which has one entry for each set of parameters. It changes
+// totals in place and returns the possibly extended slice.
+func AddHandshakes(totals []Handshakes, additional ...Handshakes) []Handshakes {
+	for _, h := range additional {
+		i := slices.IndexFunc(totals, func(known Handshakes) bool { return known.Negotiated == h.Negotiated })
 		if i < 0 {
-			all = append(all, h)
+			totals = append(totals, h)
 			continue
 		}
-		all[i].Count += h.Count
-		all[i].Resumed += h.Resumed
+		totals[i].Count += h.Count
+		totals[i].Resumed += h.Resumed
 	}
-	return all
+	return totals
 }
 
 // tlsSessions holds a fleet's TLS sessions for resumption, and counts its handshakes. It is safe for concurrent use.
@@ -62,8 +63,9 @@ type sessionKey struct {
 	ca          string
 }
 
-// cache returns the session cache of g's clients, or nil if they do not resume sessions.
-func (s *tlsSessions) cache(g *Group) tls.ClientSessionCache {
+// cacheFor returns the session cache of g's clients, and creates it on first use. It returns nil if they do not resume
+// sessions.
+func (s *tlsSessions) cacheFor(g *Group) tls.ClientSessionCache {
 	if !g.TLS.Resume {
 		return nil
 	}
@@ -104,9 +106,9 @@ func (f *Fleet) TakeHandshakes() []Handshakes {
 // Handshakes returns the TLS handshakes that all workers have completed since the last call.
 func (w *Workers) Handshakes() ([]Handshakes, error) {
 	responses, err := w.broadcast(func(int) command { return command{Op: "handshakes"} })
-	var all []Handshakes
+	var totals []Handshakes
 	for i := range responses {
-		all = AddHandshakes(all, responses[i].Handshakes...)
+		totals = AddHandshakes(totals, responses[i].Handshakes...)
 	}
-	return all, err
+	return totals, err
 }

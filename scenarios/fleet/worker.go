@@ -22,7 +22,8 @@ import (
 // command is a message from [Workers] to a worker process. Op selects the operation, and the other fields are its
 // arguments.
 type command struct {
-	// open, stop, churn, stats, records, failures, close, latencies, handshakes, call, population, activity, status
+	// Op is one of "open", "stop", "churn", "stats", "records", "failures", "close", "latencies", "handshakes", "call",
+	// "population", "activity" and "status".
 	Op   string `json:"op"`
 	Plan *Plan  `json:"plan,omitempty"`
 	How  How    `json:"how,omitempty"`
@@ -31,9 +32,9 @@ type command struct {
 	Lasting time.Duration `json:"lasting,omitempty"`
 	// Count limits the number of clients that are closed, or of failures that are returned. 0 means all.
 	Count int `json:"count,omitempty"`
-	// Call is the request to send.
+	// Call is the Kafka request that a "call" command sends.
 	Call *groupRequest `json:"call,omitempty"`
-	// Population is the method to call.
+	// Population is the method call of a "population" command.
 	Population *populationCall `json:"population,omitempty"`
 	// NewRound is the argument of [Workers.Activity].
 	NewRound bool `json:"newRound,omitempty"`
@@ -56,7 +57,8 @@ type workerResponse struct {
 
 	Activity *Activity `json:"activity,omitempty"`
 	Status   *Status   `json:"status,omitempty"`
-	// Set in every final response, starting with the first "status" command.
+	// Elapsed holds when the worker began and finished the command. It is set in every final response from the first
+	// "status" command on.
 	Elapsed *commandTimes `json:"elapsed,omitempty"`
 
 	Tallies     map[string]*Tally `json:"tallies,omitempty"`
@@ -66,13 +68,14 @@ type workerResponse struct {
 // progressInterval is how often a worker reports its progress while it opens clients.
 const progressInterval = 200 * time.Millisecond
 
-// Serve is the main loop of a worker process. It executes the commands that it reads from in, and writes the responses
-// to out, until the input ends. resolve creates a source from its description.
+// Serve is the main loop of a worker process. It executes the commands that it reads from the reader, and writes the
+// responses to the writer. When the input ends, it closes its clients and returns. The resolve function creates a
+// source from its description.
 func Serve(ctx context.Context, in io.Reader, out io.Writer, resolve func(SourceSpec) (Source, error)) error {
 	s := &workerServer{resolve: resolve, encoder: json.NewEncoder(out)}
 	defer func() {
 		if s.fleet != nil {
-			_ = s.fleet.Close() // no command is left to report an error to
+			_ = s.fleet.Close() // the input has ended, so there is no response that could carry the error
 		}
 	}()
 	ctx, cancel := context.WithCancel(ctx)
@@ -123,8 +126,8 @@ type receivedCommand struct {
 // while a command runs, so that "stop" can cancel that command.
 func readCommands(ctx context.Context, decoder *json.Decoder, commands chan<- receivedCommand) {
 	defer close(commands)
-	stop := func() {}
-	defer func() { stop() }() //nolint:gocritic // calls the latest value of stop, not the initial one
+	cancelCommand := func() {}
+	defer func() { cancelCommand() }() //nolint:gocritic // the closure calls the latest value of cancelCommand, not the initial one
 	for {
 		var cmd receivedCommand
 		cmd.err = decoder.Decode(&cmd.command)
@@ -132,12 +135,12 @@ func readCommands(ctx context.Context, decoder *json.Decoder, commands chan<- re
 			return
 		}
 		if cmd.Op == "stop" {
-			stop()
+			cancelCommand()
 			continue
 		}
-		stop() // releases the context of the previous command, which has finished
+		cancelCommand() // releases the context of the previous command, which has finished
 		cmdCtx, cancel := context.WithCancel(ctx)
-		cmd.ctx, stop = cmdCtx, cancel
+		cmd.ctx, cancelCommand = cmdCtx, cancel
 		select {
 		case commands <- cmd:
 		case <-ctx.Done():
@@ -152,7 +155,7 @@ func readCommands(ctx context.Context, decoder *json.Decoder, commands chan<- re
 // execute runs one command and fills in its response.
 func (s *workerServer) execute(cmd *receivedCommand, resp *workerResponse) (err error) {
 	if cmd.Op == opStatus {
-		resp.Status, err = s.watchdog.status()
+		resp.Status, err = s.watchdog.takeStatus()
 		return err
 	}
 	if cmd.Op == "open" {
@@ -193,7 +196,8 @@ func (s *workerServer) execute(cmd *receivedCommand, resp *workerResponse) (err 
 	return err
 }
 
-// open opens the plan's clients, and sends progress reports meanwhile. Being stopped is not an error.
+// open opens the plan's clients, and sends progress reports meanwhile. It creates the fleet if there is none. If a
+// "stop" command cancels ctx, open returns no error.
 func (s *workerServer) open(ctx context.Context, plan *Plan, resp *workerResponse) error {
 	if plan == nil {
 		return errors.New("no plan to open")
@@ -257,15 +261,16 @@ func matchFirst(n int) func(Record) bool {
 }
 
 // Workers controls a fleet that is spread over several worker processes. It is not safe for concurrent use. If a worker
-// exits unexpectedly, every later command returns a [*LostError], together with the results of the other workers.
+// exits unexpectedly, later commands to all workers return a [*LostError], together with the results of the other
+// workers.
 type Workers struct {
 	workers []*worker
 }
 
 // Pipe is the connection to a worker process that runs [Serve].
 type Pipe struct {
-	Name string                      // the worker's name in errors
-	In   io.WriteCloser              // carries commands to the worker, which exits when it is closed
+	Name string                      // the name by which error messages refer to the worker
+	In   io.WriteCloser              // carries commands to the worker; closing it makes the worker exit
 	Out  io.Reader                   // carries the worker's responses
 	Wait func(context.Context) error // waits until the worker has exited
 	PID  int                         // the process ID if the worker runs on this machine, or else 0
@@ -317,8 +322,8 @@ func (w *worker) send(cmd *command) error {
 	return w.encoder.Encode(cmd)
 }
 
-// roundTrip sends a command and reads its final response into resp. It calls onProgress for each progress report. An
-// I/O error marks the worker as lost.
+// roundTrip sends a command and reads its final response into resp. It calls onProgress for each progress report, and
+// converts the times in the response to this process's clock. An I/O error marks the worker as lost.
 func (w *worker) roundTrip(cmd *command, resp *workerResponse, onProgress func(Progress)) error {
 	if w.lost != nil {
 		return w.lost
@@ -397,15 +402,16 @@ func startWorker(cmd *exec.Cmd) (Pipe, error) {
 }
 
 // Add opens plans[i] in worker i, in addition to the clients that it has, and returns when all are up, have failed or
-// were stopped. If watch is not nil, it is called a few times a second with the total progress. When it returns false
-// or ctx is done, all workers stop opening, and the clients that are not up yet are abandoned.
+// were stopped. If the watch function is not nil, it is called a few times a second with the total progress. When it
+// returns false or ctx is done, all workers stop opening, and the clients that are not up yet are abandoned.
 func (w *Workers) Add(ctx context.Context, plans []Plan, watch func(Progress) bool) error {
 	if len(plans) != len(w.workers) {
 		return fmt.Errorf("%d plans for %d fleet workers", len(plans), len(w.workers))
 	}
 	state := &addOperation{workers: w.workers, watch: watch, progress: make([]Progress, len(plans))}
 	for i, worker := range w.workers {
-		state.progress[i] = worker.progress // otherwise the total would drop until every worker has reported
+		// Start from the last known progress. Otherwise the total would drop until every worker has reported.
+		state.progress[i] = worker.progress
 	}
 	defer context.AfterFunc(ctx, state.stop)()
 	_, err := w.broadcastWithProgress(func(i int) command {
@@ -451,17 +457,18 @@ func (a *addOperation) stopLocked() {
 	}
 	a.stopped = true
 	for _, worker := range a.workers {
-		_ = worker.send(&command{Op: "stop"}) // the send fails only if the worker is gone
+		// the error is ignored: the send fails only if the worker is lost, which roundTrip reports
+		_ = worker.send(&command{Op: "stop"})
 	}
 }
 
 // PIDs returns the process IDs of the workers.
 func (w *Workers) PIDs() []int {
-	var all []int
+	var pids []int
 	for _, worker := range w.workers {
-		all = append(all, worker.PID)
+		pids = append(pids, worker.PID)
 	}
-	return all
+	return pids
 }
 
 // broadcast sends build(i) to each worker i concurrently, and returns their responses in the same order.
@@ -523,42 +530,43 @@ func (w *Workers) CloseSome(n int, closeMode How) (int, error) {
 	return closed, err
 }
 
-// Latencies returns the workers' merged histograms of the time since the last call.
+// Latencies returns the latencies that the workers have measured since the last call, merged into one histogram for
+// each kind.
 func (w *Workers) Latencies() (map[Latency]*hdrhistogram.Histogram, error) {
 	responses, err := w.broadcast(func(int) command { return command{Op: "latencies"} })
-	all := map[Latency]*hdrhistogram.Histogram{}
+	merged := map[Latency]*hdrhistogram.Histogram{}
 	for i := range responses {
 		for name, s := range responses[i].Latencies {
-			if all[name] == nil {
-				all[name] = NewHistogram()
+			if merged[name] == nil {
+				merged[name] = NewHistogram()
 			}
-			all[name].Merge(hdrhistogram.Import(s))
+			merged[name].Merge(hdrhistogram.Import(s))
 		}
 	}
-	return all, err
+	return merged, err
 }
 
 // Stats returns the statistics of each worker, in the order of their pipes. A lost worker's entry is zero.
 func (w *Workers) Stats() ([]Stats, error) {
 	responses, err := w.broadcast(func(int) command { return command{Op: "stats"} })
-	all := make([]Stats, len(responses))
+	stats := make([]Stats, len(responses))
 	for i := range responses {
 		if s := responses[i].Stats; s != nil {
-			all[i] = *s
+			stats[i] = *s
 		}
 	}
-	return all, err
+	return stats, err
 }
 
 // Lost returns the errors of the lost workers, keyed by the index of their pipe.
 func (w *Workers) Lost() map[int]*LostError {
-	all := map[int]*LostError{}
+	lost := map[int]*LostError{}
 	for i, worker := range w.workers {
 		if worker.lost != nil {
-			all[i] = worker.lost
+			lost[i] = worker.lost
 		}
 	}
-	return all
+	return lost
 }
 
 // closeTimeout limits how long Close waits for the workers to exit.

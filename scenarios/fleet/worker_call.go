@@ -39,7 +39,8 @@ func (m *rawMessage) ReadFrom(src []byte) error {
 }
 
 func (m *rawMessage) ResponseKind() kmsg.Response {
-	// The header of an ApiVersions response has no tagged fields in any version.
+	// The header of an ApiVersions response has no tagged fields in any version, so that response is marked as not
+	// flexible.
 	return &rawMessage{
 		APIKey: m.APIKey, Version: m.Version, Flexible: m.Flexible && m.APIKey != kmsg.ApiVersions.Int16(),
 	}
@@ -63,7 +64,7 @@ func (s *workerServer) call(cmd *receivedCommand) (*rawMessage, error) {
 		raw.Took = time.Since(start)
 		return raw, nil
 	}
-	return nil, nil //nolint:nilnil // another worker may have a connection
+	return nil, nil //nolint:nilnil // no connection is not an error, because another worker may have one
 }
 
 // Call sends req, in the version that is set in it, over a connection of the named group that is up. It returns the

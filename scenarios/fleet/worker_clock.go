@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// A worker's wall clock may differ from that of the controlling process, or jump. After its first "status" command, a
-// worker therefore sends times relative to that command, and the controlling process converts them to its own clock.
+// A worker's wall clock may differ from that of the controlling process, or jump. The first "status" command therefore
+// starts a monotonic clock in the worker. From then on the worker sends times relative to the start of that clock, and
+// the controlling process converts them to its own clock.
 
-// commandTimes holds when a worker began and finished a command, relative to the start of its clock.
+// commandTimes holds when a worker began and finished a command, relative to the start of the worker's clock.
 type commandTimes struct {
 	From time.Duration `json:"from"`
 	To   time.Duration `json:"to"`
@@ -17,7 +18,8 @@ type commandTimes struct {
 // wireEpoch returns the time that represents the start of a worker's clock in the records that it sends.
 func wireEpoch() time.Time { return time.Unix(0, 0) }
 
-// rebase shifts the times of r by the difference between to and from.
+// rebase converts the start and end times of r from one clock to another. The two parameters are the same instant on
+// the old clock and on the new clock.
 func (r *Record) rebase(from, to time.Time) {
 	r.Started = to.Add(r.Started.Sub(from))
 	if !r.Ended.IsZero() {
@@ -40,20 +42,25 @@ type workerClock struct {
 	openedPlans      []openedPlan
 }
 
-// openedPlan holds the times of one plan that a worker has opened. The plan's records are always converted with the
-// epoch that was estimated then, so that their start times stay between from and to.
+// openedPlan holds the times of one plan that a worker has opened. The from and to fields are when the worker began and
+// finished opening it. The plan's records are always converted with the epoch that was estimated at that time, so that
+// their start times stay within that interval.
 type openedPlan struct {
 	epoch    time.Time // the estimated start of the worker's clock
 	from, to time.Time
-	begun    int // the number of clients that the worker had started by then; their IDs are lower
+	// begun is the number of clients that the worker had started by the end of this plan. Their IDs are below that
+	// number.
+	begun int
 }
 
-// narrow tightens the bounds on the start of the worker's clock. The worker began a command after it was sent, and
-// finished it before the response was received. If the new bounds contradict the old ones, they replace them.
-func (c *workerClock) narrow(sent, received time.Time, times *commandTimes) {
+// narrowBounds tightens the bounds on the start of the worker's clock. It uses the fact that the worker began a command
+// after the command was sent, and finished it before the response was received. If the new bounds contradict the old
+// ones, they replace them.
+func (c *workerClock) narrowBounds(sent, received time.Time, times *commandTimes) {
 	earliest := sent.Add(-times.From)
 	latest := received.Add(-times.To)
-	drifted := earliest.After(c.latest) || latest.Before(c.earliest) // also true the first time
+	// also true on the first call, when both bounds are zero
+	drifted := earliest.After(c.latest) || latest.Before(c.earliest)
 	if drifted || earliest.After(c.earliest) {
 		c.earliest = earliest
 	}
@@ -65,13 +72,14 @@ func (c *workerClock) narrow(sent, received time.Time, times *commandTimes) {
 // epoch returns the best estimate of when the worker's clock started.
 func (c *workerClock) epoch() time.Time { return c.earliest.Add(c.latest.Sub(c.earliest) / 2) }
 
-// convert updates the estimate from the response to a command, and converts the response's records to this process's
-// clock.
+// convert updates the estimate of the worker's clock from the response to a command, and converts the response's
+// records to this process's clock. It remembers the times of a command that opened a plan. It does nothing before the
+// first "status" command.
 func (c *workerClock) convert(cmd *command, resp *workerResponse, sent, received time.Time) {
 	if resp.Elapsed == nil {
 		return
 	}
-	c.narrow(sent, received, resp.Elapsed)
+	c.narrowBounds(sent, received, resp.Elapsed)
 	epoch := c.epoch()
 	if cmd.Plan != nil && resp.Progress != nil {
 		c.openedPlans = append(c.openedPlans, openedPlan{
@@ -88,20 +96,21 @@ func (c *workerClock) convert(cmd *command, resp *workerResponse, sent, received
 	}
 }
 
-// Opened returns when the first worker began and the last worker finished opening the plans that were added after
-// since. This excludes the network delay of commands and responses. Both times are zero if there is no such plan, or if
-// [Workers.Status] was not called before it.
+// Opened returns the interval in which the workers were opening plans: from when the first worker began until the last
+// one finished. It considers only plans whose opening began at or after the given time, and excludes the network delay
+// of commands and responses. Both results are zero if there is no such plan. Plans that were opened before the first
+// call of [Workers.Status] are not considered.
 func (w *Workers) Opened(since time.Time) (from, to time.Time) {
 	for _, worker := range w.workers {
-		for _, o := range worker.clock.openedPlans {
-			if o.from.Before(since) {
+		for _, plan := range worker.clock.openedPlans {
+			if plan.from.Before(since) {
 				continue
 			}
-			if from.IsZero() || o.from.Before(from) {
-				from = o.from
+			if from.IsZero() || plan.from.Before(from) {
+				from = plan.from
 			}
-			if o.to.After(to) {
-				to = o.to
+			if plan.to.After(to) {
+				to = plan.to
 			}
 		}
 	}

@@ -14,7 +14,7 @@ type WorkerPopulation struct {
 	workers    *Workers
 	seed       int64
 	nextWorker int             // the worker that gets the next cohort's first client
-	names      map[string]bool // the names of all targets and hosts
+	names      map[string]bool // the names of the cohorts' targets and hosts, which Doubt matches against
 	err        error           // the first error of a method that has no error result
 }
 
@@ -65,21 +65,21 @@ func (p *WorkerPopulation) callDeferringError(c *populationCall) {
 	}
 }
 
-// Connect starts the clients of the cohorts, which must not be running. Each cohort needs Origins with From set. Its
-// Resolve is not used.
+// Connect starts the clients of the cohorts, which must not be running. Each cohort needs Origins, each with
+// [Origin.From] set. [Cohort.Resolve] is not used, because it cannot be sent to a worker.
 func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
-	n := len(p.workers.workers)
-	assignments := make([][]assignment, n)
+	workerCount := len(p.workers.workers)
+	assignments := make([][]assignment, workerCount)
 	for i := range cohorts {
 		c := &cohorts[i]
 		if len(c.Origins) == 0 || slices.ContainsFunc(c.Origins, func(o Origin) bool { return o.From == nil }) {
 			return fmt.Errorf("group %q does not describe its origins to worker processes", c.Name)
 		}
 		for k, w := range p.workers.workers {
-			assigned := assignment{First: (k - p.nextWorker + n) % n, Of: n}
+			assigned := assignment{First: (k - p.nextWorker + workerCount) % workerCount, Of: workerCount}
 			assignments[k], w.clients = append(assignments[k], assigned), w.clients+assigned.count(c.Count)
 		}
-		p.nextWorker = (p.nextWorker + c.Count) % n
+		p.nextWorker = (p.nextWorker + c.Count) % workerCount
 		for _, t := range c.Origins[0].Targets {
 			p.names[t.Name] = true
 		}
@@ -113,7 +113,8 @@ func (p *WorkerPopulation) Move(host Host) {
 	p.callDeferringError(&populationCall{Method: callMove, Host: host})
 }
 
-// Doubt calls [Population.Doubt] in every worker. The targets that are passed to match have only a name.
+// Doubt calls [Population.Doubt] in every worker. The match function runs in this process, and the targets that it gets
+// have only a name.
 func (p *WorkerPopulation) Doubt(match func(Target) bool, probe bool) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.names)), func(name string) bool {
 		return !match(Target{Name: name})
@@ -139,29 +140,29 @@ func (p *WorkerPopulation) ForgetWork() {
 // Take calls [Population.Take] in every worker, and adds up the tallies of each group.
 func (p *WorkerPopulation) Take() (map[string]*Tally, error) {
 	responses, err := p.call(&populationCall{Method: callTake})
-	all := map[string]*Tally{}
+	tallies := map[string]*Tally{}
 	for i := range responses {
 		for name, t := range responses[i].Tallies {
-			if all[name] == nil {
-				all[name] = NewTally()
+			if tallies[name] == nil {
+				tallies[name] = NewTally()
 			}
-			all[name].Add(t)
+			tallies[name].Add(t)
 		}
 	}
 	if err == nil {
 		err = p.err
 	}
-	return all, err
+	return tallies, err
 }
 
 // Connections returns the [Population.Connections] of all workers.
 func (p *WorkerPopulation) Connections() ([]Connection, error) {
 	responses, err := p.call(&populationCall{Method: callConnections})
-	var all []Connection
+	var connections []Connection
 	for i := range responses {
-		all = append(all, responses[i].Connections...)
+		connections = append(connections, responses[i].Connections...)
 	}
-	return all, err
+	return connections, err
 }
 
 // callPopulation executes a call from a [WorkerPopulation] in the worker.
@@ -174,7 +175,7 @@ func (s *workerServer) callPopulation(c *populationCall, resp *workerResponse) e
 	}
 	p := s.population
 	if p == nil {
-		p = NewPopulation(nil, 0) // no group has been started yet
+		p = NewPopulation(nil, 0) // no group has been started yet, so an empty population handles the call
 	}
 	var err error
 	switch c.Method {
@@ -202,7 +203,8 @@ func (s *workerServer) callPopulation(c *populationCall, resp *workerResponse) e
 	return err
 }
 
-// connect starts the clients of the cohorts that are assigned to this worker.
+// connect starts the clients of the cohorts that are assigned to this worker. It first creates the sources of their
+// origins and, on the first call, the fleet and the population.
 func (s *workerServer) connect(call *populationCall) error {
 	if len(call.Shares) != len(call.Cohorts) {
 		return fmt.Errorf("%d shares for %d groups", len(call.Shares), len(call.Cohorts))

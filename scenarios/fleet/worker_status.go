@@ -13,7 +13,8 @@ import (
 
 const opStatus = "status"
 
-// Status describes a worker process and its load. Elapsed and Late accumulate from the first [Workers.Status].
+// Status describes a worker process and its load. The Elapsed and Late fields accumulate from the first call of
+// [Workers.Status].
 type Status struct {
 	Machine string `json:"machine"` // the kernel's boot ID
 	Network uint32 `json:"network"` // the process's network namespace on that machine
@@ -34,13 +35,13 @@ type Status struct {
 // [Workers.Records] are on this process's clock, whatever the workers' clocks show.
 func (w *Workers) Status() ([]Status, error) {
 	responses, err := w.broadcast(func(int) command { return command{Op: opStatus} })
-	all := make([]Status, len(responses))
+	statuses := make([]Status, len(responses))
 	for i := range responses {
 		if s := responses[i].Status; s != nil {
-			all[i] = *s
+			statuses[i] = *s
 		}
 	}
-	return all, err
+	return statuses, err
 }
 
 // watchdog measures how late a process wakes from short sleeps. That shows a lack of CPU time, whatever its cause.
@@ -73,7 +74,8 @@ func startWatchdog(ctx context.Context) *watchdog {
 	return w
 }
 
-// measure counts as late the time by which the interval since the last call exceeded watchdogInterval.
+// measure computes by how much the time since its last call exceeds watchdogInterval. It adds that delay to the total,
+// and updates the longest pause.
 func (w *watchdog) measure() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -84,9 +86,9 @@ func (w *watchdog) measure() {
 	w.longestPause = max(w.longestPause, late)
 }
 
-// status returns the worker's [Status], and resets the longest pause.
-func (w *watchdog) status() (*Status, error) {
-	w.measure() // a pause may have ended just now
+// takeStatus returns the worker's [Status], and resets the longest pause.
+func (w *watchdog) takeStatus() (*Status, error) {
+	w.measure() // include a pause that has ended so recently that the ticker has not seen it
 	s := &Status{Elapsed: time.Since(w.started), Allowed: runtime.GOMAXPROCS(0)}
 	w.mu.Lock()
 	s.Late = w.late
