@@ -109,7 +109,8 @@ func attachApplication(m *member) {
 	m.app = a
 	for i := range m.route.targets {
 		p := a.newPeer(int32(-1 - i))
-		p.nextTarget, p.eligible = m.route.targets[(m.index+i)%len(m.route.targets)], true
+		p.nextTarget = m.route.targets[(m.index+i)%len(m.route.targets)]
+		p.eligible = true
 		a.peers = append(a.peers, p)
 	}
 }
@@ -154,6 +155,7 @@ func (a *application) advance(ctx context.Context) bool {
 	case ctx.Err() != nil:
 		return a.closeConnections()
 	case a.nextRound.IsZero() && !a.checkDue(a.due):
+		// The application has not started, and is not due to start yet.
 	default:
 		if a.nextRound.IsZero() {
 			a.start(ctx)
@@ -176,10 +178,15 @@ func (a *application) advance(ctx context.Context) bool {
 // checkDue reports whether time t had been reached at the start of this pass. If not, it schedules another pass for t
 // at the latest.
 func (a *application) checkDue(t time.Time) bool {
+	a.wakeUpBy(t)
+	return !t.After(a.now)
+}
+
+// wakeUpBy schedules another pass of the state machine for time t at the latest, unless t has been reached already.
+func (a *application) wakeUpBy(t time.Time) {
 	if t.After(a.now) && (a.nextWakeup.IsZero() || t.Before(a.nextWakeup)) {
 		a.nextWakeup = t
 	}
-	return !t.After(a.now)
 }
 
 // shouldSend reports whether a job is due, not in flight and past its retry backoff. If the job only has to wait for a

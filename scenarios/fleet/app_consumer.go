@@ -142,7 +142,8 @@ func (a *application) forgetCoordinator() {
 
 func (a *application) findCoordinatorRequest() kmsg.Request {
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.Version, req.CoordinatorKey = 3, a.cohort.App.GroupID
+	req.Version = 3
+	req.CoordinatorKey = a.cohort.App.GroupID
 	return req
 }
 
@@ -216,7 +217,9 @@ func (a *application) offsetFetchRequest() kmsg.Request {
 		topic.Partitions = append(topic.Partitions, int32(i))
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Version, req.Group, req.Topics = 7, a.cohort.App.GroupID, []kmsg.OffsetFetchRequestTopic{topic}
+	req.Version = 7
+	req.Group = a.cohort.App.GroupID
+	req.Topics = []kmsg.OffsetFetchRequestTopic{topic}
 	return req
 }
 
@@ -235,7 +238,9 @@ func (a *application) commitRequest() kmsg.Request {
 		return nil
 	}
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group, req.Topics = 8, a.cohort.App.GroupID, []kmsg.OffsetCommitRequestTopic{topic}
+	req.Version = 8
+	req.Group = a.cohort.App.GroupID
+	req.Topics = []kmsg.OffsetCommitRequestTopic{topic}
 	return req
 }
 
@@ -264,9 +269,11 @@ func (a *application) seek(resp *kmsg.OffsetFetchResponse) (code int16) {
 	code = resp.ErrorCode
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
-			if code = cmp.Or(code, p.ErrorCode); code == 0 && p.Offset >= 0 &&
-				int(uint32(p.Partition)) < len(a.partitions) {
-				a.partitions[p.Partition].offset, a.partitions[p.Partition].needsOffset = p.Offset, false
+			code = cmp.Or(code, p.ErrorCode)
+			knownPartition := int(uint32(p.Partition)) < len(a.partitions)
+			if code == 0 && p.Offset >= 0 && knownPartition {
+				a.partitions[p.Partition].offset = p.Offset
+				a.partitions[p.Partition].needsOffset = false
 			}
 		}
 	}

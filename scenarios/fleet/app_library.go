@@ -35,7 +35,8 @@ func (a *App) PropertyNames() []string {
 // with that many brokers: in total, and to a single broker.
 func (a *App) Connections(count, brokers int) (total, perBroker int) {
 	l := libraries()[a.Name]
-	bootstrap, coordinator := count*min(l.bootstrapConnections, brokers), 0
+	bootstrap := count * min(l.bootstrapConnections, brokers)
+	coordinator := 0
 	if l.consumer {
 		coordinator = count
 	}
@@ -60,7 +61,10 @@ func (c *Cohort) applyApp() (*library, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Reconnect, c.Software, c.SoftwareVersion, c.Behaviour = l.reconnect, l.software, l.softwareVersion, Produce
+	c.Reconnect = l.reconnect
+	c.Software = l.software
+	c.SoftwareVersion = l.softwareVersion
+	c.Behaviour = Produce
 	if l.consumer {
 		c.Behaviour = Consume
 	}
@@ -128,7 +132,8 @@ const (
 	linger       = 5 * time.Millisecond // the default linger.ms of both the Java client and librdkafka
 	// Both the Java client and librdkafka wait retryBackoff before they retry a request, and double the wait up to
 	// retryBackoffMax.
-	retryBackoff, retryBackoffMax = 100 * time.Millisecond, time.Second
+	retryBackoff    = 100 * time.Millisecond
+	retryBackoffMax = time.Second
 )
 
 // libraries returns the default settings of each modelled library, by [App.Name].
@@ -148,9 +153,13 @@ func libraries() map[string]library {
 		deliveryTimeout: 5 * time.Minute, bufferRecords: 100_000, bufferBytes: 1 << 30, commitWait: 40 * time.Second,
 		deniedBackoff: 5 * time.Second,
 	}
-	javaProducer, javaConsumer, rdProducer, rdConsumer := java, java, librdkafka, librdkafka
+	javaProducer := java
+	javaConsumer := java
+	rdProducer := librdkafka
+	rdConsumer := librdkafka
 	javaProducer.idempotent = true
-	javaConsumer.consumer, javaConsumer.keepsLeaders = true, true
+	javaConsumer.consumer = true
+	javaConsumer.keepsLeaders = true
 	rdProducer.slowSearchInterval = time.Second / 3 // librdkafka tries brokers in bursts, once a second
 	rdConsumer.consumer = true
 	return map[string]library{

@@ -31,7 +31,13 @@ type peer struct {
 
 func (a *application) newPeer(node int32) *peer {
 	p := &peer{node: node}
-	p.population, p.cohort, p.route, p.index, p.id, p.app, p.backoff = a.population, a.cohort, a.route, a.index, -1, a, a.backoff
+	p.population = a.population
+	p.cohort = a.cohort
+	p.route = a.route
+	p.index = a.index
+	p.id = -1
+	p.app = a
+	p.backoff = a.backoff
 	return p
 }
 
@@ -72,7 +78,9 @@ func (p *peer) retire() {
 // close closes the connection unless it has already ended, counts it in the tally and returns its record.
 func (p *peer) close(closeMode How) Record {
 	r := p.closeClient(p.conn, closeMode)
-	p.conn, p.up, p.retired = nil, false, false
+	p.conn = nil
+	p.up = false
+	p.retired = false
 	return r
 }
 
@@ -125,7 +133,9 @@ func (a *application) ensureReady(ctx context.Context, p *peer) bool {
 	if p.conn == nil && a.checkDue(p.due) {
 		a.connect(ctx, p)
 	}
-	a.lacksConnection = a.lacksConnection || !p.up && (p.down || !a.admitted)
+	if !p.up && (p.down || !a.admitted) {
+		a.lacksConnection = true
+	}
 	// While the peer is up, p.due is the end of its throttle time.
 	return p.up && !p.busy && !p.retired && a.checkDue(p.due)
 }
@@ -137,7 +147,7 @@ func (a *application) connect(ctx context.Context, p *peer) {
 	if !p.nextTarget.Address.IsValid() {
 		a.unreachable = true
 		a.handleDisconnect(p, p.countUnresolved(p.nextTarget))
-		a.checkDue(p.due)
+		a.wakeUpBy(p.due)
 		return
 	}
 	c, err := p.newClient(ctx, p.nextTarget)
@@ -149,7 +159,9 @@ func (a *application) connect(ctx context.Context, p *peer) {
 		up := p.open(ctx, c)
 		a.post(func() {
 			a.releaseSlot()
-			if p.busy, p.lastUsed = false, a.now; up {
+			p.busy = false
+			p.lastUsed = a.now
+			if up {
 				a.handleConnected(p)
 			}
 		})
@@ -167,7 +179,8 @@ func (a *application) handleConnected(p *peer) {
 	for _, otherPeer := range a.peers { // one broker is reachable, so the others no longer count as failed
 		otherPeer.down = false
 	}
-	if a.reachedBroker = a.knowsBrokers; a.bootstrapped && !a.knowsBrokers {
+	a.reachedBroker = a.knowsBrokers
+	if a.bootstrapped && !a.knowsBrokers {
 		a.metadata.notBefore = a.now.Add(a.library.scanInterval)
 	}
 }
@@ -235,7 +248,8 @@ func (a *application) selectBroker(ctx context.Context) *peer {
 		a.rebootstrap()
 	}
 	if p := a.nextPeerToTry(); p != nil && a.checkDue(a.nextAnyBrokerAttempt) {
-		if a.nextAnyBrokerAttempt = a.now.Add(a.library.searchInterval); a.unreachable {
+		a.nextAnyBrokerAttempt = a.now.Add(a.library.searchInterval)
+		if a.unreachable {
 			a.nextAnyBrokerAttempt = a.now.Add(max(a.library.searchInterval, a.library.slowSearchInterval))
 		}
 		// After a rebootstrap, the Java client's bootstrap connection may still be open and ready.
@@ -274,7 +288,9 @@ func (a *application) rebootstrap() {
 		p.eligible = p.node < 0
 		if a.library.resetsOnRebootstrap {
 			p.retire()
-			p.down, p.due, p.backoff.attempts = false, time.Time{}, 0
+			p.down = false
+			p.due = time.Time{}
+			p.backoff.attempts = 0
 		}
 	}
 	if a.library.resetsOnRebootstrap && a.coordinator != nil {

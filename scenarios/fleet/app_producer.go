@@ -85,7 +85,7 @@ func (a *application) enqueue(due time.Time) {
 	part.records = append(part.records, due)
 	part.schedule(due)
 	a.health.Sent(int(part.partition), a.instant(due))
-	a.checkDue(due.Add(a.library.deliveryTimeout))
+	a.wakeUpBy(due.Add(a.library.deliveryTimeout))
 	a.noteNearTimeout(due, a.library.deliveryTimeout)
 }
 

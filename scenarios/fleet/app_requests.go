@@ -79,8 +79,9 @@ func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 		brokers[b.NodeID] = a.updatePeer(b.NodeID, b.Host, b.Port)
 	}
 	for _, p := range a.peers {
-		if p.eligible = brokers[p.node] != nil; !p.eligible && p.node != coordinatorNode &&
-			a.library.bootstrapConnections == 0 {
+		p.eligible = brokers[p.node] != nil
+		keepsConnection := p.node == coordinatorNode || a.library.bootstrapConnections != 0
+		if !p.eligible && !keepsConnection {
 			p.retire()
 		}
 	}
@@ -94,7 +95,8 @@ func (a *application) handleMetadata(r kmsg.Response) (code int16) {
 		partitionIndex := slices.IndexFunc(topic.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
 			return p.Partition == part.partition
 		})
-		if part.leader = nil; partitionIndex >= 0 {
+		part.leader = nil
+		if partitionIndex >= 0 {
 			part.leader = brokers[topic.Partitions[partitionIndex].Leader]
 		}
 		if part.leader == nil {
@@ -155,7 +157,8 @@ func (a *application) sendLeaderRequest(ctx context.Context, p *peer, dueParts [
 		build, isLookup = earliestOffsetsRequest, true
 		dueParts = slices.DeleteFunc(dueParts, func(part *partition) bool { return !part.needsOffset })
 	}
-	cursors, jobs := make([]*cursor, len(dueParts)), make([]*job, len(dueParts))
+	cursors := make([]*cursor, len(dueParts))
+	jobs := make([]*job, len(dueParts))
 	for i, part := range dueParts {
 		part.batchRecords = min(len(part.records), p.batchSize(len(dueParts)))
 		cursors[i], jobs[i] = &part.cursor, &part.job
@@ -165,7 +168,8 @@ func (a *application) sendLeaderRequest(ctx context.Context, p *peer, dueParts [
 		for _, part := range dueParts {
 			r := part.handleResponse(resp)
 			a.completePartition(part, sent, &r)
-			total.code, total.records = cmp.Or(total.code, r.code), total.records+r.records
+			total.code = cmp.Or(total.code, r.code)
+			total.records = total.records + r.records
 		}
 		if a.library.consumer && !isLookup {
 			a.countFetch(sent, &total)

@@ -28,7 +28,9 @@ func (a *application) publishState(tally *Tally) {
 	a.hidesLoginFailures = isJavaProducer && canSend && a.hasBroker()
 	switch hasConnections := a.knowsBrokers && !a.lacksConnection && a.doubtedAt.IsZero(); {
 	case a.state == connected && !hasConnections:
-		a.state, a.waitingSince, a.admissionRecorded = waiting, a.now, false
+		a.state = waiting
+		a.waitingSince = a.now
+		a.admissionRecorded = false
 	case a.state == waiting && hasConnections && a.hasBroker():
 		a.admit(tally)
 	}
@@ -63,8 +65,11 @@ func (a *application) markInDoubt(match func(Target) bool, now time.Time) {
 		if p.client == nil || !match(p.target) {
 			continue
 		}
-		if p.doubtedAt, a.doubtedAt = now, now; a.state == connected {
-			a.state, a.waitingSince, a.admissionRecorded = waiting, now, false
+		p.doubtedAt, a.doubtedAt = now, now
+		if a.state == connected {
+			a.state = waiting
+			a.waitingSince = now
+			a.admissionRecorded = false
 		}
 	}
 }

@@ -68,7 +68,8 @@ func (f *Fleet) Churn(ctx context.Context, churn Churn) error {
 		if err != nil {
 			return fmt.Errorf("churn: %w", err)
 		}
-		holdTime, closeMode := time.Duration(random.Float64()*2*float64(churn.Hold)), churn.How[random.IntN(len(churn.How))]
+		holdTime := time.Duration(random.Float64() * 2 * float64(churn.Hold))
+		closeMode := churn.How[random.IntN(len(churn.How))]
 		opening.Go(func() {
 			defer func() { <-slots }()
 			f.launch(f.ctx, c)

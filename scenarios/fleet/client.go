@@ -148,7 +148,9 @@ func (c *client) open(ctx context.Context) {
 		return
 	}
 	c.updateRecord(func(r *Record) {
-		r.Ready, r.Outcome, r.Phase = time.Since(r.Started), Up, Held
+		r.Ready = time.Since(r.Started)
+		r.Outcome = Up
+		r.Phase = Held
 	})
 	c.fleet.up.Add(1)
 	c.fleet.recordLatency(ReadyLatency, c.record().Ready)
@@ -158,7 +160,8 @@ func (c *client) open(ctx context.Context) {
 // beginStep makes reads and writes wait for the socket, and sets the deadline for the next step.
 func (c *client) beginStep() {
 	c.sock.blocking = true
-	if c.sock.deadline = c.setupDeadline; c.setupDeadline.IsZero() {
+	c.sock.deadline = c.setupDeadline
+	if c.setupDeadline.IsZero() {
 		c.sock.deadline = time.Now().Add(c.timeout)
 	}
 }
@@ -363,7 +366,9 @@ func (c *client) closeOwned(closeMode How) error {
 	}
 	// Record the close before sending any packet, so that the broker never sees it earlier than the recorded time.
 	c.updateRecord(func(r *Record) {
-		r.Outcome, r.How, r.Ended = ClosedByClient, closeMode, time.Now()
+		r.Outcome = ClosedByClient
+		r.How = closeMode
+		r.Ended = time.Now()
 	})
 	err := closeMode.prepare(&c.sock)
 	if closeMode == FIN {

@@ -228,8 +228,8 @@ func interleave(groups []*preparedGroup) []plannedClient {
 	for position := 1; position <= total; position++ {
 		best, maxDeficit := -1, 0.0
 		for i, g := range groups {
-			if deficit := float64(g.Count)*float64(position)/float64(total) - float64(added[i]); added[i] < g.Count &&
-				(best < 0 || deficit > maxDeficit) {
+			deficit := float64(g.Count)*float64(position)/float64(total) - float64(added[i])
+			if added[i] < g.Count && (best < 0 || deficit > maxDeficit) {
 				best, maxDeficit = i, deficit
 			}
 		}
@@ -250,7 +250,8 @@ func prepareGroups(plan *Plan) ([]*preparedGroup, error) {
 			g.source = Loopback(netip.Prefix{})
 		}
 		if g.Software == "" && g.SoftwareVersion == "" {
-			g.Software, g.SoftwareVersion = DefaultSoftware, DefaultSoftwareVersion
+			g.Software = DefaultSoftware
+			g.SoftwareVersion = DefaultSoftwareVersion
 		}
 		var opts []kmsg.RequestFormatterOpt
 		if g.ClientID != "" {
@@ -334,7 +335,8 @@ func (f *Fleet) registerClient(g *preparedGroup, index int, id int32) (*client, 
 		return nil, errClosed
 	}
 	if id < 0 {
-		id, f.clients = int32(len(f.clients)), append(f.clients, nil)
+		id = int32(len(f.clients))
+		f.clients = append(f.clients, nil)
 	}
 	c := &client{
 		fleet:   f,

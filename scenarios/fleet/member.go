@@ -157,7 +157,11 @@ func (m *member) newClient(ctx context.Context, target Target) (*client, error) 
 	c.setupDeadline = time.Now().Add(cmp.Or(m.backoff.setupTimeout(), m.population.fleet.timeout))
 	m.update(func(t *Tally) {
 		t.Counts[CountAttempts]++
-		m.client, m.target, m.doubtedAt, m.sampledPhase, m.admissionRecorded = c, target, time.Time{}, "", false
+		m.client = c
+		m.target = target
+		m.doubtedAt = time.Time{}
+		m.sampledPhase = ""
+		m.admissionRecorded = false
 		m.disturbedAt = time.Time{}
 	})
 	if ctx.Err() != nil || m.applyMove(target) != target {
@@ -202,7 +206,9 @@ func (m *member) attemptConnection(ctx context.Context) bool {
 	if behaviour.completesSetup() {
 		m.update(m.admit)
 	}
-	m.conn, m.due, m.expiresAt = c, m.firstRequestTime(), time.Now().Add(m.cohort.Lifetime)
+	m.conn = c
+	m.due = m.firstRequestTime()
+	m.expiresAt = time.Now().Add(m.cohort.Lifetime)
 	return true
 }
 
@@ -261,7 +267,8 @@ func (m *member) sendPeriodic(ctx context.Context, c *client) bool {
 	if leader != nil || !up {
 		return m.disconnect(c, leader, true)
 	}
-	if m.due = m.due.Add(c.group.Every); time.Until(m.due) < throttle {
+	m.due = m.due.Add(c.group.Every)
+	if time.Until(m.due) < throttle {
 		m.due = time.Now().Add(throttle)
 	}
 	return true
@@ -284,7 +291,8 @@ func (m *member) disconnect(c *client, target *Target, wasConnected bool) bool {
 	}
 	// The first move to a leader is immediate. Consecutive moves wait for retryBackoff, because they mean that the
 	// brokers disagree about the leader.
-	m.nextTarget, m.due = *target, time.Now().Add(time.Duration(min(m.leaderHops, 1))*retryBackoff)
+	m.nextTarget = *target
+	m.due = time.Now().Add(time.Duration(min(m.leaderHops, 1)) * retryBackoff)
 	m.leaderHops++
 	return true
 }

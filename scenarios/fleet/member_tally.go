@@ -17,10 +17,12 @@ import (
 // been added yet.
 func (m *member) addSetupLatencies(tally *Tally, r *Record) {
 	if m.sampledPhase == "" && r.Connect > 0 {
-		tally.Finished[ConnectLatency], m.sampledPhase = append(tally.Finished[ConnectLatency], r.Connect), Connecting
+		tally.Finished[ConnectLatency] = append(tally.Finished[ConnectLatency], r.Connect)
+		m.sampledPhase = Connecting
 	}
 	if m.sampledPhase == Connecting && r.TLS > 0 {
-		tally.Finished[TLSLatency], m.sampledPhase = append(tally.Finished[TLSLatency], r.TLS-r.Connect), Handshaking
+		tally.Finished[TLSLatency] = append(tally.Finished[TLSLatency], r.TLS-r.Connect)
+		m.sampledPhase = Handshaking
 	}
 }
 
@@ -65,7 +67,9 @@ func (m *member) admit(tally *Tally) {
 	if !m.admissionRecorded {
 		tally.Finished[AdmissionLatency] = append(tally.Finished[AdmissionLatency], time.Since(m.waitingSince))
 	}
-	m.state, m.admissionRecorded, m.admitted = connected, true, true
+	m.state = connected
+	m.admissionRecorded = true
+	m.admitted = true
 }
 
 func (m *member) requestProbe() {
@@ -87,7 +91,8 @@ func (m *member) clearDoubt(tally *Tally, sent time.Time) {
 // or a request that was sent before [Population.ForgetResponses].
 func (m *member) countResponse(tally *Tally, summary *responseSummary) {
 	sent := m.sentAt
-	m.sentAt, m.throttled = time.Time{}, summary.throttle > 0
+	m.sentAt = time.Time{}
+	m.throttled = summary.throttle > 0
 	if summary.noResponse {
 		return
 	}
@@ -144,7 +149,9 @@ func (m *member) countClosed(tally *Tally, r *Record) {
 	if m.state == connected {
 		m.state, m.waitingSince = waiting, r.Ended
 	}
-	m.client, m.sentAt, m.throttled = nil, time.Time{}, false
+	m.client = nil
+	m.sentAt = time.Time{}
+	m.throttled = false
 	switch {
 	case onPurpose:
 		return

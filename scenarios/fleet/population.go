@@ -128,7 +128,8 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 			return fmt.Errorf("group %q: %w", cohorts[i].Name, err)
 		}
 		g := cohorts[i].Group
-		g.Target, g.Count = cohorts[i].firstTarget(), cohorts[i].assignment.count(g.Count)
+		g.Target = cohorts[i].firstTarget()
+		g.Count = cohorts[i].assignment.count(g.Count)
 		plan.Groups = append(plan.Groups, g)
 	}
 	if err := errors.Join(plan.Validate(), CheckCapacity(plan.Connections())); err != nil {
@@ -149,7 +150,8 @@ func (p *Population) Connect(cohorts ...Cohort) error {
 			}
 			c.tally = earlier.tally
 		}
-		g.config.ClientSessionCache, g.acks = p.fleet.sessions.cacheFor(&g.Group), c.Acks
+		g.config.ClientSessionCache = p.fleet.sessions.cacheFor(&g.Group)
+		g.acks = c.Acks
 		p.cohorts[g.Name] = c
 		p.start(c, now)
 	}
@@ -162,7 +164,8 @@ func (p *Population) start(cohort *cohortState, now time.Time) {
 	cohort.ctx, cohort.cancel = context.WithCancel(p.fleet.ctx)
 	nameHash := fnv.New64a()
 	_, _ = nameHash.Write([]byte(cohort.Name)) // writing to a hash never fails
-	members, routes := make([]*member, cohort.assignment.count(cohort.Count)), cohort.routes()
+	members := make([]*member, cohort.assignment.count(cohort.Count))
+	routes := cohort.routes()
 	cohort.members = members
 	if cohort.library != nil {
 		cohort.health = health.NewGroup(health.Spec{
@@ -238,7 +241,8 @@ func (p *Population) Doubt(match func(Target) bool, probe bool) {
 			if m.client == nil || !match(m.target) {
 				continue
 			}
-			if m.doubtedAt = now; m.state == connected {
+			m.doubtedAt = now
+			if m.state == connected {
 				m.state, m.waitingSince = waiting, now
 			}
 			if probe {

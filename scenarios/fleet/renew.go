@@ -16,7 +16,8 @@ func (p *Population) Renew(g Group) error {
 		return nil
 	}
 	renewedGroup := c.prepared.Group
-	renewedGroup.Password, renewedGroup.TLS = g.Password, g.TLS
+	renewedGroup.Password = g.Password
+	renewedGroup.TLS = g.TLS
 	groups, err := prepareGroups(&Plan{Groups: []Group{renewedGroup}})
 	if err != nil {
 		return err

@@ -58,7 +58,8 @@ func (c *client) nextRequest() kmsg.Request {
 // metadataRequest builds a request for the brokers, and for the topic unless it is "".
 func metadataRequest(topic string) kmsg.Request {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.Topics = 12, []kmsg.MetadataRequestTopic{}
+	req.Version = 12
+	req.Topics = []kmsg.MetadataRequestTopic{}
 	if topic != "" {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	}
@@ -69,10 +70,12 @@ func metadataRequest(topic string) kmsg.Request {
 func earliestOffsetsRequest(topic string, cursors ...*cursor) kmsg.Request {
 	const earliest = -2
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.Topics = 6, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
+	req.Version = 6
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
 	for _, c := range cursors {
 		partition := kmsg.NewListOffsetsRequestTopicPartition()
-		partition.Partition, partition.Timestamp = c.partition, earliest
+		partition.Partition = c.partition
+		partition.Timestamp = earliest
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, partition)
 	}
 	return req
@@ -81,10 +84,14 @@ func earliestOffsetsRequest(topic string, cursors ...*cursor) kmsg.Request {
 // fetchRequest builds a Fetch from the cursors' positions. It does not wait for records, and uses no fetch session.
 func fetchRequest(topic string, cursors ...*cursor) kmsg.Request {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxBytes, req.Topics = 12, 50<<20, []kmsg.FetchRequestTopic{{Topic: topic}}
+	req.Version = 12
+	req.MaxBytes = 50 << 20
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic}}
 	for _, c := range cursors {
 		partition := kmsg.NewFetchRequestTopicPartition()
-		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = c.partition, c.offset, 1<<20
+		partition.Partition = c.partition
+		partition.FetchOffset = c.offset
+		partition.PartitionMaxBytes = 1 << 20
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, partition)
 	}
 	return req
@@ -97,9 +104,9 @@ func (c *client) produceRequest(acks string, cursors ...*cursor) kmsg.Request {
 		value = append(value, make([]byte, max(size-len(value), 0))...)[:size]
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = 9, map[string]int16{
-		"0": 0, "1": 1, "all": -1,
-	}[acks], int32(c.timeout.Milliseconds())
+	req.Version = 9
+	req.Acks = map[string]int16{"0": 0, "1": 1, "all": -1}[acks]
+	req.TimeoutMillis = int32(c.timeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: c.group.Topic}}
 	for _, cur := range cursors {
 		records := record.Batch(slices.Repeat([][]byte{value}, max(cur.batchRecords, 1))...)
@@ -146,7 +153,8 @@ func (c *client) locateLeader(resp *kmsg.MetadataResponse) responseSummary {
 	summary := responseSummary{lookup: c.group.behaviour().followsLeader(), singleBroker: len(resp.Brokers) == 1}
 	var partitions []kmsg.MetadataResponseTopicPartition
 	if len(resp.Topics) > 0 {
-		summary.code, partitions = resp.Topics[0].ErrorCode, resp.Topics[0].Partitions
+		summary.code = resp.Topics[0].ErrorCode
+		partitions = resp.Topics[0].Partitions
 	}
 	if !summary.lookup || summary.code != 0 {
 		return summary
@@ -157,7 +165,8 @@ func (c *client) locateLeader(resp *kmsg.MetadataResponse) responseSummary {
 			return p.Partition == c.cursor.partition && p.Leader == b.NodeID
 		})
 	})
-	if c.cursor.leaderKnown = leaderIndex >= 0; leaderIndex < 0 {
+	c.cursor.leaderKnown = leaderIndex >= 0
+	if leaderIndex < 0 {
 		summary.code = kerr.LeaderNotAvailable.Code
 	} else {
 		summary.leader = &resp.Brokers[leaderIndex]
@@ -216,10 +225,11 @@ func (c *cursor) advance(p *kmsg.FetchResponseTopicPartition) responseSummary {
 	c.needsOffset = p.ErrorCode == kerr.OffsetOutOfRange.Code
 	const batchPrefixSize = 12 // the base offset and the length field, which a batch's length does not include
 	var batch kmsg.RecordBatch
-	for unread := p.RecordBatches; batch.ReadFrom(unread) == nil &&
-		batch.Length > 0; unread = unread[min(batchPrefixSize+int(batch.Length), len(unread)):] {
+	unread := p.RecordBatches
+	for batch.ReadFrom(unread) == nil && batch.Length > 0 {
 		c.offset = batch.FirstOffset + int64(batch.LastOffsetDelta) + 1
 		summary.records += int(batch.NumRecords)
+		unread = unread[min(batchPrefixSize+int(batch.Length), len(unread)):]
 	}
 	summary.hasMore = summary.records > 0 && c.offset < p.HighWatermark
 	return summary

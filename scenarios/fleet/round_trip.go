@@ -116,7 +116,8 @@ func (c *client) sendAPIVersions(version int16) (*kmsg.ApiVersionsResponse, erro
 	c.enterPhase(Greeting)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = version
-	req.ClientSoftwareName, req.ClientSoftwareVersion = c.group.Software, c.group.SoftwareVersion
+	req.ClientSoftwareName = c.group.Software
+	req.ClientSoftwareVersion = c.group.SoftwareVersion
 	resp, err := c.roundTrip(req)
 	if err != nil {
 		return nil, err
@@ -125,7 +126,8 @@ func (c *client) sendAPIVersions(version int16) (*kmsg.ApiVersionsResponse, erro
 	c.recordResponse(func(r *Record) {
 		r.Hello = versions.ErrorCode
 		if versions.ErrorCode == 0 && version >= 3 {
-			r.Software, r.SoftwareVersion = c.group.Software, c.group.SoftwareVersion
+			r.Software = c.group.Software
+			r.SoftwareVersion = c.group.SoftwareVersion
 		}
 	})
 	return versions, nil

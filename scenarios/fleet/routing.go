@@ -68,8 +68,8 @@ func (r *route) groupFor(target Target) *preparedGroup {
 	cached, ok := r.groups.Load(target)
 	if !ok {
 		g := *r.group
-		g.Target, g.config = target.Address, g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name,
-			target.Address.Addr().String()))
+		g.Target = target.Address
+		g.config = g.tlsFor(cmp.Or(g.TLS.ServerName, target.Name, target.Address.Addr().String()))
 		cached, _ = r.groups.LoadOrStore(target, &g)
 	}
 	return cached.(*preparedGroup) //nolint:forcetypeassert // the map holds only *preparedGroup values
@@ -87,11 +87,13 @@ func (c *cohortState) routes() []route {
 		// first is the lowest client number that Population.start assigns to this route. It is subtracted below, so
 		// that this client gets the origin's first address.
 		first := (i*c.Count + len(routes) - 1) / len(routes)
-		group.source, group.FirstAddress = origin.Source, origin.FirstAddress-first
+		group.source = origin.Source
+		group.FirstAddress = origin.FirstAddress - first
 		if len(origin.Addresses) > 0 {
 			group.source = listedSource{origin.Source, origin.Addresses}
 		}
-		routes[i].group, routes[i].targets = &group, origin.Targets
+		routes[i].group = &group
+		routes[i].targets = origin.Targets
 	}
 	return routes
 }

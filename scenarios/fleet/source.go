@@ -80,6 +80,7 @@ func Nth(prefix netip.Prefix, i int) netip.Addr {
 	n, first := clientAddresses(prefix)
 	carry := first + i%n
 	addrBytes := base.AsSlice()
+	// Add the offset to the address as a big-endian number, from the last byte to the first.
 	for k := len(addrBytes) - 1; carry > 0; k-- {
 		sum := int(addrBytes[k]) + carry
 		addrBytes[k], carry = byte(sum), sum>>8

@@ -85,10 +85,20 @@ func NewTally() *Tally {
 
 // Extend merges the tally of the following period into t: its events are added, and its state replaces that of t.
 func (t *Tally) Extend(later *Tally) {
-	t.Started, t.GaveUp, t.Unconfirmed, t.Pending = later.Started, later.GaveUp, later.Unconfirmed, maps.Clone(later.Pending)
-	t.Connected, t.Waiting, t.NotDue, t.Doubted = later.Connected, later.Waiting, later.NotDue, later.Doubted
-	t.Throttled, t.Requests = later.Throttled, later.Requests
-	t.Open, t.Opening, t.Working, t.Undecided = later.Open, later.Opening, later.Working, later.Undecided
+	t.Started = later.Started
+	t.GaveUp = later.GaveUp
+	t.Unconfirmed = later.Unconfirmed
+	t.Pending = maps.Clone(later.Pending)
+	t.Connected = later.Connected
+	t.Waiting = later.Waiting
+	t.NotDue = later.NotDue
+	t.Doubted = later.Doubted
+	t.Throttled = later.Throttled
+	t.Requests = later.Requests
+	t.Open = later.Open
+	t.Opening = later.Opening
+	t.Working = later.Working
+	t.Undecided = later.Undecided
 	t.Health.Extend(&later.Health)
 	t.addEvents(later)
 }

@@ -481,7 +481,8 @@ func (w *Workers) broadcast(build func(i int) command) ([]workerResponse, error)
 func (w *Workers) broadcastWithProgress(
 	build func(i int) command, onProgress func(i int, p Progress),
 ) ([]workerResponse, error) {
-	responses, errs := make([]workerResponse, len(w.workers)), make([]error, len(w.workers))
+	responses := make([]workerResponse, len(w.workers))
+	errs := make([]error, len(w.workers))
 	var wg sync.WaitGroup
 	for i, worker := range w.workers {
 		wg.Go(func() {

@@ -77,7 +77,8 @@ func (p *WorkerPopulation) Connect(cohorts ...Cohort) error {
 		}
 		for k, w := range p.workers.workers {
 			assigned := assignment{First: (k - p.nextWorker + workerCount) % workerCount, Of: workerCount}
-			assignments[k], w.clients = append(assignments[k], assigned), w.clients+assigned.count(c.Count)
+			assignments[k] = append(assignments[k], assigned)
+			w.clients = w.clients + assigned.count(c.Count)
 		}
 		p.nextWorker = (p.nextWorker + c.Count) % workerCount
 		for _, t := range c.Origins[0].Targets {
