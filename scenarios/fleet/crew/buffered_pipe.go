@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// bufferedPipe is an in-memory pipe whose writes never block. It buffers up to maxBuffered unread bytes, and fails
-// beyond that. It is safe for concurrent use.
+// bufferedPipe is an in-memory pipe whose writes never block. A write that would leave more than maxBuffered bytes
+// unread fails and closes the pipe. It is safe for concurrent use.
 type bufferedPipe struct {
 	mu      sync.Mutex // guards the following fields
 	changed *sync.Cond
@@ -52,7 +52,8 @@ func (p *bufferedPipe) Read(b []byte) (int, error) {
 	return p.buf.Read(b)
 }
 
-// closeWithError closes the pipe. Read returns the error of the first call, after the buffered bytes.
+// closeWithError closes the pipe. After the buffered bytes, Read returns err. If the pipe is closed already, it keeps
+// its first error.
 func (p *bufferedPipe) closeWithError(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

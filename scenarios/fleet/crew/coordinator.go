@@ -22,16 +22,17 @@ type Coordinator struct {
 	*topicClient
 
 	runID string // the coordinator's group member ID, which identifies the run
-	// The partitions in the order in which they get assignments: round-robin over the workers.
+	// partitionOrder lists the topic's partitions in the order in which they get assignments: round-robin over the
+	// workers that own them.
 	partitionOrder []int32
 	ctx            context.Context //nolint:containedctx // background goroutines run until Close cancels this context
 	cancel         context.CancelFunc
 	goroutines     sync.WaitGroup
 
-	mu          sync.Mutex // guards the following fields
-	assignments []*assignment
-	names       map[string]string // the workers' names, by member ID
-	accepted    chan struct{}     // closed and replaced each time a worker accepts an assignment
+	mu             sync.Mutex // guards the following fields
+	assignments    []*assignment
+	names          map[string]string // the workers' names, by member ID
+	acceptedSignal chan struct{}     // closed and replaced each time a worker accepts an assignment
 }
 
 // assignment is the coordinator's state for one part of the work.
@@ -53,7 +54,7 @@ func Gather(ctx context.Context, o Options, workers int) (*Coordinator, error) {
 	if err != nil {
 		return nil, fmt.Errorf("join topic %s: %w", o.Topic, err)
 	}
-	c := &Coordinator{topicClient: tc, names: map[string]string{}, accepted: make(chan struct{})}
+	c := &Coordinator{topicClient: tc, names: map[string]string{}, acceptedSignal: make(chan struct{})}
 	c.ctx, c.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	if err := c.waitUntilReady(ctx, workers); err != nil {
 		c.cancel()
@@ -65,8 +66,9 @@ func Gather(ctx context.Context, o Options, workers int) (*Coordinator, error) {
 	return c, nil
 }
 
-// waitUntilReady waits to become the coordinator, and then for the workers. It logs each new reason for waiting once.
-func (c *Coordinator) waitUntilReady(ctx context.Context, workers int) error {
+// waitUntilReady waits until this process is the coordinator, and then until the workers are ready. It logs the main
+// reasons for waiting whenever they change.
+func (c *Coordinator) waitUntilReady(ctx context.Context, minWorkers int) error {
 	lastReason := ""
 	waitReason := func(text string) error {
 		if text != lastReason {
@@ -78,25 +80,25 @@ func (c *Coordinator) waitUntilReady(ctx context.Context, workers int) error {
 	if err := retryUntilSuccess(ctx, func() error { return c.checkElected(ctx, waitReason) }); err != nil {
 		return err
 	}
-	return retryUntilSuccess(ctx, func() error { return c.checkWorkers(ctx, workers, waitReason) })
+	return retryUntilSuccess(ctx, func() error { return c.checkWorkers(ctx, minWorkers, waitReason) })
 }
 
 // checkElected returns nil if this process is the coordinator, and then sets the run's ID. Otherwise it returns the
-// reason for waiting.
+// reason for waiting as an error. The waitReason function logs a reason and turns it into an error.
 func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) error) error {
 	if c.owns(0) {
 		c.runID = c.memberID()
 		return nil
 	}
-	g, err := c.describeGroup(ctx, c.coordinatorGroup())
+	group, err := c.describeGroup(ctx, c.coordinatorGroup())
 	if err != nil {
 		return err
 	}
-	for i := range g.Members {
-		if other := &g.Members[i]; other.MemberID != c.memberID() &&
-			len(assignedPartitions(other, c.reportsTopic())) > 0 {
+	for i := range group.Members {
+		if member := &group.Members[i]; member.MemberID != c.memberID() &&
+			len(assignedPartitions(member, c.reportsTopic())) > 0 {
 			return waitReason(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish",
-				c.Topic, other.ClientID))
+				c.Topic, member.ClientID))
 		}
 	}
 	return errors.New("the coordinator group is rebalancing")
@@ -104,20 +106,20 @@ func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) 
 
 // checkWorkers returns nil if enough workers have joined and all partitions are assigned, and then stores the
 // partitions' order and the workers' names. Otherwise it returns the reason for waiting.
-func (c *Coordinator) checkWorkers(ctx context.Context, workers int, waitReason func(string) error) error {
-	g, err := c.describeGroup(ctx, c.workerGroup())
+func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReason func(string) error) error {
+	group, err := c.describeGroup(ctx, c.workerGroup())
 	if err != nil {
 		return err
 	}
-	if n := len(g.Members); n < workers {
-		return waitReason(fmt.Sprintf("%d of %d workers have joined topic %s; waiting", n, workers, c.Topic))
+	if n := len(group.Members); n < minWorkers {
+		return waitReason(fmt.Sprintf("%d of %d workers have joined topic %s; waiting", n, minWorkers, c.Topic))
 	}
-	if g.State != "Stable" {
-		return errors.New("the worker group is not stable: " + g.State)
+	if group.State != "Stable" {
+		return errors.New("the worker group is not stable: " + group.State)
 	}
 	var perWorker [][]int32
-	for i := range g.Members {
-		perWorker = append(perWorker, assignedPartitions(&g.Members[i], c.Topic))
+	for i := range group.Members {
+		perWorker = append(perWorker, assignedPartitions(&group.Members[i], c.Topic))
 	}
 	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no
 	// owner.
@@ -125,36 +127,36 @@ func (c *Coordinator) checkWorkers(ctx context.Context, workers int, waitReason 
 		return waitReason(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned",
 			len(c.partitionOrder), c.partitions))
 	}
-	for i := range g.Members {
-		c.names[g.Members[i].MemberID] = g.Members[i].ClientID
+	for i := range group.Members {
+		c.names[group.Members[i].MemberID] = group.Members[i].ClientID
 	}
 	return nil
 }
 
 // roundRobin merges the workers' partition lists: the first partition of each worker, then the second of each, and so
 // on.
-func roundRobin(perWorker [][]int32) (all []int32) {
-	for n, more := 0, true; more; n++ {
-		more = false
+func roundRobin(perWorker [][]int32) (merged []int32) {
+	for position, foundAny := 0, true; foundAny; position++ {
+		foundAny = false
 		for _, partitions := range perWorker {
-			if n < len(partitions) {
-				all, more = append(all, partitions[n]), true
+			if position < len(partitions) {
+				merged, foundAny = append(merged, partitions[position]), true
 			}
 		}
 	}
-	return all
+	return merged
 }
 
 // Workers returns the sorted names of the workers that had joined when the run began.
 func (c *Coordinator) Workers() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var all []string
+	var names []string
 	for _, name := range c.names {
-		all = append(all, name)
+		names = append(names, name)
 	}
-	slices.Sort(all)
-	return all
+	slices.Sort(names)
+	return names
 }
 
 // Shares returns the maximum number of shares, which is the number of the topic's partitions. A share is one
@@ -236,13 +238,14 @@ func (c *commandWriter) Close() error {
 	return c.send(ctx, end.encode(c.topic, c.partition))
 }
 
-// offer repeats the offers of the assignments that no worker has accepted, until all are accepted.
+// offer sends an offer for each assignment that no worker has accepted, and repeats that every offerRetryInterval. It
+// returns when all are accepted, ctx is done or a send fails.
 func (c *Coordinator) offer(ctx context.Context) error {
 	for {
 		var offers []*kgo.Record
 		var numbers []string
 		c.mu.Lock()
-		accepted := c.accepted
+		accepted := c.acceptedSignal
 		for _, a := range c.assignments {
 			if a.memberID == "" {
 				msg := c.newMessage(kindOffer, a)
@@ -262,7 +265,7 @@ func (c *Coordinator) offer(ctx context.Context) error {
 			select {
 			case <-accepted:
 				c.mu.Lock()
-				accepted = c.accepted
+				accepted = c.acceptedSignal
 				c.mu.Unlock()
 			case <-retry:
 				retry = nil
@@ -304,7 +307,8 @@ func (c *Coordinator) readReports() {
 }
 
 // handleReport handles one message from a worker. The first worker that accepts an assignment gets it, and other
-// workers' messages about it are ignored.
+// workers' messages about it are ignored. Data goes to the assignment's stream of responses: a repeated chunk is
+// ignored, and a missing one ends the assignment with an error.
 func (c *Coordinator) handleReport(msg *message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -316,8 +320,8 @@ func (c *Coordinator) handleReport(msg *message) {
 	switch {
 	case msg.kind == kindTake && a.memberID == "":
 		a.memberID, a.workerName = msg.from, string(msg.value)
-		close(c.accepted)
-		c.accepted = make(chan struct{})
+		close(c.acceptedSignal)
+		c.acceptedSignal = make(chan struct{})
 	case a.memberID != msg.from:
 	case msg.kind == kindData && msg.seq == a.nextSeq:
 		a.nextSeq++
@@ -356,7 +360,7 @@ func (c *Coordinator) monitorGroups() {
 			return
 		case <-tick.C:
 		}
-		g, err := c.describeGroup(c.ctx, c.workerGroup())
+		group, err := c.describeGroup(c.ctx, c.workerGroup())
 		switch {
 		case err == nil:
 			lastContact = time.Now()
@@ -371,14 +375,14 @@ func (c *Coordinator) monitorGroups() {
 			c.finishWhere(errors.New("another coordinator has taken over"), func(*assignment) bool { return true })
 		}
 		c.finishWhere(errors.New("the worker left the group or died"), func(a *assignment) bool {
-			return err == nil && !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool {
+			return err == nil && !slices.ContainsFunc(group.Members, func(m kadm.DescribedGroupMember) bool {
 				return m.MemberID == a.memberID
 			})
 		})
 	}
 }
 
-// finishWhere calls finish with err on each accepted assignment for which match is true.
+// finishWhere ends, with the given error, each accepted assignment for which the match function returns true.
 func (c *Coordinator) finishWhere(err error, match func(*assignment) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

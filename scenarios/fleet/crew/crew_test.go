@@ -28,9 +28,12 @@ import (
 // topic is the topic of all tests. Each test has its own cluster.
 const topic = "fleet"
 
-const workerEnv = "BROKERLAB_TEST_CREW_WORKER" // its value is SEED,TOPIC,NAME
+// workerEnv is the environment variable that makes the test binary run as a worker. Its value is the seed broker's
+// address, the topic and the worker's name, separated by commas.
+const workerEnv = "BROKERLAB_TEST_CREW_WORKER"
 
-// waitTimeout limits every wait. Group sessions last ten seconds, and machines may be slow.
+// waitTimeout limits the waits for a coordinator and for its assignments. It is long because group sessions last ten
+// seconds, and machines may be slow.
 const waitTimeout = 3 * time.Minute
 
 func TestMain(m *testing.M) {
@@ -71,18 +74,18 @@ func startWorker(t *testing.T, addr netip.AddrPort, name string) *workerProcess 
 	t.Helper()
 	p := &workerProcess{cmd: exec.CommandContext(t.Context(), os.Args[0])}
 	p.cmd.Env = append(os.Environ(), workerEnv+"="+addr.String()+","+topic+","+name)
-	out, in, err := os.Pipe()
+	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.cmd.Stdout, p.cmd.Stderr = in, in
+	p.cmd.Stdout, p.cmd.Stderr = writeEnd, writeEnd
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	_ = in.Close()
-	var read sync.WaitGroup
-	read.Go(func() {
-		for lines := bufio.NewScanner(out); lines.Scan(); {
+	_ = writeEnd.Close()
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for lines := bufio.NewScanner(readEnd); lines.Scan(); {
 			p.mu.Lock()
 			p.lines = append(p.lines, lines.Text())
 			p.mu.Unlock()
@@ -91,7 +94,7 @@ func startWorker(t *testing.T, addr netip.AddrPort, name string) *workerProcess 
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Kill()
 		_ = p.cmd.Wait()
-		read.Wait()
+		reader.Wait()
 		if t.Failed() {
 			t.Logf("worker %s said\n%s", name, strings.Join(p.lines, "\n"))
 		}
@@ -171,15 +174,15 @@ func TestTheAssignmentsOfAKilledWorkerAreReportedAsLost(t *testing.T) {
 
 	late := startWorker(t, addr, "late")
 	testenv.Eventually(t, "the late one waits", func() bool { return late.hasPrinted("is waiting on topic") })
-	if killed := doomed.cmd.Process.Signal(unix.SIGKILL); killed != nil {
-		t.Fatal(killed)
+	if errKill := doomed.cmd.Process.Signal(unix.SIGKILL); errKill != nil {
+		t.Fatal(errKill)
 	}
 	testenv.Eventually(t, "its shares are lost", func() bool {
 		_, _ = workers.Stats()
 		return len(workers.Lost()) > 0
 	})
 	stats, err = workers.Stats()
-	lost, gone := workers.Lost(), 0
+	lost, lostClients := workers.Lost(), 0
 	for i, holder := range holders {
 		e := lost[i]
 		if (holder == "doomed") != (e != nil) {
@@ -188,16 +191,16 @@ func TestTheAssignmentsOfAKilledWorkerAreReportedAsLost(t *testing.T) {
 		if e == nil {
 			continue
 		}
-		gone += e.Clients
+		lostClients += e.Clients
 		if !errors.Is(err, e) || !strings.Contains(e.Error(), fmt.Sprintf("assignment %d of %d (worker doomed)", i+1, shares)) {
 			t.Errorf("Stats() = %v, want %v in it, named by share and worker", err, e)
 		}
 	}
-	if gone == 0 || countUp(stats) != clients-gone {
-		t.Errorf("%d of %d are up, and %d lost", countUp(stats), clients, gone)
+	if lostClients == 0 || countUp(stats) != clients-lostClients {
+		t.Errorf("%d of %d are up, and %d lost", countUp(stats), clients, lostClients)
 	}
-	if n, _ := workers.CloseAll(fleet.FIN); n != clients-gone {
-		t.Errorf("CloseAll() = %d, want %d", n, clients-gone)
+	if n, _ := workers.CloseAll(fleet.FIN); n != clients-lostClients {
+		t.Errorf("CloseAll() = %d, want %d", n, clients-lostClients)
 	}
 	if err := workers.Close(); err != nil {
 		t.Errorf("Close() = %v", err)
@@ -230,11 +233,11 @@ func produceInvalidRecords(t *testing.T, addr netip.AddrPort) {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	header := func(pairs ...string) (all []kgo.RecordHeader) {
+	header := func(pairs ...string) (headers []kgo.RecordHeader) {
 		for i := 0; i < len(pairs); i += 2 {
-			all = append(all, kgo.RecordHeader{Key: pairs[i], Value: []byte(pairs[i+1])})
+			headers = append(headers, kgo.RecordHeader{Key: pairs[i], Value: []byte(pairs[i+1])})
 		}
-		return all
+		return headers
 	}
 	for _, headers := range [][]kgo.RecordHeader{
 		nil,
@@ -259,7 +262,7 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	t.Parallel()
 	addr := startCluster(t)
 	const clients = 20
-	one := startWorker(t, addr, "one")
+	worker := startWorker(t, addr, "one")
 	first := gather(t, addr, "first", 1)
 	workers, _ := give(t, first, 2)
 	if err := workers.Add(t.Context(), crew.Split(idlePlan(addr, clients), 2), nil); err != nil {
@@ -295,18 +298,18 @@ func TestASecondCoordinatorWaitsForTheFirst(t *testing.T) {
 	if stats, err := workers.Stats(); err != nil || countUp(stats) != clients {
 		t.Errorf("Stats() of the first = %d up, %v, want %d", countUp(stats), err, clients)
 	}
-	first.Close() // without ending its assignments, as if it had crashed
+	first.Close() // close without ending the assignments, as if the coordinator had crashed
 	g := <-second
 	if g.err != nil {
 		t.Fatal(g.err)
 	}
 	defer g.c.Close()
-	again, holders := give(t, g.c, 2)
+	secondWorkers, holders := give(t, g.c, 2)
 	if !slices.Equal(holders, []string{"one", "one"}) {
 		t.Errorf("holders = %v", holders)
 	}
-	testenv.Eventually(t, "the first's shares are dropped", func() bool { return one.hasPrinted("dropped the assignment") })
-	if err := again.Close(); err != nil {
+	testenv.Eventually(t, "the first's shares are dropped", func() bool { return worker.hasPrinted("dropped the assignment") })
+	if err := secondWorkers.Close(); err != nil {
 		t.Errorf("Close() = %v", err)
 	}
 }

@@ -13,14 +13,20 @@ import (
 type messageKind string
 
 const (
-	// From the coordinator: the partition's owner may accept the assignment; the value is the coordinator's name.
+	// kindOffer comes from the coordinator, and invites the partition's owner to accept the assignment. Its value is
+	// the coordinator's name.
 	kindOffer messageKind = "offer"
-	kindTake  messageKind = "take" // from a worker: it accepts the assignment; the value is the worker's name
-	kindData  messageKind = "data" // the next chunk of the commands or of the responses
-	kindEnd   messageKind = "end"  // the end of the stream; a worker's value is its error, or empty on success
+	// kindTake comes from a worker, which accepts the assignment. Its value is the worker's name.
+	kindTake messageKind = "take"
+	// kindData carries the next chunk of the coordinator's commands or of the worker's responses.
+	kindData messageKind = "data"
+	// kindEnd ends the stream of commands or responses. From a worker, its value is the error text, or empty on
+	// success.
+	kindEnd messageKind = "end"
 )
 
-// message is a decoded record of the topic or of the reports topic. All fields except value are record headers.
+// message is a decoded record of the topic or of the reports topic. The value field is the record's value, and the
+// other fields are record headers.
 type message struct {
 	kind      messageKind
 	runID     string // the member ID of the coordinator
@@ -32,8 +38,8 @@ type message struct {
 	value     []byte
 }
 
-// maxValueSize is the largest record value that is accepted. chunkSize is the largest that is sent, and is well below
-// the default message.max.bytes.
+// maxValueSize is the size of the largest record value that is accepted. chunkSize is the size of the largest that is
+// sent, and is well below the default message.max.bytes.
 const (
 	maxValueSize = 1 << 20
 	chunkSize    = 512 << 10
@@ -96,8 +102,8 @@ func parseNumber[N int32 | int64](text string, errs *[]error) N {
 	return N(n)
 }
 
-// unrecognizedRecords counts the records that are not valid messages. It logs the first, second, fourth, eighth and so
-// on.
+// unrecognizedRecords counts the records that are not valid messages. To limit the output, it logs only the first,
+// second, fourth, eighth and so on.
 type unrecognizedRecords struct {
 	count int
 	log   func(string)

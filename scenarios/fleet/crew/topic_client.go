@@ -32,12 +32,12 @@ type Options struct {
 const Partitions = 12
 
 // The timing of the consumer groups. sessionTimeout is how soon a dead worker is detected, and rebalanceTimeout is how
-// long a live one may take to rejoin when others come and go.
+// long a live worker may take to rejoin its group in a rebalance.
 const (
 	sessionTimeout    = 10 * time.Second
 	heartbeatInterval = 2 * time.Second
 	rebalanceTimeout  = 20 * time.Second
-	pollInterval      = time.Second // between two checks of a group
+	pollInterval      = time.Second // the time between two checks of a group's state
 )
 
 // reportsTopic, workerGroup and coordinatorGroup return the names that are derived from the topic's name.
@@ -51,9 +51,9 @@ func (o *Options) logf(format string, args ...any) {
 	}
 }
 
-// topicClient is a worker's or a coordinator's connection to the topics. It has one client that produces, and consumes
-// one of the topics from its end. A second client is a member of the consumer group, and only tracks which partitions
-// it owns.
+// topicClient is a worker's or a coordinator's connection to the topics. It has two Kafka clients. The first produces,
+// and consumes one of the topics from its end. The second is a member of the consumer group, and only tracks which
+// partitions it owns.
 type topicClient struct {
 	Options
 
@@ -67,8 +67,8 @@ type topicClient struct {
 	owned map[int32]bool
 }
 
-// joinTopic creates the topics if they do not exist, starts to consume topic at its end, and joins group with a
-// subscription to topic.
+// joinTopic creates both topics if they do not exist. It then starts to consume the given topic at its end, and joins
+// the given consumer group with a subscription to that topic.
 func joinTopic(ctx context.Context, o Options, group, topic string) (_ *topicClient, err error) {
 	c := &topicClient{Options: o, owned: map[int32]bool{}}
 	defer func() { //nolint:contextcheck // close has its own timeout
@@ -78,7 +78,7 @@ func joinTopic(ctx context.Context, o Options, group, topic string) (_ *topicCli
 	}()
 	cl, err := kgo.NewClient(append(slices.Clone(o.Client),
 		kgo.ClientID(o.Name), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		// Otherwise the client caches for five seconds that a new topic does not exist.
+		// Without a short minimum age, the client would cache for five seconds that a new topic does not exist.
 		kgo.MetadataMinAge(pollInterval/4))...)
 	if err != nil {
 		return nil, err
@@ -88,15 +88,15 @@ func joinTopic(ctx context.Context, o Options, group, topic string) (_ *topicCli
 	if err != nil {
 		return nil, err
 	}
-	ends, err := c.admin.ListEndOffsets(ctx, topic)
+	endOffsets, err := c.admin.ListEndOffsets(ctx, topic)
 	if err == nil {
-		err = ends.Error()
+		err = endOffsets.Error()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("list the end offsets of topic %s: %w", topic, err)
 	}
 	startOffsets := map[string]map[int32]kgo.Offset{topic: {}}
-	ends.Each(func(l kadm.ListedOffset) { startOffsets[topic][l.Partition] = kgo.NewOffset().At(l.Offset) })
+	endOffsets.Each(func(l kadm.ListedOffset) { startOffsets[topic][l.Partition] = kgo.NewOffset().At(l.Offset) })
 	cl.AddConsumePartitions(startOffsets)
 	c.groupClient, err = kgo.NewClient(append(slices.Clone(o.Client),
 		kgo.ClientID(o.Name), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
@@ -143,10 +143,10 @@ func Waiting(ctx context.Context, o Options) ([]string, error) {
 // checkTopic returns an error if the topic seems to belong to another application: it has records, but no reports topic
 // exists. brokerlab creates the reports topic before it writes any record.
 func (c *topicClient) checkTopic(ctx context.Context) error {
-	ends, _ := c.admin.ListEndOffsets(ctx, c.Topic) // the topic may not exist yet
-	used := false
-	ends.Each(func(l kadm.ListedOffset) { used = used || l.Offset > 0 })
-	if !used {
+	endOffsets, _ := c.admin.ListEndOffsets(ctx, c.Topic) // the error is ignored, because the topic may not exist yet
+	hasRecords := false
+	endOffsets.Each(func(l kadm.ListedOffset) { hasRecords = hasRecords || l.Offset > 0 })
+	if !hasRecords {
 		return nil
 	}
 	topics, err := c.admin.ListTopics(ctx, c.reportsTopic())
@@ -160,6 +160,7 @@ func (c *topicClient) checkTopic(ctx context.Context) error {
 }
 
 // createTopics creates the topic and the reports topic if they do not exist, and waits until both are in the metadata.
+// It stores the topic's ID and number of partitions. It fails if the topic seems to belong to another application.
 func (c *topicClient) createTopics(ctx context.Context) error {
 	const hour = "3600000"
 	if err := c.checkTopic(ctx); err != nil {
@@ -204,11 +205,12 @@ func (c *topicClient) checkTopicUnchanged(ctx context.Context) error {
 	return topics[c.Topic].Err
 }
 
-// retryUntilSuccess calls try until it returns nil or ctx is done.
+// retryUntilSuccess calls the try function four times a second until it returns nil. If ctx is done first, the error
+// includes the last error from that function.
 func retryUntilSuccess(ctx context.Context, try func() error) error {
-	var last error
-	if err := wait.Until(ctx, pollInterval/4, pollInterval/4, func() (bool, error) { last = try(); return last == nil, nil }); err != nil {
-		return fmt.Errorf("%w: %w", err, last)
+	var lastErr error
+	if err := wait.Until(ctx, pollInterval/4, pollInterval/4, func() (bool, error) { lastErr = try(); return lastErr == nil, nil }); err != nil {
+		return fmt.Errorf("%w: %w", err, lastErr)
 	}
 	return nil
 }
@@ -217,8 +219,8 @@ func retryUntilSuccess(ctx context.Context, try func() error) error {
 func (c *topicClient) setOwned(partitions map[string][]int32, owned bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, all := range partitions {
-		for _, p := range all {
+	for _, topicPartitions := range partitions {
+		for _, p := range topicPartitions {
 			if owned {
 				c.owned[p] = true
 			} else {
@@ -250,9 +252,9 @@ func (c *topicClient) send(ctx context.Context, records ...*kgo.Record) error {
 func (c *topicClient) describeGroup(ctx context.Context, name string) (kadm.DescribedGroup, error) {
 	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
 	defer cancel()
-	all, err := c.admin.DescribeGroups(ctx, name)
+	groups, err := c.admin.DescribeGroups(ctx, name)
 	if err == nil {
-		err = all.Error()
+		err = groups.Error()
 	}
 	if errors.Is(err, kerr.GroupIDNotFound) {
 		return kadm.DescribedGroup{Group: name}, nil
@@ -260,10 +262,10 @@ func (c *topicClient) describeGroup(ctx context.Context, name string) (kadm.Desc
 	if err != nil {
 		return kadm.DescribedGroup{}, fmt.Errorf("describe group %s: %w", name, err)
 	}
-	return all[name], nil
+	return groups[name], nil
 }
 
-// assignedPartitions returns the partitions of topic that are assigned to a group member.
+// assignedPartitions returns the partitions of the given topic that are assigned to a group member.
 func assignedPartitions(member *kadm.DescribedGroupMember, topic string) []int32 {
 	if a, ok := member.Assigned.AsConsumer(); ok {
 		for _, t := range a.Topics {

@@ -18,7 +18,7 @@ import (
 
 // Work runs a worker: it accepts assignments on the topic and runs their clients, for one run after another. It returns
 // nil when ctx is done. It returns an error if it cannot join the topic at the start; after a later failure it logs the
-// error and rejoins. resolve creates a source from its description.
+// error and rejoins. The resolve function creates a [fleet.Source] from its description.
 //
 // An assignment's clients are closed when the coordinator ends the assignment or leaves its group, and when this worker
 // has been cut off from the cluster for so long that it counts as lost.
@@ -107,10 +107,13 @@ type worker struct {
 	assignments  map[assignmentKey]*runningAssignment
 	unrecognized unrecognizedRecords
 	lastContact  time.Time // when the cluster last responded
-	ignoredRun   string    // the run whose offer was last ignored, so that it is logged only once
+	// the ID of the last run whose offer was ignored, so that repeated offers are not logged again
+	ignoredRun string
 }
 
-// handleRecord handles one record of the topic.
+// handleRecord handles one record of the topic: an offer, a chunk of commands or the end of an assignment. It drops an
+// assignment that another worker got, or of which a chunk is missing. It ignores repeated chunks and messages about
+// assignments that this worker does not have.
 func (w *worker) handleRecord(ctx context.Context, rec *kgo.Record) {
 	msg, err := decodeMessage(rec)
 	if err == nil && msg.partition != rec.Partition {
@@ -156,16 +159,16 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 		}
 		return
 	}
-	for other := range w.assignments {
-		if other.runID != msg.runID {
-			w.drop(other, "another run has started")
+	for otherKey := range w.assignments {
+		if otherKey.runID != msg.runID {
+			w.drop(otherKey, "another run has started")
 		}
 	}
-	in := newBufferedPipe()
+	commands := newBufferedPipe()
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
-	a := &runningAssignment{commands: in, memberID: memberID, done: make(chan struct{}), cancel: stop}
+	a := &runningAssignment{commands: commands, memberID: memberID, done: make(chan struct{}), cancel: stop}
 	w.assignments[key] = a
-	take := message{
+	acceptMsg := message{
 		kind:      kindTake,
 		runID:     msg.runID,
 		partition: msg.partition,
@@ -173,11 +176,11 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 		from:      memberID,
 		value:     []byte(w.Name),
 	}
-	if err := w.send(ctx, take.encode(w.reportsTopic(), 0)); err != nil {
+	if err := w.send(ctx, acceptMsg.encode(w.reportsTopic(), 0)); err != nil {
 		w.logf("assignment of partition %d: %v", msg.partition, err)
 	}
 	w.logf("accepted the assignment of partition %d (one of %d) from %s", msg.partition, msg.total, coordinator)
-	out := &chunkWriter{
+	responses := &chunkWriter{
 		topicClient: w.topicClient,
 		topic:       w.reportsTopic(),
 		template: message{
@@ -187,16 +190,17 @@ func (w *worker) handleOffer(ctx context.Context, msg *message) {
 	go func() {
 		defer close(a.done)
 		defer stop()
-		out.ctx = serveCtx
-		end := out.template
-		end.kind = kindEnd
-		if err := fleet.Serve(serveCtx, in, out, w.resolve); err != nil && !errors.Is(err, errDropped) {
-			end.value = []byte(err.Error())
+		responses.ctx = serveCtx
+		endMsg := responses.template
+		endMsg.kind = kindEnd
+		if err := fleet.Serve(serveCtx, commands, responses, w.resolve); err != nil && !errors.Is(err, errDropped) {
+			endMsg.value = []byte(err.Error())
 		}
 		sendCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sessionTimeout)
 		defer cancel()
-		// If this fails, the coordinator notices when this worker leaves the group.
-		_ = w.send(sendCtx, end.encode(w.reportsTopic(), 0))
+		// The error is ignored. If the end message is lost, the coordinator ends the assignment when this worker leaves
+		// the group.
+		_ = w.send(sendCtx, endMsg.encode(w.reportsTopic(), 0))
 	}()
 }
 
@@ -247,10 +251,10 @@ func (w *worker) dropAll(reason string) {
 // checkLiveness drops the assignments whose coordinator has left its group, and those that the coordinator counts as
 // lost because this worker's session expired. An error means that the worker has to rejoin the topic.
 func (w *worker) checkLiveness(ctx context.Context) error {
-	var g kadm.DescribedGroup
+	var coordinatorGroup kadm.DescribedGroup
 	err := w.checkTopicUnchanged(ctx)
 	if err == nil && len(w.assignments) > 0 {
-		g, err = w.describeGroup(ctx, w.coordinatorGroup())
+		coordinatorGroup, err = w.describeGroup(ctx, w.coordinatorGroup())
 	}
 	switch {
 	case errors.Is(err, errTopicRecreated):
@@ -258,13 +262,13 @@ func (w *worker) checkLiveness(ctx context.Context) error {
 	case err != nil && time.Since(w.lastContact) > sessionTimeout+rebalanceTimeout:
 		return fmt.Errorf("its cluster is unreachable: %w", err)
 	case err != nil:
-		return nil //nolint:nilerr // a short outage is tolerated
+		return nil //nolint:nilerr // not an error yet: a short outage of the cluster is tolerated
 	}
 	w.lastContact = time.Now()
 	memberID := w.memberID()
 	for key, a := range w.assignments {
 		switch {
-		case !slices.ContainsFunc(g.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.runID }):
+		case !slices.ContainsFunc(coordinatorGroup.Members, func(m kadm.DescribedGroupMember) bool { return m.MemberID == key.runID }):
 			w.drop(key, "its coordinator is gone")
 		case a.memberID != memberID:
 			w.drop(key, "this worker's group session expired")
@@ -280,10 +284,10 @@ type chunkWriter struct {
 	ctx       context.Context //nolint:containedctx // Write has no context parameter
 	topic     string
 	partition int32
-	template  message // the fields that all messages share; its seq is that of the next message
+	template  message // the fields that all messages share; template.seq is the next message's sequence number
 }
 
-// Write returns when the cluster has acknowledged all of b.
+// Write sends b as one or more data messages, and returns when the cluster has acknowledged all of them.
 func (w *chunkWriter) Write(b []byte) (int, error) {
 	var records []*kgo.Record
 	for chunk := range slices.Chunk(b, chunkSize) {
