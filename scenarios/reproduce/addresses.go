@@ -13,10 +13,11 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// addressClass is a set of addresses that all ACL hosts treat alike, represented by one example.
+// addressClass is a set of addresses that match exactly the same ACL hosts. One example address represents it.
 type addressClass struct {
 	example netip.Addr
-	within  netip.Prefix // the narrowest CIDR range that contains the class; the whole address family if no range does
+	// narrowestRange is the narrowest CIDR range that contains the class, or the whole address family if no range does.
+	narrowestRange netip.Prefix
 }
 
 // clientNetwork is one client network of the lab.
@@ -33,16 +34,16 @@ type addressPlan struct {
 	brokerAddresses []netip.Addr
 	notes           []string
 
-	examples  map[netip.Prefix]netip.Addr // for each CIDR range, an address that is in no narrower range
-	oneSubnet bool                        // all networks are in one subnet
+	examples  map[netip.Prefix]netip.Addr // for each CIDR range, an address of it that is in no narrower range
+	oneSubnet bool                        // there are more than maxOwnSubnets ranges, so all networks share one subnet
 }
 
-// maxOwnSubnets is the largest number of CIDR ranges for which each gets its own subnet, and so its own network
-// namespace.
+// maxOwnSubnets is the largest number of address ranges for which each range gets its own subnet, and so its own
+// network namespace. With more ranges, they all share one subnet.
 const maxOwnSubnets = 100
 
 // planAddresses divides the IPv4 and IPv6 addresses into classes by the ACL hosts' ranges, and plans the lab's
-// networks.
+// networks. It adds a class for the [neighbour] of each range, so that a request can come from just outside that range.
 func planAddresses(hosts []string) *addressPlan {
 	var ranges []netip.Prefix
 	for _, host := range hosts {
@@ -62,7 +63,7 @@ func planAddresses(hosts []string) *addressPlan {
 		plan.planFamily(root)
 	}
 	for _, c := range plan.classes {
-		plan.examples[c.within] = c.example
+		plan.examples[c.narrowestRange] = c.example
 	}
 	if a, ok := plan.examples[netip.MustParsePrefix("0.0.0.0/0")]; ok {
 		plan.examples[netip.Prefix{}] = a
@@ -70,8 +71,8 @@ func planAddresses(hosts []string) *addressPlan {
 	return plan
 }
 
-// neighbour returns a single address outside p, in the other half of the next wider range. Every wider range that
-// contains p also contains it.
+// neighbour returns an address just outside p, as a single-address prefix. It flips the last bit of p's network part,
+// so every wider range that contains p also contains that address. p must have a length of at least one bit.
 func neighbour(p netip.Prefix) netip.Prefix {
 	bytes := p.Addr().AsSlice()
 	bytes[(p.Bits()-1)/8] ^= 1 << (7 - (p.Bits()-1)%8)
@@ -82,19 +83,21 @@ func neighbour(p netip.Prefix) netip.Prefix {
 	return netip.PrefixFrom(a, a.BitLen())
 }
 
-// within returns the classes inside a CIDR range. The zero prefix stands for the host *, and selects all.
-func (plan *addressPlan) within(p netip.Prefix) []addressClass {
+// classesWithin returns the classes whose example is in a CIDR range. The zero prefix stands for the host *, and
+// selects all.
+func (plan *addressPlan) classesWithin(p netip.Prefix) []addressClass {
 	if !p.IsValid() {
 		return plan.classes
 	}
 	start, _ := slices.BinarySearchFunc(plan.classes, p.Addr(), compareExample)
-	rest := plan.classes[start:]
-	return rest[:len(rest)-len(classesAfter(rest, cidr.Last(p)))]
+	candidates := plan.classes[start:]
+	return candidates[:len(candidates)-len(classesAfter(candidates, cidr.Last(p)))]
 }
 
 func compareExample(c addressClass, a netip.Addr) int { return c.example.Compare(a) }
 
-// classesAfter returns the sorted classes whose example is greater than a.
+// classesAfter returns the classes whose example is greater than the given address. The classes must be sorted by
+// example.
 func classesAfter(classes []addressClass, a netip.Addr) []addressClass {
 	i, found := slices.BinarySearchFunc(classes, a, compareExample)
 	if found {
@@ -103,20 +106,21 @@ func classesAfter(classes []addressClass, a netip.Addr) []addressClass {
 	return classes[i:]
 }
 
-// inside returns a client address in a range, or the zero address.
-func (plan *addressPlan) inside(p netip.Prefix) netip.Addr {
+// addressInside returns a client address in the range p, or the zero address if the plan has none. The zero prefix
+// stands for any address.
+func (plan *addressPlan) addressInside(p netip.Prefix) netip.Addr {
 	if a, ok := plan.examples[p]; ok {
 		return a
 	}
-	if classes := plan.within(p); len(classes) > 0 {
+	if classes := plan.classesWithin(p); len(classes) > 0 {
 		return classes[0].example
 	}
 	return netip.Addr{}
 }
 
-// outside returns a client address that is not in a range, preferably its neighbour. It returns the zero address if
-// there is none.
-func (plan *addressPlan) outside(p netip.Prefix) netip.Addr {
+// addressOutside returns a client address that is not in the range p. It prefers the range's [neighbour], and then the
+// example of the narrowest range around p. It returns the zero address if it finds none.
+func (plan *addressPlan) addressOutside(p netip.Prefix) netip.Addr {
 	if p.Bits() > 0 {
 		if a, ok := plan.examples[neighbour(p)]; ok {
 			return a
@@ -135,21 +139,23 @@ func (plan *addressPlan) outside(p netip.Prefix) netip.Addr {
 	return netip.Addr{}
 }
 
-// subnets returns the client networks as subnets of the lab.
+// subnets returns the client networks as subnets of the lab: one for each network, or a single one for all if oneSubnet
+// is set.
 func (plan *addressPlan) subnets() []topology.Subnet {
-	var all []topology.Subnet
+	var subnets []topology.Subnet
 	for _, p := range plan.networks {
-		if len(all) == 0 || !plan.oneSubnet {
-			all = append(all, topology.Subnet{Name: p.name})
+		if len(subnets) == 0 || !plan.oneSubnet {
+			subnets = append(subnets, topology.Subnet{Name: p.name})
 		}
-		last := &all[len(all)-1]
+		last := &subnets[len(subnets)-1]
 		last.Prefixes = append(last.Prefixes, p.prefix)
 	}
-	return all
+	return subnets
 }
 
 // hostRange returns the CIDR range that an ACL's host names, or the zero prefix for * and for an invalid host. If the
-// host matches no client, note explains why.
+// host matches no client, the note result explains why. That can also be the case for a valid address that is not
+// written as Kafka prints it.
 func hostRange(host string) (p netip.Prefix, note string) {
 	switch {
 	case host == "*":
@@ -179,7 +185,8 @@ type rangeTree struct {
 	children []*rangeTree
 }
 
-// build arranges the ranges of the same address family into a tree below t, which is the root.
+// build arranges the ranges into a tree below t, which is the root. It ignores ranges of the other address family, and
+// those that cover a whole family.
 func (t *rangeTree) build(ranges []netip.Prefix) {
 	var sameFamily []netip.Prefix
 	for _, p := range ranges {
@@ -216,9 +223,9 @@ func reservedRanges(v6 bool) []netip.Prefix {
 	}
 }
 
-// preferredAddresses returns well-known addresses that are not publicly routed: candidates for a client outside all ACL
-// ranges, and for the broker.
-func preferredAddresses(v6 bool) (elsewhere, node []string) {
+// preferredAddresses returns well-known addresses that are not publicly routed. The first list has candidates for a
+// client outside all ACL ranges, and the second has candidates for the broker.
+func preferredAddresses(v6 bool) (clientCandidates, brokerCandidates []string) {
 	if v6 {
 		return []string{
 			"2001:db8:ffff::1", "fd00:ffff::1", "2001:2::1",
@@ -236,8 +243,8 @@ func (plan *addressPlan) planFamily(root *rangeTree) {
 		plan.addNetworks(root, singleAddressBlocks(root))
 	}
 	plan.addClasses(root)
-	elsewhere, node := preferredAddresses(v6)
-	if a, ok := pickAddress(root, elsewhere, append(plan.prefixes(), reservedRanges(v6)...)); ok {
+	clientCandidates, brokerCandidates := preferredAddresses(v6)
+	if a, ok := pickAddress(root, clientCandidates, append(plan.prefixes(), reservedRanges(v6)...)); ok {
 		plan.classes = append(plan.classes, addressClass{a, root.prefix})
 		if !plan.oneSubnet {
 			plan.addElsewhereNetwork(root, a)
@@ -248,7 +255,7 @@ func (plan *addressPlan) planFamily(root *rangeTree) {
 	for _, c := range plan.classes {
 		taken = append(taken, netip.PrefixFrom(c.example, c.example.BitLen()))
 	}
-	if a, ok := pickAddress(&rangeTree{prefix: root.prefix}, node, taken); ok {
+	if a, ok := pickAddress(&rangeTree{prefix: root.prefix}, brokerCandidates, taken); ok {
 		plan.brokerAddresses = append(plan.brokerAddresses, a)
 	} else {
 		plan.notes = append(plan.notes, fmt.Sprintf("the ranges leave no %s address for a broker", familyName(v6)))
@@ -258,8 +265,8 @@ func (plan *addressPlan) planFamily(root *rangeTree) {
 	}
 }
 
-// addElsewhereNetwork adds the network "elsewhere" around an address that is in no ACL's range. It is a /24 or /64, or
-// smaller if that would overlap another range.
+// addElsewhereNetwork adds the network "elsewhere" or "elsewhere6" around an address that is in no ACL's range. The
+// network is a /24 or /64, or smaller if that would overlap another range.
 func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 	taken := slices.Concat(plan.prefixes(), reservedRanges(a.Is6()), treePrefixes(root.children))
 	p := netip.PrefixFrom(a, a.BitLen())
@@ -275,10 +282,11 @@ func (plan *addressPlan) addElsewhereNetwork(root *rangeTree, a netip.Addr) {
 	})
 }
 
-// addCoveringNetworks adds the widest prefixes within p that contain an example and overlap nothing in avoid.
+// addCoveringNetworks adds networks that cover the example addresses within p. It halves p recursively, until each part
+// that contains an example overlaps none of the prefixes to avoid.
 func (plan *addressPlan) addCoveringNetworks(p netip.Prefix, avoid []netip.Prefix) {
 	switch {
-	case len(plan.within(p)) == 0:
+	case len(plan.classesWithin(p)) == 0:
 	case !overlapsAny(p, avoid):
 		plan.networks = append(plan.networks, clientNetwork{"clients", p})
 	case !p.IsSingleIP():
@@ -302,8 +310,8 @@ func blockBits(v6 bool) int {
 	return 24
 }
 
-// singleAddressBlocks returns the /24 or /64 around each single address that is outside all ranges. It leaves out
-// blocks that overlap a reserved range or an ACL's wider range.
+// singleAddressBlocks returns the /24 or /64 around each single address that is outside all wider ranges of the tree.
+// It leaves out blocks that overlap a reserved range or an ACL's wider range.
 func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 	v6 := root.prefix.Addr().Is6()
 	blocks := map[netip.Prefix]bool{}
@@ -313,8 +321,8 @@ func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 		}
 		block := netip.PrefixFrom(child.prefix.Addr(), blockBits(v6)).Masked()
 		free := !overlapsAny(block, reservedRanges(v6))
-		for _, other := range root.children {
-			free = free && (other.prefix.IsSingleIP() || !other.prefix.Overlaps(block))
+		for _, sibling := range root.children {
+			free = free && (sibling.prefix.IsSingleIP() || !sibling.prefix.Overlaps(block))
 		}
 		if free {
 			blocks[block] = true
@@ -323,8 +331,8 @@ func singleAddressBlocks(root *rangeTree) map[netip.Prefix]bool {
 	return blocks
 }
 
-// addNetworks adds a network for each block, and for each child of tree that the blocks do not cover. If a child
-// overlaps a reserved range, its own children are used instead.
+// addNetworks adds a network for each of the given blocks, and for each child of the tree that the blocks do not cover.
+// If a child overlaps a reserved range, its own children are used instead.
 func (plan *addressPlan) addNetworks(tree *rangeTree, blocks map[netip.Prefix]bool) {
 	v6 := tree.prefix.Addr().Is6()
 	for _, block := range slices.SortedFunc(maps.Keys(blocks), func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) }) {
@@ -343,8 +351,8 @@ func (plan *addressPlan) addNetworks(tree *rangeTree, blocks map[netip.Prefix]bo
 	}
 }
 
-// addClasses adds a class for every range below tree that has a usable address. If no network contains the example, it
-// gets a network of its own, unless all share one subnet.
+// addClasses adds a class for every range below the tree's root that has a usable address. If no network contains that
+// address, the address gets a network of its own, unless oneSubnet is set.
 func (plan *addressPlan) addClasses(tree *rangeTree) {
 	for _, child := range tree.children {
 		if a, ok := child.freeAddress(reservedRanges(tree.prefix.Addr().Is6())); ok {
@@ -359,10 +367,11 @@ func (plan *addressPlan) addClasses(tree *rangeTree) {
 	}
 }
 
-// freeAddress returns an address of t that is neither in a nested range nor in others. It avoids the range's first
-// address if it can.
-func (t *rangeTree) freeAddress(others []netip.Prefix) (netip.Addr, bool) {
-	avoid := append(treePrefixes(t.children), others...)
+// freeAddress returns the lowest address of t that is neither in a nested range nor in an excluded one, and reports
+// whether there is one. If that is the range's first address, it returns the second instead, provided that the second
+// is free and the range has more than two.
+func (t *rangeTree) freeAddress(excluded []netip.Prefix) (netip.Addr, bool) {
+	avoid := append(treePrefixes(t.children), excluded...)
 	slices.SortFunc(avoid, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 	a := t.prefix.Addr()
 	for _, p := range avoid {
@@ -377,40 +386,40 @@ func (t *rangeTree) freeAddress(others []netip.Prefix) (netip.Addr, bool) {
 	return a, t.prefix.Contains(a)
 }
 
-// pickAddress returns the first preferred address that is neither in a nested range of tree nor in others. If there is
-// none, it returns any such address.
-func pickAddress(tree *rangeTree, preferred []string, others []netip.Prefix) (netip.Addr, bool) {
-	avoid := append(treePrefixes(tree.children), others...)
+// pickAddress returns the first preferred address that is neither in a nested range of the tree nor in an excluded
+// range. If there is none, it falls back to [rangeTree.freeAddress].
+func pickAddress(tree *rangeTree, preferred []string, excluded []netip.Prefix) (netip.Addr, bool) {
+	avoid := append(treePrefixes(tree.children), excluded...)
 	for _, text := range preferred {
 		a := netip.MustParseAddr(text)
 		if !slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(a) }) {
 			return a, true
 		}
 	}
-	return tree.freeAddress(others)
+	return tree.freeAddress(excluded)
 }
 
 func (plan *addressPlan) prefixes() []netip.Prefix {
-	var all []netip.Prefix
+	var prefixes []netip.Prefix
 	for _, p := range plan.networks {
-		all = append(all, p.prefix)
+		prefixes = append(prefixes, p.prefix)
 	}
 	for _, a := range plan.brokerAddresses {
-		all = append(all, netip.PrefixFrom(a, a.BitLen()))
+		prefixes = append(prefixes, netip.PrefixFrom(a, a.BitLen()))
 	}
-	return all
+	return prefixes
 }
 
 func treePrefixes(trees []*rangeTree) []netip.Prefix {
-	all := make([]netip.Prefix, len(trees))
+	prefixes := make([]netip.Prefix, len(trees))
 	for i, tree := range trees {
-		all[i] = tree.prefix
+		prefixes[i] = tree.prefix
 	}
-	return all
+	return prefixes
 }
 
-func overlapsAny(p netip.Prefix, all []netip.Prefix) bool {
-	return slices.ContainsFunc(all, p.Overlaps)
+func overlapsAny(p netip.Prefix, prefixes []netip.Prefix) bool {
+	return slices.ContainsFunc(prefixes, p.Overlaps)
 }
 
 // subnetName derives a subnet's name from its prefix, or from its index if that name would be too long.

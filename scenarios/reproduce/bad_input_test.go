@@ -17,7 +17,7 @@ func allowRead(principal, host, name string) acl.Binding {
 	}
 }
 
-// planAndReopen makes the lab file of rules and reads it again.
+// planAndReopen plans a lab for the ACLs and properties, formats it as a lab file, and opens that file.
 func planAndReopen(rules []acl.Binding, properties map[string]string) (*Book, error) {
 	setup, err := Plan(Source{Name: "x", Rules: rules, Properties: properties})
 	if err != nil {
@@ -84,8 +84,8 @@ func TestAHostThatMatchesNoClientIsCheckedFromTheIntendedAddress(t *testing.T) {
 	}
 }
 
-// For any ACL and any properties, Plan either returns an error or gives a lab file that reads back with the same ACL
-// and matching expectations. It never panics.
+// For any ACL and any properties, Plan must not panic. If it returns a lab file that can be opened, that file must have
+// the same ACL, and expectations that agree with it.
 func FuzzPlan(f *testing.F) {
 	f.Add("User:alice", "10.0.0.0/8", "orders", "SASL_SSL://:9092", "User:admin", "DEFAULT", int8(3), int8(2))
 	f.Add("User:CN=a,OU=b", "::1/128", "*", "SSL://:9092,PLAINTEXT://:0", "", "RULE:^CN=(.*?),.*$/$1/L,DEFAULT", int8(2), int8(3))

@@ -18,8 +18,8 @@ import (
 func companyACLs(n int) []acl.Binding {
 	random := rand.New(rand.NewPCG(1, 2))
 	principals, topics, ranges := n*3/50, n*2/5, n/125
-	all, seen := []acl.Binding{allowOn(acl.Topic, "*", "User:mirror", acl.Read)}, map[acl.Binding]bool{}
-	for i := 0; len(all) < n; i++ {
+	acls, added := []acl.Binding{allowOn(acl.Topic, "*", "User:mirror", acl.Read)}, map[acl.Binding]bool{}
+	for i := 0; len(acls) < n; i++ {
 		service := random.IntN(principals)
 		b := allowOn(acl.Topic, fmt.Sprintf("team%d.topic%d", i%topics%30, i%topics), fmt.Sprint("User:service", service), acl.Read)
 		if service%4 == 0 {
@@ -38,11 +38,11 @@ func companyACLs(n int) []acl.Binding {
 		case i < topics:
 			b.Operation = acl.Write
 		}
-		if !seen[b] {
-			seen[b], all = true, append(all, b)
+		if !added[b] {
+			added[b], acls = true, append(acls, b)
 		}
 	}
-	return all
+	return acls
 }
 
 // BenchmarkInitAndCheck runs lab init and check. CPU time is that of both commands, the lab's owner and its broker. Memory is the

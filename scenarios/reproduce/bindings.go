@@ -8,6 +8,6 @@ import (
 
 // Bindings converts the ACLs of a lab file to [acl.Binding] values.
 func Bindings(acls []topology.ACL) ([]acl.Binding, error) {
-	all, _, err := aclsource.LabEntries(&topology.Lab{ACLs: acls})
-	return aclsource.Bindings(all), err
+	entries, _, err := aclsource.LabEntries(&topology.Lab{ACLs: acls})
+	return aclsource.Bindings(entries), err
 }

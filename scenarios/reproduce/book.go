@@ -21,7 +21,7 @@ type Book struct {
 
 	Node  *topology.Node // the broker that is checked
 	Rules []acl.Binding  // the ACLs: first those in the lab file, then those in its acl-file
-	Rows  []Row          // the expected decisions; Lines has the line number of each row
+	Rows  []Row          // the expected decisions; the Lines field has the line number of each row
 	Lines []int
 
 	files    []string // the file of each row; "" is the lab file
@@ -93,7 +93,7 @@ func parseRow(e *topology.Expectation, aclCount int) (Row, error) {
 	return row, errors.Join(errs...)
 }
 
-// login is how a principal connects in a lab.
+// login holds the listener and the lab user with which a client authenticates as some principal.
 type login struct {
 	listener principal.Listener
 	user     *topology.User // nil if the client has no credentials
@@ -103,20 +103,21 @@ type login struct {
 // principal can log in.
 type logins map[[2]string]login
 
-// findLogins works out the principal that each user gets on each listener.
+// findLogins computes the principal that each user, and a client without credentials, gets on each listener. If several
+// get the same principal, the first one is kept.
 func findLogins(listeners []principal.Listener, users []topology.User) logins {
-	all := logins{}
+	result := logins{}
 	add := func(l principal.Listener, u *topology.User, c principal.Credential) {
 		name, err := l.Principal(c)
 		for _, key := range [][2]string{{name, l.Name}, {name, ""}} {
-			if _, taken := all[key]; err == nil && !taken {
-				all[key] = login{l, u}
+			if _, taken := result[key]; err == nil && !taken {
+				result[key] = login{l, u}
 			}
 		}
 	}
 	credentials := make([]principal.Credential, len(users))
 	for i := range users {
-		// Package topology has validated the name.
+		// The error is ignored, because package topology has validated the name.
 		subject, _ := principal.Canonical(cmp.Or(users[i].DN, "CN="+users[i].Name))
 		credentials[i] = principal.Credential{Subject: subject, User: users[i].SASLName()}
 	}
@@ -126,11 +127,11 @@ func findLogins(listeners []principal.Listener, users []topology.User) logins {
 			add(l, &users[i], c)
 		}
 	}
-	return all
+	return result
 }
 
-func (all logins) find(name, listener string) (login, error) {
-	l, ok := all[[2]string{name, strings.ToUpper(listener)}]
+func (table logins) find(name, listener string) (login, error) {
+	l, ok := table[[2]string{name, strings.ToUpper(listener)}]
 	switch {
 	case ok:
 		return l, nil
@@ -140,14 +141,14 @@ func (all logins) find(name, listener string) (login, error) {
 	return l, fmt.Errorf("no user of the lab is %s on any listener", name)
 }
 
-// LogIns checks that the principal of every row can log in as one of the lab's users. The error lists those that
-// cannot, each with its line.
+// LogIns checks that a client can authenticate as the principal of every row, as one of the given users or without
+// credentials. The error lists each problem once, with its first line, up to a limit of 100.
 func (b *Book) LogIns(users []topology.User) error {
-	all := findLogins(b.listeners, users)
+	userLogins := findLogins(b.listeners, users)
 	reported := map[string]bool{}
 	var errs []error
 	for i := 0; i < len(b.Rows) && len(errs) < maxProblems; i++ {
-		if _, err := all.find(b.Rows[i].Principal, b.Rows[i].Listener); err != nil && !reported[err.Error()] {
+		if _, err := userLogins.find(b.Rows[i].Principal, b.Rows[i].Listener); err != nil && !reported[err.Error()] {
 			reported[err.Error()] = true
 			errs = append(errs, b.withLocation(i, err))
 		}

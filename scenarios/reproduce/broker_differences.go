@@ -26,7 +26,8 @@ func (d *brokerDifferences) addNote(format string, args ...any) {
 	d.notes = append(d.notes, fmt.Sprintf(format, args...))
 }
 
-// deactivate gives the selected ACLs a gap, so that they never count as exercised. It returns their number.
+// deactivate marks the ACLs that the selected function accepts as inactive, with the gap as the reason, so that they
+// never count as exercised. It returns their number.
 func (b *Book) deactivate(gap *Gap, selected func(acl.Binding) bool) (n int) {
 	if b.observed.inactive == nil {
 		b.observed.inactive = map[acl.Binding]*Gap{}
@@ -40,7 +41,8 @@ func (b *Book) deactivate(gap *Gap, selected func(acl.Binding) bool) (n int) {
 	return n
 }
 
-// observeVersion deactivates the ACLs with CIDR hosts if the Kafka version does not support them.
+// observeVersion deactivates the ACLs with CIDR hosts, and adds a note, if the Kafka version does not support such
+// hosts.
 func (b *Book) observeVersion(version kafkaversion.Version) {
 	if version.CIDR {
 		return
@@ -51,7 +53,7 @@ func (b *Book) observeVersion(version kafkaversion.Version) {
 }
 
 // observeCluster reads a running cluster's version, and its ACLs if the client may describe them. It deactivates the
-// file's ACLs that have no effect there.
+// file's ACLs that the cluster lacks or whose CIDR hosts it does not support, and adds notes about the differences.
 func (b *Book) observeCluster(ctx context.Context, target *clusterTarget, name string) error {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.DisableClientMetrics()}, target.options...)...)
 	if err != nil {

@@ -27,7 +27,7 @@ type Outcome string
 const (
 	Kept     Outcome = "kept"     // passed: the broker decided as expected
 	Mismatch Outcome = "mismatch" // the broker decided otherwise, or the expected ACL is not one that decides
-	Unproven Outcome = "unproven" // no request that may be sent shows the decision
+	Unproven Outcome = "unproven" // the check cannot or may not send a request that shows the decision
 	Failed   Outcome = "failed"   // an error prevented the check
 )
 
@@ -38,20 +38,22 @@ type Result struct {
 	Listener  string     `json:"listener,omitempty"`
 	Resource  string     `json:"resource"`
 	Operation string     `json:"operation"`
-	Expected  string     `json:"expected"`       // allow or deny
-	Seen      string     `json:"seen,omitempty"` // allow or deny; "" if no decision was observed
+	Expected  string     `json:"expected"`       // "allow" or "deny"
+	Seen      string     `json:"seen,omitempty"` // "allow" or "deny"; "" if no decision was observed
 	Rule      string     `json:"rule"`           // the ACL or setting that decides according to the lab file
 	Outcome   Outcome    `json:"outcome"`
-	Why       string     `json:"why,omitempty"`     // the explanation of every outcome except Kept
+	Why       string     `json:"why,omitempty"`     // explains the outcome, unless that is Kept
 	Request   string     `json:"request,omitempty"` // the API that was called, or "authorized operations"
-	Line      int        `json:"line,omitempty"`    // the expectation's line in the lab file, or in File
-	File      string     `json:"file,omitempty"`    // the path of expect-file, if the expectation is from there
+	// the expectation's line in the lab file or, if the File field is set, in that file
+	Line int `json:"line,omitempty"`
+	// the path under the "expect-file" key, if the expectation comes from that file
+	File string `json:"file,omitempty"`
 
 	Started time.Time     `json:"-"`
 	Took    time.Duration `json:"-"`
 
 	query  acl.Query
-	policy *policy // the policy that Rule comes from
+	policy *policy // the policy that the Rule field was derived from
 }
 
 // String describes the checked operation in one line.
@@ -70,8 +72,8 @@ func CheckLab(ctx context.Context, lab *netlab.Lab, file *topology.Lab, progress
 	return book.CheckLab(ctx, lab, progress)
 }
 
-// DecidedBy returns Rule in a form for people: an ACL has its file and line instead of its number, as brokerlab acls
-// lint prints it.
+// DecidedBy returns the Rule field in a form for people: an ACL has its file and line instead of its number, as
+// "brokerlab acls lint" prints it.
 func (r *Result) DecidedBy() string {
 	if p := r.policy; p != nil {
 		if b := p.reason(r.query).Deciding; b != nil && p.number[*b] > 0 {
@@ -81,8 +83,8 @@ func (r *Result) DecidedBy() string {
 	return r.Rule
 }
 
-// CheckLab checks every expected decision in a running lab that has been seeded ([Seed]). Unless progress is nil, it is
-// called with the number of decisions checked and their total, possibly from several goroutines.
+// CheckLab checks every expected decision in a running lab that has been seeded ([Seed]). The progress function, unless
+// nil, is called with the number of decisions checked and their total, possibly from several goroutines.
 func (b *Book) CheckLab(ctx context.Context, lab *netlab.Lab, progress func(done, of int)) ([]Result, error) {
 	broker, err := lab.Node(b.Node.Name)
 	if err != nil {
@@ -144,9 +146,10 @@ const parallelClients = 8
 // check checks all expected decisions against a target. The rows of one principal, address and listener share a client,
 // and are checked in sequence.
 func (b *Book) check(ctx context.Context, target checkTarget, progress func(done, of int)) ([]Result, error) {
-	first, total := make([]int, len(b.Rows)), 0 // the index of each row's first result
+	// firstResultIndex holds the index in results of each row's first result.
+	firstResultIndex, total := make([]int, len(b.Rows)), 0
 	for i := range b.Rows {
-		first[i] = total
+		firstResultIndex[i] = total
 		total += len(b.Rows[i].Cells)
 	}
 	if total == 0 {
@@ -161,7 +164,7 @@ func (b *Book) check(ctx context.Context, target checkTarget, progress func(done
 			for rows := range queue {
 				client := openClient(target, &b.Rows[rows[0]])
 				for _, i := range rows {
-					b.checkRow(ctx, target, client, i, results[first[i]:])
+					b.checkRow(ctx, target, client, i, results[firstResultIndex[i]:])
 					if n := done.Add(int64(len(b.Rows[i].Cells))); progress != nil {
 						progress(int(n), total)
 					}
@@ -190,18 +193,18 @@ func (b *Book) rowsByClient() [][]int {
 		from                netip.Addr
 	}
 	index := map[key]int{}
-	var all [][]int
+	var groups [][]int
 	for i := range b.Rows {
 		r := &b.Rows[i]
 		k := key{r.Principal, r.Listener, r.From}
-		n, ok := index[k]
+		groupIndex, ok := index[k]
 		if !ok {
-			n = len(all)
-			index[k], all = n, append(all, nil)
+			groupIndex = len(groups)
+			index[k], groups = groupIndex, append(groups, nil)
 		}
-		all[n] = append(all[n], i)
+		groups[groupIndex] = append(groups[groupIndex], i)
 	}
-	return all
+	return groups
 }
 
 // openClient returns a client for the row. If it cannot be created, openClient returns a client whose requests all fail
@@ -219,42 +222,43 @@ type unprovenError string
 
 func (e unprovenError) Error() string { return string(e) }
 
-// checkRow checks the expected decisions of row i, and writes one result for each to results.
+// checkRow checks the expected decisions of row i, and writes one result for each to the start of the results slice.
 func (b *Book) checkRow(ctx context.Context, target checkTarget, client *probeClient, i int, results []Result) {
 	row := &b.Rows[i]
 	for k, cell := range row.Cells {
 		q := row.query(cell.Operation)
 		reason := b.reason(q)
-		r := Result{
+		result := Result{
 			Principal: row.Principal, From: row.From, Listener: row.Listener,
 			Resource: resourceText(row.Type, row.Name), Operation: cell.Operation.String(),
 			Expected: decisionText(cell.Allow), Rule: b.reasonText(reason), Line: b.Lines[i], File: b.files[i],
 			Started: time.Now(),
 			query:   q, policy: b.policy,
 		}
-		seen, err := b.observeDecision(ctx, target, client, q, cell.Allow, &r.Request)
-		r.Took = time.Since(r.Started)
+		allowed, err := b.observeDecision(ctx, target, client, q, cell.Allow, &result.Request)
+		result.Took = time.Since(result.Started)
 		var unproven unprovenError
 		switch {
 		case errors.As(err, &unproven):
-			r.Outcome, r.Why = Unproven, string(unproven)
+			result.Outcome, result.Why = Unproven, string(unproven)
 		case err != nil:
-			r.Outcome, r.Why = Failed, err.Error()
+			result.Outcome, result.Why = Failed, err.Error()
 		default:
-			r.Seen = decisionText(seen)
-			r.Outcome, r.Why = b.compareDecision(cell, q, seen, reason.Allowed)
+			result.Seen = decisionText(allowed)
+			result.Outcome, result.Why = b.compareDecision(cell, q, allowed, reason.Allowed)
 		}
-		results[k] = r
+		results[k] = result
 	}
 }
 
-// compareDecision compares the observed decision with the expected one. For a mismatch, it explains whether the
-// expectation or the broker disagrees with the ACLs.
-func (b *Book) compareDecision(cell Expected, q acl.Query, seen, aclsAllow bool) (Outcome, string) {
+// compareDecision compares the broker's decision with the expected one, and returns the outcome. For a mismatch, it
+// explains whether the expectation or the broker disagrees with the ACLs. It is also a mismatch if the expectation
+// names an ACL that does not decide.
+func (b *Book) compareDecision(cell Expected, q acl.Query, brokerAllows, aclsAllow bool) (Outcome, string) {
 	switch {
-	case seen != cell.Allow && seen == aclsAllow:
-		return Mismatch, "the ACLs " + decisionText(seen) + " it too, so the expectation and the ACLs disagree"
-	case seen != cell.Allow:
+	case brokerAllows != cell.Allow && brokerAllows == aclsAllow:
+		return Mismatch, "the ACLs " + decisionText(brokerAllows) + " it too, so the expectation and the ACLs disagree"
+	case brokerAllows != cell.Allow:
 		return Mismatch, "the ACLs " + decisionText(aclsAllow) + " it, but the broker does not"
 	case cell.Rule > 0 && !b.decides(cell.Rule, q):
 		return Mismatch, fmt.Sprintf("ACL %d does not decide", cell.Rule)
@@ -269,11 +273,12 @@ func decisionText(allow bool) string {
 	return "deny"
 }
 
-// observeDecision reports whether the broker allows q. It sends a request that needs only that permission, or reads the
-// broker's authorized operations. It records in requestName which it used, and returns an [unprovenError] if
-// neither shows the decision.
+// observeDecision reports whether the broker allows q. It normally sends a probe, a request that needs that permission.
+// It reads the broker's authorized operations instead if no probe may be sent, or if another permission would let the
+// probe succeed anyway. It stores in requestName which of the two it used, and returns an [unprovenError] if neither
+// shows the decision.
 func (b *Book) observeDecision(
-	ctx context.Context, target checkTarget, client *probeClient, q acl.Query, expected bool, requestName *string,
+	ctx context.Context, target checkTarget, client *probeClient, q acl.Query, expectAllow bool, requestName *string,
 ) (bool, error) {
 	if client.err != nil {
 		return false, client.err
@@ -284,13 +289,14 @@ func (b *Book) observeDecision(
 	switch {
 	case q.Type == acl.Cluster && q.Operation == acl.Delete:
 		return false, unprovenError("only deleting a topic would show it, and brokers do not report it as an authorized operation")
-	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete: // a check never deletes a topic
+	// no probe exists, or only deleting the topic would show the decision, which a check never does
+	case !hasProbe(q), bypass != "" && q.Operation == acl.Delete:
 		noProbeReason = "check has no request for it"
 	case !target.allowsChanges() && (!isReadOnly(q.Type, q.Operation) ||
 		q.Type == acl.Cluster && q.Operation == acl.DescribeConfigs):
 		noProbeReason = "a request for it could change the cluster"
 	}
-	if bypass != "" && (!expected || noProbeReason != "") {
+	if bypass != "" && (!expectAllow || noProbeReason != "") {
 		return false, unprovenError(bypass)
 	}
 	if noProbeReason != "" || bypass == "" && otherPermission != "" {

@@ -56,7 +56,8 @@ func (t *labTarget) newClient(r *Row) (*probeClient, error) {
 	return newProbeClient(options...)
 }
 
-// clientOptions returns the options of a client that logs in from the given address.
+// clientOptions returns the options of a client that connects from the given address, with the login's listener and
+// credentials.
 func (t *labTarget) clientOptions(l login, from netip.Addr) ([]kgo.Opt, error) {
 	subnet := findSubnet(t.lab, from)
 	if subnet == nil {
@@ -136,7 +137,8 @@ func (t *clusterTarget) newClient(r *Row) (*probeClient, error) {
 
 // localAddress returns the source address of a connection to the first reachable server.
 func localAddress(ctx context.Context, servers []string, options []kgo.Opt) (netip.Addr, error) {
-	cl, err := kgo.NewClient(options...) // only for its dialer, which may connect from another network namespace
+	// the client is needed only for its dialer, which may connect from another network namespace
+	cl, err := kgo.NewClient(options...)
 	if err != nil {
 		return netip.Addr{}, err
 	}

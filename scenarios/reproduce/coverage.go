@@ -29,9 +29,9 @@ type GapKind string
 // The kinds of gaps.
 const (
 	Unmatchable  GapKind = "unmatchable"  // no request can match the ACL, in the lab or in the cluster
-	Overridden   GapKind = "overridden"   // a DENY or super.users decides every request that it matches
-	Unobservable GapKind = "unobservable" // it may have an effect in the cluster, but a lab cannot show that
-	Untested     GapKind = "untested"     // a request could exercise it, but this run observed none
+	Overridden   GapKind = "overridden"   // a DENY or super.users decides every request that the ACL matches
+	Unobservable GapKind = "unobservable" // the ACL may have an effect in the cluster, but a lab cannot show that
+	Untested     GapKind = "untested"     // a request could exercise the ACL, but this run observed none
 )
 
 // Gap is an ACL that is not exercised, and the reason.
@@ -44,19 +44,21 @@ type Gap struct {
 	Line   int     `json:"line,omitempty"`
 
 	text      string // the ACL as [aclsource.Text] prints it
-	denyCount int    // the number of DENY ACLs that override it
-	denyTexts string // the texts of the first few of those, one per line; a slice would make Gap not comparable
+	denyCount int    // the number of DENY ACLs that override this ACL
+	// denyTexts holds the texts of the first maxListedDenials overriding ACLs, one per line. It is not a slice, so that
+	// Gap stays comparable.
+	denyTexts string
 }
 
 // maxListedDenials is the largest number of overriding ACLs that a reason lists.
 const maxListedDenials = 5
 
-// Text returns the ACL in a form for people: with its file and line, as brokerlab acls lint prints it.
+// Text returns the ACL in a form for people: with its file and line, as "brokerlab acls lint" prints it.
 func (g Gap) Text() string {
 	return aclsource.Placed(g.File, g.Line, cmp.Or(g.text, textfmt.Printable(g.ACL)))
 }
 
-// Why returns Reason in a form for people: an overriding ACL has its file and line instead of its number.
+// Why returns the Reason field in a form for people: an overriding ACL has its file and line instead of its number.
 func (g Gap) Why() string {
 	switch g.denyCount {
 	case 0:
@@ -69,8 +71,8 @@ func (g Gap) Why() string {
 
 // moreSuffix returns " and N more" for the overriding ACLs that a reason does not list, or "".
 func (g Gap) moreSuffix() string {
-	if more := g.denyCount - maxListedDenials; more > 0 {
-		return fmt.Sprintf(" and %d more", more)
+	if unlisted := g.denyCount - maxListedDenials; unlisted > 0 {
+		return fmt.Sprintf(" and %d more", unlisted)
 	}
 	return ""
 }
@@ -78,18 +80,18 @@ func (g Gap) moreSuffix() string {
 // addLocations adds a file and line to each gap's ACL and to its overriding ACLs. It takes them from the first entry
 // with the same ACL.
 func addLocations(gaps []Gap, entries []aclsource.Entry) {
-	first := make(map[string]*aclsource.Entry, len(entries))
+	firstEntry := make(map[string]*aclsource.Entry, len(entries))
 	for i := range slices.Backward(entries) {
-		first[aclsource.Text(entries[i].Binding)] = &entries[i]
+		firstEntry[aclsource.Text(entries[i].Binding)] = &entries[i]
 	}
 	for i := range gaps {
 		g := &gaps[i]
-		if e := first[g.text]; e != nil {
+		if e := firstEntry[g.text]; e != nil {
 			g.File, g.Line = e.File, e.Line
 		}
 		denying := strings.Split(g.denyTexts, "\n")
 		for k, text := range denying {
-			if e := first[text]; e != nil {
+			if e := firstEntry[text]; e != nil {
 				denying[k] = e.Text()
 			}
 		}
@@ -97,7 +99,8 @@ func addLocations(gaps []Gap, entries []aclsource.Entry) {
 	}
 }
 
-// Locate adds to the gaps the file and line of their ACLs. entries are the ACLs that the setup was planned from.
+// Locate adds to the setup's gaps the file and line of their ACLs. The entries must be the ACLs that the setup was
+// planned from.
 func (s *Setup) Locate(entries []aclsource.Entry) { addLocations(s.Gaps, entries) }
 
 // Title returns the ACL with its number, or marked as omitted.
@@ -134,40 +137,40 @@ func omittedGap(b acl.Binding) Gap {
 // Coverage counts the ACLs that the results of [Book.CheckLab] or [Book.CheckCluster] exercised, and explains each of
 // the others.
 func (b *Book) Coverage(results []Result) Coverage {
-	exercised, missed := b.exercised(results)
-	c := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}
-	var f *requestFinder
+	exercised, missed := b.findExercised(results)
+	coverage := Coverage{ACLs: len(b.acls) + len(b.omitted), NotExercised: []Gap{}}
+	var finder *requestFinder
 	for i, binding := range b.acls {
 		if gap := b.observed.inactive[binding]; gap != nil {
-			c.NotExercised = append(c.NotExercised, gap.forACL(i+1, binding))
+			coverage.NotExercised = append(coverage.NotExercised, gap.forACL(i+1, binding))
 			continue
 		}
 		if exercised[binding] {
-			c.Exercised++
+			coverage.Exercised++
 			continue
 		}
-		if f == nil {
-			f = newRequestFinder(b.policy, b.clientListeners())
+		if finder == nil {
+			finder = newRequestFinder(b.policy, b.clientListeners())
 		}
-		_, gap := f.findRequest(binding)
+		_, gap := finder.findRequest(binding)
 		if gap == nil {
 			gap = &Gap{Kind: Untested, Reason: "the lab file expects no decision with its permission that it matches"}
-			if why := missed[binding]; why != "" {
-				gap.Reason = why
+			if reason := missed[binding]; reason != "" {
+				gap.Reason = reason
 			}
 		}
-		c.NotExercised = append(c.NotExercised, gap.forACL(i+1, binding))
+		coverage.NotExercised = append(coverage.NotExercised, gap.forACL(i+1, binding))
 	}
 	for _, binding := range b.omitted {
-		c.NotExercised = append(c.NotExercised, omittedGap(binding))
+		coverage.NotExercised = append(coverage.NotExercised, omittedGap(binding))
 	}
-	addLocations(c.NotExercised, b.entries)
-	return c
+	addLocations(coverage.NotExercised, b.entries)
+	return coverage
 }
 
-// exercised returns the ACLs that the results exercised. missed explains, for ACLs that an expected decision should
-// have exercised, why it did not.
-func (b *Book) exercised(results []Result) (exercised map[acl.Binding]bool, missed map[acl.Binding]string) {
+// findExercised returns the set of ACLs that the results exercised. The second map has the ACLs that an expected
+// decision should have exercised but did not, each with an explanation.
+func (b *Book) findExercised(results []Result) (exercised map[acl.Binding]bool, missed map[acl.Binding]string) {
 	exercised, missed = map[acl.Binding]bool{}, map[acl.Binding]string{}
 	if b.authorizer == nil {
 		return exercised, missed

@@ -60,17 +60,17 @@ func planAndOpen(t *testing.T, properties string, acls ...acl.Binding) (*Setup, 
 
 // passingResults returns the results of a run in which every decision is seen as the file expects it.
 func passingResults(b *Book) []Result {
-	var all []Result
+	var results []Result
 	for i := range b.Rows {
 		for _, c := range b.Rows[i].Cells {
 			q := b.Rows[i].query(c.Operation)
-			all = append(all, Result{
+			results = append(results, Result{
 				Principal: q.Principal, From: q.Client, Resource: resourceText(q.Type, q.Name), Operation: q.Operation.String(),
 				Expected: decisionText(c.Allow), Seen: decisionText(c.Allow), Outcome: Kept, query: q, policy: b.policy,
 			})
 		}
 	}
-	return all
+	return results
 }
 
 func TestAnACLIsExercisedOrNamedWithItsReason(t *testing.T) {

@@ -21,8 +21,9 @@ type identity struct {
 }
 
 // findIdentity finds a credential and a listener for a principal. It prefers a password on a SASL listener, and
-// otherwise uses a certificate that the listener's mapping rules map to the name. A distinguished name always gets a
-// certificate if any listener has the protocol SSL. If there is no credential, the gap explains why.
+// otherwise uses a certificate that the listener's mapping rules map to the name. If the name is a distinguished name
+// and any listener has the protocol SSL, only a certificate is considered. If there is no credential, the gap explains
+// why.
 func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) {
 	kind, user, _ := acl.SplitPrincipal(name)
 	if kind != "User" {
@@ -34,7 +35,7 @@ func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) 
 		}
 		return identity{}, unmatchable("no listener admits anonymous clients")
 	}
-	printed, err := principal.Canonical(user)
+	canonicalSubject, err := principal.Canonical(user)
 	needsCertificate := err == nil && slices.ContainsFunc(listeners, func(l principal.Listener) bool {
 		return l.Protocol == "SSL"
 	})
@@ -51,22 +52,22 @@ func findIdentity(listeners []principal.Listener, name string) (identity, *Gap) 
 			return identity{principal.Credential{Subject: subject}, name, l.Name}, nil
 		}
 	}
-	return identity{}, explainNoIdentity(listeners, user, printed)
+	return identity{}, explainNoIdentity(listeners, user, canonicalSubject)
 }
 
-// explainNoIdentity explains why no client can authenticate as user. If the name is a certificate subject, printed is
-// the form in which Kafka prints it.
-func explainNoIdentity(listeners []principal.Listener, user, printed string) *Gap {
-	certificates := slices.ContainsFunc(listeners, principal.Listener.UsesCertificate)
+// explainNoIdentity explains why no client can authenticate with the given user name. canonicalSubject is that name as
+// Kafka prints a certificate subject, or "" if it is not a subject.
+func explainNoIdentity(listeners []principal.Listener, user, canonicalSubject string) *Gap {
+	usesCertificates := slices.ContainsFunc(listeners, principal.Listener.UsesCertificate)
 	switch {
-	case printed == "" && slices.ContainsFunc(listeners, principal.Listener.SASL):
+	case canonicalSubject == "" && slices.ContainsFunc(listeners, principal.Listener.SASL):
 		return unobservable("no SASL mechanism of the lab accepts this user name")
-	case !certificates && printed != "":
+	case !usesCertificates && canonicalSubject != "":
 		return unmatchable("the principal is a certificate subject, and no SSL listener asks for client certificates (ssl.client.auth)")
-	case !certificates:
+	case !usesCertificates:
 		return unmatchable("no listener authenticates its clients: every client is " + principal.Anonymous)
-	case printed != "" && printed != user:
-		return unmatchable("no certificate has this name: Kafka prints such a subject as " + printed)
+	case canonicalSubject != "" && canonicalSubject != user:
+		return unmatchable("no certificate has this name: Kafka prints such a subject as " + canonicalSubject)
 	}
 	if !slices.ContainsFunc(listeners, func(l principal.Listener) bool {
 		return l.UsesCertificate() &&
@@ -75,10 +76,10 @@ func explainNoIdentity(listeners []principal.Listener, user, printed string) *Ga
 		return unmatchable("with the mapping rule DEFAULT a principal is a whole certificate subject, such as User:CN=name")
 	}
 	for _, l := range listeners {
-		if !l.UsesCertificate() || printed == "" {
+		if !l.UsesCertificate() || canonicalSubject == "" {
 			continue
 		}
-		if got, err := l.Principal(principal.Credential{Subject: printed}); err == nil {
+		if got, err := l.Principal(principal.Credential{Subject: canonicalSubject}); err == nil {
 			return unmatchable(fmt.Sprintf("ssl.principal.mapping.rules of listener %s map this subject to %s",
 				l.Name, got))
 		}
@@ -93,41 +94,42 @@ func canLogIn(l principal.Listener, user string) bool {
 	return topology.ValidLogin(user) && (ascii || slices.Contains(labMechanisms(l), "PLAIN"))
 }
 
-// labMechanisms returns the SASL mechanisms that the lab uses for a listener. PLAIN replaces those that a lab does not
-// support, because it accepts any user name.
+// labMechanisms returns the SASL mechanisms that the lab uses for a listener. Those that a lab does not support are
+// replaced by PLAIN, which accepts the widest range of user names. A listener without mechanisms also gets PLAIN.
 func labMechanisms(l principal.Listener) []string {
-	var all []string
+	var mechanisms []string
 	for _, m := range l.Mechanisms {
 		if m != "SCRAM-SHA-256" && m != "SCRAM-SHA-512" {
 			m = "PLAIN"
 		}
-		if !slices.Contains(all, m) {
-			all = append(all, m)
+		if !slices.Contains(mechanisms, m) {
+			mechanisms = append(mechanisms, m)
 		}
 	}
-	if len(all) == 0 {
+	if len(mechanisms) == 0 {
 		return []string{"PLAIN"}
 	}
-	return all
+	return mechanisms
 }
 
-// unknownIdentity returns an identity that can authenticate on the listener, with a principal that is not in taken.
-func unknownIdentity(l principal.Listener, taken map[string]bool) (identity, bool) {
+// unknownIdentity returns an identity that can authenticate on the listener, with a principal that is not among
+// takenPrincipals. It tries the names "stranger", "stranger2" and so on, and returns false if none works.
+func unknownIdentity(l principal.Listener, takenPrincipals map[string]bool) (identity, bool) {
 	const tries = 100
 	for i := 1; i <= tries; i++ {
-		word := "stranger"
+		userName := "stranger"
 		if i > 1 {
-			word += strconv.Itoa(i)
+			userName += strconv.Itoa(i)
 		}
-		if l.SASL() && !taken["User:"+word] {
-			return identity{principal.Credential{User: word}, "User:" + word, l.Name}, true
+		if l.SASL() && !takenPrincipals["User:"+userName] {
+			return identity{principal.Credential{User: userName}, "User:" + userName, l.Name}, true
 		}
 		if !l.UsesCertificate() {
 			continue
 		}
-		for subject := range l.Rules.SampleSubjects(word) {
+		for subject := range l.Rules.SampleSubjects(userName) {
 			c := principal.Credential{Subject: subject}
-			if name, err := l.Principal(c); err == nil && !taken[name] && name != acl.Everybody {
+			if name, err := l.Principal(c); err == nil && !takenPrincipals[name] && name != acl.Everybody {
 				return identity{c, name, l.Name}, true
 			}
 		}
@@ -138,28 +140,28 @@ func unknownIdentity(l principal.Listener, taken map[string]bool) (identity, boo
 // labUsers returns the lab's admin user, and a user for each distinct credential.
 func labUsers(identities []identity) []topology.User {
 	users := []topology.User{{Name: adminUser}}
-	taken := map[string]bool{adminUser: true}
-	done := map[principal.Credential]bool{{}: true, {User: adminUser}: true}
-	// First add the users whose SASL name is also a valid lab user name, so that no generated name collides with
-	// theirs.
+	takenNames := map[string]bool{adminUser: true}
+	hasUser := map[principal.Credential]bool{{}: true, {User: adminUser}: true}
+	// First add the users whose SASL name is also a valid lab user name, so that no generated name takes one of those
+	// names.
 	for _, id := range identities {
-		if !done[id.Credential] && topology.ValidUserName(id.User) {
-			done[id.Credential], taken[id.User] = true, true
+		if !hasUser[id.Credential] && topology.ValidUserName(id.User) {
+			hasUser[id.Credential], takenNames[id.User] = true, true
 			users = append(users, topology.User{Name: id.User})
 		}
 	}
-	next := map[string]int{}
+	collisions := map[string]int{}
 	for _, id := range identities {
-		if done[id.Credential] {
+		if hasUser[id.Credential] {
 			continue
 		}
 		base := baseUserName(id)
 		name := base
-		for taken[name] {
-			next[base]++
-			name = fmt.Sprintf("%s-%d", base, next[base]+1)
+		for takenNames[name] {
+			collisions[base]++
+			name = fmt.Sprintf("%s-%d", base, collisions[base]+1)
 		}
-		done[id.Credential], taken[name] = true, true
+		hasUser[id.Credential], takenNames[name] = true, true
 		users = append(users, topology.User{Name: name, DN: id.Subject, Login: id.User})
 	}
 	slices.SortFunc(users[1:], func(a, b topology.User) int { return strings.Compare(a.Name, b.Name) })
@@ -173,8 +175,8 @@ func baseUserName(id identity) string {
 	text := id.User
 	if id.Subject != "" {
 		text = id.Subject
-		if _, rest, found := strings.Cut(text, "CN="); found {
-			text, _, _ = strings.Cut(rest, ",")
+		if _, afterCN, found := strings.Cut(text, "CN="); found {
+			text, _, _ = strings.Cut(afterCN, ",")
 		}
 	}
 	words := strings.FieldsFunc(text, func(r rune) bool { return !topology.ValidUserName("x" + string(r)) })

@@ -35,9 +35,9 @@ type generatedCluster struct {
 	*rand.Rand
 
 	lines     []string
-	listeners []generatedListener // for clients; the last is the inter-broker listener
+	listeners []generatedListener // the listeners for clients; the last is the inter-broker listener
 	subjects  []subject
-	names     []string // every SASL user; the password is always secret
+	names     []string // the names of all SASL users, whose password is "secret"
 	acls      []acl.Binding
 }
 
@@ -46,11 +46,11 @@ type generatedListener struct {
 	port                      uint16
 }
 
-func oneOf[T any](g *generatedCluster, all ...T) T { return all[g.IntN(len(all))] }
+func oneOf[T any](g *generatedCluster, choices ...T) T { return choices[g.IntN(len(choices))] }
 
 func (g *generatedCluster) set(key, value string) { g.lines = append(g.lines, key+"="+value) }
 
-func (g *generatedCluster) maybe(key string, values ...string) {
+func (g *generatedCluster) maybeSet(key string, values ...string) {
 	if g.IntN(2) == 0 {
 		g.set(key, oneOf(g, values...))
 	}
@@ -66,7 +66,7 @@ func generate(seed uint64) (g *generatedCluster, properties string) {
 	g.generateACLs()
 	super := javaprops.EscapeValue("User:" + oneOf(g, g.names...))
 	g.set("super.users", "User:kafka;\\\n  User:CN=kafka"+oneOf(g, "", ";"+super, " ; "+super+";", ";User:Zoë", ";User:ANONYMOUS", ""))
-	g.maybe("allow.everyone.if.no.acl.found", "true", "TRUE", "false")
+	g.maybeSet("allow.everyone.if.no.acl.found", "true", "TRUE", "false")
 	g.names = append(g.names, "kafka", "CN=kafka", "stranger", "ZoÃ«")
 	g.generateListeners()
 	g.lines = append(g.lines,
@@ -82,15 +82,15 @@ func (g *generatedCluster) generateListeners() {
 		"DEFAULT", "RULE:^CN=([^,]+).*$/$1/", "RULE:^CN=([^,]+).*$/$1/L,DEFAULT", "RULE:^CN=(.*?),OU=(.*?),O=.*$/$1@$2/L, DEFAULT",
 		"RULE:^.*[Cc][Nn]=([a-zA-Z0-9.]*).*$/$1/U", "RULE:^CN=(.*?),OU=Apps,.*$/$1/,\\\n    RULE:^.*,CN=([^,]+),.*$/$1/,DEFAULT",
 	}
-	g.maybe("ssl.client.auth", clientAuth...)
-	g.maybe("ssl.principal.mapping.rules", rules...)
+	g.maybeSet("ssl.client.auth", clientAuth...)
+	g.maybeSet("ssl.principal.mapping.rules", rules...)
 	g.set("sasl.enabled.mechanisms", "PLAIN")
 	for i := range 2 + g.IntN(2) {
 		l := generatedListener{name: []string{"APPS", "PARTNERS", "LAB"}[i], port: uint16(9092 + i), mechanism: "PLAIN"}
 		l.protocol = oneOf(g, "SSL", "SSL", "SSL", "SASL_SSL", "SASL_PLAINTEXT", "PLAINTEXT")
 		prefix := "listener.name." + strings.ToLower(l.name) + "."
-		g.maybe(oneOf(g, prefix, prefix, "listener.name."+l.name+".")+"ssl.client.auth", clientAuth...)
-		g.maybe(prefix+"ssl.principal.mapping.rules", rules...)
+		g.maybeSet(oneOf(g, prefix, prefix, "listener.name."+l.name+".")+"ssl.client.auth", clientAuth...)
+		g.maybeSet(prefix+"ssl.principal.mapping.rules", rules...)
 		if g.IntN(2) == 0 {
 			l.mechanism = oneOf(g, "SCRAM-SHA-256", "SCRAM-SHA-512")
 			g.set(prefix+"sasl.enabled.mechanisms", l.mechanism)
@@ -136,7 +136,8 @@ func (g *generatedCluster) generateACLs() {
 		}
 		b.Operation = oneOf(g, append(observableOperations(b.Type), acl.All, acl.All)...)
 		if b.Permission == acl.Deny && b.Principal == acl.Everybody && b.Operation == acl.All {
-			b.Host = "10.20.99.0/24" // a wider one would leave little to compare
+			// denying everything to everyone from a wider range would leave few allowed requests to compare
+			b.Host = "10.20.99.0/24"
 		}
 		if !slices.Contains(g.acls, b) {
 			g.acls = append(g.acls, b)

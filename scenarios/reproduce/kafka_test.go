@@ -111,14 +111,14 @@ type client struct{ subject, user string }
 func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generatedCluster, properties string, file *topology.Lab) *originalKafka {
 	t.Helper()
 	k := &originalKafka{t: t, g: g, dir: t.TempDir(), roots: x509.NewCertPool(), certificates: map[string]tls.Certificate{}}
-	at := func(name string) string { return filepath.Join(k.dir, name) }
-	mustRun(t, "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", at("key.pem"))
-	mustRun(t, "openssl", "req", "-x509", "-key", at("key.pem"), "-subj", "/CN=ca", "-days", "2", "-out", at("ca.crt"))
-	k.roots.AppendCertsFromPEM(must(os.ReadFile(at("ca.crt")))(t))
+	pathTo := func(name string) string { return filepath.Join(k.dir, name) }
+	mustRun(t, "openssl", "genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256", "-out", pathTo("key.pem"))
+	mustRun(t, "openssl", "req", "-x509", "-key", pathTo("key.pem"), "-subj", "/CN=ca", "-days", "2", "-out", pathTo("ca.crt"))
+	k.roots.AppendCertsFromPEM(must(os.ReadFile(pathTo("ca.crt")))(t))
 	addresses := file.Nodes[0].Addresses
 	server := must(k.issue("/CN=kafka", "-addext", fmt.Sprintf("subjectAltName=DNS:kafka1,IP:%s,IP:%s", addresses[0], addresses[1])))(t)
-	writeTo(t, k.dir, "server.pem", string(must(os.ReadFile(at("key.pem")))(t))+string(server))
-	path := writeTo(t, k.dir, "server.properties", strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", at("data")).Replace(properties))
+	writeTo(t, k.dir, "server.pem", string(must(os.ReadFile(pathTo("key.pem")))(t))+string(server))
+	path := writeTo(t, k.dir, "server.properties", strings.NewReplacer("/etc/kafka", k.dir, "/var/lib/kafka", pathTo("data")).Replace(properties))
 	if err := home.Format(t.Context(), path, "MkU3OEVBNTcwNTJENDM2Qg", ""); err != nil {
 		t.Fatal(err)
 	}
@@ -135,14 +135,16 @@ func startOriginal(t *testing.T, home kafkahome.Home, name string, g *generatedC
 	return k
 }
 
-// seed creates the SCRAM users and all ACLs, those with CIDR hosts too, whatever the release.
+// seed waits until Kafka has started, and creates the SCRAM users and all ACLs. It creates those with CIDR hosts even
+// on a release that does not support them.
 func (k *originalKafka) seed() {
 	t := k.t
-	options := must(k.connect(k.g.listeners[len(k.g.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
+	options := must(k.clientOptions(k.g.listeners[len(k.g.listeners)-1], client{"/CN=kafka", "kafka"}, k.anyAddress()))(t)
 	admin := must(kgo.NewClient(append(options, kgo.DisableClientMetrics())...))(t)
 	defer admin.Close()
 	err := waitUntilApplied(t.Context(), "its own registration", func() (bool, error) {
-		brokers, _ := kadm.NewClient(admin).ListBrokers(t.Context()) // refused until it has started
+		// the error is ignored: Kafka refuses connections until it has started
+		brokers, _ := kadm.NewClient(admin).ListBrokers(t.Context())
 		return len(brokers) > 0, nil
 	})
 	var users []topology.User
@@ -159,7 +161,8 @@ func (k *originalKafka) seed() {
 	must(p.waitForACLs(t.Context(), admin))(t)
 }
 
-// issue creates a certificate with openssl, so that openssl chooses the string types of its subject.
+// issue creates a certificate with the openssl command, so that OpenSSL and not Go chooses the ASN.1 string types of
+// the subject.
 func (k *originalKafka) issue(subject string, flags ...string) ([]byte, error) {
 	key := filepath.Join(k.dir, "key.pem")
 	return exec.Command("openssl", append([]string{
@@ -183,7 +186,7 @@ func (k *originalKafka) certificate(subject string) (tls.Certificate, error) {
 	return k.certificates[subject], err
 }
 
-func (k *originalKafka) connect(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
+func (k *originalKafka) clientOptions(l generatedListener, c client, from netip.Addr) ([]kgo.Opt, error) {
 	dial := findSubnet(k.lab, from).Dialer(from)
 	if strings.HasSuffix(l.protocol, "SSL") {
 		config := &tls.Config{RootCAs: k.roots}
@@ -214,9 +217,9 @@ func (k *originalKafka) newClient(r *Row) (*probeClient, error) {
 	}
 	var c client
 	if u := found.user; u != nil {
-		name, wrong := topology.ParseDN(cmp.Or(u.DN, "CN="+u.Name))
-		if wrong != nil {
-			return nil, wrong
+		name, errDN := topology.ParseDN(cmp.Or(u.DN, "CN="+u.Name))
+		if errDN != nil {
+			return nil, errDN
 		}
 		c.user = u.SASLName()
 		for _, set := range name {
@@ -228,7 +231,7 @@ func (k *originalKafka) newClient(r *Row) (*probeClient, error) {
 		}
 	}
 	l := k.g.listeners[slices.IndexFunc(k.g.listeners, func(l generatedListener) bool { return l.name == r.Listener })]
-	options, err := k.connect(l, c, r.From)
+	options, err := k.clientOptions(l, c, r.From)
 	if err != nil {
 		return nil, err
 	}
@@ -246,28 +249,29 @@ func (k *originalKafka) anyAddress() netip.Addr {
 	}
 }
 
-// clientsFor returns the clients to try on a listener, among them one without credentials, and a super user.
+// clientsFor returns the clients to try on a listener. They include one without credentials and, on the inter-broker
+// listener, a super user.
 func (k *originalKafka) clientsFor(l generatedListener) []client {
-	all := []client{{}}
+	clients := []client{{}}
 	switch {
 	case l.name == "INTERNAL" && l.protocol == "SSL":
-		all = append(all, client{subject: "/CN=kafka"})
+		clients = append(clients, client{subject: "/CN=kafka"})
 	case l.name == "INTERNAL":
-		all = append(all, client{user: "kafka"})
+		clients = append(clients, client{user: "kafka"})
 	}
 	for _, s := range k.g.subjects {
 		switch user := oneOf(k.g, s.names...); {
 		case l.protocol == "SSL":
-			all = append(all, client{subject: s.openssl})
+			clients = append(clients, client{subject: s.openssl})
 		case l.protocol != "PLAINTEXT" && (l.mechanism == "PLAIN" || utf8.RuneCountInString(user) == len(user)) && !strings.Contains(user, "="):
-			all = append(all, client{s.openssl, user})
+			clients = append(clients, client{s.openssl, user})
 		}
 	}
-	return all
+	return clients
 }
 
-// principalFlag returns the value that a user would pass to acls explain for a client: a subject as openssl prints or
-// accepts it, or a principal.
+// principalFlag returns the value that a user would pass to "acls explain" to identify a client: a principal, or a
+// certificate subject as openssl prints or accepts it.
 func (k *originalKafka) principalFlag(c client) string {
 	switch {
 	case c.user != "":
@@ -282,7 +286,8 @@ func (k *originalKafka) principalFlag(c client) string {
 	return strings.TrimSpace(strings.TrimPrefix(printed, "subject="))
 }
 
-// compareExplain sends random requests of one client to Kafka and to acls explain, and returns the principal that explain names.
+// compareExplain sends random requests of one client to Kafka and to "acls explain", and fails the test where their
+// decisions differ. It returns the principal that "acls explain" reports, or "" if the client was refused.
 func (k *originalKafka) compareExplain(in inputs, version string, l generatedListener, c client, counts map[string]int) (name string) {
 	t, principalArg := k.t, k.principalFlag(c)
 	var queries []acl.Query
@@ -294,7 +299,8 @@ func (k *originalKafka) compareExplain(in inputs, version string, l generatedLis
 			if b.Type != acl.Cluster {
 				q.Name = strings.Replace(b.Name, "*", "other", 1) + oneOf(k.g, "", "1")
 			}
-			if q.Type != acl.Cluster || q.Operation != acl.Create { // its probe also succeeds with CREATE on all topics
+			// Skip CREATE on the cluster, because its probe also succeeds with CREATE on all topics.
+			if q.Type != acl.Cluster || q.Operation != acl.Create {
 				queries = append(queries, q)
 				rows = append(rows, []string{principalArg, from.String(), q.Operation.String(), q.Type.String(), q.Name, l.name})
 			}
@@ -322,13 +328,13 @@ func (k *originalKafka) compareExplain(in inputs, version string, l generatedLis
 	}()
 	for i, q := range queries {
 		if clients[q.Client] == nil {
-			clients[q.Client] = must(newProbeClient(must(k.connect(l, c, q.Client))(t)...))(t)
+			clients[q.Client] = must(newProbeClient(must(k.clientOptions(l, c, q.Client))(t)...))(t)
 		}
 		probe := probeFor(q.Type, q.Name, q.Operation, 1)
-		resp, refused := clients[q.Client].request(t.Context(), probe.request)
-		if refused != nil || r.ExitCode() == 2 {
-			if refused == nil || r.ExitCode() != 2 {
-				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", principalArg, l.name, refused, r.ExitCode(), r.stderr)
+		resp, errRequest := clients[q.Client].request(t.Context(), probe.request)
+		if errRequest != nil || r.ExitCode() == 2 {
+			if errRequest == nil || r.ExitCode() != 2 {
+				t.Errorf("%s on listener %s: Kafka's refusal is %v, but explain exits %d: %.600s", principalArg, l.name, errRequest, r.ExitCode(), r.stderr)
 			}
 			counts["refused"]++
 			return ""

@@ -21,13 +21,14 @@ const (
 	adminUser     = "lab-admin"
 )
 
-// assumeListeners completes a configuration that has no listeners, such as that of a managed cluster. It adds an
-// authorizer, and listeners on which the ACLs' principals and the super users can authenticate.
+// assumeListeners completes a configuration that has no listeners, such as that of a managed cluster. It adds listeners
+// on which the ACLs' principals and the super users can authenticate, and an authorizer if there is none. A note lists
+// these assumptions.
 func (s *Setup) assumeListeners(config *serverconfig.Config) {
-	super, _ := acl.ParseSuperUsers(config.SuperUsers) // newPolicy reports any error
-	names := slices.Collect(maps.Keys(super))
+	superUsers, _ := acl.ParseSuperUsers(config.SuperUsers) // the error is ignored here, because newPolicy reports it
+	principals := slices.Collect(maps.Keys(superUsers))
 	for _, b := range slices.Concat(s.Rules, s.Omitted) {
-		names = append(names, b.Principal)
+		principals = append(principals, b.Principal)
 	}
 	config.Listeners, config.ListenersSet = nil, true
 	var assumed []string
@@ -37,10 +38,10 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 			protocol+" "+purpose)
 	}
 	add("SASL_SSL", principal.ClientAuthNone, "with passwords")
-	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "=") }) {
+	if slices.ContainsFunc(principals, func(name string) bool { return strings.Contains(name, "=") }) {
 		add("SSL", principal.ClientAuthRequired, "with client certificates")
 	}
-	if slices.Contains(names, principal.Anonymous) {
+	if slices.Contains(principals, principal.Anonymous) {
 		add("PLAINTEXT", principal.ClientAuthNone, "for "+principal.Anonymous)
 	}
 	if config.Authorizer == "" {
@@ -60,7 +61,8 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 }
 
 // copyAccessConfig copies the settings that decide access to the setup, with each listener's effective values, and adds
-// the lab's admin listener and user. It copies no other property, so no secret reaches the lab file.
+// the lab's admin listener and user. A listener whose port is 0 or taken gets another port. Besides these settings it
+// copies only auto.create.topics.enable and metadata.version, so no secret reaches the lab file.
 func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 	if !config.ListenersSet {
 		advertised := strings.ToUpper(config.Properties["advertised.listeners"])
@@ -95,12 +97,12 @@ func (s *Setup) copyAccessConfig(config *serverconfig.Config) error {
 		admin.Name += "_"
 	}
 	var protocols []string
-	ports := map[int]bool{0: true}
+	usedPorts := map[int]bool{0: true}
 	for _, l := range append(slices.Clone(config.Listeners), admin) {
-		for ports[l.Port] {
+		for usedPorts[l.Port] {
 			l.Port = max((l.Port+1)%(1<<16), 9092)
 		}
-		ports[l.Port] = true
+		usedPorts[l.Port] = true
 		s.Listeners = append(s.Listeners, fmt.Sprintf("%s://:%d", l.Name, l.Port))
 		protocols = append(protocols, l.Name+":"+l.Protocol)
 		s.copyListenerConfig(l.Listener)
@@ -117,7 +119,7 @@ func (s *Setup) copyListenerConfig(l principal.Listener) {
 		s.Config[prefix+"ssl.client.auth"] = cmp.Or(l.ClientAuth, principal.ClientAuthNone)
 	}
 	if l.UsesCertificate() {
-		// an empty value would mean the lab's default
+		// An empty value would select the lab's default rules, so "," stands for an empty list of rules.
 		s.Config[prefix+"ssl.principal.mapping.rules"] = cmp.Or(l.Rules.String(), ",")
 	}
 	if !l.SASL() {

@@ -89,7 +89,8 @@ func uniqueLab(tb testing.TB, name string) string {
 // inputs are the files of one run of lab init.
 type inputs struct{ acls, properties, lab string }
 
-// initLab runs lab init on ACLs, as kafka-acls.sh lists them, and the text of a server.properties.
+// initLab runs "brokerlab lab init" on the given ACLs and server.properties text. It writes the ACLs as kafka-acls.sh
+// lists them.
 func initLab(tb testing.TB, name string, acls []acl.Binding, properties string, flags ...string) (inputs, commandResult) {
 	tb.Helper()
 	var listing bytes.Buffer
@@ -108,7 +109,7 @@ type checkOutput struct {
 	Coverage Coverage
 }
 
-// checkLab runs brokerlab check, and fails unless every decision was proven as expected.
+// checkLab runs "brokerlab check", and fails the test unless every decision was proven as expected.
 func checkLab(tb testing.TB, path string, flags ...string) checkOutput {
 	tb.Helper()
 	r := run(tb, binaryPath(tb), append([]string{"check", path, "--format", "json"}, flags...)...)
@@ -123,17 +124,17 @@ func checkLab(tb testing.TB, path string, flags ...string) checkOutput {
 	return doc
 }
 
-func requireAllPassed(tb testing.TB, where string, results []Result) {
+func requireAllPassed(tb testing.TB, target string, results []Result) {
 	tb.Helper()
-	wrong := 0
+	reported := 0
 	for i := range results {
-		if r := &results[i]; r.Outcome != Kept && wrong < 20 {
-			wrong++
-			tb.Errorf("%s: %s on listener %s: %s: expected %s by %s, seen %q: %s", where, r, r.Listener, r.Outcome, r.Expected, r.Rule, r.Seen, r.Why)
+		if r := &results[i]; r.Outcome != Kept && reported < 20 {
+			reported++
+			tb.Errorf("%s: %s on listener %s: %s: expected %s by %s, seen %q: %s", target, r, r.Listener, r.Outcome, r.Expected, r.Rule, r.Seen, r.Why)
 		}
 	}
 	if len(results) == 0 {
-		tb.Errorf("%s: no results", where)
+		tb.Errorf("%s: no results", target)
 	}
 }
 
@@ -145,9 +146,10 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:kafka
 `
 
-// everyOperation returns an ALLOW, and a DENY under a wider ALLOW, for each operation on each kind of pattern.
+// everyOperation returns ACLs for each operation on each kind of pattern: an ALLOW for one principal, and for another
+// principal a DENY together with a wider ALLOW.
 func everyOperation() []acl.Binding {
-	var all []acl.Binding
+	var acls []acl.Binding
 	for _, pattern := range []acl.Pattern{
 		{Type: acl.Topic, Name: "orders", Kind: acl.Literal},
 		{Type: acl.Topic, Name: "__consumer_offsets", Kind: acl.Literal},
@@ -158,8 +160,8 @@ func everyOperation() []acl.Binding {
 		{Type: acl.Cluster, Name: acl.ClusterName, Kind: acl.Literal},
 	} {
 		for _, op := range append(observableOperations(pattern.Type), acl.All) {
-			allowed, denied := fmt.Sprint("User:allowed", len(all)), fmt.Sprint("User:CN=denied", len(all))
-			all = append(all,
+			allowed, denied := fmt.Sprint("User:allowed", len(acls)), fmt.Sprint("User:CN=denied", len(acls))
+			acls = append(acls,
 				acl.Binding{Pattern: pattern, Principal: allowed, Host: "10.1.0.0/24", Operation: op, Permission: acl.Allow},
 				acl.Binding{Pattern: pattern, Principal: denied, Host: "2001:db8:1::/64", Operation: op, Permission: acl.Deny},
 				acl.Binding{Pattern: pattern, Principal: denied, Host: "*", Operation: acl.All, Permission: acl.Allow})
@@ -167,9 +169,9 @@ func everyOperation() []acl.Binding {
 	}
 	// Add the ACLs of kafka-acls.sh --producer --idempotent, and CREATE both on all topics and on the cluster.
 	for _, op := range []acl.Operation{acl.IdempotentWrite, acl.Create} {
-		all = append(all, allowOn(acl.Cluster, acl.ClusterName, "User:producer", op))
+		acls = append(acls, allowOn(acl.Cluster, acl.ClusterName, "User:producer", op))
 	}
-	return append(all, allowOn(acl.Topic, "orders", "User:producer", acl.Write), allowOn(acl.Topic, "*", "User:producer", acl.Create))
+	return append(acls, allowOn(acl.Topic, "orders", "User:producer", acl.Write), allowOn(acl.Topic, "*", "User:producer", acl.Create))
 }
 
 func exercisesAll(t *testing.T, acls []acl.Binding, properties, target string) {

@@ -17,7 +17,8 @@ func validName(t acl.ResourceType, name string) bool {
 	return name != "" && (t != acl.Topic || kafkaconfig.CheckTopicName(name) == "")
 }
 
-// unusedName returns a valid name that begins with prefix and that no narrower pattern covers, or "" if there is none.
+// unusedName returns a valid name that begins with the prefix, and that neither a literal pattern nor a longer prefixed
+// pattern in the set covers. It tries only a few forms of name, and returns "" if none fits.
 func (set patternSet) unusedName(t acl.ResourceType, prefix string) string {
 	usable := func(name string) bool {
 		if !validName(t, name) || set[acl.Pattern{Type: t, Name: name, Kind: acl.Literal}] {
@@ -46,7 +47,8 @@ func (set patternSet) unusedName(t acl.ResourceType, prefix string) string {
 	return ""
 }
 
-// sampleNames returns valid names that a pattern covers. They are chosen so that DENY ACLs that cover all of them cover
+// sampleNames returns valid names that a pattern covers. It returns a single name if it finds one that no narrower
+// pattern covers, and otherwise one for each narrower pattern. So if DENY ACLs cover all the returned names, they cover
 // the whole pattern.
 func (set patternSet) sampleNames(p acl.Pattern) []string {
 	prefix := p.Name
@@ -72,7 +74,8 @@ func (set patternSet) sampleNames(p acl.Pattern) []string {
 	return names
 }
 
-// nearMiss returns a name that is close to a pattern but not covered by it, or "" if there is none.
+// nearMiss returns a name that is similar to those of a pattern but not covered by it, or "" if it finds none. It
+// extends a literal name, and replaces the last character of a prefix.
 func (set patternSet) nearMiss(p acl.Pattern) string {
 	switch {
 	case p.Type == acl.Cluster || p.Kind == acl.Literal && p.Name == acl.AnyName:
@@ -80,6 +83,6 @@ func (set patternSet) nearMiss(p acl.Pattern) string {
 	case p.Kind == acl.Literal:
 		return set.unusedName(p.Type, p.Name)
 	}
-	_, last := utf8.DecodeLastRuneInString(p.Name)
-	return set.unusedName(p.Type, p.Name[:len(p.Name)-last])
+	_, lastRuneSize := utf8.DecodeLastRuneInString(p.Name)
+	return set.unusedName(p.Type, p.Name[:len(p.Name)-lastRuneSize])
 }

@@ -32,7 +32,7 @@ type Source struct {
 	KafkaVersion string
 }
 
-// Setup describes a lab that reproduces a cluster's ACLs, which its fields call rules.
+// Setup describes a lab that reproduces a cluster's ACLs. In the names of its fields, "rule" means ACL.
 type Setup struct {
 	Name      string
 	Node      string // the name of the broker's node
@@ -41,14 +41,15 @@ type Setup struct {
 	Config    map[string]string
 	Subnets   []topology.Subnet
 	Users     []topology.User
-	Topics    []topology.Topic // Plan leaves it empty: Kafka checks authorization before it checks that a topic exists
-	Rules     []acl.Binding    // the ACLs that the lab creates, without Omitted
+	// Topics is left empty by [Plan], because Kafka checks authorization before it checks that a topic exists.
+	Topics    []topology.Topic
+	Rules     []acl.Binding // the ACLs that the lab creates, which excludes those in Omitted
 	RulesFile string
 	Expect    []Row
 	Notes     []string // assumptions, and how the lab differs from the cluster
 
 	Omitted []acl.Binding // ACLs with a CIDR host or a full Kerberos name that match no client of the cluster
-	Gaps    []Gap         // the ACLs that Expect does not exercise
+	Gaps    []Gap         // the ACLs that no decision in the Expect field exercises
 
 	Replay *Replay // set only by [PlanReplay]
 }
@@ -95,8 +96,8 @@ func Plan(source Source) (*Setup, error) {
 	return PlanFor(source, config, version, nil)
 }
 
-// withSourceProblems joins the problems of the source's ACLs to err, which may be nil. If the result is an error, it
-// also joins the problems of super.users.
+// withSourceProblems returns err, which may be nil, joined with the problems of the source's ACLs. If there is any
+// error, it also adds the problems of super.users, so that the user sees all of them together.
 func withSourceProblems(source Source, err error) error {
 	if err = errors.Join(checkACLs(source.Rules), err); err == nil {
 		return nil
@@ -115,7 +116,7 @@ func PlanFor(
 	return planWithClients(source, config, version, warnings, nil)
 }
 
-// planWithClients is like [PlanFor], and also gives the lab a user for each of clients.
+// planWithClients is like [PlanFor], and also gives the lab a user for each of the given client identities.
 func planWithClients(
 	source Source, config *serverconfig.Config, version kafkaversion.Version, warnings []string, clients []identity,
 ) (*Setup, error) {
@@ -138,21 +139,21 @@ func planWithClients(
 		return nil, err
 	}
 	config.Authorizer = broker.StandardAuthorizer
-	p, err := newPolicy(config, s.Rules, s.Omitted)
+	accessPolicy, err := newPolicy(config, s.Rules, s.Omitted)
 	if err != nil {
 		return nil, err
 	}
-	f := newRequestFinder(p, p.listeners)
-	planned, gaps := planRequests(f)
+	finder := newRequestFinder(accessPolicy, accessPolicy.listeners)
+	planned, gaps := planRequests(finder)
 	rows, senders := planned.rows()
 	if len(rows) == 0 {
 		return nil, errors.New("no client can authenticate on any listener: found no certificate subject that ssl.principal.mapping.rules map")
 	}
 	s.Expect, s.Gaps, s.Users = rows, gaps, labUsers(slices.Concat(senders, clients))
-	s.Node, s.Addresses, s.Subnets = nodeName(f), f.addresses.brokerAddresses, f.addresses.subnets()
-	s.Notes = append(s.Notes, f.addresses.notes...)
-	s.noteClients(f)
-	s.noteVersion(p, version)
+	s.Node, s.Addresses, s.Subnets = nodeName(finder), finder.addresses.brokerAddresses, finder.addresses.subnets()
+	s.Notes = append(s.Notes, finder.addresses.notes...)
+	s.noteClients(finder)
+	s.noteVersion(accessPolicy, version)
 	return s, nil
 }
 
@@ -175,7 +176,7 @@ func checkACLs(acls []acl.Binding) error {
 	for i, b := range acls {
 		principals[b.Principal] = true
 		withAnyHost := b
-		withAnyHost.Host = acl.AnyHost // releases before 4.4 accept any host
+		withAnyHost.Host = acl.AnyHost // validate without the host, because releases before 4.4 accept any host
 		switch invalid := acl.Validate(withAnyHost, anyLevel); {
 		case len(errs) == maxListed:
 		case invalid != nil:
@@ -198,22 +199,23 @@ func checkACLs(acls []acl.Binding) error {
 	return errors.Join(errs...)
 }
 
-// splitACLs removes duplicates, and divides the source's ACLs into Rules and Omitted. An ACL is omitted if it matches
-// no client of the cluster because its host has a slash or its principal is a full Kerberos name. The lab's broker
-// would apply or reject such an ACL.
+// splitACLs removes duplicates, and divides the source's ACLs into s.Rules and s.Omitted. An ACL is omitted if it
+// matches no client of the cluster: its host has a slash but is not a CIDR range that this Kafka version supports, or
+// its principal is a full Kerberos name. The lab's broker would apply or reject such an ACL. The setup refers to the
+// source's ACL file only if nothing was removed or omitted.
 func (s *Setup) splitACLs(source Source, config *serverconfig.Config, version kafkaversion.Version) {
-	seen := make(map[acl.Binding]bool, len(source.Rules))
+	distinct := make(map[acl.Binding]bool, len(source.Rules))
 	for _, b := range source.Rules {
 		switch {
-		case seen[b]: // a cluster stores a repeated ACL once
+		case distinct[b]: // a cluster stores a repeated ACL once
 		case acl.IsCIDR(b.Host) && (!version.CIDR || !b.HasRange()), aclexplain.IsLongKerberosName(config, b.Principal):
 			s.Omitted = append(s.Omitted, b)
 		default:
 			s.Rules = append(s.Rules, b)
 		}
-		seen[b] = true
+		distinct[b] = true
 	}
-	if repeated := len(source.Rules) - len(seen); repeated > 0 {
+	if repeated := len(source.Rules) - len(distinct); repeated > 0 {
 		s.addNote("repeated ACLs (%d) count once", repeated)
 	}
 	if len(s.Rules) == len(source.Rules) {
@@ -221,8 +223,8 @@ func (s *Setup) splitACLs(source Source, config *serverconfig.Config, version ka
 	}
 }
 
-// nodeName returns a name for the broker that is not the common name of any principal, because a Kafka node is a super
-// user of its lab.
+// nodeName returns a name for the broker such that no ACL or super user has the principal User:CN=NAME. A Kafka node is
+// a super user of its lab under that principal, which would change the decisions for it.
 func nodeName(f *requestFinder) string {
 	for name := "broker1"; ; name = "lab-" + name {
 		if _, taken := f.identities["User:CN="+name]; !taken {
@@ -231,7 +233,8 @@ func nodeName(f *requestFinder) string {
 	}
 }
 
-// noteClients adds notes about principals that behave unexpectedly, and about those that the lab cannot test.
+// noteClients adds notes about super users and listeners that the lab cannot test fully, and about settings that give
+// clients a surprising principal or unrestricted access.
 func (s *Setup) noteClients(f *requestFinder) {
 	for _, name := range slices.Sorted(maps.Keys(f.superUsers)) {
 		if gap := f.identityGaps[name]; gap != nil {
@@ -270,32 +273,32 @@ func (s *Setup) noteClients(f *requestFinder) {
 // noteVersion adds a note about the Kafka version if there are ACLs with CIDR hosts, which only 4.4 and later support.
 // Where it matters, the note counts the expected decisions that would differ with or without that support.
 func (s *Setup) noteVersion(p *policy, version kafkaversion.Version) {
-	all := slices.Concat(s.Rules, s.Omitted)
-	ranges := acl.CountCIDR(all)
-	if ranges == 0 {
+	acls := slices.Concat(s.Rules, s.Omitted)
+	cidrCount := acl.CountCIDR(acls)
+	if cidrCount == 0 {
 		return
 	}
-	other := *p.authorizer
-	other.Index = acl.NewIndex()
-	other.Index.Add(kafkaversion.Version{CIDR: !version.CIDR}.Effective(all)...)
+	oppositeAuthorizer := *p.authorizer
+	oppositeAuthorizer.Index = acl.NewIndex()
+	oppositeAuthorizer.Index.Add(kafkaversion.Version{CIDR: !version.CIDR}.Effective(acls)...)
 	changed := 0
 	for i := range s.Expect {
 		for _, c := range s.Expect[i].Cells {
-			if other.Authorize(s.Expect[i].query(c.Operation)) != c.Allow {
+			if oppositeAuthorizer.Authorize(s.Expect[i].query(c.Operation)) != c.Allow {
 				changed++
 			}
 		}
 	}
-	const list = "brokerlab acls diff --upgrade lists such decisions"
+	const diffHint = "brokerlab acls diff --upgrade lists such decisions"
 	switch {
 	case !version.CIDR:
 		s.addNote("%s: ACLs with CIDR hosts (%d) have no effect and are omitted. An upgrade to 4.4 changes %d of the expected decisions; %s",
-			version, ranges, changed, list)
+			version, cidrCount, changed, diffHint)
 	case version.Known:
-		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges", version, ranges)
+		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges", version, cidrCount)
 	default:
 		s.addNote("%s: ACLs with CIDR hosts (%d) match the addresses in their ranges. Before 4.4 they match no client, which reverses %d of the "+
-			"expected decisions; %s. Give lab init --kafka-version for an older cluster", version, ranges,
-			changed, list)
+			"expected decisions; %s. Give lab init --kafka-version for an older cluster", version, cidrCount,
+			changed, diffHint)
 	}
 }

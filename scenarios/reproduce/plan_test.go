@@ -121,7 +121,8 @@ func TestEveryClassOfAddressesHasAnExampleInASubnet(t *testing.T) {
 			}
 			seen[signature(c.example)] = true
 		}
-		// Every address that a client could have is matched by the same hosts as one of the examples.
+		// Check the addresses at and just beyond the edges of each range: each must match the same ACL hosts as one of
+		// the examples.
 		for _, p := range append(slices.Collect(maps.Keys(prefixSet(hosts))), netip.MustParsePrefix("172.16.0.0/12"), netip.MustParsePrefix("2a00::/16")) {
 			for _, a := range []netip.Addr{p.Masked().Addr(), cidr.Last(p.Masked()), p.Masked().Addr().Prev(), cidr.Last(p.Masked()).Next()} {
 				if !a.IsValid() || overlapsAny(netip.PrefixFrom(a, a.BitLen()), reservedRanges(a.Is6())) {

@@ -12,18 +12,19 @@ import (
 
 // policy holds everything that decides access on one broker. It is not modified once it is in use.
 type policy struct {
-	acls        []acl.Binding
-	omitted     []acl.Binding       // ACLs that match no client, and matter only for allow.everyone.if.no.acl.found
-	number      map[acl.Binding]int // each ACL's position in acls, starting at 1; equal ACLs have that of the first
-	entries     []aclsource.Entry   // acls and omitted, with their files and lines; set only for a lab file
+	acls    []acl.Binding
+	omitted []acl.Binding // ACLs that match no client, and matter only for allow.everyone.if.no.acl.found
+	// number maps each ACL to its position in the acls field, starting at 1. A repeated ACL has its first position.
+	number      map[acl.Binding]int
+	entries     []aclsource.Entry // the ACLs and then the omitted ACLs, with their files and lines; set only by Open
 	superUsers  map[string]struct{}
 	listeners   []principal.Listener
-	interBroker string          // the name of the inter-broker listener, which may not be in listeners
+	interBroker string          // the name of the inter-broker listener, which may be missing from the listeners field
 	authorizer  *acl.Authorizer // nil if the broker has no authorizer, and so allows everything
 }
 
 func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*policy, error) {
-	super, err := acl.ParseSuperUsers(config.SuperUsers)
+	superUsers, err := acl.ParseSuperUsers(config.SuperUsers)
 	if err != nil {
 		return nil, fmt.Errorf("super.users: %w", err)
 	}
@@ -31,7 +32,7 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 		acls:        acls,
 		omitted:     omitted,
 		number:      make(map[acl.Binding]int, len(acls)),
-		superUsers:  super,
+		superUsers:  superUsers,
 		interBroker: config.InterBroker,
 	}
 	for i, b := range slices.Backward(acls) {
@@ -41,8 +42,8 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 		p.listeners = append(p.listeners, l.Listener)
 	}
 	if config.Authorizer != "" {
-		p.authorizer = &acl.Authorizer{Index: acl.NewIndex(), SuperUsers: super, AllowEveryone: config.AllowEveryone}
-		p.authorizer.Index.Add(p.stored()...)
+		p.authorizer = &acl.Authorizer{Index: acl.NewIndex(), SuperUsers: superUsers, AllowEveryone: config.AllowEveryone}
+		p.authorizer.Index.Add(p.storedACLs()...)
 	}
 	return p, nil
 }
@@ -50,18 +51,19 @@ func newPolicy(config *serverconfig.Config, acls, omitted []acl.Binding) (*polic
 // omittedHost is the host of the placeholder ACLs that replace omitted ones. It matches no client address.
 const omittedHost = "omitted"
 
-// stored returns the ACLs that the lab's broker stores. With allow.everyone.if.no.acl.found, each omitted ACL is
-// replaced by a placeholder that matches no client. Without that, its resource could be open to everyone.
-func (p *policy) stored() []acl.Binding {
+// storedACLs returns the ACLs that the lab's broker stores. With allow.everyone.if.no.acl.found, they include a
+// placeholder that matches no client for each omitted ACL. Without the placeholder, the resource could have no ACL and
+// so be open to everyone.
+func (p *policy) storedACLs() []acl.Binding {
 	if p.authorizer == nil || !p.authorizer.AllowEveryone {
 		return p.acls
 	}
-	all := slices.Clone(p.acls)
+	stored := slices.Clone(p.acls)
 	for _, b := range p.omitted {
 		b.Host = omittedHost
-		all = append(all, b)
+		stored = append(stored, b)
 	}
-	return all
+	return stored
 }
 
 func (p *policy) isSuperUser(name string) bool {
@@ -107,15 +109,15 @@ func (p *policy) sufficientPermission(q acl.Query) string {
 	case p.authorizer == nil:
 		return ""
 	case q.Operation == acl.Delete && p.authorizer.Authorize(q):
-		return "" // the probe is DeleteRecords, for which no other permission is enough
+		return "" // the probe is DeleteRecords, which no other permission allows
 	case q.Type == acl.Cluster && q.Operation == acl.Create && p.allows(q, acl.Create, acl.Topic, probeTopic):
 		return "CREATE on all topics is enough"
 	}
 	return p.authorizer.Bypass(q)
 }
 
-// bypassReason explains why the request for q succeeds although the ACLs deny q, or returns "". Such a denial must
-// never pass a check.
+// bypassReason explains why the request for q succeeds although the ACLs deny q, or returns "" if that is not the case.
+// A check must not report such an ineffective denial as passed.
 func (p *policy) bypassReason(q acl.Query) string {
 	return p.bypassReasonGiven(q, p.sufficientPermission(q))
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/brokerlab/brokerlab/scenarios/internal/record"
 )
 
-// probe is a request that needs exactly one permission, so that its response shows the decision on that permission.
+// probe is a request that needs the permission under test, so that its response shows the decision on that permission.
 type probe struct {
 	name      string // the API's name, such as Fetch
 	request   kmsg.Request
@@ -50,7 +50,7 @@ func (p *probe) decision(resp kmsg.Response) (allowed bool, err error) {
 // errorsAfterAuthorization returns the errors that a probe can get only after it has been authorized.
 func errorsAfterAuthorization(key kmsg.Key) []*kerr.Error {
 	coordinator := []*kerr.Error{kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.NotCoordinator}
-	switch key { //nolint:exhaustive // only the APIs that probes use
+	switch key { //nolint:exhaustive // probes use no other APIs
 	case kmsg.Produce, kmsg.Fetch, kmsg.DeleteRecords, kmsg.Metadata:
 		return []*kerr.Error{
 			kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition, kerr.LeaderNotAvailable,
@@ -102,8 +102,9 @@ func hasProbe(q acl.Query) bool {
 		(q.Operation != acl.Create || q.Name != "__cluster_metadata")
 }
 
-// probeFor returns the probe for an operation on a resource, or nil if no request shows that operation. A probe changes
-// as little as possible, but only those for which [isReadOnly] is true are safe outside a lab.
+// probeFor returns the probe for an operation on a resource, or nil if no request shows that operation. The node
+// parameter is the broker's ID. A probe changes as little as possible, but only those for which [isReadOnly] is true
+// are safe outside a lab.
 func probeFor(t acl.ResourceType, name string, op acl.Operation, node int32) *probe {
 	switch t { //nolint:exhaustive // other resource types have no probe
 	case acl.Topic:
@@ -119,7 +120,7 @@ func probeFor(t acl.ResourceType, name string, op acl.Operation, node int32) *pr
 }
 
 func topicProbe(name string, op acl.Operation) *probe {
-	switch op { //nolint:exhaustive // only the operations on a topic
+	switch op { //nolint:exhaustive // other operations do not apply to a topic
 	case acl.Read:
 		req := kmsg.NewPtrFetchRequest()
 		req.ReplicaID, req.MaxBytes, req.SessionEpoch = -1, 1, -1
@@ -152,7 +153,7 @@ func topicProbe(name string, op acl.Operation) *probe {
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 10_000
 		topic, partition := kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
-		topic.Topic = name // deletes up to offset 0, which is no record
+		topic.Topic = name // the offset stays 0, so no record is deleted
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
 		return newProbe("DeleteRecords", req, func(r *kmsg.DeleteRecordsResponse) int16 {
@@ -188,8 +189,8 @@ func topicProbe(name string, op acl.Operation) *probe {
 	return nil
 }
 
-// createTopicProbe validates a CreateTopics request without creating the topic. It needs CREATE on the topic or on the
-// cluster.
+// createTopicProbe returns a CreateTopics probe that only validates, and so does not create the topic. It needs CREATE
+// on the topic or on the cluster.
 func createTopicProbe(name string) *probe {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = 10_000, true
@@ -245,8 +246,8 @@ func alterConfigsProbe(kind kmsg.ConfigResourceType, name, key string) *probe {
 }
 
 func groupProbe(name string, op acl.Operation) *probe {
-	switch op { //nolint:exhaustive // only the operations on a group
-	case acl.Read: // a first JoinGroup only returns a member ID, and does not join the group
+	switch op { //nolint:exhaustive // other operations do not apply to a group
+	case acl.Read: // a JoinGroup without a member ID is only given one, and does not join the group
 		req := kmsg.NewPtrJoinGroupRequest()
 		req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = name, 10_000, 10_000, "consumer"
 		protocol := kmsg.NewJoinGroupRequestProtocol()
@@ -288,10 +289,10 @@ func describeGroupRequest(name string) *kmsg.DescribeGroupsRequest {
 
 func clusterProbe(op acl.Operation, node int32) *probe {
 	broker := strconv.Itoa(int(node))
-	switch op { //nolint:exhaustive // only the operations on the cluster
+	switch op { //nolint:exhaustive // other operations on the cluster have no probe
 	case acl.Create:
 		return createTopicProbe(probeTopic)
-	case acl.Alter: // the ACL has no resource name, so it is never created
+	case acl.Alter: // the ACL to create has no resource name, so the broker rejects it after authorization
 		req := kmsg.NewPtrCreateACLsRequest()
 		creation := kmsg.NewCreateACLsRequestCreation()
 		creation.ResourceType, creation.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral
@@ -309,7 +310,7 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 		req.ResourceType, req.ResourcePatternType, req.ResourceName = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, &name
 		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 		return newProbe("DescribeAcls", req, func(r *kmsg.DescribeACLsResponse) int16 { return r.ErrorCode })
-	case acl.ClusterAction: // a follower's Fetch, for a topic that does not exist
+	case acl.ClusterAction: // send a Fetch as a follower replica, for a topic that does not exist
 		fetch := topicProbe(probeTopic, acl.Read)
 		if req, ok := fetch.request.(*kmsg.FetchRequest); ok {
 			req.ReplicaID = node + 1
@@ -331,7 +332,7 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 const probeTopic = "brokerlab-check-of-the-cluster"
 
 func transactionalProbe(name string, op acl.Operation) *probe {
-	switch op { //nolint:exhaustive // only the operations on a transactional ID
+	switch op { //nolint:exhaustive // other operations on a transactional ID have no probe
 	case acl.Write:
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.ProducerID, req.ProducerEpoch, req.TransactionalID, req.TransactionTimeoutMillis = -1, -1, &name, 10_000

@@ -45,7 +45,8 @@ func (c *probeClient) request(ctx context.Context, req kmsg.Request) (kmsg.Respo
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := c.client.SeedBrokers()[0].Request(ctx, req)
-	c.err = err // further requests would wait just as long, and fail in the same way
+	// After a failure, fail further requests immediately: they would wait just as long and fail in the same way.
+	c.err = err
 	return resp, err
 }
 
@@ -53,7 +54,7 @@ func (c *probeClient) request(ctx context.Context, req kmsg.Request) (kmsg.Respo
 const operationsOmitted = -2147483648
 
 // authorizedOperations returns the bit field of the operations that the broker reports as allowed for this client on a
-// resource. ok is false if the broker does not report them.
+// resource. The ok result is false if the broker does not report them. The result is cached for each resource.
 func (c *probeClient) authorizedOperations(
 	ctx context.Context, t acl.ResourceType, name string,
 ) (bits int32, ok bool, err error) {
@@ -68,7 +69,7 @@ func (c *probeClient) authorizedOperations(
 		if err != nil {
 			return 0, false, err
 		}
-		topics := resp.(*kmsg.MetadataResponse).Topics //nolint:forcetypeassert // the response to Metadata
+		topics := resp.(*kmsg.MetadataResponse).Topics //nolint:forcetypeassert // a Metadata request gets this response type
 		if len(topics) == 1 && (topics[0].ErrorCode == 0 || topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code) {
 			bits = topics[0].AuthorizedOperations
 		}
@@ -77,7 +78,7 @@ func (c *probeClient) authorizedOperations(
 		if err != nil {
 			return 0, false, err
 		}
-		if groups := resp.(*kmsg.DescribeGroupsResponse).Groups; len(groups) == 1 && groups[0].ErrorCode == 0 { //nolint:forcetypeassert // the response to DescribeGroups
+		if groups := resp.(*kmsg.DescribeGroupsResponse).Groups; len(groups) == 1 && groups[0].ErrorCode == 0 { //nolint:forcetypeassert // a DescribeGroups request gets this response type
 			bits = groups[0].AuthorizedOperations
 		}
 	case acl.Cluster:
@@ -88,7 +89,7 @@ func (c *probeClient) authorizedOperations(
 			return 0, false, err
 		}
 		// Without DESCRIBE on the cluster the field is 0, which shows nothing about other operations.
-		if r := resp.(*kmsg.DescribeClusterResponse); r.ErrorCode == 0 && r.ClusterAuthorizedOperations != 0 { //nolint:forcetypeassert // the response to DescribeCluster
+		if r := resp.(*kmsg.DescribeClusterResponse); r.ErrorCode == 0 && r.ClusterAuthorizedOperations != 0 { //nolint:forcetypeassert // a DescribeCluster request gets this response type
 			bits = r.ClusterAuthorizedOperations
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // machine.
 type Population struct {
 	Snapshot               *snapshot.Snapshot
-	MaxClients, MaxBrokers int // each at least 1
+	MaxClients, MaxBrokers int // both must be at least 1
 }
 
 // Replay is the part of a [Setup] that turns its lab file into a scenario.
@@ -26,7 +26,7 @@ type Replay struct {
 	Clients int    // the number of clients in all groups
 	Release string // the Apache Kafka release of the snapshot's brokers; "" if it is unknown or a lab cannot run it
 
-	brokers []replayBroker // the busiest first
+	brokers []replayBroker // sorted by number of clients, the busiest first
 	engine  []netip.Addr   // the addresses of the engine node, which is used if there are several brokers
 	groups  []clientGroup
 }
@@ -52,7 +52,7 @@ type replayClient struct {
 	address netip.Addr
 }
 
-// profile holds what the clients of a group have in common, apart from their subnet.
+// profile holds the attributes that the clients of a group have in common, apart from their subnet.
 type profile struct {
 	principal, listener, software string
 	broker                        int // index into the snapshot's brokers
@@ -63,11 +63,11 @@ type profile struct {
 type replayPlanner struct {
 	Population
 
-	config        *serverconfig.Config
-	clients       []replayClient
-	seenListeners map[string]*seenListener  // the snapshot's listeners, by name
-	moved         map[netip.Addr]netip.Addr // maps each client address that a lab cannot use to its replacement
-	notes         []string
+	config            *serverconfig.Config
+	clients           []replayClient
+	seenListeners     map[string]*seenListener  // the snapshot's listeners, by name
+	remappedAddresses map[netip.Addr]netip.Addr // maps each client address that a lab cannot use to its replacement
+	notes             []string
 }
 
 func (r *replayPlanner) addNote(format string, args ...any) {
@@ -95,7 +95,8 @@ func PlanReplay(
 	r.remapAddresses(len(source.Rules) > 0)
 	r.reduceToFit()
 	if len(source.Rules) == 0 || !config.ListenersSet && config.Authorizer == "" {
-		config.Authorizer = broker.StandardAuthorizer // avoids a note about the authorizer
+		// without this, copyAccessConfig would add a needless note that the authorizer is not set
+		config.Authorizer = broker.StandardAuthorizer
 	}
 	if err := r.adaptListeners(); err != nil {
 		return nil, err
@@ -118,22 +119,23 @@ func PlanReplay(
 }
 
 // kafkaRelease returns the Kafka release of the snapshot's brokers. It returns "" unless they all run the same release
-// and a lab can run it.
+// and a lab can run it. In that case it adds a note, if the snapshot has any versions.
 func (r *replayPlanner) kafkaRelease() string {
-	all := r.Snapshot.Versions
-	if len(all) == 1 && kafkahome.CheckVersion(all[0]) == nil {
-		if _, err := kafkaversion.ForFiles(all[0], nil); err == nil { // excludes vendors' versions
-			return all[0]
+	versions := r.Snapshot.Versions
+	if len(versions) == 1 && kafkahome.CheckVersion(versions[0]) == nil {
+		if _, err := kafkaversion.ForFiles(versions[0], nil); err == nil { // this fails for a vendor's version number
+			return versions[0]
 		}
 	}
-	if len(all) > 0 {
+	if len(versions) > 0 {
 		r.addNote("the brokers run Kafka %s, but --target kafka runs %s: choose one Apache Kafka release from 3.7.0 on with --target kafka:VERSION",
-			listExamples(all), kafkahome.Default)
+			listExamples(versions), kafkahome.Default)
 	}
 	return ""
 }
 
-// planLab plans the broker and the users, and the ACLs if there are any.
+// planLab plans the broker and the users. If the source has ACLs, it also plans their checks; otherwise the lab has no
+// authorizer.
 func (r *replayPlanner) planLab(
 	source Source, version kafkaversion.Version, warnings []string, identities map[profile]identity,
 ) (*Setup, error) {

@@ -12,7 +12,7 @@ import (
 // remapAddresses replaces each client address that a lab cannot use, such as a loopback or link-local one, with a free
 // address of the same family.
 func (r *replayPlanner) remapAddresses(hasACLs bool) {
-	used, moved := map[netip.Addr]bool{}, map[netip.Addr]netip.Addr{}
+	used, replacements := map[netip.Addr]bool{}, map[netip.Addr]netip.Addr{}
 	for _, c := range r.clients {
 		used[c.address] = true
 	}
@@ -21,7 +21,7 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 		used[l.address] = true
 	}
 	unusable := slices.Concat(reservedRanges(false), reservedRanges(true))
-	next := map[bool]netip.Addr{
+	nextFreeByV6 := map[bool]netip.Addr{
 		false: netip.MustParseAddr("198.19.0.1"), true: netip.MustParseAddr("fd00:6c61:62:1::1"),
 	}
 	var changes []string
@@ -30,16 +30,16 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 		if c.address.Zone() == "" && !overlapsAny(hostPrefix(c.address), unusable) {
 			continue
 		}
-		if _, done := moved[c.address]; !done {
-			for used[next[c.v6]] {
-				next[c.v6] = next[c.v6].Next()
+		if _, done := replacements[c.address]; !done {
+			for used[nextFreeByV6[c.v6]] {
+				nextFreeByV6[c.v6] = nextFreeByV6[c.v6].Next()
 			}
-			moved[c.address], used[next[c.v6]] = next[c.v6], true
+			replacements[c.address], used[nextFreeByV6[c.v6]] = nextFreeByV6[c.v6], true
 		}
-		changes = append(changes, fmt.Sprintf("%s is %s", c.address, moved[c.address]))
-		c.address = moved[c.address]
+		changes = append(changes, fmt.Sprintf("%s is %s", c.address, replacements[c.address]))
+		c.address = replacements[c.address]
 	}
-	r.moved = moved
+	r.remappedAddresses = replacements
 	effect := ""
 	if hasACLs {
 		effect = ". ACL hosts are unchanged, so ACLs for the original addresses no longer apply to these clients"
@@ -52,7 +52,8 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 
 func hostPrefix(a netip.Addr) netip.Prefix { return netip.PrefixFrom(a.WithZone(""), a.BitLen()) }
 
-// addressBlock returns the /24 or /64 that contains an address, or with wide its /16 or /48.
+// addressBlock returns the /24 or /64 that contains an address. If the wide parameter is set, it returns the /16 or /48
+// instead.
 func addressBlock(a netip.Addr, wide bool) netip.Prefix {
 	bits := blockBits(a.Is6())
 	if wide {
@@ -93,51 +94,52 @@ func (n *subnetIndex) find(a netip.Addr) int {
 }
 
 func (n *subnetIndex) prefixes() []netip.Prefix {
-	var all []netip.Prefix
+	var prefixes []netip.Prefix
 	for _, s := range n.subnets {
-		all = append(all, s.Prefixes...)
+		prefixes = append(prefixes, s.Prefixes...)
 	}
-	return all
+	return prefixes
 }
 
-// extendSubnets returns the subnets plus a new one for each address block that has clients outside them. It narrows a
-// block that would overlap one of the given subnets or a reserved range.
+// extendSubnets returns the given subnets, plus a new one for each [addressBlock] that has clients outside them. It
+// narrows a block that would overlap one of the given subnets or a reserved range.
 func extendSubnets(subnets []topology.Subnet, clients []replayClient, wide bool) *subnetIndex {
-	n := newSubnetIndex(subnets)
-	avoid := slices.Concat(n.prefixes(), reservedRanges(false), reservedRanges(true))
+	extended := newSubnetIndex(subnets)
+	avoid := slices.Concat(extended.prefixes(), reservedRanges(false), reservedRanges(true))
 	for _, c := range clients {
-		if n.find(c.address) >= 0 {
+		if extended.find(c.address) >= 0 {
 			continue
 		}
 		p := addressBlock(c.address, wide)
 		for overlapsAny(p, avoid) && !p.IsSingleIP() {
 			p = netip.PrefixFrom(c.address, p.Bits()+1).Masked()
 		}
-		n.add(topology.Subnet{Name: subnetName(p, len(n.subnets)), Prefixes: []netip.Prefix{p}})
+		extended.add(topology.Subnet{Name: subnetName(p, len(extended.subnets)), Prefixes: []netip.Prefix{p}})
 	}
-	return n
+	return extended
 }
 
-// assignSubnets adds subnets to the lab until they contain all client addresses. If that takes too many, one subnet
-// gets all the prefixes.
+// assignSubnets adds subnets to the lab until they contain all client addresses. If that takes more than maxOwnSubnets,
+// or the client groups would not fit in a lab file, it replaces all subnets by a single one with several prefixes.
 func (r *replayPlanner) assignSubnets(s *Setup) {
-	n := extendSubnets(s.Subnets, r.clients, false)
-	added := len(n.subnets) - len(s.Subnets)
-	if added > maxOwnSubnets || !fitsFile(r.clients, n.find) {
+	extended := extendSubnets(s.Subnets, r.clients, false)
+	added := len(extended.subnets) - len(s.Subnets)
+	if added > maxOwnSubnets || !fitsFile(r.clients, extended.find) {
 		r.addNote("the clients keep their addresses, but one subnet of the lab has all of their networks (%d)",
-			len(n.subnets))
+			len(extended.subnets))
 		prefixes := extendSubnets(s.Subnets, r.clients, true).prefixes()
 		slices.SortFunc(prefixes, func(a, b netip.Prefix) int { return a.Addr().Compare(b.Addr()) })
 		s.Subnets = []topology.Subnet{{Name: "clients", Prefixes: prefixes}}
 		return
 	}
-	slices.SortFunc(n.subnets[len(s.Subnets):], func(a, b topology.Subnet) int {
+	slices.SortFunc(extended.subnets[len(s.Subnets):], func(a, b topology.Subnet) int {
 		return a.Prefixes[0].Addr().Compare(b.Prefixes[0].Addr())
 	})
-	s.Subnets = n.subnets
+	s.Subnets = extended.subnets
 }
 
-// addNodes adds a node for each broker that has clients, with addresses outside all subnets.
+// addNodes adds a node for each broker that has clients. It gives each of them, and the engine, an IPv4 and an IPv6
+// address outside all subnets, from the first address pool that has a free one.
 func (r *replayPlanner) addNodes(s *Setup) error {
 	taken := slices.Concat(newSubnetIndex(s.Subnets).prefixes(), reservedRanges(false), reservedRanges(true))
 	brokers, load := r.brokersByLoad(), r.clientsPerBroker()

@@ -7,25 +7,26 @@ import (
 	"slices"
 )
 
-// The part of a lab file that the clients may use. The file's own limits are 512 KiB and 10,000 lines.
+// The limits on the number of client groups and on the bytes that they take in a lab file. A whole lab file may have
+// 512 KiB and 10,000 lines.
 const (
 	maxGroups      = 2000
 	maxClientBytes = 440 << 10
 )
 
-// fitsFile estimates whether the groups and subnets of the clients fit in a lab file. subnet returns the subnet index
-// of an address.
-func fitsFile(clients []replayClient, subnet func(netip.Addr) int) bool {
+// fitsFile estimates whether the groups and subnets of the clients fit in a lab file. The subnetOf function returns the
+// subnet index of an address.
+func fitsFile(clients []replayClient, subnetOf func(netip.Addr) int) bool {
 	const groupLineBytes, longestName, separator = 115, 40, 8
-	groups, listed, prefixes := map[groupKey]bool{}, map[replayClient]bool{}, map[netip.Prefix]bool{}
+	groups, listedClients, prefixes := map[groupKey]bool{}, map[replayClient]bool{}, map[netip.Prefix]bool{}
 	size := 0
 	for _, c := range clients {
-		if key := (groupKey{c.profile, subnet(c.address)}); !groups[key] {
+		if key := (groupKey{c.profile, subnetOf(c.address)}); !groups[key] {
 			groups[key] = true
 			size += groupLineBytes + 3*min(len(c.principal)+separator, longestName) + len(c.listener) + len(c.software)
 		}
-		if !listed[c] {
-			listed[c] = true
+		if !listedClients[c] {
+			listedClients[c] = true
 			size += len(c.address.String()) + separator
 		}
 		if p := addressBlock(c.address, true); !prefixes[p] {
@@ -39,9 +40,10 @@ func fitsFile(clients []replayClient, subnet func(netip.Addr) int) bool {
 // oneSubnet is an argument for fitsFile that puts all addresses in the same subnet.
 func oneSubnet(netip.Addr) int { return 0 }
 
-// reduceToFit reduces the clients to what MaxBrokers, MaxClients and the size of a lab file allow. It drops whole
-// brokers first, starting with the least busy, so that the broker that restarts keeps its load. If that is not enough,
-// it takes a sample of the last broker's clients.
+// reduceToFit sorts the clients by profile and address, and reduces them to what MaxBrokers, MaxClients and the size of
+// a lab file allow. It drops whole brokers first, starting with the least busy, so that the broker that restarts keeps
+// its load. If only the busiest broker is left and it still has too many clients, it samples them, and shrinks the
+// sample by 10 % until it fits.
 func (r *replayPlanner) reduceToFit() {
 	slices.SortFunc(r.clients, func(a, b replayClient) int {
 		return cmp.Or(a.compare(b.profile), a.address.Compare(b.address))
@@ -50,17 +52,17 @@ func (r *replayPlanner) reduceToFit() {
 	brokerCount := len(brokers)
 	for len(brokers) > 1 && (len(brokers) > r.MaxBrokers || len(r.clients) > r.MaxClients ||
 		!fitsFile(r.clients, oneSubnet)) {
-		last := brokers[len(brokers)-1]
+		leastBusy := brokers[len(brokers)-1]
 		brokers, r.clients = brokers[:len(brokers)-1], slices.DeleteFunc(r.clients, func(c replayClient) bool {
-			return c.broker == last
+			return c.broker == leastBusy
 		})
 	}
 	r.noteCount(brokerCount-len(brokers), "the least busy brokers (%d of %d) and their connections (%d) are left out, to stay within %d brokers (--max-brokers), "+
 		"%d clients (--max-clients) and the size of a lab file", brokerCount, total-len(r.clients),
 		r.MaxBrokers, r.MaxClients)
 	unsampled := r.clients
-	for n, groups := min(len(unsampled), r.MaxClients), maxGroups; ; n, groups = max(n*9/10, 1), max(groups*9/10, 1) {
-		if r.clients = sampleClients(unsampled, n, groups); fitsFile(r.clients, oneSubnet) || n == 1 {
+	for maxClients, maxProfiles := min(len(unsampled), r.MaxClients), maxGroups; ; maxClients, maxProfiles = max(maxClients*9/10, 1), max(maxProfiles*9/10, 1) {
+		if r.clients = sampleClients(unsampled, maxClients, maxProfiles); fitsFile(r.clients, oneSubnet) || maxClients == 1 {
 			break
 		}
 	}
@@ -92,41 +94,42 @@ func (r *replayPlanner) brokersByLoad() []int {
 }
 
 func countPrincipals(clients []replayClient) int {
-	all := map[string]bool{}
+	principals := map[string]bool{}
 	for _, c := range clients {
-		all[c.principal] = true
+		principals[c.principal] = true
 	}
-	return len(all)
+	return len(principals)
 }
 
-// sampleClients returns at most n of the sorted clients, from at most maxProfiles of the largest profiles. Each of
-// those profiles keeps one client, and the rest of n is divided in proportion to their sizes.
-func sampleClients(clients []replayClient, n, maxProfiles int) []replayClient {
-	var runs [][]replayClient
+// sampleClients returns at most maxClients of the clients, from at most maxProfiles of the largest profiles. Clients of
+// the same profile must be adjacent. Each chosen profile keeps one client. The extra slots that remain are divided
+// among the profiles in proportion to their other clients, and filled with evenly spaced clients.
+func sampleClients(clients []replayClient, maxClients, maxProfiles int) []replayClient {
+	var byProfile [][]replayClient
 	for start, i := 0, 1; i <= len(clients); i++ {
 		if i == len(clients) || clients[i].profile != clients[start].profile {
-			runs, start = append(runs, clients[start:i]), i
+			byProfile, start = append(byProfile, clients[start:i]), i
 		}
 	}
-	if len(clients) <= n && len(runs) <= maxProfiles {
+	if len(clients) <= maxClients && len(byProfile) <= maxProfiles {
 		return clients
 	}
-	slices.SortStableFunc(runs, func(a, b []replayClient) int { return len(b) - len(a) })
-	runs = runs[:min(len(runs), maxProfiles, n)]
-	rest := 0
-	for _, run := range runs {
-		rest += len(run) - 1
+	slices.SortStableFunc(byProfile, func(a, b []replayClient) int { return len(b) - len(a) })
+	byProfile = byProfile[:min(len(byProfile), maxProfiles, maxClients)]
+	extraCandidates := 0
+	for _, profileClients := range byProfile {
+		extraCandidates += len(profileClients) - 1
 	}
-	room := min(n-len(runs), rest)
+	extraSlots := min(maxClients-len(byProfile), extraCandidates)
 	var kept []replayClient
-	for _, run := range runs {
-		share := 0
-		if rest > 0 {
-			share = room * (len(run) - 1) / rest
+	for _, profileClients := range byProfile {
+		extraKept := 0
+		if extraCandidates > 0 {
+			extraKept = extraSlots * (len(profileClients) - 1) / extraCandidates
 		}
-		room, rest = room-share, rest-(len(run)-1)
-		for i := range share + 1 {
-			kept = append(kept, run[i*len(run)/(share+1)])
+		extraSlots, extraCandidates = extraSlots-extraKept, extraCandidates-(len(profileClients)-1)
+		for i := range extraKept + 1 {
+			kept = append(kept, profileClients[i*len(profileClients)/(extraKept+1)])
 		}
 	}
 	return kept

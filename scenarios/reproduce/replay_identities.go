@@ -13,7 +13,8 @@ import (
 // fallbackUser is the user of clients whose own principal is unknown, or cannot be reproduced in a lab.
 const fallbackUser = "unknown"
 
-// addedSubjectSuffix ends the certificate subjects that only the added mapping rules match.
+// addedSubjectSuffix is the end of the certificate subjects that [credentialIssuer.addRule] creates. The mapping rules
+// that it adds match only subjects with this suffix.
 const addedSubjectSuffix = ",OU=reproduced-by-brokerlab"
 
 // ruleSpecial matches the characters that are special in a mapping rule's replacement, or that could make a config
@@ -24,7 +25,7 @@ var ruleSpecial = regexp.MustCompile(`[\\/$({%]`)
 type credentialIssuer struct {
 	*principal.Listener
 
-	credentials map[string]principal.Credential // by principal
+	credentials map[string]principal.Credential // the credentials issued so far, by principal
 	addedRules  []string                        // the added mapping rules, in the order in which they apply
 	unmapped    []string                        // the principals that need the added rules
 }
@@ -32,9 +33,9 @@ type credentialIssuer struct {
 // assignIdentities finds a credential for each profile. If a listener's mapping rules cannot give a client its
 // principal, it adds rules that can.
 func (r *replayPlanner) assignIdentities() map[profile]identity {
-	issuers, all := map[string]*credentialIssuer{}, map[profile]identity{}
+	issuers, identities := map[string]*credentialIssuer{}, map[profile]identity{}
 	var replaced []string
-	unknown := 0
+	unknownCount := 0
 	for _, c := range r.clients {
 		if issuers[c.listener] == nil {
 			issuers[c.listener] = &credentialIssuer{
@@ -42,9 +43,9 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 			}
 		}
 		id := issuers[c.listener].identityFor(c.principal)
-		switch all[c.profile] = id; c.principal {
+		switch identities[c.profile] = id; c.principal {
 		case "":
-			unknown++
+			unknownCount++
 		case id.principal:
 		default:
 			replaced = append(replaced, c.principal)
@@ -52,19 +53,19 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 	}
 	for _, l := range r.config.Listeners {
 		if issuer := issuers[l.Name]; issuer != nil && len(issuer.addedRules) > 0 {
-			// Each rule has been parsed before.
+			// The error is ignored, because each of these rules has been parsed before.
 			issuer.Rules, _ = principal.ParseRules(strings.Join(append(issuer.addedRules, issuer.Rules.String()), ","))
 			r.addNote("listener %s has extra mapping rules that give certificates these principals: %s",
 				l.Name, listExamples(issuer.unmapped))
 		}
 	}
-	const instead = "are anonymous where their listener admits that, and otherwise User:" + fallbackUser
-	r.noteCount(unknown, "connections without a known principal (%d) "+instead+
+	const fallbackText = "are anonymous where their listener admits that, and otherwise User:" + fallbackUser
+	r.noteCount(unknownCount, "connections without a known principal (%d) "+fallbackText+
 		". They may include those of brokers and controllers. "+
 		"connections list --attach shows principals")
 	r.noteCount(len(replaced), "connections whose principal no client of the lab can have on their listener (%d) "+
-		instead+": %s", listExamples(replaced))
-	return all
+		fallbackText+": %s", listExamples(replaced))
+	return identities
 }
 
 // identityFor returns the identity of a principal. If the listener cannot give a client that principal, it falls back
@@ -83,7 +84,8 @@ func (issuer *credentialIssuer) identityFor(name string) identity {
 	return identity{} // not reached: a listener either admits anonymous clients or can authenticate fallbackUser
 }
 
-// issue returns a credential that gives a client the principal on this listener, and reports whether there is one.
+// issue returns a credential that gives a client the principal on this listener, and reports whether there is one. For
+// a certificate, it adds a mapping rule if the existing rules cannot yield the name.
 func (issuer *credentialIssuer) issue(name string) (c principal.Credential, ok bool) {
 	user, isUser := strings.CutPrefix(name, "User:")
 	switch {
@@ -102,8 +104,9 @@ func (issuer *credentialIssuer) issue(name string) (c principal.Credential, ok b
 	return c, c.Subject != ""
 }
 
-// addRule adds a mapping rule that yields the user name, and returns the certificate subject that the rule maps, or ""
-// if that is impossible. Most names share one rule. A name that would have to be escaped in a subject gets its own.
+// addRule adds a mapping rule that yields the user name, and returns the certificate subject that the rule maps to that
+// name. It returns "" if no such rule is possible. Most names share one rule, which extracts the common name. A name
+// that would have to be escaped in a subject gets a numbered subject and a rule of its own.
 func (issuer *credentialIssuer) addRule(user string) string {
 	if strings.ContainsFunc(user, unicode.IsControl) {
 		return ""

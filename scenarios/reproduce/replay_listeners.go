@@ -16,42 +16,43 @@ import (
 var listenerName = regexp.MustCompile(`^[A-Z0-9_.-]{1,100}$`)
 
 // adaptListeners adds each listener that has clients in the snapshot to the config, unless it is there already, and
-// adjusts the listeners to their clients.
+// adjusts the listeners to their clients. It returns an error if a listener has an invalid name, or different protocols
+// in the snapshot and the config.
 func (r *replayPlanner) adaptListeners() error {
-	given := r.config.ListenersSet
-	if !given {
+	hasListenerConfig := r.config.ListenersSet
+	if !hasListenerConfig {
 		r.config.Listeners, r.config.ListenersSet = nil, true
 		r.addNote("the listeners are those of the snapshot: give --properties for the broker's own, with its mapping rules, super users and connection limits")
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.seenListeners)) {
-		seen := r.seenListeners[name]
-		switch known := r.listener(name); {
-		case known != nil && seen.protocol != "" && known.Protocol != seen.protocol:
+		observed := r.seenListeners[name]
+		switch configured := r.listener(name); {
+		case configured != nil && observed.protocol != "" && configured.Protocol != observed.protocol:
 			return fmt.Errorf(
 				"listener %s is %s in the snapshot and %s in the properties: give the properties of one of its brokers",
-				name, seen.protocol, known.Protocol,
+				name, observed.protocol, configured.Protocol,
 			)
-		case known != nil:
+		case configured != nil:
 			continue
 		case !listenerName.MatchString(name):
 			return fmt.Errorf(
 				"invalid listener name %.100q in the snapshot: a lab takes up to 100 letters, digits and _ . -", name,
 			)
-		case given:
+		case hasListenerConfig:
 			r.addNote("listener %s is not in the properties: its settings are taken from the snapshot", name)
 		}
 		l := principal.Listener{
 			Name:       name,
-			Protocol:   seen.protocol,
+			Protocol:   observed.protocol,
 			Rules:      r.config.Rules,
-			Mechanisms: slices.Sorted(slices.Values(seen.mechanisms)),
+			Mechanisms: slices.Sorted(slices.Values(observed.mechanisms)),
 		}
 		if l.Protocol == "" {
-			l.Protocol = map[bool]string{false: "PLAINTEXT", true: "SSL"}[seen.tls]
+			l.Protocol = map[bool]string{false: "PLAINTEXT", true: "SSL"}[observed.tls]
 			r.addNote("the snapshot does not have the protocol of listener %s: %s is assumed", name, l.Protocol)
 		}
-		l.ClientAuth = r.clientAuth(l)
-		r.config.Listeners = append(r.config.Listeners, serverconfig.Listener{Listener: l, Port: seen.port})
+		l.ClientAuth = r.requiredClientAuth(l)
+		r.config.Listeners = append(r.config.Listeners, serverconfig.Listener{Listener: l, Port: observed.port})
 	}
 	for i := range r.config.Listeners {
 		r.adjustListener(&r.config.Listeners[i].Listener)
@@ -67,32 +68,33 @@ func (r *replayPlanner) listener(name string) *principal.Listener {
 	return nil
 }
 
-// clientAuth returns the strictest ssl.client.auth that gives the clients of an SSL listener their principals, or "" if
-// any value would.
-func (r *replayPlanner) clientAuth(l principal.Listener) string {
-	anonymous, named := false, false
+// requiredClientAuth returns the strictest ssl.client.auth that gives the clients of an SSL listener their principals.
+// It returns "" if the listener has another protocol, or no client with a known principal.
+func (r *replayPlanner) requiredClientAuth(l principal.Listener) string {
+	hasAnonymous, hasAuthenticated := false, false
 	for _, c := range r.clients {
 		if l.Protocol == "SSL" && c.listener == l.Name && c.principal != "" {
-			anonymous, named = anonymous || c.principal == principal.Anonymous, named ||
+			hasAnonymous, hasAuthenticated = hasAnonymous || c.principal == principal.Anonymous, hasAuthenticated ||
 				c.principal != principal.Anonymous
 		}
 	}
 	switch {
-	case anonymous && named:
+	case hasAnonymous && hasAuthenticated:
 		return principal.ClientAuthRequested
-	case named:
+	case hasAuthenticated:
 		return principal.ClientAuthRequired
-	case anonymous:
+	case hasAnonymous:
 		return principal.ClientAuthNone
 	}
 	return ""
 }
 
 // adjustListener sets ssl.client.auth to "requested" if the listener's own value could not have given its clients their
-// principals. It also notes which SASL mechanism the clients use, if that is not clear.
+// principals. If a SASL listener has several mechanisms or an unknown one, it adds a note that says which one the
+// clients use.
 func (r *replayPlanner) adjustListener(l *principal.Listener) {
 	current := cmp.Or(l.ClientAuth, principal.ClientAuthNone)
-	if needs := r.clientAuth(*l); needs != "" && current != needs && current != principal.ClientAuthRequested {
+	if required := r.requiredClientAuth(*l); required != "" && current != required && current != principal.ClientAuthRequested {
 		r.addNote("listener %s has clients that ssl.client.auth=%s does not explain: the lab has %s",
 			l.Name, current, principal.ClientAuthRequested)
 		l.ClientAuth = principal.ClientAuthRequested
@@ -127,8 +129,9 @@ type addressLimit struct {
 
 func isNumber(text string) bool { return text != "" && strings.Trim(text, "0123456789") == "" }
 
-// addressLimits returns the entries of [overridesKey] that have an address and a number, and counts the others.
-func (r *replayPlanner) addressLimits() (limits []addressLimit, others int) {
+// addressLimits returns the entries of [overridesKey] that have an IP address and a number. It also returns how many
+// other entries there are, such as those with a host name.
+func (r *replayPlanner) addressLimits() (limits []addressLimit, unusableCount int) {
 	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], func(r rune) bool {
 		return r == ',' ||
 			r == ' '
@@ -138,14 +141,14 @@ func (r *replayPlanner) addressLimits() (limits []addressLimit, others int) {
 		if a, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil && isNumber(limit) {
 			limits = append(limits, addressLimit{host, limit, a.Unmap().WithZone("")})
 		} else {
-			others++
+			unusableCount++
 		}
 	}
-	return limits, others
+	return limits, unusableCount
 }
 
 // copyLimits copies the connection limits from the properties to the lab. A remapped client address gets the override
-// of its original address.
+// of its original address. Limits with a host name or a placeholder are left out, with a note.
 func (r *replayPlanner) copyLimits(s *Setup) {
 	var unusable []string
 	for key, value := range r.config.Properties {
@@ -157,16 +160,16 @@ func (r *replayPlanner) copyLimits(s *Setup) {
 			unusable = append(unusable, key)
 		}
 	}
-	limits, others := r.addressLimits()
-	unusable = append(unusable, slices.Repeat([]string{overridesKey}, others)...)
+	limits, unusableCount := r.addressLimits()
+	unusable = append(unusable, slices.Repeat([]string{overridesKey}, unusableCount)...)
 	var entries, added []string
-	origins := slices.SortedFunc(maps.Keys(r.moved), netip.Addr.Compare)
+	originals := slices.SortedFunc(maps.Keys(r.remappedAddresses), netip.Addr.Compare)
 	for _, l := range limits {
 		// Keep the original entry: the broker's own connections may come from that address.
 		entries = append(entries, l.host+":"+l.limit)
-		for _, from := range origins {
-			if from.WithZone("") == l.address {
-				added = append(added, r.moved[from].String()+":"+l.limit)
+		for _, original := range originals {
+			if original.WithZone("") == l.address {
+				added = append(added, r.remappedAddresses[original].String()+":"+l.limit)
 			}
 		}
 	}

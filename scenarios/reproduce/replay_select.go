@@ -18,7 +18,7 @@ import (
 // internal traffic.
 var internalListener = regexp.MustCompile(`^(CONTROLLER([_-].*)?|CONTROLPLANE-9090|REPLICATION-9091|LAB_(CONTROLLERS|BROKERS|RUNNER))$`)
 
-// validSoftware matches the values that a scenario file accepts for software: NAME/VERSION.
+// validSoftware matches the values that a scenario file accepts for the "software" key: NAME/VERSION.
 var validSoftware = regexp.MustCompile(`^([A-Za-z0-9]([A-Za-z0-9.-]{0,200}[A-Za-z0-9])?(/|$)){2}$`)
 
 // seenListener holds what the snapshot shows about a listener.
@@ -31,11 +31,11 @@ type seenListener struct {
 
 // clientFilter distinguishes the connections of clients from all others.
 type clientFilter struct {
-	config      *serverconfig.Config
-	byPort      map[uint16]string
-	controllers []string           // the names of the controller listeners
-	interBroker string             // the name of the inter-broker listener; "" if unknown
-	brokerAt    map[netip.Addr]int // the broker's index for each broker address, except loopback addresses
+	config          *serverconfig.Config
+	listenerByPort  map[uint16]string
+	controllers     []string           // the names of the controller listeners
+	interBroker     string             // the name of the inter-broker listener; "" if unknown
+	brokerByAddress map[netip.Addr]int // the broker's index for each broker address, except loopback addresses
 }
 
 func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientFilter {
@@ -45,49 +45,51 @@ func newClientFilter(s *snapshot.Snapshot, config *serverconfig.Config) *clientF
 		})
 	}
 	filter := &clientFilter{
-		config:      config,
-		byPort:      map[uint16]string{},
-		controllers: words("controller.listener.names"),
-		brokerAt:    map[netip.Addr]int{},
+		config:          config,
+		listenerByPort:  map[uint16]string{},
+		controllers:     words("controller.listener.names"),
+		brokerByAddress: map[netip.Addr]int{},
 	}
 	if config.ListenersSet {
 		filter.interBroker = config.InterBroker
-		// An invalid endpoint is either in config.Listeners or was rejected earlier.
+		// The error is ignored: an invalid endpoint is either in config.Listeners, which is read next, or was rejected
+		// earlier.
 		endpoints, _ := serverconfig.ParseEndpoints(words("listeners"))
 		for _, e := range endpoints {
-			filter.byPort[uint16(e.Port)] = e.Name
+			filter.listenerByPort[uint16(e.Port)] = e.Name
 		}
 		for _, l := range config.Listeners {
-			filter.byPort[uint16(l.Port)] = l.Name
+			filter.listenerByPort[uint16(l.Port)] = l.Name
 		}
 	}
 	for i := range s.Connections {
 		c := &s.Connections[i]
 		if c.Listener != "" {
-			filter.byPort[c.Local.Port()] = c.Listener
+			filter.listenerByPort[c.Local.Port()] = c.Listener
 		}
 		if a := c.Local.Addr(); a.IsValid() && !a.IsLoopback() {
-			filter.brokerAt[a] = c.Broker
+			filter.brokerByAddress[a] = c.Broker
 		}
 	}
-	delete(filter.byPort, 0)
+	delete(filter.listenerByPort, 0)
 	return filter
 }
 
-// classify returns the listener name of a client's connection. For any other connection the name is "", and kind and
-// example describe it for a note.
+// classify returns the listener name of a client's connection. For a connection that is not to be replayed, the name is
+// "". The kind result then describes the reason for a note, and the example result may hold a detail such as an
+// address.
 func (filter *clientFilter) classify(c *snapshot.Connection) (name, kind, example string) {
-	name = cmp.Or(c.Listener, filter.byPort[c.Local.Port()])
+	name = cmp.Or(c.Listener, filter.listenerByPort[c.Local.Port()])
 	isClientListener := filter.config.ListenersSet &&
 		slices.ContainsFunc(filter.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name })
-	other, isBroker := filter.brokerAt[c.Client.Addr()]
+	sourceBroker, isBroker := filter.brokerByAddress[c.Client.Addr()]
 	switch {
 	case c.Own():
 		return "", "of brokerlab's own commands, such as the one that listed them", ""
 	case c.Controller,
 		!isClientListener && (slices.Contains(filter.controllers, name) || internalListener.MatchString(name)):
 		return "", "to listeners for controllers and replication", name
-	case isBroker && other != c.Broker && (name == filter.interBroker ||
+	case isBroker && sourceBroker != c.Broker && (name == filter.interBroker ||
 		filter.interBroker == "" && (c.Software == "" || c.Software == "apache-kafka-java")):
 		return "", "from other brokers", c.Client.Addr().String()
 	case c.Principal == "" && !c.KernelOnly:
@@ -114,7 +116,7 @@ func (r *replayPlanner) selectClients() error {
 		if err := r.recordListener(name, c); err != nil {
 			return err
 		}
-		// Kafka shows the same for a client that reports no software
+		// Kafka also shows "unknown" for a client that reports no software name or version.
 		software := cmp.Or(c.Software, "unknown") + "/" + cmp.Or(c.SoftwareVersion, "unknown")
 		if !validSoftware.MatchString(software) {
 			software, invalid = "unknown/unknown", append(invalid, software)
@@ -142,7 +144,7 @@ func (r *replayPlanner) selectClients() error {
 	return nil
 }
 
-// noteCount adds a note whose first argument is n, unless n is 0.
+// noteCount adds a note about n things, unless n is 0. The format's first verb gets n, and the other verbs get args.
 func (r *replayPlanner) noteCount(n int, format string, args ...any) {
 	if n > 0 {
 		r.addNote(format, append([]any{n}, args...)...)

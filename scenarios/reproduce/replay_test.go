@@ -70,7 +70,7 @@ func countClients(t *testing.T, lab *topology.Lab) map[string]int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := map[string]int{}
+	counts := map[string]int{}
 	for i := range lab.Scenario.Clients {
 		g := &lab.Scenario.Clients[i]
 		l, errListener := config.Listener(g.Listener.Name)
@@ -78,15 +78,15 @@ func countClients(t *testing.T, lab *topology.Lab) map[string]int {
 		if g.User.DN != "" {
 			credential.Subject, _ = principal.Canonical(g.User.DN)
 		}
-		who, err := l.Principal(credential)
+		clientPrincipal, err := l.Principal(credential)
 		if err = cmp.Or(errListener, err); err != nil || len(g.Addresses) != g.Count {
 			t.Fatalf("group %s has %d addresses for %d clients: %v", g.Name, len(g.Addresses), g.Count, err)
 		}
 		for _, a := range g.Addresses {
-			all[fmt.Sprint(g.Broker, " ", l.Name, " ", who, " ", a)]++
+			counts[fmt.Sprint(g.Broker, " ", l.Name, " ", clientPrincipal, " ", a)]++
 		}
 	}
-	return all
+	return counts
 }
 
 func wantPopulation(t *testing.T, got, want map[string]int) {

@@ -25,7 +25,8 @@ type clientGroup struct {
 	addresses                            map[netip.Addr]int
 }
 
-// buildGroups builds the client groups, in the order of the clients.
+// buildGroups puts the clients into groups by profile and subnet, in the order of the clients. Each group is named
+// after its user, with a number.
 func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 	users := map[principal.Credential]string{}
 	for _, u := range s.Users {
@@ -34,19 +35,19 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 			users[principal.Credential{Subject: u.DN}] = u.Name
 		}
 	}
-	brokers, subnets, index, numbers := r.brokersByLoad(), newSubnetIndex(s.Subnets), map[groupKey]int{}, map[string]int{}
-	var guessed []string
+	brokers, subnets, index, groupsPerName := r.brokersByLoad(), newSubnetIndex(s.Subnets), map[groupKey]int{}, map[string]int{}
+	var withoutPreset []string
 	for _, c := range r.clients {
 		key := groupKey{c.profile, subnets.find(c.address)}
 		if _, known := index[key]; !known {
 			user := users[identities[c.profile].Credential]
 			base := strings.NewReplacer(".", "-", "@", "-").Replace(cmp.Or(user, "anonymous"))
-			// a group's name has at most 40 characters
+			// Leave room for the number: a group's name has at most 40 characters.
 			base = cmp.Or(strings.Trim(base[:min(len(base), 34)], "_-"), "user")
-			numbers[base]++
+			groupsPerName[base]++
 			index[key] = len(s.Replay.groups)
 			s.Replay.groups = append(s.Replay.groups, clientGroup{
-				name:     fmt.Sprintf("%s-%d", base, numbers[base]),
+				name:     fmt.Sprintf("%s-%d", base, groupsPerName[base]),
 				node:     s.Replay.brokers[slices.Index(brokers, c.broker)].name,
 				listener: c.listener, user: user, software: c.software, addresses: map[netip.Addr]int{},
 			})
@@ -55,14 +56,15 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 		g.count++
 		g.addresses[c.address]++
 		if _, known := reconnectPreset(c.software); !known {
-			guessed = append(guessed, c.software)
+			withoutPreset = append(withoutPreset, c.software)
 		}
 	}
-	r.noteCount(len(guessed), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s",
-		listExamples(guessed))
+	r.noteCount(len(withoutPreset), "clients whose software has no reconnect preset (%d) reconnect like Java clients: %s",
+		listExamples(withoutPreset))
 }
 
-// reconnectPreset returns the reconnect preset for a client's software. Unknown software gets Java's.
+// reconnectPreset returns the name of the reconnect preset for a client's software, and whether it recognizes the
+// software. Unrecognized software gets the "java" preset.
 func reconnectPreset(software string) (preset string, known bool) {
 	switch name, _, _ := strings.Cut(software, "/"); {
 	case strings.Contains(name, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
@@ -94,7 +96,7 @@ func (r *Replay) write(line printer) {
 		names[i] = quote(r.groups[i].name)
 		line("  %s: {%s}", names[i], r.groups[i].fields(float64(r.Clients)/initialConnectRate))
 	}
-	minutes, first := 3+r.Clients/2000, r.brokers[0]
+	minutes, busiest := 3+r.Clients/2000, r.brokers[0]
 	line(`
 steps:
   - name: all clients connect
@@ -114,15 +116,15 @@ steps:
 
   - name: the clients stay connected
     for: 2s
-    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, first.name, first.clients)
+    assert: {connected: %[2]d, dropped: 0}`, strings.Join(names, ", "), r.Clients, minutes, busiest.name, busiest.clients)
 }
 
 // initialConnectRate is the number of clients that connect per second in the first step, so that only the restart
 // causes a connection storm.
 const initialConnectRate = 500
 
-// fields returns the group's YAML fields. Its rate spreads the clients' first attempts over the given number of
-// seconds.
+// fields returns the group's YAML fields. If the given number of seconds is above 1, a group of several clients gets a
+// "rate" field that spreads their first attempts over that time.
 func (g *clientGroup) fields(seconds float64) string {
 	var addresses []string
 	for _, a := range slices.SortedFunc(maps.Keys(g.addresses), netip.Addr.Compare) {

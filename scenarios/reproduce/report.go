@@ -21,8 +21,8 @@ func Report(title, file string, results []Result, started time.Time) *report.Rep
 }
 
 // Report is like the function [Report], and adds a first suite for the coverage: one spec for the count, and a skipped
-// one for each ACL that was not exercised. If the results come from a check, the HTML shows a grid of the decisions
-// instead of a list of specs.
+// one for each ACL that was not exercised. If the results come from [Book.CheckLab] or [Book.CheckCluster], the HTML
+// shows a grid of the decisions instead of a list of specs.
 func (r *Run) Report(title string) *report.Report {
 	location := types.CodeLocation{FileName: r.File}
 	total := newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStatePassed, "")
@@ -49,15 +49,15 @@ func (r *Run) Report(title string) *report.Report {
 	rep.Specs[0].Figures = []report.Figure{
 		{Name: "ACLs exercised", Value: float64(r.Coverage.Exercised)}, {Name: "ACLs", Value: float64(r.Coverage.ACLs)},
 	}
-	rep.Page = r.page(rep)
+	rep.Page = r.buildPage(rep)
 	return rep
 }
 
 // buildReport builds a report with the given specs first, and then one for each result.
-func (r *Run) buildReport(title string, first []types.SpecReport) *report.Report {
+func (r *Run) buildReport(title string, leadingSpecs []types.SpecReport) *report.Report {
 	run := types.Report{SuiteDescription: title, SuitePath: r.File, StartTime: r.Started, EndTime: time.Now()}
 	run.RunTime = run.EndTime.Sub(r.Started)
-	run.SpecReports = append(make([]types.SpecReport, 0, len(first)+len(r.Results)), first...)
+	run.SpecReports = append(make([]types.SpecReport, 0, len(leadingSpecs)+len(r.Results)), leadingSpecs...)
 	for i := range r.Results {
 		run.SpecReports = append(run.SpecReports, r.Results[i].specReport(r.File))
 	}

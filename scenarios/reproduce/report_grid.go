@@ -27,8 +27,8 @@ type gridRow struct {
 	resource  audit.Resource
 }
 
-// grid builds the report's grid, with each result in the cell of its principal, resource and network.
-func (r *Run) grid(p *policy) (*report.Grid, error) {
+// buildGrid builds the report's grid, with each result in the cell of its principal, resource and network.
+func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
 	rows, results := map[string][]audit.Resource{}, map[gridRow][]*Result{}
 	for i := range r.Results {
 		result := &r.Results[i]
@@ -72,21 +72,22 @@ func (r *Run) grid(p *policy) (*report.Grid, error) {
 
 // gridACLs lists the ACLs for the grid, with the reason for each one that was not exercised.
 func (r *Run) gridACLs(p *policy) []report.GridACL {
-	all := make([]report.GridACL, 0, len(p.acls))
+	acls := make([]report.GridACL, 0, len(p.acls))
 	for i := range p.acls {
-		all = append(all, report.GridACL{Number: i + 1, Text: p.entries[i].Text()})
+		acls = append(acls, report.GridACL{Number: i + 1, Text: p.entries[i].Text()})
 	}
 	for _, g := range r.Coverage.NotExercised {
 		if g.Number == 0 {
-			all = append(all, report.GridACL{Text: "omitted: " + g.Text(), Gap: g.Why()})
+			acls = append(acls, report.GridACL{Text: "omitted: " + g.Text(), Gap: g.Why()})
 		} else {
-			all[g.Number-1].Gap = g.Why()
+			acls[g.Number-1].Gap = g.Why()
 		}
 	}
-	return all
+	return acls
 }
 
-// gridCell builds a cell from its results, and marks every other operation as not checked.
+// gridCell builds a cell from its results, and marks the operations without a result as not checked. The cell's note
+// names the client addresses, or counts them if there are more than two.
 func gridCell(t acl.ResourceType, results []*Result) report.GridCell {
 	const maxListed = 2
 	var c report.GridCell

@@ -18,11 +18,13 @@ import (
 type requestFinder struct {
 	*policy
 
-	addresses    *addressPlan
-	patterns     patternSet
-	identities   map[string]identity // for each principal that a client can have
-	identityGaps map[string]*Gap     // for each other principal, the reason why no client can have it
-	// For each listener, a client that no ACL names, and the anonymous client if it is admitted.
+	addresses *addressPlan
+	patterns  patternSet
+	// the identity of each principal that the ACLs or super.users name and a client can have
+	identities   map[string]identity
+	identityGaps map[string]*Gap // for each of the remaining principals, the reason why no client can have it
+	// unknownClients holds, for each listener that allows it, a client whose principal is in no ACL and is no super
+	// user. The anonymous client of each listener that admits one follows.
 	unknownClients []identity
 }
 
@@ -31,27 +33,28 @@ func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder 
 	f := &requestFinder{
 		policy: p, patterns: patternSet{}, identities: map[string]identity{}, identityGaps: map[string]*Gap{},
 	}
-	hosts, named := map[string]bool{}, map[string]bool{}
+	hosts, principals := map[string]bool{}, map[string]bool{}
 	for _, b := range slices.Concat(p.acls, p.omitted) {
-		hosts[b.Host], named[b.Principal], f.patterns[b.Pattern] = true, true, true
+		hosts[b.Host], principals[b.Principal], f.patterns[b.Pattern] = true, true, true
 	}
 	for name := range p.superUsers {
-		named[name] = true
+		principals[name] = true
 	}
-	delete(named, acl.Everybody)
+	delete(principals, acl.Everybody)
 	f.addresses = planAddresses(slices.Sorted(maps.Keys(hosts)))
 	// The inter-broker listener often admits only brokers, so it is the last choice.
-	others := slices.Clone(listeners)
+	withoutInterBroker := slices.Clone(listeners)
 	if i := slices.IndexFunc(listeners, func(l principal.Listener) bool { return l.Name == p.interBroker }); i >= 0 {
-		others = slices.Delete(others, i, i+1)
-		listeners = append(slices.Clip(others), listeners[i])
+		withoutInterBroker = slices.Delete(withoutInterBroker, i, i+1)
+		listeners = append(slices.Clip(withoutInterBroker), listeners[i])
 	}
-	for name := range named {
+	for name := range principals {
 		id, gap := findIdentity(listeners, name)
-		// findIdentity prefers a password to a certificate, even on the last listener
+		// findIdentity prefers a password to a certificate, even if only the inter-broker listener takes passwords. In
+		// that case, look for a certificate on another listener.
 		if id.listener == p.interBroker && id.User != "" {
-			if other, otherGap := findIdentity(others, name); otherGap == nil {
-				id = other
+			if alternative, alternativeGap := findIdentity(withoutInterBroker, name); alternativeGap == nil {
+				id = alternative
 			}
 		}
 		if gap == nil {
@@ -61,7 +64,7 @@ func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder 
 		}
 	}
 	for _, l := range listeners {
-		if id, ok := unknownIdentity(l, named); ok {
+		if id, ok := unknownIdentity(l, principals); ok {
 			f.unknownClients = append(f.unknownClients, id)
 		}
 	}
@@ -85,7 +88,8 @@ func (r request) sentBy(id identity) request {
 	return r
 }
 
-// senders returns the clients to try for an ACL's principal.
+// senders returns the clients to try for an ACL's principal, or a gap if there is none. For User:* they are the unknown
+// clients that are not super users.
 func (f *requestFinder) senders(name string) ([]identity, *Gap) {
 	if name != acl.Everybody {
 		if gap := f.identityGaps[name]; gap != nil {
@@ -93,21 +97,23 @@ func (f *requestFinder) senders(name string) ([]identity, *Gap) {
 		}
 		return []identity{f.identities[name]}, nil
 	}
-	all := slices.DeleteFunc(slices.Clone(f.unknownClients), func(id identity) bool {
+	candidates := slices.DeleteFunc(slices.Clone(f.unknownClients), func(id identity) bool {
 		return f.isSuperUser(id.principal)
 	})
-	if len(all) > 0 {
-		return all, nil
+	if len(candidates) > 0 {
+		return candidates, nil
 	}
-	for _, other := range slices.Sorted(maps.Keys(f.identities)) { // the mapping rules yield only names that ACLs have
-		if !f.isSuperUser(other) {
-			all = append(all, f.identities[other])
+	// There is no such unknown client, for example because the mapping rules yield only names that the ACLs use. Fall
+	// back to the known principals.
+	for _, principalName := range slices.Sorted(maps.Keys(f.identities)) {
+		if !f.isSuperUser(principalName) {
+			candidates = append(candidates, f.identities[principalName])
 		}
 	}
-	if len(all) == 0 {
+	if len(candidates) == 0 {
 		return nil, unobservable("found no client that is not a super user")
 	}
-	return all, nil
+	return candidates, nil
 }
 
 // observableOperations returns the operations on a resource type whose decision a response shows.
@@ -120,16 +126,16 @@ func observableOperations(t acl.ResourceType) []acl.Operation {
 
 // matchedOperations returns those of ops that an ACL matches, with the ACL's own operation first.
 func matchedOperations(b acl.Binding, ops []acl.Operation) []acl.Operation {
-	var all []acl.Operation
+	var matched []acl.Operation
 	for _, op := range ops {
 		switch {
 		case op == b.Operation:
-			all = slices.Insert(all, 0, op)
+			matched = slices.Insert(matched, 0, op)
 		case b.Operation == acl.All, b.Permission == acl.Allow && slices.Contains(acl.ImpliedBy(op), b.Operation):
-			all = append(all, op)
+			matched = append(matched, op)
 		}
 	}
-	return all
+	return matched
 }
 
 // findRequest returns a request that exercises an ACL: the ACL matches it, the decision agrees with the ACL's
@@ -156,7 +162,7 @@ func (f *requestFinder) findRequest(b acl.Binding) (request, *Gap) {
 			}
 		}
 	}
-	return request{}, s.gap()
+	return request{}, s.explainGap()
 }
 
 // unreachableGap returns the reason why no client can exercise an ACL on any resource, or nil.
@@ -173,7 +179,7 @@ func (f *requestFinder) unreachableGap(b acl.Binding) *Gap {
 		return unobservable(fmt.Sprintf("check has no request for %s on a resource of type %s", b.Operation, b.Type))
 	case b.Permission == acl.Deny && f.isSuperUser(b.Principal):
 		return &Gap{Kind: Overridden, Reason: "the principal is in super.users, which ACLs do not restrict"}
-	case len(f.addresses.within(prefix)) == 0:
+	case len(f.addresses.classesWithin(prefix)) == 0:
 		return unobservable("no client of a lab file can have a loopback, link-local, multicast or reserved address")
 	}
 	return nil
@@ -185,34 +191,34 @@ type requestSearch struct {
 	*requestFinder
 
 	binding    acl.Binding
-	overriding map[int]bool // the numbers of the DENY ACLs that overrode it
+	overriding map[int]bool // the numbers of the DENY ACLs that overrode the ACL in some candidate request
 	bypass     string       // why the ACL has no effect, if it is a DENY that another permission bypasses
 }
 
-// findAddress completes a request with a client address from which it exercises the ACL. When a DENY overrides the ACL,
-// the search skips that DENY's whole range.
+// findAddress completes a request with a client address from which it exercises the ACL, and reports whether it found
+// one. When a DENY overrides the ACL, the search skips that DENY's whole range.
 func (s *requestSearch) findAddress(r request) (request, bool) {
 	prefix, _ := hostRange(s.binding.Host)
 	if a, ok := s.addresses.examples[prefix]; ok {
 		r.Client = a
-		if ok, _ := s.try(r); ok {
+		if ok, _ := s.tryRequest(r); ok {
 			return r, true
 		}
 	}
-	for rest := s.addresses.within(prefix); len(rest) > 0; {
-		r.Client = rest[0].example
-		ok, skip := s.try(r)
+	for untried := s.addresses.classesWithin(prefix); len(untried) > 0; {
+		r.Client = untried[0].example
+		ok, skip := s.tryRequest(r)
 		if ok || !skip.IsValid() {
 			return r, ok
 		}
-		rest = classesAfter(rest, cidr.Last(skip))
+		untried = classesAfter(untried, cidr.Last(skip))
 	}
 	return r, false
 }
 
-// try reports whether r exercises the ACL. If not, skip is the range of addresses that fail in the same way; the zero
-// prefix means all addresses.
-func (s *requestSearch) try(r request) (ok bool, skip netip.Prefix) {
+// tryRequest reports whether r exercises the ACL. If not, the skip result is the range of addresses that fail in the
+// same way; the zero prefix means all addresses. It records any overriding DENY or bypass for explainGap.
+func (s *requestSearch) tryRequest(r request) (ok bool, skip netip.Prefix) {
 	reason := s.reason(r.Query)
 	if s.binding.Permission == acl.Allow && !reason.Allowed && reason.Deciding != nil {
 		s.overriding[s.number[*reason.Deciding]] = true
@@ -227,8 +233,8 @@ func (s *requestSearch) try(r request) (ok bool, skip netip.Prefix) {
 		acl.WhyNot(s.binding, r.Query) == acl.Applies, netip.PrefixFrom(r.Client, r.Client.BitLen())
 }
 
-// gap explains why the search found no request.
-func (s *requestSearch) gap() *Gap {
+// explainGap returns the gap that explains why the search found no request.
+func (s *requestSearch) explainGap() *Gap {
 	numbers := slices.Sorted(maps.Keys(s.overriding))
 	switch {
 	case s.bypass != "":

@@ -72,13 +72,14 @@ func (p *requestPlanner) add(r request) {
 	}
 }
 
-// addMatchesAndMisses plans a request that exercises an ACL, once for every operation that the ACL matches. It also
-// plans the nearest misses, which differ in one of operation, address, resource and principal.
+// addMatchesAndMisses plans the given request, which exercises an ACL, once for every operation that the ACL matches.
+// It also plans near misses: requests that differ from it only in the operation, the address, the resource name or the
+// principal.
 func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
-	all := observableOperations(b.Type)
-	ops := matchedOperations(b, all)
-	if i := slices.IndexFunc(all, func(op acl.Operation) bool { return !slices.Contains(ops, op) }); i >= 0 {
-		ops = append(ops, all[i])
+	observable := observableOperations(b.Type)
+	ops := matchedOperations(b, observable)
+	if i := slices.IndexFunc(observable, func(op acl.Operation) bool { return !slices.Contains(ops, op) }); i >= 0 {
+		ops = append(ops, observable[i])
 	}
 	for _, op := range ops {
 		r := match
@@ -87,7 +88,7 @@ func (p *requestPlanner) addMatchesAndMisses(b acl.Binding, match request) {
 	}
 	if prefix, _ := hostRange(b.Host); prefix.IsValid() {
 		r := match
-		r.Client = p.addresses.outside(prefix)
+		r.Client = p.addresses.addressOutside(prefix)
 		p.add(r)
 	}
 	r := match
@@ -113,19 +114,19 @@ func (p *requestPlanner) addIntended(b acl.Binding) {
 		return
 	}
 	p.add(request{
-		Query: acl.Query{Client: p.addresses.inside(prefix), Operation: ops[0], Type: b.Type, Name: names[0]},
+		Query: acl.Query{Client: p.addresses.addressInside(prefix), Operation: ops[0], Type: b.Type, Name: names[0]},
 	}.sentBy(senders[0]))
 }
 
-// addConflict plans a request that both the DENY and an ALLOW match. Only such a request proves the DENY, because it
-// would be allowed otherwise.
+// addConflict plans a request that both the DENY ACL and an ALLOW ACL match, if it finds one. Such a request proves the
+// DENY, because it would be allowed without it.
 func (p *requestPlanner) addConflict(deny acl.Binding) {
 	keys := []allowKey{{deny.Type, deny.Principal}, {deny.Type, acl.Everybody}}
 	if deny.Principal == acl.Everybody {
 		keys = []allowKey{{deny.Type, ""}}
 	}
 	for _, key := range keys {
-		for _, allow := range overlapping(p.allows[key], deny.Pattern) {
+		for _, allow := range overlappingACLs(p.allows[key], deny.Pattern) {
 			if r, ok := p.intersect(deny, allow); ok {
 				p.add(r)
 				return
@@ -134,9 +135,10 @@ func (p *requestPlanner) addConflict(deny acl.Binding) {
 	}
 }
 
-// overlapping returns a bounded number of ACLs whose pattern may share a resource with p. The list must be sorted by
-// resource name.
-func overlapping(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
+// overlappingACLs returns ACLs whose pattern may share a resource with p: those whose name p covers, those for *, and
+// those whose name is a prefix of p's name. Each lookup returns at most 200 ACLs. The list must be sorted by resource
+// name.
+func overlappingACLs(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
 	const maxPerLookup = 200
 	var found []acl.Binding
 	collect := func(start string, belongs func(name string) bool) {
@@ -161,23 +163,23 @@ func overlapping(sorted []acl.Binding, p acl.Pattern) []acl.Binding {
 
 // intersect returns a request that both ACLs match, if it finds one. It uses the narrower principal, host and pattern.
 func (p *requestPlanner) intersect(deny, allow acl.Binding) (request, bool) {
-	both := deny
+	intersection := deny
 	if deny.Principal == acl.Everybody {
-		both.Principal = allow.Principal
+		intersection.Principal = allow.Principal
 	}
 	denyRange, _ := hostRange(deny.Host)
 	if allowRange, _ := hostRange(allow.Host); allowRange.Bits() > denyRange.Bits() {
-		both.Host = allow.Host
+		intersection.Host = allow.Host
 	}
 	if allow.Name != acl.AnyName && deny.Covers(allow.Name) && (deny.Kind == acl.Prefixed || deny.Name == acl.AnyName) {
-		both.Pattern = allow.Pattern
+		intersection.Pattern = allow.Pattern
 	}
 	ops := matchedOperations(deny, matchedOperations(allow, observableOperations(deny.Type)))
 	if len(ops) == 0 {
 		return request{}, false
 	}
-	both.Operation = ops[0]
-	r, gap := p.findRequest(both)
+	intersection.Operation = ops[0]
+	r, gap := p.findRequest(intersection)
 	return r, gap == nil && acl.WhyNot(deny, r.Query) == acl.Applies && acl.WhyNot(allow, r.Query) == acl.Applies
 }
 
@@ -198,7 +200,7 @@ func (p *requestPlanner) addBaseline() {
 			{Operation: acl.Alter, Type: acl.Cluster, Name: acl.ClusterName},
 			{Operation: acl.Describe, Type: acl.Cluster, Name: acl.ClusterName},
 		} {
-			q.Client = p.addresses.inside(netip.Prefix{})
+			q.Client = p.addresses.addressInside(netip.Prefix{})
 			p.add(request{Query: q}.sentBy(id))
 		}
 	}
@@ -215,7 +217,7 @@ func (p *requestPlanner) rows() ([]Row, []identity) {
 	})
 	rows := make([]Row, len(keys))
 	var senders []identity
-	seen := map[identity]bool{}
+	listedSenders := map[identity]bool{}
 	for i, k := range keys {
 		rows[i] = Row{
 			Principal: k.sender.principal,
@@ -235,8 +237,8 @@ func (p *requestPlanner) rows() ([]Row, []identity) {
 			}
 			rows[i].Cells = append(rows[i].Cells, cell)
 		}
-		if !seen[k.sender] {
-			seen[k.sender], senders = true, append(senders, k.sender)
+		if !listedSenders[k.sender] {
+			listedSenders[k.sender], senders = true, append(senders, k.sender)
 		}
 	}
 	return rows, senders

@@ -17,21 +17,21 @@ type Run struct {
 	Notes    []string // assumptions that the results depend on
 	Started  time.Time
 
-	RequireCoverage bool // an ACL that is not exercised makes the run inconclusive
+	RequireCoverage bool // if set, an ACL that is not exercised makes the run inconclusive
 }
 
 // Inconclusive returns the reason why a run cannot pass even if no decision differs from its expectation, or nil if it
 // can pass.
 func (r *Run) Inconclusive() error {
-	switch n := Tally(r.Results); {
-	case n[Failed] > 0:
+	switch counts := Tally(r.Results); {
+	case counts[Failed] > 0:
 		first := slices.IndexFunc(r.Results, func(result Result) bool { return result.Outcome == Failed })
 		return fmt.Errorf("%d of %d decisions could not be checked; the first error: %s",
-			n[Failed], len(r.Results), r.Results[first].Why)
-	case n[Kept]+n[Mismatch] == 0:
+			counts[Failed], len(r.Results), r.Results[first].Why)
+	case counts[Kept]+counts[Mismatch] == 0:
 		var reason Reason
-		if all := r.Unproven(); len(all) > 0 {
-			reason = all[0]
+		if reasons := r.Unproven(); len(reasons) > 0 {
+			reason = reasons[0]
 		}
 		return fmt.Errorf("no decision was proven; for %d of %d the reason is: %s",
 			reason.Count, len(r.Results), reason.Text)
@@ -57,19 +57,19 @@ func (r *Run) Unproven() []Reason {
 			counts[r.Results[i].Why]++
 		}
 	}
-	var all []Reason
+	var reasons []Reason
 	for _, text := range slices.Sorted(maps.Keys(counts)) {
-		all = append(all, Reason{text, counts[text]})
+		reasons = append(reasons, Reason{text, counts[text]})
 	}
-	slices.SortStableFunc(all, func(a, b Reason) int { return cmp.Compare(b.Count, a.Count) })
-	return all
+	slices.SortStableFunc(reasons, func(a, b Reason) int { return cmp.Compare(b.Count, a.Count) })
+	return reasons
 }
 
 // Tally counts results by their outcomes.
 func Tally(results []Result) map[Outcome]int {
-	n := map[Outcome]int{}
+	counts := map[Outcome]int{}
 	for i := range results {
-		n[results[i].Outcome]++
+		counts[results[i].Outcome]++
 	}
-	return n
+	return counts
 }

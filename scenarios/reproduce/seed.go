@@ -67,7 +67,8 @@ func (b *Book) Seed(ctx context.Context, lab *netlab.Lab, file *topology.Lab) er
 	return nil
 }
 
-// seedNode creates the topics, users and ACLs through one broker, and waits until it has applied the ACLs.
+// seedNode creates the topics, users and ACLs through one broker, and waits until the broker has applied the ACLs. It
+// adds a note if the broker also has ACLs that are not in the lab file.
 func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node, file *topology.Lab) (err error) {
 	pol := b.policy
 	if node.Name != b.Node.Name {
@@ -86,10 +87,10 @@ func (b *Book) seedNode(ctx context.Context, lab *netlab.Lab, node *netlab.Node,
 	if err != nil || pol.authorizer == nil {
 		return err
 	}
-	foreign, err := pol.waitForACLs(ctx, client)
-	if foreign > 0 {
+	extraACLs, err := pol.waitForACLs(ctx, client)
+	if extraACLs > 0 {
 		b.observed.addNote("the lab was already up, and %s has ACLs that are not in the lab file (%d): the results include their effect. "+
-			"Run brokerlab lab down first to check the file alone", node.Name, foreign)
+			"Run brokerlab lab down first to check the file alone", node.Name, extraACLs)
 	}
 	return err
 }
@@ -100,18 +101,18 @@ func (t *labTarget) adminClient(pol *policy) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	super := slices.Sorted(maps.Keys(pol.superUsers))
+	candidates := slices.Sorted(maps.Keys(pol.superUsers))
 	if pol.authorizer == nil {
-		super = []string{principal.Anonymous}
+		candidates = []string{principal.Anonymous}
 		for _, u := range t.lab.Topology().Users {
-			super = append(super, "User:"+u.SASLName())
+			candidates = append(candidates, "User:"+u.SASLName())
 		}
 	}
-	for _, name := range super {
+	for _, name := range candidates {
 		for _, l := range pol.listeners {
 			found, err := t.logins.find(name, l.Name)
 			if err != nil || l.SASL() && t.mechanismName(l) != "PLAIN" {
-				continue // SCRAM credentials do not exist yet
+				continue // no such login, or it would need SCRAM credentials, which do not exist yet
 			}
 			options, err := t.clientOptions(found, from)
 			if err != nil {
@@ -121,7 +122,7 @@ func (t *labTarget) adminClient(pol *policy) (*kgo.Client, error) {
 		}
 	}
 	return nil, fmt.Errorf("none of the super users (%s) can log in to create topics and ACLs: add one to users, and a listener with SASL PLAIN or client certificates",
-		strings.Join(super, ", "))
+		strings.Join(candidates, ", "))
 }
 
 // anyAddress returns a client address from which the broker can be reached.
@@ -214,7 +215,7 @@ func waitUntilApplied(ctx context.Context, change string, applied func() (bool, 
 
 // seedACLs creates the ACLs that the lab's broker stores.
 func (p *policy) seedACLs(ctx context.Context, client *kgo.Client) error {
-	stored := p.stored()
+	stored := p.storedACLs()
 	if len(stored) > 0 && p.authorizer == nil {
 		return errors.New("the lab has ACLs but no authorizer: set authorizer.class.name in the broker's config")
 	}
@@ -236,18 +237,18 @@ func (p *policy) seedACLs(ctx context.Context, client *kgo.Client) error {
 }
 
 // waitForACLs waits until the broker has all of the policy's ACLs, and returns the number of other ACLs that it has.
-func (p *policy) waitForACLs(ctx context.Context, client *kgo.Client) (foreign int, err error) {
+func (p *policy) waitForACLs(ctx context.Context, client *kgo.Client) (extraACLs int, err error) {
 	err = waitUntilApplied(ctx, "the ACLs", func() (bool, error) {
 		described, errDescribe := admin.New(client).DescribeACLs(ctx)
-		foreign = 0
+		extraACLs = 0
 		for _, b := range described {
 			if !p.authorizer.Index.Has(b) {
-				foreign++
+				extraACLs++
 			}
 		}
-		return len(described)-foreign >= p.authorizer.Index.Len(), errDescribe
+		return len(described)-extraACLs >= p.authorizer.Index.Len(), errDescribe
 	})
-	return foreign, err
+	return extraACLs, err
 }
 
 func deref(text *string) string {
@@ -257,9 +258,9 @@ func deref(text *string) string {
 	return *text
 }
 
-// nodeID returns the broker's node.id, or its broker.id.
+// nodeID returns the broker's node.id, or else its broker.id, or else 0.
 func nodeID(node *topology.Node) int32 {
-	// The broker has validated the value.
+	// The error is ignored, because the broker has validated the value.
 	id, _ := strconv.ParseInt(cmp.Or(node.Config["node.id"], node.Config["broker.id"]), 10, 32)
 	return int32(id)
 }

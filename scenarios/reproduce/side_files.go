@@ -28,8 +28,8 @@ const (
 )
 
 // Files returns the lab file, under the given name, and then its side files. A large lab keeps its ACLs, users and
-// expectations in JSON-lines files that are named after the lab file. Files reads its result back, and returns an error
-// if it cannot be used.
+// expectations in JSON-lines files that are named after the lab file. Unless RulesFile is set, Files reads its result
+// back, and returns an error if it cannot be used.
 func (s *Setup) Files(name string) ([]File, error) {
 	files := []File{{Name: name}}
 	if len(s.Expect)+len(s.Rules)+len(s.Omitted) <= maxInlineRows {
@@ -72,8 +72,8 @@ func (s *Setup) sideFiles(base string) ([]sideFile, error) {
 			files = append(files, sideFile{File{base + suffix + ".jsonl", b.Bytes()}, key})
 		}
 	}
-	acls := func(all []acl.Binding) func(*bytes.Buffer) error {
-		return func(b *bytes.Buffer) error { return aclfile.Write(b, aclfile.JSONLines, all) }
+	acls := func(bindings []acl.Binding) func(*bytes.Buffer) error {
+		return func(b *bytes.Buffer) error { return aclfile.Write(b, aclfile.JSONLines, bindings) }
 	}
 	if s.RulesFile == "" {
 		add("acl-file", ".acls", acls(s.Rules))
@@ -117,7 +117,8 @@ func (s *Setup) writeExpectLines(b *bytes.Buffer) error {
 	return nil
 }
 
-// readBack writes the files to a temporary directory, and loads them as brokerlab check does.
+// readBack writes the files to a temporary directory, and loads them as "brokerlab check" does. It also checks that
+// every expected principal can log in.
 func readBack(files []File) (err error) {
 	dir, err := os.MkdirTemp("", "brokerlab-init-")
 	if err != nil {

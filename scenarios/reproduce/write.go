@@ -19,8 +19,9 @@ func (s *Setup) YAML() []byte { return s.yaml(nil) }
 // printer writes one line of a lab file.
 type printer func(format string, args ...any)
 
-// yaml returns the lab file. side maps the keys of side files to their names.
-func (s *Setup) yaml(side map[string]string) []byte {
+// yaml returns the text of the lab file. sideFileNames maps keys such as "acl-file" to the names of side files. If it
+// is empty, the users, ACLs and expectations are written inline.
+func (s *Setup) yaml(sideFileNames map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("# yaml-language-server: $schema=https://raw.githubusercontent.com/brokerlab/brokerlab/main/docs/lab.schema.json")
@@ -38,10 +39,10 @@ func (s *Setup) yaml(side map[string]string) []byte {
 	if s.RulesFile != "" {
 		line("\nacl-file: %s", quote(s.RulesFile))
 	}
-	if len(side) > 0 {
+	if len(sideFileNames) > 0 {
 		line("\n# JSON lines. The number of an ACL is its line in acl-file.")
-		for _, key := range slices.Sorted(maps.Keys(side)) {
-			line("%s: %s", key, quote(side[key]))
+		for _, key := range slices.Sorted(maps.Keys(sideFileNames)) {
+			line("%s: %s", key, quote(sideFileNames[key]))
 		}
 	} else {
 		s.writeUsers(line)
@@ -93,7 +94,7 @@ func (s *Setup) writeNode(line printer) {
 	s.writeBroker(line)
 }
 
-// writeBroker writes the listeners and the config.
+// writeBroker writes the broker's "listeners" and "config" keys.
 func (s *Setup) writeBroker(line printer) {
 	line("    listeners:")
 	for i, l := range s.Listeners {
@@ -182,11 +183,11 @@ func (s *Setup) writeExpect(line printer) {
 }
 
 func quoteAll[T fmt.Stringer](values []T) string {
-	all := make([]string, len(values))
+	quoted := make([]string, len(values))
 	for i, v := range values {
-		all[i] = quote(v.String())
+		quoted[i] = quote(v.String())
 	}
-	return strings.Join(all, ", ")
+	return strings.Join(quoted, ", ")
 }
 
 var plainScalar = regexp.MustCompile(`^[A-Za-z/][A-Za-z0-9_./-]*$|^\d+\.\d+\.\d+\.\d+(/\d+)?$`)
