@@ -95,8 +95,8 @@ func (c *Coordinator) checkElected(ctx context.Context, waitReason func(string) 
 		return err
 	}
 	for i := range group.Members {
-		if member := &group.Members[i]; member.MemberID != c.memberID() &&
-			len(assignedPartitions(member, c.reportsTopic())) > 0 {
+		member := &group.Members[i]
+		if member.MemberID != c.memberID() && len(assignedPartitions(member, c.reportsTopic())) > 0 {
 			return waitReason(fmt.Sprintf("topic %s has a coordinator: %s; waiting for it to finish",
 				c.Topic, member.ClientID))
 		}
@@ -121,9 +121,10 @@ func (c *Coordinator) checkWorkers(ctx context.Context, minWorkers int, waitReas
 	for i := range group.Members {
 		perWorker = append(perWorker, assignedPartitions(&group.Members[i], c.Topic))
 	}
+	c.partitionOrder = roundRobin(perWorker)
 	// Between the two rounds of a cooperative rebalance the group is stable, and the partitions that move have no
 	// owner.
-	if c.partitionOrder = roundRobin(perWorker); len(c.partitionOrder) < c.partitions {
+	if len(c.partitionOrder) < c.partitions {
 		return waitReason(fmt.Sprintf("the worker group is rebalancing: %d of %d partitions are assigned",
 			len(c.partitionOrder), c.partitions))
 	}
@@ -140,7 +141,8 @@ func roundRobin(perWorker [][]int32) (merged []int32) {
 		foundAny = false
 		for _, partitions := range perWorker {
 			if position < len(partitions) {
-				merged, foundAny = append(merged, partitions[position]), true
+				merged = append(merged, partitions[position])
+				foundAny = true
 			}
 		}
 	}

@@ -181,7 +181,8 @@ func (c *topicClient) createTopics(ctx context.Context) error {
 		if err == nil {
 			err = topics.Error()
 		}
-		c.topicID, c.partitions = topics[c.Topic].ID, len(topics[c.Topic].Partitions)
+		c.topicID = topics[c.Topic].ID
+		c.partitions = len(topics[c.Topic].Partitions)
 		return err
 	})
 }
@@ -209,7 +210,11 @@ func (c *topicClient) checkTopicUnchanged(ctx context.Context) error {
 // includes the last error from that function.
 func retryUntilSuccess(ctx context.Context, try func() error) error {
 	var lastErr error
-	if err := wait.Until(ctx, pollInterval/4, pollInterval/4, func() (bool, error) { lastErr = try(); return lastErr == nil, nil }); err != nil {
+	succeeded := func() (bool, error) {
+		lastErr = try()
+		return lastErr == nil, nil
+	}
+	if err := wait.Until(ctx, pollInterval/4, pollInterval/4, succeeded); err != nil {
 		return fmt.Errorf("%w: %w", err, lastErr)
 	}
 	return nil
