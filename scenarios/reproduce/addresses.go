@@ -202,7 +202,8 @@ func (t *rangeTree) build(ranges []netip.Prefix) {
 		for !stack[len(stack)-1].prefix.Contains(p.Addr()) {
 			stack = stack[:len(stack)-1]
 		}
-		child, parent := &rangeTree{prefix: p}, stack[len(stack)-1]
+		child := &rangeTree{prefix: p}
+		parent := stack[len(stack)-1]
 		parent.children = append(parent.children, child)
 		stack = append(stack, child)
 	}
@@ -379,8 +380,9 @@ func (t *rangeTree) freeAddress(excluded []netip.Prefix) (netip.Addr, bool) {
 			a = cidr.Last(p).Next()
 		}
 	}
-	if next := a.Next(); a == t.prefix.Addr() && t.prefix.Bits() < a.BitLen()-1 &&
-		!slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(next) }) {
+	next := a.Next()
+	isNetworkAddress := a == t.prefix.Addr() && t.prefix.Bits() < a.BitLen()-1
+	if isNetworkAddress && !slices.ContainsFunc(avoid, func(p netip.Prefix) bool { return p.Contains(next) }) {
 		return next, true
 	}
 	return a, t.prefix.Contains(a)

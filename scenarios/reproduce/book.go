@@ -50,7 +50,9 @@ func Open(lab *topology.Lab) (*Book, error) {
 	for i := 0; i < len(lab.Expect) && len(errs) < maxProblems; i++ {
 		e := &lab.Expect[i]
 		row, err := parseRow(e, len(b.Rules))
-		b.Rows, b.Lines, b.files = append(b.Rows, row), append(b.Lines, e.Line), append(b.files, e.File)
+		b.Rows = append(b.Rows, row)
+		b.Lines = append(b.Lines, e.Line)
+		b.files = append(b.files, e.File)
 		if err != nil {
 			errs = append(errs, b.withLocation(i, err))
 		}

@@ -147,7 +147,8 @@ const parallelClients = 8
 // and are checked in sequence.
 func (b *Book) check(ctx context.Context, target checkTarget, progress func(done, of int)) ([]Result, error) {
 	// firstResultIndex holds the index in results of each row's first result.
-	firstResultIndex, total := make([]int, len(b.Rows)), 0
+	firstResultIndex := make([]int, len(b.Rows))
+	total := 0
 	for i := range b.Rows {
 		firstResultIndex[i] = total
 		total += len(b.Rows[i].Cells)
@@ -283,7 +284,8 @@ func (b *Book) observeDecision(
 	if client.err != nil {
 		return false, client.err
 	}
-	probe, otherPermission := probeFor(q.Type, q.Name, q.Operation, target.brokerID()), b.sufficientPermission(q)
+	probe := probeFor(q.Type, q.Name, q.Operation, target.brokerID())
+	otherPermission := b.sufficientPermission(q)
 	bypass := b.bypassReasonGiven(q, otherPermission)
 	var noProbeReason string // why the probe cannot be sent
 	switch {

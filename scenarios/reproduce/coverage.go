@@ -116,7 +116,9 @@ func unobservable(reason string) *Gap { return &Gap{Kind: Unobservable, Reason: 
 
 // forACL returns a copy of g for the given ACL and its number.
 func (g Gap) forACL(number int, b acl.Binding) Gap {
-	g.Number, g.ACL, g.text = number, aclSummary(b), aclsource.Text(b)
+	g.Number = number
+	g.ACL = aclSummary(b)
+	g.text = aclsource.Text(b)
 	return g
 }
 
@@ -171,7 +173,8 @@ func (b *Book) Coverage(results []Result) Coverage {
 // findExercised returns the set of ACLs that the results exercised. The second map has the ACLs that an expected
 // decision should have exercised but did not, each with an explanation.
 func (b *Book) findExercised(results []Result) (exercised map[acl.Binding]bool, missed map[acl.Binding]string) {
-	exercised, missed = map[acl.Binding]bool{}, map[acl.Binding]string{}
+	exercised = map[acl.Binding]bool{}
+	missed = map[acl.Binding]string{}
 	if b.authorizer == nil {
 		return exercised, missed
 	}

@@ -34,8 +34,8 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 	var assumed []string
 	add := func(protocol, clientAuth, purpose string) {
 		l := principal.Listener{Name: protocol, Protocol: protocol, ClientAuth: clientAuth, Rules: config.Rules}
-		config.Listeners, assumed = append(config.Listeners, serverconfig.Listener{Listener: l}), append(assumed,
-			protocol+" "+purpose)
+		config.Listeners = append(config.Listeners, serverconfig.Listener{Listener: l})
+		assumed = append(assumed, protocol+" "+purpose)
 	}
 	add("SASL_SSL", principal.ClientAuthNone, "with passwords")
 	if slices.ContainsFunc(principals, func(name string) bool { return strings.Contains(name, "=") }) {
@@ -45,7 +45,8 @@ func (s *Setup) assumeListeners(config *serverconfig.Config) {
 		add("PLAINTEXT", principal.ClientAuthNone, "for "+principal.Anonymous)
 	}
 	if config.Authorizer == "" {
-		config.Authorizer, assumed = broker.StandardAuthorizer, append(assumed, "Kafka's StandardAuthorizer")
+		config.Authorizer = broker.StandardAuthorizer
+		assumed = append(assumed, "Kafka's StandardAuthorizer")
 	}
 	if config.SuperUsers == "" {
 		assumed = append(assumed, "no super users")

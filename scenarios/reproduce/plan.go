@@ -149,8 +149,12 @@ func planWithClients(
 	if len(rows) == 0 {
 		return nil, errors.New("no client can authenticate on any listener: found no certificate subject that ssl.principal.mapping.rules map")
 	}
-	s.Expect, s.Gaps, s.Users = rows, gaps, labUsers(slices.Concat(senders, clients))
-	s.Node, s.Addresses, s.Subnets = nodeName(finder), finder.addresses.brokerAddresses, finder.addresses.subnets()
+	s.Expect = rows
+	s.Gaps = gaps
+	s.Users = labUsers(slices.Concat(senders, clients))
+	s.Node = nodeName(finder)
+	s.Addresses = finder.addresses.brokerAddresses
+	s.Subnets = finder.addresses.subnets()
 	s.Notes = append(s.Notes, finder.addresses.notes...)
 	s.noteClients(finder)
 	s.noteVersion(accessPolicy, version)

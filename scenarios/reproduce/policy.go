@@ -81,7 +81,9 @@ func (p *policy) reason(q acl.Query) acl.Reason {
 
 // allows reports whether the sender of q may perform op on the given resource.
 func (p *policy) allows(q acl.Query, op acl.Operation, t acl.ResourceType, name string) bool {
-	q.Operation, q.Type, q.Name = op, t, name
+	q.Operation = op
+	q.Type = t
+	q.Name = name
 	return p.authorizer == nil || p.authorizer.Authorize(q)
 }
 

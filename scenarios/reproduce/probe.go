@@ -123,9 +123,14 @@ func topicProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations do not apply to a topic
 	case acl.Read:
 		req := kmsg.NewPtrFetchRequest()
-		req.ReplicaID, req.MaxBytes, req.SessionEpoch = -1, 1, -1
-		topic, partition := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
-		topic.Topic, partition.PartitionMaxBytes, partition.CurrentLeaderEpoch = name, 1, -1
+		req.ReplicaID = -1
+		req.MaxBytes = 1
+		req.SessionEpoch = -1
+		topic := kmsg.NewFetchRequestTopic()
+		partition := kmsg.NewFetchRequestTopicPartition()
+		topic.Topic = name
+		partition.PartitionMaxBytes = 1
+		partition.CurrentLeaderEpoch = -1
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
 		return newProbe("Fetch", req, func(r *kmsg.FetchResponse) int16 {
@@ -137,8 +142,10 @@ func topicProbe(name string, op acl.Operation) *probe {
 	case acl.Write:
 		req := kmsg.NewPtrProduceRequest()
 		req.Acks, req.TimeoutMillis = 1, 10_000
-		topic, partition := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-		topic.Topic, partition.Records = name, record.Batch([]byte("brokerlab check"))
+		topic := kmsg.NewProduceRequestTopic()
+		partition := kmsg.NewProduceRequestTopicPartition()
+		topic.Topic = name
+		partition.Records = record.Batch([]byte("brokerlab check"))
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
 		return newProbe("Produce", req, func(r *kmsg.ProduceResponse) int16 {
@@ -152,7 +159,8 @@ func topicProbe(name string, op acl.Operation) *probe {
 	case acl.Delete:
 		req := kmsg.NewPtrDeleteRecordsRequest()
 		req.TimeoutMillis = 10_000
-		topic, partition := kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
+		topic := kmsg.NewDeleteRecordsRequestTopic()
+		partition := kmsg.NewDeleteRecordsRequestTopicPartition()
 		topic.Topic = name // the offset stays 0, so no record is deleted
 		topic.Partitions = append(topic.Partitions, partition)
 		req.Topics = append(req.Topics, topic)
@@ -195,7 +203,9 @@ func createTopicProbe(name string) *probe {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis, req.ValidateOnly = 10_000, true
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
+	topic.Topic = name
+	topic.NumPartitions = 1
+	topic.ReplicationFactor = 1
 	req.Topics = append(req.Topics, topic)
 	return newProbe("CreateTopics", req, func(r *kmsg.CreateTopicsResponse) int16 {
 		if len(r.Topics) == 1 {
@@ -218,7 +228,8 @@ func metadataRequest(name string) *kmsg.MetadataRequest {
 func describeConfigsProbe(kind kmsg.ConfigResourceType, name string) *probe {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kind, name
+	resource.ResourceType = kind
+	resource.ResourceName = name
 	req.Resources = append(req.Resources, resource)
 	return newProbe("DescribeConfigs", req, func(r *kmsg.DescribeConfigsResponse) int16 {
 		if len(r.Resources) == 1 {
@@ -232,9 +243,11 @@ func alterConfigsProbe(kind kmsg.ConfigResourceType, name, key string) *probe {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = true
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kind, name
+	resource.ResourceType = kind
+	resource.ResourceName = name
 	config := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	config.Name, config.Op = key, kmsg.IncrementalAlterConfigOpDelete
+	config.Name = key
+	config.Op = kmsg.IncrementalAlterConfigOpDelete
 	resource.Configs = append(resource.Configs, config)
 	req.Resources = append(req.Resources, resource)
 	return newProbe("IncrementalAlterConfigs", req, func(r *kmsg.IncrementalAlterConfigsResponse) int16 {
@@ -249,7 +262,10 @@ func groupProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations do not apply to a group
 	case acl.Read: // a JoinGroup without a member ID is only given one, and does not join the group
 		req := kmsg.NewPtrJoinGroupRequest()
-		req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = name, 10_000, 10_000, "consumer"
+		req.Group = name
+		req.SessionTimeoutMillis = 10_000
+		req.RebalanceTimeoutMillis = 10_000
+		req.ProtocolType = "consumer"
 		protocol := kmsg.NewJoinGroupRequestProtocol()
 		protocol.Name = "range"
 		req.Protocols = append(req.Protocols, protocol)
@@ -283,7 +299,8 @@ const groupConfigResource kmsg.ConfigResourceType = 32
 
 func describeGroupRequest(name string) *kmsg.DescribeGroupsRequest {
 	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Groups, req.IncludeAuthorizedOperations = []string{name}, true
+	req.Groups = []string{name}
+	req.IncludeAuthorizedOperations = true
 	return req
 }
 
@@ -295,8 +312,12 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 	case acl.Alter: // the ACL to create has no resource name, so the broker rejects it after authorization
 		req := kmsg.NewPtrCreateACLsRequest()
 		creation := kmsg.NewCreateACLsRequestCreation()
-		creation.ResourceType, creation.ResourcePatternType = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral
-		creation.Principal, creation.Host, creation.Operation, creation.PermissionType = "User:nobody", "*", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow
+		creation.ResourceType = kmsg.ACLResourceTypeTopic
+		creation.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+		creation.Principal = "User:nobody"
+		creation.Host = "*"
+		creation.Operation = kmsg.ACLOperationRead
+		creation.PermissionType = kmsg.ACLPermissionTypeAllow
 		req.Creations = append(req.Creations, creation)
 		return newProbe("CreateAcls", req, func(r *kmsg.CreateACLsResponse) int16 {
 			if len(r.Results) == 1 {
@@ -307,8 +328,11 @@ func clusterProbe(op acl.Operation, node int32) *probe {
 	case acl.Describe:
 		req := kmsg.NewPtrDescribeACLsRequest()
 		name := probeTopic
-		req.ResourceType, req.ResourcePatternType, req.ResourceName = kmsg.ACLResourceTypeTopic, kmsg.ACLResourcePatternTypeLiteral, &name
-		req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+		req.ResourceType = kmsg.ACLResourceTypeTopic
+		req.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+		req.ResourceName = &name
+		req.Operation = kmsg.ACLOperationAny
+		req.PermissionType = kmsg.ACLPermissionTypeAny
 		return newProbe("DescribeAcls", req, func(r *kmsg.DescribeACLsResponse) int16 { return r.ErrorCode })
 	case acl.ClusterAction: // send a Fetch as a follower replica, for a topic that does not exist
 		fetch := topicProbe(probeTopic, acl.Read)
@@ -335,7 +359,10 @@ func transactionalProbe(name string, op acl.Operation) *probe {
 	switch op { //nolint:exhaustive // other operations on a transactional ID have no probe
 	case acl.Write:
 		req := kmsg.NewPtrInitProducerIDRequest()
-		req.ProducerID, req.ProducerEpoch, req.TransactionalID, req.TransactionTimeoutMillis = -1, -1, &name, 10_000
+		req.ProducerID = -1
+		req.ProducerEpoch = -1
+		req.TransactionalID = &name
+		req.TransactionTimeoutMillis = 10_000
 		return newProbe("InitProducerId", req, func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	case acl.Describe:
 		req := kmsg.NewPtrDescribeTransactionsRequest()

@@ -12,7 +12,8 @@ import (
 // remapAddresses replaces each client address that a lab cannot use, such as a loopback or link-local one, with a free
 // address of the same family.
 func (r *replayPlanner) remapAddresses(hasACLs bool) {
-	used, replacements := map[netip.Addr]bool{}, map[netip.Addr]netip.Addr{}
+	used := map[netip.Addr]bool{}
+	replacements := map[netip.Addr]netip.Addr{}
 	for _, c := range r.clients {
 		used[c.address] = true
 	}
@@ -34,7 +35,8 @@ func (r *replayPlanner) remapAddresses(hasACLs bool) {
 			for used[nextFreeByV6[c.v6]] {
 				nextFreeByV6[c.v6] = nextFreeByV6[c.v6].Next()
 			}
-			replacements[c.address], used[nextFreeByV6[c.v6]] = nextFreeByV6[c.v6], true
+			replacements[c.address] = nextFreeByV6[c.v6]
+			used[nextFreeByV6[c.v6]] = true
 		}
 		changes = append(changes, fmt.Sprintf("%s is %s", c.address, replacements[c.address]))
 		c.address = replacements[c.address]
@@ -152,7 +154,8 @@ func (r *replayPlanner) addNodes(s *Setup) error {
 				continue
 			}
 			if a, ok := poolRange.freeAddress(taken); ok {
-				addresses[i], taken = append(addresses[i], a), append(taken, hostPrefix(a))
+				addresses[i] = append(addresses[i], a)
+				taken = append(taken, hostPrefix(a))
 			}
 		}
 	}
@@ -163,6 +166,7 @@ func (r *replayPlanner) addNodes(s *Setup) error {
 		name := fmt.Sprintf("%s%d", strings.TrimSuffix(s.Node, "1"), i+1)
 		s.Replay.brokers = append(s.Replay.brokers, replayBroker{name, r.Snapshot.Brokers[b], addresses[i], load[b]})
 	}
-	s.Addresses, s.Replay.engine = addresses[0], addresses[len(brokers)]
+	s.Addresses = addresses[0]
+	s.Replay.engine = addresses[len(brokers)]
 	return nil
 }

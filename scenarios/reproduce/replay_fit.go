@@ -18,7 +18,9 @@ const (
 // subnet index of an address.
 func fitsFile(clients []replayClient, subnetOf func(netip.Addr) int) bool {
 	const groupLineBytes, longestName, separator = 115, 40, 8
-	groups, listedClients, prefixes := map[groupKey]bool{}, map[replayClient]bool{}, map[netip.Prefix]bool{}
+	groups := map[groupKey]bool{}
+	listedClients := map[replayClient]bool{}
+	prefixes := map[netip.Prefix]bool{}
 	size := 0
 	for _, c := range clients {
 		if key := (groupKey{c.profile, subnetOf(c.address)}); !groups[key] {
@@ -53,18 +55,22 @@ func (r *replayPlanner) reduceToFit() {
 	for len(brokers) > 1 && (len(brokers) > r.MaxBrokers || len(r.clients) > r.MaxClients ||
 		!fitsFile(r.clients, oneSubnet)) {
 		leastBusy := brokers[len(brokers)-1]
-		brokers, r.clients = brokers[:len(brokers)-1], slices.DeleteFunc(r.clients, func(c replayClient) bool {
-			return c.broker == leastBusy
-		})
+		brokers = brokers[:len(brokers)-1]
+		r.clients = slices.DeleteFunc(r.clients, func(c replayClient) bool { return c.broker == leastBusy })
 	}
 	r.noteCount(brokerCount-len(brokers), "the least busy brokers (%d of %d) and their connections (%d) are left out, to stay within %d brokers (--max-brokers), "+
 		"%d clients (--max-clients) and the size of a lab file", brokerCount, total-len(r.clients),
 		r.MaxBrokers, r.MaxClients)
 	unsampled := r.clients
-	for maxClients, maxProfiles := min(len(unsampled), r.MaxClients), maxGroups; ; maxClients, maxProfiles = max(maxClients*9/10, 1), max(maxProfiles*9/10, 1) {
-		if r.clients = sampleClients(unsampled, maxClients, maxProfiles); fitsFile(r.clients, oneSubnet) || maxClients == 1 {
+	maxClients := min(len(unsampled), r.MaxClients)
+	maxProfiles := maxGroups
+	for {
+		r.clients = sampleClients(unsampled, maxClients, maxProfiles)
+		if fitsFile(r.clients, oneSubnet) || maxClients == 1 {
 			break
 		}
+		maxClients = max(maxClients*9/10, 1)
+		maxProfiles = max(maxProfiles*9/10, 1)
 	}
 	if len(r.clients) < len(unsampled) {
 		r.addNote("the scenario has a proportional sample of %d of the %d connections of %s, with %d of their %d principals, to stay within "+
@@ -108,7 +114,8 @@ func sampleClients(clients []replayClient, maxClients, maxProfiles int) []replay
 	var byProfile [][]replayClient
 	for start, i := 0, 1; i <= len(clients); i++ {
 		if i == len(clients) || clients[i].profile != clients[start].profile {
-			byProfile, start = append(byProfile, clients[start:i]), i
+			byProfile = append(byProfile, clients[start:i])
+			start = i
 		}
 	}
 	if len(clients) <= maxClients && len(byProfile) <= maxProfiles {
@@ -116,7 +123,7 @@ func sampleClients(clients []replayClient, maxClients, maxProfiles int) []replay
 	}
 	slices.SortStableFunc(byProfile, func(a, b []replayClient) int { return len(b) - len(a) })
 	byProfile = byProfile[:min(len(byProfile), maxProfiles, maxClients)]
-	extraCandidates := 0
+	extraCandidates := 0 // the clients beyond the first of each profile
 	for _, profileClients := range byProfile {
 		extraCandidates += len(profileClients) - 1
 	}
@@ -127,7 +134,8 @@ func sampleClients(clients []replayClient, maxClients, maxProfiles int) []replay
 		if extraCandidates > 0 {
 			extraKept = extraSlots * (len(profileClients) - 1) / extraCandidates
 		}
-		extraSlots, extraCandidates = extraSlots-extraKept, extraCandidates-(len(profileClients)-1)
+		extraSlots -= extraKept
+		extraCandidates -= len(profileClients) - 1
 		for i := range extraKept + 1 {
 			kept = append(kept, profileClients[i*len(profileClients)/(extraKept+1)])
 		}

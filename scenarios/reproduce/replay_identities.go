@@ -33,7 +33,8 @@ type credentialIssuer struct {
 // assignIdentities finds a credential for each profile. If a listener's mapping rules cannot give a client its
 // principal, it adds rules that can.
 func (r *replayPlanner) assignIdentities() map[profile]identity {
-	issuers, identities := map[string]*credentialIssuer{}, map[profile]identity{}
+	issuers := map[string]*credentialIssuer{}
+	identities := map[profile]identity{}
 	var replaced []string
 	unknownCount := 0
 	for _, c := range r.clients {
@@ -43,7 +44,8 @@ func (r *replayPlanner) assignIdentities() map[profile]identity {
 			}
 		}
 		id := issuers[c.listener].identityFor(c.principal)
-		switch identities[c.profile] = id; c.principal {
+		identities[c.profile] = id
+		switch c.principal {
 		case "":
 			unknownCount++
 		case id.principal:

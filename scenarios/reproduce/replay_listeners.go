@@ -74,8 +74,8 @@ func (r *replayPlanner) requiredClientAuth(l principal.Listener) string {
 	hasAnonymous, hasAuthenticated := false, false
 	for _, c := range r.clients {
 		if l.Protocol == "SSL" && c.listener == l.Name && c.principal != "" {
-			hasAnonymous, hasAuthenticated = hasAnonymous || c.principal == principal.Anonymous, hasAuthenticated ||
-				c.principal != principal.Anonymous
+			hasAnonymous = hasAnonymous || c.principal == principal.Anonymous
+			hasAuthenticated = hasAuthenticated || c.principal != principal.Anonymous
 		}
 	}
 	switch {
@@ -132,10 +132,8 @@ func isNumber(text string) bool { return text != "" && strings.Trim(text, "01234
 // addressLimits returns the entries of [overridesKey] that have an IP address and a number. It also returns how many
 // other entries there are, such as those with a host name.
 func (r *replayPlanner) addressLimits() (limits []addressLimit, unusableCount int) {
-	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], func(r rune) bool {
-		return r == ',' ||
-			r == ' '
-	}) {
+	isSeparator := func(c rune) bool { return c == ',' || c == ' ' }
+	for _, entry := range strings.FieldsFunc(r.config.Properties[overridesKey], isSeparator) {
 		colon := strings.LastIndexByte(entry, ':')
 		host, limit := entry[:max(colon, 0)], entry[colon+1:]
 		if a, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil && isNumber(limit) {

@@ -83,14 +83,16 @@ func (filter *clientFilter) classify(c *snapshot.Connection) (name, kind, exampl
 	isClientListener := filter.config.ListenersSet &&
 		slices.ContainsFunc(filter.config.Listeners, func(l serverconfig.Listener) bool { return l.Name == name })
 	sourceBroker, isBroker := filter.brokerByAddress[c.Client.Addr()]
+	// If the inter-broker listener is unknown, go by the software: a broker reports the Java client's name, or none.
+	isInterBroker := name == filter.interBroker ||
+		filter.interBroker == "" && (c.Software == "" || c.Software == "apache-kafka-java")
 	switch {
 	case c.Own():
 		return "", "of brokerlab's own commands, such as the one that listed them", ""
 	case c.Controller,
 		!isClientListener && (slices.Contains(filter.controllers, name) || internalListener.MatchString(name)):
 		return "", "to listeners for controllers and replication", name
-	case isBroker && sourceBroker != c.Broker && (name == filter.interBroker ||
-		filter.interBroker == "" && (c.Software == "" || c.Software == "apache-kafka-java")):
+	case isBroker && sourceBroker != c.Broker && isInterBroker:
 		return "", "from other brokers", c.Client.Addr().String()
 	case c.Principal == "" && !c.KernelOnly:
 		return "", "that had not authenticated", ""
@@ -163,7 +165,8 @@ func (r *replayPlanner) recordListener(name string, c *snapshot.Connection) erro
 		return fmt.Errorf("listener %.100q is both %s and %s in the snapshot: give the connections of one cluster",
 			name, l.protocol, c.Protocol)
 	}
-	l.protocol, l.tls = cmp.Or(l.protocol, c.Protocol), l.tls || c.TLS
+	l.protocol = cmp.Or(l.protocol, c.Protocol)
+	l.tls = l.tls || c.TLS
 	if c.Mechanism != "" && !slices.Contains(l.mechanisms, c.Mechanism) {
 		l.mechanisms = append(l.mechanisms, c.Mechanism)
 	}

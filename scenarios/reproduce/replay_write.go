@@ -35,7 +35,10 @@ func (r *replayPlanner) buildGroups(s *Setup, identities map[profile]identity) {
 			users[principal.Credential{Subject: u.DN}] = u.Name
 		}
 	}
-	brokers, subnets, index, groupsPerName := r.brokersByLoad(), newSubnetIndex(s.Subnets), map[groupKey]int{}, map[string]int{}
+	brokers := r.brokersByLoad()
+	subnets := newSubnetIndex(s.Subnets)
+	index := map[groupKey]int{}
+	groupsPerName := map[string]int{}
 	var withoutPreset []string
 	for _, c := range r.clients {
 		key := groupKey{c.profile, subnets.find(c.address)}

@@ -33,7 +33,8 @@ func (r *Run) Report(title string) *report.Report {
 		total = newSpecReport(coverageSuite, r.Coverage.String(), location, types.SpecStateSkipped,
 			fmt.Sprintf("not exercised: %d", n))
 	}
-	total.CapturedGinkgoWriterOutput, total.StartTime = strings.Join(r.Notes, "\n"), r.Started
+	total.CapturedGinkgoWriterOutput = strings.Join(r.Notes, "\n")
+	total.StartTime = r.Started
 	specs := []types.SpecReport{total}
 	for _, g := range r.Coverage.NotExercised {
 		gapSpec := newSpecReport(coverageSuite, "not exercised: "+g.Title(), location, types.SpecStateSkipped,
@@ -42,7 +43,8 @@ func (r *Run) Report(title string) *report.Report {
 		specs = append(specs, gapSpec)
 	}
 	rep := r.buildReport(title, specs)
-	rep.Target, rep.Notes = r.Target, []string{r.Coverage.String()}
+	rep.Target = r.Target
+	rep.Notes = []string{r.Coverage.String()}
 	for _, note := range r.Notes {
 		rep.Notes = append(rep.Notes, report.Clean(note))
 	}
@@ -71,18 +73,22 @@ func (r *Result) specReport(labFile string) types.SpecReport {
 	switch r.Outcome {
 	case Kept:
 	case Unproven:
-		state, message = types.SpecStateSkipped, "unproven: "+r.Why
+		state = types.SpecStateSkipped
+		message = "unproven: " + r.Why
 	case Mismatch:
 		state = types.SpecStateFailed
 		message = fmt.Sprintf("expected %s, seen %s (%s): %s\ndecided by: %s",
 			r.Expected, r.Seen, r.Request, r.Why, r.Rule)
 	case Failed:
-		state, message = types.SpecStateFailed, "could not be checked: "+r.Why
+		state = types.SpecStateFailed
+		message = "could not be checked: " + r.Why
 	}
 	text := fmt.Sprintf("%s on %s from %s: %s by %s", r.Operation, r.Resource, r.From, r.Expected, r.Rule)
 	s := newSpecReport(r.Principal, text, types.CodeLocation{FileName: cmp.Or(r.File, labFile), LineNumber: r.Line},
 		state, message)
-	s.StartTime, s.EndTime, s.RunTime = r.Started, r.Started.Add(r.Took), r.Took
+	s.StartTime = r.Started
+	s.EndTime = r.Started.Add(r.Took)
+	s.RunTime = r.Took
 	return s
 }
 

@@ -29,11 +29,13 @@ type gridRow struct {
 
 // buildGrid builds the report's grid, with each result in the cell of its principal, resource and network.
 func (r *Run) buildGrid(p *policy) (*report.Grid, error) {
-	rows, results := map[string][]audit.Resource{}, map[gridRow][]*Result{}
+	rows := map[string][]audit.Resource{}
+	results := map[gridRow][]*Result{}
 	for i := range r.Results {
 		result := &r.Results[i]
 		row := gridRow{result.Principal, audit.Resource{Type: result.query.Type, Name: result.query.Name}}
-		rows[row.principal], results[row] = append(rows[row.principal], row.resource), append(results[row], result)
+		rows[row.principal] = append(rows[row.principal], row.resource)
+		results[row] = append(results[row], result)
 	}
 	sheets, err := audit.SheetsOf(&audit.Policy{Rules: p.acls}, rows)
 	if err != nil {

@@ -58,17 +58,20 @@ func (r *Run) verdict() *report.Verdict {
 			parts = append(parts, fmt.Sprintf("%d %s", counts[p.outcome], p.text))
 		}
 	}
-	v, label := &report.Verdict{State: report.Passed}, "Passed"
+	v := &report.Verdict{State: report.Passed}
+	label := "Passed"
 	switch err := r.Inconclusive(); {
 	case counts[Mismatch] > 0:
 		v.State, label = report.Failed, "Failed"
 	case err != nil:
-		v.State, label, v.Details = report.Failed, "Inconclusive", []string{report.Clean(err.Error())}
+		v.State = report.Failed
+		label = "Inconclusive"
+		v.Details = []string{report.Clean(err.Error())}
 	case counts[Unproven] > 0 || r.Coverage.Exercised < r.Coverage.ACLs || r.Coverage.ACLs == 0:
 		v.State, label = report.Skipped, "Passed with gaps"
 	}
-	v.Text, v.Failures = fmt.Sprintf("%s: %s. %s.",
-		label, strings.Join(parts, ", "), r.Coverage), r.describeFailures(counts[Mismatch]+counts[Failed])
+	v.Text = fmt.Sprintf("%s: %s. %s.", label, strings.Join(parts, ", "), r.Coverage)
+	v.Failures = r.describeFailures(counts[Mismatch] + counts[Failed])
 	return v
 }
 

@@ -33,9 +33,12 @@ func newRequestFinder(p *policy, listeners []principal.Listener) *requestFinder 
 	f := &requestFinder{
 		policy: p, patterns: patternSet{}, identities: map[string]identity{}, identityGaps: map[string]*Gap{},
 	}
-	hosts, principals := map[string]bool{}, map[string]bool{}
+	hosts := map[string]bool{}
+	principals := map[string]bool{}
 	for _, b := range slices.Concat(p.acls, p.omitted) {
-		hosts[b.Host], principals[b.Principal], f.patterns[b.Pattern] = true, true, true
+		hosts[b.Host] = true
+		principals[b.Principal] = true
+		f.patterns[b.Pattern] = true
 	}
 	for name := range p.superUsers {
 		principals[name] = true
@@ -229,8 +232,8 @@ func (s *requestSearch) tryRequest(r request) (ok bool, skip netip.Prefix) {
 	if bypass != "" {
 		s.bypass = bypass
 	}
-	return bypass == "" && hasProbe(r.Query) &&
-		acl.WhyNot(s.binding, r.Query) == acl.Applies, netip.PrefixFrom(r.Client, r.Client.BitLen())
+	exercises := bypass == "" && hasProbe(r.Query) && acl.WhyNot(s.binding, r.Query) == acl.Applies
+	return exercises, netip.PrefixFrom(r.Client, r.Client.BitLen())
 }
 
 // explainGap returns the gap that explains why the search found no request.

@@ -109,7 +109,8 @@ func (p *requestPlanner) addIntended(b acl.Binding) {
 		senders = p.unknownClients
 	}
 	prefix, _ := hostRange(b.Host)
-	names, ops := p.patterns.sampleNames(b.Pattern), matchedOperations(b, observableOperations(b.Type))
+	names := p.patterns.sampleNames(b.Pattern)
+	ops := matchedOperations(b, observableOperations(b.Type))
 	if len(senders) == 0 || len(names) == 0 || len(ops) == 0 {
 		return
 	}
@@ -238,7 +239,8 @@ func (p *requestPlanner) rows() ([]Row, []identity) {
 			rows[i].Cells = append(rows[i].Cells, cell)
 		}
 		if !listedSenders[k.sender] {
-			listedSenders[k.sender], senders = true, append(senders, k.sender)
+			listedSenders[k.sender] = true
+			senders = append(senders, k.sender)
 		}
 	}
 	return rows, senders

@@ -149,7 +149,9 @@ func seedTopics(ctx context.Context, client *kgo.Client, topics []topology.Topic
 	const defaultReplication = -1 // selects the broker's default.replication.factor
 	for _, t := range topics {
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = t.Name, int32(t.Partitions), defaultReplication
+		topic.Topic = t.Name
+		topic.NumPartitions = int32(t.Partitions)
+		topic.ReplicationFactor = defaultReplication
 		req.Topics = append(req.Topics, topic)
 	}
 	resp, err := req.RequestWith(ctx, client)

@@ -68,7 +68,8 @@ func (s *Setup) sideFiles(base string) ([]sideFile, error) {
 	var errs []error
 	add := func(key, suffix string, write func(*bytes.Buffer) error) {
 		var b bytes.Buffer
-		if errs = append(errs, write(&b)); b.Len() > 0 {
+		errs = append(errs, write(&b))
+		if b.Len() > 0 {
 			files = append(files, sideFile{File{base + suffix + ".jsonl", b.Bytes()}, key})
 		}
 	}
