@@ -1,5 +1,5 @@
-// Command schema generates the JSON schema of lab files from the types of package topology and their comments. go
-// generate runs it in that package's directory.
+// Command schema generates the JSON schema of lab files from the types of package topology and their comments. "go
+// generate" runs it in that package's directory.
 package main
 
 import (
@@ -39,7 +39,7 @@ func generate() ([]byte, error) {
 	if err := r.AddGoComments("github.com/brokerlab/brokerlab/netlab/topology", "."); err != nil {
 		return nil, fmt.Errorf("read comments: %w", err)
 	}
-	for name, comment := range r.CommentMap { // editors wrap a description themselves
+	for name, comment := range r.CommentMap { // Join the lines of each description, because editors wrap it themselves.
 		r.CommentMap[name] = strings.ReplaceAll(comment, "\n", " ")
 	}
 	schema := r.Reflect(&topology.File{})

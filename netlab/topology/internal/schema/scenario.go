@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// addConditions defines the keys that until and assert accept. Editors can complete the listed metrics, and a pattern
-// also accepts prefixed metrics and other percentiles.
+// addConditions adds to the schema the keys that a step's "until" and "assert" mappings accept. Editors can complete
+// the listed metrics, and a pattern also accepts prefixed metrics and other percentiles.
 func addConditions(schema *jsonschema.Schema) {
 	value := &jsonschema.Schema{Ref: "#/$defs/Condition"}
 	conditions := &jsonschema.Schema{
@@ -43,13 +43,13 @@ func addConditions(schema *jsonschema.Schema) {
 
 // allowVariables changes the schema to accept a variable reference wherever it expects an integer or an enum value.
 func allowVariables(schema *jsonschema.Schema) {
-	seen := map[*jsonschema.Schema]bool{nil: true}
+	visited := map[*jsonschema.Schema]bool{nil: true}
 	var visit func(*jsonschema.Schema)
 	visit = func(s *jsonschema.Schema) {
-		if seen[s] {
+		if visited[s] {
 			return
 		}
-		seen[s] = true
+		visited[s] = true
 		if s.Type == "integer" || len(s.Enum) > 0 {
 			literal := *s
 			literal.Description = ""
