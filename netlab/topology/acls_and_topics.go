@@ -14,7 +14,7 @@ import (
 // Limits of topics, ACLs and expectations in a lab file.
 const (
 	maxPartitions = 1000
-	maxTextField  = 4096 // the most bytes in a value such as a principal, host or resource name
+	maxTextField  = 4096 // the maximum length in bytes of a value such as a principal, host or resource name
 )
 
 // clusterResourceName is the fixed name of Kafka's CLUSTER resource.
@@ -40,19 +40,19 @@ func resourceTypes() []string { return slices.Sorted(maps.Keys(operationsByResou
 
 // allOperations returns the operations of all resource types, and ALL, sorted.
 func allOperations() []string {
-	all := []string{"ALL"}
+	names := []string{"ALL"}
 	for _, operations := range operationsByResourceType() {
-		all = append(all, operations...)
+		names = append(names, operations...)
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// matchEnum returns the value in known that equals text, ignoring case, underscores and hyphens.
-func matchEnum(text string, known []string) (string, bool) {
+// matchEnum returns the one of validValues that equals text, ignoring case, underscores and hyphens.
+func matchEnum(text string, validValues []string) (string, bool) {
 	stripSeparators := func(s string) string { return strings.ReplaceAll(strings.ReplaceAll(s, "_", ""), "-", "") }
 	text = stripSeparators(text)
-	for _, k := range known {
+	for _, k := range validValues {
 		if strings.EqualFold(text, stripSeparators(k)) {
 			return k, true
 		}
@@ -61,7 +61,7 @@ func matchEnum(text string, known []string) (string, bool) {
 }
 
 func (r *resolver) resolveTopics(f *File) []Topic {
-	var all []Topic
+	var topics []Topic
 	for _, name := range naturalKeys(f.Topics) {
 		path, t := "topics."+name, f.Topics[name]
 		if kafkaconfig.CheckTopicName(name) != "" {
@@ -70,59 +70,60 @@ func (r *resolver) resolveTopics(f *File) []Topic {
 		if t.Partitions < 0 || t.Partitions > maxPartitions {
 			r.errorAt(path+".partitions", "partitions is %d: want 1 to %d", t.Partitions, maxPartitions)
 		}
-		all = append(all, Topic{name, max(t.Partitions, 1)})
+		topics = append(topics, Topic{name, max(t.Partitions, 1)})
 	}
-	return all
+	return topics
 }
 
 // itemPositions returns the positions of the n items of the list at key.
 func (r *resolver) itemPositions(key string, n int) []Position {
-	var all []Position
+	var positions []Position
 	for i := range n {
-		all = append(all, r.position(fmt.Sprintf("%s[%d]", key, i)))
+		positions = append(positions, r.position(fmt.Sprintf("%s[%d]", key, i)))
 	}
-	return all
+	return positions
 }
 
-func (r *resolver) resolveACLs(key string, given []FileACL) []ACL {
-	var all []ACL
-	for i := range given {
-		path, a := fmt.Sprintf("%s[%d]", key, i), &given[i]
-		acl := ACL{Principal: a.Principal, Host: a.Host, Permission: "ALLOW", Pattern: "LITERAL"}
-		r.checkPrincipal(path, a.Principal)
-		if a.Host == "" {
+func (r *resolver) resolveACLs(key string, fileACLs []FileACL) []ACL {
+	var acls []ACL
+	for i := range fileACLs {
+		path, fileACL := fmt.Sprintf("%s[%d]", key, i), &fileACLs[i]
+		acl := ACL{Principal: fileACL.Principal, Host: fileACL.Host, Permission: "ALLOW", Pattern: "LITERAL"}
+		r.checkPrincipal(path, fileACL.Principal)
+		if fileACL.Host == "" {
 			acl.Host = "*"
 		}
-		r.checkLength(path+".host", "host", a.Host)
-		acl.Resource = r.parseResource(path, a.Resource)
-		acl.Operation = r.requireEnum(path, "operation", a.Operation, allOperations())
-		if a.Permission != "" {
-			acl.Permission = r.requireEnum(path, "permission", a.Permission, []string{"ALLOW", "DENY"})
+		r.checkLength(path+".host", "host", fileACL.Host)
+		acl.Resource = r.parseResource(path, fileACL.Resource)
+		acl.Operation = r.requireEnum(path, "operation", fileACL.Operation, allOperations())
+		if fileACL.Permission != "" {
+			acl.Permission = r.requireEnum(path, "permission", fileACL.Permission, []string{"ALLOW", "DENY"})
 		}
-		if a.Pattern != "" {
-			acl.Pattern = r.requireEnum(path, "pattern", a.Pattern, []string{"LITERAL", "PREFIXED"})
+		if fileACL.Pattern != "" {
+			acl.Pattern = r.requireEnum(path, "pattern", fileACL.Pattern, []string{"LITERAL", "PREFIXED"})
 		}
-		all = append(all, acl)
+		acls = append(acls, acl)
 	}
-	return all
+	return acls
 }
 
-// resolveExpectations resolves the key expect, followed by the entries of expect-file.
+// resolveExpectations resolves the entries under the "expect" key, followed by those of the file that "expect-file"
+// names.
 func (r *resolver) resolveExpectations(f *File, lab *Lab) []Expectation {
-	var all []Expectation
+	var expectations []Expectation
 	for i := range f.Expect {
 		path := fmt.Sprintf("expect[%d]", i)
 		expectation := r.resolveExpectation(path, &f.Expect[i], f, lab)
 		expectation.Line = r.positions[path].line
-		all = append(all, expectation)
+		expectations = append(expectations, expectation)
 	}
 	file := r.resolveSideFile("expect-file", f.ExpectFile)
 	readJSONLines(r, "expect-file", file, maxExpectLines, func(lineResolver *resolver, line int, e *FileExpectation) {
 		expectation := lineResolver.resolveExpectation("", e, f, lab)
 		expectation.File, expectation.Line = file, line
-		all = append(all, expectation)
+		expectations = append(expectations, expectation)
 	})
-	return all
+	return expectations
 }
 
 func (r *resolver) resolveExpectation(path string, e *FileExpectation, f *File, lab *Lab) Expectation {
@@ -134,7 +135,8 @@ func (r *resolver) resolveExpectation(path string, e *FileExpectation, f *File, 
 	return expectation
 }
 
-// parseClientAddress parses the key from of an expectation, and checks that the address is in one of the lab's subnets.
+// parseClientAddress parses the "from" key of an expectation, and checks that the address is in one of the lab's
+// subnets.
 func (r *resolver) parseClientAddress(path, text string, lab *Lab) netip.Addr {
 	if text == "" {
 		r.errorAt(path, "from is missing: want the client's address")
@@ -155,50 +157,52 @@ func (r *resolver) parseClientAddress(path, text string, lab *Lab) netip.Addr {
 }
 
 // resolveListenerName checks that some broker has a listener with this name, ignoring case, and returns the name as
-// that broker spells it.
+// that broker spells it. It accepts an empty name.
 func (r *resolver) resolveListenerName(path, name string, lab *Lab) string {
 	if name == "" {
 		return ""
 	}
-	var known []string
+	var listenerNames []string
 	for i := range lab.Nodes {
 		for _, l := range lab.Nodes[i].Listeners {
 			if strings.EqualFold(l.Name, name) {
 				return l.Name
 			}
-			known = append(known, l.Name)
+			listenerNames = append(listenerNames, l.Name)
 		}
 	}
-	r.errorAt(path+".listener", "no broker has a listener %q%s", name, suggest(name, known))
+	r.errorAt(path+".listener", "no broker has a listener %q%s", name, suggest(name, listenerNames))
 	return name
 }
 
+// resolveExpectedOperations resolves the "operations" key of an expectation, sorted by key. Each value is "allow" or
+// "deny", optionally followed by the number of the ACL that should decide. Invalid entries are reported and left out.
 func (r *resolver) resolveExpectedOperations(
 	path string, f *File, e *FileExpectation, resourceType string,
 ) []ExpectedOperation {
 	if len(e.Operations) == 0 {
 		r.errorAt(path, "operations is missing: want allow or deny for each operation, such as {READ: allow}")
 	}
-	known, knownType := operationsByResourceType()[resourceType]
+	validOperations, knownType := operationsByResourceType()[resourceType]
 	if !knownType {
-		known = allOperations()
+		validOperations = allOperations()
 	}
-	var all []ExpectedOperation
+	var operations []ExpectedOperation
 	for _, name := range slices.Sorted(maps.Keys(e.Operations)) {
 		keyPath, text := path+".operations."+name, string(e.Operations[name])
-		operation, ok := matchEnum(name, known)
+		operation, ok := matchEnum(name, validOperations)
 		if !ok {
-			r.errorAt(keyPath, "%s has no operation %q%s", resourceType, name, suggest(strings.ToUpper(name), known))
+			r.errorAt(keyPath, "%s has no operation %q%s", resourceType, name, suggest(strings.ToUpper(name), validOperations))
 			continue
 		}
-		verdict, number, numbered := strings.Cut(strings.TrimSpace(text), " ")
+		verdict, number, hasNumber := strings.Cut(strings.TrimSpace(text), " ")
 		expected := ExpectedOperation{Operation: operation, Allow: strings.EqualFold(verdict, "allow")}
 		if !expected.Allow && !strings.EqualFold(verdict, "deny") {
 			r.errorAt(keyPath,
 				"%.100q: want allow or deny, optionally with the number of the deciding ACL, such as allow 2", text)
 			continue
 		}
-		if numbered {
+		if hasNumber {
 			n, err := strconv.Atoi(strings.TrimSpace(number))
 			if err != nil || n < 1 {
 				r.errorAt(keyPath, "%.100q: %q is not the number of an ACL", text, number)
@@ -210,9 +214,9 @@ func (r *resolver) resolveExpectedOperations(
 			}
 			expected.Rule = n
 		}
-		all = append(all, expected)
+		operations = append(operations, expected)
 	}
-	return all
+	return operations
 }
 
 // checkPrincipal reports a principal that does not have the form TYPE:NAME.
@@ -232,38 +236,39 @@ func (r *resolver) checkLength(path, key, text string) {
 	}
 }
 
-// requireEnum returns the value in known that a required key's text matches. It reports a missing or unknown value.
-func (r *resolver) requireEnum(path, key, text string, known []string) string {
+// requireEnum returns the one of validValues that text, the value of a required key, matches. If the value is missing
+// or unknown, it reports a problem and returns "".
+func (r *resolver) requireEnum(path, key, text string, validValues []string) string {
 	if text == "" {
-		r.errorAt(path, "%s is missing: want one of %s", key, strings.Join(known, ", "))
+		r.errorAt(path, "%s is missing: want one of %s", key, strings.Join(validValues, ", "))
 		return ""
 	}
-	w, ok := matchEnum(text, known)
+	value, ok := matchEnum(text, validValues)
 	if !ok {
-		r.errorAt(path+"."+key, "unknown %s %.100q%s", key, text, suggest(strings.ToUpper(text), known))
+		r.errorAt(path+"."+key, "unknown %s %.100q%s", key, text, suggest(strings.ToUpper(text), validValues))
 	}
-	return w
+	return value
 }
 
-// parseResource parses TYPE:NAME, or Cluster without a name.
+// parseResource parses a resource written as TYPE:NAME, or as "Cluster" without a name.
 func (r *resolver) parseResource(path, text string) Resource {
 	if text == "" {
 		r.errorAt(path, "resource is missing: want TYPE:NAME, such as Topic:orders")
 		return Resource{}
 	}
 	path += ".resource"
-	kind, name, named := strings.Cut(text, ":")
-	t, ok := matchEnum(kind, resourceTypes())
+	typeText, name, hasName := strings.Cut(text, ":")
+	resourceType, ok := matchEnum(typeText, resourceTypes())
 	switch {
 	case !ok:
-		r.errorAt(path, "unknown resource type %.100q%s", kind, suggest(strings.ToUpper(kind), resourceTypes()))
-	case t == "CLUSTER" && !named:
+		r.errorAt(path, "unknown resource type %.100q%s", typeText, suggest(strings.ToUpper(typeText), resourceTypes()))
+	case resourceType == "CLUSTER" && !hasName:
 		name = clusterResourceName
-	case t == "CLUSTER" && name != clusterResourceName && name != "*":
+	case resourceType == "CLUSTER" && name != clusterResourceName && name != "*":
 		r.errorAt(path, "the only name of the cluster is %s: write Cluster alone", clusterResourceName)
 	case name == "":
 		r.errorAt(path, "resource %q has no name: want TYPE:NAME, such as Topic:orders", text)
 	}
 	r.checkLength(path, "resource", text)
-	return Resource{t, name}
+	return Resource{resourceType, name}
 }

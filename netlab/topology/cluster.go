@@ -15,8 +15,9 @@ const (
 // nodeIDs tracks the node.id values in use. A proxy broker has the same node.id as the engine or Kafka node behind it,
 // so in a cluster with brokerlab brokers each kind of node is numbered separately. All other nodes share one numbering.
 type nodeIDs struct {
-	hasBrokers map[string]bool              // by cluster name: whether the cluster has brokerlab brokers
-	taken      map[string]map[string]string // by numbering, then by node.id: the name of the node that uses it
+	hasBrokers map[string]bool // by cluster name: whether the cluster has brokerlab brokers
+	// maps a numbering (see takenFor) and a node.id to the name of the node that has that ID
+	taken map[string]map[string]string
 }
 
 func newNodeIDs(f *File) *nodeIDs {
@@ -29,7 +30,8 @@ func newNodeIDs(f *File) *nodeIDs {
 	return result
 }
 
-// takenFor returns the IDs in use in n's numbering, as a map from node.id to node name. The caller adds n to it.
+// takenFor returns the IDs that n must not share, as a map from node.id to node name. In a cluster with brokerlab
+// brokers, these are the IDs of the cluster's nodes of the same kind. The caller adds n to the map.
 func (ids *nodeIDs) takenFor(n *Node) map[string]string {
 	numbering := ""
 	if ids.hasBrokers[n.Cluster] {
@@ -41,8 +43,8 @@ func (ids *nodeIDs) takenFor(n *Node) map[string]string {
 	return ids.taken[numbering]
 }
 
-// checkEngineNode validates a node of kind engine. It needs a cluster and accepts almost no other keys, because its
-// size follows from the number of its brokers.
+// checkEngineNode validates an engine node. The node needs the "cluster" key and accepts few others, because its
+// configuration follows from the number of its brokers.
 func (r *resolver) checkEngineNode(path string, n FileNode) {
 	r.refuseKeys(path, Engine, kafkaOnlyKeys(n), map[string]bool{
 		"cmd": len(n.Cmd) > 0, "env": len(n.Env) > 0, "ports": len(n.Ports) > 0, "expose": len(n.Expose) > 0,
@@ -55,8 +57,8 @@ func (r *resolver) checkEngineNode(path string, n FileNode) {
 	}
 }
 
-// resolveClusters checks that each brokerlab broker in a cluster has an engine or Kafka node behind it, and that each
-// engine has brokers and is alone in its cluster. It also sets the engines' ports.
+// resolveClusters checks that each brokerlab broker in a cluster has an engine or Kafka node behind it. It also checks
+// that each engine node has brokers and no other engine or Kafka node in its cluster, and sets the engine's ports.
 func (r *resolver) resolveClusters(nodes []Node) {
 	lab := &Lab{Nodes: nodes}
 	for i := range nodes {
@@ -71,9 +73,9 @@ func (r *resolver) resolveClusters(nodes []Node) {
 			if len(brokers) == 0 {
 				r.errorAt(path+".cluster", "cluster %s has no broker that uses this engine", n.Cluster)
 			}
-			others := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool { return o.Name == n.Name })
-			if len(others) > 0 {
-				r.errorAt(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, others[0].Name)
+			otherEngines := slices.DeleteFunc(lab.With(n, Engine, Kafka), func(o *Node) bool { return o.Name == n.Name })
+			if len(otherEngines) > 0 {
+				r.errorAt(path+".cluster", "cluster %s already has an engine: %s", n.Cluster, otherEngines[0].Name)
 			}
 			n.Ports = append(n.Ports, EngineMetadataPort)
 			for p := range len(brokers) + 1 {
@@ -83,8 +85,8 @@ func (r *resolver) resolveClusters(nodes []Node) {
 	}
 }
 
-// checkProxyBroker checks that a broker's cluster has an engine or Kafka nodes, and that the broker's node.id is the ID
-// of one of their nodes.
+// checkProxyBroker checks that a broker's cluster has an engine node or Kafka nodes, and that the broker's node.id has
+// a counterpart there: the node.id of a Kafka node or, with an engine, a number from 1 to the number of brokers.
 func (r *resolver) checkProxyBroker(path string, lab *Lab, n *Node) {
 	if n.Config[EngineServers] != "" { // The engine is configured explicitly, so its node IDs are not known here.
 		return

@@ -11,12 +11,12 @@ import (
 
 // describeNodes returns one line per node, with its name, kind, cluster and node.id.
 func describeNodes(lab *Lab) []string {
-	var all []string
+	var lines []string
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
-		all = append(all, strings.TrimSpace(fmt.Sprintf("%s: %s of %s %s", n.Name, n.Kind, n.Cluster, n.Config["node.id"])))
+		lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s: %s of %s %s", n.Name, n.Kind, n.Cluster, n.Config["node.id"])))
 	}
-	return all
+	return lines
 }
 
 func TestBrokersKeyGeneratesAClusterWithAnEngine(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/texttable"
 )
 
-// resolveConfig sets a broker's config: first the properties from its config-file, then the keys under config, which
-// override them.
+// resolveConfig sets a broker's config: first the properties from its "config-file", then the entries under its
+// "config" key, which override them. It records where each value came from in node.ConfigSource.
 func (r *resolver) resolveConfig(path string, n FileNode, node *Node) {
 	node.Config = map[string]string{}
 	if n.ConfigFile == "" && n.ConfigService != "" {
@@ -39,8 +39,9 @@ func (r *resolver) resolveConfig(path string, n FileNode, node *Node) {
 	}
 }
 
-// readConfigFile reads a node's config-file into node.Config. It converts a UTF-16 file, which Kafka itself cannot
-// read. It takes no values from this process's environment. An empty file adds nothing to the lab's defaults.
+// readConfigFile reads a node's "config-file" into node.Config. It also accepts a UTF-16 file, which Kafka itself
+// cannot read, and an empty file. It takes no values from this process's environment. A broker config whose value the
+// file does not reveal is an error, unless the node's "config" key sets it.
 func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 	name := n.ConfigFile
 	if !filepath.IsAbs(name) {
@@ -69,17 +70,17 @@ func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 		return err
 	}
 	node.ConfigSource.Warnings = file.Warnings
-	var unknown []error
+	var unknownValues []error
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
-		s := file.Settings[key]
-		if _, replaced := n.Config[key]; s.Unknown == "" {
-			node.Config[key], node.ConfigSource.Places[key] = javaprops.Trim(s.Value), s.Where
-		} else if !replaced && serverconfig.IsBrokerKey(key) {
-			unknown = append(unknown, fmt.Errorf("%s: %s: the value is not known: %s; give it under config",
-				s.Where, key, s.Unknown))
+		setting := file.Settings[key]
+		if _, overridden := n.Config[key]; setting.Unknown == "" {
+			node.Config[key], node.ConfigSource.Places[key] = javaprops.Trim(setting.Value), setting.Where
+		} else if !overridden && serverconfig.IsBrokerKey(key) {
+			unknownValues = append(unknownValues, fmt.Errorf("%s: %s: the value is not known: %s; give it under config",
+				setting.Where, key, setting.Unknown))
 		}
 	}
-	return errors.Join(unknown...)
+	return errors.Join(unknownValues...)
 }
 
 // ConfigSource records where the values in a node's Config came from.

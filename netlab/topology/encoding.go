@@ -17,7 +17,8 @@ func checkEncoding(text []byte, wasUTF16 bool) (line int, err error) {
 			return line, errors.New("the line is not valid UTF-16: the file is damaged or incomplete")
 		case fault == texttable.NotUTF8:
 			return line, errors.New("the line is not UTF-8: save the file as UTF-8 text")
-		// A zero byte later in the line, as in a comment, does not indicate another encoding.
+		// Check only the first two bytes for zero. A zero byte later in the line, as in a comment, does not indicate
+		// another encoding.
 		case bytes.IndexByte(lineText[:min(len(lineText), 2)], 0) >= 0:
 			return line, errors.New("the line has a zero byte, as in UTF-32 or in UTF-16 without a byte order mark: save the file as UTF-8 text")
 		}

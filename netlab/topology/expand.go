@@ -8,17 +8,17 @@ import (
 	"strings"
 )
 
-// Names and limits for the top-level keys brokers and engine, which generate a cluster.
+// Names and limits for the top-level keys "brokers" and "engine", which generate a cluster.
 const (
 	implicitCluster    = "brokers" // the name of the generated cluster
-	implicitEngineNode = "engine"  // the name of the generated node for engine: embedded
+	implicitEngineNode = "engine"  // the name of the node that "engine: embedded" generates
 	maxBrokers         = 100
 	engineEmbedded     = "embedded"
 	engineKafka        = Kafka
 )
 
-// expand returns a copy of f with the nodes that the keys brokers and engine generate, and with the key defaults
-// applied to all nodes. Generated values get the position of the key that they came from, so that their problems are
+// expand returns a copy of f with the nodes that the "brokers" and "engine" keys generate, and with the "defaults" key
+// applied to the nodes. Generated values get the position of the key that they came from, so that their problems are
 // reported there.
 func (r *resolver) expand(f *File) *File {
 	expanded := *f
@@ -35,8 +35,8 @@ func (r *resolver) expand(f *File) *File {
 	return &expanded
 }
 
-// expandBrokers adds the nodes that the keys brokers and engine generate. hasKey is true if the text has the key
-// brokers, which distinguishes brokers: 0 from a missing key.
+// expandBrokers adds the nodes that the "brokers" and "engine" keys generate. hasKey is true if the text has the
+// "brokers" key, which distinguishes "brokers: 0" from a missing key.
 func (r *resolver) expandBrokers(f *File, hasKey bool) {
 	engineKind := Engine
 	switch f.Engine {
@@ -68,7 +68,7 @@ func (r *resolver) expandBrokers(f *File, hasKey bool) {
 	}
 }
 
-// addClusterNode adds a node to the generated cluster, and keeps any keys that the file sets for it under nodes.
+// addClusterNode adds a node to the generated cluster, and keeps any settings that the file has for it under "nodes".
 // sourceKey is the top-level key that generates the node.
 func (r *resolver) addClusterNode(f *File, sourceKey, kind, name string) {
 	n, path := f.Nodes[name], "nodes."+name
@@ -83,7 +83,8 @@ func (r *resolver) addClusterNode(f *File, sourceKey, kind, name string) {
 	r.copyPositions(sourceKey, path)
 }
 
-// applyDefaults fills in the unset keys of each node of a kind from defaults.
+// applyDefaults fills in the unset keys of each node of this kind from the given defaults. It reports an unknown kind,
+// and keys that cannot have a default.
 func (r *resolver) applyDefaults(f *File, kind string, defaults FileNode) {
 	path := "defaults." + kind
 	if !slices.Contains(nodeKinds(), kind) {
@@ -106,7 +107,8 @@ func (r *resolver) applyDefaults(f *File, kind string, defaults FileNode) {
 	}
 }
 
-// withDefaults returns n with its unset keys taken from defaults. config and env are merged key by key.
+// withDefaults returns n with its unset keys taken from defaults. The "config" and "env" mappings are merged key by
+// key. "version" and "home" are alternatives, so they are inherited only if n has neither.
 func (n FileNode) withDefaults(defaults *FileNode) FileNode {
 	if n.Version == "" && n.Home == "" {
 		n.Version, n.Home = defaults.Version, defaults.Home
@@ -126,24 +128,24 @@ func (n FileNode) withDefaults(defaults *FileNode) FileNode {
 	return n
 }
 
-// mergeDefaults returns the entries of own, plus those of defaults whose keys own lacks.
-func mergeDefaults(defaults, own map[string]Text) map[string]Text {
+// mergeDefaults returns the entries of defaults and overrides. For a key that is in both, overrides wins.
+func mergeDefaults(defaults, overrides map[string]Text) map[string]Text {
 	if len(defaults) == 0 {
-		return own
+		return overrides
 	}
 	merged := maps.Clone(defaults)
-	maps.Copy(merged, own)
+	maps.Copy(merged, overrides)
 	return merged
 }
 
-// copyPositions gives path and the keys below it the positions of from and the matching keys below that. Paths that
-// already have a position keep it.
-func (r *resolver) copyPositions(from, path string) {
+// copyPositions gives path the position of sourcePath, and each key below path the position of the same key below
+// sourcePath. Paths that already have a position keep it.
+func (r *resolver) copyPositions(sourcePath, path string) {
 	copied := map[string]textPosition{}
 	for knownPath, pos := range r.positions {
-		if rest, below := strings.CutPrefix(knownPath, from); below && isWithin(from, knownPath) {
-			if _, exists := r.positions[path+rest]; !exists {
-				copied[path+rest] = pos
+		if suffix, hasPrefix := strings.CutPrefix(knownPath, sourcePath); hasPrefix && isWithin(sourcePath, knownPath) {
+			if _, exists := r.positions[path+suffix]; !exists {
+				copied[path+suffix] = pos
 			}
 		}
 	}

@@ -13,12 +13,12 @@ type File struct {
 	// their environment. brokerlab run --var NAME=VALUE sets one.
 	Vars map[string]Text `json:"vars,omitempty"`
 	// The number of brokerlab brokers that form one cluster. They are the nodes broker1, broker2 and so on, which can
-	// have more keys under nodes.
+	// have further settings under "nodes".
 	Brokers int `json:"brokers,omitempty" jsonschema:"minimum=1,maximum=100"`
-	// What stores the records and groups of these brokers: embedded (a shared brokerlab engine in the node engine) or
-	// kafka (as many Apache Kafka nodes, kafka1, kafka2 and so on). Default: embedded.
+	// What stores the records and groups of these brokers. "embedded" adds one node, named "engine", that all of them
+	// share. "kafka" adds one Apache Kafka node per broker: kafka1, kafka2 and so on. Default: embedded.
 	Engine string `json:"engine,omitempty" jsonschema:"enum=embedded,enum=kafka"`
-	// Default keys for all nodes of a kind, by kind. config and env are merged key by key.
+	// Default settings for all nodes of a kind, by kind. "config" and "env" are merged key by key.
 	Defaults map[string]FileNode `json:"defaults,omitempty"`
 	// Servers by name, each in its own network namespace.
 	Nodes map[string]FileNode `json:"nodes,omitempty"`
@@ -27,48 +27,48 @@ type File struct {
 	// Users by name. Each gets a client certificate (CN=name), a password and client.properties files. Default: admin,
 	// alice and bob.
 	Users map[string]FileUser `json:"users,omitempty"`
-	// A file of further users, relative to the lab file: one JSON object per line, with name and the keys of a user.
+	// A file of further users, relative to the lab file: one JSON object per line, with "name" and the keys of a user.
 	UserFile string `json:"user-file,omitempty"`
 	// The lab's TLS parameters, which change what a connection costs.
 	TLS FileTLS `json:"tls,omitzero"`
 	// Topics to create when the lab comes up, by name.
 	Topics map[string]FileTopic `json:"topics,omitempty"`
-	// ACLs to create when the lab comes up. They are numbered from 1, before those of acl-file.
+	// ACLs to create when the lab comes up. They are numbered from 1, before those of "acl-file".
 	ACLs []FileACL `json:"acls,omitempty"`
 	// A file of further ACLs, relative to the lab file: the output of kafka-acls.sh --list, or another format that
 	// brokerlab acls import reads.
 	ACLFile string `json:"acl-file,omitempty"`
 	// ACLs of the reproduced cluster that match no client there and are not created in the lab: those with CIDR hosts
-	// before Kafka 4.4. brokerlab check names them as not exercised. As in Kafka, they still turn
+	// before Kafka 4.4. "brokerlab check" lists them as not exercised. As in Kafka, they still turn
 	// allow.everyone.if.no.acl.found off for their resources.
 	OmittedACLs []FileACL `json:"omitted-acls,omitempty"`
-	// A file of further omitted ACLs, in a format of acl-file.
+	// A file of further omitted ACLs, in any format that "acl-file" accepts.
 	OmittedACLFile string `json:"omitted-acl-file,omitempty"`
 	// The expected authorization decisions, for brokerlab check.
 	Expect []FileExpectation `json:"expect,omitempty"`
-	// A file of further expectations, relative to the lab file: one JSON object per line, with the keys of an entry of
-	// expect.
+	// A file of further expectations, relative to the lab file: one JSON object per line, with the keys of an entry
+	// under "expect".
 	ExpectFile string `json:"expect-file,omitempty"`
 	// Assumptions, and how the lab differs from the reproduced cluster. brokerlab check repeats them in its summary and
 	// reports.
 	Notes []string `json:"notes,omitempty"`
 	// Groups of clients by name, for brokerlab run.
 	Clients map[string]FileClients `json:"clients,omitempty"`
-	// What brokerlab run does and checks, in order.
+	// The steps that "brokerlab run" performs and checks, in order.
 	Steps []FileStep `json:"steps,omitempty"`
 }
 
 // FileNode is one server.
 type FileNode struct {
 	// What the node runs: broker (a brokerlab broker), engine (the shared engine of a cluster), kafka (Apache Kafka) or
-	// exec (any program). Optional only for nodes that the top-level keys brokers and engine create.
+	// exec (any program). Optional only for nodes that the top-level keys "brokers" and "engine" create.
 	Kind string `json:"kind,omitempty" jsonschema:"enum=broker,enum=engine,enum=kafka,enum=exec"`
 	// The node's IPv4 and IPv6 addresses. Default: one from 198.18.0.0/15 and one from fd00:6c61:62::/64.
 	Addresses Strings `json:"addresses,omitempty"`
-	// For kafka: the release to run, such as 3.9 or 3.9.1; 3.7 or later. lab up fetches it with Maven if it is missing.
-	// Default: 4.4.0.
+	// For kafka: the release to run, such as 3.9 or 3.9.1; 3.7 or later. "brokerlab lab up" fetches it with Maven if it
+	// is missing. Default: 4.4.0.
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
-	// For kafka, instead of version: a directory with a Kafka release, relative to the lab file.
+	// For kafka, instead of "version": a directory with a Kafka release, relative to the lab file.
 	Home string `json:"home,omitempty"`
 	// For kafka: the metadata.version to format its storage with, such as 4.3 or 4.4-IV1. Default: the version's
 	// latest.
@@ -87,16 +87,16 @@ type FileNode struct {
 	// For broker and kafka: listeners in Kafka's form, such as SASL_SSL://:9095. Default: PLAINTEXT on 9092, SSL on
 	// 9093, SASL_PLAINTEXT on 9094 and SASL_SSL on 9095, each for IPv4 and IPv6.
 	Listeners Strings `json:"listeners,omitempty"`
-	// For broker and kafka: Kafka's logs to add to the node's log, which brokerlab lab logs prints: authorizer (allowed
-	// requests too; needs authorizer.class.name) and request (kafka only, about 1 KB per Produce request). They are
-	// removed with the lab. The request log holds credentials: do not attach it to a report. To restore its level on a
-	// running node: brokerlab configs --lab LAB --node NODE --alter --broker-logger NODE_ID --add-config
-	// kafka.request.logger=WARN.
+	// For broker and kafka: Kafka logs to add to the node's log, which "brokerlab lab logs" prints. "authorizer" also
+	// logs allowed requests, and needs authorizer.class.name. "request" is for kafka only, and writes about 1 KB per
+	// Produce request. The logs are removed with the lab. The request log holds credentials: do not attach it to a
+	// report. To restore its level on a running node: brokerlab configs --lab LAB --node NODE --alter --broker-logger
+	// NODE_ID --add-config kafka.request.logger=WARN.
 	Logs Strings `json:"logs,omitempty"`
 	// Ports on the host's 127.0.0.1 that are forwarded to the node. For broker and kafka, each gets its own listener.
 	Expose []FileExpose `json:"expose,omitempty"`
-	// For exec: the program and its arguments. A single string is run with sh -c. It starts in the lab file's directory
-	// if it names a file there, else in the node's own.
+	// For exec: the program and its arguments. A single string is run with sh -c. If the command names a file in the
+	// lab file's directory, it starts there, and otherwise in the node's own directory.
 	Cmd Strings `json:"cmd,omitempty"`
 	// For exec and kafka: additional environment variables. A kafka node reads the same ones as Kafka's scripts, such
 	// as KAFKA_HEAP_OPTS: -Xmx1g.
@@ -112,15 +112,15 @@ type FileNode struct {
 type FileSubnet struct {
 	// The CIDR ranges of one subnet.
 	CIDR Strings `json:"cidr,omitempty"`
-	// The number of subnets to create, named NAME-1, NAME-2 and so on. Needs from.
+	// The number of subnets to create, named NAME-1, NAME-2 and so on. Needs the "from" key.
 	Count int `json:"count,omitempty" jsonschema:"minimum=1"`
 	// The CIDR range (or one IPv4 and one IPv6 range) to divide into subnets, in order. Blocks used elsewhere in the
 	// file are skipped.
 	From Strings `json:"from,omitempty"`
-	// The prefix length of each subnet, one per range in from. Default: 24 for IPv4, 64 for IPv6.
+	// The prefix length of each subnet, one per range under "from". Default: 24 for IPv4, 64 for IPv6.
 	Prefix Ints `json:"prefix,omitempty"`
-	// Delay, loss and idle timeout between the subnet and the rest of the lab. brokerlab lab link can change only
-	// subnets that have this key; write link: {} to start without any.
+	// Delay, loss and idle timeout between the subnet and the rest of the lab. "brokerlab lab link" can change only
+	// subnets that have this key; write "link: {}" to start without delay or loss.
 	Link *FileLink `json:"link,omitempty"`
 }
 
@@ -130,19 +130,20 @@ type FileUser struct {
 	Password string `json:"password,omitempty"`
 	// The subject of the certificate, as Kafka writes it: CN=alice,OU=billing,O=Example. Default: CN=NAME.
 	DN string `json:"dn,omitempty"`
-	// The SASL user name, for one that cannot be a user's name, such as etl/worker1@EXAMPLE.COM. Default: NAME.
+	// The SASL user name, if it is not valid as the name of a lab's user, such as etl/worker1@EXAMPLE.COM. Default:
+	// NAME.
 	Login string `json:"login,omitempty"`
 }
 
-// FileTLS is the TLS parameters of a lab.
+// FileTLS holds the TLS parameters of a lab.
 type FileTLS struct {
 	// The key type of the CA and of all nodes and users. Default: ecdsa-p256.
 	KeyType string `json:"key-type,omitempty" jsonschema:"enum=ecdsa-p256,enum=ecdsa-p384,enum=rsa-2048,enum=rsa-3072,enum=rsa-4096"`
-	// The only key exchange that the clients of bench connections and limits size offer in this lab. Brokers still
-	// accept others from other clients. Default: x25519 and secp256r1.
+	// The only key exchange that the clients of "brokerlab bench connections" and "brokerlab limits size" offer in this
+	// lab. Brokers still accept others from other clients. Default: x25519 and secp256r1.
 	KeyExchange string `json:"key-exchange,omitempty" jsonschema:"enum=secp256r1,enum=secp384r1,enum=x25519,enum=x25519mlkem768"`
-	// Whether the clients of bench connections and limits size resume TLS sessions in this lab: true or false. Default:
-	// false.
+	// Whether the clients of "brokerlab bench connections" and "brokerlab limits size" resume TLS sessions in this lab:
+	// true or false. Default: false.
 	SessionResumption Text `json:"session-resumption,omitempty"`
 }
 
@@ -169,7 +170,7 @@ type FileACL struct {
 	Pattern string `json:"pattern,omitempty" jsonschema:"enum=LITERAL,enum=PREFIXED"`
 }
 
-// FileExpectation is the expected decisions for one principal, resource and client address.
+// FileExpectation holds the expected authorization decisions for one principal, resource and client address.
 type FileExpectation struct {
 	// The principal that the broker should assign to the client, such as User:alice.
 	Principal string `json:"principal"`

@@ -31,9 +31,9 @@ func keyHint(key string, object reflect.Value) string {
 	return suggest(key, slices.Collect(maps.Keys(fieldsByKey(object))))
 }
 
-// missingNameKind detects a setting that stands where a name belongs, as in nodes: {kind: broker}. It returns "node",
-// "subnet" or "group" for the kind of name that is missing, or "" if e is not such a setting. value has the type that
-// the name would map to.
+// missingNameKind detects a setting that is written where a name belongs, as in "nodes: {kind: broker}". It returns
+// "node", "subnet" or "group" for the kind of name that is missing, or "" if e is not such a setting. The value
+// parameter is a zero value of the map's element type.
 func missingNameKind(e mappingEntry, value reflect.Value) string {
 	if _, scalar := e.value.(ast.ScalarNode); !scalar || e.value.Type() == ast.NullType {
 		return ""
@@ -45,7 +45,8 @@ func missingNameKind(e mappingEntry, value reflect.Value) string {
 			return "node"
 		}
 	case FileNode:
-		if strings.HasPrefix(e.path, "nodes.") { // Only under nodes: the keys under defaults are kinds, not names.
+		// FileNode is also used under "defaults", whose keys are kinds, not names.
+		if strings.HasPrefix(e.path, "nodes.") {
 			kind = "node"
 		}
 	case FileSubnet, FileLink:

@@ -31,7 +31,7 @@ func numericNameMessage(name string) string {
 }
 
 // checkHostNames rejects brokers that no client could use, because they advertise only a name that is parsed as an IP
-// address. A lab with expectations is accepted, because brokerlab check connects without a resolver.
+// address. A lab with expectations is accepted, because "brokerlab check" connects without resolving names.
 func (r *resolver) checkHostNames(lab *Lab) {
 	hasExplicitHost := func(l Listener) bool { return !serverconfig.Wildcard(l.Host) }
 	for i := range lab.Nodes {

@@ -30,7 +30,7 @@ func (r *resolver) resolveKafkaNode(path string, n FileNode, node *Node, ids *no
 	}
 }
 
-// resolveLogs resolves the key logs, and checks that the node can write each log.
+// resolveLogs resolves a node's "logs" key, and checks that the node can write each log.
 func (r *resolver) resolveLogs(path string, n FileNode, node *Node) {
 	node.Logs = n.Logs
 	for _, log := range n.Logs {
@@ -46,7 +46,7 @@ func (r *resolver) resolveLogs(path string, n FileNode, node *Node) {
 	}
 }
 
-// resolveKafkaHome sets the node's Home and Version from the directory that the key home names.
+// resolveKafkaHome sets the node's Home and Version from the directory that the "home" key names.
 func (r *resolver) resolveKafkaHome(path string, n FileNode, node *Node) {
 	if n.Version != "" {
 		r.errorAt(path+".home", "home and version are both set: keep one of them")
@@ -64,7 +64,7 @@ func (r *resolver) resolveKafkaHome(path string, n FileNode, node *Node) {
 }
 
 // checkMetadataVersions checks that the Kafka nodes of each cluster will be formatted with the same metadata.version.
-// They need the same release or, if that is not set, the same version.
+// They need the same value for the "release" key or, if that is not set, the same Kafka version.
 func (r *resolver) checkMetadataVersions(nodes []Node) {
 	firstByCluster := map[string]*Node{}
 	for i := range nodes {

@@ -14,7 +14,7 @@ type Lab struct {
 	Subnets []Subnet `json:"subnets"`
 	Users   []User   `json:"users"`
 	Topics  []Topic  `json:"topics,omitempty"`
-	ACLs    []ACL    `json:"acls,omitempty"`    // those in the lab file itself
+	ACLs    []ACL    `json:"acls,omitempty"`    // the ACLs written in the lab file itself
 	ACLFile string   `json:"aclFile,omitempty"` // the path of a file with further ACLs
 
 	TLS TLS `json:"tls,omitzero"`
@@ -62,7 +62,7 @@ type Node struct {
 	Config map[string]string `json:"config,omitempty"`
 	// Listeners are the listeners of a broker or Kafka node, except those for exposed ports.
 	Listeners []Listener `json:"listeners,omitempty"`
-	// Logs names additional logs that a broker or Kafka node writes: authorizer or request.
+	// Logs names additional logs that a broker or Kafka node writes: "authorizer" or "request".
 	Logs   []string `json:"logs,omitempty"`
 	Expose []Expose `json:"expose,omitempty"`
 	Cmd    []string `json:"cmd,omitempty"` // an exec node's program and arguments
@@ -75,8 +75,8 @@ type Node struct {
 	// OpenFiles is the soft and hard limit of file descriptors. If it is 0, the limit is inherited.
 	OpenFiles int `json:"openFiles,omitempty"`
 
-	// Spare are addresses that the node may move to. They are in its certificate from the start, but are not reachable
-	// before the move.
+	// Spare are addresses that the node does not have at present, but may move to. They are in its certificate from the
+	// start, but are not reachable before the move.
 	Spare []netip.Addr `json:"spare,omitempty"`
 
 	// ConfigSource records where Config came from, for error messages. It is nil if the file sets no config, and in a
@@ -87,9 +87,9 @@ type Node struct {
 // Serves reports whether the node serves Kafka clients, that is, whether it is a brokerlab broker or Apache Kafka.
 func (n *Node) Serves() bool { return n.Kind == Broker || n.Kind == Kafka }
 
-// ClusterName returns a name that is equal for exactly the nodes of one cluster: its brokerlab brokers, and the engine
-// or Kafka nodes behind them. A standalone node gets "node NAME", which no cluster in a lab file can be called. For an
-// exec node it returns "".
+// ClusterName returns the name of the node's cluster, which its brokerlab brokers share with the engine or Kafka nodes
+// behind them. A standalone node gets "node NAME", which is not a valid cluster name in a lab file. For an exec node it
+// returns "".
 func (n *Node) ClusterName() string {
 	if n.Kind == Exec {
 		return ""
@@ -99,13 +99,13 @@ func (n *Node) ClusterName() string {
 
 // With returns the nodes of the given kinds in n's cluster. The result includes n if it is of one of those kinds.
 func (l *Lab) With(n *Node, kinds ...string) []*Node {
-	var all []*Node
+	var nodes []*Node
 	for i := range l.Nodes {
 		if node := &l.Nodes[i]; node.ClusterName() == n.ClusterName() && slices.Contains(kinds, node.Kind) {
-			all = append(all, node)
+			nodes = append(nodes, node)
 		}
 	}
-	return all
+	return nodes
 }
 
 // EngineServers is the broker config that holds the addresses of a remote engine.
@@ -149,7 +149,7 @@ type User struct {
 	Login    string `json:"login,omitempty"` // the SASL user name; "" to use Name
 }
 
-// TLS holds the TLS parameters of a lab. The zero value corresponds to a lab file without the key tls.
+// TLS holds the TLS parameters of a lab. The zero value corresponds to a lab file without the "tls" key.
 type TLS struct {
 	KeyType string `json:"keyType,omitempty"` // the key type of all certificates; "" for ecdsa-p256
 	// KeyExchange is the key exchange that benchmark clients offer. If it is empty, they offer x25519 and secp256r1.
@@ -186,7 +186,7 @@ type Expectation struct {
 	Resource   Resource
 	Listener   string // "" if the file names none
 	Operations []ExpectedOperation
-	File       string // the path of the expect-file that it came from; "" for the lab file
+	File       string // the path of the "expect-file" that the entry came from; "" for the lab file
 	Line       int    // the line in that file, from 1; 0 for a File that was not parsed from text
 }
 

@@ -20,16 +20,16 @@ const (
 type FileLink struct {
 	// The round-trip time that the link adds, half in each direction, such as 80ms. At most 1m. Default: 0.
 	RTT Text `json:"rtt,omitempty"`
-	// The most by which the round-trip time varies up or down, such as 5ms. At most rtt. Packets are never reordered.
-	// Default: 0.
+	// The maximum by which the round-trip time varies up or down, such as 5ms. It cannot exceed "rtt". Packets are
+	// never reordered. Default: 0.
 	Jitter Text `json:"jitter,omitempty"`
 	// The percentage of packets lost in each direction, such as 0.5%. Default: 0.
 	Loss Text `json:"loss,omitempty"`
 	// A TCP connection that is silent for this long, such as 350s, is forgotten without notice to either end, as by a
 	// firewall or a NAT gateway. At most 24h. Default: 0 (never).
 	IdleTimeout Text `json:"idle-timeout,omitempty"`
-	// What happens to later packets of a forgotten connection: drop, or reset, which answers each with RST as AWS's NAT
-	// gateway does. Default: drop.
+	// What happens to later packets of a forgotten connection: "drop" discards them, and "reset" answers each with RST
+	// as AWS's NAT gateway does. Default: drop.
 	OnIdle string `json:"on-idle,omitempty" jsonschema:"enum=drop,enum=reset"`
 }
 
@@ -39,7 +39,7 @@ type Link struct {
 	Jitter      time.Duration `json:"jitterNanos"`      // the round-trip time is within RTT ± Jitter
 	LossPercent float64       `json:"lossPercent"`      // 0 to 100, in each direction
 	IdleTimeout time.Duration `json:"idleTimeoutNanos"` // for TCP connections; 0 for none
-	// packets of a connection that has timed out are answered with RST
+	// IdleReset makes the link respond with RST to the packets of a connection that has timed out.
 	IdleReset bool `json:"idleReset,omitempty"`
 }
 
@@ -117,43 +117,43 @@ func (f FileLink) Change() (LinkChange, error) {
 	return c, errors.Join(problems...)
 }
 
-// parse converts f to a [LinkChange]. It calls invalid for each key with a bad value, and leaves that value out.
-func (f FileLink) parse(invalid func(key string, err error)) LinkChange {
+// parse converts f to a [LinkChange]. It calls onInvalid for each key with a bad value, and leaves that value out.
+func (f FileLink) parse(onInvalid func(key string, err error)) LinkChange {
 	parseDuration := func(key string, text Text, limit time.Duration, example string) *time.Duration {
 		if text == "" {
 			return nil
 		}
 		d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
 		if err != nil || d < 0 || d > limit {
-			invalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)",
+			onInvalid(key, fmt.Errorf("invalid %s %.100q: want a duration with a unit, from 0 to %s (example: %s)",
 				key, text, limit, example))
 			return nil
 		}
 		return &d
 	}
-	c := LinkChange{
+	change := LinkChange{
 		RTT:         parseDuration("rtt", f.RTT, maxRTT, "80ms"),
 		Jitter:      parseDuration("jitter", f.Jitter, maxRTT, "5ms"),
 		IdleTimeout: parseDuration("idle-timeout", f.IdleTimeout, maxIdleTimeout, "350s"),
 	}
 	if f.OnIdle == "drop" || f.OnIdle == "reset" {
-		c.IdleReset = new(f.OnIdle == "reset")
+		change.IdleReset = new(f.OnIdle == "reset")
 	} else if f.OnIdle != "" {
-		invalid("on-idle", fmt.Errorf("invalid on-idle %.100q: want drop or reset", f.OnIdle))
+		onInvalid("on-idle", fmt.Errorf("invalid on-idle %.100q: want drop or reset", f.OnIdle))
 	}
 	if f.Loss == "" {
-		return c
+		return change
 	}
-	number, percent := strings.CutSuffix(string(f.Loss), "%")
+	number, hasPercentSign := strings.CutSuffix(string(f.Loss), "%")
 	loss, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	// Require the percent sign, because a bare 0.5 could mean 50%.
-	if err != nil || math.IsNaN(loss) || loss < 0 || loss > 100 || !percent && loss != 0 {
-		invalid("loss",
+	// Require the percent sign for any value but 0, because a bare 0.5 could mean 50%.
+	if err != nil || math.IsNaN(loss) || loss < 0 || loss > 100 || !hasPercentSign && loss != 0 {
+		onInvalid("loss",
 			fmt.Errorf("invalid loss %.100q: want 0%% to 100%%, with the percent sign (example: 0.5%%)", f.Loss))
-		return c
+		return change
 	}
-	c.LossPercent = &loss
-	return c
+	change.LossPercent = &loss
+	return change
 }
 
 // EnableLink makes sure that a subnet has a link, so that its settings can be changed while the lab runs. A new link
@@ -173,27 +173,28 @@ func (l *Lab) EnableLink(subnet string) *Link {
 // settings.
 func (r *resolver) resolveLinkChange(path string, f FileLink, current Link) (LinkChange, Link) {
 	valid := true
-	c := f.parse(func(key string, err error) {
+	change := f.parse(func(key string, err error) {
 		valid = false
 		r.errorAt(path+"."+key, "%v", err)
 	})
-	result, err := c.Apply(current)
+	result, err := change.Apply(current)
 	if valid && err != nil && result.Jitter > result.RTT {
 		r.errorAt(path+".jitter", "%v", result.Validate())
-	} else if valid && err != nil { // Each value is in range, so the only other error is reset without an idle timeout.
+	} else if valid && err != nil { // Each value is in range, so the only other error is "on-idle: reset" without an idle timeout.
 		r.errorAt(path+".on-idle", "%v", err)
 	}
-	return c, result
+	return change, result
 }
 
-// setLinks gives each of the subnets at path its own copy of the link.
+// setLinks resolves the "link" key of the subnet entry at path, and gives each of the entry's subnets its own copy of
+// the link. It does nothing if f is nil.
 func (r *resolver) setLinks(path string, f *FileLink, subnets []Subnet) {
 	if f == nil {
 		return
 	}
 	_, link := r.resolveLinkChange(path+".link", *f, Link{})
 	for i := range subnets {
-		own := link
-		subnets[i].Link = &own
+		linkCopy := link
+		subnets[i].Link = &linkCopy
 	}
 }

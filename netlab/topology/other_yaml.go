@@ -9,16 +9,16 @@ import (
 )
 
 // IsOtherYAML reports whether content is valid YAML for another purpose, such as a Compose file. It returns false for
-// anything that could be a damaged lab file: empty text, a syntax error, a document with a key such as nodes or Steps,
-// or a scenario nested in a list or below a key.
-func IsOtherYAML(content []byte) (other bool) {
+// anything that could be a damaged lab file: empty text, a syntax error, a document with a key such as "nodes" or
+// "steps" in any case, a document with only "name" and "vars", or a scenario nested in a list or below a key.
+func IsOtherYAML(content []byte) (isOther bool) {
 	text, _, err := decodeText(content)
 	if err != nil || len(text) > maxEncodedBytes || findTooDeepLine(text) > 0 {
 		return false
 	}
 	defer func() {
 		if recover() != nil { // The YAML parser can panic: see parseYAML.
-			other = false
+			isOther = false
 		}
 	}()
 	parsed, err := parser.ParseBytes(text, 0)
@@ -36,12 +36,12 @@ func IsOtherYAML(content []byte) (other bool) {
 			return false
 		}
 		for _, e := range topLevelEntries(doc.Body) {
-			other = other || e.key != "name" && e.key != varsKey
+			isOther = isOther || e.key != "name" && e.key != varsKey
 		}
 		_, isList := doc.Body.(*ast.SequenceNode)
-		other = other || isList
+		isOther = isOther || isList
 	}
-	return other
+	return isOther
 }
 
 func hasLabKey(n ast.Node) bool { return hasKey(n, "nodes", "brokers", "subnets", "clients") }

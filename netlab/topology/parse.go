@@ -20,8 +20,8 @@ import (
 
 // Limits that keep a hostile file from using excessive CPU time or memory.
 const (
-	maxFileBytes    = 512 << 10        // after conversion to UTF-8 with LF line ends
-	maxEncodedBytes = 4 * maxFileBytes // before conversion: UTF-16 and CRLF can each double the size
+	maxFileBytes    = 512 << 10        // the limit after conversion to UTF-8 with LF line ends
+	maxEncodedBytes = 4 * maxFileBytes // the limit before conversion: UTF-16 and CRLF can each double the size
 	maxLines        = 10_000           // the YAML parser's time is quadratic in the size of a mapping
 	maxDepth        = 16               // the nesting of decoded values, well above what a lab file needs
 	maxSyntaxDepth  = 64               // the nesting passed to the YAML parser, whose time is quadratic in it
@@ -65,7 +65,8 @@ func parseWith(path string, text []byte, vars map[string]string, check func(path
 }
 
 // decodeFile decodes content into a [File], and returns it with a reporter that holds the problems and key positions.
-// The File is nil if content is empty, exceeds a limit, or is not valid YAML.
+// The File is nil if content is empty, has an unsupported encoding, is too large or too deeply nested to parse, or is
+// not valid YAML.
 func decodeFile(path string, content []byte, vars map[string]string) (*File, *reporter) {
 	r := &reporter{file: path, positions: map[string]textPosition{"": {1, 1}}}
 	text := content
@@ -114,13 +115,13 @@ func decodeFile(path string, content []byte, vars map[string]string) (*File, *re
 // list items begin. It returns 0 if there is none. It does not recognize quotes, so it also counts brackets inside
 // strings.
 func findTooDeepLine(text []byte) int {
-	line, open, dashes := 1, 0, 0
+	line, openBrackets, dashes := 1, 0, 0
 	for i, c := range text {
 		switch c {
 		case '[', '{':
-			open++
+			openBrackets++
 		case ']', '}':
-			open = max(open-1, 0)
+			openBrackets = max(openBrackets-1, 0)
 		case '-':
 			if i+1 < len(text) && (text[i+1] == ' ' || text[i+1] == '\t') {
 				dashes++
@@ -128,7 +129,7 @@ func findTooDeepLine(text []byte) int {
 		case '\n':
 			line, dashes = line+1, 0
 		}
-		if open > maxSyntaxDepth || dashes > maxSyntaxDepth {
+		if openBrackets > maxSyntaxDepth || dashes > maxSyntaxDepth {
 			return line
 		}
 	}
@@ -245,7 +246,8 @@ func (d *decoder) decodeValue(path string, n ast.Node, dest reflect.Value, depth
 	}
 }
 
-// decodeStruct decodes a mapping into a struct, and reports unknown keys.
+// decodeStruct decodes a mapping into a struct, and reports unknown keys. For [FileExpose] and [FileReconnect] it also
+// accepts a single value.
 func (d *decoder) decodeStruct(path string, n ast.Node, dest reflect.Value, depth int) {
 	entries, ok := d.mappingEntries(path, n)
 	if !ok {
@@ -268,7 +270,7 @@ func (d *decoder) decodeStruct(path string, n ast.Node, dest reflect.Value, dept
 			continue
 		}
 		switch e.key {
-		case varsKey: // already decoded by declareVars
+		case varsKey: // declareVars has decoded this key already.
 		case "cmd":
 			d.decodeCommand(e, field, depth+1)
 		default:
@@ -277,8 +279,8 @@ func (d *decoder) decodeStruct(path string, n ast.Node, dest reflect.Value, dept
 	}
 }
 
-// reportUnknownKey reports an unknown key. It avoids printing a password that a typo has made part of the key, as in
-// {password=x} or {password: x,y}.
+// reportUnknownKey reports an unknown key. It avoids printing a password that a typo has turned into a key or part of
+// one, as in {password=x} or {password: x,y}.
 func (d *decoder) reportUnknownKey(e mappingEntry, object reflect.Value) {
 	switch i := strings.IndexAny(e.key, "=:"); {
 	case i >= 0:
@@ -301,7 +303,8 @@ func fieldsByKey(object reflect.Value) map[string]reflect.Value {
 	return fields
 }
 
-// decodeMap decodes a mapping whose keys the user chooses into a Go map.
+// decodeMap decodes a mapping with user-chosen keys, such as node names, into a Go map. It rejects a key that has a
+// variable, and a setting that is written where a name belongs.
 func (d *decoder) decodeMap(path string, n ast.Node, dest reflect.Value, depth int) {
 	entries, ok := d.mappingEntries(path, n)
 	if !ok {
@@ -375,7 +378,7 @@ func (d *decoder) decodeScalar(path string, n ast.Node, dest reflect.Value) {
 	case reflect.Int:
 		i, err := strconv.Atoi(text)
 		if err != nil {
-			d.rejectValue(path, "%q is not a whole number%s", text, d.vars.hint(scalarText(n)))
+			d.rejectValue(path, "%q is not a whole number%s", text, d.vars.notANumberHint(scalarText(n)))
 			return
 		}
 		dest.SetInt(int64(i))
@@ -410,7 +413,7 @@ func (d *decoder) mappingEntries(path string, n ast.Node) ([]mappingEntry, bool)
 		return nil, false
 	}
 	var entries []mappingEntry
-	seen := map[string]bool{}
+	seenKeys := map[string]bool{}
 	for _, v := range values {
 		key := ""
 		scalar, ok := v.Key.(ast.ScalarNode)
@@ -430,7 +433,7 @@ func (d *decoder) mappingEntries(path string, n ast.Node) ([]mappingEntry, bool)
 			d.recordPosition(keyPath, v.Key)
 			d.errorAt(keyPath, "invalid entry: want KEY: VALUE")
 			continue
-		case seen[key]:
+		case seenKeys[key]:
 			firstPos := d.positions[keyPath]
 			if t := v.Key.GetToken(); t != nil && t.Position != nil {
 				d.positions[keyPath] = textPosition{t.Position.Line, t.Position.Column}
@@ -439,7 +442,7 @@ func (d *decoder) mappingEntries(path string, n ast.Node) ([]mappingEntry, bool)
 			d.positions[keyPath] = firstPos
 			continue
 		}
-		seen[key] = true
+		seenKeys[key] = true
 		d.recordPosition(keyPath, v.Key)
 		entries = append(entries, mappingEntry{key, keyPath, v.Value})
 	}
@@ -479,13 +482,13 @@ func describeNode(n ast.Node) string {
 	return "something else"
 }
 
-// suggest returns a suffix for an error message that proposes the known word closest to word, or lists all known words
-// if none is close. It sorts known in place.
-func suggest(word string, known []string) string {
-	slices.Sort(known)
-	best := textfmt.Nearest(word, known, len(word)/2)
+// suggest returns a suffix for an error message that proposes the candidate closest to word, or lists all candidates if
+// none is close. It sorts candidates in place.
+func suggest(word string, candidates []string) string {
+	slices.Sort(candidates)
+	best := textfmt.Nearest(word, candidates, len(word)/2)
 	if best == "" {
-		return ": want one of " + strings.Join(known, ", ")
+		return ": want one of " + strings.Join(candidates, ", ")
 	}
 	return fmt.Sprintf(": did you mean %q?", best)
 }

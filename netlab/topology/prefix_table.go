@@ -46,7 +46,7 @@ func (t *prefixTable) add(p netip.Prefix, owner string) {
 func (t *prefixTable) findFree(pool netip.Prefix, start netip.Addr, bits int) (netip.Prefix, bool) {
 	for start.IsValid() && pool.Contains(start) {
 		p := netip.PrefixFrom(start, bits).Masked()
-		if p.Addr() != start { // start is in the middle of a block, so continue with the next block.
+		if p.Addr() != start { // The address is in the middle of a block, so continue with the next block.
 			start = cidr.Last(p).Next()
 			continue
 		}

@@ -49,11 +49,12 @@ type reporter struct {
 	unreadablePaths []string // values that could not be decoded; further problems with them are suppressed
 }
 
-// maxProblems is the maximum number of problems that are reported for a file.
+// maxProblems is the number of problems after which further ones are replaced by a note that they are not shown.
 const maxProblems = 100
 
-// errorAt records a problem at the position of path. If the text does not have that key, it uses the nearest enclosing
-// one.
+// errorAt records a problem at the position of path or, if the text does not have that key, of the nearest enclosing
+// key. It records nothing once there are more than maxProblems, or if path is inside or above a value that could not be
+// decoded.
 func (r *reporter) errorAt(path, format string, args ...any) {
 	for _, unreadable := range r.unreadablePaths {
 		if isWithin(unreadable, path) || isWithin(path, unreadable) {
@@ -71,18 +72,18 @@ func (r *reporter) errorAt(path, format string, args ...any) {
 	r.problems = append(r.problems, Problem{r.file, pos.line, pos.column, fmt.Sprintf(format, args...)})
 }
 
-// isWithin reports whether path is outer, or a path below it.
+// isWithin reports whether path equals the outer path or lies below it.
 func isWithin(outer, path string) bool {
-	rest, ok := strings.CutPrefix(path, outer)
-	return ok && (rest == "" || outer == "" || rest[0] == '.' || rest[0] == '[')
+	suffix, ok := strings.CutPrefix(path, outer)
+	return ok && (suffix == "" || outer == "" || suffix[0] == '.' || suffix[0] == '[')
 }
 
-// err returns the problems as a sorted [InvalidError], or nil if there are none.
+// err returns the problems as an [InvalidError], sorted by position and without duplicates, or nil if there are none.
 func (r *reporter) err() error {
 	if len(r.problems) == 0 {
 		return nil
 	}
-	sideFile := func(p Problem) string { // Returns "" for the lab file, so that its problems sort first.
+	sideFile := func(p Problem) string { // This returns "" for the lab file, so that its problems sort first.
 		if p.File == r.file {
 			return ""
 		}
@@ -92,7 +93,8 @@ func (r *reporter) err() error {
 		return cmp.Or(cmp.Compare(sideFile(a), sideFile(b)), cmp.Compare(a.Line, b.Line),
 			cmp.Compare(a.Column, b.Column))
 	})
-	r.problems = slices.Compact(r.problems) // A bad value under defaults was reported once for each node that uses it.
+	// Drop duplicates: a bad value under "defaults" was reported once for each node that uses it.
+	r.problems = slices.Compact(r.problems)
 	if len(r.problems) > maxProblems {
 		last := &r.problems[maxProblems]
 		last.Text = "further problems are not shown"

@@ -17,7 +17,7 @@ import (
 
 // Limits of a lab.
 const (
-	maxNameLength = 40   // the most bytes in a name; the path of a lab's Unix sockets is limited to 108
+	maxNameLength = 40   // in bytes; a lab's name is part of its Unix socket paths, which are limited to 108 bytes
 	maxSubnets    = 2000 // each subnet needs a namespace and a pair of interfaces
 
 	minOpenFiles, maxOpenFiles = 16, 1 << 30
@@ -34,6 +34,7 @@ func (f *File) Resolve(dir string) (*Lab, error) {
 	return lab, nil
 }
 
+// resolve builds the lab from f, and records all problems in r. The result is usable only if there are none.
 func (f *File) resolve(r *reporter, dir string) *Lab {
 	res := resolver{
 		reporter: r,
@@ -79,10 +80,10 @@ func (f *File) resolve(r *reporter, dir string) *Lab {
 type resolver struct {
 	*reporter
 	dir              string
-	names            map[string]string // by lower-case node or subnet name: a description of its user, such as "a node"
+	names            map[string]string // maps a lower-case name that is taken to what it names, such as "a node"
 	claimed          prefixTable
 	exposedBy        map[Port]string
-	generatedSubnets map[string][]Subnet // by key under subnets: the subnets that its count has generated
+	generatedSubnets map[string][]Subnet // maps a key under "subnets" to the subnets that its "count" has generated
 }
 
 // naturalKeys returns the keys of m in the order of [compareNatural].
@@ -92,23 +93,23 @@ func naturalKeys[V any](m map[string]V) []string {
 
 // compareNatural compares names with runs of digits taken as numbers, so that broker2 sorts before broker10.
 func compareNatural(a, b string) int {
-	x, y := a, b
-	for x != "" && y != "" {
-		n, m := countLeadingDigits(x), countLeadingDigits(y)
-		if n > 0 && m > 0 {
-			p, q := strings.TrimLeft(x[:n], "0"), strings.TrimLeft(y[:m], "0")
-			if c := cmp.Or(cmp.Compare(len(p), len(q)), cmp.Compare(p, q)); c != 0 {
+	restA, restB := a, b
+	for restA != "" && restB != "" {
+		digitsA, digitsB := countLeadingDigits(restA), countLeadingDigits(restB)
+		if digitsA > 0 && digitsB > 0 {
+			numberA, numberB := strings.TrimLeft(restA[:digitsA], "0"), strings.TrimLeft(restB[:digitsB], "0")
+			if c := cmp.Or(cmp.Compare(len(numberA), len(numberB)), cmp.Compare(numberA, numberB)); c != 0 {
 				return c
 			}
-			x, y = x[n:], y[m:]
+			restA, restB = restA[digitsA:], restB[digitsB:]
 			continue
 		}
-		if x[0] != y[0] {
-			return cmp.Compare(x[0], y[0])
+		if restA[0] != restB[0] {
+			return cmp.Compare(restA[0], restB[0])
 		}
-		x, y = x[1:], y[1:]
+		restA, restB = restA[1:], restB[1:]
 	}
-	return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(a, b))
+	return cmp.Or(cmp.Compare(len(restA), len(restB)), cmp.Compare(a, b))
 }
 
 func countLeadingDigits(s string) int {
@@ -156,6 +157,7 @@ func (r *resolver) claimExplicitAddresses(f *File) {
 	}
 }
 
+// claimPrefix reserves p for owner, or reports a problem if p overlaps a range that is in use.
 func (r *resolver) claimPrefix(path string, p netip.Prefix, owner string) {
 	if existing, overlaps := r.claimed.findOverlap(p); overlaps {
 		r.errorAt(path, "%s overlaps %s of %s", formatPrefix(p), formatPrefix(existing.prefix), existing.owner)
@@ -225,40 +227,42 @@ func reservedPrefixes() []prefixClaim {
 	}
 }
 
+// resolveSubnets returns the lab's subnets, sorted by name. An entry under "subnets" is either one subnet with "cidr",
+// or several that are generated from "count" and "from".
 func (r *resolver) resolveSubnets(f *File) []Subnet {
-	var all []Subnet
+	var subnets []Subnet
 	r.generatedSubnets = map[string][]Subnet{}
 	for _, name := range naturalKeys(f.Subnets) {
-		path, s := "subnets."+name, f.Subnets[name]
+		path, fileSubnet := "subnets."+name, f.Subnets[name]
 		r.checkName(path, name)
-		first := len(all)
+		firstNew := len(subnets)
 		switch {
-		case len(s.CIDR) > 0 && (s.Count != 0 || len(s.From) > 0 || len(s.Prefix) > 0):
+		case len(fileSubnet.CIDR) > 0 && (fileSubnet.Count != 0 || len(fileSubnet.From) > 0 || len(fileSubnet.Prefix) > 0):
 			r.errorAt(path,
 				"subnet %q has both cidr and count, from or prefix: use cidr for one subnet, or count and from for several", name)
-		case len(s.CIDR) > 0:
+		case len(fileSubnet.CIDR) > 0:
 			r.claimName(path, name, "a subnet")
 			subnet := Subnet{Name: name}
-			for _, text := range s.CIDR {
+			for _, text := range fileSubnet.CIDR {
 				if p, err := netip.ParsePrefix(text); err == nil { // An invalid range has been reported already.
 					subnet.Prefixes = append(subnet.Prefixes, p)
 				}
 			}
-			all = append(all, subnet)
-		case s.Count == 0 && len(s.From) == 0:
+			subnets = append(subnets, subnet)
+		case fileSubnet.Count == 0 && len(fileSubnet.From) == 0:
 			r.errorAt(path, "subnet %q needs cidr, or count and from", name)
 		default:
-			r.generatedSubnets[name] = r.generateSubnets(path, name, s)
-			all = append(all, r.generatedSubnets[name]...)
+			r.generatedSubnets[name] = r.generateSubnets(path, name, fileSubnet)
+			subnets = append(subnets, r.generatedSubnets[name]...)
 		}
-		r.setLinks(path, s.Link, all[first:])
-		if len(all) > maxSubnets {
+		r.setLinks(path, fileSubnet.Link, subnets[firstNew:])
+		if len(subnets) > maxSubnets {
 			r.errorAt(path, "the lab has over %d subnets", maxSubnets)
 			return nil
 		}
 	}
-	slices.SortFunc(all, func(a, b Subnet) int { return compareNatural(a.Name, b.Name) })
-	return all
+	slices.SortFunc(subnets, func(a, b Subnet) int { return compareNatural(a.Name, b.Name) })
+	return subnets
 }
 
 // generateSubnets creates s.Count subnets, each with one free prefix from each range in s.From.
@@ -278,10 +282,10 @@ func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 			name, maxNameLength)
 		return nil
 	}
-	all := make([]Subnet, s.Count)
-	for i := range all {
-		all[i].Name = fmt.Sprintf("%s-%d", name, i+1)
-		r.claimName(path, all[i].Name, "a subnet of "+name)
+	subnets := make([]Subnet, s.Count)
+	for i := range subnets {
+		subnets[i].Name = fmt.Sprintf("%s-%d", name, i+1)
+		r.claimName(path, subnets[i].Name, "a subnet of "+name)
 	}
 	for k, text := range s.From {
 		keyPath := fmt.Sprintf("%s.from[%d]", path, k)
@@ -301,74 +305,75 @@ func (r *resolver) generateSubnets(path, name string, s FileSubnet) []Subnet {
 			continue
 		}
 		next := pool.Addr()
-		for i := range all {
+		for i := range subnets {
 			p, ok := r.claimed.findFree(pool, next, bits)
 			if !ok {
 				r.errorAt(keyPath, "%s has room for %d of the %d subnets of length %d", pool, i, s.Count, bits)
 				break
 			}
-			r.claimed.add(p, "subnet "+all[i].Name)
-			all[i].Prefixes = append(all[i].Prefixes, p)
+			r.claimed.add(p, "subnet "+subnets[i].Name)
+			subnets[i].Prefixes = append(subnets[i].Prefixes, p)
 			next = cidr.Last(p).Next()
 		}
 	}
-	return all
+	return subnets
 }
 
+// resolveNodes returns the lab's nodes, sorted by name, and checks that their clusters are consistent.
 func (r *resolver) resolveNodes(f *File) []Node {
 	r.exposedBy = map[Port]string{}
-	all := make([]Node, 0, len(f.Nodes))
+	nodes := make([]Node, 0, len(f.Nodes))
 	ids := newNodeIDs(f)
 	for _, name := range naturalKeys(f.Nodes) {
-		path, n := "nodes."+name, f.Nodes[name]
+		path, fileNode := "nodes."+name, f.Nodes[name]
 		node := Node{
-			Name: name, Kind: n.Kind, Env: toStringMap(n.Env), Cmd: n.Cmd, Cluster: n.Cluster, OpenFiles: n.OpenFiles,
+			Name: name, Kind: fileNode.Kind, Env: toStringMap(fileNode.Env), Cmd: fileNode.Cmd, Cluster: fileNode.Cluster, OpenFiles: fileNode.OpenFiles,
 		}
-		if keyPath := path + ".open-files"; (n.OpenFiles != 0 || r.isWritten(keyPath)) &&
-			(n.OpenFiles < minOpenFiles || n.OpenFiles > maxOpenFiles) {
-			r.errorAt(keyPath, "open-files is %d: want %d to %d", n.OpenFiles, minOpenFiles, maxOpenFiles)
+		if keyPath := path + ".open-files"; (fileNode.OpenFiles != 0 || r.isWritten(keyPath)) &&
+			(fileNode.OpenFiles < minOpenFiles || fileNode.OpenFiles > maxOpenFiles) {
+			r.errorAt(keyPath, "open-files is %d: want %d to %d", fileNode.OpenFiles, minOpenFiles, maxOpenFiles)
 		}
-		node.Addresses = r.resolveAddresses(path, n)
-		if n.Cluster != "" {
-			r.checkName(path+".cluster", n.Cluster)
+		node.Addresses = r.resolveAddresses(path, fileNode)
+		if fileNode.Cluster != "" {
+			r.checkName(path+".cluster", fileNode.Cluster)
 		}
-		switch n.Kind {
+		switch fileNode.Kind {
 		case Broker:
-			r.resolveBrokerNode(path, n, &node, ids)
+			r.resolveBrokerNode(path, fileNode, &node, ids)
 		case Engine:
-			r.checkEngineNode(path, n)
+			r.checkEngineNode(path, fileNode)
 		case Kafka:
-			r.resolveKafkaNode(path, n, &node, ids)
+			r.resolveKafkaNode(path, fileNode, &node, ids)
 		case Exec:
-			r.resolveExecNode(path, n, &node)
+			r.resolveExecNode(path, fileNode, &node)
 		case "":
 			r.errorAt(path, "kind is missing: want %s", strings.Join(nodeKinds(), ", "))
 		default:
-			r.errorAt(path+".kind", "unknown kind %q%s", n.Kind, suggest(n.Kind, nodeKinds()))
+			r.errorAt(path+".kind", "unknown kind %q%s", fileNode.Kind, suggest(fileNode.Kind, nodeKinds()))
 		}
-		r.resolveExposedPorts(path, n, &node)
+		r.resolveExposedPorts(path, fileNode, &node)
 		slices.Sort(node.Ports)
 		node.Ports = slices.Compact(node.Ports)
-		all = append(all, node)
+		nodes = append(nodes, node)
 	}
-	r.checkMetadataVersions(all)
-	r.resolveClusters(all)
-	return all
+	r.checkMetadataVersions(nodes)
+	r.resolveClusters(nodes)
+	return nodes
 }
 
 func nodeKinds() []string { return []string{Broker, Engine, Kafka, Exec} }
 
-// resolveAddresses returns the addresses that the file gives a node. If it gives none, it claims one free IPv4 and one
-// free IPv6 address from the default ranges.
+// resolveAddresses returns the addresses that the file gives a node. If it gives none, resolveAddresses claims and
+// returns one free IPv4 and one free IPv6 address from the default ranges.
 func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
-	var all []netip.Addr
+	var addresses []netip.Addr
 	for _, text := range n.Addresses {
 		if a, err := netip.ParseAddr(text); err == nil { // An invalid address has been reported already.
-			all = append(all, a)
+			addresses = append(addresses, a)
 		}
 	}
 	if len(n.Addresses) > 0 {
-		return all
+		return addresses
 	}
 	for _, pool := range []string{"198.18.0.0/15", "fd00:6c61:62::/64"} {
 		p := netip.MustParsePrefix(pool)
@@ -378,9 +383,9 @@ func (r *resolver) resolveAddresses(path string, n FileNode) []netip.Addr {
 			continue
 		}
 		r.claimed.add(a, path)
-		all = append(all, a.Addr())
+		addresses = append(addresses, a.Addr())
 	}
-	return all
+	return addresses
 }
 
 // resolveBrokerNode resolves a node of kind broker.
@@ -391,53 +396,56 @@ func (r *resolver) resolveBrokerNode(path string, n FileNode, node *Node, ids *n
 	r.resolveServerKeys(path, n, node, ids)
 }
 
-// resolveServerKeys resolves what nodes of kind broker and kafka have in common: config, logs, listeners and node.id.
+// resolveServerKeys resolves the settings that brokerlab brokers and Kafka nodes have in common: the "config", "logs"
+// and "listeners" keys, and node.id. Listeners may also come from the config, and default to one per security protocol.
+// node.id defaults to broker.id, or else to the node's position in its numbering (see [nodeIDs]).
 func (r *resolver) resolveServerKeys(path string, n FileNode, node *Node, ids *nodeIDs) {
 	r.resolveConfig(path, n, node)
 	r.resolveLogs(path+".logs", n, node)
 	keyPath := path + ".listeners"
-	var texts []string
+	var listenerTexts []string
 	for _, list := range n.Listeners {
-		texts = append(texts, strings.Split(list, ",")...)
+		listenerTexts = append(listenerTexts, strings.Split(list, ",")...)
 	}
 	if configured, set := node.Config["listeners"]; set {
-		if len(texts) > 0 {
+		if len(listenerTexts) > 0 {
 			r.errorAt(keyPath, "listeners are also in config or config-file: keep one of them")
 		}
-		keyPath, texts = path+".config.listeners", strings.Split(configured, ",")
+		keyPath, listenerTexts = path+".config.listeners", strings.Split(configured, ",")
 		delete(node.Config, "listeners")
 	}
-	if len(texts) == 0 {
-		texts = []string{"PLAINTEXT://:9092", "SSL://:9093", "SASL_PLAINTEXT://:9094", "SASL_SSL://:9095"}
+	if len(listenerTexts) == 0 {
+		listenerTexts = []string{"PLAINTEXT://:9092", "SSL://:9093", "SASL_PLAINTEXT://:9094", "SASL_SSL://:9095"}
 	}
 	protocols := parseProtocolMap(node.Config["listener.security.protocol.map"])
-	seen := map[string]bool{}
-	for _, text := range texts {
+	listenerNames := map[string]bool{}
+	for _, text := range listenerTexts {
 		l, err := parseListener(strings.TrimSpace(text), protocols)
 		if err != nil {
 			r.errorAt(keyPath, "%v", err)
 			continue
 		}
-		if seen[l.Name] {
+		if listenerNames[l.Name] {
 			r.errorAt(keyPath, "duplicate listener %s", l.Name)
 			continue
 		}
-		seen[l.Name] = true
+		listenerNames[l.Name] = true
 		node.Listeners = append(node.Listeners, l)
 		if l.Port != 0 {
 			node.Ports = append(node.Ports, l.Port)
 		}
 	}
-	taken := ids.takenFor(node)
-	id := cmp.Or(node.Config["node.id"], node.Config["broker.id"], strconv.Itoa(len(taken)+1))
-	if other, used := taken[id]; used {
-		r.errorAt(path, "node.id %s is already used by %s", id, other)
+	nodesByID := ids.takenFor(node)
+	id := cmp.Or(node.Config["node.id"], node.Config["broker.id"], strconv.Itoa(len(nodesByID)+1))
+	if otherNode, used := nodesByID[id]; used {
+		r.errorAt(path, "node.id %s is already used by %s", id, otherNode)
 	}
-	taken[id] = node.Name
+	nodesByID[id] = node.Name
 	node.Config["node.id"] = id
 }
 
-// resolveExecNode resolves a node of kind exec.
+// resolveExecNode resolves a node that runs an arbitrary program: its command, environment, working directory and
+// ports. A command written as a single string is run with sh -c.
 func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 	r.refuseKeys(path, "exec", kafkaOnlyKeys(n), map[string]bool{
 		"logs": len(n.Logs) > 0, "cluster": n.Cluster != "", "config": len(n.Config) > 0,
@@ -450,11 +458,11 @@ func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 	if len(n.Cmd) == 1 {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
 	}
-	if dropped := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString); n.OpenFiles != 0 && len(dropped) > 0 {
+	if invalidNames := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString); n.OpenFiles != 0 && len(invalidNames) > 0 {
 		r.errorAt(
 			path+".env",
 			"variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _",
-			dropped[0],
+			invalidNames[0],
 		)
 	}
 	if r.dir != "" && namesFileIn(r.dir, node.Cmd) {
@@ -468,8 +476,9 @@ func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 	}
 }
 
-// namesFileIn reports whether a word of cmd is the relative path of a file in dir. Only such a command starts in dir.
-// Any other starts in its node's directory, because it runs as root and might serve or modify its working directory.
+// namesFileIn reports whether a word of cmd is the relative path of a file in dir, the lab file's directory. Only such
+// a command starts in dir. Other commands start in their node's directory, because they run as root and might serve or
+// modify their working directory.
 func namesFileIn(dir string, cmd []string) bool {
 	words := strings.FieldsFunc(strings.Join(cmd, " "), func(r rune) bool {
 		return strings.ContainsRune(" \t\n\"'=;&|<()", r)
@@ -480,8 +489,8 @@ func namesFileIn(dir string, cmd []string) bool {
 	})
 }
 
-// refuseKeys reports keys that are set although this kind of node does not accept them. Each of sets maps a key to
-// whether it is set.
+// refuseKeys reports keys that are set although this kind of node does not accept them. Each map in sets holds such
+// keys, and whether the node has them.
 func (r *resolver) refuseKeys(path, kind string, sets ...map[string]bool) {
 	for _, set := range sets {
 		for _, key := range slices.Sorted(maps.Keys(set)) {
@@ -492,6 +501,8 @@ func (r *resolver) refuseKeys(path, kind string, sets ...map[string]bool) {
 	}
 }
 
+// resolveExposedPorts resolves a node's "expose" key, and adds the ports to node.Ports. A host port can be exposed by
+// only one node.
 func (r *resolver) resolveExposedPorts(path string, n FileNode, node *Node) {
 	for i, e := range n.Expose {
 		keyPath := fmt.Sprintf("%s.expose[%d]", path, i)

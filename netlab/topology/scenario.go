@@ -32,7 +32,7 @@ func (p Position) String() string { return fmt.Sprintf("%s:%d:%d", p.File, p.Lin
 // Action identifies what a step does. Its value is the action's key in the file.
 type Action string
 
-// The actions.
+// The actions that a step can have.
 const (
 	ActionNone       Action = ""
 	ActionConnect    Action = "connect"
@@ -67,28 +67,31 @@ type Step struct {
 	Action Action
 	// Names are the groups, nodes, subnets or users that the action applies to.
 	Names []string
-	// Programs are the named programs that stop or await applies to. The step then has no Names.
+	// Programs are the named programs that a "stop" or "await" action applies to. The step then has no Names.
 	Programs []string
-	// Exit describes how the step's programs or nodes must exit. It is nil if the step has no Programs and neither of
-	// the keys status and output.
+	// Exit describes how the step's programs or nodes must exit. It is nil if the step has no Programs, and neither a
+	// "status" nor an "output" key.
 	Exit *Exit
 
-	How                 string                // how disconnect closes connections: fin, rst or vanish
-	Links               map[string]LinkChange // by subnet
-	Configs             []ConfigChange        // dynamic configs for config; static configs for restart and start
-	Version             string                // the Kafka version that restart or start switches to; "" keeps it
-	Addresses           []netip.Addr          // the addresses that restart or start moves its node to; nil keeps them
+	How   string                // how a "disconnect" action closes connections: "fin", "rst" or "vanish"
+	Links map[string]LinkChange // by subnet
+	// dynamic configs for a "config" action; static configs for "restart" and "start"
+	Configs []ConfigChange
+	// the Kafka version that "restart" or "start" switches to; "" keeps the current one
+	Version string
+	// the addresses that "restart" or "start" moves the node to; nil keeps the current ones
+	Addresses           []netip.Addr
 	AddACLs, RemoveACLs []ACL
 	Quota               Quota
 	Program             Program
 	Certificate         Certificate
-	Trust               map[string][]string // the names of CAs, by node or group
-	Passwords           map[string]string   // by user, or by group for use-password
+	Trust               map[string][]string // the names of the CAs to accept, by broker or client group
+	Passwords           map[string]string   // by user for a "password" action, or by client group for "use-password"
 
 	Until        []Check
 	Timeout, For time.Duration
 	Assert       []Check
-	Warnings     []string // warnings about conditions that prove less than they seem to
+	Warnings     []string // warnings about conditions that could pass without testing anything
 }
 
 // ConfigChange sets a config of a broker, or deletes it if Value is "".
@@ -99,12 +102,12 @@ type ConfigChange struct {
 
 // Quota is a change to the quotas of one client quota entity.
 type Quota struct {
-	Entity map[string]string // maps user, client-id or ip to a name, which may be [DefaultEntity]
+	Entity map[string]string // maps "user", "client-id" or "ip" to a name, which may be [DefaultEntity]
 	Set    map[string]float64
 	Remove []string
 }
 
-// DefaultEntity is the name of the quota entity that applies where no other does.
+// DefaultEntity is the name of the default quota entity, whose quotas apply to clients that have no more specific one.
 const DefaultEntity = "<default>"
 
 // Program is the program that an exec step runs.
@@ -117,9 +120,11 @@ type Program struct {
 
 // Exit holds a step's expectations about how a program exits.
 type Exit struct {
-	Status             int
-	AnyStatus          bool           // Status is not checked
-	MustRun            bool           // fail if the program has already exited; set for stop without status
+	Status    int
+	AnyStatus bool // if true, any exit status is accepted
+	// MustRun fails the step if the program has already exited. It is set when a "stop" of programs has no "status"
+	// key.
+	MustRun            bool
 	Output             *regexp.Regexp // a line of output must match it; nil accepts any output
 	StatusAt, OutputAt Position
 }
@@ -131,27 +136,27 @@ type Check struct {
 	At Position
 	// Subnets are the subnets over which a subnet metric is summed. It is nil for other metrics.
 	Subnets []string
-	// Line is the pattern of a condition on a program's output. The condition then applies to the number of new lines
-	// that match.
+	// Line is the pattern of a condition on a program's output, and nil for other conditions. The condition applies to
+	// the number of new lines that match.
 	Line *regexp.Regexp
 }
 
-// resolveScenario resolves the keys clients and steps. It returns nil if the file has neither.
+// resolveScenario resolves the "clients" and "steps" keys. It returns nil if the file has neither.
 func (r *resolver) resolveScenario(clients map[string]FileClients, steps []FileStep, lab *Lab) *Scenario {
 	if len(clients)+len(steps) == 0 {
 		return nil
 	}
-	s := &Scenario{Dir: r.dir}
+	scenario := &Scenario{Dir: r.dir}
 	for _, name := range naturalKeys(clients) {
-		given := clients[name]
-		s.Clients = append(s.Clients, r.resolveClientGroup(name, &given, lab))
+		fileGroup := clients[name]
+		scenario.Clients = append(scenario.Clients, r.resolveClientGroup(name, &fileGroup, lab))
 	}
-	state := newStepResolver(r, lab, s.Clients)
+	stepState := newStepResolver(r, lab, scenario.Clients)
 	for i := range steps {
-		s.Steps = append(s.Steps, state.resolveStep(fmt.Sprintf("steps[%d]", i), &steps[i]))
+		scenario.Steps = append(scenario.Steps, stepState.resolveStep(fmt.Sprintf("steps[%d]", i), &steps[i]))
 	}
-	state.checkSubnetsAreUsed(s.Steps)
-	return s
+	stepState.checkSubnetsAreUsed(scenario.Steps)
+	return scenario
 }
 
 func (r *resolver) position(path string) Position {
@@ -164,29 +169,29 @@ func (r *resolver) isWritten(path string) bool {
 	return ok
 }
 
-// checkKnown returns whether name is in known. If it is not, it records a problem at path, in which kind describes the
-// name.
-func (r *resolver) checkKnown(path, kind, name string, known []string) bool {
+// checkKnown reports whether name is in validNames. If it is not, it records a problem at path. kind is the noun for
+// that message, such as "subnet".
+func (r *resolver) checkKnown(path, kind, name string, validNames []string) bool {
 	switch {
-	case slices.Contains(known, name):
+	case slices.Contains(validNames, name):
 		return true
-	case len(known) == 0:
+	case len(validNames) == 0:
 		r.errorAt(path, "unknown %s %.100q: the file has none", kind, name)
 	default:
-		r.errorAt(path, "unknown %s %.100q%s", kind, name, suggest(name, slices.Clone(known)))
+		r.errorAt(path, "unknown %s %.100q%s", kind, name, suggest(name, slices.Clone(validNames)))
 	}
 	return false
 }
 
 // parseDuration parses text, the value of path.key, as a duration from 1 ms to 24 h. It returns fallback if the file
-// does not have the key.
+// does not have the key. For an invalid value it reports a problem and returns one second.
 func (r *resolver) parseDuration(path, key string, text Text, fallback time.Duration) time.Duration {
-	const longest = 24 * time.Hour
+	const maxDuration = 24 * time.Hour
 	if text == "" && !r.isWritten(path+"."+key) {
 		return fallback
 	}
 	d, err := time.ParseDuration(strings.ReplaceAll(string(text), " ", ""))
-	if err != nil || d < time.Millisecond || d > longest {
+	if err != nil || d < time.Millisecond || d > maxDuration {
 		r.errorAt(path+"."+key,
 			"invalid %s %.100q: want a duration with a unit, from 1ms to 24h (examples: 500ms, 10s)", key, text)
 		return time.Second
@@ -200,7 +205,7 @@ func parseInRange(text string, low, high float64) (float64, bool) {
 	return n, err == nil && n >= low && n <= high
 }
 
-// nodeNames returns the names of the nodes that match.
+// nodeNames returns the names of the nodes for which match returns true.
 func (l *Lab) nodeNames(match func(*Node) bool) []string {
 	var names []string
 	for i := range l.Nodes {

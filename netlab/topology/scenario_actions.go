@@ -52,31 +52,34 @@ func (r *stepResolver) resolveAction(path string, f *FileStep, s *Step) {
 	}
 }
 
+// resolveGroupAction checks that each client group of a "connect" or "disconnect" action is in the opposite state, and
+// records the new state.
 func (r *stepResolver) resolveGroupAction(path string, s *Step) {
-	connect := s.Action == ActionConnect
+	isConnect := s.Action == ActionConnect
 	for _, name := range s.Names {
 		switch {
 		case !r.checkKnown(path, "client group", name, r.scope.Groups):
-		case connect && r.connected[name]:
+		case isConnect && r.connected[name]:
 			r.errorAt(path, "group %s is already started: disconnect it first", name)
-		case !connect && !r.connected[name]:
+		case !isConnect && !r.connected[name]:
 			r.errorAt(path, "group %s is not started: connect it first", name)
 		}
-		r.connected[name] = connect
+		r.connected[name] = isConnect
 	}
 }
 
-// resolveNodeAction checks that an action is possible in each node's current state, and records the new state.
+// resolveNodeAction checks that an action is possible in each node's current state (running, paused or stopped), and
+// records the new state.
 func (r *stepResolver) resolveNodeAction(path string, s *Step) {
-	kind, known := "node", r.lab.nodeNames(func(*Node) bool { return true })
+	kind, validNames := "node", r.lab.nodeNames(func(*Node) bool { return true })
 	if s.Action == ActionStop && len(r.programs) > 0 {
-		kind, known = "node or program", append(known, naturalKeys(r.programs)...)
+		kind, validNames = "node or program", append(validNames, naturalKeys(r.programs)...)
 	}
 	traits := s.Action.traits()
 	endsPause := traits.Resumes || traits.Signals()
 	for _, name := range s.Names {
 		switch {
-		case !r.checkKnown(path, kind, name, known):
+		case !r.checkKnown(path, kind, name, validNames):
 		case traits.Resumes && !r.paused[name]:
 			r.errorAt(path, "node %s is not paused", name)
 		case r.paused[name] && !endsPause:
@@ -95,6 +98,8 @@ func (r *stepResolver) memberNames() []string {
 	return append(r.lab.nodeNames(func(*Node) bool { return true }), r.lab.subnetNames()...)
 }
 
+// resolveCutAction checks that a "cut" or "heal" action names two different nodes or subnets, and that "heal" follows a
+// "cut" of the same pair. It records the pair's new state.
 func (r *stepResolver) resolveCutAction(path string, s *Step) {
 	if len(s.Names) != 2 || s.Names[0] == s.Names[1] {
 		r.errorAt(path, "%s needs two different nodes or subnets (example: [wan, broker1])", s.Action)
@@ -109,6 +114,8 @@ func (r *stepResolver) resolveCutAction(path string, s *Step) {
 	r.cut[[2]string{a, b}] = s.Action == ActionCut
 }
 
+// resolveLinkAction resolves a "link" action against the settings that earlier steps have left. It adds a link to each
+// named subnet of the lab that has none.
 func (r *stepResolver) resolveLinkAction(path string, links map[string]FileLink, s *Step) {
 	s.Names, s.Links = naturalKeys(links), map[string]LinkChange{}
 	for _, name := range s.Names {
@@ -119,11 +126,11 @@ func (r *stepResolver) resolveLinkAction(path string, links map[string]FileLink,
 		if links[name] == (FileLink{}) {
 			r.errorAt(keyPath, "the link change is empty: want rtt, jitter, loss, idle-timeout or on-idle")
 		}
-		from, changed := r.links[name]
+		current, changed := r.links[name]
 		if !changed {
-			from = *r.lab.EnableLink(name)
+			current = *r.lab.EnableLink(name)
 		}
-		s.Links[name], r.links[name] = r.resolveLinkChange(keyPath, links[name], from)
+		s.Links[name], r.links[name] = r.resolveLinkChange(keyPath, links[name], current)
 	}
 }
 
@@ -146,6 +153,7 @@ func (r *stepResolver) resolveConfigAction(path string, configs map[string]map[s
 	}
 }
 
+// resolveQuotaEntity returns the entity that a quota applies to: a user, a client ID, both of them, or an IP address.
 func (r *stepResolver) resolveQuotaEntity(path string, f *FileQuota) map[string]string {
 	entity, names := map[string]string{}, map[string]string{"user": f.User, "client-id": f.ClientID, "ip": f.IP}
 	for _, kind := range naturalKeys(names) {
@@ -173,49 +181,50 @@ func (r *stepResolver) resolveQuotaEntity(path string, f *FileQuota) map[string]
 	return entity
 }
 
+// resolveQuota resolves a "quota" action. Each value is a positive number to set, or "none" to remove that quota.
 func (r *stepResolver) resolveQuota(path string, f *FileQuota) Quota {
-	q := Quota{Entity: r.resolveQuotaEntity(path, f), Set: map[string]float64{}}
-	const perIP, maxValue = "connection_creation_rate", 1 << 53
+	quota := Quota{Entity: r.resolveQuotaEntity(path, f), Set: map[string]float64{}}
+	const ipQuotaKey, maxValue = "connection_creation_rate", 1 << 53
 	values := map[string]Text{
 		"producer_byte_rate": f.ProducerByteRate, "consumer_byte_rate": f.ConsumerByteRate,
 		"request_percentage": f.RequestPercentage, "controller_mutation_rate": f.ControllerMutationRate,
-		perIP: f.ConnectionCreationRate,
+		ipQuotaKey: f.ConnectionCreationRate,
 	}
-	given := slices.DeleteFunc(naturalKeys(values), func(key string) bool {
+	setKeys := slices.DeleteFunc(naturalKeys(values), func(key string) bool {
 		return values[key] == "" && !r.isWritten(path+"."+key)
 	})
-	if len(given) == 0 {
+	if len(setKeys) == 0 {
 		r.errorAt(path, "the quota has no value: want one of %s", strings.Join(naturalKeys(values), ", "))
 	}
-	for _, key := range given {
+	for _, key := range setKeys {
 		n, ok := parseInRange(string(values[key]), 0, maxValue)
 		switch {
-		case (key == perIP) != (f.IP != ""):
-			r.errorAt(path+"."+key, "%s is for an ip, and the other quotas are for a user or a client-id", perIP)
+		case (key == ipQuotaKey) != (f.IP != ""):
+			r.errorAt(path+"."+key, "%s is for an ip, and the other quotas are for a user or a client-id", ipQuotaKey)
 		case values[key] == "none":
-			q.Remove = append(q.Remove, key)
+			quota.Remove = append(quota.Remove, key)
 		case !ok || n == 0:
 			r.errorAt(path+"."+key, "invalid %s %.100q: want a number above 0, or none to remove the quota",
 				key, values[key])
 		case n != math.Trunc(n) && key != "request_percentage" && key != "controller_mutation_rate":
 			r.errorAt(path+"."+key, "invalid %s %.100q: want a whole number", key, values[key])
-		case key == perIP && n > math.MaxInt32:
+		case key == ipQuotaKey && n > math.MaxInt32:
 			r.errorAt(path+"."+key, "invalid %s %.100q: want at most %d", key, values[key], math.MaxInt32)
 		default:
-			q.Set[key] = n
+			quota.Set[key] = n
 		}
 	}
-	return q
+	return quota
 }
 
 // checkQuotaUser reports a name that looks like a misspelling of one of the lab's users. It accepts other unknown
 // names, because mapping rules can produce any principal.
 func (r *stepResolver) checkQuotaUser(path, name string) {
-	var known []string
+	var userNames []string
 	for _, u := range r.lab.Users {
-		known = append(known, u.Name, u.SASLName())
+		userNames = append(userNames, u.Name, u.SASLName())
 	}
-	if hint := suggest(name, slices.Clone(known)); !slices.Contains(known, name) &&
+	if hint := suggest(name, slices.Clone(userNames)); !slices.Contains(userNames, name) &&
 		strings.Contains(hint, "did you mean") {
 		r.errorAt(path, "unknown user %.100q%s", name, hint)
 	}

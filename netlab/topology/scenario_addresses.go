@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// resolveClientOrigin resolves the key from, or the key addresses.
+// resolveClientOrigin resolves a client group's source addresses, from either its "from" key or its "addresses" key.
 func (r *resolver) resolveClientOrigin(path string, f *FileClients, c *Clients, lab *Lab) {
 	switch {
 	case len(f.Addresses) == 0 && r.isWritten(path+".addresses"):
@@ -27,32 +27,33 @@ func (r *resolver) resolveClientOrigin(path string, f *FileClients, c *Clients, 
 	}
 }
 
-// addAddress parses one entry of the key addresses, ADDRESS or ADDRESS*N, and appends it to c.Addresses. It stores no
-// more addresses than the group has clients.
+// addAddress parses one entry of the "addresses" key, ADDRESS or ADDRESS*N, and appends the address to c.Addresses once
+// or N times. It stores no more addresses than the group has clients. The first entry sets c.Subnet and c.From, and
+// later ones must have the same subnet and address family.
 func (c *Clients) addAddress(text string, lab *Lab) error {
-	host, times, repeated := strings.Cut(text, "*")
-	a, err := netip.ParseAddr(strings.TrimSpace(host))
-	n := 1
+	host, countText, repeated := strings.Cut(text, "*")
+	address, err := netip.ParseAddr(strings.TrimSpace(host))
+	count := 1
 	if repeated && err == nil {
-		n, err = strconv.Atoi(strings.TrimSpace(times))
+		count, err = strconv.Atoi(strings.TrimSpace(countText))
 	}
-	if err != nil || n < 1 || n > maxClients {
+	if err != nil || count < 1 || count > maxClients {
 		return fmt.Errorf("invalid address %.100q: want ADDRESS, or ADDRESS*N with N from 1 to %d", text, maxClients)
 	}
 	i := slices.IndexFunc(lab.Subnets, func(s Subnet) bool {
-		return slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return p.Contains(a) })
+		return slices.ContainsFunc(s.Prefixes, func(p netip.Prefix) bool { return p.Contains(address) })
 	})
 	switch {
 	case i < 0:
-		return fmt.Errorf("%s is not inside a subnet of the lab", a)
+		return fmt.Errorf("%s is not inside a subnet of the lab", address)
 	case c.Subnet == "":
-		c.Subnet, c.From = lab.Subnets[i].Name, netip.PrefixFrom(a, a.BitLen())
-	case c.Subnet != lab.Subnets[i].Name || a.Is6() != c.From.Addr().Is6():
+		c.Subnet, c.From = lab.Subnets[i].Name, netip.PrefixFrom(address, address.BitLen())
+	case c.Subnet != lab.Subnets[i].Name || address.Is6() != c.From.Addr().Is6():
 		return fmt.Errorf("%s differs from %s in subnet or address family: give it a group of its own",
-			a, c.From.Addr())
+			address, c.From.Addr())
 	}
-	for range min(n, min(c.Count, maxClients)-len(c.Addresses)) {
-		c.Addresses = append(c.Addresses, a)
+	for range min(count, min(c.Count, maxClients)-len(c.Addresses)) {
+		c.Addresses = append(c.Addresses, address)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type App struct {
 	Version    string // the version of Kafka's Java client; "" for the default
 	GroupID    string // a consumer's group.id
 	Properties map[string]string
-	// Places holds the position of the key version, and of each property under the name properties.KEY.
+	// Places holds the position of the "version" key, and of each property under the name "properties.KEY".
 	Places map[string]Position
 }
 
@@ -26,12 +26,14 @@ func (a *App) Java() bool { return strings.HasPrefix(a.Name, "java-") }
 // Consumer reports whether the application consumes. The others produce.
 func (a *App) Consumer() bool { return strings.HasSuffix(a.Name, "-consumer") }
 
-// resolveClientApp resolves the key app and the keys that need it, and sets the behaviour that it implies.
+// resolveClientApp resolves a client group's "app" key and the keys that depend on it, and sets the group's behaviour
+// to "produce" or "consume". It reports keys that need "app" if that is missing, and keys that conflict with it if it
+// is set.
 func (r *resolver) resolveClientApp(path string, f *FileClients, c *Clients) {
-	forEachSetKey := func(keys map[string]bool, problem func(key string)) {
+	forEachSetKey := func(keys map[string]bool, report func(key string)) {
 		for _, key := range keysInFileOrder(r, path, keys) {
 			if keys[key] || r.isWritten(path+"."+key) {
-				problem(key)
+				report(key)
 			}
 		}
 	}
@@ -67,27 +69,27 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, c *Clients) {
 			r.errorAt(path+"."+key,
 				"%s is for groups without app: replace app by keys such as behaviour: produce and reconnect: java", key)
 		})
-	a := &App{
+	app := &App{
 		Name:       f.App,
 		Version:    f.Version,
 		Properties: toStringMap(f.Properties),
 		Places:     map[string]Position{"version": r.position(path + ".version")},
 	}
-	for key := range a.Properties {
-		a.Places["properties."+key] = r.position(path + ".properties." + key)
+	for key := range app.Properties {
+		app.Places["properties."+key] = r.position(path + ".properties." + key)
 	}
-	c.App, c.Behaviour = a, "produce"
-	if a.Consumer() {
-		c.Behaviour, a.GroupID = "consume", cmp.Or(f.Group, c.Name)
+	c.App, c.Behaviour = app, "produce"
+	if app.Consumer() {
+		c.Behaviour, app.GroupID = "consume", cmp.Or(f.Group, c.Name)
 		r.checkLength(path+".group", "group", f.Group)
 	} else if f.Group != "" {
-		r.errorAt(path+".group", "group is the group.id of a consumer, and has no effect with app %s", a.Name)
+		r.errorAt(path+".group", "group is the group.id of a consumer, and has no effect with app %s", app.Name)
 	}
-	r.resolveAppLibrary(path, f, a)
-	r.resolveAppSubscribe(path, f, a)
+	r.resolveAppLibrary(path, f, app)
+	r.resolveAppSubscribe(path, f, app)
 }
 
-// resolveAppSubscribe resolves the key subscribe.
+// resolveAppSubscribe resolves the "subscribe" key. Subscribing implies a real client, so it may also set a.Real.
 func (r *resolver) resolveAppSubscribe(path string, f *FileClients, a *App) {
 	keyPath := path + ".subscribe"
 	if f.Subscribe == "" && !r.isWritten(keyPath) {
@@ -106,7 +108,7 @@ func (r *resolver) resolveAppSubscribe(path string, f *FileClients, a *App) {
 	a.Real = a.Real || a.Subscribe
 }
 
-// resolveAppLibrary resolves the keys real and version.
+// resolveAppLibrary resolves the "real" and "version" keys, which select the client library that runs.
 func (r *resolver) resolveAppLibrary(path string, f *FileClients, a *App) {
 	var err error
 	if f.Real != "" || r.isWritten(path+".real") {

@@ -11,13 +11,13 @@ const FirstCA = "lab"
 
 // FileCertificate is a new certificate for a user or a broker, with the same subject and names as the original one.
 type FileCertificate struct {
-	// The user who gets it.
+	// The user who gets the certificate.
 	User string `json:"user,omitempty"`
-	// Instead of user: the broker that gets it for its client listeners.
+	// Instead of "user": the broker that gets the certificate for its client listeners.
 	Node string `json:"node,omitempty"`
-	// The name of the CA that issues it. A new name creates a CA. Default: lab, the first one.
+	// The name of the CA that issues the certificate. A new name creates a CA. Default: "lab", the lab's first CA.
 	CA string `json:"ca,omitempty"`
-	// The time after which it expires, such as 2s. Default: a year.
+	// The time after which the certificate expires, such as 2s. Default: a year.
 	ValidFor Text `json:"valid-for,omitempty"`
 }
 

@@ -15,16 +15,16 @@ import (
 // Limits of a client group.
 const (
 	maxClients     = 1_000_000
-	ephemeralPorts = 28_232 // the default range of a network namespace, 32768 to 60999
+	ephemeralPorts = 28_232 // the size of Linux's default ephemeral port range, 32768 to 60999
 	maxRecordSize  = 16 << 20
 )
 
-// ReconnectPresets returns the preset names that the key reconnect accepts.
+// ReconnectPresets returns the preset names that the "reconnect" key accepts.
 func ReconnectPresets() []string { return []string{"never", "java", "librdkafka", "franz-go"} }
 
 func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Clients {
 	path := "clients." + name
-	c := Clients{
+	group := Clients{
 		At: r.position(path), Name: name, Count: f.Count, ClientID: cmp.Or(f.ClientID, name), Push: toStringMap(f.Push),
 	}
 	if !regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_-]{0,39}$`).MatchString(name) {
@@ -36,35 +36,37 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 	r.checkLength(path+".client-id", "client-id", f.ClientID)
 	if f.Rate != "" || r.isWritten(path+".rate") {
 		var ok bool
-		if c.Rate, ok = parseInRange(strings.TrimSuffix(string(f.Rate), "/s"), 0.001, maxClients); !ok {
+		if group.Rate, ok = parseInRange(strings.TrimSuffix(string(f.Rate), "/s"), 0.001, maxClients); !ok {
 			r.errorAt(path+".rate", "invalid rate %.100q: want connections per second, from 0.001 to %d (example: 200)",
 				f.Rate, maxClients)
 		}
 	}
-	if c.Parallel = f.Parallel; (f.Parallel != 0 || r.isWritten(path+".parallel")) &&
+	if group.Parallel = f.Parallel; (f.Parallel != 0 || r.isWritten(path+".parallel")) &&
 		(f.Parallel < 1 || f.Parallel > maxClients) {
 		r.errorAt(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
 	}
-	r.resolveClientOrigin(path, f, &c, lab)
-	r.resolveClientTargets(path, f, &c, lab)
-	r.resolveExtraOriginTargets(path, &c, lab)
-	c.Protocol = cmp.Or(r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
-		c.Listener.Protocol)
-	r.resolveClientUser(path, f, &c, lab)
-	r.resolveClientApp(path, f, &c)
-	r.resolveClientBehaviour(path, f, &c, lab)
-	r.resolveClientSASL(path, f, &c)
-	c.Acks = r.optionalEnum(path, "acks", strings.Replace(string(f.Acks), "-1", "all", 1), "0", "1", "all")
-	r.resolveClientSoftware(path, f.Software, &c)
-	c.Lifetime = r.parseDuration(path, "lifetime", f.Lifetime, 0)
-	c.Reconnect = r.resolveReconnect(path+".reconnect", f.Reconnect)
-	c.SetupTimeout = r.parseDuration(path, "setup-timeout", f.SetupTimeout, 0)
-	c.RequestTimeout = r.parseDuration(path, "request-timeout", f.RequestTimeout, 0)
-	r.checkEphemeralPorts(path, &c)
-	return c
+	r.resolveClientOrigin(path, f, &group, lab)
+	r.resolveClientTargets(path, f, &group, lab)
+	r.resolveExtraOriginTargets(path, &group, lab)
+	group.Protocol = cmp.Or(r.optionalEnum(path, "protocol", f.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
+		group.Listener.Protocol)
+	r.resolveClientUser(path, f, &group, lab)
+	r.resolveClientApp(path, f, &group)
+	r.resolveClientBehaviour(path, f, &group, lab)
+	r.resolveClientSASL(path, f, &group)
+	group.Acks = r.optionalEnum(path, "acks", strings.Replace(string(f.Acks), "-1", "all", 1), "0", "1", "all")
+	r.resolveClientSoftware(path, f.Software, &group)
+	group.Lifetime = r.parseDuration(path, "lifetime", f.Lifetime, 0)
+	group.Reconnect = r.resolveReconnect(path+".reconnect", f.Reconnect)
+	group.SetupTimeout = r.parseDuration(path, "setup-timeout", f.SetupTimeout, 0)
+	group.RequestTimeout = r.parseDuration(path, "request-timeout", f.RequestTimeout, 0)
+	r.checkEphemeralPorts(path, &group)
+	return group
 }
 
-// resolveClientSource resolves the key from.
+// resolveClientSource resolves a client group's "from" key: a CIDR range or address inside a subnet, the name of a
+// subnet (which selects its first prefix), or the name of an entry that generates several subnets. It defaults to the
+// lab's only subnet.
 func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) {
 	if from == "" {
 		if len(lab.Subnets) != 1 {
@@ -73,12 +75,12 @@ func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) 
 		}
 		from = lab.Subnets[0].Name
 	}
-	p, err := netip.ParsePrefix(from)
+	sourceRange, err := netip.ParsePrefix(from)
 	if a, addrErr := netip.ParseAddr(from); addrErr == nil {
-		p, err = netip.PrefixFrom(a, a.BitLen()), nil
+		sourceRange, err = netip.PrefixFrom(a, a.BitLen()), nil
 	}
-	if err == nil && p != p.Masked() {
-		r.errorAt(path+".from", "%s has host bits set: did you mean %s?", from, p.Masked())
+	if err == nil && sourceRange != sourceRange.Masked() {
+		r.errorAt(path+".from", "%s has host bits set: did you mean %s?", from, sourceRange.Masked())
 		return
 	}
 	for i := range lab.Subnets {
@@ -88,8 +90,8 @@ func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) 
 			case s.Name == from:
 				c.Subnet, c.From = s.Name, subnetPrefix
 				return
-			case err == nil && subnetPrefix.Bits() <= p.Bits() && subnetPrefix.Contains(p.Addr()):
-				c.Subnet, c.From = s.Name, p
+			case err == nil && subnetPrefix.Bits() <= sourceRange.Bits() && subnetPrefix.Contains(sourceRange.Addr()):
+				c.Subnet, c.From = s.Name, sourceRange
 				return
 			}
 		}
@@ -103,7 +105,9 @@ func (r *resolver) resolveClientSource(path, from string, c *Clients, lab *Lab) 
 	}
 }
 
-// resolveClientTargets resolves the keys to, listener and port.
+// resolveClientTargets resolves a client group's "to", "listener" and "port" keys into endpoints. By default the group
+// connects to all brokers. An exec node, such as a load balancer, is assumed to forward to the listener of the first
+// broker.
 func (r *resolver) resolveClientTargets(path string, f *FileClients, c *Clients, lab *Lab) {
 	brokers := lab.ClientBrokers()
 	if len(brokers) == 0 {
@@ -112,13 +116,13 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, c *Clients,
 		}
 		return
 	}
-	to := []string(f.To)
-	if len(to) == 0 {
-		to = brokers
+	targets := []string(f.To)
+	if len(targets) == 0 {
+		targets = brokers
 	}
-	known := append(lab.nodeNames(func(n *Node) bool { return n.Kind == Exec }), brokers...)
-	for _, name := range to {
-		if !r.checkKnown(path+".to", "broker or exec node", name, known) {
+	validTargets := append(lab.nodeNames(func(n *Node) bool { return n.Kind == Exec }), brokers...)
+	for _, name := range targets {
+		if !r.checkKnown(path+".to", "broker or exec node", name, validTargets) {
 			continue
 		}
 		node := lab.NodeNamed(name)
@@ -142,27 +146,30 @@ func (r *resolver) resolveClientTargets(path string, f *FileClients, c *Clients,
 	}
 }
 
+// findClientListener returns the broker's listener with this name, ignoring case, or its first listener if name is
+// empty. If there is none, it reports a problem and returns false.
 func (r *resolver) findClientListener(path, name string, broker *Node) (Listener, bool) {
-	var known []string
+	var listenerNames []string
 	for _, l := range broker.Listeners {
 		if name == "" || strings.EqualFold(l.Name, name) {
 			return l, true
 		}
-		known = append(known, l.Name)
+		listenerNames = append(listenerNames, l.Name)
 	}
 	r.errorAt(path+".listener", "node %s has no listener %.100q%s",
-		broker.Name, name, suggest(strings.ToUpper(name), known))
+		broker.Name, name, suggest(strings.ToUpper(name), listenerNames))
 	return Listener{}, false
 }
 
-// resolveClientPort returns the port that clients connect to at node. For a broker it is the listener's port. For an
-// exec node it is the given port if there is one, and otherwise the node's only port or the listener's.
-func (r *resolver) resolveClientPort(path string, given, listenerPort uint16, node *Node) uint16 {
+// resolveClientPort returns the port that clients connect to at node. For a broker it is listenerPort. For an exec node
+// it is explicitPort if that is set, else the node's only port if it has just one, and else listenerPort. It reports an
+// explicit port for a broker, and an exec node with several ports of which none is listenerPort.
+func (r *resolver) resolveClientPort(path string, explicitPort, listenerPort uint16, node *Node) uint16 {
 	switch {
-	case node.Kind != Exec && given != 0:
+	case node.Kind != Exec && explicitPort != 0:
 		r.errorAt(path+".port", "port is for exec nodes: at %s the listener decides the port", node.Name)
-	case given != 0:
-		return given
+	case explicitPort != 0:
+		return explicitPort
 	case node.Kind != Exec || len(node.Ports) == 0 || slices.Contains(node.Ports, listenerPort):
 	case len(node.Ports) == 1:
 		return node.Ports[0]
@@ -173,18 +180,20 @@ func (r *resolver) resolveClientPort(path string, given, listenerPort uint16, no
 	return listenerPort
 }
 
+// resolveClientUser resolves a client group's "user" and "password" keys, and checks that they suit the listener's
+// security protocol.
 func (r *resolver) resolveClientUser(path string, f *FileClients, c *Clients, lab *Lab) {
-	sasl := strings.HasPrefix(c.Protocol, "SASL")
-	var known []string
+	usesSASL := strings.HasPrefix(c.Protocol, "SASL")
+	var userNames []string
 	for _, u := range lab.Users {
-		if known = append(known, u.Name); u.Name == f.User {
+		if userNames = append(userNames, u.Name); u.Name == f.User {
 			c.User = u
 		}
 	}
 	c.User.Password = cmp.Or(f.Password, c.User.Password)
 	switch {
-	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, known), c.Broker == "":
-	case f.User == "" && sasl && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
+	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, userNames), c.Broker == "":
+	case f.User == "" && usesSASL && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
 		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", c.Protocol, c.Listener.Name)
 	case f.User != "" && c.Listener.Protocol == "PLAINTEXT" && c.Protocol == "PLAINTEXT":
 		r.errorAt(
@@ -192,7 +201,7 @@ func (r *resolver) resolveClientUser(path string, f *FileClients, c *Clients, la
 			"listener %s does not authenticate, so the clients would be anonymous: remove user, or set listener",
 			c.Listener.Name,
 		)
-	case f.Password != "" && !sasl && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
+	case f.Password != "" && !usesSASL && !strings.HasPrefix(c.Listener.Protocol, "SASL"):
 		r.errorAt(path+".password", "listener %s does not use SASL: remove password, or set listener", c.Listener.Name)
 	}
 }
@@ -202,25 +211,27 @@ func (c *Clients) sendsRequests() bool {
 	return slices.Contains([]string{"metadata", "produce", "consume"}, c.Behaviour)
 }
 
+// resolveClientBehaviour resolves a client group's "behaviour", "topic", "every" and "record-size" keys. It reports
+// keys that have no effect with that behaviour.
 func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
 	c.Behaviour, c.Topic = cmp.Or(c.Behaviour, f.Behaviour, "idle"), f.Topic
-	kind, key := "behaviour "+c.Behaviour, ".behaviour"
+	description, key := "behaviour "+c.Behaviour, ".behaviour"
 	if c.App != nil {
-		kind, key = "app "+c.App.Name, ".app"
+		description, key = "app "+c.App.Name, ".app"
 	}
 	if !r.checkKnown(path+".behaviour", "behaviour", c.Behaviour, []string{"idle", "metadata", "produce", "consume", "silent", "half-hello", "half-sasl"}) {
 		return
 	}
-	records := c.Behaviour == "produce" || c.Behaviour == "consume"
-	requests := c.sendsRequests()
+	needsTopic := c.Behaviour == "produce" || c.Behaviour == "consume"
+	sendsRequests := c.sendsRequests()
 	for key, unused := range map[string]bool{
-		"every": f.Every != "" && !requests, "topic": f.Topic != "" && !requests,
+		"every": f.Every != "" && !sendsRequests, "topic": f.Topic != "" && !sendsRequests,
 		"acks":        f.Acks != "" && c.Behaviour != "produce",
 		"record-size": f.RecordSize != "" && c.Behaviour != "produce",
-		"push":        len(f.Push) > 0 && !requests && c.Behaviour != "idle",
+		"push":        len(f.Push) > 0 && !sendsRequests && c.Behaviour != "idle",
 	} {
 		if unused {
-			r.errorAt(path+"."+key, "%s has no effect with %s", key, kind)
+			r.errorAt(path+"."+key, "%s has no effect with %s", key, description)
 		}
 	}
 	var topics []string
@@ -231,9 +242,9 @@ func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Client
 	case c.Behaviour == "half-sasl" && c.Broker != "" && !c.UsesSASL():
 		r.errorAt(path+".behaviour", "behaviour half-sasl needs a SASL listener, and %s is %s",
 			c.Listener.Name, c.Protocol)
-	case records && f.Topic == "":
-		r.errorAt(path+key, "%s needs a topic", kind)
-	case requests && f.Topic != "" && !slices.Contains(topics, f.Topic):
+	case needsTopic && f.Topic == "":
+		r.errorAt(path+key, "%s needs a topic", description)
+	case sendsRequests && f.Topic != "" && !slices.Contains(topics, f.Topic):
 		r.errorAt(path+".topic", "topic %.300q is not created: add it to the key topics", f.Topic)
 	}
 	c.Every = r.parseDuration(path, "every", f.Every, time.Second)
@@ -267,6 +278,8 @@ func (r *resolver) resolveClientSoftware(path, text string, c *Clients) {
 	c.Software, c.SoftwareVersion = m[1], cmp.Or(m[2], "unknown")
 }
 
+// resolveReconnect resolves the "reconnect" key, which is the name of a preset or a mapping with a custom backoff. The
+// default is the preset "never".
 func (r *resolver) resolveReconnect(path string, f FileReconnect) Reconnect {
 	if f == (FileReconnect{}) && !r.isWritten(path) {
 		return Reconnect{Preset: "never"}
@@ -275,17 +288,17 @@ func (r *resolver) resolveReconnect(path string, f FileReconnect) Reconnect {
 		r.checkKnown(path, "reconnect preset", f.Preset, ReconnectPresets())
 		return Reconnect{Preset: f.Preset}
 	}
-	c := Reconnect{Backoff: r.parseDuration(path, "backoff", f.Backoff, 0)}
-	c.Max = r.parseDuration(path, "max", f.Max, c.Backoff)
+	policy := Reconnect{Backoff: r.parseDuration(path, "backoff", f.Backoff, 0)}
+	policy.Max = r.parseDuration(path, "max", f.Max, policy.Backoff)
 	switch {
-	case c.Backoff == 0:
+	case policy.Backoff == 0:
 		r.errorAt(path, "reconnect needs one of %s, or a mapping with backoff", strings.Join(ReconnectPresets(), ", "))
-	case c.Max < c.Backoff:
-		r.errorAt(path+".max", "max %s is less than backoff %s", c.Max, c.Backoff)
+	case policy.Max < policy.Backoff:
+		r.errorAt(path+".max", "max %s is less than backoff %s", policy.Max, policy.Backoff)
 	}
-	number, percent := strings.CutSuffix(cmp.Or(string(f.Jitter), "0"), "%")
+	number, isPercentage := strings.CutSuffix(cmp.Or(string(f.Jitter), "0"), "%")
 	scale := 1.0
-	if percent {
+	if isPercentage {
 		scale = 100
 	}
 	jitter, ok := parseInRange(number, 0, scale)
@@ -293,8 +306,8 @@ func (r *resolver) resolveReconnect(path string, f FileReconnect) Reconnect {
 		r.errorAt(path+".jitter", "invalid jitter %.100q: want 0%% to 100%%, or a fraction (examples: 20%%, 0.2)",
 			f.Jitter)
 	}
-	c.Jitter = jitter / scale
-	return c
+	policy.Jitter = jitter / scale
+	return policy
 }
 
 // UsesSASL reports whether the clients get as far as sending a SASL handshake.
@@ -302,7 +315,7 @@ func (c *Clients) UsesSASL() bool {
 	return strings.HasPrefix(c.Protocol, "SASL") && c.Behaviour != "silent" && c.Behaviour != "half-hello"
 }
 
-// resolveClientSASL resolves the keys mechanism, token-lifetime and reauthenticate.
+// resolveClientSASL resolves a client group's "mechanism", "token-lifetime" and "reauthenticate" keys.
 func (r *resolver) resolveClientSASL(path string, f *FileClients, c *Clients) {
 	c.Mechanism = r.optionalEnum(path, "mechanism",
 		f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
@@ -320,14 +333,14 @@ func (r *resolver) resolveClientSASL(path string, f *FileClients, c *Clients) {
 	}
 }
 
-// optionalEnum returns the value in known that an optional key's text equals, ignoring case. It returns "" if the key
-// is absent, and also reports a problem if the value is unknown.
-func (r *resolver) optionalEnum(path, key, text string, known ...string) string {
-	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, text) }); i >= 0 {
-		return known[i]
+// optionalEnum returns the one of validValues that text, the value of an optional key, equals, ignoring case. It
+// returns "" if the key is absent. For an unknown value it reports a problem and returns "".
+func (r *resolver) optionalEnum(path, key, text string, validValues ...string) string {
+	if i := slices.IndexFunc(validValues, func(k string) bool { return strings.EqualFold(k, text) }); i >= 0 {
+		return validValues[i]
 	}
 	if text != "" || r.isWritten(path+"."+key) {
-		r.errorAt(path+"."+key, "%s is %.100q, and client groups have only %s", key, text, strings.Join(known, ", "))
+		r.errorAt(path+"."+key, "%s is %.100q, and client groups have only %s", key, text, strings.Join(validValues, ", "))
 	}
 	return ""
 }

@@ -10,19 +10,19 @@ import (
 
 const rangeExample = `[">= 3", "<= 6"]`
 
-// resolveChecks resolves the conditions of the key until if isUntil is true, and of the key assert otherwise.
-func (r *stepResolver) resolveChecks(path string, given map[string]Text, s *Step, isUntil bool) []Check {
-	if len(given) == 0 && r.isWritten(path) {
+// resolveChecks resolves a step's "assert" conditions, or its "until" conditions if isUntil is set.
+func (r *stepResolver) resolveChecks(path string, valuesByMetric map[string]Text, s *Step, isUntil bool) []Check {
+	if len(valuesByMetric) == 0 && r.isWritten(path) {
 		r.errorAt(path, "has no conditions: want METRIC: VALUE, such as connected: 100")
 	}
-	var all []Check
-	for _, metric := range keysInFileOrder(r.resolver, path, given) {
+	var resolved []Check
+	for _, metric := range keysInFileOrder(r.resolver, path, valuesByMetric) {
 		keyPath := path + "." + metric
-		if checks, isOutputCheck := r.resolveOutputCheck(keyPath, metric, string(given[metric]), s, isUntil); isOutputCheck {
-			all = append(all, checks...)
+		if checks, isOutputCheck := r.resolveOutputCheck(keyPath, metric, string(valuesByMetric[metric]), s, isUntil); isOutputCheck {
+			resolved = append(resolved, checks...)
 			continue
 		}
-		conditions := r.parseConditions(keyPath, metric, string(given[metric]))
+		conditions := r.parseConditions(keyPath, metric, string(valuesByMetric[metric]))
 		for i := range conditions {
 			switch c := &conditions[i]; {
 			case c.Metric.Prefix == condition.GroupPrefix && len(r.scope.Groups) == 0:
@@ -31,15 +31,16 @@ func (r *stepResolver) resolveChecks(path string, given map[string]Text, s *Step
 			case c.Metric.Prefix == condition.NodePrefix && len(r.scope.Nodes) == 0 && len(r.problems) == 0:
 				r.errorAt(keyPath, "%s needs a node of kind broker or kafka", metric)
 			default:
-				all = append(all, Check{Condition: *c, At: r.position(keyPath), Subnets: r.conditionSubnets(c)})
+				resolved = append(resolved, Check{Condition: *c, At: r.position(keyPath), Subnets: r.conditionSubnets(c)})
 			}
 		}
 	}
-	return all
+	return resolved
 }
 
 // parseConditions parses the value of one metric, which is a condition or a list of them. The decoder has joined the
-// items of a list with commas.
+// items of a list with commas, so the value is split only if every part begins with an operator. Conditions that are
+// always true are dropped. It reports a problem if none is left, or if they contradict each other.
 func (r *stepResolver) parseConditions(path, metric, value string) []condition.Condition {
 	items := strings.Split(value, ",")
 	if slices.ContainsFunc(items, func(item string) bool { return strings.IndexAny(strings.TrimSpace(item), "<>=!") != 0 }) {
@@ -50,7 +51,7 @@ func (r *stepResolver) parseConditions(path, metric, value string) []condition.C
 		}
 		items = []string{value}
 	}
-	var all []condition.Condition
+	var conditions []condition.Condition
 	for _, item := range items {
 		c, err := r.scope.ParsePair(metric, item)
 		switch {
@@ -62,26 +63,26 @@ func (r *stepResolver) parseConditions(path, metric, value string) []condition.C
 			r.errorAt(path, "%v", err)
 			return nil
 		}
-		all = append(all, c)
+		conditions = append(conditions, c)
 	}
-	first := all[0].String()
-	switch all = slices.DeleteFunc(all, func(c condition.Condition) bool { return c.HoldsAlways() }); {
-	case len(all) == 0:
-		r.errorAt(path, "%s is always true", first)
-	case !satisfiableByUnit(all):
+	firstText := conditions[0].String()
+	switch conditions = slices.DeleteFunc(conditions, func(c condition.Condition) bool { return c.HoldsAlways() }); {
+	case len(conditions) == 0:
+		r.errorAt(path, "%s is always true", firstText)
+	case !satisfiableByUnit(conditions):
 		r.errorAt(path, "no value of %s is %.100s: all conditions of a list must hold, as in %s",
 			metric, strings.Join(items, " and "), rangeExample)
 	}
-	return all
+	return conditions
 }
 
 // satisfiableByUnit reports whether the conditions on one metric can all hold. It checks percentages and absolute
 // values separately, because the total is not known yet.
-func satisfiableByUnit(all []condition.Condition) bool {
+func satisfiableByUnit(conditions []condition.Condition) bool {
 	byUnit := map[condition.Unit][]condition.Condition{}
-	for i := range all {
-		unit := all[i].Metric.Unit
-		byUnit[unit] = append(byUnit[unit], all[i])
+	for i := range conditions {
+		unit := conditions[i].Metric.Unit
+		byUnit[unit] = append(byUnit[unit], conditions[i])
 	}
 	for _, sameUnit := range byUnit {
 		if len(sameUnit) > 1 && !satisfiable(sameUnit) {
@@ -93,18 +94,18 @@ func satisfiableByUnit(all []condition.Condition) bool {
 
 // satisfiable reports whether some value meets all conditions on one metric. It is enough to try the values at and next
 // to each bound.
-func satisfiable(all []condition.Condition) bool {
-	for i := range all {
-		v := all[i].Value
-		candidates := []float64{math.Nextafter(v, -1), v, math.Nextafter(v, math.Inf(1))}
-		if all[i].Metric.Unit == condition.Count {
-			candidates = []float64{v - 1, v, v + 1}
+func satisfiable(conditions []condition.Condition) bool {
+	for i := range conditions {
+		bound := conditions[i].Value
+		candidates := []float64{math.Nextafter(bound, -1), bound, math.Nextafter(bound, math.Inf(1))}
+		if conditions[i].Metric.Unit == condition.Count {
+			candidates = []float64{bound - 1, bound, bound + 1}
 		}
 		for _, n := range candidates {
 			fails := func(c condition.Condition) bool {
 				return c.Check(condition.Exactly(n, "")).Outcome != condition.Passed
 			}
-			if n >= 0 && !slices.ContainsFunc(all, fails) {
+			if n >= 0 && !slices.ContainsFunc(conditions, fails) {
 				return true
 			}
 		}
@@ -123,21 +124,22 @@ func (r *stepResolver) conditionSubnets(c *condition.Condition) []string {
 	return (&Lab{Subnets: r.generatedSubnets[c.Prefix]}).subnetNames()
 }
 
-// checkSubnetsAreUsed reports conditions on subnets that have no client group and no program, whose metrics would
-// always be 0.
+// checkSubnetsAreUsed reports conditions on a subnet in which no client group or program runs, because that subnet's
+// metrics would always be 0.
 func (r *stepResolver) checkSubnetsAreUsed(steps []Step) {
-	if len(r.problems) > 0 { // After another problem, a group or a program may be left without its subnet.
+	// If there is another problem, the subnet of a group or program may be unresolved, and this check would be wrong.
+	if len(r.problems) > 0 {
 		return
 	}
 	for i := range steps {
 		checks := slices.Concat(steps[i].Until, steps[i].Assert)
 		for k := range checks {
 			c := &checks[k]
-			clients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
-			programs := slices.ContainsFunc(steps, func(s Step) bool {
+			hasClients := slices.ContainsFunc(r.groups, func(g Clients) bool { return g.comesFrom(c.Subnets) })
+			hasPrograms := slices.ContainsFunc(steps, func(s Step) bool {
 				return s.Action.traits().Runs && slices.Contains(c.Subnets, s.Names[0])
 			})
-			if len(c.Subnets) > 0 && !clients && !programs {
+			if len(c.Subnets) > 0 && !hasClients && !hasPrograms {
 				text := c.Prefix + "." + c.Metric.Name +
 					" is always 0: no client group or program is in subnet " + c.Prefix
 				r.problems = append(r.problems, Problem{r.file, c.At.Line, c.At.Column, text})

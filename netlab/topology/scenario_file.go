@@ -8,13 +8,13 @@ type FileStep struct {
 	Connect Strings `json:"connect,omitempty"`
 	// Action: end these client groups.
 	Disconnect Strings `json:"disconnect,omitempty"`
-	// How disconnect closes connections. vanish sends no packet. Default: fin.
+	// How "disconnect" closes connections. "vanish" sends no packet. Default: fin.
 	How string `json:"how,omitempty" jsonschema:"enum=fin,enum=rst,enum=vanish"`
-	// Action: stop these nodes gracefully. Or send SIGTERM to these named programs, which must still run unless the
-	// step has status, wait for them, and check status and output.
+	// Action: stop these nodes gracefully. For named programs: send SIGTERM, wait for them to end, and check the step's
+	// "status" and "output". A program must still be running, unless the step has "status".
 	Stop Strings `json:"stop,omitempty"`
-	// Action: wait until these named programs or nodes have ended by themselves. A node needs status or output, and may
-	// already end in the step before.
+	// Action: wait until these named programs or nodes have ended by themselves. For a node, the step needs "status" or
+	// "output", and the node may already have ended in the step before.
 	Await Strings `json:"await,omitempty"`
 	// Action: start these nodes, and wait until they listen.
 	Start Strings `json:"start,omitempty"`
@@ -22,7 +22,7 @@ type FileStep struct {
 	Kill Strings `json:"kill,omitempty"`
 	// Action: stop and start these nodes, one after another.
 	Restart Strings `json:"restart,omitempty"`
-	// What restart or start changes: the Kafka version, static configs, or the addresses.
+	// The changes that "restart" or "start" makes: the Kafka version, static configs, or the addresses.
 	With *FileNodeChange `json:"with,omitempty"`
 	// Action: freeze these nodes, as a long garbage collection does. The kernel still completes connections into their
 	// accept queues.
@@ -31,7 +31,7 @@ type FileStep struct {
 	Resume Strings `json:"resume,omitempty"`
 	// Action: drop all packets between two nodes or subnets.
 	Cut Strings `json:"cut,omitempty"`
-	// Action: undo a cut.
+	// Action: undo a "cut" between two nodes or subnets.
 	Heal Strings `json:"heal,omitempty"`
 	// Action: change the links of subnets. Settings that are not given stay.
 	Link map[string]FileLink `json:"link,omitempty"`
@@ -43,7 +43,7 @@ type FileStep struct {
 	Quota FileQuota `json:"quota,omitzero"`
 	// Action: issue a new certificate for a user or a broker.
 	Certificate FileCertificate `json:"certificate,omitzero"`
-	// Action: set the CAs that brokers or client groups accept. The lab's first CA is named lab.
+	// Action: set the CAs that brokers or client groups accept. The lab's first CA is named "lab".
 	Trust map[string]Strings `json:"trust,omitempty"`
 	// Action: change the SCRAM passwords of users on the brokers. Client groups keep the old ones.
 	Password map[string]Text `json:"password,omitempty"`
@@ -51,25 +51,26 @@ type FileStep struct {
 	UsePassword map[string]Text `json:"use-password,omitempty"`
 	// Action: run a program.
 	Exec FileExec `json:"exec,omitzero"`
-	// The exit status that stop, await or a foreground exec expects, from 0 to 255. Default: 0.
-	// That of a stopped exec node is checked only if the step has status or output, and that of an awaited node only
-	// with status.
+	// The exit status that "stop", "await" or a foreground "exec" expects, from 0 to 255. Default: 0. The status of a
+	// stopped exec node is checked only if the step has "status" or "output", and that of an awaited node only if it
+	// has "status".
 	Status Text `json:"status,omitempty"`
 	// A regular expression that a line of the program's standard output or standard error must match.
 	Output string `json:"output,omitempty"`
 	// Wait until all of these conditions hold: METRIC: VALUE, METRIC: "OP VALUE", or a list such as METRIC: [">= 3",
 	// "<= 6"]. PROGRAM.prints: PATTERN waits for a new line of a named program.
 	Until map[string]Text `json:"until,omitempty"`
-	// How long until may wait, and how long exec, stop and await wait for a program or a node to end. Default: 30s.
+	// How long "until" may wait, and how long "exec", "stop" and "await" wait for a program or a node to end. Default:
+	// 30s.
 	Timeout Text `json:"timeout,omitempty"`
 	// Wait for this long, such as 10s.
 	For Text `json:"for,omitempty"`
-	// Conditions that must hold after the wait, written like those of until. PROGRAM.never-prints: PATTERN fails on a
-	// new line that matches.
+	// Conditions that must hold after the wait, written like those under "until". PROGRAM.never-prints: PATTERN fails
+	// on a new line that matches.
 	Assert map[string]Text `json:"assert,omitempty"`
 }
 
-// FileACLChange is the ACLs that a step creates and deletes.
+// FileACLChange holds the ACLs that a step creates and deletes.
 type FileACLChange struct {
 	// ACLs to create. They are created before any is deleted.
 	Add []FileACL `json:"add,omitempty"`
@@ -77,7 +78,7 @@ type FileACLChange struct {
 	Remove []FileACL `json:"remove,omitempty"`
 }
 
-// FileQuota is a client quota. The name <default> is the default entity, and the value none removes a quota.
+// FileQuota is a client quota. The name <default> is the default entity, and the value "none" removes a quota.
 type FileQuota struct {
 	// The user's principal name, without User:.
 	User string `json:"user,omitempty"`
@@ -85,21 +86,21 @@ type FileQuota struct {
 	ClientID string `json:"client-id,omitempty"`
 	// The client's address, for connection_creation_rate.
 	IP string `json:"ip,omitempty"`
-	// Bytes per second, on each broker.
+	// The limit on produced bytes per second, on each broker.
 	ProducerByteRate Text `json:"producer_byte_rate,omitempty"`
-	// Bytes per second, on each broker.
+	// The limit on fetched bytes per second, on each broker.
 	ConsumerByteRate Text `json:"consumer_byte_rate,omitempty"`
 	// The percentage of one thread's time. Only Apache Kafka enforces it.
 	RequestPercentage Text `json:"request_percentage,omitempty"`
 	// Partitions created or deleted per second. Only Apache Kafka enforces it.
 	ControllerMutationRate Text `json:"controller_mutation_rate,omitempty"`
-	// Connections per second from the ip.
+	// The limit on new connections per second from the address in "ip".
 	ConnectionCreationRate Text `json:"connection_creation_rate,omitempty"`
 }
 
 // FileExec is a program that a step runs, in the directory of the scenario file.
 type FileExec struct {
-	// The name by which stop and await refer to the program. It may not be a node's.
+	// The name by which "stop" and "await" refer to the program. It must differ from the names of nodes.
 	Name string `json:"name,omitempty"`
 	// The subnet or node to run it in.
 	In string `json:"in"`

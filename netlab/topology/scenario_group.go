@@ -7,28 +7,29 @@ import (
 
 // FileClients is a group of clients in a scenario.
 type FileClients struct {
-	// The number of clients. Each has one connection, unless the group has the key app.
+	// The number of clients. Each has one connection, unless the group has the "app" key.
 	Count int `json:"count" jsonschema:"minimum=1,maximum=1000000"`
-	// Each client is an application with the connections, routing and backoff of this library. It replaces behaviour
-	// and reconnect.
+	// Makes each client an application with the connections, routing and backoff of this library. It replaces the
+	// "behaviour" and "reconnect" keys.
 	App string `json:"app,omitempty" jsonschema:"enum=java-producer,enum=java-consumer,enum=librdkafka-producer,enum=librdkafka-consumer"`
-	// true: run the library of app itself, instead of a model of it. Default: false.
+	// true: run the library that "app" names, instead of a model of it. Default: false.
 	Real Text `json:"real,omitempty"`
 	// The release of Apache Kafka whose client a real Java application uses, such as 3.9 or 3.9.1. Default: 4.4.0.
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
-	// true: the consumers subscribe to the topic and share its partitions, instead of each assigning itself all. It
-	// implies real: true. Default: false.
+	// true: the consumers subscribe to the topic and share its partitions. Otherwise each assigns itself all
+	// partitions. It implies "real: true". Default: false.
 	Subscribe Text `json:"subscribe,omitempty"`
 	// The group.id of a consumer application. Default: the name of this client group.
 	Group string `json:"group,omitempty"`
-	// Client configs of an application, by the library's names. A model takes only those that it implements.
+	// Client configs of an application, by the library's names. A model of the library accepts only the configs that it
+	// implements.
 	Properties map[string]Text `json:"properties,omitempty"`
-	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses.
-	// The name of subnets with a count spreads them over all of those, in both families. Default: the lab's only
+	// A subnet, or a CIDR range or address inside one. The clients are spread over its addresses. The name of a subnet
+	// entry with "count" spreads them over all of its subnets, in both address families. Default: the lab's only
 	// subnet.
 	From string `json:"from,omitempty"`
-	// Instead of from: the clients' addresses, used in turn. ADDRESS*N is an address N times. All are in one subnet and
-	// of one family.
+	// Instead of "from": the clients' addresses, used in turn. ADDRESS*N repeats an address N times. All must be in one
+	// subnet and of one address family.
 	Addresses Strings `json:"addresses,omitempty"`
 	// The node or nodes to connect to: brokers, or an exec node such as a load balancer. Default: the brokers, evenly.
 	To Strings `json:"to,omitempty"`
@@ -40,14 +41,14 @@ type FileClients struct {
 	User string `json:"user,omitempty"`
 	// The SASL password to send. Default: the user's.
 	Password string `json:"password,omitempty"`
-	// The SASL mechanism. OAUTHBEARER uses unsecured tokens, and needs Apache Kafka. Default: the first of these that
-	// the listener has.
+	// The SASL mechanism. OAUTHBEARER uses unsecured tokens, and needs Apache Kafka. Default: one that the listener
+	// has, preferring PLAIN, then SCRAM, then OAUTHBEARER.
 	Mechanism string `json:"mechanism,omitempty" jsonschema:"enum=PLAIN,enum=SCRAM-SHA-256,enum=SCRAM-SHA-512,enum=OAUTHBEARER"`
 	// How long each OAUTHBEARER token is valid, in whole seconds. Default: 1h.
 	TokenLifetime Text `json:"token-lifetime,omitempty"`
 	// false: clients let their SASL session expire instead of authenticating again (KIP-368). Default: true.
 	Reauthenticate Text `json:"reauthenticate,omitempty"`
-	// The security protocol that the clients speak, to try a wrong one. Default: the listener's.
+	// The security protocol that the clients use. Set it to test a mismatch with the listener. Default: the listener's.
 	Protocol string `json:"protocol,omitempty" jsonschema:"enum=PLAINTEXT,enum=SSL,enum=SASL_PLAINTEXT,enum=SASL_SSL"`
 	// How long a client keeps a connection before it closes it and connects again. Default: no limit.
 	Lifetime Text `json:"lifetime,omitempty"`
@@ -56,14 +57,14 @@ type FileClients struct {
 	Acks Text `json:"acks,omitempty"`
 	// First connection attempts per second, such as 200. Default: all at once.
 	Rate Text `json:"rate,omitempty"`
-	// The most clients that are in their first connection attempt at one time. The others start as these finish.
-	// Default: no limit.
+	// The maximum number of clients that are in their first connection attempt at one time. The others start as these
+	// finish. Default: no limit.
 	Parallel int `json:"parallel,omitempty" jsonschema:"minimum=1,maximum=1000000"`
 	// What a client does with its connection. Default: idle.
 	Behaviour string `json:"behaviour,omitempty" jsonschema:"enum=idle,enum=metadata,enum=produce,enum=consume,enum=silent,enum=half-hello,enum=half-sasl"`
 	// The time between two requests of a metadata, produce or consume client. Default: 1s.
 	Every Text `json:"every,omitempty"`
-	// The topic of a metadata, produce or consume client. It must be one of the key topics.
+	// The topic of a metadata, produce or consume client. It must be listed under "topics".
 	Topic string `json:"topic,omitempty"`
 	// The size of each produced record's value, such as 512 or 4KiB. Default: 100.
 	RecordSize Text `json:"record-size,omitempty"`
@@ -73,8 +74,8 @@ type FileClients struct {
 	Software string `json:"software,omitempty"`
 	// Configs that each client pushes after it has authenticated (KIP-1324). {i} in a value is the client's number.
 	Push map[string]Text `json:"push,omitempty"`
-	// How a client reconnects: never, java, librdkafka, franz-go, or a mapping with backoff, max and jitter. Default:
-	// never.
+	// How a client reconnects: never, java, librdkafka, franz-go, or a mapping with "backoff", "max" and "jitter".
+	// Default: never.
 	Reconnect FileReconnect `json:"reconnect,omitzero"`
 	// How long one connection attempt may take, TLS and SASL included. Default: that of the reconnect preset, or 30s.
 	SetupTimeout Text `json:"setup-timeout,omitempty"`
@@ -89,9 +90,9 @@ type FileReconnect struct {
 	Preset string `json:"-"`
 	// The wait before the first retry, such as 100ms. It doubles after each failed attempt.
 	Backoff Text `json:"backoff"`
-	// The longest wait. Default: backoff.
+	// The longest wait. Default: the value of "backoff".
 	Max Text `json:"max,omitempty"`
-	// The most by which a wait varies up or down, such as 20%. Default: 0%.
+	// The maximum by which a wait varies up or down, such as 20%. Default: 0%.
 	Jitter Text `json:"jitter,omitempty"`
 }
 
@@ -111,14 +112,14 @@ type Clients struct {
 	Listener Listener
 	User     User    // the zero value for anonymous clients
 	Rate     float64 // first connection attempts per second; 0 for no limit
-	Parallel int     // the most first connection attempts in progress at a time; 0 for no limit
+	Parallel int     // the maximum number of first connection attempts in progress at a time; 0 for no limit
 
 	Protocol      string        // the clients' security protocol, which may differ from the listener's
 	Mechanism     string        // the SASL mechanism; "" to choose one that the listener has
 	TokenLifetime time.Duration // the lifetime of OAUTHBEARER tokens; 0 for the default
 	NoReauth      bool
 	Lifetime      time.Duration // how long a client keeps a connection; 0 for no limit
-	Acks          string        // 0, 1 or all; "" for the default
+	Acks          string        // "0", "1" or "all"; "" for the default
 
 	Behaviour                 string
 	Every                     time.Duration
@@ -128,14 +129,14 @@ type Clients struct {
 	Software, SoftwareVersion string
 	Push                      map[string]string
 
-	// App is nil for clients with one connection each. Otherwise Behaviour is produce or consume, and Reconnect is not
-	// used.
+	// App is nil for clients with one connection each. If it is set, Behaviour is "produce" or "consume", and Reconnect
+	// is not used.
 	App *App
 
 	Reconnect                    Reconnect
-	SetupTimeout, RequestTimeout time.Duration // 0 for the timeouts of Reconnect
+	SetupTimeout, RequestTimeout time.Duration // 0 selects the timeout of the reconnect preset, or the default
 
-	extraOrigins []Origin // the origins after the first
+	extraOrigins []Origin // the group's further source ranges, after the one that Subnet, From and To describe
 }
 
 // Endpoint is a port of a node.

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// resolveMove resolves the new addresses of a step's node, and adds them to that node's spare addresses.
+// resolveMove resolves the addresses that a step moves its node to. It adds those that the node does not start with to
+// the node's spare addresses.
 func (r *stepResolver) resolveMove(path string, texts []string, s *Step) {
 	if len(s.Names) != 1 {
 		r.errorAt(path, "addresses belong to one node, and this step has %d: use a step for each", len(s.Names))
@@ -40,8 +41,9 @@ func (r *stepResolver) resolveMove(path string, texts []string, s *Step) {
 }
 
 // moveProblem returns the reason why a node cannot move to these addresses, or "" if it can. It rejects a move that
-// would have no effect, or would break more than a real change of address does.
-func (r *stepResolver) moveProblem(n *Node, to []netip.Addr) string {
+// adds no address, and one that would make the node unreachable: through an exposed port, a listener bound to an old
+// address, or an address family that it needs.
+func (r *stepResolver) moveProblem(n *Node, newAddresses []netip.Addr) string {
 	current, moved := r.moved[n.Name]
 	if !moved {
 		current = n.Addresses
@@ -52,15 +54,15 @@ func (r *stepResolver) moveProblem(n *Node, to []netip.Addr) string {
 		return err == nil && slices.Contains(n.Addresses, host)
 	}
 	switch {
-	case !slices.ContainsFunc(to, isNew):
+	case !slices.ContainsFunc(newAddresses, isNew):
 		return "it already has these addresses"
 	case len(n.Expose) > 0:
 		return "its exposed ports would not follow: remove expose"
 	case slices.ContainsFunc(n.Listeners, isBound):
 		return "a listener is bound to its old address: leave out the listener's host"
-	case n.Addr(false).IsValid() && !slices.ContainsFunc(to, netip.Addr.Is4):
+	case n.Addr(false).IsValid() && !slices.ContainsFunc(newAddresses, netip.Addr.Is4):
 		return "it needs a new IPv4 address too"
-	case slices.ContainsFunc(to, netip.Addr.Is6) || !n.Addr(true).IsValid():
+	case slices.ContainsFunc(newAddresses, netip.Addr.Is6) || !n.Addr(true).IsValid():
 		return ""
 	}
 	isIPv6 := func(o Origin) bool { return o.From.Addr().Is6() }

@@ -7,7 +7,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// FileNodeChange is what changes when nodes start again. Their data stays.
+// FileNodeChange holds the settings that change when nodes start again. The nodes keep their data.
 type FileNodeChange struct {
 	// For kafka: the release to run from now on, such as 4.4.0. Get it with brokerlab kafka fetch.
 	Version string `json:"version,omitempty" jsonschema:"oneof_type=string;number"`
@@ -18,7 +18,8 @@ type FileNodeChange struct {
 	Addresses Strings `json:"addresses,omitempty"`
 }
 
-// resolveNodeChange resolves the key with, which is at path.
+// resolveNodeChange resolves a step's "with" key, which is at path: the Kafka version, static configs and addresses
+// that "restart" or "start" gives the nodes.
 func (r *stepResolver) resolveNodeChange(path string, f *FileNodeChange, s *Step) {
 	switch {
 	case f == nil:
@@ -52,8 +53,8 @@ func (r *stepResolver) resolveNodeChange(path string, f *FileNodeChange, s *Step
 func (r *stepResolver) refusePaused(path string, s *Step) {
 	scope := s.Action.traits().Administers
 	for _, name := range r.lab.nodeNames(func(n *Node) bool { return r.paused[n.Name] && n.Kind != Exec }) {
-		named := scope == action.NamedBrokers && slices.Contains(s.Names, name)
-		if named || scope == action.AllBrokers {
+		isTarget := scope == action.NamedBrokers && slices.Contains(s.Names, name)
+		if isTarget || scope == action.AllBrokers {
 			r.errorAt(path, "%s needs a response from node %s, which is paused in this step: resume it first",
 				s.Action, name)
 		}

@@ -22,22 +22,22 @@ func (c *Clients) comesFrom(subnets []string) bool {
 	return slices.ContainsFunc(c.Origins(), func(o Origin) bool { return slices.Contains(subnets, o.Subnet) })
 }
 
-// spreadOver makes every prefix of these subnets an origin of the group. The subnets are those that one key has
-// generated with count.
+// spreadOver makes every prefix of these subnets a source range of the group. The subnets are those that one entry has
+// generated with "count".
 func (c *Clients) spreadOver(subnets []Subnet) {
-	var all []Origin
+	var origins []Origin
 	for _, s := range subnets {
 		for _, p := range s.Prefixes {
-			all = append(all, Origin{Subnet: s.Name, From: p})
+			origins = append(origins, Origin{Subnet: s.Name, From: p})
 		}
 	}
-	if len(all) > 0 { // Otherwise the subnets are invalid, which has been reported already.
-		c.Subnet, c.From, c.extraOrigins = all[0].Subnet, all[0].From, all[1:]
+	if len(origins) > 0 { // With no prefixes, the subnets are invalid, which has been reported already.
+		c.Subnet, c.From, c.extraOrigins = origins[0].Subnet, origins[0].From, origins[1:]
 	}
 }
 
-// resolveExtraOriginTargets gives each origin after the first the group's endpoints, with addresses in that origin's
-// family.
+// resolveExtraOriginTargets sets the endpoints of each of the group's further source ranges. They are the nodes and
+// ports of c.To, with addresses in the family of that range.
 func (r *resolver) resolveExtraOriginTargets(path string, c *Clients, lab *Lab) {
 	for i := range c.extraOrigins {
 		o := &c.extraOrigins[i]
@@ -52,17 +52,19 @@ func (r *resolver) resolveExtraOriginTargets(path string, c *Clients, lab *Lab) 
 	}
 }
 
-// checkEphemeralPorts reports a group that has more clients per origin than the origin has ephemeral ports.
+// checkEphemeralPorts reports a group that has more clients per source range than that range can open connections,
+// given ephemeralPorts ports for each pair of source address and endpoint.
 func (r *resolver) checkEphemeralPorts(path string, c *Clients) {
-	// For explicit addresses, the fleet does this check.
+	// Skip a group that is already invalid, and one with explicit addresses, which the fleet checks when it starts
+	// them.
 	if len(c.To) == 0 || len(c.Addresses) > 0 || c.Count > maxClients {
 		return
 	}
 	origins := c.Origins()
 	perOrigin := (c.Count + len(origins) - 1) / len(origins)
 	for _, o := range origins {
-		addresses := 1 << min(o.From.Addr().BitLen()-o.From.Bits(), 10)
-		if capacity := addresses * len(c.To) * ephemeralPorts; perOrigin > capacity {
+		addressCount := 1 << min(o.From.Addr().BitLen()-o.From.Bits(), 10)
+		if capacity := addressCount * len(c.To) * ephemeralPorts; perOrigin > capacity {
 			r.errorAt(path+".count", "%d clients do not fit %s, which has ports for %d: use more addresses",
 				perOrigin, formatPrefix(o.From), capacity)
 			return

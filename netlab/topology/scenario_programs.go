@@ -11,6 +11,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/condition"
 )
 
+// resolveExecAction resolves an "exec" action. If the program has a name, it is recorded for later steps.
 func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
 	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(toStringMap(f.Env))}
 	if f.In == "" {
@@ -44,12 +45,14 @@ func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
 	r.programs[f.Name] = s.Program.Background
 }
 
+// isProgram reports whether an "exec" action so far has started a program with this name.
 func (r *stepResolver) isProgram(name string) bool {
 	_, started := r.programs[name]
 	return started
 }
 
-// resolveProgramAction resolves an action on named programs.
+// resolveProgramAction resolves a "stop" or "await" of named programs. It moves the names from s.Names to s.Programs,
+// checks that each program is running, and records it as ended. It reports any other action.
 func (r *stepResolver) resolveProgramAction(path string, s *Step) {
 	s.Programs, s.Names = s.Names, nil
 	if !s.Action.traits().ChecksExit {
@@ -72,25 +75,26 @@ func (r *stepResolver) resolveProgramAction(path string, s *Step) {
 	}
 }
 
-// resolveExit resolves the keys status and output.
+// resolveExit resolves a step's "status" and "output" keys, and checks that they suit its action. It returns nil if the
+// step has neither key and does not stop or await programs. An "await" of nodes without either key is reported.
 func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
-	e := &Exit{StatusAt: r.position(path + "." + string(s.Action))}
+	exit := &Exit{StatusAt: r.position(path + "." + string(s.Action))}
 	key := ""
 	if f.Output != "" || r.isWritten(path+".output") {
-		key, e.OutputAt, e.Output = "output", r.position(path+".output"), r.compileLinePattern(path+".output", f.Output)
+		key, exit.OutputAt, exit.Output = "output", r.position(path+".output"), r.compileLinePattern(path+".output", f.Output)
 	}
 	if f.Status != "" || r.isWritten(path+".status") {
 		n, err := strconv.ParseUint(string(f.Status), 10, 8)
 		if err != nil {
 			r.errorAt(path+".status", "invalid status %.100q: want an exit status from 0 to 255", f.Status)
 		}
-		key, e.StatusAt, e.Status = "status", r.position(path+".status"), int(n)
+		key, exit.StatusAt, exit.Status = "status", r.position(path+".status"), int(n)
 	}
-	e.MustRun = s.Action == ActionStop && len(s.Programs) > 0 && key != "status"
-	e.AnyStatus = s.Action == ActionAwait && len(s.Names) > 0 && key != "status"
+	exit.MustRun = s.Action == ActionStop && len(s.Programs) > 0 && key != "status"
+	exit.AnyStatus = s.Action == ActionAwait && len(s.Names) > 0 && key != "status"
 	nonExecNodes := r.lab.nodeNames(func(n *Node) bool { return n.Kind != Exec && slices.Contains(s.Names, n.Name) })
 	switch keyPath := path + "." + key; {
-	case key == "" && e.AnyStatus:
+	case key == "" && exit.AnyStatus:
 		r.errorAt(path+".await", "await would accept any end of a node, even a failed start: add status or output")
 	case key == "" && len(s.Programs) == 0:
 		return nil
@@ -106,7 +110,7 @@ func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
 	case s.Action == ActionStop && len(nonExecNodes) > 0:
 		r.errorAt(keyPath, "%s is for programs and nodes of kind exec, and %s is not one", key, nonExecNodes[0])
 	}
-	return e
+	return exit
 }
 
 // compileLinePattern compiles a regular expression for single lines of output. It reports a pattern that is invalid,
@@ -141,32 +145,32 @@ const (
 	neverPrintsMetric = "never-prints"
 )
 
-// resolveOutputCheck resolves NAME.prints or NAME.never-prints, a condition on the new lines of a program's output.
-// isOutputCheck is false for any other metric.
+// resolveOutputCheck resolves NAME.prints or NAME.never-prints into a condition on the number of new lines of a
+// program's output that match pattern: more than 0, or exactly 0. isOutputCheck is false for any other metric.
 func (r *stepResolver) resolveOutputCheck(
 	path, metric, pattern string, s *Step, isUntil bool,
 ) (checks []Check, isOutputCheck bool) {
 	i := strings.LastIndexByte(metric, '.')
-	name := metric[:max(i, 0)]
+	program := metric[:max(i, 0)]
 	kind := metric[i+1:]
 	if kind != printsMetric && kind != neverPrintsMetric {
 		return nil, false
 	}
-	runsInStep := r.programs[name] || slices.Contains(s.Programs, name) || s.Program.Name == name
+	runsInStep := r.programs[program] || slices.Contains(s.Programs, program) || s.Program.Name == program
 	switch {
-	case !r.isProgram(name):
+	case !r.isProgram(program):
 		r.errorAt(path, "%s needs the name of a program that an exec step has started, as in app.%s", metric, kind)
 	case !runsInStep:
-		r.errorAt(path, "program %s has ended in an earlier step, and prints no more", name)
+		r.errorAt(path, "program %s has ended in an earlier step, and prints no more", program)
 	case isUntil && kind == neverPrintsMetric:
 		r.errorAt(path, "until cannot wait for a line that never comes: move %s to assert", metric)
 	}
 	scope := condition.Scope{Metrics: []condition.Metric{{Name: kind, Prefix: condition.ProgramPrefix, Counter: true}}}
-	lines := "> 0"
+	expectedLines := "> 0"
 	if kind == neverPrintsMetric {
-		lines = "0"
+		expectedLines = "0"
 	}
-	c, _ := scope.ParsePair(kind, lines) // cannot fail: both arguments are valid
-	c.Prefix = name
+	c, _ := scope.ParsePair(kind, expectedLines) // cannot fail: both arguments are valid
+	c.Prefix = program
 	return []Check{{Condition: c, At: r.position(path), Line: r.compileLinePattern(path, pattern)}}, true
 }

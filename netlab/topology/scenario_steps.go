@@ -27,7 +27,7 @@ type stepResolver struct {
 	stopped   map[string]bool         // by node name: whether it is stopped
 	paused    map[string]bool         // by node name: whether it is paused
 	programs  map[string]bool         // by name of each program started so far: whether it is still running
-	cut       map[[2]string]bool      // by sorted pair of node or subnet names
+	cut       map[[2]string]bool      // by sorted pair of node or subnet names: whether the pair is partitioned
 	links     map[string]Link         // the current settings, for subnets whose link a step has changed
 	moved     map[string][]netip.Addr // the current addresses, for nodes that a step has moved
 }
@@ -50,8 +50,10 @@ func newStepResolver(r *resolver, lab *Lab, groups []Clients) *stepResolver {
 	}
 }
 
+// resolveStep resolves one step: its action, its wait and its assertions. It updates the tracked state of the lab for
+// the next step.
 func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
-	s := Step{At: r.position(path)}
+	step := Step{At: r.position(path)}
 	actions := map[Action]any{
 		ActionConnect: f.Connect, ActionDisconnect: f.Disconnect, ActionStop: f.Stop, ActionStart: f.Start,
 		ActionKill:    f.Kill,
@@ -65,39 +67,39 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 		keyPath := path + "." + string(a)
 		switch {
 		case reflect.ValueOf(actions[a]).IsZero() && !r.isWritten(keyPath):
-		case s.Action != ActionNone:
-			r.errorAt(keyPath, "a step has one action, and this one has %s: move %s to a step of its own", s.Action, a)
+		case step.Action != ActionNone:
+			r.errorAt(keyPath, "a step has one action, and this one has %s: move %s to a step of its own", step.Action, a)
 		default:
-			s.Action = a
+			step.Action = a
 			if names, ok := actions[a].(Strings); ok {
-				s.Names = names
+				step.Names = names
 			}
-			r.resolveAction(keyPath, f, &s)
-			r.refusePaused(keyPath, &s)
+			r.resolveAction(keyPath, f, &step)
+			r.refusePaused(keyPath, &step)
 		}
 	}
-	if s.How = cmp.Or(f.How, "fin"); f.How != "" && s.Action != ActionDisconnect {
+	if step.How = cmp.Or(f.How, "fin"); f.How != "" && step.Action != ActionDisconnect {
 		r.errorAt(path+".how", "how has no effect without disconnect")
 	}
-	r.checkKnown(path+".how", "way to disconnect", s.How, []string{"fin", "rst", "vanish"})
-	r.resolveNodeChange(path+".with", f.With, &s)
-	s.Exit = r.resolveExit(path, f, &s)
-	s.Timeout = r.parseDuration(path, "timeout", f.Timeout, defaultStepTimeout)
-	s.For = r.parseDuration(path, "for", f.For, 0)
-	s.Until = r.resolveChecks(path+".until", f.Until, &s, true)
-	s.Assert = r.resolveChecks(path+".assert", f.Assert, &s, false)
-	r.checkWait(path, f, &s)
-	silent := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
+	r.checkKnown(path+".how", "way to disconnect", step.How, []string{"fin", "rst", "vanish"})
+	r.resolveNodeChange(path+".with", f.With, &step)
+	step.Exit = r.resolveExit(path, f, &step)
+	step.Timeout = r.parseDuration(path, "timeout", f.Timeout, defaultStepTimeout)
+	step.For = r.parseDuration(path, "for", f.For, 0)
+	step.Until = r.resolveChecks(path+".until", f.Until, &step, true)
+	step.Assert = r.resolveChecks(path+".assert", f.Assert, &step, false)
+	r.checkWait(path, f, &step)
+	isSilentCheck := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
 	if slices.Contains(slices.Collect(maps.Values(r.paused)), true) &&
-		slices.ContainsFunc(slices.Concat(s.Until, s.Assert), silent) {
-		s.Warnings = []string{
-			s.At.String() +
+		slices.ContainsFunc(slices.Concat(step.Until, step.Assert), isSilentCheck) {
+		step.Warnings = []string{
+			step.At.String() +
 				": clients that send no requests cannot notice pause: give them a behaviour such as metadata",
 		}
 	}
 	r.checkLength(path+".name", "name", f.Name)
-	s.Name = cmp.Or(strings.Join(strings.Fields(f.Name), " "), s.defaultName())
-	return s
+	step.Name = cmp.Or(strings.Join(strings.Fields(f.Name), " "), step.defaultName())
+	return step
 }
 
 // keysInFileOrder returns the keys of the mapping at path in the order of the text.
@@ -122,13 +124,14 @@ func (s *Step) defaultName() string {
 	return "assert"
 }
 
-// checkWait checks that the step does not have both of the keys until and for, and that it waits long enough for its
-// conditions to be meaningful.
+// checkWait reports a step that is empty, or whose "until", "for" and "timeout" keys contradict each other or have no
+// effect. It also reports conditions that would prove nothing, because they are checked too early or hold from the
+// start of the step.
 func (r *stepResolver) checkWait(path string, f *FileStep, s *Step) {
 	traits := s.Action.traits()
 	waitsForExit := (traits.Runs || s.Exit != nil) && !s.Program.Background
 	waits := len(f.Until) > 0 || s.For > 0
-	silent := func(c Check) bool { return r.countsOnlySilentClients(s, &c) }
+	isSilentCheck := func(c Check) bool { return r.countsOnlySilentClients(s, &c) }
 	switch {
 	case len(f.Until) > 0 && s.For > 0:
 		r.errorAt(path+".for", "a step waits with until or with for: use two steps for both")
@@ -144,8 +147,8 @@ func (r *stepResolver) checkWait(path string, f *FileStep, s *Step) {
 	case traits.Runs && !waitsForExit && !waits && len(f.Assert) > 0:
 		r.errorAt(path+".assert",
 			"assert would be checked before the background program has done anything: add until or for")
-	case slices.ContainsFunc(s.Until, silent) && !slices.ContainsFunc(s.Until, func(c Check) bool {
-		return !silent(c) && !holdsAtStart(c)
+	case slices.ContainsFunc(s.Until, isSilentCheck) && !slices.ContainsFunc(s.Until, func(c Check) bool {
+		return !isSilentCheck(c) && !holdsAtStart(c)
 	}):
 		r.errorAt(path+".until",
 			"clients that send no requests cannot notice %s: give them a behaviour such as metadata", s.Action)
@@ -163,7 +166,7 @@ func (r *stepResolver) checkWait(path string, f *FileStep, s *Step) {
 
 // Disturbs reports whether the step may break a group's connections without the clients being notified.
 func (s *Step) Disturbs(group *Clients, lab *Lab) bool {
-	// A step that was built in Go may have an unknown action.
+	// A Step that was constructed in Go code instead of parsed from a file may have an unknown action.
 	if !slices.Contains(action.Names(), string(s.Action)) || !s.Action.traits().Disturbs {
 		return false
 	}
@@ -171,13 +174,14 @@ func (s *Step) Disturbs(group *Clients, lab *Lab) bool {
 	return betweenNodes || group.comesFrom(s.Names)
 }
 
-// countsOnlySilentClients reports whether c is a condition on connected or waiting that covers groups which s disturbs,
-// and none of those groups sends requests. Such clients cannot notice the disturbance.
+// countsOnlySilentClients reports whether c could not detect the effect of step s. That is the case if c is on the
+// "connected" or "waiting" metric, it covers at least one connected group that s disturbs, and none of those groups
+// sends requests.
 func (r *stepResolver) countsOnlySilentClients(s *Step, c *Check) bool {
 	if c.Metric.Name != "connected" && c.Metric.Name != "waiting" {
 		return false
 	}
-	silent := false
+	foundSilentGroup := false
 	for i := range r.groups {
 		g := &r.groups[i]
 		if !r.connected[g.Name] || c.Prefix != "" && c.Prefix != g.Name || !s.Disturbs(g, r.lab) {
@@ -186,9 +190,9 @@ func (r *stepResolver) countsOnlySilentClients(s *Step, c *Check) bool {
 		if g.sendsRequests() {
 			return false
 		}
-		silent = true
+		foundSilentGroup = true
 	}
-	return silent
+	return foundSilentGroup
 }
 
 // holdsAtStart reports whether c is already true when a step begins, because it is on a counter and holds at 0.

@@ -22,8 +22,8 @@ const (
 	maxLineBytes   = 64 << 10
 )
 
-// resolveSideFile returns the path of the file that a key such as acl-file names. It returns "" if the key is not set,
-// and also reports a problem if the file cannot be used.
+// resolveSideFile returns the path of the file that a key such as "acl-file" names, or "" if the key is not set. If the
+// file cannot be used, it reports a problem and returns "".
 func (r *resolver) resolveSideFile(key, name string) string {
 	if name == "" {
 		return ""
@@ -45,10 +45,11 @@ func (r *resolver) resolveSideFile(key, name string) string {
 	return ""
 }
 
-// readJSONLines decodes each line of a JSON-lines file, and calls use with the value and a resolver that reports
-// problems at that line. It does nothing if path is "".
+// readJSONLines decodes each non-blank line of a JSON-lines file, and calls handle with the value and a resolver that
+// reports problems at that line. It reports a file with no entries, or with more than limit. key is the lab file's key
+// that names the file. It does nothing if path is "".
 func readJSONLines[T any](
-	r *resolver, key, path string, limit int, use func(lineResolver *resolver, line int, value *T),
+	r *resolver, key, path string, limit int, handle func(lineResolver *resolver, line int, value *T),
 ) {
 	if path == "" {
 		return
@@ -58,10 +59,10 @@ func readJSONLines[T any](
 		r.errorAt(key, "read %s: %v", key, err)
 		return
 	}
-	defer file.Close() //nolint:errcheck // it is only read
+	defer file.Close() //nolint:errcheck // the file is only read
 	lineResolver := &resolver{reporter: &reporter{file: path, positions: map[string]textPosition{}}}
 	in := bufio.NewReader(file)
-	start, _ := in.Peek(2) // a later read returns the error again
+	start, _ := in.Peek(2) // If Peek fails, the scanner gets the error when it reads.
 	utf16 := texttable.IsUTF16(start)
 	lines := bufio.NewScanner(texttable.NewReader(in))
 	lines.Buffer(nil, maxLineBytes)
@@ -87,7 +88,7 @@ func readJSONLines[T any](
 			lineResolver.errorAt("", "%s: want one JSON object per line", strings.TrimPrefix(err.Error(), "json: "))
 			continue
 		}
-		use(lineResolver, line, &value)
+		handle(lineResolver, line, &value)
 	}
 	lineResolver.positions[""] = textPosition{line, 1}
 	switch err := lines.Err(); {
@@ -101,6 +102,7 @@ func readJSONLines[T any](
 	r.problems = append(r.problems, lineResolver.problems...)
 }
 
+// decodeLine decodes one JSON value strictly: unknown keys, repeated keys and trailing text are errors.
 func decodeLine(text []byte, into any) error {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/tlsparams"
 )
 
-// resolveTLS resolves the key tls.
+// resolveTLS resolves the "tls" key.
 func (r *resolver) resolveTLS(f FileTLS) TLS {
 	parseName := func(path, text string, parse func(string) (string, error)) string {
 		if text == "" {

@@ -116,8 +116,8 @@ func TestNodesAreOrderedByTheNumbersInTheirNames(t *testing.T) {
 	}
 }
 
-// Each case is an invalid file, with the position and the start of the text of exactly the problems that must be
-// reported.
+// Each case is an invalid file. Its want field lists every problem that must be reported, by position and the start of
+// its text.
 func TestEveryProblemIsReportedAtItsPosition(t *testing.T) {
 	for _, test := range []struct {
 		name, text string
@@ -307,7 +307,7 @@ func parse(t *testing.T, text string, problem ...string) *Lab {
 }
 
 // FuzzParse checks that Parse never panics. It must return either a lab whose prefixes and addresses are disjoint, or
-// problems whose positions are inside the text. A text that it accepts once must be accepted again.
+// problems whose positions are inside the text.
 func FuzzParse(f *testing.F) {
 	files, err := filepath.Glob("../../examples/*.yaml")
 	if err != nil {
@@ -339,22 +339,22 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		var all []netip.Prefix
+		var prefixes []netip.Prefix
 		for _, s := range lab.Subnets {
 			if len(s.Prefixes) == 0 {
 				t.Fatalf("subnet %s has no prefix", s.Name)
 			}
-			all = append(all, s.Prefixes...)
+			prefixes = append(prefixes, s.Prefixes...)
 		}
 		for i := range lab.Nodes {
 			for _, a := range lab.Nodes[i].Addresses {
-				all = append(all, netip.PrefixFrom(a, a.BitLen()))
+				prefixes = append(prefixes, netip.PrefixFrom(a, a.BitLen()))
 			}
 		}
-		for i := range all[:min(len(all), 100)] {
+		for i := range prefixes[:min(len(prefixes), 100)] {
 			for k := range i {
-				if all[i].Overlaps(all[k]) {
-					t.Fatalf("%s overlaps %s", all[i], all[k])
+				if prefixes[i].Overlaps(prefixes[k]) {
+					t.Fatalf("%s overlaps %s", prefixes[i], prefixes[k])
 				}
 			}
 		}

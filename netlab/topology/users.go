@@ -26,31 +26,32 @@ func ValidLogin(name string) bool {
 // SASLName returns the name that the user authenticates with over SASL.
 func (u *User) SASLName() string { return cmp.Or(u.Login, u.Name) }
 
-// userLine is one line of user-file.
+// userLine is one line of the file that the "user-file" key names.
 type userLine struct {
 	FileUser
 
 	Name string `json:"name"`
 }
 
-// resolveUsers resolves the key users and the entries of the file at userFile.
+// resolveUsers returns the users under the "users" key and in the file at userFile, sorted by name. A lab with neither
+// gets admin, alice and bob. Names and SASL user names must be unique.
 func (r *resolver) resolveUsers(f *File, userFile string) []User {
 	users := f.Users
 	if users == nil && f.UserFile == "" {
 		users = map[string]FileUser{"admin": {}, "alice": {}, "bob": {}}
 	}
-	all := make([]User, 0, len(users))
-	names, logins := map[string]bool{}, map[string]string{}
-	add := func(res *resolver, path, name string, given FileUser) {
-		u := res.resolveUser(path, name, given)
-		switch other, taken := logins[u.SASLName()]; {
+	resolved := make([]User, 0, len(users))
+	names, usersByLogin := map[string]bool{}, map[string]string{}
+	add := func(res *resolver, path, name string, fileUser FileUser) {
+		u := res.resolveUser(path, name, fileUser)
+		switch otherUser, taken := usersByLogin[u.SASLName()]; {
 		case names[name]:
 			res.errorAt(path, "user %.100q is defined twice", name)
 		case taken:
-			res.errorAt(path, "users %s and %s have the same SASL user name %.100q", other, name, u.SASLName())
+			res.errorAt(path, "users %s and %s have the same SASL user name %.100q", otherUser, name, u.SASLName())
 		}
-		names[name], logins[u.SASLName()] = true, name
-		all = append(all, u)
+		names[name], usersByLogin[u.SASLName()] = true, name
+		resolved = append(resolved, u)
 	}
 	for _, name := range naturalKeys(users) {
 		add(r, "users."+name, name, users[name])
@@ -58,8 +59,8 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 	readJSONLines(r, "user-file", userFile, maxUserLines, func(res *resolver, _ int, u *userLine) {
 		add(res, "", u.Name, u.FileUser)
 	})
-	slices.SortFunc(all, func(a, b User) int { return compareNatural(a.Name, b.Name) })
-	return all
+	slices.SortFunc(resolved, func(a, b User) int { return compareNatural(a.Name, b.Name) })
+	return resolved
 }
 
 func (r *resolver) resolveUser(path, name string, u FileUser) User {

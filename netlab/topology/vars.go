@@ -15,8 +15,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/textfmt"
 )
 
-// Variables are replaced inside single values after the YAML is parsed, and never in a shell script. A variable's value
-// therefore cannot inject YAML or shell syntax.
+// Variables are replaced inside single values after the YAML is parsed, so a variable's value cannot inject YAML
+// syntax. They are not replaced in the shell script of a "cmd" key, which reads them from its environment: see
+// decodeCommand.
 
 const (
 	varsKey = "vars"
@@ -25,14 +26,14 @@ const (
 
 var (
 	variableNamePattern = regexp.MustCompile(`^[A-Za-z_]\w{0,63}$`)
-	// $NAME or ${NAME}; a second $ in front escapes it
+	// referencePattern matches $NAME or ${NAME}, with an optional second $ in front that escapes the reference.
 	referencePattern = regexp.MustCompile(`\$?\$(?:[A-Za-z_]\w*|\{[A-Za-z_]\w*\})`)
 	scriptOption     = regexp.MustCompile(`^-[A-Za-z]*c[A-Za-z]*$`)
 	// valueOption matches a shell option that takes a value, as in -o pipefail.
 	valueOption = regexp.MustCompile(`^([-+][A-Za-z]*[oO][A-Za-z]*|--rcfile|--init-file)$`)
 )
 
-// Variable is an entry of a file's vars.
+// Variable is an entry under a file's "vars" key.
 type Variable struct {
 	Value    string
 	Used     bool // a value or a command in the file refers to it
@@ -42,7 +43,7 @@ type Variable struct {
 // variables holds the state of a file's variables while the file is parsed.
 type variables struct {
 	declared      map[string]Variable
-	usedAt        map[string][]string // by path of a value: the names of the variables that were replaced in it
+	usedAt        map[string][]string // maps the path of a value to the names of the variables that were replaced in it
 	warnings      []string
 	insertedBytes int // the total size of all replacements
 }
@@ -59,8 +60,9 @@ func (v *variables) occursIn(text string) bool {
 	return slices.ContainsFunc(referencePattern.FindAllString(text, -1), v.isDeclared)
 }
 
-// use returns the value of a reference, and records that its variable is used.
-func (v *variables) use(ref string) string {
+// markUsed records that the variable of a reference is used, and returns its value. It returns "" for an undeclared
+// variable.
+func (v *variables) markUsed(ref string) string {
 	variable, declared := v.declared[referredName(ref)]
 	if declared {
 		variable.Used = true
@@ -69,9 +71,9 @@ func (v *variables) use(ref string) string {
 	return variable.Value
 }
 
-// hint returns a suffix for the error about text that is not a number, if the text has a variable reference. Otherwise
+// notANumberHint returns a suffix for the error about text that is not a number, if the text has a variable reference. Otherwise
 // it returns "".
-func (v *variables) hint(text string) string {
+func (v *variables) notANumberHint(text string) string {
 	switch ref := referencePattern.FindString(text); {
 	case ref == "":
 		return ""
@@ -94,11 +96,11 @@ func (v *variables) nearestName(ref string) string {
 	return textfmt.NearestFold(name, naturalKeys(v.declared), min(maxEdits, len(name)/2))
 }
 
-// environment returns a program's environment: the file's variables, overridden by the program's own env. It marks the
-// variables as exported.
-func (v *variables) environment(own map[string]string) map[string]string {
+// environment returns a program's environment: the file's variables, overridden by programEnv. It marks the variables
+// as exported.
+func (v *variables) environment(programEnv map[string]string) map[string]string {
 	if len(v.declared) == 0 {
-		return own
+		return programEnv
 	}
 	env := map[string]string{}
 	for name, variable := range v.declared {
@@ -106,7 +108,7 @@ func (v *variables) environment(own map[string]string) map[string]string {
 		variable.Exported = true
 		v.declared[name] = variable
 	}
-	maps.Copy(env, own)
+	maps.Copy(env, programEnv)
 	return env
 }
 
@@ -117,8 +119,8 @@ func topLevelEntries(root ast.Node) []mappingEntry {
 	return entries
 }
 
-// declareVars decodes the key vars before all other keys, so that it can be anywhere in the file. overrides replaces
-// the default values.
+// declareVars decodes the "vars" key before all other keys, so that it can be anywhere in the file. The values in
+// overrides replace the file's defaults.
 func (d *decoder) declareVars(root ast.Node, overrides map[string]string) {
 	var defaults map[string]Text
 	for _, e := range topLevelEntries(root) {
@@ -155,7 +157,8 @@ func (d *decoder) declareVars(root ast.Node, overrides map[string]string) {
 	}
 }
 
-// substitute replaces the declared variables in one value.
+// substitute replaces the references to declared variables in one value, and turns an escaped $$NAME into $NAME. It
+// leaves other references unchanged, with a warning if they look misspelled.
 func (d *decoder) substitute(path, text string) string {
 	if len(d.vars.declared) == 0 {
 		return text
@@ -168,7 +171,7 @@ func (d *decoder) substitute(path, text string) string {
 		if strings.HasPrefix(ref, "$$") {
 			return ref[1:]
 		}
-		value := d.vars.use(ref)
+		value := d.vars.markUsed(ref)
 		d.vars.usedAt[path] = append(d.vars.usedAt[path], referredName(ref))
 		d.vars.insertedBytes += len(value)
 		if d.vars.insertedBytes > maxFileBytes {
@@ -192,7 +195,7 @@ func (d *decoder) warnOfMisspelling(path, ref string) {
 	}
 }
 
-// decodeCommand decodes the key cmd. Variables are not replaced in a shell script, which reads them from its
+// decodeCommand decodes a "cmd" key. Variables are not replaced in a shell script, which reads them from its
 // environment. Elsewhere a variable must be a whole argument, because a longer argument may be code.
 func (d *decoder) decodeCommand(e mappingEntry, dest reflect.Value, depth int) {
 	d.literal = true
@@ -206,7 +209,7 @@ func (d *decoder) decodeCommand(e mappingEntry, dest reflect.Value, depth int) {
 			d.substitute(e.path, arg) // called only to warn of misspellings
 		case len(args) == 1 || expectsScript(args[:i]):
 			for _, ref := range referencePattern.FindAllString(arg, -1) {
-				d.vars.use(ref)
+				d.vars.markUsed(ref)
 			}
 		case referencePattern.FindString(arg) == arg:
 			args[i] = d.substitute(path, arg)
@@ -217,19 +220,19 @@ func (d *decoder) decodeCommand(e mappingEntry, dest reflect.Value, depth int) {
 	}
 }
 
-// expectsScript reports whether the argument that follows those in before is a shell script, as after bash -ec.
-func expectsScript(before []string) bool {
-	for i, arg := range before {
+// expectsScript reports whether the argument after precedingArgs is a shell script, as it is after "bash -ec".
+func expectsScript(precedingArgs []string) bool {
+	for i, arg := range precedingArgs {
 		isShell := slices.Contains([]string{"sh", "ash", "bash", "dash", "ksh", "zsh"}, filepath.Base(arg))
-		if isShell && asksForScript(before[i+1:]) {
+		if isShell && hasScriptOption(precedingArgs[i+1:]) {
 			return true
 		}
 	}
 	return false
 }
 
-// asksForScript reports whether a shell's arguments so far are all options, and -c is among them.
-func asksForScript(options []string) bool {
+// hasScriptOption reports whether a shell's arguments so far are all options or their values, and -c is among them.
+func hasScriptOption(options []string) bool {
 	for i, arg := range options {
 		isOption := strings.HasPrefix(arg, "-") || strings.HasPrefix(arg, "+")
 		isOptionValue := i > 0 && valueOption.MatchString(options[i-1])
