@@ -205,10 +205,10 @@ type View struct {
 	Hide string
 }
 
-// Start calls start on a separate thread inside the namespace. start should start a process, or replace this one.
-// Unless view is empty, that process gets private mounts with view applied, and its /sys shows the namespace's
-// interfaces. The handle's own thread is not used, so [Handle.Do] does not have to wait.
-func (h *Handle) Start(view View, start func() error) error {
+// Start calls startProcess on a separate thread inside the namespace. That function should start a process, or replace
+// the current one with execve(2). Unless view is empty, the process gets private mounts with view applied, and its /sys
+// shows the namespace's interfaces. The handle's own thread is not used, so [Handle.Do] does not have to wait.
+func (h *Handle) Start(view View, startProcess func() error) error {
 	h.mu.RLock() // keeps Close from closing the namespace
 	defer h.mu.RUnlock()
 	if h.closed {
@@ -223,7 +223,7 @@ func (h *Handle) Start(view View, start func() error) error {
 				return err
 			}
 		}
-		return start()
+		return startProcess()
 	})
 }
 
@@ -241,7 +241,7 @@ func (v View) apply() error {
 		if err != nil {
 			return err
 		}
-		// Detaching a mount also detaches those below it, which then fail with EINVAL or ENOENT.
+		// Detaching a mount also detaches those below it. Unmounting these again fails with EINVAL or ENOENT.
 		for _, m := range mounts {
 			err := unix.Unmount(m, unix.MNT_DETACH)
 			if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
@@ -249,13 +249,13 @@ func (v View) apply() error {
 			}
 		}
 	}
-	for replaced, file := range v.Files {
-		target, err := filepath.EvalSymlinks(replaced)
+	for hostPath, replacement := range v.Files {
+		target, err := filepath.EvalSymlinks(hostPath)
 		if err != nil {
 			continue // a bind mount needs an existing target
 		}
-		if err := unix.Mount(file, target, "", unix.MS_BIND, ""); err != nil {
-			return fmt.Errorf("bind %s over %s: %w", file, target, err)
+		if err := unix.Mount(replacement, target, "", unix.MS_BIND, ""); err != nil {
+			return fmt.Errorf("bind %s over %s: %w", replacement, target, err)
 		}
 	}
 	return mountSysfs()

@@ -11,18 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mountSysfs makes /sys show the interfaces of the calling thread's network namespace: a sysfs shows those of the
-// namespace in which it was mounted. The mounts below /sys, such as cgroup2, are carried over. The thread must have
-// private mounts.
+// mountSysfs makes /sys show the interfaces of the calling thread's network namespace. A sysfs shows the interfaces of
+// the namespace in which it was mounted, so this mounts a new one, and carries over the mounts below /sys, such as
+// cgroup2. If that is not permitted, it hides /sys/class/net instead. The thread must have private mounts.
 func mountSysfs() error {
-	var old unix.Statfs_t
-	if unix.Statfs("/sys", &old) != nil || old.Type != unix.SYSFS_MAGIC {
+	var currentSysfs unix.Statfs_t
+	if unix.Statfs("/sys", &currentSysfs) != nil || currentSysfs.Type != unix.SYSFS_MAGIC {
 		return nil // there is no sysfs that could show the wrong interfaces
 	}
 	submounts, err := openMountsInSysfs()
 	defer func() {
 		for _, f := range submounts {
-			_ = f.Close() // opened with O_PATH, so nothing can be lost
+			_ = f.Close() // opened with O_PATH, so a failed Close loses no data
 		}
 	}()
 	if err != nil {
@@ -30,7 +30,7 @@ func mountSysfs() error {
 	}
 	// statfs(2) and mount(2) use the same bits for these flags.
 	const keptFlags = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
-	err = unix.Mount("sysfs", "/sys", "sysfs", uintptr(old.Flags&keptFlags), "")
+	err = unix.Mount("sysfs", "/sys", "sysfs", uintptr(currentSysfs.Flags&keptFlags), "")
 	// A container may forbid mounting sysfs. Showing no interfaces is better than showing the host's.
 	if errors.Is(err, unix.EPERM) {
 		if err = unix.Mount("none", "/sys/class/net", "tmpfs", keptFlags, ""); err == nil {
@@ -41,10 +41,10 @@ func mountSysfs() error {
 		return fmt.Errorf("mount /sys: %w", err)
 	}
 	for _, f := range submounts {
-		from := fmt.Sprintf("/proc/thread-self/fd/%d", f.Fd())
-		err := unix.Mount(from, f.Name(), "", unix.MS_MOVE, "")
+		source := fmt.Sprintf("/proc/thread-self/fd/%d", f.Fd())
+		err := unix.Mount(source, f.Name(), "", unix.MS_MOVE, "")
 		if errors.Is(err, unix.EINVAL) { // In a user namespace, inherited mounts cannot be moved, so bind them instead.
-			err = unix.Mount(from, f.Name(), "", unix.MS_BIND|unix.MS_REC, "")
+			err = unix.Mount(source, f.Name(), "", unix.MS_BIND|unix.MS_REC, "")
 		}
 		if err != nil && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("keep the mount %s: %w", f.Name(), err)
@@ -64,12 +64,13 @@ func openMountsInSysfs() ([]*os.File, error) {
 	var opened []*os.File
 	for _, point := range points {
 		containsPoint := func(f *os.File) bool { return strings.HasPrefix(point+"/", f.Name()+"/") }
-		// LXC mounts the container's interfaces on /sys/devices/virtual/net, so that mount is not kept.
+		// Skip /sys itself, and mounts inside one that is already open. Also skip /sys/devices/virtual/net, on which
+		// LXC mounts the container's own interfaces.
 		if point == "/sys" || point == "/sys/devices/virtual/net" || slices.ContainsFunc(opened, containsPoint) {
 			continue
 		}
 		f, err := os.OpenFile(point, unix.O_PATH, 0)
-		if errors.Is(err, fs.ErrNotExist) { // covered by a later mount
+		if errors.Is(err, fs.ErrNotExist) { // The mount point is hidden by a later mount.
 			continue
 		}
 		if err != nil {

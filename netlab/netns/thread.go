@@ -17,7 +17,7 @@ func runOnDisposableThread(f func() error) error {
 			return
 		}
 		defer runtime.UnlockOSThread()
-		// This is the main thread. Retry while it is locked, so that the next goroutine gets another.
+		// This is the main thread. Retry while it stays locked, so that the next goroutine runs on another thread.
 		result <- runOnDisposableThread(f)
 	}()
 	return <-result
