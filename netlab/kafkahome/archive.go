@@ -48,6 +48,8 @@ func Open(name string) (Home, error) {
 	return h, nil
 }
 
+// openArchive returns the home for a .tgz archive. It unpacks the archive into a directory named after its SHA-256
+// checksum, unless that directory exists.
 func openArchive(name string) (Home, error) {
 	dir, err := Dir()
 	if err != nil {
@@ -57,7 +59,7 @@ func openArchive(name string) (Home, error) {
 	if err != nil {
 		return Home{}, err
 	}
-	defer file.Close() //nolint:errcheck // only read
+	defer file.Close() //nolint:errcheck // the file is only read
 	sum := sha256.New()
 	size, err := io.Copy(sum, file)
 	if err != nil {
@@ -117,8 +119,8 @@ func unpack(archive io.Reader, dest string) (err error) {
 	return err
 }
 
-// createTempDir creates a world-readable temporary directory in dir. If the process is killed and leaves it behind, a
-// call more than a day later removes it.
+// createTempDir creates a world-readable temporary directory in dir. It first removes such directories that are more
+// than a day old, which killed processes have left behind.
 func createTempDir(dir string) (string, error) {
 	if err := outfile.MkdirAll(dir); err != nil {
 		return "", err
@@ -131,14 +133,14 @@ func createTempDir(dir string) (string, error) {
 	return temp, os.Chmod(temp, 0o755) //nolint:gosec // the jars are public
 }
 
-// extractJars writes the jars of a tar archive's libs directory to dir/libs, and returns their paths below dir. Nothing
-// else is written: no link, no other directory, and no mode or owner of the archive.
+// extractJars writes the jars of a tar archive's libs directory to dir/libs, and returns their paths relative to dir.
+// It writes no other entries, and ignores the modes and owners in the archive.
 func extractJars(archive io.Reader, dir string) ([]string, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close() //nolint:errcheck // each file is closed separately
+	defer root.Close() //nolint:errcheck // root is only a directory handle; createFile checks the Close of each file
 	err = root.Mkdir("libs", 0o755)
 	if err != nil {
 		return nil, err
@@ -146,7 +148,7 @@ func extractJars(archive io.Reader, dir string) ([]string, error) {
 	limited := &io.LimitedReader{R: archive, N: maxUnpacked}
 	jars, err := copyJars(tar.NewReader(limited), root)
 	if err == nil {
-		_, err = io.Copy(io.Discard, limited) // gzip verifies its checksum at the end
+		_, err = io.Copy(io.Discard, limited) // Read the rest, because gzip verifies its checksum only at the end.
 	}
 	damaged := errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, gzip.ErrChecksum) || errors.Is(err, tar.ErrHeader)
 	switch {
@@ -158,10 +160,13 @@ func extractJars(archive io.Reader, dir string) ([]string, error) {
 	return jars, err
 }
 
+// copyJars copies the entries that [isLibrary] accepts to libs/ in root, and returns their paths. It rejects an archive
+// with a path outside its directory, a jar that is not a regular file, jars in more than one directory, or more than
+// maxUnpacked bytes of jars.
 func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
 	var jars []string
-	libs := "" // the directory of the first jar
-	remaining := int64(maxUnpacked)
+	libsDir := "" // the directory of the first jar
+	remainingBytes := int64(maxUnpacked)
 	for {
 		entry, err := entries.Next()
 		if errors.Is(err, io.EOF) {
@@ -181,16 +186,16 @@ func copyJars(entries *tar.Reader, root *os.Root) ([]string, error) {
 				"the entry %.100q is not a regular file: unpack the archive yourself and name its directory",
 				entry.Name,
 			)
-		case libs != "" && path.Dir(name) != libs:
+		case libsDir != "" && path.Dir(name) != libsDir:
 			return nil, fmt.Errorf(
-				"the archive has jars in both %.100q and %.100q: unpack it and name one release's directory", libs,
+				"the archive has jars in both %.100q and %.100q: unpack it and name one release's directory", libsDir,
 				path.Dir(name),
 			)
-		case entry.Size > remaining: // A sparse file can be larger than the space that it takes in the archive.
+		case entry.Size > remainingBytes: // A sparse file can be larger than the space that it takes in the archive.
 			return nil, fmt.Errorf("not a Kafka release: its jars hold more than %d GiB", maxUnpacked>>30)
 		}
-		libs = path.Dir(name)
-		remaining -= entry.Size
+		libsDir = path.Dir(name)
+		remainingBytes -= entry.Size
 		jar := filepath.Join("libs", path.Base(name))
 		jars = append(jars, jar)
 		err = createFile(root, jar, entries)

@@ -61,8 +61,9 @@ const pomTemplate = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// log4j2Binding returns the dependency on the SLF4J binding for the Log4j version that is in libs. With a binding of
-// another version, Maven would replace Kafka's own Log4j.
+// log4j2Binding returns the Maven dependency on the SLF4J binding that matches the Log4j jar in the directory libs, or
+// on the default version if there is no such jar. With a binding of another version, Maven would replace Kafka's own
+// Log4j.
 func log4j2Binding(libs string) string {
 	jars, _ := os.ReadDir(libs) // on error there are no jars, and fetch rejects the download later
 	for _, jar := range jars {
@@ -98,8 +99,8 @@ func Fetch(ctx context.Context, dir, version string, progress func(string)) (Hom
 	return findIn(dir, version)
 }
 
-// fetch downloads a version into a temporary directory in dir, and then renames it. For Kafka 4 it runs Maven twice:
-// the first run shows which Log4j version the SLF4J binding must match.
+// fetch downloads a version into a temporary directory in dir, and then renames it to dir/VERSION. For Kafka 4 and
+// later it runs Maven twice: the first run shows which Log4j version the SLF4J binding must match.
 func fetch(ctx context.Context, dir, version string, progress func(string)) (err error) {
 	maven, err := exec.LookPath("mvn")
 	if err != nil {
@@ -140,7 +141,7 @@ func fetch(ctx context.Context, dir, version string, progress func(string)) (err
 		err = download(reload4jDependencies)
 	} else if err = download(""); err == nil {
 		binding := log4j2Binding(libs)
-		// Start again, because the binding can change the version of another dependency.
+		// Download into an empty directory again, because the binding can change the version of another dependency.
 		if fileErr := os.RemoveAll(libs); fileErr != nil {
 			return fileErr
 		}
@@ -184,18 +185,19 @@ type mavenLog struct {
 	lastTransferError string       // the last warning or error about a failed download
 }
 
-// explainFailure returns an error with the cause of Maven's failure. Maven reports a plugin that it could not download
-// as not found, and mentions the failed download only in a warning.
+// explainFailure returns an error with the cause of Maven's failure. It distinguishes a missing release, an unreachable
+// repository and a download that the repository refused. "No plugin found" counts as a failed download if there was
+// one, because Maven then mentions the download only in a warning.
 func (l *mavenLog) explainFailure(failure error) error {
-	errs := l.errorLines.String()
-	transferIsCause := l.lastTransferError != "" && (strings.Contains(errs, failedTransfer) ||
-		strings.Contains(errs, "No plugin found for prefix"))
-	responded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).
+	errorText := l.errorLines.String()
+	transferIsCause := l.lastTransferError != "" && (strings.Contains(errorText, failedTransfer) ||
+		strings.Contains(errorText, "No plugin found for prefix"))
+	repositoryResponded := regexp.MustCompile(`(?i)status( code)?: \d|return code|authentication|authoriz|checksum`).
 		MatchString(l.lastTransferError)
 	switch {
-	case isReleaseMissing(errs, l.version):
+	case isReleaseMissing(errorText, l.version):
 		return fmt.Errorf("%w (https://kafka.apache.org/downloads lists the releases)", ErrNoRelease)
-	case transferIsCause && !responded:
+	case transferIsCause && !repositoryResponded:
 		return fmt.Errorf("%w:\n  %s\nCheck the network, and the proxy and mirror in ~/.m2/settings.xml. Or %s",
 			ErrUnreachable, l.lastTransferError, manualDownloadHint)
 	case transferIsCause:
@@ -228,6 +230,8 @@ func (l *mavenLog) Write(chunk []byte) (int, error) {
 	}
 }
 
+// parseLine handles one line of Maven's output. It records failed downloads, error messages and lines without a log
+// level, and reports each downloaded jar as progress.
 func (l *mavenLog) parseLine(line string) {
 	line = colourEscapes.ReplaceAllString(line, "") // Maven prints colour reset codes even when it uses no colours.
 	if _, detail, failed := strings.Cut(line, failedTransfer); failed {
@@ -287,14 +291,14 @@ type fileOwner struct {
 
 // lookupSudoUser returns the user who ran sudo. Without sudo, the result has uid -1.
 func lookupSudoUser() (fileOwner, error) {
-	none := fileOwner{uid: -1}
+	noUser := fileOwner{uid: -1}
 	uid, gid, sudo := outfile.SudoUser()
 	if !sudo {
-		return none, nil
+		return noUser, nil
 	}
 	u, err := user.LookupId(strconv.Itoa(uid))
 	if err != nil {
-		return none, fmt.Errorf("look up the sudo user: %w", err)
+		return noUser, fmt.Errorf("look up the sudo user: %w", err)
 	}
 	return fileOwner{uid, gid, u.HomeDir}, nil
 }

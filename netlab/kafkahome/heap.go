@@ -11,7 +11,7 @@ import (
 // ParseHeap converts a heap size in the syntax of Java's -Xmx to bytes. The size is a whole number with an optional
 // suffix k, m, g or t, in upper or lower case.
 func ParseHeap(text string) (int64, error) {
-	const smallest = 2 << 20 // a JVM refuses less
+	const minHeapBytes = 2 << 20 // the JVM refuses a smaller heap
 	match := regexp.MustCompile(`^(\d+)([kKmMgGtT]?)$`).FindStringSubmatch(text)
 	if match == nil {
 		return 0, fmt.Errorf("invalid heap size %.100q: want a whole number with k, m or g, as for Java's -Xmx (examples: 512m, 1536m, 2g)", text)
@@ -21,7 +21,7 @@ func ParseHeap(text string) (int64, error) {
 	switch {
 	case err != nil || n > math.MaxInt64>>shift:
 		return 0, fmt.Errorf("heap size %.100s is too large", text)
-	case n<<shift < smallest:
+	case n<<shift < minHeapBytes:
 		return 0, fmt.Errorf("heap size %.100s is %d bytes, and Java needs at least 2m (example: 512m)", text, n<<shift)
 	}
 	return n << shift, nil
@@ -30,9 +30,9 @@ func ParseHeap(text string) (int64, error) {
 // HeapOverride returns the name of an environment variable that sets a heap size and so overrides KAFKA_HEAP_OPTS, or
 // "" if there is none.
 func HeapOverride(getenv func(string) string) string {
-	size := regexp.MustCompile(`(^|\s)(-Xm[sx]|-XX:(Max|Initial)HeapSize=)`)
+	heapOption := regexp.MustCompile(`(^|\s)(-Xm[sx]|-XX:(Max|Initial)HeapSize=)`)
 	for _, name := range []string{"KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "_JAVA_OPTIONS"} {
-		if size.MatchString(getenv(name)) {
+		if heapOption.MatchString(getenv(name)) {
 			return name
 		}
 	}

@@ -84,6 +84,8 @@ func Find(version string) (Home, error) {
 	return findIn(dir, version)
 }
 
+// findIn returns the home of a version in dir. If the version's directory exists but does not hold that release, the
+// error says so and does not wrap [ErrNotFetched].
 func findIn(dir, version string) (Home, error) {
 	homeDir := filepath.Join(dir, version)
 	h, err := At(homeDir)
@@ -91,7 +93,8 @@ func findIn(dir, version string) (Home, error) {
 	remedy := "remove it and run brokerlab kafka fetch " + version
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && statErr == nil:
-		// Do not wrap ErrNotFetched, because Fetch could not replace the directory.
+		// The directory exists but has no libs. Do not wrap ErrNotFetched, because Fetch could not replace the
+		// directory.
 		return Home{}, fmt.Errorf("%s has no libs: %s", homeDir, remedy)
 	case errors.Is(err, errNoServer):
 		return Home{}, fmt.Errorf("%w: %s", err, remedy)
@@ -122,17 +125,17 @@ func listIn(dir string) ([]Home, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list versions of Kafka: %w", err)
 	}
-	var all []Home
+	var homes []Home
 	for _, e := range entries {
 		if CheckVersion(e.Name()) != nil {
 			continue
 		}
 		if h, err := findIn(dir, e.Name()); err == nil {
-			all = append(all, h)
+			homes = append(homes, h)
 		}
 	}
-	slices.SortFunc(all, func(a, b Home) int { return compareVersions(a.Version, b.Version) })
-	return all, nil
+	slices.SortFunc(homes, func(a, b Home) int { return compareVersions(a.Version, b.Version) })
+	return homes, nil
 }
 
 // compareVersions orders versions by their numbers. A pre-release, such as 4.0.0-rc1, comes before its release.
@@ -153,12 +156,12 @@ func compareVersions(a, b string) int {
 }
 
 func versionNumbers(text string) []int {
-	var all []int
+	var numbers []int
 	for part := range strings.SplitSeq(text, ".") {
 		n, _ := strconv.Atoi(part) // a part that is not a number counts as 0
-		all = append(all, n)
+		numbers = append(numbers, n)
 	}
-	return all
+	return numbers
 }
 
 // At returns the home in an existing directory, such as an unpacked release. It takes the version from the name of
@@ -175,11 +178,11 @@ func At(dir string) (Home, error) {
 	if err != nil {
 		return Home{}, fmt.Errorf("not a Kafka release: %w", err)
 	}
-	jar := regexp.MustCompile(`^kafka_\d+\.\d+-(\d.*)\.jar$`)
-	classified := regexp.MustCompile(`-(sources|javadoc|scaladoc|test|test-sources)\.jar$`)
+	serverJar := regexp.MustCompile(`^kafka_\d+\.\d+-(\d.*)\.jar$`)
+	auxiliaryJar := regexp.MustCompile(`-(sources|javadoc|scaladoc|test|test-sources)\.jar$`)
 	for _, e := range entries {
-		match := jar.FindStringSubmatch(e.Name())
-		if match == nil || classified.MatchString(e.Name()) {
+		match := serverJar.FindStringSubmatch(e.Name())
+		if match == nil || auxiliaryJar.MatchString(e.Name()) {
 			continue
 		}
 		if err := CheckVersion(match[1]); err != nil {

@@ -35,19 +35,19 @@ const (
 // Options returns the JVM options for a broker. It reads the same variables as Kafka's scripts, in this order:
 // KAFKA_HEAP_OPTS, KAFKA_JVM_PERFORMANCE_OPTS, KAFKA_LOG4J_OPTS and KAFKA_OPTS. Their values are split at white space.
 func Options(getenv func(string) string) []string {
-	var all []string
+	var options []string
 	for _, text := range []string{
 		cmp.Or(getenv("KAFKA_HEAP_OPTS"), defaultHeap),
 		cmp.Or(getenv("KAFKA_JVM_PERFORMANCE_OPTS"), defaultPerformance),
 		getenv("KAFKA_LOG4J_OPTS"),
 		getenv("KAFKA_OPTS"),
 	} {
-		all = append(all, strings.Fields(text)...)
+		options = append(options, strings.Fields(text)...)
 	}
-	return all
+	return options
 }
 
-// Java returns the command line that runs the class main with this release's jars on the class path. It uses the
+// Java returns the command line that runs the given main class with this release's jars on the class path. It uses the
 // [Options] from this process's environment.
 func (h Home) Java(main string, args ...string) []string {
 	return h.JavaWith(Options(os.Getenv), main, args...)
@@ -83,7 +83,7 @@ func CheckProgram(java string) error {
 // JavaRelease returns the feature release of a java program, such as 8 or 17, or 0 if it cannot be determined. It uses
 // -fullversion, which does not start a JVM.
 func JavaRelease(ctx context.Context, java string) int {
-	// Ignore the error: a broken java will report it when it runs Kafka.
+	// Ignore the error: if java is broken, that shows when it is used to run Kafka.
 	out, _ := exec.CommandContext(ctx, java, "-fullversion").CombinedOutput()
 	match := regexp.MustCompile(`full version "(?:1\.)?(\d{1,4})`).FindSubmatch(out)
 	if match == nil {
@@ -93,19 +93,20 @@ func JavaRelease(ctx context.Context, java string) int {
 	return release
 }
 
-// CheckJavaRelease returns an error if this Kafka version cannot run on the given [JavaRelease]. saslClient is true if
-// the JVM authenticates with SASL, as a broker does when its inter-broker listener uses SASL.
+// CheckJavaRelease returns an error if this Kafka version cannot run on the given [JavaRelease]. It accepts 0, an
+// unknown release. saslClient is true if the JVM authenticates with SASL, as a broker does when its inter-broker
+// listener uses SASL.
 func (h Home) CheckJavaRelease(java int, saslClient bool) error {
-	const noGetSubject = 23 // from this release on, Subject.getSubject throws
-	oldest := 17
+	const firstJavaWithoutGetSubject = 23 // from this release on, Subject.getSubject throws
+	minJava := 17
 	if Before(h.Version, 4, 0) {
-		oldest = 11
+		minJava = 11
 	}
 	switch {
-	case java != 0 && java < oldest:
+	case java != 0 && java < minJava:
 		return fmt.Errorf("Java %d is too old for Kafka %s in a lab: set JAVA_HOME to Java %d or later",
-			java, h.Version, oldest)
-	case saslClient && java >= noGetSubject && compareVersions(h.Version, "3.9.1") < 0:
+			java, h.Version, minJava)
+	case saslClient && java >= firstJavaWithoutGetSubject && compareVersions(h.Version, "3.9.1") < 0:
 		return fmt.Errorf("Kafka %s cannot use SASL between brokers or controllers on Java %d, which disables Subject.getSubject: "+ //nolint:staticcheck // Kafka is a proper noun
 			"set JAVA_HOME to Java 17 or 21, or use Kafka 3.9.1 or later", h.Version, java)
 	}
@@ -113,8 +114,9 @@ func (h Home) CheckJavaRelease(java int, saslClient bool) error {
 }
 
 // FormatCommand returns the command line that formats the log directories of a server.properties file, like
-// kafka-storage.sh format. It skips directories that are already formatted. release is the metadata.version, such as
-// 4.3 or 4.4-IV1, and "" selects this version's latest production level. extraArgs are passed to the tool unchanged.
+// "kafka-storage.sh format". It skips directories that are already formatted. The release parameter is the
+// metadata.version, such as 4.3 or 4.4-IV1, and "" selects this version's latest production level. extraArgs are passed
+// to the tool unchanged.
 func (h Home) FormatCommand(properties, clusterID, release string, extraArgs ...string) []string {
 	args := []string{"format", "--ignore-formatted", "--cluster-id", clusterID, "--config", properties}
 	if release != "" {
@@ -130,7 +132,7 @@ func (h Home) Format(ctx context.Context, properties, clusterID, release string)
 		return err
 	}
 	argv := h.FormatCommand(properties, clusterID, release)
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // Kafka's own tool
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // runs Kafka's own storage tool
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := runInProcessGroup(ctx, cmd); err != nil {
@@ -141,8 +143,8 @@ func (h Home) Format(ctx context.Context, properties, clusterID, release string)
 
 // runInProcessGroup runs cmd in a new process group, and kills the whole group when ctx ends.
 func runInProcessGroup(ctx context.Context, cmd *exec.Cmd) error {
-	const wait = 5 * time.Second // bounds the wait for output pipes that a child still holds open
-	cmd.WaitDelay = wait
+	const pipeTimeout = 5 * time.Second // bounds the wait for output pipes that a child still holds open
+	cmd.WaitDelay = pipeTimeout
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}

@@ -68,8 +68,8 @@ func TestMissingVersionErrorExplainsHowToFetchIt(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "4.6.0"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, rest := range []string{"4.5.0", "4.6.0"} { // Fetch could not install a home in these directories.
-		if _, err := Find(rest); errors.Is(err, ErrNotFetched) || err == nil || !strings.Contains(err.Error(), "remove it and run brokerlab kafka fetch "+rest) {
+	for _, version := range []string{"4.5.0", "4.6.0"} { // Fetch could not install a home in these directories.
+		if _, err := Find(version); errors.Is(err, ErrNotFetched) || err == nil || !strings.Contains(err.Error(), "remove it and run brokerlab kafka fetch "+version) {
 			t.Errorf("Find = %v, want that the folder is to be removed", err)
 		}
 	}
@@ -78,9 +78,9 @@ func TestMissingVersionErrorExplainsHowToFetchIt(t *testing.T) {
 			t.Errorf("Find %q = %v, want that it is no version", wrong, err)
 		}
 	}
-	all, err := List()
+	homes, err := List()
 	var got []string
-	for _, h := range all {
+	for _, h := range homes {
 		got = append(got, h.Version)
 	}
 	if want := []string{"4.3.0", "4.10.0"}; err != nil || !slices.Equal(got, want) {
@@ -122,8 +122,8 @@ func TestFetchReportsMissingMaven(t *testing.T) {
 	}
 }
 
-// fakeMaven puts a shell script named mvn first in PATH. In the script, $out is the output directory. The real Maven is
-// run by make kafka.
+// fakeMaven puts a shell script named mvn first in PATH. In the script, $out is the output directory. "make kafka"
+// exercises the real Maven.
 func fakeMaven(t *testing.T, script string) {
 	t.Helper()
 	bin := t.TempDir()

@@ -43,8 +43,8 @@ log4j.logger.kafka.authorizer.logger=INFO
 // WriteLogging writes the logging configurations of all versions into a directory, which it creates if necessary.
 func WriteLogging(dir string) error { return WriteDebugLogging(dir, nil) }
 
-// WriteDebugLogging is like [WriteLogging], but sets kafka.NAME.logger to DEBUG for each of names. The supported names
-// are authorizer and request.
+// WriteDebugLogging is like [WriteLogging], but sets kafka.NAME.logger to DEBUG for each of the given names. The
+// supported names are "authorizer" and "request".
 func WriteDebugLogging(dir string, names []string) error {
 	log4j2, reload4j := []byte(log4j2Config), []byte(reload4jConfig)
 	for _, name := range names { // Appending overrides an earlier level, because the last value of a key wins.

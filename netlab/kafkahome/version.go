@@ -8,7 +8,8 @@ import (
 )
 
 // ParseVersion returns the release that text names, with all three numbers. A minor release such as 3.9 means its
-// newest patch in [Dir] or, if there is none, the newest patch that brokerlab knows.
+// newest patch in [Dir]. If none is installed, it means the newest patch that brokerlab knows, or patch 0 of a minor
+// release that it does not know.
 func ParseVersion(text string) (string, error) {
 	dir, _ := Dir() // on error, no release counts as installed; Find reports the error
 	return parseVersionIn(dir, text)
@@ -18,8 +19,8 @@ func parseVersionIn(dir, text string) (string, error) {
 	if !regexp.MustCompile(`^[1-9]\d{0,3}\.(0|[1-9]\d{0,3})$`).MatchString(text) {
 		return text, CheckVersion(text)
 	}
-	present, _ := listIn(dir) // on error, no release counts as installed
-	for _, h := range slices.Backward(present) {
+	installed, _ := listIn(dir) // on error, no release counts as installed
+	for _, h := range slices.Backward(installed) {
 		if strings.HasPrefix(h.Version, text+".") && !strings.Contains(h.Version, "-") {
 			return h.Version, nil
 		}
