@@ -69,7 +69,7 @@ func (d *Device) setUp() error {
 	err := d.netlink.QdiscReplace(&netlink.GenericQdisc{
 		QdiscAttrs: netlink.QdiscAttrs{LinkIndex: d.index, Parent: netlink.HANDLE_ROOT}, QdiscType: "noqueue",
 	})
-	// A kernel without CONFIG_NET_SCHED has only a FIFO, which is fine.
+	// EOPNOTSUPP means that the kernel lacks CONFIG_NET_SCHED. It then uses a plain FIFO, which is fine.
 	if err != nil && !errors.Is(err, unix.EOPNOTSUPP) {
 		return err
 	}
@@ -79,7 +79,7 @@ func (d *Device) setUp() error {
 // droppedPackets returns the number of packets that the kernel dropped because this process did not read them in time.
 func (d *Device) droppedPackets() (uint64, error) {
 	link, err := d.netlink.LinkByIndex(d.index)
-	// A program in the lab has deleted the device.
+	// A program in the lab may have deleted the device, which is not an error.
 	if _, deleted := errors.AsType[netlink.LinkNotFoundError](err); deleted {
 		return 0, nil
 	}

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxFlows limits the size of a [flowTable]. When it is reached, the half of the connections that have been idle
-// longest are forgotten, and no longer time out.
+// maxFlows limits the size of a [flowTable]. When it is reached, the table forgets the less recently active half of its
+// connections, which then no longer time out.
 const maxFlows = 500_000
 
 // TCP flags.
@@ -30,14 +30,15 @@ type packetHeader struct {
 	ackNumber uint32
 }
 
-// parseHeader parses an IPv4 or IPv6 packet. Fragments and packets with IPv6 extension headers do not count as TCP.
+// parseHeader parses an IPv4 or IPv6 packet. For anything other than TCP it returns only the addresses. IP fragments
+// and packets with IPv6 extension headers do not count as TCP.
 func parseHeader(data []byte) (h packetHeader) {
 	var from, to netip.Addr
 	var segment []byte
 	switch {
 	case len(data) >= 20 && data[0]>>4 == 4:
 		from, to = netip.AddrFrom4([4]byte(data[12:])), netip.AddrFrom4([4]byte(data[16:]))
-		if fragment := binary.BigEndian.Uint16(data[6:])&0x3fff != 0; data[9] == unix.IPPROTO_TCP && !fragment {
+		if isFragment := binary.BigEndian.Uint16(data[6:])&0x3fff != 0; data[9] == unix.IPPROTO_TCP && !isFragment {
 			segment = data[min(int(data[0]&0xf)*4, len(data)):]
 		}
 	case len(data) >= 40 && data[0]>>4 == 6:
@@ -56,56 +57,59 @@ func parseHeader(data []byte) (h packetHeader) {
 	}
 }
 
-// flowKey identifies a TCP connection by its two endpoints. The one in the subnet comes first.
+// flowKey identifies a TCP connection by its two endpoints. The endpoint in the subnet comes first.
 type flowKey [2]netip.AddrPort
 
 // flow is the state of one TCP connection.
 type flow struct {
 	lastActive time.Duration // the time of the last packet that was admitted
 	finSeen    [2]bool       // whether a FIN was seen in each direction
-	dropped    bool          // timed out for good, even if the timeout is later raised or turned off
+	// if true, the connection stays timed out even if the timeout is later raised or turned off
+	expired bool
 }
 
-// flowTable holds the open TCP connections of a link. They are tracked even without an idle timeout, so that one can be
-// set later.
+// flowTable holds the open TCP connections of a link. They are tracked even while the link has no idle timeout, so that
+// a timeout that is set later applies to them.
 type flowTable map[flowKey]flow
 
-// admit records a packet and reports whether to forward it. It returns false if the packet's connection has timed out.
-// A timeout of 0 means never.
+// admit reports whether to forward a packet, which it does unless the packet's TCP connection has been idle for the
+// timeout. A timeout of 0 means no limit. admit also tracks the connection: from its SYN until an RST, or a FIN in each
+// direction.
 func (t flowTable) admit(h *packetHeader, direction int, now, timeout time.Duration) bool {
 	if !h.isTCP {
 		return true
 	}
 	var key flowKey
 	key[direction], key[1-direction] = h.from, h.to
-	f, known := t[key]
+	conn, tracked := t[key]
 	switch {
 	case h.flags&(flagSYN|flagACK) == flagSYN: // a new connection, even if it reuses the ports of one that timed out
 		t.evictIfFull()
-		f = flow{}
-	case !known: // an untracked connection, such as the last packets of one that has closed
+		conn = flow{}
+	case !tracked: // an untracked connection, such as the last packets of one that has closed
 		return true
-	case f.isExpired(now, timeout):
+	case conn.isExpired(now, timeout):
 		return false
 	}
-	f.lastActive = now
-	f.finSeen[direction] = f.finSeen[direction] || h.flags&flagFIN != 0
-	if h.flags&flagRST != 0 || f.finSeen == [2]bool{true, true} {
+	conn.lastActive = now
+	conn.finSeen[direction] = conn.finSeen[direction] || h.flags&flagFIN != 0
+	if h.flags&flagRST != 0 || conn.finSeen == [2]bool{true, true} {
 		delete(t, key)
 	} else {
-		t[key] = f
+		t[key] = conn
 	}
 	return true
 }
 
 func (f flow) isExpired(now, timeout time.Duration) bool {
-	return f.dropped || timeout > 0 && now-f.lastActive >= timeout
+	return f.expired || timeout > 0 && now-f.lastActive >= timeout
 }
 
-// markExpired marks the connections that have timed out as dropped. Call it with the old timeout before that changes.
+// markExpired permanently marks the connections that have timed out. Call it with the old timeout before the timeout
+// changes.
 func (t flowTable) markExpired(now, timeout time.Duration) {
 	for key, f := range t {
-		f.dropped = f.isExpired(now, timeout)
+		f.expired = f.isExpired(now, timeout)
 		t[key] = f
 	}
 }

@@ -67,29 +67,33 @@ func Start(name string, subnet, router *Device, settings topology.Link) (*Link, 
 	return l, nil
 }
 
+// now returns the time since the link started.
 func (l *Link) now() time.Duration { return time.Since(l.start) }
 
-// receive reads the packets of one direction into its queue, until the device is closed or deleted. It drops the
-// packets of connections that have timed out, and responds to them with RST if the settings ask for that.
+// receive reads the packets of one direction into its queue, until the device is closed or deleted. It drops multicast
+// packets and the packets of connections that have timed out. With the IdleReset setting, it responds to the latter
+// with RST.
 func (l *Link) receive(direction int) {
-	buffer, q := make([]byte, maxPacket), &l.queues[direction]
+	buffer, queue := make([]byte, maxPacket), &l.queues[direction]
 	for {
 		n, err := l.devices[direction].file.Read(buffer)
 		if err != nil {
 			return
 		}
-		h := parseHeader(buffer[:n])
-		if h.to.Addr().IsMulticast() { // Skip the kernel's own IPv6 announcements, which would use up random numbers.
+		header := parseHeader(buffer[:n])
+		// Skip multicast, such as the kernel's own IPv6 announcements. They would consume random numbers and make the
+		// loss unrepeatable.
+		if header.to.Addr().IsMulticast() {
 			continue
 		}
 		l.mu.Lock()
-		now, wasEmpty := l.now(), len(q.packets) == 0
-		if l.flows.admit(&h, direction, now, l.settings.IdleTimeout) {
-			q.push(buffer[:n], now, &l.settings)
+		now, wasEmpty := l.now(), len(queue.packets) == 0
+		if l.flows.admit(&header, direction, now, l.settings.IdleTimeout) {
+			queue.push(buffer[:n], now, &l.settings)
 		} else {
-			q.counters.Idle++
-			if l.settings.IdleReset && h.flags&flagRST == 0 {
-				l.queues[1-direction].push(h.buildReset(), now, &l.settings)
+			queue.counters.Idle++
+			if l.settings.IdleReset && header.flags&flagRST == 0 {
+				l.queues[1-direction].push(header.buildReset(), now, &l.settings)
 				l.schedule(1 - direction)
 			}
 		}
@@ -111,7 +115,7 @@ func (l *Link) schedule(direction int) {
 func (l *Link) deliver(direction int) {
 	for l.timers[direction].wait() == nil {
 		for data := l.popDue(direction); data != nil; data = l.popDue(direction) {
-			// fails while the device is down, which loses the packet as a veth would
+			// Write fails while the device is down. The packet is then lost, as it would be on a veth pair.
 			_, _ = l.devices[1-direction].file.Write(data)
 		}
 	}

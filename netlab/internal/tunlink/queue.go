@@ -8,7 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Limits of one direction's delay queue. At 80 ms they allow more traffic than one core can forward.
+// Limits of one direction's delay queue. At a round-trip time of 80 ms, they allow more traffic than one core can
+// forward.
 const (
 	maxQueuedPackets = 100_000
 	maxQueuedBytes   = 64 << 20
@@ -33,20 +34,22 @@ type packet struct {
 type delayQueue struct {
 	packets    []packet
 	bytes      int
-	loss       *rand.Rand
+	lossRandom *rand.Rand
 	jitterSeed uint64
 	counters   Counters
 }
 
+// seed restarts the random numbers for loss and jitter. Different streams give independent sequences for the same seed.
 func (q *delayQueue) seed(seed, stream uint64) {
-	q.loss = rand.New(rand.NewPCG(seed, stream)) //nolint:gosec // the sequence must be repeatable
-	q.jitterSeed = q.loss.Uint64()
+	q.lossRandom = rand.New(rand.NewPCG(seed, stream)) //nolint:gosec // the sequence must be repeatable
+	q.jitterSeed = q.lossRandom.Uint64()
 }
 
-// push copies a packet into the queue, unless it is lost or the queue is full.
+// push copies a packet into the queue. If the configured random loss hits the packet, or the queue is full, it only
+// counts the drop.
 func (q *delayQueue) push(data []byte, now time.Duration, settings *topology.Link) {
 	switch {
-	case settings.LossPercent > 0 && q.loss.Float64()*100 < settings.LossPercent:
+	case settings.LossPercent > 0 && q.lossRandom.Float64()*100 < settings.LossPercent:
 		q.counters.Lost++
 	case len(q.packets) == maxQueuedPackets || q.bytes+len(data) > maxQueuedBytes:
 		q.counters.QueueFull++
@@ -62,11 +65,12 @@ func (q *delayQueue) nextDue(settings *topology.Link) time.Duration {
 	return arrived + settings.RTT/2 + q.jitter(arrived, settings.Jitter)
 }
 
-// jitter returns the extra delay, within ± width/2, of a packet that arrives at the given time. It interpolates
-// linearly between random values that are width apart in time. The delay therefore never falls faster than time passes,
-// and no packet is due before an earlier one. An independent random value per packet would have to be raised to keep
-// the order, and the mean delay would then grow with the packet rate.
-func (q *delayQueue) jitter(at, width time.Duration) time.Duration {
+// jitter returns the extra delay, within ± width/2, of a packet that arrives at the given time. It uses value noise: a
+// random value is assigned to each multiple of width on the time axis, and the delay is interpolated linearly between
+// them. The delay therefore never falls faster than time passes, and no packet is due before an earlier one. With an
+// independent random delay per packet, a packet would have to wait for slower ones ahead of it, and the mean delay
+// would grow with the packet rate.
+func (q *delayQueue) jitter(arrival, width time.Duration) time.Duration {
 	if width == 0 {
 		return 0
 	}
@@ -75,8 +79,8 @@ func (q *delayQueue) jitter(at, width time.Duration) time.Duration {
 		r.Seed(q.jitterSeed, uint64(i))
 		return float64(r.Uint64()>>11)/(1<<53) - 0.5
 	}
-	fraction := float64(at%width) / float64(width)
-	return time.Duration(((1-fraction)*randomAt(at/width) + fraction*randomAt(at/width+1)) * float64(width))
+	fraction := float64(arrival%width) / float64(width)
+	return time.Duration(((1-fraction)*randomAt(arrival/width) + fraction*randomAt(arrival/width+1)) * float64(width))
 }
 
 // pop removes and returns the first packet if it is due, and returns nil otherwise. changedAt is the time of the last

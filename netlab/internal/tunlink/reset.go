@@ -14,7 +14,8 @@ func (h *packetHeader) buildReset() []byte {
 	tcp := make([]byte, headerLen)
 	binary.BigEndian.PutUint16(tcp, h.to.Port())
 	binary.BigEndian.PutUint16(tcp[2:], h.from.Port())
-	binary.BigEndian.PutUint32(tcp[4:], h.ackNumber) // the only sequence number that the sender accepts
+	// The RST's sequence number must be the one that the segment's sender expects next.
+	binary.BigEndian.PutUint32(tcp[4:], h.ackNumber)
 	tcp[12], tcp[13] = headerLen/4<<4, flagRST
 	binary.BigEndian.PutUint16(tcp[16:],
 		checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, headerLen}, tcp)))

@@ -23,7 +23,7 @@ func newTimer() (*timer, error) {
 
 // set makes wait return after d, or immediately if d is not positive. It replaces an earlier setting.
 func (t *timer) set(d time.Duration) {
-	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(max(d, 1)))} // 0 would disarm it
+	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(max(d, 1)))} // a value of 0 would disarm the timer
 	_ = unix.TimerfdSettime(t.fd, 0, &spec, nil)                          // fails only for invalid arguments
 }
 
