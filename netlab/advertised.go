@@ -39,9 +39,9 @@ func nodeHosts(n *topology.Node) []string {
 	return hosts
 }
 
-// bootstrapAddress returns the host:port at which clients reach a listener. If the broker's config advertises a node of
-// the lab, such as a load balancer, it returns that endpoint. Otherwise it returns the broker's own, because no other
-// advertised host can be reached from inside a lab.
+// bootstrapAddress returns the host:port at which clients reach a listener. If advertised.listeners points the listener
+// at a node of the lab, such as a load balancer, it returns that endpoint. A host outside the lab cannot be reached
+// from inside, so in all other cases it returns [defaultAdvertisedAddress].
 func bootstrapAddress(lab *topology.Lab, n *topology.Node, l topology.Listener) string {
 	for _, e := range serverconfig.AdvertisedEndpoints(n.Config) {
 		if e.Name == l.Name && findNodeByHost(lab, e.Host) != nil {

@@ -26,11 +26,11 @@ type certAuthority struct {
 	key     crypto.Signer
 	cert    *x509.Certificate
 	created time.Time
-	// validFor is the lifetime of the certificates issued from now on. Their expiry is rounded up to a whole second. 0
-	// selects the default of one year.
+	// validFor is the lifetime of the certificates issued from now on. Their expiry is rounded up to a whole second. If
+	// it is 0, they expire one year after the CA was created.
 	validFor time.Duration
-	// sharedUserKey is the key of all users if the lab has RSA keys, because generating thousands of them would take
-	// minutes. It is nil for other key types.
+	// sharedUserKey is the RSA key of the first client certificate that the CA issued. Later ones reuse it, because
+	// generating thousands of RSA keys would take minutes. It stays nil for other key types.
 	sharedUserKey crypto.Signer
 }
 
@@ -72,7 +72,8 @@ type identity struct {
 	ca   *x509.Certificate
 }
 
-// issue signs a certificate for key. If key is nil, it generates a new one.
+// issue signs a certificate for key, and generates a key first if key is nil. If a.validFor is set, it replaces the
+// template's expiry.
 func (a *certAuthority) issue(template *x509.Certificate, key crypto.Signer) (*identity, error) {
 	if key == nil {
 		var err error
@@ -101,8 +102,8 @@ func (id *identity) encodePEM() ([]byte, error) {
 	return append(append(text, encodeCertPEM(id.cert.Raw)...), encodeCertPEM(id.ca.Raw)...), nil
 }
 
-// storePassword is the password of the PKCS12 files of every lab. Java requires at least six characters. It is no
-// secret: file permissions protect these files, as they do the PEM files.
+// storePassword is the password of the PKCS12 files of every lab. Java requires at least six characters. The password
+// is not a secret: like the PEM files, these files are protected by their permissions.
 const storePassword = "changeit"
 
 // encodePKCS12 returns the identity as a PKCS12 key store.
@@ -135,6 +136,7 @@ func (a *certAuthority) issueServerCert(name string, hosts []string) (*identity,
 }
 
 // issueClientCert issues a user's client certificate. Its subject is the user's DN, or CN=NAME if the user has none.
+// With RSA keys, all users of this CA get the same key.
 func (a *certAuthority) issueClientCert(user *topology.User) (*identity, error) {
 	template := a.newTemplate(user.Name)
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}

@@ -23,8 +23,8 @@ import (
 const keystoreFile, truststoreFile = "keystore.pem", "truststore.pem"
 
 // SeparateStores configures a broker's TLS listeners with their own key store and trust store, which [Lab.ChangeTLS]
-// can replace, and returns those listeners. Inter-broker and controller listeners, and connections to an engine, keep
-// the original certificate and CA. Call it before [Up].
+// can replace, and returns those listeners. It skips the inter-broker listener. That listener, the controller listener
+// and connections to an engine keep the original certificate and CA. Call it before [Up].
 func SeparateStores(n *topology.Node) []topology.Listener {
 	interBroker := cmp.Or(n.Config["inter.broker.listener.name"], n.Config["security.inter.broker.protocol"])
 	listeners := slices.DeleteFunc(allListeners(n), func(l topology.Listener) bool {
@@ -45,9 +45,9 @@ type TLSChange struct {
 	Trust       map[string][]string  `json:"trust,omitempty"`
 }
 
-// ChangeTLS applies a change by replacing key stores or trust stores atomically. A running broker loads them once the
-// configs from [Node.ReloadConfigs] are applied. X.509 times are whole seconds, so with ValidFor the call waits for up
-// to a second, and installs the certificate when exactly ValidFor is left until its expiry.
+// ChangeTLS applies a change by replacing each affected key store or trust store atomically. A running broker loads the
+// new stores once the configs from [Node.ReloadConfigs] are applied. X.509 times are whole seconds, so if the
+// certificate has a ValidFor, the call waits for up to a second and installs it when ValidFor is left until its expiry.
 func (l *Lab) ChangeTLS(ctx context.Context, change TLSChange) error {
 	_, err := l.dir.call(ctx, controlRequest{Op: opTLS, TLS: change}, nil)
 	return err
@@ -65,9 +65,9 @@ func (l *Lab) TrustFile(group string) string {
 func (dir labDir) groupTrustPath(group string) string { return dir.path("tls", "trust-"+group+".pem") }
 
 // ReloadConfigs returns dynamic configs that make a broker reload the stores of [SeparateStores]. It creates a new
-// symbolic link to each store and uses that as the location. Kafka also reloads a location that is set to the same
-// value again, but gives no sign when it has finished. A new value appears in DescribeConfigs once all network threads
-// have loaded it.
+// symbolic link to each store and uses that as the location, because a new value appears in DescribeConfigs once all
+// network threads have loaded it. Setting the same location again would also make Kafka reload, but the caller could
+// not see when that has finished.
 func (n *Node) ReloadConfigs() (configs []topology.ConfigChange, err error) {
 	for key, store := range n.Config {
 		if store == keystoreFile || store == truststoreFile {
@@ -84,7 +84,7 @@ func (n *Node) ReloadConfigs() (configs []topology.ConfigChange, err error) {
 type certManager struct {
 	dir       labDir
 	lab       *topology.Lab
-	mu        sync.Mutex // guards the map and the CAs in it
+	mu        sync.Mutex // guards casByName and the CAs in it
 	casByName map[string]*certAuthority
 }
 
@@ -115,7 +115,8 @@ func (m *certManager) applyChange(ctx context.Context, change *TLSChange) error 
 	return nil
 }
 
-// getOrCreateCA returns the CA with this name. A new one gets the key type of the lab's first CA. The caller holds mu.
+// getOrCreateCA returns the CA with this name, and creates it if necessary, with the key type of the lab's first CA.
+// The caller holds mu.
 func (m *certManager) getOrCreateCA(name string) (_ *certAuthority, err error) {
 	if m.casByName[name] == nil {
 		m.casByName[name], err = newCertAuthority(fmt.Sprintf("CA %s of lab %s", name, m.lab.Name),
@@ -124,7 +125,9 @@ func (m *certManager) getOrCreateCA(name string) (_ *certAuthority, err error) {
 	return m.casByName[name], err
 }
 
-// reissue issues a new certificate for a user or a node, and replaces its key stores. The caller holds mu.
+// reissue issues a new certificate for a user or a node, and replaces its key stores: PEM for a node, and PEM and
+// PKCS12 for a user. The expiry is rounded up to a whole second, so with cert.ValidFor it first sleeps until only that
+// much time is left. The caller holds mu.
 func (m *certManager) reissue(ctx context.Context, cert *topology.Certificate) error {
 	ca, err := m.getOrCreateCA(cmp.Or(cert.CA, topology.FirstCA))
 	if err != nil {

@@ -35,7 +35,7 @@ func cgroupRoot() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("find cgroup v2: %w", err)
 	}
-	mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool { // Skip mounts that a later mount covers.
+	mounts = slices.DeleteFunc(mounts, func(m *mountinfo.Info) bool { // Skip mounts that are hidden by a later mount.
 		_, statErr := os.Stat(filepath.Join(m.Mountpoint, "cgroup.controllers"))
 		return statErr != nil
 	})
@@ -49,10 +49,11 @@ func cgroupRoot() (string, error) {
 // child returns the cgroup with this name directly below c. It does not create it.
 func (c cgroup) child(name string) cgroup { return cgroup(filepath.Join(string(c), name)) }
 
-// Names of the cgroups in a lab that do not belong to a node. They begin with a dot, which a node's name cannot.
+// Names of the cgroups in a lab that do not belong to a node. They begin with a dot, so they cannot collide with the
+// name of a node.
 const (
 	ownerCgroup = ".owner"
-	execCgroup  = ".exec" // for programs started by lab exec
+	execCgroup  = ".exec" // for programs started by "brokerlab lab exec"
 )
 
 // createAll creates the cgroup and any missing parents.
@@ -76,7 +77,7 @@ func (c cgroup) exists() bool {
 // create creates the cgroup if it does not exist. It does not create parents, so that it cannot re-create the cgroup of
 // a lab that is going down.
 func (c cgroup) create() error {
-	if err := os.Mkdir(string(c), 0o755); err != nil && !errors.Is(err, fs.ErrExist) { //nolint:gosec // as in createAll
+	if err := os.Mkdir(string(c), 0o755); err != nil && !errors.Is(err, fs.ErrExist) { //nolint:gosec // cgroups are world-readable
 		return fmt.Errorf("create cgroup: %w", err)
 	}
 	return nil
@@ -110,7 +111,7 @@ func (c cgroup) start(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	defer dir.Close() //nolint:errcheck // only needed to start the process
+	defer dir.Close() //nolint:errcheck // the descriptor is only needed to start the process
 	if cmd.SysProcAttr == nil {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
@@ -129,16 +130,17 @@ func (c cgroup) startOwner(cmd *exec.Cmd) error {
 	return c.start(cmd)
 }
 
-// leave moves the calling process, which is a lab's owner, out of the lab's cgroup c.
+// leave moves the calling process, which is a lab's owner, out of the lab's cgroup c. It joins the root cgroup or, if
+// that fails, the parent cgroup of all labs. To leave an emulated cgroup, it changes its working directory.
 func (c cgroup) leave() error {
 	if c.isEmulated() {
 		return os.Chdir("/")
 	}
-	labs := filepath.Dir(string(c))
-	if cgroup(filepath.Dir(labs)).join() == nil {
+	labsDir := filepath.Dir(string(c))
+	if cgroup(filepath.Dir(labsDir)).join() == nil {
 		return nil
 	}
-	return cgroup(labs).join() // fallback: the root cgroup of a container may refuse processes
+	return cgroup(labsDir).join() // fallback: the root cgroup of a container may refuse processes
 }
 
 // join moves the calling process into the cgroup. If the cgroup is emulated, it moves only the calling thread, which
@@ -185,7 +187,7 @@ func (c cgroup) pids() ([]int, error) {
 			continue // the cgroup has just been removed
 		}
 		if errors.Is(err, unix.EOPNOTSUPP) {
-			continue // a threaded cgroup, whose processes are listed by a cgroup above it
+			continue // The cgroup is threaded, and a cgroup above it lists its processes.
 		}
 		if err != nil {
 			return nil, err
@@ -249,10 +251,10 @@ func (c cgroup) remove(ctx context.Context) error {
 	})
 }
 
-// pollUntil calls done until it returns true or an error, or ctx ends. The pause between calls grows from 1 ms to 50
+// pollUntil calls check until it returns true or an error, or ctx ends. The pause between calls grows from 1 ms to 50
 // ms.
-func pollUntil(ctx context.Context, done func() (bool, error)) error {
-	return wait.Until(ctx, time.Millisecond, 50*time.Millisecond, done)
+func pollUntil(ctx context.Context, check func() (bool, error)) error {
+	return wait.Until(ctx, time.Millisecond, 50*time.Millisecond, check)
 }
 
 // setFrozen freezes or thaws all processes of the cgroup, and waits until that has taken effect.

@@ -22,8 +22,8 @@ func (o Options) labsCgroup() (cgroup, error) {
 }
 
 // newCgroupPath returns the path for the cgroup of a new lab: the lab's name followed by an ID. The name alone is
-// unique only below [Options.Root], and containers with separate roots can share a cgroup tree. The ID is random
-// because a journal can outlive any number that the kernel assigns.
+// unique only below [Options.Root], and containers with separate roots can share a cgroup tree. The ID is random,
+// because a number from the kernel could be reused while an old lab's journal still refers to it.
 func (o Options) newCgroupPath(name string) (cgroup, error) {
 	const idLength = 12
 	labs, err := o.labsCgroup()
@@ -34,7 +34,8 @@ func (o Options) newCgroupPath(name string) (cgroup, error) {
 	return labs.child(name + idSeparator + id), nil
 }
 
-// cgroupsNamed returns the cgroups of all labs with this name, in any container.
+// cgroupsNamed returns the cgroups of all labs with this name, including those of other containers that share the
+// cgroup tree.
 func (o Options) cgroupsNamed(name string) ([]cgroup, error) {
 	labs, err := o.labsCgroup()
 	if err != nil || !labs.exists() {
@@ -63,9 +64,9 @@ func (c cgroup) hasProcess(pid int) bool {
 	if c.isEmulated() {
 		return c.hasMember(pid)
 	}
-	groups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // empty if the process has exited
+	membership, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // The result is empty if the process has exited.
 	labs, lab := filepath.Split(string(c))
-	return strings.Contains(string(groups), "/"+filepath.Base(labs)+"/"+lab+"/")
+	return strings.Contains(string(membership), "/"+filepath.Base(labs)+"/"+lab+"/")
 }
 
 // HasProcess reports whether the process with this ID belongs to the lab: it is the owner, runs in a node, or was

@@ -39,14 +39,14 @@ func (c cgroup) markThread() error {
 
 // hasMember reports whether a process is in an emulated cgroup or below it.
 func (c cgroup) hasMember(pid int) bool {
-	groups, _ := c.subtree() // a directory that cannot be read has been removed
+	groups, _ := c.subtree() // An error is taken to mean that the directory has been removed.
 	for _, link := range []string{"root" + membershipMount, "cwd"} {
-		mark, err := os.Stat(fmt.Sprintf("/proc/%d/%s", pid, link))
+		markerDir, err := os.Stat(fmt.Sprintf("/proc/%d/%s", pid, link))
 		if err != nil {
 			continue // the process has exited, or has no such mount
 		}
 		for _, group := range groups {
-			if dir, err := os.Stat(string(group)); err == nil && os.SameFile(dir, mark) {
+			if dir, err := os.Stat(string(group)); err == nil && os.SameFile(dir, markerDir) {
 				return true
 			}
 		}
@@ -74,7 +74,7 @@ func (c cgroup) signalMembers(signal unix.Signal) ([]int, error) {
 }
 
 // signalUntil signals the members of an emulated cgroup repeatedly, until all their threads are in one of the given
-// proc(5) states and no new member has appeared.
+// proc(5) states and the last pass has found no new member.
 func (c cgroup) signalUntil(ctx context.Context, signal unix.Signal, states ...string) error {
 	// Remember the members: an exiting process loses its mounts, and so its membership, before it closes its sockets.
 	signalled := map[int]bool{}
@@ -92,6 +92,8 @@ func (c cgroup) signalUntil(ctx context.Context, signal unix.Signal, states ...s
 	})
 }
 
+// allThreadsInStates reports whether every thread of a process is in one of these proc(5) states. It also returns true
+// if the process no longer exists.
 func allThreadsInStates(pid int, states []string) bool {
 	threads, _ := procfs.AllThreads(pid) // empty if the process has exited
 	for _, thread := range threads {
@@ -107,13 +109,18 @@ const (
 	threadZombie  = "Z"
 	threadStopped = "T"
 	threadTraced  = "t"
-	threadBlocked = "D" // such as a parent in vfork(2) whose child is stopped; it stops before it runs again
+	// uninterruptible sleep, as of a vfork(2) parent whose child is stopped; a pending SIGSTOP takes effect when it
+	// wakes
+	threadBlocked = "D"
 )
 
+// killMembers kills the processes of an emulated cgroup, and waits until they have exited.
 func (c cgroup) killMembers(ctx context.Context) error {
 	return c.signalUntil(ctx, unix.SIGKILL, threadZombie)
 }
 
+// setMembersFrozen emulates the cgroup freezer with SIGSTOP and SIGCONT. When it freezes, it waits until no thread can
+// run.
 func (c cgroup) setMembersFrozen(ctx context.Context, frozen bool) error {
 	if frozen {
 		return c.signalUntil(ctx, unix.SIGSTOP, threadStopped, threadTraced, threadBlocked, threadZombie)

@@ -14,8 +14,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// controlRequest is a request on the owner's Unix socket. A connection carries one request as JSON, and then any number
-// of [controlResponse] values. The last of them has Done set.
+// controlRequest is a request on the owner's Unix socket. The client sends one request as JSON per connection. The
+// owner sends back one or more [controlResponse] values, the last of which has Done set.
 type controlRequest struct {
 	Op   string `json:"op"`
 	Node string `json:"node,omitempty"`
@@ -37,8 +37,9 @@ type controlRequest struct {
 
 // Values of [controlRequest.Op].
 const (
-	opStatus  = "status"  // returns the lab's status without waiting for the build
-	opUp      = "up"      // reports the build's progress, then starts nodes that are not running and waits for all
+	opStatus = "status" // returns the lab's status without waiting for the build
+	// reports the build's progress, starts the nodes that are not running, and waits until all are ready
+	opUp      = "up"
 	opStart   = "start"   // starts a node and waits until it is ready
 	opStop    = "stop"    // stops a node with SIGTERM
 	opKill    = "kill"    // kills a node with SIGKILL

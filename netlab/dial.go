@@ -56,7 +56,8 @@ func connect(ctx context.Context, socket *os.File, dest netip.AddrPort) error {
 	defer stop()
 	started := false
 	var result error
-	// Write calls this immediately, and then whenever the socket is writable, until it returns true.
+	// raw.Write calls this function immediately, and then whenever the socket is writable, until the function returns
+	// true.
 	err = raw.Write(func(fd uintptr) bool {
 		if !started {
 			started = true

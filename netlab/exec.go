@@ -30,7 +30,8 @@ type Command struct {
 	// starts. When the program has exited, all processes left in the cgroup are killed, and it is removed with any
 	// cgroups below it.
 	Cgroup func(dir string) error
-	// Family, if it is a valid address, makes the lab's host names resolve only to addresses of the same family.
+	// Family, if it is a valid address, makes the names of the lab's nodes resolve only to addresses of its family,
+	// IPv4 or IPv6.
 	Family netip.Addr
 }
 
@@ -43,7 +44,7 @@ func (l *Lab) Exec(ctx context.Context, namespace string, command Command) (err 
 	if err != nil {
 		return err
 	}
-	defer ns.Close() //nolint:errcheck // opened only to start this program
+	defer ns.Close() //nolint:errcheck // the handle was opened only to start this program
 	if command.Cgroup != nil {
 		if group, err = l.state.Cgroup.createUnique(execCgroup + "-"); err != nil {
 			return err
@@ -58,9 +59,9 @@ func (l *Lab) Exec(ctx context.Context, namespace string, command Command) (err 
 	if command.Family.IsValid() {
 		view.Files["/etc/hosts"] = l.dir.path(hostsFileName(command.Family.Is4(), command.Family.Is6()))
 	}
-	cmd := exec.CommandContext(ctx, command.Args[0], command.Args[1:]...) //nolint:gosec // running the caller's command is the purpose
+	cmd := exec.CommandContext(ctx, command.Args[0], command.Args[1:]...) //nolint:gosec // this function exists to run the caller's command
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.WaitDelay = 5 * time.Second // from SIGTERM to SIGKILL
+	cmd.WaitDelay = 5 * time.Second // the grace period between SIGTERM and SIGKILL
 	cmd.Env, cmd.Dir = append(os.Environ(), command.Env...), command.Dir
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = command.Stdin, command.Stdout, command.Stderr
 	if err := ns.Start(view, func() error { return group.start(cmd) }); err != nil {
@@ -80,7 +81,7 @@ func (l *Lab) ReplaceProcess(namespace string, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer ns.Close() //nolint:errcheck // opened only to start this program
+	defer ns.Close() //nolint:errcheck // the handle was opened only to start this program
 	path, err := exec.LookPath(args[0])
 	if err != nil {
 		return err
@@ -89,7 +90,7 @@ func (l *Lab) ReplaceProcess(namespace string, args []string) error {
 		if err := group.join(); err != nil {
 			return err
 		}
-		return fmt.Errorf("run %s: %w", path, syscall.Exec(path, args, os.Environ())) //nolint:gosec // running the caller's command is the purpose
+		return fmt.Errorf("run %s: %w", path, syscall.Exec(path, args, os.Environ())) //nolint:gosec // this function exists to run the caller's command
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// nodeKind configures and starts the nodes of one kind, such as broker or kafka.
+// nodeKind configures the nodes of one kind, such as "broker" or "kafka", and describes how to run them.
 type nodeKind interface {
 	// prepare writes the files that the node's program reads. It is called when the lab is built, and again when a
 	// restart changes the node's static configs. kernelSocket is the path of the owner's socket for kernel counts, or

@@ -40,7 +40,8 @@ func BrokerProperties(lab *topology.Lab, n *topology.Node) map[string]string {
 	return removeUnsetKeys(labDir(lab.Name).brokerConfig(lab, n, ""), n)
 }
 
-// brokerConfig returns the config of a brokerlab broker: the lab's defaults, overridden by the node's config.
+// brokerConfig returns the config of a brokerlab broker. It starts from the lab's defaults and the connection to the
+// broker's engine, applies the node's own config over them, and then adds the listeners.
 func (dir labDir) brokerConfig(lab *topology.Lab, n *topology.Node, kernelSocket string) map[string]string {
 	config := dir.serverDefaults(lab, n)
 	if len(n.Listeners) > 0 && n.Config["security.inter.broker.protocol"] == "" {
@@ -76,8 +77,8 @@ func removeUnsetKeys(config map[string]string, n *topology.Node) map[string]stri
 	return config
 }
 
-// serverDefaults returns the default config that brokerlab brokers and Apache Kafka have in common. The lab file can
-// override it.
+// serverDefaults returns the default config that brokerlab brokers and Apache Kafka have in common: the data directory,
+// the TLS stores, and the authentication settings of each listener. The lab file can override it.
 func (dir labDir) serverDefaults(lab *topology.Lab, n *topology.Node) map[string]string {
 	config := map[string]string{
 		"log.dirs":                       dir.path("nodes", n.Name, "data"),
@@ -116,17 +117,17 @@ func (dir labDir) serverDefaults(lab *topology.Lab, n *topology.Node) map[string
 	return config
 }
 
-// addListenerConfigs sets listeners in config, and adds each listener to advertised.listeners and
+// addListenerConfigs sets the "listeners" config, and adds each listener to advertised.listeners and
 // listener.security.protocol.map. Entries that the lab file has put in those two configs are kept.
 func addListenerConfigs(config map[string]string, n *topology.Node, listeners []topology.Listener) {
-	var bound []string
+	var endpoints []string
 	advertised, protocols := splitList(config["advertised.listeners"]), splitList(config["listener.security.protocol.map"])
 	for _, l := range listeners {
-		bound = append(bound, l.Name+"://"+net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+		endpoints = append(endpoints, l.Name+"://"+net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
 		advertised = appendIfMissing(advertised, l.Name+":", "//"+defaultAdvertisedAddress(n, l))
 		protocols = appendIfMissing(protocols, l.Name+":", l.Protocol)
 	}
-	config["listeners"] = strings.Join(bound, ",")
+	config["listeners"] = strings.Join(endpoints, ",")
 	config["advertised.listeners"] = strings.Join(advertised, ",")
 	config["listener.security.protocol.map"] = strings.Join(protocols, ",")
 }
@@ -142,11 +143,11 @@ func splitList(list string) []string {
 	return items
 }
 
-// appendIfMissing appends prefix+rest to items, unless an item already starts with prefix. Items are compared in upper
-// case, so prefix must be in upper case.
-func appendIfMissing(items []string, prefix, rest string) []string {
+// appendIfMissing appends prefix+suffix to items, unless an item already starts with prefix. Items are compared in
+// upper case, so prefix must be in upper case.
+func appendIfMissing(items []string, prefix, suffix string) []string {
 	if slices.ContainsFunc(items, func(item string) bool { return strings.HasPrefix(strings.ToUpper(item), prefix) }) {
 		return items
 	}
-	return append(items, prefix+rest)
+	return append(items, prefix+suffix)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// engineKind runs brokerlab engine as a separate process, which stores the records and metadata of one cluster's
-// brokers. Only those brokers can reach it: see [restrictEngineAccess].
+// engineKind runs the command "brokerlab engine", which stores the records and metadata of one cluster's brokers. Only
+// those brokers can reach it: see [restrictEngineAccess].
 type engineKind struct{}
 
 func (engineKind) prepare(labDir, *labState, *topology.Node, string) error { return nil }
@@ -58,10 +58,13 @@ func (dir labDir) engineConfig(lab *topology.Lab, n *topology.Node) map[string]s
 	return dir.upstreamKafkaConfig(lab, n)
 }
 
-// upstreamKafkaConfig returns the configs that connect the proxy broker n to the Kafka nodes of its cluster. It selects
-// a security protocol for which all of them have a listener. The broker authenticates as a super user: with its node
-// certificate over SSL, and as admin over SASL. metadata.bootstrap.servers is left unset, so by default the metadata
-// log is a topic in that cluster.
+// upstreamKafkaConfig returns the configs that connect the proxy broker n to the Kafka nodes of its cluster. It tries
+// SSL, SASL_SSL, SASL_PLAINTEXT and PLAINTEXT, and takes the first protocol for which every Kafka node has a listener.
+// If there is no such protocol, the list of servers is incomplete.
+//
+// The broker authenticates as a super user: with its node certificate over SSL, and over SASL as the user admin, if the
+// lab has that user. metadata.bootstrap.servers is left unset, so by default the metadata log is a topic in that
+// cluster.
 func (dir labDir) upstreamKafkaConfig(lab *topology.Lab, n *topology.Node) map[string]string {
 	kafkaNodes := lab.With(n, topology.Kafka)
 	var listener topology.Listener

@@ -25,7 +25,8 @@ import (
 )
 
 // Listeners that the lab adds to a Kafka node. They use TLS with the nodes' certificates, so brokers and controllers
-// authenticate each other regardless of the listeners in the lab file. Their connections are not counted.
+// authenticate each other regardless of the listeners in the lab file. Kernel accounting does not count their
+// connections.
 const (
 	controllersListener = "LAB_CONTROLLERS"
 	brokersListener     = "LAB_BROKERS"
@@ -78,7 +79,8 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 	}
 	getenv := kafkaGetenv(n)
 	options, readyMessage := append(kafkahome.Options(getenv), "-javaagent:"+dir.path("nodes", n.Name, agentJar)), ""
-	// A custom logging configuration may omit the ready message, so only the lab's own waits for it.
+	// A custom logging configuration may omit the ready message, so wait for that message only with the lab's
+	// configuration.
 	if getenv("KAFKA_LOG4J_OPTS") == "" {
 		options, readyMessage = append(options, kafka.LoggingOption(dir.path("nodes", n.Name))), kafkaReadyMessage
 	} else if len(n.Logs) > 0 {
@@ -86,32 +88,32 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 			"node %s has logs, but KAFKA_LOG4J_OPTS replaces the lab's logging: remove one of them", n.Name,
 		)
 	}
-	properties := dir.serverPropertiesPath(n)
+	propertiesPath := dir.serverPropertiesPath(n)
 	withNodeJava := func(args []string) []string {
 		args[0] = kafkahome.Program("java", getenv)
 		return args
 	}
 	return program{
-		args:         withNodeJava(kafka.JavaWith(options, kafkahome.Server, properties)),
+		args:         withNodeJava(kafka.JavaWith(options, kafkahome.Server, propertiesPath)),
 		env:          nodeEnv(n),
 		readyMessage: readyMessage,
 		setupCommands: func() ([][]string, error) {
 			if dir.isFormatted(n) {
 				return nil, nil
 			}
-			users, err := scramFormatArgs(s.Lab)
+			scramArgs, err := scramFormatArgs(s.Lab)
 			if err != nil {
 				return nil, err
 			}
 			return [][]string{
-				withNodeJava(kafka.FormatCommand(properties, newKafkaCluster(s.Lab, n).id(), n.Release, users...)),
+				withNodeJava(kafka.FormatCommand(propertiesPath, newKafkaCluster(s.Lab, n).id(), n.Release, scramArgs...)),
 			}, nil
 		},
 	}, nil
 }
 
-// kafkaGetenv returns a function that looks up a variable as a node's Kafka sees it: first in the node's env, then in
-// this process's environment.
+// kafkaGetenv returns a function that looks up an environment variable for a Kafka node: first under the node's "env"
+// key, then in this process's environment.
 func kafkaGetenv(n *topology.Node) func(string) string {
 	return func(key string) string { return cmp.Or(n.Env[key], os.Getenv(key)) }
 }
@@ -135,15 +137,16 @@ func (dir labDir) isFormatted(n *topology.Node) bool {
 	})
 }
 
-// scramFormatArgs returns the kafka-storage format arguments that create SCRAM credentials for the lab's users. It
-// salts the passwords itself, so that none appears on a command line.
+// scramFormatArgs returns the "kafka-storage format" arguments that create SCRAM credentials for the lab's users. It
+// leaves out users with a separate SASL login, and all users if the lab has a user file. It salts the passwords itself,
+// so that none appears on a command line.
 func scramFormatArgs(lab *topology.Lab) ([]string, error) {
 	const iterations, saltBytes = 4096, 16
 	var args []string
 	for _, u := range lab.Users {
 		if u.Login != "" || lab.UserFile != "" {
-			// The tool can neither parse every name nor take thousands of users. These users get their credentials once
-			// the lab is up.
+			// kafka-storage cannot parse arbitrary login names, or take the thousands of users that a user file may
+			// hold. These users get their credentials once the lab is up.
 			continue
 		}
 		for _, mechanism := range []struct {
@@ -199,8 +202,8 @@ func (c kafkaCluster) host(n *topology.Node) string {
 	return n.Name
 }
 
-// internalListener returns n's controllersListener or brokersListener, as selected by name. They get the first two
-// ports from 9990 on that the lab file does not use.
+// internalListener returns n's controllersListener or brokersListener, as selected by name. Starting at 9990, the first
+// port that the node does not otherwise use goes to the controller listener, and the second to the broker listener.
 func (c kafkaCluster) internalListener(n *topology.Node, name string) topology.Listener {
 	const firstPort = 9990
 	port := uint16(firstPort)
@@ -255,12 +258,13 @@ func (c kafkaCluster) defaultConfig(n *topology.Node) map[string]string {
 
 // addRequiredConfigs extends configs that the lab file may have set, so that the cluster still works. It adds the
 // controller listener, makes the Kafka nodes and proxy brokers super users, and exempts their addresses from
-// max.connections.per.ip.
+// max.connections.per.ip. A single Kafka node connects to itself over loopback, so 127.0.0.1 is exempted in place of
+// its own addresses.
 func (c kafkaCluster) addRequiredConfigs(config map[string]string, n *topology.Node) {
-	l := c.internalListener(n, controllersListener)
-	config["listeners"] += fmt.Sprintf(",%s://%s", l.Name, net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
+	controllerListener := c.internalListener(n, controllersListener)
+	config["listeners"] += fmt.Sprintf(",%s://%s", controllerListener.Name, net.JoinHostPort(controllerListener.Host, strconv.Itoa(int(controllerListener.Port))))
 	config["listener.security.protocol.map"] = strings.Join(
-		appendIfMissing(splitList(config["listener.security.protocol.map"]), l.Name+":", l.Protocol), ",",
+		appendIfMissing(splitList(config["listener.security.protocol.map"]), controllerListener.Name+":", controllerListener.Protocol), ",",
 	)
 	superUsers := strings.Split(config["super.users"], ";")
 	overrides := splitList(config["max.connections.per.ip.overrides"])

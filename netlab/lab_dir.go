@@ -45,7 +45,7 @@ func (dir labDir) exists() bool {
 // node moves or is reconfigured.
 type labState struct {
 	Lab     *topology.Lab `json:"lab"`    // the lab as built, with later changes
-	Asked   *topology.Lab `json:"asked"`  // the lab as passed to Up, for comparison by a later Up
+	Asked   *topology.Lab `json:"asked"`  // the lab as passed to Up, which a later Up compares with its own argument
 	Binary  string        `json:"binary"` // the program that runs the owner, brokers and engines
 	Cgroup  cgroup        `json:"cgroup"`
 	Since   time.Time     `json:"since"`
@@ -129,7 +129,7 @@ func (dir labDir) readJournal() ([]journalEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close() //nolint:errcheck // only read
+	defer f.Close() //nolint:errcheck // the file is only read
 	var entries []journalEntry
 	lines := bufio.NewScanner(f)
 	for lines.Scan() {
@@ -143,8 +143,8 @@ func (dir labDir) readJournal() ([]journalEntry, error) {
 }
 
 // lock takes the lock that serializes building and removing the lab. If another caller holds it, lock calls onWait
-// once, unless that is nil, and waits. The lock is released by unlock, or when the process exits. If remove is true,
-// unlock also deletes the lock file.
+// once, unless that is nil, and waits. The lock is released by unlock, or when the process exits. With remove set to
+// true, unlock also deletes the lock file, and the root directory if that is then empty.
 func (dir labDir) lock(ctx context.Context, onWait func()) (unlock func(remove bool) error, err error) {
 	var f *os.File
 	err = pollUntil(ctx, func() (done bool, err error) {
@@ -177,7 +177,7 @@ func (dir labDir) lock(ctx context.Context, onWait func()) (unlock func(remove b
 // tryLock takes the lab's lock without waiting. It returns EWOULDBLOCK if the lock is held. It returns nil, nil if the
 // caller should try again, as when the lock file has just been removed.
 func (dir labDir) tryLock() (*os.File, error) {
-	if err := os.MkdirAll(dir.root(), 0o755); err != nil { //nolint:gosec // every user may use an exposed lab
+	if err := os.MkdirAll(dir.root(), 0o755); err != nil { //nolint:gosec // other users must be able to reach a lab's client files
 		return nil, err
 	}
 	f, err := os.OpenFile(dir.lockPath(), os.O_CREATE|os.O_RDWR, 0o600)

@@ -52,8 +52,9 @@ func (dir labDir) writeLabFiles(lab *topology.Lab) (*certManager, error) {
 	}, dir.chownToSudoUser()
 }
 
-// generateTLSFiles issues the certificates of all nodes and users, and returns the contents of tls/ by file name. All
-// are in PEM format, and the trust store and the users' key stores also in PKCS12.
+// generateTLSFiles issues the certificates of all nodes and users, and returns the contents of tls/ by file name. Each
+// key store and the trust store are in PEM format. The trust store and the users' key stores have a second file in
+// PKCS12 format.
 func (a *certAuthority) generateTLSFiles(lab *topology.Lab) (map[string][]byte, error) {
 	trustStore, err := a.encodeTrustStore()
 	if err != nil {
@@ -110,7 +111,8 @@ func hostsFileName(v4, v6 bool) string {
 	return "hosts"
 }
 
-// writeHosts writes the hosts files and the resolv.conf through which programs in the lab resolve node names.
+// writeHosts writes the files through which programs in the lab resolve node names: resolv.conf, and one hosts file
+// each for IPv4, IPv6 and both families.
 func (dir labDir) writeHosts(lab *topology.Lab) error {
 	for _, v4 := range []bool{false, true} {
 		for _, v6 := range []bool{false, true} {
@@ -120,15 +122,16 @@ func (dir labDir) writeHosts(lab *topology.Lab) error {
 			}
 		}
 	}
-	// Without this file, a lookup of any other name would wait for the host's name server, which the lab cannot reach.
+	// Without this file, the lookup of a name that is not in the hosts file would wait for the host's name server,
+	// which the lab cannot reach.
 	const resolvConf = "# a lab has no DNS\nnameserver 127.0.0.1\noptions timeout:1 attempts:1\n"
-	return os.WriteFile(dir.path("resolv.conf"), []byte(resolvConf), 0o644) //nolint:gosec // like /etc/resolv.conf
+	return os.WriteFile(dir.path("resolv.conf"), []byte(resolvConf), 0o644) //nolint:gosec // the file is world-readable, like /etc/resolv.conf
 }
 
 // overwriteInPlace rewrites a file without replacing it, because running programs have it bind-mounted. It never
 // truncates the file, so that readers cannot find it empty or cut short. Shorter text is padded with blank lines.
 func overwriteInPlace(path, text string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // like /etc/hosts
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644) //nolint:gosec // the file is world-readable, like /etc/hosts
 	if err != nil {
 		return err
 	}
@@ -158,8 +161,9 @@ func formatHosts(lab *topology.Lab, v4, v6 bool) string {
 	return b.String()
 }
 
-// mountView returns the mounts for programs in the named namespace. They see the lab's hosts and resolv.conf in /etc.
-// The mounted namespaces of all labs are hidden, because the programs would otherwise keep them alive.
+// mountView returns the mounts for programs in the named namespace. They see the lab's hosts file and resolv.conf in
+// /etc. The bind mounts of all labs' network namespaces are hidden, because the programs' copies of those mounts would
+// keep the namespaces alive.
 func (dir labDir) mountView(lab *topology.Lab, namespace string) netns.View {
 	v4, v6 := false, false
 	for _, m := range labMembers(lab) {
@@ -188,40 +192,41 @@ const anonymousUser = "anonymous"
 //   - properties/LISTENER/USER.kcat for kcat -F and other librdkafka programs
 //   - properties/LISTENER/pkcs12/USER.properties, with PKCS12 stores, if the listener uses TLS
 //
-// The bootstrap servers are those in the cluster of the first node that has the listener. A client with servers of two
-// clusters would reach either of them unpredictably.
+// A PLAINTEXT listener gets files only for [anonymousUser]. The bootstrap servers are the nodes with the same kind and
+// cluster as the first node that has the listener. A client with servers of two clusters would reach either of them
+// unpredictably.
 func (dir labDir) writeClientProperties(lab *topology.Lab) error {
 	type listenerGroup struct {
 		clientAccess
 		first   *topology.Node
 		servers []string
 	}
-	groups := map[string]*listenerGroup{}
+	groupsByListener := map[string]*listenerGroup{}
 	for i := range lab.Nodes {
 		n := &lab.Nodes[i]
 		if !n.Serves() {
 			continue
 		}
 		for _, l := range allListeners(n) {
-			g := groups[l.Name]
-			if g == nil {
-				g = &listenerGroup{clientAccess: clientAccessFor(n, l), first: n}
-				groups[l.Name] = g
+			group := groupsByListener[l.Name]
+			if group == nil {
+				group = &listenerGroup{clientAccess: clientAccessFor(n, l), first: n}
+				groupsByListener[l.Name] = group
 			}
-			if n.Kind != g.first.Kind || n.ClusterName() != g.first.ClusterName() {
+			if n.Kind != group.first.Kind || n.ClusterName() != group.first.ClusterName() {
 				continue
 			}
-			// brokers may share a load balancer
-			g.servers = slices.Compact(append(g.servers, bootstrapAddress(lab, n, l)))
+			// Compact drops a repeated address, which occurs when brokers share a load balancer.
+			group.servers = slices.Compact(append(group.servers, bootstrapAddress(lab, n, l)))
 		}
 	}
-	for name, g := range groups {
+	for name, group := range groupsByListener {
 		users := []topology.User{{Name: anonymousUser}}
-		if g.protocol != "PLAINTEXT" {
+		if group.protocol != "PLAINTEXT" {
 			users = lab.Users
 		}
 		for _, u := range users {
-			if err := dir.writeUserConfigs(name, g.clientAccess, strings.Join(g.servers, ","), u); err != nil {
+			if err := dir.writeUserConfigs(name, group.clientAccess, strings.Join(group.servers, ","), u); err != nil {
 				return err
 			}
 		}
@@ -236,6 +241,8 @@ type clientAccess struct {
 	sendsCertificate bool   // clients present a TLS certificate
 }
 
+// clientAccessFor returns how clients authenticate to listener l of node n. They present a certificate on an SSL
+// listener, and on any listener whose ssl.client.auth is "required".
 func clientAccessFor(n *topology.Node, l topology.Listener) clientAccess {
 	clientAuth := n.Config[serverconfig.ClientAuthKey(n.Config, l.Name, l.Protocol)]
 	return clientAccess{l.Protocol, Mechanism(n, l), l.Protocol == "SSL" || strings.EqualFold(clientAuth, "required")}
@@ -360,7 +367,7 @@ func (dir labDir) chownToSudoUser() error {
 			if err != nil || strings.HasPrefix(filepath.Base(path), "node-") {
 				return err
 			}
-			return os.Lchown(path, uid, gid) //nolint:gosec // only root can write there so far
+			return os.Lchown(path, uid, gid) //nolint:gosec // no race with a symbolic link: so far only root can write to these directories
 		})
 		if err != nil && !os.IsNotExist(err) {
 			return fmt.Errorf("give %s to the user behind sudo: %w", subdir, err)

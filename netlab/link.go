@@ -25,9 +25,10 @@ type LinkCounters struct {
 	Lost      uint64 `json:"lost"` // dropped by the configured loss
 	Idle      uint64 `json:"idle"` // dropped because their connection had exceeded the idle timeout
 
-	// The remaining counters do not result from the settings. If they grow, the link performed worse than configured.
+	// The remaining counters are not caused by the link's settings. If they grow, the link performed worse than
+	// configured.
 
-	// dropped by the kernel because the lab's owner process did not read them in time
+	// NoCPU counts the packets that the kernel dropped because the lab's owner process did not read them in time.
 	NoCPU     uint64 `json:"noCpu"`
 	QueueFull uint64 `json:"queueFull"` // dropped because the delay queue was full
 	Late      uint64 `json:"late"`      // delivered, but more than 10 ms after they were due
@@ -65,7 +66,8 @@ func (s *Subnet) LinkStatus(ctx context.Context) (LinkStatus, error) {
 	return s.SetLink(ctx, topology.LinkChange{})
 }
 
-// Links returns the status of each subnet that has a link, in order.
+// Links returns the status of each subnet's link, in the order of the lab's subnets. Subnets without a link are left
+// out.
 func (l *Lab) Links(ctx context.Context) ([]LinkStatus, error) {
 	return l.callLinks(ctx, controlRequest{Op: opLink})
 }
@@ -77,8 +79,8 @@ func (l *Lab) SeedLinks(ctx context.Context, seed int64) error {
 	return err
 }
 
-// callLinks sends an opLink request to the owner and returns the status of the links. It returns nil if the lab has
-// none.
+// callLinks sends an opLink request to the owner and returns the status of the links. If the lab has no links, it sends
+// nothing and returns nil.
 func (l *Lab) callLinks(ctx context.Context, req controlRequest) ([]LinkStatus, error) {
 	if !hasLinks(l.state.Lab) {
 		return nil, nil

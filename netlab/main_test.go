@@ -100,8 +100,8 @@ var labCounter atomic.Int64
 // uniqueLabName returns a lab name that no other test or process uses.
 func uniqueLabName() string { return fmt.Sprintf("t%d-%d", os.Getpid(), labCounter.Add(1)) }
 
-// parseLab parses a lab file that has no name key, and gives the lab a unique name. In the text, SELF stands for the
-// test binary, and SERVE "80"] expands to a cmd that runs serveEcho on port 80.
+// parseLab parses a lab file that has no "name" key, and gives the lab a unique name. In the text, SELF stands for the
+// test binary. SERVE stands for the start of a "cmd" list that runs serveEcho, so `SERVE "80"]` serves port 80.
 func parseLab(tb testing.TB, text string) *topology.Lab {
 	tb.Helper()
 	exe, err := os.Executable()

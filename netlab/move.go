@@ -13,37 +13,38 @@ import (
 
 // Move changes the node's addresses. The new ones must be among its current and spare addresses. IPv6 addresses are
 // ignored if the machine has no IPv6. The node's name resolves to the new addresses immediately, also in running
-// programs, and packets to the old ones are dropped. The fields of n are not updated: use [Node.Status].
+// programs, and packets to the addresses that it gave up are dropped. The fields of n are not updated: use
+// [Node.Status].
 func (n *Node) Move(ctx context.Context, addresses []netip.Addr) error {
 	return n.call(ctx, controlRequest{Op: opMove, Node: n.Name, Addresses: addresses})
 }
 
 // moveNode implements [Node.Move] for the i-th node.
 func (o *Owner) moveNode(i int, addresses []netip.Addr) error {
-	p := o.nodes[i]
-	p.opMu.Lock()
-	defer p.opMu.Unlock()
+	process := o.nodes[i]
+	process.opMu.Lock()
+	defer process.opMu.Unlock()
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	n := p.node
-	allowed := slices.Concat(n.Addresses, n.Spare)
+	node := process.node
+	allowed := slices.Concat(node.Addresses, node.Spare)
 	if IPv6() != nil {
 		addresses = slices.DeleteFunc(addresses, netip.Addr.Is6)
 	}
 	if len(addresses) == 0 || len(subtractAddrs(addresses, allowed)) > 0 {
 		return fmt.Errorf("invalid addresses %v: want some of %v", addresses, allowed)
 	}
-	added := subtractAddrs(addresses, n.Addresses)
-	removed := subtractAddrs(n.Addresses, addresses)
-	err := p.ns.Do(func() error { return replaceAddresses(added, removed) })
+	added := subtractAddrs(addresses, node.Addresses)
+	removed := subtractAddrs(node.Addresses, addresses)
+	err := process.ns.Do(func() error { return replaceAddresses(added, removed) })
 	if err == nil {
 		err = o.router.Do(func() error { return reroute(i, added, removed) })
 	}
 	if err != nil {
 		return err
 	}
-	n.Addresses = addresses
-	n.Spare = subtractAddrs(allowed, addresses)
+	node.Addresses = addresses
+	node.Spare = subtractAddrs(allowed, addresses)
 	return errors.Join(o.dir.writeHosts(o.state.Lab), o.dir.writeState(o.state))
 }
 
@@ -52,8 +53,8 @@ func subtractAddrs(addresses, excluded []netip.Addr) []netip.Addr {
 	return slices.DeleteFunc(slices.Clone(addresses), func(a netip.Addr) bool { return slices.Contains(excluded, a) })
 }
 
-// replaceAddresses changes the addresses of a node's interface. It must run in the node's namespace. It adds before it
-// removes, because an interface loses its routes with its last address.
+// replaceAddresses changes the addresses of a node's interface. It must run in the node's namespace. It adds the new
+// addresses first, because an interface loses its routes when its last address is removed.
 func replaceAddresses(added, removed []netip.Addr) error {
 	handle, err := netlink.NewHandle(unix.NETLINK_ROUTE)
 	if err != nil {

@@ -48,7 +48,7 @@ func (dir labDir) ownerPID() (int32, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer unix.Close(fd) //nolint:errcheck // nothing was sent
+	defer unix.Close(fd) //nolint:errcheck // nothing was sent on the socket
 	err = unix.Connect(fd, &unix.SockaddrUnix{Name: dir.path("owner.sock")})
 	if err != nil {
 		return 0, err
@@ -60,7 +60,8 @@ func (dir labDir) ownerPID() (int32, error) {
 	return peer.Pid, nil
 }
 
-// locateNamespaces replaces the namespace paths in st with paths that are valid in this process.
+// locateNamespaces replaces the namespace paths in st with paths that are valid in this process. It leaves them
+// unchanged if this process cannot reach the namespaces.
 func (dir labDir) locateNamespaces(st *Status) {
 	nsDir, err := dir.netnsDir()
 	if err != nil {

@@ -62,9 +62,9 @@ func Privileges() error {
 	if err != nil {
 		return fmt.Errorf("read the process's capabilities: %w", err)
 	}
-	_, rest, _ := strings.Cut(string(text), "\nCapEff:")
-	field, _, _ := strings.Cut(strings.TrimSpace(rest), "\n")
-	effective, err := strconv.ParseUint(field, 16, 64)
+	_, afterLabel, _ := strings.Cut(string(text), "\nCapEff:")
+	hexMask, _, _ := strings.Cut(strings.TrimSpace(afterLabel), "\n")
+	effective, err := strconv.ParseUint(hexMask, 16, 64)
 	if err != nil {
 		return fmt.Errorf("read the process's capabilities: %w", err)
 	}
@@ -98,9 +98,10 @@ type Lab struct {
 	options Options
 }
 
-// Up builds the lab and waits until all its nodes are ready. If a lab with the same name and topology is already up, Up
-// only starts the nodes that are not running. If its topology differs, Up returns an error. The remains of a lab whose
-// owner was killed are removed first. If Up fails or ctx ends, it removes the lab that it began to build.
+// Up builds the lab and waits until all its nodes are ready. If a lab with the same name is already up, Up only starts
+// the nodes that are not running, or returns an error if that lab was built from a different topology. The remains of a
+// lab whose owner was killed or whose build failed are removed first. If Up fails or ctx ends, it removes the lab that
+// it began to build.
 func Up(ctx context.Context, lab *topology.Lab, o Options) (*Lab, error) {
 	if err := Privileges(); err != nil {
 		return nil, err
@@ -173,14 +174,14 @@ func (dir labDir) logTails() string {
 }
 
 // startExisting implements [Up] for a lab that already has an owner: it checks that the topology is the same, and
-// starts the nodes that are not running. buildFailed reports that the owner had failed to build the lab, and no caller
-// was left to remove it.
+// starts the nodes that are not running. buildFailed is true if the owner's build had failed, in which case the caller
+// should remove the lab and build it again.
 func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Options) (buildFailed bool, err error) {
-	s, err := dir.readState()
+	state, err := dir.readState()
 	if err != nil {
 		return false, err
 	}
-	existing, errExisting := json.Marshal(s.Asked)
+	existing, errExisting := json.Marshal(state.Asked)
 	requested, errRequested := json.Marshal(lab)
 	err = errors.Join(errExisting, errRequested)
 	if err != nil {
@@ -197,12 +198,13 @@ func (dir labDir) startExisting(ctx context.Context, lab *topology.Lab, o Option
 	return false, nil
 }
 
-// create creates the lab's directory, starts its owner, and waits until the owner has built the rest.
+// create creates the lab's directory, starts its owner, and waits until the owner has built the rest. Before that, it
+// drops IPv6 from the topology if IPv6 is not available, and locates the release of each Kafka node.
 func (dir labDir) create(ctx context.Context, lab *topology.Lab, o Options) error {
-	s := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
+	state := &labState{Asked: lab, Lab: lab, Binary: o.Binary, Since: time.Now()}
 	if o.Temporary {
-		s.Creator = os.Getpid()
-		s.CreatorNamespace = pidNamespace()
+		state.Creator = os.Getpid()
+		state.CreatorNamespace = pidNamespace()
 	}
 	noIPv6Reason := o.NoIPv6
 	if noIPv6Reason == "" {
@@ -212,35 +214,35 @@ func (dir labDir) create(ctx context.Context, lab *topology.Lab, o Options) erro
 	}
 	if noIPv6Reason != "" {
 		var err error
-		if s.Lab, s.Skipped, err = withoutIPv6(lab, noIPv6Reason); err != nil {
+		if state.Lab, state.Skipped, err = withoutIPv6(lab, noIPv6Reason); err != nil {
 			return err
 		}
 	}
 	var err error
-	if s.Lab, err = withKafkaHomes(ctx, s.Lab); err != nil {
+	if state.Lab, err = withKafkaHomes(ctx, state.Lab); err != nil {
 		return err
 	}
-	if s.Binary == "" {
-		if s.Binary, err = os.Executable(); err != nil {
+	if state.Binary == "" {
+		if state.Binary, err = os.Executable(); err != nil {
 			return err
 		}
 	}
-	if s.Cgroup, err = o.newCgroupPath(lab.Name); err != nil {
+	if state.Cgroup, err = o.newCgroupPath(lab.Name); err != nil {
 		return err
 	}
-	err = os.Mkdir(string(dir), 0o755) //nolint:gosec // every user may use an exposed lab; the keys in it have stricter modes
+	err = os.Mkdir(string(dir), 0o755) //nolint:gosec // other users must be able to reach a lab's client files; the keys in it have stricter modes
 	if err != nil {
 		return err
 	}
-	err = dir.appendJournal(journalEntry{journalCgroup, string(s.Cgroup)})
+	err = dir.appendJournal(journalEntry{journalCgroup, string(state.Cgroup)})
 	if err != nil {
 		return err
 	}
-	err = dir.writeState(s)
+	err = dir.writeState(state)
 	if err != nil {
 		return err
 	}
-	ownerExited, err := dir.startOwner(s)
+	ownerExited, err := dir.startOwner(state)
 	if err != nil {
 		return fmt.Errorf("start the lab's owner: %w", err)
 	}
@@ -292,8 +294,8 @@ func (dir labDir) waitForLab(ctx context.Context, ownerExited <-chan struct{}, o
 	return err
 }
 
-// withoutIPv6 returns a copy of the lab without IPv6 addresses and prefixes, and a list of those that it removed. A
-// subnet with only IPv6 prefixes is dropped, and a node with only IPv6 addresses is an error.
+// withoutIPv6 returns a copy of the lab without IPv6 addresses and prefixes, and a list of those that it removed,
+// except spare addresses. A subnet with only IPv6 prefixes is dropped, and a node with only IPv6 addresses is an error.
 func withoutIPv6(lab *topology.Lab, reason string) (*topology.Lab, []Skipped, error) {
 	result, skipped := *lab, []Skipped(nil)
 	result.Nodes, result.Subnets = nil, nil
@@ -360,6 +362,7 @@ func Open(name string, o Options) (*Lab, error) {
 	return openLab(dir, o)
 }
 
+// openLab reads the lab's state.json and returns a handle to the lab.
 func openLab(dir labDir, o Options) (*Lab, error) {
 	s, err := dir.readState()
 	if err != nil {
@@ -421,7 +424,8 @@ func (l *Lab) Name() string { return l.dir.name() }
 // Folder returns the lab's directory.
 func (l *Lab) Folder() string { return string(l.dir) }
 
-// Topology returns the lab as it was built, without the parts that [Lab.Skipped] lists.
+// Topology returns the lab's topology as of the time when this handle was opened, without the parts that [Lab.Skipped]
+// lists.
 func (l *Lab) Topology() *topology.Lab { return l.state.Lab }
 
 // Skipped returns the addresses and prefixes of the lab file that were left out because IPv6 is not available.
@@ -447,8 +451,9 @@ func (l *Lab) Close() error {
 // Leaks is like the function [Leaks], but ignores the cgroups of other labs with the same name.
 func (l *Lab) Leaks() ([]string, error) { return l.dir.leaks([]cgroup{l.state.Cgroup}) }
 
-// Inspect returns the lab's current status from its owner, and the cuts from the router's rules. If the owner does not
-// respond, the state is [LabOwnerless], and the nodes and subnets are described from state.json.
+// Inspect returns the lab's current status. It gets the nodes and links from the owner, and the partitions made by
+// [Lab.Cut] from the router's routing rules. If the owner does not respond, the state is [LabOwnerless], and the nodes
+// and subnets are described from state.json.
 func (l *Lab) Inspect(ctx context.Context) (*Status, error) {
 	st, err := l.dir.call(ctx, controlRequest{Op: opStatus}, nil)
 	if errors.Is(err, errNoOwner) {
@@ -459,7 +464,8 @@ func (l *Lab) Inspect(ctx context.Context) (*Status, error) {
 	}
 	l.dir.locateNamespaces(st)
 	if st.State == LabUp {
-		if st.Links, err = l.Links(ctx); err != nil && !errors.Is(err, errNoOwner) { // The lab may be going down.
+		// errNoOwner is ignored, because the lab may be going down.
+		if st.Links, err = l.Links(ctx); err != nil && !errors.Is(err, errNoOwner) {
 			return st, err
 		}
 	}
@@ -496,14 +502,14 @@ func nodeNames(nodes []*Node) []string {
 // the first 20 subnets.
 func (l *Lab) unknownMemberError(name string) error {
 	const maxSubnets = 20
-	known := nodeNames(l.nodes)
+	memberNames := nodeNames(l.nodes)
 	for _, s := range l.subnets[:min(maxSubnets, len(l.subnets))] {
-		known = append(known, s.Name)
+		memberNames = append(memberNames, s.Name)
 	}
 	if len(l.subnets) > maxSubnets {
-		known = append(known, "…")
+		memberNames = append(memberNames, "…")
 	}
-	return fmt.Errorf("lab %s has no node or subnet %q (there are: %s)", l.Name(), name, strings.Join(known, ", "))
+	return fmt.Errorf("lab %s has no node or subnet %q (there are: %s)", l.Name(), name, strings.Join(memberNames, ", "))
 }
 
 // Subnet returns the subnet with this name, or an error if there is none.

@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/kafkahome"
 )
 
-// sourceSeenByNode dials the node web from source, and returns the client address that the node saw.
+// sourceSeenByNode dials the node "web" from source, and returns the client address that the node saw.
 func sourceSeenByNode(t *testing.T, s *Subnet, source string) netip.Addr {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -290,9 +290,9 @@ func TestNodesStopStartAndRestart(t *testing.T) {
 
 func TestExposedPortIsForwardedToTheNode(t *testing.T) {
 	t.Parallel()
-	p := freePort(t)
-	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
-	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p))
+	port := freePort(t)
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(port)+"\"], expose: ["+itoa(port)+"]}}", Options{})
+	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(port))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,22 +300,22 @@ func TestExposedPortIsForwardedToTheNode(t *testing.T) {
 	if got := readGreeting(t, c); got != routerV4() {
 		t.Errorf("the node sees %s, want the router %s", got, routerV4())
 	}
-	big := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
+	payload := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)
 	go func() {
-		_, _ = c.Write(big)
+		_, _ = c.Write(payload)
 		_ = c.(*net.TCPConn).CloseWrite()
 	}()
-	var back bytes.Buffer
-	if _, err := back.ReadFrom(c); err != nil || !bytes.Equal(back.Bytes(), big) {
-		t.Errorf("echo = %d bytes, %v, want the %d sent", back.Len(), err, len(big))
+	var echoed bytes.Buffer
+	if _, err := echoed.ReadFrom(c); err != nil || !bytes.Equal(echoed.Bytes(), payload) {
+		t.Errorf("echo = %d bytes, %v, want the %d sent", echoed.Len(), err, len(payload))
 	}
-	other := parseLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}")
-	if _, err := Up(testContext(t), other, Options{}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("expose port %d", p)) {
+	conflictingLab := parseLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(port)+"\"], expose: ["+itoa(port)+"]}}")
+	if _, err := Up(testContext(t), conflictingLab, Options{}); err == nil || !strings.Contains(err.Error(), fmt.Sprintf("expose port %d", port)) {
 		t.Errorf("Up with a port in use = %v, want an error that names it", err)
 	}
-	wantNoLeaks(t, other.Name)
+	wantNoLeaks(t, conflictingLab.Name)
 	takeDown(t, lab)
-	if c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p)); err == nil {
+	if c, err := net.Dial("tcp", "127.0.0.1:"+itoa(port)); err == nil {
 		_ = c.Close()
 		t.Error("dial after down = nil, want an error")
 	}
@@ -341,9 +341,9 @@ func TestExposedPortOfANodeWithIPv6Only(t *testing.T) {
 
 func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	t.Parallel()
-	p := freePort(t)
-	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(p)+"\"], expose: ["+itoa(p)+"]}}", Options{})
-	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(p))
+	port := freePort(t)
+	lab := startLab(t, "nodes: {web: {kind: exec, SERVE \""+itoa(port)+"\"], expose: ["+itoa(port)+"]}}", Options{})
+	c, err := net.Dial("tcp", "127.0.0.1:"+itoa(port))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -354,7 +354,7 @@ func TestExposedPortOfAStoppedNodeEndsConnections(t *testing.T) {
 	}
 	for _, c := range []func() (net.Conn, error){
 		func() (net.Conn, error) { return c, nil },
-		func() (net.Conn, error) { return net.Dial("tcp", "127.0.0.1:"+itoa(p)) },
+		func() (net.Conn, error) { return net.Dial("tcp", "127.0.0.1:"+itoa(port)) },
 	} {
 		conn, err := c()
 		if err != nil {

@@ -24,18 +24,20 @@ const (
 	uplinkName    = "eth0"   // the interface that connects a node or subnet to the router
 	linkGroup     = 0x6272   // the interface group of the router's veth ends, so that one request deletes them all
 	loopbackIndex = 1        // the interface index of lo
-	// firstIndex is the lowest index of the lab's interfaces, above any that the kernel creates in a new namespace.
+	// firstIndex is the lowest interface index that the lab assigns. It is above the index of any interface that the
+	// kernel itself creates in a new namespace.
 	firstIndex = 1000
 )
 
-// routerV4 returns the router's IPv4 address. It is the gateway of every member, and the source of the router's own
-// connections. All links use the same gateway and MAC addresses, which works because each is point-to-point.
+// routerV4 returns the router's IPv4 address. It is the gateway of every node and subnet, and the source of the
+// router's own connections. All links use the same gateway and MAC addresses, which works because each is
+// point-to-point.
 func routerV4() netip.Addr { return netip.MustParseAddr("169.254.0.1") }
 
 // routerV6 returns the source address of the router's own IPv6 connections.
 func routerV6() netip.Addr { return netip.MustParseAddr("fd00:6c61:62:ffff::1") }
 
-// memberV4 returns the router's IPv4 next hop to any member.
+// memberV4 returns the IPv4 next hop of the router's routes to nodes and subnets. It is the same on every link.
 func memberV4() netip.Addr     { return netip.MustParseAddr("169.254.0.2") }
 func routerLinkV6() netip.Addr { return netip.MustParseAddr("fe80::1") }
 func memberLinkV6() netip.Addr { return netip.MustParseAddr("fe80::2") }
@@ -47,8 +49,8 @@ type member struct {
 	name     string
 	prefixes []netip.Prefix // the destinations that the router forwards to this member
 	spare    []netip.Prefix // addresses that the node may move to
-	isSubnet bool           // all addresses of the prefixes are local
-	link     *topology.Link // nil for a plain veth pair
+	isSubnet bool           // if true, programs in the namespace can bind any address of the prefixes
+	link     *topology.Link // the initial delay and loss settings; nil for a plain veth pair
 
 	// These fields are set while the lab is built.
 	cookie      uint64
@@ -91,9 +93,10 @@ func IPv6() error {
 	return nil
 }
 
-// buildNetwork creates the namespaces of the router and the members, connects them, and sets each member's cookie. The
-// lab's netns directory must be mounted. progress is called once per member, from several goroutines.
-func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, progress func()) error {
+// buildNetwork creates the namespaces of the router and the members, connects them, and sets each member's namespace
+// cookie. The members are divided round-robin among up to eight goroutines, which call onMemberDone once per member.
+// The lab's netns directory must be mounted.
+func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, onMemberDone func()) error {
 	err := netns.Create([]string{dir.netnsPath(routerName)}, func(int) error { return setUpRouter(v6) })
 	if err != nil {
 		return err
@@ -105,27 +108,27 @@ func (dir labDir) buildNetwork(ctx context.Context, members []member, v6 bool, p
 	defer router.Close() //nolint:errcheck // the handle's thread exits even if Close fails
 	workers := min(2*runtime.NumCPU(), 8, max(len(members), 1))
 	tasks, ctx := errgroup.WithContext(ctx)
-	for w := range workers {
-		var assigned []int
-		for i := w; i < len(members); i += workers {
-			assigned = append(assigned, i)
+	for worker := range workers {
+		var memberIndexes []int
+		for i := worker; i < len(members); i += workers {
+			memberIndexes = append(memberIndexes, i)
 		}
 		tasks.Go(func() error {
-			b := memberBuilder{router: router, v6: v6}
-			if err := router.Do(b.openRouterNetlink); err != nil {
+			builder := memberBuilder{router: router, v6: v6}
+			if err := router.Do(builder.openRouterNetlink); err != nil {
 				return err
 			}
-			defer b.routerNetlink.Close()
-			paths := make([]string, len(assigned))
-			for k, i := range assigned {
+			defer builder.routerNetlink.Close()
+			paths := make([]string, len(memberIndexes))
+			for k, i := range memberIndexes {
 				paths[k] = dir.netnsPath(members[i].name)
 			}
 			return netns.Create(paths, func(k int) error {
 				if err := ctx.Err(); err != nil {
 					return err
 				}
-				err := b.setUpMember(assigned[k], &members[assigned[k]])
-				progress()
+				err := builder.setUpMember(memberIndexes[k], &members[memberIndexes[k]])
+				onMemberDone()
 				return err
 			})
 		})
@@ -285,7 +288,7 @@ func addMemberRoutes(handle *netlink.Handle, m *member) error {
 			addresses = append(addresses, p.Addr())
 			continue
 		}
-		local := &netlink.Route{
+		localRoute := &netlink.Route{
 			LinkIndex: loopbackIndex,
 			Dst:       toIPNet(p),
 			Type:      unix.RTN_LOCAL,
@@ -293,9 +296,9 @@ func addMemberRoutes(handle *netlink.Handle, m *member) error {
 			Scope:     netlink.SCOPE_HOST,
 		}
 		if p.Addr().Is6() {
-			local.Scope = netlink.SCOPE_UNIVERSE
+			localRoute.Scope = netlink.SCOPE_UNIVERSE
 		}
-		if err := handle.RouteAdd(local); err != nil {
+		if err := handle.RouteAdd(localRoute); err != nil {
 			return fmt.Errorf("make %s local: %w", p, err)
 		}
 		if firstOfFamily {
@@ -322,7 +325,8 @@ func defaultSource(p netip.Prefix) netip.Addr {
 	return p.Addr().Next()
 }
 
-// addRouterRoutes adds the router's routes to the member's prefixes, through the interface with this index.
+// addRouterRoutes adds the router's routes to the member's prefixes. index is the interface index of the router's end
+// of the link.
 func (b *memberBuilder) addRouterRoutes(index int, m *member) error {
 	for _, p := range m.prefixes {
 		if err := m.addRoute(b.routerNetlink, index, p, nextHop(p.Addr().Is6(), false), memberMAC()); err != nil {
@@ -403,7 +407,7 @@ func createVethPair(routerFD int, name string, index int) error {
 	info.AddRtAttr(nl.IFLA_INFO_KIND, nl.NonZeroTerminated("veth"))
 	peer := info.AddRtAttr(nl.IFLA_INFO_DATA, nil).AddRtAttr(nl.VETH_INFO_PEER, nil)
 	routerEnd := nl.NewIfInfomsgChild(peer, unix.AF_UNSPEC)
-	routerEnd.Index = int32(index) // this end cannot be brought up before it has a peer
+	routerEnd.Index = int32(index) // The router's end stays down for now: it cannot be brought up before it has a peer.
 	peer.AddRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(name))
 	peer.AddRtAttr(unix.IFLA_ADDRESS, routerMAC())
 	peer.AddRtAttr(unix.IFLA_GROUP, nl.Uint32Attr(linkGroup))

@@ -76,7 +76,8 @@ type Node struct {
 // Start starts the node's program if it is not running, and waits until it is ready.
 func (n *Node) Start(ctx context.Context) error { return n.runOp(ctx, opStart) }
 
-// Stop sends SIGTERM to the node's program and waits until it has exited.
+// Stop sends SIGTERM to the node's program and waits until it has exited. It then kills any child processes that are
+// left.
 func (n *Node) Stop(ctx context.Context) error { return n.runOp(ctx, opStop) }
 
 // Kill kills the node's program and its children with SIGKILL.
@@ -85,15 +86,15 @@ func (n *Node) Kill(ctx context.Context) error { return n.runOp(ctx, opKill) }
 // Restart stops the node like [Node.Stop], and then starts it like [Node.Start].
 func (n *Node) Restart(ctx context.Context) error { return n.runOp(ctx, opRestart) }
 
-// RestartKafka restarts a node of kind kafka with another release, which it runs from then on. The node keeps its data.
+// RestartKafka restarts an Apache Kafka node with another release, which it runs from then on. The node keeps its data.
 // If the release fails to start, the change is not rolled back. The fields of n are not updated: use [Node.Status].
 func (n *Node) RestartKafka(ctx context.Context, kafka kafkahome.Home) error {
 	return n.call(ctx, controlRequest{Op: opRestart, Node: n.Name, Kafka: &kafka})
 }
 
 // RestartWith restarts a broker with config merged into its static configs, where an empty value removes a key. If
-// version is not empty, a node of kind kafka also switches to that release. The node keeps its data. The configs are
-// not validated, and the fields of n are not updated.
+// version is not empty, the node must be an Apache Kafka node, and it also switches to that release. The node keeps its
+// data. The configs are not validated, and the fields of n are not updated.
 func (n *Node) RestartWith(ctx context.Context, version string, config map[string]string) error {
 	req := controlRequest{Op: opRestart, Node: n.Name, Config: config}
 	if version != "" {
@@ -175,16 +176,17 @@ func (s *Subnet) In(v6 bool) *Subnet {
 }
 
 // Addr returns the i-th address of the subnet, counting from 0 through its prefixes in order. For 10.1.0.0/24, Addr(0)
-// is 10.1.0.0. The index wraps around after the last address. At most 2^54 addresses of each IPv6 prefix are used.
+// is 10.1.0.0. The index wraps around after the last address. At most 2^54 addresses of each IPv6 prefix are used. It
+// returns the zero value if i is negative or the subnet has no prefixes.
 func (s *Subnet) Addr(i int) netip.Addr {
 	if len(s.Prefixes) == 0 || i < 0 {
 		return netip.Addr{}
 	}
-	total := uint64(0)
+	addressCount := uint64(0)
 	for _, p := range s.Prefixes {
-		total += prefixSize(p)
+		addressCount += prefixSize(p)
 	}
-	offset := uint64(i) % total
+	offset := uint64(i) % addressCount
 	for _, p := range s.Prefixes {
 		if offset < prefixSize(p) {
 			return offsetAddr(p.Addr(), offset)
@@ -225,7 +227,8 @@ func (s *Subnet) Dial(ctx context.Context, source netip.Addr, dest netip.AddrPor
 }
 
 // Dialer returns a function for kgo.Dialer or http.Transport that dials from the given source address. It resolves a
-// node's name to the node's address in the family of source.
+// node's name to the node's address in the family of source or, if source is the zero value, in the family of the
+// subnet's first prefix.
 func (s *Subnet) Dialer(source netip.Addr) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, _, address string) (net.Conn, error) {
 		v6 := source.Is6()

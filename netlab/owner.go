@@ -21,31 +21,32 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Owner is the background process of a lab. It builds the lab and holds everything that must outlive lab up.
-// [Owner.Run] is its main function.
+// Owner is the background process of a lab. It builds the lab and holds everything that must outlive the command
+// "brokerlab lab up". [Owner.Run] is its main function.
 type Owner struct {
 	// Kernel, if not nil, starts counting the connections of the lab's brokers in the kernel. It is called once, before
-	// any node starts, unless the lab has no broker. stop is called when the owner shuts down in an orderly way. An
-	// error does not fail the lab, and is shown in [Status.Kernel]. The main program supplies this function, so that
-	// netlab does not depend on eBPF.
+	// any node starts, unless the lab has no broker. The stop function that it returns is called when the owner shuts
+	// down in an orderly way. An error does not fail the lab, and is shown in [Status.Kernel]. The main program
+	// supplies this function, so that netlab does not depend on eBPF.
 	Kernel func(ctx context.Context, request KernelRequest) (mode string, stop func() error, err error)
 	// Log receives the owner's log messages.
 	Log *slog.Logger
 
-	dir             labDir
-	state           *labState
-	router          *netns.Handle
-	nodes           []*nodeProcess
-	members         []member
-	certs           *certManager
-	kernelMode      string
-	restorePriority func() error // nil unless the owner has raised its scheduling priority
+	dir        labDir
+	state      *labState
+	router     *netns.Handle
+	nodes      []*nodeProcess
+	members    []member
+	certs      *certManager
+	kernelMode string
+	// resets a thread's nice value; nil unless the owner has tried to raise its scheduling priority for links
+	restorePriority func() error
 
-	mu        sync.Mutex // guards the fields below, and changes to state, nodes and kernelMode
-	progress  string
-	changed   chan struct{} // closed and replaced when progress or buildDone changes
-	buildErr  error
-	buildDone bool // the build has finished, and buildErr holds its result
+	mu              sync.Mutex // guards the fields below, and changes to the fields state, nodes and kernelMode
+	progress        string
+	progressChanged chan struct{} // closed and replaced when progress or buildDone changes
+	buildErr        error
+	buildDone       bool // the build has finished, and buildErr holds its result
 }
 
 // KernelRequest holds the arguments of [Owner.Kernel].
@@ -70,12 +71,13 @@ type KernelNode struct {
 	Ports       []uint16
 }
 
-// Run builds the lab in the directory that [Up] has prepared, and serves control requests until ctx ends. If the lab is
-// temporary, Run removes it and returns when the process that created it has exited.
+// Run builds the lab in the directory that [Up] has prepared, and serves control requests until ctx ends. It then kills
+// the nodes and returns. If the lab is temporary and has not been kept, Run also ends when the process that created the
+// lab exits, and removes the lab.
 func (o *Owner) Run(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o.dir, o.changed = labDir(dir), make(chan struct{})
+	o.dir, o.progressChanged = labDir(dir), make(chan struct{})
 	lock, err := o.dir.lockAsOwner()
 	if err != nil {
 		return err
@@ -130,7 +132,7 @@ func (o *Owner) Run(ctx context.Context, dir string) error {
 // shutDown kills the nodes, closes the links and stops kernel accounting. stopCounting may be nil.
 func (o *Owner) shutDown(ctx context.Context, stopCounting func() error) {
 	for _, p := range o.nodes {
-		if err := errors.Join(p.group.kill(ctx), p.ns.Close()); err != nil {
+		if err := errors.Join(p.cgroupPath.kill(ctx), p.ns.Close()); err != nil {
 			o.Log.Warn("end node", slog.String("node", p.node.Name), slog.Any("error", err))
 		}
 	}
@@ -154,12 +156,12 @@ func (o *Owner) setProgress(format string, args ...any) {
 
 // notifyWaiters wakes all callers of [Owner.waitForBuild]. The caller holds mu.
 func (o *Owner) notifyWaiters() {
-	close(o.changed)
-	o.changed = make(chan struct{})
+	close(o.progressChanged)
+	o.progressChanged = make(chan struct{})
 }
 
-// build creates the network and the lab's files, starts the nodes, and starts forwarding the exposed ports. If it got
-// as far as starting kernel accounting, stopCounting is set even when err is not nil.
+// build creates the network and the lab's files, starts kernel accounting and the nodes, and starts forwarding the
+// exposed ports. If kernel accounting has started, stopCounting is set even when err is not nil.
 func (o *Owner) build(ctx context.Context, tasks *sync.WaitGroup) (stopCounting func() error, err error) {
 	lab := o.state.Lab
 	ports, err := listenOnExposedPorts(ctx, lab) // Do this first, because a port in use is the most likely failure.
@@ -194,10 +196,10 @@ func (o *Owner) build(ctx context.Context, tasks *sync.WaitGroup) (stopCounting 
 	if err != nil {
 		return nil, err
 	}
-	socket, stopCounting := o.startKernelAccounting(ctx, handles)
+	kernelSocket, stopCounting := o.startKernelAccounting(ctx, handles)
 	nodes := make([]*nodeProcess, len(lab.Nodes))
 	for i := range lab.Nodes {
-		if nodes[i], err = o.prepareNode(&lab.Nodes[i], handles[i], socket); err != nil {
+		if nodes[i], err = o.prepareNode(&lab.Nodes[i], handles[i], kernelSocket); err != nil {
 			return stopCounting, err
 		}
 	}
@@ -208,8 +210,8 @@ func (o *Owner) build(ctx context.Context, tasks *sync.WaitGroup) (stopCounting 
 		return stopCounting, err
 	}
 	for _, p := range ports {
-		f := portForwarder{listener: p.listener, router: o.router, target: p.target, log: o.Log}
-		tasks.Go(func() { f.serve(ctx) })
+		forwarder := portForwarder{listener: p.listener, router: o.router, target: p.target, log: o.Log}
+		tasks.Go(func() { forwarder.serve(ctx) })
 	}
 	return stopCounting, nil
 }
@@ -220,6 +222,8 @@ type exposedPort struct {
 	target   netip.AddrPort
 }
 
+// listenOnExposedPorts opens a listener on the host for each exposed port. Its target is the node's IPv4 address or, if
+// the node has none, its IPv6 address.
 func listenOnExposedPorts(ctx context.Context, lab *topology.Lab) ([]exposedPort, error) {
 	var ports []exposedPort
 	for i := range lab.Nodes {
@@ -292,12 +296,12 @@ func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket str
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
 	p := &nodeProcess{
-		labDir: o.dir,
-		node:   n,
-		ns:     ns,
-		view:   o.dir.mountView(o.state.Lab, n.Name),
-		group:  o.state.Cgroup.child(n.Name),
-		state:  StateNew,
+		labDir:     o.dir,
+		node:       n,
+		ns:         ns,
+		mountView:  o.dir.mountView(o.state.Lab, n.Name),
+		cgroupPath: o.state.Cgroup.child(n.Name),
+		state:      StateNew,
 	}
 	p.restorePriority, p.kernelSocket = o.restorePriority, kernelSocket
 	if p.program, err = kind.command(o.dir, o.state, n); err != nil {
@@ -324,10 +328,10 @@ func (o *Owner) startKernelAccounting(ctx context.Context, handles []*netns.Hand
 		socket = o.dir.path("kernel.sock")
 		o.setProgress("counting in the kernel")
 		var config net.ListenConfig
-		var l net.Listener
-		if l, err = config.Listen(ctx, "unix", socket); err == nil {
+		var listener net.Listener
+		if listener, err = config.Listen(ctx, "unix", socket); err == nil {
 			mode, stop, err = o.Kernel(ctx, KernelRequest{
-				Listener: l, Nodes: nodes, Cgroup: string(o.state.Cgroup), Log: o.Log,
+				Listener: listener, Nodes: nodes, Cgroup: string(o.state.Cgroup), Log: o.Log,
 			})
 		}
 	}
@@ -347,15 +351,15 @@ func (o *Owner) startNodes(ctx context.Context) error {
 	o.mu.Lock()
 	nodes := o.nodes
 	o.mu.Unlock()
-	var others, proxies []*nodeProcess
+	var firstToStart, proxies []*nodeProcess
 	for _, p := range nodes {
 		if p.node.Fronts() {
 			proxies = append(proxies, p)
 		} else {
-			others = append(others, p)
+			firstToStart = append(firstToStart, p)
 		}
 	}
-	if err := o.startAll(ctx, others); err != nil {
+	if err := o.startAll(ctx, firstToStart); err != nil {
 		return err
 	}
 	return o.startAll(ctx, proxies)
@@ -379,7 +383,8 @@ func (o *Owner) startAll(ctx context.Context, nodes []*nodeProcess) error {
 	return nil
 }
 
-// serve accepts connections on the control socket until ctx ends, and handles each in its own goroutine.
+// serve accepts connections on the control socket, and handles each in its own goroutine. If Accept fails, it stops
+// accepting. In either case it returns only when ctx has ended.
 func (o *Owner) serve(ctx context.Context, control net.Listener, tasks *sync.WaitGroup) {
 	for {
 		conn, err := control.Accept()
@@ -406,7 +411,9 @@ func (o *Owner) handleConn(ctx context.Context, conn net.Conn) {
 	if err := decoder.Decode(&req); err != nil {
 		return
 	}
-	go func() { // The client sends nothing more, so this read returns when it disconnects. That cancels the request.
+	// The client sends nothing more, so this read returns only when the connection closes. The request is then
+	// cancelled.
+	go func() {
 		var ignored json.RawMessage
 		_ = decoder.Decode(&ignored)
 		cancel()
@@ -426,7 +433,8 @@ func (o *Owner) handleConn(ctx context.Context, conn net.Conn) {
 	_ = encoder.Encode(resp) //nolint:errchkjson // the client may have disconnected
 }
 
-// handleRequest executes a request. Every operation except opStatus first waits until the lab is built.
+// handleRequest executes a request, except that it leaves the work of opStatus and opLink to [Owner.handleConn]. Every
+// operation except opStatus first waits until the lab is built.
 func (o *Owner) handleRequest(ctx context.Context, req controlRequest, progress func(string)) error {
 	if req.Op == opStatus {
 		return nil
@@ -451,27 +459,27 @@ func (o *Owner) handleRequest(ctx context.Context, req controlRequest, progress 
 
 // handleNodeRequest applies the request's operation to the i-th node.
 func (o *Owner) handleNodeRequest(ctx context.Context, i int, req controlRequest) error {
-	p := o.nodes[i]
+	process := o.nodes[i]
 	switch req.Op {
 	case opStop:
-		return p.stop(ctx)
+		return process.stop(ctx)
 	case opKill:
-		return p.kill(ctx)
+		return process.kill(ctx)
 	case opMove:
 		return o.moveNode(i, req.Addresses)
 	case opPause, opResume:
-		p.opMu.Lock()
-		defer p.opMu.Unlock()
-		return p.setFrozen(ctx, req.Op == opPause)
+		process.opMu.Lock()
+		defer process.opMu.Unlock()
+		return process.setFrozen(ctx, req.Op == opPause)
 	case opRestart:
-		if err := checkRestart(ctx, p.node, req); err != nil { // Validate before stopping the node.
+		if err := checkRestart(ctx, process.node, req); err != nil { // Validate the request before stopping the node.
 			return err
 		}
-		if err := p.stop(ctx); err != nil {
+		if err := process.stop(ctx); err != nil {
 			return err
 		}
 		if req.Kafka != nil || len(req.Config) > 0 {
-			if err := o.reconfigureNode(p, req); err != nil {
+			if err := o.reconfigureNode(process, req); err != nil {
 				return err
 			}
 		}
@@ -479,10 +487,10 @@ func (o *Owner) handleNodeRequest(ctx context.Context, i int, req controlRequest
 	default:
 		return fmt.Errorf("the lab's owner process does not support the operation %q", req.Op)
 	}
-	if err := p.start(ctx); err != nil {
+	if err := process.start(ctx); err != nil {
 		return err
 	}
-	return p.waitUntilReady(ctx)
+	return process.waitUntilReady(ctx)
 }
 
 // checkRestart returns an error if the node cannot restart with the configs or the Kafka release in req.
@@ -504,45 +512,45 @@ func checkRestart(ctx context.Context, n *topology.Node, req controlRequest) err
 func (o *Owner) reconfigureNode(p *nodeProcess, req controlRequest) error {
 	p.opMu.Lock()
 	defer p.opMu.Unlock()
-	changed := *p.node
-	changed.Config = maps.Clone(changed.Config)
-	maps.Copy(changed.Config, req.Config)
+	updatedNode := *p.node
+	updatedNode.Config = maps.Clone(updatedNode.Config)
+	maps.Copy(updatedNode.Config, req.Config)
 	if req.Kafka != nil {
 		kafka, err := kafkahome.At(req.Kafka.Folder)
 		if err != nil {
 			return err
 		}
-		changed.Version, changed.Home = kafka.Version, kafka.Folder
+		updatedNode.Version, updatedNode.Home = kafka.Version, kafka.Folder
 	}
-	kind, err := lookupKind(changed.Kind)
+	kind, err := lookupKind(updatedNode.Kind)
 	if err == nil && len(req.Config) > 0 {
-		err = kind.prepare(o.dir, o.state, &changed, p.kernelSocket)
+		err = kind.prepare(o.dir, o.state, &updatedNode, p.kernelSocket)
 	}
 	if err != nil {
 		return err
 	}
-	newProgram, err := kind.command(o.dir, o.state, &changed)
+	newProgram, err := kind.command(o.dir, o.state, &updatedNode)
 	if err != nil {
 		return err
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p.program, p.node.Version, p.node.Home, p.node.Config = newProgram, changed.Version, changed.Home, changed.Config
+	p.program, p.node.Version, p.node.Home, p.node.Config = newProgram, updatedNode.Version, updatedNode.Home, updatedNode.Config
 	return o.dir.writeState(o.state)
 }
 
-// waitForBuild waits until the build has finished, and returns its error. It passes progress messages to progress in
-// the meantime.
+// waitForBuild waits until the build has finished, and returns its error. In the meantime it calls the progress
+// function with the latest progress message.
 func (o *Owner) waitForBuild(ctx context.Context, progress func(string)) error {
 	for {
 		o.mu.Lock()
-		built, err, text, changed := o.buildDone, o.buildErr, o.progress, o.changed
+		built, err, message, changed := o.buildDone, o.buildErr, o.progress, o.progressChanged
 		o.mu.Unlock()
 		if built {
 			return err
 		}
-		if text != "" {
-			progress(text)
+		if message != "" {
+			progress(message)
 		}
 		select {
 		case <-changed:
@@ -563,7 +571,7 @@ func (o *Owner) status() *Status {
 		if o.buildErr != nil {
 			st.State, st.Error = LabFailed, o.buildErr.Error()
 		}
-		for i := range o.members { // members lists the nodes first, then the subnets.
+		for i := range o.members { // o.members lists the nodes first, then the subnets.
 			if i < len(st.Nodes) {
 				st.Nodes[i].NetnsCookie = o.members[i].cookie
 			} else {
@@ -574,7 +582,7 @@ func (o *Owner) status() *Status {
 	for i, p := range o.nodes {
 		p.mu.Lock()
 		n := &st.Nodes[i]
-		n.State, n.Reason, n.Since = p.state, p.exitReason, p.since
+		n.State, n.Reason, n.Since = p.state, p.exitReason, p.lastChange
 		n.LogStart = p.logStart
 		if p.cmd != nil && p.exited != nil && !isClosed(p.exited) {
 			n.PID = p.cmd.Process.Pid

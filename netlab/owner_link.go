@@ -49,12 +49,12 @@ func (o *Owner) changeLinks(req controlRequest) ([]LinkStatus, error) {
 		if req.Seed != nil {
 			link.Seed(*req.Seed)
 		}
-		s, err := link.Status()
+		status, err := link.Status()
 		if err != nil {
 			return nil, err
 		}
 		statuses = append(statuses, LinkStatus{
-			selected[i].name, s.Settings, s.Seed, LinkCounters(s.Out), LinkCounters(s.In),
+			selected[i].name, status.Settings, status.Seed, LinkCounters(status.Out), LinkCounters(status.In),
 		})
 	}
 	return statuses, nil

@@ -53,7 +53,8 @@ func TestStopKillRestartAndStartWorkOnAPausedNode(t *testing.T) {
 	if err := errors.Join(node.Kill(ctx), node.Pause(ctx)); err == nil || !strings.Contains(err.Error(), "not running") {
 		t.Errorf("Pause after Kill = %v, want not running", err)
 	}
-	if err := errors.Join(node.Start(ctx), node.Pause(ctx)); err != nil { // startLab checks that Down leaves nothing
+	// Leave the node paused: startLab's cleanup checks that Down removes it anyway.
+	if err := errors.Join(node.Start(ctx), node.Pause(ctx)); err != nil {
 		t.Error(err)
 	}
 }

@@ -61,15 +61,15 @@ func (f *portForwarder) serve(ctx context.Context) {
 	}
 }
 
-// forwardConn connects to the node from the router's namespace, and copies data in both directions until both have
-// ended.
+// forwardConn connects to the node from the router's namespace, and copies data both ways until both directions have
+// ended or ctx ends. If the node cannot be reached, it resets the client's connection.
 func (f *portForwarder) forwardConn(ctx context.Context, client net.Conn) {
 	defer client.Close() //nolint:errcheck // forwarding is over
 	node, err := dial(ctx, f.router, netip.Addr{}, f.target)
 	if err != nil {
 		f.log.Debug("exposed port", slog.Any("error", err))
 		if tcpConn, ok := client.(*net.TCPConn); ok {
-			_ = tcpConn.SetLinger(0) // reset the client's connection, as the node is not reachable
+			_ = tcpConn.SetLinger(0) // with a linger time of 0, the deferred Close sends RST
 		}
 		return
 	}

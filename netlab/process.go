@@ -28,20 +28,20 @@ type nodeProcess struct {
 	labDir       labDir
 	node         *topology.Node
 	ns           *netns.Handle
-	view         netns.View
-	group        cgroup
+	mountView    netns.View
+	cgroupPath   cgroup
 	kernelSocket string // the path of the socket from which a broker reads the kernel's counts
 	// restorePriority, if not nil, keeps the program from inheriting the owner's raised priority.
 	restorePriority func() error
 
-	opMu    sync.Mutex // held during an operation; lock it before mu
+	opMu    sync.Mutex // held during an operation; must be locked before mu
 	program program    // guarded by opMu
 
 	mu         sync.Mutex // guards the fields below
 	cmd        *exec.Cmd
 	logStart   int64         // the log offset at which the output of the latest start begins
 	exited     chan struct{} // closed when the program has exited; nil before the first start
-	since      time.Time     // the time of the last start or exit
+	lastChange time.Time     // the time of the last start or exit
 	state      string
 	exitReason string // such as "exit status 1"; empty while the program runs
 }
@@ -66,12 +66,12 @@ func (p *nodeProcess) start(ctx context.Context) error {
 	if p.isRunning() {
 		return p.setFrozen(ctx, false)
 	}
-	if err := p.group.kill(ctx); err != nil { // Kill any processes that an earlier run left behind.
+	if err := p.cgroupPath.kill(ctx); err != nil { // Kill any processes that an earlier run left behind.
 		return err
 	}
-	// Each run gets a new cgroup. Linux 6.18 kills a process that is cloned into a cgroup on which cgroup.kill was ever
-	// used.
-	if err := p.group.remove(ctx); err != nil {
+	// Remove the cgroup, so that launch creates a new one. Linux 6.18 kills a process that is cloned into a cgroup on
+	// which cgroup.kill was ever used.
+	if err := p.cgroupPath.remove(ctx); err != nil {
 		return err
 	}
 	if err := p.launch(ctx); err != nil {
@@ -86,7 +86,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	if err := os.MkdirAll(nodeDir, 0o700); err != nil {
 		return err
 	}
-	if err := p.group.createAll(); err != nil {
+	if err := p.cgroupPath.createAll(); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(p.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -98,7 +98,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, nodeDir), append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-		return p.ns.Start(p.view, func() error { return p.startOnThread(cmd) })
+		return p.ns.Start(p.mountView, func() error { return p.startOnThread(cmd) })
 	}
 	if p.program.setupCommands != nil {
 		err = p.runSetupCommands(ctx, startCmd)
@@ -119,7 +119,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	p.cmd = cmd
 	p.logStart = logStart
 	p.exited = exited
-	p.since = time.Now()
+	p.lastChange = time.Now()
 	p.state = StateRunning
 	p.exitReason = ""
 	p.mu.Unlock()
@@ -127,7 +127,7 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 		_ = cmd.Wait() // cmd.ProcessState describes the exit
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.since, p.exitReason = time.Now(), cmd.ProcessState.String()
+		p.lastChange, p.exitReason = time.Now(), cmd.ProcessState.String()
 		if p.state == StateRunning || p.state == StatePaused {
 			p.state = StateExited
 		}
@@ -140,13 +140,16 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 // executes the program.
 func (p *nodeProcess) command() *exec.Cmd {
 	args := p.program.args
-	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec,noctx // running the lab file's command is the purpose; it must outlive any context
-	path := cmd.Path                          // resolved here, because the shell would search the node's PATH
-	// Use /proc, because this binary's file may have been replaced or removed, as go run does.
+	cmd := exec.Command(args[0], args[1:]...) //nolint:gosec,noctx // this function exists to run the lab file's command, which must outlive any context
+	// Resolve the path here, because the shell below would search the node's PATH.
+	path := cmd.Path
+	// If the program is this binary, run it through /proc, because its file may have been replaced or removed, as under
+	// "go run".
 	if self, _ := os.Executable(); self == args[0] {
 		cmd.Path, path = "/proc/self/exe", fmt.Sprintf("/proc/%d/exe", os.Getpid())
 	}
-	// A program reads its limit at startup, and Go cannot set one between fork and exec.
+	// Set the open-files limit with a shell: a program reads the limit at startup, and Go cannot set it between fork
+	// and exec.
 	if limit := p.node.OpenFiles; limit > 0 {
 		cmd.Path, cmd.Args = "/bin/sh", append([]string{
 			"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, limit), "open-files", path,
@@ -155,8 +158,8 @@ func (p *nodeProcess) command() *exec.Cmd {
 	return cmd
 }
 
-// startOnThread starts cmd in the node's cgroup, at normal priority. The calling thread must have private mounts, and
-// must exit afterwards.
+// startOnThread starts cmd in the node's cgroup, without the owner's raised priority. In a rootless lab, it gives
+// Kafka's JVM a private /tmp. The calling thread must have private mounts, and must exit afterwards.
 func (p *nodeProcess) startOnThread(cmd *exec.Cmd) error {
 	if p.restorePriority != nil {
 		cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Setsid = false, true
@@ -169,7 +172,7 @@ func (p *nodeProcess) startOnThread(cmd *exec.Cmd) error {
 			return err
 		}
 	}
-	return p.group.start(cmd)
+	return p.cgroupPath.start(cmd)
 }
 
 // runSetupCommands runs the program's setup commands in order, using startCmd. A command is killed when ctx ends. Its
@@ -219,7 +222,7 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 	p.opMu.Lock()
 	readyMessage := p.program.readyMessage
 	p.opMu.Unlock()
-	var missing []uint16
+	var missingPorts []uint16
 	err := pollUntil(ctx, func() (bool, error) {
 		if exited == nil || isClosed(exited) {
 			p.mu.Lock()
@@ -227,19 +230,19 @@ func (p *nodeProcess) waitUntilReady(ctx context.Context) error {
 			return false, fmt.Errorf("node %s exited before it was ready (%s)%s",
 				p.node.Name, p.exitReason, logTail(p.logPath()))
 		}
-		listening, err := listeningPorts(p.ns)
-		missing = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return listening[port] })
-		if err != nil || len(missing) > 0 || readyMessage == "" {
-			return len(missing) == 0, err
+		openPorts, err := listeningPorts(p.ns)
+		missingPorts = slices.DeleteFunc(slices.Clone(p.node.Ports), func(port uint16) bool { return openPorts[port] })
+		if err != nil || len(missingPorts) > 0 || readyMessage == "" {
+			return len(missingPorts) == 0, err
 		}
 		return logContains(p.logPath(), logStart, readyMessage)
 	})
 	switch {
-	case err != nil && ctx.Err() != nil && len(missing) == 0:
+	case err != nil && ctx.Err() != nil && len(missingPorts) == 0:
 		return fmt.Errorf("node %s is listening but has not finished starting: %w%s",
 			p.node.Name, err, logTail(p.logPath()))
 	case err != nil && ctx.Err() != nil:
-		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missing, err, logTail(p.logPath()))
+		return fmt.Errorf("node %s does not listen on %v yet: %w%s", p.node.Name, missingPorts, err, logTail(p.logPath()))
 	}
 	return err
 }
@@ -250,7 +253,7 @@ func logContains(path string, offset int64, text string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	defer f.Close() //nolint:errcheck // only read
+	defer f.Close() //nolint:errcheck // the file is only read
 	content, err := io.ReadAll(io.NewSectionReader(f, offset, math.MaxInt64-offset))
 	return bytes.Contains(content, []byte(text)), err
 }
@@ -264,7 +267,7 @@ func (p *nodeProcess) stop(ctx context.Context) error {
 		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
 			return err
 		}
-		return p.group.setFrozen(ctx, false) // thaw the program, because it cannot handle the signal while paused
+		return p.cgroupPath.setFrozen(ctx, false) // thaw the program, because it cannot handle the signal while paused
 	})
 }
 
@@ -272,11 +275,12 @@ func (p *nodeProcess) stop(ctx context.Context) error {
 func (p *nodeProcess) kill(ctx context.Context) error {
 	p.opMu.Lock()
 	defer p.opMu.Unlock()
-	return p.terminate(ctx, StateKilled, func() error { return p.group.kill(ctx) })
+	return p.terminate(ctx, StateKilled, func() error { return p.cgroupPath.kill(ctx) })
 }
 
-// terminate sets finalState, calls sendSignal and waits for the program to exit, if it is running. It then kills any
-// processes that are left in its cgroup. The caller holds opMu.
+// terminate ends the program if it is running: it sets the state to finalState, calls sendSignal and waits for the
+// exit. It then kills any processes that are left in the cgroup. If sendSignal fails or ctx ends first, it returns an
+// error instead, and a program that is still alive goes back to StateRunning. The caller holds opMu.
 func (p *nodeProcess) terminate(ctx context.Context, finalState string, sendSignal func() error) error {
 	if p.isRunning() {
 		p.mu.Lock()
@@ -300,11 +304,11 @@ func (p *nodeProcess) terminate(ctx context.Context, finalState string, sendSign
 			return fmt.Errorf("stop node %s: %w", p.node.Name, err)
 		}
 	}
-	return p.group.kill(ctx)
+	return p.cgroupPath.kill(ctx)
 }
 
 // logTail returns the last lines of a log file, formatted as a suffix for an error message. It returns "" if the file
-// cannot be read.
+// is empty or cannot be read.
 func logTail(path string) string {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -320,13 +324,14 @@ func formatTail(text []byte, label string) string {
 	if len(text) == 0 {
 		return ""
 	}
-	tail := strings.Split(strings.TrimSpace(string(text[max(0, len(text)-maxBytes):])), "\n")
-	tail = slices.DeleteFunc(tail, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
-	tail = tail[max(0, len(tail)-maxLines):]
-	return fmt.Sprintf("; the end of %s:\n  %s", label, strings.Join(tail, "\n  "))
+	lines := strings.Split(strings.TrimSpace(string(text[max(0, len(text)-maxBytes):])), "\n")
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasPrefix(line, "\tat ") })
+	lines = lines[max(0, len(lines)-maxLines):]
+	return fmt.Sprintf("; the end of %s:\n  %s", label, strings.Join(lines, "\n  "))
 }
 
-// setFrozen pauses or resumes the program. The caller holds opMu.
+// setFrozen pauses or resumes the program, and updates its state. It returns an error if the program is neither running
+// nor paused. The caller holds opMu.
 func (p *nodeProcess) setFrozen(ctx context.Context, frozen bool) error {
 	state := StateRunning
 	if frozen {
@@ -341,5 +346,5 @@ func (p *nodeProcess) setFrozen(ctx context.Context, frozen bool) error {
 	if !alive {
 		return fmt.Errorf("node %s is not running", p.node.Name)
 	}
-	return p.group.setFrozen(ctx, frozen)
+	return p.cgroupPath.setFrozen(ctx, frozen)
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Priorities of the router's policy routing rules, which restrict traffic between members. The kernel evaluates them in
-// ascending order, before the main routing table. They match a packet's incoming interface, which a sender cannot
-// forge.
+// Priorities of the router's policy routing rules, which restrict traffic between nodes and subnets. The kernel
+// evaluates them in ascending order, before the main routing table. A rule that depends on the sender matches the
+// packet's incoming interface, which the sender cannot forge.
 const (
 	cutPriority         = 50  // drops all packets between two members
 	engineAllowPriority = 100 // lets a broker reach its engine
@@ -31,7 +31,8 @@ const (
 // routerLinkName returns the name of the router's interface to the i-th member.
 func routerLinkName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
-// newRule returns a routing rule that matches packets to a prefix. The caller sets its action.
+// newRule returns a routing rule that matches packets whose destination is in the given prefix. The caller sets its
+// action.
 func newRule(priority int, to netip.Prefix) *netlink.Rule {
 	r := netlink.NewRule()
 	r.Priority, r.Dst, r.Family = priority, toIPNet(to), netlink.FAMILY_V4
@@ -41,8 +42,8 @@ func newRule(priority int, to netip.Prefix) *netlink.Rule {
 	return r
 }
 
-// restrictEngineAccess adds routing rules so that each node of kind engine can be reached only by the brokers of its
-// cluster. It must run in the router's namespace.
+// restrictEngineAccess adds routing rules so that each engine node can be reached only by the brokers of its cluster.
+// It must run in the router's namespace.
 func restrictEngineAccess(lab *topology.Lab, members []member) error {
 	memberIndex := func(name string) int {
 		return slices.IndexFunc(members, func(m member) bool { return m.name == name })
@@ -91,17 +92,17 @@ func (l *Lab) Heal(ctx context.Context, a, b string) error {
 	})
 }
 
-// forEachCutRule calls apply, in the router's namespace, with each routing rule that a cut between a and b consists of.
-// verb names the operation in errors.
+// forEachCutRule calls apply, in the router's namespace, with each of the blackhole rules that partition the nodes or
+// subnets a and b from each other. verb names the operation in errors.
 func (l *Lab) forEachCutRule(ctx context.Context, verb, a, b string, apply func(*netlink.Rule) error) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
 	}
 	members := labMembers(l.state.Lab)
-	var ends [2]int
+	var memberIndexes [2]int
 	for i, name := range []string{a, b} {
-		ends[i] = slices.IndexFunc(members, func(m member) bool { return m.name == name })
-		if ends[i] < 0 {
+		memberIndexes[i] = slices.IndexFunc(members, func(m member) bool { return m.name == name })
+		if memberIndexes[i] < 0 {
 			return fmt.Errorf("%s %s and %s: %w", verb, a, b, l.unknownMemberError(name))
 		}
 	}
@@ -114,12 +115,12 @@ func (l *Lab) forEachCutRule(ctx context.Context, verb, a, b string, apply func(
 	}
 	defer router.Close() //nolint:errcheck // opened only for this call
 	return router.Do(func() error {
-		for i, from := range ends {
-			other := &members[ends[1-i]]
+		for i, sourceIndex := range memberIndexes {
+			destination := &members[memberIndexes[1-i]]
 			// Include spare addresses, so that the cut still holds after a move.
-			for _, to := range slices.Concat(other.prefixes, other.spare) {
+			for _, to := range slices.Concat(destination.prefixes, destination.spare) {
 				r := newRule(cutPriority, to)
-				r.IifName, r.Type = routerLinkName(from), actionBlackhole
+				r.IifName, r.Type = routerLinkName(sourceIndex), actionBlackhole
 				if err := apply(r); err != nil {
 					return fmt.Errorf("%s %s and %s: %w", verb, a, b, err)
 				}
@@ -129,7 +130,8 @@ func (l *Lab) forEachCutRule(ctx context.Context, verb, a, b string, apply func(
 	})
 }
 
-// listCuts reads the current cuts from the router's rules, and returns them in the order of the lab's members.
+// listCuts returns the pairs of nodes or subnets that are partitioned from each other, in the order of the lab's
+// members. It reads them from the router's routing rules.
 func (l *Lab) listCuts() ([]Cut, error) {
 	router, err := l.dir.openNetns(routerName)
 	if err != nil {
@@ -140,7 +142,7 @@ func (l *Lab) listCuts() ([]Cut, error) {
 	err = router.Do(func() error {
 		for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 			familyRules, listErr := netlink.RuleList(family)
-			// These errors mean that the kernel has no IPv6.
+			// Ignore EOPNOTSUPP and EAFNOSUPPORT, which mean that the kernel has no IPv6.
 			if listErr != nil && !errors.Is(listErr, unix.EOPNOTSUPP) && !errors.Is(listErr, unix.EAFNOSUPPORT) {
 				return fmt.Errorf("list the router's rules: %w", listErr)
 			}

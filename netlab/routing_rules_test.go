@@ -41,23 +41,23 @@ nodes:
 subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, home: {cidr: 10.2.0.0/24}}
 `, Options{})
 	office, home := mustSubnet(t, lab, "office"), mustSubnet(t, lab, "home")
-	other, err := lab.Node("other")
+	otherNode, err := lab.Node("other")
 	if err != nil {
 		t.Fatal(err)
 	}
-	there, err := office.Dialer(netip.MustParseAddr("10.1.0.7"))(testContext(t), "tcp", "web:80")
+	openConn, err := office.Dialer(netip.MustParseAddr("10.1.0.7"))(testContext(t), "tcp", "web:80")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer there.Close()
-	readGreeting(t, there)
-	for range 2 { // the operation is idempotent
+	defer openConn.Close()
+	readGreeting(t, openConn)
+	for range 2 { // Cut twice, to check that it is idempotent.
 		if err := lab.Cut(testContext(t), "office", "web"); err != nil {
 			t.Fatal(err)
 		}
 	}
 	wantCuts(t, lab, Cut{"web", "office"})
-	if _, err := there.Write([]byte("later\n")); err != nil {
+	if _, err := openConn.Write([]byte("later\n")); err != nil {
 		t.Fatal(err)
 	}
 	v6 := webNode(t, lab).Addr(true)
@@ -66,7 +66,7 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, home: {cidr: 10.2.0.0/24
 			t.Errorf("dial %s from office = nil while the two are cut from each other, want an error", to)
 		}
 	}
-	if !canReach(t, home, webNode(t, lab).Addr(false)) || !canReach(t, office, other.Addr(false)) {
+	if !canReach(t, home, webNode(t, lab).Addr(false)) || !canReach(t, office, otherNode.Addr(false)) {
 		t.Error("the cut stopped others, want only those two")
 	}
 	for range 2 {
@@ -75,9 +75,9 @@ subnets: {office: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, home: {cidr: 10.2.0.0/24
 		}
 	}
 	wantCuts(t, lab)
-	setDeadline(t, there)
+	setDeadline(t, openConn)
 	answer := make([]byte, 6)
-	if _, err := there.Read(answer); err != nil || string(answer) != "later\n" {
+	if _, err := openConn.Read(answer); err != nil || string(answer) != "later\n" {
 		t.Errorf("the old connection answers %q, %v after the heal, want what was sent meanwhile", answer, err)
 	}
 	for _, wrong := range [][2]string{{"web", "nobody"}, {"web", "web"}} {
@@ -95,32 +95,32 @@ nodes:
   other: {kind: exec, SERVE "80"], ports: [80]}
 subnets: {face: {cidr: [10.1.0.0/24, "fd00:1::/64"]}, client: {cidr: [10.2.0.0/24, "fd00:2::/64"]}}
 `, Options{})
-	// Describe the same network as a cluster: the node web is the engine, and the subnet face is its only broker.
-	as := &topology.Lab{Nodes: []topology.Node{{Name: "web", Kind: topology.Engine, Cluster: "c"}, {Name: "face", Kind: topology.Broker, Cluster: "c"}}}
+	// Describe the same network as a cluster: the node "web" is the engine, and the subnet "face" is its only broker.
+	asCluster := &topology.Lab{Nodes: []topology.Node{{Name: "web", Kind: topology.Engine, Cluster: "c"}, {Name: "face", Kind: topology.Broker, Cluster: "c"}}}
 	router := &lazyNetns{labDir: lab.dir, name: routerName}
 	ns, err := router.Netns()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer router.close() //nolint:errcheck // the thread ends either way
-	err = ns.Do(func() error { return restrictEngineAccess(as, labMembers(lab.state.Lab)) })
+	defer router.close() //nolint:errcheck // the handle's thread exits even if close fails
+	err = ns.Do(func() error { return restrictEngineAccess(asCluster, labMembers(lab.state.Lab)) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	face, client := mustSubnet(t, lab, "face"), mustSubnet(t, lab, "client")
-	other, err := lab.Node("other")
+	brokerSubnet, client := mustSubnet(t, lab, "face"), mustSubnet(t, lab, "client")
+	otherNode, err := lab.Node("other")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, to := range webNode(t, lab).Addresses {
-		if !canReach(t, face, to) {
+		if !canReach(t, brokerSubnet, to) {
 			t.Errorf("dial %s from its broker = an error, want nil", to)
 		}
 		if canReach(t, client, to) {
 			t.Errorf("dial %s from a client = nil, want an error", to)
 		}
 	}
-	if !canReach(t, client, other.Addr(false)) {
+	if !canReach(t, client, otherNode.Addr(false)) {
 		t.Error("a client reaches nobody else either")
 	}
 }

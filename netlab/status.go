@@ -7,11 +7,11 @@ import (
 	"github.com/brokerlab/brokerlab/netlab/topology"
 )
 
-// Status describes a lab, as lab inspect shows it.
+// Status describes a lab, as "brokerlab lab inspect" shows it.
 type Status struct {
 	Name   string `json:"name"`
 	Folder string `json:"folder"`
-	// LabBuilding, LabUp, LabFailed, or LabOwnerless if the owner was killed
+	// State is LabBuilding, LabUp or LabFailed, or LabOwnerless if the owner process does not respond.
 	State    string         `json:"state"`
 	Error    string         `json:"error,omitempty"` // why the build failed
 	OwnerPID int            `json:"ownerPid,omitempty"`

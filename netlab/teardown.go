@@ -24,7 +24,8 @@ func (dir labDir) teardown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	groups, err := dir.killAll(ctx, entries) // Kill the processes first, or they could keep creating things.
+	// Kill the processes first, or they could create new files and mounts during the removal.
+	emptyCgroups, err := dir.killAll(ctx, entries)
 	if err != nil {
 		return err
 	}
@@ -33,7 +34,7 @@ func (dir labDir) teardown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, g := range groups {
+	for _, g := range emptyCgroups {
 		err = g.remove(ctx)
 		if err != nil {
 			return err
@@ -44,7 +45,8 @@ func (dir labDir) teardown(ctx context.Context) error {
 }
 
 // killAll kills the lab's processes in the cgroups that the journal lists, and returns the cgroups that are now empty.
-func (dir labDir) killAll(ctx context.Context, entries []journalEntry) (empty []cgroup, err error) {
+// A cgroup without an ID may still hold the processes of another container's lab: see [labDir.killShared].
+func (dir labDir) killAll(ctx context.Context, entries []journalEntry) (emptyCgroups []cgroup, err error) {
 	for _, entry := range entries {
 		if entry.Do != journalCgroup {
 			continue
@@ -60,10 +62,10 @@ func (dir labDir) killAll(ctx context.Context, entries []journalEntry) (empty []
 			return nil, err
 		}
 		if !othersRemain {
-			empty = append(empty, group)
+			emptyCgroups = append(emptyCgroups, group)
 		}
 	}
-	return empty, nil
+	return emptyCgroups, nil
 }
 
 // unmount detaches all mounts below the lab's directory.
@@ -72,7 +74,8 @@ func (dir labDir) unmount() error {
 	if err != nil {
 		return err
 	}
-	for _, m := range mounts { // Detaching a mount also detaches those below it, which then fail with EINVAL or ENOENT.
+	// Detaching a mount also detaches those below it. Unmounting these again fails with EINVAL or ENOENT.
+	for _, m := range mounts {
 		err = unix.Unmount(m, unix.MNT_DETACH)
 		if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("unmount %s: %w", m, err)
@@ -105,7 +108,7 @@ func (dir labDir) removeFiles() error {
 func (dir labDir) deleteLinks() {
 	router, err := netns.Open(dir.netnsPath(routerName))
 	if err != nil {
-		return // the router was never created
+		return // the router's namespace is not mounted here, so there is nothing to delete
 	}
 	defer router.Close()         //nolint:errcheck // the handle's thread exits even if Close fails
 	_ = router.Do(func() error { // On failure, the links are deleted with their namespaces.
@@ -127,6 +130,8 @@ func Leaks(name string, o Options) ([]string, error) {
 	return o.labDir(name).leaks(groups)
 }
 
+// leaks describes what still exists of the lab: its directory and lock file, its mounts, the given cgroups, and its
+// processes.
 func (dir labDir) leaks(groups []cgroup) ([]string, error) {
 	var leaks []string
 	for _, path := range []string{string(dir), dir.lockPath()} {

@@ -10,8 +10,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// killShared kills the lab's processes in a cgroup without an ID, which a lab of the same name in another container may
-// also use. It reports whether processes of such a lab remain in the cgroup.
+// killShared kills the lab's processes in a cgroup that has no ID in its name, as created by releases up to 0.3.0. A
+// lab of the same name in another container may use the same cgroup, and killShared reports whether its processes
+// remain. It returns an error if they do and this lab's owner is still alive, because the lab itself then runs in
+// another container.
 func (dir labDir) killShared(ctx context.Context, group cgroup) (othersRemain bool, err error) {
 	dirInfo, err := os.Stat(string(dir))
 	if err != nil {
@@ -19,16 +21,16 @@ func (dir labDir) killShared(ctx context.Context, group cgroup) (othersRemain bo
 	}
 	err = pollUntil(ctx, func() (bool, error) {
 		pids, errs := group.pids()
-		foreign := 0
+		foreignCount := 0
 		for _, pid := range pids {
 			isForeign, killErr := dir.killUnlessForeign(pid, dirInfo)
 			errs = errors.Join(errs, killErr)
 			if isForeign {
-				foreign++
+				foreignCount++
 			}
 		}
-		othersRemain = foreign > 0
-		return foreign == len(pids), errs
+		othersRemain = foreignCount > 0
+		return foreignCount == len(pids), errs
 	})
 	if err == nil && othersRemain && !dir.waitForOwnerExit(ctx) {
 		err = errors.New("its processes run in another container: run the command where brokerlab lab up ran")
@@ -36,8 +38,9 @@ func (dir labDir) killShared(ctx context.Context, group cgroup) (othersRemain bo
 	return othersRemain, err
 }
 
-// killUnlessForeign kills a process if it belongs to this lab, which means that it sees the directory dirInfo at the
-// lab's path. It reports whether the process belongs to another container instead.
+// killUnlessForeign kills a process if it belongs to this lab, and otherwise reports whether it belongs to another
+// container. A process belongs to this lab if the lab's path, resolved from the process's root, leads to the directory
+// that dirInfo describes.
 func (dir labDir) killUnlessForeign(pid int, dirInfo fs.FileInfo) (isForeign bool, _ error) {
 	if pid == outsidePID {
 		return true, nil
@@ -48,7 +51,7 @@ func (dir labDir) killUnlessForeign(pid int, dirInfo fs.FileInfo) (isForeign boo
 	}
 	defer process.Release() //nolint:errcheck // only closes the pidfd
 	root := fmt.Sprintf("/proc/%d/root", pid)
-	seenByProcess, err := os.Stat(root + string(dir))
+	dirInfoInProcess, err := os.Stat(root + string(dir))
 	_, rootErr := os.Stat(root)
 	switch {
 	case errors.Is(rootErr, fs.ErrNotExist), errors.Is(rootErr, unix.ESRCH):
@@ -59,7 +62,7 @@ func (dir labDir) killUnlessForeign(pid int, dirInfo fs.FileInfo) (isForeign boo
 		return false, fmt.Errorf(
 			"cannot tell whether process %d belongs to the lab; if it does, end it and try again: %w", pid, err,
 		)
-	case !os.SameFile(dirInfo, seenByProcess):
+	case !os.SameFile(dirInfo, dirInfoInProcess):
 		return true, nil
 	}
 	if err := process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {

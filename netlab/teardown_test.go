@@ -23,7 +23,7 @@ subnets: {many: {count: 200, from: [10.8.0.0/13, "fd00:8::/48"], prefix: [24, 64
 func TestRepeatedUpAndDownWithTwoHundredSubnets(t *testing.T) {
 	testenv.Long(t, "it builds 200 subnets several times")
 	testenv.NeedRoot(t)
-	const rounds = 5 // make soak runs 50 labs by default
+	const rounds = 5 // a short version of "make soak", which runs 50 labs by default
 	file := parseLab(t, twoHundredSubnets)
 	var up, down time.Duration
 	for range rounds {
@@ -52,7 +52,7 @@ func TestRepeatedUpAndDownWithTwoHundredSubnets(t *testing.T) {
 // Whichever process is killed, and at whatever moment, a single Down must leave nothing behind.
 func TestDownCleansUpAfterAnyKill(t *testing.T) {
 	testenv.NeedRoot(t)
-	rounds := 15 // three rounds for each kind of victim; make soak runs more
+	rounds := 15 // three rounds for each kind of victim; "make soak" runs more
 	if testing.Short() {
 		rounds = 5
 	}
@@ -66,7 +66,8 @@ func TestDownCleansUpAfterAnyKill(t *testing.T) {
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
-		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(700*time.Millisecond)))) // the moment of the kill is what varies
+		// The kill comes at a random moment.
+		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(700*time.Millisecond))))
 		switch victim {
 		case "up", "up, then up":
 			_ = command.Process.Kill()
@@ -112,7 +113,8 @@ func TestDownCleansUpAfterAKilledDown(t *testing.T) {
 		if err := command.Start(); err != nil {
 			t.Fatal(err)
 		}
-		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(200*time.Millisecond)))) // the moment of the kill is what varies
+		// The kill comes at a random moment.
+		_ = wait.Sleep(t.Context(), time.Duration(random.Int64N(int64(200*time.Millisecond))))
 		_ = command.Process.Kill()
 		_ = command.Wait()
 		if err := Down(testContext(t), file.Name, Options{}); err != nil && !errors.Is(err, ErrNoLab) {

@@ -33,8 +33,8 @@ func pidNamespace() string {
 	return name
 }
 
-// isBeingRemoved reports whether the owner of a temporary lab has stopped serving in order to remove the lab. The
-// caller holds the lab's lock.
+// isBeingRemoved reports whether the lab is temporary, has not been kept, and has an owner that no longer responds. The
+// owner stops responding when it begins to remove its lab. The caller holds the lab's lock.
 func (dir labDir) isBeingRemoved(ctx context.Context) bool {
 	if s, err := dir.readState(); err != nil || s.Creator == 0 || dir.isKept() {
 		return false
@@ -51,10 +51,11 @@ func (o *Owner) waitUntilAbandoned(ctx context.Context) bool {
 	}
 	fd, err := unix.PidfdOpen(o.state.Creator, 0)
 	if err == nil {
-		defer unix.Close(fd) //nolint:errcheck // only polled
+		defer unix.Close(fd) //nolint:errcheck // the pidfd is only polled
 		err = pollUntil(ctx, func() (bool, error) {
 			const pollTimeoutMs = 500
-			// If Poll is interrupted, ready is not positive and it is called again.
+			// A pidfd becomes readable when its process exits. If Poll is interrupted, ready is not positive, and
+			// pollUntil tries again.
 			ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, pollTimeoutMs)
 			return ready > 0, nil
 		})
@@ -68,8 +69,8 @@ func (o *Owner) waitUntilAbandoned(ctx context.Context) bool {
 	return false
 }
 
-// removeLab removes the owner's own lab. The owner leaves the lab's cgroup only once it holds the lab's lock, so a
-// [Down] that gets the lock first still kills it.
+// removeLab removes the owner's own lab. The owner first leaves the lab's cgroup, so that the teardown does not kill
+// it. It does so only once it holds the lab's lock, so a [Down] that gets the lock first still kills the owner.
 func (o *Owner) removeLab(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
