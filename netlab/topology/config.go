@@ -29,7 +29,8 @@ func (r *resolver) resolveConfig(path string, n FileNode, node *Node) {
 		}
 	}
 	for key, value := range n.Config {
-		node.Config[key], node.ConfigSource.Places[key] = string(value), r.file
+		node.Config[key] = string(value)
+		node.ConfigSource.Places[key] = r.file
 		if pos, known := r.positions[path+".config."+key]; known {
 			node.ConfigSource.Places[key] = fmt.Sprintf("%s:%d", r.file, pos.line)
 		}
@@ -74,7 +75,8 @@ func (r *resolver) readConfigFile(n FileNode, node *Node) error {
 	for _, key := range slices.Sorted(maps.Keys(file.Settings)) {
 		setting := file.Settings[key]
 		if _, overridden := n.Config[key]; setting.Unknown == "" {
-			node.Config[key], node.ConfigSource.Places[key] = javaprops.Trim(setting.Value), setting.Where
+			node.Config[key] = javaprops.Trim(setting.Value)
+			node.ConfigSource.Places[key] = setting.Where
 		} else if !overridden && serverconfig.IsBrokerKey(key) {
 			unknownValues = append(unknownValues, fmt.Errorf("%s: %s: the value is not known: %s; give it under config",
 				setting.Where, key, setting.Unknown))

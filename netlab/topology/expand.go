@@ -113,18 +113,24 @@ func (n FileNode) withDefaults(defaults *FileNode) FileNode {
 	if n.Version == "" && n.Home == "" {
 		n.Version, n.Home = defaults.Version, defaults.Home
 	}
-	n.Release, n.ConfigFile = cmp.Or(n.Release, defaults.Release), cmp.Or(n.ConfigFile, defaults.ConfigFile)
-	n.ConfigService, n.OpenFiles = cmp.Or(n.ConfigService, defaults.ConfigService), cmp.Or(n.OpenFiles,
-		defaults.OpenFiles)
-	for to, from := range map[*Strings]Strings{&n.Listeners: defaults.Listeners, &n.Cmd: defaults.Cmd, &n.Logs: defaults.Logs} {
-		if len(*to) == 0 {
-			*to = from
-		}
+	n.Release = cmp.Or(n.Release, defaults.Release)
+	n.ConfigFile = cmp.Or(n.ConfigFile, defaults.ConfigFile)
+	n.ConfigService = cmp.Or(n.ConfigService, defaults.ConfigService)
+	n.OpenFiles = cmp.Or(n.OpenFiles, defaults.OpenFiles)
+	if len(n.Listeners) == 0 {
+		n.Listeners = defaults.Listeners
+	}
+	if len(n.Cmd) == 0 {
+		n.Cmd = defaults.Cmd
+	}
+	if len(n.Logs) == 0 {
+		n.Logs = defaults.Logs
 	}
 	if len(n.Ports) == 0 {
 		n.Ports = defaults.Ports
 	}
-	n.Config, n.Env = mergeDefaults(defaults.Config, n.Config), mergeDefaults(defaults.Env, n.Env)
+	n.Config = mergeDefaults(defaults.Config, n.Config)
+	n.Env = mergeDefaults(defaults.Env, n.Env)
 	return n
 }
 

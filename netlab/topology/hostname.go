@@ -20,7 +20,9 @@ func readsAsAddress(name string) bool {
 	if hex, ok := strings.CutPrefix(strings.ToLower(name), "0x"); ok {
 		return fits(hex, 16)
 	}
-	return strings.HasPrefix(name, "0") && fits(name, 8) || len(name) <= len("255.255.255.255") && fits(name, 10)
+	isOctal := strings.HasPrefix(name, "0") && fits(name, 8)
+	isDecimal := len(name) <= len("255.255.255.255") && fits(name, 10)
+	return isOctal || isDecimal
 }
 
 func numericNameMessage(name string) string {

@@ -329,9 +329,9 @@ func (r *resolver) resolveNodes(f *File) []Node {
 		node := Node{
 			Name: name, Kind: fileNode.Kind, Env: toStringMap(fileNode.Env), Cmd: fileNode.Cmd, Cluster: fileNode.Cluster, OpenFiles: fileNode.OpenFiles,
 		}
-		if keyPath := path + ".open-files"; (fileNode.OpenFiles != 0 || r.isWritten(keyPath)) &&
-			(fileNode.OpenFiles < minOpenFiles || fileNode.OpenFiles > maxOpenFiles) {
-			r.errorAt(keyPath, "open-files is %d: want %d to %d", fileNode.OpenFiles, minOpenFiles, maxOpenFiles)
+		hasOpenFiles := fileNode.OpenFiles != 0 || r.isWritten(path+".open-files")
+		if hasOpenFiles && (fileNode.OpenFiles < minOpenFiles || fileNode.OpenFiles > maxOpenFiles) {
+			r.errorAt(path+".open-files", "open-files is %d: want %d to %d", fileNode.OpenFiles, minOpenFiles, maxOpenFiles)
 		}
 		node.Addresses = r.resolveAddresses(path, fileNode)
 		if fileNode.Cluster != "" {
@@ -458,7 +458,8 @@ func (r *resolver) resolveExecNode(path string, n FileNode, node *Node) {
 	if len(n.Cmd) == 1 {
 		node.Cmd = []string{"sh", "-c", n.Cmd[0]}
 	}
-	if invalidNames := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString); n.OpenFiles != 0 && len(invalidNames) > 0 {
+	invalidNames := slices.DeleteFunc(naturalKeys(n.Env), regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString)
+	if n.OpenFiles != 0 && len(invalidNames) > 0 {
 		r.errorAt(
 			path+".env",
 			"variable %.100q cannot be passed with open-files, which a shell sets: want letters, digits and _",

@@ -14,8 +14,8 @@ func (r *stepResolver) resolveAction(path string, f *FileStep, s *Step) {
 		r.resolveGroupAction(path, s)
 	case ActionStop, ActionStart, ActionKill, ActionRestart, ActionAwait, ActionPause, ActionResume:
 		isNotNode := func(name string) bool { return r.lab.NodeNamed(name) == nil }
-		if s.Action == ActionAwait && slices.ContainsFunc(s.Names, isNotNode) ||
-			slices.ContainsFunc(s.Names, r.isProgram) {
+		awaitsNonNode := s.Action == ActionAwait && slices.ContainsFunc(s.Names, isNotNode)
+		if awaitsNonNode || slices.ContainsFunc(s.Names, r.isProgram) {
 			r.resolveProgramAction(path, s)
 		} else {
 			r.resolveNodeAction(path, s)
@@ -27,7 +27,8 @@ func (r *stepResolver) resolveAction(path string, f *FileStep, s *Step) {
 	case ActionConfig:
 		r.resolveConfigAction(path, f.Config, s)
 	case ActionACLs:
-		s.AddACLs, s.RemoveACLs = r.resolveACLs(path+".add", f.ACLs.Add), r.resolveACLs(path+".remove", f.ACLs.Remove)
+		s.AddACLs = r.resolveACLs(path+".add", f.ACLs.Add)
+		s.RemoveACLs = r.resolveACLs(path+".remove", f.ACLs.Remove)
 		if len(s.AddACLs)+len(s.RemoveACLs) == 0 {
 			r.errorAt(path, "acls needs add or remove, with a list of ACLs")
 		}
@@ -106,9 +107,9 @@ func (r *stepResolver) resolveCutAction(path string, s *Step) {
 		return
 	}
 	a, b := min(s.Names[0], s.Names[1]), max(s.Names[0], s.Names[1])
-	if r.checkKnown(path, "node or subnet", a, r.memberNames()) && r.checkKnown(path, "node or subnet",
-		b, r.memberNames()) &&
-		s.Action == ActionHeal && !r.cut[[2]string{a, b}] {
+	bothKnown := r.checkKnown(path, "node or subnet", a, r.memberNames()) &&
+		r.checkKnown(path, "node or subnet", b, r.memberNames())
+	if bothKnown && s.Action == ActionHeal && !r.cut[[2]string{a, b}] {
 		r.errorAt(path, "no earlier step has cut %s from %s", a, b)
 	}
 	r.cut[[2]string{a, b}] = s.Action == ActionCut
@@ -155,7 +156,8 @@ func (r *stepResolver) resolveConfigAction(path string, configs map[string]map[s
 
 // resolveQuotaEntity returns the entity that a quota applies to: a user, a client ID, both of them, or an IP address.
 func (r *stepResolver) resolveQuotaEntity(path string, f *FileQuota) map[string]string {
-	entity, names := map[string]string{}, map[string]string{"user": f.User, "client-id": f.ClientID, "ip": f.IP}
+	entity := map[string]string{}
+	names := map[string]string{"user": f.User, "client-id": f.ClientID, "ip": f.IP}
 	for _, kind := range naturalKeys(names) {
 		switch keyPath := path + "." + kind; {
 		case names[kind] == "*":

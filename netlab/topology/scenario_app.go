@@ -78,9 +78,11 @@ func (r *resolver) resolveClientApp(path string, f *FileClients, c *Clients) {
 	for key := range app.Properties {
 		app.Places["properties."+key] = r.position(path + ".properties." + key)
 	}
-	c.App, c.Behaviour = app, "produce"
+	c.App = app
+	c.Behaviour = "produce"
 	if app.Consumer() {
-		c.Behaviour, app.GroupID = "consume", cmp.Or(f.Group, c.Name)
+		c.Behaviour = "consume"
+		app.GroupID = cmp.Or(f.Group, c.Name)
 		r.checkLength(path+".group", "group", f.Group)
 	} else if f.Group != "" {
 		r.errorAt(path+".group", "group is the group.id of a consumer, and has no effect with app %s", app.Name)

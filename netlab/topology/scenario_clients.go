@@ -41,8 +41,9 @@ func (r *resolver) resolveClientGroup(name string, f *FileClients, lab *Lab) Cli
 				f.Rate, maxClients)
 		}
 	}
-	if group.Parallel = f.Parallel; (f.Parallel != 0 || r.isWritten(path+".parallel")) &&
-		(f.Parallel < 1 || f.Parallel > maxClients) {
+	group.Parallel = f.Parallel
+	hasParallel := f.Parallel != 0 || r.isWritten(path+".parallel")
+	if hasParallel && (f.Parallel < 1 || f.Parallel > maxClients) {
 		r.errorAt(path+".parallel", "parallel is %d: want 1 to %d", f.Parallel, maxClients)
 	}
 	r.resolveClientOrigin(path, f, &group, lab)
@@ -186,13 +187,15 @@ func (r *resolver) resolveClientUser(path string, f *FileClients, c *Clients, la
 	usesSASL := strings.HasPrefix(c.Protocol, "SASL")
 	var userNames []string
 	for _, u := range lab.Users {
-		if userNames = append(userNames, u.Name); u.Name == f.User {
+		userNames = append(userNames, u.Name)
+		if u.Name == f.User {
 			c.User = u
 		}
 	}
 	c.User.Password = cmp.Or(f.Password, c.User.Password)
 	switch {
 	case f.User != "" && !r.checkKnown(path+".user", "user", f.User, userNames), c.Broker == "":
+		// The user or the broker is unknown, which has been reported already.
 	case f.User == "" && usesSASL && !slices.Contains([]string{"silent", "half-hello", "half-sasl"}, f.Behaviour):
 		r.errorAt(path, "user is missing: %s at listener %s needs SASL credentials", c.Protocol, c.Listener.Name)
 	case f.User != "" && c.Listener.Protocol == "PLAINTEXT" && c.Protocol == "PLAINTEXT":
@@ -214,7 +217,8 @@ func (c *Clients) sendsRequests() bool {
 // resolveClientBehaviour resolves a client group's "behaviour", "topic", "every" and "record-size" keys. It reports
 // keys that have no effect with that behaviour.
 func (r *resolver) resolveClientBehaviour(path string, f *FileClients, c *Clients, lab *Lab) {
-	c.Behaviour, c.Topic = cmp.Or(c.Behaviour, f.Behaviour, "idle"), f.Topic
+	c.Behaviour = cmp.Or(c.Behaviour, f.Behaviour, "idle")
+	c.Topic = f.Topic
 	description, key := "behaviour "+c.Behaviour, ".behaviour"
 	if c.App != nil {
 		description, key = "app "+c.App.Name, ".app"
@@ -320,7 +324,8 @@ func (r *resolver) resolveClientSASL(path string, f *FileClients, c *Clients) {
 	c.Mechanism = r.optionalEnum(path, "mechanism",
 		f.Mechanism, "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER")
 	c.NoReauth = r.optionalEnum(path, "reauthenticate", string(f.Reauthenticate), "true", "false") == "false"
-	switch c.TokenLifetime = r.parseDuration(path, "token-lifetime", f.TokenLifetime, 0); {
+	c.TokenLifetime = r.parseDuration(path, "token-lifetime", f.TokenLifetime, 0)
+	switch {
 	case c.TokenLifetime%time.Second != 0:
 		r.errorAt(path+".token-lifetime", "invalid token-lifetime %.100q: want whole seconds (examples: 5s, 1h)",
 			f.TokenLifetime)

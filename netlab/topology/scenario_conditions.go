@@ -43,7 +43,8 @@ func (r *stepResolver) resolveChecks(path string, valuesByMetric map[string]Text
 // always true are dropped. It reports a problem if none is left, or if they contradict each other.
 func (r *stepResolver) parseConditions(path, metric, value string) []condition.Condition {
 	items := strings.Split(value, ",")
-	if slices.ContainsFunc(items, func(item string) bool { return strings.IndexAny(strings.TrimSpace(item), "<>=!") != 0 }) {
+	lacksOperator := func(item string) bool { return strings.IndexAny(strings.TrimSpace(item), "<>=!") != 0 }
+	if slices.ContainsFunc(items, lacksOperator) {
 		if r.isWritten(path + "[1]") {
 			r.errorAt(path, "invalid list %.100q: each item needs an operator and a value without commas, as in %s",
 				value, rangeExample)
@@ -66,7 +67,8 @@ func (r *stepResolver) parseConditions(path, metric, value string) []condition.C
 		conditions = append(conditions, c)
 	}
 	firstText := conditions[0].String()
-	switch conditions = slices.DeleteFunc(conditions, func(c condition.Condition) bool { return c.HoldsAlways() }); {
+	conditions = slices.DeleteFunc(conditions, func(c condition.Condition) bool { return c.HoldsAlways() })
+	switch {
 	case len(conditions) == 0:
 		r.errorAt(path, "%s is always true", firstText)
 	case !satisfiableByUnit(conditions):

@@ -13,7 +13,8 @@ import (
 
 // resolveExecAction resolves an "exec" action. If the program has a name, it is recorded for later steps.
 func (r *stepResolver) resolveExecAction(path string, f *FileExec, s *Step) {
-	s.Names, s.Program = []string{f.In}, Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(toStringMap(f.Env))}
+	s.Names = []string{f.In}
+	s.Program = Program{Name: f.Name, Cmd: f.Cmd, Env: r.vars.environment(toStringMap(f.Env))}
 	if f.In == "" {
 		r.errorAt(path, "in is missing: the subnet or node to run the program in")
 	} else {
@@ -79,16 +80,20 @@ func (r *stepResolver) resolveProgramAction(path string, s *Step) {
 // step has neither key and does not stop or await programs. An "await" of nodes without either key is reported.
 func (r *stepResolver) resolveExit(path string, f *FileStep, s *Step) *Exit {
 	exit := &Exit{StatusAt: r.position(path + "." + string(s.Action))}
-	key := ""
+	key := "" // "status" if the step has that key, else "output" if it has that one
 	if f.Output != "" || r.isWritten(path+".output") {
-		key, exit.OutputAt, exit.Output = "output", r.position(path+".output"), r.compileLinePattern(path+".output", f.Output)
+		key = "output"
+		exit.OutputAt = r.position(path + ".output")
+		exit.Output = r.compileLinePattern(path+".output", f.Output)
 	}
 	if f.Status != "" || r.isWritten(path+".status") {
 		n, err := strconv.ParseUint(string(f.Status), 10, 8)
 		if err != nil {
 			r.errorAt(path+".status", "invalid status %.100q: want an exit status from 0 to 255", f.Status)
 		}
-		key, exit.StatusAt, exit.Status = "status", r.position(path+".status"), int(n)
+		key = "status"
+		exit.StatusAt = r.position(path + ".status")
+		exit.Status = int(n)
 	}
 	exit.MustRun = s.Action == ActionStop && len(s.Programs) > 0 && key != "status"
 	exit.AnyStatus = s.Action == ActionAwait && len(s.Names) > 0 && key != "status"

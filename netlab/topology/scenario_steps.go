@@ -78,7 +78,8 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 			r.refusePaused(keyPath, &step)
 		}
 	}
-	if step.How = cmp.Or(f.How, "fin"); f.How != "" && step.Action != ActionDisconnect {
+	step.How = cmp.Or(f.How, "fin")
+	if f.How != "" && step.Action != ActionDisconnect {
 		r.errorAt(path+".how", "how has no effect without disconnect")
 	}
 	r.checkKnown(path+".how", "way to disconnect", step.How, []string{"fin", "rst", "vanish"})
@@ -90,8 +91,8 @@ func (r *stepResolver) resolveStep(path string, f *FileStep) Step {
 	step.Assert = r.resolveChecks(path+".assert", f.Assert, &step, false)
 	r.checkWait(path, f, &step)
 	isSilentCheck := func(c Check) bool { return r.countsOnlySilentClients(&Step{Action: ActionPause}, &c) }
-	if slices.Contains(slices.Collect(maps.Values(r.paused)), true) &&
-		slices.ContainsFunc(slices.Concat(step.Until, step.Assert), isSilentCheck) {
+	anyNodePaused := slices.Contains(slices.Collect(maps.Values(r.paused)), true)
+	if anyNodePaused && slices.ContainsFunc(slices.Concat(step.Until, step.Assert), isSilentCheck) {
 		step.Warnings = []string{
 			step.At.String() +
 				": clients that send no requests cannot notice pause: give them a behaviour such as metadata",
@@ -184,7 +185,8 @@ func (r *stepResolver) countsOnlySilentClients(s *Step, c *Check) bool {
 	foundSilentGroup := false
 	for i := range r.groups {
 		g := &r.groups[i]
-		if !r.connected[g.Name] || c.Prefix != "" && c.Prefix != g.Name || !s.Disturbs(g, r.lab) {
+		isCovered := c.Prefix == "" || c.Prefix == g.Name
+		if !r.connected[g.Name] || !isCovered || !s.Disturbs(g, r.lab) {
 			continue
 		}
 		if g.sendsRequests() {

@@ -50,7 +50,8 @@ func (r *resolver) resolveUsers(f *File, userFile string) []User {
 		case taken:
 			res.errorAt(path, "users %s and %s have the same SASL user name %.100q", otherUser, name, u.SASLName())
 		}
-		names[name], usersByLogin[u.SASLName()] = true, name
+		names[name] = true
+		usersByLogin[u.SASLName()] = name
 		resolved = append(resolved, u)
 	}
 	for _, name := range naturalKeys(users) {
