@@ -36,12 +36,12 @@ func parseHeader(data []byte) (h packetHeader) {
 	var from, to netip.Addr
 	var segment []byte
 	switch {
-	case len(data) >= 20 && data[0]>>4 == 4:
+	case len(data) >= 20 && data[0]>>4 == 4: // IPv4, whose header has at least 20 bytes
 		from, to = netip.AddrFrom4([4]byte(data[12:])), netip.AddrFrom4([4]byte(data[16:]))
 		if isFragment := binary.BigEndian.Uint16(data[6:])&0x3fff != 0; data[9] == unix.IPPROTO_TCP && !isFragment {
 			segment = data[min(int(data[0]&0xf)*4, len(data)):]
 		}
-	case len(data) >= 40 && data[0]>>4 == 6:
+	case len(data) >= 40 && data[0]>>4 == 6: // IPv6, whose header has 40 bytes
 		from, to = netip.AddrFrom16([16]byte(data[8:])), netip.AddrFrom16([16]byte(data[24:]))
 		if data[6] == unix.IPPROTO_TCP {
 			segment = data[40:]
@@ -51,9 +51,11 @@ func parseHeader(data []byte) (h packetHeader) {
 		return packetHeader{from: netip.AddrPortFrom(from, 0), to: netip.AddrPortFrom(to, 0)}
 	}
 	return packetHeader{
-		netip.AddrPortFrom(from, binary.BigEndian.Uint16(segment)),
-		netip.AddrPortFrom(to, binary.BigEndian.Uint16(segment[2:])),
-		true, segment[13], binary.BigEndian.Uint32(segment[8:]),
+		from:      netip.AddrPortFrom(from, binary.BigEndian.Uint16(segment)),
+		to:        netip.AddrPortFrom(to, binary.BigEndian.Uint16(segment[2:])),
+		isTCP:     true,
+		flags:     segment[13],
+		ackNumber: binary.BigEndian.Uint32(segment[8:]),
 	}
 }
 

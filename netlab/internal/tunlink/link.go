@@ -74,7 +74,8 @@ func (l *Link) now() time.Duration { return time.Since(l.start) }
 // packets and the packets of connections that have timed out. With the IdleReset setting, it responds to the latter
 // with RST.
 func (l *Link) receive(direction int) {
-	buffer, queue := make([]byte, maxPacket), &l.queues[direction]
+	buffer := make([]byte, maxPacket)
+	queue := &l.queues[direction]
 	for {
 		n, err := l.devices[direction].file.Read(buffer)
 		if err != nil {
@@ -87,7 +88,8 @@ func (l *Link) receive(direction int) {
 			continue
 		}
 		l.mu.Lock()
-		now, wasEmpty := l.now(), len(queue.packets) == 0
+		now := l.now()
+		wasEmpty := len(queue.packets) == 0
 		if l.flows.admit(&header, direction, now, l.settings.IdleTimeout) {
 			queue.push(buffer[:n], now, &l.settings)
 		} else {

@@ -98,7 +98,8 @@ func (q *delayQueue) pop(now, changedAt time.Duration, settings *topology.Link) 
 	}
 	data := q.packets[0].data
 	q.packets[0] = packet{}
-	q.packets, q.bytes = q.packets[1:], q.bytes-len(data)
+	q.packets = q.packets[1:]
+	q.bytes -= len(data)
 	q.counters.Delivered++
 	return data
 }

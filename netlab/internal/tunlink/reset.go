@@ -16,12 +16,16 @@ func (h *packetHeader) buildReset() []byte {
 	binary.BigEndian.PutUint16(tcp[2:], h.from.Port())
 	// The RST's sequence number must be the one that the segment's sender expects next.
 	binary.BigEndian.PutUint32(tcp[4:], h.ackNumber)
-	tcp[12], tcp[13] = headerLen/4<<4, flagRST
-	binary.BigEndian.PutUint16(tcp[16:],
-		checksum(slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, headerLen}, tcp)))
+	tcp[12] = headerLen / 4 << 4 // the data offset in 32-bit words, in the high four bits
+	tcp[13] = flagRST
+	pseudoHeader := slices.Concat(addresses, []byte{0, unix.IPPROTO_TCP, 0, headerLen})
+	binary.BigEndian.PutUint16(tcp[16:], checksum(slices.Concat(pseudoHeader, tcp)))
 	if h.from.Addr().Is6() {
+		// The IPv6 header: version and flow label, payload length, next header, hop limit and addresses.
 		return slices.Concat([]byte{0x60, 0, 0, 0, 0, headerLen, unix.IPPROTO_TCP, ttl}, addresses, tcp)
 	}
+	// The IPv4 header: version and header length, TOS, total length, ID, fragment offset, TTL, protocol, checksum and
+	// addresses.
 	ip := slices.Concat([]byte{0x45, 0, 0, 2 * headerLen, 0, 0, 0, 0, ttl, unix.IPPROTO_TCP, 0, 0}, addresses)
 	binary.BigEndian.PutUint16(ip[10:], checksum(ip))
 	return slices.Concat(ip, tcp)
