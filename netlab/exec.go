@@ -62,7 +62,8 @@ func (l *Lab) Exec(ctx context.Context, namespace string, command Command) (err 
 	cmd := exec.CommandContext(ctx, command.Args[0], command.Args[1:]...) //nolint:gosec // this function exists to run the caller's command
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 5 * time.Second // the grace period between SIGTERM and SIGKILL
-	cmd.Env, cmd.Dir = append(os.Environ(), command.Env...), command.Dir
+	cmd.Env = append(os.Environ(), command.Env...)
+	cmd.Dir = command.Dir
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = command.Stdin, command.Stdout, command.Stderr
 	if err := ns.Start(view, func() error { return group.start(cmd) }); err != nil {
 		return err

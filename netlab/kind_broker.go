@@ -121,7 +121,8 @@ func (dir labDir) serverDefaults(lab *topology.Lab, n *topology.Node) map[string
 // listener.security.protocol.map. Entries that the lab file has put in those two configs are kept.
 func addListenerConfigs(config map[string]string, n *topology.Node, listeners []topology.Listener) {
 	var endpoints []string
-	advertised, protocols := splitList(config["advertised.listeners"]), splitList(config["listener.security.protocol.map"])
+	advertised := splitList(config["advertised.listeners"])
+	protocols := splitList(config["listener.security.protocol.map"])
 	for _, l := range listeners {
 		endpoints = append(endpoints, l.Name+"://"+net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))
 		advertised = appendIfMissing(advertised, l.Name+":", "//"+defaultAdvertisedAddress(n, l))

@@ -78,11 +78,13 @@ func (kafkaKind) command(dir labDir, s *labState, n *topology.Node) (program, er
 		return program{}, err
 	}
 	getenv := kafkaGetenv(n)
-	options, readyMessage := append(kafkahome.Options(getenv), "-javaagent:"+dir.path("nodes", n.Name, agentJar)), ""
+	options := append(kafkahome.Options(getenv), "-javaagent:"+dir.path("nodes", n.Name, agentJar))
+	readyMessage := ""
 	// A custom logging configuration may omit the ready message, so wait for that message only with the lab's
 	// configuration.
 	if getenv("KAFKA_LOG4J_OPTS") == "" {
-		options, readyMessage = append(options, kafka.LoggingOption(dir.path("nodes", n.Name))), kafkaReadyMessage
+		options = append(options, kafka.LoggingOption(dir.path("nodes", n.Name)))
+		readyMessage = kafkaReadyMessage
 	} else if len(n.Logs) > 0 {
 		return program{}, fmt.Errorf(
 			"node %s has logs, but KAFKA_LOG4J_OPTS replaces the lab's logging: remove one of them", n.Name,

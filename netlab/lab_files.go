@@ -116,7 +116,8 @@ func hostsFileName(v4, v6 bool) string {
 func (dir labDir) writeHosts(lab *topology.Lab) error {
 	for _, v4 := range []bool{false, true} {
 		for _, v6 := range []bool{false, true} {
-			text := formatHosts(lab, v4 || !v6, v6 || !v4)
+			bothFamilies := v4 == v6 // as in hostsFileName, selecting neither family means both
+			text := formatHosts(lab, v4 || bothFamilies, v6 || bothFamilies)
 			if err := overwriteInPlace(dir.path(hostsFileName(v4, v6)), text); err != nil {
 				return err
 			}
@@ -254,9 +255,9 @@ func clientAccessFor(n *topology.Node, l topology.Listener) clientAccess {
 func Mechanism(n *topology.Node, l topology.Listener) string {
 	enabled := splitList(cmp.Or(n.Config[serverconfig.Prefix(l.Name)+"sasl.enabled.mechanisms"],
 		n.Config["sasl.enabled.mechanisms"]))
-	if i := slices.IndexFunc(enabled, func(m string) bool { return strings.HasPrefix(m, "SCRAM-") }); i >= 0 &&
-		!slices.Contains(enabled, "PLAIN") {
-		return enabled[i]
+	firstSCRAM := slices.IndexFunc(enabled, func(m string) bool { return strings.HasPrefix(m, "SCRAM-") })
+	if firstSCRAM >= 0 && !slices.Contains(enabled, "PLAIN") {
+		return enabled[firstSCRAM]
 	}
 	return "PLAIN"
 }

@@ -297,7 +297,8 @@ func (dir labDir) waitForLab(ctx context.Context, ownerExited <-chan struct{}, o
 // withoutIPv6 returns a copy of the lab without IPv6 addresses and prefixes, and a list of those that it removed,
 // except spare addresses. A subnet with only IPv6 prefixes is dropped, and a node with only IPv6 addresses is an error.
 func withoutIPv6(lab *topology.Lab, reason string) (*topology.Lab, []Skipped, error) {
-	result, skipped := *lab, []Skipped(nil)
+	var skipped []Skipped
+	result := *lab
 	result.Nodes, result.Subnets = nil, nil
 	for i := range lab.Nodes {
 		n := lab.Nodes[i]

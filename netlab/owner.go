@@ -77,7 +77,8 @@ type KernelNode struct {
 func (o *Owner) Run(ctx context.Context, dir string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o.dir, o.progressChanged = labDir(dir), make(chan struct{})
+	o.dir = labDir(dir)
+	o.progressChanged = make(chan struct{})
 	lock, err := o.dir.lockAsOwner()
 	if err != nil {
 		return err
@@ -303,7 +304,8 @@ func (o *Owner) prepareNode(n *topology.Node, ns *netns.Handle, kernelSocket str
 		cgroupPath: o.state.Cgroup.child(n.Name),
 		state:      StateNew,
 	}
-	p.restorePriority, p.kernelSocket = o.restorePriority, kernelSocket
+	p.restorePriority = o.restorePriority
+	p.kernelSocket = kernelSocket
 	if p.program, err = kind.command(o.dir, o.state, n); err != nil {
 		return nil, fmt.Errorf("prepare node %s: %w", n.Name, err)
 	}
@@ -535,7 +537,10 @@ func (o *Owner) reconfigureNode(p *nodeProcess, req controlRequest) error {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	p.program, p.node.Version, p.node.Home, p.node.Config = newProgram, updatedNode.Version, updatedNode.Home, updatedNode.Config
+	p.program = newProgram
+	p.node.Version = updatedNode.Version
+	p.node.Home = updatedNode.Home
+	p.node.Config = updatedNode.Config
 	return o.dir.writeState(o.state)
 }
 
@@ -544,7 +549,8 @@ func (o *Owner) reconfigureNode(p *nodeProcess, req controlRequest) error {
 func (o *Owner) waitForBuild(ctx context.Context, progress func(string)) error {
 	for {
 		o.mu.Lock()
-		built, err, message, changed := o.buildDone, o.buildErr, o.progress, o.progressChanged
+		built, err := o.buildDone, o.buildErr
+		message, changed := o.progress, o.progressChanged
 		o.mu.Unlock()
 		if built {
 			return err
@@ -565,7 +571,9 @@ func (o *Owner) status() *Status {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	st := o.dir.statusFromState(o.state)
-	st.OwnerPID, st.Kernel, st.State = os.Getpid(), o.kernelMode, LabBuilding
+	st.OwnerPID = os.Getpid()
+	st.Kernel = o.kernelMode
+	st.State = LabBuilding
 	if o.buildDone {
 		st.State = LabUp
 		if o.buildErr != nil {
@@ -582,7 +590,9 @@ func (o *Owner) status() *Status {
 	for i, p := range o.nodes {
 		p.mu.Lock()
 		n := &st.Nodes[i]
-		n.State, n.Reason, n.Since = p.state, p.exitReason, p.lastChange
+		n.State = p.state
+		n.Reason = p.exitReason
+		n.Since = p.lastChange
 		n.LogStart = p.logStart
 		if p.cmd != nil && p.exited != nil && !isClosed(p.exited) {
 			n.PID = p.cmd.Process.Pid

@@ -95,7 +95,8 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 	}
 	defer log.Close() //nolint:errcheck // the process has its own descriptor
 	startCmd := func(cmd *exec.Cmd, out io.Writer) error {
-		cmd.Dir, cmd.Env = cmp.Or(p.program.dir, nodeDir), append(os.Environ(), p.program.env...)
+		cmd.Dir = cmp.Or(p.program.dir, nodeDir)
+		cmd.Env = append(os.Environ(), p.program.env...)
 		cmd.Stdout, cmd.Stderr = out, out
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		return p.ns.Start(p.mountView, func() error { return p.startOnThread(cmd) })
@@ -127,7 +128,8 @@ func (p *nodeProcess) launch(ctx context.Context) error {
 		_ = cmd.Wait() // cmd.ProcessState describes the exit
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.lastChange, p.exitReason = time.Now(), cmd.ProcessState.String()
+		p.lastChange = time.Now()
+		p.exitReason = cmd.ProcessState.String()
 		if p.state == StateRunning || p.state == StatePaused {
 			p.state = StateExited
 		}

@@ -35,7 +35,9 @@ func routerLinkName(i int) string { return fmt.Sprintf("n%d", i+1) }
 // action.
 func newRule(priority int, to netip.Prefix) *netlink.Rule {
 	r := netlink.NewRule()
-	r.Priority, r.Dst, r.Family = priority, toIPNet(to), netlink.FAMILY_V4
+	r.Priority = priority
+	r.Dst = toIPNet(to)
+	r.Family = netlink.FAMILY_V4
 	if to.Addr().Is6() {
 		r.Family = netlink.FAMILY_V6
 	}
