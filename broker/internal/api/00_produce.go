@@ -36,7 +36,8 @@ func produce() forwardHooks[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 					p := &resp.Topics[i].Partitions[j]
 					hints.addOrClear(&p.CurrentLeader.LeaderID, &p.CurrentLeader.LeaderEpoch)
 					if p.ErrorCode == kerr.UnknownTopicOrPartition.Code || p.ErrorCode == kerr.UnknownTopicID.Code {
-						p.ErrorMessage = nil // the error code needs no message
+						// Drop the engine's message, because these error codes are sent without one.
+						p.ErrorMessage = nil
 					}
 				}
 			}
@@ -48,6 +49,7 @@ func produce() forwardHooks[*kmsg.ProduceRequest, *kmsg.ProduceResponse] {
 
 // hasTransactionalBatch reports whether the first batch of any partition in req has the transactional attribute.
 func hasTransactionalBatch(req *kmsg.ProduceRequest) bool {
+	// The attributes are a big-endian int16, so the transactional bit is in their second byte.
 	const attributesOffset, transactionalBit = 21, 1 << 4
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {

@@ -26,6 +26,7 @@ func fetch() forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 			c.recordACLChanges()
 			req.MaxBytes = min(req.MaxBytes, c.server.opts.FetchMaxBytes)
 			req.MinBytes = min(req.MinBytes, req.MaxBytes)
+			// A request without a replica ID is from a consumer. Any other is from a follower.
 			if req.ReplicaID < 0 && req.ReplicaState.ID < 0 {
 				c.capFetch(req, &req.MaxBytes, &req.MinBytes)
 				return c.authorize(req, permission{acl.Read, acl.Topic, "Topics"})
@@ -61,7 +62,8 @@ func fetch() forwardHooks[*kmsg.FetchRequest, *kmsg.FetchResponse] {
 	}
 }
 
-// aclChanges is the ACL change counter from when a fetch was authorized.
+// recordACLChanges saves the ACL change counter in c.aclChanges, so that [call.aclsChanged] can detect a change while a
+// fetch waits for records.
 func (c *call) recordACLChanges() {
 	if authorizer := c.server.opts.Authorizer; authorizer != nil {
 		c.aclChanges = authorizer.Index.Changes()
@@ -103,31 +105,34 @@ func (c *call) reauthorizeFetch(resp *kmsg.FetchResponse) {
 	}
 }
 
-// trimFetchResponse removes the records that exceed budget bytes from resp, but always keeps the first batch. A
-// response can exceed the budget because many fetches may be started while memory is still available. It returns the
-// approximate size of the trimmed response.
+// trimFetchResponse limits the records in resp to budget bytes. The first partition that does not fit, and every later
+// one, loses all its records. The first batch of the response is always kept, so that the consumer makes progress. It
+// returns the approximate size of the trimmed response.
+//
+// A response can exceed the budget because many fetches may be started while memory is still available.
 func trimFetchResponse(resp *kmsg.FetchResponse, budget int64) (size int) {
 	const partitionOverhead = 100
-	first := true
+	noRecordsYet := true
 	for i := range resp.Topics {
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
 			budget -= int64(len(p.RecordBatches))
 			switch {
 			case len(p.RecordBatches) == 0 || budget >= 0:
-			case first:
+			case noRecordsYet:
 				p.RecordBatches = firstBatch(p.RecordBatches)
 			default:
 				p.RecordBatches = []byte{}
 			}
-			first = first && len(p.RecordBatches) == 0
+			noRecordsYet = noRecordsYet && len(p.RecordBatches) == 0
 			size += partitionOverhead + len(p.RecordBatches)
 		}
 	}
 	return size
 }
 
-// firstBatch returns a copy of the first record batch. A subslice would keep the memory of all batches alive.
+// firstBatch returns a copy of the first record batch, because a subslice would keep the memory of all batches alive.
+// Input that is shorter than a batch header is returned unchanged.
 func firstBatch(batches []byte) []byte {
 	if len(batches) < batch.HeaderSize {
 		return batches

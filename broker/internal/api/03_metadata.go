@@ -29,7 +29,7 @@ func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 		c.respondError(req, err, "")
 		return
 	}
-	// The request is for brokers only. This broker knows them even if the engine is unavailable.
+	// An empty topic list requests only the brokers. This broker knows them even if the engine is unavailable.
 	if version > 0 && req.Topics != nil && len(req.Topics) == 0 {
 		resp := kmsg.NewPtrMetadataResponse()
 		resp.Version = version
@@ -37,11 +37,12 @@ func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 		return
 	}
 	engineReq := *req
-	engineReq.AllowAutoTopicCreation = false // the engine would lose an auto-created topic in a crash
+	// The broker creates missing topics itself, because a topic that the engine auto-creates would be lost in a crash.
+	engineReq.AllowAutoTopicCreation = false
 	if version < 4 {
 		engineReq.Version = 4 // the first version with AllowAutoTopicCreation
 		if version == 0 && len(req.Topics) == 0 {
-			engineReq.Topics = nil // later versions request all topics with null
+			engineReq.Topics = nil // In version 0 an empty list requests all topics. Version 4 uses null for that.
 		}
 	}
 	autoCreate := c.server.opts.AutoCreateTopics && (req.AllowAutoTopicCreation || version < 4)
@@ -53,6 +54,7 @@ func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 			c.respondMetadata(req, resp)
 			return
 		}
+		// Creating topics blocks, which an engine callback must not do. Afterwards, request the metadata again.
 		c.continueOnWorker(func() {
 			c.continueInGoroutine(func() {
 				c.autoCreateTopics(missing)
@@ -66,18 +68,19 @@ func describeMetadata(c *call, req *kmsg.MetadataRequest) {
 	})
 }
 
-// normalizeMetadataTopics validates the topics of a Metadata request. If the request has any topic ID, it removes all
-// topic names, as Kafka does.
+// normalizeMetadataTopics validates the topics of a Metadata request, and returns the error for an invalid list. If any
+// entry has a topic ID, the request is treated as a lookup by ID, as in Kafka: entries without an ID are removed, and
+// the names of the others are cleared.
 func normalizeMetadataTopics(req *kmsg.MetadataRequest) *kerr.Error {
 	const firstVersionWithIDField, firstVersionWithIDs = 10, 12
 	var zeroID [16]byte
-	ids, nameless := 0, 0
+	withID, withoutNameOrID := 0, 0
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if t.TopicID != zeroID {
-			ids++
+			withID++
 		} else if t.Topic == nil {
-			nameless++
+			withoutNameOrID++
 		}
 		byID := t.TopicID != zeroID || t.Topic == nil && req.Version >= firstVersionWithIDField
 		if byID && req.Version < firstVersionWithIDs {
@@ -85,14 +88,14 @@ func normalizeMetadataTopics(req *kmsg.MetadataRequest) *kerr.Error {
 		}
 	}
 	switch {
-	case ids > 0:
+	case withID > 0:
 		req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool {
 			return t.TopicID == zeroID
 		})
 		for i := range req.Topics {
 			req.Topics[i].Topic = nil
 		}
-	case nameless > 0:
+	case withoutNameOrID > 0:
 		return kerr.UnknownServerError
 	}
 	return nil
@@ -110,7 +113,7 @@ func (c *call) authorizeMetadataTopics(req *kmsg.MetadataRequest, resp *kmsg.Met
 	visible := resp.Topics[:0]
 	for _, t := range resp.Topics {
 		switch {
-		case t.Topic == nil: // an unknown topic ID
+		case t.Topic == nil: // The topic ID is unknown, so there is no name to authorize.
 		case allTopics:
 			if !c.isAuthorizedQuietly(acl.Describe, acl.Topic, *t.Topic) {
 				continue
@@ -169,8 +172,9 @@ func (c *call) respondMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 	c.respond(resp)
 }
 
-// missingTopics returns the requested topics that do not exist and may be auto-created. In front of Apache Kafka, it
-// omits internal topics: Kafka creates them itself, with its own configs, when a coordinator is first needed.
+// missingTopics returns the topics that resp reports as unknown and that have a legal name and are not hidden. If the
+// engine is Apache Kafka, it omits internal topics: Kafka creates them itself, with its own configs, when a coordinator
+// is first needed.
 func (c *call) missingTopics(resp *kmsg.MetadataResponse) []string {
 	var missing []string
 	for i := range resp.Topics {
@@ -217,8 +221,8 @@ func (c *call) autoCreateTopics(names []string) {
 	}
 }
 
-// continueOnWorker queues next to run on a worker. Engine callbacks use it for work that may block, because the
-// engine's goroutines must not block.
+// continueOnWorker queues the function next to run on a worker. Engine callbacks use it for work that may block,
+// because the engine's goroutines must not block.
 func (c *call) continueOnWorker(next func()) {
 	c.step = func(*call) { next() }
 	c.server.pool.submit(c)

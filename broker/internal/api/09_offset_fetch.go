@@ -23,11 +23,12 @@ func offsetFetch() forwardHooks[*kmsg.OffsetFetchRequest, *kmsg.OffsetFetchRespo
 				return c.authorize(req, permission{acl.Describe, acl.Group, "Group"},
 					permission{acl.Describe, acl.Topic, "Topics"})
 			}
-			// The engine responds only to the first entry of a duplicate group, so the others are removed.
-			seen := map[string]bool{}
+			// If the request names a group twice, the engine responds only to the first entry, so the later entries are
+			// removed.
+			seenGroups := map[string]bool{}
 			req.Groups = slices.DeleteFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool {
-				duplicate := seen[g.Group]
-				seen[g.Group] = true
+				duplicate := seenGroups[g.Group]
+				seenGroups[g.Group] = true
 				return duplicate
 			})
 			if !c.authorize(req, permission{acl.Describe, acl.Group, "Groups"}) {
@@ -91,6 +92,7 @@ func (c *call) normalizeOffsets(resp *kmsg.OffsetFetchResponse) {
 	}
 }
 
+// normalizeTopicOffsets is [call.normalizeOffsets] for one topic of a group.
 func (c *call) normalizeTopicOffsets(t *kmsg.OffsetFetchResponseGroupTopic) {
 	const firstVersionWithIDs = 10
 	known := true
@@ -115,20 +117,21 @@ func replaceNullWithEmpty(text **string) {
 // firstBatchedOffsetFetchVersion is the first OffsetFetch version in which a request can name several groups.
 const firstBatchedOffsetFetchVersion = 8
 
-// authorizeGroupTopics removes the topics that the client may not describe from one group of an OffsetFetch request. It
-// saves their error results in c.deniedOffsets.
-func (c *call) authorizeGroupTopics(g *kmsg.OffsetFetchRequestGroup) {
-	if g.Topics == nil {
+// authorizeGroupTopics removes the topics that the client may not describe from one group of an OffsetFetch request,
+// and saves their error results in c.deniedOffsets. With an authorizer and a remote engine, it also removes unknown
+// topic IDs, which cannot be authorized.
+func (c *call) authorizeGroupTopics(group *kmsg.OffsetFetchRequestGroup) {
+	if group.Topics == nil {
 		return
 	}
-	kept := make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(g.Topics)) // not nil, which would request all topics
-	for _, t := range g.Topics {
-		name, named := c.resourceName(reflect.ValueOf(t), acl.Topic)
+	kept := make([]kmsg.OffsetFetchRequestGroupTopic, 0, len(group.Topics)) // not nil, which would request all topics
+	for _, t := range group.Topics {
+		name, hasName := c.resourceName(reflect.ValueOf(t), acl.Topic)
 		code := kerr.TopicAuthorizationFailed.Code
 		switch {
-		case !named && c.server.opts.Engine.IsRemote() && c.server.opts.Authorizer != nil:
+		case !hasName && c.server.opts.Engine.IsRemote() && c.server.opts.Authorizer != nil:
 			code = kerr.UnknownTopicID.Code
-		case !named, c.checkPermission(acl.Describe, acl.Topic, name, max(len(t.Partitions), 1), true):
+		case !hasName, c.checkPermission(acl.Describe, acl.Topic, name, max(len(t.Partitions), 1), true):
 			kept = append(kept, t)
 			continue
 		}
@@ -143,7 +146,7 @@ func (c *call) authorizeGroupTopics(g *kmsg.OffsetFetchRequestGroup) {
 		if c.deniedOffsets == nil {
 			c.deniedOffsets = map[string][]kmsg.OffsetFetchResponseGroupTopic{}
 		}
-		c.deniedOffsets[g.Group] = append(c.deniedOffsets[g.Group], refused)
+		c.deniedOffsets[group.Group] = append(c.deniedOffsets[group.Group], refused)
 	}
-	g.Topics = kept
+	group.Topics = kept
 }

@@ -38,7 +38,7 @@ func describeConnections(
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &message
 		return resp, nil
 	}
-	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
+	filter, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
 		req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	if errMsg != "" {
 		return refuse(errMsg)
@@ -54,14 +54,14 @@ func describeConnections(
 		}
 		firstSlot = cursor.Slot
 	}
-	size := int(req.PageSize)
-	if size <= 0 {
-		size = defaultPageSize
+	pageSize := int(req.PageSize)
+	if pageSize <= 0 {
+		pageSize = defaultPageSize
 	}
-	size = min(size, maxPageSize)
+	pageSize = min(pageSize, maxPageSize)
 	var page []*network.Conn
 	for conn := range c.server.opts.Connections() {
-		if !f.matches(conn) {
+		if !filter.matches(conn) {
 			continue
 		}
 		resp.Total++
@@ -69,7 +69,8 @@ func describeConnections(
 		if slot < firstSlot {
 			continue
 		}
-		if len(page) == size {
+		// The page is full. The first connection after it becomes the cursor, and the rest only count for Total.
+		if len(page) == pageSize {
 			if resp.NextCursor == nil {
 				resp.NextCursor = protocol.Cursor{Incarnation: c.server.incarnation, Slot: slot}.AppendTo(nil)
 			}
@@ -88,12 +89,12 @@ func describeConnections(
 	return resp, nil
 }
 
-// parseFilter returns f with the address, listener and security protocol filters of a request added. If the address
-// filter is neither an IP address nor a CIDR range, it returns an error message.
-func parseFilter(f connFilter, addressText, listener, securityProtocol *string) (_ connFilter, errMsg string) {
-	f.listener, f.protocol = upperOrNil(listener), upperOrNil(securityProtocol)
+// parseFilter returns filter with the address, listener and security protocol filters of a request added. If the
+// address filter is neither an IP address nor a CIDR range, it returns an error message.
+func parseFilter(filter connFilter, addressText, listener, securityProtocol *string) (_ connFilter, errMsg string) {
+	filter.listener, filter.protocol = upperOrNil(listener), upperOrNil(securityProtocol)
 	if addressText == nil {
-		return f, ""
+		return filter, ""
 	}
 	addressRange, ok := parseAddress(*addressText)
 	if !ok {
@@ -103,8 +104,8 @@ func parseFilter(f connFilter, addressText, listener, securityProtocol *string) 
 		}
 		addressRange = prefix.Masked()
 	}
-	f.address = &addressRange
-	return f, ""
+	filter.address = &addressRange
+	return filter, ""
 }
 
 func describedConnectionRow(conn *network.Conn, now time.Time) protocol.DescribeConnectionsResponseConnection {

@@ -22,7 +22,7 @@ type Kernel interface {
 	// Established returns the time at which each socket of one port was established, keyed by socket cookie. It omits
 	// sockets for which the eBPF programs have recorded no time.
 	Established(ctx context.Context, port uint16) (map[uint64]time.Time, error)
-	// Source returns the mode of kernel accounting and, if the counts are not exact, the reason.
+	// Source returns the mode of kernel accounting. If the counts are not exact, errMsg explains why.
 	Source(ctx context.Context) (mode, errMsg string)
 }
 

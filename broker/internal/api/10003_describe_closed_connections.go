@@ -25,7 +25,7 @@ func describeClosedConnections(
 ) (*protocol.DescribeClosedConnectionsResponse, error) {
 	resp := protocol.NewPtrDescribeClosedConnectionsResponse()
 	resp.NodeID = c.server.opts.NodeID
-	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
+	filter, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
 		req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	closeReason := ""
 	if req.ReasonFilter != nil && errMsg == "" {
@@ -47,7 +47,7 @@ func describeClosedConnections(
 		resp.CompleteSince = completeSince.UnixMilli()
 	}
 	for i := range closed {
-		if conn := &closed[i]; f.matchesClosed(conn) && (closeReason == "" || conn.Reason.String() == closeReason) {
+		if conn := &closed[i]; filter.matchesClosed(conn) && (closeReason == "" || conn.Reason.String() == closeReason) {
 			resp.Connections = append(resp.Connections, closedConnectionRow(conn))
 		}
 	}

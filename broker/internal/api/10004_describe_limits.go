@@ -34,7 +34,8 @@ const (
 	maxAddressRows     = 1_000
 )
 
-// perIPOverrides is the name of a limit config for which there is no quota.Limit.
+// perIPOverrides is the config that sets connection limits for individual addresses. Unlike the other limit configs, it
+// has no quota.Limit that could supply its name.
 const perIPOverrides = "max.connections.per.ip.overrides"
 
 // describeLimits returns each connection limit with its source, usage and waiting connections, and what would happen to
@@ -50,7 +51,7 @@ func describeLimits(
 ) (*protocol.DescribeLimitsResponse, error) {
 	resp := protocol.NewPtrDescribeLimitsResponse()
 	resp.NodeID, resp.Time = c.server.opts.NodeID, time.Now().UnixMilli()
-	f, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
+	filter, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
 	if req.AddressLimit < 0 {
 		errMsg = "the number of addresses must not be negative"
 	}
@@ -61,11 +62,11 @@ func describeLimits(
 	if c.server.opts.Limits == nil { // the broker has no connection limits
 		return resp, nil
 	}
-	d := limitsDescriber{server: c.server, state: c.server.opts.Limits.State(), configs: c.server.brokerConfigs()}
-	d.addAddressRows(resp, &f, int(req.AddressLimit))
-	resp.Limits = d.limitRows(f.listener)
-	resp.Listeners = d.listenerRows(ctx, f.listener)
-	resp.ClientQuotas = c.server.describeQuotas(&f)
+	describer := limitsDescriber{server: c.server, state: c.server.opts.Limits.State(), configs: c.server.brokerConfigs()}
+	describer.addAddressRows(resp, &filter, int(req.AddressLimit))
+	resp.Limits = describer.limitRows(filter.listener)
+	resp.Listeners = describer.listenerRows(ctx, filter.listener)
+	resp.ClientQuotas = c.server.describeQuotas(&filter)
 	c.logListing("DescribeLimits", len(resp.Addresses))
 	return resp, nil
 }
@@ -89,31 +90,31 @@ func (d *limitsDescriber) limitRows(listenerFilter *string) []protocol.DescribeL
 		d.limitRow(quota.ConnectionRate, "", config.CreationRate, d.state.CreationRate),
 	}
 	for i := range d.state.Listeners {
-		l := &d.state.Listeners[i]
-		if listenerFilter != nil && l.Name != *listenerFilter {
+		listener := &d.state.Listeners[i]
+		if listenerFilter != nil && listener.Name != *listenerFilter {
 			continue
 		}
-		listenerConfig, ok := config.Listeners[l.Name]
+		listenerConfig, ok := config.Listeners[listener.Name]
 		if !ok {
 			listenerConfig = quota.ListenerConfig{MaxConnections: quota.Unlimited, CreationRate: quota.Unlimited}
 		}
 		rows = append(rows,
-			d.limitRow(quota.ListenerMaxConnections, l.Name, listenerConfig.MaxConnections, float64(l.Connections)),
-			d.limitRow(quota.ListenerConnectionRate, l.Name, listenerConfig.CreationRate, l.CreationRate))
+			d.limitRow(quota.ListenerMaxConnections, listener.Name, listenerConfig.MaxConnections, float64(listener.Connections)),
+			d.limitRow(quota.ListenerConnectionRate, listener.Name, listenerConfig.CreationRate, listener.CreationRate))
 	}
-	rate := d.limitRow(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.maxIPRate)
-	rate.Source, rate.SetBy = quotaSource(d.state.IPDefaultRate != quota.Unlimited)
-	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "", config.MaxPerIP, float64(d.maxIPConnections)), rate)
+	ipRateRow := d.limitRow(quota.IPConnectionRate, "", d.state.IPDefaultRate, d.maxIPRate)
+	ipRateRow.Source, ipRateRow.SetBy = quotaSource(d.state.IPDefaultRate != quota.Unlimited)
+	return append(rows, d.limitRow(quota.MaxConnectionsPerIP, "", config.MaxPerIP, float64(d.maxIPConnections)), ipRateRow)
 }
 
 func (d *limitsDescriber) limitRow(
-	l quota.Limit, listener string, value int, inUse float64,
+	limit quota.Limit, listener string, value int, inUse float64,
 ) protocol.DescribeLimitsResponseLimit {
 	row := protocol.DescribeLimitsResponseLimit{
-		Name: l.String(), ListenerName: listener, Unit: limitUnit(l), Scope: limitScope(l), Value: int64(value),
+		Name: limit.String(), ListenerName: listener, Unit: limitUnit(limit), Scope: limitScope(limit), Value: int64(value),
 		InUse: inUse, CountedBy: protocol.CountedByBroker, Exactness: protocol.ExactnessExact,
 	}
-	row.Source, row.SetBy = d.configs.valueSource(listener, l.String())
+	row.Source, row.SetBy = d.configs.valueSource(listener, limit.String())
 	return row
 }
 
@@ -173,10 +174,10 @@ func (b *brokerConfigs) valueSource(listener, name string) (source, config strin
 	}
 }
 
-// quotaSource is like [brokerConfigs.valueSource] for the per-IP connection rate, which is a client quota. set is true
-// if such a quota exists.
-func quotaSource(set bool) (source, config string) {
-	if set {
+// quotaSource is like [brokerConfigs.valueSource] for the per-IP connection rate, which is a client quota rather than a
+// broker config.
+func quotaSource(quotaExists bool) (source, config string) {
+	if quotaExists {
 		return protocol.SourceClientQuota, quota.IPConnectionRate.String()
 	}
 	return protocol.SourceDefault, ""
@@ -186,32 +187,32 @@ func (d *limitsDescriber) listenerRows(
 	ctx context.Context, listenerFilter *string,
 ) []protocol.DescribeLimitsResponseListener {
 	var rows []protocol.DescribeLimitsResponseListener
-	// at most once, because it lists every socket
-	kernel := sync.OnceValue(func() map[string]*protocol.DescribeKernelResponsePort { return d.kernelPorts(ctx) })
+	// The kernel's report lists every socket, so it is requested at most once.
+	kernelPorts := sync.OnceValue(func() map[string]*protocol.DescribeKernelResponsePort { return d.kernelPorts(ctx) })
 	counts := d.server.opts.Counts()
 	for i := range d.state.Listeners {
-		l := &d.state.Listeners[i]
-		if listenerFilter != nil && l.Name != *listenerFilter {
+		listener := &d.state.Listeners[i]
+		if listenerFilter != nil && listener.Name != *listenerFilter {
 			continue
 		}
 		row := protocol.DescribeLimitsResponseListener{
-			ListenerName: l.Name, TLS: l.TLS, Protected: l.Protected, Connections: int64(l.Connections),
-			Blocked: l.Blocked.Mean, BlockedOneMinute: l.Blocked.OneMinute, BlockedFiveMinutes: l.Blocked.FiveMinute,
-			BlockedFifteenMinutes: l.Blocked.FifteenMinute,
-			Next:                  d.forecastNext(l),
+			ListenerName: listener.Name, TLS: listener.TLS, Protected: listener.Protected, Connections: int64(listener.Connections),
+			Blocked: listener.Blocked.Mean, BlockedOneMinute: listener.Blocked.OneMinute, BlockedFiveMinutes: listener.Blocked.FiveMinute,
+			BlockedFifteenMinutes: listener.Blocked.FifteenMinute,
+			Next:                  d.forecastNext(listener),
 		}
-		if waiter := l.Waiting; waiter != nil {
+		if waiter := listener.Waiting; waiter != nil {
 			row.Held = &protocol.DescribeLimitsResponseHeld{
 				Address: network.JavaAddr(waiter.Addr), Since: waiter.Since.UnixMilli(),
 				WaitsFor: limitName(waiter.Limit), Scope: limitScope(waiter.Limit),
 				DelayMillis: waiter.Delay.Milliseconds(),
 			}
 		}
-		if index := slices.IndexFunc(counts, func(count network.ListenerCounts) bool { return count.Listener.Name == l.Name }); index >= 0 {
+		if index := slices.IndexFunc(counts, func(count network.ListenerCounts) bool { return count.Listener.Name == listener.Name }); index >= 0 {
 			count := &counts[index]
 			row.SecurityProtocol, row.Port = count.Listener.Protocol.String(), int32(count.Bound.Port())
 			row.Throttled, row.Queued = count.Throttled, count.Queued
-			row.AcceptQueue = d.acceptQueue(l.Name, kernel()[l.Name])
+			row.AcceptQueue = d.acceptQueue(listener.Name, kernelPorts()[listener.Name])
 		}
 		rows = append(rows, row)
 	}
@@ -235,8 +236,9 @@ func (d *limitsDescriber) kernelPorts(ctx context.Context) map[string]*protocol.
 	return ports
 }
 
-// acceptQueue describes a listener's accept queue. It reads the length from the listening socket, which needs no
-// privileges, and falls back to kernelPort. Only kernel accounting counts overflows; kernelPort is nil if it is off.
+// acceptQueue describes a listener's accept queue. It reads the length and the backlog from the listening socket, which
+// needs no privileges. If that fails, it takes them from kernelPort. The number of overflows is known only from
+// kernelPort, which is nil if kernel accounting has no report for the listener.
 func (d *limitsDescriber) acceptQueue(
 	listener string, kernelPort *protocol.DescribeKernelResponsePort,
 ) protocol.DescribeLimitsResponseQueue {
@@ -263,12 +265,14 @@ func (d *limitsDescriber) acceptQueue(
 
 // forecastNext predicts what would happen to the next connection to a listener, from an address that has no connections
 // yet.
-func (d *limitsDescriber) forecastNext(l *quota.ListenerState) protocol.DescribeLimitsResponseNext {
-	forecast, err := d.server.opts.Limits.Forecast(l.Name, netip.Addr{})
+func (d *limitsDescriber) forecastNext(listener *quota.ListenerState) protocol.DescribeLimitsResponseNext {
+	forecast, err := d.server.opts.Limits.Forecast(listener.Name, netip.Addr{})
 	if err != nil { // the listener was removed meanwhile
 		return protocol.DescribeLimitsResponseNext{Outcome: protocol.NextClosedAtOnce}
 	}
-	if waiter := l.Waiting; waiter != nil { // a new connection queues behind the waiting one
+	// A connection is already waiting for a limit, and a new one would queue behind it.
+	if waiter := listener.Waiting; waiter != nil {
+		// While its delay lasts, it waits for a rate limit. After that, it waits for a slot.
 		if remaining := waiter.Delay - time.Since(waiter.Since); remaining > 0 {
 			forecast.Delay += remaining
 			if forecast.Rate == quota.None {
@@ -309,10 +313,11 @@ func perIPOutcome(forecast quota.Forecast) protocol.DescribeLimitsResponseNext {
 	return protocol.DescribeLimitsResponseNext{Outcome: protocol.NextAdmitted}
 }
 
-// addAddressRows adds up to limit client addresses that match f to resp, the busiest first. It includes addresses that
-// have connections, have recently connected under a rate quota, or have their own limit. It also sets
+// addAddressRows adds the client addresses that match filter to resp, those with the most connections first. It
+// includes addresses that have connections, have recently connected under a rate quota, or have their own limit. The
+// limit parameter caps the number of rows, up to maxAddressRows, and 0 selects the default. It also sets
 // d.maxIPConnections and d.maxIPRate.
-func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, f *connFilter, limit int) {
+func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, filter *connFilter, limit int) {
 	if limit == 0 {
 		limit = defaultAddressRows
 	}
@@ -349,7 +354,7 @@ func (d *limitsDescriber) addAddressRows(resp *protocol.DescribeLimitsResponse, 
 		rowFor(addr)
 	}
 	rows := slices.DeleteFunc(slices.Collect(maps.Values(byAddress)), func(r *row) bool {
-		return f.address != nil && !f.address.Contains(r.addr)
+		return filter.address != nil && !filter.address.Contains(r.addr)
 	})
 	slices.SortFunc(rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(b.connections, a.connections), cmp.Compare(b.perSecond, a.perSecond),
@@ -368,13 +373,14 @@ func (d *limitsDescriber) addressRow(addr netip.Addr) protocol.DescribeLimitsRes
 		Rate: int64(state.Rate), RateOwn: state.RateOverride, InUseRate: state.CreationRate,
 		Next: protocol.DescribeLimitsResponseNext{Outcome: protocol.NextAdmitted},
 	}
-	limit := quota.MaxConnectionsPerIP.String()
+	limitConfig := quota.MaxConnectionsPerIP.String()
 	if state.Override {
-		limit = perIPOverrides
+		limitConfig = perIPOverrides
 	}
-	row.MaxSource, row.MaxSetBy = d.configs.valueSource("", limit)
+	row.MaxSource, row.MaxSetBy = d.configs.valueSource("", limitConfig)
 	row.RateSource, _ = quotaSource(state.RateOverride || state.Rate != quota.Unlimited)
-	if len(d.state.Listeners) > 0 { // per-IP limits are the same on every listener
+	// Per-IP limits are the same on every listener, so the forecast for the first listener will do.
+	if len(d.state.Listeners) > 0 {
 		if forecast, err := d.server.opts.Limits.Forecast(d.state.Listeners[0].Name, addr); err == nil {
 			row.Next = perIPOutcome(forecast)
 		}

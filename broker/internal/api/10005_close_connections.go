@@ -30,19 +30,19 @@ func closeConnections(
 ) (*protocol.CloseConnectionsResponse, error) {
 	resp := protocol.NewPtrCloseConnectionsResponse()
 	resp.NodeID = c.server.opts.NodeID
-	f, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
+	filter, errMsg := parseFilter(connFilter{principal: req.PrincipalFilter, software: req.SoftwareFilter},
 		req.AddressFilter, req.ListenerFilter, req.ProtocolFilter)
 	switch {
 	case req.Most < 0:
 		errMsg = "the number of connections must not be negative"
-	case f == connFilter{} && len(req.ConnectionIDs) == 0 && !req.All && errMsg == "":
+	case filter == connFilter{} && len(req.ConnectionIDs) == 0 && !req.All && errMsg == "":
 		errMsg = "no filter or connection ID: set All to close every connection"
 	}
 	if errMsg != "" {
 		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, &errMsg
 		return resp, nil
 	}
-	selected := c.selectConnections(req, resp, &f)
+	selected := c.selectConnections(req, resp, &filter)
 	now := time.Now()
 	for _, conn := range selected {
 		resp.Connections = append(resp.Connections, closingConnectionRow(conn, now))
@@ -58,23 +58,23 @@ func closeConnections(
 // caller's own connection is selected only if req names its ID. If more than req.Most connections match, it returns
 // those that have been idle the longest.
 func (c *call) selectConnections(
-	req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, f *connFilter,
+	req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse, filter *connFilter,
 ) []*network.Conn {
-	missing := make(map[string]bool, len(req.ConnectionIDs))
+	unmatchedIDs := make(map[string]bool, len(req.ConnectionIDs))
 	for _, id := range req.ConnectionIDs {
-		missing[id] = true
+		unmatchedIDs[id] = true
 	}
 	var selected []*network.Conn
 	for conn := range c.server.opts.Connections() {
-		if !f.matches(conn) {
+		if !filter.matches(conn) {
 			continue
 		}
 		if len(req.ConnectionIDs) > 0 {
 			id := conn.ID()
-			if !missing[id] {
+			if !unmatchedIDs[id] {
 				continue
 			}
-			delete(missing, id)
+			delete(unmatchedIDs, id)
 		} else if conn == c.conn {
 			resp.Spared = true
 			continue
@@ -82,14 +82,14 @@ func (c *call) selectConnections(
 		selected = append(selected, conn)
 	}
 	for _, id := range req.ConnectionIDs {
-		if missing[id] {
-			delete(missing, id)
+		if unmatchedIDs[id] {
+			delete(unmatchedIDs, id)
 			resp.NotFound = append(resp.NotFound, id)
 		}
 	}
 	resp.Matched = int64(len(selected))
 	if limit := int(req.Most); limit > 0 && len(selected) > limit {
-		// a snapshot, because the times change during the sort
+		// Sort by a snapshot of the times, because active connections update them during the sort.
 		lastActive := make(map[*network.Conn]time.Time, len(selected))
 		for _, conn := range selected {
 			lastActive[conn] = conn.LastActive()
@@ -118,8 +118,9 @@ func closingConnectionRow(conn *network.Conn, now time.Time) protocol.CloseConne
 	return row
 }
 
-// closeSelected closes the selected connections and waits up to closeTimeout for them to end. The caller's own
-// connection is closed after the response. resp.Pending counts the connections that are still open.
+// closeSelected closes the selected connections, records and logs which client requested that, and waits up to
+// closeTimeout for them to end. If the caller's own connection is selected, it is closed after the response.
+// resp.Pending counts the connections that are still open.
 func (c *call) closeSelected(
 	ctx context.Context, req *protocol.CloseConnectionsRequest, resp *protocol.CloseConnectionsResponse,
 	selected []*network.Conn,
@@ -190,6 +191,7 @@ func (c *call) logClosedConnections(req *protocol.CloseConnectionsRequest, resp 
 	if len(req.ConnectionIDs) > 0 {
 		attrs = append(attrs, slog.Int("ids", len(req.ConnectionIDs)))
 	}
+	// Sort the optional attributes, which follow the five fixed ones, because map order is random.
 	slices.SortStableFunc(attrs[5:], func(a, b slog.Attr) int { return cmp.Compare(a.Key, b.Key) })
 	attrs = append(attrs, slog.Any("connections", ids))
 	if len(resp.Connections) > maxLoggedIDs {
@@ -203,10 +205,11 @@ func (c *call) logClosedConnections(req *protocol.CloseConnectionsRequest, resp 
 type closeRequesters struct {
 	mu             sync.Mutex        // guards the fields below
 	byConnectionID map[string]string // the requester's principal and address
-	ids            []string          // in insertion order; a ring buffer once it is full
-	next           int
+	ids            []string          // the keys of byConnectionID in insertion order; a ring buffer once it is full
+	oldest         int               // index in ids of the entry to replace next, once ids is full
 }
 
+// add records that requester closed the connection with this ID. If the history is full, it drops the oldest entry.
 func (r *closeRequesters) add(id, requester string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -221,9 +224,9 @@ func (r *closeRequesters) add(id, requester string) {
 		r.ids = append(r.ids, id)
 		return
 	}
-	delete(r.byConnectionID, r.ids[r.next])
-	r.ids[r.next] = id
-	r.next = (r.next + 1) % len(r.ids)
+	delete(r.byConnectionID, r.ids[r.oldest])
+	r.ids[r.oldest] = id
+	r.oldest = (r.oldest + 1) % len(r.ids)
 }
 
 // lookup returns the client that requested the close of a connection, or "" if it is unknown.

@@ -32,7 +32,7 @@ func describeConnectionTimeline(
 ) (*protocol.DescribeConnectionTimelineResponse, error) {
 	resp := protocol.NewPtrDescribeConnectionTimelineResponse()
 	resp.NodeID = c.server.opts.NodeID
-	f, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
+	filter, errMsg := parseFilter(connFilter{}, req.AddressFilter, req.ListenerFilter, nil)
 	const portCount = 1 << 16
 	switch {
 	case req.ClientPort < 0 || req.ClientPort >= portCount:
@@ -45,7 +45,7 @@ func describeConnectionTimeline(
 		return resp, nil
 	}
 	now := time.Now()
-	timelines, completeSince := c.server.findTimelines(req, &f)
+	timelines, completeSince := c.server.findTimelines(req, &filter)
 	if !completeSince.IsZero() {
 		resp.CompleteSince = completeSince.UnixMilli()
 	}
@@ -65,14 +65,15 @@ func describeConnectionTimeline(
 
 // connTimeline holds an open or closed connection and the times of its stages. Exactly one of open and closed is set.
 type connTimeline struct {
-	open   *network.Conn
-	closed *network.Closed
-	stages network.Timeline
-	exact  bool // stages.Established comes from the eBPF programs
+	open               *network.Conn
+	closed             *network.Closed
+	stages             network.Timeline
+	establishedIsExact bool // true if stages.Established is the exact time from the eBPF programs
 }
 
-// refineEstablishedTimes replaces the establishment time of each open connection with the exact time from the eBPF
-// programs. The time that was read at accept is rounded. It returns the reason if some time could not be replaced.
+// refineEstablishedTimes replaces the rounded establishment time of each open connection, which was read at accept,
+// with the exact time from the eBPF programs. Some times may stay rounded, and reason then explains why, if the cause
+// is known.
 func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTimeline) (reason string) {
 	if s.opts.Kernel == nil {
 		return "kernel accounting is off"
@@ -93,7 +94,7 @@ func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTim
 			timesByPort[port] = known
 		}
 		if established, known := timesByPort[port][conn.Cookie()]; known {
-			timelines[i].stages.Established, timelines[i].exact = established, true
+			timelines[i].stages.Established, timelines[i].establishedIsExact = established, true
 		} else {
 			_, reason = s.opts.Kernel.Source(ctx)
 		}
@@ -101,14 +102,14 @@ func (s *Server) refineEstablishedTimes(ctx context.Context, timelines []connTim
 	return reason
 }
 
-// findTimelines returns the open and recently closed connections that match req and f, in the order in which they were
-// accepted. completeSince comes from [Options.Closed].
+// findTimelines returns the open and recently closed connections that match req and filter, in the order in which they
+// were accepted. completeSince is the time since which no closed connection is missing: see [Options.Closed].
 func (s *Server) findTimelines(
-	req *protocol.DescribeConnectionTimelineRequest, f *connFilter,
+	req *protocol.DescribeConnectionTimelineRequest, filter *connFilter,
 ) (timelines []connTimeline, completeSince time.Time) {
 	indexByID := map[string]int{} // connection ID to index in timelines
 	for conn := range s.opts.Connections() {
-		if !f.matchesAddressAndListener(conn.Remote().Addr(), conn.Listener()) ||
+		if !filter.matchesAddressAndListener(conn.Remote().Addr(), conn.Listener()) ||
 			req.ClientPort != 0 && int32(conn.Remote().Port()) != req.ClientPort {
 			continue
 		}
@@ -122,20 +123,20 @@ func (s *Server) findTimelines(
 	closed, _, completeSince := s.opts.Closed(0)
 	for i := range closed {
 		conn := &closed[i]
-		if !f.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) ||
+		if !filter.matchesAddressAndListener(conn.Remote.Addr(), conn.Listener) ||
 			req.ClientPort != 0 && int32(conn.Remote.Port()) != req.ClientPort {
 			continue
 		}
 		if req.ConnectionID != nil && conn.ID() != *req.ConnectionID {
 			continue
 		}
-		ended := connTimeline{closed: conn, stages: conn.Timeline()}
-		// it closed after the open connections were listed
+		closedTimeline := connTimeline{closed: conn, stages: conn.Timeline()}
+		// A connection that closed between the two listings appears in both. Keep only its closed entry.
 		if index, listedAsOpen := indexByID[conn.ID()]; listedAsOpen {
-			timelines[index] = ended
+			timelines[index] = closedTimeline
 			continue
 		}
-		timelines = append(timelines, ended)
+		timelines = append(timelines, closedTimeline)
 	}
 	slices.SortStableFunc(timelines, func(a, b connTimeline) int {
 		return a.stages.Accepted.Compare(b.stages.Accepted)
@@ -209,9 +210,10 @@ func limitForCloseReason(r network.Reason) quota.Limit {
 	}
 }
 
-// timelineEvents returns the events of a connection, sorted by time.
+// timelineEvents returns the events of a connection, sorted by time. A stage that the connection has not reached has no
+// event. If the establishment time is after the accept time, it also corrects it in timeline.
 func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeConnectionTimelineResponseEvent {
-	var result []protocol.DescribeConnectionTimelineResponseEvent
+	var events []protocol.DescribeConnectionTimelineResponseEvent
 	add := func(name string, when time.Time, e protocol.DescribeConnectionTimelineResponseEvent) {
 		if when.IsZero() {
 			return
@@ -219,17 +221,18 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 		e.Name, e.At = name, when.UnixMicro()
 		e.CountedBy = cmp.Or(e.CountedBy, protocol.CountedByBroker)
 		e.Exactness = cmp.Or(e.Exactness, protocol.ExactnessExact)
-		result = append(result, e)
+		events = append(events, e)
 	}
 	var noDetails protocol.DescribeConnectionTimelineResponseEvent
 	stages, wait := &timeline.stages, timeline.stages.Waited
 	established := protocol.DescribeConnectionTimelineResponseEvent{
 		CountedBy: protocol.CountedByKernel, Exactness: protocol.ExactnessRounded,
 	}
-	if timeline.exact {
+	if timeline.establishedIsExact {
 		established.Exactness = protocol.ExactnessExact
 	}
-	if stages.Established.After(stages.Accepted) { // the times come from different clocks
+	// The two times come from different clocks, so they can be out of order.
+	if stages.Established.After(stages.Accepted) {
 		stages.Established = stages.Accepted
 	}
 	add(protocol.EventEstablished, stages.Established, established)
@@ -238,7 +241,8 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 		waited := protocol.DescribeConnectionTimelineResponseEvent{
 			Micros: wait.Rate.Microseconds(), Limit: quota.ConnectionRate.String(),
 		}
-		if wait.Slot == 0 { // after a wait for a slot, wait.Limit is the slot's limit and not the rate's
+		// wait.Limit names the rate limit only if the connection did not also wait for a slot afterwards.
+		if wait.Slot == 0 {
 			waited.Limit, waited.Scope = limitName(wait.Limit), limitScope(wait.Limit)
 		}
 		add(protocol.EventWaitedRate, stages.Accepted.Add(wait.Rate), waited)
@@ -253,22 +257,22 @@ func timelineEvents(timeline *connTimeline, now time.Time) []protocol.DescribeCo
 	add(protocol.EventHandshake, stages.HandshakeDone, noDetails)
 	add(protocol.EventAuthenticated, stages.Authenticated, noDetails)
 	add(protocol.EventFirstRequest, stages.FirstRequest, noDetails)
-	last := protocol.DescribeConnectionTimelineResponseEvent{}
-	until := now
+	lastActive := protocol.DescribeConnectionTimelineResponseEvent{}
+	idleUntil := now
 	if timeline.closed != nil {
-		until = timeline.closed.At
+		idleUntil = timeline.closed.At
 	}
-	if idle := until.Sub(stages.LastActive); idle > 0 {
-		last.Micros = idle.Microseconds()
+	if idle := idleUntil.Sub(stages.LastActive); idle > 0 {
+		lastActive.Micros = idle.Microseconds()
 	}
-	add(protocol.EventLastActive, stages.LastActive, last)
+	add(protocol.EventLastActive, stages.LastActive, lastActive)
 	if timeline.closed != nil {
 		add(protocol.EventClosed, stages.Closed, closeEvent(timeline))
 	}
-	slices.SortStableFunc(result, func(a, b protocol.DescribeConnectionTimelineResponseEvent) int {
+	slices.SortStableFunc(events, func(a, b protocol.DescribeConnectionTimelineResponseEvent) int {
 		return cmp.Compare(a.At, b.At)
 	})
-	return result
+	return events
 }
 
 // closeEvent returns the details of a connection's close event. The caller sets its name and time.

@@ -12,8 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// The default and the maximum number of clients in a DescribeClientConfigs response. The maximum is lower with entries,
-// because each configuration can be as large as client.config.max.bytes.
+// The default and the maximum number of clients in a DescribeClientConfigs response. The maximum is lower if the
+// request includes the config entries, because each configuration can be as large as client.config.max.bytes.
 const (
 	defaultClientRows        = 500
 	maxClientRows            = 5_000
@@ -56,19 +56,20 @@ func describeClientConfigs(
 	if limit == 0 {
 		limit = defaultClientRows
 	}
-	f := configpush.Filter{
+	listFilter := configpush.Filter{
 		After: req.AfterID, Most: min(limit, maxLimit) + 1, Ambiguous: req.AmbiguousOnly, Entries: req.WithEntries,
 		Principal: req.PrincipalFilter, ClientID: req.ClientIDFilter, Listener: connFilter.listener,
 		Software: req.SoftwareFilter,
 	}
 	if connFilter.address != nil {
-		f.Address = *connFilter.address
+		listFilter.Address = *connFilter.address
 	}
-	clients, err := lister.List(ctx, f)
+	clients, err := lister.List(ctx, listFilter)
 	if err != nil {
 		return fail(kerr.UnknownServerError.Code, fmt.Sprintf("the policy cannot list its configurations: %v", err))
 	}
-	if len(clients) == f.Most { // the extra client shows that there is another page
+	// One more client than the page size was requested. If it exists, there is another page.
+	if len(clients) == listFilter.Most {
 		clients = clients[:len(clients)-1]
 		resp.NextID = clients[len(clients)-1].ID
 	}

@@ -38,7 +38,7 @@ func findCoordinator() forwardHooks[*kmsg.FindCoordinatorRequest, *kmsg.FindCoor
 				}
 				c.respondError(req, kerr.InvalidRequest, message)
 				return false
-			default: // refused before authorization
+			default: // An unknown coordinator type is refused before authorization.
 				c.respondError(req, kerr.InvalidRequest, malformedRequestMessage)
 				return false
 			}
@@ -76,8 +76,9 @@ func (c *call) setCoordinatorAddresses(resp *kmsg.FindCoordinatorResponse) {
 	}
 }
 
-// setCoordinatorAddress sets host and port to the advertised address of the coordinator node. If the client cannot
-// reach that node, it sets COORDINATOR_NOT_AVAILABLE. After any error, the node and the address are cleared.
+// setCoordinatorAddress sets host and port to the advertised address of the coordinator node. If code is 0 but the
+// client cannot reach that node, it sets COORDINATOR_NOT_AVAILABLE. After any error, it sets node and port to -1 and
+// host to "".
 func (v brokerView) setCoordinatorAddress(code *int16, message **string, node *int32, host *string, port *int32) {
 	broker, ok := v.findLive(*node)
 	if *code == 0 && !ok {

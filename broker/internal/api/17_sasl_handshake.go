@@ -15,8 +15,7 @@ import (
 //
 // Versions: 0-1.
 // Needs: nothing.
-// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence
-// request reaches this handler.
+// Differs from Kafka: nothing known. On a listener without SASL, the request fails with ILLEGAL_SASL_STATE.
 func saslHandshake(_ context.Context, c *call, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
 	if !c.conn.Listener().Protocol.SASL() {
 		c.conn.Explain(&protocol.ConnectionFailure{
@@ -29,7 +28,8 @@ func saslHandshake(_ context.Context, c *call, _ *kmsg.SASLHandshakeRequest) (*k
 	return resp, nil
 }
 
-// handleSASLHandshake passes a SaslHandshake that the SASL session has admitted to that session, and sends the result.
+// handleSASLHandshake passes a SaslHandshake request to the connection's SASL session. Depending on the session's
+// result, it sends a response, closes the connection, or does both.
 func (c *call) handleSASLHandshake(req *kmsg.SASLHandshakeRequest) {
 	result := c.session.sasl.Handshake(req.Version, req.Mechanism, time.Now())
 	if result.Reason == sasl.AuthenticationFailed {
@@ -44,7 +44,9 @@ func (c *call) handleSASLHandshake(req *kmsg.SASLHandshakeRequest) {
 	}
 	if result.Code == 0 {
 		c.session.reauthenticating.Store(c.conn.Identity().Type != "")
-		c.conn.SetAuthenticated(false) // re-authentication has the same frame size limit as the first authentication
+		// This restores the frame size limit of unauthenticated connections, which also applies during
+		// re-authentication.
+		c.conn.SetAuthenticated(false)
 	}
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	resp.ErrorCode, resp.SupportedMechanisms = result.Code, result.Mechanisms

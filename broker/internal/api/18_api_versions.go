@@ -62,8 +62,8 @@ func (c *call) respondUnsupportedAPIVersions() {
 	c.respond(resp)
 }
 
-// recordSoftware stores the client's software name and version in the connection's identity. Requests before version 3
-// do not have them.
+// recordSoftware stores the client's software name and version in the connection's identity. It does nothing for
+// requests before version 3, which lack these fields.
 func (c *call) recordSoftware(req *kmsg.ApiVersionsRequest) {
 	id := c.conn.Identity()
 	if req.Version < 3 || id == nil {
@@ -76,8 +76,8 @@ func (c *call) recordSoftware(req *kmsg.ApiVersionsRequest) {
 	}
 }
 
-// addFeatures adds the broker's supported features and the cluster's finalized features to resp. Versions before 4
-// cannot carry a minimum level of 0, so such supported features are omitted there.
+// addFeatures adds the broker's supported features and the cluster's finalized features to resp. Versions before 3 have
+// no features. Version 3 cannot carry a minimum level of 0, so supported features with that minimum are omitted there.
 func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	if version < 3 {
 		return
@@ -99,6 +99,7 @@ func (s *Server) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	}
 }
 
+// sortedFeatures iterates over the finalized features of image and their levels, sorted by name.
 func sortedFeatures(image *metadata.Image) func(func(string, int16) bool) {
 	levels := image.Features()
 	names := make([]string, 0, len(levels))

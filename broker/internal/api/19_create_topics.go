@@ -36,14 +36,15 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 			const firstVersionWithConfigs = 5
 			for i := range resp.Topics {
 				t := &resp.Topics[i]
-				if t.ErrorCode == 0 && t.TopicID == [16]byte{} { // a topic that was only validated gets a throwaway ID
-					_, _ = rand.Read(t.TopicID[:]) // never fails
+				// A topic that was only validated has no ID, so the response gets a random one.
+				if t.ErrorCode == 0 && t.TopicID == [16]byte{} {
+					_, _ = rand.Read(t.TopicID[:]) // crypto/rand.Read never returns an error.
 				}
 				if t.ErrorCode == 0 && req.Version >= firstVersionWithConfigs &&
 					!c.isAuthorizedQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
 					t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = kerr.TopicAuthorizationFailed.Code, -1, -1, nil
 				}
-				if t.Configs == nil { // Java's admin client does not accept null
+				if t.Configs == nil { // Java's admin client does not accept a null list of configs.
 					t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 				}
 			}

@@ -22,22 +22,22 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 			refused := kmsg.NewPtrDeleteTopicsResponse()
 			refuse := func(t kmsg.DeleteTopicsResponseTopic) { refused.Topics = append(refused.Topics, t) }
 			mayDeleteAll := c.isAuthorizedQuietly(acl.Delete, acl.Cluster, acl.ClusterName)
-			denied := func(name string, id [16]byte) bool {
+			refuseIfDenied := func(name string, id [16]byte) bool {
 				return !mayDeleteAll && c.denyTopicDeletion(name, id, refuse)
 			}
 			req.TopicNames = slices.DeleteFunc(req.TopicNames, func(name string) bool {
-				return denied(name, [16]byte{})
+				return refuseIfDenied(name, [16]byte{})
 			})
 			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DeleteTopicsRequestTopic) bool {
 				if t.Topic != nil {
-					return denied(*t.Topic, [16]byte{})
+					return refuseIfDenied(*t.Topic, [16]byte{})
 				}
 				name, known := c.server.opts.Engine.TopicName(t.TopicID)
 				if !known && c.server.opts.Engine.IsRemote() {
 					refuse(unknownTopicIDResult(t.TopicID))
 					return true
 				}
-				return known && denied(name, t.TopicID)
+				return known && refuseIfDenied(name, t.TopicID)
 			})
 			if len(refused.Topics) > 0 {
 				c.partialErrors = append(c.partialErrors, refused)

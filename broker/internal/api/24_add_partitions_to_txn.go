@@ -22,7 +22,8 @@ func addPartitionsToTxn() forwardHooks[*kmsg.AddPartitionsToTxnRequest, *kmsg.Ad
 			if len(c.partialErrors) == 0 {
 				return true
 			}
-			c.respond(errorResponse(req, kerr.OperationNotAttempted.Code, "")) // the partitions are added all or none
+			// A topic was denied. Partitions are added either all or not at all, so the allowed ones fail too.
+			c.respond(errorResponse(req, kerr.OperationNotAttempted.Code, ""))
 			return false
 		},
 	}

@@ -21,7 +21,7 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*k
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, nonEmpty("No Authorizer is configured on the broker")
 		return resp, nil
 	}
-	f := acl.Filter{
+	filter := acl.Filter{
 		Type: acl.ResourceType(req.ResourceType), Name: req.ResourceName,
 		Kind:      acl.PatternType(req.ResourcePatternType),
 		Principal: req.Principal, Host: req.Host, Operation: acl.Operation(req.Operation),
@@ -34,18 +34,18 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*k
 		return nil, clusterAuthorizationError()
 	}
 	resp.ErrorMessage = new(string)
-	resources := map[acl.Pattern]int{}
-	for _, b := range c.server.opts.Authorizer.Index.Select(f) {
-		i, ok := resources[b.Pattern]
+	resourceIndex := map[acl.Pattern]int{}
+	for _, binding := range c.server.opts.Authorizer.Index.Select(filter) {
+		i, ok := resourceIndex[binding.Pattern]
 		if !ok {
 			i = len(resp.Resources)
-			resources[b.Pattern] = i
+			resourceIndex[binding.Pattern] = i
 			r := kmsg.NewDescribeACLsResponseResource()
-			r.ResourceType, r.ResourceName, r.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
+			r.ResourceType, r.ResourceName, r.ResourcePatternType = kmsg.ACLResourceType(binding.Type), binding.Name, kmsg.ACLResourcePatternType(binding.Kind)
 			resp.Resources = append(resp.Resources, r)
 		}
 		a := kmsg.NewDescribeACLsResponseResourceACL()
-		a.Principal, a.Host, a.Operation, a.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
+		a.Principal, a.Host, a.Operation, a.PermissionType = binding.Principal, binding.Host, kmsg.ACLOperation(binding.Operation), kmsg.ACLPermissionType(binding.Permission)
 		resp.Resources[i].ACLs = append(resp.Resources[i].ACLs, a)
 	}
 	return resp, nil

@@ -54,18 +54,18 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 	if !c.isAuthorized(acl.Alter, acl.Cluster, acl.ClusterName) {
 		return nil, clusterAuthorizationError()
 	}
-	refused := make([]*acl.Refusal, len(bindings))
+	refusals := make([]*acl.Refusal, len(bindings))
 	added := 0
 	err := c.server.opts.Metadata.Update(ctx, func(image *metadata.Image) ([]metadata.Record, error) {
 		var records []metadata.Record
-		seen := map[acl.Binding]bool{}
+		addedBindings := map[acl.Binding]bool{}
 		level := image.Feature(feature.MetadataVersion)
 		for i, binding := range bindings {
-			if refused[i] = acl.Validate(binding, level); refused[i] != nil || seen[binding] ||
+			if refusals[i] = acl.Validate(binding, level); refusals[i] != nil || addedBindings[binding] ||
 				c.server.opts.Authorizer.Index.Has(binding) {
 				continue
 			}
-			seen[binding] = true
+			addedBindings[binding] = true
 			records = append(records, metadata.AddACL{Binding: binding})
 		}
 		if added = len(records); added > maxACLsPerRequest {
@@ -73,7 +73,7 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 		}
 		return records, nil
 	})
-	if err == kerr.PolicyViolation { //nolint:errorlint // the callback above returns it unwrapped
+	if err == kerr.PolicyViolation { //nolint:errorlint // the Update callback above returns this error unwrapped, so == finds it
 		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
 			r.ErrorCode, r.ErrorMessage = kerr.PolicyViolation.Code, nonEmpty("Unable to perform excessively large batch operation.")
 		}), nil
@@ -84,14 +84,14 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 	if added > 0 {
 		c.server.opts.Log.Info("created ACLs", slog.Int("acls", added), slog.String("principal", c.principal()))
 	}
-	if slices.ContainsFunc(refused, hasOversizedMessage) {
+	if slices.ContainsFunc(refusals, hasOversizedMessage) {
 		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
 			r.ErrorCode = kerr.UnknownServerError.Code
 		}), nil
 	}
 	return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, i int) {
 		r.ErrorMessage = new(string)
-		if cause := refused[i]; cause != nil {
+		if cause := refusals[i]; cause != nil {
 			r.ErrorCode, r.ErrorMessage = cause.Code, &cause.Message
 		}
 	}), nil
@@ -101,6 +101,7 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 // cannot read its controller's response, and the whole request fails.
 func hasOversizedMessage(r *acl.Refusal) bool { return r != nil && len(r.Message) > maxMessageLength }
 
+// newCreateACLsResponse returns a response with one result for each ACL in req. It calls fill to set the i-th result.
 func newCreateACLsResponse(
 	req *kmsg.CreateACLsRequest, fill func(r *kmsg.CreateACLsResponseResult, i int),
 ) *kmsg.CreateACLsResponse {

@@ -59,7 +59,7 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (*kms
 		}
 		return records, nil
 	})
-	if err == kerr.PolicyViolation { //nolint:errorlint // the callback above returns it unwrapped
+	if err == kerr.PolicyViolation { //nolint:errorlint // the Update callback above returns this error unwrapped, so == finds it
 		return refuseAll(kerr.InvalidRequest, "Cannot remove more than 10000 acls in a single delete operation.")
 	}
 	if err != nil {
@@ -71,32 +71,33 @@ func deleteACLs(ctx context.Context, c *call, req *kmsg.DeleteACLsRequest) (*kms
 	return newResponse(), nil
 }
 
-// matchDeleteFilter returns the result for one DeleteAcls filter, which lists the matching ACLs. It calls remove for
-// each of them.
+// matchDeleteFilter returns the result for one DeleteAcls filter, which lists the matching ACLs, and calls remove for
+// each of them. A filter with an unknown code gets INVALID_REQUEST instead.
 func (c *call) matchDeleteFilter(
-	f *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding),
+	reqFilter *kmsg.DeleteACLsRequestFilter, remove func(acl.Binding),
 ) kmsg.DeleteACLsResponseResult {
-	r := kmsg.NewDeleteACLsResponseResult()
+	result := kmsg.NewDeleteACLsResponseResult()
 	filter := acl.Filter{
-		Type: acl.ResourceType(f.ResourceType), Name: f.ResourceName, Kind: acl.PatternType(f.ResourcePatternType),
-		Principal: f.Principal, Host: f.Host, Operation: acl.Operation(f.Operation),
-		Permission: acl.Permission(f.PermissionType),
+		Type: acl.ResourceType(reqFilter.ResourceType), Name: reqFilter.ResourceName, Kind: acl.PatternType(reqFilter.ResourcePatternType),
+		Principal: reqFilter.Principal, Host: reqFilter.Host, Operation: acl.Operation(reqFilter.Operation),
+		Permission: acl.Permission(reqFilter.PermissionType),
 	}
-	const unassigned = "UNKNOWN"
-	switch unassigned {
+	// String returns this name for a code that Kafka does not define.
+	const unknownCodeName = "UNKNOWN"
+	switch unknownCodeName {
 	case filter.Type.String(), filter.Kind.String():
-		r.ErrorCode, r.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown patternFilter.")
-		return r
+		result.ErrorCode, result.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown patternFilter.")
+		return result
 	case filter.Operation.String(), filter.Permission.String():
-		r.ErrorCode, r.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown entryFilter.")
-		return r
+		result.ErrorCode, result.ErrorMessage = kerr.InvalidRequest.Code, nonEmpty("Unknown entryFilter.")
+		return result
 	}
-	for _, b := range c.server.opts.Authorizer.Index.Select(filter) {
-		m := kmsg.NewDeleteACLsResponseResultMatchingACL()
-		m.ResourceType, m.ResourceName, m.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
-		m.Principal, m.Host, m.Operation, m.PermissionType = b.Principal, b.Host, kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
-		r.MatchingACLs = append(r.MatchingACLs, m)
-		remove(b)
+	for _, binding := range c.server.opts.Authorizer.Index.Select(filter) {
+		match := kmsg.NewDeleteACLsResponseResultMatchingACL()
+		match.ResourceType, match.ResourceName, match.ResourcePatternType = kmsg.ACLResourceType(binding.Type), binding.Name, kmsg.ACLResourcePatternType(binding.Kind)
+		match.Principal, match.Host, match.Operation, match.PermissionType = binding.Principal, binding.Host, kmsg.ACLOperation(binding.Operation), kmsg.ACLPermissionType(binding.Permission)
+		result.MatchingACLs = append(result.MatchingACLs, match)
+		remove(binding)
 	}
-	return r
+	return result
 }

@@ -86,8 +86,8 @@ const malformedRequestMessage = "This most likely occurs because of a request be
 	"incompatible broker. See the broker logs for more details."
 
 // hasConfigs reports whether DescribeConfigs supports a resource type.
-func hasConfigs(kind kmsg.ConfigResourceType) bool {
-	switch kind {
+func hasConfigs(resourceType kmsg.ConfigResourceType) bool {
+	switch resourceType {
 	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics,
 		kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
 		return true
@@ -96,8 +96,8 @@ func hasConfigs(kind kmsg.ConfigResourceType) bool {
 	}
 }
 
-// completeSynonyms makes the effective value the first synonym of config, as Kafka does. It removes all synonyms if the
-// client has not requested them.
+// completeSynonyms makes the effective value the first synonym of config, as Kafka does. If requested is false, because
+// the client does not want synonyms, it removes them all instead.
 func completeSynonyms(config *kmsg.DescribeConfigsResponseResourceConfig, requested bool) {
 	if !requested {
 		config.ConfigSynonyms = nil
@@ -112,36 +112,36 @@ func completeSynonyms(config *kmsg.DescribeConfigsResponseResourceConfig, reques
 		config.ConfigSynonyms...)
 }
 
-// describeLocalResource describes a resource that is not the engine's: a broker, a broker's loggers or a client metrics
-// subscription.
+// describeLocalResource describes a config resource that the broker manages instead of the engine: a broker, a broker's
+// loggers or a client metrics subscription.
 func (c *call) describeLocalResource(
-	req *kmsg.DescribeConfigsRequest, r *kmsg.DescribeConfigsRequestResource,
+	req *kmsg.DescribeConfigsRequest, resource *kmsg.DescribeConfigsRequestResource,
 ) kmsg.DescribeConfigsResponseResource {
 	out := kmsg.NewDescribeConfigsResponseResource()
-	out.ResourceType, out.ResourceName = r.ResourceType, r.ResourceName
+	out.ResourceType, out.ResourceName = resource.ResourceType, resource.ResourceName
 	refuse := func(message string) kmsg.DescribeConfigsResponseResource {
 		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, &message
 		return out
 	}
-	switch r.ResourceType {
+	switch resource.ResourceType {
 	case kmsg.ConfigResourceTypeBroker:
-		if r.ResourceName != "" {
-			if errMsg := c.validateNodeID("Broker", r.ResourceName, "Unexpected broker id, expected %d or empty string, but received %s"); errMsg != "" {
+		if resource.ResourceName != "" {
+			if errMsg := c.validateNodeID("Broker", resource.ResourceName, "Unexpected broker id, expected %d or empty string, but received %s"); errMsg != "" {
 				return refuse(errMsg)
 			}
 		}
-		out.Configs = c.server.brokerConfigs().describe(r, req.IncludeSynonyms, req.IncludeDocumentation)
+		out.Configs = c.server.brokerConfigs().describe(resource, req.IncludeSynonyms, req.IncludeDocumentation)
 	case kmsg.ConfigResourceTypeClientMetrics:
-		c.server.describeSubscription(&out, r, req.IncludeSynonyms, req.IncludeDocumentation)
+		c.server.describeSubscription(&out, resource, req.IncludeSynonyms, req.IncludeDocumentation)
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		if r.ResourceName == "" {
+		if resource.ResourceName == "" {
 			return refuse("Broker id must not be empty")
 		}
-		if errMsg := c.validateNodeID("Broker", r.ResourceName, "Unexpected broker id, expected %d but received %s"); errMsg != "" {
+		if errMsg := c.validateNodeID("Broker", resource.ResourceName, "Unexpected broker id, expected %d but received %s"); errMsg != "" {
 			return refuse(errMsg)
 		}
 	default:
-		return refuse("Unsupported resource type: " + r.ResourceType.String())
+		return refuse("Unsupported resource type: " + resource.ResourceType.String())
 	}
 	return out
 }

@@ -12,7 +12,7 @@ import (
 // Differs from Kafka: listener settings (SASL mechanisms, users, client authentication, session lifetimes) apply
 // immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused.
 func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
-	a := alterRequest{call: c, validateOnly: req.ValidateOnly, replace: true}
+	alter := alterRequest{call: c, validateOnly: req.ValidateOnly, replace: true}
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		change := resourceChange{kind: r.ResourceType, name: r.ResourceName}
@@ -21,9 +21,9 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 				name: config.Name, op: kmsg.IncrementalAlterConfigOpSet, value: config.Value,
 			})
 		}
-		a.resources = append(a.resources, change)
+		alter.resources = append(alter.resources, change)
 	}
-	a.run(func(indexes []int) kmsg.Request {
+	alter.run(func(indexes []int) kmsg.Request {
 		engineReq := *req
 		engineReq.Resources = pickByIndex(req.Resources, indexes)
 		return &engineReq
@@ -35,7 +35,7 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 		return results[i].ErrorCode, results[i].ErrorMessage
 	}, func() kmsg.Response {
 		resp := kmsg.NewPtrAlterConfigsResponse()
-		for _, r := range a.resources {
+		for _, r := range alter.resources {
 			out := kmsg.NewAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = r.kind, r.name, r.code, r.message
 			resp.Resources = append(resp.Resources, out)

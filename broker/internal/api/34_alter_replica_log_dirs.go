@@ -22,9 +22,9 @@ func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 	allowed := c.isAuthorized(acl.Alter, acl.Cluster, acl.ClusterName)
 	codes := map[partition]int16{} // if a partition is named for several directories, the last one counts
 	var order []partition
-	dir := c.server.opts.Engine.LogDir()
+	logDir := c.server.opts.Engine.LogDir()
 	for _, d := range req.Dirs {
-		isLogDir := filepath.IsAbs(d.Dir) && filepath.Clean(d.Dir) == filepath.Clean(dir)
+		isLogDir := filepath.IsAbs(d.Dir) && filepath.Clean(d.Dir) == filepath.Clean(logDir)
 		for _, t := range d.Topics {
 			for _, index := range t.Partitions {
 				p := partition{t.Topic, index}
@@ -45,12 +45,12 @@ func alterReplicaLogDirs(c *call, req *kmsg.AlterReplicaLogDirsRequest) {
 		}
 	}
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	topics := map[string]int{}
+	topicIndex := map[string]int{}
 	for _, p := range order {
-		i, ok := topics[p.topic]
+		i, ok := topicIndex[p.topic]
 		if !ok {
 			i = len(resp.Topics)
-			topics[p.topic] = i
+			topicIndex[p.topic] = i
 			t := kmsg.NewAlterReplicaLogDirsResponseTopic()
 			t.Topic = p.topic
 			resp.Topics = append(resp.Topics, t)

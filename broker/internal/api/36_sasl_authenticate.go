@@ -19,8 +19,7 @@ import (
 //
 // Versions: 0-2.
 // Needs: nothing.
-// Differs from Kafka: nothing known. During authentication the SASL session responds, so only an out-of-sequence
-// request reaches this handler.
+// Differs from Kafka: nothing known. On a listener without SASL, the request fails with ILLEGAL_SASL_STATE.
 func saslAuthenticate(
 	_ context.Context, _ *call, _ *kmsg.SASLAuthenticateRequest,
 ) (*kmsg.SASLAuthenticateResponse, error) {
@@ -30,8 +29,8 @@ func saslAuthenticate(
 	return resp, nil
 }
 
-// dispatchAuthentication decodes and handles a request that the SASL session has admitted as part of authentication:
-// ApiVersions, SaslHandshake or SaslAuthenticate.
+// dispatchAuthentication decodes and handles a request that is part of SASL authentication: ApiVersions, SaslHandshake
+// or SaslAuthenticate.
 func (c *call) dispatchAuthentication() {
 	c.recordClientID()
 	if c.header.Key == keyAPIVersions && !c.api.supportsVersion(c.header.Version) {
@@ -78,8 +77,9 @@ func (c *call) handleRawToken() {
 	c.send(append(binary.BigEndian.AppendUint32(nil, uint32(len(result.Token))), result.Token...))
 }
 
-// applyTokenResult updates the connection's identity, the metrics and the log with the result of a SASL token. It
-// returns false if it has closed the connection and no response must be sent.
+// applyTokenResult updates the connection's identity, the metrics and the log with the result of a SASL token. If the
+// result requires it, the connection is marked to be closed after the response. It returns false if it has closed the
+// connection right away and no response must be sent.
 func (c *call) applyTokenResult(result sasl.TokenResult) bool {
 	if result.Close {
 		c.closeAfterResponse(result.Reason, result.Delay)

@@ -39,6 +39,7 @@ func (c *call) rejectDuplicateTopics(req *kmsg.CreatePartitionsRequest) bool {
 			refused.Topics = append(refused.Topics, r)
 			count[t.Topic] = 0 // report each duplicate only once
 		}
+		// n is 0 for a later occurrence of a duplicate, which is removed too.
 		return n != 1
 	})
 	if len(refused.Topics) > 0 {

@@ -25,15 +25,15 @@ func electLeaders() forwardHooks[*kmsg.ElectLeadersRequest, *kmsg.ElectLeadersRe
 				return
 			}
 			c.sendToEngine(req, func(resp kmsg.Response) {
-				c.checkLeaders(req, resp.(*kmsg.ElectLeadersResponse), onResponse)
+				c.failElectionsOfDownLeaders(req, resp.(*kmsg.ElectLeadersResponse), onResponse)
 			})
 		},
 	}
 }
 
-// checkLeaders requests all partition leaders from the engine, corrects resp with [call.failLeaderless] and passes it
-// to onResponse.
-func (c *call) checkLeaders(
+// failElectionsOfDownLeaders requests all partition leaders from the engine, corrects resp with [call.failLeaderless]
+// and passes it to onResponse. If that request fails, the call ends with its error instead.
+func (c *call) failElectionsOfDownLeaders(
 	req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse, onResponse func(kmsg.Response),
 ) {
 	client := c.engineClient()
@@ -53,14 +53,15 @@ func (c *call) checkLeaders(
 	})
 }
 
-// failLeaderless sets an error in resp for each partition whose leader has no live broker, because the engine does not
-// know which brokers are down. If the request was for all partitions, it adds those partitions to resp.
+// failLeaderless sets an error in resp for each partition whose leader's broker is down. The engine cannot do that,
+// because it does not know which brokers are down. If the request was for all partitions, the failed partitions are
+// added to resp.
 func (c *call) failLeaderless(
-	resp *kmsg.ElectLeadersResponse, metadata *kmsg.MetadataResponse, election int8, allPartitions bool,
+	resp *kmsg.ElectLeadersResponse, metadata *kmsg.MetadataResponse, electionType int8, allPartitions bool,
 ) {
 	const preferred = 0
 	code := kerr.EligibleLeadersNotAvailable.Code
-	if election == preferred {
+	if electionType == preferred {
 		code = kerr.PreferredLeaderNotAvailable.Code
 	}
 	brokers := c.brokerView()
@@ -71,7 +72,7 @@ func (c *call) failLeaderless(
 			if brokers.isReachable(p.Leader) || slices.Contains(brokers.withoutListener, p.Leader) {
 				continue
 			}
-			if result := findElectionResult(resp, *t.Topic, p.Partition, allPartitions); result != nil {
+			if result := findOrAddElectionResult(resp, *t.Topic, p.Partition, allPartitions); result != nil {
 				result.ErrorCode = code
 				result.ErrorMessage = new(fmt.Sprintf(
 					"Broker %d is down, and brokerlab engine has no other copy of the partition.", p.Leader,
@@ -81,20 +82,20 @@ func (c *call) failLeaderless(
 	}
 }
 
-// findElectionResult returns a partition's result in resp, or nil if there is none. If add is set, it appends a new
-// result and returns that instead.
-func findElectionResult(
-	resp *kmsg.ElectLeadersResponse, topic string, partition int32, add bool,
+// findOrAddElectionResult returns a partition's result in resp, or nil if there is none. If addResult is set, it does
+// not search for the partition, but appends a new result and returns it.
+func findOrAddElectionResult(
+	resp *kmsg.ElectLeadersResponse, topic string, partition int32, addResult bool,
 ) *kmsg.ElectLeadersResponseTopicPartition {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.ElectLeadersResponseTopic) bool { return t.Topic == topic })
 	if i < 0 {
-		if !add {
+		if !addResult {
 			return nil
 		}
 		i, resp.Topics = len(resp.Topics), append(resp.Topics, kmsg.ElectLeadersResponseTopic{Topic: topic})
 	}
 	t := &resp.Topics[i]
-	if add {
+	if addResult {
 		t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: partition})
 		return &t.Partitions[len(t.Partitions)-1]
 	}

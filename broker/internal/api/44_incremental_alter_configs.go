@@ -17,16 +17,16 @@ import (
 // immediately, where Kafka needs a restart. Values that cannot be applied are therefore refused. There are no broker
 // loggers to alter. Client metrics subscriptions are stored, but clients are never asked for metrics.
 func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) {
-	a := alterRequest{call: c, validateOnly: req.ValidateOnly}
+	alter := alterRequest{call: c, validateOnly: req.ValidateOnly}
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		change := resourceChange{kind: r.ResourceType, name: r.ResourceName}
 		for _, config := range r.Configs {
 			change.configs = append(change.configs, configChange{name: config.Name, op: config.Op, value: config.Value})
 		}
-		a.resources = append(a.resources, change)
+		alter.resources = append(alter.resources, change)
 	}
-	a.run(func(indexes []int) kmsg.Request {
+	alter.run(func(indexes []int) kmsg.Request {
 		engineReq := *req
 		engineReq.Resources = pickByIndex(req.Resources, indexes)
 		for i := range engineReq.Resources {
@@ -41,7 +41,7 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 		return results[i].ErrorCode, results[i].ErrorMessage
 	}, func() kmsg.Response {
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
-		for _, r := range a.resources {
+		for _, r := range alter.resources {
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
 			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = r.kind, r.name, r.code, r.message
 			resp.Resources = append(resp.Resources, out)
@@ -58,7 +58,7 @@ func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResou
 		return
 	}
 	var overrides map[string]string
-	r.Configs = slices.Clone(r.Configs) // do not modify the original request
+	r.Configs = slices.Clone(r.Configs) // The slice is shared with the client's request, which must not be modified.
 	for i := range r.Configs {
 		config := &r.Configs[i]
 		if config.Op != kmsg.IncrementalAlterConfigOpAppend && config.Op != kmsg.IncrementalAlterConfigOpSubtract ||
@@ -122,15 +122,15 @@ func (c *call) replaceGroupConfigs(r *resourceChange, validateOnly bool) {
 	req.Version, req.ValidateOnly = 1, validateOnly
 	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
 	resource.ResourceType, resource.ResourceName = r.kind, r.name
-	named := map[string]bool{}
+	namedConfigs := map[string]bool{}
 	for _, config := range r.configs {
-		named[config.name] = true
+		namedConfigs[config.name] = true
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 			Name: config.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: config.value,
 		})
 	}
 	for _, row := range kafkaconfig.Group() {
-		if !named[row.Name] {
+		if !namedConfigs[row.Name] {
 			resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{
 				Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete,
 			})

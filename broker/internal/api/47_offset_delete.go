@@ -18,8 +18,8 @@ func offsetDelete() forwardHooks[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteRe
 	return forwardHooks[*kmsg.OffsetDeleteRequest, *kmsg.OffsetDeleteResponse]{
 		permissions: []permission{{acl.Delete, acl.Group, "Group"}}, topicFields: []string{"Topics.Topic"},
 		authorize: func(c *call, req *kmsg.OffsetDeleteRequest) bool {
-			// The request goes to the engine even if no topic is left. If the group has an error, such as not existing,
-			// the response has only that error.
+			// Unlike in other APIs, the request goes to the engine even if every topic is denied. If the engine reports
+			// an error for the group, such as that it does not exist, the response has only that error.
 			topics := permission{acl.Read, acl.Topic, "Topics"}
 			if removed := c.removeUnauthorized(req, topics, reflect.ValueOf(req).Elem().FieldByName(topics.field)); removed != nil {
 				c.partialErrors = append(c.partialErrors,

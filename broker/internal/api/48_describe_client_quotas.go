@@ -24,18 +24,19 @@ func describeClientQuotas(
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if refused, errMsg := validateQuotaFilter(req.Components); refused != nil {
 		resp.ErrorCode, resp.ErrorMessage = refused.Code, &errMsg
-		return resp, nil //nolint:nilerr // the error is in the response
+		return resp, nil //nolint:nilerr // the refusal is reported to the client in the response, so the handler itself has not failed
 	}
-	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null would indicate an error
+	// The list is empty rather than null, because null would indicate an error.
+	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 	resp.ErrorMessage = new(string)
-	f := quotaFilter{components: req.Components, strict: req.Strict, names: make([]string, len(req.Components))}
+	filter := quotaFilter{components: req.Components, strict: req.Strict, names: make([]string, len(req.Components))}
 	for i, component := range req.Components {
 		if component.MatchType == kmsg.QuotasMatchTypeExact {
-			f.names[i] = normalizeEntityName(ctx, metadata.EntityType(component.EntityType), *component.Match)
+			filter.names[i] = normalizeEntityName(ctx, metadata.EntityType(component.EntityType), *component.Match)
 		}
 	}
 	for _, quota := range c.server.opts.Metadata.Image().Quotas() {
-		if !f.matches(quota.Entity) {
+		if !filter.matches(quota.Entity) {
 			continue
 		}
 		e := kmsg.NewDescribeClientQuotasResponseEntry()
@@ -56,13 +57,13 @@ func describeClientQuotas(
 
 // validateQuotaFilter returns Kafka's error and message for an invalid filter (ClientQuotasImage.java), or nil.
 func validateQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) (refused *kerr.Error, errMsg string) {
-	seen := map[metadata.EntityType]bool{}
+	seenTypes := map[metadata.EntityType]bool{}
 	for _, component := range components {
 		kind := metadata.EntityType(component.EntityType)
 		switch {
 		case kind == "":
 			return kerr.InvalidRequest, "Invalid empty entity type."
-		case seen[kind]:
+		case seenTypes[kind]:
 			return kerr.InvalidRequest, "Entity type " + component.EntityType +
 				" cannot appear more than once in the filter."
 		case kind != metadata.EntityUser && kind != metadata.EntityClientID && kind != metadata.EntityIP:
@@ -76,23 +77,23 @@ func validateQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent)
 		case component.MatchType > kmsg.QuotasMatchTypeAny || component.MatchType < kmsg.QuotasMatchTypeExact:
 			return kerr.InvalidRequest, "Unknown match type " + strconv.Itoa(int(component.MatchType))
 		}
-		seen[kind] = true
+		seenTypes[kind] = true
 	}
-	if seen[metadata.EntityIP] && len(seen) > 1 {
+	if seenTypes[metadata.EntityIP] && len(seenTypes) > 1 {
 		return kerr.InvalidRequest, "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component."
 	}
 	return nil, ""
 }
 
-// normalizeEntityName returns name in the form in which quota entities are stored. It resolves the name of an IP entity
-// to a canonical address.
+// normalizeEntityName returns name in the form in which quota entities are stored. The name of an IP entity is resolved
+// to a canonical address. Other names, and those that cannot be resolved, are returned unchanged.
 func normalizeEntityName(ctx context.Context, kind metadata.EntityType, name string) string {
 	if kind != metadata.EntityIP || name == "" {
 		return name
 	}
 	addr, err := inetaddress.Resolve(ctx, name)
 	if err != nil {
-		return name // matches no entity
+		return name // Stored IP entities are addresses, so this name matches none of them.
 	}
 	return addr.String()
 }
@@ -101,7 +102,7 @@ func normalizeEntityName(ctx context.Context, kind metadata.EntityType, name str
 type quotaFilter struct {
 	components []kmsg.DescribeClientQuotasRequestComponent
 	names      []string // for each component with an exact match, its normalized name
-	strict     bool     // an entity must have no parts other than the components
+	strict     bool     // if set, an entity matches only if it has no parts besides the filter's components
 }
 
 // matches reports whether entity satisfies every component of the filter.

@@ -27,20 +27,20 @@ func alterClientQuotas(
 	ctx context.Context, c *call, req *kmsg.AlterClientQuotasRequest,
 ) (*kmsg.AlterClientQuotasResponse, error) {
 	const lookupTimeout = 10 * time.Second
-	a := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
+	alteration := quotaAlteration{outcomes: map[string]*quotaOutcome{}}
 	// The timeout covers all host names together. A name that is not resolved in time is invalid.
 	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	for i := range req.Entries {
-		a.add(lookupCtx, c.server.opts.Log, &req.Entries[i])
+		alteration.add(lookupCtx, c.server.opts.Log, &req.Entries[i])
 	}
 	cancel()
 	if !req.ValidateOnly {
-		if err := c.server.opts.Metadata.Update(ctx, a.buildRecords); err != nil {
+		if err := c.server.opts.Metadata.Update(ctx, alteration.buildRecords); err != nil {
 			return nil, err
 		}
 	}
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
-	for _, outcome := range a.order {
+	for _, outcome := range alteration.orderedOutcomes {
 		r := kmsg.NewAlterClientQuotasResponseEntry()
 		for _, part := range outcome.requested {
 			p := kmsg.NewAlterClientQuotasResponseEntryEntity()
@@ -53,28 +53,30 @@ func alterClientQuotas(
 		resp.Entries = append(resp.Entries, r)
 	}
 	if !req.ValidateOnly {
-		c.logQuotas(&a)
+		c.logQuotas(&alteration)
 	}
 	return resp, nil
 }
 
 // quotaAlteration collects the entries of an AlterClientQuotas request by entity.
 type quotaAlteration struct {
-	outcomes map[string]*quotaOutcome // keyed by Entity.Identity
-	order    []*quotaOutcome
+	outcomes        map[string]*quotaOutcome // keyed by Entity.Identity
+	orderedOutcomes []*quotaOutcome
 }
 
-// quotaOutcome holds the changes and the result for one entity.
+// quotaOutcome holds the requested changes and the result for one entity. values has the quotas to set by name, with
+// nil for a quota to remove.
 type quotaOutcome struct {
 	requested quotaEntity     // as written in the request
 	entity    metadata.Entity // normalized, as it is stored
 	values    map[string]*float64
-	errMsg    string // the error for the response; after a duplicate entry, values is still applied
+	// the error for the response; values is still applied if the error is that a later entry repeats the entity
+	errMsg string
 }
 
 // add validates one entry and records its outcome, following Kafka's ClientQuotaControlManager.java. If several entries
-// have the same entity, the first is applied, but the entity is reported as a duplicate. An entry with a duplicate key
-// gets the same error and is not applied.
+// have the same entity, only the first can be applied, and the entity is reported as a duplicate. An entry that names a
+// quota twice gets the same error and is not applied.
 func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg.AlterClientQuotasRequestEntry) {
 	outcome := &quotaOutcome{requested: parseQuotaEntity(entry.Entity), values: map[string]*float64{}}
 	var refusal string
@@ -82,7 +84,7 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 	identity := outcome.entity.Identity()
 	earlier, duplicateEntity := a.outcomes[identity]
 	if !duplicateEntity {
-		a.outcomes[identity], a.order = outcome, append(a.order, outcome)
+		a.outcomes[identity], a.orderedOutcomes = outcome, append(a.orderedOutcomes, outcome)
 	}
 	values, keys, duplicateKey := quotaValues(entry.Ops)
 	switch {
@@ -105,8 +107,8 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 	}
 }
 
-// quotaValues returns the values to set by key, with nil for a key to remove, and the keys in request order. duplicate
-// reports whether a key occurs more than once.
+// quotaValues returns the values to set by key, with nil for a key to remove, and the keys in request order. If a key
+// occurs more than once, duplicate is true and the other results are nil.
 func quotaValues(
 	ops []kmsg.AlterClientQuotasRequestEntryOp,
 ) (values map[string]*float64, keys []string, duplicate bool) {
@@ -126,7 +128,7 @@ func quotaValues(
 // buildRecords returns the metadata records for the quotas that differ from image. Like Kafka, it refuses more than
 // 10,000 records.
 func (a *quotaAlteration) buildRecords(image *metadata.Image) (records []metadata.Record, err error) {
-	for _, outcome := range a.order {
+	for _, outcome := range a.orderedOutcomes {
 		current := image.Quota(outcome.entity)
 		for _, key := range slices.Sorted(maps.Keys(outcome.values)) {
 			oldValue, set := current[key]
@@ -147,8 +149,10 @@ func (a *quotaAlteration) buildRecords(image *metadata.Image) (records []metadat
 	return records, nil
 }
 
+// logQuotas logs each entity whose quotas were altered, and warns about quotas that brokerlab stores but does not
+// enforce.
 func (c *call) logQuotas(a *quotaAlteration) {
-	for _, outcome := range a.order {
+	for _, outcome := range a.orderedOutcomes {
 		if len(outcome.values) == 0 {
 			continue
 		}
@@ -174,12 +178,12 @@ func quotaKeys(entity metadata.Entity) map[string]string {
 	}
 }
 
-// validateQuotaValue returns Kafka's error message for an invalid quota, or "". An integer quota may exceed a whole
-// number by up to 1e-6, so 1e-7 is valid and is enforced as 0.
-func validateQuotaValue(keys map[string]string, key string, value float64) string {
+// validateQuotaValue returns Kafka's error message for an invalid quota, or "". typeByKey is the result of [quotaKeys].
+// An integer quota may exceed a whole number by up to 1e-6, so 1e-7 is valid and is enforced as 0.
+func validateQuotaValue(typeByKey map[string]string, key string, value float64) string {
 	const tolerance = 1e-6
-	kind, known := keys[key]
-	maxValue := map[string]float64{"INT": math.MaxInt32, "LONG": math.MaxInt64}[kind]
+	valueType, known := typeByKey[key]
+	maxValue := map[string]float64{"INT": math.MaxInt32, "LONG": math.MaxInt64}[valueType]
 	switch {
 	case !known:
 		return "Invalid configuration key " + key
@@ -187,12 +191,12 @@ func validateQuotaValue(keys map[string]string, key string, value float64) strin
 		return "Quota " + key + " must be a finite number"
 	case value <= 0:
 		return "Quota " + key + " must be greater than 0"
-	case kind == "DOUBLE":
+	case valueType == "DOUBLE":
 		return ""
 	case value > maxValue:
 		return "Proposed value for " + key + " is too large for " + map[string]string{
 			"INT": "an INT.", "LONG": "a LONG.",
-		}[kind]
+		}[valueType]
 	case math.Mod(value, 1) > tolerance:
 		return key + " cannot be a fractional value."
 	}

@@ -56,8 +56,8 @@ type scramChanges struct {
 	errors map[string]*scramError
 }
 
-// buildRecords returns the metadata records of the valid changes. It sets c.users, and c.errors with nil for a user
-// without an error.
+// buildRecords returns the metadata records of the valid changes. It also fills c.users, and c.errors with each user's
+// error, which is nil if the user's change is valid.
 func (c *scramChanges) buildRecords(image *metadata.Image) ([]metadata.Record, error) {
 	c.users, c.errors = nil, map[string]*scramError{}
 	records := map[string]metadata.Record{}
@@ -105,6 +105,8 @@ func (c *scramChanges) buildRecords(image *metadata.Image) ([]metadata.Record, e
 	return accepted, nil
 }
 
+// validateScramChange makes the checks that deletions and upsertions share. supported is true if the cluster's
+// metadata.version supports SCRAM.
 func validateScramChange(supported bool, user, mechanism string) *scramError {
 	switch {
 	case !supported:
@@ -117,8 +119,8 @@ func validateScramChange(supported bool, user, mechanism string) *scramError {
 	return nil
 }
 
-// deriveScramCredential derives the stored key and the server key from a salted password. They let a broker verify a
-// client, but not impersonate it (RFC 5802).
+// deriveScramCredential derives the stored key and the server key from a salted password. These keys let a broker
+// verify a client, but not impersonate it (RFC 5802).
 func deriveScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) metadata.ScramCredential {
 	digest := sha256.New
 	if u.Mechanism == scramSHA512 {

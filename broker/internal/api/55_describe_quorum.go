@@ -42,6 +42,8 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 	return resp, nil
 }
 
+// describeQuorumPartition describes one requested partition. Only partition 0 of the metadata topic exists. Its leader
+// and only voter is the live broker with the lowest ID, and the other live brokers are observers.
 func (c *call) describeQuorumPartition(topic string, partition int32) kmsg.DescribeQuorumResponseTopicPartition {
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	p.Partition = partition
@@ -56,7 +58,8 @@ func (c *call) describeQuorumPartition(topic string, partition int32) kmsg.Descr
 	for _, node := range liveBrokerIDs(image, c.server.opts.NodeID) {
 		state := c.replicaState(node, image.Offset())
 		if p.LeaderID == noNode {
-			p.LeaderID, state.LogEndOffset = node, image.Offset() // the log reaches at least this far
+			// The leader's real offset may be unknown, but its log reaches at least as far as this broker has read.
+			p.LeaderID, state.LogEndOffset = node, image.Offset()
 			p.CurrentVoters = append(p.CurrentVoters, state)
 			continue
 		}
@@ -81,8 +84,8 @@ func liveBrokerIDs(image *metadata.Image, ownID int32) []int32 {
 	return live
 }
 
-// replicaState returns the DescribeQuorum state of a node. Only this broker's position is known, which is offset. Other
-// nodes get -1.
+// replicaState returns the DescribeQuorum state of a node. This broker is reported as caught up at offset. The
+// positions of other nodes are unknown and are reported as -1.
 func (c *call) replicaState(node int32, offset int64) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 	state.ReplicaID, state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = node, -1, -1, -1

@@ -36,11 +36,11 @@ func updateFeatures(
 	buildRecords := func(image *metadata.Image) ([]metadata.Record, error) {
 		var records []metadata.Record
 		for _, u := range inControllerOrder(req.FeatureUpdates) {
-			kind := u.UpgradeType
+			upgradeType := u.UpgradeType
 			if req.Version == 0 {
-				kind = upgrade
+				upgradeType = upgrade
 			}
-			if err := c.server.validateFeatureUpdate(image, u.Feature, u.MaxVersionLevel, kind); err != nil {
+			if err := c.server.validateFeatureUpdate(image, u.Feature, u.MaxVersionLevel, upgradeType); err != nil {
 				return nil, err
 			}
 			if image.Feature(u.Feature) != u.MaxVersionLevel {
@@ -91,22 +91,23 @@ func featureResults(req *kmsg.UpdateFeaturesRequest, name string) (results []kms
 // a feature occurs more than once, only its last update is kept.
 func inControllerOrder(updates []kmsg.UpdateFeaturesRequestFeatureUpdate) []kmsg.UpdateFeaturesRequestFeatureUpdate {
 	const capacity = 16
-	last := make(map[string]kmsg.UpdateFeaturesRequestFeatureUpdate, len(updates))
+	lastByFeature := make(map[string]kmsg.UpdateFeaturesRequestFeatureUpdate, len(updates))
 	var names []string
 	for _, u := range updates {
-		if _, duplicate := last[u.Feature]; !duplicate {
+		if _, duplicate := lastByFeature[u.Feature]; !duplicate {
 			names = append(names, u.Feature)
 		}
-		last[u.Feature] = u
+		lastByFeature[u.Feature] = u
 	}
 	out := make([]kmsg.UpdateFeaturesRequestFeatureUpdate, 0, len(names))
 	for _, name := range dynamicconfig.JavaOrder(names, capacity) {
-		out = append(out, last[name])
+		out = append(out, lastByFeature[name])
 	}
 	return out
 }
 
-// featureError is a refused feature update, with Kafka's message.
+// featureError is a refused feature update. Its text is Kafka's message: fullMessage if that is set, and otherwise a
+// sentence built from the other fields.
 type featureError struct {
 	feature     string
 	level       int16
@@ -137,43 +138,44 @@ func checkBrokerSupport(image *metadata.Image, name string, level int16) string 
 }
 
 // validateFeatureUpdate checks one feature update, with the checks in Kafka's order.
-func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level int16, kind int8) error {
+func (s *Server) validateFeatureUpdate(image *metadata.Image, name string, level int16, upgradeType int8) error {
 	refuse := func(format string, args ...any) error {
 		return &featureError{feature: name, level: level, reason: fmt.Sprintf(format, args...)}
 	}
 	current := image.Feature(name)
 	supported := s.supportedFeatures()
 	index := slices.IndexFunc(supported, func(f feature.Feature) bool { return f.Name == name })
-	var known feature.Feature
+	var supportedRange feature.Feature
 	if index >= 0 {
-		known = supported[index]
+		supportedRange = supported[index]
 	}
-	switch ok := index >= 0; {
-	case kind != upgrade && kind != safeDowngrade && kind != unsafeDowngrade:
+	switch isSupported := index >= 0; {
+	case upgradeType != upgrade && upgradeType != safeDowngrade && upgradeType != unsafeDowngrade:
 		return refuse("The controller does not support the given upgrade type.")
 	case level < 0:
 		return refuse("A feature version cannot be less than 0.")
-	case !ok && level == 0:
+	case !isSupported && level == 0:
 		return refuse("Feature %s not found.", name)
-	case !ok:
+	case !isSupported:
 		return refuse("Local controller %d does not support this feature.", s.opts.NodeID)
-	case level != 0 && level < known.Min || level > known.Max || level == 0 && name == feature.MetadataVersion:
-		return refuse("Local controller %d only supports versions %d-%d", s.opts.NodeID, known.Min, known.Max)
+	case level != 0 && level < supportedRange.Min || level > supportedRange.Max || level == 0 && name == feature.MetadataVersion:
+		return refuse("Local controller %d only supports versions %d-%d", s.opts.NodeID, supportedRange.Min, supportedRange.Max)
 	}
 	if errMsg := checkBrokerSupport(image, name, level); errMsg != "" {
 		return refuse("%s", errMsg)
 	}
 	switch {
-	case level < current && kind == upgrade:
+	case level < current && upgradeType == upgrade:
 		return refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
-	case level > current && kind != upgrade:
+	case level > current && upgradeType != upgrade:
 		return refuse("Can't downgrade to a newer version.")
 	case name != feature.MetadataVersion || level >= current:
 		return nil
 	}
+	// Only a downgrade of metadata.version gets here.
 	if feature.Lossy(current, level) {
 		errMsg := "Refusing to perform the requested downgrade because it might delete metadata information."
-		if kind == unsafeDowngrade {
+		if upgradeType == unsafeDowngrade {
 			errMsg = "Unsafe metadata downgrade is not supported in this version."
 		}
 		return &featureError{

@@ -40,7 +40,7 @@ func describeCluster(
 		return resp, nil
 	}
 	brokers := c.brokerView()
-	for _, broker := range brokers.all {
+	for _, broker := range brokers.withListener {
 		if broker.fenced && !req.IncludeFencedBrokers {
 			continue
 		}

@@ -18,6 +18,7 @@ func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest
 	return forwardHooks[*kmsg.DescribeTopicPartitionsRequest, *kmsg.DescribeTopicPartitionsResponse]{
 		topicFields: []string{"Topics.Topic"},
 		authorize: func(c *call, req *kmsg.DescribeTopicPartitionsRequest) bool {
+			// Without ACLs and without a remote engine, which has hidden topics, there is nothing to filter.
 			return c.server.opts.Authorizer == nil && !c.server.opts.Engine.IsRemote() || c.authorizeTopicPage(req)
 		},
 		after: func(c *call, _ *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) {
@@ -25,7 +26,7 @@ func describeTopicPartitions() forwardHooks[*kmsg.DescribeTopicPartitionsRequest
 			for i := range resp.Topics {
 				for j := range resp.Topics[i].Partitions {
 					p := &resp.Topics[i].Partitions[j]
-					// the partition gets no error, as in Kafka
+					// The error code is dropped: as in Kafka, this API reports an unreachable leader without an error.
 					p.LeaderID, _ = brokers.advertisedLeader(p.LeaderID, p.ErrorCode, false)
 					p.OfflineReplicas = brokers.offlineReplicas(p.Replicas, p.OfflineReplicas)
 				}
@@ -43,7 +44,8 @@ const maxPartitionsPerPage = 2000
 
 // authorizeTopicPage rewrites req so that it names only the topics, from its cursor on, that the client may describe.
 // Filtering the response would not be enough, because the engine's cursor to the next page could reveal another topic.
-// It returns false if it has sent the response.
+// A denied topic that req names gets an error result. It returns false if it has sent the response, because the cursor
+// is invalid or no topic is left.
 func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	var names []string
 	for _, t := range req.Topics {
@@ -63,7 +65,7 @@ func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool
 		from, _ := slices.BinarySearch(names, cursor.Topic)
 		names = names[from:]
 	}
-	// one extra topic, so that the engine returns a cursor
+	// Request one topic more than can fit on a page, so that the engine returns a cursor to the next page.
 	maxTopics := int(min(max(req.ResponsePartitionLimit, 1), maxPartitionsPerPage)) + 1
 	refused := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	req.Topics = nil
@@ -88,6 +90,7 @@ func (c *call) authorizeTopicPage(req *kmsg.DescribeTopicPartitionsRequest) bool
 		c.respond(emptyResponse(req))
 		return false
 	}
+	// If the cursor's topic was left out, the page starts at the beginning of the first remaining topic.
 	if cursor := req.Cursor; cursor != nil && cursor.Topic != req.Topics[0].Topic {
 		req.Cursor = nil
 	}

@@ -26,7 +26,7 @@ func shareFetch() forwardHooks[*kmsg.ShareFetchRequest, *kmsg.ShareFetchResponse
 			c.finishShareFetch(req, resp)
 			if resp.ErrorCode != 0 {
 				resp.AcquisitionLockTimeoutMillis = 0
-				c.meteredFetch = nil // Kafka does not count a request that fails as a whole
+				c.meteredFetch = nil // Kafka does not count a request that fails as a whole against the quota.
 			}
 			hints := c.newLeaderHints(true)
 			for i := range resp.Topics {

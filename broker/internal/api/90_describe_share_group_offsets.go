@@ -18,20 +18,21 @@ func describeShareGroupOffsets() forwardHooks[*kmsg.DescribeShareGroupOffsetsReq
 		permissions: []permission{{acl.Describe, acl.Group, "Groups"}},
 		after: func(c *call, req *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse) {
 			type groupTopic struct{ group, topic string }
-			named := map[groupTopic]bool{}
+			requested := map[groupTopic]bool{}
 			for _, g := range req.Groups {
 				for _, t := range g.Topics {
-					named[groupTopic{g.GroupID, t.Topic}] = true
+					requested[groupTopic{g.GroupID, t.Topic}] = true
 				}
 			}
 			for i := range resp.Groups {
 				g := &resp.Groups[i]
+				// A denied topic gets an error if the request names it, and is omitted otherwise.
 				kept := g.Topics[:0]
 				for _, t := range g.Topics {
 					switch {
 					case c.isAuthorized(acl.Describe, acl.Topic, t.Topic):
 						kept = append(kept, t)
-					case named[groupTopic{g.GroupID, t.Topic}]:
+					case requested[groupTopic{g.GroupID, t.Topic}]:
 						kept = append(kept, deniedShareOffsets(t))
 					}
 				}
@@ -41,7 +42,8 @@ func describeShareGroupOffsets() forwardHooks[*kmsg.DescribeShareGroupOffsetsReq
 	}
 }
 
-// deniedShareOffsets replaces the ID and the offsets of a topic with TOPIC_AUTHORIZATION_FAILED.
+// deniedShareOffsets returns t with its topic ID and offsets cleared, and with TOPIC_AUTHORIZATION_FAILED on each
+// partition. It overwrites the partitions in place.
 func deniedShareOffsets(
 	t kmsg.DescribeShareGroupOffsetsResponseGroupTopic,
 ) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {

@@ -11,7 +11,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// typicalListedRowSize is a size that few rows of a ListClientConnections response exceed, in bytes.
+// typicalListedRowSize is the estimated size in bytes of a row of a ListClientConnections response. Few rows are
+// larger.
 const typicalListedRowSize = 256
 
 // largeListingRows is the number of rows above which a listing is logged as a warning. ListClientConnections v0 has no
@@ -28,14 +29,14 @@ const largeListingRows = 50_000
 func listClientConnections(
 	_ context.Context, c *call, req *protocol.ListClientConnectionsRequest,
 ) (*listingResponse, error) {
-	f := connFilter{principal: req.PrincipalFilter, listener: upperOrNil(req.ListenerFilter)}
+	filter := connFilter{principal: req.PrincipalFilter, listener: upperOrNil(req.ListenerFilter)}
 	if req.ClientAddressFilter != nil {
 		addressRange, ok := parseAddress(*req.ClientAddressFilter)
-		f.address, f.invalidAddress = &addressRange, !ok
+		filter.address, filter.invalidAddress = &addressRange, !ok
 	}
 	resp := &listingResponse{ListClientConnectionsResponse: protocol.NewPtrListClientConnectionsResponse()}
 	for conn := range c.server.opts.Connections() {
-		if f.matches(conn) {
+		if filter.matches(conn) {
 			resp.connections = append(resp.connections, conn)
 		}
 	}
@@ -82,8 +83,8 @@ func (r *rowBuffer) fill(conn *network.Conn) *protocol.ListClientConnectionsResp
 	}
 	r.text = text
 
-	row, all := &r.row, kbin.UnsafeString(text)
-	row.ConnectionID, row.ClientAddress, row.Principal = all[:addressOffset], all[addressOffset:principalOffset], all[principalOffset:]
+	row, joined := &r.row, kbin.UnsafeString(text)
+	row.ConnectionID, row.ClientAddress, row.Principal = joined[:addressOffset], joined[addressOffset:principalOffset], joined[principalOffset:]
 	row.PrincipalType = kind
 	row.ClientPort = int32(conn.Remote().Port())
 	row.ListenerName, row.SecurityProtocol = conn.Listener().Name, conn.Listener().Protocol.String()
@@ -92,7 +93,8 @@ func (r *rowBuffer) fill(conn *network.Conn) *protocol.ListClientConnectionsResp
 	return row
 }
 
-// logListing logs which client has listed connections, and how many rows it received.
+// logListing logs which client has sent a listing request, and how many rows it received. A listing of more than
+// largeListingRows rows is logged as a warning.
 func (c *call) logListing(api string, rows int) {
 	level := slog.LevelInfo
 	if rows > largeListingRows {

@@ -10,8 +10,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// advertisedBroker is a broker as it is advertised to clients. It is the brokerlab broker in front of the engine node
-// with the same ID.
+// advertisedBroker is a brokerlab broker as it is advertised to clients. Its ID is also the ID of the engine node that
+// it fronts.
 type advertisedBroker struct {
 	id       int32
 	endpoint Endpoint
@@ -22,7 +22,7 @@ type advertisedBroker struct {
 // brokerView holds the brokers as seen from the listener that a request arrived on. Responses contain only these
 // addresses, never those of the engine.
 type brokerView struct {
-	all []advertisedBroker // brokers that have the listener, including fenced ones, sorted by ID
+	withListener []advertisedBroker // brokers that have the listener, including fenced ones, sorted by ID
 	// withoutListener holds the IDs of the live brokers that do not have the listener.
 	withoutListener []int32
 }
@@ -33,7 +33,7 @@ func (c *call) brokerView() brokerView {
 	opts := &c.server.opts
 	registered := opts.Metadata.Image().Brokers()
 	if len(registered) == 0 {
-		return brokerView{all: []advertisedBroker{{id: opts.NodeID, endpoint: c.advertisedEndpoint(), rack: c.rack()}}}
+		return brokerView{withListener: []advertisedBroker{{id: opts.NodeID, endpoint: c.advertisedEndpoint(), rack: c.rack()}}}
 	}
 	var brokers brokerView
 	listener := c.conn.Listener().Name
@@ -47,7 +47,7 @@ func (c *call) brokerView() brokerView {
 			continue
 		}
 		l := &b.Listeners[index]
-		brokers.all = append(brokers.all, advertisedBroker{
+		brokers.withListener = append(brokers.withListener, advertisedBroker{
 			id: b.ID, endpoint: Endpoint{Host: l.Host, Port: l.Port}, rack: nonEmpty(b.Rack), fenced: b.Fenced,
 		})
 	}
@@ -56,16 +56,16 @@ func (c *call) brokerView() brokerView {
 
 // live returns the brokers that are not fenced.
 func (v brokerView) live() []advertisedBroker {
-	return slices.DeleteFunc(slices.Clone(v.all), func(broker advertisedBroker) bool { return broker.fenced })
+	return slices.DeleteFunc(slices.Clone(v.withListener), func(broker advertisedBroker) bool { return broker.fenced })
 }
 
 // findLive returns the broker with the given node ID, if it has the listener and is not fenced.
 func (v brokerView) findLive(node int32) (advertisedBroker, bool) {
-	index := slices.IndexFunc(v.all, func(broker advertisedBroker) bool { return broker.id == node && !broker.fenced })
+	index := slices.IndexFunc(v.withListener, func(broker advertisedBroker) bool { return broker.id == node && !broker.fenced })
 	if index < 0 {
 		return advertisedBroker{}, false
 	}
-	return v.all[index], true
+	return v.withListener[index], true
 }
 
 // isReachable reports whether a node is live and has an address on the client's listener.
@@ -74,8 +74,8 @@ func (v brokerView) isReachable(node int32) bool {
 	return ok
 }
 
-// controller returns the node ID to advertise as the controller, or -1 if no broker is live. As in Kafka, it is a
-// random live broker, because every broker accepts requests for the controller.
+// controller returns the node ID to advertise as the controller, or -1 if the client can reach no broker. As in Kafka,
+// it is a random live broker, because every broker accepts requests for the controller.
 func (v brokerView) controller() int32 {
 	live := v.live()
 	if len(live) == 0 {
@@ -103,7 +103,8 @@ func (v brokerView) advertisedLeader(
 	}
 }
 
-// offlineReplicas returns offline with the replicas added that the client cannot reach.
+// offlineReplicas appends the replicas that the client cannot reach to the offline list, unless they are already in it,
+// and returns the list.
 func (v brokerView) offlineReplicas(replicas, offline []int32) []int32 {
 	for _, node := range replicas {
 		if !v.isReachable(node) && !slices.Contains(offline, node) {
@@ -121,8 +122,9 @@ type leaderHints struct {
 	nodes     []int32
 }
 
-// newLeaderHints returns an empty collection for the response to this call. supported is true if the response version
-// has leader hints. The engine sets hints in every version, but the Java client cannot parse them in older ones.
+// newLeaderHints returns an empty collection for the response to this call. The supported parameter is true if the
+// response version has leader hints. The engine sets hints in every version, but the Java client cannot parse them in
+// older ones.
 func (c *call) newLeaderHints(supported bool) *leaderHints {
 	return &leaderHints{brokers: c.brokerView(), supported: supported}
 }

@@ -23,11 +23,12 @@ import (
 
 // alterRequest holds the changes of one AlterConfigs or IncrementalAlterConfigs request, and their results.
 type alterRequest struct {
-	call          *call
-	validateOnly  bool
-	replace       bool // replace all dynamic configs of each resource, as AlterConfigs does
-	resources     []resourceChange
-	afterResponse []func() // run after the response has been handed to the network layer
+	call         *call
+	validateOnly bool
+	replace      bool // if set, the request replaces all dynamic configs of each resource, as AlterConfigs does
+	resources    []resourceChange
+	// functions that close the connections which a change ends; they run after the response is sent
+	afterResponse []func()
 }
 
 // resourceChange holds the requested changes to one resource. code and message are its result.
@@ -114,11 +115,12 @@ func (a *alterRequest) alterLocalResources() []int {
 		if r.code != 0 {
 			continue
 		}
-		// Any client gets the errors of precheck. All later checks need authorization.
+		// The errors of precheck are returned even to an unauthorized client. All later checks need authorization.
 		if kind, name := aclResourceForConfigs(r.kind, r.name); !a.call.isAuthorized(acl.AlterConfigs, kind, name) {
 			r.code = authorizationError(kind).Code
 			if r.kind != kmsg.ConfigResourceTypeBroker && r.kind != kmsg.ConfigResourceTypeBrokerLogger {
-				// Kafka's controller sends this message, but its brokers do not.
+				// Kafka's controller authorizes these resource types and sends a message. For broker and logger
+				// resources, Kafka's broker denies the request without one.
 				r.message = nonEmpty(authorizationMessage(kind))
 			}
 			continue
@@ -135,7 +137,7 @@ func (a *alterRequest) alterLocalResources() []int {
 			}
 			forwarded = append(forwarded, i)
 		case kmsg.ConfigResourceTypeTopic:
-			forwarded = a.forwardTopic(forwarded, i)
+			forwarded = a.forwardUnlessHidden(forwarded, i)
 		case kmsg.ConfigResourceTypeClientMetrics:
 			a.alterSubscription(r)
 		case kmsg.ConfigResourceTypeBroker:
@@ -148,9 +150,9 @@ func (a *alterRequest) alterLocalResources() []int {
 	return forwarded
 }
 
-// forwardTopic appends a topic's index to the resources to forward to the engine. A hidden topic gets
-// UNKNOWN_TOPIC_OR_PARTITION instead.
-func (a *alterRequest) forwardTopic(forwarded []int, index int) []int {
+// forwardUnlessHidden appends a topic's index to the list of resources to forward to the engine, and returns the list.
+// A hidden topic is not appended and gets UNKNOWN_TOPIC_OR_PARTITION.
+func (a *alterRequest) forwardUnlessHidden(forwarded []int, index int) []int {
 	r := &a.resources[index]
 	if a.call.server.isHiddenResource(r.kind, r.name) {
 		r.setError(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.name)
@@ -174,13 +176,13 @@ func (a *alterRequest) precheck(r *resourceChange, occurrences int) {
 		r.setError(kerr.InvalidRequest, "Each resource must appear at most once.")
 		return
 	}
-	seen := map[string]bool{}
+	seenNames := map[string]bool{}
 	for _, config := range r.configs {
-		if seen[config.name] {
+		if seenNames[config.name] {
 			r.setError(kerr.InvalidRequest, "Error due to duplicate config keys")
 			return
 		}
-		seen[config.name] = true
+		seenNames[config.name] = true
 	}
 	var nullKeys []string
 	for _, config := range r.configs {
@@ -235,6 +237,7 @@ func (a *alterRequest) alterLogger(r *resourceChange) {
 		r.setError(kerr.InvalidRequest, "%s", errMsg)
 		return
 	}
+	// Only the first config is reported.
 	for _, config := range r.configs {
 		r.setError(kerr.InvalidConfig, "Logger %s does not exist!", config.name)
 		return
@@ -283,17 +286,17 @@ func (c *call) logAltered(r *resourceChange) {
 
 // configHasEffect reports whether brokerlab applies a dynamic config, rather than only storing it.
 func (s *Server) configHasEffect(name string) bool {
-	known, ok := kafkaconfig.Resolve(name)
+	definition, ok := kafkaconfig.Resolve(name)
 	switch {
 	case !ok:
 		return false
-	case known.Security:
+	case definition.Security:
 		return true
-	case slices.Contains(engine.SupportedConfigNames(), known.Name) && known.Listener == "" &&
-		known.Name != "log.cleaner.backoff.ms":
+	case slices.Contains(engine.SupportedConfigNames(), definition.Name) && definition.Listener == "" &&
+		definition.Name != "log.cleaner.backoff.ms":
 		return !s.opts.Engine.IsKafka()
 	}
-	switch known.Name {
+	switch definition.Name {
 	case dynamicconfig.MaxConnections, dynamicconfig.ConnectionRate, dynamicconfig.MaxPerIP,
 		dynamicconfig.PerIPOverrides, dynamicconfig.MaxSSL,
 		"client.config.max.bytes", ioThreadsConfig, "num.network.threads", "listeners",
@@ -304,8 +307,9 @@ func (s *Server) configHasEffect(name string) bool {
 	return false
 }
 
-// applyBrokerChange validates a change of broker configs, appends it to the metadata log and applies it. It holds
-// configMu, so changes run one at a time. With validateOnly, it stops after validation.
+// applyBrokerChange validates a change of broker configs, appends it to the metadata log and applies it. It first
+// catches up with the log and applies any changes that were made through other brokers. It holds configMu, so changes
+// run one at a time. With validateOnly, it stops after validation.
 func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	s := a.call.server
 	if err := s.opts.Metadata.CatchUp(a.call.ctx); err != nil {
@@ -321,11 +325,11 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	if err != nil {
 		return err
 	}
-	named := make(map[string]bool, len(r.configs))
+	namedConfigs := make(map[string]bool, len(r.configs))
 	for _, config := range r.configs {
-		named[config.name] = true
+		namedConfigs[config.name] = true
 	}
-	prepared, err := s.prepare(current, next, named)
+	prepared, err := s.prepare(current, next, namedConfigs)
 	if err != nil {
 		return err
 	}
@@ -344,8 +348,9 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	return nil
 }
 
-// validateForSharedEngine refuses a new or changed per-broker value for a config that the engine uses, if the broker is
-// in front of brokerlab engine. That engine stores all partitions under one set of defaults.
+// validateForSharedEngine refuses a new or changed per-broker value for a config that the engine uses, if several
+// brokers can share the engine (see [Server.hasSharedEngine]). Such an engine stores all partitions under one set of
+// defaults.
 func (s *Server) validateForSharedEngine(current, next *brokerConfigs) error {
 	if !s.hasSharedEngine() {
 		return nil
@@ -366,19 +371,19 @@ func (s *Server) validateMinISRChange(r *resourceChange, records []metadata.Reco
 	if s.opts.Metadata.Image().Feature(eligibleLeaderReplicas) < 1 {
 		return nil
 	}
-	named := slices.ContainsFunc(r.configs, func(c configChange) bool { return c.name == minInsyncReplicas })
-	removed := slices.ContainsFunc(r.configs, func(c configChange) bool {
+	namesMinISR := slices.ContainsFunc(r.configs, func(c configChange) bool { return c.name == minInsyncReplicas })
+	removesMinISR := slices.ContainsFunc(r.configs, func(c configChange) bool {
 		return c.name == minInsyncReplicas && c.op == kmsg.IncrementalAlterConfigOpDelete
-	}) || slices.ContainsFunc(records, func(record metadata.Record) bool { // removed by an AlterConfigs that omits it
+	}) || slices.ContainsFunc(records, func(record metadata.Record) bool { // AlterConfigs removes a config by omitting it, which shows only in the records.
 		set, ok := record.(metadata.SetConfig)
 		return ok && set.Name == minInsyncReplicas && set.Value == nil
 	})
 	switch {
-	case r.name != "" && (named || removed):
+	case r.name != "" && (namesMinISR || removesMinISR):
 		return &configError{
 			kerr.InvalidConfig, "Broker-level min.insync.replicas cannot be altered while ELR is enabled.",
 		}
-	case r.name == "" && removed:
+	case r.name == "" && removesMinISR:
 		return &configError{
 			kerr.InvalidConfig, "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.",
 		}
@@ -399,17 +404,18 @@ func invalidRequest(format string, args ...any) error {
 }
 
 // planChange validates the operations and config names of a change. It returns the metadata records for the change and
-// the configs that result from it.
+// the configs that result from it. If replace is set, dynamic configs that the change does not name are removed.
+// isReadOnly is [Properties.Fixed] and may be nil.
 func (b *brokerConfigs) planChange(
-	r *resourceChange, replace bool, fixed func(string) bool,
+	r *resourceChange, replace bool, isReadOnly func(string) bool,
 ) (records []metadata.Record, next *brokerConfigs, err error) {
-	resource, old := metadata.Resource{Type: metadata.ResourceBroker, Name: b.node}, b.perBroker
+	resource, oldValues := metadata.Resource{Type: metadata.ResourceBroker, Name: b.node}, b.perBroker
 	if r.name == "" {
-		resource.Name, old = "", b.clusterWide
+		resource.Name, oldValues = "", b.clusterWide
 	}
-	after := map[string]string{}
+	newValues := map[string]string{}
 	if !replace {
-		maps.Copy(after, old)
+		maps.Copy(newValues, oldValues)
 	}
 	for i := range r.configs {
 		if op := r.configs[i].op; op < kmsg.IncrementalAlterConfigOpSet || op > kmsg.IncrementalAlterConfigOpSubtract {
@@ -418,43 +424,44 @@ func (b *brokerConfigs) planChange(
 	}
 	for i := range r.configs {
 		c := &r.configs[i]
-		value, keep, err := c.apply(old)
+		value, keep, err := c.apply(oldValues)
 		if err != nil {
 			return nil, nil, err
 		}
 		if keep {
-			after[c.name] = value
+			newValues[c.name] = value
 		} else {
-			delete(after, c.name)
+			delete(newValues, c.name)
 		}
 	}
-	if fixed == nil {
-		fixed = func(string) bool { return false }
+	if isReadOnly == nil {
+		isReadOnly = func(string) bool { return false }
 	}
-	if err := dynamicconfig.CheckNames(after, r.name != "", fixed); err != nil {
+	if err := dynamicconfig.CheckNames(newValues, r.name != "", isReadOnly); err != nil {
 		return nil, nil, invalidRequest("%s", err)
 	}
 	updated := *b
 	if r.name == "" {
-		updated.clusterWide = after
+		updated.clusterWide = newValues
 	} else {
-		updated.perBroker = after
+		updated.perBroker = newValues
 	}
-	return diffConfigs(resource, old, after), &updated, nil
+	return diffConfigs(resource, oldValues, newValues), &updated, nil
 }
 
-// diffConfigs returns the metadata records that change a resource's configs from old to after, sorted by config name.
-func diffConfigs(resource metadata.Resource, old, after map[string]string) (records []metadata.Record) {
-	names := maps.Clone(after)
+// diffConfigs returns the metadata records that change a resource's configs from oldValues to newValues, sorted by
+// config name.
+func diffConfigs(resource metadata.Resource, oldValues, newValues map[string]string) (records []metadata.Record) {
+	names := maps.Clone(newValues)
 	if names == nil {
 		names = map[string]string{}
 	}
-	maps.Copy(names, old)
+	maps.Copy(names, oldValues)
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		oldValue, wasSet := old[name]
-		value, has := after[name]
+		oldValue, wasSet := oldValues[name]
+		value, isSet := newValues[name]
 		switch {
-		case !has:
+		case !isSet:
 			records = append(records, metadata.SetConfig{Resource: resource, Name: name})
 		case !wasSet || oldValue != value:
 			records = append(records, metadata.SetConfig{Resource: resource, Name: name, Value: &value})
@@ -463,8 +470,9 @@ func diffConfigs(resource metadata.Resource, old, after map[string]string) (reco
 	return records
 }
 
-// apply returns the config's value after the change. keep is false if the change deletes the config.
-func (c *configChange) apply(old map[string]string) (value string, keep bool, err error) {
+// apply returns the config's value after the change, given the resource's current values. keep is false if the change
+// deletes the config. APPEND and SUBTRACT return an error unless the config is a known list.
+func (c *configChange) apply(oldValues map[string]string) (value string, keep bool, err error) {
 	if c.op == kmsg.IncrementalAlterConfigOpDelete {
 		return "", false, nil
 	}
@@ -475,18 +483,18 @@ func (c *configChange) apply(old map[string]string) (value string, keep bool, er
 	if c.op == kmsg.IncrementalAlterConfigOpSubtract {
 		verb = "subtract"
 	}
-	known, ok := kafkaconfig.Lookup(c.name)
+	definition, ok := kafkaconfig.Lookup(c.name)
 	switch {
 	case !ok:
 		return "", false, &configError{kerr.InvalidConfig, "Unknown config name: " + c.name}
-	case known.Type != kafkaconfig.List:
+	case definition.Type != kafkaconfig.List:
 		return "", false, &configError{
 			kerr.InvalidConfig, fmt.Sprintf("Config value %s is not allowed for config key: %s", verb, c.name),
 		}
 	}
-	current, has := old[c.name]
-	if !has && known.Default != nil {
-		current = *known.Default
+	current, has := oldValues[c.name]
+	if !has && definition.Default != nil {
+		current = *definition.Default
 	}
 	return applyListOperation(current, c.op, *c.value), true, nil
 }

@@ -13,12 +13,12 @@ import (
 type apiEntry struct {
 	key, minVersion, maxVersion int16
 	name                        string // Kafka's name for the API
-	firstFlexibleVersion        int16  // the first version with request header v2
+	firstFlexibleVersion        int16  // the first version with request header v2, which has tagged fields
 	unadvertised                bool   // handled, but not listed in ApiVersions
 	// local is true if the API has a local handler. Otherwise it is forwarded, in the versions that the engine
 	// supports.
 	local      bool
-	usesEngine bool // the local handler also sends the request to the engine
+	usesEngine bool // true if the local handler also sends the request to the engine
 	newRequest func() kmsg.Request
 	handle     func(c *call, req kmsg.Request)
 	// topicFields holds the paths of the request fields that identify a topic by name or ID, such as Topics.Topic. Only
@@ -65,19 +65,19 @@ func syncAPI[T any, Q requestPointer[T], P kmsg.Response](
 
 // forwardHooks holds the steps around a request that is forwarded to the engine. Every field is optional.
 type forwardHooks[Q kmsg.Request, P kmsg.Response] struct {
-	// before may modify the request after it has been authorized.
+	// The before hook may modify the request after it has been authorized.
 	before func(*call, Q)
-	// after completes the response. It runs on a goroutine of the engine and must not block.
+	// The after hook completes the engine's response. It runs on a goroutine of the engine and must not block.
 	after func(*call, Q, P)
 	// topicFields becomes apiEntry.topicFields.
 	topicFields []string
 	// permissions becomes apiEntry.permissions.
 	permissions []permission
-	// authorize runs after the permissions have been checked. It makes the checks that a list of permissions cannot
-	// express, and any validation that Kafka does before those checks. It returns false if it takes care of the
+	// The authorize hook runs after the permissions have been checked. It makes the checks that a list of permissions
+	// cannot express, and any validation that Kafka does before those checks. It returns false if it takes care of the
 	// response, and the request is then not forwarded.
 	authorize func(*call, Q) bool
-	// send replaces [call.sendToEngine].
+	// The send hook forwards the request. If it is nil, [call.sendToEngine] is used.
 	send func(*call, Q, func(kmsg.Response))
 }
 
@@ -111,10 +111,10 @@ func forwardedAPI[T any, Q requestPointer[T], P kmsg.Response](
 
 // asyncAPI returns the entry of an API whose local handler sends the response itself, possibly after it has returned.
 func asyncAPI[T any, Q requestPointer[T]](
-	key kmsg.Key, minVersion, maxVersion int16, topics []string, handler func(*call, Q),
+	key kmsg.Key, minVersion, maxVersion int16, topicFields []string, handler func(*call, Q),
 ) apiEntry {
 	entry := newAPIEntry[T, Q](key.Int16(), minVersion, maxVersion)
-	entry.local, entry.topicFields = true, topics
+	entry.local, entry.topicFields = true, topicFields
 	entry.handle = func(c *call, req kmsg.Request) { handler(c, req.(Q)) }
 	return entry
 }
@@ -146,8 +146,8 @@ func blocking(entry apiEntry) apiEntry {
 	return entry
 }
 
-// continueInGoroutine runs next on its own goroutine, where it may block. If the pool's limit for such calls is
-// reached, it runs next directly. It must therefore be called only from a worker.
+// continueInGoroutine runs the function next on its own goroutine, where it may block. If such calls already hold
+// maxDetachedBytes, it runs next on the current goroutine instead. That may block, so only a worker may call it.
 func (c *call) continueInGoroutine(next func()) {
 	c.step = func(*call) { next() }
 	if !c.server.pool.runDetached(c, len(c.body)) {
@@ -156,7 +156,8 @@ func (c *call) continueInGoroutine(next func()) {
 }
 
 // sendToEngine sends req to the engine without its hidden topics, and calls onResponse with the response on another
-// goroutine. It does not call onResponse if the request fails or the response is streamed to the client.
+// goroutine. It does not call onResponse if the call ends in another way: the request fails, it is refused because of
+// hidden topics, the connection is closed, or the response is streamed to the client.
 func (c *call) sendToEngine(req kmsg.Request, onResponse func(kmsg.Response)) {
 	engineDone := c.onEngineDone
 	if engineDone == nil {

@@ -48,8 +48,8 @@ func (c *call) authorize(req kmsg.Request, permissions ...permission) (ok bool) 
 		}
 		field := reflect.ValueOf(req).Elem().FieldByName(required.field)
 		if field.Kind() != reflect.Slice {
-			name, named := c.resourceName(field, required.resourceType)
-			if named && !c.isAuthorized(required.op, required.resourceType, name) {
+			name, hasName := c.resourceName(field, required.resourceType)
+			if hasName && !c.isAuthorized(required.op, required.resourceType, name) {
 				c.respondUnauthorized(req, required.resourceType)
 				return false
 			}
@@ -81,24 +81,25 @@ func emptyResponse(req kmsg.Request) kmsg.Response {
 // removeUnauthorized removes the elements for which the client lacks the required permission from field, a list in req.
 // It returns a copy of req with only the removed elements, or nil if there are none.
 func (c *call) removeUnauthorized(req kmsg.Request, required permission, field reflect.Value) kmsg.Request {
-	return c.removeElements(req, required, field, func(name string, named bool, element reflect.Value) bool {
-		return named && !c.checkPermission(required.op, required.resourceType, name, referenceCount(element), true)
+	return c.removeElements(req, required, field, func(name string, hasName bool, element reflect.Value) bool {
+		return hasName && !c.checkPermission(required.op, required.resourceType, name, referenceCount(element), true)
 	})
 }
 
-// removeElements removes the elements for which shouldRemove returns true from field, a list in req. named is false for
-// an element without a resource name or with an unknown topic ID. It returns a copy of req with only the removed
-// elements, or nil if there are none.
+// removeElements removes the elements for which shouldRemove returns true from field, a list in req. shouldRemove
+// receives the results of [call.resourceName] for each element. removeElements returns a copy of req with only the
+// removed elements, or nil if there are none. Only the resource type and the field name of the required parameter are
+// used.
 func (c *call) removeElements(
 	req kmsg.Request, required permission, field reflect.Value,
-	shouldRemove func(name string, named bool, element reflect.Value) bool,
+	shouldRemove func(name string, hasName bool, element reflect.Value) bool,
 ) kmsg.Request {
 	var removedElements []reflect.Value
 	kept := 0
 	for i := range field.Len() {
 		element := field.Index(i)
-		name, named := c.resourceName(element, required.resourceType)
-		if shouldRemove(name, named, element) {
+		name, hasName := c.resourceName(element, required.resourceType)
+		if shouldRemove(name, hasName, element) {
 			copied := reflect.New(element.Type()).Elem()
 			copied.Set(element)
 			removedElements = append(removedElements, copied)
@@ -131,8 +132,9 @@ func referenceCount(element reflect.Value) int {
 	return 1
 }
 
-// resourceName returns the name of the resource that a request field or list element refers to. ok is false if it has
-// no name or has an unknown topic ID. Such an element needs no permission, because it fails with another error.
+// resourceName returns the name of the resource that a request field or list element refers to. ok is false if the
+// value has no name or has an unknown topic ID. Such an element is not authorized, because it fails later with another
+// error.
 func (c *call) resourceName(v reflect.Value, kind acl.ResourceType) (name string, ok bool) {
 	switch v.Kind() {
 	case reflect.String:
@@ -148,7 +150,7 @@ func (c *call) resourceName(v reflect.Value, kind acl.ResourceType) (name string
 		}
 		for _, field := range resourceNameFields(kind) {
 			if f := v.FieldByName(field); f.IsValid() {
-				return c.resourceName(f, kind) // an empty name is also a name
+				return c.resourceName(f, kind) // An empty string counts as a name, and is authorized like any other.
 			}
 		}
 	default:
@@ -276,8 +278,11 @@ func (c *call) isAuthorizedQuietly(op acl.Operation, kind acl.ResourceType, name
 }
 
 // checkPermission calls the authorizer, and logs and counts its decision. Without an authorizer, everything is allowed.
-// explicit is true if the request explicitly needs the resource, which raises the log level. refCount is the
-// resourceRefCount for the log.
+// refCount is the resourceRefCount for the log. The explicit parameter is true if the request itself needs the
+// resource.
+//
+// A denial is logged at INFO if explicit is set, and otherwise at TRACE. A grant is logged at DEBUG, or at TRACE if
+// explicit is false and refCount is 0.
 func (c *call) checkPermission(op acl.Operation, kind acl.ResourceType, name string, refCount int, explicit bool) bool {
 	authorizer := c.server.opts.Authorizer
 	if authorizer == nil {

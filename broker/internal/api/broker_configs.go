@@ -24,7 +24,7 @@ type Properties struct {
 	Static map[string]string
 	// InterBroker is the name of the inter-broker listener.
 	InterBroker string
-	// Fixed reports whether a property that Kafka does not have is read-only.
+	// Fixed reports whether a config is read-only. It is called only for names that Kafka does not define.
 	Fixed func(name string) bool
 	// Prepare makes the checks that need the broker's other components, and acquires the resources for a change: it
 	// binds the ports of new listeners and loads key stores. If it is nil, changes are not applied to those components.
@@ -35,20 +35,21 @@ type Properties struct {
 // values overriding cluster-wide ones.
 type Alteration struct {
 	Now, Next map[string]string
-	// Named holds the configs that the change names, even if their values stay the same. A key store's file may have
-	// changed under the same path.
+	// Named holds the configs that the change names, even if their values stay the same. That matters for a key store,
+	// whose file may have changed under the same path.
 	Named map[string]bool
 
 	stored *brokerConfigs // the new configs by level; nil when only the key stores are reloaded
 }
 
-// UnappliedMessage returns the message that Kafka logs when it cannot apply the stored config name. The message gives
-// the config's level and all configs at that level.
+// UnappliedMessage returns the message that Kafka logs when it cannot apply a stored config. The message gives the
+// level of the named config and all configs at that level. For a reload of key stores, which has no levels, it gives
+// only the name.
 func (a Alteration) UnappliedMessage(name string) string {
 	if a.stored == nil {
 		return "Configs could not be applied: [" + name + "]"
 	}
-	if _, own := a.stored.perBroker[name]; own {
+	if _, isPerBroker := a.stored.perBroker[name]; isPerBroker {
 		return fmt.Sprintf("Per-broker configs of %s could not be applied: %s",
 			a.stored.node, dynamicconfig.JavaSet(slices.Collect(maps.Keys(a.stored.perBroker))))
 	}
@@ -87,10 +88,11 @@ func (b *brokerConfigs) levels() dynamicconfig.Levels {
 	return dynamicconfig.Levels{Static: b.static, ClusterWide: b.clusterWide, PerBroker: b.perBroker}
 }
 
-// describe returns the DescribeConfigs entries for a broker resource. These are all configs of this broker or, if the
-// resource name is empty, the dynamic cluster-wide defaults.
+// describe returns the DescribeConfigs entries for a broker resource, sorted by name. These are the configs of this
+// broker or, if the resource name is empty, the dynamic cluster-wide defaults. If r lists config names, only those are
+// returned.
 func (b *brokerConfigs) describe(
-	r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool,
+	r *kmsg.DescribeConfigsRequestResource, withSynonyms, withDocumentation bool,
 ) []kmsg.DescribeConfigsResponseResourceConfig {
 	names := map[string]bool{}
 	addNames := func(m map[string]string) {
@@ -117,7 +119,7 @@ func (b *brokerConfigs) describe(
 	}
 	out := make([]kmsg.DescribeConfigsResponseResourceConfig, 0, len(names))
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		out = append(out, b.describeConfig(name, r.ResourceName != "", synonyms, documentation))
+		out = append(out, b.describeConfig(name, r.ResourceName != "", withSynonyms, withDocumentation))
 	}
 	return out
 }
@@ -125,16 +127,17 @@ func (b *brokerConfigs) describe(
 // describeConfig returns the DescribeConfigs entry of one config. perBroker is false if the cluster-wide defaults are
 // described. An unknown config is reported as sensitive and read-only.
 func (b *brokerConfigs) describeConfig(
-	name string, perBroker, synonyms, documentation bool,
+	name string, perBroker, withSynonyms, withDocumentation bool,
 ) kmsg.DescribeConfigsResponseResourceConfig {
-	known, ok := kafkaconfig.Resolve(name)
-	if listener, rest, prefixed := kafkaconfig.SplitListener(name); !ok && prefixed {
-		known.Listener = listener
-		known.Config, ok = kafkaconfig.Lookup(rest) // such a config is stored, but no listener uses it
+	definition, isKnown := kafkaconfig.Resolve(name)
+	if listener, baseName, prefixed := kafkaconfig.SplitListener(name); !isKnown && prefixed {
+		definition.Listener = listener
+		// Kafka does not define this config per listener. It is stored, but no listener uses it.
+		definition.Config, isKnown = kafkaconfig.Lookup(baseName)
 	}
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name = name
-	out.IsSensitive = !ok || known.Sensitive()
+	out.IsSensitive = !isKnown || definition.Sensitive()
 	sources := b.levels().Synonyms(name, out.IsSensitive)
 	if !perBroker {
 		sources = slices.DeleteFunc(sources, func(s kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) bool {
@@ -145,28 +148,28 @@ func (b *brokerConfigs) describeConfig(
 	if len(sources) > 0 {
 		out.Source, out.Value = sources[0].Source, sources[0].Value
 	}
-	if perBroker && ok && known.Listener == "" && !out.IsSensitive {
-		out.Value = b.effectiveValue(known.Config)
+	if perBroker && isKnown && definition.Listener == "" && !out.IsSensitive {
+		out.Value = b.effectiveValue(definition.Config)
 	}
 	out.IsDefault = out.Source == kmsg.ConfigSourceDefaultConfig
 	_, knownByFullName := kafkaconfig.Lookup(name)
-	out.ReadOnly = !knownByFullName || known.Mode == kafkaconfig.ReadOnly
-	if synonyms {
+	out.ReadOnly = !knownByFullName || definition.Mode == kafkaconfig.ReadOnly
+	if withSynonyms {
 		out.ConfigSynonyms = sources
 	}
-	if ok {
-		out.ConfigType = dynamicconfig.ConfigType(known.Type)
+	if isKnown {
+		out.ConfigType = dynamicconfig.ConfigType(definition.Type)
 	}
 	// Kafka looks up documentation by the full name, so a prefixed config has none.
-	if documentation && ok && known.Listener == "" {
-		out.Documentation = &known.Doc
+	if withDocumentation && isKnown && definition.Listener == "" {
+		out.Documentation = &definition.Doc
 	}
 	return out
 }
 
-// effectiveValue returns a config's value as Kafka describes it: in canonical form, or else the default, which may be
-// null. An override in one unit also hides the values in other units. For example, log.retention.hours shows its
-// default under a dynamic log.retention.ms.
+// effectiveValue returns a config's value in the canonical form in which Kafka describes it. If the config is not set,
+// it returns the default, which may be nil. An override in one unit also hides the values in other units. For example,
+// log.retention.hours shows its default if log.retention.ms is set dynamically.
 func (b *brokerConfigs) effectiveValue(c kafkaconfig.Config) *string {
 	value, given := b.allValues()[c.Name]
 	if !given {
@@ -194,9 +197,10 @@ func (s *Server) Config(listener, name string) string {
 	return s.brokerConfigs().allValues().GetForListener(listener, name)
 }
 
-// prepare validates the change from current to next and acquires the resources that it needs. Nothing is applied before
-// Commit.
-func (s *Server) prepare(current, next *brokerConfigs, named map[string]bool) (Prepared, error) {
+// prepare validates the change from current to next and acquires the resources that it needs. namedConfigs becomes
+// [Alteration.Named]. Nothing is applied until Commit is called, which resizes the worker pool and passes the configs
+// to the engine and to the broker's other components.
+func (s *Server) prepare(current, next *brokerConfigs, namedConfigs map[string]bool) (Prepared, error) {
 	change := dynamicconfig.Change{
 		Now: current.allValues(), Next: next.allValues(), InterBroker: s.opts.Properties.InterBroker,
 	}
@@ -209,7 +213,7 @@ func (s *Server) prepare(current, next *brokerConfigs, named map[string]bool) (P
 	}
 	components := Prepared{Commit: func() func() { return func() {} }, Discard: func() {}}
 	if s.opts.Properties.Prepare != nil {
-		if components, err = s.opts.Properties.Prepare(Alteration{current.dynamicValues(), next.dynamicValues(), named, next}); err != nil {
+		if components, err = s.opts.Properties.Prepare(Alteration{current.dynamicValues(), next.dynamicValues(), namedConfigs, next}); err != nil {
 			return Prepared{}, invalidRequest("%s", dynamicconfig.Inapplicable(err.Error()))
 		}
 	}
@@ -246,8 +250,9 @@ func (s *Server) ReloadStores(listener string) error {
 
 const ioThreadsConfig = "num.io.threads"
 
-// sendConfigsToEngine passes the dynamic configs to the engine. While a remote engine is unavailable,
-// [Server.applyLatestConfigs] retries every second.
+// sendConfigsToEngine passes the dynamic configs to the engine. If a remote engine is unavailable, it schedules another
+// attempt in a second, through [Server.applyLatestConfigs]. Other errors are only logged. The caller must hold
+// configMu.
 func (s *Server) sendConfigsToEngine(b *brokerConfigs) {
 	err := s.opts.Engine.SetDynamicConfigs(s.ctx, engine.DynamicConfigs{
 		ClusterWide: b.clusterWide, PerBroker: b.perBroker,
@@ -274,6 +279,7 @@ func (s *Server) applyStoredConfigs() {
 	if s.opts.Properties.Prepare == nil {
 		return
 	}
+	// Apply one group at a time, so that a group that fails does not hold back the others.
 	applied := map[string]string{}
 	for _, group := range groupConfigNames(dynamic) {
 		next := maps.Clone(applied)
@@ -307,9 +313,9 @@ func groupConfigNames(configs map[string]string) [][]string {
 			general = append(general, name)
 		}
 	}
-	var all [][]string
+	var groups [][]string
 	for _, listener := range slices.Sorted(maps.Keys(byListener)) {
-		all = append(all, byListener[listener])
+		groups = append(groups, byListener[listener])
 	}
-	return slices.DeleteFunc(append(all, general, listenerSet), func(g []string) bool { return len(g) == 0 })
+	return slices.DeleteFunc(append(groups, general, listenerSet), func(g []string) bool { return len(g) == 0 })
 }

@@ -20,8 +20,8 @@ import (
 )
 
 // A decoded request can take thirty times its wire size, because each list element becomes a struct. Requests above
-// largeBodySize are therefore decoded one at a time, and those above maxBodySize are refused. Produce is exempt,
-// because its bytes are records.
+// largeBodySize are therefore decoded one at a time, and those above maxBodySize are refused. Produce (keyProduce) is
+// exempt, because its bytes are mostly records, which are not decoded.
 const (
 	keyProduce         = 0
 	minPooledFrameSize = 64 << 10 // responses of at least this size are encoded into pooled buffers
@@ -29,9 +29,9 @@ const (
 	maxBodySize        = 16 << 20
 )
 
-// call holds the state of one request until its response is sent. It ends with exactly one response or close, such as
-// [call.respond], [call.respondError] or [call.closeConnection], on whichever goroutine has the result. body belongs to
-// the network layer and must not be used after that.
+// call holds the state of one request until its response is sent. A call ends with exactly one response or close, such
+// as [call.respond], [call.respondError] or [call.closeConnection], on whichever goroutine has the result. The body
+// field belongs to the network layer and must not be used after that.
 type call struct {
 	server      *Server
 	conn        *network.Conn
@@ -45,7 +45,7 @@ type call struct {
 	step func(*call)
 
 	sequence     uint64 // position among the connection's requests, see [requestOrder]
-	startedEarly bool   // a pipelined Produce that was started before its turn
+	startedEarly bool   // true for a pipelined Produce that was started before the previous request had its response
 
 	closing     bool           // close the connection after the response
 	closeReason network.Reason // used if closing is set
@@ -55,39 +55,42 @@ type call struct {
 
 	retry           func() // sends the request again; set when a request to the engine has failed
 	onEngineDone    func() // runs when the engine has responded or never will; safe to call twice; may be nil
-	applyingConfigs bool   // broker configs are half applied, so a panic is fatal
+	applyingConfigs bool   // true while broker configs are partly applied, which makes a panic stop the broker
 
 	cachedPrincipal string          // set by the first use of [call.principal]
 	partialErrors   []kmsg.Response // error results for elements that were removed from the request
 
 	deniedOffsets map[string][]kmsg.OffsetFetchResponseGroupTopic // OffsetFetch error results, by group
-	// the ACL change counter when a fetch was authorized
-	aclChanges       uint64
-	nextSubscription *regexSubscription // stored if the ConsumerGroupHeartbeat succeeds
+	// aclChanges is the value of the ACL change counter when a Fetch or ShareFetch was authorized.
+	aclChanges uint64
+	// the member's new subscription, which is stored if the ConsumerGroupHeartbeat succeeds
+	nextSubscription *regexSubscription
 	// memberLookedUp is true once [call.lookUpUnknownMember] has queried the engine.
 	memberLookedUp   bool
-	nextShareSession *shareSession // stored if the ShareFetch succeeds
+	nextShareSession *shareSession // the updated share session, which is stored if the ShareFetch succeeds
 
 	relayedFrame []byte // the Fetch response that is being streamed to the client
 
-	throttle        time.Duration // throttle time from this broker's quotas
-	meteredFetch    kmsg.Request  // the request, if its response counts against consumer_byte_rate
-	quotaBurst      int           // the bytes that one window of that quota allows; 0 without a quota
-	partialBytes    int           // bytes that count although they are not sent, see [partialBatchBytes]
-	fetchShareBytes int32         // this Fetch's share of fetchBudget, see [call.sendFetch]
+	throttle     time.Duration // throttle time from this broker's quotas
+	meteredFetch kmsg.Request  // the request, if its response counts against consumer_byte_rate
+	quotaBurst   int           // the bytes that one window of consumer_byte_rate allows; 0 without such a quota
+	// bytes that count against the quota although they are not sent, see [partialBatchBytes]
+	partialBytes    int
+	fetchShareBytes int32 // this Fetch's share of fetchBudget, see [call.sendFetch]
 
 	noResponse bool // the client expects no response (acks=0)
 	sizeHint   int  // approximate size of the response in bytes; 0 for a small one
 }
 
-// run executes the call's next step. A panic in a handler closes the connection instead of stopping the broker.
+// run executes the call's next step. A panic in that step goes to [call.recoverPanic].
 func (c *call) run() {
 	defer c.recoverPanic()
 	c.step(c)
 }
 
-// recoverPanic reports a panic and closes the connection. The panic is fatal to the broker only while configs are being
-// applied. Every goroutine and engine callback that runs code of a call must defer it.
+// recoverPanic reports a panic and closes the connection. If the call was applying broker configs, the panic is
+// reported as fatal and stops the broker. Every goroutine and engine callback that runs code of a call must defer
+// recoverPanic.
 func (c *call) recoverPanic() {
 	if p := recover(); p != nil {
 		_ = c.server.opts.Panics.Report(p, c.applyingConfigs, slog.String("connection", c.conn.ID()),
@@ -100,7 +103,9 @@ func (c *call) recoverPanic() {
 	}
 }
 
-// dispatch decodes the request, resolves its topic IDs, checks the API's permissions and runs its handler.
+// dispatch decodes the request, resolves its topic IDs, checks the API's permissions and runs its handler. It closes
+// the connection if the request is malformed or exceeds maxBodySize. An ApiVersions request of an unsupported version
+// gets its error response without being decoded.
 func (c *call) dispatch() {
 	c.recordClientID()
 	if c.header.Key == keyAPIVersions && !c.api.supportsVersion(c.header.Version) {
@@ -131,18 +136,20 @@ func (c *call) dispatch() {
 // There is no response that could carry the error.
 var errAcksZeroRefused = errors.New("a request with acks=0 was refused")
 
-// respond adds c.partialErrors to the response, applies the quotas, records the metrics and sends it. A call that was
-// started early waits for its turn first.
-func (c *call) respond(served kmsg.Response) {
-	if c.startedEarly && c.deferUntilTurn(func() { c.respond(served) }) {
+// respond adds c.partialErrors to result, applies the quotas, records the metrics and sends the response. A fetch
+// response that exceeds the client's quota is sent without its records. A Produce with acks=0 gets no response, and its
+// connection is closed if part of it was refused. A call that was started early waits for its turn first.
+func (c *call) respond(result kmsg.Response) {
+	if c.startedEarly && c.deferUntilTurn(func() { c.respond(result) }) {
 		return
 	}
-	resp := mergePartialErrors(served, c.partialErrors)
+	resp := mergePartialErrors(result, c.partialErrors)
 	resp.SetVersion(c.header.Version)
 	c.setThrottleTime(resp)
 	frame, pooled := c.encode(resp)
+	// If the response exceeds the fetch quota, encode it again with the throttle time and without records.
 	if c.meteredFetch != nil && !c.reserveFetch(frame) {
-		c.emptyFetch(resp)
+		c.clearFetchResponse(resp)
 		c.setThrottleTime(resp)
 		if pooled {
 			c.server.frames.Put(frame)
@@ -151,7 +158,7 @@ func (c *call) respond(served kmsg.Response) {
 		frame, pooled = c.encode(resp)
 	}
 	c.server.metrics.recordResponse(c.api, c.header.Version, resp, time.Since(c.received))
-	c.mute(resp)
+	c.muteConnection(resp)
 	switch {
 	case c.noResponse && len(c.partialErrors) > 0:
 		c.closeConnection(network.ReasonAcksZeroFailed, errAcksZeroRefused)
@@ -175,6 +182,7 @@ func (c *call) encode(resp kmsg.Response) (frame []byte, pooled bool) {
 	default:
 		frame = make([]byte, 0, max(c.sizeHint, 128))
 	}
+	// An ApiVersions response has the old header in every version, so that any client can parse it.
 	return wire.AppendResponse(frame, c.header.CorrelationID,
 		resp.IsFlexible() && c.header.Key != keyAPIVersions, resp), pooled
 }
@@ -185,6 +193,7 @@ func (c *call) sendPooled(frame []byte) {
 	c.conn.ReplyFrom(frame, func() { c.server.frames.Put(frame) })
 }
 
+// send sends a response frame, and then closes the connection if c.closing is set.
 func (c *call) send(frame []byte) {
 	if c.closing {
 		c.conn.ReplyThenClose(frame, c.closeDelay, c.closeReason)
@@ -202,7 +211,7 @@ func (c *call) respondError(req kmsg.Request, err *kerr.Error, message string) {
 // or closes the connection. An unexpected error is logged and becomes UNKNOWN_SERVER_ERROR.
 func (c *call) handleError(req kmsg.Request, err error) {
 	var (
-		known          *kerr.Error
+		kafkaErr       *kerr.Error
 		refused        *engine.RefusedError
 		unacknowledged *engine.AcksError
 	)
@@ -216,7 +225,7 @@ func (c *call) handleError(req kmsg.Request, err error) {
 	case errors.Is(err, link.ErrUnavailable):
 		c.handleUnavailable(req, err)
 		return
-	case err == errUnknownACLCode: //nolint:errorlint // handlers return it unwrapped
+	case err == errUnknownACLCode: //nolint:errorlint // handlers return this error unwrapped, so == finds it
 		c.closeConnection(network.ReasonMalformedRequest, err)
 		return
 	case errors.As(err, &unacknowledged):
@@ -226,8 +235,8 @@ func (c *call) handleError(req kmsg.Request, err error) {
 		c.server.opts.Log.Debug("request refused", slog.String("connection", c.conn.ID()), slog.Any("error", err))
 		c.respond(errorResponse(req, refused.Code, refused.Reason))
 		return
-	case errors.As(err, &known):
-		c.respondError(req, known, "")
+	case errors.As(err, &kafkaErr):
+		c.respondError(req, kafkaErr, "")
 		return
 	case errors.Is(err, context.DeadlineExceeded):
 		c.server.opts.Log.Warn("timed out waiting for the metadata log",
@@ -240,7 +249,8 @@ func (c *call) handleError(req kmsg.Request, err error) {
 	c.respondError(req, kerr.UnknownServerError, "")
 }
 
-// closeConnection closes the connection without a response. A call that was started early waits for its turn first.
+// closeConnection closes the connection without a response. If it was already marked to be closed, the earlier reason
+// and delay apply. A call that was started early waits for its turn first.
 func (c *call) closeConnection(reason network.Reason, err error) {
 	if c.startedEarly && c.deferUntilTurn(func() { c.closeConnection(reason, err) }) {
 		return
@@ -265,17 +275,17 @@ func (c *call) recordClientID() {
 	c.conn.SetIdentity(&next)
 }
 
-// admitSASL lets the SASL session decide on a request before it is decoded, and sets c.step unless the request is to be
-// served normally. served is true if the API and version are supported. It returns false if it has closed the
-// connection.
-func (c *call) admitSASL(served bool) bool {
-	verdict := c.session.sasl.Admit(c.header.Key, c.header.Version, served, c.received)
+// admitSASL lets the SASL session decide on a request before it is decoded. If the request is part of authentication or
+// must be refused, it sets c.step accordingly. The supported parameter is true if the broker supports the API and
+// version. It returns false if it has closed the connection.
+func (c *call) admitSASL(supported bool) bool {
+	verdict := c.session.sasl.Admit(c.header.Key, c.header.Version, supported, c.received)
 	if verdict.Reason == sasl.AuthenticationFailed {
 		c.recordAuthFailure()
 	}
 	switch verdict.Action {
 	case sasl.Serve:
-		if !served {
+		if !supported {
 			c.server.closeUnsupported(c.conn, c.header)
 			return false
 		}
@@ -301,8 +311,8 @@ func (c *call) admitSASL(served bool) bool {
 	return true
 }
 
-// closeAfterResponse marks the connection to be closed after the response. If delay is set, both are delayed by
-// connection.failed.authentication.delay.ms.
+// closeAfterResponse marks the connection to be closed after the response. If delay is set, the response and the close
+// are delayed by connection.failed.authentication.delay.ms.
 func (c *call) closeAfterResponse(reason sasl.Reason, delay bool) {
 	c.closing, c.closeReason = true, toCloseReason(reason)
 	c.session.closing.Store(true)
@@ -350,7 +360,7 @@ func toCloseReason(r sasl.Reason) network.Reason {
 	return network.ReasonMalformedRequest
 }
 
-// intern returns a shared copy of s. Thousands of connections have the same few names.
+// intern returns a shared copy of s. That saves memory, because thousands of connections have the same few names.
 func intern(s string) string {
 	if s == "" {
 		return ""

@@ -48,13 +48,13 @@ func (a *alterRequest) alterSubscription(r *resourceChange) {
 	s.configMu.Lock()
 	defer s.configMu.Unlock()
 	err := s.opts.Metadata.CatchUp(a.call.ctx)
-	old := s.opts.Metadata.Image().Configs(subscriptionResource(r.name))
-	var after map[string]string
+	oldValues := s.opts.Metadata.Image().Configs(subscriptionResource(r.name))
+	var newValues map[string]string
 	if err == nil {
-		after, err = applySubscriptionChange(r, old, a.replace)
+		newValues, err = applySubscriptionChange(r, oldValues, a.replace)
 	}
 	if err == nil && !a.validateOnly {
-		err = s.opts.Metadata.Append(a.call.ctx, diffConfigs(subscriptionResource(r.name), old, after)...)
+		err = s.opts.Metadata.Append(a.call.ctx, diffConfigs(subscriptionResource(r.name), oldValues, newValues)...)
 	}
 	var refused *configError
 	switch {
@@ -71,17 +71,17 @@ func (a *alterRequest) alterSubscription(r *resourceChange) {
 
 // applySubscriptionChange returns the configs of a client metrics subscription after a change, and an error if Kafka
 // would refuse it.
-func applySubscriptionChange(r *resourceChange, old map[string]string, replace bool) (map[string]string, error) {
-	after := map[string]string{}
+func applySubscriptionChange(r *resourceChange, oldValues map[string]string, replace bool) (map[string]string, error) {
+	newValues := map[string]string{}
 	if !replace {
-		maps.Copy(after, old)
+		maps.Copy(newValues, oldValues)
 	}
 	for _, config := range r.configs {
 		switch config.op {
 		case kmsg.IncrementalAlterConfigOpSet:
-			after[config.name] = *config.value
+			newValues[config.name] = *config.value
 		case kmsg.IncrementalAlterConfigOpDelete:
-			delete(after, config.name)
+			delete(newValues, config.name)
 		case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
 			verb := "APPEND"
 			if config.op == kmsg.IncrementalAlterConfigOpSubtract {
@@ -94,7 +94,7 @@ func applySubscriptionChange(r *resourceChange, old map[string]string, replace b
 			return nil, invalidRequest("Unknown operations type %d", int8(config.op))
 		}
 	}
-	return after, checkSubscription(r.name, after)
+	return newValues, checkSubscription(r.name, newValues)
 }
 
 // checkSubscription validates a client metrics subscription as Kafka's ClientMetricsConfigs.java does.
@@ -102,19 +102,19 @@ func checkSubscription(name string, configs map[string]string) error {
 	if name == "" {
 		return invalidRequest("Subscription name can't be empty")
 	}
-	known := clientMetricsConfigs()
+	definitions := clientMetricsConfigs()
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		if !slices.ContainsFunc(known, func(c kafkaconfig.Config) bool { return c.Name == key }) {
+		if !slices.ContainsFunc(definitions, func(c kafkaconfig.Config) bool { return c.Name == key }) {
 			return invalidRequest("Unknown client metrics configuration: %s", key)
 		}
 	}
-	for i := range known {
-		value, set := configs[known[i].Name]
+	for i := range definitions {
+		value, set := configs[definitions[i].Name]
 		if !set {
 			continue
 		}
-		// Kafka's controller has removed duplicate list entries by this point.
-		if err := (kafkaconfig.ResourceConfig{Name: known[i].Name, Type: known[i].Type, Unique: true}).Check(value); err != nil {
+		// Duplicate list entries are not an error (Unique), because Kafka's controller removes them before this check.
+		if err := (kafkaconfig.ResourceConfig{Name: definitions[i].Name, Type: definitions[i].Type, Unique: true}).Check(value); err != nil {
 			return &configError{kerr.InvalidConfig, err.Error()}
 		}
 	}
@@ -160,8 +160,8 @@ func isJavaPattern(text string) bool {
 		invalid.Code == syntax.ErrInvalidRepeatOp && strings.HasSuffix(invalid.Expr, "+")
 }
 
-// describeSubscription adds the configs of a client metrics subscription to out. A subscription that does not exist is
-// described with the defaults.
+// describeSubscription adds the configs of a client metrics subscription to out, or an error if the name is empty. A
+// subscription that does not exist is described with the defaults.
 func (s *Server) describeSubscription(
 	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool,
 ) {
@@ -170,22 +170,22 @@ func (s *Server) describeSubscription(
 		return
 	}
 	overrides := s.opts.Metadata.Image().Configs(subscriptionResource(r.ResourceName))
-	all := clientMetricsConfigs()
-	for i := range all {
-		known := &all[i]
-		if len(r.ConfigNames) > 0 && !slices.Contains(r.ConfigNames, known.Name) {
+	definitions := clientMetricsConfigs()
+	for i := range definitions {
+		definition := &definitions[i]
+		if len(r.ConfigNames) > 0 && !slices.Contains(r.ConfigNames, definition.Name) {
 			continue
 		}
-		c := kmsg.NewDescribeConfigsResponseResourceConfig()
-		c.Name, c.ConfigType, c.Value, c.Source, c.IsDefault = known.Name, dynamicconfig.ConfigType(known.Type), known.Default, kmsg.ConfigSourceDefaultConfig, true
-		if value, set := overrides[known.Name]; set {
-			c.Value, c.Source, c.IsDefault = new(canonicalSubscriptionValue(*known, value)), clientMetricsSource, false
-			completeSynonyms(&c, synonyms)
+		config := kmsg.NewDescribeConfigsResponseResourceConfig()
+		config.Name, config.ConfigType, config.Value, config.Source, config.IsDefault = definition.Name, dynamicconfig.ConfigType(definition.Type), definition.Default, kmsg.ConfigSourceDefaultConfig, true
+		if value, set := overrides[definition.Name]; set {
+			config.Value, config.Source, config.IsDefault = new(canonicalSubscriptionValue(*definition, value)), clientMetricsSource, false
+			completeSynonyms(&config, synonyms)
 		}
 		if documentation {
-			c.Documentation = &known.Doc
+			config.Documentation = &definition.Doc
 		}
-		out.Configs = append(out.Configs, c)
+		out.Configs = append(out.Configs, config)
 	}
 }
 

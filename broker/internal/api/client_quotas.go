@@ -9,7 +9,8 @@ import (
 // ClientQuotas are the byte-rate quotas of one broker. As in Kafka, each broker measures only its own traffic.
 type ClientQuotas struct{ Produce, Fetch *quota.ByteRates }
 
-// NewClientQuotas returns quotas that limit nothing until [ClientQuotas.Apply].
+// NewClientQuotas returns quotas that measure rates over the window w. They limit nothing until [ClientQuotas.Apply] is
+// called.
 func NewClientQuotas(w quota.Window) ClientQuotas {
 	return ClientQuotas{Produce: quota.NewByteRates(w), Fetch: quota.NewByteRates(w)}
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
-// connectionPrincipal returns the principal that listings show for a connection, and its type. That is the principal of
-// the last completed authentication. On a listener without SASL, it is ANONYMOUS until the TLS handshake is complete.
-// It is empty before the first SASL authentication, and if no rule maps the certificate's subject.
+// connectionPrincipal returns the principal that listings show for a connection, and its type. That is normally the
+// principal of the last completed authentication. On an SSL listener, it is ANONYMOUS during the TLS handshake. It is
+// empty before the first SASL authentication, and if no rule maps the certificate's subject.
 func connectionPrincipal(conn *network.Conn) (full, kind string) {
 	return joinPrincipal(principalParts(conn, conn.Identity()))
 }
@@ -33,8 +33,9 @@ func closedConnectionPrincipal(conn *network.Closed) (full, kind string) {
 	return joinPrincipal(defaultPrincipal(conn.Listener, conn.Opened))
 }
 
-// defaultPrincipal returns the principal of a connection whose identity has none. It is ANONYMOUS on a listener without
-// SASL until the connection is opened, which follows the TLS handshake. Otherwise it is empty.
+// defaultPrincipal returns the principal to show for a connection whose identity has none. On a listener without SASL,
+// that is ANONYMOUS while opened is false, which means that the TLS handshake is not complete. In all other cases it is
+// empty.
 func defaultPrincipal(l *network.Listener, opened bool) (kind, name string) {
 	if l.Protocol.SASL() || opened {
 		return "", ""
@@ -42,7 +43,7 @@ func defaultPrincipal(l *network.Listener, opened bool) (kind, name string) {
 	return userType, anonymous
 }
 
-// joinPrincipal returns Type:name and the type. Without a type there is no principal.
+// joinPrincipal returns the principal as Type:name, and its type. Both are "" if kind is "".
 func joinPrincipal(kind, name string) (full, _ string) {
 	if kind == "" {
 		return "", ""
@@ -55,8 +56,8 @@ func principalEquals(full, kind, name string) bool {
 	if kind == "" {
 		return full == ""
 	}
-	rest, ok := strings.CutPrefix(full, kind)
-	return ok && strings.HasPrefix(rest, ":") && rest[1:] == name
+	afterType, ok := strings.CutPrefix(full, kind)
+	return ok && strings.HasPrefix(afterType, ":") && afterType[1:] == name
 }
 
 // connFilter selects connections. A nil field matches every connection. Matching an open connection does not allocate.

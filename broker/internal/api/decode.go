@@ -22,8 +22,8 @@ var (
 // maxNullCheckSize is the size of the largest request body that is checked with [hasNullArray].
 const maxNullCheckSize = 8 << 10
 
-// decode decodes the request body. It also rejects oversized strings and null arrays, which Kafka refuses but kmsg
-// accepts.
+// decode decodes the request body. It also rejects two things that Kafka refuses but kmsg accepts: oversized strings
+// and, in bodies of up to maxNullCheckSize, a null in place of a non-nullable array.
 func (c *call) decode() (kmsg.Request, error) {
 	req := c.api.newRequest()
 	req.SetVersion(c.header.Version)
@@ -48,6 +48,7 @@ func hasNullArray(req kmsg.Request, body []byte) bool {
 	for offset < min(len(reencoded), len(body)) && reencoded[offset] == body[offset] {
 		offset++
 	}
+	// A compact array has the length byte 0 for null and 1 for empty. Older versions use an int32 of -1 and 0.
 	if req.IsFlexible() {
 		return offset < min(len(reencoded), len(body)) && body[offset] == 0 && reencoded[offset] == 1
 	}
@@ -55,6 +56,7 @@ func hasNullArray(req kmsg.Request, body []byte) bool {
 		bytes.HasPrefix(reencoded[offset:], make([]byte, 4))
 }
 
+// hasLongString reports whether v contains a string of more than maxStringLength bytes, at any depth.
 func hasLongString(v reflect.Value) bool {
 	switch v.Kind() {
 	case reflect.String:
@@ -62,7 +64,7 @@ func hasLongString(v reflect.Value) bool {
 	case reflect.Pointer:
 		return !v.IsNil() && hasLongString(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() { //nolint:modernize // Fields would allocate a StructField for each field
+		for i := range v.NumField() { //nolint:modernize // the suggested iterator, Value.Fields, would allocate a StructField for each field
 			if hasLongString(v.Field(i)) {
 				return true
 			}

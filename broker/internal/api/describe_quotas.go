@@ -15,16 +15,17 @@ import (
 const maxQuotaRows = 1_000
 
 // describeQuotas returns the client quotas with their usage, and the throttled clients that match the listener and
-// address of f.
-func (s *Server) describeQuotas(f *connFilter) *protocol.DescribeLimitsResponseClientQuotas {
-	quotas, throttled := s.quotaRows(), s.throttledRows(f)
+// address of filter. Each list is cut at maxQuotaRows.
+func (s *Server) describeQuotas(filter *connFilter) *protocol.DescribeLimitsResponseClientQuotas {
+	quotas, throttled := s.quotaRows(), s.throttledRows(filter)
 	return &protocol.DescribeLimitsResponseClientQuotas{
 		QuotaCount: int32(len(quotas)), Quotas: quotas[:min(len(quotas), maxQuotaRows)],
 		ThrottledCount: int32(len(throttled)), Throttled: throttled[:min(len(throttled), maxQuotaRows)],
 	}
 }
 
-// quotaRows lists the quotas of users and client IDs, the most used first.
+// quotaRows lists the quotas of users and client IDs with their usage, sorted by the used fraction of the quota,
+// highest first.
 func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 	type key struct {
 		name   string
@@ -34,16 +35,16 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 	rowIndex := map[key]int{}
 	enforced := s.opts.Quotas.enforced()
 	for _, stored := range s.opts.Metadata.Image().Quotas() {
-		e := clientEntity(stored.Entity)
-		if e == (quota.ClientEntity{}) {
+		entity := clientEntity(stored.Entity)
+		if entity == (quota.ClientEntity{}) {
 			continue
 		}
 		for _, name := range slices.Sorted(maps.Keys(stored.Values)) {
-			rowIndex[key{name, e}] = len(rows)
+			rowIndex[key{name, entity}] = len(rows)
 			rows = append(rows, protocol.DescribeLimitsResponseQuota{
 				Name: name, Value: stored.Values[name], Enforced: enforced[name] != nil,
-				User: ShortName(e.User.Value), DefaultUser: e.User.Default, ClientID: ShortName(e.ClientID.Value),
-				DefaultClientID: e.ClientID.Default,
+				User: ShortName(entity.User.Value), DefaultUser: entity.User.Default, ClientID: ShortName(entity.ClientID.Value),
+				DefaultClientID: entity.ClientID.Default,
 			})
 		}
 	}
@@ -60,6 +61,8 @@ func (s *Server) quotaRows() []protocol.DescribeLimitsResponseQuota {
 	return rows
 }
 
+// addUsage adds one group of clients that falls under a quota to that quota's row. The row reports the rate of the
+// busiest group.
 func addUsage(row *protocol.DescribeLimitsResponseQuota, u *quota.Usage) {
 	row.Groups++
 	row.Overflow = row.Overflow || u.Overflow
@@ -68,16 +71,16 @@ func addUsage(row *protocol.DescribeLimitsResponseQuota, u *quota.Usage) {
 	}
 }
 
-// throttledRows counts the muted connections that match the listener and address of f, grouped by user, client ID and
-// cause. The longest remaining wait comes first.
-func (s *Server) throttledRows(f *connFilter) []protocol.DescribeLimitsResponseThrottled {
+// throttledRows counts the muted connections that match the listener and address of filter, grouped by user, client ID
+// and cause. The longest remaining wait comes first.
+func (s *Server) throttledRows(filter *connFilter) []protocol.DescribeLimitsResponseThrottled {
 	type key struct{ user, clientID, cause string }
 	var rows []protocol.DescribeLimitsResponseThrottled
 	rowIndex := map[key]int{}
 	for conn := range s.opts.Connections() {
 		mute, muted := conn.Muted()
-		if !muted || f.listener != nil && conn.Listener().Name != *f.listener ||
-			f.address != nil && !f.address.Contains(conn.Remote().Addr()) {
+		if !muted || filter.listener != nil && conn.Listener().Name != *filter.listener ||
+			filter.address != nil && !filter.address.Contains(conn.Remote().Addr()) {
 			continue
 		}
 		id := conn.Identity()

@@ -14,9 +14,9 @@ import (
 
 // While the engine is unavailable, clients get the errors that Kafka returns while a leader, coordinator or controller
 // is unavailable. They then back off, refresh their metadata and retry, and a producer resends the same batch. Closing
-// the connection would not convey that: some clients treat a close at the first request as a wrong password and fail
-// their pending requests. Metadata and FindCoordinator are served from cached data, because every client copes with a
-// node that cannot serve it, but not every client copes with having no node.
+// the connection would not have that effect: some clients treat a close at the first request as a wrong password and
+// fail their pending requests. Metadata and FindCoordinator are served from cached data, because every client copes
+// with being sent to a node that then fails its requests, but not every client copes with being given no node.
 
 const (
 	// maxUnavailableFetchWait limits how long a Fetch is delayed while the engine is unavailable. Without a delay, some
@@ -28,17 +28,18 @@ const (
 	maxProduceHold = 15 * time.Second
 	maxHeldBytes   = 64 << 20
 	maxHeldParts   = 1000
-	// minRetryInterval is the minimum time between two attempts. The engine is marked unavailable only shortly after
-	// its connections fail.
+	// minRetryInterval is the minimum time between two attempts to send a held Produce. The engine is marked
+	// unavailable only shortly after its connections fail, so an immediate retry would fail again.
 	minRetryInterval = 50 * time.Millisecond
 )
 
-// handleUnavailable responds to a request that did not reach the engine or got no response from it. It closes the
-// connection instead if Kafka has no retriable error for the request, or if part of the response has already been
-// streamed.
+// handleUnavailable handles a request that did not reach the engine or got no response from it. Most requests get a
+// retriable error. Metadata and FindCoordinator are served from cached data, and Produce and fetch requests first wait
+// for the engine. It closes the connection instead if Kafka has no retriable error for the request, or if part of the
+// response has already been streamed.
 func (c *call) handleUnavailable(req kmsg.Request, err error) {
-	sent := errors.Is(err, link.ErrUnanswered)
-	code := c.unavailableError(req, sent)
+	mayHaveRun := errors.Is(err, link.ErrUnanswered)
+	code := c.unavailableError(req, mayHaveRun)
 	if code == nil || c.relayedFrame != nil {
 		c.closeConnection(network.ReasonEngineUnavailable, err)
 		return
@@ -52,7 +53,7 @@ func (c *call) handleUnavailable(req kmsg.Request, err error) {
 	case *kmsg.FindCoordinatorRequest:
 		c.respond(c.cachedCoordinators(r))
 	case *kmsg.ProduceRequest:
-		c.holdProduce(r, sent, code)
+		c.holdProduce(r, mayHaveRun, code)
 	case *kmsg.FetchRequest:
 		c.waitForEngine(r.MaxWaitMillis, func() { c.failAllPartitions(req, code) })
 	case *kmsg.ShareFetchRequest:
@@ -64,16 +65,17 @@ func (c *call) handleUnavailable(req kmsg.Request, err error) {
 	}
 }
 
-// unavailableError returns the retriable error for req while the engine is unavailable, or nil if there is none. sent
-// is true if the engine may have executed the request.
-func (c *call) unavailableError(req kmsg.Request, sent bool) *kerr.Error {
+// unavailableError returns the retriable error for req while the engine is unavailable, or nil if there is none.
+// mayHaveRun is true if the engine may have executed the request.
+func (c *call) unavailableError(req kmsg.Request, mayHaveRun bool) *kerr.Error {
 	switch r := req.(type) {
 	case *kmsg.ProduceRequest:
 		switch {
 		case r.Acks == 0:
 			return nil
-		// brokerlab's engine has all leaders in one process, so they never move
-		case sent || !c.server.opts.Engine.IsKafka():
+		// NOT_LEADER_OR_FOLLOWER does not fit if the batch may have been written, or with brokerlab's engine, whose
+		// leaders are all in one process and never move.
+		case mayHaveRun || !c.server.opts.Engine.IsKafka():
 			return kerr.RequestTimedOut
 		}
 		return kerr.NotLeaderForPartition
@@ -97,7 +99,7 @@ func (c *call) unavailableError(req kmsg.Request, sent bool) *kerr.Error {
 		*kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest,
 		*kmsg.DescribeTransactionsRequest:
 		return kerr.NotCoordinator
-	// librdkafka gives up the partition after NOT_COORDINATOR
+	// OffsetFetch does not get NOT_COORDINATOR, because librdkafka would give up the partition.
 	case *kmsg.OffsetFetchRequest, *kmsg.ListTransactionsRequest:
 		return kerr.CoordinatorLoadInProgress
 	case *kmsg.InitProducerIDRequest:
@@ -147,14 +149,15 @@ func (c *call) cachedCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 }
 
 // holdProduce waits for brokerlab's engine to return and then retries a Produce. It waits for half of the request's
-// timeout, up to maxProduceHold, and then fails the request. This lets a producer with few retries survive an engine
-// restart, and preserves the order of a connection's requests. A request that may have been written is retried only if
-// it is idempotent. In front of Apache Kafka, the request fails immediately, because another broker may become the
-// leader.
-func (c *call) holdProduce(req *kmsg.ProduceRequest, sent bool, code *kerr.Error) {
+// timeout, up to maxProduceHold, and then fails the request with code. This lets a producer with few retries survive an
+// engine restart, and preserves the order of a connection's requests.
+//
+// The request fails without waiting if it may have been written and is not idempotent, or if it exceeds maxHeldParts or
+// maxHeldBytes. It also does if the engine is Apache Kafka, where another broker may become the leader.
+func (c *call) holdProduce(req *kmsg.ProduceRequest, mayHaveRun bool, code *kerr.Error) {
 	remaining := time.Until(c.received.Add(min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, maxProduceHold)))
 	retry, heldBytes, size := c.retry, &c.server.heldProduceBytes, int64(len(c.body))
-	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || sent && !isIdempotent(req) ||
+	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || mayHaveRun && !isIdempotent(req) ||
 		countProduceParts(req) > maxHeldParts {
 		c.failProduce(req, code)
 		return
@@ -186,8 +189,8 @@ func countProduceParts(req *kmsg.ProduceRequest) int {
 	return n
 }
 
-// waitForEngine runs next on another goroutine when the engine is available again, or after maxWaitMillis, which is
-// capped at maxUnavailableFetchWait.
+// waitForEngine runs the function next on another goroutine when the engine is available again, or at the latest after
+// maxWaitMillis, which is capped at maxUnavailableFetchWait.
 func (c *call) waitForEngine(maxWaitMillis int32, next func()) {
 	wait := min(max(time.Duration(maxWaitMillis)*time.Millisecond, 0), maxUnavailableFetchWait)
 	c.server.opts.Engine.WhenAvailable(wait, func() {
@@ -196,7 +199,8 @@ func (c *call) waitForEngine(maxWaitMillis int32, next func()) {
 	})
 }
 
-// failAllPartitions responds with an error for each partition. A top-level error would refer to the fetch session.
+// failAllPartitions responds to a fetch or share request with an error for each partition. It sets no top-level error,
+// because a client would take that as an error of its session.
 func (c *call) failAllPartitions(req kmsg.Request, code *kerr.Error) {
 	c.partialErrors = append(c.partialErrors, partialErrorResponse(req, code.Code, ""))
 	c.respond(emptyResponse(req))

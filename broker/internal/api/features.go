@@ -8,8 +8,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/metadata"
 )
 
-// While the feature eligibleLeaderReplicas is enabled, minInsyncReplicas can be set only cluster-wide and not per
-// broker (KIP-966).
+// Names of the feature for eligible leader replicas (KIP-966), and of the config that can be set only cluster-wide
+// while that feature is enabled.
 const (
 	eligibleLeaderReplicas = "eligible.leader.replicas.version"
 	minInsyncReplicas      = "min.insync.replicas"
@@ -18,13 +18,13 @@ const (
 // supportedFeatures returns the features of this broker with their supported levels. Options.SupportedLevel caps
 // metadata.version.
 func (s *Server) supportedFeatures() []feature.Feature {
-	all := feature.Supported()
-	for i := range all {
-		if all[i].Name == feature.MetadataVersion && s.opts.SupportedLevel != 0 {
-			all[i].Max = min(all[i].Max, s.opts.SupportedLevel)
+	features := feature.Supported()
+	for i := range features {
+		if features[i].Name == feature.MetadataVersion && s.opts.SupportedLevel != 0 {
+			features[i].Max = min(features[i].Max, s.opts.SupportedLevel)
 		}
 	}
-	return all
+	return features
 }
 
 // Bootstrap returns the initial metadata records of a new cluster, as Kafka's format tool writes them. They set

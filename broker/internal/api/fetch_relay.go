@@ -15,8 +15,8 @@ type fetchRelay struct{ *call }
 
 var _ link.Relay = fetchRelay{}
 
-// fetchRelay returns the relay for the response to c. It returns nil for APIs other than Fetch, and if the quota needs
-// the whole response.
+// fetchRelay returns the relay for the response to c. It returns nil for APIs other than Fetch, and if the response
+// must be decoded to compute [partialBatchBytes] for the client's quota.
 func (c *call) fetchRelay() link.Relay {
 	if c.api.key != kmsg.Fetch.Int16() || c.countsPartialBatches() {
 		return nil
@@ -43,11 +43,13 @@ func (r fetchRelay) Begin(frame []byte, sent func()) bool {
 	return true
 }
 
+// More lets the network layer send the first n bytes of the response, which have arrived from the engine.
 func (r fetchRelay) More(n int) {
 	defer r.recoverPanic()
 	r.conn.ReplyMore(n)
 }
 
+// Splices reports whether records can be moved to the client's socket with splice(2), which TLS rules out.
 func (r fetchRelay) Splices() bool { return !r.conn.Listener().Protocol.TLS() }
 
 func (r fetchRelay) Splice(pipe, n int, until time.Time) int {
@@ -55,6 +57,7 @@ func (r fetchRelay) Splice(pipe, n int, until time.Time) int {
 	return r.conn.ReplySplice(pipe, n, until)
 }
 
+// Leads reports whether the client can reach node, so that the response may name it as the preferred read replica.
 func (r fetchRelay) Leads(node int32) bool {
 	defer r.recoverPanic()
 	return r.brokerView().isReachable(node)
@@ -64,6 +67,6 @@ func (r fetchRelay) Leads(node int32) bool {
 // error codes but no records.
 func (c *call) endRelay(resp kmsg.Response) {
 	c.server.metrics.recordResponse(c.api, c.header.Version, resp, time.Since(c.received))
-	c.mute(resp)
+	c.muteConnection(resp)
 	c.conn.ReplyMore(len(c.relayedFrame))
 }

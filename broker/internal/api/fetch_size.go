@@ -10,10 +10,11 @@ import (
 )
 
 // Kafka sends records straight from its files. brokerlab holds them in memory, in several copies while they are in
-// transit. Each Fetch therefore gets a share of a memory budget, and always at least one batch.
+// transit. Each Fetch is therefore limited to a share of a memory budget, but may always return one batch.
 //
 // The rate that a quota yields depends on the size of each response. A lagging consumer with a quota therefore gets a
-// full response, as large as Kafka's. Full responses are read one at a time and never wait for records.
+// "full" response, which is not limited to a share and is as large as Kafka's. Full responses are read from the engine
+// one at a time, and their requests never wait for records.
 const (
 	// maxUnsentBytes limits the response bytes that clients have not read yet. Above it, a Fetch gets only one batch.
 	maxUnsentBytes = 128 << 20
@@ -28,9 +29,10 @@ const (
 	fullFetchWait = time.Second
 )
 
-// sendFetch limits the size of a Fetch and sends it to the engine. A lagging consumer with a quota queues for a full
-// response. If that response has too few records, the Fetch is repeated with its normal share and may then wait for
-// more.
+// sendFetch limits the size of a Fetch and sends it to the engine. Most Fetches get a share of fetchBudget. A lagging
+// consumer with a quota instead queues for a full response, and falls back to its share if the queue is too long or too
+// slow. If the full response has fewer bytes than the request's minimum, the Fetch is repeated with its share and may
+// then wait for more records.
 func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
 	s := c.server
 	c.fetchShareBytes = int32(min(max(fetchBudget/(s.fetches.Load()+1), minFetchShare), maxFetchShare))
@@ -39,44 +41,47 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 		sendWithShare()
 		return
 	}
-	if s.fullFetches.Add(1) > maxFullFetches {
-		s.fullFetches.Add(-1)
+	if s.fullFetchCount.Add(1) > maxFullFetches {
+		s.fullFetchCount.Add(-1)
 		sendWithShare()
 		return
 	}
 	c.continueInGoroutine(func() {
 		select {
-		case s.fullFetch <- struct{}{}:
+		case s.fullFetchSemaphore <- struct{}{}:
 		case <-time.After(fullFetchWait):
-			s.fullFetches.Add(-1)
+			s.fullFetchCount.Add(-1)
 			sendWithShare()
 			return
 		}
 		c.onEngineDone = sync.OnceFunc(func() {
-			<-s.fullFetch
-			s.fullFetches.Add(-1)
+			<-s.fullFetchSemaphore
+			s.fullFetchCount.Add(-1)
 		})
-		wait := req.MaxWaitMillis
+		// The request must not wait for records while it holds the semaphore.
+		maxWaitMillis := req.MaxWaitMillis
 		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes,
 			int32(min(max(maxUnsentBytes-s.opts.Unsent(), 1), link.MaxFetchBytes)))
 		c.sendToEngine(req, func(resp kmsg.Response) {
-			if wait <= 0 || throttleTime(resp) > 0 ||
+			if maxWaitMillis <= 0 || throttleTime(resp) > 0 ||
 				recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
 				onResponse(resp)
 				return
 			}
-			req.MaxWaitMillis, c.session.caughtUp = wait, true
+			req.MaxWaitMillis, c.session.caughtUp = maxWaitMillis, true
 			c.continueOnWorker(sendWithShare)
 		})
 	})
 }
 
-// sendFetchWithShare sends a Fetch to the engine, limited to its share of the budget. Shares that were assigned while
-// there were fewer Fetches are too large now, so a consumer that may be lagging also reserves its bytes. A consumer
-// that has caught up does not, because it would hold them while it waits for records.
+// sendFetchWithShare sends a Fetch to the engine, limited to its share of the budget. Shares alone could exceed the
+// budget, because earlier Fetches got larger shares while there were fewer of them. A consumer that may be lagging
+// therefore also reserves its bytes from the budget. A consumer that has caught up does not, because it would hold the
+// reservation while it waits for records.
 func (c *call) sendFetchWithShare(req *kmsg.FetchRequest, onResponse func(kmsg.Response)) {
 	s, reserved := c.server, int64(0)
-	// A response that fills the share indicates a lagging consumer.
+	// Limit the share to the requested size, because [call.reserveFetch] compares the response with the share to detect
+	// a lagging consumer.
 	c.fetchShareBytes = int32(max(min(requestedBytes(req), int64(c.fetchShareBytes)), 1))
 	if !c.session.caughtUp {
 		c.fetchShareBytes = int32(min(int64(c.fetchShareBytes), max(fetchBudget-s.fetchReserved.Load(), minFetchShare)))
@@ -89,6 +94,7 @@ func (c *call) sendFetchWithShare(req *kmsg.FetchRequest, onResponse func(kmsg.R
 		s.fetchReserved.Add(-reserved)
 	})
 	req.MaxBytes = min(req.MaxBytes, c.fetchShareBytes)
+	// With a limit of one byte, the engine returns only the first batch.
 	if s.opts.Unsent() >= maxUnsentBytes {
 		req.MaxBytes = 1
 	}

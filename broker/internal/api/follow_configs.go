@@ -32,8 +32,8 @@ func (s *Server) followConfigs() {
 }
 
 // applyLatestConfigs applies the dynamic configs of the current metadata image if they differ from those applied last.
-// The caller must hold configMu. A change that cannot be applied is logged and skipped: the broker that accepted it may
-// have other listeners or other files.
+// It also resends the configs to an engine that has missed them. A change that cannot be applied is logged and skipped:
+// the broker that accepted it may have other listeners or other files. The caller must hold configMu.
 func (s *Server) applyLatestConfigs() {
 	current, next := s.appliedConfigs, s.brokerConfigs()
 	if s.engineConfigsStale {
@@ -44,13 +44,13 @@ func (s *Server) applyLatestConfigs() {
 		return
 	}
 	s.appliedConfigs = next
-	named := map[string]bool{}
+	changedConfigs := map[string]bool{}
 	for name, value := range next.dynamicValues() {
 		if oldValue, wasSet := current.dynamicValues()[name]; !wasSet || oldValue != value {
-			named[name] = true
+			changedConfigs[name] = true
 		}
 	}
-	prepared, err := s.prepare(current, next, named)
+	prepared, err := s.prepare(current, next, changedConfigs)
 	if err != nil {
 		s.opts.Log.Error("cannot apply broker configs altered through another broker", slog.Any("error", err))
 		return

@@ -27,27 +27,30 @@ func (b *brokerConfigs) validateGroupConfigs(configs []configChange) string {
 		}
 		values[c.name] = strings.TrimSpace(*c.value)
 	}
-	broker := b.allValues()
+	brokerValues := b.allValues()
 	for _, definition := range definitions {
 		value, set := values[definition.Name]
 		if !set {
 			continue
 		}
-		kind, rest, _ := strings.Cut(definition.Name, ".")
-		minKey, maxKey := "group."+kind+".min."+rest, "group."+kind+".max."+rest
+		// The bounds of consumer.session.timeout.ms, for example, are group.consumer.min.session.timeout.ms and
+		// group.consumer.max.session.timeout.ms.
+		groupType, setting, _ := strings.Cut(definition.Name, ".")
+		minKey, maxKey := "group."+groupType+".min."+setting, "group."+groupType+".max."+setting
 		_, bounded := kafkaconfig.Lookup(maxKey)
-		n, _ := strconv.ParseInt(value, 10, 64) // validated above
+		// The first loop has checked numeric values. The number is not used for other types.
+		number, _ := strconv.ParseInt(value, 10, 64)
 		switch {
-		case bounded && (n < broker.Int(minKey) || n > broker.Int(maxKey)):
+		case bounded && (number < brokerValues.Int(minKey) || number > brokerValues.Int(maxKey)):
 			return fmt.Sprintf("%s must be in the range %d to %d inclusive.",
-				definition.Name, broker.Int(minKey), broker.Int(maxKey))
-		case definition.Name == "streams.num.standby.replicas" && n > broker.Int("group.streams.max.standby.replicas"):
+				definition.Name, brokerValues.Int(minKey), brokerValues.Int(maxKey))
+		case definition.Name == "streams.num.standby.replicas" && number > brokerValues.Int("group.streams.max.standby.replicas"):
 			return fmt.Sprintf("%s must be less than or equal to %d",
-				definition.Name, broker.Int("group.streams.max.standby.replicas"))
+				definition.Name, brokerValues.Int("group.streams.max.standby.replicas"))
 		case definition.Name == "streams.assignor.name" &&
-			!slices.Contains(kafkaconfig.SplitList(broker.Get(definition.Synonym)), value):
+			!slices.Contains(kafkaconfig.SplitList(brokerValues.Get(definition.Synonym)), value):
 			return fmt.Sprintf("%s '%s' is not a registered task assignor. Registered assignors are: [%s].",
-				definition.Name, value, strings.Join(kafkaconfig.SplitList(broker.Get(definition.Synonym)), ", "))
+				definition.Name, value, strings.Join(kafkaconfig.SplitList(brokerValues.Get(definition.Synonym)), ", "))
 		case definition.Name == "streams.rack.aware.assignment.tags":
 			tags := kafkaconfig.SplitList(value)
 			if len(slices.Compact(slices.Sorted(slices.Values(tags)))) != len(tags) {

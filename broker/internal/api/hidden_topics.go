@@ -18,15 +18,16 @@ import (
 func (s *Server) isHidden(topic string) bool { return s.opts.Hidden != nil && s.opts.Hidden(topic) }
 
 // removeHiddenTopics removes the hidden topics from a request before it goes to the engine, and records errors for
-// them. It returns false if it has sent the response, because nothing is left to forward.
+// them. It leaves the request unchanged for a few APIs, listed below. It returns false if it has sent the response,
+// because nothing is left to forward or the request must fail as a whole.
 func (c *call) removeHiddenTopics(req kmsg.Request) bool {
 	if c.server.opts.Hidden == nil || !c.server.opts.Engine.IsRemote() {
 		return true // an embedded engine has no hidden topics
 	}
-	v := reflect.ValueOf(req).Elem()
-	if names := v.FieldByName("SubscribedTopicNames"); names.IsValid() {
-		// A subscription to a missing topic is not an error. A nil list stays nil, which means that the subscription is
-		// unchanged.
+	reqValue := reflect.ValueOf(req).Elem()
+	if names := reqValue.FieldByName("SubscribedTopicNames"); names.IsValid() {
+		// Hidden topics are dropped from a subscription without an error, because subscribing to a missing topic is not
+		// an error either. A nil list stays nil, which means that the subscription is unchanged.
 		list, _ := reflect.TypeAssert[[]string](names)
 		names.Set(reflect.ValueOf(slices.DeleteFunc(slices.Clone(list), c.server.isHidden)))
 		return true
@@ -41,13 +42,13 @@ func (c *call) removeHiddenTopics(req kmsg.Request) bool {
 	if c.usesTopicIDs() {
 		return c.removeHiddenTopicsByID(req)
 	}
-	for _, name := range []string{"Topics", "TopicNames"} {
-		field := v.FieldByName(name)
+	for _, fieldName := range []string{"Topics", "TopicNames"} {
+		field := reqValue.FieldByName(fieldName)
 		if !field.IsValid() || field.Len() == 0 {
 			continue
 		}
-		removed := c.removeElements(req, permission{resourceType: acl.Topic, field: name}, field, func(topic string, named bool, _ reflect.Value) bool {
-			return named && c.server.isHidden(topic)
+		removed := c.removeElements(req, permission{resourceType: acl.Topic, field: fieldName}, field, func(topic string, hasName bool, _ reflect.Value) bool {
+			return hasName && c.server.isHidden(topic)
 		})
 		if removed == nil {
 			continue
@@ -55,9 +56,10 @@ func (c *call) removeHiddenTopics(req kmsg.Request) bool {
 		c.partialErrors = append(c.partialErrors, partialErrorResponse(removed, kerr.UnknownTopicOrPartition.Code, ""))
 		switch txn, ok := req.(*kmsg.AddPartitionsToTxnRequest); {
 		case ok && len(txn.Topics) > 0:
-			c.respond(errorResponse(req, kerr.OperationNotAttempted.Code, "")) // the partitions are added all or none
+			// Partitions are added to a transaction either all or not at all, so the remaining ones fail too.
+			c.respond(errorResponse(req, kerr.OperationNotAttempted.Code, ""))
 			return false
-		case field.Len() == 0 && !hasOtherTopics(v, name):
+		case field.Len() == 0 && !hasOtherTopics(reqValue, fieldName):
 			c.respond(emptyResponse(req))
 			return false
 		}
@@ -65,8 +67,8 @@ func (c *call) removeHiddenTopics(req kmsg.Request) bool {
 	return true
 }
 
-// removeHiddenTopicsByID is [call.removeHiddenTopics] for requests with topic IDs. The ID of a hidden topic is never
-// known, so it removes all unknown IDs.
+// removeHiddenTopicsByID is [call.removeHiddenTopics] for requests with topic IDs. Package engine never resolves the ID
+// of a hidden topic, so removing all unknown IDs also removes the hidden topics.
 func (c *call) removeHiddenTopicsByID(req kmsg.Request) bool {
 	switch req.(type) {
 	// The topics of these requests belong to a session: see [call.authorizeShareSession].
@@ -80,10 +82,10 @@ func (c *call) removeHiddenTopicsByID(req kmsg.Request) bool {
 	return true
 }
 
-// hasOtherTopics reports whether req has a non-empty topic list in a field other than name.
-func hasOtherTopics(req reflect.Value, name string) bool {
-	for _, other := range []string{"Topics", "TopicNames"} {
-		if f := req.FieldByName(other); other != name && f.IsValid() && f.Len() > 0 {
+// hasOtherTopics reports whether req has a non-empty topic list in a field other than exceptField.
+func hasOtherTopics(req reflect.Value, exceptField string) bool {
+	for _, fieldName := range []string{"Topics", "TopicNames"} {
+		if f := req.FieldByName(fieldName); fieldName != exceptField && f.IsValid() && f.Len() > 0 {
 			return true
 		}
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/network"
 )
 
-// memberHosts records the client host of each group member that heartbeats through this broker, because a remote engine
-// sees only the broker's address. No other members are needed: a group's members, and the clients that describe it, all
-// connect to the proxy broker of its coordinator. After a restart, a host is unknown until the member's next heartbeat.
-// Entries may be removed after memberExpiry. It is safe for concurrent use.
+// memberHosts records the client host of each group member that joins or heartbeats through this broker, because a
+// remote engine sees only the broker's address. Brokers need not share these records: a group's members, and the
+// clients that describe it, all connect to the broker in front of its coordinator. After a restart, a host is unknown
+// until the member's next heartbeat. Entries may be removed after memberExpiry. It is safe for concurrent use.
 type memberHosts struct {
 	mu             sync.Mutex
 	hosts          map[string]memberHost // keyed by group ID and member ID
@@ -25,7 +25,8 @@ type memberHost struct {
 	lastSeen time.Time
 }
 
-// record stores a member's host. It removes expired entries whenever the map has doubled in size.
+// record stores a member's host. Once the map is large, it also removes expired entries each time the map has doubled
+// in size.
 func (m *memberHosts) record(group, member, host string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -20,7 +20,7 @@ type metrics struct {
 	errors           *prometheus.CounterVec
 	totalMillis      *prometheus.CounterVec
 	totalTimeCount   *prometheus.CounterVec
-	codeFieldsByType sync.Map // reflect.Type → *codeFields
+	codeFieldsByType sync.Map // caches [findCodeFields]: maps a reflect.Type to its *codeFields
 	sasl             sync.Map // listener name → *authCounters
 }
 
@@ -64,19 +64,19 @@ func newMetrics() *metrics {
 // Collectors returns the server's Prometheus collectors, for requests, panics, authorization and config pushes.
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
-	all := []prometheus.Collector{m.requests, m.errors, m.totalMillis, m.totalTimeCount, prometheus.NewCounterFunc(
+	collectors := []prometheus.Collector{m.requests, m.errors, m.totalMillis, m.totalTimeCount, prometheus.NewCounterFunc(
 		prometheus.CounterOpts{
 			Name: "brokerlab_panics_total", Help: "Panics that closed a connection or stopped the broker.",
 		},
 		func() float64 { return float64(s.opts.Panics.Count()) },
 	)}
 	if s.authorizerMetrics != nil {
-		all = append(all, s.authorizerMetrics.collectors()...)
+		collectors = append(collectors, s.authorizerMetrics.collectors()...)
 	}
 	if s.pushes != nil {
-		all = append(all, s.pushes.metrics.collectors()...)
+		collectors = append(collectors, s.pushes.metrics.collectors()...)
 	}
-	return all
+	return collectors
 }
 
 // Load returns the number of queued requests, of busy workers and of configured workers.
@@ -103,6 +103,8 @@ func (m *metrics) listenerCounters(listener string) *authCounters {
 	return value.(*authCounters)
 }
 
+// recordResponse counts a completed request, its duration, and every error code in its response. A response type
+// without error codes counts as one NONE.
 func (m *metrics) recordResponse(entry *apiEntry, version int16, resp kmsg.Response, elapsed time.Duration) {
 	m.requests.WithLabelValues(entry.name, strconv.Itoa(int(version))).Inc()
 	m.totalMillis.WithLabelValues(entry.name).Add(float64(elapsed) / float64(time.Millisecond))
@@ -135,12 +137,13 @@ func errorName(code int16) string {
 
 // codeFields holds the indexes of the fields in a response struct that contain error codes.
 type codeFields struct {
-	direct []int               // int16 fields named ErrorCode
-	lists  map[int]*codeFields // slices of structs that contain error codes
+	codeIndexes []int               // int16 fields named ErrorCode
+	lists       map[int]*codeFields // by field index, the slices of structs that contain error codes
 }
 
+// count increments counts for each error code in v, a struct of the type that f describes.
 func (f *codeFields) count(v reflect.Value, counts map[int16]int) {
-	for _, i := range f.direct {
+	for _, i := range f.codeIndexes {
 		counts[int16(v.Field(i).Int())]++
 	}
 	for i, inner := range f.lists {
@@ -167,14 +170,14 @@ func findCodeFields(t reflect.Type) *codeFields {
 		field := t.Field(i)
 		switch {
 		case field.Name == "ErrorCode" && field.Type.Kind() == reflect.Int16:
-			f.direct = append(f.direct, i)
+			f.codeIndexes = append(f.codeIndexes, i)
 		case field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct:
 			if inner := findCodeFields(field.Type.Elem()); inner != nil {
 				f.lists[i] = inner
 			}
 		}
 	}
-	if len(f.direct) == 0 && len(f.lists) == 0 {
+	if len(f.codeIndexes) == 0 && len(f.lists) == 0 {
 		return nil
 	}
 	return f

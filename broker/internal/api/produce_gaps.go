@@ -16,12 +16,13 @@ import (
 // gapTimeout is how long the batches behind a failed one are failed too.
 const gapTimeout = 2 * time.Second
 
-// sequenceGaps records the batches of a connection that the broker has recently failed: the first one of each producer
-// and partition.
+// sequenceGaps records the batches of a connection that the broker has recently failed: the one with the lowest
+// sequence number for each producer and partition. Until the time expires, the batches behind them are failed with
+// code.
 type sequenceGaps struct {
-	code  *kerr.Error
-	until time.Time
-	first map[gapKey]batchSequence
+	code        *kerr.Error
+	expires     time.Time
+	firstFailed map[gapKey]batchSequence
 }
 
 // gapKey identifies a producer and a partition, which is the scope of a sequence number.
@@ -42,9 +43,9 @@ type batchSequence struct {
 func (c *call) failProduce(req *kmsg.ProduceRequest, code *kerr.Error) {
 	sess := c.session
 	if sess.gaps == nil {
-		sess.gaps = &sequenceGaps{first: map[gapKey]batchSequence{}}
+		sess.gaps = &sequenceGaps{firstFailed: map[gapKey]batchSequence{}}
 	}
-	sess.gaps.code, sess.gaps.until = code, time.Now().Add(gapTimeout)
+	sess.gaps.code, sess.gaps.expires = code, time.Now().Add(gapTimeout)
 	sess.gaps.record(req)
 	c.respondError(req, code, "")
 }
@@ -53,37 +54,37 @@ func (c *call) failProduce(req *kmsg.ProduceRequest, code *kerr.Error) {
 // another epoch replaces the stored one.
 func (g *sequenceGaps) record(req *kmsg.ProduceRequest) {
 	forEachIdempotentBatch(req, func(key gapKey, batch batchSequence) {
-		if first, ok := g.first[key]; !ok || first.epoch != batch.epoch || batch.sequence < first.sequence {
-			g.first[key] = batch
+		if first, ok := g.firstFailed[key]; !ok || first.epoch != batch.epoch || batch.sequence < first.sequence {
+			g.firstFailed[key] = batch
 		}
 	})
 }
 
-// failIfBehindGap fails a Produce that has a batch behind a recently failed one. It reports whether it has sent that
-// response.
+// failIfBehindGap fails a Produce that has a batch behind a recently failed one, and reports whether it has sent that
+// response. It also forgets gaps that have expired or that req closes.
 func (c *call) failIfBehindGap(req *kmsg.ProduceRequest) bool {
-	recent := c.session.gaps
-	if recent == nil {
+	gaps := c.session.gaps
+	if gaps == nil {
 		return false
 	}
-	if time.Now().After(recent.until) {
+	if time.Now().After(gaps.expires) {
 		c.session.gaps = nil
 		return false
 	}
-	behind := false
+	behindGap := false
 	forEachIdempotentBatch(req, func(key gapKey, batch batchSequence) {
-		first, ok := recent.first[key]
+		first, ok := gaps.firstFailed[key]
 		if ok && first.epoch == batch.epoch && batch.sequence > first.sequence {
-			behind = true
+			behindGap = true
 		} else {
-			delete(recent.first, key) // the failed batch is being retried, or the producer has a new epoch
+			delete(gaps.firstFailed, key) // the failed batch is being retried, or the producer has a new epoch
 		}
 	})
-	if behind {
-		recent.record(req) // without extending the timeout
-		c.respondError(req, recent.code, "")
+	if behindGap {
+		gaps.record(req) // These batches leave gaps too, but they do not extend the timeout.
+		c.respondError(req, gaps.code, "")
 	}
-	return behind
+	return behindGap
 }
 
 // forEachIdempotentBatch calls visit for the first batch of each partition in req, if that batch has a producer ID.

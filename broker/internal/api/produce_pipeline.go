@@ -11,21 +11,22 @@ import (
 
 // Producers pipeline their requests, so Kafka normally finds the next one in its socket. A proxy that waited for each
 // response would leave Kafka idle for a round trip. So once a Produce has been sent to Kafka, the next Produce is
-// started early. It is decoded and authorized like any other request, and sent over the same pooled connection.
-// Everything else waits for the request's turn, which begins when the network layer passes its frame to [Server.Frame].
-// That includes its response, a refusal, and any other way of sending it to the engine.
+// started early. It is decoded and authorized like any other request, and sent over the same pooled connection. Every
+// other step waits for the request's turn, which begins when the network layer passes its frame to [Server.Frame]. That
+// includes responding, refusing the request, and sending it to the engine without pipelining.
 
 // requestOrder tracks the order of a connection's requests, which are numbered from 1. It is guarded by session.mu.
 type requestOrder struct {
-	current  uint64 // the request whose turn it is
-	lastSent uint64 // the last Produce that was sent and that another may follow
+	current  uint64 // the number of the request whose turn it is
+	lastSent uint64 // the number of the last Produce that was sent to the engine and allows pipelining behind it
 
-	next   *call  // the Produce after current, once its whole frame has arrived
-	resume func() // continues next when its turn comes; nil unless next is waiting for that
+	next   *call  // the Produce that follows the current request, once its whole frame has arrived
+	resume func() // the deferred step of that Produce, which runs when its turn comes; nil if there is none
 }
 
-// Ahead receives the frame behind the request that awaits its response, and starts it early if it is a Produce for
-// Apache Kafka. brokerlab's engine gets one request at a time: see [call.holdProduce].
+// Ahead receives the frame that follows the request which awaits its response. If it is a Produce for Apache Kafka, it
+// becomes a candidate to start early: see [session.startNextEarly]. Other frames are ignored until they reach
+// [Server.Frame]. brokerlab's engine gets one request at a time: see [call.holdProduce].
 func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	header, body, err := wire.ParseHeader(frame, s.isFlexible)
@@ -46,8 +47,9 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	}
 }
 
-// startNextEarly marks the next Produce as started and returns it, if it may start before its turn. It returns nil
-// otherwise, and for a call that it has already returned. The caller must hold sess.mu.
+// startNextEarly marks the next Produce as started and returns it, if it may start before its turn. That requires that
+// the current request allows pipelining and that any SASL session is still valid. It returns nil otherwise, and for a
+// call that it has already returned. The caller must hold sess.mu.
 func (sess *session) startNextEarly() *call {
 	next := sess.order.next
 	if next == nil || next.startedEarly || sess.order.lastSent != sess.order.current ||
@@ -84,7 +86,7 @@ func (c *call) deferUntilTurn(resume func()) bool {
 	return true
 }
 
-// runInTurn runs next immediately if it is c's turn, and otherwise when the turn comes.
+// runInTurn runs the function next immediately if it is c's turn, and otherwise when the turn comes.
 func (c *call) runInTurn(next func()) {
 	if !c.deferUntilTurn(next) {
 		next()
@@ -144,6 +146,6 @@ func (c *call) allowNextProduce() {
 	ready := sess.startNextEarly()
 	sess.mu.Unlock()
 	if ready != nil {
-		c.server.pool.submit(ready) // takes c's place in the queue, so it need not wait for admission
+		c.server.pool.submit(ready) // The next Produce takes c's place in the queue, so it need not wait for admission.
 	}
 }

@@ -23,14 +23,14 @@ const (
 
 // pushMetrics counts pushed configurations. No label value comes from a client. It is safe for concurrent use.
 type pushMetrics struct {
-	results *prometheus.CounterVec
-	bytes   prometheus.Counter
-	calls   prometheus.Counter
-	millis  prometheus.Counter
-	queue   prometheus.GaugeFunc
-	average prometheus.GaugeFunc
-	longest prometheus.GaugeFunc
-	recent  recentTimes
+	results     *prometheus.CounterVec
+	bytes       prometheus.Counter
+	calls       prometheus.Counter
+	totalMillis prometheus.Counter
+	queue       prometheus.GaugeFunc
+	averageTime prometheus.GaugeFunc
+	maxTime     prometheus.GaugeFunc
+	recent      recentTimes
 }
 
 func newPushMetrics(waiting func() float64) *pushMetrics {
@@ -49,22 +49,22 @@ func newPushMetrics(waiting func() float64) *pushMetrics {
 	}
 	m.bytes = counter("brokerlab_config_push_bytes_total", "Bytes of pushed keys and values, including refused pushes.")
 	m.calls = counter("brokerlab_config_push_policy_calls_total", "Pushes processed by the policy.")
-	m.millis = counter("brokerlab_config_push_policy_time_ms_sum",
+	m.totalMillis = counter("brokerlab_config_push_policy_time_ms_sum",
 		"Total milliseconds spent in the policy; a batch of pushes counts once.")
 	m.queue = gauge("brokerlab_config_push_queue", "Pushes waiting for the policy.", waiting)
-	m.average = gauge("brokerlab_config_push_policy_time_ms_avg", "Average milliseconds in the policy per push, over the last minute.", func() float64 {
-		average, _ := m.recent.read(time.Now())
+	m.averageTime = gauge("brokerlab_config_push_policy_time_ms_avg", "Average milliseconds in the policy per push, over the last minute.", func() float64 {
+		average, _ := m.recent.averageAndMax(time.Now())
 		return average
 	})
-	m.longest = gauge("brokerlab_config_push_policy_time_ms_max", "Longest policy call in the last minute, in milliseconds.", func() float64 {
-		_, longest := m.recent.read(time.Now())
+	m.maxTime = gauge("brokerlab_config_push_policy_time_ms_max", "Longest policy call in the last minute, in milliseconds.", func() float64 {
+		_, longest := m.recent.averageAndMax(time.Now())
 		return longest
 	})
 	return m
 }
 
 func (m *pushMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.results, m.bytes, m.calls, m.millis, m.queue, m.average, m.longest}
+	return []prometheus.Collector{m.results, m.bytes, m.calls, m.totalMillis, m.queue, m.averageTime, m.maxTime}
 }
 
 func (m *pushMetrics) countResult(r pushResult) { m.results.WithLabelValues(string(r)).Inc() }
@@ -73,7 +73,7 @@ func (m *pushMetrics) countResult(r pushResult) { m.results.WithLabelValues(stri
 func (m *pushMetrics) recordPolicyTime(d time.Duration, n int) {
 	ms := float64(d) / float64(time.Millisecond)
 	m.calls.Add(float64(n))
-	m.millis.Add(ms)
+	m.totalMillis.Add(ms)
 	m.recent.add(time.Now(), ms, n)
 }
 
@@ -98,9 +98,9 @@ func (r *recentTimes) add(now time.Time, ms float64, n int) {
 	s.longest = max(s.longest, ms)
 }
 
-// read returns the average time per push and the longest call of the last minute, in milliseconds. Both are 0 if there
+// averageAndMax returns the average time per push and the longest call of the last minute, in milliseconds. Both are 0 if there
 // were no pushes.
-func (r *recentTimes) read(now time.Time) (average, longest float64) {
+func (r *recentTimes) averageAndMax(now time.Time) (average, longest float64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var count int64

@@ -54,12 +54,13 @@ type pushProcessor struct {
 	timeoutLog, failureLog, tooLargeLog network.LogLimiter
 	started                             time.Time
 
+	// queue holds the pushes that wait for a worker.
 	queue       chan *pushJob
 	queuedBytes atomic.Int64 // memory of the pushes in queue
 	ctx         context.Context
 	stop        context.CancelFunc
-	done        sync.WaitGroup
-	busy        atomic.Int32 // workers that are in the policy, or about to be
+	workersDone sync.WaitGroup
+	busy        atomic.Int32 // the number of workers that are calling the policy, or are about to
 }
 
 // pushJob is one push that is waiting for the policy or being processed by it.
@@ -92,7 +93,7 @@ func newPushProcessor(ctx context.Context, opts *Options) *pushProcessor {
 	p.metrics = newPushMetrics(func() float64 { return float64(len(p.queue)) })
 	p.ctx, p.stop = context.WithCancel(ctx)
 	for range pushWorkers {
-		p.done.Go(p.worker)
+		p.workersDone.Go(p.worker)
 	}
 	return p
 }
@@ -104,14 +105,15 @@ func (p *pushProcessor) submit(c *call, req *protocol.PushConfigRequest, push *c
 		p.metrics.countResult(result)
 		c.respondError(req, kerr.UnknownServerError, message)
 	}
-	if !c.session.allowPush(c.received) {
+	if !c.session.takePushToken(c.received) {
 		fail(pushTooOften,
 			fmt.Sprintf("This connection pushes its configuration too often: the limit is %d pushes, then one per %v.",
 				pushBurst, pushInterval))
 		return
 	}
 	job := &pushJob{call: c, req: req, push: push, memory: int64(push.Bytes + pushEntryOverhead*len(push.Entries))}
-	if waiting := p.queuedBytes.Add(job.memory); waiting > maxQueuedPushBytes && waiting != job.memory {
+	// A push that is alone in the queue is accepted whatever its size.
+	if queuedBytes := p.queuedBytes.Add(job.memory); queuedBytes > maxQueuedPushBytes && queuedBytes != job.memory {
 		p.queuedBytes.Add(-job.memory)
 		fail(pushOverload, "The client config policy is overloaded.")
 		return
@@ -195,7 +197,8 @@ func (p *pushProcessor) collectBatch(batch []*pushJob, first *pushJob) []*pushJo
 
 // processBatch passes a batch of pushes to the policy and responds to each.
 func (p *pushProcessor) processBatch(batch []*pushJob) {
-	p.busy.Add(1) // before the check, so that WaitForPolicy sees every call that can still begin
+	// Count the worker before checking the context, so that WaitForPolicy sees every policy call that can still begin.
+	p.busy.Add(1)
 	defer p.busy.Add(-1)
 	if p.ctx.Err() != nil {
 		return
@@ -216,24 +219,24 @@ func (p *pushProcessor) callPolicy(batch []*pushJob) []error {
 		errs[0] = CatchPanic(func() error { return p.policy.Process(job.ctx, job.push) })
 		return errs
 	}
-	all := make([]*configpush.Push, len(batch))
+	pushes := make([]*configpush.Push, len(batch))
 	for i, job := range batch {
-		all[i] = job.push
+		pushes[i] = job.push
 	}
-	last := slices.MaxFunc(all, func(a, b *configpush.Push) int { return a.Deadline.Compare(b.Deadline) })
-	ctx, cancel := context.WithDeadline(p.ctx, last.Deadline)
+	latestPush := slices.MaxFunc(pushes, func(a, b *configpush.Push) int { return a.Deadline.Compare(b.Deadline) })
+	ctx, cancel := context.WithDeadline(p.ctx, latestPush.Deadline)
 	defer cancel()
-	failed := CatchPanic(func() error {
-		results := p.batcher.ProcessAll(ctx, all)
-		if len(results) != len(all) {
-			return fmt.Errorf("the policy was given %d pushes and returned %d results", len(all), len(results))
+	batchErr := CatchPanic(func() error {
+		results := p.batcher.ProcessAll(ctx, pushes)
+		if len(results) != len(pushes) {
+			return fmt.Errorf("the policy was given %d pushes and returned %d results", len(pushes), len(results))
 		}
 		errs = results
 		return nil
 	})
-	if failed != nil {
+	if batchErr != nil {
 		for i := range errs {
-			errs[i] = failed
+			errs[i] = batchErr
 		}
 	}
 	return errs
@@ -294,7 +297,7 @@ func (s *Server) WaitForPolicy(ctx context.Context) error {
 	}
 	ended := make(chan struct{})
 	go func() {
-		s.pushes.done.Wait()
+		s.pushes.workersDone.Wait()
 		close(ended)
 	}()
 	select {
@@ -305,12 +308,13 @@ func (s *Server) WaitForPolicy(ctx context.Context) error {
 	}
 }
 
-// recordTooLarge counts a push that is too large. It logs only the 1st, 2nd, 4th, 8th and so on of a connection,
+// recordTooLarge counts a push that is too large. It logs at most the 1st, 2nd, 4th, 8th and so on of a connection,
 // because a client that ignores the error keeps pushing.
 func (p *pushProcessor) recordTooLarge(c *call, entries []configpush.Entry, size, limit int) {
 	p.metrics.countResult(pushTooLarge)
 	sess := c.session
 	sess.oversizedPushes++
+	// Return unless n is a power of two.
 	if n := sess.oversizedPushes; n&(n-1) != 0 {
 		return
 	}
@@ -334,18 +338,22 @@ func (p *pushProcessor) logRateLimited(
 	if suppressed > 0 {
 		attrs = append(attrs, slog.Uint64("not_logged", suppressed))
 	}
-	p.log.LogAttrs(p.ctx, level, message, attrs...) //nolint:sloglint // every caller passes a constant
+	p.log.LogAttrs(p.ctx, level, message, attrs...) //nolint:sloglint // the linter requires a constant message, and every caller passes one
 }
 
-// allowPush reports whether the connection's rate limit allows another push, and if so counts it.
-func (sess *session) allowPush(now time.Time) bool {
-	if sess.nextPush.Before(now) {
-		sess.nextPush = now
+// takePushToken reports whether the connection's rate limit allows another push, and if so counts it.
+//
+// The limit is a token bucket that holds pushBurst tokens and gains one per pushInterval. It is stored as the time at
+// which the bucket is full again (the generic cell rate algorithm, GCRA). Each push moves that time one interval later,
+// and a push is refused while the time is a whole bucket ahead of now.
+func (sess *session) takePushToken(now time.Time) bool {
+	if sess.pushBucketFullAt.Before(now) {
+		sess.pushBucketFullAt = now
 	}
-	if sess.nextPush.Sub(now) >= pushBurst*pushInterval {
+	if sess.pushBucketFullAt.Sub(now) >= pushBurst*pushInterval {
 		return false
 	}
-	sess.nextPush = sess.nextPush.Add(pushInterval)
+	sess.pushBucketFullAt = sess.pushBucketFullAt.Add(pushInterval)
 	return true
 }
 

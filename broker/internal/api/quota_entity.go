@@ -17,6 +17,7 @@ import (
 // parts have the same type, only the last is kept.
 type quotaEntity metadata.Entity
 
+// parseQuotaEntity converts the entity of an AlterClientQuotas entry to a [quotaEntity].
 func parseQuotaEntity(parts []kmsg.AlterClientQuotasRequestEntryEntity) quotaEntity {
 	byType := map[string]*string{}
 	var types []string
@@ -61,22 +62,22 @@ func (e quotaEntity) normalize(ctx context.Context, log *slog.Logger) (entity me
 			return entity, "Empty " + string(p.Type) + " not supported"
 		}
 	}
-	index := slices.IndexFunc(e, func(p metadata.EntityPart) bool { return p.Type == metadata.EntityIP })
+	ipIndex := slices.IndexFunc(e, func(p metadata.EntityPart) bool { return p.Type == metadata.EntityIP })
 	switch {
-	case index < 0:
+	case ipIndex < 0:
 		return entity, ""
 	case len(e) > 1:
 		return entity, "Invalid quota entity combination, IP entity shouldnot be combined with User or ClientId" //nolint:misspell // Kafka's text
-	case e[index].Name == nil:
+	case e[ipIndex].Name == nil:
 		return entity, ""
 	}
-	addr, others, err := inetaddress.ResolveAll(ctx, *e[index].Name)
+	addr, otherAddrs, err := inetaddress.ResolveAll(ctx, *e[ipIndex].Name)
 	if err != nil {
-		return entity, *e[index].Name + " is not a valid IP or resolvable host."
+		return entity, *e[ipIndex].Name + " is not a valid IP or resolvable host."
 	}
-	if len(others) > 0 {
-		log.WarnContext(ctx, "IP quota", slog.String("warning", inetaddress.LeftOut(*e[index].Name, addr, others)))
+	if len(otherAddrs) > 0 {
+		log.WarnContext(ctx, "IP quota", slog.String("warning", inetaddress.LeftOut(*e[ipIndex].Name, addr, otherAddrs)))
 	}
-	entity[index].Name = new(addr.String())
+	entity[ipIndex].Name = new(addr.String())
 	return entity, ""
 }

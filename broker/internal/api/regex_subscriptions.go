@@ -45,7 +45,8 @@ type expansionInputs struct {
 }
 
 const (
-	// memberExpiry is how long a member is remembered after its last heartbeat.
+	// memberExpiry is the minimum time for which a group member's subscription and host are kept after its last
+	// heartbeat.
 	memberExpiry = 10 * time.Minute
 	// matchNothing is a regular expression that matches no topic name.
 	matchNothing = `[^\x00-\x{10FFFF}]`
@@ -62,31 +63,31 @@ func (s *regexSubscriptions) find(key string) *regexSubscription {
 	return s.members[key]
 }
 
-// store replaces a member's subscription, or deletes it if m is nil. It removes expired entries whenever the map has
-// doubled in size.
-func (s *regexSubscriptions) store(key string, m *regexSubscription) {
+// store replaces a member's subscription, or deletes it if subscription is nil. Once the map is large, it also removes
+// expired entries each time the map has doubled in size.
+func (s *regexSubscriptions) store(key string, subscription *regexSubscription) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if m == nil {
+	if subscription == nil {
 		delete(s.members, key)
 		return
 	}
 	if s.members == nil {
 		s.members = map[string]*regexSubscription{}
 	}
-	s.members[key] = m
+	s.members[key] = subscription
 	const minSweepSize = 1000
 	if len(s.members) > 2*max(s.sizeAfterSweep, minSweepSize) {
-		maps.DeleteFunc(s.members, func(_ string, m *regexSubscription) bool {
-			return time.Since(m.lastSeen) > memberExpiry
+		maps.DeleteFunc(s.members, func(_ string, subscription *regexSubscription) bool {
+			return time.Since(subscription.lastSeen) > memberExpiry
 		})
 		s.sizeAfterSweep = len(s.members)
 	}
 }
 
 // expandRegex replaces a member's regular expression in req with one that lists the matching topics that the member may
-// describe. It also adds that expression to a later heartbeat if the list has changed. The new state is kept in
-// c.nextSubscription until the engine accepts it.
+// describe. A member sends its expression only once, so if the list has changed since, expandRegex adds the new list to
+// a heartbeat that has no expression. The new state is kept in c.nextSubscription until the engine accepts it.
 func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	authorizer := c.server.opts.Authorizer
 	if authorizer == nil && !c.server.opts.Engine.IsRemote() {
@@ -110,6 +111,7 @@ func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	default:
 		next.pattern, next.sentRegex, next.inputs = previous.pattern, previous.sentRegex, previous.inputs
 	}
+	// A timeout of -1 and nil partitions mean that they are unchanged since the previous heartbeat.
 	next.rebalanceTimeoutMillis, next.owned = req.RebalanceTimeoutMillis, req.Topics
 	if previous != nil && next.rebalanceTimeoutMillis == -1 {
 		next.rebalanceTimeoutMillis = previous.rebalanceTimeoutMillis
@@ -123,13 +125,14 @@ func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 	if authorizer != nil {
 		inputs.aclChanges = authorizer.Index.Changes()
 	}
+	// Expand the expression if it is new, or if the topics, the ACLs or the client have changed.
 	if regex != nil || inputs != next.inputs {
 		next.inputs = inputs
-		topics := c.authorizedTopicsRegex(next.pattern)
-		if regex != nil || topics != next.sentRegex {
-			req.SubscribedTopicRegex, req.RebalanceTimeoutMillis, req.Topics = &topics, next.rebalanceTimeoutMillis, next.owned
+		expanded := c.authorizedTopicsRegex(next.pattern)
+		if regex != nil || expanded != next.sentRegex {
+			req.SubscribedTopicRegex, req.RebalanceTimeoutMillis, req.Topics = &expanded, next.rebalanceTimeoutMillis, next.owned
 		}
-		next.sentRegex = topics
+		next.sentRegex = expanded
 	}
 	c.nextSubscription = &next
 }
@@ -157,6 +160,8 @@ func (c *call) commitSubscription(req *kmsg.ConsumerGroupHeartbeatRequest, resp 
 	case c.server.opts.Authorizer == nil && !c.server.opts.Engine.IsRemote():
 	case resp.ErrorCode == 0 || req.MemberEpoch < 0:
 		c.server.subscriptions.store(memberKey(req), c.nextSubscription)
-	default: // after an error, the subscription is unchanged or the member rejoins
+	// After an error, the stored subscription stays: either it is still valid, or the member rejoins and sends it
+	// again.
+	default:
 	}
 }

@@ -22,7 +22,7 @@ func (c *call) rack() *string {
 	return &c.server.opts.Rack
 }
 
-// nonEmpty returns s for a nullable string field: nil if s is empty.
+// nonEmpty returns a pointer to s for a nullable string field, or nil if s is empty.
 func nonEmpty(s string) *string {
 	if s == "" {
 		return nil
@@ -66,7 +66,7 @@ func buildErrorResponse(req kmsg.Request, code int16, message string, partial bo
 // [fillError].
 func adjustErrorResponse(req kmsg.Request, resp kmsg.Response, code int16, message string) {
 	switch r := resp.(type) {
-	case *kmsg.FindCoordinatorResponse: // a missing node is -1 on the wire
+	case *kmsg.FindCoordinatorResponse: // Without a coordinator, the node ID and the port are -1.
 		r.NodeID, r.Port = -1, -1
 		for i := range r.Coordinators {
 			c := &r.Coordinators[i]
@@ -163,8 +163,8 @@ func isUnknownOnError(field string) bool {
 }
 
 // fillError sets the error in the struct resp, copies the identifying fields from the struct req, and adds a failed
-// element for each element of req's lists. It adds no elements if mayOmitParts is set and [omitsPartsOnError] is true
-// for resp.
+// element for each element of req's lists. Fields are paired by name. If mayOmitParts is set and [omitsPartsOnError] is
+// true for resp, the lists that are paired by name stay empty.
 func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts bool) {
 	mayOmitParts = mayOmitParts && omitsPartsOnError(resp)
 	for i := range resp.NumField() {
@@ -178,7 +178,7 @@ func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts
 		case isUnknownOnError(name) && field.CanInt():
 			field.SetInt(-1)
 		case !reqField.IsValid(), !field.CanSet():
-		// These fields are not echoed from the request.
+		// The fields of this case are not copied from the request, although they have the same name there.
 		case mayOmitParts && (field.Kind() == reflect.Slice || name == "MemberID"), name == "ProtocolType",
 			name == "Protocol":
 		case field.Type() == reflect.TypeFor[*string]() && reqField.Kind() == reflect.String:
@@ -190,6 +190,7 @@ func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts
 			field.Set(reqField)
 		}
 	}
+	// These lists have one name in the request and another in the response.
 	for _, name := range [][2]string{
 		{"TopicNames", "Topics"},
 		{"CoordinatorKeys", "Coordinators"},
@@ -211,33 +212,33 @@ func fillError(resp, req reflect.Value, code int16, message string, mayOmitParts
 func fillErrorList(respList, reqList reflect.Value, code int16, message string) {
 	out := reflect.MakeSlice(respList.Type(), reqList.Len(), reqList.Len())
 	for i := range reqList.Len() {
-		item, from := out.Index(i), reqList.Index(i)
-		if d, ok := reflect.TypeAssert[interface{ Default() }](item.Addr()); ok {
+		respElement, reqElement := out.Index(i), reqList.Index(i)
+		if d, ok := reflect.TypeAssert[interface{ Default() }](respElement.Addr()); ok {
 			d.Default()
 		}
-		if from.Kind() == reflect.Struct {
-			fillError(item, from, code, message, true)
+		if reqElement.Kind() == reflect.Struct {
+			fillError(respElement, reqElement, code, message, true)
 			continue
 		}
 		// The request lists names or numbers. Each is copied to the element's first field of the same type.
-		named := false
-		for j := range item.NumField() {
-			f := item.Field(j)
+		identified := false
+		for j := range respElement.NumField() {
+			f := respElement.Field(j)
 			switch {
-			case isUnknownOnError(item.Type().Field(j).Name) && f.CanInt():
+			case isUnknownOnError(respElement.Type().Field(j).Name) && f.CanInt():
 				f.SetInt(-1)
-			case item.Type().Field(j).Name == "ErrorCode":
+			case respElement.Type().Field(j).Name == "ErrorCode":
 				f.SetInt(int64(code))
-			case item.Type().Field(j).Name == "ErrorMessage":
+			case respElement.Type().Field(j).Name == "ErrorMessage":
 				f.Set(reflect.ValueOf(nonEmpty(message)))
-			case !named && f.Type() == from.Type():
-				f.Set(from)
-				named = true
-			case !named && f.Type() == reflect.PointerTo(from.Type()):
-				p := reflect.New(from.Type())
-				p.Elem().Set(from)
+			case !identified && f.Type() == reqElement.Type():
+				f.Set(reqElement)
+				identified = true
+			case !identified && f.Type() == reflect.PointerTo(reqElement.Type()):
+				p := reflect.New(reqElement.Type())
+				p.Elem().Set(reqElement)
 				f.Set(p)
-				named = true
+				identified = true
 			}
 		}
 	}

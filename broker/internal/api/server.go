@@ -57,8 +57,9 @@ type Options struct {
 	Limits Limits
 	// Quotas throttle clients that produce or fetch too fast.
 	Quotas ClientQuotas
-	// Closed returns a copy of the recently closed connections whose sequence numbers are above after, and the latest
-	// sequence number. The history is complete since the time complete, which is zero if no entry has been dropped yet.
+	// Closed returns a copy of the recently closed connections whose sequence numbers are greater than the after
+	// parameter, and the latest sequence number. The third result is the time since which the history is complete. It
+	// is zero if no entry has been dropped yet.
 	Closed func(after uint64) (all []network.Closed, latest uint64, complete time.Time)
 	// Unsent returns the bytes of memory that are held by responses which clients have not read yet.
 	Unsent func() int64
@@ -110,13 +111,14 @@ type Server struct {
 
 	closeRequesters closeRequesters // the clients that closed connections with CloseConnections
 
-	fetches          atomic.Int64 // Fetches that are in progress with a share of fetchBudget
+	fetches          atomic.Int64 // the number of Fetches that are in progress with a share of fetchBudget
 	heldProduceBytes atomic.Int64 // size of the Produce requests that wait for an unavailable engine
 	frames           wire.Buffers // pooled buffers for large responses
 
-	fetchReserved atomic.Int64  // reserved bytes of fetchBudget, see [call.sendFetchWithShare]
-	fullFetch     chan struct{} // semaphore, held while the engine reads a full response, see [call.sendFetch]
-	fullFetches   atomic.Int32  // Fetches that hold fullFetch or wait for it
+	fetchReserved atomic.Int64 // reserved bytes of fetchBudget, see [call.sendFetchWithShare]
+	// held while a full Fetch response is read from the engine, see [call.sendFetch]
+	fullFetchSemaphore chan struct{}
+	fullFetchCount     atomic.Int32 // the number of Fetches that hold fullFetchSemaphore or wait for it
 
 	subscriptions regexSubscriptions
 	memberHosts   memberHosts
@@ -138,7 +140,7 @@ func New(ctx context.Context, opts Options) *Server {
 	s := &Server{
 		opts: opts, metrics: newMetrics(), incarnation: time.Now().UnixNano(), metadataChanged: make(chan struct{}, 1),
 	}
-	s.fullFetch = make(chan struct{}, 1)
+	s.fullFetchSemaphore = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	s.RefreshAPIs()
 	if opts.Authorizer != nil {
@@ -178,8 +180,9 @@ func (s *Server) Start() {
 // SetListeners replaces the listeners. The caller must not modify the map afterwards.
 func (s *Server) SetListeners(listeners map[string]Listener) { s.listeners.Store(&listeners) }
 
-// Close waits for the requests in progress, except those in the client config policy: see [Server.WaitForPolicy]. The
-// network layer must be shut down first, so that no more requests arrive.
+// Close stops the server's background work and waits for the workers to finish the queued requests. It does not wait
+// for responses from the engine, nor for the client config policy: see [Server.WaitForPolicy]. The network layer must
+// be shut down first, so that no more requests arrive.
 func (s *Server) Close() {
 	s.cancel()
 	s.configFollower.Wait()
@@ -199,15 +202,18 @@ type session struct {
 	unmappableSubject string        // the certificate's subject, if no mapping rule matches it
 	// shareSessions holds the connection's share sessions, keyed by shareSessionKey.
 	shareSessions map[string]*shareSession
-	gaps          *sequenceGaps // nil if there are none; used only by the request in flight
-	// caughtUp is true if the last Fetch response was far below its size limit. Only the request in flight uses it.
+	// the Produce batches that were recently failed, or nil; used only by the request in flight
+	gaps *sequenceGaps
+	// caughtUp is true if the last Fetch response was far below its size limit, which suggests that the consumer is not
+	// lagging. Only the request in flight uses it.
 	caughtUp bool
 
-	reauthenticating atomic.Bool // true from a later SaslHandshake until that authentication succeeds
-	closing          atomic.Bool // the last response is being sent or delayed
+	reauthenticating atomic.Bool // true from the SaslHandshake of a re-authentication until it succeeds
+	closing          atomic.Bool // true once the connection is marked to be closed after the current response
 
-	nextPush        time.Time // state of the rate limit on config pushes, see allowPush
-	oversizedPushes int       // number of pushes that were refused as too large
+	// when the token bucket for config pushes is full again, see [session.takePushToken]
+	pushBucketFullAt time.Time
+	oversizedPushes  int // number of pushes that were refused as too large
 
 	mu     sync.Mutex
 	engine *engine.Client // created by the first request that needs it; guarded by mu
@@ -216,7 +222,8 @@ type session struct {
 }
 
 // Open creates the session of a new connection. On a SASL listener, it starts a SASL session. Otherwise it sets the
-// principal from the client certificate, or to ANONYMOUS.
+// principal from the client certificate, or to ANONYMOUS if there is none. If no rule maps the certificate's subject,
+// the connection has no principal and is closed at its first request.
 func (s *Server) Open(conn *network.Conn, state *tls.ConnectionState) {
 	defer s.recoverPanic(conn)
 	l := conn.Listener()
@@ -241,13 +248,13 @@ func (s *Server) Open(conn *network.Conn, state *tls.ConnectionState) {
 }
 
 // principalName maps the subject of a client certificate to a principal name, by the rules of an SSL listener.
-func (s *Server) principalName(listener, dn string) (string, error) {
+func (s *Server) principalName(listener, subject string) (string, error) {
 	// The client has presented a certificate, so the listener must have requested one.
 	l := principals.Listener{Name: listener, Protocol: "SSL", ClientAuth: principals.ClientAuthRequested}
 	if mapper := (*s.listeners.Load())[listener].Principals; mapper != nil {
 		l.Rules = mapper.Rules
 	}
-	full, err := l.Principal(principals.Credential{Subject: dn, EmptySubject: dn == ""})
+	full, err := l.Principal(principals.Credential{Subject: subject, EmptySubject: subject == ""})
 	return strings.TrimPrefix(full, userType+":"), err
 }
 
@@ -266,8 +273,9 @@ func (*Server) Closed(conn *network.Conn, _ network.Reason) {
 	}
 }
 
-// Frame parses a request's header, checks its version and the SASL state, and queues it for a worker. A request that is
-// refused here is never decoded. Frame blocks while the queue is full.
+// Frame parses a request's header, checks its version and the SASL state, and queues it for a worker. If a check fails,
+// it may close the connection instead. A bare SASL token has no header and is queued as it is, and a Produce that
+// [Server.Ahead] has started only gets its turn. Frame blocks while the queue is full.
 func (s *Server) Frame(conn *network.Conn, frame []byte) {
 	defer s.recoverPanic(conn)
 	sess := conn.State().(*session)
@@ -295,12 +303,12 @@ func (s *Server) Frame(conn *network.Conn, frame []byte) {
 	}
 	c.header, c.body, c.requestSize = header, body, len(frame)
 	c.api = s.apis.Load().byKey[header.Key]
-	served := c.api != nil && c.api.minVersion <= header.Version && header.Version <= c.api.maxVersion
+	supported := c.api != nil && c.api.minVersion <= header.Version && header.Version <= c.api.maxVersion
 	if sess.sasl != nil {
-		if !c.admitSASL(served || header.Key == keyAPIVersions) {
+		if !c.admitSASL(supported || header.Key == keyAPIVersions) {
 			return
 		}
-	} else if !served && header.Key != keyAPIVersions {
+	} else if !supported && header.Key != keyAPIVersions {
 		s.closeUnsupported(conn, header)
 		return
 	}
@@ -346,8 +354,8 @@ func (s *Server) isFlexible(key, version int16) bool {
 	return entry != nil && version >= entry.firstFlexibleVersion
 }
 
-// engineClient returns the connection's engine client, which it creates on first use, with the client ID of this
-// request. It returns nil if the connection is closed.
+// engineClient returns the connection's engine client, which it creates on first use, and sets its client ID to that of
+// this request. It returns nil if the connection is closed.
 func (c *call) engineClient() *engine.Client {
 	sess := c.session
 	sess.mu.Lock()

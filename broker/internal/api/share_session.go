@@ -63,7 +63,8 @@ func shareSessionKey(group, member *string) string {
 }
 
 // authorizeShareSession authorizes all topics of a share session, and rewrites req so that the engine serves only the
-// allowed ones. It returns false if it has sent the response.
+// allowed ones. It keeps the updated session in c.nextShareSession. It returns false if it has sent an error response,
+// because the group ID is missing or the session is unknown.
 func (c *call) authorizeShareSession(req *kmsg.ShareFetchRequest) bool {
 	if req.GroupID == nil {
 		c.respondError(req, kerr.InvalidRequest, "")
@@ -92,11 +93,13 @@ func (c *call) authorizeShareSession(req *kmsg.ShareFetchRequest) bool {
 		switch {
 		case authorized[id]:
 			allowed = true
-		case !known: // an embedded engine reports unknown IDs itself
+		// An unknown ID cannot be authorized. It may still go to an embedded engine, which reports it as unknown.
+		case !known:
 			allowed = !c.server.opts.Engine.IsRemote()
-		case !requested[id]: // added by an earlier request, so it has not been checked above
+		case !requested[id]: // An earlier request added this topic, so removeUnreadableTopics has not checked it.
 			allowed = c.checkPermission(acl.Read, acl.Topic, name, len(partitions), true)
 		}
+		// Make the engine forget a topic that is denied, and add back a withheld topic that is allowed again.
 		_, withheld := next.withheld[id]
 		switch {
 		case !allowed:
@@ -177,8 +180,9 @@ func emptySharePartition(partition int32, code int16) kmsg.ShareFetchResponseTop
 	return p
 }
 
-// finishShareFetch stores the share session as the engine now has it. If the ACLs changed while the request waited, it
-// also replaces the records of topics that the client may no longer read with errors.
+// finishShareFetch stores the updated share session, or deletes it if the request failed or closed it. If the ACLs
+// changed while the request waited, it also replaces the records of topics that the client may no longer read with
+// errors. Without an authorizer it does nothing, because sessions are not tracked.
 func (c *call) finishShareFetch(req *kmsg.ShareFetchRequest, resp *kmsg.ShareFetchResponse) {
 	if c.server.opts.Authorizer == nil {
 		return
@@ -204,7 +208,8 @@ func (c *call) finishShareFetch(req *kmsg.ShareFetchRequest, resp *kmsg.ShareFet
 	}
 }
 
-// storeShareSession stores s under key. It deletes the session if s is nil or epoch is finalShareEpoch.
+// storeShareSession stores the share session s under key. It deletes the stored session instead if s is nil or epoch is
+// finalShareEpoch.
 func (c *call) storeShareSession(key string, epoch int32, s *shareSession) {
 	switch {
 	case s == nil || epoch == finalShareEpoch:

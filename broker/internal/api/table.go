@@ -10,8 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/protocol"
 )
 
-// apiTable returns the entries of all APIs. Each API's file NN_name.go documents its versions, its permissions and its
-// differences from Kafka. A test checks that the table and the files agree.
+// apiTable returns the entries of all APIs, including brokerlab's own if opts.OwnAPIs is set. Each API's file
+// NN_name.go documents its versions, its permissions and its differences from Kafka. A test checks that the table and
+// the files agree.
 func apiTable(opts Options) []apiEntry {
 	entries := []apiEntry{
 		forwardedAPI(kmsg.Produce, 3, 13, produce()),
@@ -122,10 +123,10 @@ func apiTable(opts Options) []apiEntry {
 func CheckKeys(keys protocol.Keys) error {
 	names := map[int16]string{}
 	for _, entry := range apiTable(Options{Keys: keys, OwnAPIs: true}) {
-		if other, taken := names[entry.key]; taken {
+		if existingAPI, taken := names[entry.key]; taken {
 			return fmt.Errorf(
 				"API key %d is already used by %s: change list.client.connections.api.key or push.config.api.key",
-				entry.key, other,
+				entry.key, existingAPI,
 			)
 		}
 		names[entry.key] = entry.name
@@ -141,7 +142,8 @@ func supportedAPIs(entries []apiEntry, engineVersions map[int16]engine.VersionRa
 		entry := &entries[i]
 		versions, ok := engineVersions[entry.key]
 		if entry.usesEngine && ok {
-			entry.maxVersion = min(entry.maxVersion, versions.Max) // the minimum stays unchanged
+			// An API with a local handler keeps its minimum version, whatever the engine's minimum is.
+			entry.maxVersion = min(entry.maxVersion, versions.Max)
 		}
 		if !entry.local {
 			entry.minVersion, entry.maxVersion = max(entry.minVersion,

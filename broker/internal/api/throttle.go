@@ -23,15 +23,15 @@ func (c *call) quotaIdentity() (user, clientID string) {
 	return c.conn.Identity().Name, clientID
 }
 
-// recordProduce counts a Produce against producer_byte_rate. It counts on arrival, so that a client cannot avoid the
-// quota by closing before the response, or by a request with acks=0 that partly fails.
+// recordProduce counts a Produce against producer_byte_rate and sets c.throttle. It counts on arrival, so that a client
+// cannot avoid the quota by closing before the response, or by a request with acks=0 that partly fails.
 func (c *call) recordProduce() {
 	user, clientID := c.quotaIdentity()
 	c.throttle = c.server.opts.Quotas.Produce.Record(user, clientID, c.requestSize)
 }
 
-// capFetch makes the response to req count against consumer_byte_rate. It lowers the request's sizes to what one quota
-// window allows, because a larger response would be throttled forever.
+// capFetch makes the response to req count against consumer_byte_rate. If the client has such a quota, it lowers
+// maxBytes and minBytes to what one quota window allows, because a larger response would be throttled forever.
 func (c *call) capFetch(req kmsg.Request, maxBytes, minBytes *int32) {
 	c.meteredFetch = req
 	if burst, limited := c.server.opts.Quotas.Fetch.Burst(c.quotaIdentity()); limited {
@@ -41,13 +41,15 @@ func (c *call) capFetch(req kmsg.Request, maxBytes, minBytes *int32) {
 	}
 }
 
-// countsPartialBatches reports whether [partialBatchBytes] applies. An upstream Kafka sends its partial batches itself.
+// countsPartialBatches reports whether the client has a fetch quota to which [partialBatchBytes] must be added. That is
+// not needed with an upstream Kafka, whose responses already contain the partial batches.
 func (c *call) countsPartialBatches() bool {
 	return c.quotaBurst > 0 && !c.server.opts.Engine.IsKafka()
 }
 
-// partialBatchBytes returns how much larger Kafka's response to req would be. The engine stops at a whole batch. Kafka
-// fills the size limits with the start of the next one, which the client discards but the quota counts.
+// partialBatchBytes returns how much larger Kafka's response to req would be than resp. The engine stops at the last
+// whole batch that fits. Kafka fills the rest of the size limits with the start of the next batch, which the client
+// discards but the quota counts.
 func partialBatchBytes(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) int {
 	type partition struct {
 		topic string
@@ -60,29 +62,29 @@ func partialBatchBytes(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) int {
 		}
 		return partition{topic: topic, index: index}
 	}
-	sent, sentByPartition := 0, map[partition]int{}
+	sentBytes, sentByPartition := 0, map[partition]int{}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			sent += len(p.RecordBatches)
-			if stopsEarly(p, req.IsolationLevel) {
+			sentBytes += len(p.RecordBatches)
+			if hasMoreRecords(p, req.IsolationLevel) {
 				sentByPartition[key(t.Topic, t.TopicID, p.Partition)] = len(p.RecordBatches)
 			}
 		}
 	}
-	partial := 0
+	partialBytes := 0
 	for _, t := range req.Topics {
 		for i := range t.Partitions {
 			if size, ok := sentByPartition[key(t.Topic, t.TopicID, t.Partitions[i].Partition)]; ok {
-				partial += max(int(t.Partitions[i].PartitionMaxBytes)-size, 0)
+				partialBytes += max(int(t.Partitions[i].PartitionMaxBytes)-size, 0)
 			}
 		}
 	}
-	return max(min(partial, int(req.MaxBytes)-sent), 0)
+	return max(min(partialBytes, int(req.MaxBytes)-sentBytes), 0)
 }
 
-// stopsEarly reports whether p has records, and the client could read more after them.
-func stopsEarly(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
+// hasMoreRecords reports whether p has records, and the client could read more after them.
+func hasMoreRecords(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
 	const readCommitted = 1
 	readable := p.HighWatermark
 	if isolation == readCommitted {
@@ -95,16 +97,18 @@ func stopsEarly(p *kmsg.FetchResponseTopicPartition, isolation int8) bool {
 	return end < readable
 }
 
-// reserveFetch counts a fetch response against the quota and reports whether it may be sent. After one refusal, it
-// returns false for the rest of the call.
+// reserveFetch counts a fetch response against the quota and reports whether it may be sent. If not, it sets
+// c.throttle, and later calls return false without counting. It also records in the session whether the consumer has
+// caught up.
 func (c *call) reserveFetch(frame []byte) bool {
 	if c.throttle == 0 {
 		c.session.caughtUp = len(frame) < int(c.fetchShareBytes/2)
-		size := len(frame) - link.SizePrefix // Kafka counts the body and four bytes
+		// Kafka counts the body plus four bytes, which equals the frame without its size prefix.
+		size := len(frame) - link.SizePrefix
 		if c.meteredFetch.IsFlexible() {
-			size-- // the header's tagged fields
+			size-- // A flexible header has one more byte, for its tagged fields, which Kafka does not count.
 		}
-		// unsent bytes must not make a response too large for any window
+		// Add the partial batches, but only up to what one quota window allows. A larger size would never be admitted.
 		size = max(size, min(size+c.partialBytes, c.quotaBurst))
 		user, clientID := c.quotaIdentity()
 		c.throttle = c.server.opts.Quotas.Fetch.Reserve(user, clientID, size)
@@ -112,9 +116,9 @@ func (c *call) reserveFetch(frame []byte) bool {
 	return c.throttle == 0
 }
 
-// emptyFetch removes the partitions from the response to a throttled client. The results of a ShareFetch's
+// clearFetchResponse removes the partitions from the response to a throttled client. The results of a ShareFetch's
 // acknowledgements stay. The records that it acquired stay locked until their locks expire, as in Kafka.
-func (c *call) emptyFetch(resp kmsg.Response) {
+func (c *call) clearFetchResponse(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.FetchResponse:
 		r.ErrorCode, r.Topics = 0, nil
@@ -163,9 +167,10 @@ func (c *call) setThrottleTime(resp kmsg.Response) {
 	}
 }
 
-// mute holds back the connection's next request for the throttle time in resp. That includes the time of an upstream
-// Kafka, which mutes only a pooled connection that the client's next request might not use.
-func (c *call) mute(resp kmsg.Response) {
+// muteConnection holds back the connection's next request for the throttle time in resp. That includes a throttle time
+// from an upstream Kafka, because Kafka mutes only one pooled connection, and the client's next request might use
+// another.
+func (c *call) muteConnection(resp kmsg.Response) {
 	switch wait := throttleTime(resp); {
 	case wait <= 0:
 	case wait > c.throttle:

@@ -70,7 +70,7 @@ func TestQuotasAllocateNothingForAnUnthrottledRequest(t *testing.T) {
 			c.reserveFetch(frame)
 			for _, resp := range responses {
 				c.setThrottleTime(resp)
-				c.mute(resp)
+				c.muteConnection(resp)
 			}
 		})
 		if allocations != 0 || c.throttle != 0 {

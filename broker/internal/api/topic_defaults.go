@@ -14,7 +14,7 @@ import (
 func (s *Server) hasSharedEngine() bool { return s.opts.Engine.IsRemote() && !s.opts.Engine.IsKafka() }
 
 // applyTopicDefaults replaces each -1 (default) in req with this broker's num.partitions or default.replication.factor,
-// because brokerlab engine does not have these configs.
+// because brokerlab engine does not have these configs. It skips topics with an explicit replica assignment.
 func (s *Server) applyTopicDefaults(req *kmsg.CreateTopicsRequest) {
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -36,7 +36,7 @@ func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, max(s.opts.NumPartitions, 1), cmp.Or(s.opts.Replication, 1)
 	var (
-		prefix  string // of the broker configs for this internal topic
+		prefix  string // the name prefix of the broker configs for this internal topic
 		configs map[string]string
 	)
 	switch name {
@@ -59,9 +59,9 @@ func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	default:
 		return t
 	}
-	all := s.brokerConfigs().allValues()
-	t.NumPartitions = int32(all.Int(prefix + "num.partitions"))
-	configs["segment.bytes"] = strconv.FormatInt(all.Int(prefix+"segment.bytes"), 10)
+	brokerValues := s.brokerConfigs().allValues()
+	t.NumPartitions = int32(brokerValues.Int(prefix + "num.partitions"))
+	configs["segment.bytes"] = strconv.FormatInt(brokerValues.Int(prefix+"segment.bytes"), 10)
 	for config, value := range configs {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: config, Value: &value})
 	}

@@ -20,8 +20,9 @@ import (
 // maxUnknownTopicIDs is the maximum number of topic IDs that are looked up for one request.
 const maxUnknownTopicIDs = 1000
 
-// resolveTopicIDs looks up the unknown topic IDs of req in the engine, and then runs next on a worker. If there are
-// none, it calls next directly.
+// resolveTopicIDs looks up the unknown topic IDs of req in the engine, and then runs the function next on a worker. If
+// there are no unknown IDs, it calls next directly. If the engine is unavailable, the error goes to [call.handleError]
+// instead.
 func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
 	unknownIDs := c.unknownTopicIDs(req)
 	if len(unknownIDs) == 0 {
@@ -42,7 +43,8 @@ func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
 	if client == nil {
 		return // the connection is closed
 	}
-	client.Do(engineReq, func(_ kmsg.Response, err error) { // package engine has cached the names from the response
+	// The response is not needed here, because package engine has already cached its topic names.
+	client.Do(engineReq, func(_ kmsg.Response, err error) {
 		defer c.recoverPanic()
 		if errors.Is(err, panics.ErrRecovered) || errors.Is(err, link.ErrUnavailable) ||
 			errors.Is(err, link.ErrClosed) {
@@ -54,7 +56,8 @@ func (c *call) resolveTopicIDs(req kmsg.Request, next func()) {
 	})
 }
 
-// unknownTopicIDs returns up to maxUnknownTopicIDs topic IDs in req whose names are unknown.
+// unknownTopicIDs returns up to maxUnknownTopicIDs topic IDs in req whose names must be looked up in a remote engine
+// before req can be authorized.
 func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
 	if !c.server.opts.Engine.IsRemote() {
 		return nil // all topics of an embedded engine are known immediately
@@ -73,7 +76,7 @@ func (c *call) unknownTopicIDs(req kmsg.Request) (ids [][16]byte) {
 		for i := range r.Topics {
 			addIfUnknown(r.Topics[i].TopicID)
 		}
-	// these are authorized by name, not by the IDs in the request
+	// These requests are authorized by topic name, so their topic IDs need no lookup.
 	case *kmsg.MetadataRequest, *kmsg.ConsumerGroupHeartbeatRequest:
 	default:
 		forEachTopicID(reflect.ValueOf(req).Elem(), addIfUnknown)

@@ -5,22 +5,22 @@ import (
 )
 
 // workerPool runs calls in FIFO order on a bounded number of workers, and runs calls that block on separate goroutines.
-// Each connection has at most one request in the queue. While the queue is full, [workerPool.admit] blocks, so the
-// network loops stop reading requests. It is safe for concurrent use.
+// A connection has at most one request in the queue, plus one pipelined Produce. While the queue is full,
+// [workerPool.admit] blocks, so the network loops stop reading requests. It is safe for concurrent use.
 type workerPool struct {
-	mu            sync.Mutex
-	notEmpty      sync.Cond
-	notFull       sync.Cond
-	maxQueued     int     // queue length at which admit blocks; 0 means unlimited
-	queue         []*call // ring buffer; head is the index of the oldest call
-	head          int
-	length        int
-	busy          int
-	workers       int // the target number of workers
-	running       int
-	detachedBytes int // total request bytes of the calls that run on their own goroutines
-	closed        bool
-	done          sync.WaitGroup
+	mu             sync.Mutex
+	notEmpty       sync.Cond
+	notFull        sync.Cond
+	maxQueued      int     // queue length at which admit blocks; 0 means unlimited
+	queue          []*call // ring buffer; head is the index of the oldest call
+	head           int
+	length         int
+	busyWorkers    int
+	targetWorkers  int // the configured number of workers, which runningWorkers can exceed after a resize
+	runningWorkers int
+	detachedBytes  int // total request bytes of the calls that run on their own goroutines
+	closed         bool
+	done           sync.WaitGroup
 }
 
 func newWorkerPool(workers, maxQueued int) *workerPool {
@@ -34,8 +34,8 @@ func newWorkerPool(workers, maxQueued int) *workerPool {
 func (p *workerPool) resize(workers int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.workers = workers
-	for ; p.running < p.workers; p.running++ {
+	p.targetWorkers = workers
+	for ; p.runningWorkers < p.targetWorkers; p.runningWorkers++ {
 		p.done.Go(p.worker)
 	}
 	p.notEmpty.Broadcast()
@@ -52,7 +52,8 @@ func (p *workerPool) admit(c *call) {
 	p.enqueue(c)
 }
 
-// submit queues a call that was admitted earlier. It never blocks.
+// submit queues a call without checking maxQueued, so it never blocks. It is for calls that continue work which was
+// admitted earlier.
 func (p *workerPool) submit(c *call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,11 +66,12 @@ func (p *workerPool) enqueue(c *call) {
 	if p.closed {
 		return
 	}
+	// The ring buffer is full. Double it and move the oldest call to index 0.
 	if p.length == len(p.queue) {
-		longer := make([]*call, 2*len(p.queue))
-		n := copy(longer, p.queue[p.head:])
-		copy(longer[n:], p.queue[:p.head])
-		p.queue, p.head = longer, 0
+		grown := make([]*call, 2*len(p.queue))
+		n := copy(grown, p.queue[p.head:])
+		copy(grown[n:], p.queue[:p.head])
+		p.queue, p.head = grown, 0
 	}
 	p.queue[(p.head+p.length)%len(p.queue)] = c
 	p.length++
@@ -105,31 +107,32 @@ func (p *workerPool) releaseDetached(bytes int) {
 	p.detachedBytes -= bytes
 }
 
-// next waits for the next call. It returns nil if the worker must exit.
+// next marks the calling worker as idle and waits for a call. It returns nil if the worker must exit, because the pool
+// has shrunk, or is closed and empty.
 func (p *workerPool) next() *call {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.busy--
-	for p.length == 0 && !p.closed && p.running <= p.workers {
+	p.busyWorkers--
+	for p.length == 0 && !p.closed && p.runningWorkers <= p.targetWorkers {
 		p.notEmpty.Wait()
 	}
-	if p.length == 0 || p.running > p.workers {
-		p.running--
-		p.notEmpty.Signal() // pass on a wake-up that may have been meant for a queued call
+	if p.length == 0 || p.runningWorkers > p.targetWorkers {
+		p.runningWorkers--
+		p.notEmpty.Signal() // This worker may have consumed a wake-up that was meant for a queued call, so pass it on.
 		return nil
 	}
 	c := p.queue[p.head]
 	p.queue[p.head] = nil
 	p.head = (p.head + 1) % len(p.queue)
 	p.length--
-	p.busy++
+	p.busyWorkers++
 	p.notFull.Signal()
 	return c
 }
 
 func (p *workerPool) worker() {
 	p.mu.Lock()
-	p.busy++ // next decrements it
+	p.busyWorkers++ // The next method starts by decrementing this count, so a new worker begins as busy.
 	p.mu.Unlock()
 	for c := p.next(); c != nil; c = p.next() {
 		c.run()
@@ -140,7 +143,7 @@ func (p *workerPool) worker() {
 func (p *workerPool) load() (waiting, busy, workers int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.length, p.busy, p.workers
+	return p.length, p.busyWorkers, p.targetWorkers
 }
 
 // close lets the workers finish the queued calls, and waits for them and for the detached calls.

@@ -16,17 +16,17 @@ func TestPoolConcurrencyIsLimitedToWorkerCount(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p := newWorkerPool(3, 0)
-		var now atomic.Int64
+		var running atomic.Int64
 		gate := make(chan struct{})
 		for range 200 { // more than the queue's initial capacity
 			p.submit(newTestCall(func() {
-				now.Add(1)
+				running.Add(1)
 				<-gate
-				now.Add(-1)
+				running.Add(-1)
 			}))
 		}
 		synctest.Wait()
-		if n := now.Load(); n != 3 {
+		if n := running.Load(); n != 3 {
 			t.Errorf("%d calls at once, want 3", n)
 		}
 		if waiting, busy, workers := p.load(); waiting != 197 || busy != 3 || workers != 3 {
@@ -34,7 +34,7 @@ func TestPoolConcurrencyIsLimitedToWorkerCount(t *testing.T) {
 		}
 		p.resize(5)
 		synctest.Wait()
-		if n := now.Load(); n != 5 {
+		if n := running.Load(); n != 5 {
 			t.Errorf("%d calls at once after resize, want 5", n)
 		}
 		p.resize(1)
@@ -42,7 +42,7 @@ func TestPoolConcurrencyIsLimitedToWorkerCount(t *testing.T) {
 			gate <- struct{}{}
 		}
 		synctest.Wait()
-		if n := now.Load(); n != 1 {
+		if n := running.Load(); n != 1 {
 			t.Errorf("%d calls at once after shrinking, want 1", n)
 		}
 		close(gate)
