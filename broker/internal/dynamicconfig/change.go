@@ -38,8 +38,10 @@ func (c Change) changed(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return c.Now.Get(name) != c.Next.Get(name) })
 }
 
+// refuse returns a [*RefusedError] with the formatted message.
 func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf(format, args...)} }
 
+// inapplicable is [Inapplicable] with a formatted message.
 func inapplicable(format string, args ...any) error {
 	return Inapplicable(fmt.Sprintf(format, args...))
 }
@@ -47,14 +49,14 @@ func inapplicable(format string, args ...any) error {
 // checkLogRequirements checks the requirements on log rolling, retention and cleaner memory from Kafka's
 // KafkaConfig.validateValues.
 func (c Change) checkLogRequirements() error {
-	const hour, threads, buffer = 3_600_000, "log.cleaner.threads", "log.cleaner.dedupe.buffer.size"
+	const millisPerHour, threadsConfig, bufferConfig = 3_600_000, "log.cleaner.threads", "log.cleaner.dedupe.buffer.size"
 	millis := func(inMillis, inHours string) int64 {
 		if c.Next[inMillis] != "" {
 			return c.Next.Int(inMillis)
 		}
-		return c.Next.Int(inHours) * hour
+		return c.Next.Int(inHours) * millisPerHour
 	}
-	threadCount := c.Next.Int(threads)
+	threadCount := c.Next.Int(threadsConfig)
 	switch {
 	case c.changed("log.roll.ms") && millis("log.roll.ms", "log.roll.hours") < 1:
 		return refuse("requirement failed: log.roll.ms must be greater than or equal to 1")
@@ -62,10 +64,11 @@ func (c Change) checkLogRequirements() error {
 		return refuse("requirement failed: log.roll.jitter.ms must be greater than or equal to 0")
 	case c.changed("log.retention.ms") && c.Next.retentionMillis() == 0:
 		return refuse("requirement failed: log.retention.ms must be unlimited (-1) or, greater than or equal to 1")
-	case !c.changed(threads, buffer):
+	case !c.changed(threadsConfig, bufferConfig):
 	case threadCount == 0:
+		// Kafka divides the buffer size by the thread count and reports the resulting exception.
 		return refuse("/ by zero")
-	case c.Next.Int(buffer)/threadCount <= 1<<20:
+	case c.Next.Int(bufferConfig)/threadCount <= 1<<20:
 		return refuse("requirement failed: log.cleaner.dedupe.buffer.size must be at least 1MB per cleaner thread.")
 	}
 	return nil
@@ -73,15 +76,15 @@ func (c Change) checkLogRequirements() error {
 
 // checkAssignmentIntervals checks that a changed assignment interval is within the bounds for its group type.
 func (c Change) checkAssignmentIntervals() error {
-	for _, kind := range []string{"consumer", "share", "streams"} {
-		interval := "group." + kind + ".assignment.interval.ms"
-		minKey, maxKey := "group."+kind+".min.assignment.interval.ms", "group."+kind+".max.assignment.interval.ms"
-		switch newValue := c.Next.Int(interval); {
-		case !c.changed(interval):
+	for _, groupType := range []string{"consumer", "share", "streams"} {
+		intervalKey := "group." + groupType + ".assignment.interval.ms"
+		minKey, maxKey := "group."+groupType+".min.assignment.interval.ms", "group."+groupType+".max.assignment.interval.ms"
+		switch newValue := c.Next.Int(intervalKey); {
+		case !c.changed(intervalKey):
 		case newValue < c.Next.Int(minKey):
-			return refuse("%s must be greater than or equal to %s", interval, minKey)
+			return refuse("%s must be greater than or equal to %s", intervalKey, minKey)
 		case newValue > c.Next.Int(maxKey):
-			return refuse("%s must be less than or equal to %s", interval, maxKey)
+			return refuse("%s must be less than or equal to %s", intervalKey, maxKey)
 		}
 	}
 	return nil
@@ -102,6 +105,7 @@ func (c Change) checkCleanerThreads() error {
 	return nil
 }
 
+// checkCordonedDirs checks that a changed cordoned.log.dirs is "*" or names only the broker's log directories.
 func (c Change) checkCordonedDirs() error {
 	const name = "cordoned.log.dirs"
 	if !c.changed(name) || c.Next.Get(name) == "*" {
@@ -120,29 +124,32 @@ func (c Change) checkCordonedDirs() error {
 	return nil
 }
 
-// checkPrefixedValues validates the new or changed values that have the prefix of a running listener. It covers the
-// configs that can be altered only with such a prefix, whose values [CheckNames] does not check.
+// checkPrefixedValues validates the new or changed values of configs that have the prefix of a running listener. This
+// covers the configs that can be altered only with such a prefix, whose values [CheckNames] does not check. Unknown
+// names are skipped.
 func (c Change) checkPrefixedValues() error {
 	for _, name := range slices.Sorted(maps.Keys(c.Next)) {
 		oldValue, wasSet := c.Now[name]
-		known, ok := kafkaconfig.Resolve(name)
-		listener, rest, prefixed := kafkaconfig.SplitListener(name)
+		definition, ok := kafkaconfig.Resolve(name)
+		listener, baseName, prefixed := kafkaconfig.SplitListener(name)
 		if !prefixed || wasSet && oldValue == c.Next[name] ||
 			!slices.Contains(c.runningListeners(), strings.ToUpper(listener)) {
 			continue
 		}
 		if !ok {
-			if known.Config, ok = kafkaconfig.Lookup(rest); !ok {
+			if definition.Config, ok = kafkaconfig.Lookup(baseName); !ok {
 				continue
 			}
 		}
-		if err := known.Check(c.Next[name]); err != nil {
+		if err := definition.Check(c.Next[name]); err != nil {
 			return inapplicable("%s", err)
 		}
 	}
 	return nil
 }
 
+// checkMetricReporters refuses a changed metric.reporters that names any class but Kafka's JMX reporter, because
+// brokerlab cannot load Java classes.
 func (c Change) checkMetricReporters() error {
 	const name, jmxReporter = "metric.reporters", "org.apache.kafka.common.metrics.JmxReporter"
 	if c.changed(name) &&
@@ -155,7 +162,8 @@ func (c Change) checkMetricReporters() error {
 	return nil
 }
 
-// checkThreadCounts checks that each thread pool is at most halved or doubled.
+// checkThreadCounts checks that the broker's main thread pools, and each listener's network threads, are at most halved
+// or doubled.
 func (c Change) checkThreadCounts() error {
 	for _, name := range []string{"num.io.threads", "num.replica.fetchers", "num.recovery.threads.per.data.dir", "background.threads"} {
 		if err := checkThreadCountChange(name, c.Now.Int(name), c.Next.Int(name)); err != nil {
@@ -171,6 +179,7 @@ func (c Change) checkThreadCounts() error {
 	return nil
 }
 
+// checkThreadCountChange checks that a changed thread count is positive and is at most halved or doubled.
 func checkThreadCountChange(name string, oldValue, newValue int64) error {
 	var reason string
 	switch {
@@ -188,50 +197,52 @@ func checkThreadCountChange(name string, oldValue, newValue int64) error {
 	return inapplicable("Dynamic thread count update validation failed for %s=%d, %s", name, newValue, reason)
 }
 
-// checkLocalRetention checks that the local retention of tiered storage does not exceed the total retention.
+// checkLocalRetention checks that the local retention of tiered storage does not exceed the total retention, in time or
+// in bytes. A value of -1 means unlimited, and a local value of -2 inherits the total.
 func (c Change) checkLocalRetention() error {
-	for _, r := range []struct {
-		local, whole string
+	for _, retention := range []struct {
+		local, total string
 		limit        int64
 	}{
 		{"log.local.retention.ms", "log.retention.ms", c.Next.retentionMillis()},
 		{"log.local.retention.bytes", "log.retention.bytes", c.Next.Int("log.retention.bytes")},
 	} {
 		const inherit = -2
-		local := c.Next.Int(r.local)
+		local := c.Next.Int(retention.local)
 		switch {
-		case r.limit == -1 || local == inherit || c.Now.retentionMillis() == c.Next.retentionMillis() &&
-			!c.changed(r.local, r.whole):
+		case retention.limit == -1 || local == inherit || c.Now.retentionMillis() == c.Next.retentionMillis() &&
+			!c.changed(retention.local, retention.total):
 		case local == -1:
 			return inapplicable("Invalid value -1 for configuration %s: Value must not be -1 as %s value is set as %d.",
-				r.local, r.whole, r.limit)
-		case local > r.limit:
+				retention.local, retention.total, retention.limit)
+		case local > retention.limit:
 			return inapplicable(
 				"Invalid value %d for configuration %s: Value must not be more than %s property value: %d", local,
-				r.local, r.whole, r.limit,
+				retention.local, retention.total, retention.limit,
 			)
 		}
 	}
 	return nil
 }
 
-// checkCopyLag checks that the copy lag of tiered storage does not exceed the local retention.
+// checkCopyLag checks that a changed copy lag of tiered storage does not exceed the local retention, in time or in
+// bytes. A local retention of -2 inherits the total retention.
 func (c Change) checkCopyLag() error {
 	const inherit = -2
 	for _, r := range []struct {
-		lag, local string
-		whole      int64
+		lag, local     string
+		totalRetention int64
 	}{
 		{"log.remote.copy.lag.ms", "log.local.retention.ms", c.Next.retentionMillis()},
 		{"log.remote.copy.lag.bytes", "log.local.retention.bytes", c.Next.Int("log.retention.bytes")},
 	} {
-		effective := c.Next.Int(r.local)
-		if effective == inherit {
-			effective = r.whole
+		localRetention := c.Next.Int(r.local)
+		if localRetention == inherit {
+			localRetention = r.totalRetention
 		}
-		if lag := c.Next.Int(r.lag); c.changed(r.lag) && effective >= 0 && lag > effective {
+		if lag := c.Next.Int(r.lag); c.changed(r.lag) && localRetention >= 0 && lag > localRetention {
 			return inapplicable("Invalid value %d for configuration %s: Value must not exceed %s (effective value: %d)",
-				lag, r.lag, r.local, effective)
+				lag, r.lag, r.local, localRetention)
 		}
 	}
 	return nil

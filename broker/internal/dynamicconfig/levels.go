@@ -40,7 +40,7 @@ func (l Levels) ordered() []level {
 type Synonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 
 // Synonyms lists where a broker config's value could come from, in Kafka's order. The first entry is the reported
-// source.
+// source. If the sensitive parameter is set, the entries have no values.
 func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
 	var out []Synonym
 	add := func(name string, value *string, source kmsg.ConfigSource) {
@@ -50,15 +50,15 @@ func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
 		out = append(out, Synonym{Name: name, Value: value, Source: source})
 	}
 	for _, from := range l.ordered() {
-		for _, n := range Synonyms(name) {
-			if v, set := from.values[n]; set {
-				add(n, &v, from.source)
+		for _, synonym := range Synonyms(name) {
+			if v, set := from.values[synonym]; set {
+				add(synonym, &v, from.source)
 			}
 		}
 	}
-	for _, n := range Synonyms(name) {
-		if c, ok := kafkaconfig.Lookup(n); ok && c.Default != nil {
-			add(n, c.Default, kmsg.ConfigSourceDefaultConfig)
+	for _, synonym := range Synonyms(name) {
+		if c, ok := kafkaconfig.Lookup(synonym); ok && c.Default != nil {
+			add(synonym, c.Default, kmsg.ConfigSourceDefaultConfig)
 		}
 	}
 	// Kafka's list starts at the config itself. For example, log.retention.ms is not listed as a synonym of
@@ -74,9 +74,9 @@ func (l Levels) Synonyms(name string, sensitive bool) []Synonym {
 // value given in hours or minutes is converted to milliseconds. ok is false if no level sets the config.
 func (l Levels) Inherited(name string) (value string, source kmsg.ConfigSource, ok bool) {
 	for _, from := range l.ordered() {
-		for _, n := range Synonyms(name) {
-			if v, set := from.values[n]; set {
-				return inMilliseconds(n, v), from.source, true
+		for _, synonym := range Synonyms(name) {
+			if v, set := from.values[synonym]; set {
+				return inMilliseconds(synonym, v), from.source, true
 			}
 		}
 	}

@@ -25,20 +25,21 @@ func ParseEndpoints(texts []string) ([]Endpoint, error) {
 	pattern := regexp.MustCompile(`\A(.*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?\d+)\z`)
 	var endpoints []Endpoint
 	for _, text := range texts {
-		m := pattern.FindStringSubmatch(text)
-		if m == nil {
+		match := pattern.FindStringSubmatch(text)
+		if match == nil {
 			return nil, refuse("Unable to parse %s to a broker endpoint", text)
 		}
-		port, err := strconv.Atoi(m[3])
+		port, err := strconv.Atoi(match[3])
 		if err != nil {
 			return nil, refuse("Unable to parse %s to a broker endpoint", text)
 		}
-		endpoints = append(endpoints, Endpoint{strings.ToUpper(m[1]), m[2], port})
+		endpoints = append(endpoints, Endpoint{strings.ToUpper(match[1]), match[2], port})
 	}
 	return endpoints, nil
 }
 
-// listenerNames returns the upper-case listener names in the config key, which must have been validated.
+// listenerNames returns the upper-case listener names in a config such as "listeners". The config's value must have
+// been validated.
 func (v Values) listenerNames(key string) (names []string) {
 	for _, text := range kafkaconfig.SplitList(v.Get(key)) {
 		name, _, _ := strings.Cut(text, "://")
@@ -85,7 +86,7 @@ func (v Values) securityProtocols() (map[string]string, error) {
 		return nil, err
 	}
 	protocols := map[string]string{}
-	if _, given := v[name]; !given { // with the default map, controller listeners use PLAINTEXT
+	if _, given := v[name]; !given { // If the map is not configured, controller listeners use PLAINTEXT.
 		for _, n := range v.controllerListeners() {
 			protocols[n] = "PLAINTEXT"
 		}
@@ -100,8 +101,8 @@ func (v Values) securityProtocols() (map[string]string, error) {
 	return protocols, nil
 }
 
-// checkListeners validates the new listeners and their protocol map if either has changed. These checks do not depend
-// on the previous listeners.
+// checkListeners validates the new listeners and their protocol map if either has changed. The comparison with the
+// previous listeners is left to [Change.checkRunningListeners].
 func (c Change) checkListeners() error {
 	if !c.changed("listeners", "listener.security.protocol.map") {
 		return nil
@@ -128,6 +129,7 @@ func (c Change) checkListeners() error {
 		}
 	}
 	for i, e := range endpoints {
+		// Two listeners may share a port only if one has an IPv4 and the other an IPv6 address. Port 0 is exempt.
 		samePort := slices.DeleteFunc(slices.Clone(endpoints), func(o Endpoint) bool { return o.Port != e.Port })
 		if e.Port != 0 && len(samePort) > 1 &&
 			(len(samePort) > 2 || ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) != 4*6) {
@@ -137,8 +139,8 @@ func (c Change) checkListeners() error {
 	return c.checkRequiredListeners()
 }
 
-// checkRequiredListeners checks that the controller, advertised and inter-broker listeners exist after the change, and
-// that 0.0.0.0 is not advertised.
+// checkRequiredListeners checks that the controller, advertised and inter-broker listeners exist after the change. If
+// advertised.listeners is not set, it also checks that no listener would advertise 0.0.0.0.
 func (c Change) checkRequiredListeners() error {
 	names, controllers := c.Next.listenerNames("listeners"), c.Next.controllerListeners()
 	isController := slices.Contains(kafkaconfig.SplitList(c.Next.Get("process.roles")), "controller")
@@ -156,7 +158,8 @@ func (c Change) checkRequiredListeners() error {
 			"The valid options based on currently configured listeners are %s", strings.Join(advertised, ","))
 	}
 	if c.Next.Get("advertised.listeners") == "" {
-		endpoints, _ := ParseEndpoints(kafkaconfig.SplitList(c.Next.Get("listeners"))) // the caller has validated them
+		// checkListeners has already parsed these listeners without an error.
+		endpoints, _ := ParseEndpoints(kafkaconfig.SplitList(c.Next.Get("listeners")))
 		for _, e := range endpoints {
 			if e.Host == "0.0.0.0" && !slices.Contains(controllers, e.Name) {
 				return refuse("requirement failed: advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.")
@@ -189,8 +192,8 @@ func (c Change) checkRunningListeners() error {
 		return inapplicable("Advertised listeners '%s' must be a subset of listeners '%s'",
 			formatScalaSet(advertised), formatScalaSet(names))
 	}
-	before, _ := c.Now.securityProtocols() // validated when it was applied
-	after, err := c.Next.securityProtocols()
+	oldProtocols, _ := c.Now.securityProtocols() // The current map was validated when it was applied.
+	newProtocols, err := c.Next.securityProtocols()
 	if err != nil {
 		return err
 	}
@@ -198,7 +201,7 @@ func (c Change) checkRunningListeners() error {
 		if !maps.Equal(immutableConfigs(c.Now, n), immutableConfigs(c.Next, n)) {
 			return inapplicable("Configs cannot be updated dynamically for existing listener ListenerName(%s), restart broker or create a new listener for update", n)
 		}
-		if before[n] != after[n] {
+		if oldProtocols[n] != newProtocols[n] {
 			return inapplicable("Security protocol cannot be updated for existing listener ListenerName(%s)", n)
 		}
 	}
@@ -208,10 +211,10 @@ func (c Change) checkRunningListeners() error {
 // touchesListeners reports whether a config has changed that makes Kafka validate its listeners again. Configs with a
 // listener prefix do not count.
 func (c Change) touchesListeners() bool {
-	for known := range kafkaconfig.All() {
-		usedByListeners := known.Mode == kafkaconfig.PerBroker && known.Name != "cordoned.log.dirs" ||
-			isClusterWideListenerConfig(known.Name)
-		if usedByListeners && c.changed(known.Name) {
+	for definition := range kafkaconfig.All() {
+		usedByListeners := definition.Mode == kafkaconfig.PerBroker && definition.Name != "cordoned.log.dirs" ||
+			isClusterWideListenerConfig(definition.Name)
+		if usedByListeners && c.changed(definition.Name) {
 			return true
 		}
 	}
@@ -223,26 +226,26 @@ func (c Change) touchesListeners() bool {
 func immutableConfigs(v Values, listener string) map[string]string {
 	configs := map[string]string{}
 	for name, value := range v {
-		rest, ok := strings.CutPrefix(name, Prefix(listener))
-		if c, known := kafkaconfig.Lookup(rest); ok && (!known || !c.Security) && !isClusterWideListenerConfig(rest) {
-			configs[rest] = value
+		baseName, hasPrefix := strings.CutPrefix(name, Prefix(listener))
+		if c, known := kafkaconfig.Lookup(baseName); hasPrefix && (!known || !c.Security) && !isClusterWideListenerConfig(baseName) {
+			configs[baseName] = value
 		}
 	}
 	return configs
 }
 
-// formatScalaSet formats listener names as Scala prints a set. Scala keeps the insertion order only up to four
-// elements, so larger sets are simply sorted here.
+// formatScalaSet formats listener names as Scala prints a set. Scala keeps the insertion order for up to four elements.
+// Its hash order for larger sets is not imitated: those are sorted.
 func formatScalaSet(names []string) string {
 	const maxOrderedSize = 4
-	all := make([]string, 0, len(names))
+	elements := make([]string, 0, len(names))
 	for _, n := range names {
-		all = append(all, "ListenerName("+n+")")
+		elements = append(elements, "ListenerName("+n+")")
 	}
 	kind := "Set"
 	if len(names) > maxOrderedSize {
 		kind = "HashSet"
-		slices.Sort(all)
+		slices.Sort(elements)
 	}
-	return kind + "(" + strings.Join(all, ", ") + ")"
+	return kind + "(" + strings.Join(elements, ", ") + ")"
 }

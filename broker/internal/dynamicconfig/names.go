@@ -9,12 +9,12 @@ import (
 )
 
 // CheckNames validates the names and value types of the dynamic configs that a resource will have after a change. The
-// resource is one broker if perBroker is set, and otherwise the cluster-wide defaults. fixed reports whether a config
-// that Kafka does not have is read-only.
-func CheckNames(after map[string]string, perBroker bool, fixed func(name string) bool) error {
-	all := slices.Sorted(maps.Keys(after))
+// resource is one broker if perBroker is set, and otherwise the cluster-wide defaults. isReadOnly is called for names
+// that Kafka does not define, and reports whether such a config cannot be altered.
+func CheckNames(newValues map[string]string, perBroker bool, isReadOnly func(name string) bool) error {
+	sortedNames := slices.Sorted(maps.Keys(newValues))
 	refuseMatching := func(message string, matches func(name string) bool) error {
-		names := slices.DeleteFunc(slices.Clone(all), func(n string) bool { return !matches(n) })
+		names := slices.DeleteFunc(slices.Clone(sortedNames), func(n string) bool { return !matches(n) })
 		if len(names) == 0 {
 			return nil
 		}
@@ -22,7 +22,7 @@ func CheckNames(after map[string]string, perBroker bool, fixed func(name string)
 	}
 	err := refuseMatching("Cannot update these configs dynamically", func(name string) bool {
 		c, ok := kafkaconfig.Lookup(name)
-		return ok && c.Mode == kafkaconfig.ReadOnly || !ok && fixed(name)
+		return ok && c.Mode == kafkaconfig.ReadOnly || !ok && isReadOnly(name)
 	})
 	if err == nil {
 		err = refuseMatching("These security configs can be dynamically updated only per-listener using the listener prefix", func(name string) bool {
@@ -30,10 +30,10 @@ func CheckNames(after map[string]string, perBroker bool, fixed func(name string)
 			return ok && c.Security
 		})
 	}
-	for i := 0; i < len(all) && err == nil; i++ {
-		_, base, _ := kafkaconfig.SplitListener(all[i])
+	for i := 0; i < len(sortedNames) && err == nil; i++ {
+		_, base, _ := kafkaconfig.SplitListener(sortedNames[i])
 		if c, ok := kafkaconfig.Lookup(base); ok && c.Mode != kafkaconfig.ReadOnly {
-			err = checkType(c, after[all[i]])
+			err = checkType(c, newValues[sortedNames[i]])
 		}
 	}
 	if err == nil && !perBroker {
@@ -55,10 +55,13 @@ func isClusterWideListenerConfig(name string) bool {
 	return name == MaxConnections || name == ConnectionRate || name == "num.network.threads"
 }
 
+// checkType returns a [*RefusedError] if value is not valid for the config c.
 func checkType(c kafkaconfig.Config, value string) error {
-	// The only class that is accepted. It is Kafka's default, which brokerlab does not need to load.
+	// A config of type Class accepts only this value. It is Kafka's default principal builder, which brokerlab does not
+	// need to load.
 	const defaultBuilder = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"
-	if c.Name == "config.providers" { // Kafka validates these names only at startup
+	// Kafka validates the provider names only at startup, so any value is accepted here.
+	if c.Name == "config.providers" {
 		return nil
 	}
 	if err := c.Check(value); err != nil {

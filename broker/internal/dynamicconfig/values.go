@@ -31,19 +31,19 @@ type Values map[string]string
 // Merge combines the three levels. Per-broker values override cluster-wide ones, which override static ones. A value
 // also overrides its synonyms at lower levels, whatever their unit.
 func Merge(static, clusterWide, perBroker map[string]string) Values {
-	all := Values(maps.Clone(static))
-	if all == nil {
-		all = Values{}
+	merged := Values(maps.Clone(static))
+	if merged == nil {
+		merged = Values{}
 	}
-	for _, stronger := range []map[string]string{clusterWide, perBroker} {
-		for name := range stronger {
+	for _, overrides := range []map[string]string{clusterWide, perBroker} {
+		for name := range overrides {
 			for _, synonym := range overriddenSynonyms(name) {
-				delete(all, synonym)
+				delete(merged, synonym)
 			}
 		}
-		maps.Copy(all, stronger)
+		maps.Copy(merged, overrides)
 	}
-	return all
+	return merged
 }
 
 // unitGroups returns the groups of configs that express one setting in different units, highest precedence first.
@@ -59,6 +59,7 @@ func unitGroups() [][]string {
 // returns nil if name has no such synonyms.
 func overriddenSynonyms(name string) []string {
 	for _, names := range append(unitGroups(), []string{"log.flush.interval.ms", "log.flush.scheduler.interval.ms"}) {
+		// log.flush.interval.ms overrides the scheduler's interval, but not the other way round.
 		if slices.Contains(names, name) && (name != "log.flush.scheduler.interval.ms") {
 			return names
 		}
@@ -72,17 +73,18 @@ func Synonyms(name string) []string {
 	if names := overriddenSynonyms(name); names != nil {
 		return names
 	}
-	if _, rest, ok := kafkaconfig.SplitListener(name); ok {
-		for _, byMechanism := range []string{
+	if _, baseName, ok := kafkaconfig.SplitListener(name); ok {
+		// These configs can also have a mechanism prefix, such as "plain.", which is removed too.
+		for _, mechanismConfig := range []string{
 			"sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class",
 			"sasl.server.callback.handler.class",
 			"connections.max.reauth.ms",
 		} {
-			if strings.HasSuffix(rest, byMechanism) {
-				rest = byMechanism
+			if strings.HasSuffix(baseName, mechanismConfig) {
+				baseName = mechanismConfig
 			}
 		}
-		return []string{name, rest}
+		return []string{name, baseName}
 	}
 	return []string{name}
 }
@@ -119,7 +121,8 @@ func (v Values) IntForListener(listener, name string) int64 {
 }
 
 func parseInt(text string) int64 {
-	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64) // validated earlier
+	// The value was validated earlier. Text that is not a number yields 0.
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
 	return n
 }
 
@@ -142,13 +145,14 @@ func (v Values) retentionMillis() int64 {
 	return ms
 }
 
-// JavaSet formats names as Java prints a HashSet of them.
+// JavaSet formats names as Java prints a HashSet of them, such as "[a, b]".
 func JavaSet(names []string) string {
 	const capacity = 16
 	return "[" + strings.Join(JavaOrder(slices.Sorted(slices.Values(names)), capacity), ", ") + "]"
 }
 
-// JavaOrder returns names in the iteration order of a Java hash table with the given initial capacity.
+// JavaOrder returns a copy of names in the iteration order of a Java HashMap or HashSet with the given initial
+// capacity. It sorts by the bucket of each name's String.hashCode. Names in the same bucket keep their order.
 func JavaOrder(names []string, capacity int) []string {
 	buckets := uint32(1)
 	for int(buckets) < capacity || float64(len(names)) > float64(buckets)*0.75 {
