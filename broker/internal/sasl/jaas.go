@@ -38,7 +38,7 @@ func PlainUsers(modules []LoginModule) map[string]string {
 		}
 		for k, v := range m.Options {
 			if name, ok := strings.CutPrefix(k, "user_"); ok {
-				if _, have := users[name]; !have {
+				if _, exists := users[name]; !exists {
 					users[name] = v
 				}
 			}
@@ -50,7 +50,7 @@ func PlainUsers(modules []LoginModule) map[string]string {
 // ParseJAAS parses the value of a sasl.jaas.config property as Kafka does, with Kafka's error messages. The value is a
 // sequence of login modules, each with a class, a control flag, options and a closing semicolon.
 func ParseJAAS(text string) ([]LoginModule, error) {
-	t := &tokenizer{in: []rune(text)}
+	t := &tokenizer{input: []rune(text)}
 	var modules []LoginModule
 	for t.next(); t.kind != tokenEOF; t.next() {
 		m, err := parseModule(t)
@@ -60,7 +60,7 @@ func ParseJAAS(text string) ([]LoginModule, error) {
 		modules = append(modules, m)
 	}
 	if len(modules) == 0 {
-		return nil, errors.New("Login module not specified in JAAS config") //nolint:staticcheck // Kafka's text
+		return nil, errors.New("Login module not specified in JAAS config") //nolint:staticcheck // the capitalized message is Kafka's exact text
 	}
 	return modules, nil
 }
@@ -77,21 +77,23 @@ func WithoutSecrets(text string) string {
 	})
 }
 
+// parseModule parses one login module of sasl.jaas.config. The current token is the class name on entry, and the
+// closing semicolon after success.
 func parseModule(t *tokenizer) (LoginModule, error) {
-	m := LoginModule{Class: t.text, Options: map[string]string{}}
-	named := t.text != ""
+	module := LoginModule{Class: t.text, Options: map[string]string{}}
+	hasClass := t.text != ""
 	t.next()
 	if t.kind == tokenEOF {
-		return m, errors.New("Login module control flag not specified in JAAS config") //nolint:staticcheck // Kafka's text
+		return module, errors.New("Login module control flag not specified in JAAS config") //nolint:staticcheck // the capitalized message is Kafka's exact text
 	}
 	if !t.hasText {
-		return m, errors.New("Login module control flag is not available in the JAAS config") //nolint:staticcheck // Kafka's text
+		return module, errors.New("Login module control flag is not available in the JAAS config") //nolint:staticcheck // the capitalized message is Kafka's exact text
 	}
-	m.Flag = strings.ToLower(t.text)
-	switch m.Flag {
+	module.Flag = strings.ToLower(t.text)
+	switch module.Flag {
 	case "required", "requisite", "sufficient", "optional":
 	default:
-		return m, fmt.Errorf("Invalid login module control flag '%s' in JAAS config", t.text) //nolint:staticcheck // Kafka's text
+		return module, fmt.Errorf("Invalid login module control flag '%s' in JAAS config", t.text) //nolint:staticcheck // the capitalized message is Kafka's exact text
 	}
 	for t.next(); t.kind != tokenEOF && t.kind != ';'; t.next() {
 		key := t.text
@@ -105,20 +107,21 @@ func parseModule(t *tokenizer) (LoginModule, error) {
 			t.hasText = false
 		}
 		if !t.hasText {
-			return m, fmt.Errorf("Value not specified for key '%s' in JAAS config", key) //nolint:staticcheck // Kafka's text
+			return module, fmt.Errorf("Value not specified for key '%s' in JAAS config", key) //nolint:staticcheck // the capitalized message is Kafka's exact text
 		}
-		m.Options[key] = t.text
+		module.Options[key] = t.text
 	}
 	if t.kind != ';' {
-		return m, errors.New("JAAS config entry not terminated by semi-colon")
+		return module, errors.New("JAAS config entry not terminated by semi-colon")
 	}
-	if !named {
-		return m, errors.New("login module without a class name in JAAS config")
+	if !hasClass {
+		return module, errors.New("login module without a class name in JAAS config")
 	}
-	return m, nil
+	return module, nil
 }
 
-// Token kinds. Any other kind is a character: the quote of a string, or a single-character token.
+// Token kinds. Any other kind is a character: the quotation mark that encloses a string token, or the character of a
+// single-character token.
 const (
 	tokenEOF    rune = -1
 	tokenNumber rune = -2
@@ -126,20 +129,22 @@ const (
 )
 
 // tokenizer splits text like the java.io.StreamTokenizer that Kafka configures for JAAS. Words consist of letters,
-// digits and . - _ $. Numbers have no text. Strings are in double or single quotes, and end at the end of the line at
-// the latest. Comments start with // or /* or, as is Java's default, with a single slash.
+// digits and the characters ".", "-", "_" and "$". A number token has no text. Strings are in double or single quotes,
+// and end at the end of the line at the latest. Comments start with // or /* or, as is Java's default, with a single
+// slash.
 type tokenizer struct {
-	in           []rune
+	input        []rune
 	pos          int
 	kind         rune
 	text         string
 	hasText      bool // true for words and strings
-	starIsLetter bool // * is part of words, as in a JAAS file
+	starIsLetter bool // if set, "*" counts as a letter, as it does in a JAAS file
 }
 
+// peek returns the character that is the given distance after the current position, or tokenEOF.
 func (t *tokenizer) peek(ahead int) rune {
-	if t.pos+ahead < len(t.in) {
-		return t.in[t.pos+ahead]
+	if t.pos+ahead < len(t.input) {
+		return t.input[t.pos+ahead]
 	}
 	return tokenEOF
 }
@@ -151,8 +156,10 @@ func (t *tokenizer) isWordStart(r rune) bool {
 
 func isDigit(r rune) bool { return r >= '0' && r <= '9' }
 
+// isNumeral reports whether r can be part of a number token.
 func isNumeral(r rune) bool { return isDigit(r) || r == '.' || r == '-' }
 
+// next reads the next token into t.kind, t.text and t.hasText.
 func (t *tokenizer) next() {
 	t.text, t.hasText = "", false
 	t.skipSpaceAndComments()
@@ -167,7 +174,7 @@ func (t *tokenizer) next() {
 		for t.isWordStart(t.peek(0)) || isNumeral(t.peek(0)) {
 			t.pos++
 		}
-		t.kind, t.text, t.hasText = tokenWord, string(t.in[start:t.pos]), true
+		t.kind, t.text, t.hasText = tokenWord, string(t.input[start:t.pos]), true
 	case r == '"' || r == '\'':
 		t.scanString(r)
 	default:
@@ -187,9 +194,10 @@ func (t *tokenizer) skipSpaceAndComments() {
 			for t.peek(0) != tokenEOF && (t.peek(0) != '*' || t.peek(1) != '/') {
 				t.pos++
 			}
-			t.pos = min(t.pos+2, len(t.in))
+			t.pos = min(t.pos+2, len(t.input))
 		case r == '/':
-			t.pos += 2 // as in Java, the second character is skipped even if it ends the line
+			// This is a line comment. As in Java, the character after the slash is skipped even if it ends the line.
+			t.pos += 2
 			for t.peek(0) != tokenEOF && t.peek(0) != '\n' && t.peek(0) != '\r' {
 				t.pos++
 			}
@@ -199,6 +207,8 @@ func (t *tokenizer) skipSpaceAndComments() {
 	}
 }
 
+// scanNumber consumes an optional minus sign followed by digits with at most one dot. A minus sign that starts no
+// number becomes a token of its own.
 func (t *tokenizer) scanNumber() {
 	t.kind = tokenNumber
 	if t.peek(0) == '-' {
@@ -219,6 +229,7 @@ func (t *tokenizer) scanNumber() {
 	}
 }
 
+// scanString reads a string token up to its closing quote or the end of the line, and resolves its escape sequences.
 func (t *tokenizer) scanString(quote rune) {
 	var text strings.Builder
 	t.pos++
@@ -241,7 +252,8 @@ func (t *tokenizer) scanString(quote rune) {
 	t.kind, t.text, t.hasText = quote, text.String(), true
 }
 
-// scanEscape reads the escape sequence after a backslash in a string and returns its character.
+// scanEscape reads the escape sequence after a backslash in a string and returns its character. The sequence is an
+// octal number up to 377, a letter such as n, or any other character, which stands for itself.
 func (t *tokenizer) scanEscape() rune {
 	r := t.peek(0)
 	if r == tokenEOF {
@@ -249,6 +261,7 @@ func (t *tokenizer) scanEscape() rune {
 	}
 	t.pos++
 	if r >= '0' && r <= '7' {
+		// An octal escape has up to three digits if the first is 0 to 3, and otherwise up to two.
 		value, digitsLeft := r-'0', 1
 		if r <= '3' {
 			digitsLeft = 2

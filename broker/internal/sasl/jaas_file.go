@@ -16,35 +16,35 @@ import (
 // JAASProperty is the Java system property that names a JAAS file.
 const JAASProperty = "java.security.auth.login.config"
 
-// JAASFile is the login configuration of a JVM. A file that cannot be read is an error only when a section is needed,
-// as in Kafka.
+// JAASFile is the login configuration of a JVM. As in Kafka, a file that cannot be read or parsed causes an error only
+// when a section is needed: see [JAASFile.Section].
 type JAASFile struct {
 	Path string
 
-	system   map[string]string // Java's system properties
-	sections map[string][]LoginModule
-	err      error
+	systemProperties map[string]string // Java's system properties
+	sections         map[string][]LoginModule
+	err              error
 }
 
-// OpenJAASFile reads the file that -Djava.security.auth.login.config names in the options of a JVM, such as KAFKA_OPTS.
-// A path that is not "" is read in its place. The result is nil if there is neither.
+// OpenJAASFile reads a JAAS file. If path is "", it reads the file that -Djava.security.auth.login.config names in
+// javaOptions, which are the options of a JVM, such as KAFKA_OPTS. It returns nil if neither names a file.
 func OpenJAASFile(javaOptions, path string) *JAASFile {
-	f := &JAASFile{Path: path, system: map[string]string{"/": "/", "file.separator": "/"}}
-	f.system["user.home"], _ = os.UserHomeDir()
-	f.system["user.dir"], _ = os.Getwd()
+	f := &JAASFile{Path: path, systemProperties: map[string]string{"/": "/", "file.separator": "/"}}
+	f.systemProperties["user.home"], _ = os.UserHomeDir()
+	f.systemProperties["user.dir"], _ = os.Getwd()
 	for option := range strings.FieldsSeq(javaOptions) {
 		if property, ok := strings.CutPrefix(option, "-D"); ok {
 			name, value, _ := strings.Cut(property, "=")
-			f.system[name] = value
+			f.systemProperties[name] = value
 		}
 	}
 	if path == "" {
-		named, given := f.system[JAASProperty]
-		if !given {
+		configuredPath, isSet := f.systemProperties[JAASProperty]
+		if !isSet {
 			return nil
 		}
-		// an unset property results in a path that does not exist
-		f.Path, _ = f.expand(strings.TrimPrefix(strings.TrimPrefix(named, "="), "file:"))
+		// A reference to an unset property stays in the path, so the file is later reported as missing.
+		f.Path, _ = f.expand(strings.TrimPrefix(strings.TrimPrefix(configuredPath, "="), "file:"))
 	}
 	content, err := javaprops.ReadFile(f.Path)
 	if f.err = err; err == nil {
@@ -53,7 +53,8 @@ func OpenJAASFile(javaOptions, path string) *JAASFile {
 	return f
 }
 
-// Section returns the login modules of the first of these sections that the file has.
+// Section returns the login modules of the first named section that exists in the file and is not empty, with system
+// properties expanded in their options. It returns an error if the file could not be read or has no such section.
 func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 	if errors.Is(f.err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("the JAAS file %s does not exist: name this machine's copy with KAFKA_OPTS=-D%s=FILE",
@@ -66,7 +67,7 @@ func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 		if modules := f.sections[name]; len(modules) > 0 {
 			return f.expandOptions(name, modules)
 		}
-		if _, marked := f.sections["\ufeff"+name]; marked {
+		if _, hasByteOrderMark := f.sections["\ufeff"+name]; hasByteOrderMark {
 			return nil, fmt.Errorf(
 				"%s: Java reads the byte order mark as part of the name %s; save the file without the mark", f.Path,
 				name,
@@ -77,6 +78,8 @@ func (f *JAASFile) Section(names ...string) ([]LoginModule, error) {
 		strings.Join(slices.Sorted(maps.Keys(f.sections)), ", "))
 }
 
+// expandOptions returns a copy of modules with system properties expanded in the option values. It returns an error if
+// a property is not set, or if a value expands to nothing.
 func (f *JAASFile) expandOptions(section string, modules []LoginModule) ([]LoginModule, error) {
 	modules = slices.Clone(modules)
 	for i, m := range modules {
@@ -100,7 +103,7 @@ var systemProperty = regexp.MustCompile(`\$\{\{.*?(\}\}|\z)|\$\{[^}]*\}`)
 func (f *JAASFile) expand(text string) (expanded string, ok bool) {
 	ok = true
 	expanded = systemProperty.ReplaceAllStringFunc(text, func(reference string) string {
-		value, set := f.system[reference[2:len(reference)-1]]
+		value, set := f.systemProperties[reference[2:len(reference)-1]]
 		if !set {
 			ok = ok && strings.HasPrefix(reference, "${{")
 			return reference
@@ -110,7 +113,8 @@ func (f *JAASFile) expand(text string) (expanded string, ok bool) {
 	return expanded, ok
 }
 
-// parseSections reads a file as Java's ConfigFile does, which is stricter than Kafka is with sasl.jaas.config.
+// parseSections parses the text of a JAAS file and returns the login modules by section name. It follows Java's
+// ConfigFile, which is stricter than Kafka's parser for sasl.jaas.config. The path is used only in errors.
 func parseSections(path, text string) (map[string][]LoginModule, error) {
 	if strings.ContainsRune(text, 0) {
 		return nil, &javaprops.SyntaxError{
@@ -118,7 +122,7 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 			Reason: "the file is in UTF-16 or binary, and Java reads UTF-8; save it as UTF-8 without a byte order mark",
 		}
 	}
-	t := &tokenizer{in: []rune(text), starIsLetter: true}
+	t := &tokenizer{input: []rune(text), starIsLetter: true}
 	sections := map[string][]LoginModule{}
 	for t.next(); t.kind != tokenEOF; t.next() {
 		name := t.text
@@ -131,7 +135,7 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 				err = errors.New("the byte order mark is not valid here for Java; save the file without the mark")
 			}
 			return nil, &javaprops.SyntaxError{
-				File: path, Line: 1 + strings.Count(string(t.in[:min(t.pos, len(t.in))]), "\n"), Reason: err.Error(),
+				File: path, Line: 1 + strings.Count(string(t.input[:min(t.pos, len(t.input))]), "\n"), Reason: err.Error(),
 			}
 		}
 		sections[name] = modules
@@ -139,7 +143,7 @@ func parseSections(path, text string) (map[string][]LoginModule, error) {
 	return sections, nil
 }
 
-// parseSection reads from a section's name to the semicolon after its brace.
+// parseSection parses one section, from its name, which is the current token, to the semicolon after its closing brace.
 func parseSection(t *tokenizer) (modules []LoginModule, err error) {
 	t.next()
 	if t.kind != '{' {
@@ -159,28 +163,30 @@ func parseSection(t *tokenizer) (modules []LoginModule, err error) {
 	return modules, nil
 }
 
+// parseFileModule is [parseModule] for a JAAS file, where the class, the flag and each option's name and value must be
+// a word or a string in double quotes.
 func parseFileModule(t *tokenizer) (LoginModule, error) {
 	isText := func() bool { return t.kind == tokenWord || t.kind == '"' }
-	m := LoginModule{Class: t.text, Options: map[string]string{}}
+	module := LoginModule{Class: t.text, Options: map[string]string{}}
 	if !isText() {
-		return m, errors.New("expected a login module's class, or }")
+		return module, errors.New("expected a login module's class, or }")
 	}
 	t.next()
-	if m.Flag = strings.ToLower(t.text); !isText() ||
-		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, m.Flag) {
-		return m, errors.New("expected required, requisite, sufficient or optional after the login module's class; only its last option ends with a semicolon")
+	if module.Flag = strings.ToLower(t.text); !isText() ||
+		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, module.Flag) {
+		return module, errors.New("expected required, requisite, sufficient or optional after the login module's class; only its last option ends with a semicolon")
 	}
 	for t.next(); t.kind != ';'; t.next() {
-		key, named := t.text, isText()
+		key, hasKey := t.text, isText()
 		t.next()
-		if !named || t.kind != '=' {
-			return m, errors.New("expected name=\"value\", or a semicolon after the last option (a comment begins with //)")
+		if !hasKey || t.kind != '=' {
+			return module, errors.New("expected name=\"value\", or a semicolon after the last option (a comment begins with //)")
 		}
 		t.next()
 		if !isText() {
-			return m, errors.New("expected the option's value in double quotes")
+			return module, errors.New("expected the option's value in double quotes")
 		}
-		m.Options[key] = t.text
+		module.Options[key] = t.text
 	}
-	return m, nil
+	return module, nil
 }

@@ -2,8 +2,8 @@ package sasl
 
 import "github.com/brokerlab/brokerlab/internal/principal"
 
-// Mapper holds a listener's parsed ssl.principal.mapping.rules. It is the type that the broker's exported configuration
-// uses for them.
+// Mapper holds a listener's parsed ssl.principal.mapping.rules. The broker's exported configuration uses this type for
+// the rules.
 type Mapper struct{ *principal.Rules }
 
 // ParseRules is [principal.ParseRules] for a [Mapper].

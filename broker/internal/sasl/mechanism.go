@@ -49,16 +49,16 @@ func (e plainExchange) step(message []byte) (reply []byte, user string, done boo
 	if n := min(len(tokens), 4); n != 3 {
 		return nil, "", false, denied("Invalid SASL/PLAIN response: expected 3 tokens, got %d", n)
 	}
-	id, user, password := tokens[0], tokens[1], tokens[2]
-	want, known := e.users[user]
+	authorizationID, user, password := tokens[0], tokens[1], tokens[2]
+	storedPassword, userExists := e.users[user]
 	switch {
 	case user == "":
 		return nil, "", false, denied("Authentication failed: username not specified")
 	case password == "":
 		return nil, "", false, denied("Authentication failed: password not specified")
-	case subtle.ConstantTimeCompare([]byte(password), []byte(want)) != 1 || !known:
+	case subtle.ConstantTimeCompare([]byte(password), []byte(storedPassword)) != 1 || !userExists:
 		return nil, "", false, denied("Authentication failed: Invalid username or password")
-	case id != "" && id != user:
+	case authorizationID != "" && authorizationID != user:
 		return nil, "", false, denied(authorizationIDMismatch)
 	}
 	return []byte{}, user, true, nil
@@ -77,10 +77,11 @@ const (
 
 // scramMechanism holds the server and the message patterns that all exchanges of one SCRAM mechanism share.
 type scramMechanism struct {
-	server                 *scram.Server
-	first, final, reserved *regexp.Regexp
+	server                                      *scram.Server
+	clientFirst, clientFinal, reservedAttribute *regexp.Regexp
 }
 
+// newScram returns the SCRAM mechanism with the given hash and name. lookup is [Options.Scram].
 func newScram(
 	hash scram.HashGeneratorFcn, mechanism string,
 	lookup func(mechanism, user string) (salt, storedKey, serverKey []byte, iterations int, ok bool),
@@ -107,8 +108,8 @@ func newScram(
 		return nil, fmt.Errorf("%s: %w", mechanism, err)
 	}
 	return &scramMechanism{
-		server: server, first: regexp.MustCompile(scramFirst), final: regexp.MustCompile(scramFinal),
-		reserved: regexp.MustCompile(`\A(n,[^,]*,)m=[^,]*,`),
+		server: server, clientFirst: regexp.MustCompile(scramFirst), clientFinal: regexp.MustCompile(scramFinal),
+		reservedAttribute: regexp.MustCompile(`\A(n,[^,]*,)m=[^,]*,`),
 	}, nil
 }
 
@@ -125,13 +126,14 @@ type scramExchange struct {
 	conversation *scram.ServerConversation
 }
 
+// step processes the client-first message on its first call, and the client-final message on its second.
 func (e *scramExchange) step(message []byte) (reply []byte, user string, done bool, err error) {
 	text := string(message)
 	if e.conversation != nil {
 		if e.conversation.Done() {
 			return nil, "", false, errFinished
 		}
-		if !e.mechanism.final.MatchString(text) {
+		if !e.mechanism.clientFinal.MatchString(text) {
 			return nil, "", false, errFormat
 		}
 		response, stepErr := e.conversation.Step(text)
@@ -140,7 +142,8 @@ func (e *scramExchange) step(message []byte) (reply []byte, user string, done bo
 		}
 		return []byte(response), e.conversation.Username(), e.conversation.Valid(), nil
 	}
-	parts := e.mechanism.first.FindStringSubmatch(text)
+	// The submatches are the authorization ID, the user name and the extensions.
+	parts := e.mechanism.clientFirst.FindStringSubmatch(text)
 	if parts == nil {
 		return nil, "", false, errFormat
 	}
@@ -151,7 +154,7 @@ func (e *scramExchange) step(message []byte) (reply []byte, user string, done bo
 	}
 	e.conversation = e.mechanism.server.NewConversation()
 	// Kafka ignores the m= attribute, which RFC 5802 reserves for mandatory extensions, and leaves it out of the proof.
-	response, err := e.conversation.Step(e.mechanism.reserved.ReplaceAllString(text, "$1"))
+	response, err := e.conversation.Step(e.mechanism.reservedAttribute.ReplaceAllString(text, "$1"))
 	if err != nil {
 		return nil, "", false, err
 	}

@@ -122,7 +122,7 @@ type Server struct {
 func NewServer(opts Options) *Server {
 	s := &Server{scrams: map[string]*scramMechanism{}}
 	for name, hash := range map[string]scram.HashGeneratorFcn{ScramSHA256: scram.SHA256, ScramSHA512: scram.SHA512} {
-		// the library returns an error value, but has no reason to fail
+		// newScram fails only if the scram library's NewServer does, which is not expected.
 		if m, err := newScram(hash, name, opts.Scram); err == nil {
 			s.scrams[name] = m
 		}
@@ -169,7 +169,8 @@ const (
 	stateAuthenticate                  // expects tokens
 	stateComplete
 	stateReauthHandshake // Admit has accepted a SaslHandshake that starts a re-authentication
-	stateBadMechanism    // re-authentication with a different mechanism; the next request closes the connection
+	// the client began to re-authenticate with a different mechanism; its next request closes the connection
+	stateBadMechanism
 	stateFailed
 )
 
@@ -177,17 +178,19 @@ const (
 //
 // The caller passes each frame to [Session.Admit], unless [Session.Raw] reports that the frame is a bare token.
 // Requests with the action Authenticate then go to [Session.APIVersions], [Session.Handshake] or [Session.Token]. Once
-// a TokenResult has a Principal, Admit returns Serve until the session expires.
+// a TokenResult has a Principal, Admit returns Serve for ordinary requests until the session expires or a
+// re-authentication begins.
 type Session struct {
 	server   *Server
 	listener string
 	state    state
 	raw      bool // tokens have no request header, because SaslHandshake was v0
 
-	mechanism       string        // of the current exchange, or else of the last one
-	exchange        exchange      // used only in stateAuthenticate
-	lifetime        time.Duration // of the session that the current exchange will establish; 0 means no limit
-	user            string        // the authenticated user; kept during re-authentication
+	mechanism string   // the mechanism of the current exchange, or else of the last one
+	exchange  exchange // used only in stateAuthenticate
+	// the lifetime of the session that the current exchange will establish; 0 means no limit
+	lifetime        time.Duration
+	user            string // the authenticated user; kept during re-authentication
 	expires         time.Time
 	lastReauthStart time.Time // zero before the first re-authentication
 	failure         *protocol.ConnectionFailure
@@ -212,12 +215,13 @@ func (s *Session) Authenticated() bool { return s.state == stateComplete }
 
 func (s *Session) reauthenticating() bool { return s.user != "" && s.state != stateComplete }
 
-// Admit decides how to handle a request before it is decoded. served is true if the broker supports the request's API
-// and version. An unsupported request closes the connection, except for ApiVersions, which has a response for
-// unsupported versions. The caller must close the connection if decoding fails later.
-func (s *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
+// Admit decides how to handle a request before it is decoded, and updates the session's state. The supported parameter
+// is true if the broker supports the request's API and version. An unsupported request closes the connection, except
+// for ApiVersions, which has a response for unsupported versions. The caller must close the connection if decoding
+// fails later.
+func (s *Session) Admit(key, _ int16, supported bool, now time.Time) Verdict {
 	closeMalformed := Verdict{Action: CloseSilently, Close: true, Reason: Malformed}
-	if !served && key != keyAPIVersions {
+	if !supported && key != keyAPIVersions {
 		s.exchange, s.state = nil, stateFailed
 		return closeMalformed
 	}
@@ -251,6 +255,7 @@ func (s *Session) Admit(key, _ int16, served bool, now time.Time) Verdict {
 		return s.admitAuthenticated(key, now)
 	case stateReauthHandshake, stateFailed:
 	}
+	// The request is not allowed in this state.
 	if key != keyAPIVersions && (s.state == stateInitial || s.state == stateAfterAPIVersions) {
 		s.recordFailure(protocol.CauseNoSASLHandshake,
 			requestName(key)+" request before authentication: check the client's security.protocol", "")
@@ -278,6 +283,9 @@ func requestName(key int16) string {
 	return strings.ToUpper(b.String())
 }
 
+// admitAuthenticated is [Session.Admit] for an authenticated session. A SaslHandshake starts a re-authentication if the
+// session has a lifetime and the previous re-authentication began at least minReauthInterval ago. That is allowed even
+// after the session has expired, when any other request closes the connection.
 func (s *Session) admitAuthenticated(key int16, now time.Time) Verdict {
 	if key == keyHandshake && !s.expires.IsZero() &&
 		(s.lastReauthStart.IsZero() || now.Sub(s.lastReauthStart) >= minReauthInterval) {
@@ -310,7 +318,9 @@ func (s *Session) APIVersions(code int16) {
 	}
 }
 
-// Handshake processes an admitted SaslHandshake.
+// Handshake processes an admitted SaslHandshake and starts an exchange with the requested mechanism. It fails if the
+// listener has not enabled that mechanism. A re-authentication with a different mechanism gets a successful response,
+// but fails at the next request.
 func (s *Session) Handshake(version int16, mechanism string, _ time.Time) HandshakeResult {
 	options := s.server.options.Load()
 	mechanisms := options.Mechanisms[s.listener]
@@ -361,25 +371,27 @@ func (s *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
 		return s.fail(denied("Cannot change principals during re-authentication from User.%s: User.%s", s.user, user),
 			reauthenticating)
 	}
-	r := TokenResult{Token: reply}
+	result := TokenResult{Token: reply}
 	if !done {
-		return r
+		return result
 	}
-	user = strings.Clone(user) // a PLAIN user name shares its memory with the password
+	user = strings.Clone(user) // The name is copied, because a PLAIN user name shares its memory with the password.
 	s.user, s.exchange, s.state = user, nil, stateComplete
 	s.expires = time.Time{}
 	if s.lifetime > 0 {
-		r.LifetimeMs = s.lifetime.Milliseconds()
+		result.LifetimeMs = s.lifetime.Milliseconds()
 		s.expires = now.Add(s.lifetime)
 	}
-	r.Principal = &Principal{Type: "User", Name: user, Mechanism: s.mechanism}
-	r.Reauthenticated = reauthenticating
-	return r
+	result.Principal = &Principal{Type: "User", Name: user, Mechanism: s.mechanism}
+	result.Reauthenticated = reauthenticating
+	return result
 }
 
+// fail ends the session after a refused token and returns the result for the client. The client receives the text of a
+// *deniedError, and a generic message for any other error.
 func (s *Session) fail(err error, reauthenticating bool) TokenResult {
 	s.exchange, s.state = nil, stateFailed
-	r := TokenResult{
+	result := TokenResult{
 		Code:       codeAuthenticationFailed,
 		NoResponse: s.raw,
 		Close:      true,
@@ -388,16 +400,17 @@ func (s *Session) fail(err error, reauthenticating bool) TokenResult {
 		Err:        err,
 	}
 	if denial, ok := errors.AsType[*deniedError](err); ok {
-		r.Message = denial.text
-		return r
+		result.Message = denial.text
+		return result
 	}
-	// With raw tokens, a failure in SCRAM itself closes the connection without the delay.
-	r.Delay = !s.raw
+	// The error is not a *deniedError, so it comes from the SCRAM exchange. With raw tokens, such a failure closes the
+	// connection without the delay.
+	result.Delay = !s.raw
 	phase := "authentication"
 	if reauthenticating {
 		phase = "re-authentication"
 	}
-	r.Message = "Authentication failed during " + phase +
+	result.Message = "Authentication failed during " + phase +
 		" due to invalid credentials with SASL mechanism " + s.mechanism
-	return r
+	return result
 }

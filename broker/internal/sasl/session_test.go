@@ -73,8 +73,8 @@ func newScramClient(t *testing.T, mechanism, user, password, authz string) *scra
 	return c.NewConversation()
 }
 
-// newServer returns a server that knows alice and bob with every mechanism. The SCRAM credential of the user weak has
-// too few iterations.
+// newServer returns a server that knows the users "alice" and "bob" with every mechanism. The SCRAM credential of the
+// user "weak" has too few iterations.
 func newServer(t *testing.T, maxReauth time.Duration) *sasl.Server {
 	t.Helper()
 	stored, err := credentials()
@@ -158,12 +158,12 @@ func TestOnlySaslHandshakeIsAdmittedAfterSuccessfulApiVersions(t *testing.T) {
 		{"ApiVersions after 42, 42 and 35", apiVersions, 3, true, authenticateVerdict, []int16{42, 42, 35}},
 		{"ApiVersions after 35 and success", apiVersions, 3, true, closeVerdict, []int16{35, 0}},
 	} {
-		x := newServer(t, 0).Session(listener)
+		session := newServer(t, 0).Session(listener)
 		for _, code := range c.outcomes {
-			wantVerdict(t, c.what+" (before)", x.Admit(apiVersions, 3, true, start()), authenticateVerdict)
-			x.APIVersions(code)
+			wantVerdict(t, c.what+" (before)", session.Admit(apiVersions, 3, true, start()), authenticateVerdict)
+			session.APIVersions(code)
 		}
-		wantVerdict(t, c.what, x.Admit(c.key, c.version, c.served, start()), c.want)
+		wantVerdict(t, c.what, session.Admit(c.key, c.version, c.served, start()), c.want)
 	}
 }
 
@@ -301,22 +301,22 @@ func TestScramAuthenticates(t *testing.T) {
 // Kafka accepts the attribute that RFC 5802 reserves for extensions, and leaves it out of the proof.
 func TestScramIgnoresReservedExtension(t *testing.T) {
 	t.Parallel()
-	x := newServer(t, 0).Session(listener)
-	x.Admit(saslHandshake, 1, true, start())
-	x.Handshake(1, sasl.ScramSHA256, start())
+	session := newServer(t, 0).Session(listener)
+	session.Admit(saslHandshake, 1, true, start())
+	session.Handshake(1, sasl.ScramSHA256, start())
 	conversation := newScramClient(t, sasl.ScramSHA256, "alice", "alice-secret", "")
 	message, err := conversation.Step("")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := x.Token(2, []byte(strings.Replace(message, ",,n=", ",,m=later,n=", 1)), start())
+	r := session.Token(2, []byte(strings.Replace(message, ",,n=", ",,m=later,n=", 1)), start())
 	if r.Code != 0 {
 		t.Fatalf("first Token = %+v, want a challenge", r)
 	}
 	if message, err = conversation.Step(string(r.Token)); err != nil {
 		t.Fatal(err)
 	}
-	if r = x.Token(2, []byte(message), start()); r.Code != 0 || r.Principal == nil || r.Principal.Name != "alice" {
+	if r = session.Token(2, []byte(message), start()); r.Code != 0 || r.Principal == nil || r.Principal.Name != "alice" {
 		t.Errorf("second Token = %+v, want User:alice", r)
 	}
 }
@@ -324,9 +324,9 @@ func TestScramIgnoresReservedExtension(t *testing.T) {
 // Kafka 4.4.0 lists the mechanisms in the order of a Java HashSet.
 func TestMechanismsAreListedInKafkasOrder(t *testing.T) {
 	t.Parallel()
-	x := newServer(t, 0).Session(listener)
-	x.Admit(saslHandshake, 1, true, start())
-	if h, want := x.Handshake(1, sasl.Plain, start()), []string{sasl.Plain, sasl.ScramSHA512, sasl.ScramSHA256}; !slices.Equal(h.Mechanisms, want) {
+	session := newServer(t, 0).Session(listener)
+	session.Admit(saslHandshake, 1, true, start())
+	if h, want := session.Handshake(1, sasl.Plain, start()), []string{sasl.Plain, sasl.ScramSHA512, sasl.ScramSHA256}; !slices.Equal(h.Mechanisms, want) {
 		t.Errorf("Handshake tells %v, want %v", h.Mechanisms, want)
 	}
 }
@@ -458,13 +458,13 @@ func TestSessionsExpire(t *testing.T) {
 // An exchange keeps its mechanism and its lifetime even if the mechanism is disabled meanwhile.
 func TestUpdateDoesNotAffectExchangeInProgress(t *testing.T) {
 	s := newServer(t, 10*time.Second)
-	x := s.Session(listener)
-	if h := x.Handshake(1, sasl.Plain, start()); h.Code != 0 {
+	session := s.Session(listener)
+	if h := session.Handshake(1, sasl.Plain, start()); h.Code != 0 {
 		t.Fatalf("Handshake = %+v, want success", h)
 	}
 	s.Update(nil, nil, nil)
-	r := x.Token(2, plain("alice", "alice-secret"), start())
-	if want := start().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !x.Valid(want) || x.Valid(want.Add(1)) {
+	r := session.Token(2, plain("alice", "alice-secret"), start())
+	if want := start().Add(10 * time.Second); r.Code != 0 || r.LifetimeMs != 10_000 || !session.Valid(want) || session.Valid(want.Add(1)) {
 		t.Errorf("Token = %+v, want a session until %v", r, want)
 	}
 	if h := s.Session(listener).Handshake(1, sasl.Plain, start()); h.Code == 0 {
@@ -474,22 +474,22 @@ func TestUpdateDoesNotAffectExchangeInProgress(t *testing.T) {
 
 func TestReauthenticationsStartASecondApart(t *testing.T) {
 	t.Parallel()
-	x := newServer(t, time.Minute).Session(listener)
-	login(t, x, "alice", "alice-secret", start())
-	if r := login(t, x, "alice", "alice-secret", start()); !r.Reauthenticated {
+	session := newServer(t, time.Minute).Session(listener)
+	login(t, session, "alice", "alice-secret", start())
+	if r := login(t, session, "alice", "alice-secret", start()); !r.Reauthenticated {
 		t.Errorf("the first re-authentication, at once = %+v, want success", r)
 	}
-	if v := x.Admit(saslHandshake, 1, true, start().Add(999*time.Millisecond)); v.Action != sasl.RefuseState || v.Close {
+	if v := session.Admit(saslHandshake, 1, true, start().Add(999*time.Millisecond)); v.Action != sasl.RefuseState || v.Close {
 		t.Errorf("Admit(SaslHandshake) within a second = %+v, want 34 and kept", v)
 	}
-	if r := login(t, x, "alice", "alice-secret", start().Add(time.Second)); !r.Reauthenticated {
+	if r := login(t, session, "alice", "alice-secret", start().Add(time.Second)); !r.Reauthenticated {
 		t.Errorf("re-authentication a second later = %+v, want success", r)
 	}
-	// The session expires before the minimum interval between re-authentications has passed.
-	y := newServer(t, 500*time.Millisecond).Session(listener)
-	login(t, y, "alice", "alice-secret", start())
-	login(t, y, "alice", "alice-secret", start())
-	wantVerdict(t, "SaslHandshake within a second of an expired session", y.Admit(saslHandshake, 1, true, start().Add(900*time.Millisecond)),
+	// This session expires before the minimum interval between re-authentications has passed.
+	shortSession := newServer(t, 500*time.Millisecond).Session(listener)
+	login(t, shortSession, "alice", "alice-secret", start())
+	login(t, shortSession, "alice", "alice-secret", start())
+	wantVerdict(t, "SaslHandshake within a second of an expired session", shortSession.Admit(saslHandshake, 1, true, start().Add(900*time.Millisecond)),
 		sasl.Verdict{Action: sasl.CloseSilently, Close: true, Reason: sasl.SessionExpired})
 }
 
@@ -586,12 +586,12 @@ func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 		},
 	})
 	f.Fuzz(func(t *testing.T, which uint8, first, second []byte) {
-		x := s.Session(listener)
-		x.Admit(saslHandshake, 1, true, start())
-		x.Handshake(int16(which>>7), sasl.Supported()[int(which)%3], start())
+		session := s.Session(listener)
+		session.Admit(saslHandshake, 1, true, start())
+		session.Handshake(int16(which>>7), sasl.Supported()[int(which)%3], start())
 		for _, token := range [][]byte{first, second} {
-			r := x.Token(1, token, start())
-			if r.Principal != nil || x.Authenticated() {
+			r := session.Token(1, token, start())
+			if r.Principal != nil || session.Authenticated() {
 				t.Fatalf("Token(%q) authenticates %v", token, r.Principal)
 			}
 			if (r.Code != 0) != r.Close {
@@ -601,7 +601,7 @@ func FuzzSessionNeverAuthenticatesWithoutTheSecret(f *testing.F) {
 	})
 }
 
-// JAAS never panics, and any text that it accepts has modules with a class and a known flag.
+// ParseJAAS never panics, and any text that it accepts has modules with a class and a known flag.
 func FuzzJAAS(f *testing.F) {
 	f.Add(`org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b\"\101" /* c */ x='y';`)
 	f.Add("a required b=c;//\nd optional;")
