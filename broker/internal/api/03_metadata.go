@@ -147,7 +147,10 @@ func (c *call) respondMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 	resp.Brokers = []kmsg.MetadataResponseBroker{}
 	for _, live := range brokers.live() {
 		broker := kmsg.NewMetadataResponseBroker()
-		broker.NodeID, broker.Host, broker.Port, broker.Rack = live.id, live.endpoint.Host, live.endpoint.Port, live.rack
+		broker.NodeID = live.id
+		broker.Host = live.endpoint.Host
+		broker.Port = live.endpoint.Port
+		broker.Rack = live.rack
 		resp.Brokers = append(resp.Brokers, broker)
 	}
 	resp.ClusterID, resp.ControllerID = &opts.ClusterID, brokers.controller()

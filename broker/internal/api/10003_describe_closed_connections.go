@@ -42,7 +42,10 @@ func describeClosedConnections(
 		return resp, nil
 	}
 	closed, latest, completeSince := c.server.opts.Closed(uint64(req.AfterSequence))
-	resp.Incarnation, resp.Sequence, resp.Capacity, resp.Time = c.server.incarnation, int64(latest), network.ClosedHistorySize, time.Now().UnixMilli()
+	resp.Incarnation = c.server.incarnation
+	resp.Sequence = int64(latest)
+	resp.Capacity = network.ClosedHistorySize
+	resp.Time = time.Now().UnixMilli()
 	if !completeSince.IsZero() {
 		resp.CompleteSince = completeSince.UnixMilli()
 	}

@@ -158,7 +158,9 @@ func (s *Server) timelineRow(
 		}
 		row.Principal, _ = connectionPrincipal(conn)
 		if id := conn.Identity(); id != nil {
-			row.SoftwareName, row.SoftwareVersion, row.ClientID = id.Software, id.SoftwareVersion, nonEmpty(id.ClientID)
+			row.SoftwareName = id.Software
+			row.SoftwareVersion = id.SoftwareVersion
+			row.ClientID = nonEmpty(id.ClientID)
 		}
 	} else {
 		conn := timeline.closed

@@ -141,7 +141,9 @@ func advertisedVersions(apis map[int16]*apiEntry) []kmsg.ApiVersionsResponseApiK
 func isValidSoftwareName(s string) bool {
 	alphanumeric := func(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' }
 	for i := range len(s) {
-		if !alphanumeric(s[i]) && (s[i] != '.' && s[i] != '-' || i == 0 || i == len(s)-1) {
+		isSeparator := s[i] == '.' || s[i] == '-'
+		atEdge := i == 0 || i == len(s)-1
+		if !alphanumeric(s[i]) && (!isSeparator || atEdge) {
 			return false
 		}
 	}

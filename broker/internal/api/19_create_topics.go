@@ -42,7 +42,10 @@ func createTopics() forwardHooks[*kmsg.CreateTopicsRequest, *kmsg.CreateTopicsRe
 				}
 				if t.ErrorCode == 0 && req.Version >= firstVersionWithConfigs &&
 					!c.isAuthorizedQuietly(acl.DescribeConfigs, acl.Topic, t.Topic) {
-					t.ConfigErrorCode, t.NumPartitions, t.ReplicationFactor, t.Configs = kerr.TopicAuthorizationFailed.Code, -1, -1, nil
+					t.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+					t.NumPartitions = -1
+					t.ReplicationFactor = -1
+					t.Configs = nil
 				}
 				if t.Configs == nil { // Java's admin client does not accept a null list of configs.
 					t.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
@@ -78,7 +81,9 @@ func (c *call) rejectDuplicateAndReservedTopics(req *kmsg.CreateTopicsRequest) b
 		}
 		r := kmsg.NewCreateTopicsResponseTopic()
 		r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, code, &errMsg
-		r.NumPartitions, r.ReplicationFactor, r.Configs = -1, -1, []kmsg.CreateTopicsResponseTopicConfig{}
+		r.NumPartitions = -1
+		r.ReplicationFactor = -1
+		r.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		refused.Topics = append(refused.Topics, r)
 		count[t.Topic] = 0
 		return true

@@ -54,7 +54,9 @@ func deleteTopics() forwardHooks[*kmsg.DeleteTopicsRequest, *kmsg.DeleteTopicsRe
 // unknownTopicIDResult returns the DeleteTopics result for a topic ID that does not exist.
 func unknownTopicIDResult(id [16]byte) kmsg.DeleteTopicsResponseTopic {
 	t := kmsg.NewDeleteTopicsResponseTopic()
-	t.TopicID, t.ErrorCode, t.ErrorMessage = id, kerr.UnknownTopicID.Code, new("This server does not host this topic ID.")
+	t.TopicID = id
+	t.ErrorCode = kerr.UnknownTopicID.Code
+	t.ErrorMessage = new("This server does not host this topic ID.")
 	return t
 }
 
@@ -72,7 +74,9 @@ func (c *call) denyTopicDeletion(name string, id [16]byte, refuse func(kmsg.Dele
 		return false // the engine reports that the topic does not exist
 	}
 	t := kmsg.NewDeleteTopicsResponseTopic()
-	t.TopicID, t.ErrorCode, t.ErrorMessage = id, kerr.TopicAuthorizationFailed.Code, new(authorizationMessage(acl.Topic))
+	t.TopicID = id
+	t.ErrorCode = kerr.TopicAuthorizationFailed.Code
+	t.ErrorMessage = new(authorizationMessage(acl.Topic))
 	if !byID || mayDescribe {
 		t.Topic = &name
 	}

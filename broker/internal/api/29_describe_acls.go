@@ -18,7 +18,8 @@ import (
 func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	if c.server.opts.Authorizer == nil {
-		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, nonEmpty("No Authorizer is configured on the broker")
+		resp.ErrorCode = kerr.SecurityDisabled.Code
+		resp.ErrorMessage = nonEmpty("No Authorizer is configured on the broker")
 		return resp, nil
 	}
 	filter := acl.Filter{
@@ -41,11 +42,16 @@ func describeACLs(_ context.Context, c *call, req *kmsg.DescribeACLsRequest) (*k
 			i = len(resp.Resources)
 			resourceIndex[binding.Pattern] = i
 			r := kmsg.NewDescribeACLsResponseResource()
-			r.ResourceType, r.ResourceName, r.ResourcePatternType = kmsg.ACLResourceType(binding.Type), binding.Name, kmsg.ACLResourcePatternType(binding.Kind)
+			r.ResourceType = kmsg.ACLResourceType(binding.Type)
+			r.ResourceName = binding.Name
+			r.ResourcePatternType = kmsg.ACLResourcePatternType(binding.Kind)
 			resp.Resources = append(resp.Resources, r)
 		}
 		a := kmsg.NewDescribeACLsResponseResourceACL()
-		a.Principal, a.Host, a.Operation, a.PermissionType = binding.Principal, binding.Host, kmsg.ACLOperation(binding.Operation), kmsg.ACLPermissionType(binding.Permission)
+		a.Principal = binding.Principal
+		a.Host = binding.Host
+		a.Operation = kmsg.ACLOperation(binding.Operation)
+		a.PermissionType = kmsg.ACLPermissionType(binding.Permission)
 		resp.Resources[i].ACLs = append(resp.Resources[i].ACLs, a)
 	}
 	return resp, nil

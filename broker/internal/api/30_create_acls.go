@@ -61,8 +61,8 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 		addedBindings := map[acl.Binding]bool{}
 		level := image.Feature(feature.MetadataVersion)
 		for i, binding := range bindings {
-			if refusals[i] = acl.Validate(binding, level); refusals[i] != nil || addedBindings[binding] ||
-				c.server.opts.Authorizer.Index.Has(binding) {
+			refusals[i] = acl.Validate(binding, level)
+			if refusals[i] != nil || addedBindings[binding] || c.server.opts.Authorizer.Index.Has(binding) {
 				continue
 			}
 			addedBindings[binding] = true
@@ -75,7 +75,8 @@ func createACLs(ctx context.Context, c *call, req *kmsg.CreateACLsRequest) (*kms
 	})
 	if err == kerr.PolicyViolation { //nolint:errorlint // the Update callback above returns this error unwrapped, so == finds it
 		return newCreateACLsResponse(req, func(r *kmsg.CreateACLsResponseResult, _ int) {
-			r.ErrorCode, r.ErrorMessage = kerr.PolicyViolation.Code, nonEmpty("Unable to perform excessively large batch operation.")
+			r.ErrorCode = kerr.PolicyViolation.Code
+			r.ErrorMessage = nonEmpty("Unable to perform excessively large batch operation.")
 		}), nil
 	}
 	if err != nil {

@@ -94,8 +94,13 @@ func (c *call) matchDeleteFilter(
 	}
 	for _, binding := range c.server.opts.Authorizer.Index.Select(filter) {
 		match := kmsg.NewDeleteACLsResponseResultMatchingACL()
-		match.ResourceType, match.ResourceName, match.ResourcePatternType = kmsg.ACLResourceType(binding.Type), binding.Name, kmsg.ACLResourcePatternType(binding.Kind)
-		match.Principal, match.Host, match.Operation, match.PermissionType = binding.Principal, binding.Host, kmsg.ACLOperation(binding.Operation), kmsg.ACLPermissionType(binding.Permission)
+		match.ResourceType = kmsg.ACLResourceType(binding.Type)
+		match.ResourceName = binding.Name
+		match.ResourcePatternType = kmsg.ACLResourcePatternType(binding.Kind)
+		match.Principal = binding.Principal
+		match.Host = binding.Host
+		match.Operation = kmsg.ACLOperation(binding.Operation)
+		match.PermissionType = kmsg.ACLPermissionType(binding.Permission)
 		result.MatchingACLs = append(result.MatchingACLs, match)
 		remove(binding)
 	}

@@ -27,10 +27,13 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 	for i := range req.Resources {
 		resource := &req.Resources[i]
 		// Authorize first, so that the response does not reveal whether the resource exists.
-		if kind, name := aclResourceForConfigs(resource.ResourceType, resource.ResourceName); !c.isAuthorized(acl.DescribeConfigs, kind, name) {
+		kind, name := aclResourceForConfigs(resource.ResourceType, resource.ResourceName)
+		if !c.isAuthorized(acl.DescribeConfigs, kind, name) {
 			out := &resp.Resources[i]
 			*out = kmsg.NewDescribeConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode = resource.ResourceType, resource.ResourceName, authorizationError(kind).Code
+			out.ResourceType = resource.ResourceType
+			out.ResourceName = resource.ResourceName
+			out.ErrorCode = authorizationError(kind).Code
 			out.ErrorMessage = new(authorizationMessage(kind))
 			continue
 		}
@@ -39,14 +42,18 @@ func describeConfigs(c *call, req *kmsg.DescribeConfigsRequest) {
 			if c.server.isHiddenResource(resource.ResourceType, resource.ResourceName) {
 				out := &resp.Resources[i]
 				*out = kmsg.NewDescribeConfigsResponseResource()
-				out.ResourceType, out.ResourceName, out.ErrorCode = resource.ResourceType, resource.ResourceName, kerr.UnknownTopicOrPartition.Code
+				out.ResourceType = resource.ResourceType
+				out.ResourceName = resource.ResourceName
+				out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 				out.ErrorMessage = new(kerr.UnknownTopicOrPartition.Description)
 				continue
 			}
 			if resource.ResourceType == kmsg.ConfigResourceTypeGroupConfig && resource.ResourceName == "" {
 				out := &resp.Resources[i]
 				*out = kmsg.NewDescribeConfigsResponseResource()
-				out.ResourceType, out.ErrorCode, out.ErrorMessage = resource.ResourceType, kerr.InvalidRequest.Code, new("Group name must not be empty")
+				out.ResourceType = resource.ResourceType
+				out.ErrorCode = kerr.InvalidRequest.Code
+				out.ErrorMessage = new("Group name must not be empty")
 				continue
 			}
 			engineReq.Resources = append(engineReq.Resources, *resource)

@@ -37,7 +37,10 @@ func alterConfigs(c *call, req *kmsg.AlterConfigsRequest) {
 		resp := kmsg.NewPtrAlterConfigsResponse()
 		for _, r := range alter.resources {
 			out := kmsg.NewAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = r.kind, r.name, r.code, r.message
+			out.ResourceType = r.kind
+			out.ResourceName = r.name
+			out.ErrorCode = r.code
+			out.ErrorMessage = r.message
 			resp.Resources = append(resp.Resources, out)
 		}
 		return resp

@@ -51,7 +51,9 @@ func (c *call) dispatchAuthentication() {
 		result := c.session.sasl.Token(req.Version, req.SASLAuthBytes, time.Now())
 		if c.applyTokenResult(result) {
 			resp := kmsg.NewPtrSASLAuthenticateResponse()
-			resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = result.Code, result.Token, result.LifetimeMs
+			resp.ErrorCode = result.Code
+			resp.SASLAuthBytes = result.Token
+			resp.SessionLifetimeMillis = result.LifetimeMs
 			resp.ErrorMessage = nonEmpty(result.Message)
 			if result.Code == 0 {
 				resp.ErrorMessage = &result.Message // on success Kafka sends an empty message, not null
@@ -86,7 +88,9 @@ func (c *call) applyTokenResult(result sasl.TokenResult) bool {
 	}
 	if result.Principal != nil {
 		id := *c.conn.Identity()
-		id.Type, id.Name, id.Mechanism = result.Principal.Type, intern(result.Principal.Name), intern(result.Principal.Mechanism)
+		id.Type = result.Principal.Type
+		id.Name = intern(result.Principal.Name)
+		id.Mechanism = intern(result.Principal.Mechanism)
 		id.AuthenticatedAt = time.Now()
 		c.conn.SetIdentity(&id)
 		c.session.reauthenticating.Store(false)

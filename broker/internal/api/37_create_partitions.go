@@ -35,7 +35,9 @@ func (c *call) rejectDuplicateTopics(req *kmsg.CreatePartitionsRequest) bool {
 		n := count[t.Topic]
 		if n > 1 {
 			r := kmsg.NewCreatePartitionsResponseTopic()
-			r.Topic, r.ErrorCode, r.ErrorMessage = t.Topic, kerr.InvalidRequest.Code, nonEmpty("Duplicate topic name.")
+			r.Topic = t.Topic
+			r.ErrorCode = kerr.InvalidRequest.Code
+			r.ErrorMessage = nonEmpty("Duplicate topic name.")
 			refused.Topics = append(refused.Topics, r)
 			count[t.Topic] = 0 // report each duplicate only once
 		}

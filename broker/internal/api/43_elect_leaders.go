@@ -92,7 +92,8 @@ func findOrAddElectionResult(
 		if !addResult {
 			return nil
 		}
-		i, resp.Topics = len(resp.Topics), append(resp.Topics, kmsg.ElectLeadersResponseTopic{Topic: topic})
+		i = len(resp.Topics)
+		resp.Topics = append(resp.Topics, kmsg.ElectLeadersResponseTopic{Topic: topic})
 	}
 	t := &resp.Topics[i]
 	if addResult {

@@ -43,7 +43,10 @@ func incrementalAlterConfigs(c *call, req *kmsg.IncrementalAlterConfigsRequest) 
 		resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 		for _, r := range alter.resources {
 			out := kmsg.NewIncrementalAlterConfigsResponseResource()
-			out.ResourceType, out.ResourceName, out.ErrorCode, out.ErrorMessage = r.kind, r.name, r.code, r.message
+			out.ResourceType = r.kind
+			out.ResourceName = r.name
+			out.ErrorCode = r.code
+			out.ErrorMessage = r.message
 			resp.Resources = append(resp.Resources, out)
 		}
 		return resp
@@ -75,8 +78,8 @@ func (c *call) resolveListOperations(r *kmsg.IncrementalAlterConfigsRequestResou
 		if override, has := overrides[config.Name]; has {
 			list = override
 		}
-		config.Value, config.Op = new(applyListOperation(list, config.Op,
-			*config.Value)), kmsg.IncrementalAlterConfigOpSet
+		config.Value = new(applyListOperation(list, config.Op, *config.Value))
+		config.Op = kmsg.IncrementalAlterConfigOpSet
 	}
 }
 

@@ -84,7 +84,8 @@ func (a *quotaAlteration) add(ctx context.Context, log *slog.Logger, entry *kmsg
 	identity := outcome.entity.Identity()
 	earlier, duplicateEntity := a.outcomes[identity]
 	if !duplicateEntity {
-		a.outcomes[identity], a.orderedOutcomes = outcome, append(a.orderedOutcomes, outcome)
+		a.outcomes[identity] = outcome
+		a.orderedOutcomes = append(a.orderedOutcomes, outcome)
 	}
 	values, keys, duplicateKey := quotaValues(entry.Ops)
 	switch {
@@ -117,7 +118,8 @@ func quotaValues(
 		if _, found := values[op.Key]; found {
 			return nil, nil, true
 		}
-		values[op.Key], keys = nil, append(keys, op.Key)
+		keys = append(keys, op.Key)
+		values[op.Key] = nil
 		if !op.Remove {
 			values[op.Key] = new(op.Value)
 		}
@@ -133,7 +135,9 @@ func (a *quotaAlteration) buildRecords(image *metadata.Image) (records []metadat
 		for _, key := range slices.Sorted(maps.Keys(outcome.values)) {
 			oldValue, set := current[key]
 			value := outcome.values[key]
-			if value == nil && set || value != nil && (!set || oldValue != *value) {
+			removes := value == nil && set
+			changes := value != nil && (!set || oldValue != *value)
+			if removes || changes {
 				records = append(records, metadata.SetQuota{Entity: outcome.entity, Name: key, Value: value})
 			}
 		}

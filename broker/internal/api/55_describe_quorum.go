@@ -33,7 +33,9 @@ func describeQuorum(_ context.Context, c *call, req *kmsg.DescribeQuorumRequest)
 	}
 	for _, broker := range c.brokerView().live() {
 		listener := kmsg.NewDescribeQuorumResponseNodeListener()
-		listener.Name, listener.Host, listener.Port = c.conn.Listener().Name, broker.endpoint.Host, uint16(broker.endpoint.Port)
+		listener.Name = c.conn.Listener().Name
+		listener.Host = broker.endpoint.Host
+		listener.Port = uint16(broker.endpoint.Port)
 		node := kmsg.NewDescribeQuorumResponseNode()
 		node.NodeID = broker.id
 		node.Listeners = append(node.Listeners, listener)
@@ -88,7 +90,10 @@ func liveBrokerIDs(image *metadata.Image, ownID int32) []int32 {
 // positions of other nodes are unknown and are reported as -1.
 func (c *call) replicaState(node int32, offset int64) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	state := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-	state.ReplicaID, state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = node, -1, -1, -1
+	state.ReplicaID = node
+	state.LogEndOffset = -1
+	state.LastFetchTimestamp = -1
+	state.LastCaughtUpTimestamp = -1
 	if node == c.server.opts.NodeID {
 		now := time.Now().UnixMilli()
 		state.LogEndOffset, state.LastFetchTimestamp, state.LastCaughtUpTimestamp = offset, now, now

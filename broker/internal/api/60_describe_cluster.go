@@ -45,7 +45,11 @@ func describeCluster(
 			continue
 		}
 		b := kmsg.NewDescribeClusterResponseBroker()
-		b.NodeID, b.Host, b.Port, b.Rack, b.IsFenced = broker.id, broker.endpoint.Host, broker.endpoint.Port, broker.rack, broker.fenced
+		b.NodeID = broker.id
+		b.Host = broker.endpoint.Host
+		b.Port = broker.endpoint.Port
+		b.Rack = broker.rack
+		b.IsFenced = broker.fenced
 		resp.Brokers = append(resp.Brokers, b)
 	}
 	resp.ClusterID, resp.ControllerID = c.server.opts.ClusterID, brokers.controller()

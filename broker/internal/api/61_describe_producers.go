@@ -50,7 +50,9 @@ func (c *call) rejectInvalidTopicNames(req *kmsg.DescribeProducersRequest) bool 
 		rejected.Topic = t.Topic
 		for _, partition := range t.Partitions {
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
-			p.Partition, p.ErrorCode, p.ErrorMessage = partition, kerr.InvalidTopicException.Code, &errMsg
+			p.Partition = partition
+			p.ErrorCode = kerr.InvalidTopicException.Code
+			p.ErrorMessage = &errMsg
 			rejected.Partitions = append(rejected.Partitions, p)
 		}
 		refused.Topics = append(refused.Topics, rejected)

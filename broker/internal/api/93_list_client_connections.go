@@ -84,7 +84,9 @@ func (r *rowBuffer) fill(conn *network.Conn) *protocol.ListClientConnectionsResp
 	r.text = text
 
 	row, joined := &r.row, kbin.UnsafeString(text)
-	row.ConnectionID, row.ClientAddress, row.Principal = joined[:addressOffset], joined[addressOffset:principalOffset], joined[principalOffset:]
+	row.ConnectionID = joined[:addressOffset]
+	row.ClientAddress = joined[addressOffset:principalOffset]
+	row.Principal = joined[principalOffset:]
 	row.PrincipalType = kind
 	row.ClientPort = int32(conn.Remote().Port())
 	row.ListenerName, row.SecurityProtocol = conn.Listener().Name, conn.Listener().Protocol.String()

@@ -89,7 +89,9 @@ func connectionContext(conn *network.Conn) configpush.Context {
 	}
 	info.Principal, _ = connectionPrincipal(conn)
 	if id := conn.Identity(); id != nil {
-		info.ClientID, info.Software, info.SoftwareVersion = id.ClientID, id.Software, id.SoftwareVersion
+		info.ClientID = id.ClientID
+		info.Software = id.Software
+		info.SoftwareVersion = id.SoftwareVersion
 	}
 	return info
 }

@@ -333,8 +333,8 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(s.validateMinISRChange(r, records), s.validateForSharedEngine(current, next)); a.validateOnly ||
-		err != nil {
+	err = cmp.Or(s.validateMinISRChange(r, records), s.validateForSharedEngine(current, next))
+	if err != nil || a.validateOnly {
 		prepared.Discard()
 		return err
 	}
@@ -344,7 +344,8 @@ func (a *alterRequest) applyBrokerChange(r *resourceChange) error {
 	}
 	a.call.applyingConfigs = true
 	a.afterResponse = append(a.afterResponse, prepared.Commit())
-	s.appliedConfigs, a.call.applyingConfigs = next, false
+	s.appliedConfigs = next
+	a.call.applyingConfigs = false
 	return nil
 }
 

@@ -174,7 +174,8 @@ func (c *call) respond(result kmsg.Response) {
 // encode returns the frame for resp, or nil if the client expects no response. A pooled frame must be returned to
 // Server.frames.
 func (c *call) encode(resp kmsg.Response) (frame []byte, pooled bool) {
-	switch pooled = c.sizeHint >= minPooledFrameSize && !c.closing; {
+	pooled = c.sizeHint >= minPooledFrameSize && !c.closing
+	switch {
 	case c.noResponse:
 		return nil, false
 	case pooled:

@@ -166,7 +166,8 @@ func (s *Server) describeSubscription(
 	out *kmsg.DescribeConfigsResponseResource, r *kmsg.DescribeConfigsRequestResource, synonyms, documentation bool,
 ) {
 	if r.ResourceName == "" {
-		out.ErrorCode, out.ErrorMessage = kerr.InvalidRequest.Code, new("Client metrics subscription name must not be empty")
+		out.ErrorCode = kerr.InvalidRequest.Code
+		out.ErrorMessage = new("Client metrics subscription name must not be empty")
 		return
 	}
 	overrides := s.opts.Metadata.Image().Configs(subscriptionResource(r.ResourceName))
@@ -177,9 +178,15 @@ func (s *Server) describeSubscription(
 			continue
 		}
 		config := kmsg.NewDescribeConfigsResponseResourceConfig()
-		config.Name, config.ConfigType, config.Value, config.Source, config.IsDefault = definition.Name, dynamicconfig.ConfigType(definition.Type), definition.Default, kmsg.ConfigSourceDefaultConfig, true
+		config.Name = definition.Name
+		config.ConfigType = dynamicconfig.ConfigType(definition.Type)
+		config.Value = definition.Default
+		config.Source = kmsg.ConfigSourceDefaultConfig
+		config.IsDefault = true
 		if value, set := overrides[definition.Name]; set {
-			config.Value, config.Source, config.IsDefault = new(canonicalSubscriptionValue(*definition, value)), clientMetricsSource, false
+			config.Value = new(canonicalSubscriptionValue(*definition, value))
+			config.Source = clientMetricsSource
+			config.IsDefault = false
 			completeSynonyms(&config, synonyms)
 		}
 		if documentation {

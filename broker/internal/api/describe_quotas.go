@@ -67,7 +67,9 @@ func addUsage(row *protocol.DescribeLimitsResponseQuota, u *quota.Usage) {
 	row.Groups++
 	row.Overflow = row.Overflow || u.Overflow
 	if u.PerSecond > row.InUse {
-		row.InUse, row.BusiestUser, row.BusiestClientID = u.PerSecond, ShortName(u.Group.User), ShortName(u.Group.ClientID)
+		row.InUse = u.PerSecond
+		row.BusiestUser = ShortName(u.Group.User)
+		row.BusiestClientID = ShortName(u.Group.ClientID)
 	}
 }
 

@@ -155,8 +155,11 @@ func (c *call) cachedCoordinators(req *kmsg.FindCoordinatorRequest) kmsg.Respons
 // The request fails without waiting if it may have been written and is not idempotent, or if it exceeds maxHeldParts or
 // maxHeldBytes. It also does if the engine is Apache Kafka, where another broker may become the leader.
 func (c *call) holdProduce(req *kmsg.ProduceRequest, mayHaveRun bool, code *kerr.Error) {
-	remaining := time.Until(c.received.Add(min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, maxProduceHold)))
-	retry, heldBytes, size := c.retry, &c.server.heldProduceBytes, int64(len(c.body))
+	maxHold := min(time.Duration(req.TimeoutMillis)*time.Millisecond/2, maxProduceHold)
+	remaining := time.Until(c.received.Add(maxHold))
+	retry := c.retry
+	heldBytes := &c.server.heldProduceBytes
+	size := int64(len(c.body))
 	if retry == nil || remaining <= minRetryInterval || c.server.opts.Engine.IsKafka() || mayHaveRun && !isIdempotent(req) ||
 		countProduceParts(req) > maxHeldParts {
 		c.failProduce(req, code)

@@ -60,15 +60,17 @@ func (c *call) sendFetch(req *kmsg.FetchRequest, onResponse func(kmsg.Response))
 		})
 		// The request must not wait for records while it holds the semaphore.
 		maxWaitMillis := req.MaxWaitMillis
-		req.MaxWaitMillis, req.MaxBytes = 0, min(req.MaxBytes,
-			int32(min(max(maxUnsentBytes-s.opts.Unsent(), 1), link.MaxFetchBytes)))
+		req.MaxWaitMillis = 0
+		freeBytes := max(maxUnsentBytes-s.opts.Unsent(), 1)
+		req.MaxBytes = min(req.MaxBytes, int32(min(freeBytes, link.MaxFetchBytes)))
 		c.sendToEngine(req, func(resp kmsg.Response) {
 			if maxWaitMillis <= 0 || throttleTime(resp) > 0 ||
 				recordBytes(resp.(*kmsg.FetchResponse)) >= int(min(req.MinBytes, c.fetchShareBytes)) {
 				onResponse(resp)
 				return
 			}
-			req.MaxWaitMillis, c.session.caughtUp = maxWaitMillis, true
+			req.MaxWaitMillis = maxWaitMillis
+			c.session.caughtUp = true
 			c.continueOnWorker(sendWithShare)
 		})
 	})

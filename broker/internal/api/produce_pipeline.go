@@ -39,7 +39,8 @@ func (s *Server) Ahead(conn *network.Conn, frame []byte) {
 	c.api, c.header, c.body, c.requestSize, c.step = entry, header, body, len(frame), (*call).dispatch
 	sess := c.session
 	sess.mu.Lock()
-	c.sequence, sess.order.next = sess.order.current+1, c
+	c.sequence = sess.order.current + 1
+	sess.order.next = c
 	ready := sess.startNextEarly()
 	sess.mu.Unlock()
 	if ready != nil {

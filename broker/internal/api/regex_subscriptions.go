@@ -109,7 +109,9 @@ func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 		}
 		next.pattern = pattern
 	default:
-		next.pattern, next.sentRegex, next.inputs = previous.pattern, previous.sentRegex, previous.inputs
+		next.pattern = previous.pattern
+		next.sentRegex = previous.sentRegex
+		next.inputs = previous.inputs
 	}
 	// A timeout of -1 and nil partitions mean that they are unchanged since the previous heartbeat.
 	next.rebalanceTimeoutMillis, next.owned = req.RebalanceTimeoutMillis, req.Topics
@@ -130,7 +132,9 @@ func (c *call) expandRegex(req *kmsg.ConsumerGroupHeartbeatRequest) {
 		next.inputs = inputs
 		expanded := c.authorizedTopicsRegex(next.pattern)
 		if regex != nil || expanded != next.sentRegex {
-			req.SubscribedTopicRegex, req.RebalanceTimeoutMillis, req.Topics = &expanded, next.rebalanceTimeoutMillis, next.owned
+			req.SubscribedTopicRegex = &expanded
+			req.RebalanceTimeoutMillis = next.rebalanceTimeoutMillis
+			req.Topics = next.owned
 		}
 		next.sentRegex = expanded
 	}

@@ -94,7 +94,8 @@ func setEmptyRecords(resp kmsg.Response) {
 		for i := range r.Topics {
 			for j := range r.Topics[i].Partitions {
 				p := &r.Topics[i].Partitions[j]
-				p.RecordBatches, p.AbortedTransactions = []byte{}, []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
+				p.RecordBatches = []byte{}
+				p.AbortedTransactions = []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 			}
 		}
 	case *kmsg.ShareFetchResponse:

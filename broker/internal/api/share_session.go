@@ -202,7 +202,8 @@ func (c *call) finishShareFetch(req *kmsg.ShareFetchRequest, resp *kmsg.ShareFet
 		}
 		for j := range t.Partitions {
 			p := emptySharePartition(t.Partitions[j].Partition, withheldErrorCode(known))
-			p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = t.Partitions[j].AcknowledgeErrorCode, t.Partitions[j].AcknowledgeErrorMessage
+			p.AcknowledgeErrorCode = t.Partitions[j].AcknowledgeErrorCode
+			p.AcknowledgeErrorMessage = t.Partitions[j].AcknowledgeErrorMessage
 			t.Partitions[j] = p
 		}
 	}

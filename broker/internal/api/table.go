@@ -146,8 +146,8 @@ func supportedAPIs(entries []apiEntry, engineVersions map[int16]engine.VersionRa
 			entry.maxVersion = min(entry.maxVersion, versions.Max)
 		}
 		if !entry.local {
-			entry.minVersion, entry.maxVersion = max(entry.minVersion,
-				versions.Min), min(entry.maxVersion, versions.Max)
+			entry.minVersion = max(entry.minVersion, versions.Min)
+			entry.maxVersion = min(entry.maxVersion, versions.Max)
 			if !ok || entry.minVersion > entry.maxVersion {
 				continue
 			}

@@ -151,7 +151,8 @@ func acknowledgedOnly(
 			if original := &t.Partitions[j]; original.AcknowledgeErrorCode != 0 ||
 				acknowledged[partition{t.TopicID, original.Partition}] {
 				p := emptySharePartition(original.Partition, 0)
-				p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = original.AcknowledgeErrorCode, original.AcknowledgeErrorMessage
+				p.AcknowledgeErrorCode = original.AcknowledgeErrorCode
+				p.AcknowledgeErrorMessage = original.AcknowledgeErrorMessage
 				kept = append(kept, p)
 			}
 		}

@@ -34,7 +34,9 @@ func (s *Server) applyTopicDefaults(req *kmsg.CreateTopicsRequest) {
 // gets the partitions and configs that Kafka gives it, and the default replication factor.
 func (s *Server) autoCreatedTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, max(s.opts.NumPartitions, 1), cmp.Or(s.opts.Replication, 1)
+	t.Topic = name
+	t.NumPartitions = max(s.opts.NumPartitions, 1)
+	t.ReplicationFactor = cmp.Or(s.opts.Replication, 1)
 	var (
 		prefix  string // the name prefix of the broker configs for this internal topic
 		configs map[string]string
