@@ -209,9 +209,9 @@ func (c Change) checkLocalRetention() error {
 	} {
 		const inherit = -2
 		local := c.Next.Int(retention.local)
+		unchanged := c.Now.retentionMillis() == c.Next.retentionMillis() && !c.changed(retention.local, retention.total)
 		switch {
-		case retention.limit == -1 || local == inherit || c.Now.retentionMillis() == c.Next.retentionMillis() &&
-			!c.changed(retention.local, retention.total):
+		case retention.limit == -1 || local == inherit || unchanged:
 		case local == -1:
 			return inapplicable("Invalid value -1 for configuration %s: Value must not be -1 as %s value is set as %d.",
 				retention.local, retention.total, retention.limit)

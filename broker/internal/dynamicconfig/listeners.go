@@ -131,8 +131,8 @@ func (c Change) checkListeners() error {
 	for i, e := range endpoints {
 		// Two listeners may share a port only if one has an IPv4 and the other an IPv6 address. Port 0 is exempt.
 		samePort := slices.DeleteFunc(slices.Clone(endpoints), func(o Endpoint) bool { return o.Port != e.Port })
-		if e.Port != 0 && len(samePort) > 1 &&
-			(len(samePort) > 2 || ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) != 4*6) {
+		isDualStackPair := len(samePort) == 2 && ipFamily(samePort[0].Host)*ipFamily(samePort[1].Host) == 4*6
+		if e.Port != 0 && len(samePort) > 1 && !isDualStackPair {
 			return invalid("If you have two listeners on the same port then one needs to be IPv4 and the other IPv6, listeners: %s, port: %d", listText, endpoints[i].Port)
 		}
 	}
