@@ -172,8 +172,8 @@ func parseFileModule(t *tokenizer) (LoginModule, error) {
 		return module, errors.New("expected a login module's class, or }")
 	}
 	t.next()
-	if module.Flag = strings.ToLower(t.text); !isText() ||
-		!slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, module.Flag) {
+	module.Flag = strings.ToLower(t.text)
+	if !isText() || !slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, module.Flag) {
 		return module, errors.New("expected required, requisite, sufficient or optional after the login module's class; only its last option ends with a semicolon")
 	}
 	for t.next(); t.kind != ';'; t.next() {

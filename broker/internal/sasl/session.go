@@ -376,7 +376,9 @@ func (s *Session) Token(_ int16, token []byte, now time.Time) TokenResult {
 		return result
 	}
 	user = strings.Clone(user) // The name is copied, because a PLAIN user name shares its memory with the password.
-	s.user, s.exchange, s.state = user, nil, stateComplete
+	s.user = user
+	s.exchange = nil
+	s.state = stateComplete
 	s.expires = time.Time{}
 	if s.lifetime > 0 {
 		result.LifetimeMs = s.lifetime.Milliseconds()
