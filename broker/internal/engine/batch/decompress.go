@@ -42,8 +42,9 @@ type decompressors struct {
 	gzip, snappy, lz4, zstd, buffers sync.Pool
 }
 
-// check validates compressed records: there must be count of them, each must pass isValid, and together they must fit
-// into budget after decompression. It subtracts the decompressed size from budget.
+// check decompresses and validates records: their number must equal the count parameter, each must pass isValid, and
+// their decompressed size must not exceed *budget or maxDecompressedBatch. It subtracts the decompressed size from
+// *budget.
 func (d *decompressors) check(
 	compressed []byte, codec uint16, count int32, budget *int64, isValid recordCheck,
 ) rejection {
@@ -69,11 +70,12 @@ func (d *decompressors) check(
 // hasDependentBlocks reports whether an LZ4 frame declares that its blocks depend on each other. Java consumers cannot
 // read such frames, so Kafka rejects them.
 func hasDependentBlocks(frame []byte) bool {
-	const flagsAt, independentBlocks = 4, 1 << 5 // the flags follow the magic number
-	return len(frame) > flagsAt && frame[flagsAt]&independentBlocks == 0
+	const flagsOffset, independentBlocks = 4, 1 << 5 // the flags follow the magic number
+	return len(frame) > flagsOffset && frame[flagsOffset]&independentBlocks == 0
 }
 
-// newReader returns a reader of the decompressed records. release returns its decoder to the pool.
+// newReader returns a reader of the decompressed records. The caller must call release when it has finished reading,
+// which returns the decoder to its pool.
 func (d *decompressors) newReader(compressed []byte, codec uint16) (src io.Reader, release func(), err error) {
 	in := bytes.NewReader(compressed)
 	switch codec {
@@ -124,30 +126,32 @@ func (d *decompressors) newReader(compressed []byte, codec uint16) (src io.Reade
 	}
 }
 
-// checkWithinBudget runs checkRecordStream on src with a size limit, and subtracts the bytes that it read from budget.
+// checkWithinBudget runs checkRecordStream on src, and subtracts the bytes that it read from *budget. It returns
+// errTooLarge if src has more than *budget or maxDecompressedBatch bytes, which it detects by allowing one byte more to
+// be read.
 func (d *decompressors) checkWithinBudget(src io.Reader, count int32, budget *int64, isValid recordCheck) error {
-	allowed := min(*budget, maxDecompressedBatch) + 1
-	limit := &io.LimitedReader{R: src, N: allowed}
-	defer func() { *budget = max(0, *budget-(allowed-limit.N)) }()
+	maxRead := min(*budget, maxDecompressedBatch) + 1
+	limited := &io.LimitedReader{R: src, N: maxRead}
+	defer func() { *budget = max(0, *budget-(maxRead-limited.N)) }()
 	r, ok := d.buffers.Get().(*bufio.Reader)
 	if !ok {
 		r = bufio.NewReaderSize(nil, 16<<10)
 	}
-	r.Reset(limit)
+	r.Reset(limited)
 	defer func() {
 		r.Reset(nil)
 		d.buffers.Put(r)
 	}()
-	err := checkRecordStream(r, limit, count, isValid)
-	if err != nil && limit.N <= 0 {
+	err := checkRecordStream(r, limited, count, isValid)
+	if err != nil && limited.N <= 0 {
 		return errTooLarge
 	}
 	return err
 }
 
-// checkRecordStream reads count records from r, checks each with isValid, and then expects the end of the stream. limit
-// is the reader underneath r.
-func checkRecordStream(r *bufio.Reader, limit *io.LimitedReader, count int32, isValid recordCheck) error {
+// checkRecordStream reads the given number of records from r, checks each with isValid, and then expects the end of the
+// stream. The limited parameter is the reader underneath r, which shows how much of the size limit is left.
+func checkRecordStream(r *bufio.Reader, limited *io.LimitedReader, count int32, isValid recordCheck) error {
 	errMismatch := errors.New("the records do not match their batch")
 	var record []byte
 	for i := range count {
@@ -158,7 +162,7 @@ func checkRecordStream(r *bufio.Reader, limit *io.LimitedReader, count int32, is
 		switch {
 		case length < 0 || length > math.MaxInt32:
 			return errMismatch
-		case length > limit.N+int64(r.Buffered()):
+		case length > limited.N+int64(r.Buffered()):
 			return errTooLarge
 		}
 		if record, err = readGrowing(r, record[:0], int(length)); err != nil {
@@ -171,7 +175,7 @@ func checkRecordStream(r *bufio.Reader, limit *io.LimitedReader, count int32, is
 	switch _, err := r.ReadByte(); {
 	case err == nil:
 		return errMismatch
-	case limit.N <= 0:
+	case limited.N <= 0:
 		return errTooLarge
 	case errors.Is(err, io.EOF):
 		return nil
@@ -180,8 +184,8 @@ func checkRecordStream(r *bufio.Reader, limit *io.LimitedReader, count int32, is
 	}
 }
 
-// readGrowing reads n bytes into buf. It grows buf in steps as data arrives, so a false n cannot cause a large
-// allocation.
+// readGrowing reads from r until buf has n bytes. It grows buf in steps as data arrives, so a record that declares a
+// false length cannot cause a large allocation.
 func readGrowing(r io.Reader, buf []byte, n int) ([]byte, error) {
 	const step = 64 << 10
 	for len(buf) < n {
@@ -248,7 +252,8 @@ func (s *snappyReader) Read(p []byte) (int, error) {
 		if size > maxDecompressedBatch {
 			return 0, errTooLarge
 		}
-		const maxExpansion = 32 // at best, snappy expands a 3-byte copy instruction to 64 bytes
+		// no valid block expands by more: at best, snappy turns a 3-byte copy instruction into 64 bytes
+		const maxExpansion = 32
 		if size > (len(block)+1)*maxExpansion {
 			return 0, errors.New("a snappy block declares an impossible size")
 		}

@@ -6,7 +6,7 @@ import (
 	"iter"
 )
 
-// The functions in this file take a batch of at least [HeaderSize] bytes.
+// Except for [All], the functions in this file need a batch of at least [HeaderSize] bytes.
 
 // Size returns the total size of the batch at the start of b, according to its header.
 func Size(b []byte) int64 { return int64(int32(binary.BigEndian.Uint32(b[LengthAt:]))) + LogOverhead }
@@ -26,7 +26,8 @@ func checksum(b []byte) uint32 {
 	return crc32.Checksum(b[AttributesAt:], crc32.MakeTable(crc32.Castagnoli))
 }
 
-// All yields each complete batch in the records of a Fetch response. It stops at a truncated one.
+// All yields each complete batch in the records of a Fetch response. It stops at a batch that is truncated or has an
+// invalid length.
 func All(records []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for len(records) >= HeaderSize {
@@ -39,5 +40,5 @@ func All(records []byte) iter.Seq[[]byte] {
 	}
 }
 
-// ProducerID returns the producer ID of a batch, or -1.
+// ProducerID returns the producer ID of a batch, which is -1 if the producer is neither idempotent nor transactional.
 func ProducerID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b[ProducerIDAt:])) }

@@ -14,7 +14,8 @@ func Marker(offset int64, leaderEpoch int32, producerID int64, epoch int16, comm
 		key.Type = kmsg.ControlRecordKeyTypeCommit
 	}
 	record := kmsg.Record{Key: key.AppendTo(nil), Value: new(kmsg.EndTxnMarker).AppendTo(nil)}
-	record.Length = int32(len(record.AppendTo(nil)) - 1) // without the length's own byte
+	// Length excludes the length field itself, which takes one byte while it is 0
+	record.Length = int32(len(record.AppendTo(nil)) - 1)
 	now := time.Now().UnixMilli()
 	header := kmsg.RecordBatch{
 		FirstOffset: offset, PartitionLeaderEpoch: leaderEpoch, Magic: 2, Attributes: AttrControl | AttrTransactional,

@@ -7,33 +7,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// SplitValid validates the batches of a topic. It returns the partitions whose batch is valid, and an error response
-// for each of the others. It allocates no new slice if all are valid. budget is the number of decompressed bytes that
-// the request has left.
+// SplitValid validates the batches of a topic. It returns the partitions whose batch is valid, and an error result for
+// each of the others. If all are valid, it returns t.Partitions itself. If compacted is set, a batch is also invalid if
+// a record has no key. *budget is the number of bytes that the request may still decompress, and SplitValid reduces it.
 func (v *Validator) SplitValid(
 	t *kmsg.ProduceRequestTopic, version int16, budget *int64, compacted bool,
 ) (valid []kmsg.ProduceRequestTopicPartition, invalid []kmsg.ProduceResponseTopicPartition) {
-	all := t.Partitions
-	valid = all
-	for i := range all {
-		rejected := v.check(all[i].Records, version, budget)
-		if compacted && rejected.err == nil && !v.allRecordsHaveKeys(all[i].Records) {
+	partitions := t.Partitions
+	valid = partitions
+	for i := range partitions {
+		rejected := v.check(partitions[i].Records, version, budget)
+		if compacted && rejected.err == nil && !v.allRecordsHaveKeys(partitions[i].Records) {
 			rejected = rejection{
 				kerr.InvalidRecord,
 				fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.",
-					t.Topic, all[i].Partition),
+					t.Topic, partitions[i].Partition),
 			}
 		}
 		if rejected.err == nil {
 			if invalid != nil {
-				valid = append(valid, all[i])
+				valid = append(valid, partitions[i])
 			}
 			continue
 		}
 		if invalid == nil {
-			valid = append(make([]kmsg.ProduceRequestTopicPartition, 0, len(all)-1), all[:i]...)
+			valid = append(make([]kmsg.ProduceRequestTopicPartition, 0, len(partitions)-1), partitions[:i]...)
 		}
-		invalid = append(invalid, RefusePartition(all[i].Partition, rejected.err, rejected.message))
+		invalid = append(invalid, RefusePartition(partitions[i].Partition, rejected.err, rejected.message))
 	}
 	return valid, invalid
 }

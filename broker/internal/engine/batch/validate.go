@@ -42,20 +42,20 @@ type Validator struct {
 }
 
 // check validates the records of one partition of a Produce request, as Kafka's ProduceRequest and LogValidator do.
-// budget is the number of decompressed bytes that the request has left, and check reduces it.
-func (v *Validator) check(b []byte, version int16, budget *int64) rejection {
-	if rejected := checkBatchFrame(b); rejected.err != nil {
+// *budget is the number of bytes that the request may still decompress, and check reduces it.
+func (v *Validator) check(batch []byte, version int16, budget *int64) rejection {
+	if rejected := checkBatchFrame(batch); rejected.err != nil {
 		return rejected
 	}
-	attributes := Attributes(b)
-	if !HasValidCRC(b) {
+	attributes := Attributes(batch)
+	if !HasValidCRC(batch) {
 		return rejection{kerr.CorruptMessage, "Record is corrupt: the checksum does not match."}
 	}
-	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
-	lastOffsetDelta := int32(binary.BigEndian.Uint32(b[LastDeltaAt:]))
-	producerID := ProducerID(b)
-	epoch := int16(binary.BigEndian.Uint16(b[EpochAt:]))
-	sequence := int32(binary.BigEndian.Uint32(b[SequenceAt:]))
+	count := int32(binary.BigEndian.Uint32(batch[CountAt:]))
+	lastOffsetDelta := int32(binary.BigEndian.Uint32(batch[LastDeltaAt:]))
+	producerID := ProducerID(batch)
+	epoch := int16(binary.BigEndian.Uint16(batch[EpochAt:]))
+	sequence := int32(binary.BigEndian.Uint32(batch[SequenceAt:]))
 	codec := attributes & AttrCodec
 	switch {
 	case codec > codecZstd:
@@ -64,14 +64,14 @@ func (v *Validator) check(b []byte, version int16, budget *int64) rejection {
 		return rejection{kerr.UnsupportedCompressionType, "Produce requests with this version may not use zstd."}
 	case attributes&AttrControl != 0:
 		return rejection{kerr.InvalidRecord, "Clients are not allowed to write control records."}
-	// kfake would change the timestamps and store the batch with a wrong checksum
+	// With LogAppendTime set, kfake would change the timestamps and store the batch with a wrong checksum.
 	case attributes&AttrLogAppendTime != 0:
 		return rejection{kerr.InvalidTimestamp, "Producer should not set timestamp type to LogAppendTime."}
 	case count <= 0:
 		return rejection{kerr.InvalidRecord, "Invalid reported count for record batch."}
 	case int64(lastOffsetDelta) != int64(count)-1:
 		return rejection{kerr.InvalidRecord, "Inconsistent batch offset range."}
-	case binary.BigEndian.Uint64(b) != 0:
+	case binary.BigEndian.Uint64(batch) != 0:
 		return rejection{kerr.InvalidRecord, "The base offset of a produced batch should be 0."}
 	case producerID >= 0 && (sequence < 0 || epoch < 0):
 		return rejection{kerr.InvalidRecord, "Invalid sequence number or epoch in a record batch with a producer id."}
@@ -79,9 +79,9 @@ func (v *Validator) check(b []byte, version int16, budget *int64) rejection {
 		return rejection{kerr.InvalidRecord, "A transactional record batch has no producer id."}
 	}
 	if codec != codecNone {
-		return v.decompressors.check(b[HeaderSize:], codec, count, budget, isWellFormedRecord)
+		return v.decompressors.check(batch[HeaderSize:], codec, count, budget, isWellFormedRecord)
 	}
-	if !checkRecords(b[HeaderSize:], count, isWellFormedRecord) {
+	if !checkRecords(batch[HeaderSize:], count, isWellFormedRecord) {
 		return rejection{kerr.InvalidRecord, "The records do not match the batch that holds them."}
 	}
 	return rejection{}
@@ -114,7 +114,7 @@ func checkBatchFrame(b []byte) rejection {
 // batch.
 type recordCheck func(record []byte, offsetDelta int32) bool
 
-// allRecordsHaveKeys reports whether every record of a batch has a key. The batch must have passed check.
+// allRecordsHaveKeys reports whether every record of a batch has a key. The batch must have passed [Validator.check].
 func (v *Validator) allRecordsHaveKeys(b []byte) bool {
 	codec := Attributes(b) & AttrCodec
 	count := int32(binary.BigEndian.Uint32(b[CountAt:]))
@@ -125,10 +125,11 @@ func (v *Validator) allRecordsHaveKeys(b []byte) bool {
 	return v.decompressors.check(b[HeaderSize:], codec, count, &budget, hasKey).err == nil
 }
 
+// hasKey is the [recordCheck] that reports whether a well-formed record has a key that is not null.
 func hasKey(record []byte, _ int32) bool {
 	r := recordReader{buf: record[1:]}
-	r.readVarint() // timestamp delta
-	r.readVarint() // offset delta
+	r.readVarint() // skip the timestamp delta
+	r.readVarint() // skip the offset delta; the key's length follows, and is negative for a null key
 	return r.readVarint() >= 0
 }
 
@@ -153,22 +154,22 @@ func isWellFormedRecord(b []byte, offsetDelta int32) bool {
 		return false
 	}
 	r := recordReader{buf: b[1:]} // skip the attributes, which are unused
-	r.readVarint()                // timestamp delta
+	r.readVarint()                // skip the timestamp delta
 	if r.readVarint() != int64(offsetDelta) {
 		return false
 	}
-	r.skip(r.readVarint()) // key, null when negative
-	r.skip(r.readVarint()) // value
-	headers := r.readVarint()
-	if headers < 0 || headers > int64(len(r.buf)) {
+	r.skip(r.readVarint()) // skip the key, whose length is negative if it is null
+	r.skip(r.readVarint()) // skip the value
+	headerCount := r.readVarint()
+	if headerCount < 0 || headerCount > int64(len(r.buf)) {
 		return false
 	}
-	for range headers {
-		length := r.readVarint()
-		if length < 0 {
+	for range headerCount {
+		keyLength := r.readVarint()
+		if keyLength < 0 {
 			return false
 		}
-		r.skip(length)
+		r.skip(keyLength)
 		r.skip(r.readVarint())
 		if r.failed {
 			return false
@@ -177,7 +178,8 @@ func isWellFormedRecord(b []byte, offsetDelta int32) bool {
 	return !r.failed && len(r.buf) == 0
 }
 
-// recordReader reads the varint-encoded fields of a record. failed stays set after the first error.
+// recordReader reads the varint-encoded fields of a record. The first error sets its failed flag, and all later reads
+// return 0.
 type recordReader struct {
 	buf    []byte
 	failed bool
@@ -196,7 +198,7 @@ func (r *recordReader) readVarint() int64 {
 
 func (r *recordReader) skip(n int64) {
 	switch {
-	case n <= 0: // null or empty
+	case n <= 0: // a null or empty field has no bytes to skip
 	case n > int64(len(r.buf)):
 		r.failed = true
 		r.buf = nil
