@@ -43,8 +43,9 @@ type Dir struct {
 	lock *flock.Flock
 }
 
-// Open locks a directory that has passed [CheckVersion] and prepares it for kfake. If the directory belongs to another
-// cluster, Open fails and changes no data. With durable, the transaction journal is synced, so it survives a power
+// Open locks a data directory, which it creates if necessary, and prepares it for kfake: after an unclean stop it
+// repairs the files. The directory must have passed [CheckVersion]. If it belongs to another cluster, Open fails and
+// changes no data. If durable is set, every write to the transaction journal is synced, so that it survives a power
 // failure.
 func Open(path, clusterID string, durable bool, log *slog.Logger) (*Dir, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
@@ -82,19 +83,22 @@ func checkCluster(path, clusterID string) error {
 	return nil
 }
 
-// prepare reads the saved state, and repairs it if the last shutdown was not clean.
+// prepare reads the saved state, and repairs it if the last stop was not clean or a partition has changed since its
+// snapshot. It then brings each partition's snapshot up to date. It removes the file that marks a clean stop, and
+// kfake's saved broker configs.
 func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	partitions, err := d.read(durable)
 	if err != nil {
 		return err
 	}
-	_, statErr := os.Stat(d.file(cleanFile))
-	// kfake's saved configs are removed, or it would keep properties that were since removed from the broker's
-	// configuration.
+	_, cleanFileErr := os.Stat(d.file(cleanFile))
+	// kfake's saved configs are removed because kfake would otherwise keep properties that the broker's configuration
+	// no longer has.
 	if removeErr := errors.Join(removeIfExists(d.file(cleanFile)), removeIfExists(d.file(configsFile))); removeErr != nil {
 		return removeErr
 	}
-	if statErr == nil && !slices.ContainsFunc(partitions, (*partition).changedSinceSnapshot) {
+	if cleanFileErr == nil && !slices.ContainsFunc(partitions, (*partition).changedSinceSnapshot) {
+		// The last stop was clean. Appending no entries only cuts off a damaged end of each log.
 		d.Windows, err = readWindows(d.path)
 		err = errors.Join(err, d.Transactions.forgetCommits(), appendEntries(d.file(groupsFile), nil),
 			appendEntries(d.file(pidsFile), nil))
@@ -112,7 +116,8 @@ func (d *Dir) prepare(durable bool, log *slog.Logger) error {
 	return nil
 }
 
-// read loads the log start offsets and the journal, and returns the partitions.
+// read loads the log start offsets and the transaction journal, and returns the partitions. It also raises and saves
+// the log start offsets with [Dir.adoptSnapshotStarts].
 func (d *Dir) read(durable bool) (partitions []*partition, err error) {
 	if d.Starts, err = readStarts(d.file(startsFile)); err != nil {
 		return nil, err
@@ -126,15 +131,15 @@ func (d *Dir) read(durable bool) (partitions []*partition, err error) {
 	return partitions, d.adoptSnapshotStarts(partitions)
 }
 
-// adoptSnapshotStarts copies the log start offsets from the snapshots and segments into d.Starts, before the snapshots
-// are rewritten.
+// adoptSnapshotStarts raises each log start offset in d.Starts to the one in the partition's snapshot and to the base
+// offset of its first segment, and saves the result. It must run before the snapshots are rewritten.
 func (d *Dir) adoptSnapshotStarts(partitions []*partition) error {
 	var starts []Start
 	topics := map[[16]byte]bool{}
 	for _, p := range partitions {
 		topics[p.id.Topic] = true
-		// An outdated snapshot may have been written before an earlier release reset the partition's offsets. Its start
-		// offset would then delete newer records.
+		// Use only a snapshot that is up to date. An earlier release of brokerlab could reset a partition's offsets
+		// after a snapshot was written, and that snapshot's start offset would then delete newer records.
 		if !p.changedSinceSnapshot() {
 			starts = append(starts, Start{p.id, p.state.LogStartOffset, p.state.Epoch})
 		}
@@ -145,7 +150,8 @@ func (d *Dir) adoptSnapshotStarts(partitions []*partition) error {
 	return d.Starts.Raise(starts, func(topic [16]byte) bool { return topics[topic] })
 }
 
-// MarkClean records that kfake has saved everything.
+// MarkClean records that kfake has saved everything, so that the next [Open] needs no repair. It does nothing on a nil
+// Dir.
 func (d *Dir) MarkClean() error {
 	if d == nil {
 		return nil
@@ -156,7 +162,7 @@ func (d *Dir) MarkClean() error {
 	return nil
 }
 
-// Release unlocks the directory.
+// Release unlocks the directory. It does nothing on a nil Dir.
 func (d *Dir) Release() error {
 	if d == nil {
 		return nil
@@ -164,7 +170,8 @@ func (d *Dir) Release() error {
 	return d.lock.Unlock()
 }
 
-// Disk returns the directory's path and the total and usable bytes of its file system. Unknown sizes are -1.
+// Disk returns the directory's path and the total and usable bytes of its file system. Unknown sizes are -1. For a nil
+// Dir, the path is "memory".
 func (d *Dir) Disk() (path string, total, usable int64) {
 	if d == nil {
 		return "memory", -1, -1

@@ -47,17 +47,18 @@ func WriteFile(path string, data []byte) error {
 	if err := renameio.WriteFile(path, data, 0o600, renameio.WithTempDir(dir)); err != nil {
 		return err
 	}
-	return syncDir(dir) // renameio syncs only the file
+	return syncDir(dir) // renameio syncs the file, but the rename is durable only once the directory is synced
 }
 
-// TempFileTarget reports whether name is a temporary file of [WriteFile], and returns the name of the file that it was
-// to replace.
+// TempFileTarget reports whether name is a temporary file that [WriteFile] created for a .json, .log or .properties
+// file, and returns the name of that file. Such a name consists of a dot, the file's name and a random number.
 func TempFileTarget(name string) (target string, ok bool) {
 	stem := strings.TrimRight(name, "0123456789")
-	target, hidden := strings.CutPrefix(stem, ".")
-	const minDigits = 12 // renameio appends a random int64, which is longer than the counter or date on a user's copy
-	known := slices.Contains([]string{".json", ".log", ".properties"}, filepath.Ext(target))
-	return target, hidden && known && len(name)-len(stem) >= minDigits
+	target, hasDotPrefix := strings.CutPrefix(stem, ".")
+	// renameio appends a random int64; a user's backup copy would have a shorter number, such as a date
+	const minDigits = 12
+	hasKnownExtension := slices.Contains([]string{".json", ".log", ".properties"}, filepath.Ext(target))
+	return target, hasDotPrefix && hasKnownExtension && len(name)-len(stem) >= minDigits
 }
 
 // RemoveTempFiles removes the temporary files that killed processes left in a locked directory. It ignores errors,
@@ -71,7 +72,8 @@ func RemoveTempFiles(dir string) {
 	}
 }
 
-// write writes data to a file, which it creates if necessary. mode is [os.O_TRUNC] or [os.O_APPEND].
+// write writes data to a file, which it creates if necessary, and syncs the file if the sync parameter is set. mode is
+// [os.O_TRUNC] or [os.O_APPEND].
 func write(path string, mode int, data []byte, sync bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|mode, 0o600)
 	if err != nil {

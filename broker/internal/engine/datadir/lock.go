@@ -11,8 +11,8 @@ import (
 var ErrInUse = errors.New("in use by another process")
 
 // Lock creates a file if necessary and locks it with flock(2). It returns [ErrInUse] if the lock is held already. The
-// lock lasts until the process exits or calls Unlock. Unlock releases it explicitly before closing the file, because a
-// child process holds a copy of the descriptor between fork and exec.
+// lock lasts until the process exits or calls Unlock. Unlock releases the lock explicitly, because closing the file
+// would not be enough while a child process holds a copy of the descriptor between fork and exec.
 func Lock(file string) (*flock.Flock, error) {
 	lock := flock.New(file, flock.SetFlag(os.O_CREATE|os.O_RDWR)) // NFS locks only files that are open for writing
 	switch locked, err := lock.TryLock(); {

@@ -43,13 +43,13 @@ type segment struct {
 
 // partition holds the snapshot and the segment list of one partition's directory.
 type partition struct {
-	id       PartitionID
-	topic    string
-	dir      string
-	state    snapshot  // the snapshot as read from disk; scan updates it
-	segments []segment // the files that hold batches, in order
-	empty    []segment // the segment files of size 0
-	scanned  bool
+	id            PartitionID
+	topic         string
+	dir           string
+	state         snapshot  // the snapshot as read from disk; the scan method updates it
+	segments      []segment // the segment files that hold batches, ordered by base offset
+	emptySegments []segment // the segment files of size 0
+	scanned       bool
 }
 
 // readPartitions reads the snapshots and lists the segments of all partitions in topics.json.
@@ -64,23 +64,25 @@ func readPartitions(dir string) ([]*partition, error) {
 	if err := ReadJSON(filepath.Join(dir, topicsFile), &saved); err != nil {
 		return nil, err
 	}
-	var all []*partition
+	var partitions []*partition
 	for _, t := range saved.Topics {
-		for n := range t.Partitions {
-			name := fmt.Sprintf("%s-%d", url.PathEscape(t.Name), n)
-			p := &partition{id: PartitionID{t.ID, n}, topic: t.Name, dir: filepath.Join(dir, "partitions", name)}
+		for index := range t.Partitions {
+			name := fmt.Sprintf("%s-%d", url.PathEscape(t.Name), index)
+			p := &partition{id: PartitionID{t.ID, index}, topic: t.Name, dir: filepath.Join(dir, "partitions", name)}
 			if err := p.read(); err != nil {
 				return nil, err
 			}
-			all = append(all, p)
+			partitions = append(partitions, p)
 		}
 	}
-	return all, nil
+	return partitions, nil
 }
 
+// read loads the partition's snapshot and lists its segment files. A missing directory counts as empty.
 func (p *partition) read() error {
 	if ReadJSON(filepath.Join(p.dir, snapshotFile), &p.state) != nil {
-		p.state = snapshot{} // a scan of the segments recovers everything except the latest leader epoch
+		// a corrupt snapshot is ignored: a scan of the segments recovers everything except the latest leader epoch
+		p.state = snapshot{}
 	}
 	files, err := os.ReadDir(p.dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -104,7 +106,7 @@ func (p *partition) read() error {
 
 func (p *partition) addSegment(s segment) {
 	if s.Size == 0 {
-		p.empty = append(p.empty, s)
+		p.emptySegments = append(p.emptySegments, s)
 	} else {
 		p.segments = append(p.segments, s)
 	}
@@ -120,19 +122,22 @@ func (p *partition) changedSinceSnapshot() bool {
 	return !slices.Equal(listed, p.segments)
 }
 
-// save writes the snapshot from which kfake loads the partition, unless it is up to date, and removes obsolete
-// segments. The snapshot's log starts at the first segment, because kfake miscounts the size of a log that it loads
-// with a later start offset. The engine deletes the records before start afterwards.
+// save writes the snapshot from which kfake loads the partition, unless it is up to date or not needed. start is the
+// partition's saved log start offset. It also removes empty segment files, and all segments if the log ends before that
+// offset.
+//
+// The snapshot says that the log starts at the first segment, because kfake miscounts the size of a log that it loads
+// with a later start offset. The engine deletes the records before start.Offset once kfake has loaded the log.
 func (p *partition) save(start Start, log *slog.Logger) error {
-	obsolete := p.empty
+	obsolete := p.emptySegments
 	if len(p.segments) > 0 && p.state.HighWatermark < start.Offset {
 		log.Warn("the end of a log was lost before it reached the disk; the log continues at its start offset",
 			slog.String("topic", p.topic), slog.Int("partition", int(p.id.Partition)), slog.Int64("offset",
 				start.Offset))
-		obsolete, p.segments = slices.Concat(p.empty, p.segments), nil
+		obsolete, p.segments = slices.Concat(p.emptySegments, p.segments), nil
 	}
-	for _, next := range obsolete {
-		if err := errors.Join(removeIfExists(p.file(next, indexSuffix)), removeIfExists(p.file(next, segmentSuffix))); err != nil {
+	for _, seg := range obsolete {
+		if err := errors.Join(removeIfExists(p.file(seg, indexSuffix)), removeIfExists(p.file(seg, segmentSuffix))); err != nil {
 			return err
 		}
 	}
@@ -143,9 +148,9 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 		if next.LogStartOffset = p.segments[0].Base; !p.scanned && next.LogStartOffset == p.state.LogStartOffset {
 			return nil
 		}
-	case start.Offset == 0:
+	case start.Offset == 0: // an empty log that starts at 0 needs no snapshot
 		return nil
-	default: // without a segment file kfake would begin again at offset 0
+	default: // the log is empty but starts above 0: create an empty segment, or kfake would begin again at offset 0
 		next.LogStartOffset, next.LastStableOffset, next.HighWatermark = start.Offset, start.Offset, start.Offset
 		next.Segments, next.AbortedTxns = []segment{{Base: start.Offset}}, nil
 		if err := os.MkdirAll(p.dir, 0o750); err != nil {
@@ -159,8 +164,8 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	// WriteFile is avoided because it syncs. There may be thousands of snapshots, and they are rebuilt after a power
-	// failure.
+	// [WriteFile] is not used here because it syncs, which is slow for thousands of snapshots. A snapshot that a power
+	// failure loses is rebuilt by the repair.
 	file := filepath.Join(p.dir, snapshotFile)
 	if err := write(file+".tmp", os.O_TRUNC, raw, false); err != nil {
 		return err

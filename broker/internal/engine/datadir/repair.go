@@ -14,7 +14,7 @@ import (
 
 // pidEntry is an entry of kfake's pids.log.
 type pidEntry struct {
-	Type  string `json:"type"` // init, endtx or timeout
+	Type  string `json:"type"` // "init", "endtx" or "timeout"
 	PID   int64  `json:"pid"`
 	Epoch int16  `json:"epoch"`
 	TxID  string `json:"txid,omitempty"`
@@ -38,21 +38,21 @@ type commitEntry struct {
 
 // producer collects the state of one producer ID from pids.log, the segments and the journal.
 type producer struct {
-	id         int64
-	logged     pidEntry     // its last entry in pids.log, but with TxID from its first entry
-	batchEpoch int16        // the highest epoch in its batches
-	lastCommit commitMarker // its latest commit marker in any partition
-	open       []*scanner   // the partitions in which it has an open transaction
-	pending    *pendingTxn
+	id             int64
+	logEntry       pidEntry     // the producer's last entry in pids.log, but with the TxID of its first entry
+	batchEpoch     int16        // the highest producer epoch in the producer's batches
+	lastCommit     commitMarker // the producer's latest commit marker in any partition
+	openPartitions []*scanner   // the scanners of the partitions in which the producer has an open transaction
+	journal        *pendingTxn
 }
 
 // repair rebuilds what kfake saves only at a clean stop, and ends every transaction that was in progress.
 func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
-	pids, _, _, err := readStateLog(d.file(pidsFile))
+	pidLogEntries, _, _, err := readStateLog(d.file(pidsFile))
 	if err != nil {
 		return err
 	}
-	producers := d.loggedProducers(pids)
+	producers := d.loggedProducers(pidLogEntries)
 	if scanErr := d.scanAll(partitions, producers, log); scanErr != nil {
 		return scanErr
 	}
@@ -61,19 +61,21 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 	for _, p := range ordered {
 		pidEntries = append(pidEntries, p.missingEntries()...)
 		if p.shouldCommit() {
-			for _, o := range p.pending.Offsets {
-				if o.Topic == "" { // an earlier release journaled TxnOffsetCommit v6 without topic names
+			for _, o := range p.journal.Offsets {
+				// an earlier release journaled the offsets of TxnOffsetCommit v6 without topic names, so they cannot be
+				// committed
+				if o.Topic == "" {
 					log.Warn("an offset of an interrupted commit is lost: its journal names no topic",
 						slog.String("group", o.Group),
 						slog.Int("partition", int(o.Partition)), slog.Int64("offset", o.Offset))
 					continue
 				}
-				groupEntries = append(groupEntries, commitEntry{o, "commit", p.pending.CommitAt})
+				groupEntries = append(groupEntries, commitEntry{o, "commit", p.journal.CommitAt})
 			}
 		}
 	}
-	// The markers are written after the log entries, and the journal is cleared after the markers. A repair that is
-	// killed therefore makes the same decisions when it runs again.
+	// The order matters: first the entries of pids.log and groups.log, then the transaction markers, and only then is
+	// the journal cleared. If the repair is killed, it therefore makes the same decisions when it runs again.
 	err = errors.Join(appendEntries(d.file(pidsFile), pidEntries), appendEntries(d.file(groupsFile), groupEntries),
 		d.dropSessionTransactions())
 	if err != nil {
@@ -87,29 +89,31 @@ func (d *Dir) repair(partitions []*partition, log *slog.Logger) error {
 	return errors.Join(d.Transactions.clear(), WriteJSON(d.file(windowsFile), savedWindows{version, d.Windows}))
 }
 
-// loggedProducers builds the producers from the entries of pids.log, and attaches their transaction journals.
-func (d *Dir) loggedProducers(pids [][]byte) map[int64]*producer {
+// loggedProducers builds the producers from the entries of pids.log, by producer ID. It attaches the journal of each
+// producer's transactional ID if that has the same producer ID, or if a kill left it incomplete.
+func (d *Dir) loggedProducers(pidLogEntries [][]byte) map[int64]*producer {
 	producers := map[int64]*producer{}
-	for _, data := range pids {
+	for _, data := range pidLogEntries {
 		var entry pidEntry
 		if json.Unmarshal(data, &entry) != nil {
-			continue // as kfake does
+			continue // skip an entry that does not parse, as kfake does
 		}
 		if previous := producers[entry.PID]; previous != nil {
-			entry.TxID = previous.logged.TxID
+			entry.TxID = previous.logEntry.TxID
 		}
-		producers[entry.PID] = &producer{id: entry.PID, logged: entry}
+		producers[entry.PID] = &producer{id: entry.PID, logEntry: entry}
 	}
 	for _, p := range producers {
-		if journal := d.Transactions.pending[journalFileName(p.logged.TxID)]; journal != nil &&
+		if journal := d.Transactions.pending[journalFileName(p.logEntry.TxID)]; journal != nil &&
 			(journal.PID == p.id || journal.Version == 0) {
-			p.pending = journal
+			p.journal = journal
 		}
 	}
 	return producers
 }
 
-// scanAll scans every partition, and adds what it finds to d.Windows and producers.
+// scanAll scans every partition. It adds the producer windows to d.Windows, and records in the producers map each
+// producer's highest epoch, open transactions and latest commit marker.
 func (d *Dir) scanAll(partitions []*partition, producers map[int64]*producer, log *slog.Logger) error {
 	if len(partitions) > 0 {
 		log.Info("the last stop was not clean: checking all segments",
@@ -118,54 +122,56 @@ func (d *Dir) scanAll(partitions []*partition, producers map[int64]*producer, lo
 	const readAhead = 256 << 10
 	r := bufio.NewReaderSize(nil, readAhead)
 	for _, part := range partitions {
-		s, err := part.scan(r, log)
+		scanned, err := part.scan(r, log)
 		if err != nil {
 			return fmt.Errorf("partition %s-%d: %w", part.topic, part.id.Partition, err)
 		}
-		for pid, w := range s.windows {
-			d.Windows = append(d.Windows, w)
+		for pid, window := range scanned.windows {
+			d.Windows = append(d.Windows, window)
 			if producers[pid] == nil {
 				producers[pid] = &producer{id: pid}
 			}
 			p := producers[pid]
-			p.batchEpoch = max(p.batchEpoch, w.Epoch)
-			if _, open := s.open[pid]; open {
-				p.open = append(p.open, s)
+			p.batchEpoch = max(p.batchEpoch, window.Epoch)
+			if _, hasOpenTxn := scanned.openTxns[pid]; hasOpenTxn {
+				p.openPartitions = append(p.openPartitions, scanned)
 			}
 		}
-		for pid, m := range s.commits {
-			if p := producers[pid]; p != nil && m.millis >= p.lastCommit.millis {
-				p.lastCommit = m
+		for pid, marker := range scanned.commits {
+			if p := producers[pid]; p != nil && marker.millis >= p.lastCommit.millis {
+				p.lastCommit = marker
 			}
 		}
 	}
 	return nil
 }
 
-// shouldCommit reports whether the kill interrupted a commit that must be completed. That is so if kfake had written a
-// marker for it, or if the transaction has no records. A commit that kfake had not begun is not completed, because
+// shouldCommit reports whether the kill interrupted a commit that the repair must complete. The journal must have the
+// commit request, and the producer no batch with a later epoch. In addition, either kfake has written a marker for this
+// commit, or the transaction has no records and the epoch is still current. Other commits are not completed, because
 // kfake might have rejected the request.
 func (p *producer) shouldCommit() bool {
-	journal := p.pending
+	journal := p.journal
 	if journal == nil || journal.CommitAt == 0 || p.batchEpoch > journal.Epoch {
 		return false
 	}
-	begun := p.lastCommit.epoch == journal.Epoch && p.lastCommit.millis >= journal.CommitAt
-	return begun || len(p.open) == 0 && p.logged.Epoch == journal.Epoch
+	markerWritten := p.lastCommit.epoch == journal.Epoch && p.lastCommit.millis >= journal.CommitAt
+	return markerWritten || len(p.openPartitions) == 0 && p.logEntry.Epoch == journal.Epoch
 }
 
-// shouldAbort reports whether the kill interrupted a transaction that must be aborted, because kfake has lost its
-// state.
+// shouldAbort reports whether the kill interrupted a transaction that the repair must abort, because kfake has lost its
+// state. That applies to a transaction that is not to be committed, and that has records, a journal of the current
+// epoch, or an incomplete journal.
 func (p *producer) shouldAbort() bool {
-	journal := p.pending
+	journal := p.journal
 	return !p.shouldCommit() &&
-		(len(p.open) > 0 || journal != nil && (journal.Version == 0 || journal.Epoch == p.logged.Epoch))
+		(len(p.openPartitions) > 0 || journal != nil && (journal.Version == 0 || journal.Epoch == p.logEntry.Epoch))
 }
 
-// epochAfterRepair returns the producer's new epoch. An abort raises it by two to fence the producer, because kfake
-// treats a request with the previous epoch as a retry (KIP-890).
+// epochAfterRepair returns the producer's epoch after the repair. An abort raises the epoch to fence the producer. It
+// raises it by two, because kfake treats a request with the previous epoch as a retry (KIP-890).
 func (p *producer) epochAfterRepair() int16 {
-	epoch := max(p.logged.Epoch, p.batchEpoch)
+	epoch := max(p.logEntry.Epoch, p.batchEpoch)
 	if p.shouldAbort() {
 		return int16(min(int(epoch)+2, math.MaxInt16))
 	}
@@ -174,27 +180,28 @@ func (p *producer) epochAfterRepair() int16 {
 
 // missingEntries returns the entries that the repair must append to pids.log for the producer.
 func (p *producer) missingEntries() []any {
-	var out []any
-	if p.logged.Type == "" { // without an init entry, kfake would ignore the producer's windows
-		out = append(out, pidEntry{Type: "init", PID: p.id, Epoch: p.batchEpoch})
+	var entries []any
+	// the producer is not in pids.log, and without an "init" entry kfake would ignore its windows
+	if p.logEntry.Type == "" {
+		entries = append(entries, pidEntry{Type: "init", PID: p.id, Epoch: p.batchEpoch})
 	}
-	// After a timeout entry, kfake would load the outcome of the previous transaction, and could acknowledge a late
-	// commit.
-	if p.shouldCommit() || p.shouldAbort() || p.logged.Type == "timeout" {
-		out = append(out, endEntry{pidEntry{Type: "endtx", PID: p.id, Epoch: p.epochAfterRepair()}, p.shouldCommit()})
+	// Record the outcome of a transaction that the repair ends. A last entry of type "timeout" needs that too: kfake
+	// would otherwise load the outcome of the previous transaction, and could acknowledge a late commit.
+	if p.shouldCommit() || p.shouldAbort() || p.logEntry.Type == "timeout" {
+		entries = append(entries, endEntry{pidEntry{Type: "endtx", PID: p.id, Epoch: p.epochAfterRepair()}, p.shouldCommit()})
 	}
-	return out
+	return entries
 }
 
 // endTransaction writes the missing markers of the producer's open transaction.
 func (p *producer) endTransaction(log *slog.Logger) error {
-	if len(p.open) == 0 {
+	if len(p.openPartitions) == 0 {
 		return nil
 	}
 	log.Info("ending an interrupted transaction",
-		slog.String("transactional_id", p.logged.TxID), slog.Bool("commit", p.shouldCommit()),
-		slog.Int("partitions", len(p.open)))
-	for _, s := range p.open {
+		slog.String("transactional_id", p.logEntry.TxID), slog.Bool("commit", p.shouldCommit()),
+		slog.Int("partitions", len(p.openPartitions)))
+	for _, s := range p.openPartitions {
 		if err := s.appendMarker(p.id, p.epochAfterRepair(), p.shouldCommit()); err != nil {
 			return err
 		}
@@ -202,13 +209,14 @@ func (p *producer) endTransaction(log *slog.Logger) error {
 	return nil
 }
 
-// dropSessionTransactions keeps kfake from resuming the transactions of the last clean stop, which the repair ends. The
-// file is still there only if the broker was killed while it started.
+// dropSessionTransactions removes the transactions in progress from the session file of the last clean stop, so that
+// kfake does not resume transactions that the repair ends. The file is still there only if the broker was killed while
+// it started.
 func (d *Dir) dropSessionTransactions() error {
 	const key = "inProgressTxns"
 	var session map[string]json.RawMessage
 	if ReadJSON(d.file(sessionFile), &session) != nil || session[key] == nil {
-		return nil //nolint:nilerr // kfake ignores a corrupt file
+		return nil //nolint:nilerr // a corrupt file needs no change, because kfake ignores it
 	}
 	delete(session, key)
 	return WriteJSON(d.file(sessionFile), session)

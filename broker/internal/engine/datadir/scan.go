@@ -17,9 +17,9 @@ import (
 type scanner struct {
 	*partition
 
-	windows map[int64]*Window      // by producer ID
-	open    map[int64]int64        // the first offset of each open transaction, by producer ID
-	commits map[int64]commitMarker // the last commit marker, by producer ID
+	windows  map[int64]*Window      // by producer ID
+	openTxns map[int64]int64        // the first offset of each open transaction, by producer ID
+	commits  map[int64]commitMarker // the last commit marker, by producer ID
 }
 
 // commitMarker holds the producer epoch and the timestamp of a commit marker, which identify the transaction that it
@@ -33,14 +33,14 @@ type commitMarker struct {
 // completes the segment's index.
 func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
 	s := &scanner{
-		partition: p, windows: map[int64]*Window{}, open: map[int64]int64{}, commits: map[int64]commitMarker{},
+		partition: p, windows: map[int64]*Window{}, openTxns: map[int64]int64{}, commits: map[int64]commitMarker{},
 	}
 	p.scanned = true
 	p.state.HighWatermark, p.state.LastStableOffset = 0, 0
 	p.state.AbortedTxns = nil
-	all := p.segments
+	segmentsOnDisk := p.segments
 	p.segments = nil
-	for _, seg := range all {
+	for _, seg := range segmentsOnDisk {
 		file := p.file(seg, segmentSuffix)
 		validSize, err := s.scanSegment(r, seg)
 		if err == nil && validSize < seg.Size {
@@ -56,7 +56,8 @@ func (p *partition) scan(r *bufio.Reader, log *slog.Logger) (*scanner, error) {
 	return s, nil
 }
 
-// scanSegment returns the size of the intact batches at the beginning of a segment.
+// scanSegment applies each intact batch at the beginning of a segment to the scanner's state, and returns their total
+// size. It also gives the segment's index exactly one entry for each of these batches.
 func (s *scanner) scanSegment(r *bufio.Reader, seg segment) (validSize int64, err error) {
 	f, err := os.Open(s.file(seg, segmentSuffix))
 	if err != nil {
@@ -95,25 +96,26 @@ func (s *scanner) scanSegment(r *bufio.Reader, seg segment) (validSize int64, er
 // applyBatch updates the partition's offsets, transactions and producer windows with the next batch.
 func (s *scanner) applyBatch(b []byte) {
 	var header kmsg.RecordBatch
-	_ = header.ReadFrom(b) // its length was checked
+	_ = header.ReadFrom(b) // cannot fail, because the batch is known to be complete
 	s.state.HighWatermark = batch.End(b)
-	s.state.LastStableOffset = s.state.HighWatermark // every transaction is ended before the snapshot is saved
+	// correct once the repair has ended every open transaction, which it does before the snapshot is saved
+	s.state.LastStableOffset = s.state.HighWatermark
 	s.state.Epoch = max(s.state.Epoch, header.PartitionLeaderEpoch)
 	pid := header.ProducerID
-	first, open := s.open[pid]
+	txnFirstOffset, hasOpenTxn := s.openTxns[pid]
 	switch {
 	case pid < 0:
 		return
 	case header.Attributes&batch.AttrControl != 0:
 		if batch.IsCommitMarker(&header) {
 			s.commits[pid] = commitMarker{header.ProducerEpoch, header.MaxTimestamp}
-		} else if open {
-			s.state.AbortedTxns = append(s.state.AbortedTxns, abortedTxn{pid, first, header.FirstOffset})
+		} else if hasOpenTxn {
+			s.state.AbortedTxns = append(s.state.AbortedTxns, abortedTxn{pid, txnFirstOffset, header.FirstOffset})
 		}
-		delete(s.open, pid)
+		delete(s.openTxns, pid)
 		return
-	case header.Attributes&batch.AttrTransactional != 0 && !open:
-		s.open[pid] = header.FirstOffset
+	case header.Attributes&batch.AttrTransactional != 0 && !hasOpenTxn:
+		s.openTxns[pid] = header.FirstOffset
 	}
 	if s.windows[pid] == nil {
 		s.windows[pid] = &Window{PID: pid, Topic: s.topic, Partition: s.id.Partition}
@@ -121,7 +123,8 @@ func (s *scanner) applyBatch(b []byte) {
 	s.windows[pid].Push(header.ProducerEpoch, header.FirstSequence, header.NumRecords, header.FirstOffset)
 }
 
-// appendMarker appends the marker that ends a producer's open transaction.
+// appendMarker appends the marker that ends a producer's open transaction to the partition's last segment and its
+// index, and updates the scanner's state.
 func (s *scanner) appendMarker(pid int64, epoch int16, commit bool) error {
 	b := batch.Marker(s.state.HighWatermark, s.state.Epoch, pid, epoch, commit)
 	last := &s.segments[len(s.segments)-1]

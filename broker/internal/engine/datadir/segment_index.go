@@ -19,25 +19,26 @@ import (
 // These constants describe the layout of an entry.
 const (
 	indexEntrySize       = 15
-	indexChecksumAt      = 1 // the low byte of a CRC-32C over the rest of the entry
+	indexChecksumAt      = 1 // one byte: the low byte of a CRC-32C over the bytes that follow it
 	indexEpochAt         = 2
-	indexTransactionalAt = 14 // preceded by a timestamp, which kfake recomputes
+	indexTransactionalAt = 14 // one byte; the 8 bytes before it hold a timestamp, which kfake recomputes
 )
 
 // segmentIndex collects the entries that a segment's index file lacks, while the segment is scanned.
 type segmentIndex struct {
-	file    string
-	size    int64
-	batches int64
-	missing []byte
+	file           string
+	fileSize       int64
+	batchCount     int64
+	missingEntries []byte
 }
 
+// openIndex returns a segmentIndex with the current size of an index file, which need not exist.
 func openIndex(file string) (*segmentIndex, error) {
 	index := &segmentIndex{file: file}
 	info, err := os.Stat(file)
 	switch {
 	case err == nil:
-		index.size = info.Size()
+		index.fileSize = info.Size()
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
@@ -46,12 +47,13 @@ func openIndex(file string) (*segmentIndex, error) {
 
 // addBatch counts the segment's next batch, and builds its entry if the index file ends before it.
 func (index *segmentIndex) addBatch(b []byte) {
-	index.batches++
-	if index.batches*indexEntrySize > index.size {
-		index.missing = append(index.missing, indexEntry(b)...)
+	index.batchCount++
+	if index.batchCount*indexEntrySize > index.fileSize {
+		index.missingEntries = append(index.missingEntries, indexEntry(b)...)
 	}
 }
 
+// indexEntry returns the segment index entry for the batch b.
 func indexEntry(b []byte) []byte {
 	entry := make([]byte, indexEntrySize)
 	entry[0] = version
@@ -65,14 +67,14 @@ func indexEntry(b []byte) []byte {
 
 // complete truncates or extends the index file so that it has exactly one entry per batch.
 func (index *segmentIndex) complete() error {
-	want := index.batches * indexEntrySize
-	if want == index.size {
+	wantSize := index.batchCount * indexEntrySize
+	if wantSize == index.fileSize {
 		return nil
 	}
-	if index.size > 0 {
-		if err := os.Truncate(index.file, want-int64(len(index.missing))); err != nil {
+	if index.fileSize > 0 {
+		if err := os.Truncate(index.file, wantSize-int64(len(index.missingEntries))); err != nil {
 			return err
 		}
 	}
-	return write(index.file, os.O_APPEND, index.missing, true)
+	return write(index.file, os.O_APPEND, index.missingEntries, true)
 }

@@ -19,14 +19,16 @@ type Start struct {
 	PartitionID
 
 	Offset int64
-	Epoch  int32 // the leader epoch when Offset was set, which must not decrease even if no batch is left
+	// the leader epoch when Offset was set; kept so that the epoch does not decrease after a restart with an empty log
+	Epoch int32
 }
 
-// Starts holds the log start offsets above 0. The zero value keeps them in memory only. Safe for concurrent use.
+// Starts holds the log start offsets that are above 0, and saves them to a file. The zero value has no file and keeps
+// them in memory only. It is safe for concurrent use.
 type Starts struct {
-	file   string
-	saving sync.Mutex
-	all    atomic.Pointer[map[PartitionID]Start]
+	file        string
+	raiseMu     sync.Mutex
+	byPartition atomic.Pointer[map[PartitionID]Start]
 }
 
 type savedStarts struct {
@@ -62,47 +64,48 @@ func readStarts(file string) (*Starts, error) {
 	if err := ReadJSON(file, &saved); err != nil {
 		return nil, err
 	}
-	all := map[PartitionID]Start{}
+	byPartition := map[PartitionID]Start{}
 	for _, s := range saved.Starts {
 		id := PartitionID{s.Topic, s.Partition}
-		all[id] = Start{id, s.Offset, s.Epoch}
+		byPartition[id] = Start{id, s.Offset, s.Epoch}
 	}
 	s := &Starts{file: file}
-	s.all.Store(&all)
+	s.byPartition.Store(&byPartition)
 	return s, nil
 }
 
 // All returns the offsets by partition. The map must not be changed.
 func (s *Starts) All() map[PartitionID]Start {
-	if all := s.all.Load(); all != nil {
+	if all := s.byPartition.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-// Raise durably records each of starts that is higher than the stored offset, and drops the topics that no longer
-// exist.
-func (s *Starts) Raise(starts []Start, exists func(topic [16]byte) bool) error {
-	s.saving.Lock()
-	defer s.saving.Unlock()
-	all := map[PartitionID]Start{}
-	maps.Copy(all, s.All())
+// Raise stores each of the given offsets that is higher than the partition's stored one, and drops the offsets of
+// topics for which topicExists returns false. If that changes anything, it first saves the result durably, provided
+// that s has a file.
+func (s *Starts) Raise(starts []Start, topicExists func(topic [16]byte) bool) error {
+	s.raiseMu.Lock()
+	defer s.raiseMu.Unlock()
+	updated := map[PartitionID]Start{}
+	maps.Copy(updated, s.All())
 	for _, start := range starts {
-		if start.Offset > all[start.PartitionID].Offset {
-			all[start.PartitionID] = start
+		if start.Offset > updated[start.PartitionID].Offset {
+			updated[start.PartitionID] = start
 		}
 	}
-	maps.DeleteFunc(all, func(id PartitionID, _ Start) bool { return !exists(id.Topic) })
-	if maps.Equal(all, s.All()) {
+	maps.DeleteFunc(updated, func(id PartitionID, _ Start) bool { return !topicExists(id.Topic) })
+	if maps.Equal(updated, s.All()) {
 		return nil
 	}
 	saved := savedStarts{Version: version}
-	for _, start := range all {
+	for _, start := range updated {
 		saved.Starts = append(saved.Starts, savedStart{start.Topic, start.Partition, start.Offset, start.Epoch})
 	}
 	if err := WriteJSON(s.file, &saved); err != nil {
 		return err
 	}
-	s.all.Store(&all)
+	s.byPartition.Store(&updated)
 	return nil
 }

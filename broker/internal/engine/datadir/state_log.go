@@ -42,8 +42,9 @@ func appendLogEntry(dst, data []byte) []byte {
 	return append(dst, body...)
 }
 
-// readStateLog returns the JSON of each entry of groups.log or pids.log. A missing file counts as empty. intact is the
-// file's content before its first incomplete or corrupt entry, and torn reports whether there is such an entry.
+// readStateLog returns the JSON of each entry of groups.log or pids.log. A missing file counts as empty. The intact
+// result is the file's content before its first incomplete or corrupt entry, and the torn result reports whether there
+// is such an entry. An entry with an unknown format version is an error.
 func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err error) {
 	raw, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -61,8 +62,9 @@ func readStateLog(file string) (entries [][]byte, intact []byte, torn bool, err 
 	}
 }
 
-// appendEntries appends entries to groups.log or pids.log. It first cuts off a torn end, even if there are no entries:
-// kfake would append after the damage, and could never read those entries back.
+// appendEntries appends entries to groups.log or pids.log, by replacing the file atomically. It first cuts off an
+// incomplete or corrupt end, even if there are no entries to append: kfake would write its own entries after the
+// damage, and could never read them back.
 func appendEntries(file string, entries []any) error {
 	_, raw, torn, err := readStateLog(file)
 	if err != nil || !torn && len(entries) == 0 {

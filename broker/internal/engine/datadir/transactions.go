@@ -17,11 +17,11 @@ import (
 // sent with the transaction, and whether its commit was requested. It has one file per transactional ID. On a nil
 // Transactions, the exported methods do nothing. It is safe for concurrent use.
 type Transactions struct {
-	dir  string
-	sync bool
+	dir     string
+	durable bool
 
 	mu      sync.Mutex
-	pending map[string]*pendingTxn // by file name
+	pending map[string]*pendingTxn // the journals of the transactions in progress, by file name
 }
 
 // Producer identifies a transactional producer.
@@ -47,7 +47,7 @@ type pendingTxn struct {
 	PID     int64    `json:"pid"`
 	Epoch   int16    `json:"epoch"`
 	Offsets []Offset `json:"offsets,omitempty"`
-	// when the commit was requested, in Unix milliseconds; 0 unless that EndTxn is in flight
+	// CommitAt is when the commit was requested, in Unix milliseconds. It is 0 unless that EndTxn is in flight.
 	CommitAt int64 `json:"commit_at,omitempty"`
 }
 
@@ -56,6 +56,8 @@ func journalFileName(transactionalID string) string {
 	return fmt.Sprintf("%x.json", sha256.Sum256([]byte(transactionalID)))
 }
 
+// readTransactions loads the journal files in dir, which it creates if necessary. A file that cannot be read becomes a
+// journal with Version 0.
 func readTransactions(dir string, durable bool) (*Transactions, error) {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return nil, err
@@ -64,7 +66,7 @@ func readTransactions(dir string, durable bool) (*Transactions, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Transactions{dir: dir, sync: durable, pending: map[string]*pendingTxn{}}
+	t := &Transactions{dir: dir, durable: durable, pending: map[string]*pendingTxn{}}
 	for _, f := range files {
 		p := &pendingTxn{}
 		if ReadJSON(filepath.Join(dir, f.Name()), p) != nil {
@@ -89,7 +91,8 @@ func (t *Transactions) forgetCommits() error {
 	return nil
 }
 
-// AddOffsets records offsets that kfake has accepted for a transaction.
+// AddOffsets records consumer offsets that kfake has accepted for a transaction. It keeps only the newest offset of
+// each group and partition.
 func (t *Transactions) AddOffsets(producer Producer, offsets []Offset) error {
 	type key struct {
 		group, topic string
@@ -107,7 +110,8 @@ func (t *Transactions) BeginCommit(producer Producer) error {
 	return t.update(producer, func(p *pendingTxn) { p.CommitAt = time.Now().UnixMilli() })
 }
 
-// Finish records the outcome of an EndTxn request: the transaction has ended, or the request was refused.
+// Finish records the outcome of an EndTxn request. If ended is set, the transaction is over and its journal is removed.
+// Otherwise the request failed, and only the decision to commit is dropped.
 func (t *Transactions) Finish(producer Producer, ended bool) error {
 	return t.update(producer, func(p *pendingTxn) {
 		p.CommitAt = 0
@@ -117,8 +121,8 @@ func (t *Transactions) Finish(producer Producer, ended bool) error {
 	})
 }
 
-// update applies edit to the journal of a producer's transaction and saves it. It ignores a producer with an older
-// epoch.
+// update applies the edit function to the journal of a producer's transaction and saves it. A different producer ID or
+// a newer epoch starts a new journal. A producer with an older epoch is ignored.
 func (t *Transactions) update(producer Producer, edit func(*pendingTxn)) error {
 	if t == nil {
 		return nil
@@ -149,9 +153,9 @@ func (t *Transactions) save(name string, p *pendingTxn) error {
 		err = removeIfExists(file)
 	} else {
 		t.pending[name] = p
-		err = write(file, os.O_TRUNC, raw, t.sync)
+		err = write(file, os.O_TRUNC, raw, t.durable)
 	}
-	if err != nil || !t.sync {
+	if err != nil || !t.durable {
 		return err
 	}
 	return syncDir(t.dir)

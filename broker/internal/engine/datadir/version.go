@@ -16,7 +16,8 @@ func unknownVersion(file string, v int) error {
 		"use the release that wrote it; nothing was changed", file, v, version)
 }
 
-// CheckVersion returns an error if any file of a kfake directory has an unknown format version. It changes nothing.
+// CheckVersion returns an error if a JSON file, a state log or a segment index in a kfake directory declares an unknown
+// format version, or if a log or index cannot be read. It changes nothing.
 func CheckVersion(dir string) error {
 	root := os.DirFS(dir)
 	for _, c := range []struct {
@@ -43,8 +44,8 @@ func CheckVersion(dir string) error {
 	return nil
 }
 
-// checkJSON checks the version field of a JSON file. It accepts a file that does not parse, because only that file's
-// reader knows whether a kill can cause that.
+// checkJSON checks the "version" field of a JSON file, if it has one. It accepts a file that cannot be read or parsed:
+// a kill can leave some files like that, so the code that loads each file decides whether that is an error.
 func checkJSON(file string) error {
 	var header struct {
 		Version *int `json:"version"`

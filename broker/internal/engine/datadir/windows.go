@@ -60,7 +60,7 @@ func (w *Window) Find(epoch int16, firstSequence, count int32) (offset int64, fo
 	return 0, false
 }
 
-// sequenceAfter returns the sequence number that follows a batch. It wraps around as in kfake.
+// sequenceAfter returns the sequence number that follows a batch. It wraps around modulo 2^31-1, as in kfake.
 func sequenceAfter(firstSequence, count int32) int32 {
 	const wrap = 1<<31 - 1
 	return int32((int64(firstSequence) + int64(count)) % wrap)
