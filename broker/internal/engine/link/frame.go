@@ -21,7 +21,7 @@ func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(clientID)))
 	dst = append(dst, clientID...)
 	if req.IsFlexible() {
-		dst = append(dst, 0)
+		dst = append(dst, 0) // the header has no tagged fields
 	}
 	dst = req.AppendTo(dst)
 	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
@@ -30,7 +30,7 @@ func AppendRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 
 // SetCorrelationID overwrites the correlation ID in a frame built by [AppendRequest].
 func SetCorrelationID(frame []byte, correlationID int32) {
-	const offset = 4 + 2 + 2
+	const offset = 4 + 2 + 2 // after the length prefix, the API key and the version
 	binary.BigEndian.PutUint32(frame[offset:], uint32(correlationID))
 }
 
@@ -46,7 +46,7 @@ func DecodeResponse(frame []byte, correlationID int32, resp kmsg.Response) error
 		if len(body) == 0 {
 			return fmt.Errorf("response for API key %d is truncated", resp.Key())
 		}
-		body = body[1:]
+		body = body[1:] // skip the header's count of tagged fields, which is assumed to be 0
 	}
 	if err := resp.ReadFrom(body); err != nil {
 		return fmt.Errorf("decode response for API key %d version %d: %w", resp.Key(), resp.GetVersion(), err)

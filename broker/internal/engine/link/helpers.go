@@ -1,7 +1,7 @@
 package link
 
-// Distinct returns s with only the first element for each key. It returns s itself if there are no duplicates. It keeps
-// a request that repeats one name many times from causing a huge response.
+// Distinct returns s with only the first element for each key, or s itself if there are no duplicates. The engine uses
+// it so that a request that repeats one name many times cannot cause a huge response.
 func Distinct[T any, K comparable](s []T, key func(*T) K) []T {
 	if len(s) < 2 {
 		return s

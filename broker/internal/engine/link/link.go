@@ -45,7 +45,7 @@ type Caller struct {
 	ClientID string
 	// BorrowsRecords lets the connection reuse the memory of a Fetch response's records after the callback returns.
 	BorrowsRecords bool
-	Relay          Relay // Relay receives the Fetch response while it arrives. It may be nil.
+	Relay          Relay // receives a large Fetch response while it arrives; may be nil
 }
 
 // Pipeliner is a [Conn] that accepts a Produce request while another one is in flight.
@@ -59,21 +59,21 @@ type Pipeliner interface {
 // on a goroutine of the backend. If the connection is closed in the meantime, they may still be called after the
 // request has failed.
 type Relay interface {
-	// Begin offers a response that has started to arrive. frame is the buffer that the response will fill, starting
-	// with the length prefix. The relay must not read it yet, but may set the correlation ID at [CorrelationAt]. It
-	// must call release when it no longer uses frame. Begin returns false to decline, and the response is then read
-	// whole and passed to the callback.
+	// Begin offers the relay a response that has started to arrive. frame is the buffer that the response will fill,
+	// starting with the length prefix. The relay must not read the buffer yet, but may set the correlation ID at
+	// [CorrelationAt]. If it accepts, it must call release when it no longer uses the buffer. Begin returns false to
+	// decline, and the response is then read whole and passed to the callback.
 	Begin(frame []byte, release func()) bool
 	// More announces that the first n bytes of the frame may be read. n never includes the last byte: the rest of the
 	// frame may be read once the request's callback is called.
 	More(n int)
 	// Splices reports whether the relay supports Splice. It is called after Begin.
 	Splices() bool
-	// Splice sends the next n bytes of the response from a pipe, waiting for the client until deadline at most. It
-	// returns the number of bytes sent. The unsent bytes are copied into the frame, and are the next ones that the
-	// client must get.
+	// Splice sends the next n bytes of the response to the client from a pipe, given by the descriptor of its read end.
+	// It waits for the client until deadline at most, and returns the number of bytes sent. The backend copies the
+	// unsent bytes into the frame, and they are the next ones that the client must get.
 	Splice(pipe, n int, deadline time.Time) int
-	// Leads reports whether clients may be directed to a node, as their preferred read replica.
+	// Leads reports whether the response may direct the client to this node as its preferred read replica.
 	Leads(node int32) bool
 }
 
