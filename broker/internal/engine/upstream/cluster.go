@@ -32,7 +32,8 @@ type Config struct {
 	Seeds []string
 	// Dial opens a connection. If it is nil, a [net.Dialer] is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// TLS configures encryption, and nil means plaintext. Without a ServerName, the dialled host is verified.
+	// TLS configures encryption, and nil means plaintext. If it has no ServerName, the certificate is verified against
+	// the host that is dialled.
 	TLS *tls.Config
 	// SASL authenticates each connection, and again before its session expires. nil means no authentication.
 	SASL sasl.Mechanism
@@ -46,8 +47,8 @@ type Config struct {
 }
 
 const (
-	// refreshInterval is the time between two Metadata requests of the watcher. It is longer if those requests are
-	// slow.
+	// refreshInterval is the time between two periodic Metadata requests of the watcher. If a request is slow, the
+	// watcher waits 20 times its duration instead.
 	refreshInterval = 5 * time.Second
 	// minRefreshInterval is the time after a refresh during which requests for an early refresh are ignored.
 	minRefreshInterval = 200 * time.Millisecond
@@ -64,7 +65,7 @@ const (
 
 	// maxConcurrentDials bounds the number of connections that are being set up at the same time.
 	maxConcurrentDials = 64
-	// maxPipelinedBytes is the number of pending bytes above which requests are no longer pipelined. The rest of
+	// maxPipelinedBytes is the total size of pending requests above which no request is pipelined. The rest of
 	// [MaxPendingBytes] is reserved for clients that have no request in flight.
 	maxPipelinedBytes = MaxPendingBytes / 4
 )
@@ -82,7 +83,7 @@ const (
 // clusterView describes the upstream cluster while the broker's node is reachable. It is immutable once it is
 // published.
 type clusterView struct {
-	address        string // of the node with the broker's node ID
+	address        string // the host:port of the upstream node that has the broker's node ID
 	otherAddresses []string
 	clusterID      string
 	nodeIDs        []int32
@@ -119,10 +120,10 @@ type Cluster struct {
 	onTopics   func(*kmsg.MetadataResponse)
 
 	view atomic.Pointer[clusterView] // nil while the node is unreachable
-	// the latest view, kept during an outage; nil until the first connection
+	// lastView is the latest view, which is kept during an outage. It is nil until the first connection.
 	lastView        atomic.Pointer[clusterView]
 	lastError       atomic.Pointer[string]
-	topics          atomic.Pointer[topicSnapshot] // from the watcher's latest Metadata response
+	topics          atomic.Pointer[topicSnapshot] // the topics of the watcher's latest Metadata response
 	pendingBytes    atomic.Int64                  // total size of the requests that have no response yet
 	dialSlots       chan struct{}
 	requestBuffers  wire.Buffers
@@ -137,18 +138,19 @@ type Cluster struct {
 	mu               sync.Mutex
 	conns            map[*pooledConn]struct{}
 	waiters          map[*waiter]struct{}
-	connsClosed      sync.WaitGroup // counts the open connections
+	connsClosed      sync.WaitGroup // counts the open connections, so that Close can wait for them
 	closed           bool
 	idleWatcherConn  *wireConn // the watcher's connection while it waits for the next refresh, otherwise nil
 	lastRefresh      time.Time
 	refreshDuration  time.Duration // how long the last refresh took
-	refreshRequested bool          // an early refresh has been requested
+	refreshRequested bool          // set once RequestRefresh has woken the watcher, so that further calls do nothing
 }
 
 var _ link.Backend = (*Cluster)(nil)
 
-// Observer receives the upstream cluster's API versions and topics. After each connection to the node, both callbacks
-// run before requests are accepted. Topics also runs after each refresh.
+// Observer receives the upstream cluster's API versions and topics. Each time the watcher has connected to the node,
+// both callbacks run before requests are accepted. Topics also runs after each refresh, and with other nodes' metadata
+// during an outage.
 type Observer struct {
 	Versions func(*kmsg.ApiVersionsResponse)
 	Topics   func(*kmsg.MetadataResponse)
@@ -180,7 +182,8 @@ func (cl *Cluster) ClusterID() string { return cl.lastView.Load().clusterID }
 // NodeIDs returns the sorted IDs of the nodes that were last seen.
 func (cl *Cluster) NodeIDs() []int32 { return slices.Clone(cl.lastView.Load().nodeIDs) }
 
-// Available returns nil while the node is reachable, and otherwise the reason.
+// Available returns nil while the node is reachable. Otherwise it returns [link.ErrUnavailable], wrapped with the
+// reason.
 func (cl *Cluster) Available() error {
 	if cl.view.Load() != nil {
 		return nil
@@ -198,12 +201,12 @@ func (cl *Cluster) OpenConns() int {
 // PendingBytes returns the size of the requests that have no response yet.
 func (cl *Cluster) PendingBytes() int64 { return cl.pendingBytes.Load() }
 
-// Await waits until the node has been reached once, or ctx ends. Meanwhile it logs the connection error whenever that
-// changes.
+// Await waits until the node has been reached once. It returns an error if ctx ends first. Meanwhile it checks the
+// latest connection error every waitLogInterval, and logs it if it has changed.
 func (cl *Cluster) Await(ctx context.Context) error {
 	tick := time.NewTicker(waitLogInterval)
 	defer tick.Stop()
-	logged, seeds := "", strings.Join(cl.config.Seeds, ",")
+	loggedReason, seeds := "", strings.Join(cl.config.Seeds, ",")
 	for {
 		select {
 		case <-cl.firstConnected:
@@ -212,8 +215,8 @@ func (cl *Cluster) Await(ctx context.Context) error {
 			return fmt.Errorf("reach node %d of the engine at %s: %s", cl.nodeID, seeds, cl.unavailableReason())
 		case <-tick.C:
 		}
-		if reason := cl.unavailableReason(); reason != logged {
-			logged = reason
+		if reason := cl.unavailableReason(); reason != loggedReason {
+			loggedReason = reason
 			cl.log.Warn("waiting for the engine",
 				slog.Int("node", int(cl.nodeID)), slog.String("at", seeds), slog.String("error", reason))
 		}
@@ -227,8 +230,9 @@ func (cl *Cluster) unavailableReason() string {
 	return "no response yet"
 }
 
-// Open returns a connection to the broker's upstream node. It ignores its argument, because the nodes of Kafka and of a
-// brokerlab engine forward requests to the controller themselves.
+// Open returns a connection to the broker's upstream node, or an error while that node is unreachable. The connection
+// dials when it gets its first request. Open ignores its argument, because the nodes of Kafka and of a brokerlab engine
+// forward requests to the controller themselves.
 func (cl *Cluster) Open(bool) (link.Conn, error) {
 	view := cl.view.Load()
 	if view == nil {
@@ -295,9 +299,9 @@ func (cl *Cluster) RequestRefresh() {
 	}
 }
 
-// RefreshForUnknownTopic is [Cluster.RequestRefresh] for a client that named an unknown topic. Any client can make up
-// such names, so it does nothing until ten times the duration of the last refresh has passed. That protects large
-// clusters.
+// RefreshForUnknownTopic calls [Cluster.RequestRefresh] for a client that named an unknown topic. Any client can make
+// up such names, and a refresh is expensive in a large cluster. So it does nothing until ten times the duration of the
+// last refresh has passed since that refresh.
 func (cl *Cluster) RefreshForUnknownTopic() {
 	const intervalFactor = 10
 	cl.mu.Lock()
@@ -351,11 +355,12 @@ func (cl *Cluster) markUnavailable(err error) {
 	}
 }
 
-// connectToNode tries connectVia with each known address, until one leads to the broker's upstream node.
+// connectToNode returns a connection to the broker's upstream node. It calls connectVia with the node's last address,
+// the seeds and the other nodes' addresses, until one call succeeds.
 func (cl *Cluster) connectToNode() (*wireConn, error) {
 	addresses := cl.config.Seeds
-	if last := cl.lastView.Load(); last != nil {
-		addresses = link.Distinct(slices.Concat([]string{last.address}, addresses, last.otherAddresses), link.Identity)
+	if lastView := cl.lastView.Load(); lastView != nil {
+		addresses = link.Distinct(slices.Concat([]string{lastView.address}, addresses, lastView.otherAddresses), link.Identity)
 	}
 	var errs []error
 	for _, address := range addresses {
@@ -368,35 +373,37 @@ func (cl *Cluster) connectToNode() (*wireConn, error) {
 	return nil, errors.Join(errs...)
 }
 
-// connectVia looks up the broker's upstream node in the metadata from address, and returns a connection to that node.
-// On success it marks the cluster as available.
+// connectVia requests the metadata from address, looks up the broker's upstream node in it, and returns a connection to
+// that node. On success it marks the cluster as available. It fails if address serves only the metadata log, or if the
+// cluster ID has changed since the last connection.
 func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
-	c, err := cl.connect(cl.ctx, address)
+	conn, err := cl.connect(cl.ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	defer func() {
-		if err != nil && c != nil { // c is nil if dialling the node failed; the first connection is closed by then
-			_ = c.conn.Close()
+		// c is nil if dialling the broker's node failed, and the connection to address is then closed already
+		if err != nil && conn != nil {
+			_ = conn.conn.Close()
 		}
 	}()
-	versions, err := cl.requestAPIVersions(c)
+	versions, err := cl.requestAPIVersions(conn)
 	if err != nil {
 		return nil, err
 	}
 	if hasFeature(versions, MetadataLogFeature) {
 		return nil, errors.New("this address serves only the metadata log: use it for metadata.bootstrap.servers")
 	}
-	metadata, err := cl.requestMetadata(c)
+	metadata, err := cl.requestMetadata(conn)
 	if err != nil {
 		return nil, err
 	}
 	view := clusterView{clusterID: link.Deref(metadata.ClusterID)}
 	view.address = view.setNodes(metadata, cl.nodeID)
-	last := cl.lastView.Load()
-	if last != nil {
-		if last.clusterID != view.clusterID {
-			return nil, fmt.Errorf("the cluster ID is %s, but was %s", view.clusterID, last.clusterID)
+	lastView := cl.lastView.Load()
+	if lastView != nil {
+		if lastView.clusterID != view.clusterID {
+			return nil, fmt.Errorf("the cluster ID is %s, but was %s", view.clusterID, lastView.clusterID)
 		}
 		cl.updateTopics(metadata) // keep the leaders current, even if the broker's own node is down
 	}
@@ -405,12 +412,12 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 			cl.nodeID, view.nodeIDs)
 	}
 	if view.address != address {
-		_ = c.conn.Close()
-		if c, err = cl.connect(cl.ctx, view.address); err != nil {
+		_ = conn.conn.Close()
+		if conn, err = cl.connect(cl.ctx, view.address); err != nil {
 			return nil, fmt.Errorf("node %d at %s: %w", cl.nodeID, view.address, err)
 		}
-		if versions, err = cl.requestAPIVersions(c); err == nil {
-			metadata, err = cl.requestMetadata(c)
+		if versions, err = cl.requestAPIVersions(conn); err == nil {
+			metadata, err = cl.requestMetadata(conn)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("node %d at %s: %w", cl.nodeID, view.address, err)
@@ -418,7 +425,7 @@ func (cl *Cluster) connectVia(address string) (_ *wireConn, err error) {
 	}
 	view.isKafka = !hasFeature(versions, EngineFeature)
 	cl.markAvailable(&view, versions, metadata)
-	return c, nil
+	return conn, nil
 }
 
 // hasFeature reports whether an ApiVersions response lists a supported feature.
@@ -450,7 +457,8 @@ func (cl *Cluster) markAvailable(
 	}
 }
 
-// refreshLoop refreshes topics and nodes periodically. It returns an error when the node is unreachable or has moved.
+// refreshLoop refreshes the topics and nodes periodically and on request. It returns an error when the node is
+// unreachable or has moved, or when the Cluster is closed.
 func (cl *Cluster) refreshLoop(c *wireConn) error {
 	interval := refreshInterval
 	for {
@@ -480,8 +488,8 @@ func (cl *Cluster) updateTopics(metadata *kmsg.MetadataResponse) {
 	cl.topics.Store(newTopicSnapshot(metadata.Topics))
 }
 
-// updateNodes records the nodes of a Metadata response. It returns an error if the broker's upstream node has a new
-// address.
+// updateNodes records the nodes of a Metadata response in cl.lastView. It returns an error instead if the broker's
+// upstream node has a new address.
 func (cl *Cluster) updateNodes(metadata *kmsg.MetadataResponse) error {
 	view := *cl.view.Load()
 	address := view.setNodes(metadata, cl.nodeID)
@@ -495,13 +503,13 @@ func (cl *Cluster) updateNodes(metadata *kmsg.MetadataResponse) error {
 	return nil
 }
 
-// waitForRefresh waits for d, or until wakeWatcher is called. It waits in a read of c, so it returns an error as soon
-// as the node closes the connection.
-func (cl *Cluster) waitForRefresh(c *wireConn, d time.Duration) error {
+// waitForRefresh waits until interval has passed or wakeWatcher is called. It waits by reading from c with a deadline,
+// so it returns an error as soon as the node closes the connection.
+func (cl *Cluster) waitForRefresh(c *wireConn, interval time.Duration) error {
 	cl.mu.Lock()
 	cl.lastRefresh = time.Now()
 	cl.idleWatcherConn, cl.refreshRequested = c, false
-	err := c.conn.SetReadDeadline(cl.lastRefresh.Add(d))
+	err := c.conn.SetReadDeadline(cl.lastRefresh.Add(interval))
 	cl.mu.Unlock()
 	if err == nil && cl.ctx.Err() == nil {
 		_, err = c.reader.Peek(1)
@@ -509,13 +517,13 @@ func (cl *Cluster) waitForRefresh(c *wireConn, d time.Duration) error {
 	cl.mu.Lock()
 	cl.idleWatcherConn = nil
 	cl.mu.Unlock()
-	var timeout net.Error
+	var netErr net.Error
 	switch {
 	case cl.ctx.Err() != nil:
 		return cl.ctx.Err()
 	case err == nil:
 		return errors.New("the engine sent an unexpected response")
-	case errors.As(err, &timeout) && timeout.Timeout():
+	case errors.As(err, &netErr) && netErr.Timeout():
 		return nil
 	}
 	return fmt.Errorf("the engine closed the connection: %w", err)
@@ -540,7 +548,8 @@ const (
 )
 
 // requestAPIVersions returns a node's ApiVersions response and sets c.metadataVersion. It tries version 4 first, which
-// lists all features and which Kafka supports since 3.9.
+// lists all features and which Kafka supports since 3.9, and falls back to versions 3 and 0. It fails if the node is
+// too old to have topic IDs.
 func (cl *Cluster) requestAPIVersions(c *wireConn) (*kmsg.ApiVersionsResponse, error) {
 	for _, version := range []int16{4, 3, 0} {
 		req := kmsg.NewPtrApiVersionsRequest()

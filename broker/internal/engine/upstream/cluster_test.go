@@ -17,23 +17,25 @@ func TestUnknownTopicsRarelyCauseARefreshInALargeCluster(t *testing.T) {
 	}
 	defer cluster.Close()
 	ignore := Observer{Versions: func(*kmsg.ApiVersionsResponse) {}, Topics: func(*kmsg.MetadataResponse) {}}
-	p := Start(t.Context(), 0, &Config{Seeds: cluster.ListenAddrs()}, slog.New(slog.DiscardHandler), nil, ignore)
-	defer func() { _ = p.Close() }()
-	last := func() (looked time.Time, waits bool) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.refreshDuration = time.Hour
-		return p.lastRefresh, p.idleWatcherConn != nil && !p.refreshRequested
+	cl := Start(t.Context(), 0, &Config{Seeds: cluster.ListenAddrs()}, slog.New(slog.DiscardHandler), nil, ignore)
+	defer func() { _ = cl.Close() }()
+	simulateSlowRefresh := func() (lastRefresh time.Time, isIdle bool) {
+		cl.mu.Lock()
+		defer cl.mu.Unlock()
+		cl.refreshDuration = time.Hour
+		return cl.lastRefresh, cl.idleWatcherConn != nil && !cl.refreshRequested
 	}
 	tick := time.Tick(10 * time.Millisecond)
 	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); <-tick {
-		before, waits := last()
-		if !waits || time.Since(before) < minRefreshInterval {
+		before, isIdle := simulateSlowRefresh()
+		if !isIdle || time.Since(before) < minRefreshInterval {
 			continue
 		}
-		p.RefreshForUnknownTopic()
-		if after, waits := last(); waits && after.Equal(before) {
-			return // otherwise the periodic request may have come between
+		cl.RefreshForUnknownTopic()
+		if after, isIdle := simulateSlowRefresh(); isIdle && after.Equal(before) {
+			// no refresh was triggered, so the test has passed; otherwise try again, as a periodic refresh may have
+			// interfered
+			return
 		}
 	}
 	t.Error("every unknown topic caused a Metadata request")

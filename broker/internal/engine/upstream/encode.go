@@ -17,7 +17,8 @@ const minZeroCopySize = 8 << 10
 
 // encodedRequest is a request in wire format. Large records are not copied into buf, and still belong to the caller.
 type encodedRequest struct {
-	buf      []byte // from a pool; its length prefix includes the external records
+	// a pooled buffer with everything but the external records; the length prefix in it counts those too
+	buf      []byte
 	external []externalRecords
 	size     int
 }
@@ -28,27 +29,28 @@ type externalRecords struct {
 	records []byte
 }
 
-// encodeRequest encodes a request into a buffer from pool, with correlation ID 0.
+// encodeRequest encodes a request into a buffer from pool, with correlation ID 0. The large records of a Produce
+// request are not copied, but referenced in the result.
 func encodeRequest(pool *wire.Buffers, clientID string, req kmsg.Request) encodedRequest {
-	const baseSize, perPartition = 1 << 10, 64
+	const baseSize, overheadPerElement = 1 << 10, 64
 	produce, ok := req.(*kmsg.ProduceRequest)
 	if !ok || produce.Version < 3 || produce.Version > link.FirstProduceByID {
 		buf := link.AppendRequest(pool.Get(baseSize), 0, clientID, req)
 		return encodedRequest{buf: buf, size: len(buf)}
 	}
-	size := baseSize
+	bufferSize := baseSize
 	for i := range produce.Topics {
-		size += perPartition + len(produce.Topics[i].Topic)
+		bufferSize += overheadPerElement + len(produce.Topics[i].Topic)
 		for j := range produce.Topics[i].Partitions {
-			size += perPartition
+			bufferSize += overheadPerElement
 			if n := len(produce.Topics[i].Partitions[j].Records); n < minZeroCopySize {
-				size += n
+				bufferSize += n
 			}
 		}
 	}
 	zeroCopy := &zeroCopyProduce{ProduceRequest: produce}
 	encoded := encodedRequest{
-		buf: link.AppendRequest(pool.Get(size), 0, clientID, zeroCopy), external: zeroCopy.external,
+		buf: link.AppendRequest(pool.Get(bufferSize), 0, clientID, zeroCopy), external: zeroCopy.external,
 	}
 	encoded.size = len(encoded.buf)
 	for _, span := range encoded.external {
@@ -69,7 +71,8 @@ func (r *encodedRequest) buffers() net.Buffers {
 	return append(buffers, r.buf[offset:])
 }
 
-// zeroCopyProduce is a Produce request whose AppendTo omits large records and notes their positions in external.
+// zeroCopyProduce is a Produce request whose AppendTo omits large records, and notes them and their positions in the
+// external field.
 type zeroCopyProduce struct {
 	*kmsg.ProduceRequest
 

@@ -69,7 +69,8 @@ type topicKey struct {
 	id   [16]byte
 }
 
-// copyTopic returns a copy of a topic whose partitions the caller may modify.
+// copyTopic returns a copy of a cached topic. The caller may set the fields of its partitions and append to their
+// OfflineReplicas, but must not modify the elements of any replica list, which are shared with the cache.
 func (s *topicSnapshot) copyTopic(index int) kmsg.MetadataResponseTopic {
 	t := s.topics[index]
 	t.Partitions = slices.Clone(t.Partitions)
@@ -79,8 +80,8 @@ func (s *topicSnapshot) copyTopic(index int) kmsg.MetadataResponseTopic {
 	return t
 }
 
-// coordinatorTopic returns the internal topic whose partition leaders are Kafka's coordinators of a FindCoordinator
-// type.
+// coordinatorTopic returns the internal topic for a FindCoordinator key type: 0 is a group, 1 a transaction, and any
+// other a share partition. In Kafka, the leaders of that topic's partitions are the coordinators.
 func coordinatorTopic(coordinatorType int8) string {
 	switch coordinatorType {
 	case 0:
@@ -107,8 +108,8 @@ func (cl *Cluster) CachedCoordinator(coordinatorType int8, key string) int32 {
 	}
 	partitions := snapshot.topics[index].Partitions
 	for i := range partitions {
-		if cl := &partitions[i]; int(cl.Partition) == hash%len(partitions) {
-			return cl.Leader
+		if p := &partitions[i]; int(p.Partition) == hash%len(partitions) {
+			return p.Leader
 		}
 	}
 	return -1
@@ -129,8 +130,8 @@ type waiter struct {
 	wake  func()
 }
 
-// WhenAvailable calls callback once on a new goroutine: when the node is reachable, when the Cluster is closed, or
-// after timeout.
+// WhenAvailable calls callback once on a new goroutine, as soon as the node is reachable, the Cluster is closed, or
+// timeout has passed.
 func (cl *Cluster) WhenAvailable(timeout time.Duration, callback func()) {
 	w := &waiter{}
 	w.wake = sync.OnceFunc(func() {

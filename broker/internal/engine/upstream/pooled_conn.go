@@ -20,19 +20,21 @@ type pooledConn struct {
 	cluster *Cluster
 	view    *clusterView // the cluster's view when the connection was opened
 
-	// wire belongs to the goroutine of the request in flight. A pipelined request writes to it while the previous one
-	// reads.
+	// The wire field is the network connection, or nil until the first request has dialled it. Only the goroutines of
+	// the requests in flight use it: a pipelined request may write to it while the previous one reads.
 	wire *wireConn
 
 	// muted is set if the last response had a throttle time, during which Kafka reads nothing from the connection. It
 	// is set before that response is delivered.
 	muted atomic.Bool
 
-	mu               sync.Mutex
-	last             *pendingRequest // the newest request, until its response is delivered
-	ctx              context.Context // created with the first request, cancelled when the connection closes
-	cancel           context.CancelFunc
-	wireToClose      *wireConn // the same as wire, but guarded by mu for closeWithError
+	mu            sync.Mutex
+	newestRequest *pendingRequest // the newest request, until its response is delivered
+	ctx           context.Context // created with the first request, cancelled when the connection closes
+	cancel        context.CancelFunc
+	// a copy of the wire field that is guarded by mu, so that closeWithError can close the connection from any
+	// goroutine
+	wireToClose      *wireConn
 	closed           bool
 	closeErr         error // the error that requests get once closed is set
 	runningCallbacks int
@@ -46,17 +48,18 @@ var (
 
 // pendingRequest is a request that is being sent or is waiting for its response.
 type pendingRequest struct {
-	encoded encodedRequest // its buffer is from Cluster.requestBuffers
+	encoded encodedRequest // the request in wire format, in a buffer from Cluster.requestBuffers
 	req     kmsg.Request
 	timeout time.Duration
 	caller  link.Caller
 
 	callback func(kmsg.Response, error) // set to nil by the goroutine that will call it; guarded by pooledConn.mu
-	// sent is set once the whole request is written. Until then the caller's memory is in use, so only the request's
-	// own goroutine may call callback. It is guarded by pooledConn.mu.
+	// The sent flag is set once the whole request is written. Until then the caller's memory is in use, so only the
+	// request's own goroutine may call callback. It is guarded by pooledConn.mu.
 	sent bool
-	// writing is done once the request is written, and running once its goroutine has ended. A request that is
-	// pipelined behind this one waits for writing before it writes, and for running before it reads.
+	// The wait group "writing" is done once the attempt to write the request has ended, and "running" once the
+	// request's goroutine has ended. A request that is pipelined behind this one waits for the first before it writes,
+	// and for the second before it reads.
 	writing, running sync.WaitGroup
 }
 
@@ -75,8 +78,8 @@ func (c *pooledConn) SendPipelined(caller link.Caller, req kmsg.Request, callbac
 	return c.startRequest(&pendingRequest{caller: caller, req: req, callback: callback}, true) == nil
 }
 
-// startRequest encodes a request and starts the goroutine that sends it. It fails if the connection is closed, is in
-// the wrong state for the request, or if too many bytes are pending.
+// startRequest encodes a request and starts the goroutine that sends it. It fails if the connection is closed or too
+// many bytes are pending. A pipelined request also fails if no request is in flight, and any other request if one is.
 func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err error) {
 	cluster := c.cluster
 	request.encoded = encodeRequest(&cluster.requestBuffers, request.caller.ClientID, request.req)
@@ -87,9 +90,9 @@ func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err 
 	switch {
 	case c.closed:
 		err = c.closeErr
-	case pipelined && c.last == nil:
+	case pipelined && c.newestRequest == nil:
 		err = errNothingInFlight
-	case !pipelined && c.last != nil:
+	case !pipelined && c.newestRequest != nil:
 		err = link.ErrBusy
 	case pendingBytes > MaxPendingBytes, pipelined && pendingBytes > maxPipelinedBytes:
 		err = fmt.Errorf("%w: %d MB of requests are waiting for it", link.ErrUnavailable, MaxPendingBytes>>20)
@@ -102,8 +105,8 @@ func (c *pooledConn) startRequest(request *pendingRequest, pipelined bool) (err 
 	if c.ctx == nil {
 		c.ctx, c.cancel = context.WithCancel(cluster.ctx)
 	}
-	previous := c.last
-	c.last = request
+	previous := c.newestRequest
+	c.newestRequest = request
 	request.writing.Add(1)
 	request.running.Go(func() { c.runRequest(request, previous) })
 	return nil
@@ -151,8 +154,8 @@ func isThrottled(resp kmsg.Response) bool {
 	return throttleMillis > 0
 }
 
-// receive reads and decodes the response to a request. release, if it is not nil, returns the response's buffer to the
-// pool.
+// receive reads and decodes the response to a request, or streams it to the request's relay. If release is not nil, the
+// response uses a pooled buffer, and the caller must call release once the response is no longer needed.
 func (c *pooledConn) receive(
 	request *pendingRequest, correlationID int32,
 ) (resp kmsg.Response, release func(), err error) {
@@ -169,26 +172,28 @@ func (c *pooledConn) receive(
 	if err != nil {
 		return nil, nil, err
 	}
-	in, err := c.wire.beginResponse(pool, expectedSize)
+	incoming, err := c.wire.beginResponse(pool, expectedSize)
 	if err != nil {
 		return nil, nil, err
 	}
-	streamed, err := c.streamFetch(request, correlationID, in)
+	streamed, err := c.streamFetch(request, correlationID, incoming)
 	if streamed != nil || err != nil {
 		return streamed, nil, err
 	}
-	body, err := in.readAll()
+	body, err := incoming.readAll()
 	if err != nil {
 		return nil, nil, err
 	}
 	if pool != nil {
-		release = func() { pool.Put(in.frame) }
+		release = func() { pool.Put(incoming.frame) }
 	}
 	resp = request.req.ResponseKind()
 	return resp, release, link.DecodeResponse(body, correlationID, resp)
 }
 
-// transmit writes a request and returns its correlation ID. It first connects or re-authenticates if necessary.
+// transmit writes a request and returns its correlation ID. It first connects or re-authenticates if necessary. A
+// pipelined request waits until the previous one is written. Kafka does not read from a connection while it handles a
+// request or throttles the client, so in those cases the write timeouts are extended.
 func (c *pooledConn) transmit(request, previous *pendingRequest) (_ int32, err error) {
 	defer c.cluster.panics.Catch(&err)
 	var allowedStall time.Duration // how long a healthy Kafka broker may leave the connection unread
@@ -245,7 +250,8 @@ func (c *pooledConn) connect() error {
 }
 
 // fail closes the connection after an error, because later responses could not be matched to their requests, and
-// delivers the error. Unless the connection was closed already, it has the watcher check whether the node is still up.
+// delivers the error. If the connection was still open, it also requests a refresh, so that the watcher checks whether
+// the node is up.
 func (c *pooledConn) fail(request *pendingRequest, err error) {
 	c.mu.Lock()
 	wasOpen := !c.closed
@@ -263,14 +269,14 @@ func (c *pooledConn) fail(request *pendingRequest, err error) {
 	}
 }
 
-// deliver calls a request's callback, unless closeWithError has already taken it. It then runs onIdle if no other
-// callback is running.
+// deliver calls a request's callback, unless closeWithError has taken over that call. It then runs the function from
+// WhenIdle, if there is one and no other callback is running.
 func (c *pooledConn) deliver(request *pendingRequest, resp kmsg.Response, err error) {
 	c.mu.Lock()
 	callback := request.callback
 	request.callback = nil
-	if c.last == request {
-		c.last = nil
+	if c.newestRequest == request {
+		c.newestRequest = nil
 	}
 	c.runningCallbacks++
 	c.mu.Unlock()
@@ -323,7 +329,7 @@ func (c *pooledConn) closeWithError(err error) {
 	}
 	c.closed, c.closeErr = true, err
 	var callback func(kmsg.Response, error)
-	if request := c.last; request != nil && request.sent {
+	if request := c.newestRequest; request != nil && request.sent {
 		callback, request.callback = request.callback, nil
 	}
 	wc := c.wireToClose
@@ -340,12 +346,14 @@ func (c *pooledConn) closeWithError(err error) {
 	c.cluster.removeConn(c)
 }
 
-// requestTimeout returns how long to wait for a response: the time that the request allows the broker, plus a margin.
+// requestTimeout returns how long to wait for a response: the time for which the request lets the upstream node wait,
+// capped at 10 minutes, plus a margin of 30 seconds.
 func requestTimeout(req kmsg.Request) time.Duration {
 	const (
-		margin        = 30 * time.Second
-		maxWait       = 10 * time.Minute
-		syncGroupWait = 5 * time.Minute // a member waits for the group leader, which may take as long as the rebalance
+		margin  = 30 * time.Second
+		maxWait = 10 * time.Minute
+		// SyncGroup has no timeout field, but waits for the group leader, which may take as long as the rebalance
+		syncGroupWait = 5 * time.Minute
 	)
 	var wait time.Duration
 	switch r := req.(type) {

@@ -12,16 +12,16 @@ import (
 )
 
 const (
-	// minRelaySize is the size from which a response is offered to a [link.Relay]. Smaller responses arrive all at once
-	// anyway.
+	// minRelaySize is the size from which a response is offered to a [link.Relay]. A smaller response usually arrives
+	// in one piece, so streaming it would gain nothing.
 	minRelaySize = 64 << 10
 	// relayStep is how many new bytes must be ready before the relay is notified again.
 	relayStep = 224 << 10
 	// spliceTimeout is the total time for which a slow client may hold up a spliced response, and with it the upstream
 	// connection. After that, the rest of the response is read into the buffer.
 	spliceTimeout = time.Second
-	// erasedTag replaces the tag of an erased field. No version of Fetch defines it, so clients skip the field
-	// (KIP-482).
+	// erasedTag replaces the tag of a tagged field that clients must not see. No version of Fetch defines this tag, so
+	// clients skip the field (KIP-482).
 	erasedTag = 0x7f
 )
 
@@ -44,10 +44,11 @@ var errMalformedFetch = errors.New("malformed Fetch response")
 type fetchStream struct {
 	*incomingResponse
 
-	relay     link.Relay
-	version   int16
-	flexible  bool
-	pos       int   // the bytes before pos have been parsed or are being forwarded
+	relay    link.Relay
+	version  int16
+	flexible bool
+	// the parser's offset in the frame; the bytes before it have been parsed or are records that are being forwarded
+	pos       int
 	announced int   // how many bytes of the frame were announced to the relay or spliced
 	err       error // the first error; nothing is read after it
 
@@ -60,16 +61,16 @@ type fetchStream struct {
 // streamFetch offers a Fetch response to the request's relay, and streams it if the relay accepts. It returns the
 // parsed response without records. It returns nil, nil if the response is not streamed, and has then not modified it.
 func (c *pooledConn) streamFetch(
-	request *pendingRequest, correlationID int32, in *incomingResponse,
+	request *pendingRequest, correlationID int32, incoming *incomingResponse,
 ) (*kmsg.FetchResponse, error) {
 	fetch, ok := request.req.(*kmsg.FetchRequest)
 	relay := request.caller.Relay
-	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || in.size < minRelaySize ||
-		len(in.frame) < in.size {
+	if !ok || relay == nil || fetch.Version < firstFetchWithAborted || incoming.size < minRelaySize ||
+		len(incoming.frame) < incoming.size {
 		return nil, nil
 	}
 	stream := &fetchStream{
-		incomingResponse: in,
+		incomingResponse: incoming,
 		relay:            relay,
 		version:          fetch.Version,
 		flexible:         fetch.IsFlexible(),
@@ -77,11 +78,11 @@ func (c *pooledConn) streamFetch(
 		pipes:            &c.cluster.pipes,
 	}
 	if stream.readInt32() != correlationID ||
-		!relay.Begin(in.frame, func() { c.cluster.responseBuffers.Put(in.frame) }) {
+		!relay.Begin(incoming.frame, func() { c.cluster.responseBuffers.Put(incoming.frame) }) {
 		return nil, stream.err
 	}
 	if relay.Splices() {
-		stream.spliceSource, _ = in.conn.conn.(*nonblock.Conn)
+		stream.spliceSource, _ = incoming.conn.conn.(*nonblock.Conn)
 	}
 	resp := stream.readResponse()
 	switch {
@@ -91,14 +92,14 @@ func (c *pooledConn) streamFetch(
 	default: // the pipe may still hold this client's bytes, so it cannot be reused
 		stream.pipe.close()
 	}
-	if stream.err == nil && stream.pos != in.size {
+	if stream.err == nil && stream.pos != incoming.size {
 		stream.err = errMalformedFetch
 	}
 	return resp, stream.err
 }
 
-// readResponse parses the response that follows the correlation ID. It clears the session ID and erases the node
-// endpoints.
+// readResponse parses the part of the response that follows the correlation ID. It clears the session ID and erases the
+// node endpoints in the frame. The result is valid only if s.err is nil afterwards.
 func (s *fetchStream) readResponse() *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = s.version
@@ -107,7 +108,9 @@ func (s *fetchStream) readResponse() *kmsg.FetchResponse {
 	if s.version >= firstFetchWithSessions {
 		resp.ErrorCode = s.readInt16()
 		s.readInt32()
-		s.overwriteInt32(0) // the session ID; fetch sessions are disabled, see planFetch in package engine
+		// clear the session ID that was just read, because fetch sessions are disabled (see planFetch in package
+		// engine)
+		s.overwriteInt32(0)
 	}
 	for range s.readArrayLen() {
 		if s.err != nil {
@@ -116,15 +119,16 @@ func (s *fetchStream) readResponse() *kmsg.FetchResponse {
 		resp.Topics = append(resp.Topics, s.readTopic())
 	}
 	const nodeEndpointsTag = 0
-	s.readTags(func(tag uint32, tagAt int, value []byte) {
+	s.readTags(func(tag uint32, tagOffset int, value []byte) {
 		if tag == nodeEndpointsTag {
-			s.frame[tagAt] = erasedTag
+			s.frame[tagOffset] = erasedTag
 			clear(value)
 		}
 	})
 	return resp
 }
 
+// readTopic skips a topic's name or ID, and parses and forwards its partitions. The result has only the partitions.
 func (s *fetchStream) readTopic() kmsg.FetchResponseTopic {
 	const topicIDSize = 16
 	topic := kmsg.NewFetchResponseTopic()
@@ -153,7 +157,7 @@ func (s *fetchStream) readPartition() kmsg.FetchResponseTopicPartition {
 	partition.Partition = s.readInt32()
 	partition.ErrorCode = s.readInt16()
 	const offsetSize, abortedTxnSize = 8, 2 * 8
-	s.readBytes(2 * offsetSize) // the high-water mark and the last stable offset
+	s.readBytes(2 * offsetSize) // skip the high-water mark and the last stable offset
 	if s.version >= firstFetchWithLogStart {
 		s.readBytes(offsetSize)
 	}
@@ -177,13 +181,14 @@ func (s *fetchStream) readPartition() kmsg.FetchResponseTopicPartition {
 		case len(value) < currentLeaderSize:
 			s.err = errMalformedFetch
 		default:
-			binary.BigEndian.PutUint64(value, 1<<64-1) // leader ID -1 and leader epoch -1
+			binary.BigEndian.PutUint64(value, 1<<64-1) // set all bits, which means leader ID -1 and leader epoch -1
 		}
 	})
 	return partition
 }
 
-// forwardRecords forwards the next n bytes without parsing them, through a pipe where possible.
+// forwardRecords forwards the next n bytes, a partition's records, without parsing them. It splices them through a pipe
+// where possible. Otherwise it reads them into the frame and announces them to the relay in steps.
 func (s *fetchStream) forwardRecords(n int) {
 	if n > s.size-s.pos {
 		s.err = errMalformedFetch
@@ -204,13 +209,13 @@ func (s *fetchStream) forwardRecords(n int) {
 	}
 }
 
-// spliceEnd returns the offset up to which bytes may be spliced. That excludes the frame's last byte, which in old
-// versions belongs to the records: a client that has that byte sends its next request, and the connection must be free
-// by then.
+// spliceEnd returns the offset up to which bytes may be spliced. It excludes the frame's last byte, which before Fetch
+// v12 belongs to the records. A client that has received that byte sends its next request, so the byte is held back
+// until the pooled connection is free.
 func (s *fetchStream) spliceEnd() int { return min(s.pos, s.size-1) }
 
-// announce notifies the relay of the bytes that are ready, if at least minBytes are new. It never announces the whole
-// frame.
+// announce tells the relay how many bytes of the frame it may read, if at least minBytes of them are new. It never
+// announces the frame's last byte.
 func (s *fetchStream) announce(minBytes int) {
 	if ready := min(s.pos, s.received); ready-s.announced >= minBytes && ready < s.size {
 		s.announced = ready
@@ -218,8 +223,10 @@ func (s *fetchStream) announce(minBytes int) {
 	}
 }
 
-// splice moves some record bytes from the upstream socket to the client inside the kernel. Their space in the frame
-// stays reserved. Bytes that the client does not accept in time are copied there, and splicing stops.
+// splice moves some record bytes from the upstream socket to the client inside the kernel, and leaves their space in
+// the frame unused. Bytes that the client does not accept in time are copied into that space, and splicing stops. It
+// also stops if no pipe can be created. If the connection's reader still has buffered bytes, splice only moves those
+// into the frame.
 func (s *fetchStream) splice() {
 	if s.conn.reader.Buffered() > 0 {
 		s.err = s.readMore(s.conn.reader.Buffered())
@@ -255,7 +262,8 @@ func (s *fetchStream) readBytes(n int) []byte {
 	for s.err == nil && s.received < s.pos+n {
 		chunk := s.chunkSize()
 		if s.spliceSource != nil {
-			chunk = ReadBufferSize // read little, so that the records that follow can be spliced
+			// read only a little ahead, so that the records that follow stay in the socket and can be spliced
+			chunk = ReadBufferSize
 		}
 		s.err = s.readMore(chunk)
 	}
@@ -315,17 +323,17 @@ func (s *fetchStream) readLength() int {
 // readArrayLen reads the length of an array. It returns 0 for null.
 func (s *fetchStream) readArrayLen() int { return max(s.readLength(), 0) }
 
-// readTags reads the tagged fields of a flexible version. It calls visit, unless that is nil, with each field's tag,
-// the tag's offset in the frame, and its value. A tag below 128 must be encoded in one byte, so that visit can
-// overwrite it.
-func (s *fetchStream) readTags(visit func(tag uint32, tagAt int, value []byte)) {
+// readTags reads the tagged fields of a flexible version, and does nothing in other versions. Unless visit is nil, it
+// calls visit with each field's tag, the tag's offset in the frame, and its value. It treats a tag below 128 that takes
+// more than one byte as malformed, because visit may overwrite such a tag with a single byte.
+func (s *fetchStream) readTags(visit func(tag uint32, tagOffset int, value []byte)) {
 	if !s.flexible {
 		return
 	}
 	for range s.readUvarint() {
-		tagAt := s.pos
+		tagOffset := s.pos
 		tag := s.readUvarint()
-		if tag < 1<<7 && s.pos != tagAt+1 {
+		if tag < 1<<7 && s.pos != tagOffset+1 {
 			s.err = errMalformedFetch
 		}
 		value := s.readBytes(int(s.readUvarint()))
@@ -333,7 +341,7 @@ func (s *fetchStream) readTags(visit func(tag uint32, tagAt int, value []byte)) 
 			return
 		}
 		if visit != nil {
-			visit(tag, tagAt, value)
+			visit(tag, tagOffset, value)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/brokerlab/brokerlab/internal/nonblock"
 )
 
-// fakeRelay is a [link.Relay] that collects in got the bytes that a client would receive.
+// fakeRelay is a [link.Relay] that collects the bytes that a client would receive in its "got" field.
 type fakeRelay struct {
 	declines     bool
 	splices      bool
@@ -97,7 +97,7 @@ func randomFetchResponse(random *rand.Rand, version int16, records int) *kmsg.Fe
 			}
 			p.PreferredReadReplica = random.Int32N(4) - 1
 			switch random.IntN(4) {
-			case 0: // null
+			case 0: // leave the records null
 			case 1:
 				p.RecordBatches = []byte{}
 			default:
@@ -161,30 +161,31 @@ func decodeFetchResponse(tb testing.TB, frame []byte, version int16) *kmsg.Fetch
 	if err := link.DecodeResponse(frame[link.SizePrefix:], int32(binary.BigEndian.Uint32(frame[link.CorrelationAt:])), fetched); err != nil {
 		tb.Fatalf("the answer of version %d is none any more: %v", version, err)
 	}
-	var rest kmsg.Tags
+	var keptTags kmsg.Tags
 	fetched.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag != erasedTag {
-			rest.Set(tag, value)
+			keptTags.Set(tag, value)
 		} else if bytes.Trim(value, "\x00") != nil {
 			tb.Errorf("an erased field has %q", value)
 		}
 	})
-	fetched.UnknownTags = rest
+	fetched.UnknownTags = keptTags
 	return fetched
 }
 
 // relayOverTCP sends frame over a TCP connection in random fragments, and streams it to a relay.
-func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, to *fakeRelay) (*kmsg.FetchResponse, error) {
+func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, relay *fakeRelay) (*kmsg.FetchResponse, error) {
 	t.Helper()
 	near, far := tcpPair(t)
-	random = rand.New(rand.NewPCG(random.Uint64(), 0)) // a separate generator for the goroutine
+	// the goroutine below needs its own generator, because a rand.Rand is not safe for concurrent use
+	random = rand.New(rand.NewPCG(random.Uint64(), 0))
 	go func() {
-		for left := frame; len(left) > 0; {
-			n := min(1+random.IntN(300_000), len(left))
-			if _, err := far.Write(left[:n]); err != nil {
+		for unsent := frame; len(unsent) > 0; {
+			n := min(1+random.IntN(300_000), len(unsent))
+			if _, err := far.Write(unsent[:n]); err != nil {
 				return
 			}
-			left = left[n:]
+			unsent = unsent[n:]
 			<-time.After(time.Duration(random.IntN(300)) * time.Microsecond) // so that the frame arrives in fragments
 		}
 		_ = far.CloseWrite()
@@ -198,9 +199,9 @@ func relayOverTCP(t *testing.T, random *rand.Rand, frame []byte, version int16, 
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = version
-	resp, err := (&pooledConn{cluster: cluster}).streamFetch(&pendingRequest{req: req, caller: link.Caller{Relay: to}}, engineCorrelation, in)
+	resp, err := (&pooledConn{cluster: cluster}).streamFetch(&pendingRequest{req: req, caller: link.Caller{Relay: relay}}, engineCorrelation, in)
 	if resp != nil && err == nil {
-		to.More(len(in.frame))
+		relay.More(len(in.frame))
 	}
 	if err == nil && c.lowWater != 0 {
 		t.Errorf("the next answer is waited for %d bytes at a time, want none", c.lowWater)
@@ -216,16 +217,16 @@ func tcpPair(t *testing.T) (near, far *net.TCPConn) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	one, err := net.Dial("tcp", l.Addr().String())
+	dialed, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, err := l.Accept()
+	accepted, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _, _ = one.Close(), other.Close() })
-	near, far = one.(*net.TCPConn), other.(*net.TCPConn)
+	t.Cleanup(func() { _, _ = dialed.Close(), accepted.Close() })
+	near, far = dialed.(*net.TCPConn), accepted.(*net.TCPConn)
 	if err := near.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
@@ -236,7 +237,7 @@ func tcpPair(t *testing.T) (near, far *net.TCPConn) {
 // from pipes. Only the redacted fields differ from the upstream response, and the length stays the same.
 func TestARelayedResponseDiffersOnlyInRedactedFields(t *testing.T) {
 	for _, version := range []int16{firstFetchWithAborted, firstFetchWithLogStart, firstFetchWithSessions, firstFetchWithReadReplica, 12, link.FirstFetchByID, 16, 18} {
-		for name, to := range map[string]fakeRelay{
+		for name, relay := range map[string]fakeRelay{
 			"copied":                {},
 			"spliced":               {splices: true, spliceLimit: 1 << 30},
 			"spliced, then not":     {splices: true, spliceLimit: 700_000},
@@ -245,7 +246,7 @@ func TestARelayedResponseDiffersOnlyInRedactedFields(t *testing.T) {
 			t.Run(fmt.Sprintf("v%d/%s", version, name), func(t *testing.T) {
 				random := rand.New(rand.NewPCG(uint64(version), 1))
 				for range 2 {
-					client, fetched := to, randomFetchResponse(random, version, 1<<20)
+					client, fetched := relay, randomFetchResponse(random, version, 1<<20)
 					frame := encodeFetchResponse(engineCorrelation, fetched)
 					reported, err := relayOverTCP(t, random, frame, version, &client)
 					if err != nil {
@@ -272,14 +273,14 @@ func TestARelayedResponseDiffersOnlyInRedactedFields(t *testing.T) {
 // wantCodes checks that the reported response has the same error codes as want.
 func wantCodes(tb testing.TB, reported, want *kmsg.FetchResponse) {
 	tb.Helper()
-	codes := func(a *kmsg.FetchResponse) (all []int16) {
-		all = append(all, a.ErrorCode)
+	codes := func(a *kmsg.FetchResponse) (errorCodes []int16) {
+		errorCodes = append(errorCodes, a.ErrorCode)
 		for i := range a.Topics {
 			for j := range a.Topics[i].Partitions {
-				all = append(all, a.Topics[i].Partitions[j].ErrorCode)
+				errorCodes = append(errorCodes, a.Topics[i].Partitions[j].ErrorCode)
 			}
 		}
-		return all
+		return errorCodes
 	}
 	if got, want := codes(reported), codes(want); !reflect.DeepEqual(got, want) {
 		tb.Errorf("the errors are told as %v, want %v", got, want)
@@ -321,9 +322,9 @@ func TestAMalformedResponseFailsTheRelay(t *testing.T) {
 		garbage[i] = byte(random.Uint32())
 	}
 	for name, broken := range map[string][]byte{"cut off": frame[:700_000], "too long": longer, "too short": shorter, "garbage": garbage} {
-		for _, to := range []fakeRelay{{}, {splices: true, spliceLimit: 1 << 30}} {
-			if resp, err := relayOverTCP(t, random, broken, 16, &to); err == nil || len(to.got) > len(broken) {
-				t.Errorf("%s: relay = %v, %v after %d bytes of %d, want an error", name, resp, err, len(to.got), len(broken))
+		for _, relay := range []fakeRelay{{}, {splices: true, spliceLimit: 1 << 30}} {
+			if resp, err := relayOverTCP(t, random, broken, 16, &relay); err == nil || len(relay.got) > len(broken) {
+				t.Errorf("%s: relay = %v, %v after %d bytes of %d, want an error", name, resp, err, len(relay.got), len(broken))
 			}
 		}
 	}
@@ -342,11 +343,11 @@ func TestTheLastByteIsHeldBackUntilTheRequestCompletes(t *testing.T) {
 		fetched.Topics = append(fetched.Topics, topic)
 		frame := encodeFetchResponse(engineCorrelation, fetched)
 		for n := range 20 {
-			to := fakeRelay{splices: true, spliceLimit: 1 << 30}
-			if _, err := relayOverTCP(t, random, frame, version, &to); err != nil {
+			relay := fakeRelay{splices: true, spliceLimit: 1 << 30}
+			if _, err := relayOverTCP(t, random, frame, version, &relay); err != nil {
 				t.Fatal(err)
 			}
-			if to.splicedToEnd {
+			if relay.splicedToEnd {
 				t.Fatalf("version %d: the answer had left when its request was not answered, at attempt %d", version, n+1)
 			}
 		}
@@ -387,9 +388,9 @@ func FuzzRelay(f *testing.F) {
 const relayHeader = link.CorrelationAt + 4
 
 func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
-	var all pipePool
-	one := all.get()
-	if one == nil {
+	var pool pipePool
+	firstPipe := pool.get()
+	if firstPipe == nil {
 		t.Fatal("the kernel gives no pipe")
 	}
 	near, far := tcpPair(t)
@@ -399,9 +400,9 @@ func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
 		_ = far.Close()
 	}()
 	var got []byte
-	plain, _ := nonblock.Wrap(near).(*nonblock.Conn)
+	source, _ := nonblock.Wrap(near).(*nonblock.Conn)
 	for {
-		n, err := plain.Splice(one.writeFD, pipeSize)
+		n, err := source.Splice(firstPipe.writeFD, pipeSize)
 		if err != nil {
 			if !errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Fatal(err)
@@ -409,7 +410,7 @@ func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
 			break
 		}
 		b := make([]byte, n)
-		if err := one.readFull(b); err != nil {
+		if err := firstPipe.readFull(b); err != nil {
 			t.Fatal(err)
 		}
 		got = append(got, b...)
@@ -417,10 +418,11 @@ func TestAPipeSplicesAllBytesAndIsReused(t *testing.T) {
 	if !bytes.Equal(got, want) {
 		t.Errorf("%d bytes came out of the pipe, want the %d that were sent", len(got), len(want))
 	}
-	all.put(one)
-	if again := all.get(); again != one {
+	pool.put(firstPipe)
+	if again := pool.get(); again != firstPipe {
 		t.Error("an empty pipe was not used again")
 	}
-	all.close()
-	all.put(one) // this closes the pipe; a leak would show in the count of open descriptors
+	pool.close()
+	// the pool is closed, so put closes the pipe; a leak would show in the count of open descriptors
+	pool.put(firstPipe)
 }

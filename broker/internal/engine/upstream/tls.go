@@ -22,17 +22,17 @@ const (
 	maxTLSRecord = 16 << 10
 )
 
-// tlsTransport is the connection underneath TLS. crypto/tls makes one system call per record, and each record wakes the
-// reader. A tlsTransport knows how much of the current Kafka message remains, so it can write or wait for many records
-// at a time. It holds a buffer only in the middle of a message.
+// tlsTransport is the connection underneath TLS. crypto/tls makes one system call per TLS record, and each record wakes
+// the reader. A tlsTransport knows how much of the current Kafka message remains, so it can write or wait for many
+// records at a time. It holds a buffer only in the middle of a message.
 //
-// The remaining lengths are set from the size of the plaintext, which is shorter than its records. So the transport
-// never holds back or waits for bytes beyond the end of a message.
+// remainingRead and remainingWrite start at the size of the plaintext, which is less than that of its TLS records. So
+// the transport never holds back or waits for bytes beyond the end of a message.
 type tlsTransport struct {
 	net.Conn
 
 	pool        *wire.Buffers
-	setLowWater func(n int) // see [wireConn.setLowWater]
+	setLowWater func(n int) // sets the socket's SO_RCVLOWAT; see [wireConn.setLowWater]
 
 	// remainingRead is the number of bytes of the current response that its reader has not received yet.
 	remainingRead int
@@ -50,8 +50,8 @@ func (t *tlsTransport) Read(p []byte) (int, error) {
 	return t.Conn.Read(p)
 }
 
-// Write buffers a record as long as another one is certain to follow and the buffer has room. It then writes them
-// together.
+// Write buffers a TLS record as long as another one is certain to follow and the buffer has room. Otherwise it writes
+// the buffered records and this one together.
 func (t *tlsTransport) Write(record []byte) (int, error) {
 	remaining := int(t.remainingWrite.Add(-int64(len(record))))
 	if t.buffered == nil {

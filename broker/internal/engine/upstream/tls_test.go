@@ -28,21 +28,21 @@ func TestTLSErrorsDistinguishAPlaintextListenerFromAnUnknownCA(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = plain.Close() })
-	go func() { // a server that closes the connection instead of speaking TLS
+	go func() { // act as a server that closes the connection instead of speaking TLS
 		for {
-			c, refused := plain.Accept()
-			if refused != nil {
+			c, acceptErr := plain.Accept()
+			if acceptErr != nil {
 				return
 			}
 			_, _ = c.Read(make([]byte, 1))
 			_ = c.Close()
 		}
 	}()
-	other := httptest.NewTLSServer(http.NotFoundHandler())
-	t.Cleanup(other.Close)
+	untrustedServer := httptest.NewTLSServer(http.NotFoundHandler())
+	t.Cleanup(untrustedServer.Close)
 	for want, address := range map[string]string{
 		"does that listener use it?":                   plain.Addr().String(),
-		"add its CA to engine.ssl.truststore.location": other.Listener.Addr().String(),
+		"add its CA to engine.ssl.truststore.location": untrustedServer.Listener.Addr().String(),
 	} {
 		_, err := connectTLS(t, &tls.Config{ServerName: "example.com"}, address)
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -55,7 +55,7 @@ func TestTLSErrorsDistinguishAPlaintextListenerFromAnUnknownCA(t *testing.T) {
 // of chunkSize bytes.
 func dialTLSEchoServer(t *testing.T, version uint16, chunkSize int) *wireConn {
 	t.Helper()
-	web := httptest.NewTLSServer(nil) // only for its certificate, which is valid for 127.0.0.1
+	web := httptest.NewTLSServer(nil) // this server is started only to get a certificate that is valid for 127.0.0.1
 	web.Close()
 	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates, MaxVersion: version})
 	if err != nil {
@@ -74,7 +74,7 @@ func dialTLSEchoServer(t *testing.T, version uint16, chunkSize int) *wireConn {
 				return
 			}
 			for part := range slices.Chunk(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...), chunkSize) {
-				_, _ = far.Write(part) // an error shows up as a missing response
+				_, _ = far.Write(part) // the error is ignored, because the test then fails on the missing response
 			}
 		}
 	}()
@@ -92,11 +92,11 @@ func dialTLSEchoServer(t *testing.T, version uint16, chunkSize int) *wireConn {
 }
 
 func TestTLSBatchingNeverWaitsBeyondTheEndOfAMessage(t *testing.T) {
-	for version, piece := range map[uint16]int{tls.VersionTLS12: 1000, tls.VersionTLS13: 1 << 20} {
-		c := dialTLSEchoServer(t, version, piece)
+	for version, chunkSize := range map[uint16]int{tls.VersionTLS12: 1000, tls.VersionTLS13: 1 << 20} {
+		c := dialTLSEchoServer(t, version, chunkSize)
 		for _, size := range []int{200, maxTLSRecord, maxTLSWrite - maxTLSRecord, lowWaterThreshold + maxTLSRecord, 3 << 20, 200} {
-			for off := -150; off <= 50; off += 25 {
-				req := produceOfSize(size + off)
+			for delta := -150; delta <= 50; delta += 25 {
+				req := produceOfSize(size + delta)
 				req.Version = 8 // in this version, the request ends with its records
 				_, _ = rand.Read(req.Topics[0].Partitions[0].Records)
 				out := encodeRequest(c.transport.pool, "", req)

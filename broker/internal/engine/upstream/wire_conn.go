@@ -25,8 +25,8 @@ const (
 	tcpUserTimeout = 10 * time.Second
 	// maxResponseSize is the size of the largest response that is accepted.
 	maxResponseSize = 128 << 20
-	// MaxPreallocation limits the memory that is allocated on the word of a length prefix, before the bytes have
-	// arrived.
+	// MaxPreallocation limits the memory that is allocated for a message on the basis of its length prefix alone,
+	// before its bytes have arrived.
 	MaxPreallocation = 1 << 20
 	// lowWaterThreshold is the number of outstanding bytes from which a reader raises SO_RCVLOWAT, so that a large
 	// response wakes it less often.
@@ -94,7 +94,7 @@ func (cl *Cluster) connect(ctx context.Context, address string) (*wireConn, erro
 		stop()
 	}
 	if err != nil {
-		_ = c.conn.Close() // a cancelled TLS handshake has closed it already
+		_ = c.conn.Close() // the error is ignored, because a cancelled TLS handshake has closed the connection already
 		return nil, err
 	}
 	return c, nil
@@ -128,7 +128,8 @@ func setSocketOption(socket syscall.Conn, level, option, value int) (ok bool) {
 	return ok
 }
 
-// write sends a request without first copying its parts into one buffer.
+// write sends a request. Over plain TCP it writes all parts with vectored writes, without copying them. Over TLS it
+// gives the transport the request's size, so that the transport can batch the TLS records.
 func (c *wireConn) write(request *encodedRequest) error {
 	buffers := request.buffers()
 	if c.transport != nil {
@@ -206,10 +207,10 @@ func (c *wireConn) roundTrip(req kmsg.Request) (kmsg.Response, error) {
 		return nil, err
 	}
 	resp := req.ResponseKind()
-	const codeAt, codeEnd = 4, 6
-	if req.Key() == kmsg.ApiVersions.Int16() && len(body) >= codeEnd &&
-		int16(binary.BigEndian.Uint16(body[codeAt:])) == kerr.UnsupportedVersion.Code {
-		resp.SetVersion(0) // the broker sends that error in version 0
+	const errorCodeStart, errorCodeEnd = 4, 6
+	if req.Key() == kmsg.ApiVersions.Int16() && len(body) >= errorCodeEnd &&
+		int16(binary.BigEndian.Uint16(body[errorCodeStart:])) == kerr.UnsupportedVersion.Code {
+		resp.SetVersion(0) // a node always encodes an UNSUPPORTED_VERSION response to ApiVersions in version 0
 	}
 	if err := link.DecodeResponse(body, c.correlationID, resp); err != nil {
 		return nil, err
@@ -223,7 +224,8 @@ const (
 	tlsMajorVersion = 3
 )
 
-// incomingResponse is a response that is being read. Its first received bytes, out of size, have arrived.
+// incomingResponse is a response that is being read. The size field is its total length, with the length prefix, and
+// the received field counts the bytes that have arrived so far.
 type incomingResponse struct {
 	conn *wireConn
 	// frame holds the response, starting with the length prefix. It may be shorter than size, and then grows as bytes
@@ -246,30 +248,31 @@ func (c *wireConn) beginResponse(pool *wire.Buffers, expectedSize int) (*incomin
 		}
 		return nil, fmt.Errorf("invalid response size: %d bytes", size)
 	}
-	in := &incomingResponse{conn: c, size: link.SizePrefix + int(size)}
-	initialSize := min(in.size, expectedSize+MaxPreallocation)
+	incoming := &incomingResponse{conn: c, size: link.SizePrefix + int(size)}
+	initialSize := min(incoming.size, expectedSize+MaxPreallocation)
 	if pool != nil {
-		in.frame = pool.Get(initialSize)[:initialSize]
+		incoming.frame = pool.Get(initialSize)[:initialSize]
 	} else {
-		in.frame = make([]byte, initialSize)
+		incoming.frame = make([]byte, initialSize)
 	}
-	in.advance(copy(in.frame, prefix[:]))
-	return in, nil
+	incoming.advance(copy(incoming.frame, prefix[:]))
+	return incoming, nil
 }
 
-// readMore reads up to limit more bytes of the response.
-func (in *incomingResponse) readMore(limit int) error {
-	if in.received == len(in.frame) {
-		grown := make([]byte, min(in.size, 2*in.received))
-		copy(grown, in.frame)
-		in.frame = grown
+// readMore does one read of up to limit bytes of the response. It first grows the frame if that is full, and over plain
+// TCP it sets SO_RCVLOWAT, so that the read waits for a large chunk.
+func (r *incomingResponse) readMore(limit int) error {
+	if r.received == len(r.frame) {
+		grown := make([]byte, min(r.size, 2*r.received))
+		copy(grown, r.frame)
+		r.frame = grown
 	}
-	c := in.conn
+	c := r.conn
 	if c.transport == nil && c.reader.Buffered() == 0 {
-		c.setLowWater(min(in.chunkSize(), in.size-in.received))
+		c.setLowWater(min(r.chunkSize(), r.size-r.received))
 	}
-	n, err := c.reader.Read(in.frame[in.received:min(len(in.frame), in.received+limit)])
-	in.advance(n)
+	n, err := c.reader.Read(r.frame[r.received:min(len(r.frame), r.received+limit)])
+	r.advance(n)
 	if n > 0 {
 		return nil
 	}
@@ -278,40 +281,41 @@ func (in *incomingResponse) readMore(limit int) error {
 
 // chunkSize returns how many bytes to wait for in one read: half of the outstanding bytes, but at least
 // lowWaterThreshold. Large chunks save wakeups, and smaller ones toward the end keep the latency low.
-func (in *incomingResponse) chunkSize() int { return max((in.size-in.received)/2, lowWaterThreshold) }
+func (r *incomingResponse) chunkSize() int { return max((r.size-r.received)/2, lowWaterThreshold) }
 
-// advance records that n more bytes have arrived. It updates the TLS transport, or resets SO_RCVLOWAT after the last
-// byte.
-func (in *incomingResponse) advance(n int) {
-	in.received += n
-	if transport := in.conn.transport; transport != nil {
-		transport.remainingRead = in.size - in.received
-	} else if in.received == in.size {
-		in.conn.setLowWater(1)
+// advance records that n more bytes have arrived. With TLS, it tells the transport how many remain. Without TLS, it
+// resets SO_RCVLOWAT after the last byte.
+func (r *incomingResponse) advance(n int) {
+	r.received += n
+	if transport := r.conn.transport; transport != nil {
+		transport.remainingRead = r.size - r.received
+	} else if r.received == r.size {
+		r.conn.setLowWater(1)
 	}
 }
 
 // readAll reads the rest of the response and returns it without its length prefix.
-func (in *incomingResponse) readAll() ([]byte, error) {
-	for in.received < in.size {
-		if err := in.readMore(in.size); err != nil {
+func (r *incomingResponse) readAll() ([]byte, error) {
+	for r.received < r.size {
+		if err := r.readMore(r.size); err != nil {
 			return nil, err
 		}
 	}
-	return in.frame[link.SizePrefix:], nil
+	return r.frame[link.SizePrefix:], nil
 }
 
 // readResponse reads one whole response and returns it without its length prefix.
 func (c *wireConn) readResponse() ([]byte, error) {
-	in, err := c.beginResponse(nil, 0)
+	incoming, err := c.beginResponse(nil, 0)
 	if err != nil {
 		return nil, err
 	}
-	return in.readAll()
+	return incoming.readAll()
 }
 
-// setLowWater sets SO_RCVLOWAT, so that the socket becomes readable only when it has n bytes or is closed. It skips the
-// system call if n is small and the option still has its default.
+// setLowWater sets SO_RCVLOWAT, so that the socket becomes readable only when it has n bytes or is closed. n = 1
+// restores the default. It skips the system call if the option has that value already, or if it still has its default
+// and n is below lowWaterThreshold.
 func (c *wireConn) setLowWater(n int) {
 	if n == c.lowWater || n < lowWaterThreshold && c.lowWater == 0 {
 		return

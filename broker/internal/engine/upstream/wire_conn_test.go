@@ -41,7 +41,8 @@ func TestResponsesAreReadWholeHoweverTheyAreFragmented(t *testing.T) {
 			stream = stream[n:]
 			<-time.After(time.Duration(random.IntN(2000)) * time.Microsecond) // so that the stream arrives in fragments
 		}
-		// keep it open, because an EOF would wake a reader that waits for too many bytes
+		// Keep the connection open until the test ends, because an EOF would wake a reader that waits for too many
+		// bytes.
 		t.Cleanup(func() { _ = far.Close() })
 	}()
 	near, err := net.Dial("tcp", l.Addr().String())
