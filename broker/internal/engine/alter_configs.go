@@ -9,25 +9,26 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// planAlterConfigs validates the names and values of topic and group configs, which kfake would accept unchecked. On a
-// [Host] it also handles the cluster-wide defaults that brokers send.
+// planAlterConfigs validates the names and values of topic and group configs, which kfake would accept unchecked, and
+// forwards the valid resources. After the response it drops their cached cleanup policies. On a [Host] it also applies
+// the cluster-wide defaults that brokers send.
 func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, error) {
 	if resp := e.handleClusterConfigs(req); resp != nil {
 		return requestPlan{response: resp}, nil
 	}
-	out := *req
-	out.Resources = make([]kmsg.AlterConfigsRequestResource, 0, len(req.Resources))
+	forwarded := *req
+	forwarded.Resources = make([]kmsg.AlterConfigsRequestResource, 0, len(req.Resources))
 	refused := map[int]kmsg.AlterConfigsResponseResource{}
 	for i := range req.Resources {
 		r := &req.Resources[i]
 		values := make(map[string]*string, len(r.Configs))
 		names := make([]string, len(r.Configs))
-		for j, c := range r.Configs {
-			values[c.Name], names[j] = c.Value, c.Name
+		for j, result := range r.Configs {
+			values[result.Name], names[j] = result.Value, result.Name
 		}
 		rejected := checkResourceConfigs(r.ResourceType, r.ResourceName, names, values)
 		if rejected.err == nil {
-			out.Resources = append(out.Resources, *r)
+			forwarded.Resources = append(forwarded.Resources, *r)
 			continue
 		}
 		failure := kmsg.NewAlterConfigsResponseResource()
@@ -35,28 +36,29 @@ func planAlterConfigs(e *Engine, req *kmsg.AlterConfigsRequest) (requestPlan, er
 		failure.ErrorCode, failure.ErrorMessage = rejected.err.Code, &rejected.message
 		refused[i] = failure
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.AlterConfigsResponse)
 		r.Resources = interleave(len(req.Resources), refused, r.Resources)
 		for i := range r.Resources {
-			c := &r.Resources[i]
-			e.policies.invalidate(c.ResourceName)
-			c.ErrorMessage = missingTopicMessage(c.ErrorCode, c.ResourceName, c.ErrorMessage)
+			result := &r.Resources[i]
+			e.policies.invalidate(result.ResourceName)
+			result.ErrorMessage = missingTopicMessage(result.ErrorCode, result.ResourceName, result.ErrorMessage)
 		}
 		return r, nil
 	}}, nil
 }
 
-// planIncrementalAlterConfigs is the incremental counterpart of [planAlterConfigs]. It also saves group configs.
-// Deleting an unknown config succeeds, but is not passed to kfake.
+// planIncrementalAlterConfigs validates the changes of an IncrementalAlterConfigs request, which kfake would accept
+// unchecked, and forwards the valid ones. After the response it drops the cached cleanup policies of the resources and
+// saves the group configs. Deleting an unknown config succeeds, but is not passed to kfake.
 func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsRequest) (requestPlan, error) {
-	out := *req
-	out.Resources = make([]kmsg.IncrementalAlterConfigsRequestResource, 0, len(req.Resources))
+	forwarded := *req
+	forwarded.Resources = make([]kmsg.IncrementalAlterConfigsRequestResource, 0, len(req.Resources))
 	refused := map[int]kmsg.IncrementalAlterConfigsResponseResource{}
 	for i := range req.Resources {
 		r, rejected := checkConfigChanges(req.Resources[i])
 		if rejected.err == nil {
-			out.Resources = append(out.Resources, r)
+			forwarded.Resources = append(forwarded.Resources, r)
 			continue
 		}
 		failure := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -64,7 +66,7 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 		failure.ErrorCode, failure.ErrorMessage = rejected.err.Code, &rejected.message
 		refused[i] = failure
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.IncrementalAlterConfigsResponse)
 		r.Resources = interleave(len(req.Resources), refused, r.Resources)
 		for i := range r.Resources {
@@ -83,63 +85,65 @@ func planIncrementalAlterConfigs(e *Engine, req *kmsg.IncrementalAlterConfigsReq
 // needs. It omits deletions of unknown configs, and group configs that kfake does not know, which [groupConfigs] stores
 // instead.
 func checkConfigChanges(
-	r kmsg.IncrementalAlterConfigsRequestResource,
+	resource kmsg.IncrementalAlterConfigsRequestResource,
 ) (kmsg.IncrementalAlterConfigsRequestResource, rejection) {
-	changes := r.Configs
-	r.Configs = nil
-	configs, _ := resourceConfigs(r.ResourceType)
+	changes := resource.Configs
+	resource.Configs = nil
+	configs, _ := resourceConfigs(resource.ResourceType)
 	values := map[string]*string{}
 	var names []string
-	for _, c := range changes {
-		config, known := configs[c.Name]
+	for _, change := range changes {
+		config, known := configs[change.Name]
 		switch {
-		case c.Op == kmsg.IncrementalAlterConfigOpDelete && !known:
+		case change.Op == kmsg.IncrementalAlterConfigOpDelete && !known:
 			continue
-		case c.Op == kmsg.IncrementalAlterConfigOpDelete:
-		case (c.Op == kmsg.IncrementalAlterConfigOpAppend || c.Op == kmsg.IncrementalAlterConfigOpSubtract) &&
-			// Kafka does not treat any group config as a list
-			(config.Type != kafkaconfig.List || r.ResourceType != kmsg.ConfigResourceTypeTopic):
+		case change.Op == kmsg.IncrementalAlterConfigOpDelete:
+		case (change.Op == kmsg.IncrementalAlterConfigOpAppend || change.Op == kmsg.IncrementalAlterConfigOpSubtract) &&
+			// APPEND and SUBTRACT need a list, and only topic configs can be lists: Kafka treats no group config as
+			// one.
+			(config.Type != kafkaconfig.List || resource.ResourceType != kmsg.ConfigResourceTypeTopic):
 			verb := map[kmsg.IncrementalAlterConfigOp]string{
 				kmsg.IncrementalAlterConfigOpAppend: "APPEND", kmsg.IncrementalAlterConfigOpSubtract: "SUBTRACT",
-			}[c.Op]
-			return r, rejection{
-				kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, c.Name),
+			}[change.Op]
+			return resource, rejection{
+				kerr.InvalidConfig, fmt.Sprintf("Can't %s to key %s because its type is not LIST.", verb, change.Name),
 			}
-		case c.Op == kmsg.IncrementalAlterConfigOpSubtract: // a value that is being removed needs no validation
+		case change.Op == kmsg.IncrementalAlterConfigOpSubtract: // a value that is being removed needs no validation
 		default:
-			names = append(names, c.Name)
-			values[c.Name] = c.Value
+			names = append(names, change.Name)
+			values[change.Name] = change.Value
 		}
-		if r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && !isKfakeGroupConfig(c.Name) {
+		if resource.ResourceType == kmsg.ConfigResourceTypeGroupConfig && !isKfakeGroupConfig(change.Name) {
 			continue
 		}
-		r.Configs = append(r.Configs, c)
+		resource.Configs = append(resource.Configs, change)
 	}
-	return r, checkResourceConfigs(r.ResourceType, r.ResourceName, names, values)
+	return resource, checkResourceConfigs(resource.ResourceType, resource.ResourceName, names, values)
 }
 
-// checkResourceConfigs validates in Kafka's order: the resource type, the resource name, the config names, and the
-// values. kfake checks afterwards whether a topic exists.
+// checkResourceConfigs validates the configs of one resource, and returns the first problem in Kafka's order: the
+// resource type, the resource name, the config names, and then the values. It does not check whether a topic exists;
+// kfake does that afterwards.
 func checkResourceConfigs(
-	resourceType kmsg.ConfigResourceType, name string, names []string, values map[string]*string,
+	resourceType kmsg.ConfigResourceType, resourceName string, configNames []string, values map[string]*string,
 ) rejection {
 	configs, kind := resourceConfigs(resourceType)
 	switch {
 	case configs == nil:
 		return rejection{kerr.InvalidRequest, fmt.Sprintf("Unhandled resource type %d", resourceType)}
-	case name == "": // an empty name means the defaults, which topics and groups do not have
+	case resourceName == "": // an empty resource name selects default configs, which exist only for brokers
 		return rejection{kerr.InvalidRequest, fmt.Sprintf("Default %s resources are not allowed.", kind)}
 	}
-	if message := kafkaconfig.CheckTopicName(name); resourceType == kmsg.ConfigResourceTypeTopic && message != "" {
+	if message := kafkaconfig.CheckTopicName(resourceName); resourceType == kmsg.ConfigResourceTypeTopic && message != "" {
 		return rejection{kerr.InvalidTopicException, message}
 	}
-	for _, n := range names {
-		if _, known := configs[n]; !known {
-			return rejection{kerr.InvalidConfig, checkConfig(configs, kind, n, nil)}
+	for _, configName := range configNames {
+		if _, known := configs[configName]; !known {
+			return rejection{kerr.InvalidConfig, checkConfig(configs, kind, configName, nil)}
 		}
 	}
-	for _, n := range names {
-		if message := checkConfig(configs, kind, n, values[n]); message != "" {
+	for _, configName := range configNames {
+		if message := checkConfig(configs, kind, configName, values[configName]); message != "" {
 			return rejection{kerr.InvalidConfig, message}
 		}
 	}

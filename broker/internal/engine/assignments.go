@@ -23,24 +23,24 @@ type replicaAssignments struct {
 	path string
 
 	mu     sync.RWMutex
-	topics map[string]replicaLists // by topic ID in hexadecimal; a value is replaced, never changed
+	topics map[string]replicaLists // keyed by the topic ID in hexadecimal; a stored replicaLists is never modified
 }
 
 // replicaLists maps a partition to its replicas.
 type replicaLists map[int32][]int32
 
-// replicaListsByTopic holds the replica lists of one request by topic name.
+// replicaListsByTopic holds the replica lists that one request has chosen, by topic name.
 type replicaListsByTopic map[string]replicaLists
 
-func (c replicaListsByTopic) set(topic string, partition int32, replicas []int32) {
-	if c[topic] == nil {
-		c[topic] = replicaLists{}
+func (lists replicaListsByTopic) set(topic string, partition int32, replicas []int32) {
+	if lists[topic] == nil {
+		lists[topic] = replicaLists{}
 	}
-	c[topic][partition] = slices.Clone(replicas)
+	lists[topic][partition] = slices.Clone(replicas)
 }
 
-// chosenReplicas returns the replicas that a client chose for a partition. It returns nil if there are none, or if the
-// engine was restarted without one of those nodes.
+// chosenReplicas returns the replicas that a client chose for a partition. It returns nil if no client chose any, if
+// the engine has a single node, or if it was restarted without one of the chosen nodes.
 func (e *Engine) chosenReplicas(topic [16]byte, partition int32) []int32 {
 	if len(e.nodes) == 1 {
 		return nil
@@ -54,28 +54,29 @@ func (e *Engine) chosenReplicas(topic [16]byte, partition int32) []int32 {
 	return replicas
 }
 
-// saveAssignments saves new replica lists, and drops those of deleted topics. It does nothing on a single node.
+// saveAssignments adds the chosen replica lists to the stored ones, drops the lists of deleted topics, and writes the
+// file. It does nothing if chosen is empty or the engine has a single node.
 func (e *Engine) saveAssignments(chosen replicaListsByTopic) error {
 	if len(e.nodes) == 1 || len(chosen) == 0 {
 		return nil
 	}
-	a := &e.assignments
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	next := map[string]replicaLists{}
+	assignments := &e.assignments
+	assignments.mu.Lock()
+	defer assignments.mu.Unlock()
+	updated := map[string]replicaLists{}
 	for _, name := range e.topics.allNames() {
 		id, _ := e.topics.id(name)
 		key, lists := hex.EncodeToString(id[:]), replicaLists{}
-		maps.Copy(lists, a.topics[key])
+		maps.Copy(lists, assignments.topics[key])
 		maps.Copy(lists, chosen[name])
 		if len(lists) > 0 {
-			next[key] = lists
+			updated[key] = lists
 		}
 	}
-	if err := datadir.WriteJSON(a.path, next); err != nil {
+	if err := datadir.WriteJSON(assignments.path, updated); err != nil {
 		return fmt.Errorf("save replica assignments: %w", err)
 	}
-	a.topics = next
+	assignments.topics = updated
 	return nil
 }
 
@@ -111,9 +112,9 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 			kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.",
 		}
 	}
-	seen := map[int32]bool{}
+	assignedPartitions := map[int32]bool{}
 	for _, a := range t.ReplicaAssignment {
-		if seen[a.Partition] {
+		if assignedPartitions[a.Partition] {
 			return rejection{
 				kerr.InvalidReplicaAssignment,
 				fmt.Sprint("Found multiple manual partition assignments for partition ", a.Partition),
@@ -122,10 +123,10 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 		if rejected := e.checkReplicas(a.Replicas, len(t.ReplicaAssignment[0].Replicas)); rejected.err != nil {
 			return rejected
 		}
-		seen[a.Partition] = true
+		assignedPartitions[a.Partition] = true
 	}
 	for p := range int32(len(t.ReplicaAssignment)) {
-		if !seen[p] {
+		if !assignedPartitions[p] {
 			return rejection{
 				kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence",
 			}
@@ -134,13 +135,13 @@ func (e *Engine) checkAssignment(t *kmsg.CreateTopicsRequestTopic) rejection {
 	return rejection{}
 }
 
-// checkAddedPartitions validates the manual replica assignment of a CreatePartitions request, if it has one. current is
-// the topic's partition count before the request.
-func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, current int) rejection {
+// checkAddedPartitions validates the manual replica assignment of a CreatePartitions request, if it has one.
+// currentCount is the topic's partition count before the request.
+func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, currentCount int) rejection {
 	if t.Assignment == nil {
 		return rejection{}
 	}
-	if added := int(t.Count) - current; len(t.Assignment) != added {
+	if added := int(t.Count) - currentCount; len(t.Assignment) != added {
 		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf(
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
 			added, len(t.Assignment))}
@@ -154,8 +155,9 @@ func (e *Engine) checkAddedPartitions(t *kmsg.CreatePartitionsRequestTopic, curr
 	return rejection{}
 }
 
-// checkReplicas validates a replica list, which must have factor distinct nodes that exist.
-func (e *Engine) checkReplicas(replicas []int32, factor int) rejection {
+// checkReplicas validates a replica list: it must not be empty, must name only existing nodes and none of them twice,
+// and must have replicationFactor entries.
+func (e *Engine) checkReplicas(replicas []int32, replicationFactor int) rejection {
 	if len(replicas) == 0 {
 		return rejection{
 			kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.",
@@ -175,9 +177,9 @@ func (e *Engine) checkReplicas(replicas []int32, factor int) rejection {
 			}
 		}
 	}
-	if len(replicas) != factor {
+	if len(replicas) != replicationFactor {
 		return rejection{kerr.InvalidReplicaAssignment, fmt.Sprintf("The manual partition assignment includes a partition with %d replica(s), "+
-			"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor)}
+			"but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), replicationFactor)}
 	}
 	return rejection{}
 }
@@ -226,13 +228,13 @@ func (e *Engine) recordAddedPartitions(req *kmsg.CreatePartitionsRequest, resp *
 func planAlterPartitionAssignments(e *Engine, req *kmsg.AlterPartitionAssignmentsRequest) (requestPlan, error) {
 	resp, _ := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
-	mayResize := req.Version == 0 || req.AllowReplicationFactorChange
+	mayChangeFactor := req.Version == 0 || req.AllowReplicationFactorChange
 	chosen := replicaListsByTopic{}
 	for _, t := range req.Topics {
 		topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
-			rejected := e.checkReassignment(t.Topic, p.Partition, p.Replicas, mayResize)
+			rejected := e.checkReassignment(t.Topic, p.Partition, p.Replicas, mayChangeFactor)
 			if rejected.err == nil {
 				chosen.set(t.Topic, p.Partition, p.Replicas)
 			}
@@ -246,8 +248,9 @@ func planAlterPartitionAssignments(e *Engine, req *kmsg.AlterPartitionAssignment
 	return requestPlan{response: resp}, e.saveAssignments(chosen)
 }
 
-// checkReassignment validates the new replicas of one partition. nil replicas are a request to cancel a reassignment.
-func (e *Engine) checkReassignment(topic string, partition int32, replicas []int32, mayResize bool) rejection {
+// checkReassignment validates the new replicas of one partition. A nil list asks to cancel a reassignment, which always
+// fails because none is ever in progress.
+func (e *Engine) checkReassignment(topic string, partition int32, replicas []int32, mayChangeFactor bool) rejection {
 	id, exists := e.topics.id(topic)
 	switch {
 	case !exists:
@@ -260,7 +263,7 @@ func (e *Engine) checkReassignment(topic string, partition int32, replicas []int
 	if rejected := e.checkReplicas(replicas, len(replicas)); rejected.err != nil {
 		return rejected
 	}
-	if !mayResize {
+	if !mayChangeFactor {
 		if current := e.replicationFactor(topic, partition); current != len(replicas) {
 			return rejection{
 				kerr.InvalidReplicationFactor,

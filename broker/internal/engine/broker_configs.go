@@ -21,7 +21,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// CheckBrokerConfigs validates broker properties for the engine. Each name must be one of [SupportedConfigNames].
+// CheckBrokerConfigs validates the values of broker properties for the engine, and returns all problems in one error. A
+// name that is not in [SupportedConfigNames] is an error too.
 func CheckBrokerConfigs(values map[string]string) error {
 	validators := brokerConfigValidators()
 	var errs []error
@@ -54,13 +55,14 @@ func FilterSupportedConfigs(properties map[string]string) map[string]string {
 	return out
 }
 
-// kfakeConfigs flattens the config levels into the broker configs for kfake. kfake's log cleaner loses records, so its
-// backoff is always set to 100 years; a larger value would overflow. retention.go does the cleaner's work.
+// kfakeConfigs merges the config levels into the broker configs for kfake. kfake's log cleaner loses records, so it is
+// disabled with a backoff of 100 years (a much larger value would overflow). The engine applies retention itself, in
+// retention.go.
 func kfakeConfigs(levels dynamicconfig.Levels) map[string]string {
 	const century = 100 * 365 * 24 * time.Hour
-	whole := levels.Merged()
-	values := FilterSupportedConfigs(whole)
-	values[maxSessionConfig] = whole.Get(maxSessionConfig) // kfake's default is lower than Kafka's
+	merged := levels.Merged()
+	values := FilterSupportedConfigs(merged)
+	values[maxSessionConfig] = merged.Get(maxSessionConfig) // always set, because kfake's default is lower than Kafka's
 	for name, value := range values {
 		values[name] = strings.TrimSpace(value)
 	}
@@ -70,10 +72,12 @@ func kfakeConfigs(levels dynamicconfig.Levels) map[string]string {
 
 // brokerConfigs holds the broker configs that topics and groups inherit. Safe for concurrent use.
 type brokerConfigs struct {
-	changeMu sync.Mutex // serializes changes, so that kfake and levels agree
+	changeMu sync.Mutex // serializes changes, so that kfake ends up with the same configs as the levels field
 	levels   atomic.Pointer[dynamicconfig.Levels]
-	path     string             // where a [Host] saves the cluster-wide defaults; empty otherwise
-	sent     *map[string]string // the cluster-wide defaults that a remote engine has confirmed
+	// the file in which a [Host] with a data directory saves the cluster-wide defaults; otherwise empty
+	path string
+	// the cluster-wide defaults that a remote engine has acknowledged; nil if it is not known which ones it has
+	confirmed *map[string]string
 }
 
 func (b *brokerConfigs) get() dynamicconfig.Levels { return *b.levels.Load() }
@@ -90,7 +94,8 @@ type DynamicConfigs struct {
 	ClusterWide, PerBroker map[string]string
 }
 
-// loadConfigs applies the broker configs of o. For a [Host], it first loads the saved cluster-wide defaults.
+// loadConfigs applies the broker configs of o. For a [Host] with a data directory, it first loads the saved
+// cluster-wide defaults.
 func (e *Engine) loadConfigs(ctx context.Context, o *Options) error {
 	levels := o.levels()
 	if len(o.nodeAddrs) > 0 && o.Dir != "" {
@@ -102,24 +107,25 @@ func (e *Engine) loadConfigs(ctx context.Context, o *Options) error {
 	return e.applyConfigs(ctx, levels)
 }
 
-// SetDynamicConfigs replaces [Options].Dynamic. log.cleaner.backoff.ms is read once, at [Open]. A remote brokerlab
-// engine gets only the cluster-wide defaults, and Apache Kafka gets nothing.
-func (e *Engine) SetDynamicConfigs(ctx context.Context, d DynamicConfigs) error {
+// SetDynamicConfigs replaces [Options].Dynamic at run time. It does not change the interval between retention checks,
+// which is read once, at [Open]. A remote brokerlab engine is sent only the cluster-wide defaults, and Apache Kafka is
+// sent nothing.
+func (e *Engine) SetDynamicConfigs(ctx context.Context, dynamic DynamicConfigs) error {
 	e.configs.changeMu.Lock()
 	defer e.configs.changeMu.Unlock()
 	if e.remote != nil {
-		return e.sendClusterConfigs(ctx, d.ClusterWide)
+		return e.sendClusterConfigs(ctx, dynamic.ClusterWide)
 	}
 	levels := e.configs.get()
-	if maps.Equal(levels.ClusterWide, d.ClusterWide) && maps.Equal(levels.PerBroker, d.PerBroker) {
+	if maps.Equal(levels.ClusterWide, dynamic.ClusterWide) && maps.Equal(levels.PerBroker, dynamic.PerBroker) {
 		return nil
 	}
-	levels.ClusterWide, levels.PerBroker = d.ClusterWide, d.PerBroker
+	levels.ClusterWide, levels.PerBroker = dynamic.ClusterWide, dynamic.PerBroker
 	return e.applyConfigs(ctx, levels)
 }
 
-// applyConfigs validates, saves and applies broker configs. They replace all of kfake's broker configs, including any
-// that it saved in an earlier run.
+// applyConfigs validates broker configs, saves the cluster-wide defaults if the engine has a file for them, and applies
+// the configs. They replace all of kfake's broker configs, including any that it saved in an earlier run.
 func (e *Engine) applyConfigs(ctx context.Context, levels dynamicconfig.Levels) error {
 	if err := CheckBrokerConfigs(FilterSupportedConfigs(levels.Merged())); err != nil {
 		return err

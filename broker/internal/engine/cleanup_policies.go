@@ -9,15 +9,15 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// cleanupPolicies caches which topics are compacted, because those reject records without a key, as in Kafka. The
-// policy of a topic that is not cached is requested from kfake. The zero value is empty, and it is safe for concurrent
-// use.
+// cleanupPolicies caches which topics have the cleanup policy "compact", because such topics reject records without a
+// key, as in Kafka. Callers request the policy of an uncached topic from kfake and store it here. The zero value is
+// empty, and it is safe for concurrent use.
 type cleanupPolicies struct {
 	mu               sync.RWMutex
 	compactedByTopic map[string]bool
-	defaultPolicy    string        // log.cleanup.policy
-	generation       uint64        // incremented at each invalidation
-	changed          chan struct{} // gets a non-blocking send at each invalidation
+	defaultPolicy    string        // the broker's log.cleanup.policy, which applies to topics that set no policy
+	generation       uint64        // incremented at each invalidation, so that store can discard an outdated response
+	changed          chan struct{} // signalled without blocking at each invalidation, to wake the retention goroutine
 }
 
 const policyConfig = "cleanup.policy"
@@ -29,16 +29,16 @@ func (p *cleanupPolicies) isCompacted(topic string) bool {
 	return p.compactedByTopic[topic]
 }
 
-// uncachedTopics returns those of topics that are not cached, and the cache's current generation.
-func (p *cleanupPolicies) uncachedTopics(topics []string) (out []string, generation uint64) {
+// uncachedTopics returns the given topics whose policy is not cached, and the cache's current generation.
+func (p *cleanupPolicies) uncachedTopics(topics []string) (uncached []string, generation uint64) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	for _, t := range topics {
 		if _, ok := p.compactedByTopic[t]; !ok {
-			out = append(out, t)
+			uncached = append(uncached, t)
 		}
 	}
-	return out, p.generation
+	return uncached, p.generation
 }
 
 // invalidate removes a topic from the cache. It is called when the topic is created, deleted or reconfigured.
@@ -58,7 +58,8 @@ func (p *cleanupPolicies) noteChange() {
 	}
 }
 
-// setDefault sets the policy of topics that have none of their own. If that changes it, the cache is cleared.
+// setDefault sets the policy of topics that have none of their own. If it differs from the previous default, the cache
+// is cleared.
 func (p *cleanupPolicies) setDefault(policy string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,7 +69,8 @@ func (p *cleanupPolicies) setDefault(policy string) {
 	}
 }
 
-// store caches the policies from a DescribeConfigs response, unless there was an invalidation since generation.
+// store caches the policies from a DescribeConfigs response. generation is the cache's generation when the request was
+// built. If there has been an invalidation since then, the response may be outdated and is ignored.
 func (p *cleanupPolicies) store(generation uint64, described *kmsg.DescribeConfigsResponse) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,9 +95,9 @@ func (p *cleanupPolicies) store(generation uint64, described *kmsg.DescribeConfi
 	}
 }
 
-// describeUncachedPolicies returns the DescribeConfigs request for the existing topics of req whose policy is not
-// cached, or nil if there are none. generation is for [cleanupPolicies.store].
-func (e *Engine) describeUncachedPolicies(
+// requestForUncachedPolicies returns a DescribeConfigs request for the existing topics of req whose cleanup policy is
+// not cached, or nil if there are none. The caller passes generation to [cleanupPolicies.store] with the response.
+func (e *Engine) requestForUncachedPolicies(
 	req *kmsg.ProduceRequest,
 ) (describe *kmsg.DescribeConfigsRequest, generation uint64) {
 	names := make([]string, 0, len(req.Topics))
@@ -108,12 +110,14 @@ func (e *Engine) describeUncachedPolicies(
 			names = append(names, name)
 		}
 	}
-	return e.policies.describeUncached(names)
+	return e.policies.requestForUncached(names)
 }
 
-// describeUncached returns the DescribeConfigs request for those of topics that are not cached, or nil if there are
-// none. generation is for [cleanupPolicies.store].
-func (p *cleanupPolicies) describeUncached(topics []string) (describe *kmsg.DescribeConfigsRequest, generation uint64) {
+// requestForUncached returns a DescribeConfigs request for the given topics whose cleanup policy is not cached, or nil
+// if there are none. The caller passes generation to [cleanupPolicies.store] with the response.
+func (p *cleanupPolicies) requestForUncached(
+	topics []string,
+) (describe *kmsg.DescribeConfigsRequest, generation uint64) {
 	names, generation := p.uncachedTopics(topics)
 	if len(names) == 0 {
 		return nil, generation

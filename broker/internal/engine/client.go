@@ -16,12 +16,13 @@ import (
 // one. Its methods are safe for concurrent use, but it allows only one request in flight, except through
 // [Client.SendPipelined].
 type Client struct {
-	engine        *Engine
-	node          int32 // on a [Host], the node that the client is connected to
-	pool          *connPool
-	caller        link.Caller
-	lease         lease               // guarded by pool.mu
-	shareSessions map[string]struct{} // the open share sessions; only the request in flight accesses them
+	engine *Engine
+	node   int32 // on a [Host], the node that the client is connected to
+	pool   *connPool
+	caller link.Caller
+	lease  lease // guarded by pool.mu
+	// the open share sessions, by group and member ID; needs no lock, because only the request in flight uses it
+	shareSessions map[string]struct{}
 }
 
 // SetClientID sets the client ID for later requests. It must not be called while any request other than a Produce is in
@@ -43,9 +44,9 @@ func (c *Client) SetClientID(id string) { c.caller.ClientID = id }
 // acks=0 gets the same response as one with acks=1, which the caller must not send to the client.
 func (c *Client) Do(req kmsg.Request, done func(kmsg.Response, error)) { c.Relay(req, nil, done) }
 
-// Relay is like [Client.Do], but offers a large Fetch response to relay while it arrives. relay may be nil. If
-// relay.Begin accepts, the response that done gets has no records, and from then on the whole frame may be read. If
-// done gets an error, no more of the frame may be sent.
+// Relay is like [Client.Do], but can stream a large Fetch response from an upstream cluster to relay while it arrives.
+// relay may be nil. If relay.Begin accepts the response, done gets a decoded response without records, and from that
+// call on the relay may read the whole frame. If done gets an error, the relay must not send any more of the frame.
 func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Response, error)) {
 	e, originalDone := c.engine, done
 	defer c.recoverPanic(req, nil, originalDone)
@@ -97,19 +98,20 @@ func (c *Client) Relay(req kmsg.Request, relay link.Relay, done func(kmsg.Respon
 	})
 }
 
-// recoverPanic is deferred wherever the engine works on req. After a panic it passes the error to done and closes c.
-// processed is the request that the backend has just processed for req, or nil. If that request stored data in kfake,
-// the journal and the engine's other state may now be incomplete, so the panic is fatal.
+// recoverPanic is deferred wherever the engine works on req. After a panic it passes an error to done and closes c. The
+// processed parameter is the request that the backend has just handled on behalf of req, or nil if nothing was sent
+// yet. If that request stored data in kfake, the journal and the engine's other state may now be incomplete, so the
+// panic is reported as fatal.
 func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Response, error)) {
 	value := recover()
 	if value == nil {
 		return
 	}
 	e := c.engine
-	stored := e.remote == nil && processed != nil &&
+	storedData := e.remote == nil && processed != nil &&
 		(e.rules[processed.Key()].persistent || processed.Key() == kmsg.Produce.Int16() ||
 			req.Key() == kmsg.DeleteRecords.Int16())
-	err := e.panics.Report(value, stored, slog.String("remote", c.caller.Addr.String()),
+	err := e.panics.Report(value, storedData, slog.String("remote", c.caller.Addr.String()),
 		slog.Int("key", int(req.Key())), slog.Int("version", int(req.GetVersion())))
 	go func() {
 		done(nil, err)
@@ -117,10 +119,11 @@ func (c *Client) recoverPanic(req, processed kmsg.Request, done func(kmsg.Respon
 	}()
 }
 
-// SendPipelined sends a Produce request behind the one in flight, on the same upstream connection. It fails if that
-// connection fails, so it can never overtake the earlier request. It returns false if it sent nothing, for example
-// because the earlier request has completed. done is then not called, and the caller should use [Client.Do] after the
-// earlier response.
+// SendPipelined sends a Produce request behind the one in flight, on the same upstream connection. The request fails if
+// that connection fails, so it cannot overtake the earlier one.
+//
+// It returns false if it sent nothing, for example because the earlier request has completed, req has acks=0, or the
+// backend is kfake. In that case done is not called, and the caller should use [Client.Do] after the earlier response.
 func (c *Client) SendPipelined(req *kmsg.ProduceRequest, done func(kmsg.Response, error)) bool {
 	conn := c.pool.acquireForPipelining(c)
 	if conn == nil {
@@ -148,8 +151,10 @@ func (e *Engine) checkPersisted(req kmsg.Request, failuresBefore uint64) error {
 	return nil
 }
 
-// forward runs a plan on conn, which the client holds until the plan's last response. done gets the final result and
-// wraps originalDone, which is called directly after a panic.
+// forward sends the requests of a plan one after the other on conn, which the client holds until the last response. On
+// a [Host] with several nodes, a request for a transaction coordinator uses a new connection to that node instead. The
+// done callback gets the final result. It wraps originalDone, the caller's callback, which is called directly after a
+// panic.
 func (c *Client) forward(
 	conn link.Conn, req kmsg.Request, plan requestPlan, originalDone, done func(kmsg.Response, error),
 ) {
@@ -239,7 +244,7 @@ func (e *Engine) checkAcksZero(req kmsg.Request, resp kmsg.Response) (kmsg.Respo
 		t := &produced.Topics[i]
 		for j := range t.Partitions {
 			if p := &t.Partitions[j]; p.ErrorCode != 0 {
-				name, _ := e.topics.name(t.TopicID) // a response of v13 has no names
+				name, _ := e.topics.name(t.TopicID) // from v13 on, a Produce response has topic IDs instead of names
 				return nil, &AcksError{Topic: cmp.Or(t.Topic, name), Partition: p.Partition, Code: p.ErrorCode}
 			}
 		}
@@ -247,7 +252,8 @@ func (e *Engine) checkAcksZero(req kmsg.Request, resp kmsg.Response) (kmsg.Respo
 	return resp, nil
 }
 
-// Request sends one of the broker's own requests and waits for the response. The request is cancelled when ctx ends.
+// Request sends a request on the broker's own behalf and waits for the response. If ctx ends first, it abandons the
+// request and returns the error of ctx.
 func (e *Engine) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	type result struct {
 		resp kmsg.Response

@@ -18,32 +18,33 @@ import (
 
 const clusterConfigsFile = "engine.cluster_configs.json"
 
-// UsesConfig reports whether a broker config matters to the engine, because it acts on it or topics or groups inherit
-// from it.
+// UsesConfig reports whether a broker config matters to the engine: either the engine acts on the config, or a topic or
+// group config inherits its value from it.
 func UsesConfig(name string) bool {
 	inherits := func(r kafkaconfig.ResourceConfig) bool { return r.Synonym == name }
 	return brokerConfigValidators()[name] != nil || slices.ContainsFunc(kafkaconfig.Topic(), inherits) ||
 		slices.ContainsFunc(kafkaconfig.Group(), inherits)
 }
 
-// sendClusterConfigs sends a remote brokerlab engine the cluster-wide defaults that it uses, unless it has them
-// already. The caller must hold e.configs.changeMu.
-func (e *Engine) sendClusterConfigs(ctx context.Context, all map[string]string) error {
-	values := maps.Clone(all)
+// sendClusterConfigs sends a remote brokerlab engine the cluster-wide defaults that pass [UsesConfig]. It does nothing
+// if the engine has acknowledged the same values before, or if the upstream cluster is Apache Kafka. The caller must
+// hold e.configs.changeMu.
+func (e *Engine) sendClusterConfigs(ctx context.Context, clusterWide map[string]string) error {
+	values := maps.Clone(clusterWide)
 	maps.DeleteFunc(values, func(name, _ string) bool { return !UsesConfig(name) })
-	if e.IsKafka() || e.configs.sent != nil && maps.Equal(*e.configs.sent, values) {
+	if e.IsKafka() || e.configs.confirmed != nil && maps.Equal(*e.configs.confirmed, values) {
 		return nil
 	}
-	e.configs.sent = nil
+	e.configs.confirmed = nil
 	if err := alterConfigsError(e.Request(ctx, newAlterBrokerConfigsRequest(values))); err != nil {
 		return fmt.Errorf("send the cluster-wide configs to the engine: %w", err)
 	}
-	e.configs.sent = &values
+	e.configs.confirmed = &values
 	return nil
 }
 
-// handleClusterConfigs handles the request of [Engine.sendClusterConfigs] on a [Host]. It returns nil for any other
-// AlterConfigs request.
+// handleClusterConfigs applies the cluster-wide defaults that [Engine.sendClusterConfigs] sent to a [Host], and returns
+// the response. It returns nil for any other AlterConfigs request, and on an engine that is not a Host's.
 func (e *Engine) handleClusterConfigs(req *kmsg.AlterConfigsRequest) kmsg.Response {
 	if len(e.nodePools) == 0 || req.ValidateOnly || len(req.Resources) != 1 ||
 		req.Resources[0].ResourceType != kmsg.ConfigResourceTypeBroker || req.Resources[0].ResourceName != "" {

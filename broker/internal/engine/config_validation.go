@@ -66,7 +66,7 @@ func brokerConfigValidators() map[string]configValidator {
 // topicConfigTable and groupConfigTable return Kafka's topic and group config definitions by name. Configs that the
 // engine does not act on are still stored and described.
 //
-//nolint:gochecknoglobals // immutable tables
+//nolint:gochecknoglobals // the tables are built once and never modified
 var (
 	topicConfigTable = sync.OnceValue(func() map[string]kafkaconfig.ResourceConfig {
 		return configsByName(kafkaconfig.Topic())
@@ -76,9 +76,9 @@ var (
 	})
 )
 
-func configsByName(rows []kafkaconfig.ResourceConfig) map[string]kafkaconfig.ResourceConfig {
-	m := make(map[string]kafkaconfig.ResourceConfig, len(rows))
-	for _, r := range rows {
+func configsByName(definitions []kafkaconfig.ResourceConfig) map[string]kafkaconfig.ResourceConfig {
+	m := make(map[string]kafkaconfig.ResourceConfig, len(definitions))
+	for _, r := range definitions {
 		m[r.Name] = r
 	}
 	return m
@@ -86,11 +86,12 @@ func configsByName(rows []kafkaconfig.ResourceConfig) map[string]kafkaconfig.Res
 
 func anyValue(string) string { return "" }
 
-// likeTopicConfig accepts the values that a topic config accepts.
+// likeTopicConfig returns a validator that accepts the same values as the named topic config.
 func likeTopicConfig(name string) configValidator {
 	return func(value string) string { return checkTopicConfig(name, &value) }
 }
 
+// intBetween returns a validator that accepts the integers from low to high, inclusive.
 func intBetween(low, high int64) configValidator {
 	return func(value string) string {
 		n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
@@ -123,8 +124,8 @@ func checkTopicConfig(name string, value *string) string {
 	return checkConfig(topicConfigTable(), "topic", name, value)
 }
 
-// checkConfig validates one config against the definitions for a resource type, whose name is kind. It returns Kafka's
-// error message, or "" if the config is valid.
+// checkConfig validates one config against the definitions of a resource type. kind is the type's name in messages,
+// "topic" or "group". It returns Kafka's error message, or "" if the config is valid.
 func checkConfig(configs map[string]kafkaconfig.ResourceConfig, kind, name string, value *string) string {
 	config, ok := configs[name]
 	if !ok {
@@ -142,6 +143,8 @@ func checkConfig(configs map[string]kafkaconfig.ResourceConfig, kind, name strin
 	return ""
 }
 
+// checkOptions validates the node ID, the partition settings and the broker configs of o, and returns all problems in
+// one error.
 func checkOptions(o *Options) error {
 	var errs []error
 	if o.NodeID < 0 {

@@ -35,17 +35,18 @@ type connPool struct {
 	idleTimeout time.Duration // how long a connection may stay idle; 0 means forever
 
 	mu   sync.Mutex
-	idle []idleConn // used as a stack, so that surplus connections stay unused
+	idle []idleConn // used as a stack (last in, first out), so that surplus connections stay unused and can expire
 	// oldest and newest are the ends of the list of lingering clients, which is ordered by their last response.
 	oldest         *Client
 	newest         *Client
 	timer          *time.Timer
 	sweepScheduled bool
-	sweepAt        time.Time // valid while sweepScheduled is set
+	sweepAt        time.Time // when the next sweep is due; valid only while sweepScheduled is set
 	closed         bool
 }
 
-// lease is a client's hold on a pooled connection. It is guarded by connPool.mu.
+// lease is a client's hold on a pooled connection. While the client lingers, the older and newer fields link it into
+// the pool's list of lingering clients. It is guarded by connPool.mu.
 type lease struct {
 	conn          link.Conn
 	inFlight      int // the number of requests in flight
@@ -119,8 +120,9 @@ func (p *connPool) acquireForPipelining(c *Client) link.Pipeliner {
 	return conn
 }
 
-// finishRequest ends one of c's requests. If it failed, the connection is closed. shareSessions is the number of share
-// sessions that c has open now. With no sessions and no other request in flight, the connection starts to linger.
+// finishRequest ends one of c's requests. shareSessions is the number of share sessions that c has open now. The
+// connection is closed if the request failed or the pool is closed. Otherwise it starts to linger, unless c has a share
+// session or another request in flight.
 func (p *connPool) finishRequest(c *Client, failed bool, shareSessions int) {
 	p.mu.Lock()
 	conn := c.lease.conn
@@ -128,10 +130,10 @@ func (p *connPool) finishRequest(c *Client, failed bool, shareSessions int) {
 	c.lease.shareSessions = shareSessions
 	var discard link.Conn
 	switch {
-	case conn == nil: // the client was closed in the meantime
+	case conn == nil: // c no longer has the connection: c was closed, or an earlier pipelined request failed
 	case failed || p.closed || c.lease.clientClosed:
 		c.lease.conn, discard = nil, conn
-	case shareSessions > 0 || c.lease.inFlight > 0:
+	case shareSessions > 0 || c.lease.inFlight > 0: // c still needs the connection, so it does not linger
 	default:
 		p.startLingering(c)
 	}
@@ -161,8 +163,8 @@ func (p *connPool) removeClient(c *Client) {
 	}
 }
 
-// putIdle adds a connection to the idle ones. It closes the connection instead if that is not reusable, or the pool is
-// full or closed.
+// putIdle adds a connection to the pool's idle connections. It closes the connection instead if it cannot be reused, or
+// if the pool is full or closed.
 func (p *connPool) putIdle(conn link.Conn) {
 	reusable := conn.Alive() && !conn.ShouldDiscard()
 	p.mu.Lock()
@@ -210,18 +212,19 @@ func (p *connPool) stopLingering(c *Client) {
 	c.lease.older, c.lease.newer = nil, nil
 }
 
-// scheduleSweep makes sure that sweep runs within d. The caller must hold p.mu.
-func (p *connPool) scheduleSweep(d time.Duration) {
-	due := time.Now().Add(d)
+// scheduleSweep makes sure that sweep runs after delay at the latest, unless the pool is closed. The caller must hold
+// p.mu.
+func (p *connPool) scheduleSweep(delay time.Duration) {
+	due := time.Now().Add(delay)
 	if p.closed || p.sweepScheduled && !due.Before(p.sweepAt) {
 		return
 	}
 	p.sweepScheduled, p.sweepAt = true, due
 	if p.timer == nil {
-		p.timer = time.AfterFunc(d, p.sweep)
+		p.timer = time.AfterFunc(delay, p.sweep)
 		return
 	}
-	p.timer.Reset(d)
+	p.timer.Reset(delay)
 }
 
 // sweep takes back the connections of clients whose linger time is over, and closes those that have been idle for too

@@ -104,52 +104,52 @@ func TestAcknowledgedRecordsSurviveAKillAndTheProducerContinues(t *testing.T) {
 	c := startChild(t, dir, "127.0.0.1:0")
 	addr := c.addr
 
-	p, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("log"))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Close()
+	defer producer.Close()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
 	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "log", 2, 1
 	create.Topics = append(create.Topics, topic)
-	if _, err = create.RequestWith(ctx, p); err != nil {
+	if _, err = create.RequestWith(ctx, producer); err != nil {
 		t.Fatal(err)
 	}
 
 	var mu sync.Mutex
-	acked := map[string]int{}
+	timesConsumed := map[string]int{}
 	sent := 0
 	produce := func(n int) {
 		for range n {
 			sent++
-			p.Produce(ctx, kgo.StringRecord(fmt.Sprintf("r%d", sent)), func(r *kgo.Record, err error) {
+			producer.Produce(ctx, kgo.StringRecord(fmt.Sprintf("r%d", sent)), func(r *kgo.Record, err error) {
 				mu.Lock()
 				defer mu.Unlock()
 				if err != nil {
 					t.Errorf("Produce(%s) = %v", r.Value, err)
 					return
 				}
-				acked[string(r.Value)] = 0
+				timesConsumed[string(r.Value)] = 0
 			})
 		}
 	}
-	// The clean stop comes first, so that the state it saved is outdated at the kill.
+	// Stop cleanly first, so that the kills that follow leave an outdated saved state behind.
 	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL, syscall.SIGKILL} {
 		produce(500)
-		if err = p.Flush(ctx); err != nil {
+		if err = producer.Flush(ctx); err != nil {
 			t.Fatal(err)
 		}
-		produce(500) // some of these are in flight when the child exits
+		produce(500) // no flush follows, so some of these records are in flight when the child exits
 		c.end(t, sig)
 		c = startChild(t, dir, addr)
 	}
 	produce(100)
-	if err = p.Flush(ctx); err != nil {
+	if err = producer.Flush(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if len(acked) != sent {
-		t.Fatalf("%d of %d records were acknowledged", len(acked), sent)
+	if len(timesConsumed) != sent {
+		t.Fatalf("%d of %d records were acknowledged", len(timesConsumed), sent)
 	}
 
 	consumer, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics("log"),
@@ -164,11 +164,11 @@ func TestAcknowledgedRecordsSurviveAKillAndTheProducerContinues(t *testing.T) {
 			t.Fatalf("after %d records: %v", got, err)
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			acked[string(r.Value)]++
+			timesConsumed[string(r.Value)]++
 			got++
 		})
 	}
-	for v, n := range acked {
+	for v, n := range timesConsumed {
 		if n != 1 {
 			t.Errorf("record %s is there %d times, want once", v, n)
 		}

@@ -12,8 +12,9 @@ import (
 	"github.com/brokerlab/brokerlab/internal/kafkaconfig"
 )
 
-// planMetadata turns off automatic topic creation, which the API layer does with CreateTopics. It responds to unknown
-// topic IDs itself, because kfake would report only one of them, and it corrects the controller and each topic.
+// planMetadata turns off automatic topic creation, which the API layer does with CreateTopics instead. It builds the
+// results for unknown topic IDs itself, because kfake would report only one of them. In the response it names the
+// engine's node as the controller, and applies [Engine.correctTopic] to each topic.
 func planMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 	out := *req
 	out.AllowAutoTopicCreation = false
@@ -39,14 +40,15 @@ func planMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
 	}}, nil
 }
 
-// correctTopic marks an internal topic, sorts the partitions and fills in the replicas that clients chose.
+// correctTopic corrects one topic of kfake's Metadata response: it sets IsInternal, gives an illegal name Kafka's error
+// code, sorts the partitions, and fills in the replicas that clients chose.
 func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
 	t.IsInternal = IsInternalTopic(link.Deref(t.Topic))
 	t.ErrorCode = correctInvalidNameCode(t.ErrorCode, t.Topic)
 	slices.SortFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int {
 		return cmp.Compare(a.Partition, b.Partition)
 	})
-	id, _ := e.topics.id(link.Deref(t.Topic)) // versions before 10 have no ID
+	id, _ := e.topics.id(link.Deref(t.Topic)) // looked up by name, because a response before v10 has no topic ID
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		if replicas := e.chosenReplicas(id, p.Partition); replicas != nil {
@@ -60,15 +62,15 @@ func (e *Engine) correctTopic(t *kmsg.MetadataResponseTopic) {
 func (e *Engine) splitKnownTopics(
 	requested []kmsg.MetadataRequestTopic, version int16,
 ) (known []kmsg.MetadataRequestTopic, unknown []kmsg.MetadataResponseTopic) {
-	const idsFrom = 10
+	const firstVersionWithIDs = 10
 	known = make([]kmsg.MetadataRequestTopic, 0, len(requested)) // not nil, which would mean all topics
-	missing := kmsg.NewMetadataResponseTopic()
-	missing.Topic, missing.ErrorCode = new(""), kerr.UnknownTopicOrPartition.Code
+	emptyNameResult := kmsg.NewMetadataResponseTopic()
+	emptyNameResult.Topic, emptyNameResult.ErrorCode = new(""), kerr.UnknownTopicOrPartition.Code
 	hasEmptyName := false
 	seenIDs := map[[16]byte]bool{}
 	for _, t := range requested {
 		switch {
-		case version >= idsFrom && t.TopicID != [16]byte{}:
+		case version >= firstVersionWithIDs && t.TopicID != [16]byte{}:
 			if seenIDs[t.TopicID] {
 				continue
 			}
@@ -87,7 +89,7 @@ func (e *Engine) splitKnownTopics(
 		}
 	}
 	if hasEmptyName {
-		unknown = append(unknown, missing)
+		unknown = append(unknown, emptyNameResult)
 	}
 	return known, unknown
 }
@@ -101,7 +103,8 @@ func correctInvalidNameCode(code int16, name *string) int16 {
 	return code
 }
 
-// planDescribeCluster reports the engine's node as the controller, because clients may not know kfake's.
+// planDescribeCluster reports the engine's node as the controller, because kfake's controller may be a node that
+// clients do not know.
 func planDescribeCluster(e *Engine, req *kmsg.DescribeClusterRequest) (requestPlan, error) {
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DescribeClusterResponse)
@@ -110,16 +113,16 @@ func planDescribeCluster(e *Engine, req *kmsg.DescribeClusterRequest) (requestPl
 	}}, nil
 }
 
-// planDescribeTopicPartitions rejects invalid cursors, on which kfake would close the connection, and corrects each
-// topic.
+// planDescribeTopicPartitions rejects a request with an invalid cursor, for which kfake would close the connection. It
+// applies [Engine.correctDescribedTopic] to each topic of the response.
 func planDescribeTopicPartitions(e *Engine, req *kmsg.DescribeTopicPartitionsRequest) (requestPlan, error) {
-	if c := req.Cursor; c != nil {
-		if c.Partition < 0 {
+	if cursor := req.Cursor; cursor != nil {
+		if cursor.Partition < 0 {
 			return requestPlan{}, refuse(req, kerr.InvalidRequest, "the cursor's partition is negative")
 		}
-		named := len(req.Topics) == 0 || c.Topic == "" || slices.ContainsFunc(req.Topics,
-			func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic })
-		if !named {
+		cursorTopicIsValid := len(req.Topics) == 0 || cursor.Topic == "" || slices.ContainsFunc(req.Topics,
+			func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == cursor.Topic })
+		if !cursorTopicIsValid {
 			return requestPlan{}, refuse(req, kerr.InvalidRequest, "the cursor's topic is not among the topics")
 		}
 	}
@@ -151,8 +154,9 @@ func (e *Engine) correctDescribedTopic(t *kmsg.DescribeTopicPartitionsResponseTo
 	}
 }
 
-// planListGroups spells the filters the way kfake compares them: Java sends "Classic" and "Consumer", and Kafka ignores
-// the case of states since 4.0. It also sets the protocol type of groups that use the consumer protocol.
+// planListGroups converts the type and state filters to the capitalization that kfake expects, because kfake compares
+// them exactly. Java sends the types as "Classic" and "Consumer", and Kafka has ignored the case of states since 4.0.
+// In the response it sets the protocol type of groups that use the consumer protocol.
 func planListGroups(_ *Engine, req *kmsg.ListGroupsRequest) (requestPlan, error) {
 	out := *req
 	out.Version = 5 // the first version with group types
@@ -196,8 +200,9 @@ func planDescribeGroups(_ *Engine, req *kmsg.DescribeGroupsRequest) (requestPlan
 	return requestPlan{req: &out}, nil
 }
 
-// planConsumerGroupDescribe adds the names of assigned topics, which kfake reports only by ID. It also fills in the
-// default assignor, and brings the assignment epoch of an empty group up to date.
+// planConsumerGroupDescribe removes duplicate groups from the request. In the response it adds the names of assigned
+// topics, which kfake reports only by ID, fills in the default assignor, and sets the assignment epoch of an empty
+// group to the group's epoch.
 func planConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, link.Identity)
@@ -220,6 +225,7 @@ func planConsumerGroupDescribe(e *Engine, req *kmsg.ConsumerGroupDescribeRequest
 	}}, nil
 }
 
+// fillTopicNames sets the missing names of an assignment's topics from their IDs.
 func (e *Engine) fillTopicNames(topics []kmsg.AssignmentTopicPartition) {
 	for i := range topics {
 		if t := &topics[i]; t.Topic == "" {
@@ -228,12 +234,14 @@ func (e *Engine) fillTopicNames(topics []kmsg.AssignmentTopicPartition) {
 	}
 }
 
+// planShareGroupDescribe removes duplicate groups from the request.
 func planShareGroupDescribe(_ *Engine, req *kmsg.ShareGroupDescribeRequest) (requestPlan, error) {
 	out := *req
 	out.GroupIDs = link.Distinct(req.GroupIDs, link.Identity)
 	return requestPlan{req: &out}, nil
 }
 
+// planDescribeShareGroupOffsets removes duplicate groups from the request.
 func planDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (requestPlan, error) {
 	out := *req
 	out.Groups = link.Distinct(req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string {
@@ -242,6 +250,7 @@ func planDescribeShareGroupOffsets(_ *Engine, req *kmsg.DescribeShareGroupOffset
 	return requestPlan{req: &out}, nil
 }
 
+// planFindCoordinator removes duplicate keys from the request.
 func planFindCoordinator(_ *Engine, req *kmsg.FindCoordinatorRequest) (requestPlan, error) {
 	out := *req
 	out.CoordinatorKeys = link.Distinct(req.CoordinatorKeys, link.Identity)

@@ -21,9 +21,9 @@ type resourceKey struct {
 }
 
 // planDescribeConfigs describes topics and groups as Kafka does. Only the values set on the resource itself are taken
-// from kfake, which reports inherited values under the broker's config names or not at all. A large request that
-// repeats resources is rejected, because the response is much larger than the request. Package api describes broker
-// configs.
+// from kfake, which reports inherited values under the broker's config names or not at all. A request with more than
+// 1000 resources is rejected if it repeats any, because a small request could otherwise cause a huge response. Broker
+// resources are described by package api.
 func planDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (requestPlan, error) {
 	const maxWithDuplicates = 1000
 	distinct := link.Distinct(req.Resources, func(r *kmsg.DescribeConfigsRequestResource) resourceKey {
@@ -51,119 +51,124 @@ func planDescribeConfigs(e *Engine, req *kmsg.DescribeConfigsRequest) (requestPl
 	}}, nil
 }
 
-// describeResource completes kfake's description of one resource. Unless names is empty, only those configs are
-// described.
+// describeResource replaces kfake's description of a topic or group with Kafka's: every config of the resource type,
+// with its own or inherited value. Unless configNames is empty, only those configs are described. For a result with an
+// error, it only corrects the error of an illegal topic name.
 func (e *Engine) describeResource(
-	r *kmsg.DescribeConfigsResponseResource, req *kmsg.DescribeConfigsRequest, names []string,
+	result *kmsg.DescribeConfigsResponseResource, req *kmsg.DescribeConfigsRequest, configNames []string,
 ) {
 	var (
-		rows      []kafkaconfig.ResourceConfig
-		ownSource kmsg.ConfigSource
+		definitions    []kafkaconfig.ResourceConfig
+		resourceSource kmsg.ConfigSource
 	)
-	switch topic := r.ResourceType == kmsg.ConfigResourceTypeTopic; {
-	case r.ErrorCode != 0:
-		if message := kafkaconfig.CheckTopicName(r.ResourceName); topic && message != "" {
-			r.ErrorCode, r.ErrorMessage = kerr.InvalidTopicException.Code, &message
+	switch isTopic := result.ResourceType == kmsg.ConfigResourceTypeTopic; {
+	case result.ErrorCode != 0:
+		if message := kafkaconfig.CheckTopicName(result.ResourceName); isTopic && message != "" {
+			result.ErrorCode, result.ErrorMessage = kerr.InvalidTopicException.Code, &message
 		}
 		return
-	case topic:
-		rows, ownSource = kafkaconfig.Topic(), kmsg.ConfigSourceDynamicTopicConfig
-	case r.ResourceType == kmsg.ConfigResourceTypeGroupConfig:
-		rows, ownSource = kafkaconfig.Group(), kmsg.ConfigSourceGroupConfig
-		e.groupConfigs.describe(r)
+	case isTopic:
+		definitions, resourceSource = kafkaconfig.Topic(), kmsg.ConfigSourceDynamicTopicConfig
+	case result.ResourceType == kmsg.ConfigResourceTypeGroupConfig:
+		definitions, resourceSource = kafkaconfig.Group(), kmsg.ConfigSourceGroupConfig
+		e.groupConfigs.addToDescription(result)
 	default:
 		return
 	}
-	values := map[string]*string{}
-	for _, c := range r.Configs {
-		if c.Source == ownSource {
-			values[c.Name] = c.Value
+	resourceValues := map[string]*string{}
+	for _, c := range result.Configs {
+		if c.Source == resourceSource {
+			resourceValues[c.Name] = c.Value
 		}
 	}
 	levels := e.configs.get()
-	r.Configs = nil
-	for _, row := range rows {
-		if len(names) > 0 && !slices.Contains(names, row.Name) {
+	result.Configs = nil
+	for _, definition := range definitions {
+		if len(configNames) > 0 && !slices.Contains(configNames, definition.Name) {
 			continue
 		}
-		c := describeInherited(levels, row)
-		if value := values[row.Name]; value != nil {
-			c.Value, c.Source = new(row.Canonical(*value)), ownSource
+		c := describeInherited(levels, definition)
+		if value := resourceValues[definition.Name]; value != nil {
+			c.Value, c.Source = new(definition.Canonical(*value)), resourceSource
 			c.ConfigSynonyms = slices.Insert(c.ConfigSynonyms, 0, dynamicconfig.Synonym{
-				Name: row.Name, Value: c.Value, Source: ownSource,
+				Name: definition.Name, Value: c.Value, Source: resourceSource,
 			})
 		}
 		c.IsDefault = c.Source == kmsg.ConfigSourceDefaultConfig
 		if !req.IncludeSynonyms {
 			c.ConfigSynonyms = nil
 		}
-		if req.IncludeDocumentation && row.Doc != "" {
-			c.Documentation = &row.Doc
+		if req.IncludeDocumentation && definition.Doc != "" {
+			c.Documentation = &definition.Doc
 		}
-		r.Configs = append(r.Configs, c)
+		result.Configs = append(result.Configs, c)
 	}
 }
 
-// describeInherited describes a config that the resource does not set. As in Kafka, a value inherited in hours or
-// minutes has no synonyms and the source DEFAULT_CONFIG.
+// describeInherited describes a config that the resource does not set, with the value from the broker's configs or the
+// default. As in Kafka, a value that comes from a broker config in hours or minutes, such as log.retention.hours, has
+// no synonyms and the source DEFAULT_CONFIG.
 func describeInherited(
-	levels dynamicconfig.Levels, row kafkaconfig.ResourceConfig,
+	levels dynamicconfig.Levels, definition kafkaconfig.ResourceConfig,
 ) kmsg.DescribeConfigsResponseResourceConfig {
-	c := kmsg.NewDescribeConfigsResponseResourceConfig()
-	c.Name, c.ConfigType, c.Source = row.Name, dynamicconfig.ConfigType(row.Type), kmsg.ConfigSourceDefaultConfig
-	c.Value, _ = inheritedValue(levels, row)
-	if row.Synonym == "" {
-		return c
+	described := kmsg.NewDescribeConfigsResponseResourceConfig()
+	described.Name, described.ConfigType, described.Source = definition.Name, dynamicconfig.ConfigType(definition.Type), kmsg.ConfigSourceDefaultConfig
+	described.Value, _ = inheritedValue(levels, definition)
+	if definition.Synonym == "" {
+		return described
 	}
-	if c.Value != nil {
-		c.Value = new(row.Canonical(*c.Value))
+	if described.Value != nil {
+		described.Value = new(definition.Canonical(*described.Value))
 		// Kafka reports any negative retention as -1
-		if row.Name == "retention.ms" && strings.HasPrefix(*c.Value, "-") {
-			c.Value = new("-1")
+		if definition.Name == "retention.ms" && strings.HasPrefix(*described.Value, "-") {
+			described.Value = new("-1")
 		}
 	}
-	c.ConfigSynonyms = levels.Synonyms(row.Synonym, false)
-	if _, known := kafkaconfig.Lookup(row.Synonym); !known {
-		c.ConfigSynonyms = append(c.ConfigSynonyms, dynamicconfig.Synonym{
-			Name: row.Synonym, Value: row.Default, Source: kmsg.ConfigSourceDefaultConfig,
+	described.ConfigSynonyms = levels.Synonyms(definition.Synonym, false)
+	// The last synonym is the default. Add it here if the table of broker configs lacks the synonym.
+	if _, known := kafkaconfig.Lookup(definition.Synonym); !known {
+		described.ConfigSynonyms = append(described.ConfigSynonyms, dynamicconfig.Synonym{
+			Name: definition.Synonym, Value: definition.Default, Source: kmsg.ConfigSourceDefaultConfig,
 		})
 	}
-	if n := len(c.ConfigSynonyms); n > 0 {
-		c.Source = c.ConfigSynonyms[0].Source
-		if row.Name == "segment.bytes" {
-			c.ConfigSynonyms[n-1].Value = new(defaultSegmentBytes)
+	if n := len(described.ConfigSynonyms); n > 0 {
+		described.Source = described.ConfigSynonyms[0].Source
+		if definition.Name == "segment.bytes" {
+			described.ConfigSynonyms[n-1].Value = new(defaultSegmentBytes)
 		}
 	}
-	return c
+	return described
 }
 
 // inheritedValue returns the value of a config that the resource does not set, and the level that it comes from.
-func inheritedValue(levels dynamicconfig.Levels, row kafkaconfig.ResourceConfig) (*string, kmsg.ConfigSource) {
-	value, source, set := levels.Inherited(row.Synonym)
+func inheritedValue(levels dynamicconfig.Levels, definition kafkaconfig.ResourceConfig) (*string, kmsg.ConfigSource) {
+	value, source, isSet := levels.Inherited(definition.Synonym)
 	switch {
-	case set:
+	case isSet:
 		return &value, source
-	case row.Name == "segment.bytes":
+	case definition.Name == "segment.bytes":
 		return new(defaultSegmentBytes), source
 	default:
-		return row.Default, source
+		return definition.Default, source
 	}
 }
 
-// newTopicConfigs returns all configs of a new topic for the CreateTopics response. given holds the configs that the
-// request set. As in Kafka, their values are not normalized.
-func (e *Engine) newTopicConfigs(given []kmsg.CreateTopicsResponseTopicConfig) []kmsg.CreateTopicsResponseTopicConfig {
-	levels, rows := e.configs.get(), kafkaconfig.Topic()
-	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(rows))
-	for _, row := range rows {
-		value, source := inheritedValue(levels, row)
-		for _, g := range given {
-			if g.Name == row.Name && g.Value != nil {
+// newTopicConfigs returns all configs of a new topic for the CreateTopics response. requested holds the configs that
+// the request set. As in Kafka, their values are returned as they were sent, without normalization.
+func (e *Engine) newTopicConfigs(
+	requested []kmsg.CreateTopicsResponseTopicConfig,
+) []kmsg.CreateTopicsResponseTopicConfig {
+	levels, definitions := e.configs.get(), kafkaconfig.Topic()
+	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(definitions))
+	for _, definition := range definitions {
+		value, source := inheritedValue(levels, definition)
+		for _, g := range requested {
+			if g.Name == definition.Name && g.Value != nil {
 				value, source = g.Value, kmsg.ConfigSourceDynamicTopicConfig
 			}
 		}
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.Value, c.Source = row.Name, value, int8(source)
+		c.Name, c.Value, c.Source = definition.Name, value, int8(source)
 		out = append(out, c)
 	}
 	return out

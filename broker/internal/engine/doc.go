@@ -7,6 +7,6 @@
 // arrives, and the plan corrects that response where kfake differs from Kafka. A [Host] serves an engine to other
 // brokers over TCP.
 //
-// Authorization and advertised addresses are the job of the caller, the API layer. No invalid request may reach kfake,
-// because a panic there ends the broker.
+// Authorization and advertised addresses are the job of the caller, the API layer. The validation must stop every
+// request that could make kfake panic, because such a panic ends the broker's process.
 package engine

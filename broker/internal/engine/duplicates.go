@@ -26,8 +26,8 @@ const maxWindows = 1 << 16
 // Transactional batches are not corrected, because that error fences their producer. The zero value is empty, and it is
 // safe for concurrent use.
 type producerWindows struct {
-	mu  sync.Mutex
-	all map[windowKey]*datadir.Window
+	mu    sync.Mutex
+	byKey map[windowKey]*datadir.Window
 }
 
 // windowKey identifies the window of one producer in one partition. It uses the topic ID, so a re-created topic has no
@@ -42,20 +42,21 @@ type windowKey struct {
 // topics of req have both a name and an ID, and those of resp have only a name.
 func (w *producerWindows) reconcile(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 	if !hasProducerID(req) || len(req.Topics) != len(resp.Topics) {
-		return // nothing to do, or the request names a topic twice and cannot be matched
+		// no batch has a producer ID, or the request names a topic twice, so that results cannot be matched to batches
+		return
 	}
-	var byName map[string]int // each topic's index in resp, whose order may differ; nil for a single topic
+	var indexByName map[string]int // each topic's index in resp, whose order may differ; nil for a single topic
 	if len(req.Topics) > 1 {
-		byName = make(map[string]int, len(resp.Topics))
+		indexByName = make(map[string]int, len(resp.Topics))
 		for i := range resp.Topics {
-			byName[resp.Topics[i].Topic] = i
+			indexByName[resp.Topics[i].Topic] = i
 		}
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if r := &resp.Topics[byName[t.Topic]]; r.Topic == t.Topic && t.TopicID != [16]byte{} {
+		if r := &resp.Topics[indexByName[t.Topic]]; r.Topic == t.Topic && t.TopicID != [16]byte{} {
 			w.reconcileTopic(t, r.Partitions)
 		}
 	}
@@ -76,7 +77,7 @@ func hasProducerID(req *kmsg.ProduceRequest) bool {
 // reconcileTopic reconciles the batches of one topic with their results. The caller must hold w.mu.
 func (w *producerWindows) reconcileTopic(t *kmsg.ProduceRequestTopic, results []kmsg.ProduceResponseTopicPartition) {
 	if len(results) != len(t.Partitions) {
-		return // the request names a partition twice and cannot be matched
+		return // the request names a partition twice, so the results cannot be matched to the batches
 	}
 	for i := range results {
 		result, p := &results[i], &t.Partitions[i]
@@ -88,18 +89,20 @@ func (w *producerWindows) reconcileTopic(t *kmsg.ProduceRequestTopic, results []
 }
 
 // reconcileBatch records a written batch in its window. If kfake rejected the batch's epoch but the window has the
-// batch, it replaces result with a success. The caller must hold w.mu.
-func (w *producerWindows) reconcileBatch(key windowKey, b []byte, result *kmsg.ProduceResponseTopicPartition) {
-	epoch := int16(binary.BigEndian.Uint16(b[batch.EpochAt:]))
-	firstSequence := int32(binary.BigEndian.Uint32(b[batch.SequenceAt:]))
-	count := int32(binary.BigEndian.Uint32(b[batch.CountAt:]))
-	transactional := binary.BigEndian.Uint16(b[batch.AttributesAt:])&batch.AttrTransactional != 0
+// batch, it replaces result with a success. A transactional batch is not recorded, and writing one removes the window.
+// The caller must hold w.mu.
+func (w *producerWindows) reconcileBatch(key windowKey, records []byte, result *kmsg.ProduceResponseTopicPartition) {
+	epoch := int16(binary.BigEndian.Uint16(records[batch.EpochAt:]))
+	firstSequence := int32(binary.BigEndian.Uint32(records[batch.SequenceAt:]))
+	count := int32(binary.BigEndian.Uint32(records[batch.CountAt:]))
+	transactional := binary.BigEndian.Uint16(records[batch.AttributesAt:])&batch.AttrTransactional != 0
 	written := result.ErrorCode == 0
-	window := w.all[key]
+	window := w.byKey[key]
 	switch {
 	case transactional:
 		if written {
-			delete(w.all, key) // any window is outdated now; recovery also builds windows from transactional batches
+			// recovery may have built a window from transactional batches, and this write makes it outdated
+			delete(w.byKey, key)
 		}
 	case window == nil:
 		if written {
@@ -108,7 +111,8 @@ func (w *producerWindows) reconcileBatch(key windowKey, b []byte, result *kmsg.P
 			w.put(key, window)
 		}
 	case epoch < window.Epoch:
-		// A newer response has overtaken this one, or the producer is fenced in this partition too.
+		// The window is already at a newer epoch, so leave it and the result alone. Either the response to a later
+		// batch was handled first, or the producer is fenced in this partition too.
 	case written:
 		if _, duplicate := window.Find(epoch, firstSequence, count); !duplicate {
 			window.Push(epoch, firstSequence, count, result.BaseOffset)
@@ -121,18 +125,18 @@ func (w *producerWindows) reconcileBatch(key windowKey, b []byte, result *kmsg.P
 	}
 }
 
-// put adds a window. At maxWindows it first evicts an arbitrary one. The caller must hold w.mu.
+// put adds a window. If there are maxWindows already, it first evicts an arbitrary one. The caller must hold w.mu.
 func (w *producerWindows) put(key windowKey, window *datadir.Window) {
-	if w.all == nil {
-		w.all = map[windowKey]*datadir.Window{}
+	if w.byKey == nil {
+		w.byKey = map[windowKey]*datadir.Window{}
 	}
-	if len(w.all) >= maxWindows {
-		for other := range w.all {
-			delete(w.all, other)
+	if len(w.byKey) >= maxWindows {
+		for evicted := range w.byKey {
+			delete(w.byKey, evicted)
 			break
 		}
 	}
-	w.all[key] = window
+	w.byKey[key] = window
 }
 
 // load adds the saved windows that are valid and whose topic exists. It takes ownership of them.
@@ -144,7 +148,7 @@ func (w *producerWindows) load(saved []*datadir.Window, topicID func(topic strin
 		if !exists || !window.Seen || window.Count > datadir.WindowSlots || window.NextSlot >= datadir.WindowSlots {
 			continue
 		}
-		window.Topic = "" // the key has the topic ID instead
+		window.Topic = "" // the name is no longer needed, because the map's key has the topic ID
 		w.put(windowKey{window.PID, topic, window.Partition}, window)
 	}
 }

@@ -35,7 +35,8 @@ func sendBatch(tb testing.TB, e *Engine, topic string, partition int32, epoch in
 func sendRecords(tb testing.TB, e *Engine, topic string, partition int32, records []byte) batchResult {
 	tb.Helper()
 	p := mustRequest[*kmsg.ProduceResponse](tb, e, produceRequest(9, topic, partition, records)).Topics[0].Partitions[0]
-	if p.ErrorCode != 0 { // kfake returns offset 0 with an error
+	// kfake returns offset 0 with an error; use -1, so that it cannot look like a write at offset 0
+	if p.ErrorCode != 0 {
 		p.BaseOffset = -1
 	}
 	return batchResult{p.ErrorCode, p.BaseOffset}
@@ -76,7 +77,8 @@ func TestTheLastFiveBatchesAreRecognizedAsDuplicates(t *testing.T) {
 	createTopic(t, e, "t", 2)
 	for i := range int32(8) {
 		wantBatch(t, e, "t", 0, 0, i, batchResult{0, int64(i)})
-		wantBatch(t, e, "t", 0, 0, i, batchResult{0, int64(i)}) // a duplicate evicts nothing
+		// sending the batch again must not evict another one from the window
+		wantBatch(t, e, "t", 0, 0, i, batchResult{0, int64(i)})
 	}
 	wantBatch(t, e, "t", 1, 1, 0, batchResult{0, 0})
 	for i := range int32(8) {
@@ -97,23 +99,23 @@ func TestEachDuplicateInARequestGetsItsOwnOffset(t *testing.T) {
 		ids[name] = createTopic(t, e, name, 3)
 	}
 	createTopic(t, e, "elsewhere", 1)
-	for i, name := range topics { // so that no two batches have the same offset
+	for i, name := range topics { // give each partition a different end offset, so that results cannot be mixed up
 		for p := range int32(3) {
 			sendRecords(t, e, name, p, batchtest.Make(int32(10*i)+p+1, -1, -1, -1))
 		}
 	}
-	all := produceRequest(13, "", 0, nil)
-	all.Topics = nil
+	req := produceRequest(13, "", 0, nil)
+	req.Topics = nil
 	for _, name := range topics {
 		t := kmsg.NewProduceRequestTopic()
 		t.TopicID = ids[name]
 		for p := range int32(3) {
 			t.Partitions = append(t.Partitions, produceRequest(13, "", p, batchtest.Make(1, testPID, 0, 0)).Topics[0].Partitions...)
 		}
-		all.Topics = append(all.Topics, t)
+		req.Topics = append(req.Topics, t)
 	}
 	for _, when := range []string{"at first", "again"} {
-		resp := mustRequest[*kmsg.ProduceResponse](t, e, all)
+		resp := mustRequest[*kmsg.ProduceResponse](t, e, req)
 		for i, name := range topics {
 			for _, topic := range resp.Topics {
 				if topic.TopicID != ids[name] {
@@ -146,15 +148,15 @@ func TestABatchIsRecordedEvenIfItsClientDisconnects(t *testing.T) {
 	t.Parallel()
 	e := openEngine(t, Options{NodeID: 1})
 	createTopic(t, e, "t", 2)
-	// caches the topic's cleanup policy, so that later requests go straight to kfake
+	// This first batch makes the engine cache the topic's cleanup policy, so that later requests go straight to kfake.
 	sendRecords(t, e, "t", 1, batchtest.Make(1, -1, -1, -1))
 	const n = 5
 	for i := range int32(n) {
-		gone := make(chan struct{})
+		completed := make(chan struct{})
 		c := e.Client(netip.AddrPort{}, "c")
-		c.Do(produceRequest(9, "t", 0, batchtest.Make(1, testPID, 0, i)), func(kmsg.Response, error) { close(gone) })
+		c.Do(produceRequest(9, "t", 0, batchtest.Make(1, testPID, 0, i)), func(kmsg.Response, error) { close(completed) })
 		c.Close()
-		<-gone
+		<-completed
 	}
 	wantBatch(t, e, "t", 1, 1, 0, batchResult{0, 1})
 	for i := range int32(n) {
@@ -207,7 +209,7 @@ func TestDuplicatesAreRecognizedAfterARestart(t *testing.T) {
 			addr := c.addr
 			c.end(t, sig)
 			c = startChild(t, dir, addr)
-			send(1, 1, 3, batchResult{0, 3}) // kfake may not learn the epoch during recovery, so use it again
+			send(1, 1, 3, batchResult{0, 3}) // kfake may not have recovered epoch 1, so send another batch with it
 			send(0, 0, 3, batchResult{0, 3})
 			send(0, 0, 6, fenced)
 			send(0, 1, 0, batchResult{0, 6})
@@ -263,7 +265,7 @@ func TestATransactionalBatchOfAnOlderEpochIsFenced(t *testing.T) {
 	if got := send(); got.code != fenced.code {
 		t.Errorf("a batch of the transaction before = %+v, want %+v", got, fenced)
 	}
-	if e.windows.all[windowKey{producer, id, 0}] == nil {
+	if e.windows.byKey[windowKey{producer, id, 0}] == nil {
 		t.Error("the window is gone, so that it could not have been used")
 	}
 }
@@ -281,12 +283,12 @@ func TestTheWindowsOfProducersAreBounded(t *testing.T) {
 	for pid := range uint64(maxWindows + more) {
 		binary.BigEndian.PutUint64(records[batch.ProducerIDAt:], pid)
 		w.reconcile(req, resp)
-		if _, there := w.all[windowKey{int64(pid), [16]byte{1}, 0}]; !there {
+		if _, there := w.byKey[windowKey{int64(pid), [16]byte{1}, 0}]; !there {
 			t.Fatalf("the window of producer %d is not there", pid)
 		}
 	}
-	if len(w.all) != maxWindows {
-		t.Errorf("there are %d windows after %d producers, want %d", len(w.all), maxWindows+more, maxWindows)
+	if len(w.byKey) != maxWindows {
+		t.Errorf("there are %d windows after %d producers, want %d", len(w.byKey), maxWindows+more, maxWindows)
 	}
 }
 

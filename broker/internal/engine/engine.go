@@ -33,7 +33,7 @@ type Options struct {
 	// SyncWrites syncs each batch to disk before it is acknowledged (log.flush.interval.messages=1). Without it, an
 	// acknowledged record survives a crash of the process, but not of the machine.
 	SyncWrites bool
-	// DefaultPartitions is num.partitions; 0 means 1.
+	// DefaultPartitions is the partition count of a new topic that specifies none (num.partitions); 0 means 1.
 	DefaultPartitions int
 	// MaxPartitions limits the total number of partitions, because each one with records holds two file descriptors. 0
 	// means an eighth of the process's descriptor limit, or no limit without Dir.
@@ -41,7 +41,8 @@ type Options struct {
 	// BrokerConfigs are the broker's static properties. Topics and groups inherit from them; the engine acts on those
 	// in [SupportedConfigNames].
 	BrokerConfigs map[string]string
-	// Dynamic overrides BrokerConfigs from the start, so that retention never runs with an outdated static value.
+	// Dynamic holds the configs that were altered at run time, which override BrokerConfigs. They are passed at the
+	// start so that retention never runs with a static value that has been overridden.
 	Dynamic DynamicConfigs
 	// Log receives the engine's log messages. If it is nil, they are discarded.
 	Log *slog.Logger
@@ -87,10 +88,11 @@ type Engine struct {
 	staticMembers staticMembers
 	outcomes      txnOutcomes
 
-	dir           *datadir.Dir          // nil without Options.Dir
-	logStarts     *datadir.Starts       // nil for an upstream cluster
-	journal       *datadir.Transactions // nil without Options.Dir
-	stopRetention func()                // nil until retention has started
+	dir *datadir.Dir // the locked data directory; nil without Options.Dir
+	// the log start offsets that DeleteRecords and retention have set; nil for an upstream cluster
+	logStarts     *datadir.Starts
+	journal       *datadir.Transactions // the journal of transactions in progress; nil without Options.Dir
+	stopRetention func()                // stops the retention goroutine; nil until that has started
 	opened        bool                  // Open succeeded, so Close may mark the directory as clean
 	closeOnce     sync.Once
 	closeErr      error
@@ -236,7 +238,8 @@ func sendOnNewConn(
 	})
 }
 
-// Close fails the requests in flight, saves the state and stops the engine's goroutines.
+// Close fails the requests in flight, stops the engine's goroutines and, if there is a data directory, saves the state.
+// Later calls return the result of the first.
 func (e *Engine) Close() error {
 	e.closeOnce.Do(func() {
 		if e.stopRetention != nil {
@@ -247,7 +250,7 @@ func (e *Engine) Close() error {
 			pool.close()
 		}
 		e.closeErr = e.backend.Close()
-		// after a fatal panic, the next start repairs as after a kill
+		// After a fatal panic the directory is not marked as clean, so that the next start repairs it as after a kill.
 		if e.closeErr == nil && e.opened && e.panics.Err() == nil {
 			e.closeErr = e.dir.MarkClean()
 		}
@@ -257,7 +260,7 @@ func (e *Engine) Close() error {
 }
 
 // Versions returns a copy of the API versions that [Client.Do] accepts, by API key. Other requests are rejected. The
-// versions of an upstream cluster can change, which [upstream.Config] has a callback for.
+// versions of an upstream cluster can change; [upstream.Config].OnVersionsChanged is then called.
 func (e *Engine) Versions() map[int16]VersionRange { return maps.Clone(*e.versions.Load()) }
 
 // Client returns a [Client] for one client connection. remote is the client's address, which an embedded engine reports
@@ -282,8 +285,8 @@ func (e *Engine) TopicID(name string) ([16]byte, bool) {
 	return id, ok
 }
 
-// TopicChanges returns a counter that grows whenever a topic is added or removed. While it stays the same, so does
-// [Engine.TopicNames].
+// TopicChanges returns a counter that grows whenever a topic is added, updated or removed. As long as it stays the
+// same, [Engine.TopicNames] returns the same set of names.
 func (e *Engine) TopicChanges() uint64 {
 	e.topics.mu.RLock()
 	defer e.topics.mu.RUnlock()

@@ -8,12 +8,12 @@ type topicPartition struct {
 	partition int32
 }
 
-// planOffsetForLeaderEpoch corrects the result for a past epoch after which nothing was written. That epoch ends at the
-// log end offset, which a second request gets with ListOffsets. kfake reports such an epoch as unknown, so consumers
-// would assume lost records and reset their position after every restart of the broker.
+// planOffsetForLeaderEpoch corrects the result for a past leader epoch if no later epoch has any records. Such an epoch
+// ends at the log end offset, which the plan gets with a second request, ListOffsets. kfake reports the epoch as
+// unknown, so consumers would assume lost records and reset their position after every restart of the broker.
 func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) (requestPlan, error) {
 	return requestPlan{req: req, next: func(resp kmsg.Response) (requestPlan, error) {
-		r, _ := resp.(*kmsg.OffsetForLeaderEpochResponse)
+		epochsResp, _ := resp.(*kmsg.OffsetForLeaderEpochResponse)
 		requestedEpochs := map[topicPartition]int32{}
 		for i := range req.Topics {
 			for _, p := range req.Topics[i].Partitions {
@@ -22,10 +22,10 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 		}
 		listOffsets := kmsg.NewPtrListOffsetsRequest()
 		listOffsets.Version, listOffsets.ReplicaID = 6, -1
-		for i := range r.Topics {
+		for i := range epochsResp.Topics {
 			topic := kmsg.NewListOffsetsRequestTopic()
-			topic.Topic = r.Topics[i].Topic
-			for _, p := range r.Topics[i].Partitions {
+			topic.Topic = epochsResp.Topics[i].Topic
+			for _, p := range epochsResp.Topics[i].Partitions {
 				if p.ErrorCode != 0 || p.EndOffset != -1 ||
 					requestedEpochs[topicPartition{topic.Topic, p.Partition}] < 0 {
 					continue
@@ -39,37 +39,37 @@ func planOffsetForLeaderEpoch(_ *Engine, req *kmsg.OffsetForLeaderEpochRequest) 
 			}
 		}
 		if len(listOffsets.Topics) == 0 {
-			return requestPlan{response: r}, nil
+			return requestPlan{response: epochsResp}, nil
 		}
 		return requestPlan{req: listOffsets, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 			ends, _ := resp.(*kmsg.ListOffsetsResponse)
-			fillEpochEnds(r, requestedEpochs, ends)
-			return r, nil
+			fillEpochEnds(epochsResp, requestedEpochs, ends)
+			return epochsResp, nil
 		}}, nil
 	}}, nil
 }
 
-// fillEpochEnds sets each missing end offset in r to the log end offset from listed, if the requested epoch is older
-// than the current one.
+// fillEpochEnds sets each missing end offset in resp to the partition's log end offset from logEnds, if the requested
+// epoch is older than the current one.
 func fillEpochEnds(
-	r *kmsg.OffsetForLeaderEpochResponse, requestedEpochs map[topicPartition]int32, listed *kmsg.ListOffsetsResponse,
+	resp *kmsg.OffsetForLeaderEpochResponse, requestedEpochs map[topicPartition]int32, logEnds *kmsg.ListOffsetsResponse,
 ) {
 	type end struct {
 		epoch  int32
 		offset int64
 	}
 	ends := map[topicPartition]end{}
-	for i := range listed.Topics {
-		for _, p := range listed.Topics[i].Partitions {
+	for i := range logEnds.Topics {
+		for _, p := range logEnds.Topics[i].Partitions {
 			if p.ErrorCode == 0 {
-				ends[topicPartition{listed.Topics[i].Topic, p.Partition}] = end{p.LeaderEpoch, p.Offset}
+				ends[topicPartition{logEnds.Topics[i].Topic, p.Partition}] = end{p.LeaderEpoch, p.Offset}
 			}
 		}
 	}
-	for i := range r.Topics {
-		for j := range r.Topics[i].Partitions {
-			p := &r.Topics[i].Partitions[j]
-			key := topicPartition{r.Topics[i].Topic, p.Partition}
+	for i := range resp.Topics {
+		for j := range resp.Topics[i].Partitions {
+			p := &resp.Topics[i].Partitions[j]
+			key := topicPartition{resp.Topics[i].Topic, p.Partition}
 			if current, ok := ends[key]; ok && p.EndOffset == -1 && requestedEpochs[key] < current.epoch {
 				p.LeaderEpoch, p.EndOffset = requestedEpochs[key], current.offset
 			}

@@ -28,7 +28,7 @@ func TestAnEpochWithoutLaterRecordsEndsAtTheLogEnd(t *testing.T) {
 		e = open()
 	}
 	defer func() { _ = e.Close() }()
-	end := func(epoch int32) (int32, int64) {
+	epochEnd := func(epoch int32) (int32, int64) {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		req.Version, req.ReplicaID = 4, -1
 		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1, LeaderEpoch: epoch}}}}
@@ -38,17 +38,17 @@ func TestAnEpochWithoutLaterRecordsEndsAtTheLogEnd(t *testing.T) {
 	latest := kmsg.NewPtrListOffsetsRequest()
 	latest.Version, latest.ReplicaID = 6, -1
 	latest.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: -1}}}}
-	now := mustRequest[*kmsg.ListOffsetsResponse](t, e, latest).Topics[0].Partitions[0].LeaderEpoch
-	if now < 2 {
-		t.Fatalf("the present epoch is %d, want one for each start", now)
+	currentEpoch := mustRequest[*kmsg.ListOffsetsResponse](t, e, latest).Topics[0].Partitions[0].LeaderEpoch
+	if currentEpoch < 2 {
+		t.Fatalf("the present epoch is %d, want one for each start", currentEpoch)
 	}
-	for epoch := range now + 1 {
-		if of, offset := end(epoch); offset != 3 || of < 0 || of > epoch {
-			t.Errorf("end of epoch %d = %d, of epoch %d; want 3, of that epoch or one before", epoch, offset, of)
+	for epoch := range currentEpoch + 1 {
+		if returnedEpoch, offset := epochEnd(epoch); offset != 3 || returnedEpoch < 0 || returnedEpoch > epoch {
+			t.Errorf("end of epoch %d = %d, of epoch %d; want 3, of that epoch or one before", epoch, offset, returnedEpoch)
 		}
 	}
-	for _, unknown := range []int32{now + 1, -1} {
-		if _, offset := end(unknown); offset != -1 && unknown > 0 {
+	for _, unknown := range []int32{currentEpoch + 1, -1} {
+		if _, offset := epochEnd(unknown); offset != -1 && unknown > 0 {
 			t.Errorf("end of epoch %d = %d, want none", unknown, offset)
 		}
 	}

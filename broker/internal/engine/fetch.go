@@ -12,21 +12,23 @@ import (
 )
 
 const (
-	// maxWaitMillis limits a long poll, because kfake keeps one waiting even after its client has disconnected.
+	// maxWaitMillis limits the wait time of a Fetch or ShareFetch, because kfake keeps such a request waiting even
+	// after its client has disconnected.
 	maxWaitMillis = 60_000
 	// readCommitted is the value of the isolation level read_committed.
 	readCommitted = 1
 )
 
-// planFetch limits a Fetch request's wait time and size, and disables fetch sessions. An incremental fetch does not
-// name its topics, so the client's permissions could not be checked again. A client that gets session ID 0 sends full
-// fetches. kfake's response is completed by [completeFetch].
+// planFetch limits a Fetch request's wait time and size, and disables fetch sessions: an incremental fetch does not
+// name its topics, so the client's permissions could not be checked again. Responses therefore have session ID 0, which
+// makes clients send full fetches, and an incremental fetch gets FETCH_SESSION_ID_NOT_FOUND. A response from kfake is
+// completed by [completeFetch].
 func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
-	n := len(req.Topics)
+	elements := len(req.Topics)
 	for i := range req.Topics {
-		n += len(req.Topics[i].Partitions)
+		elements += len(req.Topics[i].Partitions)
 	}
-	if n > maxElements {
+	if elements > maxElements {
 		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
 	if req.Version >= 7 && req.SessionEpoch > 0 {
@@ -44,8 +46,8 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 		out.MaxBytes = link.MaxFetchBytes
 	}
 	if e.remote == nil {
-		const logStartFrom = 5 // clampLastStableOffsets needs the log start offset
-		out.Version = max(req.Version, logStartFrom)
+		const firstVersionWithLogStart = 5 // clampLastStableOffsets needs the log start offset
+		out.Version = max(req.Version, firstVersionWithLogStart)
 		return requestPlan{req: &out, next: func(resp kmsg.Response) (requestPlan, error) {
 			r, _ := resp.(*kmsg.FetchResponse)
 			r.Version = req.Version
@@ -61,41 +63,45 @@ func planFetch(e *Engine, req *kmsg.FetchRequest) (requestPlan, error) {
 
 // When a response reaches MaxBytes, kfake stops in the middle of a partition. It omits all later partitions, which
 // makes clients discard the response. It also omits that partition's aborted transactions, which makes clients deliver
-// aborted records. A second Fetch gets the missing parts. It has no overall size limit, and its partition limits allow
-// only the bytes that are read again, or else one batch.
+// aborted records.
+//
+// The functions below get the missing parts with a follow-up Fetch. That request has no overall size limit. The limit
+// of the interrupted partition is the size of the records that are read again. The other partitions have a limit of 0,
+// for which kfake returns one batch at most.
 
-// completeFetch returns the plan that completes kfake's response to req.
+// completeFetch returns a plan that adds the partitions and aborted transactions that kfake omitted from resp, its
+// response to req. If nothing is missing, the plan just returns resp. Either way the last stable offsets are corrected.
 func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan {
 	// The partitions in resp are the first ones of req, because kfake works in request order.
-	returned := 0
+	returnedPartitions := 0
 	for i := range resp.Topics {
-		returned += len(resp.Topics[i].Partitions)
+		returnedPartitions += len(resp.Topics[i].Partitions)
 	}
 	rereadBytes := 0 // how many bytes of the last returned partition must be read again
-	if req.IsolationLevel == readCommitted && returned > 0 {
-		if rereadBytes = removePartitionToReread(resp, &withoutFirstPartitions(req, returned-1).Topics[0]); rereadBytes > 0 {
-			returned--
+	if req.IsolationLevel == readCommitted && returnedPartitions > 0 {
+		if rereadBytes = removePartitionToReread(resp, &withoutFirstPartitions(req, returnedPartitions-1).Topics[0]); rereadBytes > 0 {
+			returnedPartitions--
 		}
 	}
-	rest := withoutFirstPartitions(req, returned)
-	if len(rest.Topics) == 0 || resp.ErrorCode != 0 {
+	followUp := withoutFirstPartitions(req, returnedPartitions)
+	if len(followUp.Topics) == 0 || resp.ErrorCode != 0 {
 		clampLastStableOffsets(resp)
 		return requestPlan{response: resp}
 	}
-	rest.MaxWaitMillis, rest.MinBytes, rest.MaxBytes = 0, 0, math.MaxInt32
-	for i := range rest.Topics {
-		t := &rest.Topics[i]
+	followUp.MaxWaitMillis, followUp.MinBytes, followUp.MaxBytes = 0, 0, math.MaxInt32
+	for i := range followUp.Topics {
+		t := &followUp.Topics[i]
 		t.Partitions = slices.Clone(t.Partitions)
 		for j := range t.Partitions {
 			t.Partitions[j].PartitionMaxBytes = 0
 		}
 	}
-	rest.Topics[0].Partitions[0].PartitionMaxBytes = int32(rereadBytes)
-	return fetchRest(rest, resp, rereadBytes > 0)
+	followUp.Topics[0].Partitions[0].PartitionMaxBytes = int32(rereadBytes)
+	return planFollowUpFetch(followUp, resp, rereadBytes > 0)
 }
 
-// removePartitionToReread removes the requested topic's last partition from resp if it may lack aborted transactions.
-// It returns the size of that partition's records, or 0 if it removed nothing.
+// removePartitionToReread removes the last partition of the requested topic from resp if its list of aborted
+// transactions may be missing. It returns the size of that partition's records, or 0 if it removed nothing.
 func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequestTopic) int {
 	i := slices.IndexFunc(resp.Topics, func(t kmsg.FetchResponseTopic) bool {
 		if resp.Version >= link.FirstFetchByID {
@@ -108,7 +114,7 @@ func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequ
 	}
 	t := &resp.Topics[i]
 	last := len(t.Partitions) - 1
-	if !mayLackAborted(&t.Partitions[last]) {
+	if !mayLackAbortedTxns(&t.Partitions[last]) {
 		return 0
 	}
 	size := len(t.Partitions[last].RecordBatches)
@@ -116,8 +122,8 @@ func removePartitionToReread(resp *kmsg.FetchResponse, requested *kmsg.FetchRequ
 	return size
 }
 
-// mayLackAborted reports whether kfake may have stopped in this partition before listing its aborted transactions.
-func mayLackAborted(p *kmsg.FetchResponseTopicPartition) bool {
+// mayLackAbortedTxns reports whether kfake may have stopped in this partition before listing its aborted transactions.
+func mayLackAbortedTxns(p *kmsg.FetchResponseTopicPartition) bool {
 	transactional, end := false, int64(0)
 	for b := range batch.All(p.RecordBatches) {
 		transactional = transactional || batch.Attributes(b)&batch.AttrTransactional != 0
@@ -126,24 +132,25 @@ func mayLackAborted(p *kmsg.FetchResponseTopicPartition) bool {
 	return transactional && len(p.AbortedTransactions) == 0 && end < p.LastStableOffset
 }
 
-// fetchRest returns a plan that fetches the partitions of rest and adds them to resp. It drops their records, except
-// for those of the first partition if keepFirst is set.
-func fetchRest(rest *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirst bool) requestPlan {
-	return requestPlan{req: rest, next: func(got kmsg.Response) (requestPlan, error) {
-		r, _ := got.(*kmsg.FetchResponse)
-		returned := 0
+// planFollowUpFetch returns a plan that sends followUp and adds its partitions to resp. It drops their records, because
+// resp is full already, except for those of the first partition if keepFirstRecords is set.
+func planFollowUpFetch(followUp *kmsg.FetchRequest, resp *kmsg.FetchResponse, keepFirstRecords bool) requestPlan {
+	return requestPlan{req: followUp, next: func(followUpResp kmsg.Response) (requestPlan, error) {
+		r, _ := followUpResp.(*kmsg.FetchResponse)
+		returnedPartitions := 0
 		for _, t := range r.Topics {
 			for i := range t.Partitions {
-				returned++
-				if returned > 1 || !keepFirst {
+				returnedPartitions++
+				if returnedPartitions > 1 || !keepFirstRecords {
 					t.Partitions[i].RecordBatches, t.Partitions[i].AbortedTransactions = []byte{}, nil
 				}
 			}
 		}
 		mergeFetchResponses(resp, r)
-		// kfake also counts the batches that it omits, so thousands of partitions can exceed even this MaxBytes.
-		if next := withoutFirstPartitions(rest, returned); returned > 0 && len(next.Topics) > 0 {
-			return fetchRest(next, resp, false), nil
+		// kfake counts the batches that it omits toward MaxBytes, so with thousands of partitions even the follow-up
+		// response can be incomplete. Then fetch the remaining partitions too.
+		if next := withoutFirstPartitions(followUp, returnedPartitions); returnedPartitions > 0 && len(next.Topics) > 0 {
+			return planFollowUpFetch(next, resp, false), nil
 		}
 		clampLastStableOffsets(resp)
 		return requestPlan{response: resp}, nil
@@ -170,13 +177,14 @@ type fetchTopicKey struct {
 	id   [16]byte
 }
 
-// mergeFetchResponses appends the partitions of more to their topics in resp.
-func mergeFetchResponses(resp, more *kmsg.FetchResponse) {
+// mergeFetchResponses appends the partitions of followUp to their topics in resp, and adds the topics that resp lacks.
+// If resp has no node endpoints, it takes those of followUp.
+func mergeFetchResponses(resp, followUp *kmsg.FetchResponse) {
 	indexByTopic := make(map[fetchTopicKey]int, len(resp.Topics))
 	for i := range resp.Topics {
 		indexByTopic[fetchTopicKey{resp.Topics[i].Topic, resp.Topics[i].TopicID}] = i
 	}
-	for _, t := range more.Topics {
+	for _, t := range followUp.Topics {
 		if i, ok := indexByTopic[fetchTopicKey{t.Topic, t.TopicID}]; ok {
 			resp.Topics[i].Partitions = append(resp.Topics[i].Partitions, t.Partitions...)
 		} else {
@@ -184,11 +192,12 @@ func mergeFetchResponses(resp, more *kmsg.FetchResponse) {
 		}
 	}
 	if len(resp.Brokers) == 0 {
-		resp.Brokers = more.Brokers
+		resp.Brokers = followUp.Brokers
 	}
 }
 
-// clampLastStableOffsets raises each last stable offset to at least the log start offset. See [planListOffsets].
+// clampLastStableOffsets raises each last stable offset to at least the log start offset. kfake leaves it lower when
+// the first records of an open transaction are deleted.
 func clampLastStableOffsets(resp *kmsg.FetchResponse) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

@@ -109,7 +109,8 @@ func sendRandomRequests(t *testing.T, e *Engine, seed uint64, n uint8) {
 		})
 		select {
 		case <-answered:
-		case <-time.After(5 * time.Millisecond): // a long poll, so disconnect its client
+		// the request is waiting, like a long poll, so end it by disconnecting its client
+		case <-time.After(5 * time.Millisecond):
 			(*c).Close()
 			<-answered
 			*c = e.Client(netip.AddrPort{}, "fuzz")
@@ -159,16 +160,16 @@ func (g *generator) chooseMember(key int16) {
 	default:
 		g.group = "g"
 	}
-	all := g.members[g.group]
-	if len(all) < 3 && g.IntN(4) == 0 || len(all) == 0 {
+	members := g.members[g.group]
+	if len(members) < 3 && g.IntN(4) == 0 || len(members) == 0 {
 		fresh := &groupMember{}
 		if g.group != "g" {
-			fresh.id = []string{"AAAAAAAAAAAAAAAAAAAAAQ", "AAAAAAAAAAAAAAAAAAAAAg", "AAAAAAAAAAAAAAAAAAAAAw"}[len(all)]
+			fresh.id = []string{"AAAAAAAAAAAAAAAAAAAAAQ", "AAAAAAAAAAAAAAAAAAAAAg", "AAAAAAAAAAAAAAAAAAAAAw"}[len(members)]
 		}
-		g.members[g.group] = append(all, fresh)
-		all = g.members[g.group]
+		g.members[g.group] = append(members, fresh)
+		members = g.members[g.group]
 	}
-	g.member = all[g.IntN(len(all))]
+	g.member = members[g.IntN(len(members))]
 }
 
 // trackState updates the members, share sessions and producer from a response.

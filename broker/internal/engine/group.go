@@ -19,15 +19,15 @@ const maxOffsetMetadata = 4096
 
 const maxSessionConfig = "group.max.session.timeout.ms"
 
-// planJoinGroup guards kfake against protocol lists that it would miscount and crash on. It rejects an empty list, as
-// Kafka does, and removes duplicates. Static members are handled by [staticMembers].
+// planJoinGroup guards kfake against protocol lists that it would miscount and crash on. It rejects an empty list or an
+// empty protocol type, as Kafka does, and removes duplicate protocols. Static members are handled by [staticMembers].
 func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 	if req.Group != "" && (req.ProtocolType == "" || len(req.Protocols) == 0) {
 		resp, _ := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
-		configs, session := e.configs.get().Merged(), int64(req.SessionTimeoutMillis)
-		// Kafka checks this first
-		if session < configs.Int("group.min.session.timeout.ms") || session > configs.Int(maxSessionConfig) {
+		configs, sessionTimeout := e.configs.get().Merged(), int64(req.SessionTimeoutMillis)
+		// Kafka checks the session timeout before the protocols, so this error takes precedence.
+		if sessionTimeout < configs.Int("group.min.session.timeout.ms") || sessionTimeout > configs.Int(maxSessionConfig) {
 			resp.ErrorCode = kerr.InvalidSessionTimeout.Code
 		}
 		resp.Generation = -1
@@ -43,7 +43,8 @@ func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 }
 
 // For a member of a group that does not exist, Kafka returns UNKNOWN_MEMBER_ID, and the member joins again. kfake
-// returns GROUP_ID_NOT_FOUND, which is fatal to Java's consumer. The next three functions correct that.
+// returns GROUP_ID_NOT_FOUND, which is fatal to Java's consumer. planHeartbeat, planSyncGroup and planLeaveGroup
+// correct that error code.
 
 func planHeartbeat(_ *Engine, req *kmsg.HeartbeatRequest) (requestPlan, error) {
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
@@ -64,13 +65,13 @@ func planSyncGroup(_ *Engine, req *kmsg.SyncGroupRequest) (requestPlan, error) {
 // planLeaveGroup replaces GROUP_ID_NOT_FOUND with UNKNOWN_MEMBER_ID. From version 3, each member gets that error
 // separately.
 func planLeaveGroup(_ *Engine, req *kmsg.LeaveGroupRequest) (requestPlan, error) {
-	const membersFrom = 3
+	const firstVersionWithMembers = 3
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.LeaveGroupResponse)
 		if r.ErrorCode != kerr.GroupIDNotFound.Code {
 			return r, nil
 		}
-		if req.Version < membersFrom {
+		if req.Version < firstVersionWithMembers {
 			r.ErrorCode = kerr.UnknownMemberID.Code
 			return r, nil
 		}
@@ -94,26 +95,26 @@ func groupNotFoundToUnknownMember(code int16) int16 {
 // planOffsetFetch returns "no committed offset" instead of an error for a group that does not exist, as Kafka does. A
 // consumer with manually assigned partitions fetches its offsets before it has ever committed.
 func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, error) {
-	const groupsFrom, idsFrom = 8, 10
+	const firstVersionWithGroups, firstVersionWithIDs = 8, 10
 	out := *req
 	out.Groups = link.Distinct(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.OffsetFetchResponse)
-		if req.Version < groupsFrom {
-			// A v1 response has no field for the group's error, so it just has no topics.
+		if req.Version < firstVersionWithGroups {
+			// Handle an unknown group. v1 has no top-level error code, so there it shows as a response without topics.
 			if r.ErrorCode == kerr.GroupIDNotFound.Code || r.ErrorCode == 0 && len(r.Topics) == 0 {
 				r.ErrorCode, r.Topics = 0, uncommittedOffsetsBeforeV8(req.Topics)
 			}
 			return r, nil
 		}
-		// the requested topics, by group
+		// The requested topics by group ID, from which the results for unknown groups are built.
 		requested := make(map[string][][]kmsg.OffsetFetchRequestGroupTopic, len(out.Groups))
 		for i := range out.Groups {
 			requested[out.Groups[i].Group] = append(requested[out.Groups[i].Group], out.Groups[i].Topics)
 		}
 		for i := range r.Groups {
 			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code && len(requested[g.Group]) > 0 {
-				g.ErrorCode, g.Topics = 0, e.uncommittedOffsets(requested[g.Group][0], req.Version >= idsFrom)
+				g.ErrorCode, g.Topics = 0, e.uncommittedOffsets(requested[g.Group][0], req.Version >= firstVersionWithIDs)
 				requested[g.Group] = requested[g.Group][1:]
 			}
 		}
@@ -121,8 +122,8 @@ func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, erro
 	}}, nil
 }
 
-// uncommittedOffsets builds OffsetFetch results with offset -1 for the requested partitions. With byID, an unknown
-// topic ID gets UNKNOWN_TOPIC_ID.
+// uncommittedOffsets builds OffsetFetch results with offset -1 for the requested partitions. If byID is set, the
+// request identifies topics by ID, and an unknown ID gets UNKNOWN_TOPIC_ID.
 func (e *Engine) uncommittedOffsets(
 	requested []kmsg.OffsetFetchRequestGroupTopic, byID bool,
 ) (topics []kmsg.OffsetFetchResponseGroupTopic) {
@@ -143,7 +144,8 @@ func (e *Engine) uncommittedOffsets(
 	return topics
 }
 
-// uncommittedOffsetsBeforeV8 is [Engine.uncommittedOffsets] for the single-group format before version 8.
+// uncommittedOffsetsBeforeV8 builds OffsetFetch results with offset -1 for the requested partitions, in the
+// single-group format of versions before 8.
 func uncommittedOffsetsBeforeV8(requested []kmsg.OffsetFetchRequestTopic) (topics []kmsg.OffsetFetchResponseTopic) {
 	for _, t := range requested {
 		topic := kmsg.NewOffsetFetchResponseTopic()
@@ -216,9 +218,9 @@ func planOffsetDelete(e *Engine, req *kmsg.OffsetDeleteRequest) (requestPlan, er
 		existing := kmsg.OffsetDeleteRequestTopic{Topic: t.Topic}
 		unknown := kmsg.NewOffsetDeleteResponseTopic()
 		unknown.Topic = t.Topic
-		size := int32(e.topics.partitionCount(t.Topic))
+		partitionCount := int32(e.topics.partitionCount(t.Topic))
 		for _, p := range t.Partitions {
-			if p.Partition >= 0 && p.Partition < size {
+			if p.Partition >= 0 && p.Partition < partitionCount {
 				existing.Partitions = append(existing.Partitions, p)
 				continue
 			}
@@ -274,18 +276,18 @@ func checkConsumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) reject
 	const (
 		joining       = 0
 		leaving       = -1
-		leavingStatic = -2 // a static member that leaves temporarily
+		leavingStatic = -2 // the member epoch with which a static member leaves temporarily
 	)
-	empty := func(s *string) bool { return s != nil && *s == "" }
+	isEmpty := func(s *string) bool { return s != nil && *s == "" }
 	invalid := func(message string) rejection { return rejection{kerr.InvalidRequest, message} }
 	switch {
 	case req.MemberID == "" && (req.Version > 0 || req.MemberEpoch != joining):
 		return invalid("MemberId can't be empty.")
 	case req.Group == "":
 		return invalid("GroupId can't be empty.")
-	case empty(req.InstanceID):
+	case isEmpty(req.InstanceID):
 		return invalid("InstanceId can't be empty.")
-	case empty(req.RackID):
+	case isEmpty(req.RackID):
 		return invalid("RackId can't be empty.")
 	case req.MemberEpoch < leavingStatic:
 		return invalid("MemberEpoch is invalid.")
@@ -296,12 +298,12 @@ func checkConsumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) reject
 	case req.MemberEpoch == joining && (req.Topics == nil || len(req.Topics) > 0):
 		return invalid("TopicPartitions must be empty when (re-)joining.")
 	}
-	if r := req.SubscribedTopicRegex; r != nil && *r != "" && req.MemberEpoch > leaving {
+	if pattern := req.SubscribedTopicRegex; pattern != nil && *pattern != "" && req.MemberEpoch > leaving {
 		var syntaxErr *syntax.Error
-		if _, err := regexp.Compile(*r); errors.As(err, &syntaxErr) {
+		if _, err := regexp.Compile(*pattern); errors.As(err, &syntaxErr) {
 			return rejection{
 				kerr.InvalidRegularExpression,
-				"SubscribedTopicRegex `" + *r + "` is not a valid regular expression: " + syntaxErr.Code.String() + ".",
+				"SubscribedTopicRegex `" + *pattern + "` is not a valid regular expression: " + syntaxErr.Code.String() + ".",
 			}
 		}
 	}

@@ -33,7 +33,7 @@ func isKfakeGroupConfig(name string) bool {
 // change is acknowledged, because kfake saves its own only at a clean stop. The zero value is empty and has no file. It
 // is safe for concurrent use.
 type groupConfigs struct {
-	path string // empty for an engine in memory
+	path string // the file in which the configs are saved; empty for an engine without a data directory
 
 	mu     sync.Mutex
 	values map[string]map[string]string // config values by group and name
@@ -71,7 +71,7 @@ func (g *groupConfigs) alter(
 	return datadir.WriteJSON(g.path, g.values)
 }
 
-// apply applies the changes to one group. The caller must hold g.mu.
+// apply sets or deletes the configs of one group, in memory only. The caller must hold g.mu.
 func (g *groupConfigs) apply(r *kmsg.IncrementalAlterConfigsRequestResource) {
 	if g.values == nil {
 		g.values = map[string]map[string]string{}
@@ -93,8 +93,8 @@ func (g *groupConfigs) apply(r *kmsg.IncrementalAlterConfigsRequestResource) {
 	}
 }
 
-// describe adds the configs that kfake does not know to a group's DescribeConfigs result.
-func (g *groupConfigs) describe(r *kmsg.DescribeConfigsResponseResource) {
+// addToDescription adds a group's configs that kfake does not know to the group's DescribeConfigs result.
+func (g *groupConfigs) addToDescription(r *kmsg.DescribeConfigsResponseResource) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(g.values[r.ResourceName])) {
@@ -114,28 +114,28 @@ func (g *groupConfigs) groupNames() []string {
 	return slices.Sorted(maps.Keys(g.values))
 }
 
-// planListConfigResources lists only the groups that currently have configs. kfake also lists those that had some in
-// the past.
+// planListConfigResources replaces the groups in kfake's response with those that currently have configs. kfake would
+// also list groups whose configs have all been deleted.
 func planListConfigResources(e *Engine, req *kmsg.ListConfigResourcesRequest) (requestPlan, error) {
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
-		const kind = int8(kmsg.ConfigResourceTypeGroupConfig)
+		const groupType = int8(kmsg.ConfigResourceTypeGroupConfig)
 		r, _ := resp.(*kmsg.ListConfigResourcesResponse)
-		wantsGroups := req.Version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind))
+		wantsGroups := req.Version > 0 && (len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, groupType))
 		r.ConfigResources = slices.DeleteFunc(r.ConfigResources,
-			func(c kmsg.ListConfigResourcesResponseConfigResource) bool { return c.Type == kind })
+			func(c kmsg.ListConfigResourcesResponseConfigResource) bool { return c.Type == groupType })
 		if r.ErrorCode != 0 || !wantsGroups {
 			return r, nil
 		}
 		for _, group := range e.groupConfigs.groupNames() {
 			c := kmsg.NewListConfigResourcesResponseConfigResource()
-			c.Name, c.Type = group, kind
+			c.Name, c.Type = group, groupType
 			r.ConfigResources = append(r.ConfigResources, c)
 		}
 		return r, nil
 	}}, nil
 }
 
-// restoreGroupConfigs sends kfake the saved group configs that it knows.
+// restoreGroupConfigs sends the saved group configs to kfake at startup, except for those that kfake does not know.
 func (e *Engine) restoreGroupConfigs(ctx context.Context) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1

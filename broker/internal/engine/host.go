@@ -34,8 +34,8 @@ type HostOptions struct {
 	// Nodes is the number of nodes. Their IDs are 1, 2 …
 	Nodes int
 	// Listen is the bootstrap address, as host:port. The nodes listen on the ports that follow it, or on any free ports
-	// if the port is 0. With [HostOptions.MetadataLogOnly], the single node listens on this address itself, and
-	// announces that it serves only the brokers' metadata log.
+	// if the port is 0. With [HostOptions.MetadataLogOnly], there is a single node, which listens on this address
+	// itself and announces that it serves only the brokers' metadata log.
 	Listen          string
 	MetadataLogOnly bool
 	// Advertised is the host name in the nodes' advertised addresses. It defaults to the host of Listen.
@@ -49,15 +49,17 @@ type HostOptions struct {
 // the node with its own node ID. Requests are validated and corrected here rather than in the brokers, so that the
 // state for that is in one place. A Host has no authentication: anyone who can reach its ports can do anything.
 type Host struct {
-	engine          *Engine
-	log             *slog.Logger
-	refuse          func(kmsg.Request, int16, string) kmsg.Response
-	listeners       []net.Listener
-	listenerNodes   []int32 // the node that each listener serves
+	engine    *Engine
+	log       *slog.Logger
+	refuse    func(kmsg.Request, int16, string) kmsg.Response
+	listeners []net.Listener
+	// the ID of the node that each element of listeners serves; the bootstrap listener serves node 1
+	listenerNodes   []int32
 	metadataLogOnly bool
 	versions        kmsg.ApiVersionsResponse
 
-	// held while partitions are created and placed, so that no response names their leaders before that
+	// placementMu is locked while partitions are created and their leaders are moved to the intended nodes. Requests
+	// that report leaders take the read lock, so that no client sees the random leader that kfake picks first.
 	placementMu sync.RWMutex
 
 	mu       sync.Mutex
@@ -91,7 +93,8 @@ func Listen(ctx context.Context, o HostOptions) (*Host, error) {
 	return h, nil
 }
 
-// bind opens the bootstrap listener and one listener per node, and records the advertised addresses in o.
+// bind opens the bootstrap listener and one listener per node, and records the nodes' advertised addresses in o. With
+// MetadataLogOnly, it opens only the bootstrap listener, which is also that of the single node.
 func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 	host, portText, err := net.SplitHostPort(o.Listen)
 	if err != nil {
@@ -114,11 +117,11 @@ func (h *Host) bind(ctx context.Context, o *HostOptions) error {
 	if ip, err := netip.ParseAddr(advertised); advertised == "" || err == nil && ip.IsUnspecified() {
 		return fmt.Errorf("address %q: cannot advertise a wildcard address: set a host to advertise", o.Listen)
 	}
-	count := 1 + o.Nodes
+	listenerCount := 1 + o.Nodes
 	if o.MetadataLogOnly {
-		count = 1
+		listenerCount = 1
 	}
-	for i := range count {
+	for i := range listenerCount {
 		listenPort := uint64(0)
 		if port != 0 {
 			listenPort = port + uint64(i)
@@ -182,7 +185,8 @@ func (h *Host) Serve() error {
 	return errors.Join(errs...)
 }
 
-// accept serves each connection of a listener on its own goroutine, until the listener is closed.
+// accept serves each connection of a listener on its own goroutine. It returns nil when the listener is closed, or the
+// first other error of Accept.
 func (h *Host) accept(l net.Listener, node int32) error {
 	for {
 		conn, err := l.Accept()
@@ -252,11 +256,11 @@ func (h *Host) serve(conn net.Conn, node int32) {
 		client.Close()
 		reading.Wait()
 	}()
-	var out []byte
+	var responseBuf []byte
 	for {
 		select {
 		case frame := <-frames:
-			response, err := h.handleRequest(client, frame, out[:0], disconnected)
+			response, err := h.handleRequest(client, frame, responseBuf[:0], disconnected)
 			if err != nil {
 				h.log.Debug("closing a connection",
 					slog.String("remote", conn.RemoteAddr().String()), slog.Any("error", err))
@@ -268,8 +272,8 @@ func (h *Host) serve(conn net.Conn, node int32) {
 			if _, err := conn.Write(response); err != nil {
 				return
 			}
-			if out = response; cap(out) > largeResponseSize {
-				out = nil
+			if responseBuf = response; cap(responseBuf) > largeResponseSize {
+				responseBuf = nil
 			}
 		case <-disconnected:
 			return
@@ -293,7 +297,8 @@ func readFrames(conn net.Conn, frames chan<- []byte, quit <-chan struct{}) {
 	}
 }
 
-// readFrame reads one request and returns it without its length prefix. A large buffer grows as the bytes arrive.
+// readFrame reads one request and returns it without its length prefix. For a large request, the buffer grows as the
+// bytes arrive, so that a false length prefix cannot cause a large allocation.
 func readFrame(reader *bufio.Reader) ([]byte, error) {
 	var prefix [4]byte
 	if _, err := io.ReadFull(reader, prefix[:]); err != nil {
@@ -319,8 +324,9 @@ func readFrame(reader *bufio.Reader) ([]byte, error) {
 	}
 }
 
-// handleRequest decodes a request, runs it on the engine, and appends the encoded response to out. It returns nil for a
-// Produce with acks=0. After an error, the connection must be closed.
+// handleRequest decodes a request, runs it on the engine, and appends the encoded response to out. It responds to
+// ApiVersions itself, and places the leaders of newly created partitions. It returns nil for a Produce with acks=0, and
+// io.EOF if the client disconnects first. After an error, the connection must be closed.
 func (h *Host) handleRequest(client *Client, frame, out []byte, disconnected <-chan struct{}) (_ []byte, err error) {
 	defer h.engine.panics.Catch(&err)
 	header, body, err := wire.ParseHeader(frame, isFlexible)
@@ -399,7 +405,7 @@ func (h *Host) removeOtherNodesPartitions(node int32, resp kmsg.Response) {
 
 // apiVersions builds the ApiVersions response, with the features that identify a brokerlab engine.
 func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
-	const maxVersion, featuresFrom = 4, 3
+	const maxVersion, firstVersionWithFeatures = 4, 3
 	resp := h.versions
 	resp.Version = version
 	apiVersionsKey := []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.ApiVersions.Int16(), MaxVersion: maxVersion}}
@@ -408,7 +414,7 @@ func (h *Host) apiVersions(version int16) *kmsg.ApiVersionsResponse {
 		return &resp
 	}
 	resp.ApiKeys = append(apiVersionsKey, resp.ApiKeys...)
-	if version >= featuresFrom {
+	if version >= firstVersionWithFeatures {
 		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
 			{Name: upstream.EngineFeature, MinVersion: 1, MaxVersion: 1},
 		}

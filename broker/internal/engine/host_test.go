@@ -76,27 +76,27 @@ func TestTransactionsCommitOffsetsOfGroupsOnOtherNodes(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"a", "b", "c", "d"} {
-		s, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(h.Addr()), kgo.TransactionalID("x"+name), kgo.ConsumerGroup(name), kgo.ConsumeTopics("in"),
+		session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(h.Addr()), kgo.TransactionalID("x"+name), kgo.ConsumerGroup(name), kgo.ConsumeTopics("in"),
 			kgo.DefaultProduceTopic("out"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		for got := 0; got < n; {
-			fetches := s.PollFetches(ctx)
+			fetches := session.PollFetches(ctx)
 			if err = fetches.Err(); err != nil {
 				t.Fatal(err)
 			}
-			if err = s.Begin(); err != nil {
+			if err = session.Begin(); err != nil {
 				t.Fatal(err)
 			}
-			fetches.EachRecord(func(r *kgo.Record) { s.Produce(ctx, &kgo.Record{Value: r.Value}, nil) })
-			committed, failed := s.End(ctx, kgo.TryCommit)
-			if failed != nil || !committed {
-				t.Fatalf("End = %t, %v, want it committed", committed, failed)
+			fetches.EachRecord(func(r *kgo.Record) { session.Produce(ctx, &kgo.Record{Value: r.Value}, nil) })
+			committed, endErr := session.End(ctx, kgo.TryCommit)
+			if endErr != nil || !committed {
+				t.Fatalf("End = %t, %v, want it committed", committed, endErr)
 			}
 			got += fetches.NumRecords()
 		}
-		s.Close()
+		session.Close()
 		lag, err := adm.Lag(ctx, name)
 		if err != nil || lag[name].Lag.Total() != 0 {
 			t.Errorf("group %s lags by %d, %v, want 0", name, lag[name].Lag.Total(), err)
@@ -106,14 +106,14 @@ func TestTransactionsCommitOffsetsOfGroupsOnOtherNodes(t *testing.T) {
 	if err != nil || len(listed) != 4 {
 		t.Errorf("ListTransactions = %v, %v, want 4", listed, err)
 	}
-	all := 0
+	total := 0
 	for node := range int32(3) {
 		proxy := openProxyEngine(t, node+1, upstream.Config{Seeds: []string{h.Addr()}})
 		req := kmsg.NewPtrListTransactionsRequest()
-		all += len(mustRequest[*kmsg.ListTransactionsResponse](t, proxy, req).TransactionStates)
+		total += len(mustRequest[*kmsg.ListTransactionsResponse](t, proxy, req).TransactionStates)
 	}
-	if all != 4 {
-		t.Errorf("the nodes list %d transactions, want 4", all)
+	if total != 4 {
+		t.Errorf("the nodes list %d transactions, want 4", total)
 	}
 }
 

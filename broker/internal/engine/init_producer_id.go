@@ -9,8 +9,8 @@ import (
 )
 
 // planInitProducerID generates random IDs for idempotent producers itself, because kfake would remember each ID
-// forever, even if nothing is written with it. kfake accepts an unknown ID with its first batch. Transactional
-// producers are forwarded.
+// forever, even if nothing is written with it. kfake accepts an unknown ID with its first batch. The request of a
+// transactional producer is forwarded, unless it sets only one of producer ID and epoch, which is invalid.
 func planInitProducerID(_ *Engine, req *kmsg.InitProducerIDRequest) (requestPlan, error) {
 	resp, _ := req.ResponseKind().(*kmsg.InitProducerIDResponse)
 	if req.TransactionalID != nil {
@@ -20,6 +20,6 @@ func planInitProducerID(_ *Engine, req *kmsg.InitProducerIDRequest) (requestPlan
 		}
 		return requestPlan{req: req}, nil
 	}
-	resp.ProducerID, resp.ProducerEpoch = rand.Int64N(math.MaxInt64), 0 //nolint:gosec // an ID, not a secret
+	resp.ProducerID, resp.ProducerEpoch = rand.Int64N(math.MaxInt64), 0 //nolint:gosec // a producer ID is no secret
 	return requestPlan{response: resp}, nil
 }

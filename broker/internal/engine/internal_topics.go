@@ -19,10 +19,10 @@ func IsInternalTopic(topic string) bool {
 	return topic == ConsumerOffsets || topic == TransactionState || topic == ShareGroupState
 }
 
-// refuseInternalTopic builds the error response to a Produce for an internal topic. id is zero if the request has topic
-// names.
-func (e *Engine) refuseInternalTopic(t *kmsg.ProduceRequestTopic, id [16]byte) kmsg.ProduceResponseTopic {
-	out := refuseTopic(t, kerr.InvalidTopicException)
+// refusedInternalTopicResult builds the Produce result for an internal topic: INVALID_TOPIC_EXCEPTION, or
+// UNKNOWN_TOPIC_OR_PARTITION for a partition that does not exist. id is zero if the request identifies topics by name.
+func (e *Engine) refusedInternalTopicResult(t *kmsg.ProduceRequestTopic, id [16]byte) kmsg.ProduceResponseTopic {
+	out := refusedTopicResult(t, kerr.InvalidTopicException)
 	out.TopicID = id
 	for i := range out.Partitions {
 		p := &out.Partitions[i]

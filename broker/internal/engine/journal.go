@@ -9,9 +9,10 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-// journalTransaction maintains the transaction journal, so that after a kill each transaction is committed or aborted
-// as a whole. It records a commit before kfake sees it. It returns the callback to use instead of done, which records
-// the response and then calls done. It returns done itself after an error, or if req needs no journaling.
+// journalTransaction records EndTxn and TxnOffsetCommit requests in the transaction journal, so that after a kill each
+// transaction is committed or aborted as a whole. A commit is recorded now, before kfake sees it. The returned callback
+// replaces done: it records the response and then calls done. If req needs no journaling, or after an error, done is
+// returned unchanged.
 func (e *Engine) journalTransaction(
 	req kmsg.Request, done func(kmsg.Response, error),
 ) (func(kmsg.Response, error), error) {
@@ -59,13 +60,13 @@ func journalError(req kmsg.Request) error {
 // acceptedOffsets returns the offsets of req that resp reports as accepted. resp may be nil, and its order may differ
 // from the request's. Offsets whose topic ID is no longer known are omitted.
 func (e *Engine) acceptedOffsets(req *kmsg.TxnOffsetCommitRequest, resp kmsg.Response) []datadir.Offset {
-	const idsFrom = 6
+	const firstVersionWithIDs = 6
 	r, _ := resp.(*kmsg.TxnOffsetCommitResponse)
 	if r == nil {
 		return nil
 	}
 	topicName := func(topic string, id [16]byte) string {
-		if req.Version >= idsFrom {
+		if req.Version >= firstVersionWithIDs {
 			topic, _ = e.topics.name(id)
 		}
 		return topic
@@ -77,17 +78,17 @@ func (e *Engine) acceptedOffsets(req *kmsg.TxnOffsetCommitRequest, resp kmsg.Res
 			accepted[topicPartition{name, p.Partition}] = p.ErrorCode == 0 && name != ""
 		}
 	}
-	var out []datadir.Offset
+	var offsets []datadir.Offset
 	for _, t := range req.Topics {
 		name := topicName(t.Topic, t.TopicID)
 		for _, p := range t.Partitions {
 			if accepted[topicPartition{name, p.Partition}] {
-				out = append(out, datadir.Offset{
+				offsets = append(offsets, datadir.Offset{
 					Group: req.Group, Topic: name, Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch,
 					Metadata: p.Metadata,
 				})
 			}
 		}
 	}
-	return out
+	return offsets
 }

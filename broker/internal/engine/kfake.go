@@ -33,18 +33,20 @@ type kfakeBackend struct {
 
 	frames sync.Pool
 
-	callMu sync.RWMutex // read-locked by call, because a method of cluster would block forever after its Close
+	// read-locked by the call method, so that Close waits for it: kfake's methods would block forever after kfake is
+	// closed
+	callMu sync.RWMutex
 
 	mu          sync.Mutex
 	conns       map[*memConn]struct{}
-	connsClosed sync.WaitGroup // counts the open connections
+	connsClosed sync.WaitGroup // counts the open connections, so that Close can wait for them
 	closed      bool
 }
 
 // startKfake starts kfake with in-memory listeners, and gives its nodes the IDs that o needs.
 func startKfake(o Options) (*kfakeBackend, error) {
-	b := &kfakeBackend{conns: map[*memConn]struct{}{}, log: &kfakeLogger{log: o.Log}}
-	b.frames.New = func() any { return new([]byte) }
+	backend := &kfakeBackend{conns: map[*memConn]struct{}{}, log: &kfakeLogger{log: o.Log}}
+	backend.frames.New = func() any { return new([]byte) }
 
 	var listeners []*memListener
 	opts := []kfake.Opt{
@@ -52,18 +54,18 @@ func startKfake(o Options) (*kfakeBackend, error) {
 		kfake.ClusterID(o.ClusterID),
 		kfake.DefaultNumPartitions(max(o.DefaultPartitions, 1)),
 		kfake.ListenFn(func(string, string) (net.Listener, error) {
-			// kfake needs a host and port for its responses. The nodes of a Host have real addresses. The others
-			// get a placeholder, which the API layer replaces.
-			first := len(listeners) == 0
+			// kfake needs a host and port for its responses. The nodes of a Host have real addresses. Node 0 and the
+			// node of an embedded engine get a placeholder, which the API layer replaces.
+			isNodeZero := len(listeners) == 0
 			addr := net.Addr(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1})
-			if !first && len(o.nodeAddrs) > 0 {
+			if !isNodeZero && len(o.nodeAddrs) > 0 {
 				addr = o.nodeAddrs[len(listeners)-1]
 			}
-			l := newMemListener(addr, first && o.NodeID != 0 && len(o.nodeAddrs) == 0)
+			l := newMemListener(addr, isNodeZero && o.NodeID != 0 && len(o.nodeAddrs) == 0)
 			listeners = append(listeners, l)
 			return l, nil
 		}),
-		kfake.WithLogger(b.log),
+		kfake.WithLogger(backend.log),
 	}
 	if o.Dir != "" {
 		opts = append(opts, kfake.DataDir(o.Dir))
@@ -76,7 +78,8 @@ func startKfake(o Options) (*kfakeBackend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the engine: %w", err)
 	}
-	b.cluster, b.controllerListener = cluster, listeners[len(listeners)-1]
+	backend.cluster, backend.controllerListener = cluster, listeners[len(listeners)-1]
+	// Replace node 0 with the broker's node. The nodes of a Host exist already, so there node 0 is only removed.
 	if o.NodeID != 0 {
 		if len(o.nodeAddrs) == 0 {
 			_, _, err = cluster.AddNode(o.NodeID, 0)
@@ -85,11 +88,11 @@ func startKfake(o Options) (*kfakeBackend, error) {
 			err = cluster.RemoveNode(0)
 		}
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), b.Close())
+			return nil, errors.Join(fmt.Errorf("add engine node %d: %w", o.NodeID, err), backend.Close())
 		}
 	}
-	b.dataListener, b.nodeListeners = listeners[len(listeners)-1], listeners[1:]
-	return b, nil
+	backend.dataListener, backend.nodeListeners = listeners[len(listeners)-1], listeners[1:]
+	return backend, nil
 }
 
 func (b *kfakeBackend) Open(toController bool) (link.Conn, error) {
@@ -99,7 +102,8 @@ func (b *kfakeBackend) Open(toController bool) (link.Conn, error) {
 	return b.openTo(b.dataListener)
 }
 
-// call runs f, which may call kfake's methods. It returns [link.ErrClosed] if the backend is closed.
+// call runs f, which may call kfake's methods, and keeps the backend from closing meanwhile. If the backend is closed
+// already, it returns [link.ErrClosed] without running f.
 func (b *kfakeBackend) call(f func(*kfake.Cluster) error) error {
 	b.callMu.RLock()
 	defer b.callMu.RUnlock()
@@ -188,11 +192,12 @@ func (l *kfakeLogger) Logf(level kfake.LogLevel, format string, args ...any) {
 		l.lastError.Store(&text)
 	case kfake.LogLevelWarn:
 		slogLevel = slog.LevelWarn
-		// kfake still acknowledges the request after a failed write, unless that was a record batch.
+		// Count a failed write that kfake only logs, and after which it still acknowledges the request. A failed write
+		// of a record batch is not counted, because kfake returns an error for it.
 		if strings.HasPrefix(format, "persist ") && !strings.HasPrefix(format, "persist batch") {
 			l.writeFailures.Add(1)
 		}
-	default: // kfake logs every unusual request at its info level
+	default: // kfake logs every unusual request at its info level, which is too noisy for the broker's
 		slogLevel = slog.LevelDebug
 	}
 	ctx := context.Background()

@@ -68,10 +68,10 @@ func (w writeTrackingConn) Write(p []byte) (int, error) {
 // A request is written from the caller's memory, which the caller may reuse as soon as the callback runs.
 func TestTheCallbackWaitsUntilTheWriteHasEnded(t *testing.T) {
 	h := startHost(t, 1)
-	line := newFaultyNetwork(t)
+	faulty := newFaultyNetwork(t)
 	var writers atomic.Int64
 	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, transport, address string) (net.Conn, error) {
-		conn, err := line.dial(ctx, transport, address)
+		conn, err := faulty.dial(ctx, transport, address)
 		return writeTrackingConn{conn, &writers}, err
 	}})
 	client := proxy.Client(netip.AddrPort{}, "")
@@ -80,7 +80,7 @@ func TestTheCallbackWaitsUntilTheWriteHasEnded(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	line.partition() // so that the write blocks
+	faulty.partition() // nothing is read from the connection any more, so the next write blocks
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.Topics = link.FirstProduceByID-1, -1, produceTopics(make([]byte, 1<<20))
 	client.Do(req, func(_ kmsg.Response, err error) {

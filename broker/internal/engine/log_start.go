@@ -10,8 +10,9 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/datadir"
 )
 
-// raiseLogStarts deletes the records before each of starts, which must not exceed the end of its log. It saves the
-// offsets first, because after a kill kfake would forget them, and with them the end offset of an emptied log.
+// raiseLogStarts raises the log start offsets of partitions, which deletes the records before them. No offset may
+// exceed the end of its log. It saves the offsets first, because after a kill kfake would forget them, and with them
+// the end offset of an emptied log.
 func (e *Engine) raiseLogStarts(starts []datadir.Start) error {
 	exists := func(topic [16]byte) bool {
 		_, ok := e.topics.name(topic)
@@ -23,13 +24,13 @@ func (e *Engine) raiseLogStarts(starts []datadir.Start) error {
 	return e.applyLogStarts(starts)
 }
 
-// applyLogStarts makes kfake delete the records before each of starts.
+// applyLogStarts makes kfake delete the records before each of the given log start offsets. It skips unknown topics.
 func (e *Engine) applyLogStarts(starts []datadir.Start) error {
 	backend, _ := e.backend.(*kfakeBackend)
 	return backend.call(func(c *kfake.Cluster) error {
 		for _, s := range starts {
 			if topic, ok := e.topics.name(s.Topic); ok {
-				// fails only if the log already starts later, or the topic is gone
+				// The error is ignored: it means that the log already starts later, or that the topic was deleted.
 				_ = c.DeleteRecords(topic, s.Partition, s.Offset)
 			}
 		}
@@ -37,8 +38,8 @@ func (e *Engine) applyLogStarts(starts []datadir.Start) error {
 	})
 }
 
-// planDeleteRecords sends ListOffsets for the end offsets, which also checks each partition and its leader. It then
-// deletes the records with [Engine.raiseLogStarts].
+// planDeleteRecords does not forward DeleteRecords. It sends ListOffsets for the log end offsets, which also makes
+// kfake check each partition and its leader, and then deletes the records with [Engine.raiseLogStarts].
 func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, error) {
 	listOffsets := kmsg.NewPtrListOffsetsRequest()
 	listOffsets.Version, listOffsets.ReplicaID = 6, -1
@@ -63,12 +64,12 @@ func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, 
 		for _, t := range listed.Topics {
 			topic := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 			for i := range t.Partitions {
-				end := &t.Partitions[i]
-				id := datadir.PartitionID{Topic: ids[t.Topic], Partition: end.Partition}
-				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, end.Partition}], end)
+				logEnd := &t.Partitions[i]
+				id := datadir.PartitionID{Topic: ids[t.Topic], Partition: logEnd.Partition}
+				p := e.deleteRecordsResult(id, deleteBefore[topicPartition{t.Topic, logEnd.Partition}], logEnd)
 				if p.ErrorCode == 0 {
 					starts = append(starts, datadir.Start{
-						PartitionID: id, Offset: p.LowWatermark, Epoch: end.LeaderEpoch,
+						PartitionID: id, Offset: p.LowWatermark, Epoch: logEnd.LeaderEpoch,
 					})
 				}
 				topic.Partitions = append(topic.Partitions, p)
@@ -85,29 +86,30 @@ func planDeleteRecords(e *Engine, req *kmsg.DeleteRecordsRequest) (requestPlan, 
 // latestOffset means the end of the log, both as a timestamp in ListOffsets and as an offset in DeleteRecords.
 const latestOffset = -1
 
-// deleteRecordsResult computes one partition's result for deleting the records before an offset, without deleting them.
-// end is the partition's ListOffsets result. As in Kafka, an offset below the log start is not an error.
+// deleteRecordsResult computes one partition's result for deleting the records before the offset deleteBefore, without
+// deleting them. logEnd is the partition's ListOffsets result. As in Kafka, an offset from 0 up to the log start is not
+// an error.
 func (e *Engine) deleteRecordsResult(
-	id datadir.PartitionID, before int64, end *kmsg.ListOffsetsResponseTopicPartition,
+	id datadir.PartitionID, deleteBefore int64, logEnd *kmsg.ListOffsetsResponseTopicPartition,
 ) kmsg.DeleteRecordsResponseTopicPartition {
-	out := kmsg.DeleteRecordsResponseTopicPartition{Partition: id.Partition, LowWatermark: -1, ErrorCode: end.ErrorCode}
+	out := kmsg.DeleteRecordsResponseTopicPartition{Partition: id.Partition, LowWatermark: -1, ErrorCode: logEnd.ErrorCode}
 	_, exists := e.topics.name(id.Topic)
 	switch {
 	case out.ErrorCode != 0:
 	case !exists: // the topic was created or deleted after the request arrived
 		out.ErrorCode = kerr.UnknownTopicOrPartition.Code
-	case before == latestOffset:
-		out.LowWatermark = end.Offset
-	case before < 0 || before > end.Offset:
+	case deleteBefore == latestOffset:
+		out.LowWatermark = logEnd.Offset
+	case deleteBefore < 0 || deleteBefore > logEnd.Offset:
 		out.ErrorCode = kerr.OffsetOutOfRange.Code
 	default:
-		out.LowWatermark = max(before, e.logStarts.All()[id].Offset)
+		out.LowWatermark = max(deleteBefore, e.logStarts.All()[id].Offset)
 	}
 	return out
 }
 
-// planListOffsets raises a last stable offset to at least the log start offset. kfake leaves it lower when the first
-// records of an open transaction are deleted.
+// planListOffsets raises the offsets in a read_committed response to at least the log start offset. kfake leaves the
+// last stable offset lower when the first records of an open transaction are deleted.
 func planListOffsets(e *Engine, req *kmsg.ListOffsetsRequest) (requestPlan, error) {
 	if req.IsolationLevel != readCommitted {
 		return requestPlan{req: req}, nil
@@ -116,10 +118,10 @@ func planListOffsets(e *Engine, req *kmsg.ListOffsetsRequest) (requestPlan, erro
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ListOffsetsResponse)
 		for _, t := range r.Topics {
-			topic, _ := e.topics.id(t.Topic)
+			topicID, _ := e.topics.id(t.Topic)
 			for i := range t.Partitions {
 				if p := &t.Partitions[i]; p.ErrorCode == 0 && p.Offset >= 0 {
-					p.Offset = max(p.Offset, starts[datadir.PartitionID{Topic: topic, Partition: p.Partition}].Offset)
+					p.Offset = max(p.Offset, starts[datadir.PartitionID{Topic: topicID, Partition: p.Partition}].Offset)
 				}
 			}
 		}

@@ -34,8 +34,8 @@ type memConn struct {
 	frames *sync.Pool
 
 	mu                 sync.Mutex
-	readable           sync.Cond // uses mu; signalled when unread or closed changes
-	frame              *[]byte   // the request that kfake is reading, taken from frames
+	readable           sync.Cond // uses mu; wakes Read when a request is queued or the connection is closed
+	frame              *[]byte   // the request that kfake is reading, in a buffer from the frames pool
 	unread             []byte    // the part of frame that kfake has not read yet
 	remote             netip.AddrPort
 	resp               kmsg.Response
@@ -44,8 +44,8 @@ type memConn struct {
 	sawLargeResponse   bool
 	closed             bool
 	closeAfterResponse bool
-	inCallback         bool   // the callback is running
-	onIdle             func() // run when the callback returns
+	inCallback         bool   // set while Write runs the callback of a response
+	onIdle             func() // the function from WhenIdle, which Write runs after the callback has returned
 	onClosed           func()
 }
 
@@ -96,8 +96,8 @@ func (c *memConn) ShouldDiscard() bool {
 }
 
 // Disconnect closes the connection. If a Produce or an EndTxn is in flight, it closes only after the response, because
-// kfake may have processed the request already and only the response shows that. kfake delays neither, so the response
-// comes soon.
+// kfake may have processed the request already and the engine needs the response to record that. kfake never makes
+// these requests wait, so the response comes soon.
 func (c *memConn) Disconnect() {
 	c.mu.Lock()
 	_, mustComplete := c.resp.(*kmsg.ProduceResponse)
@@ -160,7 +160,8 @@ func (c *memConn) Write(p []byte) (int, error) {
 	c.callback, c.resp = nil, nil
 	c.sawLargeResponse = c.sawLargeResponse || len(p) >= largeResponseSize
 	c.inCallback = true
-	// read now, because the callback may send another request to which a later value applies
+	// Read the flag before the callback runs. The callback may send another request, and if Disconnect sets the flag
+	// during that request, the connection must stay open until its response.
 	closeAfterResponse := c.closeAfterResponse
 	c.mu.Unlock()
 	if callback == nil {
@@ -227,7 +228,7 @@ func (clientHost) Network() string { return "tcp" }
 
 func (h clientHost) String() string {
 	addr := netip.Addr(h).Unmap()
-	if !addr.IsValid() { // one of the broker's own requests
+	if !addr.IsValid() { // a request that the broker sends on its own behalf has no client address
 		return "/127.0.0.1"
 	}
 	return "/" + network.JavaAddr(addr)

@@ -76,21 +76,21 @@ func TestAnUnreadPipelinedRequestDoesNotTimeOutTheConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cluster.Close()
-	followed := make(chan struct{})
+	secondSent := make(chan struct{})
 	cluster.ControlKey(kmsg.Produce.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
-		<-followed
+		<-secondSent
 		return nil, nil, false
 	})
 	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: cluster.ListenAddrs()})
 	client := proxy.Client(netip.AddrPort{}, "")
 	defer client.Close()
 	done := make(chan error, 2)
-	answered := func(_ kmsg.Response, err error) { done <- err }
-	client.Do(produceOfSize(10), answered)
-	follows := client.SendPipelined(produceOfSize(48<<20), answered) // more than the socket buffers hold
-	close(followed)
+	onResponse := func(_ kmsg.Response, err error) { done <- err }
+	client.Do(produceOfSize(10), onResponse)
+	pipelined := client.SendPipelined(produceOfSize(48<<20), onResponse) // more than the socket buffers hold
+	close(secondSent)
 	time.AfterFunc(13*time.Second, func() { close(resume) }) // TCP_USER_TIMEOUT is 10 s
-	if !follows {
+	if !pipelined {
 		t.Fatal("Follow = false, want true")
 	}
 	for range 2 {

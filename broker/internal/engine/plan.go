@@ -24,18 +24,19 @@ type rejection struct {
 	message string
 }
 
-// requestPlan describes how the engine handles a validated request: it either returns response directly, or sends req
-// to the backend and processes the result with next or correct.
+// requestPlan describes how the engine handles a validated request. Either the response field holds the final response,
+// or req is sent to the backend and its response is passed to the next or correct function.
 type requestPlan struct {
-	req             kmsg.Request  // the request to send to the backend
-	response        kmsg.Response // if set, the final response; nothing is sent
-	toController    bool          // req must go to the controller
-	transactionalID string        // if set, req goes to this ID's coordinator, which may be another node
-	// next, if set, returns the next step of the plan from the response to req.
+	req          kmsg.Request  // the request to send to the backend
+	response     kmsg.Response // if set, the final response; nothing is sent
+	toController bool          // req must go to the controller
+	// if set, req goes to the coordinator of this transactional ID, which may be another node
+	transactionalID string
+	// The next function, if set, returns the following step of the plan from the response to req.
 	next func(kmsg.Response) (requestPlan, error)
-	// correct, if set, turns the response to req into the response for the client.
+	// The correct function, if set, turns the response to req into the response for the client.
 	correct func(kmsg.Response) (kmsg.Response, error)
-	relay   link.Relay // see [Client.Relay]
+	relay   link.Relay // receives a large Fetch response while it arrives, and may be nil; see [Client.Relay]
 }
 
 func (p *requestPlan) applyCorrection(resp kmsg.Response) (kmsg.Response, error) {
@@ -51,7 +52,8 @@ type apiRule struct {
 	maxVersion int16
 	// persistent is set if a response acknowledges a write to disk. See [Engine.checkPersisted].
 	persistent bool
-	// countsOwnElements is set if plan enforces maxElements itself.
+	// countsOwnElements is set if the plan function enforces maxElements itself, so that planRequest can skip its
+	// slower count by reflection.
 	countsOwnElements bool
 	// plan validates a request and returns its plan. If it is nil, the request is forwarded unchanged.
 	plan func(*Engine, kmsg.Request) (requestPlan, error)
@@ -70,8 +72,9 @@ func typedPlanner[R kmsg.Request](
 	}
 }
 
-// planRequest validates a request and returns its plan. It is the check that keeps harmful requests from reaching
-// kfake.
+// planRequest checks a request's version, its number of elements and, for an upstream cluster, that it has no ID of a
+// hidden topic. It then returns the plan from the API's rule. These checks and the rules keep harmful requests from
+// reaching kfake.
 func (e *Engine) planRequest(req kmsg.Request) (requestPlan, error) {
 	key, version := req.Key(), req.GetVersion()
 	supported, ok := (*e.versions.Load())[key]
@@ -96,7 +99,8 @@ func refuse(req kmsg.Request, code *kerr.Error, reason string) error {
 	return &RefusedError{Key: req.Key(), Code: code.Code, Reason: reason}
 }
 
-// countElements counts the list elements of a message at all depths. Above maxElements, the count may be incomplete.
+// countElements counts the list elements of a message at all depths. It may stop early once the count exceeds
+// maxElements.
 func countElements(v reflect.Value) int {
 	switch v.Kind() {
 	case reflect.Pointer:

@@ -8,17 +8,17 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/link"
 )
 
-// planProduce limits the size of a Produce request and plans it with [Engine.planBatches]. If the cleanup policy of a
-// topic is not cached, it requests that first.
+// planProduce limits the number of topics and partitions in a Produce request, and plans it with [Engine.planBatches].
+// If the cleanup policy of a topic is not cached, the plan first requests it from kfake.
 func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
-	n := len(req.Topics)
+	elements := len(req.Topics)
 	for i := range req.Topics {
-		n += len(req.Topics[i].Partitions)
+		elements += len(req.Topics[i].Partitions)
 	}
-	if n > maxElements {
+	if elements > maxElements {
 		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
-	describe, generation := e.describeUncachedPolicies(req)
+	describe, generation := e.requestForUncachedPolicies(req)
 	if describe == nil {
 		return e.planBatches(req)
 	}
@@ -29,23 +29,25 @@ func planProduce(e *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
 	}}, nil
 }
 
-// planBatches validates the batches of a Produce request and forwards the valid ones.
+// planBatches validates the batches of a Produce request and forwards the valid ones. It builds the error results for
+// invalid batches, internal topics and unknown topic IDs itself.
 //
-// It responds itself for invalid batches, internal topics and unknown topic IDs. kfake would crash on two unknown IDs,
-// so it gets only topic names, in version 12 at most. acks=0 is sent as acks=1, so that the engine learns the result.
+// kfake would crash on two unknown topic IDs, so it gets only topic names, in version 12 at most. acks=0 is sent as
+// acks=1, so that the engine learns the result. kfake's response is checked for duplicates by [producerWindows].
 func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
-	out := *req
-	if out.Acks == 0 {
-		out.Acks = 1
+	forwarded := *req
+	if forwarded.Acks == 0 {
+		forwarded.Acks = 1
 	}
 	byID := req.Version >= link.FirstProduceByID
 	if byID {
-		out.Version = link.FirstProduceByID - 1
+		forwarded.Version = link.FirstProduceByID - 1
 	}
-	out.Topics = make([]kmsg.ProduceRequestTopic, 0, len(req.Topics))
+	forwarded.Topics = make([]kmsg.ProduceRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.ProduceResponseTopic
-	budget := int64(batch.MaxDecompressedRequest)
-	var ids map[string][16]byte // by topic name, if the request has topic IDs
+	decompressionBudget := int64(batch.MaxDecompressedRequest)
+	// the topic IDs by name, to restore them in the response; nil if the request has topic names
+	var ids map[string][16]byte
 	if byID {
 		ids = make(map[string][16]byte, len(req.Topics))
 	}
@@ -54,36 +56,37 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 		if byID {
 			name, known := e.topics.name(t.TopicID)
 			if !known {
-				refused = append(refused, refuseTopic(&t, kerr.UnknownTopicID))
+				refused = append(refused, refusedTopicResult(&t, kerr.UnknownTopicID))
 				continue
 			}
 			t.Topic = name
 			ids[name] = t.TopicID
 		} else {
-			t.TopicID, _ = e.topics.id(t.Topic) // not sent, but producerWindows needs it
+			// this version does not send the ID to kfake, but producerWindows needs it
+			t.TopicID, _ = e.topics.id(t.Topic)
 		}
 		if IsInternalTopic(t.Topic) {
-			refused = append(refused, e.refuseInternalTopic(&t, ids[t.Topic]))
+			refused = append(refused, e.refusedInternalTopicResult(&t, ids[t.Topic]))
 			continue
 		}
-		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &budget, e.policies.isCompacted(t.Topic))
+		valid, invalid := e.batchValidator.SplitValid(&t, req.Version, &decompressionBudget, e.policies.isCompacted(t.Topic))
 		if len(invalid) > 0 {
 			refused = append(refused, kmsg.ProduceResponseTopic{
 				Topic: t.Topic, TopicID: ids[t.Topic], Partitions: invalid,
 			})
 		}
 		if t.Partitions = valid; len(valid) > 0 {
-			out.Topics = append(out.Topics, t)
+			forwarded.Topics = append(forwarded.Topics, t)
 		}
 	}
-	if len(out.Topics) == 0 {
+	if len(forwarded.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.ProduceResponse)
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &out, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.ProduceResponse)
-		e.windows.reconcile(&out, r)
+		e.windows.reconcile(&forwarded, r)
 		r.Version = req.Version
 		for i := range r.Topics {
 			r.Topics[i].TopicID = ids[r.Topics[i].Topic]
@@ -93,8 +96,8 @@ func (e *Engine) planBatches(req *kmsg.ProduceRequest) (requestPlan, error) {
 	}}, nil
 }
 
-// refuseTopic builds a Produce result with the same error for every partition of a topic.
-func refuseTopic(t *kmsg.ProduceRequestTopic, err *kerr.Error) kmsg.ProduceResponseTopic {
+// refusedTopicResult builds a Produce result with the same error for every partition of a topic.
+func refusedTopicResult(t *kmsg.ProduceRequestTopic, err *kerr.Error) kmsg.ProduceResponseTopic {
 	out := kmsg.NewProduceResponseTopic()
 	out.Topic, out.TopicID = t.Topic, t.TopicID
 	for i := range t.Partitions {

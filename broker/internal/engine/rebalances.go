@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// firstHeartbeatDelay avoids a heartbeat for requests that complete immediately. It is short, because the member's
-	// session may be about to expire.
+	// firstHeartbeatDelay is the time before the first heartbeat, so that a request that completes immediately needs
+	// none. It is short, because the member's session may be about to expire.
 	firstHeartbeatDelay = 10 * time.Millisecond
-	// heartbeatInterval is well below 6 s, the shortest session timeout that Kafka allows by default.
+	// heartbeatInterval is the time between heartbeats for a waiting member. It is well below 6 s, the shortest session
+	// timeout that Kafka allows by default.
 	heartbeatInterval = time.Second
 	// generationTTL is how long the generation of a silent group is remembered. It is well above 30 minutes, the
 	// longest session timeout that Kafka allows by default.
@@ -40,9 +41,10 @@ type groupGeneration struct {
 	lastSeen time.Time
 }
 
-// watch is called before req is sent on conn, which belongs to pool. It starts heartbeats for a JoinGroup or SyncGroup
-// request. It returns the callback to use instead of done, which stops the heartbeats and records the group's
-// generation.
+// watch is called before req is sent on conn, which belongs to pool. For a JoinGroup or SyncGroup request, it starts
+// heartbeats for the member. It returns the callback to use instead of done. That callback stops the heartbeats,
+// records the group's generation after a JoinGroup or Heartbeat, and calls done. For other requests, watch returns done
+// itself.
 func (r *rebalanceHeartbeats) watch(
 	req kmsg.Request, conn *memConn, pool *connPool, done func(kmsg.Response, error),
 ) func(kmsg.Response, error) {
@@ -68,7 +70,8 @@ func (r *rebalanceHeartbeats) watch(
 		}
 		if heartbeat, ok := resp.(*kmsg.HeartbeatResponse); ok &&
 			(heartbeat.ErrorCode == 0 || heartbeat.ErrorCode == kerr.RebalanceInProgress.Code) {
-			r.recordGeneration(group, generation) // after a restart, a group may continue without a JoinGroup
+			// after a restart of the broker, a group may continue without a JoinGroup to learn the generation from
+			r.recordGeneration(group, generation)
 		}
 		done(resp, err)
 	}
@@ -97,22 +100,23 @@ func (r *rebalanceHeartbeats) recordGeneration(group string, number int32) {
 func (r *rebalanceHeartbeats) keepAlive(
 	member memberKey, req kmsg.Request, conn *memConn, pool *connPool,
 ) (stop func()) {
-	if member.id == "" { // a new member's session starts only with the response
+	if member.id == "" { // a new member needs no heartbeats, because its session starts only with the response
 		return func() {}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var timer *time.Timer
-	first := true // the first heartbeat may overtake the request that adds the member
+	// UNKNOWN_MEMBER_ID is ignored for the first heartbeat, which may overtake the request that adds the member
+	isFirstHeartbeat := true
 	onResponse := func(resp kmsg.Response, _ error) {
-		r.mu.Lock() // blocks stop, and conn cannot go to another client before stop has returned
+		r.mu.Lock() // while r.mu is held, the stop function cannot return, so conn cannot be given to another client
 		defer r.mu.Unlock()
 		switch heartbeat, ok := resp.(*kmsg.HeartbeatResponse); {
-		case !ok || r.waiting[member] != timer:
-		case !first && groupNotFoundToUnknownMember(heartbeat.ErrorCode) == kerr.UnknownMemberID.Code:
+		case !ok || r.waiting[member] != timer: // the heartbeat got no response, or req is no longer waiting
+		case !isFirstHeartbeat && groupNotFoundToUnknownMember(heartbeat.ErrorCode) == kerr.UnknownMemberID.Code:
 			conn.closeWithError(refuse(req, kerr.UnknownMemberID, "the member was removed while it waited"))
 		default:
-			first = false
+			isFirstHeartbeat = false
 			timer.Reset(heartbeatInterval)
 		}
 	}

@@ -22,45 +22,45 @@ type twoMemberGroup struct {
 func startTwoMemberGroup(t *testing.T) *twoMemberGroup {
 	t.Helper()
 	e := openEngine(t, Options{NodeID: 1, BrokerConfigs: map[string]string{"group.min.session.timeout.ms": "1"}})
-	p := &twoMemberGroup{Engine: e, t: t, leader: joinGroupRequest("g", "range"), follower: joinGroupRequest("g", "range")}
-	p.leader.SessionTimeoutMillis, p.follower.SessionTimeoutMillis = 6000, 3000
-	p.leader.MemberID = mustRequest[*kmsg.JoinGroupResponse](t, e, p.leader).MemberID
-	answer := p.sendAsync(p.follower)
-	p.waitForMembers(2)
-	p.generation = mustRequest[*kmsg.JoinGroupResponse](t, e, p.leader).Generation
-	p.follower.MemberID = answer().(*kmsg.JoinGroupResponse).MemberID
-	return p
+	g := &twoMemberGroup{Engine: e, t: t, leader: joinGroupRequest("g", "range"), follower: joinGroupRequest("g", "range")}
+	g.leader.SessionTimeoutMillis, g.follower.SessionTimeoutMillis = 6000, 3000
+	g.leader.MemberID = mustRequest[*kmsg.JoinGroupResponse](t, e, g.leader).MemberID
+	waitForFollower := g.sendAsync(g.follower)
+	g.waitForMembers(2)
+	g.generation = mustRequest[*kmsg.JoinGroupResponse](t, e, g.leader).Generation
+	g.follower.MemberID = waitForFollower().(*kmsg.JoinGroupResponse).MemberID
+	return g
 }
 
 // sendAsync sends a request from a new client. wait waits for the response.
-func (p *twoMemberGroup) sendAsync(req kmsg.Request) (wait func() kmsg.Response) {
-	client, got := p.Client(netip.AddrPort{}, ""), make(chan kmsg.Response, 1)
-	p.t.Cleanup(client.Close)
+func (g *twoMemberGroup) sendAsync(req kmsg.Request) (wait func() kmsg.Response) {
+	client, got := g.Client(netip.AddrPort{}, ""), make(chan kmsg.Response, 1)
+	g.t.Cleanup(client.Close)
 	client.Do(req, func(resp kmsg.Response, _ error) { got <- resp })
 	return func() kmsg.Response {
-		testenv.Eventually(p.t, "who waits is answered", func() bool { return len(got) > 0 })
+		testenv.Eventually(g.t, "who waits is answered", func() bool { return len(got) > 0 })
 		return <-got
 	}
 }
 
-func (p *twoMemberGroup) sync(member *kmsg.JoinGroupRequest) *kmsg.SyncGroupRequest {
-	return &kmsg.SyncGroupRequest{Group: "g", MemberID: member.MemberID, Generation: p.generation}
+func (g *twoMemberGroup) sync(member *kmsg.JoinGroupRequest) *kmsg.SyncGroupRequest {
+	return &kmsg.SyncGroupRequest{Group: "g", MemberID: member.MemberID, Generation: g.generation}
 }
 
 // rejoin returns a JoinGroup request of the follower that starts a rebalance.
-func (p *twoMemberGroup) rejoin() *kmsg.JoinGroupRequest {
-	again := *p.follower
+func (g *twoMemberGroup) rejoin() *kmsg.JoinGroupRequest {
+	again := *g.follower
 	again.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("other topics")}}
 	return &again
 }
 
-func (p *twoMemberGroup) describe() kmsg.DescribeGroupsResponseGroup {
-	return mustRequest[*kmsg.DescribeGroupsResponse](p.t, p.Engine, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0]
+func (g *twoMemberGroup) describe() kmsg.DescribeGroupsResponseGroup {
+	return mustRequest[*kmsg.DescribeGroupsResponse](g.t, g.Engine, &kmsg.DescribeGroupsRequest{Groups: []string{"g"}}).Groups[0]
 }
 
-func (p *twoMemberGroup) waitForMembers(n int) {
-	p.t.Helper()
-	testenv.Eventually(p.t, "the group has its members", func() bool { return len(p.describe().Members) == n })
+func (g *twoMemberGroup) waitForMembers(n int) {
+	g.t.Helper()
+	testenv.Eventually(g.t, "the group has its members", func() bool { return len(g.describe().Members) == n })
 }
 
 func TestAMemberOutlivesItsSessionWhileItWaitsToJoin(t *testing.T) {

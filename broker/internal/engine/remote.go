@@ -12,7 +12,8 @@ import (
 	"github.com/brokerlab/brokerlab/broker/internal/engine/upstream"
 )
 
-// Idle connections to an upstream cluster are limited in number and age, so that idle clients do not tie up any.
+// Idle connections to an upstream cluster are limited in number and age, so that a broker whose clients are idle keeps
+// no pooled connections open.
 const (
 	maxIdleUpstreamConns = 128
 	upstreamIdleTimeout  = 30 * time.Second
@@ -42,12 +43,13 @@ func openRemote(ctx context.Context, o *Options) (*Engine, error) {
 	return e, nil
 }
 
-// updateVersions records the upstream cluster's current API versions. If they differ from earlier ones, it calls
-// onChange on a new goroutine.
+// updateVersions records the API versions that the engine can serve with the upstream cluster's current ones. If they
+// differ from the versions recorded before, it calls onChange on a new goroutine, unless onChange is nil or this is the
+// first call.
 func (e *Engine) updateVersions(versions *kmsg.ApiVersionsResponse, onChange func()) {
 	current := e.supportedVersions(versions)
-	before := *e.versions.Swap(&current)
-	if onChange != nil && len(before) > 0 && !maps.Equal(before, current) {
+	previous := *e.versions.Swap(&current)
+	if onChange != nil && len(previous) > 0 && !maps.Equal(previous, current) {
 		go onChange()
 	}
 }
@@ -55,7 +57,7 @@ func (e *Engine) updateVersions(versions *kmsg.ApiVersionsResponse, onChange fun
 // IsRemote reports whether the backend is an upstream cluster. Responses then name all of its nodes, not only NodeID.
 func (e *Engine) IsRemote() bool { return e.remote != nil }
 
-// IsKafka reports whether the backend is Apache Kafka, whose responses are not corrected.
+// IsKafka reports whether the backend is an upstream Apache Kafka cluster, rather than kfake or a brokerlab engine.
 func (e *Engine) IsKafka() bool { return e.remote != nil && e.remote.IsKafka() }
 
 // ClusterID returns the ID of the upstream cluster, and "" for an embedded engine.
@@ -74,7 +76,7 @@ func (e *Engine) Nodes() []int32 {
 	return e.remote.NodeIDs()
 }
 
-// Available returns nil if requests can be made now, and otherwise the reason.
+// Available returns an error with the reason while the upstream node is unreachable, and otherwise nil.
 func (e *Engine) Available() error {
 	if e.remote == nil {
 		return nil
@@ -97,12 +99,14 @@ func (e *Engine) CachedMetadata(req *kmsg.MetadataRequest) (*kmsg.MetadataRespon
 	return r, nil
 }
 
-// CachedCoordinator returns the last known coordinator of a key while the upstream node is unreachable, or -1.
+// CachedCoordinator returns the node that coordinates a key according to the last known metadata, or -1 if there is
+// none. It is for use while the upstream node is unreachable.
 func (e *Engine) CachedCoordinator(coordinatorType int8, key string) int32 {
 	return e.remote.CachedCoordinator(coordinatorType, key)
 }
 
-// WhenAvailable calls callback on a new goroutine when the upstream node is reachable, or after timeout at the latest.
+// WhenAvailable calls callback once on a new goroutine: when the upstream node is reachable, when the engine is closed,
+// or after timeout. The backend must be an upstream cluster.
 func (e *Engine) WhenAvailable(timeout time.Duration, callback func()) {
 	e.remote.WhenAvailable(timeout, callback)
 }

@@ -35,62 +35,62 @@ type faultyNetwork struct {
 
 func newFaultyNetwork(tb testing.TB) *faultyNetwork {
 	tb.Helper()
-	l := &faultyNetwork{partitioned: make(chan struct{})}
+	f := &faultyNetwork{partitioned: make(chan struct{})}
 	tb.Cleanup(func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for _, c := range l.conns {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for _, c := range f.conns {
 			_ = c.Close()
 		}
 	})
-	return l
+	return f
 }
 
-func (l *faultyNetwork) isPartitioned() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (f *faultyNetwork) isPartitioned() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	select {
-	case <-l.partitioned:
+	case <-f.partitioned:
 		return true
 	default:
 		return false
 	}
 }
 
-func (l *faultyNetwork) partition() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	close(l.partitioned)
+func (f *faultyNetwork) partition() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	close(f.partitioned)
 }
 
-func (l *faultyNetwork) heal() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.partitioned = make(chan struct{})
+func (f *faultyNetwork) heal() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.partitioned = make(chan struct{})
 }
 
-func (l *faultyNetwork) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if l.isPartitioned() {
+func (f *faultyNetwork) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if f.isPartitioned() {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	far, err := new(net.Dialer).DialContext(ctx, network, address)
+	upstreamConn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
-	near, end := net.Pipe()
-	l.mu.Lock()
-	l.conns = append(l.conns, far, end)
-	l.mu.Unlock()
-	pass := func(to io.Writer, from io.Reader, whenOver func() error) {
+	clientEnd, relayEnd := net.Pipe()
+	f.mu.Lock()
+	f.conns = append(f.conns, upstreamConn, relayEnd)
+	f.mu.Unlock()
+	copyUntilPartitioned := func(to io.Writer, from io.Reader, closePeer func() error) {
 		buf := make([]byte, 1<<16)
 		for {
 			n, err := from.Read(buf)
-			if l.isPartitioned() { // the connection stays dead, and the data in transit is lost
+			if f.isPartitioned() { // the connection stays dead, and the data in transit is lost
 				return
 			}
 			if err != nil {
-				_ = whenOver()
+				_ = closePeer()
 				return
 			}
 			if _, err := to.Write(buf[:n]); err != nil {
@@ -98,9 +98,9 @@ func (l *faultyNetwork) dial(ctx context.Context, network, address string) (net.
 			}
 		}
 	}
-	go pass(far, end, far.Close)
-	go pass(end, far, end.Close)
-	return near, nil
+	go copyUntilPartitioned(upstreamConn, relayEnd, upstreamConn.Close)
+	go copyUntilPartitioned(relayEnd, upstreamConn, relayEnd.Close)
+	return clientEnd, nil
 }
 
 func metadataRequest() kmsg.Request {
@@ -127,7 +127,8 @@ func TestRequestsFailDuringAnUpstreamOutageAndSucceedAfterIt(t *testing.T) {
 	open := func(listen string) (*Host, error) {
 		h, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "test-cluster", Dir: dir}, Nodes: 1, MetadataLogOnly: true, Listen: listen})
 		if err == nil {
-			h.metadataLogOnly = false // keep the single address, to restart on it, but serve topics
+			// MetadataLogOnly gave the host a single address on which to restart it; it must still serve topics
+			h.metadataLogOnly = false
 			go func() { _ = h.Serve() }()
 		}
 		return h, err
@@ -231,21 +232,21 @@ func TestAnUpstreamLongPollDoesNotDelayOtherClients(t *testing.T) {
 // have ended.
 func TestTheMemoryOfPendingRequestsIsBounded(t *testing.T) {
 	h := startHost(t, 1)
-	wire := newFaultyNetwork(t)
-	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: wire.dial})
+	faulty := newFaultyNetwork(t)
+	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Dial: faulty.dial})
 	createTopic(t, proxy, "t", 1)
-	wire.partition()
+	faulty.partition()
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks = 9, -1
 	records := make([]byte, upstream.MaxPendingBytes/4)
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	const fit = 3 // the requests are a little larger than their records
-	for range fit {
+	const requestsThatFit = 3 // not 4, because each request is a little larger than its records
+	for range requestsThatFit {
 		go func() { _, _ = proxy.Request(ctx, req) }()
 	}
-	testenv.Eventually(t, "three are on their way", func() bool { return proxy.remote.PendingBytes() > fit*int64(len(records)) })
+	testenv.Eventually(t, "three are on their way", func() bool { return proxy.remote.PendingBytes() > requestsThatFit*int64(len(records)) })
 	for range 10 {
 		_, err := proxy.Request(ctx, req)
 		if !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) || !strings.Contains(fmt.Sprint(err), "256 MB of requests are waiting") {
@@ -257,7 +258,7 @@ func TestTheMemoryOfPendingRequestsIsBounded(t *testing.T) {
 	}
 	cancel()
 	testenv.Eventually(t, "they wait no more", func() bool { return proxy.remote.PendingBytes() == 0 })
-	wire.heal()
+	faulty.heal()
 	testenv.Eventually(t, "requests pass again", func() bool {
 		_, err := proxy.Request(testContext(t), metadataRequest())
 		return err == nil
@@ -265,7 +266,7 @@ func TestTheMemoryOfPendingRequestsIsBounded(t *testing.T) {
 }
 
 // startRawUpstream starts a server that responds correctly to Metadata and ApiVersions, and to all other requests with
-// the bytes from respond. It returns the server's address.
+// the bytes that the respond function returns. It returns the server's address.
 func startRawUpstream(tb testing.TB, respond func(corr int32) []byte) string {
 	tb.Helper()
 	host := startHost(tb, 1)
@@ -394,16 +395,16 @@ func TestHiddenTopicsAppearNotToExist(t *testing.T) {
 // A hidden topic stays hidden even if direct clients of the upstream cluster use it.
 func TestGroupOffsetsDoNotRevealHiddenTopics(t *testing.T) {
 	h := startHost(t, 1)
-	open := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
-	createTopic(t, open, "__secret", 1)
-	createTopic(t, open, "t", 1)
+	unfiltered := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}})
+	createTopic(t, unfiltered, "__secret", 1)
+	createTopic(t, unfiltered, "t", 1)
 	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Version, commit.Group = 8, "g"
 	for _, topic := range []string{"__secret", "t"} {
 		commit.Topics = append(commit.Topics, kmsg.OffsetCommitRequestTopic{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}})
 	}
-	for _, topic := range mustRequest[*kmsg.OffsetCommitResponse](t, open, commit).Topics {
+	for _, topic := range mustRequest[*kmsg.OffsetCommitResponse](t, unfiltered, commit).Topics {
 		if code := topic.Partitions[0].ErrorCode; code != 0 {
 			t.Fatalf("OffsetCommit of %s: %d", topic.Topic, code)
 		}
@@ -415,12 +416,12 @@ func TestGroupOffsetsDoNotRevealHiddenTopics(t *testing.T) {
 	}
 	shares := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, topic := range []string{"__secret", "nope"} {
-		asked := []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: topic, Partitions: []int32{0}}}
-		shares.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "s", Topics: asked}}
+		requested := []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: topic, Partitions: []int32{0}}}
+		shares.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "s", Topics: requested}}
 		for _, g := range mustRequest[*kmsg.DescribeShareGroupOffsetsResponse](t, proxy, shares).Groups {
-			for _, one := range g.Topics {
-				if one.Topic != topic || one.TopicID != ([16]byte{}) {
-					t.Errorf("DescribeShareGroupOffsets of %s = %+v, want no id", topic, one)
+			for _, result := range g.Topics {
+				if result.Topic != topic || result.TopicID != ([16]byte{}) {
+					t.Errorf("DescribeShareGroupOffsets of %s = %+v, want no id", topic, result)
 				}
 			}
 		}
@@ -436,12 +437,12 @@ func TestKafkaAuthorizationErrorsRevealNoAddress(t *testing.T) {
 	}
 	defer cluster.Close()
 	const code = 31
-	said := "Request Request(processor=2, connectionId=127.0.0.9:20032-127.0.0.1:41842-2-4) needs ALTER permission."
+	kafkaMessage := "Request Request(processor=2, connectionId=127.0.0.9:20032-127.0.0.1:41842-2-4) needs ALTER permission."
 	for key, resp := range map[kmsg.Key]kmsg.Response{
-		kmsg.AlterPartitionAssignments:  &kmsg.AlterPartitionAssignmentsResponse{ErrorCode: code, ErrorMessage: &said},
-		kmsg.ListPartitionReassignments: &kmsg.ListPartitionReassignmentsResponse{ErrorCode: code, ErrorMessage: &said},
+		kmsg.AlterPartitionAssignments:  &kmsg.AlterPartitionAssignmentsResponse{ErrorCode: code, ErrorMessage: &kafkaMessage},
+		kmsg.ListPartitionReassignments: &kmsg.ListPartitionReassignmentsResponse{ErrorCode: code, ErrorMessage: &kafkaMessage},
 		kmsg.ElectLeaders: &kmsg.ElectLeadersResponse{ErrorCode: code, Topics: []kmsg.ElectLeadersResponseTopic{{
-			Topic: "t", Partitions: []kmsg.ElectLeadersResponseTopicPartition{{ErrorCode: code, ErrorMessage: &said}},
+			Topic: "t", Partitions: []kmsg.ElectLeadersResponseTopicPartition{{ErrorCode: code, ErrorMessage: &kafkaMessage}},
 		}}},
 	} {
 		cluster.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -537,19 +538,19 @@ func TestVersionsChangeAfterAnUpstreamUpgrade(t *testing.T) {
 	}
 }
 
-// The other nodes keep listing a dead node for a while.
+// Other nodes keep listing a dead node in their metadata for a while, which must not make it count as available.
 func TestADeadNodeIsUnavailableEvenIfOthersStillListIt(t *testing.T) {
 	h := startHost(t, 2)
-	ours := h.listeners[2].Addr().String()
+	nodeAddress := h.listeners[2].Addr().String()
 	var dead atomic.Bool
 	var mu sync.Mutex
 	var conns []net.Conn
 	proxy := openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if dead.Load() && address == ours {
+		if dead.Load() && address == nodeAddress {
 			return nil, errors.New("connection refused")
 		}
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
-		if err == nil && address == ours {
+		if err == nil && address == nodeAddress {
 			mu.Lock()
 			conns = append(conns, conn)
 			mu.Unlock()

@@ -19,7 +19,8 @@ import (
 	"github.com/brokerlab/brokerlab/internal/testenv"
 )
 
-// partialWriteConn writes only half of each buffer and then fails, while halt is set.
+// partialWriteConn simulates a failing connection: while its halt flag is set, Write writes only half of the buffer and
+// then fails.
 type partialWriteConn struct {
 	net.Conn
 	halt *atomic.Bool
@@ -33,10 +34,10 @@ func (h *partialWriteConn) Write(b []byte) (int, error) {
 	return n, net.ErrClosed
 }
 
-// gatedDialer dials until it is closed, which also closes its connections. If only is set, other addresses are not
-// affected.
+// gatedDialer dials connections until its close method is called. That closes the existing connections, and makes
+// dialling fail until open is called. If gatedAddress is set, other addresses are not affected.
 type gatedDialer struct {
-	only string
+	gatedAddress string
 
 	mu     sync.Mutex
 	closed bool
@@ -44,7 +45,7 @@ type gatedDialer struct {
 }
 
 func (g *gatedDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if g.only != "" && address != g.only {
+	if g.gatedAddress != "" && address != g.gatedAddress {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 	g.mu.Lock()
@@ -90,16 +91,16 @@ func TestAnIncompletelySentRequestIsNotMarkedUnanswered(t *testing.T) {
 	}})
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = 1
-	for what, broken := range map[string]*atomic.Bool{"half written": &halt, "without a connection": &unreachable} {
+	for caseName, broken := range map[string]*atomic.Bool{"half written": &halt, "without a connection": &unreachable} {
 		broken.Store(true)
 		proxy.pool.mu.Lock()
-		for _, l := range proxy.pool.idle { // force a new connection
+		for _, l := range proxy.pool.idle { // close the idle connections, so that the request has to dial a new one
 			go l.conn.Disconnect()
 		}
 		proxy.pool.idle = nil
 		proxy.pool.mu.Unlock()
 		if _, err := proxy.Request(testContext(t), req); !errors.Is(err, link.ErrUnavailable) || errors.Is(err, link.ErrUnanswered) {
-			t.Errorf("a request %s = %v, want ErrUnavailable and not ErrUnanswered", what, err)
+			t.Errorf("a request %s = %v, want ErrUnavailable and not ErrUnanswered", caseName, err)
 		}
 		broken.Store(false)
 		testenv.Eventually(t, "the engine is there again", func() bool {
@@ -111,12 +112,12 @@ func TestAnIncompletelySentRequestIsNotMarkedUnanswered(t *testing.T) {
 
 func TestMetadataIsServedFromTheCachedTopics(t *testing.T) {
 	h := startHost(t, 2)
-	other := openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
-	id, secret := createTopic(t, other, "t", 6), createTopic(t, other, "__secret", 1)
+	unfiltered := openProxyEngine(t, 2, upstream.Config{Seeds: []string{h.Addr()}})
+	id, secret := createTopic(t, unfiltered, "t", 6), createTopic(t, unfiltered, "__secret", 1)
 	proxy := openProxyEngine(t, 1, upstream.Config{Seeds: []string{h.Addr()}, Hidden: func(topic string) bool { return topic == "__secret" }})
 
-	told := mustRequest[*kmsg.MetadataResponse](t, proxy, metadataRequest()).Topics
-	recalled := func(topics ...kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTopic {
+	liveTopics := mustRequest[*kmsg.MetadataResponse](t, proxy, metadataRequest()).Topics
+	cachedTopics := func(topics ...kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTopic {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version, req.Topics = 12, topics
 		resp, err := proxy.CachedMetadata(req)
@@ -125,36 +126,36 @@ func TestMetadataIsServedFromTheCachedTopics(t *testing.T) {
 		}
 		return resp.Topics
 	}
-	named, byID := func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} },
+	byName, byID := func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} },
 		func(id [16]byte) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{TopicID: id} }
-	for what, got := range map[string][]kmsg.MetadataResponseTopic{"all": recalled(), "by name": recalled(named("t")), "by id": recalled(byID(id))} {
-		if !reflect.DeepEqual(got, told) {
-			t.Errorf("%s: %+v, want what was told before: %+v", what, got, told)
+	for caseName, got := range map[string][]kmsg.MetadataResponseTopic{"all": cachedTopics(), "by name": cachedTopics(byName("t")), "by id": cachedTopics(byID(id))} {
+		if !reflect.DeepEqual(got, liveTopics) {
+			t.Errorf("%s: %+v, want what was told before: %+v", caseName, got, liveTopics)
 		}
 	}
-	for what, c := range map[string]struct {
+	for caseName, c := range map[string]struct {
 		asked kmsg.MetadataRequestTopic
 		code  int16
 	}{
-		"a name that is not known": {named("u"), kerr.LeaderNotAvailable.Code},
+		"a name that is not known": {byName("u"), kerr.LeaderNotAvailable.Code},
 		"an id that is not known":  {byID([16]byte{1}), kerr.LeaderNotAvailable.Code},
-		"a hidden name":            {named("__secret"), kerr.UnknownTopicOrPartition.Code},
+		"a hidden name":            {byName("__secret"), kerr.UnknownTopicOrPartition.Code},
 		"a hidden id":              {byID(secret), kerr.UnknownTopicID.Code},
 	} {
-		if got := recalled(c.asked); len(got) != 1 || got[0].ErrorCode != c.code || len(got[0].Partitions) != 0 {
-			t.Errorf("%s: %+v, want error %d", what, got, c.code)
+		if got := cachedTopics(c.asked); len(got) != 1 || got[0].ErrorCode != c.code || len(got[0].Partitions) != 0 {
+			t.Errorf("%s: %+v, want error %d", caseName, got, c.code)
 		}
 	}
 	// Duplicates are removed. Otherwise a request of a few kilobytes could cause a response of gigabytes.
-	if got := recalled(named("t"), named("t"), named("u"), named("t"), named("u")); len(got) != 2 {
+	if got := cachedTopics(byName("t"), byName("t"), byName("u"), byName("t"), byName("u")); len(got) != 2 {
 		t.Errorf("two names that are asked for five times have %d answers, want one each", len(got))
 	}
-	if got := recalled(byID(id), byID([16]byte{1}), byID(id)); len(got) != 2 {
+	if got := cachedTopics(byID(id), byID([16]byte{1}), byID(id)); len(got) != 2 {
 		t.Errorf("two ids that are asked for three times have %d answers, want one each", len(got))
 	}
 	// The response is a copy of the cached data.
-	recalled(named("t"))[0].Partitions[0].Leader = 77
-	if got := recalled(named("t"))[0].Partitions[0].Leader; got == 77 {
+	cachedTopics(byName("t"))[0].Partitions[0].Leader = 77
+	if got := cachedTopics(byName("t"))[0].Partitions[0].Leader; got == 77 {
 		t.Error("an answer changed what is known")
 	}
 }
@@ -166,8 +167,8 @@ func TestLeadersComeFromOtherNodesWhileTheUpstreamNodeIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kafka.Close()
-	dialer := &gatedDialer{only: kafka.ListenAddrs()[0]}
-	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: []string{dialer.only}, Dial: dialer.dial})
+	dialer := &gatedDialer{gatedAddress: kafka.ListenAddrs()[0]}
+	proxy := openProxyEngine(t, 0, upstream.Config{Seeds: []string{dialer.gatedAddress}, Dial: dialer.dial})
 	for partition := range int32(4) {
 		if err = kafka.MoveTopicPartition("t", partition, 1); err != nil {
 			t.Fatal(err)
@@ -180,26 +181,27 @@ func TestLeadersComeFromOtherNodesWhileTheUpstreamNodeIsDown(t *testing.T) {
 		}
 		req := kmsg.NewPtrMetadataRequest()
 		req.Version = 12
-		resp, unknown := proxy.CachedMetadata(req)
-		if unknown != nil {
-			t.Fatal(unknown)
+		resp, cacheErr := proxy.CachedMetadata(req)
+		if cacheErr != nil {
+			t.Fatal(cacheErr)
 		}
-		led := 0
+		ledByNodeOne := 0
 		for i := range resp.Topics {
 			for _, p := range resp.Topics[i].Partitions {
 				if *resp.Topics[i].Topic == "t" && p.Leader == 1 {
-					led++
+					ledByNodeOne++
 				}
 			}
 		}
-		return led == 4
+		return ledByNodeOne == 4
 	})
 	for partition := range int32(5) {
 		if err = kafka.MoveTopicPartition("__consumer_offsets", partition, map[bool]int32{true: 1}[partition == 3]); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// The hash of "d" is 100, that of "g" 103.
+	// The Java hash of "d" is 100 and that of "g" is 103, so they map to partitions 0 and 3 of 5. Only partition 3 is
+	// led by node 1.
 	testenv.Eventually(t, "coordinators are found by their partition", func() bool {
 		return proxy.CachedCoordinator(0, "d") == 0 && proxy.CachedCoordinator(0, "g") == 1
 	})

@@ -16,9 +16,9 @@ import (
 //   - The size of a request is limited.
 //   - Clients see neither hidden topics nor upstream addresses in authorization errors.
 func remoteRules() map[int16]apiRule {
-	out := make(map[int16]apiRule, len(embeddedRules()))
+	rules := make(map[int16]apiRule, len(embeddedRules()))
 	for key, r := range embeddedRules() {
-		out[key] = apiRule{maxVersion: r.maxVersion, countsOwnElements: r.countsOwnElements}
+		rules[key] = apiRule{maxVersion: r.maxVersion, countsOwnElements: r.countsOwnElements}
 	}
 	for key, planner := range map[kmsg.Key]func(*Engine, kmsg.Request) (requestPlan, error){
 		kmsg.Produce:                    typedPlanner(planRemoteProduce),
@@ -39,11 +39,11 @@ func remoteRules() map[int16]apiRule {
 		kmsg.DescribeShareGroupOffsets:  typedPlanner(planRemoteDescribeShareGroupOffsets),
 		kmsg.ShareFetch:                 typedPlanner(planRemoteShareFetch),
 	} {
-		r := out[key.Int16()]
+		r := rules[key.Int16()]
 		r.plan = planner
-		out[key.Int16()] = r
+		rules[key.Int16()] = r
 	}
-	return out
+	return rules
 }
 
 // isHidden reports whether a topic is hidden from clients.
@@ -51,14 +51,14 @@ func (e *Engine) isHidden(topic string) bool {
 	return e.topics.hidden != nil && e.topics.hidden(topic)
 }
 
-// planRemoteProduce limits the request's size and replaces acks=0 with acks=1. The upstream cluster validates the
-// batches.
+// planRemoteProduce limits the number of topics and partitions in the request, and replaces acks=0 with acks=1. The
+// upstream cluster validates the batches.
 func planRemoteProduce(_ *Engine, req *kmsg.ProduceRequest) (requestPlan, error) {
-	n := len(req.Topics)
+	elements := len(req.Topics)
 	for i := range req.Topics {
-		n += len(req.Topics[i].Partitions)
+		elements += len(req.Topics[i].Partitions)
 	}
-	if n > maxElements {
+	if elements > maxElements {
 		return requestPlan{}, refuse(req, kerr.InvalidRequest, "too many elements")
 	}
 	if req.Acks != 0 {
@@ -80,10 +80,10 @@ func planRemoteShareFetch(e *Engine, req *kmsg.ShareFetchRequest) (requestPlan, 
 // planRemoteMetadata turns off automatic topic creation, which needs version 4 or later. It updates the topic index
 // from the response, and conceals hidden topics.
 func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, error) {
-	const autoCreateFlagFrom = 4
+	const firstVersionWithAutoCreateFlag = 4
 	out := *req
 	out.AllowAutoTopicCreation = false
-	out.Version = max(req.Version, autoCreateFlagFrom)
+	out.Version = max(req.Version, firstVersionWithAutoCreateFlag)
 	if req.Version == 0 && len(req.Topics) == 0 {
 		out.Topics = nil
 	}
@@ -109,8 +109,8 @@ func planRemoteMetadata(e *Engine, req *kmsg.MetadataRequest) (requestPlan, erro
 	}}, nil
 }
 
-// hiddenTopicResponse returns the result that a hidden topic would get if it did not exist, whether req names it by ID
-// or by name.
+// hiddenTopicResponse returns the Metadata result that the hidden topic t would get if it did not exist:
+// UNKNOWN_TOPIC_ID if req has its ID, and otherwise UNKNOWN_TOPIC_OR_PARTITION.
 func (*Engine) hiddenTopicResponse(
 	req *kmsg.MetadataRequest, t *kmsg.MetadataResponseTopic,
 ) kmsg.MetadataResponseTopic {
@@ -127,9 +127,9 @@ func (*Engine) hiddenTopicResponse(
 
 // planRemoteCreateTopics rejects the names of hidden topics, and adds the created topics to the topic index.
 func planRemoteCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, error) {
-	const topicIDsFrom = 7
+	const firstVersionWithIDs = 7
 	out := *req
-	out.Version = max(req.Version, min(topicIDsFrom, (*e.versions.Load())[req.Key()].Max))
+	out.Version = max(req.Version, min(firstVersionWithIDs, (*e.versions.Load())[req.Key()].Max))
 	out.Topics = make([]kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.CreateTopicsResponseTopic
 	for i := range req.Topics {
@@ -196,8 +196,8 @@ func planRemoteCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (r
 	}}, nil
 }
 
-// planWithoutHiddenTopics forwards a request and removes hidden topics from the response. They can appear even in
-// groups and transactions, if a client uses them directly on the upstream cluster.
+// planWithoutHiddenTopics forwards a request and removes hidden topics from the response. They can appear even in the
+// descriptions of groups and transactions, if a client that connects directly to the upstream cluster uses them.
 func planWithoutHiddenTopics(e *Engine, req kmsg.Request) (requestPlan, error) {
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		e.removeHiddenTopics(reflect.ValueOf(resp).Elem())
@@ -246,23 +246,23 @@ func topicIDField(element reflect.Value) (id [16]byte) {
 // planRemoteOffsetFetch removes hidden topics from the response to a request for all topics of its groups. A request
 // that names any topic is forwarded unchanged.
 func planRemoteOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, error) {
-	all := req.Topics == nil
+	wantsAllTopics := req.Topics == nil
 	for i := range req.Groups {
-		all = all && req.Groups[i].Topics == nil
+		wantsAllTopics = wantsAllTopics && req.Groups[i].Topics == nil
 	}
-	if !all {
+	if !wantsAllTopics {
 		return requestPlan{req: req}, nil
 	}
 	return planWithoutHiddenTopics(e, req)
 }
 
-// planRemoteDescribeShareGroupOffsets treats a hidden topic as one that does not exist. It is removed from the
-// response, or has no ID and no offsets if the request named it.
+// planRemoteDescribeShareGroupOffsets treats a hidden topic as one that does not exist. If the request named the topic,
+// its result has no ID and no offsets. Otherwise the topic is removed from the response.
 func planRemoteDescribeShareGroupOffsets(e *Engine, req *kmsg.DescribeShareGroupOffsetsRequest) (requestPlan, error) {
-	named := map[string]bool{}
+	requestedTopics := map[string]bool{}
 	for i := range req.Groups {
 		for j := range req.Groups[i].Topics {
-			named[req.Groups[i].Topics[j].Topic] = true
+			requestedTopics[req.Groups[i].Topics[j].Topic] = true
 		}
 	}
 	return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
@@ -270,7 +270,7 @@ func planRemoteDescribeShareGroupOffsets(e *Engine, req *kmsg.DescribeShareGroup
 		for i := range r.Groups {
 			g := &r.Groups[i]
 			g.Topics = slices.DeleteFunc(g.Topics, func(t kmsg.DescribeShareGroupOffsetsResponseGroupTopic) bool {
-				return e.isHidden(t.Topic) && !named[t.Topic]
+				return e.isHidden(t.Topic) && !requestedTopics[t.Topic]
 			})
 			for j := range g.Topics {
 				if t := &g.Topics[j]; e.isHidden(t.Topic) {
@@ -364,8 +364,9 @@ func planRemoteListConfigResources(e *Engine, req *kmsg.ListConfigResourcesReque
 	}}, nil
 }
 
-// hasHiddenTopicID reports whether a request contains the ID of a hidden topic. The API layer handles hidden names. It
-// returns false for Metadata, whose response is corrected topic by topic.
+// hasHiddenTopicID reports whether a request contains the ID of a hidden topic. The names of hidden topics are checked
+// by the API layer. It returns false for Metadata, where [planRemoteMetadata] conceals each hidden topic in the
+// response.
 func (e *Engine) hasHiddenTopicID(req kmsg.Request) bool {
 	switch r := req.(type) {
 	case *kmsg.ProduceRequest:

@@ -126,50 +126,50 @@ func TestOpenFailsIfTheUpstreamClusterIsUnreachable(t *testing.T) {
 
 // logBuffer collects log output, and is safe to search while it is written.
 type logBuffer struct {
-	mu  sync.Mutex
-	all strings.Builder
+	mu   sync.Mutex
+	text strings.Builder
 }
 
 func (l *logBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.all.Write(p)
+	return l.text.Write(p)
 }
 
 func (l *logBuffer) contains(part string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return strings.Contains(l.all.String(), part)
+	return strings.Contains(l.text.String(), part)
 }
 
 func TestOpenLogsWhyItIsWaitingForTheUpstreamCluster(t *testing.T) {
 	t.Parallel()
-	plain, err := net.Listen("tcp", "127.0.0.1:0")
+	fakeTLSListener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = plain.Close() })
+	t.Cleanup(func() { _ = fakeTLSListener.Close() })
 	go func() { // respond as a TLS server does to plaintext
 		for {
-			c, refused := plain.Accept()
-			if refused != nil {
+			c, acceptErr := fakeTLSListener.Accept()
+			if acceptErr != nil {
 				return
 			}
 			_, _ = c.Write([]byte{21, 3, 3, 0, 2, 2, 10}) // a TLS alert
 			_, _ = io.Copy(io.Discard, c)
 		}
 	}()
-	log, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "log"}, Nodes: 1, MetadataLogOnly: true, Listen: "127.0.0.1:0"})
+	metadataLogHost, err := Listen(t.Context(), HostOptions{Options: Options{ClusterID: "log"}, Nodes: 1, MetadataLogOnly: true, Listen: "127.0.0.1:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	go log.Serve() //nolint:errcheck // until it is closed
-	t.Cleanup(func() { _ = log.Close() })
+	go metadataLogHost.Serve() //nolint:errcheck // the test does not depend on the result of Serve
+	t.Cleanup(func() { _ = metadataLogHost.Close() })
 	for want, seed := range map[string]string{
 		"connection refused":                        "127.0.0.1:1",
 		"no node 7, only [1 2]: node.id must match": startHost(t, 2).Addr(),
-		"the server expects TLS":                    plain.Addr().String(),
-		"use it for metadata.bootstrap.servers":     log.Addr(),
+		"the server expects TLS":                    fakeTLSListener.Addr().String(),
+		"use it for metadata.bootstrap.servers":     metadataLogHost.Addr(),
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()

@@ -27,7 +27,8 @@ import (
 const (
 	checkIntervalConfig = "log.retention.check.interval.ms"
 	backoffConfig       = "log.cleaner.backoff.ms"
-	// retentionFetchBytes is the size of each Fetch after the first batch of a log was found to have expired.
+	// retentionFetchBytes is the size limit of the Fetch requests with which retention reads on through a log, once it
+	// has found that the first batch must be deleted.
 	retentionFetchBytes = 1 << 20
 )
 
@@ -35,12 +36,12 @@ const (
 type retention struct {
 	engine *Engine
 	log    *slog.Logger
-	warned map[[16]byte]bool                  // the compacted topics for which a warning was logged
-	marks  map[datadir.PartitionID]appendMark // the marks from the previous check
+	warned map[[16]byte]bool                  // the IDs of the compacted topics for which a warning was logged
+	marks  map[datadir.PartitionID]appendMark // each partition's appendMark, as the previous check left it
 }
 
-// appendMark records that all offsets below end were appended by the Unix time millis. It gives an age to batches whose
-// timestamps cannot be used.
+// appendMark records that all offsets below its end field had been appended by the time in its millis field, in Unix
+// milliseconds. It gives a minimum age to batches whose timestamps cannot be used.
 type appendMark struct {
 	end    int64
 	millis int64
@@ -63,7 +64,9 @@ func checkInterval(values map[string]string) time.Duration {
 	return time.Duration(min(max(ms, 1), maxMillis)) * time.Millisecond
 }
 
-// startRetention starts the periodic check and returns the function that stops it.
+// startRetention starts the goroutine that periodically deletes expired records, and that warns about compacted topics
+// after a topic has changed. It returns a function that stops the goroutine and waits for it. The end of ctx does not
+// stop it.
 func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r := &retention{engine: e, log: log}
@@ -78,7 +81,7 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 			case <-e.policies.changed:
 				err = r.warnAboutCompactedTopics(ctx)
 			case now := <-tick.C:
-				err = r.check(ctx, now)
+				err = r.deleteExpired(ctx, now)
 			}
 			if err != nil && ctx.Err() == nil {
 				log.Warn("retention failed; the records are kept until the next check", slog.Any("error", err))
@@ -92,10 +95,11 @@ func (e *Engine) startRetention(ctx context.Context, log *slog.Logger) (stop fun
 	}
 }
 
-// warnAboutCompactedTopics logs once for each compacted topic that the engine does not compact it.
+// warnAboutCompactedTopics logs a warning, once per topic, that topics with the cleanup policy "compact" are not
+// compacted. It first caches the policies of all topics.
 func (r *retention) warnAboutCompactedTopics(ctx context.Context) error {
 	topics := r.engine.topics.allNames()
-	if describe, generation := r.engine.policies.describeUncached(topics); describe != nil {
+	if describe, generation := r.engine.policies.requestForUncached(topics); describe != nil {
 		resp, err := r.engine.rawRequest(ctx, describe)
 		if err != nil {
 			return err
@@ -117,31 +121,32 @@ func (r *retention) warnAboutCompactedTopics(ctx context.Context) error {
 	return nil
 }
 
-// check deletes the expired records of all topics. An error in one topic does not stop the others.
-func (r *retention) check(ctx context.Context, now time.Time) error {
+// deleteExpired deletes the records of all topics that exceed their retention time or size, and updates r.marks. An
+// error in one topic does not stop the others.
+func (r *retention) deleteExpired(ctx context.Context, now time.Time) error {
 	var (
 		starts []datadir.Start
 		errs   []error
 	)
 	marks := map[datadir.PartitionID]appendMark{}
 	for _, topic := range r.engine.topics.allNames() {
-		expired, err := r.checkTopic(ctx, topic, now.UnixMilli(), marks)
+		topicStarts, err := r.newLogStarts(ctx, topic, now.UnixMilli(), marks)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("topic %s: %w", topic, err))
 		}
-		starts = append(starts, expired...)
+		starts = append(starts, topicStarts...)
 	}
 	r.marks = marks
 	return errors.Join(append(errs, r.engine.raiseLogStarts(starts))...)
 }
 
-// checkTopic returns the new log start offsets of a topic. It adds each partition's appendMark for the next check to
-// marks.
-func (r *retention) checkTopic(
-	ctx context.Context, topic string, now int64, marks map[datadir.PartitionID]appendMark,
+// newLogStarts returns the new log start offset of each partition of a topic that has records to delete. It deletes
+// nothing itself. It also adds each partition's appendMark for the next check to marks.
+func (r *retention) newLogStarts(
+	ctx context.Context, topic string, nowMillis int64, marks map[datadir.PartitionID]appendMark,
 ) ([]datadir.Start, error) {
 	id, _ := r.engine.topics.id(topic)
 	limits, err := r.topicLimits(ctx, topic)
@@ -153,7 +158,8 @@ func (r *retention) checkTopic(
 	if err := backend.call(func(c *kfake.Cluster) error { infos = c.PartitionInfos(topic); return nil }); err != nil {
 		return nil, err
 	}
-	markTime := time.Now().UnixMilli() // taken after the end offsets were read
+	// taken after the end offsets were read, so that everything below them was appended before this time
+	markTime := time.Now().UnixMilli()
 	var starts []datadir.Start
 	for _, info := range infos {
 		start := datadir.Start{
@@ -163,19 +169,19 @@ func (r *retention) checkTopic(
 		}
 		scan := retentionScan{
 			retentionLimits: limits,
-			now:             now,
+			nowMillis:       nowMillis,
 			mark:            r.marks[start.PartitionID],
 			lastStable:      info.LastStableOffset,
 			size:            info.NumBytes,
 		}
-		if err := r.advance(ctx, &start, &scan, info.Leader); err != nil {
+		if err := r.advanceLogStart(ctx, &start, &scan, info.Leader); err != nil {
 			return starts, err
 		}
 		if start.Offset > info.LogStartOffset {
 			starts = append(starts, start)
 		}
-		// A mark is kept until it has expired, so batches without usable timestamps stay for one to two retention
-		// periods.
+		// Set a new mark only if the old one covers no remaining batch or has expired. Batches without usable
+		// timestamps therefore stay for one to two retention periods.
 		if scan.mark.end <= start.Offset || scan.isExpired(scan.mark.millis) {
 			scan.mark = appendMark{info.HighWatermark, markTime}
 		}
@@ -184,15 +190,15 @@ func (r *retention) checkTopic(
 	return starts, nil
 }
 
-// topicLimits returns a topic's effective retention limits. There are none if the topic is gone, or if its
-// cleanup.policy lacks delete.
+// topicLimits returns a topic's effective retention limits. Both are -1, for unlimited, if the topic no longer exists
+// or its cleanup.policy does not include "delete".
 func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLimits, error) {
-	const millis, bytes, timestamps = "retention.ms", "retention.bytes", "message.timestamp.type"
-	none := retentionLimits{millis: -1, bytes: -1}
+	const millisConfig, bytesConfig, timestampTypeConfig = "retention.ms", "retention.bytes", "message.timestamp.type"
+	unlimited := retentionLimits{millis: -1, bytes: -1}
 	resp, err := r.engine.Request(ctx,
-		newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millis, bytes, timestamps))
+		newDescribeTopicConfigsRequest([]string{topic}, policyConfig, millisConfig, bytesConfig, timestampTypeConfig))
 	if err != nil {
-		return none, err
+		return unlimited, err
 	}
 	described, _ := resp.(*kmsg.DescribeConfigsResponse)
 	values := map[string]string{}
@@ -200,25 +206,29 @@ func (r *retention) topicLimits(ctx context.Context, topic string) (retentionLim
 		values[c.Name] = strings.TrimSpace(link.Deref(c.Value))
 	}
 	if !strings.Contains(values[policyConfig], "delete") {
-		return none, nil
+		return unlimited, nil
 	}
-	limits := retentionLimits{appendTime: values[timestamps] == "LogAppendTime"}
-	if limits.millis, err = strconv.ParseInt(values[millis], 10, 64); err != nil {
-		return none, err
+	limits := retentionLimits{appendTime: values[timestampTypeConfig] == "LogAppendTime"}
+	if limits.millis, err = strconv.ParseInt(values[millisConfig], 10, 64); err != nil {
+		return unlimited, err
 	}
-	limits.bytes, err = strconv.ParseInt(values[bytes], 10, 64)
+	limits.bytes, err = strconv.ParseInt(values[bytesConfig], 10, 64)
 	return limits, err
 }
 
-// advance reads a log from start, and moves start past each batch that scan drops, until it reaches one that must stay.
-func (r *retention) advance(ctx context.Context, start *datadir.Start, scan *retentionScan, leader int32) error {
-	for limit := int32(0); start.Offset < scan.lastStable; limit = retentionFetchBytes { // a limit of 0 reads one batch
-		records, err := r.fetchBatches(ctx, start, limit, leader)
+// advanceLogStart reads a log from start.Offset, and raises start.Offset past each batch that scan drops. It stops at
+// the first batch that must stay, or at the last stable offset.
+func (r *retention) advanceLogStart(
+	ctx context.Context, start *datadir.Start, scan *retentionScan, leader int32,
+) error {
+	// the first Fetch has a limit of 0, which reads just one batch
+	for maxBytes := int32(0); start.Offset < scan.lastStable; maxBytes = retentionFetchBytes {
+		records, err := r.fetchBatches(ctx, start, maxBytes, leader)
 		if err != nil || len(records) == 0 {
 			return err
 		}
 		for b := range batch.All(records) {
-			end, dropped := scan.drop(b)
+			end, dropped := scan.tryDrop(b)
 			if !dropped {
 				return nil
 			}
@@ -228,13 +238,13 @@ func (r *retention) advance(ctx context.Context, start *datadir.Start, scan *ret
 	return nil
 }
 
-// fetchBatches fetches the batches at an offset. It returns none if the topic or the records were deleted in the
-// meantime.
-func (r *retention) fetchBatches(ctx context.Context, start *datadir.Start, limit, leader int32) ([]byte, error) {
+// fetchBatches fetches batches from start.Offset on, up to maxBytes but at least one. It returns none if the topic or
+// the records were deleted in the meantime.
+func (r *retention) fetchBatches(ctx context.Context, start *datadir.Start, maxBytes, leader int32) ([]byte, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = start.Partition, start.Offset, limit
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = start.Partition, start.Offset, maxBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, -1, limit
+	req.Version, req.ReplicaID, req.MaxBytes = link.FirstFetchByID, -1, maxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: start.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	pool := cmp.Or(r.engine.nodePools[leader], &r.engine.pool)
 	resp, err := requestOnNewConn(ctx, func() (link.Conn, error) { return pool.open(false) }, req)
@@ -249,28 +259,30 @@ func (r *retention) fetchBatches(ctx context.Context, start *datadir.Start, limi
 type retentionScan struct {
 	retentionLimits
 
-	now        int64
+	nowMillis  int64
 	mark       appendMark
 	lastStable int64 // the last stable offset
-	size       int64 // the total size of the batches that were not dropped so far
+	size       int64 // the size of the log in bytes, without the batches that were dropped so far
 }
 
 func (s *retentionScan) isExpired(timestamp int64) bool {
-	return s.millis >= 0 && s.now-timestamp > s.millis
+	return s.millis >= 0 && s.nowMillis-timestamp > s.millis
 }
 
-// drop reports whether the next batch should be deleted, and returns the offset after it. As in Kafka, retention.bytes
-// never shrinks a log below that many bytes.
-func (s *retentionScan) drop(b []byte) (end int64, dropped bool) {
+// tryDrop decides whether the next batch b should be deleted, and if so subtracts it from s.size. It returns the offset
+// after the batch, and the decision. A batch is dropped if it has expired or the log is too large, unless it extends
+// beyond the last stable offset. As in Kafka, retention.bytes never shrinks a log below that many bytes.
+func (s *retentionScan) tryDrop(b []byte) (end int64, dropped bool) {
 	var header kmsg.RecordBatch
-	_ = header.ReadFrom(b) // the batch is complete
+	_ = header.ReadFrom(b) // cannot fail, because batch.All yields only complete batches
 	end = batch.End(b)
-	old := s.isExpired(header.MaxTimestamp)
-	if s.appendTime || header.MaxTimestamp < max(header.FirstTimestamp, 0) { // some producers leave MaxTimestamp unset
-		old = end <= s.mark.end && s.isExpired(s.mark.millis)
+	expired := s.isExpired(header.MaxTimestamp)
+	// the timestamp does not count or is invalid (some producers leave it unset), so use the append mark
+	if s.appendTime || header.MaxTimestamp < max(header.FirstTimestamp, 0) {
+		expired = end <= s.mark.end && s.isExpired(s.mark.millis)
 	}
-	excess := s.bytes >= 0 && s.size-int64(len(b)) >= s.bytes
-	if end > s.lastStable || !old && !excess {
+	overSizeLimit := s.bytes >= 0 && s.size-int64(len(b)) >= s.bytes
+	if end > s.lastStable || !expired && !overSizeLimit {
 		return end, false
 	}
 	s.size -= int64(len(b))

@@ -14,7 +14,7 @@ import (
 func (l *testLog) check(r *retention, at time.Time) {
 	l.Helper()
 	r.engine = l.e
-	if err := r.check(l.Context(), at); err != nil {
+	if err := r.deleteExpired(l.Context(), at); err != nil {
 		l.Fatal(err)
 	}
 }

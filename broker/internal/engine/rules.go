@@ -38,7 +38,7 @@ func embeddedRules() map[int16]apiRule {
 		int16(kmsg.OffsetForLeaderEpoch): {plan: typedPlanner(planOffsetForLeaderEpoch)},
 
 		int16(kmsg.InitProducerID): {persistent: true, plan: typedPlanner(planInitProducerID)},
-		// later versions are sent only by brokers
+		// Versions of AddPartitionsToTxn after 3 are sent only by brokers.
 		int16(kmsg.AddPartitionsToTxn):   {persistent: true, maxVersion: 3, plan: typedPlanner(planAddPartitionsToTxn)},
 		int16(kmsg.AddOffsetsToTxn):      {persistent: true, plan: typedPlanner(planAddOffsetsToTxn)},
 		int16(kmsg.EndTxn):               {persistent: true, plan: typedPlanner(planEndTxn)},
@@ -73,18 +73,18 @@ func embeddedRules() map[int16]apiRule {
 // supportedVersions returns the API versions that clients may use: the backend's, limited to those that kmsg and the
 // engine's rules support.
 func (e *Engine) supportedVersions(backendVersions *kmsg.ApiVersionsResponse) map[int16]VersionRange {
-	out := make(map[int16]VersionRange, len(e.rules))
-	for _, k := range backendVersions.ApiKeys {
-		r, ok := e.rules[k.ApiKey]
-		known := kmsg.RequestForKey(k.ApiKey)
-		if !ok || known == nil {
+	versions := make(map[int16]VersionRange, len(e.rules))
+	for _, api := range backendVersions.ApiKeys {
+		rule, ok := e.rules[api.ApiKey]
+		emptyRequest := kmsg.RequestForKey(api.ApiKey)
+		if !ok || emptyRequest == nil {
 			continue
 		}
-		v := VersionRange{Min: k.MinVersion, Max: min(k.MaxVersion, known.MaxVersion())}
-		if r.maxVersion != 0 {
-			v.Max = min(v.Max, r.maxVersion)
+		v := VersionRange{Min: api.MinVersion, Max: min(api.MaxVersion, emptyRequest.MaxVersion())}
+		if rule.maxVersion != 0 {
+			v.Max = min(v.Max, rule.maxVersion)
 		}
-		out[k.ApiKey] = v
+		versions[api.ApiKey] = v
 	}
-	return out
+	return versions
 }

@@ -26,7 +26,8 @@ func copyAsAfterKill(t *testing.T, dir string) string {
 	return copied
 }
 
-// indexTruncations returns the ways in which a kill can leave a segment index, by name.
+// indexTruncations returns functions that put a segment index into each state that a kill can leave, by the name of the
+// subtest.
 func indexTruncations() map[string]func(file string, size int64) error {
 	return map[string]func(string, int64) error{
 		"whole":    func(string, int64) error { return nil },
@@ -55,8 +56,8 @@ func TestLeaderEpochsNeverDecreaseAfterAKill(t *testing.T) {
 	for name, truncate := range indexTruncations() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, dir, before, leader := testContext(t), t.TempDir(), int32(-1), int32(0)
-			for life := range 5 {
+			ctx, dir, previousEpoch, previousLeader := testContext(t), t.TempDir(), int32(-1), int32(0)
+			for run := range 5 {
 				h, err := Listen(ctx, HostOptions{Options: Options{ClusterID: "c", Dir: dir}, Nodes: 2, Listen: "127.0.0.1:0"})
 				if err != nil {
 					t.Fatal(err)
@@ -67,7 +68,7 @@ func TestLeaderEpochsNeverDecreaseAfterAKill(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if life == 0 {
+				if run == 0 {
 					create := kmsg.NewPtrCreateTopicsRequest()
 					topic := kmsg.NewCreateTopicsRequestTopic()
 					topic.Topic, topic.NumPartitions, topic.ReplicationFactor = "t", 1, 1
@@ -81,10 +82,10 @@ func TestLeaderEpochsNeverDecreaseAfterAKill(t *testing.T) {
 					t.Fatal(err)
 				}
 				p := &metadata.Topics[0].Partitions[0]
-				if p.LeaderEpoch <= before || life > 0 && p.Leader != leader {
-					t.Errorf("life %d has leader %d of epoch %d, the one before had %d of epoch %d and wrote in it", life, p.Leader, p.LeaderEpoch, leader, before)
+				if p.LeaderEpoch <= previousEpoch || run > 0 && p.Leader != previousLeader {
+					t.Errorf("life %d has leader %d of epoch %d, the one before had %d of epoch %d and wrote in it", run, p.Leader, p.LeaderEpoch, previousLeader, previousEpoch)
 				}
-				before, leader = p.LeaderEpoch, p.Leader
+				previousEpoch, previousLeader = p.LeaderEpoch, p.Leader
 				for range 3 {
 					if err = cl.ProduceSync(ctx, kgo.StringRecord("r")).FirstErr(); err != nil {
 						t.Fatal(err)
@@ -140,7 +141,7 @@ func TestUncommittedRecordsAreNotReadAfterAKill(t *testing.T) {
 			w = writer()
 			write(w, "committed after")
 			commit(w)
-			dir = copyAsAfterKill(t, dir) // forces another scan of all segments
+			dir = copyAsAfterKill(t, dir) // simulate a second kill, so that the next start scans all segments again
 			e = openEngine(t, Options{NodeID: 1, Dir: dir})
 			reader := newTestServer(t, e).client(t, kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 			var got []string
@@ -177,7 +178,7 @@ func TestARebuiltIndexMatchesTheOriginal(t *testing.T) {
 	mustRequest[*kmsg.ProduceResponse](t, e, produceRequest(9, "t", 0, batchtest.Plain(10)))
 	dir = copyAsAfterKill(t, dir)
 	file := filepath.Join(dir, "partitions", "t-0", "0.idx")
-	was, err := os.ReadFile(file)
+	original, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,15 +186,15 @@ func TestARebuiltIndexMatchesTheOriginal(t *testing.T) {
 		t.Fatal(err)
 	}
 	openEngine(t, Options{NodeID: 1, Dir: dir})
-	is, err := os.ReadFile(file)
-	if err != nil || len(is) != len(was) || len(is) < 3*entrySize {
-		t.Fatalf("the index has %d bytes, %v, want the %d of three batches or more", len(is), err, len(was))
+	rebuilt, err := os.ReadFile(file)
+	if err != nil || len(rebuilt) != len(original) || len(rebuilt) < 3*entrySize {
+		t.Fatalf("the index has %d bytes, %v, want the %d of three batches or more", len(rebuilt), err, len(original))
 	}
 	const indexEpochAt, timestampAt, indexTransactedAt = 2, 6, 14
-	for at := 0; at < len(was); at += entrySize {
-		a, b := was[at:at+entrySize], is[at:at+entrySize]
+	for offset := 0; offset < len(original); offset += entrySize {
+		a, b := original[offset:offset+entrySize], rebuilt[offset:offset+entrySize]
 		if a[0] != b[0] || !bytes.Equal(a[indexEpochAt:timestampAt], b[indexEpochAt:timestampAt]) || a[indexTransactedAt] != b[indexTransactedAt] {
-			t.Errorf("entry %d = %x, want %x", at/entrySize, b, a)
+			t.Errorf("entry %d = %x, want %x", offset/entrySize, b, a)
 		}
 	}
 }

@@ -61,7 +61,8 @@ func planShareAcknowledge(_ *Engine, req *kmsg.ShareAcknowledgeRequest) (request
 // were acquired or not.
 type ackCounter struct{ offsets uint64 }
 
-// add counts the offsets from first to last. It caps each range, so that the sum cannot overflow.
+// add counts the offsets from first to last, inclusive. It ignores a range that ends before it starts, and caps a long
+// one just above maxShareRecords, so that the sum cannot overflow.
 func (a *ackCounter) add(first, last int64) {
 	if first <= last {
 		a.offsets += min(uint64(last)-uint64(first), maxShareRecords) + 1

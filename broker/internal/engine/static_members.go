@@ -14,16 +14,18 @@ const maxStaticBytes = 16 << 20
 //
 // In Kafka, a static member that restarts does not rebalance a stable group unless the group's protocol changes. kfake
 // also compares the protocols' metadata, which differs after every restart of a real consumer. The engine therefore
-// sends such a member's former metadata. A member that is not remembered causes a rebalance. The zero value is empty,
-// and it is safe for concurrent use.
+// sends kfake the metadata from the member's previous join. A member that is not remembered causes a rebalance. The
+// zero value is empty, and it is safe for concurrent use.
 type staticMembers struct {
 	mu    sync.Mutex
 	joins map[memberKey][]kmsg.JoinGroupRequestProtocol // by group and instance ID
 	bytes int
 }
 
-// planJoin plans the JoinGroup request of a static member. If the member has restarted with the same protocol names,
-// the plan first describes the group, and sends the former metadata if the group is stable and still has the member.
+// planJoin plans the JoinGroup request of a static member. If the member has restarted (it has no member ID) with the
+// same protocol names, the plan first describes the group. If the group is stable and still has the member, the member
+// joins with its previous protocol metadata. In all other cases req is sent unchanged, and its protocols are remembered
+// if it succeeds.
 func (s *staticMembers) planJoin(req *kmsg.JoinGroupRequest) requestPlan {
 	key := memberKey{req.Group, *req.InstanceID}
 	join := requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
@@ -33,10 +35,10 @@ func (s *staticMembers) planJoin(req *kmsg.JoinGroupRequest) requestPlan {
 		return resp, nil
 	}}
 	s.mu.Lock()
-	former := s.joins[key]
+	previousProtocols := s.joins[key]
 	s.mu.Unlock()
 	sameName := func(a, b kmsg.JoinGroupRequestProtocol) bool { return a.Name == b.Name }
-	if req.MemberID != "" || !slices.EqualFunc(former, req.Protocols, sameName) {
+	if req.MemberID != "" || !slices.EqualFunc(previousProtocols, req.Protocols, sameName) {
 		return join
 	}
 	describe := kmsg.NewPtrDescribeGroupsRequest()
@@ -51,7 +53,7 @@ func (s *staticMembers) planJoin(req *kmsg.JoinGroupRequest) requestPlan {
 			return join, nil // the group will rebalance, so its leader needs the current metadata
 		}
 		out := *req
-		out.Protocols = former
+		out.Protocols = previousProtocols
 		return requestPlan{req: &out}, nil
 	}}
 }
@@ -69,16 +71,16 @@ func (s *staticMembers) remember(key memberKey, protocols []kmsg.JoinGroupReques
 	}
 	s.bytes += joinSize(key, protocols) - joinSize(key, s.joins[key])
 	s.joins[key] = protocols
-	for other, stored := range s.joins {
+	for evicted, stored := range s.joins {
 		if s.bytes <= maxStaticBytes {
 			break
 		}
-		s.bytes -= joinSize(other, stored)
-		delete(s.joins, other)
+		s.bytes -= joinSize(evicted, stored)
+		delete(s.joins, evicted)
 	}
 }
 
-// joinSize estimates the memory of one entry. It returns 0 if there are no protocols.
+// joinSize estimates the bytes that one member takes in [staticMembers]. It returns 0 if there are no protocols.
 func joinSize(key memberKey, protocols []kmsg.JoinGroupRequestProtocol) (bytes int) {
 	const overhead = 128
 	for _, p := range protocols {

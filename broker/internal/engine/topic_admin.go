@@ -13,22 +13,22 @@ import (
 // created topics to the topic index. The request goes to the controller as version 7, whose response has the new topic
 // IDs.
 func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, error) {
-	total, occurrences := 0, map[string]int{}
+	totalPartitions, occurrences := 0, map[string]int{}
 	for i := range req.Topics {
 		occurrences[req.Topics[i].Topic]++
-		total += e.requestedPartitions(&req.Topics[i])
+		totalPartitions += e.requestedPartitions(&req.Topics[i])
 	}
-	overLimit := !e.topics.hasRoom(total, e.maxPartitions)
-	out := *req
-	out.Version = 7
-	out.Topics = make([]kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))
+	overLimit := !e.topics.hasRoom(totalPartitions, e.maxPartitions)
+	forwarded := *req
+	forwarded.Version = 7
+	forwarded.Topics = make([]kmsg.CreateTopicsRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.CreateTopicsResponseTopic
 	reported := map[string]bool{} // topics that already have an error in the response
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		rejected := e.checkNewTopic(t)
 		switch {
-		case total > maxNewPartitions:
+		case totalPartitions > maxNewPartitions:
 			rejected = rejection{kerr.PolicyViolation, "Excessively large number of partitions per request."}
 		case overLimit && rejected.err == nil:
 			rejected = e.tooManyPartitions()
@@ -36,7 +36,7 @@ func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, er
 			rejected = rejection{kerr.InvalidRequest, "Duplicate topic name."}
 		}
 		if rejected.err == nil {
-			out.Topics = append(out.Topics, withDefaultReplicationFactor(*t))
+			forwarded.Topics = append(forwarded.Topics, withDefaultReplicationFactor(*t))
 			continue
 		}
 		if reported[t.Topic] {
@@ -47,25 +47,25 @@ func planCreateTopics(e *Engine, req *kmsg.CreateTopicsRequest) (requestPlan, er
 		failure.Topic, failure.ErrorCode, failure.ErrorMessage = t.Topic, rejected.err.Code, &rejected.message
 		refused = append(refused, failure)
 	}
-	if len(out.Topics) == 0 {
+	if len(forwarded.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &out, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreateTopicsResponse)
 		r.Version = req.Version
 		for i := range r.Topics {
 			e.recordCreatedTopic(&r.Topics[i], req.ValidateOnly)
 		}
-		err := e.saveCreatedAssignments(&out, r)
+		err := e.saveCreatedAssignments(&forwarded, r)
 		r.Topics = append(r.Topics, refused...)
 		return r, err
 	}}, nil
 }
 
-// withDefaultReplicationFactor replaces a request for the default replication factor with Kafka's default of 1. kfake's
-// is 3.
+// withDefaultReplicationFactor returns t with a replication factor of 1, Kafka's default, if t asks for the default and
+// has no manual assignment. kfake's default would be 3.
 func withDefaultReplicationFactor(t kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsRequestTopic {
 	if t.ReplicationFactor == -1 && len(t.ReplicaAssignment) == 0 {
 		t.ReplicationFactor = 1
@@ -74,7 +74,8 @@ func withDefaultReplicationFactor(t kmsg.CreateTopicsRequestTopic) kmsg.CreateTo
 }
 
 // recordCreatedTopic completes kfake's result for one topic of a CreateTopics request. On success it fills in the
-// configs and, unless validateOnly is set, adds the topic to the index. For known errors it sets Kafka's message.
+// configs and, unless validateOnly is set, adds the topic to the topic index and drops its cached cleanup policy. If
+// the topic exists or collides with another name, it sets Kafka's error message.
 func (e *Engine) recordCreatedTopic(t *kmsg.CreateTopicsResponseTopic, validateOnly bool) {
 	switch t.ErrorCode {
 	case 0:
@@ -86,8 +87,8 @@ func (e *Engine) recordCreatedTopic(t *kmsg.CreateTopicsResponseTopic, validateO
 	case kerr.TopicAlreadyExists.Code:
 		t.ErrorMessage = new(fmt.Sprintf("Topic '%s' already exists.", t.Topic))
 	case kerr.InvalidTopicException.Code:
-		if other := e.topics.collidingName(t.Topic); other != "" {
-			t.ErrorMessage = new(fmt.Sprintf("Topic '%s' collides with existing topic: %s", t.Topic, other))
+		if colliding := e.topics.collidingName(t.Topic); colliding != "" {
+			t.ErrorMessage = new(fmt.Sprintf("Topic '%s' collides with existing topic: %s", t.Topic, colliding))
 		}
 	}
 }
@@ -150,9 +151,9 @@ const ClusterMetadata = "__cluster_metadata"
 // planDeleteTopics rejects topics that are named twice, or that do not have exactly one of name and ID. It sends the
 // others to the controller, and removes the deleted topics from the topic index.
 func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, error) {
-	const namesOrIDsFrom = 6
+	const firstVersionWithIDs = 6
 	requested := req.Topics
-	if req.Version < namesOrIDsFrom {
+	if req.Version < firstVersionWithIDs {
 		requested = nil
 		for i := range req.TopicNames {
 			t := kmsg.NewDeleteTopicsRequestTopic()
@@ -160,8 +161,8 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 			requested = append(requested, t)
 		}
 	}
-	out := *req
-	out.TopicNames, out.Topics = nil, nil
+	forwarded := *req
+	forwarded.TopicNames, forwarded.Topics = nil, nil
 	var refused []kmsg.DeleteTopicsResponseTopic
 	occurrences, reported := map[string]int{}, map[string]bool{}
 	for i := range requested {
@@ -180,10 +181,10 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 			message = "Duplicate topic name."
 		}
 		switch {
-		case message == "" && req.Version < namesOrIDsFrom:
-			out.TopicNames = append(out.TopicNames, *t.Topic)
+		case message == "" && req.Version < firstVersionWithIDs:
+			forwarded.TopicNames = append(forwarded.TopicNames, *t.Topic)
 		case message == "":
-			out.Topics = append(out.Topics, *t)
+			forwarded.Topics = append(forwarded.Topics, *t)
 		case !reported[name]:
 			reported[name] = true
 			failure := kmsg.NewDeleteTopicsResponseTopic()
@@ -191,12 +192,12 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 			refused = append(refused, failure)
 		}
 	}
-	if len(refused) > 0 && len(out.TopicNames)+len(out.Topics) == 0 {
+	if len(refused) > 0 && len(forwarded.TopicNames)+len(forwarded.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.DeleteTopicsResponse)
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &out, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.DeleteTopicsResponse)
 		e.recordDeletedTopics(r.Topics)
 		r.Topics = append(r.Topics, refused...)
@@ -246,23 +247,24 @@ func clearNamesOfUnknownIDs(topics []kmsg.DeleteTopicsResponseTopic) {
 }
 
 // planCreatePartitions limits the partition count, which kfake does not check, and rejects a count that is not an
-// increase. The valid topics go to the controller.
+// increase and an invalid replica assignment. The valid topics go to the controller, and their new counts are recorded
+// in the topic index.
 func planCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (requestPlan, error) {
-	total, added := 0, 0
+	totalPartitions, addedPartitions := 0, 0
 	for i := range req.Topics {
 		count := int(max(req.Topics[i].Count, 0))
-		total += count
-		added += max(0, count-e.topics.partitionCount(req.Topics[i].Topic))
+		totalPartitions += count
+		addedPartitions += max(0, count-e.topics.partitionCount(req.Topics[i].Topic))
 	}
-	overLimit := !e.topics.hasRoom(added, e.maxPartitions)
-	out := *req
-	out.Topics = make([]kmsg.CreatePartitionsRequestTopic, 0, len(req.Topics))
+	overLimit := !e.topics.hasRoom(addedPartitions, e.maxPartitions)
+	forwarded := *req
+	forwarded.Topics = make([]kmsg.CreatePartitionsRequestTopic, 0, len(req.Topics))
 	var refused []kmsg.CreatePartitionsResponseTopic
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		var rejected rejection
 		switch current := e.topics.partitionCount(t.Topic); {
-		case total > maxNewPartitions:
+		case totalPartitions > maxNewPartitions:
 			rejected = rejection{kerr.PolicyViolation, "Unable to perform excessively large batch operation."}
 		case overLimit:
 			rejected = e.tooManyPartitions()
@@ -275,21 +277,21 @@ func planCreatePartitions(e *Engine, req *kmsg.CreatePartitionsRequest) (request
 			rejected = e.checkAddedPartitions(t, current)
 		}
 		if rejected.err == nil {
-			out.Topics = append(out.Topics, *t)
+			forwarded.Topics = append(forwarded.Topics, *t)
 			continue
 		}
 		failure := kmsg.NewCreatePartitionsResponseTopic()
 		failure.Topic, failure.ErrorCode, failure.ErrorMessage = t.Topic, rejected.err.Code, &rejected.message
 		refused = append(refused, failure)
 	}
-	if len(out.Topics) == 0 {
+	if len(forwarded.Topics) == 0 {
 		resp, _ := req.ResponseKind().(*kmsg.CreatePartitionsResponse)
 		resp.Topics = refused
 		return requestPlan{response: resp}, nil
 	}
-	return requestPlan{req: &out, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
+	return requestPlan{req: &forwarded, toController: true, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 		r, _ := resp.(*kmsg.CreatePartitionsResponse)
-		err := e.recordAddedPartitions(&out, r)
+		err := e.recordAddedPartitions(&forwarded, r)
 		r.Topics = append(r.Topics, refused...)
 		return r, err
 	}}, nil

@@ -11,9 +11,9 @@ import (
 )
 
 // topicIndex holds the name, ID and partition count of each topic. It is filled from the backend at startup, and
-// updated by each CreateTopics and DeleteTopics request before the client gets the response. With an embedded backend,
-// topics cannot change in any other way. With an upstream cluster, each Metadata response updates it too. The zero
-// value is empty, and it is safe for concurrent use.
+// updated by each CreateTopics, CreatePartitions and DeleteTopics request before the client gets the response. With an
+// embedded backend, topics cannot change in any other way. With an upstream cluster, Metadata responses update it too.
+// The zero value is empty, and it is safe for concurrent use.
 type topicIndex struct {
 	hidden func(string) bool // reports whether a topic is hidden from clients; may be nil; never changed
 
@@ -25,7 +25,7 @@ type topicIndex struct {
 	partitionCounts map[string]int
 	totalPartitions int
 
-	changes uint64 // incremented whenever a topic is added or removed
+	changes uint64 // incremented by putLocked and removeLocked whenever they change a visible topic
 }
 
 func (t *topicIndex) add(name string, id [16]byte, partitions int) {
@@ -65,7 +65,8 @@ func (t *topicIndex) setPartitionCount(name string, partitions int) {
 	}
 }
 
-// hasRoom reports whether additional partitions fit within a limit on the total. A limit of 0 means no limit.
+// hasRoom reports whether the total number of partitions stays within limit if the given number is added. A limit of 0
+// means no limit.
 func (t *topicIndex) hasRoom(additional, limit int) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -85,9 +86,9 @@ func (t *topicIndex) collidingName(name string) string {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	normalized := strings.ReplaceAll(name, ".", "_")
-	for other := range t.ids {
-		if other != name && strings.ReplaceAll(other, ".", "_") == normalized {
-			return other
+	for existing := range t.ids {
+		if existing != name && strings.ReplaceAll(existing, ".", "_") == normalized {
+			return existing
 		}
 	}
 	return ""
@@ -148,12 +149,12 @@ func (t *topicIndex) addCreated(name string, id [16]byte, partitions int) {
 // merge adds or updates the topics of a Metadata response. It removes none.
 func (t *topicIndex) merge(r *kmsg.MetadataResponse) {
 	t.mu.RLock()
-	known := true
+	upToDate := true
 	for i := range r.Topics {
-		known = known && t.isCurrent(&r.Topics[i])
+		upToDate = upToDate && t.isCurrent(&r.Topics[i])
 	}
 	t.mu.RUnlock()
-	if known {
+	if upToDate {
 		return
 	}
 	t.mu.Lock()
@@ -180,7 +181,9 @@ func (t *topicIndex) hasHidden() bool {
 	return len(t.hiddenIDs) > 0
 }
 
-// isCurrent reports whether a topic of a Metadata response adds nothing to the index. The caller must hold t.mu.
+// isCurrent reports whether merge can skip a topic of a Metadata response: the index has it with the same ID and at
+// least as many partitions, its ID is known to be hidden, or the result has an error, no name or no ID. The caller must
+// hold t.mu.
 func (t *topicIndex) isCurrent(topic *kmsg.MetadataResponseTopic) bool {
 	if topic.Topic == nil || topic.ErrorCode != 0 || topic.TopicID == ([16]byte{}) {
 		return true
@@ -196,21 +199,21 @@ func (t *topicIndex) isCurrent(topic *kmsg.MetadataResponseTopic) bool {
 // from it, except for those in their grace period.
 func (t *topicIndex) replaceAll(r *kmsg.MetadataResponse) {
 	t.merge(r)
-	listed := make(map[string]bool, len(r.Topics))
+	listedTopics := make(map[string]bool, len(r.Topics))
 	for i := range r.Topics {
 		if r.Topics[i].Topic != nil {
-			listed[*r.Topics[i].Topic] = true
+			listedTopics[*r.Topics[i].Topic] = true
 		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for name, createdAt := range t.recentlyCreated {
-		if listed[name] || time.Since(createdAt) > creationGracePeriod {
+		if listedTopics[name] || time.Since(createdAt) > creationGracePeriod {
 			delete(t.recentlyCreated, name)
 		}
 	}
 	for name := range t.ids {
-		if _, recent := t.recentlyCreated[name]; !listed[name] && !recent {
+		if _, recent := t.recentlyCreated[name]; !listedTopics[name] && !recent {
 			t.removeLocked(name)
 		}
 	}

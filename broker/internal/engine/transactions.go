@@ -11,14 +11,16 @@ type txnOwner struct {
 	producerID      int64
 }
 
-// planIfOwner returns a plan that continues with next only if the producer ID owns the transactional ID, and otherwise
-// returns errorResponse. kfake checks only the producer ID. Anyone who knew one could end its transaction under any
-// transactional ID, and a producer without a transaction would get a successful commit.
+// planIfOwner returns a plan that continues with the plan next only if the producer ID owns the transactional ID.
+// Otherwise the client gets the response that errorResponse builds. kfake checks only the producer ID, so anyone who
+// knew a producer's ID could end its transaction under any transactional ID, and a producer without a transaction would
+// get a successful commit.
 func planIfOwner(next requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response) (requestPlan, error) {
 	return planWithTxnState(func(*transactionState) requestPlan { return next }, owner, errorResponse)
 }
 
-// planWithTxnState is like [planIfOwner], but builds the next step from the transaction's current state.
+// planWithTxnState is like [planIfOwner], but calls the next function with the transaction's current state to build the
+// following step.
 func planWithTxnState(
 	next func(*transactionState) requestPlan, owner txnOwner, errorResponse func(code int16) kmsg.Response,
 ) (requestPlan, error) {
@@ -37,17 +39,18 @@ func planWithTxnState(
 	}}, nil
 }
 
-// planEndTxn checks that the producer owns the transactional ID, and records how the transaction ended.
+// planEndTxn checks that the producer owns the transactional ID, and records the outcome of a successful request in
+// e.outcomes.
 func planEndTxn(e *Engine, req *kmsg.EndTxnRequest) (requestPlan, error) {
-	end := func(before *transactionState) requestPlan {
+	planEnd := func(stateBefore *transactionState) requestPlan {
 		return requestPlan{req: req, correct: func(resp kmsg.Response) (kmsg.Response, error) {
 			if r, _ := resp.(*kmsg.EndTxnResponse); r.ErrorCode == 0 {
-				e.outcomes.record(req, r, before)
+				e.outcomes.record(req, r, stateBefore)
 			}
 			return resp, nil
 		}}
 	}
-	return planWithTxnState(end, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
+	return planWithTxnState(planEnd, txnOwner{req.TransactionalID, req.ProducerID}, func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.EndTxnResponse)
 		resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = code, -1, -1
 		return resp
@@ -81,8 +84,8 @@ func planAddPartitionsToTxn(_ *Engine, req *kmsg.AddPartitionsToTxnRequest) (req
 	})
 }
 
-// planTxnOffsetCommit checks the length of the metadata and that the producer owns the transactional ID. It creates the
-// group before it forwards the request.
+// planTxnOffsetCommit checks the length of each offset's metadata, and that the producer owns the transactional ID. It
+// makes sure that the group exists before it forwards the request.
 func planTxnOffsetCommit(_ *Engine, req *kmsg.TxnOffsetCommitRequest) (requestPlan, error) {
 	errorResponse := func(code int16) kmsg.Response {
 		resp, _ := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)

@@ -23,42 +23,45 @@ type txnOutcomes struct {
 	last map[string]txnOutcome
 }
 
-// txnOutcome is the final state of a transaction. It is valid while the producer has this ID and epoch. InitProducerId
-// and a transaction timeout both raise the epoch.
+// txnOutcome is the final state of a transaction. It applies only as long as the producer keeps this ID and epoch, so
+// it ends with an InitProducerId or a transaction timeout, which both raise the epoch.
 type txnOutcome struct {
-	producerID int64
-	epoch      int16
-	state      string
-	start      int64 // in Unix milliseconds
+	producerID  int64
+	epoch       int16
+	state       string
+	startMillis int64 // when the transaction started, in Unix milliseconds
 }
 
-// record stores the outcome of a successful EndTxn. before describes the transaction just before the request.
-func (o *txnOutcomes) record(req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse, before *transactionState) {
-	const raisesEpochFrom = 5
-	latest := txnOutcome{req.ProducerID, req.ProducerEpoch, "CompleteAbort", before.StartTimestamp}
-	if req.Version >= raisesEpochFrom {
-		latest.producerID, latest.epoch = resp.ProducerID, resp.ProducerEpoch
+// record stores the outcome of a successful EndTxn, unless the request was a retry. stateBefore describes the
+// transaction just before the request. Above maxOutcomes, it evicts arbitrary outcomes.
+func (o *txnOutcomes) record(req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse, stateBefore *transactionState) {
+	const firstVersionThatRaisesEpoch = 5
+	outcome := txnOutcome{req.ProducerID, req.ProducerEpoch, "CompleteAbort", stateBefore.StartTimestamp}
+	if req.Version >= firstVersionThatRaisesEpoch {
+		outcome.producerID, outcome.epoch = resp.ProducerID, resp.ProducerEpoch
 	}
 	if req.Commit {
-		latest.state = "CompleteCommit"
+		outcome.state = "CompleteCommit"
 	}
-	if before.State != "Ongoing" {
-		if latest.epoch == before.ProducerEpoch { // a retry
+	if stateBefore.State != "Ongoing" {
+		// no transaction was open and the epoch is unchanged, so this was a retry of an earlier EndTxn
+		if outcome.epoch == stateBefore.ProducerEpoch {
 			return
 		}
-		latest.start = time.Now().UnixMilli() // the abort of an empty transaction
+		// the request aborted an empty transaction, which has no start time
+		outcome.startMillis = time.Now().UnixMilli()
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.last == nil {
 		o.last = map[string]txnOutcome{}
 	}
-	o.last[req.TransactionalID] = latest
-	for other := range o.last {
+	o.last[req.TransactionalID] = outcome
+	for evicted := range o.last {
 		if len(o.last) <= maxOutcomes {
 			break
 		}
-		delete(o.last, other)
+		delete(o.last, evicted)
 	}
 }
 
@@ -70,7 +73,7 @@ func (o *txnOutcomes) correctStates(states []transactionState) {
 		s := &states[i]
 		if last, ok := o.last[s.TransactionalID]; ok && s.State == "Empty" && last.producerID == s.ProducerID &&
 			last.epoch == s.ProducerEpoch {
-			s.State, s.StartTimestamp = last.state, last.start
+			s.State, s.StartTimestamp = last.state, last.startMillis
 		}
 	}
 }
@@ -86,8 +89,9 @@ func planDescribeTransactions(e *Engine, req *kmsg.DescribeTransactionsRequest) 
 	}}, nil
 }
 
-// planListTransactions lists transactional IDs in every state, describes them, and filters by their corrected state and
-// age.
+// planListTransactions applies the request's state and duration filters itself, because kfake does not know the states
+// of ended transactions. It lists the transactional IDs without those filters, describes them, corrects their states
+// with [txnOutcomes], and then filters them.
 func planListTransactions(e *Engine, req *kmsg.ListTransactionsRequest) (requestPlan, error) {
 	out := *req
 	out.StateFilters, out.DurationFilterMillis = nil, -1
@@ -106,8 +110,8 @@ func planListTransactions(e *Engine, req *kmsg.ListTransactionsRequest) (request
 	}}, nil
 }
 
-// filterTransactions applies a request's state and duration filters. It omits states with an error, which belong to
-// another coordinator.
+// filterTransactions applies a request's state and duration filters. It omits results with an error, such as those of
+// transactional IDs that belong to another coordinator.
 func filterTransactions(
 	req *kmsg.ListTransactionsRequest, states []transactionState,
 ) (out []kmsg.ListTransactionsResponseTransactionState) {

@@ -421,7 +421,7 @@ func TestAMemberWithoutProtocolsIsRefused(t *testing.T) {
 
 func joinGroupRequest(group string, protocols ...string) *kmsg.JoinGroupRequest {
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Version = 3 // the last version that does not require a member ID
+	join.Version = 3 // the last version in which a new member joins without first getting MEMBER_ID_REQUIRED
 	join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, "consumer", 10_000, 10_000
 	for _, name := range protocols {
 		p := kmsg.NewJoinGroupRequestProtocol()
