@@ -134,7 +134,8 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 		log.Warn("the end of a log was lost before it reached the disk; the log continues at its start offset",
 			slog.String("topic", p.topic), slog.Int("partition", int(p.id.Partition)), slog.Int64("offset",
 				start.Offset))
-		obsolete, p.segments = slices.Concat(p.emptySegments, p.segments), nil
+		obsolete = slices.Concat(p.emptySegments, p.segments)
+		p.segments = nil
 	}
 	for _, seg := range obsolete {
 		if err := errors.Join(removeIfExists(p.file(seg, indexSuffix)), removeIfExists(p.file(seg, segmentSuffix))); err != nil {
@@ -142,10 +143,13 @@ func (p *partition) save(start Start, log *slog.Logger) error {
 		}
 	}
 	next := p.state
-	next.Version, next.Epoch, next.Segments = version, max(next.Epoch, start.Epoch), p.segments
+	next.Version = version
+	next.Epoch = max(next.Epoch, start.Epoch)
+	next.Segments = p.segments
 	switch {
 	case len(p.segments) > 0:
-		if next.LogStartOffset = p.segments[0].Base; !p.scanned && next.LogStartOffset == p.state.LogStartOffset {
+		next.LogStartOffset = p.segments[0].Base
+		if !p.scanned && next.LogStartOffset == p.state.LogStartOffset {
 			return nil
 		}
 	case start.Offset == 0: // an empty log that starts at 0 needs no snapshot

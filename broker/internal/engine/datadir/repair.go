@@ -164,8 +164,9 @@ func (p *producer) shouldCommit() bool {
 // epoch, or an incomplete journal.
 func (p *producer) shouldAbort() bool {
 	journal := p.journal
-	return !p.shouldCommit() &&
-		(len(p.openPartitions) > 0 || journal != nil && (journal.Version == 0 || journal.Epoch == p.logEntry.Epoch))
+	hasRecords := len(p.openPartitions) > 0
+	hasJournal := journal != nil && (journal.Version == 0 || journal.Epoch == p.logEntry.Epoch)
+	return !p.shouldCommit() && (hasRecords || hasJournal)
 }
 
 // epochAfterRepair returns the producer's epoch after the repair. An abort raises the epoch to fence the producer. It
@@ -188,7 +189,8 @@ func (p *producer) missingEntries() []any {
 	// Record the outcome of a transaction that the repair ends. A last entry of type "timeout" needs that too: kfake
 	// would otherwise load the outcome of the previous transaction, and could acknowledge a late commit.
 	if p.shouldCommit() || p.shouldAbort() || p.logEntry.Type == "timeout" {
-		entries = append(entries, endEntry{pidEntry{Type: "endtx", PID: p.id, Epoch: p.epochAfterRepair()}, p.shouldCommit()})
+		entry := pidEntry{Type: "endtx", PID: p.id, Epoch: p.epochAfterRepair()}
+		entries = append(entries, endEntry{entry, p.shouldCommit()})
 	}
 	return entries
 }
