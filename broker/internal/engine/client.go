@@ -174,7 +174,8 @@ func (c *Client) forward(
 				c.forward(conn, req, next, originalDone, done)
 				return
 			}
-			resp, err, plan = next.response, nextErr, requestPlan{}
+			resp, err = next.response, nextErr
+			plan = requestPlan{} // this response is final, so no correction applies to it
 		}
 		if err == nil {
 			c.trackShareSessions(plan.req, resp)

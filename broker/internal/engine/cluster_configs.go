@@ -46,8 +46,10 @@ func (e *Engine) sendClusterConfigs(ctx context.Context, clusterWide map[string]
 // handleClusterConfigs applies the cluster-wide defaults that [Engine.sendClusterConfigs] sent to a [Host], and returns
 // the response. It returns nil for any other AlterConfigs request, and on an engine that is not a Host's.
 func (e *Engine) handleClusterConfigs(req *kmsg.AlterConfigsRequest) kmsg.Response {
-	if len(e.nodePools) == 0 || req.ValidateOnly || len(req.Resources) != 1 ||
-		req.Resources[0].ResourceType != kmsg.ConfigResourceTypeBroker || req.Resources[0].ResourceName != "" {
+	isHost := len(e.nodePools) > 0
+	altersBrokerDefaults := len(req.Resources) == 1 &&
+		req.Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker && req.Resources[0].ResourceName == ""
+	if !isHost || req.ValidateOnly || !altersBrokerDefaults {
 		return nil
 	}
 	values := map[string]string{}

@@ -112,7 +112,9 @@ func describeInherited(
 	levels dynamicconfig.Levels, definition kafkaconfig.ResourceConfig,
 ) kmsg.DescribeConfigsResponseResourceConfig {
 	described := kmsg.NewDescribeConfigsResponseResourceConfig()
-	described.Name, described.ConfigType, described.Source = definition.Name, dynamicconfig.ConfigType(definition.Type), kmsg.ConfigSourceDefaultConfig
+	described.Name = definition.Name
+	described.ConfigType = dynamicconfig.ConfigType(definition.Type)
+	described.Source = kmsg.ConfigSourceDefaultConfig
 	described.Value, _ = inheritedValue(levels, definition)
 	if definition.Synonym == "" {
 		return described

@@ -79,7 +79,8 @@ func completeFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) requestPlan
 	}
 	rereadBytes := 0 // how many bytes of the last returned partition must be read again
 	if req.IsolationLevel == readCommitted && returnedPartitions > 0 {
-		if rereadBytes = removePartitionToReread(resp, &withoutFirstPartitions(req, returnedPartitions-1).Topics[0]); rereadBytes > 0 {
+		lastReturnedTopic := &withoutFirstPartitions(req, returnedPartitions-1).Topics[0]
+		if rereadBytes = removePartitionToReread(resp, lastReturnedTopic); rereadBytes > 0 {
 			returnedPartitions--
 		}
 	}
@@ -163,7 +164,8 @@ func withoutFirstPartitions(req *kmsg.FetchRequest, n int) *kmsg.FetchRequest {
 	out.Topics = nil
 	for _, t := range req.Topics {
 		skip := min(n, len(t.Partitions))
-		n, t.Partitions = n-skip, t.Partitions[skip:]
+		n -= skip
+		t.Partitions = t.Partitions[skip:]
 		if len(t.Partitions) > 0 {
 			out.Topics = append(out.Topics, t)
 		}

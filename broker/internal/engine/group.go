@@ -25,9 +25,11 @@ func planJoinGroup(e *Engine, req *kmsg.JoinGroupRequest) (requestPlan, error) {
 	if req.Group != "" && (req.ProtocolType == "" || len(req.Protocols) == 0) {
 		resp, _ := req.ResponseKind().(*kmsg.JoinGroupResponse)
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
-		configs, sessionTimeout := e.configs.get().Merged(), int64(req.SessionTimeoutMillis)
+		configs := e.configs.get().Merged()
+		sessionTimeout := int64(req.SessionTimeoutMillis)
 		// Kafka checks the session timeout before the protocols, so this error takes precedence.
-		if sessionTimeout < configs.Int("group.min.session.timeout.ms") || sessionTimeout > configs.Int(maxSessionConfig) {
+		if sessionTimeout < configs.Int("group.min.session.timeout.ms") ||
+			sessionTimeout > configs.Int(maxSessionConfig) {
 			resp.ErrorCode = kerr.InvalidSessionTimeout.Code
 		}
 		resp.Generation = -1
@@ -114,7 +116,8 @@ func planOffsetFetch(e *Engine, req *kmsg.OffsetFetchRequest) (requestPlan, erro
 		}
 		for i := range r.Groups {
 			if g := &r.Groups[i]; g.ErrorCode == kerr.GroupIDNotFound.Code && len(requested[g.Group]) > 0 {
-				g.ErrorCode, g.Topics = 0, e.uncommittedOffsets(requested[g.Group][0], req.Version >= firstVersionWithIDs)
+				g.ErrorCode = 0
+				g.Topics = e.uncommittedOffsets(requested[g.Group][0], req.Version >= firstVersionWithIDs)
 				requested[g.Group] = requested[g.Group][1:]
 			}
 		}
@@ -136,7 +139,9 @@ func (e *Engine) uncommittedOffsets(
 		}
 		for _, p := range t.Partitions {
 			partition := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			partition.Partition, partition.Offset, partition.LeaderEpoch, partition.Metadata, partition.ErrorCode = p, -1, -1, new(""), code
+			partition.Partition, partition.ErrorCode = p, code
+			partition.Offset, partition.LeaderEpoch = -1, -1
+			partition.Metadata = new("")
 			topic.Partitions = append(topic.Partitions, partition)
 		}
 		topics = append(topics, topic)
@@ -152,7 +157,9 @@ func uncommittedOffsetsBeforeV8(requested []kmsg.OffsetFetchRequestTopic) (topic
 		topic.Topic = t.Topic
 		for _, p := range t.Partitions {
 			partition := kmsg.NewOffsetFetchResponseTopicPartition()
-			partition.Partition, partition.Offset, partition.LeaderEpoch, partition.Metadata = p, -1, -1, new("")
+			partition.Partition = p
+			partition.Offset, partition.LeaderEpoch = -1, -1
+			partition.Metadata = new("")
 			topic.Partitions = append(topic.Partitions, partition)
 		}
 		topics = append(topics, topic)

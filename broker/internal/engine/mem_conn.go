@@ -100,9 +100,9 @@ func (c *memConn) ShouldDiscard() bool {
 // these requests wait, so the response comes soon.
 func (c *memConn) Disconnect() {
 	c.mu.Lock()
-	_, mustComplete := c.resp.(*kmsg.ProduceResponse)
+	_, isProduce := c.resp.(*kmsg.ProduceResponse)
 	_, isEndTxn := c.resp.(*kmsg.EndTxnResponse)
-	mustComplete = mustComplete || isEndTxn
+	mustComplete := isProduce || isEndTxn
 	c.closeAfterResponse = c.closeAfterResponse || mustComplete
 	c.mu.Unlock()
 	if !mustComplete {

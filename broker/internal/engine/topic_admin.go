@@ -188,7 +188,8 @@ func planDeleteTopics(e *Engine, req *kmsg.DeleteTopicsRequest) (requestPlan, er
 		case !reported[name]:
 			reported[name] = true
 			failure := kmsg.NewDeleteTopicsResponseTopic()
-			failure.Topic, failure.TopicID, failure.ErrorCode, failure.ErrorMessage = t.Topic, t.TopicID, kerr.InvalidRequest.Code, &message
+			failure.Topic, failure.TopicID = t.Topic, t.TopicID
+			failure.ErrorCode, failure.ErrorMessage = kerr.InvalidRequest.Code, &message
 			refused = append(refused, failure)
 		}
 	}
